@@ -2,6 +2,7 @@ package xtra
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,6 +14,22 @@ func Replace(path string, text []byte, mode fs.FileMode) error {
 		return err
 	}
 	return os.Rename(path+".tmp", path)
+}
+
+// Copy makes one file of another's contents, and has it on the disk. If there is one it fails with
+// os.O_EXCL, and takes its place with os.O_TRUNC.
+func Copy(from, to string, old int, mode fs.FileMode) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY|old, mode)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, in)
+	return errors.Join(err, out.Sync(), out.Close())
 }
 
 // ReplaceDurably writes a file that is there with all of its text after a crash, or as it was.

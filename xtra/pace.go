@@ -20,7 +20,35 @@ const (
 	// freeStep is how many bytes of a file are freed at once. A file system that is
 	// mounted with discard tells the disk of each.
 	freeStep = 16 << 20
+	// FreePause is the rest after each: 800 MB/s at most.
+	FreePause = 20 * time.Millisecond
+	// ahead is how much of a file is written before the disk has what came before it.
+	ahead = 4 << 20
 )
+
+// Paced writes to a new file as fast as its disk takes it: the kernel would keep gigabytes in
+// memory, and whoever syncs a few bytes on that disk then, as each commit does, waits for all of them.
+type Paced struct {
+	File *os.File
+	// Of what was written, the disk has been given a part, and has a part of that.
+	written, given, stored int64
+}
+
+func (p *Paced) Write(b []byte) (int, error) {
+	n, err := p.File.Write(b)
+	p.written += int64(n)
+	if p.written-p.given < ahead {
+		return n, err
+	}
+	fd := int(p.File.Fd())
+	// Not all file systems can do this: the file is synced at the end.
+	_ = unix.SyncFileRange(fd, p.given, p.written-p.given, unix.SYNC_FILE_RANGE_WRITE)
+	if p.given > p.stored {
+		_ = unix.SyncFileRange(fd, p.stored, p.given-p.stored, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
+	}
+	p.stored, p.given = p.given, p.written
+	return n, err
+}
 
 // Pushed has what write writes below dir handed to the disk meanwhile.
 func Pushed(ctx context.Context, dir string, write func() error) error {
@@ -53,6 +81,19 @@ func push(ctx context.Context, dir string) {
 		})
 		wait = max(pushEvery, pushShare*time.Since(began))
 	}
+}
+
+// RemoveGently removes dir so that others on the disk wait for no more than a moment: a file
+// system frees a large file at once. When ctx ends it takes no more care.
+func RemoveGently(ctx context.Context, dir string) error {
+	_, err := removeGently(dir, func() bool {
+		select {
+		case <-ctx.Done():
+		case <-time.After(FreePause):
+		}
+		return true
+	})
+	return err
 }
 
 // removeGently removes dir bit by bit: after each it asks pause, which takes its time, and

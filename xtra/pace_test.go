@@ -1,6 +1,7 @@
 package xtra
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -27,16 +28,34 @@ func dirty(t *testing.T, name string) int64 {
 	return int64(cache.Dirty+cache.Writeback) * int64(os.Getpagesize())
 }
 
+func onDisk(t *testing.T, dir string) {
+	t.Helper()
+	var fs unix.Statfs_t
+	must(t, unix.Statfs(dir, &fs))
+	if fs.Type == unix.TMPFS_MAGIC {
+		t.Skip("TMPDIR IS NO DISK: WHETHER A COPY IS PUSHED TO ONE IS NOT TESTED")
+	}
+}
+
+// What is received is never far ahead of the disk.
+func TestAReceivedFileIsPushedToTheDisk(t *testing.T) {
+	dir := t.TempDir()
+	onDisk(t, dir)
+	name, most := filepath.Join(dir, "big.ibd"), int64(0)
+	content := make([]byte, 64<<20)
+	_, err := writeFile(t.Context(), name, bytes.NewReader(content), func(int64) { most = max(most, dirty(t, name)) })
+	must(t, err)
+	if most > 3*ahead || most == 0 {
+		t.Errorf("%d MB of a file are in memory only", most>>20)
+	}
+}
+
 // A copy goes to the disk while it is being made: the kernel would keep it for longer
 // than this test waits, and then make every commit on the disk wait for all of it.
 func TestACopyIsPushedToTheDisk(t *testing.T) {
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data")}
 	put(t, p.DataDir, server("v1"))
-	var fs unix.Statfs_t
-	must(t, unix.Statfs(p.DataDir, &fs))
-	if fs.Type == unix.TMPFS_MAGIC {
-		t.Skip("TMPDIR IS NO DISK: WHETHER A COPY IS PUSHED TO ONE IS NOT TESTED")
-	}
+	onDisk(t, p.DataDir)
 	must(t, p.Prepare())
 	err := p.Take(t.Context(), func(_ context.Context, dir string, _ Progress) error {
 		put(t, dir, server("v2"))

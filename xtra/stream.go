@@ -248,7 +248,7 @@ func writeFile(ctx context.Context, name string, r io.Reader, progress func(n in
 		return File{}, err
 	}
 	defer out.Close()
-	sum, err := copySum(ctx, out, r, progress)
+	sum, err := copySum(ctx, &Paced{File: out}, r, progress)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = ErrCutShort
 	}
