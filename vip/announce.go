@@ -55,6 +55,9 @@ func (m *Manager) announce() (next time.Duration) {
 		}
 		if now >= a.speakAt {
 			m.speak(a, now)
+			if a.on {
+				m.wakeClients(a, now)
+			}
 			a.speakAt = now + a.pause(now)
 		}
 		next = min(next, a.speakAt-now)

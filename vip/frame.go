@@ -101,15 +101,15 @@ func icmp6(mac net.HardwareAddr, from, to netip.Addr, kind, flags byte, target n
 	b = binary.BigEndian.AppendUint16(b, uint16(len(body)))
 	b = append(b, nextICMPv6, fromLink)
 	b = append(append(b, from.AsSlice()...), to.AsSlice()...)
-	binary.BigEndian.PutUint16(body[2:], checksum(from, to, body))
+	binary.BigEndian.PutUint16(body[2:], checksum(from, to, nextICMPv6, body))
 	return append(b, body...)
 }
 
-// checksum is that of ICMPv6, over a pseudo header and the message.
-func checksum(from, to netip.Addr, body []byte) uint16 {
+// checksum is that of ICMPv6 and TCP, over a pseudo header and the message.
+func checksum(from, to netip.Addr, protocol byte, body []byte) uint16 {
 	pseudo := append(from.AsSlice(), to.AsSlice()...)
 	pseudo = binary.BigEndian.AppendUint32(pseudo, uint32(len(body)))
-	pseudo = append(pseudo, 0, 0, 0, nextICMPv6)
+	pseudo = append(pseudo, 0, 0, 0, protocol)
 	sum := uint32(0)
 	for _, part := range [][]byte{pseudo, body} { // both of even length
 		for i := 0; i+1 < len(part); i += 2 {

@@ -72,7 +72,7 @@ func TestFrames(t *testing.T) {
 	}
 	// The sum over a message with its checksum is zero.
 	f := announcement(testMAC, v6)[0]
-	if got := checksum(v6, allNodes, f[etherLen+ipv6Len:]); got != 0 {
+	if got := checksum(v6, allNodes, nextICMPv6, f[etherLen+ipv6Len:]); got != 0 {
 		t.Errorf("checksum of an advertisement is off by %#x", got)
 	}
 	if to := net.HardwareAddr(question(testMAC, v6)[:6]); to.String() != "33:33:ff:12:34:56" {

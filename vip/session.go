@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -15,8 +16,9 @@ import (
 // answer would wait for ever. The kernel sends the resets.
 
 const (
-	// endMost is what that may take: the address goes then in any case.
-	endMost = 100 * time.Millisecond
+	// endMost is what that may take, for more than 10,000 connections: the address goes then
+	// in any case. It is less than endEarly.
+	endMost = 180 * time.Millisecond
 	// endBatch is how many are ended with one call.
 	endBatch = 128
 
@@ -32,22 +34,27 @@ const (
 // endSessions ends the TCP connections to an address of this host, and says how many
 // they were. What the kernel does not let be done is left.
 func endSessions(addr netip.Addr) (n int, err error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_INET_DIAG)
+	return end(familiesOf(addr), diagAny, func(at netip.AddrPort) bool { return at.Addr() == addr })
+}
+
+// EndServer ends the TCP connections to a port of this host and whoever listens there, at one address or,
+// where that is the zero value, at all. It says how many they were.
+func EndServer(addr netip.Addr, port uint16) (n int, err error) {
+	return end([]byte{unix.AF_INET6, unix.AF_INET}, diagAny|1<<unix.BPF_TCP_LISTEN, func(at netip.AddrPort) bool {
+		return at.Port() == port && (!addr.IsValid() || at.Addr() == addr)
+	})
+}
+
+func end(families []byte, states uint32, which func(at netip.AddrPort) bool) (n int, err error) {
+	defer first()()
+	fd, err := openDiag()
 	if err != nil {
-		return 0, os.NewSyscallError("open diag socket", err)
+		return 0, err
 	}
 	defer unix.Close(fd)
 	end := time.Now().Add(endMost)
-	limit := unix.NsecToTimeval(endMost.Nanoseconds())
-	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit); err != nil {
-		return 0, os.NewSyscallError("diag socket", err)
-	}
-	families := []byte{unix.AF_INET6}
-	if addr.Is4() { // a server that listens to both has them all as IPv6
-		families = append(families, unix.AF_INET)
-	}
 	for _, family := range families {
-		ids, lerr := sessions(fd, family, addr, end)
+		ids, lerr := sessions(fd, family, states, which, end)
 		if lerr != nil {
 			err = lerr
 		}
@@ -70,9 +77,47 @@ func endSessions(addr netip.Addr) (n int, err error) {
 	return n, err
 }
 
-// sessions lists connections to an address as the kernel names them.
-func sessions(fd int, family byte, addr netip.Addr, end time.Time) (ids [][]byte, err error) {
-	request := diagRequest(sockDiagByFamily, unix.NLM_F_REQUEST|unix.NLM_F_DUMP, family, diagAny, make([]byte, diagIDLen))
+// openDiag opens a socket to ask the kernel about connections. An answer may take endMost.
+func openDiag() (int, error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_INET_DIAG)
+	if err != nil {
+		return -1, os.NewSyscallError("open diag socket", err)
+	}
+	limit := unix.NsecToTimeval(endMost.Nanoseconds())
+	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit); err != nil {
+		_ = unix.Close(fd)
+		return -1, os.NewSyscallError("diag socket", err)
+	}
+	return fd, nil
+}
+
+// familiesOf are those of the connections to an address: a server that listens to both has them all as IPv6.
+func familiesOf(addr netip.Addr) []byte {
+	if addr.Is4() {
+		return []byte{unix.AF_INET6, unix.AF_INET}
+	}
+	return []byte{unix.AF_INET6}
+}
+
+// first has this thread go before others, where it may, until what it returns is called:
+// whoever's connection is ended wakes up, and thousands would keep it from going on.
+func first() (done func()) {
+	runtime.LockOSThread()
+	before, err := unix.SchedGetAttr(0, 0)
+	if err == nil {
+		err = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
+	}
+	return func() {
+		if err == nil {
+			_ = unix.SchedSetAttr(0, before, 0)
+		}
+		runtime.UnlockOSThread()
+	}
+}
+
+// sessions lists connections by where they came to, as the kernel names them.
+func sessions(fd int, family byte, states uint32, which func(at netip.AddrPort) bool, end time.Time) (ids [][]byte, err error) {
+	request := diagRequest(sockDiagByFamily, unix.NLM_F_REQUEST|unix.NLM_F_DUMP, family, states, make([]byte, diagIDLen))
 	if err := unix.Send(fd, request, 0); err != nil {
 		return nil, os.NewSyscallError("ask for connections", err)
 	}
@@ -97,19 +142,23 @@ func sessions(fd int, family byte, addr netip.Addr, end time.Time) (ids [][]byte
 				if len(m.Data) >= 8+4 && binary.NativeEndian.Uint16(m.Data[8:]) == sockDiagByFamily {
 					return ids, syscall.Errno(-int32(binary.NativeEndian.Uint32(m.Data)))
 				}
-			case m.Header.Type == sockDiagByFamily && len(m.Data) >= diagID+diagIDLen && source(m.Data) == addr:
+			case m.Header.Type == sockDiagByFamily && len(m.Data) >= diagID+diagIDLen && which(source(m.Data)):
 				ids = append(ids, append([]byte(nil), m.Data[diagID:diagID+diagIDLen]...))
 			}
 		}
 	}
 }
 
-// source is the local address of a connection.
-func source(msg []byte) netip.Addr {
-	if msg[0] == unix.AF_INET {
-		return netip.AddrFrom4([4]byte(msg[diagSource:]))
+// source is the local end of a connection.
+func source(msg []byte) netip.AddrPort {
+	return netip.AddrPortFrom(addressIn(msg[0], msg[diagSource:]), binary.BigEndian.Uint16(msg[diagID:]))
+}
+
+func addressIn(family byte, b []byte) netip.Addr {
+	if family == unix.AF_INET {
+		return netip.AddrFrom4([4]byte(b))
 	}
-	return netip.AddrFrom16([16]byte(msg[diagSource:])).Unmap()
+	return netip.AddrFrom16([16]byte(b)).Unmap()
 }
 
 // diagRequest is a message to the kernel about TCP connections.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -34,6 +35,7 @@ func listenBoth(t *testing.T) net.Listener {
 		cerr := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0) })
 		return errors.Join(err, cerr)
 	}}
+	c.SetMultipathTCP(false) // mysqld has none
 	l, err := c.Listen(t.Context(), "tcp6", "[::]:0")
 	must(t, err)
 	t.Cleanup(func() { l.Close() })
@@ -151,5 +153,53 @@ func TestManyConnections(t *testing.T) {
 func TestDiagNumbers(t *testing.T) {
 	if sockDiagByFamily != nl.SOCK_DIAG_BY_FAMILY || sockDestroy != nl.SOCK_DESTROY {
 		t.Error("not those of the kernel")
+	}
+}
+
+// Whoever is connected to a dead server hears of its end, at one address or at all, and so does who is
+// about to connect. Servers beside it go on.
+func TestEndServer(t *testing.T) {
+	t.Parallel()
+	h := twoHosts(t)
+	for _, all := range []bool{false, true} {
+		both := listenBoth(t)
+		port := uint16(both.Addr().(*net.TCPAddr).Port)
+		beside, err := net.Listen("tcp4", "0.0.0.0:0")
+		must(t, err)
+		here := netip.MustParsePrefix(ours4).Addr()
+		at := netip.Addr{}
+		if !all {
+			at = here
+		}
+		client, _ := h.connect(t, both, here)
+		six, _ := h.connect(t, both, netip.MustParsePrefix(ours6).Addr())
+		other, server := h.connect(t, beside, here)
+		n, err := EndServer(at, port)
+		must(t, err)
+		ended(t, time.Second, "a client", waiting(client))
+		if all {
+			ended(t, time.Second, "another one", waiting(six))
+			must(t, netns.Set(h.far))
+			_, err := net.DialTimeout("tcp", netip.AddrPortFrom(here, port).String(), time.Second)
+			must(t, netns.Set(h.ns))
+			if !errors.Is(err, unix.ECONNREFUSED) {
+				t.Errorf("a new client: %v", err)
+			}
+		} else {
+			must(t, six.SetReadDeadline(time.Now().Add(20*time.Millisecond)))
+			if _, err := six.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("one at another address: %v", err)
+			}
+		}
+		if want := map[bool]int{false: 1, true: 3}[all]; n != want {
+			t.Errorf("%d connections ended, want %d", n, want)
+		}
+		_, err = server.Write([]byte("x"))
+		must(t, err)
+		must(t, other.SetReadDeadline(time.Now().Add(time.Second)))
+		if _, err := other.Read(make([]byte, 1)); err != nil {
+			t.Errorf("a connection to a server beside it: %v", err)
+		}
+		beside.Close()
 	}
 }

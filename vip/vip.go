@@ -85,6 +85,8 @@ type Manager struct {
 	waiters []chan struct{} // closed when a pass that began later was made
 	told    []Status
 	macs    []net.HardwareAddr // of the links, each once; what is in it is not changed
+
+	connected map[netip.Addr]connected
 }
 
 // Open finds the interfaces and opens the sockets for them. Whatever keeps the
@@ -102,7 +104,7 @@ func Open(cfg Config) (*Manager, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Manager{cfg: cfg, log: cfg.Log, kernel: k, wake: make(chan struct{}, 1), orders: make(map[Role]order)}
+	m := &Manager{cfg: cfg, log: cfg.Log, kernel: k, wake: make(chan struct{}, 1), orders: make(map[Role]order), connected: make(map[netip.Addr]connected)}
 	if err := m.open(); err != nil {
 		m.Close()
 		return nil, err
