@@ -2,14 +2,11 @@ package mysqlctl
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
-	"net"
+	"hash/crc32"
 	"time"
 
 	"github.com/go-mysql-org/go-mysql/client"
-	"github.com/go-mysql-org/go-mysql/mysql"
 	"github.com/go-mysql-org/go-mysql/replication"
 
 	"ha/mysqlctl/gtid"
@@ -24,7 +21,7 @@ const (
 	dumpSilence = 30 * time.Second
 )
 
-// Sent is one event that a dump sends, as it is in the server's binary log.
+// Sent is one event that a dump sends, as it is in the server's binary log, or a piece of a large one.
 type Sent struct {
 	Raw    []byte // valid until the call returns
 	Format bool   // it describes those that follow
@@ -67,92 +64,95 @@ func (s *Server) History(ctx context.Context) (executed, purged gtid.Set, err er
 // but for net_write_timeout. The connection is one of the agent's account, which
 // whoever ends that account's sessions ends as well.
 func (s *Server) Dump(ctx context.Context, have gtid.Set, each func(Sent) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	dialed := false
-	cfg := replication.BinlogSyncerConfig{
-		ServerID: dumpServerID, Flavor: mysql.MySQLFlavor, Host: s.cfg.Socket, User: s.cfg.Account.User, Password: s.cfg.Account.Password,
-		RawModeEnabled: true, VerifyChecksum: true, DisableRetrySync: true, DiscardGTIDSet: true,
-		Option: func(c *client.Conn) error {
-			_, err := c.Execute(sessionStatement(true))
-			return err
-		},
-		HeartbeatPeriod: dumpBeat, ReadTimeout: dumpSilence, Logger: slog.New(slog.DiscardHandler),
-		// One connection, which ends with ctx: to close is to end it, without a KILL.
-		Dialer: func(dctx context.Context, network, addr string) (net.Conn, error) {
-			if dialed {
-				return nil, net.ErrClosed
-			}
-			dialed = true
-			conn, err := (&net.Dialer{}).DialContext(dctx, network, addr)
-			if err == nil {
-				context.AfterFunc(ctx, func() { _ = conn.Close() })
-			}
-			return conn, err
-		},
-		SynchronousEventHandler: &dumpHandler{each: each, events: NewEvents()},
-	}
-	syncer := replication.NewBinlogSyncer(cfg)
-	stream, err := syncer.StartSyncGTID(dumpSet{have})
+	inner, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the connection
+	c, err := client.ConnectWithDialer(inner, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", Dial(dumpSilence))
 	if err == nil {
-		// It says when its goroutine has ended, whatever the reason.
-		_, err = stream.GetEvent(context.Background())
+		_, err = c.Execute(sessionStatement(true))
 	}
-	reason := ctx.Err()
-	cancel()
-	syncer.Close()
-	if reason != nil {
-		return reason
+	var stream *Stream
+	if err == nil {
+		stream, err = Subscription{ServerID: dumpServerID, Have: have, Beat: dumpBeat, Silence: dumpSilence}.Begin(c)
+	}
+	for events := NewEvents(); err == nil; {
+		err = stream.Next(func(p Piece) error {
+			sent, ours, err := events.Read(p)
+			if err != nil || !ours {
+				return err
+			}
+			return each(sent)
+		})
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
 	return fmt.Errorf("dump: %w", err)
 }
 
-// dumpHandler hands on what the server sends.
-type dumpHandler struct {
-	each   func(Sent) error
-	events *Events
-}
-
-func (h *dumpHandler) HandleEvent(e *replication.BinlogEvent) error {
-	sent, ours, err := h.events.Read(e.RawData)
-	if err != nil || !ours {
-		return err
-	}
-	return h.each(sent)
-}
-
 // Events tells apart what a server sends of its binary logs.
-type Events struct{ parser *replication.BinlogParser }
+type Events struct {
+	parser *replication.BinlogParser
+	sums   bool   // events end with a checksum
+	ours   bool   // the one that is coming
+	sum    uint32 // of what has come of it
+}
 
 // NewEvents begins with a connection: its first event describes the others.
-func NewEvents() *Events { return &Events{replication.NewBinlogParser()} }
+func NewEvents() *Events { return &Events{parser: replication.NewBinlogParser()} }
 
-// Read says what an event is; not ours: it is of the server's files, and of no transaction.
-func (e *Events) Read(raw []byte) (sent Sent, ours bool, err error) {
-	sent.Raw = raw
-	if len(raw) < headerSize {
-		return sent, false, fmt.Errorf("%w: an event of %d bytes", ErrUnreadable, len(raw))
+// Read says what an event is; not ours: it is of the server's files, and of no transaction. The last piece of one
+// whose checksum is wrong is an error.
+func (e *Events) Read(p Piece) (sent Sent, ours bool, err error) {
+	sent.Raw = p.Raw
+	if p.First {
+		e.ours, e.sum = true, 0
+		if err := e.begin(&sent); err != nil {
+			return sent, false, err
+		}
 	}
-	switch replication.EventType(raw[4]) {
+	if e.sums && e.ours && !sent.Idle {
+		if err := e.check(p); err != nil {
+			return sent, false, err
+		}
+	}
+	return sent, e.ours, nil
+}
+
+// begin looks at the header of an event. Those that are parsed are small, and come whole.
+func (e *Events) begin(sent *Sent) error {
+	switch replication.EventType(sent.Raw[4]) {
 	case replication.FORMAT_DESCRIPTION_EVENT:
 		sent.Format = true
-		_, err = e.parser.Parse(raw)
+		e.sums = hasChecksums(sent.Raw)
+		_, err := e.parser.Parse(sent.Raw)
+		return err
 	case replication.HEARTBEAT_EVENT, replication.HEARTBEAT_LOG_EVENT_V2:
 		sent.Idle = true
 	case replication.ROTATE_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.STOP_EVENT:
-		return sent, false, nil
+		e.ours = false
 	case replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT:
-		parsed, err := e.parser.Parse(raw)
+		parsed, err := e.parser.Parse(sent.Raw)
 		if err != nil {
-			return sent, false, err
+			return err
 		}
 		g, err := gtidOf(parsed.Event)
 		if err != nil {
-			return sent, false, err
+			return err
 		}
 		sent.Begins = &Begun{UUID: uuidText(g.SID), Tag: g.Tag.String(), Number: uint64(g.GNO), At: committed(g), Length: int64(g.TransactionLength)}
 	}
-	return sent, true, err
+	return nil
+}
+
+// check goes on with the checksum of an event, which its last four bytes have. They may be in two pieces: of the
+// sum of all, its own included, the remainder is always the same.
+func (e *Events) check(p Piece) error {
+	const whole = 0x2144df1c
+	e.sum = crc32.Update(e.sum, crc32.IEEETable, p.Raw)
+	if p.Last && e.sum != whole {
+		return fmt.Errorf("%w: the checksum of an event that was sent is wrong", ErrUnreadable)
+	}
+	return nil
 }
 
 // gtidOf gives the GTID of the event that begins a transaction.
@@ -165,13 +165,3 @@ func gtidOf(parsed replication.Event) (replication.GTIDEvent, error) {
 	}
 	return replication.GTIDEvent{}, fmt.Errorf("%w: %T where a transaction begins", ErrUnreadable, parsed)
 }
-
-// dumpSet is what the server is told to leave out. go-mysql's own set writes that of
-// tagged GTIDs for one server only.
-type dumpSet struct{ gtid.Set }
-
-func (s dumpSet) Encode() []byte             { return s.Binary() }
-func (s dumpSet) Clone() mysql.GTIDSet       { return s }
-func (s dumpSet) Update(string) error        { return errors.ErrUnsupported }
-func (s dumpSet) Equal(o mysql.GTIDSet) bool { return s.String() == o.String() }
-func (s dumpSet) Contain(mysql.GTIDSet) bool { return false }

@@ -144,7 +144,7 @@ func (s *Server) OfflinePosition() (gtid.Set, error) {
 // Previous_gtids yet: then the one before it is the last.
 func lastSet(files []string) (gtid.Set, error) {
 	for _, name := range slices.Backward(files) {
-		found, begun, err := readBinlog(name)
+		found, begun, err := reads.read(name)
 		if err != nil {
 			return gtid.Set{}, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}

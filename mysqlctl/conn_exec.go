@@ -59,7 +59,9 @@ func (s *Server) execOn(ctx context.Context, c *session, grace time.Duration, qu
 		gone <- s.endSession(c, grace)
 		cancel()
 	})
+	s.glance.stir()
 	_, err = c.conn.ExecContext(run, query, args...)
+	s.glance.stir()
 	if stop() {
 		// An error may have left half of a multi-statement behind it: a session
 		// with sql_log_bin=0 for one. Such a session is not used again.

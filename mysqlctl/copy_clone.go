@@ -9,9 +9,10 @@ import (
 
 const (
 	clonePoll   = 200 * time.Millisecond
-	cloneAnswer = 2 * time.Second // bounds each question how far it is
-	cloneGrace  = 5 * time.Second // a clone whose donor is dead takes 2.6 s to end after a KILL
-	cloneStart  = 3 * time.Second // bounds how long one that has just begun is not KILLed
+	workStep    = 10 * time.Millisecond // a thread that only waits takes hours for as much
+	cloneAnswer = 2 * time.Second       // bounds each question how far it is
+	cloneGrace  = 5 * time.Second       // a clone whose donor is dead takes 2.6 s to end after a KILL
+	cloneStart  = 3 * time.Second       // bounds how long one that has just begun is not KILLed
 )
 
 // clonePacket is the least max_allowed_packet of a donor and of a recipient.
@@ -40,6 +41,10 @@ type CloneProgress struct {
 	Done     int64  `json:"done"`
 	Network  int64  `json:"network"`
 	Speed    int64  `json:"speed"` // bytes per second now
+	// Work is the processor time of the threads that copy, in steps of [workStep] or more. It grows
+	// while they make files, or sync them, one after the other: no bytes come then. While they
+	// wait for the donor it stands still, but for one step that they had nearly done.
+	Work time.Duration `json:"-"`
 }
 
 // Clone copies the data of src into dataDir, a directory that does not exist yet
@@ -84,6 +89,7 @@ func (s *Server) Clone(ctx context.Context, src Source, dataDir string, limit in
 	}
 	begun, end := s.onceItFlows(ctx)
 	defer end()
+	progress = s.withWork(ctx, c.id, progress)
 	done := make(chan error, 1)
 	go func() {
 		keep, err := s.execOn(begun, c, cloneGrace, fmt.Sprintf("CLONE INSTANCE FROM %s@%s:%d IDENTIFIED BY %s DATA DIRECTORY = %s %s",

@@ -62,6 +62,10 @@ func TestCloneCanBeEnded(t *testing.T) {
 	wrong := donor.Source()
 	wrong.Password = "wrong"
 	target := filepath.Join(t.TempDir(), "copy")
+	donor.Exec("CREATE TABLE app.big (b LONGBLOB)") // else it may be done before it is ended
+	for range 8 {
+		donor.Exec("INSERT INTO app.big VALUES (REPEAT('x', 10000000))")
+	}
 	mustBe(t, r.Clone(long, wrong, target, 0, nil), mysqlctl.ErrDenied)
 	ctx, cancel := context.WithCancel(long)
 	var err error

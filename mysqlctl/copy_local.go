@@ -29,6 +29,7 @@ func (s *Server) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	if err != nil {
 		return err
 	}
+	progress = s.withWork(ctx, c.id, progress)
 	done := make(chan error, 1)
 	go func() {
 		keep, err := s.execOn(ctx, c, cloneGrace, "CLONE LOCAL DATA DIRECTORY = "+quote(dataDir))

@@ -133,6 +133,8 @@ type Config struct {
 	// DieWithParent kills mysqld when this process dies. For tests: in
 	// production mysqld outlives its agent. It needs User "root" or "" to work.
 	DieWithParent bool
+	// Patient lets a start take as long as mysqld does something: see Starting.
+	Patient bool
 	// Visit leaves the server's own files as they are: it is only looked at.
 	Visit bool
 }
@@ -155,6 +157,9 @@ type Server struct {
 	upkept    atomic.Int64 // when, in Unix nanoseconds
 	barriers  barriers
 	receiving receiving
+	glance    glance
+	arriving  arriving
+	attaching attaching
 	filters   filters
 	began     atomic.Bool // the server was untouched when it was started
 	disk      diskProbe

@@ -21,9 +21,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 	if pid == 0 {
 		return false, nil
 	}
-	s.mu.Lock()
-	proc := s.proc
-	s.mu.Unlock()
+	proc := s.process()
 	if proc == nil || proc.pid != pid || !proc.alive() {
 		var err error
 		if proc, err = watch(pid, nil); errors.Is(err, os.ErrProcessDone) {
@@ -96,9 +94,7 @@ func (s *Server) setProcess(p *process) {
 func (s *Server) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*connectTimeout)
 	defer cancel()
-	s.mu.Lock()
-	proc := s.proc
-	s.mu.Unlock()
+	proc := s.process()
 	if proc == nil {
 		return ErrNotRunning
 	}
@@ -121,6 +117,7 @@ func (s *Server) connect(ctx context.Context) error {
 	if old != nil {
 		old.close()
 	}
+	proc.watchThreads()
 	_ = os.Remove(s.initFile()) // of a Start that ended too early for it
 	s.emergency.reset(p)
 	if err := s.emergency.do(ctx, func(*session) error { return nil }); err != nil {
@@ -166,14 +163,27 @@ func readInfo(ctx context.Context, p *pool) (serverInfo, error) {
 	}, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL")
 }
 
-// PID returns the process id of mysqld, 0 if none is known or it has ended.
-func (s *Server) PID() int {
+// process is the mysqld of the last Start or Adopt; nil: there was none.
+func (s *Server) process() *process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.proc == nil || !s.proc.alive() {
+	return s.proc
+}
+
+// none is the end of a process that never was.
+var none = func() chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
+
+// PID returns the process id of mysqld, 0 if none is known or it has ended.
+func (s *Server) PID() int {
+	proc := s.process()
+	if proc == nil || !proc.alive() {
 		return 0
 	}
-	return s.proc.pid
+	return proc.pid
 }
 
 // Alive reports whether the mysqld of the last Start or Adopt still runs. A
@@ -181,19 +191,13 @@ func (s *Server) PID() int {
 func (s *Server) Alive() bool { return s.PID() != 0 }
 
 // Exited returns a channel that is closed when the mysqld of the last Start or
-// Adopt has exited: 1 ms after a small process has, some 65 ms after a kill -9 of
-// a big one, whose memory is freed first, and much later while it dumps core
-// (CoreDumping). Each Start or Adopt makes a new channel; before the first the
-// channel is closed.
+// Adopt has exited. It is dead some time before that: see Dead and CoreDumping. Each
+// Start or Adopt makes a new channel; before the first the channel is closed.
 func (s *Server) Exited() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.proc == nil {
-		closed := make(chan struct{})
-		close(closed)
-		return closed
+	if proc := s.process(); proc != nil {
+		return proc.exited
 	}
-	return s.proc.exited
+	return none
 }
 
 // CoreDumping reports whether mysqld is dead already but still writes its core:
@@ -218,9 +222,7 @@ func (s *Server) CoreDumping() bool {
 // Kill sends SIGKILL to mysqld and waits until it is gone. It is the only end of
 // a commit that waits which acknowledges nothing. Nothing to do if none runs.
 func (s *Server) Kill(ctx context.Context) error {
-	s.mu.Lock()
-	proc := s.proc
-	s.mu.Unlock()
+	proc := s.process()
 	if proc == nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,11 +24,14 @@ type process struct {
 	start  string    // start time, field 22 of /proc/PID/stat
 	child  *exec.Cmd // if it is a child of this process: to reap it
 	exited chan struct{}
+
+	dead          chan struct{} // closed before that
+	died, watched sync.Once
 }
 
 // watch opens pid and closes exited when it has ended. A zombie has ended.
 func watch(pid int, child *exec.Cmd) (*process, error) {
-	p := &process{pid: pid, child: child, exited: make(chan struct{})}
+	p := &process{pid: pid, child: child, exited: make(chan struct{}), dead: make(chan struct{})}
 	start, state, err := procStat(pid)
 	if err != nil {
 		return nil, err
@@ -36,7 +40,7 @@ func watch(pid int, child *exec.Cmd) (*process, error) {
 	if state == 'Z' && child == nil {
 		return nil, os.ErrProcessDone
 	}
-	if p.fd, err = openPidfd(pid); err != nil {
+	if p.fd, err = openPidfd(pid, 0); err != nil {
 		return nil, fmt.Errorf("pidfd of %d: %w", pid, err)
 	}
 	if now, _, err := procStat(pid); err != nil || now != start {
@@ -49,8 +53,8 @@ func watch(pid int, child *exec.Cmd) (*process, error) {
 
 // openPidfd returns nil where there is no such thing: before Linux 5.3, and where a
 // container's rules forbid the call. PIDFD_NONBLOCK is as young as 5.10.
-func openPidfd(pid int) (*os.File, error) {
-	fd, err := unix.PidfdOpen(pid, 0)
+func openPidfd(pid, flags int) (*os.File, error) {
+	fd, err := unix.PidfdOpen(pid, flags)
 	switch {
 	case errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EPERM):
 		return nil, nil //nolint:nilnil // polled then
@@ -63,10 +67,11 @@ func openPidfd(pid int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "pidfd"), nil
 }
 
-// wait parks in the runtime's poller until the pidfd is readable.
+// wait waits for the end.
 func (p *process) wait() {
 	defer close(p.exited)
-	if !p.waitPidfd() {
+	defer p.die()
+	if p.fd == nil || !awaitPidfd(p.fd) {
 		for {
 			start, state, err := procStat(p.pid)
 			if err != nil || start != p.start || state == 'Z' {
@@ -80,11 +85,9 @@ func (p *process) wait() {
 	}
 }
 
-func (p *process) waitPidfd() bool {
-	if p.fd == nil {
-		return false
-	}
-	raw, err := p.fd.SyscallConn()
+// awaitPidfd parks in the runtime's poller until a pidfd is readable.
+func awaitPidfd(f *os.File) bool {
+	raw, err := f.SyscallConn()
 	if err != nil {
 		return false
 	}

@@ -199,6 +199,9 @@ func (s *Server) becomeReady(ctx context.Context, proc *process) error {
 		select {
 		case <-proc.exited:
 		case <-ctx.Done():
+			if why := context.Cause(ctx); errors.Is(why, context.DeadlineExceeded) {
+				return errors.Join(why, last)
+			}
 			return errors.Join(ctx.Err(), last)
 		case <-time.After(readyPoll):
 		}

@@ -34,9 +34,7 @@ const (
 // answer OK meanwhile to commits that nobody has acknowledged. "" where mysqld is gone
 // without that, ctx has ended, or it was this Server that has told it.
 func (s *Server) AwaitStop(ctx context.Context) (by string) {
-	s.mu.Lock()
-	p := s.proc
-	s.mu.Unlock()
+	p := s.process()
 	if p == nil || !p.alive() {
 		return ""
 	}

@@ -26,9 +26,7 @@ func StartedFor(args, socket string) bool {
 // Terminate tells mysqld to end in an orderly way, also where it cannot be logged in to,
 // and waits until it is gone. Commits that wait are answered OK: it is for no primary.
 func (s *Server) Terminate(ctx context.Context) error {
-	s.mu.Lock()
-	p := s.proc
-	s.mu.Unlock()
+	p := s.process()
 	if p == nil || !p.alive() {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -27,11 +26,10 @@ func TestApplierErrorIsTheWorkers(t *testing.T) {
 	}
 	stands := func(number int, words ...string) {
 		t.Helper()
-		var e mysqlctl.ReplicaError
-		mysqltest.Eventually(t, enough, "applier stands", func() bool {
-			e = r.WorkerError(ctx, r.MustStatus().Replica.SQLError)
-			return e.Number == number
-		})
+		e := r.WorkerError(ctx, r.ApplierStands())
+		if e.Number != number {
+			t.Errorf("%d %s, want %d", e.Number, e.Text, number)
+		}
 		for _, w := range words {
 			if !strings.Contains(e.Text, w) {
 				t.Errorf("%d %s: no %q", e.Number, e.Text, w)

@@ -29,7 +29,7 @@ func TestFileOfAKilledApplier(t *testing.T) {
 	r.Exec("STOP REPLICA SQL_THREAD")
 	must(t, os.WriteFile(left, nil, 0o640))
 	r.Exec("START REPLICA SQL_THREAD")
-	mysqltest.Eventually(t, enough, "the applier fails", func() bool { return r.MustStatus().Replica.SQLError.Number != 0 })
+	r.ApplierStands()
 	must(t, r.Follow(ctx, p.Source(), false))
 	must(t, p.Insert(ctx, "after an applier that failed"))
 	mysqltest.CaughtUp(t, p, r)

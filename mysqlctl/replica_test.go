@@ -107,7 +107,9 @@ func TestDrainSaysThatTheApplierStands(t *testing.T) {
 		must(t, err)
 	}
 	must(t, p.Insert(ctx, "collides"))
-	mysqltest.Eventually(t, enough, "applier stands", func() bool { return r.MustStatus().Replica.SQLError.Number == 1062 })
+	if e := r.ApplierStands(); e.Number != 1062 {
+		t.Errorf("the applier stands on %d %s", e.Number, e.Text)
+	}
 	_, err = r.SealReplica(ctx)
 	must(t, err)
 	within(t, time.Second, "drain of an applier that stands", func() { _, err = r.Drain(ctx) })

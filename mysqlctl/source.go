@@ -47,7 +47,8 @@ func (s *Server) Fence(ctx context.Context) error {
 		if waiting == nil {
 			waiting = now
 		}
-		waiting = slices.DeleteFunc(waiting, func(id uint64) bool { return !slices.Contains(now, id) })
+		still := setOf(now)
+		waiting = slices.DeleteFunc(waiting, func(id uint64) bool { return !still[id] })
 		if len(waiting) == 0 {
 			return nil
 		}
@@ -173,6 +174,10 @@ func (s *Server) withSource() (serverInfo, error) {
 // KillClients ends all client sessions: not ours, not the system's, not those of
 // replicas and clones. It returns when all have been told; clients are cut off then,
 // though the thread of a commit that waits stays in the server, unacknowledged.
+//
+// The server takes as long over each KILL as the thread that it is for needs to wake up:
+// many seconds for thousands of them on a busy host. So the connections of idle sessions
+// are closed from outside, where that can be done, and they end by themselves.
 func (s *Server) KillClients(ctx context.Context) error {
 	p, err := s.connected()
 	if err != nil {
@@ -180,23 +185,20 @@ func (s *Server) KillClients(ctx context.Context) error {
 	}
 	query := `SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE ` + isClient + `
  AND t.PROCESSLIST_USER IS NOT NULL AND t.PROCESSLIST_USER <> ?
- AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND t.PROCESSLIST_COMMAND <> 'clone'`
-	ids, err := s.ids(ctx, query, s.cfg.Account.User)
+ AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND t.PROCESSLIST_COMMAND <> 'clone'
+ AND (t.PROCESSLIST_COMMAND = 'Sleep') = ?`
+	busy, err := s.ids(ctx, query, s.cfg.Account.User, false)
+	if err == nil {
+		err = p.kill(ctx, busy)
+	}
+	if err != nil {
+		return orDeadline(ctx, err)
+	}
+	idle, err := s.ids(ctx, query, s.cfg.Account.User, true)
 	if err != nil {
 		return err
 	}
-	c, err := p.get(ctx)
-	if err != nil {
-		return err
-	}
-	for _, id := range ids {
-		if _, err = c.conn.ExecContext(ctx, fmt.Sprintf("KILL %d", id)); err != nil && !isError(err, errNoSuchThread) {
-			break
-		}
-		err = nil
-	}
-	p.put(c, err == nil)
-	return orDeadline(ctx, err)
+	return orDeadline(ctx, p.kill(ctx, s.hangUp(ctx, idle)))
 }
 
 // KillOwnSessions ends all other sessions of the agent's own account, those of an
@@ -264,12 +266,14 @@ func (s *Server) ids(ctx context.Context, query string, args ...any) ([]uint64, 
 	var ids []uint64
 	err := s.read(ctx, func(rows *sql.Rows) error {
 		ids = nil
+		seen := make(map[uint64]bool)
 		for rows.Next() {
 			var id uint64
 			if err := rows.Scan(&id); err != nil {
 				return err
 			}
-			if !slices.Contains(ids, id) {
+			if !seen[id] {
+				seen[id] = true
 				ids = append(ids, id)
 			}
 		}

@@ -112,6 +112,13 @@ const waitingStates = "('Waiting for semi-sync ACK from replica', 'Waiting for s
 // commits that wait: SHOW BINARY LOG STATUS and performance_schema.log_status do,
 // and are not used.
 func (s *Server) Status(ctx context.Context) (Status, error) {
+	if Glances(ctx) {
+		return s.glanceAt(ctx)
+	}
+	return s.readStatus(ctx)
+}
+
+func (s *Server) readStatus(ctx context.Context) (Status, error) {
 	var st Status
 	sets, err := s.readSets(ctx, s.statusQuery())
 	if err != nil {
@@ -148,12 +155,14 @@ func (s *Server) Status(ctx context.Context) (Status, error) {
 		st.Received = st.Received.Union(set)
 	}
 	st.Replica = s.replicaStatus(sets["replica"], sets["receiver"])
+	s.watch(ctx, st.Replica, sets["replica"])
 	st.ReplicaAck = isOn(globals["rpl_semi_sync_"+info.dialect.replica+"_status"])
 	st.ReplicaAckWanted = isOn(globals[info.dialect.semiReplica()])
 	st.Source = sourceStatus(info, globals)
 	st.threads(sets["thread"])
 	// One of our own account is no replica's: see Dump.
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
+	s.glance.sawReplicas(st.DumpThreads)
 	st.Problems = append(problems(info, globals, st.Replica), s.filterProblems(&st)...)
 	st.Problems = append(st.Problems, s.refillProblems(st.Replica)...)
 	s.upkeep(ctx)
@@ -173,14 +182,12 @@ func (s *Server) statusQuery() string {
 	info := s.info
 	s.mu.Unlock()
 	d := info.dialect
-	arrived, queueing := "LAST_HEARTBEAT_TIMESTAMP", "''"
+	queueing := "''"
 	if d.hasQueueTimes() {
-		arrived = "GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP)"
 		queueing = "QUEUEING_TRANSACTION"
 	}
 	return d.showReplica() + `;
-SELECT 'receiver' AS kind, CHANNEL_NAME AS channel, ` + queueing + ` AS queueing,
- COUNT_RECEIVED_HEARTBEATS AS beats, IF(` + arrived + ` = 0, -1, TIMESTAMPDIFF(MICROSECOND, ` + arrived + `, NOW(6))) AS age
+SELECT 'receiver' AS kind, CHANNEL_NAME AS channel, ` + queueing + ` AS queueing, ` + d.heard() + `
  FROM performance_schema.replication_connection_status;
 SELECT 'thread' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_USER AS "user", t.PROCESSLIST_HOST AS host,
  t.PROCESSLIST_STATE AS state, t.PROCESSLIST_TIME AS seconds, e.TIMER_WAIT AS picoseconds, u.VARIABLE_NAME AS name, u.VARIABLE_VALUE AS value
@@ -191,6 +198,15 @@ SELECT 'thread' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_USER AS "user", t
 SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM performance_schema.global_status WHERE VARIABLE_NAME LIKE 'Rpl_semi_sync%' OR VARIABLE_NAME = 'Uptime';
 ` + info.selectVariables() + `;
 SELECT 'now' AS kind, @@global.gtid_purged AS purged, @@global.gtid_executed AS executed`
+}
+
+// heard is how often and how long ago something came from a source.
+func (d dialect) heard() string {
+	arrived := "LAST_HEARTBEAT_TIMESTAMP"
+	if d.hasQueueTimes() {
+		arrived = "GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP)"
+	}
+	return "COUNT_RECEIVED_HEARTBEATS AS beats, IF(" + arrived + " = 0, -1, TIMESTAMPDIFF(MICROSECOND, " + arrived + ", NOW(6))) AS age"
 }
 
 // row is one row by column name; NULL is "".
@@ -244,9 +260,31 @@ var modernWords = strings.NewReplacer("Master", "Source", "Slave", "Replica")
 // receiving remembers when the receiver last moved. performance_schema does not
 // say when the last piece of a long transaction came.
 type receiving struct {
-	mu    sync.Mutex
-	place string
-	since time.Time
+	mu     sync.Mutex
+	source string // the place without the heartbeats, as Status has last read it
+	place  string
+	since  time.Time
+}
+
+// again is heard at the place of the last Status.
+func (r *receiving) again(heard row) time.Duration {
+	r.mu.Lock()
+	place := r.source
+	r.mu.Unlock()
+	return r.heard(place, heard)
+}
+
+// heard is how long ago something came: the server says so in heard, or place or the number of
+// heartbeats changed before the eyes of this Server. Negative: never.
+func (r *receiving) heard(place string, heard row) time.Duration {
+	said := time.Duration(-1)
+	if us := number(heard["age"]); heard["age"] != "" && us >= 0 {
+		said = time.Duration(us) * time.Microsecond
+	}
+	if seen, ok := r.age(place + " " + heard["beats"]); ok && (said < 0 || seen < said) {
+		return seen
+	}
+	return said
 }
 
 // age returns how long ago place changed before the eyes of this Server.
@@ -272,9 +310,9 @@ func (s *Server) replicaStatus(channels, receivers []row) *ReplicaStatus {
 	r := &ReplicaStatus{
 		SourceHost: c["Source_Host"], SourcePort: int(number(c["Source_Port"])), SourceUUID: c["Source_UUID"],
 		User: c["Source_User"], IOState: c["Replica_IO_Running"], SQLState: c["Replica_SQL_Running"],
-		IOError:      ReplicaError{int(number(c["Last_IO_Errno"])), c["Last_IO_Error"]},
-		SQLError:     ReplicaError{int(number(c["Last_SQL_Errno"])), c["Last_SQL_Error"]},
-		HeartbeatAge: -1, Lag: -1,
+		IOError:  ReplicaError{int(number(c["Last_IO_Errno"])), c["Last_IO_Error"]},
+		SQLError: ReplicaError{int(number(c["Last_SQL_Errno"])), c["Last_SQL_Error"]},
+		Lag:      -1,
 		Delay:    time.Duration(number(c["SQL_Delay"])) * time.Second,
 		Channels: len(channels), AutoPos: c["Auto_Position"] == "1",
 	}
@@ -284,19 +322,17 @@ func (s *Server) replicaStatus(channels, receivers []row) *ReplicaStatus {
 	if c["Seconds_Behind_Source"] != "" {
 		r.Lag = time.Duration(number(c["Seconds_Behind_Source"])) * time.Second
 	}
-	beats := ""
+	var heard row
 	for _, rc := range receivers {
 		if rc["channel"] == c["Channel_Name"] {
-			r.QueueingGTID, beats = rc["queueing"], rc["beats"]
-			if age := number(rc["age"]); age >= 0 {
-				r.HeartbeatAge = time.Duration(age) * time.Microsecond
-			}
+			r.QueueingGTID, heard = rc["queueing"], rc
 		}
 	}
-	place := strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"], beats}, " ")
-	if age, ok := s.receiving.age(place); ok && (r.HeartbeatAge < 0 || age < r.HeartbeatAge) {
-		r.HeartbeatAge = age
-	}
+	place := strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"]}, " ")
+	s.receiving.mu.Lock()
+	s.receiving.source = place
+	s.receiving.mu.Unlock()
+	r.HeartbeatAge = s.receiving.heard(place, heard)
 	return r
 }
 

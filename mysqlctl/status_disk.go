@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,10 +27,30 @@ const (
 	fullRetry = time.Minute
 )
 
+// syncTakes is how much longer a sync takes: `make bench-writes` links a slower disk in.
+var syncTakes string
+
 // diskProbe lets one probe run at a time: one that hangs would pile up.
 type diskProbe struct {
-	mu   sync.Mutex
-	hung bool
+	mu    sync.Mutex
+	hung  bool
+	syncs []time.Duration // how long they took, the last syncsKept
+}
+
+const (
+	syncsKept  = 120
+	syncsKnown = 30 // with fewer nothing is said
+)
+
+// SyncTime is how long a sync takes as a rule, by the probes of the last minutes; 0: not known yet.
+func (s *Server) SyncTime() time.Duration {
+	s.disk.mu.Lock()
+	defer s.disk.mu.Unlock()
+	if len(s.disk.syncs) < syncsKnown {
+		return 0
+	}
+	sorted := slices.Sorted(slices.Values(s.disk.syncs))
+	return sorted[len(sorted)/2]
 }
 
 // ProbeDisk writes a block to a scratch file on the data's file system, and on that
@@ -46,12 +67,15 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	s.disk.mu.Unlock()
 	done := make(chan error, 1)
 	go func() {
-		err := probeDisk(s.cfg.DataDir)
+		took, err := probeDisk(s.cfg.DataDir)
 		if logs, unknown := s.binlogDir(); err == nil && unknown == nil && otherDevice(logs, s.cfg.DataDir) {
-			err = probeDisk(logs)
+			_, err = probeDisk(logs)
 		}
 		s.disk.mu.Lock()
 		s.disk.hung = false
+		if err == nil {
+			s.disk.syncs = append(s.disk.syncs[max(0, len(s.disk.syncs)-syncsKept+1):], took)
+		}
 		s.disk.mu.Unlock()
 		done <- err
 	}()
@@ -102,26 +126,32 @@ func otherDevice(a, b string) bool {
 	return unix.Stat(a, &sa) == nil && unix.Stat(b, &sb) == nil && sa.Dev != sb.Dev
 }
 
-func probeDisk(dir string) error {
+// probeDisk says how long the sync took.
+func probeDisk(dir string) (took time.Duration, err error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
-		return diskError(dir, err)
+		return 0, diskError(dir, err)
 	}
 	if fs.Flags&unix.ST_RDONLY != 0 {
-		return fmt.Errorf("%w: %s", ErrDiskReadOnly, dir)
+		return 0, fmt.Errorf("%w: %s", ErrDiskReadOnly, dir)
 	}
 	if fs.Bavail*uint64(fs.Bsize) < fullBelow {
-		return fmt.Errorf("%w: %d bytes are free in %s", ErrDiskFull, fs.Bavail*uint64(fs.Bsize), dir)
+		return 0, fmt.Errorf("%w: %d bytes are free in %s", ErrDiskFull, fs.Bavail*uint64(fs.Bsize), dir)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, ".ha_probe"), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
-		return diskError(dir, err)
+		return 0, diskError(dir, err)
 	}
 	defer f.Close()
 	if _, err := f.WriteAt(make([]byte, probeSize), 0); err != nil {
-		return diskError(dir, err)
+		return 0, diskError(dir, err)
 	}
-	return diskError(dir, unix.Fdatasync(int(f.Fd())))
+	began := time.Now()
+	err = unix.Fdatasync(int(f.Fd()))
+	if d, err := time.ParseDuration(syncTakes); err == nil {
+		time.Sleep(d)
+	}
+	return time.Since(began), diskError(dir, err)
 }
 
 // diskError names what can be named.

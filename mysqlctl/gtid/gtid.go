@@ -91,11 +91,11 @@ func (s Set) Equal(t Set) bool {
 
 // Union returns the GTIDs that are in s, in t or in both.
 func (s Set) Union(t Set) Set {
-	switch {
-	case s.IsEmpty():
-		return t
-	case t.IsEmpty():
+	switch { // as a rule one position is further on than the other
+	case s.Contains(t):
 		return s
+	case t.Contains(s):
+		return t
 	}
 	return combine(s, t, uniteIntervals)
 }

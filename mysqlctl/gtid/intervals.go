@@ -20,6 +20,9 @@ func combine(s, t Set, op func(a, b []interval) []interval) Set {
 	var out []source
 	add := func(from origin, a, b []interval) {
 		if ivs := op(a, b); len(ivs) > 0 {
+			if out == nil {
+				out = make([]source, 0, len(s.sources))
+			}
 			out = append(out, source{from, ivs})
 		}
 	}

@@ -201,6 +201,19 @@ func CaughtUp(t testing.TB, from, to *Node) {
 	Eventually(t, 30*time.Second, "replica catches up", func() bool { return to.MustStatus().Executed.Contains(want) })
 }
 
+// ApplierStands waits until the applier stands on an error, and returns that. It tells the error
+// while it ends still, when a START would do nothing.
+func (n *Node) ApplierStands() mysqlctl.ReplicaError {
+	n.t.Helper()
+	var found mysqlctl.ReplicaError
+	Eventually(n.t, 30*time.Second, "applier stands on an error", func() bool {
+		r := n.MustStatus().Replica
+		found = r.SQLError
+		return r.SQLState == "No" && found.Number != 0
+	})
+	return found
+}
+
 // Insert writes a row as an ordinary client and returns the answer.
 func (n *Node) Insert(ctx context.Context, v string) error {
 	_, err := n.App.ExecContext(ctx, "INSERT INTO app.t (v) VALUES (?)", v)

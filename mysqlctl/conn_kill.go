@@ -1,0 +1,71 @@
+package mysqlctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// killBatch is how many sessions one statement ends. More of our sessions would not be
+// quicker: the server turns in a loop until the thread that is ended has woken up.
+const killBatch = 100
+
+// kill ends sessions. Those that are gone already count as ended.
+func (p *pool) kill(ctx context.Context, ids []uint64) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	c, err := p.get(ctx)
+	if err != nil {
+		return err
+	}
+	for left := ids; len(left) > 0 && err == nil; {
+		batch := left[:min(killBatch, len(left))]
+		var all []string
+		for _, id := range batch {
+			all = append(all, "KILL "+strconv.FormatUint(id, 10))
+		}
+		_, err = c.conn.ExecContext(ctx, strings.Join(all, ";"))
+		done := len(batch)
+		if isError(err, errNoSuchThread) { // the server has not looked at the rest of the statement
+			done, err = unknown(err, batch)+1, nil
+		}
+		if err != nil {
+			err = fmt.Errorf("%d sessions of %d are not ended: %w", len(left), len(ids), err)
+		}
+		left = left[done:]
+	}
+	p.put(c, err == nil)
+	return err
+}
+
+var digits = regexp.MustCompile(`\d+`)
+
+// unknown is the place of the session that an error 1094 names, in whatever language; the
+// first if it names none.
+func unknown(err error, ids []uint64) int {
+	var my *mysql.MySQLError
+	if errors.As(err, &my) {
+		for _, text := range digits.FindAllString(my.Message, -1) {
+			id, _ := strconv.ParseUint(text, 10, 64)
+			if i := slices.Index(ids, id); i >= 0 {
+				return i
+			}
+		}
+	}
+	return 0
+}
+
+func setOf(ids []uint64) map[uint64]bool {
+	set := make(map[uint64]bool, len(ids))
+	for _, id := range ids {
+		set[id] = true
+	}
+	return set
+}

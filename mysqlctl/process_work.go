@@ -1,0 +1,127 @@
+package mysqlctl
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	// startLooks is how often a patient start is looked at before it is ended.
+	startLooks = 20
+	// A mysqld that only waits uses less than this share of a processor, and of bytes a second.
+	busyShare = 0.05
+	busyBytes = 16 << 10
+	// userHZ is that of /proc, the same on every Linux.
+	userHZ = 100
+)
+
+// Work is what a process has done so far, as the kernel counts it.
+type Work struct {
+	CPU   time.Duration
+	Bytes int64 // read from disks and written to them
+}
+
+// WorkOf reads that of a process. What cannot be read is 0.
+func WorkOf(pid int) Work {
+	var w Work
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(f) > 12 {
+		user, _ := strconv.ParseInt(f[11], 10, 64)
+		system, _ := strconv.ParseInt(f[12], 10, 64)
+		w.CPU = time.Duration(user+system) * time.Second / userHZ
+	}
+	io, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	for line := range strings.Lines(string(io)) {
+		if name, value, _ := strings.Cut(strings.TrimSpace(line), ": "); name == "read_bytes" || name == "write_bytes" {
+			n, _ := strconv.ParseInt(value, 10, 64)
+			w.Bytes += n
+		}
+	}
+	return w
+}
+
+// Busy says that a process that had done before at the beginning of d and w at its end did
+// something meanwhile, and not only waited.
+func (w Work) Busy(before Work, d time.Duration) bool {
+	return float64(w.CPU-before.CPU) > busyShare*float64(d) || float64(w.Bytes-before.Bytes) > busyBytes*d.Seconds()
+}
+
+// Starting gives a context for a start of this server, which ends after d. Where it is to be
+// patient it goes on while mysqld does something, and ends when that has done nothing for d:
+// recovery, an upgrade and many tablespaces take as long as they take.
+func (s *Server) Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if !s.cfg.Patient {
+		return context.WithTimeout(ctx, d)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		pid, work, said := s.PID(), WorkOf(s.PID()), fileSize(s.cfg.LogFile)
+		for idle := 0; idle < startLooks; idle++ {
+			if !sleep(ctx, d/startLooks) {
+				return
+			}
+			newPID, now, saying := s.PID(), WorkOf(s.PID()), fileSize(s.cfg.LogFile)
+			if newPID != pid || saying != said || now.Busy(work, d/startLooks) {
+				idle = -1
+			}
+			pid, work, said = newPID, now, saying
+		}
+		cancel(fmt.Errorf("mysqld has done nothing for %s: %w", d, context.DeadlineExceeded))
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+// withWork adds to the progress of a clone what the threads of its session have done.
+func (s *Server) withWork(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
+	if progress == nil {
+		return nil
+	}
+	var done, before time.Duration
+	return func(p CloneProgress) {
+		limited, cancel := context.WithTimeout(ctx, cloneAnswer)
+		defer cancel()
+		now, err := s.workOf(limited, session)
+		switch {
+		case err != nil:
+		case now >= before+workStep:
+			done += now - before
+			before = now
+		case now < before: // some of the threads have ended
+			before = now
+		}
+		p.Work = done
+		progress(p)
+	}
+}
+
+// workOf is the processor time of a session's thread, and of those that it has begun.
+func (s *Server) workOf(ctx context.Context, session uint64) (time.Duration, error) {
+	var sum time.Duration
+	pid := s.PID()
+	err := s.read(ctx, func(rows *sql.Rows) error {
+		sum = 0
+		for rows.Next() {
+			var thread int
+			if err := rows.Scan(&thread); err != nil {
+				return err
+			}
+			text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/schedstat", pid, thread))
+			if errors.Is(err, os.ErrNotExist) { // ended, or a kernel without it
+				continue
+			}
+			ran, _, _ := strings.Cut(string(text), " ")
+			ns, _ := strconv.ParseInt(ran, 10, 64)
+			sum += time.Duration(ns)
+		}
+		return nil
+	}, `SELECT t.THREAD_OS_ID FROM performance_schema.threads t JOIN performance_schema.threads c
+ ON c.THREAD_ID IN (t.THREAD_ID, t.PARENT_THREAD_ID) WHERE c.PROCESSLIST_ID = ? AND t.THREAD_OS_ID IS NOT NULL`, session)
+	return sum, err
+}

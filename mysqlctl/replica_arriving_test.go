@@ -1,0 +1,117 @@
+package mysqlctl_test
+
+import (
+	"io"
+	"net"
+	"strconv"
+	"testing"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+)
+
+// linkTo leads to a server. there carries what is sent to it, back what comes from there.
+func linkTo(t *testing.T, to mysqlctl.Source, there, back func(to, from net.Conn)) mysqlctl.Source {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.3.251:0")
+	must(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	addr := net.JoinHostPort(to.Host, strconv.Itoa(to.Port))
+	go func() {
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer client.Close()
+				server, err := net.Dial("tcp", addr)
+				if err != nil {
+					return
+				}
+				defer server.Close()
+				go func() { there(server, client); _ = server.Close() }()
+				back(client, server)
+			}()
+		}
+	}()
+	to.Host, to.Port = "127.0.3.251", l.Addr().(*net.TCPAddr).Port
+	return to
+}
+
+func copyAll(to, from net.Conn) { _, _ = io.Copy(to, from) }
+
+// A replica that takes in one large event over a slow link is not silent.
+func TestALargeEventArrives(t *testing.T) {
+	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-allowed-packet=1G") })
+	a, b := nodes[0], nodes[1]
+	mysqltest.Primary(t, 0, a)
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
+	a.Exec("CREATE TABLE app.large (v LONGBLOB) ENGINE=BLACKHOLE")
+	const tick, rate = 20 * time.Millisecond, 20 << 20
+	slow := linkTo(t, a.Source(), copyAll, func(client, server net.Conn) {
+		for {
+			if _, err := io.CopyN(client, server, rate/int64(time.Second/tick)); err != nil {
+				return
+			}
+			time.Sleep(tick)
+		}
+	})
+	must(t, b.Follow(ctx, slow, false))
+	mysqltest.CaughtUp(t, a, b)
+	a.Exec("INSERT INTO app.large VALUES (REPEAT('x', 100000000))") // 5 s on this link
+	end := a.MustStatus().Executed
+	var silence time.Duration
+	seen := 0
+	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(100 * time.Millisecond) {
+		st := b.MustStatus()
+		if st.Received.Contains(end) {
+			break
+		}
+		if st.Replica.QueueingGTID != "" {
+			seen++
+			if st.Replica.HeartbeatAge > silence {
+				silence = st.Replica.HeartbeatAge
+			}
+		}
+	}
+	t.Logf("%d looks, %s of silence at most", seen, silence)
+	if seen < 10 || silence > time.Second {
+		t.Errorf("%d looks, %s of silence at most", seen, silence)
+	}
+}
+
+// A source that opens its binary logs one by one sends nothing meanwhile. Its replica waits for it, also for longer
+// than for one that is dead.
+func TestASourceLooksThroughItsLogs(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	a, b := nodes[0], nodes[1]
+	mysqltest.Primary(t, 0, a)
+	ctx := mysqltest.Ctx(t, time.Minute)
+	must(t, a.Insert(ctx, "row"))
+	a.Exec("CREATE USER plain IDENTIFIED BY 'plain'", "GRANT REPLICATION SLAVE ON *.* TO plain")
+	src := a.Source()
+	src.User, src.Password, src.NoTLS = "plain", "plain", true
+	const looking = 9 * time.Second
+	link := linkTo(t, src, func(server, client net.Conn) {
+		for b := make([]byte, 64<<10); ; {
+			n, err := client.Read(b)
+			if n > 4 && b[4] == 0x1e { // COM_BINLOG_DUMP_GTID
+				time.Sleep(looking)
+			}
+			if _, bad := server.Write(b[:n]); bad != nil || err != nil {
+				return
+			}
+		}
+	}, copyAll)
+	must(t, b.Follow(ctx, link, false))
+	end := a.MustStatus().Executed
+	mysqltest.Eventually(t, 30*time.Second, "the replica attaches", func() bool {
+		time.Sleep(100 * time.Millisecond)
+		return b.MustStatus().Executed.Contains(end)
+	})
+	mysqltest.Eventually(t, 5*time.Second, "a dead source is noticed as soon as ever", func() bool {
+		return b.MustStatus().Replica != nil && b.Value("SELECT @@global.replica_net_timeout") == "4"
+	})
+}

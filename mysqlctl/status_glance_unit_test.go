@@ -1,0 +1,46 @@
+package mysqlctl
+
+import (
+	"testing"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+// What transactions come is known from a glance, and nobody waits then. When they stop, or anything else
+// changes, everything has to be read.
+func TestGlanceWith(t *testing.T) {
+	const uuid = "00000000-0000-0000-0000-00000000000a"
+	g := glance{status: Status{Waiting: 2, WaitingFor: time.Second}, at: time.Now(), signs: signs{state: "open", executed: uuid + ":1"}}
+	for _, c := range []struct {
+		what, state, executed string
+		enough                bool
+	}{
+		{"a transaction", "open", uuid + ":1-2", true},
+		{"another one", "open", uuid + ":1-3", true},
+		{"none any more", "open", uuid + ":1-3", false},
+		{"another state", "read-only", uuid + ":1-4", false},
+	} {
+		st, enough := g.with(signs{state: c.state, executed: c.executed}, nil)
+		if enough != c.enough {
+			t.Errorf("%s: a glance is enough: %v", c.what, enough)
+		}
+		if enough && (st.Waiting != 0 || st.WaitingFor != 0 || !st.Executed.Equal(gtid.MustParse(c.executed))) {
+			t.Errorf("%s: %d wait for %s, and %s is executed", c.what, st.Waiting, st.WaitingFor, st.Executed)
+		}
+	}
+}
+
+// A glance never tells of other replicas than were seen last: an acker that is back would seem to be gone.
+func TestGlanceAfterAReplicaCame(t *testing.T) {
+	same := signs{state: "open"}
+	g := glance{at: time.Now(), signs: same}
+	g.sawReplicas(nil)
+	if _, enough := g.with(same, nil); !enough {
+		t.Error("nothing has changed, and a glance is not enough")
+	}
+	g.sawReplicas([]DumpThread{{ReplicaUUID: "b", SemiSync: true}})
+	if st, enough := g.with(same, nil); enough {
+		t.Errorf("a replica has come, and a glance tells of %v", st.DumpThreads)
+	}
+}
