@@ -59,23 +59,28 @@ func ApplyingOf(primary, replica *Report) Applying {
 	return a
 }
 
-// applyMeter measures one replica by its reports.
-type applyMeter struct {
+// ApplyMeter measures one replica, by looks at it.
+type ApplyMeter struct {
 	Applying
 	executed uint64
 	moved    time.Duration // when there was last progress, or nothing to do
+	had      uint64        // the backlog then
+	measured time.Duration // for how long it had enough to do
 }
 
 // rateOver is the time over which the applier's speed is taken.
 const rateOver = 2 * time.Second
 
-func (m *applyMeter) look(now time.Duration, r *Report) {
-	executed, backlog := r.Executed.Count(), r.Received.Minus(r.Executed).Count()
-	if took := (now - m.moved).Seconds(); m.Backlog > 0 && executed > m.executed && took > 0 {
-		m.Rate += min(1, took/rateOver.Seconds()) * (float64(executed-m.executed)/took - m.Rate)
+// Look takes in how many transactions it has executed and how many it has yet to; now is a reading of any
+// clock.
+func (m *ApplyMeter) Look(now time.Duration, executed, backlog uint64, runs bool) {
+	// Only while it had enough to do its speed is seen: else it would seem slow where few write.
+	if took := now - m.moved; executed > m.executed && executed-m.executed < m.had && took > 0 {
+		m.measured += took
+		m.Rate += took.Seconds() / min(m.measured, max(took, rateOver)).Seconds() * (float64(executed-m.executed)/took.Seconds() - m.Rate)
 	}
-	if runs := r.Replica != nil && r.Replica.SQLRunning; backlog == 0 || !runs || executed != m.executed {
-		m.moved = now
+	if backlog == 0 || !runs || executed != m.executed {
+		m.moved, m.had = now, backlog
 	}
 	m.Backlog, m.executed, m.Standing = backlog, executed, now-m.moved
 }
@@ -143,10 +148,10 @@ func (b *Observations) measure(n *seenNode, r *Report) *Report {
 		if r.ServerUUID == b.reign.uuid {
 			b.reign.add(b.clock, r.Executed)
 		}
-		n.applying = applyMeter{}
+		n.applying = ApplyMeter{}
 		return r
 	}
-	n.applying.look(b.clock, r)
+	n.applying.Look(b.clock, r.Executed.Count(), r.Received.Minus(r.Executed).Count(), r.Replica != nil && r.Replica.SQLRunning)
 	n.applying.Missing = 0
 	if last := len(b.reign.marks); last > 0 {
 		n.applying.Missing = b.reign.marks[last-1].set.Minus(r.Executed).Count()

@@ -66,6 +66,19 @@ func TestStuckApplierIsLate(t *testing.T) {
 	}
 }
 
+// An applier that is level now and then, as few write, is not taken for a slow one.
+func TestDrainWhereFewWrite(t *testing.T) {
+	var m ApplyMeter
+	executed := uint64(0)
+	for i := range 200 {
+		executed += 5
+		m.Look(time.Duration(i)*200*time.Millisecond, executed, uint64(i%5), true)
+	}
+	if m.Look(40*time.Second, executed+5, 500, true); m.Drain() > time.Second {
+		t.Errorf("%s for %d transactions at %.0f a second", m.Drain(), m.Backlog, m.Rate)
+	}
+}
+
 // How long it takes to apply all goes by what it lately did in a second.
 func TestDrainIsEstimatedBySpeed(t *testing.T) {
 	f := newFollower()

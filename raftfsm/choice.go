@@ -205,7 +205,7 @@ func (d *decider) sick(x sealed) bool {
 // failed: it could not be promoted in this epoch, and another one is to be tried.
 func (d *decider) failed(x sealed) bool {
 	o := d.v.Node(x.m.ID).last(OpPromote)
-	return o != nil && o.Order.Token.Epoch == d.s.Epoch && o.Failed >= maxPromoteFailures
+	return o != nil && o.Order.Token.Epoch == d.s.Epoch && (o.Failed >= maxPromoteFailures || late(o))
 }
 
 func (d *decider) stays(x sealed) bool { return x.m.ID == d.s.Primary && !d.unwanted(x) }

@@ -82,6 +82,8 @@ type Command struct {
 	Page  *Page `json:"page,omitempty" level:"2"`
 	// Outage is for how many milliseconds nobody took writes before what is settled.
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
+	// Steps are what that time went into.
+	Steps []Step `json:"steps,omitempty" level:"2"`
 	// Level is put in force by level, and by found for a new cluster.
 	Level int `json:"level,omitempty" level:"2"`
 }

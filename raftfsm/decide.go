@@ -50,6 +50,7 @@ func Decide(s State, v View) Decision {
 	case s.Phase == PhaseSettled:
 		d.settled()
 	}
+	d.ask()
 	if len(d.out.Commit) > 0 {
 		d.out.Do = nil // record, then act: what follows is decided on the new state
 	}

@@ -102,11 +102,11 @@ func TestPrimaryNotHeardOfKeepsItsAcks(t *testing.T) {
 	s, v := raised(t)
 	v.Nodes[0].Report.SourceOn, v.Nodes[0].Report.WaitFor = true, 1
 	v.Nodes[1].Detached = 1100 * time.Millisecond
-	v.Nodes[0].Age = 1200 * time.Millisecond
+	v.Nodes[0].Age, v.Nodes[0].Said = 1200*time.Millisecond, 1200*time.Millisecond
 	if d := Decide(s, v); lowersK(d) {
 		t.Fatal("k is lowered")
 	}
-	v.Nodes[0].Age = 100 * time.Millisecond
+	v.Nodes[0].Age, v.Nodes[0].Said = 100*time.Millisecond, 100*time.Millisecond
 	if d := Decide(s, v); !lowersK(d) {
 		t.Fatalf("k is not lowered: %+v", d)
 	}

@@ -25,6 +25,15 @@ type Event struct {
 	Loss bool `json:"loss,omitempty" level:"2"`
 	// Outage is for how many milliseconds nobody took writes before this primary was settled.
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
+	// Steps are what that time went into.
+	Steps []Step `json:"steps,omitempty" level:"2"`
+}
+
+// Step is one on the way to a new primary.
+type Step struct {
+	What string `json:"what"`
+	// After is how many milliseconds nobody had taken writes when it was done.
+	After int64 `json:"after_ms"`
 }
 
 // Outcome is what became of what people asked for. Events of level 1 have none.
@@ -64,7 +73,7 @@ func (e *Event) facts(s *State, c Command) {
 	case CmdRemoveMember, CmdMaintain:
 		e.Node = c.Node
 	case CmdPromote, CmdSettle:
-		e.Node, e.Loss, e.Outage = s.Primary, c.Lossy, c.Outage
+		e.Node, e.Loss, e.Outage, e.Steps = s.Primary, c.Lossy, c.Outage, c.Steps
 	case CmdRequest:
 		if e.Outcome = GivenUp; c.Request != nil {
 			e.Outcome, e.Request, e.Node = Asked, c.Request.Kind, c.Request.Target

@@ -177,7 +177,7 @@ func (d *decider) provenErrant(p, n *NodeView) gtid.Set {
 	switch {
 	case errant.IsEmpty() || p.Seen > n.Seen:
 		return errant
-	case p.Age < n.CheckpointAge:
+	case p.Said < n.CheckpointAge:
 		return errant.Intersect(d.s.Checkpoint(n.ID))
 	}
 	return gtid.Set{}
@@ -201,7 +201,7 @@ func (d *decider) cannotBeServed(p, n *NodeView) string {
 	if !r.refused() || r.Replica.SourceHost != to.MySQLHost || r.Replica.SourcePort != to.MySQLPort {
 		return ""
 	}
-	if n.Refused < p.Age+retryStep {
+	if n.Refused < p.Said+retryStep {
 		d.recheck(retryStep)
 		return ""
 	}

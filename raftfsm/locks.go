@@ -16,6 +16,9 @@ func (d *decider) unlockAll(p *NodeView) {
 	if p.Report == nil || p.Report.Locked == nil {
 		return // not looked at, or by an older agent, which does not know the order
 	}
+	if !slices.ContainsFunc(d.v.Nodes, func(n NodeView) bool { return n.ID != d.s.Primary && n.Report != nil && len(n.Report.Locked) > 0 }) {
+		return
+	}
 	var locked []Account
 	for _, m := range d.s.LogMembers() {
 		user := m.ReplicationUser()

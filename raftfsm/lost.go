@@ -9,10 +9,15 @@ import "time"
 const (
 	// lostLeast is the shortest wait: a report and a source's heartbeat that are lost are sent again in it.
 	lostLeast = 450 * time.Millisecond
+	// lostLook is how often is looked while only a replica's word is missing.
+	lostLook = 20 * time.Millisecond
 	// pausesKnown is how long a host is watched before its pauses are known.
 	pausesKnown = 10 * time.Second
 	// pausesLast is for how long at least a pause is remembered.
 	pausesLast = 5 * time.Minute
+	// upheaval is how long after a change of the primary pauses say nothing of later ones: servers
+	// start, attach and catch up.
+	upheaval = 10 * time.Second
 )
 
 // pauses remembers the longest of late.
@@ -40,6 +45,26 @@ func (p *pauses) longest(now time.Duration) time.Duration {
 	return max(p.newer, p.older)
 }
 
+// notePauses notes how long the agent, and the source it follows, said nothing before this report.
+// Whoever was silent for dead_after was lost, which is not how a busy host behaves.
+func (b *Observations) notePauses(n *seenNode, before, r *Report) {
+	pause := max(n.paused, b.clock-n.heard())
+	n.paused = 0
+	if before == nil || before.Run != r.Run || b.phaseSince > 0 && b.clock-b.phaseSince < upheaval {
+		return
+	}
+	if pause < b.deadAfter {
+		n.pauses.note(b.clock, pause)
+	}
+	was, is := before.Replica, r.Replica
+	if was == nil || is == nil || !was.IORunning || !is.IORunning || was.SourceUUID != is.SourceUUID || was.Silence >= b.deadAfter {
+		return
+	}
+	if is.Silence < was.Silence { // it has ended
+		n.source.note(b.clock, was.Silence)
+	}
+}
+
 // lostAfter is for how long both signs have to last.
 func (d *decider) lostAfter(p *NodeView) time.Duration {
 	if p.Pause == 0 {
@@ -62,5 +87,9 @@ func (d *decider) lost(p *NodeView) bool {
 		d.recheck(wait)
 		return false
 	}
-	return !d.hears(after)
+	silent, heard := d.silence()
+	if heard && silent > after/2 && silent < after { // its next report says more
+		d.recheck(max(after-silent, lostLook))
+	}
+	return !heard || silent >= after
 }

@@ -12,16 +12,12 @@ func (m Member) Maintained() bool { return m.Maintenance != "" }
 
 // HandsOff says that nothing may be asked of a node any more.
 func (s *State) HandsOff(id NodeID) bool {
-	for i := range s.Members {
-		if s.Members[i].ID == id {
-			if !s.Members[i].Maintained() || id == s.Primary {
-				return false
-			}
-			_, acker := s.Acker(id)
-			return !acker
-		}
+	m, ok := s.Member(id)
+	if !ok || !m.Maintained() || id == s.Primary {
+		return false
 	}
-	return false
+	_, acker := s.Acker(id)
+	return !acker
 }
 
 // maintain begins or ends it, as Member says.

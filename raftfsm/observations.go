@@ -23,6 +23,7 @@ type Observations struct {
 	asked      time.Duration // when that request was first seen
 	ackers     []Acker       // of the last view
 	reign      reignLog
+	deadAfter  time.Duration // by the last view's policy
 }
 
 type phaseKey struct {
@@ -34,7 +35,7 @@ type seenNode struct {
 	report     *Report
 	at         time.Duration // when the report came
 	seen       uint64
-	applying   applyMeter
+	applying   ApplyMeter
 	orders     map[Op]*sentOrder
 	attachedAt time.Duration // when it was last seen attached
 	applyingAt time.Duration // when its applier was last seen without an error
@@ -45,7 +46,9 @@ type seenNode struct {
 	failedAt   time.Duration // when that was first seen
 	freeThen   int64
 	refusedAt  time.Duration // when it was first seen to be sent away by its source; 0: it is not
-	pauses     pauses        // between its reports
+	sign       time.Duration // when it last answered a heartbeat of Raft
+	paused     time.Duration // the longest time without a sign since its last report
+	pauses     pauses        // without a sign of it
 	source     pauses        // of the source that it follows
 }
 
@@ -104,12 +107,7 @@ func (b *Observations) Reported(r *Report) (before *Report) {
 	if before == nil || before.Run != r.Run {
 		n.runAt = b.clock
 	}
-	if before != nil && before.Run == r.Run {
-		n.pauses.note(b.clock, b.clock-n.at)
-	}
-	if c := r.Replica; c != nil && c.IORunning {
-		n.source.note(b.clock, c.Silence)
-	}
+	b.notePauses(n, before, r)
 	b.seen++
 	n.report, n.at, n.seen = r, b.clock, b.seen
 	if r.Mysqld != MysqldRunning || r.Replica == nil || r.Replica.SQLError == "" {
@@ -185,7 +183,9 @@ func (b *Observations) View(s *State, servers []RaftServer) View {
 	if request != b.request {
 		b.request, b.asked = request, b.clock
 	}
+	b.Alive(b.self)
 	b.reign.of(s.Primary, s.PrimaryUUID)
+	b.deadAfter = s.Policy.DeadAfter
 	v := View{Self: b.self, Leading: b.clock, PhaseAge: b.clock - b.phaseSince, RequestAge: b.clock - b.asked}
 	v.Nodes = make([]NodeView, 0, len(s.Members))
 	for _, m := range s.Members {
@@ -197,10 +197,11 @@ func (b *Observations) View(s *State, servers []RaftServer) View {
 		}
 		v.Nodes = append(v.Nodes, b.nodeView(m.ID, servers))
 	}
+	heard := s.Primary != "" && v.Node(s.Primary).Report != nil
 	for _, a := range s.Ackers {
 		n := b.node(a.Node)
-		if !slices.Contains(b.ackers, a) {
-			n.attachedAt = b.clock // it has just entered
+		if !heard || !slices.Contains(b.ackers, a) {
+			n.attachedAt = b.clock // nobody has said yet who is attached, or it has just entered
 		}
 		if IsAttached(s, &v, a) {
 			n.attachedAt = b.clock
@@ -215,7 +216,7 @@ func (b *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 	n := b.node(id)
 	nv := NodeView{ID: id, Report: n.report, Age: b.clock, Seen: n.seen, CheckpointAge: time.Hour, Applying: n.applying.Applying}
 	if n.report != nil {
-		nv.Age = b.clock - n.at
+		nv.Age, nv.Said = b.clock-n.heard(), b.clock-n.at
 		nv.Broken, nv.RunFor = n.at-n.applyingAt, b.clock-n.runAt
 	}
 	nv.Pause, nv.SourcePause = n.pauses.longest(b.clock), n.source.longest(b.clock)

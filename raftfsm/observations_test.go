@@ -56,6 +56,30 @@ func TestBoardDropsOvertakenReports(t *testing.T) {
 	}
 }
 
+// Who is attached only the primary's agent says: while that is away nobody counts as detached, and a new
+// coordinator shuts none out that is between two connections when it is back.
+func TestNobodyIsDetachedWhileThePrimaryIsSilent(t *testing.T) {
+	var now time.Duration
+	b := NewObservations("b", now)
+	s := boardState()
+	look := func(d time.Duration) time.Duration {
+		var v View
+		for range int(d / (100 * time.Millisecond)) {
+			now += 100 * time.Millisecond
+			b.Tick(now)
+			v = b.View(&s, nil)
+		}
+		return v.Node("b").Detached
+	}
+	if d := look(5 * time.Second); d != 0 {
+		t.Errorf("nothing is heard of the primary, and b is detached for %s", d)
+	}
+	b.Reported(&Report{Node: "a", Run: "r", Seq: 1, Mysqld: MysqldRunning})
+	if d := look(time.Second); d != time.Second {
+		t.Errorf("the primary has said for 1 s that b is not attached: %s", d)
+	}
+}
+
 func TestBoardCountsDetachment(t *testing.T) {
 	var now time.Duration
 	b := NewObservations("a", now)

@@ -107,7 +107,7 @@ func TestCannotBeServed(t *testing.T) {
 			tc.change(p, r)
 			v.Nodes[2].Refused = time.Second
 			if p.Seq == 1 {
-				v.Nodes[0].Age = time.Second
+				v.Nodes[0].Said = time.Second
 			}
 			d := &decider{s: &s, v: &v}
 			if why := d.cannotBeServed(&v.Nodes[0], &v.Nodes[2]); (why != "") != tc.want {

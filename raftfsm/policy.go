@@ -39,6 +39,8 @@ const (
 	AcksByMysqld AcksBy = "mysqld"
 	// AcksByAgent is the agent beside it, which needs a fraction of the syncs.
 	AcksByAgent AcksBy = "agent"
+	// AcksByAuto is the agent where its host's disk takes long to sync.
+	AcksByAuto AcksBy = "auto"
 )
 
 // defaultMaxTakeover is MaxTakeover where nobody has said anything.
@@ -75,7 +77,7 @@ type Policy struct {
 	Paused      bool `json:"paused,omitempty"` // opens no Revoke; leases go on
 	// CompressLog has the binary logs compressed where no server's configuration says anything.
 	CompressLog bool `json:"compress_log,omitempty" level:"2"`
-	// AcksBy is empty for AcksByMysqld.
+	// AcksBy is empty for AcksByMysqld, which it was before it could be chosen.
 	AcksBy AcksBy `json:"acks_by,omitempty" level:"2"`
 	// MaxTakeover is how long a replica whose agent acknowledges may come to need to take over: writers
 	// are slowed down before. 0: the default.
@@ -104,6 +106,7 @@ func DefaultPolicy() Policy {
 		RebuildBroken:   10 * time.Minute,
 		MaxRebuilds:     2,
 		CompressLog:     true,
+		AcksBy:          AcksByAuto,
 	}
 }
 
@@ -187,10 +190,10 @@ var PolicyFields = []PolicyField{
 		switch a := AcksBy(v); a {
 		case AcksByMysqld:
 			p.AcksBy = ""
-		case AcksByAgent:
+		case AcksByAgent, AcksByAuto:
 			p.AcksBy = a
 		default:
-			return fmt.Errorf("%q is neither %s nor %s", v, AcksByMysqld, AcksByAgent)
+			return fmt.Errorf("%q is none of %s, %s, %s", v, AcksByMysqld, AcksByAgent, AcksByAuto)
 		}
 		return nil
 	}},

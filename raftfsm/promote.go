@@ -12,7 +12,7 @@ func (d *decider) open() {
 		d.revoke(p, why)
 		return
 	}
-	opened := carriedOut(d.give(Order{To: d.s.Primary, Op: OpPromote, K: d.s.K})) != nil
+	opened := carriedOut(d.give(Order{To: d.s.Primary, Op: OpPromote, K: d.s.K, Await: d.awaited()})) != nil
 	d.followAll()
 	if !opened {
 		d.why("opening %s for epoch %d%s", d.name(d.s.Primary), d.s.Epoch, lastError(p.last(OpPromote)))
@@ -54,7 +54,7 @@ func (d *decider) promotedDied(p *NodeView) string {
 		return mysqldGone + name + " hangs while it is being promoted"
 	case opened && d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.SuperReadOnly:
 		return name + " is read-only: its agent fenced it"
-	case mine && !o.Flight && o.Failed >= maxPromoteFailures:
+	case mine && !o.Flight && (o.Failed >= maxPromoteFailures || late(o)):
 		return name + " could not be promoted" + lastError(o)
 	}
 	if d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch {
@@ -186,7 +186,7 @@ func (d *decider) writesWait(have, k int) {
 // lowered: the ackers of one that has just died are detached too, and with k = 0
 // nobody could succeed it.
 func (d *decider) leased(p *NodeView) bool {
-	return d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.LeaseEpoch == d.s.Epoch && p.Age <= d.s.Policy.AcksShort/2
+	return d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.LeaseEpoch == d.s.Epoch && p.Said <= d.s.Policy.AcksShort/2
 }
 
 func lastError(o *OrderView) string {

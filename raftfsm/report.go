@@ -225,7 +225,7 @@ type Report struct {
 	Level        int         `json:"level,omitempty"` // the highest that it understands (level.go); 0 is 1
 	Mysqld       MysqldState `json:"mysqld"`
 	MysqldErr    string      `json:"mysqld_err,omitempty"` // why it is down or hung
-	// HungFor is for how long mysqld has not answered.
+	// HungFor is for how long mysqld has not answered, or has been starting.
 	HungFor time.Duration `json:"hung_for,omitempty"`
 	// ClusterOnDisk is the cluster id that the data name, if any.
 	ClusterOnDisk string `json:"cluster_on_disk,omitempty"`
@@ -377,4 +377,6 @@ type Grant struct {
 	// Reader is how long the node may hold the address of the readers; 0: it may
 	// not. No decision rests on it.
 	Reader time.Duration `json:"reader,omitempty"`
+	// Rest is when the next report is due if there is no news; 0: as usual.
+	Rest time.Duration `json:"rest,omitempty"`
 }

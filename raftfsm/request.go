@@ -359,6 +359,11 @@ func (d *decider) giveUp(p *NodeView) string {
 	if no := d.unfit(r.Target); no.Code != "" && no.Code != CodeBehind && !(no.Code == CodeSilent && unheard) {
 		return no.Text
 	}
+	for _, id := range r.Chain { // nobody can tell it any more to acknowledge to the target
+		if n := d.v.Node(id); !unheard && n.Age > d.s.Policy.DeadAfter {
+			return d.name(id) + ", which was to follow " + d.name(r.Target) + ", does not answer"
+		}
+	}
 	stay := 0
 	for _, a := range d.attached() {
 		if !d.chained(a.Node) {
@@ -374,40 +379,6 @@ func (d *decider) giveUp(p *NodeView) string {
 		return "the number of acks is being changed"
 	}
 	return ""
-}
-
-// handOver is the first step of closing an epoch for a switchover while the
-// primary lives: it alone is asked, gently, and may decline. The answer is its
-// final position. done: nothing else is to be done now.
-func (d *decider) handOver() (sealed *Answer, done bool) {
-	r, p := d.s.Request, d.v.Node(d.s.Primary)
-	if r == nil || r.Kind != RequestSwitchover && r.Kind != RequestHandBack {
-		return nil, false
-	}
-	o := Order{To: d.s.Primary, Op: OpSeal, Gentle: true, EndBlockers: r.EndBlockers}
-	last := p.last(OpSeal).given(d.s)
-	if last != nil && last.Order.Gentle {
-		switch {
-		case carriedOut(last) != nil:
-			return last.Answer, false
-		case last.Answer != nil && last.Answer.Code != CodeUnreachable && last.Answer.Code != CodeStaleToken:
-			d.commit(Command{Kind: CmdResume, Epoch: d.s.Epoch, Why: last.Answer.Err})
-			return nil, true
-		case last.Answer != nil || !last.Flight:
-			return nil, false // it is lost: the ordinary way
-		}
-	}
-	if !d.fresh(p) || p.Report.Mysqld != MysqldRunning || last != nil && !last.Order.Gentle {
-		return nil, false
-	}
-	d.give(o)
-	to := d.name(r.Target)
-	if d.s.handsBack() {
-		to = d.s.Former.Address()
-	}
-	d.why("%s is being made read-only to hand over to %s", d.name(d.s.Primary), to)
-	d.recheck(retryStep)
-	return nil, true
 }
 
 // lossAllowed says that the epoch may be succeeded without being closed, as a

@@ -102,6 +102,10 @@ func (d *decider) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 		case m.ID == d.s.Primary:
 			ask = d.v.Node(m.ID).last(OpSeal).Order
 		case m.ID == d.target():
+			if a := d.levelWith(m, handed); a != nil {
+				f = append(f, sealed{m: m, a: a, age: d.v.Node(d.s.Primary).last(OpSeal).Age})
+				continue
+			}
 			ask.Await = handed.Position()
 		case d.isChained(m.ID):
 			continue // it acknowledges the target's commits already
@@ -422,7 +426,7 @@ func (d *decider) allOthers(primary NodeID, executed gtid.Set, f []sealed) []Ack
 // it again, and acknowledge its commits without having been sealed: they were
 // told to follow it in an earlier reign, or for a switchover, and have not been
 // reached since. Their acknowledgements count on the server, so they count in
-// need, until they are excluded. A primary does not follow.
+// need, until they are excluded. A primary does not follow, once it is known to have opened.
 func (d *decider) unsealed(candidate NodeID, f []sealed) []Acker {
 	reigned := func(r EpochRecord) bool { return r.Primary == candidate }
 	if !slices.ContainsFunc(d.s.History, reigned) && len(d.s.History) < maxHistory && !slices.Contains(d.s.Targets, candidate) {
@@ -435,11 +439,16 @@ func (d *decider) unsealed(candidate NodeID, f []sealed) []Acker {
 		if r := d.v.Node(m.ID).Report; r != nil && r.ServerUUID != "" {
 			uuid = r.ServerUUID
 		}
-		if m.ID != candidate && m.ID != d.s.Primary && uuid != "" && !leased && !slices.Contains(ids(f), m.ID) {
+		if m.ID != candidate && (m.ID != d.s.Primary || !d.s.settled()) && uuid != "" && !leased && !slices.Contains(ids(f), m.ID) {
 			out = append(out, Acker{Node: m.ID, ServerUUID: uuid})
 		}
 	}
 	return out
+}
+
+// settled says that the primary of this epoch is known to have served.
+func (s *State) settled() bool {
+	return slices.ContainsFunc(s.Events, func(e Event) bool { return e.Kind == CmdSettle && e.Epoch == s.Epoch })
 }
 
 func (d *decider) missing(f []sealed) []NodeID {

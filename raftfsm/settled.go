@@ -133,16 +133,22 @@ func (d *decider) mayBeTold(n *NodeView) bool {
 
 // hears says that some acker has received something from the primary within that time.
 func (d *decider) hears(within time.Duration) bool {
+	silent, heard := d.silence()
+	return heard && silent < within
+}
+
+// silence is for how long no acker that is heard of has received anything from the primary; none may be.
+func (d *decider) silence() (shortest time.Duration, heard bool) {
 	for _, a := range d.s.Ackers {
 		n := d.v.Node(a.Node)
 		if !d.fresh(n) {
 			continue
 		}
-		if r := n.Report.Replica; r != nil && r.IORunning && r.SourceUUID == d.s.PrimaryUUID && r.Silence < within {
-			return true
+		if r := n.Report.Replica; r != nil && r.IORunning && r.SourceUUID == d.s.PrimaryUUID && (!heard || r.Silence < shortest) {
+			shortest, heard = r.Silence, true
 		}
 	}
-	return false
+	return shortest, heard
 }
 
 // closable says that enough ackers are heard of to close the epoch without the
@@ -177,7 +183,8 @@ func (d *decider) describe() bool {
 	return false
 }
 
-// checkpoints records how far the members have come, now and then.
+// checkpoints records how far the members have come, now and then: what is not recorded yet. Sets may
+// have 100 kB, and Raft keeps thousands of commands.
 func (d *decider) checkpoints() bool {
 	var ps []Checkpoint
 	for _, m := range d.s.DataMembers() {
@@ -188,8 +195,8 @@ func (d *decider) checkpoints() bool {
 		if _, leased := d.s.Rebuild(m.ID); leased {
 			continue
 		}
-		if set := n.Report.Executed; !d.s.Checkpoint(m.ID).Contains(set) {
-			ps = append(ps, Checkpoint{Node: m.ID, Set: set})
+		if more := n.Report.Executed.Minus(d.s.Checkpoint(m.ID)); !more.IsEmpty() {
+			ps = append(ps, Checkpoint{Node: m.ID, Set: more})
 		}
 	}
 	if len(ps) == 0 {

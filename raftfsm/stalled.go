@@ -17,7 +17,7 @@ func (d *decider) stalled() bool {
 	var since []time.Duration
 	for _, a := range d.attached() {
 		if n := d.v.Node(a.Node); n.Report != nil && n.Report.Replica != nil && n.Report.Replica.Progress > 0 {
-			since = append(since, n.Report.Replica.Progress+n.Age)
+			since = append(since, n.Report.Replica.Progress+n.Said)
 		}
 	}
 	if slices.Sort(since); len(since) >= d.s.K {

@@ -232,8 +232,8 @@ func (s *State) DataMembers() []Member {
 // in State (not of those alive) that hold the log and are to stay.
 func (s *State) KPolicy() int {
 	n := 0
-	for _, m := range s.LogMembers() {
-		if !m.Leaving && (!m.Follower && !m.Maintained() || m.ID == s.Primary) {
+	for _, m := range s.Members {
+		if m.HoldsLog() && !m.Leaving && (!m.Follower && !m.Maintained() || m.ID == s.Primary) {
 			n++
 		}
 	}

@@ -1,6 +1,9 @@
 package raftfsm
 
-import "time"
+import (
+	"sort"
+	"time"
+)
 
 // View is what a coordinator sees: observations with ages on its own clock
 // (from which its own pauses are taken), never a foreign wall clock.
@@ -19,11 +22,12 @@ type View struct {
 type NodeView struct {
 	ID     NodeID
 	Report *Report       // the last one; nil: none since this coordinator leads
-	Age    time.Duration // of the last report; without one, since this coordinator leads
+	Age    time.Duration // since it was last heard of; without a report, since this coordinator leads
+	Said   time.Duration // since its last report came: how old all is that is known of its mysqld
 	// Seen is the report's place in the order in which reports and answers
 	// came, so that two can be compared ("read after").
 	Seen uint64
-	// Pause is the longest time between two of its reports of late, SourcePause that for which its source
+	// Pause is the longest time for which nothing was heard of it of late, SourcePause that for which its source
 	// has sent it nothing; 0: not known yet.
 	Pause, SourcePause time.Duration
 	// Detached is for how long the primary has not had the node attached as an
@@ -61,6 +65,10 @@ type OrderView struct {
 
 // Node gives the view of one node; never nil.
 func (v *View) Node(id NodeID) *NodeView {
+	// As a rule they stand in the order of the members. A search by index copies none of them.
+	if i := sort.Search(len(v.Nodes), func(i int) bool { return v.Nodes[i].ID >= id }); i < len(v.Nodes) && v.Nodes[i].ID == id {
+		return &v.Nodes[i]
+	}
 	for i := range v.Nodes {
 		if v.Nodes[i].ID == id {
 			return &v.Nodes[i]
@@ -91,6 +99,8 @@ type Decision struct {
 	// is then decided anew: a decision has one or the other.
 	Commit []Command
 	Do     []Order
+	// Ask are the nodes that are to look at their mysqld and report at once.
+	Ask []NodeID
 	// Handover asks to hand Raft leadership to this node.
 	Handover NodeID
 	// Recheck is when time alone may change the decision; 0: only events can.

@@ -95,7 +95,7 @@ func (d *decider) fillGaps(p *NodeView) {
 	var gaps gtid.Set
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)
-		if _, leased := d.s.Rebuild(m.ID); m.ID == d.s.Primary || leased || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || d.twin(m.ID) {
+		if _, leased := d.s.Rebuild(m.ID); m.ID == d.s.Primary || leased || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.Void.IsEmpty() || d.twin(m.ID) {
 			continue
 		}
 		void := n.Report.Void.Only(n.Report.ServerUUID)

@@ -40,7 +40,8 @@ func (d *decider) keepLog(m Member) {
 	a, acker := d.s.Acker(m.ID)
 	acker = acker && a.ServerUUID == n.Report.ServerUUID
 	strange := !acker && d.s.Phase == PhaseSettled && !d.provenErrant(d.v.Node(d.s.Primary), n).IsEmpty()
-	if d.follows(n.Report, acker) && !strange {
+	full := !acker && Says(n.Report, ProblemWitnessFull) // it begins a new log when it attaches
+	if d.follows(n.Report, acker) && !strange && !full {
 		return
 	}
 	o := Order{To: m.ID, Op: OpFollow, Source: d.source(m), Keep: d.s.Floor, Discard: strange}

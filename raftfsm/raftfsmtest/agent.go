@@ -38,6 +38,10 @@ type Agent struct {
 
 	run      int
 	seq      uint64
+	sent     *raftfsm.Report // the last one
+	rest     int64           // when the next is due after it, if there is no news
+	due      int64           // when the next is due
+	alert    int64           // until when there is no rest
 	upSince  int64
 	armed    bool
 	declined raftfsm.Token // of the last gentle seal that was
@@ -78,7 +82,7 @@ func (a *Agent) start() {
 	a.ordered = false
 	a.run++
 	a.declined = raftfsm.Token{}
-	a.seq, a.upSince = 0, a.w.now
+	a.seq, a.upSince, a.rest, a.sent, a.alert = 0, a.w.now, 0, nil, 0
 	if a.md != nil && a.md.keeps != nil {
 		a.md.start()
 	} else if a.md != nil && a.md.up {
@@ -111,8 +115,26 @@ func (a *Agent) beat(run int) {
 	if !a.up || a.run != run {
 		return
 	}
+	last, next := a.sent, int64(200)
 	a.report(nil)
-	a.w.after(a.w.jitter(190, 210), func() { a.beat(run) })
+	if last != nil && a.w.now > a.alert && !a.sent.IsNews(last) {
+		next = max(next, a.rest)
+	}
+	due := a.w.now + a.w.jitter(next-10, next+10)
+	a.due = due
+	a.w.after(due-a.w.now, func() {
+		if a.due == due { // it was not asked
+			a.beat(run)
+		}
+	})
+}
+
+// ask has it report at once, and often for a while.
+func (a *Agent) ask() {
+	if a.up {
+		a.alert = a.w.now + 1000
+		a.beat(a.run)
+	}
 }
 
 // tend fences and supervises.
@@ -227,6 +249,7 @@ func (a *Agent) makeReport() *raftfsm.Report {
 // report sends a report; then gets its grant, or ok=false.
 func (a *Agent) report(then func(g raftfsm.Grant, ok bool)) {
 	r, at, run := a.makeReport(), a.w.now, a.run
+	a.sent = r
 	a.w.sendReport(a, r, func(g raftfsm.Grant, ok bool) {
 		if a.run != run || !a.up {
 			return
@@ -238,6 +261,7 @@ func (a *Agent) report(then func(g raftfsm.Grant, ok bool)) {
 			at = a.w.now
 		}
 		if ok {
+			a.rest = g.Rest.Milliseconds()
 			a.take(g, at)
 		}
 		if then != nil {
@@ -388,36 +412,7 @@ func (t *task) carryOut() {
 			}, t.failed("not drained"))
 		})
 	case raftfsm.OpPromote:
-		alive(func() {
-			m.setAcks(o.K)
-			open := func() {
-				if !m.usable() || a.leaseHeld() != o.Token.Epoch && !a.w.Mutant("no-grant") {
-					t.fail(raftfsm.CodeNoGrant, "no lease")
-					return
-				}
-				a.armed = true
-				m.sro = false
-				a.w.opened(a, o.Token.Epoch)
-				t.position(true)
-				t.ok()
-				a.tidy(o.Token)
-			}
-			if a.w.Mutant("no-grant") {
-				open()
-				return
-			}
-			a.report(func(g raftfsm.Grant, ok bool) {
-				if t.dead {
-					return
-				}
-				if !ok || g.Primary != a.id || g.Epoch != o.Token.Epoch || g.Lease <= 0 {
-					t.fail(raftfsm.CodeNoGrant, "no lease")
-					return
-				}
-				t.later(open)
-			})
-			t.a.w.after(2000, func() { t.failIf("no answer to the report") })
-		})
+		alive(func() { t.level(func() { t.promote() }) })
 	case raftfsm.OpBarrier:
 		alive(func() { t.barrier() })
 	case raftfsm.OpFollow:
@@ -503,6 +498,59 @@ func (t *task) carryOut() {
 	default:
 		panic("unknown op " + o.Op)
 	}
+}
+
+// level has the target of a switchover execute the rest, and receive no more, before it opens.
+func (t *task) level(then func()) {
+	m := t.a.md
+	if t.order.Await.IsEmpty() || t.a.w.Mutant("opens-early") {
+		then()
+		return
+	}
+	t.wait(1000, func() bool { return !m.usable() || m.executed.Contains(t.order.Await) }, func() {
+		if !m.usable() {
+			t.fail(raftfsm.CodeFailed, "mysqld died")
+			return
+		}
+		if !m.io {
+			then()
+			return
+		}
+		m.stopIO()
+		t.later(then)
+	}, func() { t.fail(raftfsm.CodeBehind, "it lacks the last rows") })
+}
+
+func (t *task) promote() {
+	a, m, o := t.a, t.a.md, t.order
+	m.setAcks(o.K)
+	open := func() {
+		if !m.usable() || a.leaseHeld() != o.Token.Epoch && !a.w.Mutant("no-grant") {
+			t.fail(raftfsm.CodeNoGrant, "no lease")
+			return
+		}
+		a.armed = true
+		m.sro = false
+		a.w.opened(a, o.Token.Epoch)
+		t.position(true)
+		t.ok()
+		a.tidy(o.Token)
+	}
+	if a.w.Mutant("no-grant") {
+		open()
+		return
+	}
+	a.report(func(g raftfsm.Grant, ok bool) {
+		if t.dead {
+			return
+		}
+		if !ok || g.Primary != a.id || g.Epoch != o.Token.Epoch || g.Lease <= 0 {
+			t.fail(raftfsm.CodeNoGrant, "no lease")
+			return
+		}
+		t.later(open)
+	})
+	t.a.w.after(2000, func() { t.failIf("no answer to the report") })
 }
 
 func (t *task) failIf(why string) {

@@ -49,7 +49,7 @@ var mutants = []mutant{
 	}},
 	{name: "A' and k' recorded after opening", profile: "double", changes: []change{ // k' = 1 stands there until they are counted
 		{"revoke.go", "if k == 0 && d.s.K > 0 && d.s.KPolicy() > 0 && d.s.Policy.Availability == Strict {", "if k == 0 && d.s.KPolicy() > 0 {"},
-		{"promote.go", "Op: OpPromote, K: d.s.K}", "Op: OpPromote, K: func() (n int) {\n		for _, a := range d.s.Ackers {\n			if d.fresh(d.v.Node(a.Node)) {\n				n++\n			}\n		}\n		return min(n, d.s.K)\n	}()}"},
+		{"promote.go", "Op: OpPromote, K: d.s.K,", "Op: OpPromote, K: func() (n int) {\n		for _, a := range d.s.Ackers {\n			if d.fresh(d.v.Node(a.Node)) {\n				n++\n			}\n		}\n		return min(n, d.s.K)\n	}(),"},
 	}},
 	{name: "members not sealed are not counted", profile: "agents", changes: []change{
 		{"revoke.go", "	for _, a := range d.unsealed(c.m.ID, f) {", "	for _, a := range d.unsealed(c.m.ID, f)[:0] {"}}},
@@ -113,6 +113,7 @@ var mutants = []mutant{
 
 	// R8, grants.
 	{name: "read-only off without a grant", agents: "no-grant", profile: "late"},
+	{name: "a switchover's target opens before it has the last rows", agents: "opens-early"},
 	{name: "lease counted from the grant's receipt", agents: "lease-from-receipt", profile: "agents"},
 
 	// R9, the cut.
@@ -182,19 +183,23 @@ func TestMutants(t *testing.T) {
 			args := []string{"-test.run", "TestSim$", "-test.timeout", "1h", fmt.Sprintf("-sim.runs=%d", *runMutants), "-sim.safety", "-sim.shrink=0",
 				"-sim.profile=" + m.profile, "-sim.mutant=" + m.agents, fmt.Sprintf("-sim.blunt=%t", *simBlunt)}
 			out, err := exec.Command(binary, args...).CombinedOutput()
-			if err == nil {
-				t.Fatalf("not caught within %d seeds", *runMutants)
-			}
 			hit := seedLine.FindStringSubmatch(string(out))
-			if hit == nil || !strings.Contains(hit[0], "unsafe") {
+			schedules := schedulesOf(t, m)
+			switch {
+			case err == nil && len(schedules) == 0:
+				t.Fatalf("not caught within %d seeds", *runMutants)
+			case err == nil:
+				t.Logf("%d seeds of %s do not catch it, its schedule does", *runMutants, cmp.Or(m.profile, "all"))
+			case hit == nil || !strings.Contains(hit[0], "unsafe"):
 				t.Fatalf("it failed in another way:\n%s", out)
+			default:
+				what := hit[3]
+				if v := violated.FindStringSubmatch(hit[0]); v != nil {
+					what = v[1]
+				}
+				t.Logf("%5s seeds of %-8s %4.0f s  %s", hit[1], cmp.Or(m.profile, "all"), time.Since(began).Seconds(), what)
 			}
-			what := hit[3]
-			if v := violated.FindStringSubmatch(hit[0]); v != nil {
-				what = v[1]
-			}
-			t.Logf("%5s seeds of %-8s %4.0f s  %s", hit[1], cmp.Or(m.profile, "all"), time.Since(began).Seconds(), what)
-			for _, file := range schedulesOf(t, m) {
+			for _, file := range schedules {
 				args := []string{"-test.run", "TestSchedules/^" + file + "$", "-sim.safety"}
 				if out, err := exec.Command(binary, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "unsafe") {
 					t.Errorf("its schedule %s does no harm any more: write another\n%s", file, out)

@@ -3,6 +3,7 @@ package raftfsmtest
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -345,13 +346,12 @@ func (m *Mysqld) engine(t *Txn) {
 	}
 	m.rows[t.key] = t
 	m.executed = m.executed.Union(t.set)
-	var who string
-	if n, _ := fmt.Sscanf(t.Body, "account %s", &who); n == 1 {
+	if who, ok := strings.CutPrefix(t.Body, "account "); ok {
 		if _, there := m.accounts[raftfsm.NodeID(who)]; !there {
 			m.accounts[raftfsm.NodeID(who)] = true
 		}
 	}
-	if n, _ := fmt.Sscanf(t.Body, "unlock %s", &who); n == 1 {
+	if who, ok := strings.CutPrefix(t.Body, "unlock "); ok {
 		m.accounts[raftfsm.NodeID(who)] = true
 	}
 	if t.Body == "schema" {

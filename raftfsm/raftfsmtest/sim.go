@@ -65,6 +65,9 @@ func (s *Sim) Play(safetyOnly bool) error {
 	}
 	s.clients()
 	if !s.s.Early {
+		for all := len(s.s.Nodes) + len(s.s.Witness); len(w.machine.State.Members) < all && w.now < 10000; {
+			w.Run(100)
+		}
 		if err := s.settle("at first", 60000); err != nil {
 			return err
 		}

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -45,20 +44,15 @@ func play(s *Schedule) (err error) {
 	return sim.Play(*simSafety)
 }
 
-// simMost is how long the 1,000 seeds of make test may take on a machine with two
-// processors or more that does nothing else. Others' work makes them take longer, but
-// hardly any more processor time: that is what is compared, shared out over the
-// processors.
-const simMost = 20 * time.Second
+// simMost is how many bytes a seed of make test may allocate on average. That tells, as processor
+// time does, whether decisions have become costly, and it is the same on every machine.
+const simMost = 13 << 20
 
-// processorTime is what this process has used so far.
-func processorTime(t *testing.T) time.Duration {
-	t.Helper()
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+// allocated is how many bytes this process has allocated so far.
+func allocated() uint64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.TotalAlloc
 }
 
 // TestSim plays seeds: faults with the checkers at every step, then all is healed
@@ -78,7 +72,7 @@ func TestSim(t *testing.T) {
 		from, runs = *simSeed, 1
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // much of it is waste at once
-	began, used := time.Now(), processorTime(t)
+	began, before := time.Now(), allocated()
 	type failure struct {
 		s       Schedule
 		profile string
@@ -117,12 +111,11 @@ func TestSim(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	used = processorTime(t) - used
-	share := used / time.Duration(runtime.GOMAXPROCS(0))
-	t.Logf("%d seeds: %.1f s, %.1f s of processor time, %.1f s for each processor", done.Load(), time.Since(began).Seconds(), used.Seconds(), share.Seconds())
+	each := (allocated() - before) / max(done.Load(), 1)
+	t.Logf("%d seeds: %.1f s, %d kB allocated for each", done.Load(), time.Since(began).Seconds(), each>>10)
 	standard := *simRuns == 0 && *simSeed == 0 && *simProfile == "" && *simMutant == "" && !*simTrace
-	if standard && !raceEnabled && runtime.GOMAXPROCS(0) > 1 && share > simMost {
-		t.Errorf("the seeds of make test take too long: %.1f s for each of %d processors, at most %s", share.Seconds(), runtime.GOMAXPROCS(0), simMost)
+	if standard && !raceEnabled && each > simMost {
+		t.Errorf("the seeds of make test cost too much: %d kB allocated for each, at most %d", each>>10, simMost>>10)
 	}
 	slices.SortFunc(failures, func(a, b failure) int { return cmp.Compare(a.s.Seed, b.s.Seed) })
 	for i, f := range failures {

@@ -347,7 +347,10 @@ func (w *World) Lead(id raftfsm.NodeID) {
 	w.leader, w.lastWhy = c, ""
 	w.spread()
 	w.say("coordinator %s", id)
-	w.as(w.agentOf(id), func() { w.loop(c) })
+	w.as(w.agentOf(id), func() {
+		w.loop(c)
+		w.beats(c)
+	})
 	for _, o := range w.order {
 		w.tell(w.agentOf(o), 0, func() {
 			if a := w.agents[o]; a.up {
@@ -547,6 +550,9 @@ func (w *World) decide(c *coord) {
 		}
 		return
 	}
+	for _, id := range d.Ask {
+		w.ask(c, id)
+	}
 	for _, o := range d.Do {
 		w.send(c, o)
 	}
@@ -709,6 +715,7 @@ func (w *World) sendReport(a *Agent, r *raftfsm.Report, then func(raftfsm.Grant,
 			return
 		}
 		g := raftfsm.GrantFor(&w.machine.State, r.Node)
+		g.Rest = c.board.Rest(&w.machine.State, r.Node)
 		f := w.fate("grant", "any", a.id)
 		w.tell(w.agentOf(a.id), w.transit()+f.late, func() {
 			if w.passes(c.id, a.id) && !f.lost {
@@ -716,6 +723,36 @@ func (w *World) sendReport(a *Agent, r *raftfsm.Report, then func(raftfsm.Grant,
 			}
 		})
 	})
+}
+
+// ask has a node report at once.
+func (w *World) ask(c *coord, id raftfsm.NodeID) {
+	if a := w.agents[id]; a != nil && w.passes(c.id, id) {
+		w.tell(w.agentOf(id), w.transit(), a.ask)
+	}
+}
+
+// beats are the heartbeats of Raft, by which a leader knows who is there.
+func (w *World) beats(c *coord) {
+	if c.state != nil || c.gone(w) {
+		return
+	}
+	for _, id := range w.order {
+		a := w.agents[id]
+		if id == c.id || !w.linked(c.id, id) {
+			continue
+		}
+		w.tell(w.agentOf(id), w.transit(), func() {
+			if a.up {
+				w.tell(w.agentOf(c.id), w.transit(), func() {
+					if !c.gone(w) {
+						c.tick(w).Alive(id)
+					}
+				})
+			}
+		})
+	}
+	w.after(200, func() { w.beats(c) })
 }
 
 func (w *World) kickOn(c *coord, r *raftfsm.Report) {
@@ -886,6 +923,12 @@ func (w *World) checkAcknowledged(r *Row, m *Mysqld) {
 func (w *World) opened(a *Agent, epoch uint64) {
 	if s := &w.machine.State; s.Epoch > epoch && w.now > a.proven {
 		w.violate("S6: %s was opened for epoch %d, %d ms after epoch %d had begun", a.id, epoch, w.now-w.promotedAt, s.Epoch)
+	} else if s.Epoch == epoch {
+		for _, r := range w.rows {
+			if r.OK && !a.md.holds(r) {
+				w.violate("S2: %s was acknowledged by %s and is not on %s, opened in epoch %d", r.Body, r.Node, a.id, epoch)
+			}
+		}
 	}
 }
 
@@ -934,7 +977,7 @@ func (w *World) checkApplied(before *raftfsm.State, c raftfsm.Command, r raftfsm
 		}
 	}
 	for _, r := range w.rows {
-		if r.OK && !m.holds(r) {
+		if r.OK && !m.holds(r) && !c.Floor.Contains(r.t.set) { // else it is looked at when that opens
 			w.violate("S2: %s was acknowledged by %s and is not on %s, promoted in epoch %d", r.Body, r.Node, m.node, s.Epoch)
 		}
 	}
