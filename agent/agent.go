@@ -51,6 +51,7 @@ type nodeSide interface {
 	Report() raftfsm.Report
 	Reigns() bool
 	Trigger()
+	Alert()
 	EndForGood(ctx context.Context) error
 	Close() error
 }
@@ -205,6 +206,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	}
 	undo = append(undo, func() { a.bounded(a.raft.Shutdown) })
 	a.coord = a.newCoordinator()
+	a.raft.OnAnswer(func(id string) { a.coord.Alive(raftfsm.NodeID(id)) })
 	a.openHooks()
 
 	undo = append(undo, a.serveLocal())
@@ -220,6 +222,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 	group.Go(func() error { return a.runVIP(gctx) })
 	group.Go(func() error { return a.runHooks(gctx) })
 	group.Go(func() error { a.watchServed(gctx); return nil })
+	group.Go(func() error { a.shareConnected(gctx); return nil })
 	group.Go(func() error { return a.serveOutsiders(gctx) })
 	group.Go(func() error { a.tellPeople(gctx); return nil })
 	group.Go(func() error { a.keepBackups(gctx); return nil })
@@ -408,7 +411,7 @@ func (a *Agent) peers() []string {
 // newCoordinator wires a coordinator to Raft and to the orders' way out.
 func (a *Agent) newCoordinator() *coordinator.Coordinator {
 	return coordinator.New(coordinator.Config{Self: a.id, FSM: a.fsm, Raft: a.raft, Servers: a.raftServers, Change: a.changeVoters,
-		Order: a.sendOrder, Answers: a.answers, Twin: a.twin, Log: a.log, Now: time.Now, Step: a.Step, Changed: a.changed})
+		Order: a.sendOrder, Answers: a.answers, News: a.askNews, Twin: a.twin, Log: a.log, Now: time.Now, Step: a.Step, Changed: a.changed})
 }
 
 // coordinate coordinates whenever this node leads.

@@ -160,7 +160,21 @@ func (b *bubble) isWell() (bool, string) {
 	case c.id == s.Primary:
 		return false, "the primary's host coordinates"
 	}
+	primary := b.primaryOf(&s)
+	for _, h := range b.hosts {
+		if h.db != nil && h != primary && !h.follows(primary) {
+			return false, fmt.Sprintf("%s does not follow %s", h.name, primary.name)
+		}
+	}
 	return true, ""
+}
+
+// follows says whether that server receives the other's transactions. Being an
+// acker does not: one that perhaps acknowledges counts as well.
+func (h *bubbleHost) follows(primary *bubbleHost) bool {
+	h.db.db.mu.Lock()
+	defer h.db.db.mu.Unlock()
+	return h.db.alive && h.db.link != nil && h.db.link.src == primary.db
 }
 
 // writable says whether clients of that server can write now.

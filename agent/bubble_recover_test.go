@@ -244,13 +244,22 @@ func TestBubbleRecoverRefused(t *testing.T) {
 	})
 	inBubble(t, func(b *bubble) { // what is left has no data
 		b.dataCluster(2, 1)
+		last := b.hosts[2] // has coordinated, and does not know yet that its majority has died
+		if leader, _ := b.coordinator(); leader != last {
+			if err := leader.raft.TransferLeadership(b.t.Context(), string(last.id), last.ip+":8801"); err != nil {
+				b.t.Fatal(err)
+			}
+			b.within(10*time.Second, "the witness coordinates", func() (bool, string) {
+				h, _ := b.coordinator()
+				return h == last, ""
+			})
+		}
 		for _, h := range b.hosts[:2] {
 			h.kill()
 			h.db.crash()
 			h.join()
 		}
-		time.Sleep(5 * time.Second)
-		if r, err := b.hosts[2].recover(b.t.Context(), api.AskRecover{DryRun: true}); err != nil || r.Code != codeNothing {
+		if r, err := last.recover(b.t.Context(), api.AskRecover{DryRun: true}); err != nil || r.Code != codeNothing {
 			b.t.Errorf("a witness alone: %+v, %v", r, err)
 		}
 	})

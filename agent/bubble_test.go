@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime/pprof"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -89,7 +90,7 @@ func (b *bubble) end() {
 	b.load.Wait()
 	time.Sleep(time.Minute) // what Raft has begun ends within its time limits
 	if b.t.Failed() {
-		b.t.Logf("log:\n%s", b.log.Bytes())
+		b.t.Logf("log:\n%s", b.log.text())
 	}
 }
 
@@ -143,10 +144,10 @@ func (h *bubbleHost) start() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	h.Agent, h.stop, h.done = a, cancel, make(chan struct{})
-	go func() {
+	go pprof.Do(ctx, pprof.Labels("node", h.name), func(ctx context.Context) {
 		defer close(h.done)
 		h.err = a.Run(ctx)
-	}()
+	})
 }
 
 // kill ends the agent as SIGKILL does: nothing of it reaches anybody any more.
@@ -212,6 +213,12 @@ func logLevel() slog.Level {
 type safeBuffer struct {
 	mu sync.Mutex
 	bytes.Buffer
+}
+
+func (s *safeBuffer) text() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Buffer.String()
 }
 
 func (s *safeBuffer) Write(p []byte) (int, error) {

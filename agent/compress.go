@@ -31,7 +31,7 @@ func (a *Agent) hookCompression(c *node.Config) {
 			on  bool
 		}
 		var last told
-		for wait.For(ctx, compressLook) == nil {
+		for wait.Idle(ctx, compressLook) == nil {
 			s := a.fsm.State()
 			now := told{c.Mysqld.PID(), s.Policy.CompressLog}
 			if now.pid == 0 || now == last || a.handsOff() || !a.mysqldRuns() {

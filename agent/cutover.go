@@ -206,15 +206,35 @@ func (a *Agent) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.St
 	if err := f.Take(ctx); err != nil {
 		return coded.Busy("%w", err).WithHint("wait until that has ended")
 	}
-	there, err := f.Executed(ctx)
+	own, err := notAt(ctx, f, r.Executed.Minus(r.Void))
 	if err != nil {
 		return coded.Failed("read what the source has: %w", err)
 	}
-	if own := r.Executed.Minus(there).Minus(r.Void); !own.IsEmpty() {
+	if !own.IsEmpty() {
 		return coded.Refused(raftfsm.CodeErrant, "%s has transactions that its source lacks: %s", a.cfg.Name, own).
 			WithHint("somebody has written there, or the source has lost its last rows: compare the two. Or let another node receive: ha mysqld stop %s", a.cfg.Name)
 	}
 	return noOthersReplica(ctx, f, s)
+}
+
+// sourceBehind is for how long a source may lack what its replica has: it sends a transaction before it
+// has committed it.
+const sourceBehind = time.Second
+
+// notAt is what the source does not have of a set.
+func notAt(ctx context.Context, f interface {
+	Executed(ctx context.Context) (gtid.Set, error)
+}, set gtid.Set) (gtid.Set, error) {
+	for end := time.Now().Add(sourceBehind); ; {
+		there, err := f.Executed(ctx)
+		own := set.Minus(there)
+		if err != nil || own.IsEmpty() || time.Now().After(end) {
+			return own, err
+		}
+		if err := wait.For(ctx, cutoverLook); err != nil {
+			return own, err
+		}
+	}
 }
 
 // noOthersReplica refuses a server that replicates from one that is no member.

@@ -95,13 +95,16 @@ func (a *Agent) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diagnosis,
 	if err != nil {
 		d.Skipped = append(d.Skipped, err.Error())
 	}
+	asked := err == nil
 	st, err := a.Status(ctx)
 	if err != nil {
 		d.Skipped = append(d.Skipped, "the cluster's status: "+err.Error())
 	}
 	for _, i := range st.Issues {
 		known := slices.ContainsFunc(d.Findings, func(f api.Finding) bool { return f.Code == i.Code })
-		if (i.Node == "" || i.Node == a.cfg.Name) && !known {
+		// What the cluster knows of a variable may be seconds older than what mysqld has just said.
+		over := asked && mysqlctl.Settable(i.Code)
+		if (i.Node == "" || i.Node == a.cfg.Name) && !known && !over {
 			d.Findings = append(d.Findings, api.Finding{Code: i.Code, Text: i.Text, Do: i.Next})
 		}
 	}

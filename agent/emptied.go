@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ha/agent/api"
@@ -15,7 +16,7 @@ const (
 	unledAfter = 400 * time.Millisecond
 	// toldEvery is how often a host is told that it was a member, and how often it is looked for such hosts
 	// where nobody leads.
-	toldEvery = 200 * time.Millisecond
+	toldEvery = 600 * time.Millisecond
 )
 
 // takeKnown hears of a cluster that has this host as a member.
@@ -29,7 +30,8 @@ func (a *Agent) takeKnown(_ context.Context, k api.Known) (struct{}, error) {
 func (a *Agent) tellStrangers(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	var busy sync.Map // addresses
+	var busy sync.Map   // addresses
+	var led atomic.Bool // others have a leader, of which nothing is heard here
 	tell := func(addr string, first func(context.Context) bool) {
 		if _, is := busy.LoadOrStore(addr, true); is {
 			return
@@ -45,9 +47,10 @@ func (a *Agent) tellStrangers(ctx context.Context) {
 			_ = wait.For(ctx, toldEvery)
 		})
 	}
-	tick := time.NewTicker(toldEvery)
+	tick := time.NewTimer(0)
 	defer tick.Stop()
 	for {
+		tick.Reset(wait.About(toldEvery))
 		select {
 		case <-ctx.Done():
 			return
@@ -57,12 +60,21 @@ func (a *Agent) tellStrangers(ctx context.Context) {
 			if id, _ := a.raft.Leader(); id != "" && a.raft.LastContact() < unledAfter || a.isRemoved() {
 				continue
 			}
+			if led.Swap(false) {
+				tell("", func(ctx context.Context) bool {
+					a.askRemoved(ctx)
+					return false
+				})
+			}
 			for _, m := range a.fsm.State().Members {
 				if m.ID == a.id {
 					continue
 				}
 				tell(m.Address, func(ctx context.Context) bool {
 					p, err := call[api.Ping](ctx, a.client, m.Address, api.PathPing, nil)
+					if err == nil && p.Leader != "" {
+						led.Store(true)
+					}
 					return err == nil && p.Node != m.ID && p.Cluster == ""
 				})
 			}

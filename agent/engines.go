@@ -58,8 +58,8 @@ func (a *Agent) keepEngines(ctx context.Context) {
 	defer proving.Wait()
 	proving.Go(func() { a.keepProving(ctx) })
 	proving.Go(func() { a.keepSource(ctx) })
-	data := &dataReader{a: a}
-	for err := error(nil); err == nil; err = wait.For(ctx, enginesEvery) {
+	names := outline{data: &dataReader{a: a}}
+	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
 		limited, cancel := context.WithTimeout(ctx, installedBound)
 		outside, err := mysqlctl.Outside(limited, mysqldOf(&a.cfg, 0, ""))
 		cancel()
@@ -77,7 +77,7 @@ func (a *Agent) keepEngines(ctx context.Context) {
 		for _, e := range engine.All {
 			all = append(all, raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), No: e.Check(ctx, version)})
 		}
-		if why := a.unlogged(ctx, data); why != "" {
+		if why := a.unlogged(ctx, &names); why != "" {
 			all = append(all, raftfsm.EngineReport{Engine: raftfsm.EngineReplay, No: why})
 		}
 		a.engines.Store(&all)
@@ -141,7 +141,7 @@ func (a *Agent) streamCopy(ctx context.Context, o raftfsm.Order, dir string, pro
 func (a *Agent) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
 	c := a.mysqldConfig(password)
 	md := backup.Private(c, dir, c.LogFile, ".scratch", a.log)
-	limited, cancel := context.WithTimeout(ctx, a.cfg.MySQL.StartTimeout)
+	limited, cancel := md.Starting(ctx, a.cfg.MySQL.StartTimeout)
 	defer cancel()
 	err := md.Start(limited)
 	if err == nil {

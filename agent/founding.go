@@ -159,7 +159,7 @@ func (a *Agent) lookAtSource(ctx context.Context) error {
 	a.log.Info("looking whether the data that are to be taken over are a replica's", "dir", a.cfg.MySQL.DataDir)
 	c := a.mysqldConfig(random(16))
 	md := backup.Private(c, c.DataDir, c.LogFile, ".scratch", a.log)
-	ctx, cancel := context.WithTimeout(ctx, a.cfg.MySQL.StartTimeout)
+	ctx, cancel := md.Starting(ctx, a.cfg.MySQL.StartTimeout)
 	defer cancel()
 	err := md.Start(ctx)
 	var st mysqlctl.Status

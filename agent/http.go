@@ -145,14 +145,38 @@ func (a *Agent) sendReport(ctx context.Context, r raftfsm.Report) (raftfsm.Grant
 	if now, ok := a.addressOf(id); ok {
 		addr = now
 	}
-	return call[raftfsm.Grant](ctx, a.client, addr, api.PathReport, r)
+	// HTTP/1.1 costs both ends a third of HTTP/2, and there are five of these a second.
+	return call[raftfsm.Grant](ctx, a.streams, addr, api.PathReport, r)
+}
+
+// newsBound is how long the question for a report may take: after it another one is asked.
+const newsBound = 500 * time.Millisecond
+
+// askNews has the agent of a member report at once.
+func (a *Agent) askNews(ctx context.Context, m raftfsm.Member) {
+	if m.ID == a.id {
+		_, _ = a.news(ctx, struct{}{})
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, newsBound)
+	defer cancel()
+	if _, err := call[struct{}](ctx, a.client, m.Address, api.PathNews, struct{}{}); err != nil && !errors.Is(err, errNotFound) {
+		a.log.Debug("not asked for news", "name", m.Name, "err", err)
+	}
+}
+
+// news answers api.PathNews.
+func (a *Agent) news(context.Context, struct{}) (struct{}, error) {
+	if n := a.node.Load(); n != nil {
+		(*n).Alert()
+	}
+	return struct{}{}, nil
 }
 
 // addressOf gives where a node's agent is: as the group knows, else as gossip
 // says.
 func (a *Agent) addressOf(id string) (string, bool) {
-	s := a.fsm.State()
-	if m, ok := s.Member(raftfsm.NodeID(id)); ok {
+	if m, ok := a.fsm.Member(raftfsm.NodeID(id)); ok {
 		return m.Address, true
 	}
 	if g := a.gossip.Load(); g != nil {
@@ -219,7 +243,7 @@ const statusBound = time.Second
 // Status answers for the cluster: by itself if it coordinates, through the
 // coordinator if there is one, else from what every agent knows by itself.
 func (a *Agent) Status(ctx context.Context) (api.Status, error) {
-	return a.removedIssue(a.status(ctx)), nil
+	return a.removedIssue(ctx, a.status(ctx)), nil
 }
 
 func (a *Agent) status(ctx context.Context) api.Status {

@@ -25,7 +25,7 @@ const lineageEvery = time.Second
 
 func (a *Agent) keepLineage(ctx context.Context) {
 	a.askLineage(ctx, a.peers()) // gossip begins later
-	for wait.For(ctx, lineageEvery) == nil {
+	for wait.Idle(ctx, lineageEvery) == nil {
 		a.askLineage(ctx, a.elders())
 		a.forgetGivenUp(ctx)
 	}

@@ -97,10 +97,10 @@ func (j *mysqldJob) do(side nodeSide, n stopsMysqld, ask api.AskMysqld) {
 }
 
 func (a *Agent) startBound() time.Duration {
-	if t := a.cfg.MySQL.StartTimeout; t > 0 {
-		return t
+	if m := a.cfg.MySQL; m.StartTimeout > 0 && !m.Found.StartTimeout {
+		return m.StartTimeout
 	}
-	return 10 * time.Minute
+	return 24 * time.Hour // the node itself ends a start that stands still
 }
 
 // stop hands the primary's role over, if this node has it, and stops mysqld then.

@@ -42,6 +42,7 @@ func (a *Agent) newNode(s raftfsm.State) (nodeSide, error) {
 	}
 	c.HandsOff = a.handsOff
 	a.hookVIP(&c)
+	c.HangUp = a.hangUp
 	a.hookRole(&c)
 	a.hookAddresses(&c)
 	a.hookVariables(&c)
@@ -78,7 +79,7 @@ func mysqldOf(c *config.Config, serverID uint32, password string) mysqlctl.Confi
 	}
 	return mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Placed(m.Socket), PidFile: m.Placed(m.PidFile), LogFile: m.LogFile,
 		Host: m.Host, Port: m.Port, ServerID: serverID, ServerIDFound: m.ServerID == 0, User: m.User, DefaultsFile: m.DefaultsFile, Options: m.Options,
-		Account: mysqlctl.Account{User: agentAccount, Password: password}, Delay: c.Delay}
+		Account: mysqlctl.Account{User: agentAccount, Password: password}, Delay: c.Delay, Patient: m.Found.StartTimeout}
 }
 
 // scratchConfig is of a throw-away server that nobody but its agent can reach.

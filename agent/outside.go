@@ -22,7 +22,7 @@ func connectOutside(ctx context.Context, o *raftfsm.Outside, user, password stri
 // nobody does.
 func (a *Agent) keepSource(ctx context.Context) {
 	opened := "" // a source that has taken writes
-	for before := false; wait.For(ctx, sourceEvery) == nil; {
+	for before := false; wait.Idle(ctx, sourceEvery) == nil; {
 		a.keepDescribed(ctx)
 		if a.handsOff() {
 			continue

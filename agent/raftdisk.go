@@ -75,7 +75,7 @@ func (a *Agent) raftProblems() []raftfsm.Problem {
 // nobody has room it stays, and leases are granted until something is to be
 // committed.
 func (a *Agent) leaveFullDisk(ctx context.Context) {
-	for wait.For(ctx, time.Second) == nil {
+	for wait.Idle(ctx, time.Second) == nil {
 		if a.raft.DiskFull() == nil || !a.raft.IsLeader() {
 			continue
 		}

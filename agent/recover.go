@@ -23,7 +23,7 @@ import (
 
 const (
 	// recoverBound is what looking around and writing it down may take.
-	recoverBound = 15 * time.Second
+	recoverBound = 30 * time.Second
 	// anewAfter leaves the answer time to get out before the agent starts anew.
 	anewAfter = 200 * time.Millisecond
 )
@@ -148,8 +148,7 @@ func recovering(by string) *coded.Error {
 
 // survivor answers an agent that looks for what is left of its group.
 func (a *Agent) survivor(ctx context.Context, ask api.AskSurvivor) (api.Survivor, error) {
-	leader, _ := a.raft.Leader()
-	s := api.Survivor{Node: a.id, Name: a.cfg.Name, Cluster: a.cluster(), Leader: raftfsm.NodeID(leader), Lineage: a.raft.Lineage()}
+	s := api.Survivor{Node: a.id, Name: a.cfg.Name, Cluster: a.cluster(), Leader: a.coordinating(ctx), Lineage: a.raft.Lineage()}
 	if ask.Lineage != nil {
 		if err := a.raft.Learn(*ask.Lineage); err != nil {
 			return s, coded.Failed("%s does not note the recovery: %w", a.cfg.Name, err)
@@ -174,6 +173,19 @@ func (a *Agent) survivor(ctx context.Context, ask api.AskSurvivor) (api.Survivor
 		s.Reached = a.reached(ctx, slices.DeleteFunc(slices.Clone(st.Members), func(m raftfsm.Member) bool { return !slices.Contains(ask.Reach, m.ID) }))
 	}
 	return s, nil
+}
+
+// coordinating is who coordinates. Whose majority has died leads for a moment yet, and is not it.
+func (a *Agent) coordinating(ctx context.Context) raftfsm.NodeID {
+	id, _ := a.raft.Leader()
+	if id == string(a.id) {
+		ctx, cancel := context.WithTimeout(ctx, statusBound)
+		defer cancel()
+		if a.raft.VerifyLeader(ctx) != nil {
+			return ""
+		}
+	}
+	return raftfsm.NodeID(id)
 }
 
 // afterGivenUp ends a mysqld that may be writable yet where an earlier agent died before it could.

@@ -15,7 +15,9 @@ import (
 	"ha/agent/coordinator"
 	"ha/agent/raftnode"
 	"ha/agent/status"
+	"ha/agent/wait"
 	"ha/coded"
+	"ha/gossip"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -95,7 +97,7 @@ func (r *remains) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSu
 			continue
 		}
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, reachBound+statusBound)
+			ctx, cancel := context.WithTimeout(ctx, reachBound+gossipSure+statusBound)
 			defer cancel()
 			s, err := call[api.Survivor](ctx, r.a.client, m.Address, api.PathSurvivor, what)
 			mu.Lock()
@@ -107,13 +109,15 @@ func (r *remains) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSu
 	return out
 }
 
-// reachBound is how long a host that is said to be lost has to answer.
-const reachBound = 2 * time.Second
+const (
+	// reachBound is how long a host that is said to be lost has to answer.
+	reachBound = 2 * time.Second
+	// gossipSure is how long after that gossip may take it for alive that has died a moment ago.
+	gossipSure = 10 * time.Second
+)
 
 // reached says what answers of members whose agents do not.
 func (a *Agent) reached(ctx context.Context, members []raftfsm.Member) map[raftfsm.NodeID]string {
-	ctx, cancel := context.WithTimeout(ctx, reachBound)
-	defer cancel()
 	out := map[raftfsm.NodeID]string{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -131,13 +135,28 @@ func (a *Agent) reached(ctx context.Context, members []raftfsm.Member) map[raftf
 }
 
 func (a *Agent) reach(ctx context.Context, m raftfsm.Member) string {
-	if g := a.gossip.Load(); g != nil {
-		for _, p := range g.Peers() {
-			if p.ID == string(m.ID) && p.Alive {
-				return "its agent gossips, as heard"
-			}
+	limited, cancel := context.WithTimeout(ctx, reachBound)
+	defer cancel()
+	if what := a.answersAt(limited, m); what != "" {
+		return what
+	}
+	limited, cancel = context.WithTimeout(ctx, gossipSure)
+	defer cancel()
+	for a.gossips(m.ID) {
+		if wait.For(limited, 100*time.Millisecond) != nil {
+			return "its agent gossips, as heard"
 		}
 	}
+	return ""
+}
+
+// gossips says that a node's agent is alive, as somebody has heard who can reach it.
+func (a *Agent) gossips(id raftfsm.NodeID) bool {
+	g := a.gossip.Load()
+	return g != nil && slices.ContainsFunc(g.Peers(), func(p gossip.Peer) bool { return p.ID == string(id) && p.Alive })
+}
+
+func (a *Agent) answersAt(ctx context.Context, m raftfsm.Member) string {
 	mysqld, at := make(chan bool, 1), mysqlAt(m) // at the same time: a dead host does not refuse, it is silent
 	go func() { mysqld <- at != "" && a.knock(ctx, at) }()
 	pctx, cancel := context.WithTimeout(ctx, statusBound)
@@ -224,8 +243,8 @@ func (r *remains) refused() *coded.Error {
 			WithHint("install the release of this host there and restart those agents; their mysqlds run on")
 	}
 	for _, s := range r.up {
-		if m, known := r.member(s.Leader); known && r.isUp(s.Leader) {
-			return coded.Refused(codeQuorum, "%s coordinates: nothing is to be recovered", m.Name).
+		if s.Leader == s.Node { // what others heard may be over
+			return coded.Refused(codeQuorum, "%s coordinates: nothing is to be recovered", s.Name).
 				WithHint("`ha status` says what is wrong; a host that is gone for good is removed with `ha remove NODE --gone`")
 		}
 	}

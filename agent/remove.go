@@ -47,6 +47,14 @@ func (a *Agent) noteRemoved() {
 	}
 }
 
+// askRemoved learns whether this node was removed. Raft may have cut it off before its own copy of the state
+// said so: it had just started, or was away.
+func (a *Agent) askRemoved(ctx context.Context) {
+	if _, err := a.describeSelf(ctx); isRemovedError(err) {
+		a.noteRemoved()
+	}
+}
+
 // isRemovedError says that a join was refused for that.
 func isRemovedError(err error) bool {
 	var e *coded.Error
@@ -54,7 +62,13 @@ func isRemovedError(err error) bool {
 }
 
 // removedIssue is shown by the agent of a removed node.
-func (a *Agent) removedIssue(st api.Status) api.Status {
+func (a *Agent) removedIssue(ctx context.Context, st api.Status) api.Status {
+	known := slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.ID == string(a.id) })
+	if _, member := a.fsm.Member(a.id); member && !known && !a.isRemoved() {
+		ctx, cancel := context.WithTimeout(ctx, statusBound)
+		defer cancel()
+		a.askRemoved(ctx)
+	}
 	if a.isRemoved() {
 		st.Issues = slices.Insert(st.Issues, 0, api.Issue{Code: coordinator.CodeRemoved, Severity: api.Warning, Node: a.cfg.Name,
 			Text: a.cfg.Name + ", whose agent answers, was removed from this cluster: its mysqld stays read-only", Next: removedHint})

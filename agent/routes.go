@@ -45,7 +45,9 @@ func (a *Agent) routes() http.Handler {
 	mux.HandleFunc("POST "+api.PathPage, take(a.coord.TakePage))
 
 	mux.HandleFunc("POST "+api.PathOrder, take(a.execute))
+	mux.HandleFunc("POST "+api.PathNews, take(a.news))
 	mux.HandleFunc("POST "+api.PathKnown, take(a.takeKnown))
+	mux.HandleFunc("POST "+api.PathConnected, take(a.takeConnected))
 	mux.HandleFunc("POST "+api.PathSurvivor, take(a.survivor))
 
 	mux.HandleFunc("POST "+api.PathBackup, a.giveBackup)

@@ -63,7 +63,7 @@ func beside(ctx context.Context, run func(context.Context)) (end func()) {
 }
 
 func (a *Agent) keepMarks(ctx context.Context) {
-	for wait.For(ctx, markEvery) == nil {
+	for wait.Idle(ctx, markEvery) == nil {
 		a.keepMark()
 	}
 }

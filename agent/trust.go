@@ -29,9 +29,9 @@ const (
 const levelTrust = 2
 
 const (
-	certificatesEvery = 5 * time.Second        // others are asked that often
-	certificatesOld   = 10 * time.Second       // the own server is asked again, as it may have been given others
-	certificatesLook  = 200 * time.Millisecond // it is looked that often whether it was started anew
+	certificatesEvery = 10 * time.Second       // others are asked that often
+	certificatesOld   = 20 * time.Second       // the own server is asked again, as it may have been given others
+	certificatesLook  = time.Second            // it is looked that often whether it was started anew
 	certificatesAsk   = 500 * time.Millisecond // an agent answers from memory
 	certificatesLogin = 5 * time.Second
 )
@@ -117,7 +117,7 @@ func (t *trust) learn(ctx context.Context) (ok bool) {
 func (t *trust) keepOwn(ctx context.Context) {
 	var of int
 	var at time.Time
-	for wait.For(ctx, certificatesLook) == nil {
+	for wait.Idle(ctx, certificatesLook) == nil {
 		pid := t.md.PID()
 		if t.md.Alive() && (pid != of || time.Since(at) > certificatesOld) && t.learn(ctx) {
 			of, at = pid, time.Now()
@@ -149,7 +149,7 @@ func (t *trust) keep(ctx context.Context) {
 				t.mu.Unlock()
 			}
 		}
-		if wait.For(ctx, certificatesEvery) != nil {
+		if wait.Idle(ctx, certificatesEvery) != nil {
 			return
 		}
 	}

@@ -62,23 +62,38 @@ func (a *Agent) hookData(c *node.Config) {
 }
 
 // unlogged says, on the primary, what others have otherwise though they have its GTIDs.
-func (a *Agent) unlogged(ctx context.Context, d *dataReader) string {
+func (a *Agent) unlogged(ctx context.Context, o *outline) string {
 	s := a.fsm.State()
 	if s.Primary != a.id || s.Phase != raftfsm.PhaseSettled || len(s.DataMembers()) < 2 {
+		o.at = time.Time{}
 		return ""
 	}
-	own, free, err := d.open(ctx)
+	if o.found == "" && time.Since(o.at) < outlineEvery {
+		return ""
+	}
+	own, free, err := o.data.open(ctx)
 	if err != nil {
 		return ""
 	}
-	defer d.close()
+	defer o.data.close()
 	defer free()
 	found, err := verify.Outline(ctx, a.cfg.Name, own, a.othersOf(&s))
 	if err != nil {
 		a.log.Debug("names of tables not compared", "err", err)
 	}
+	o.at, o.found = time.Now(), found
 	return found
 }
+
+// outline is the last comparison of names. It is made again with each look at the tools while there is a
+// difference, so that a cure shows.
+type outline struct {
+	data  *dataReader
+	at    time.Time
+	found string
+}
+
+const outlineEvery = 2 * time.Minute
 
 const (
 	// proveEvery is how often it is looked whether data that a member has brought can be
@@ -103,7 +118,7 @@ func (a *Agent) unproven() bool {
 // to a copy that old data are kept for.
 func (a *Agent) keepProving(ctx context.Context) {
 	rest := proveEvery
-	for was := a.unproven(); wait.For(ctx, rest) == nil; {
+	for was := a.unproven(); wait.Idle(ctx, rest) == nil; {
 		if rest = proveEvery; a.unproven() || node.AwaitsComparison(a.cfg.MySQL.DataDir) {
 			rest = a.proveOwn(ctx)
 		}

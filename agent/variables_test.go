@@ -74,6 +74,7 @@ func TestVariablesUnderMaintenance(t *testing.T) {
 		expect := func(when, want string) {
 			t.Helper()
 			time.Sleep(30 * time.Second)
+			synctest.Wait() // it looks at this very moment, too
 			if got, _ := server.ReadVariable(ctx, "x"); got != want {
 				t.Errorf("%s: %q, want %q", when, got, want)
 			}

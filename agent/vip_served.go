@@ -41,7 +41,7 @@ func (a *Agent) watchServed(ctx context.Context) {
 			}
 		}
 		a.unserved.Store(&bad)
-		if wait.For(ctx, servedEvery) != nil {
+		if wait.Idle(ctx, servedEvery) != nil {
 			return
 		}
 	}

@@ -44,9 +44,11 @@ func (a *Agent) openLog(c *node.Config) error {
 
 // openAcks has the agent able to acknowledge in the place of its mysqld.
 func (a *Agent) openAcks(c *node.Config) error {
-	if _, real := node.As[*mysqlctl.Server](c.Mysqld); !real {
+	server, real := node.As[*mysqlctl.Server](c.Mysqld)
+	if !real {
 		return nil
 	}
+	var slow acks.Slow
 	dir := filepath.Join(a.cfg.DataDir, logDir)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return coded.Failed("%w", err)
@@ -56,7 +58,8 @@ func (a *Agent) openAcks(c *node.Config) error {
 			Password: a.replicaPassword, TLS: a.primaryTLS, Log: a.log},
 		Wanted: func() bool {
 			s := a.fsm.State()
-			return s.Policy.AcksBy == raftfsm.AcksByAgent
+			by := s.Policy.AcksBy
+			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Look(time.Now(), server.SyncTime())
 		},
 		MostTakeover: func() time.Duration {
 			s := a.fsm.State()

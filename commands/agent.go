@@ -13,6 +13,7 @@ import (
 	"ha/agent"
 	"ha/agent/api"
 	"ha/agent/config"
+	"ha/agent/cores"
 	"ha/coded"
 )
 
@@ -69,6 +70,7 @@ func runAgent(c *cli.Context) error {
 	for _, d := range config.Doubts(c.String("config")) {
 		log.Warn("the configuration may not say what it means", "where", d.Where, "what", d.Text, "next", d.Do)
 	}
+	go cores.Keep(c.Context)
 	if err := agent.Run(c.Context, cfg, log, version); err != nil && c.Context.Err() == nil {
 		return err
 	}

@@ -57,6 +57,9 @@ func renderChange(c *story.Change) string {
 	if len(c.Events) > 0 {
 		var rows []table.Row
 		for _, e := range c.Events {
+			for _, s := range e.Steps {
+				rows = append(rows, table.Row{"", fmt.Sprintf("after %s: %s", waited(s.After), s.What)})
+			}
 			rows = append(rows, table.Row{eventTime(e.At), eventText(e.Text, e.Outage)})
 		}
 		say("\n%s", plainTable(table.Row{"time", "what"}, rows))
@@ -140,8 +143,8 @@ func renderAhead(a *story.Ahead) string {
 			}
 		}
 	} else {
-		say("if mysqld of %s died now: %s", a.Primary, outlook(a.Mysqld, a.Primary))
-		say("if its host died: %s", outlook(a.Host, a.Primary))
+		say("if mysqld of %s died now: %s", a.Primary, outlook(a.Mysqld, a.Primary, inTime))
+		say("if its host died: %s", outlook(a.Host, a.Primary, atLatest))
 		if a.HangWait > 0 {
 			say("if its mysqld hung: nobody would take over in the next %s (cool_down)", span(max(1, a.HangWait)))
 		}
@@ -161,8 +164,8 @@ func renderAhead(a *story.Ahead) string {
 	return b.String()
 }
 
-func outlook(o story.Outlook, primary string) string {
-	text := strings.Join(o.Next, " or ") + " would take over " + inTime(o.After)
+func outlook(o story.Outlook, primary string, soon func(seconds float64) string) string {
+	text := strings.Join(o.Next, " or ") + " would take over " + soon(o.After)
 	switch {
 	case o.Not != "":
 		text = "nobody would take over: " + o.Not
@@ -172,12 +175,15 @@ func outlook(o story.Outlook, primary string) string {
 	case o.Restart && len(o.Next) == 0:
 		text = "it would be started again"
 	case o.Restart:
-		text = fmt.Sprintf("if %s has every row, it would take over %s; else %s would be started again", strings.Join(o.Next, " or "), inTime(o.After), primary)
+		text = fmt.Sprintf("if %s has every row, it would take over %s; else %s would be started again", strings.Join(o.Next, " or "), soon(o.After), primary)
 	case len(o.Next) > 1:
 		text += ", whoever has received the most"
 	}
 	return text
 }
+
+// atLatest is how soon something would be done at the latest: a silent host may be given up earlier.
+func atLatest(seconds float64) string { return strings.Replace(inTime(seconds), "after", "within", 1) }
 
 // inTime is how soon something would be done.
 func inTime(seconds float64) string {

@@ -54,7 +54,8 @@ const label = "ha"
 // streamTimeout bounds each exchange over a stream.
 const streamTimeout = 2 * time.Second
 
-// memberlistConfig is tuned so that a dead peer is noticed within about 1 s; the defaults take 6.
+// memberlistConfig is tuned so that a dead peer is noticed within about 4 s; the defaults take 6. No
+// failover waits for that, and each probe and round of gossip wakes two idle agents.
 func (c Config) memberlistConfig() *memberlist.Config {
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = c.Meta.ID
@@ -63,13 +64,13 @@ func (c Config) memberlistConfig() *memberlist.Config {
 	mc.AdvertisePort = int(c.Advertise.Port())
 	mc.BindPort = mc.AdvertisePort
 	mc.TCPTimeout = streamTimeout
-	mc.ProbeInterval = 200 * time.Millisecond
-	mc.ProbeTimeout = 100 * time.Millisecond
-	mc.SuspicionMult = 3
+	mc.ProbeInterval = time.Second
+	mc.ProbeTimeout = 500 * time.Millisecond
+	mc.SuspicionMult = 2
 	mc.SuspicionMaxTimeoutMult = 2
 	mc.AwarenessMaxMultiplier = 2
-	mc.GossipInterval = 50 * time.Millisecond
-	mc.PushPullInterval = 10 * time.Second
+	mc.GossipInterval = 500 * time.Millisecond
+	mc.PushPullInterval = 30 * time.Second
 	mc.DeadNodeReclaimTime = time.Second // a host may come back under another address
 	mc.EnableCompression = false         // the messages are small
 	mc.Logger = log.New(&logWriter{to: c.Logger}, "", 0)
@@ -179,13 +180,8 @@ func (g *Gossip) UseKey(key []byte) error {
 }
 
 // SetMeta changes what this agent says of itself; ID must stay. An invalid Meta changes nothing. Peers
-// hear of it within a few tenths of a second.
+// hear of it within half a second.
 func (g *Gossip) SetMeta(m Meta) error {
-	return g.setMeta(m, time.Millisecond)
-}
-
-// setMeta waits up to patience for the news to go out, which it does anyway.
-func (g *Gossip) setMeta(m Meta, patience time.Duration) error {
 	if err := m.Validate(); err != nil {
 		return err
 	}
@@ -199,31 +195,14 @@ func (g *Gossip) setMeta(m Meta, patience time.Duration) error {
 	g.meta = m
 	g.mu.Unlock()
 	if !same && g.ctx.Err() == nil {
-		g.list.UpdateNode(patience) // its only error is that patience ended
-		g.changed()                 // another cluster id makes other peers foreign
+		_ = g.list.UpdateNode(time.Millisecond) // the error is that it has not gone out yet
+		g.changed()                             // another cluster id makes other peers foreign
 	}
 	return nil
 }
 
-// Leave tells the peers that this agent leaves on purpose, waiting up to timeout for that to go out,
-// and stops. Peers see it with Leaving set and not alive.
-func (g *Gossip) Leave(timeout time.Duration) error {
-	g.mu.Lock()
-	m := g.meta
-	g.mu.Unlock()
-	m.Leaving = true
-	// memberlist's own leave message cannot be told from a death, hence the flag before it. Without
-	// room for the flag the message alone has to do.
-	_ = g.setMeta(m, timeout/2)
-	var err error
-	if g.ctx.Err() == nil { // Leave after Shutdown panics
-		err = g.list.Leave(timeout / 2)
-	}
-	return errors.Join(err, g.Stop())
-}
-
-// Stop stops without a word: to its peers the agent looks dead until it starts again. It may be called
-// more than once.
+// Stop stops without a word: to its peers the agent looks dead until it starts again. It may be called more
+// than once.
 func (g *Gossip) Stop() error {
 	var err error
 	g.stopOnce.Do(func() {

@@ -113,10 +113,10 @@ func TestDeadPeerIsNoticedAndComesBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		a, b, c := trio(t, n)
 		c.Stop()
-		took := within(t, 2*time.Second, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
+		took := within(t, 5*time.Second, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 		t.Logf("noticed after %v", took)
 		for _, p := range a.Peers() {
-			if p.ID == "c" && (p.Alive || p.Leaving || time.Since(p.Since) > took) {
+			if p.ID == "c" && (p.Alive || time.Since(p.Since) > took) {
 				t.Errorf("c: %+v", p)
 			}
 		}
@@ -170,7 +170,7 @@ func TestPartitionHeals(t *testing.T) {
 		a, b, c := trio(t, n)
 		isC := func(x netip.AddrPort) bool { return x == netip.MustParseAddrPort(seedC) }
 		n.setCut(func(from, to netip.AddrPort) bool { return isC(from) != isC(to) })
-		within(t, 3*time.Second, "the cut shows", func() bool { return sees(a, "b") && sees(b, "a") && sees(c) })
+		within(t, 7*time.Second, "the cut shows", func() bool { return sees(a, "b") && sees(b, "a") && sees(c) })
 		time.Sleep(5 * time.Minute) // far longer than memberlist gossips to the dead
 		n.setCut(nil)
 		took := within(t, 2*time.Second, "healed", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
@@ -188,25 +188,6 @@ func TestMetaChangeSpreads(t *testing.T) {
 		t.Logf("seen after %v", took)
 		if p := a.Peers()[0]; p.Cluster != "k" || p.Name != "" {
 			t.Errorf("b: %+v", p)
-		}
-	})
-}
-
-func TestLeave(t *testing.T) {
-	inBubble(t, func(t *testing.T, n *memnet) {
-		a, _, c := trio(t, n)
-		if err := c.Leave(time.Second); err != nil {
-			t.Errorf("Leave: %v", err)
-		}
-		within(t, 500*time.Millisecond, "c has left", func() bool {
-			p := a.Peers()[1]
-			return p.ID == "c" && p.Leaving && !p.Alive
-		})
-		if err := c.Leave(time.Second); err != nil {
-			t.Errorf("second Leave: %v", err)
-		}
-		if err := c.SetMeta(Meta{ID: "c", Name: "x"}); err != nil {
-			t.Errorf("SetMeta after Leave: %v", err)
 		}
 	})
 }
@@ -387,7 +368,7 @@ func TestMetaLimits(t *testing.T) {
 		}
 		// What every field needs at its longest fits.
 		m := Meta{ID: strings.Repeat("f", 16), Name: strings.Repeat("n", 63), Addr: strings.Repeat("h", 63) + ":65535",
-			Cluster: strings.Repeat("c", 36), Version: "v10.20.30-rc.1+" + strings.Repeat("9", 40), Witness: true, Leaving: true}
+			Cluster: strings.Repeat("c", 36), Version: "v10.20.30-rc.1+" + strings.Repeat("9", 40), Witness: true}
 		b, err := m.encode()
 		if err != nil {
 			t.Error(err)
@@ -404,6 +385,10 @@ func TestMetaLimits(t *testing.T) {
 // Over real sockets, once.
 func TestRealSockets(t *testing.T) {
 	t.Parallel()
+	t.Cleanup(func() { // a probe that was begun ends
+		mc := Config{}.memberlistConfig()
+		time.Sleep(mc.ProbeInterval * time.Duration(mc.AwarenessMaxMultiplier))
+	})
 	start := func(id string, seeds ...string) *Gossip {
 		var tcp net.Listener
 		var udp net.PacketConn
@@ -435,6 +420,6 @@ func TestRealSockets(t *testing.T) {
 	b, c := start("b", seed), start("c", seed)
 	within(t, 5*time.Second, "three see each other", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
 	c.Stop()
-	took := within(t, 3*time.Second, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
+	took := within(t, 5*time.Second, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 	t.Logf("noticed after %v", took)
 }

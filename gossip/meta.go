@@ -16,7 +16,6 @@ type Meta struct {
 	Cluster string `json:"c,omitempty"` // cluster id; empty until the agent belongs to one
 	Version string `json:"v,omitempty"` // of the program
 	Witness bool   `json:"w,omitempty"` // has no MySQL server
-	Leaving bool   `json:"l,omitempty"` // is about to stop on purpose
 	// Lineage is the last recovery of the cluster that it has heard of; empty: there was none.
 	Lineage string `json:"r,omitempty"`
 	// MACs are the link-layer addresses that it announces virtual IPs with, with

@@ -107,8 +107,6 @@ func (g *Gossip) report(old, p *peer, foreign bool) {
 	case foreign:
 	case came:
 		log.Info("gossip: peer is alive")
-	case !p.Alive && old != nil && old.Alive && p.Leaving:
-		log.Info("gossip: peer has left")
 	case !p.Alive && old != nil && old.Alive:
 		log.Info("gossip: peer does not answer")
 	}

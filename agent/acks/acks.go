@@ -64,8 +64,9 @@ type Server struct {
 	owner    atomic.Pointer[string]   // its server_uuid
 	acking   atomic.Bool              // the agent is to acknowledge
 	seen     atomic.Pointer[look]
-	lost     atomic.Bool // see lost.go
-	unsynced atomic.Bool // see unsynced.go
+	looked   chan struct{} // somebody has; whoever looks does so several times a second
+	lost     atomic.Bool   // see lost.go
+	unsynced atomic.Bool   // see unsynced.go
 	pace     pace
 	mended   time.Time // when that was tried last; Run's own
 }
@@ -78,7 +79,7 @@ type look struct {
 
 // New opens the log.
 func New(c Config) (*Server, error) {
-	s := &Server{Mysqld: c.Mysqld, cfg: c, log: c.Log.Log}
+	s := &Server{Mysqld: c.Mysqld, cfg: c, log: c.Log.Log, looked: make(chan struct{}, 1)}
 	s.executed.Store(&gtid.Set{})
 	text, err := os.ReadFile(filepath.Join(c.Log.Dir, ownerFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -126,6 +127,10 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 		return st, err
 	}
 	s.seen.Store(&look{st, time.Now()})
+	select {
+	case s.looked <- struct{}{}:
+	default:
+	}
 	st.Received = st.Received.Union(s.beyond(mysqlctl.Position{ServerUUID: st.ServerUUID, Executed: st.Executed, Received: st.Received}))
 	if st.ServerUUID == *s.owner.Load() {
 		s.executed.Store(&st.Executed)
@@ -134,10 +139,25 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	if s.acking.Load() {
 		_, connected := s.own.Receives()
 		st.ReplicaAckWanted, st.ReplicaAck = true, connected
+		if connected && st.Replica != nil {
+			st.Replica = s.heard(*st.Replica)
+		}
 		st.Problems = slices.DeleteFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == "HA-SYNC-RELAY" })
 		s.pace.look(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), s.cfg.MostTakeover())
 	}
 	return st, nil
+}
+
+// heard says of a replica what its agent hears from the source, which acknowledges and may be ahead of it.
+func (s *Server) heard(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStatus {
+	silence, long := s.own.Hears()
+	if r.HeartbeatAge < 0 || silence < r.HeartbeatAge {
+		r.HeartbeatAge = silence
+	}
+	if long != "" {
+		r.QueueingGTID = long
+	}
+	return &r
 }
 
 // Follow has the agent acknowledge, if somebody is to and the cluster wants it so.

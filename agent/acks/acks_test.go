@@ -262,9 +262,11 @@ func TestWhoAcknowledges(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.eventuallyBy("nobody")
-	time.Sleep(5 * lookEvery)
-	if who := r.by(); who != "nobody" {
-		t.Errorf("after the seal %s acknowledges", who)
+	for range 5 {
+		if who := r.by(); who != "nobody" {
+			t.Errorf("after the seal %s acknowledges", who)
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 

@@ -9,12 +9,10 @@ import (
 	"strconv"
 	"time"
 
-	"ha/agent/wait"
 	"ha/mysqlctl"
 )
 
 const (
-	lookEvery = 100 * time.Millisecond
 	lookOld   = time.Second
 	mendEvery = 5 * time.Second
 	// changeBound is what a change of who acknowledges may take.
@@ -32,12 +30,13 @@ func (s *Server) Run(ctx context.Context) error {
 	defer end()
 	served := make(chan error, 1)
 	go func() { served <- s.own.Run(serving) }()
-	for wait.For(ctx, lookEvery) == nil {
-		s.look(ctx)
+	for ctx.Err() == nil {
 		select {
+		case <-s.looked:
+			s.look(ctx)
+		case <-ctx.Done():
 		case err := <-served:
 			return err
-		default:
 		}
 	}
 	if s.acking.Load() && s.Alive() {

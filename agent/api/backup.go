@@ -9,7 +9,7 @@ type BackupRequest struct {
 
 // BackupProgress says how a backup goes.
 type BackupProgress struct {
-	Phase string `json:"phase"` // copy, prepare, send
+	Phase string `json:"phase"` // copy, prepare, send, clean up
 	Done  int64  `json:"done"`  // bytes of this phase
 	Total int64  `json:"total"` // an estimate; 0: not known
 }

@@ -58,7 +58,10 @@ const (
 // What agents are told.
 const (
 	PathOrder = "/v1/order" // POST raftfsm.Order → raftfsm.Answer; by the coordinator
+	PathNews  = "/v1/news"  // POST {} → nothing: its coordinator wants a report at once, and more of them for a moment
 	PathKnown = "/v1/known" // POST Known → nothing
+	// PathConnected takes POST Connected → nothing, by the agent that holds a virtual IP.
+	PathConnected = "/v1/connected"
 )
 
 // Streams of data.

@@ -275,7 +275,7 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 	if err := os.RemoveAll(d.dir()); err != nil {
 		return m, err
 	}
-	defer d.remove()
+	defer d.remove(os.RemoveAll) // after an error somebody waits to hear of it
 	if _, err := d.place().Above(); err != nil {
 		return m, err
 	}
@@ -305,12 +305,15 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 		return m, fmt.Errorf("send: %w", err)
 	}
 	m.Bytes, m.Ended = m.Total(), time.Now().UTC()
-	d.remove() // before anybody hears that it is done
-	return m, nil
+	// Before anybody hears that it is done. It takes minutes where the copy is large.
+	return m, during(ctx, s, "clean up", func(ctx context.Context, _ func(done, total int64)) error {
+		d.remove(func(dir string) error { return xtra.RemoveGently(ctx, dir) })
+		return nil
+	})
 }
 
-func (d *Donor) remove() {
-	if err := os.RemoveAll(d.dir()); err != nil {
+func (d *Donor) remove(all func(dir string) error) {
+	if err := all(d.dir()); err != nil {
 		d.Log.Warn("copy for the backup not removed", "dir", d.dir(), "err", err)
 	}
 }
@@ -353,7 +356,7 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 	moved := time.Now()
 	err = xtra.Pushed(ctx, d.data(), func() error {
 		return d.copy(ctx, live, func(p mysqlctl.CloneProgress) {
-			if p.Stage != last.Stage || p.Done != last.Done {
+			if p.Stage != last.Stage || p.Done != last.Done || p.Work != last.Work {
 				last, moved = p, time.Now()
 			}
 			if time.Since(moved) > copyStall {
@@ -378,7 +381,7 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) (err error) {
 	if m.ServerUUID, err = mysqlctl.New(d.Server, nil).ServerUUIDOnDisk(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.StartTimeout)
+	ctx, cancel := md.Starting(ctx, d.StartTimeout)
 	defer cancel()
 	if err := md.Start(ctx); err != nil {
 		return errors.Join(fmt.Errorf("open the copy: %w", err), End(md, true))

@@ -44,7 +44,7 @@ func Delete(dir string, keep int) ([]Deleted, error) {
 		if why == "" {
 			continue
 		}
-		if err := remove(path); err != nil {
+		if err := remove(path, os.RemoveAll); err != nil {
 			return out, coded.Failed("delete %s: %w", b.Name, err)
 		}
 		out = append(out, Deleted{b.Name, why})
@@ -53,7 +53,7 @@ func Delete(dir string, keep int) ([]Deleted, error) {
 }
 
 // remove takes the good name away first: half a backup must not have it.
-func remove(path string) error {
+func remove(path string, all func(path string) error) error {
 	if !strings.HasSuffix(path, xtra.Partial) {
 		if err := os.Rename(path, path+xtra.Partial); err != nil {
 			return err
@@ -63,7 +63,7 @@ func remove(path string) error {
 			return err
 		}
 	}
-	return os.RemoveAll(path)
+	return all(path)
 }
 
 // Leftovers names what interrupted backups left in dir; none if there is no such

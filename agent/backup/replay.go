@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/size"
+	"ha/xtra"
 )
 
 // CodeLate says that a backup holds what was to be left out.
@@ -154,25 +154,11 @@ func (r *Restore) keepPlain(names []string) error {
 			return err
 		}
 		names[i] = filepath.Join(dir, filepath.Base(name))
-		if err := copyFile(name, names[i]); err != nil {
+		if err := xtra.Copy(name, names[i], os.O_TRUNC, 0o600); err != nil {
 			return coded.Failed("copy logs: %w", err)
 		}
 	}
 	return nil
-}
-
-func copyFile(from, to string) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Close())
 }
 
 // fetchLogs brings the logs that follow on have to this host, up to the one in which the

@@ -287,7 +287,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 }
 
 func (r *Restore) started(ctx context.Context, md *mysqlctl.Server) error {
-	ctx, cancel := context.WithTimeout(ctx, r.StartTimeout)
+	ctx, cancel := md.Starting(ctx, r.StartTimeout)
 	defer cancel()
 	return md.Start(ctx)
 }

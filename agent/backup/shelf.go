@@ -84,7 +84,9 @@ func (d Dir) Backups(context.Context) ([]Kept, error) {
 }
 
 // Remove removes one.
-func (d Dir) Remove(_ context.Context, name string) error { return remove(d.Path(name)) }
+func (d Dir) Remove(ctx context.Context, name string) error {
+	return remove(d.Path(name), func(path string) error { return xtra.RemoveGently(ctx, path) })
+}
 
 // Mark writes a file beside the manifest.
 func (d Dir) Mark(_ context.Context, name string, t Trial) error {
@@ -103,7 +105,7 @@ func (d Dir) Mark(_ context.Context, name string, t Trial) error {
 func (d Dir) Tidy() error {
 	left, err := Leftovers(string(d))
 	for _, name := range left {
-		err = errors.Join(err, remove(d.Path(name)))
+		err = errors.Join(err, remove(d.Path(name), os.RemoveAll))
 	}
 	return err
 }

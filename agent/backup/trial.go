@@ -49,7 +49,7 @@ func (r *Restore) Try(ctx context.Context, progress func(Progress)) (out Restore
 	if err := makeDir(r.dir(), r.Server.DataDir); err != nil {
 		return out, coded.Failed("make %s: %w", r.dir(), err)
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(r.dir())) }()
+	defer func() { err = errors.Join(err, xtra.RemoveGently(ctx, r.dir())) }()
 	err = xtra.Pushed(ctx, r.dir(), func() error { return r.copy(ctx, out.Manifest, progress) })
 	if err == nil {
 		err = r.open(ctx, &out, progress)

@@ -104,13 +104,14 @@ type MySQL struct {
 	UserFound    bool     `toml:"-"`             // nobody was configured
 	DefaultsFile string   `toml:"defaults_file"` // optional my.cnf
 	Options      []string `toml:"options"`       // more --name=value
-	// Found says which paths nobody has configured. SocketLink leads to the socket; mostly none.
-	Found      struct{ Socket, PidFile, LogFile bool } `toml:"-"`
-	SocketLink string                                  `toml:"-"`
+	// Found says what nobody has configured. SocketLink leads to the socket; mostly none.
+	Found      struct{ Socket, PidFile, LogFile, StartTimeout bool } `toml:"-"`
+	SocketLink string                                                `toml:"-"`
 	// PrimaryVariables and ReplicaVariables are set whenever the role changes.
 	PrimaryVariables Variables `toml:"primary_variables"`
 	ReplicaVariables Variables `toml:"replica_variables"`
-	// StartTimeout bounds a start with crash recovery. Default 10 minutes.
+	// StartTimeout bounds a start with crash recovery. By default one is ended that has done
+	// nothing for 10 minutes.
 	StartTimeout time.Duration `toml:"start_timeout"`
 }
 
@@ -187,7 +188,7 @@ func (m *MySQL) setDefaults(c *Config) {
 		m.User, m.UserFound = c.mysqldUser(), true
 	}
 	if m.StartTimeout == 0 {
-		m.StartTimeout = 10 * time.Minute
+		m.StartTimeout, m.Found.StartTimeout = 10*time.Minute, true
 	}
 }
 

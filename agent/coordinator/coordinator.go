@@ -12,12 +12,18 @@ import (
 
 	"ha/agent/api"
 	"ha/agent/state"
+	"ha/agent/wait"
 	"ha/raftfsm"
 )
 
 const (
-	// tickEvery is how often time alone is looked at while leading.
+	// tickEvery is how often time alone is looked at while leading and something is to be done or waited
+	// for; else it is done each [wait.Beat].
 	tickEvery = 100 * time.Millisecond
+	// renewEvery is how often a primary's lease is prolonged: a majority has to be asked for that.
+	renewEvery = 500 * time.Millisecond
+	// renewsInLease is how often a short lease is within its time.
+	renewsInLease = 10
 	// votersEvery is how often the Raft configuration is looked at.
 	votersEvery = time.Second
 	commitBound = 5 * time.Second
@@ -30,7 +36,8 @@ const (
 type group interface {
 	Apply(ctx context.Context, cmd []byte) (index uint64, resp any, err error)
 	Barrier(ctx context.Context) error
-	VerifyLeader(ctx context.Context) error
+	VerifyLeader(ctx context.Context) error // at once
+	Leads(ctx context.Context) error        // with the next heartbeats
 	LastIndex() uint64
 	TransferLeadership(ctx context.Context, id, addr string) error
 }
@@ -44,6 +51,7 @@ type Config struct {
 	Change  func(context.Context, raftfsm.VoterChange, raftfsm.State) error
 	Order   func(context.Context, raftfsm.Order) (raftfsm.Answer, error)
 	Answers func(context.Context, raftfsm.Member) bool // its agent, when asked who it is
+	News    func(context.Context, raftfsm.Member)      // has its agent report at once
 	// Twin gives the address of another agent than at now that lives with a member's id.
 	Twin func(ctx context.Context, m raftfsm.Member, now string) string
 	Log  *slog.Logger
@@ -65,6 +73,8 @@ type Coordinator struct {
 	doing   string
 	reign   reign
 	proven  time.Time // when leadership was last proven
+	renewed time.Time // when the primary's lease last was
+	asking  map[raftfsm.NodeID]bool
 	orderWG sync.WaitGroup
 }
 
@@ -96,11 +106,11 @@ func (c *Coordinator) Lead(ctx context.Context) {
 		c.mu.Unlock()
 		c.Log.Info("no longer coordinating")
 	}()
-	timer := time.NewTimer(tickEvery)
+	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var votersAt time.Time
 	for {
-		again, recheck := c.step(ctx)
+		again, next := c.step(ctx)
 		if now := c.Now(); now.Sub(votersAt) >= votersEvery {
 			if !c.voters(ctx) { // else look again at the next tick
 				votersAt = now
@@ -109,16 +119,13 @@ func (c *Coordinator) Lead(ctx context.Context) {
 		if again {
 			continue
 		}
-		if recheck > 0 {
-			timer.Reset(min(recheck, tickEvery))
-		}
+		timer.Reset(next)
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.kick:
 		case <-timer.C:
 		}
-		timer.Reset(tickEvery)
 	}
 }
 
@@ -150,16 +157,19 @@ func (c *Coordinator) Look() (raftfsm.State, raftfsm.View, bool) {
 }
 
 // step decides once and does what was decided. It says whether to decide again
-// at once, because something was committed, or when time may change the decision.
-func (c *Coordinator) step(ctx context.Context) (again bool, recheck time.Duration) {
+// at once, because something was committed, or when at the latest.
+func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration) {
 	s, v, ok := c.Look()
 	if !ok || ctx.Err() != nil {
-		return false, 0
+		return false, tickEvery
 	}
 	d := raftfsm.Decide(s, v)
 	c.say(s, d.Why)
 	if len(d.Commit) > 0 {
-		return c.commit(ctx, d.Commit), 0
+		return c.commit(ctx, d.Commit), commitPause
+	}
+	for _, id := range d.Ask {
+		c.askNews(ctx, &s, id)
 	}
 	if len(d.Do) > 0 && c.prove(ctx) {
 		for _, o := range d.Do {
@@ -169,8 +179,48 @@ func (c *Coordinator) step(ctx context.Context) (again bool, recheck time.Durati
 	if d.Handover != "" {
 		c.Handover(ctx, s, d.Handover, "this is the primary's host")
 	}
-	return false, d.Recheck
+	switch {
+	case d.Recheck > 0:
+		return false, min(d.Recheck, tickEvery)
+	case d.Why != "" || len(d.Do)+len(d.Ask) > 0 || d.Handover != "":
+		return false, tickEvery
+	}
+	return false, wait.Next()
 }
+
+// askNews has a node report at once, unless it was asked already.
+func (c *Coordinator) askNews(ctx context.Context, s *raftfsm.State, id raftfsm.NodeID) {
+	m, ok := s.Member(id)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !ok || c.asking[id] {
+		return
+	}
+	if c.asking == nil {
+		c.asking = map[raftfsm.NodeID]bool{}
+	}
+	c.asking[id] = true
+	c.orderWG.Go(func() {
+		c.News(ctx, m)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.asking, id)
+	})
+}
+
+// Alive notes that another node has answered a heartbeat of Raft.
+func (c *Coordinator) Alive(id raftfsm.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.seen != nil {
+		c.seen.Tick(c.Now().Sub(c.began))
+		c.seen.Alive(id)
+	}
+}
+
+// commitPause is how long after a command that was not committed the next try comes: while coordination is
+// handed over Raft refuses each at once.
+const commitPause = 20 * time.Millisecond
 
 // commit commits commands in order until one cannot be, or is dropped. It says
 // whether to decide again.
@@ -200,7 +250,8 @@ func (c *Coordinator) Apply(ctx context.Context, cmd raftfsm.Command) (index uin
 	cmd.At = began.UnixMilli()
 	s := c.FSM.State()
 	if cmd.Kind == raftfsm.CmdSettle && s.At(levelOutage) {
-		cmd.Outage = c.outageOf(&s, began).Milliseconds()
+		took, steps := c.outageOf(&s, began)
+		cmd.Outage, cmd.Steps = took.Milliseconds(), steps
 	}
 	if !s.At(cmd.Needs()) {
 		return 0, "", fmt.Errorf("%s: %w", cmd.Kind, errLevel)
@@ -286,14 +337,14 @@ func (c *Coordinator) prove(ctx context.Context) bool {
 	if c.Now().Sub(at) < proofLasts {
 		return true
 	}
-	return c.verify(ctx) == nil
+	return c.verify(ctx, c.Raft.VerifyLeader) == nil
 }
 
-func (c *Coordinator) verify(ctx context.Context) error {
+func (c *Coordinator) verify(ctx context.Context, leads func(context.Context) error) error {
 	began := c.Now()
 	vctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if err := c.Raft.VerifyLeader(vctx); err != nil {
+	if err := leads(vctx); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -336,6 +387,9 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 		if c.seen != nil {
 			c.seen.Tick(c.Now().Sub(c.began))
 			c.seen.Answered(o, a)
+		}
+		if a.OK {
+			c.reign.answered(o, c.Now())
 		}
 		c.mu.Unlock()
 		c.wake()
@@ -404,21 +458,41 @@ func (c *Coordinator) Report(ctx context.Context, said raftfsm.Report) (raftfsm.
 		c.wake()
 	}
 	s := c.FSM.State()
+	g := raftfsm.GrantFor(&s, r.Node)
 	c.mu.Lock()
 	c.reign.reported(&s, r, c.Now())
+	if c.seen != nil {
+		g.Rest = c.seen.Rest(&s, r.Node)
+	}
 	c.mu.Unlock()
-	g := raftfsm.GrantFor(&s, r.Node)
 	if g.Lease == 0 {
 		g.Reader = c.reader(ctx, r)
 		return g, nil
 	}
+	began, leads := c.Now(), c.Raft.VerifyLeader
+	if r.LeaseEpoch == s.Epoch && !r.GrantOnly { // it has one still
+		c.mu.Lock()
+		long := began.Sub(c.renewed) < min(renewEvery, s.Policy.Lease/renewsInLease)
+		c.mu.Unlock()
+		if long {
+			g.Lease = 0
+			return g, nil
+		}
+		leads = c.Raft.Leads
+	}
 	// The proof has to begin after the report came, and the state has to be
 	// looked at after that: a deposed leader must not prolong a lease.
-	if err := c.verify(ctx); err != nil {
+	if err := c.verify(ctx, leads); err != nil {
 		return raftfsm.Grant{}, err
 	}
+	c.mu.Lock()
+	c.renewed = began
+	c.mu.Unlock()
 	s = c.FSM.State()
-	return raftfsm.GrantFor(&s, r.Node), nil
+	rest := g.Rest
+	g = raftfsm.GrantFor(&s, r.Node)
+	g.Rest = rest
+	return g, nil
 }
 
 // reader is the lease of the readers' address that a replica's report earns.

@@ -63,6 +63,8 @@ func (g *oneNodeGroup) VerifyLeader(context.Context) error {
 	return g.verify
 }
 
+func (g *oneNodeGroup) Leads(ctx context.Context) error { return g.VerifyLeader(ctx) }
+
 func (g *oneNodeGroup) LastIndex() uint64 { return 0 }
 
 func (g *oneNodeGroup) TransferLeadership(_ context.Context, id, _ string) error {
@@ -89,6 +91,7 @@ func newTestCoordinator(t *testing.T, answer func(raftfsm.Order) (raftfsm.Answer
 		Servers: func() []raftfsm.RaftServer { return nil },
 		Change:  func(context.Context, raftfsm.VoterChange, raftfsm.State) error { return errors.New("not in this test") },
 		Answers: func(context.Context, raftfsm.Member) bool { return false },
+		News:    func(context.Context, raftfsm.Member) {},
 		Twin:    func(context.Context, raftfsm.Member, string) string { return "" },
 		Order: func(_ context.Context, o raftfsm.Order) (raftfsm.Answer, error) {
 			g.note("order %s to %s under %d", o.Op, o.To, o.Token.Index)
@@ -240,6 +243,50 @@ func TestCoordinatorTakesOverNames(t *testing.T) {
 // firstPolicy is that of a cluster which the first release has founded.
 func firstPolicy() raftfsm.Policy {
 	p := raftfsm.DefaultPolicy()
-	p.CompressLog = false
+	p.CompressLog, p.AcksBy = false, ""
 	return p
+}
+
+// A lease is prolonged well before it ends, and not with each report: a majority is asked for that.
+func TestLeaseIsProlongedNowAndThen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ok := func(o raftfsm.Order) (raftfsm.Answer, error) {
+			return raftfsm.Answer{Token: o.Token, Op: o.Op, OK: true, ServerUUID: "ua", Running: true}, nil
+		}
+		c, _ := newTestCoordinator(t, ok, "a")
+		leading(t, c, func() {
+			granted, seq := 0, uint64(0)
+			report := func(change func(*raftfsm.Report)) raftfsm.Grant {
+				seq++
+				r := up("a", seq)
+				change(r)
+				g, err := c.Report(t.Context(), *r)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return g
+			}
+			report(func(*raftfsm.Report) {})
+			time.Sleep(time.Second)
+			synctest.Wait()
+			held := func(r *raftfsm.Report) { r.LeaseEpoch = 1 }
+			for range 50 {
+				if report(held).Lease > 0 {
+					granted++
+				}
+				time.Sleep(200 * time.Millisecond)
+			}
+			if granted < 15 || granted > 20 {
+				t.Errorf("prolonged %d times in 10 s", granted)
+			}
+			for what, change := range map[string]func(*raftfsm.Report){
+				"it has none":            func(*raftfsm.Report) {},
+				"somebody waits for one": func(r *raftfsm.Report) { r.LeaseEpoch, r.GrantOnly = 1, true },
+			} {
+				if report(held); report(change).Lease == 0 {
+					t.Errorf("%s, and gets none", what)
+				}
+			}
+		})
+	})
 }

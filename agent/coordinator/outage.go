@@ -18,6 +18,38 @@ type reign struct {
 	// handed is when its primary was told last to end its reign for a switchover: until then it
 	// took writes.
 	handed time.Time
+	steps  []step // since the last epoch was closed
+}
+
+// step is one on the way to a new primary, and when it was done.
+type step struct {
+	what string
+	at   time.Time
+}
+
+// answered notes that an order on that way was carried out.
+func (g *reign) answered(o raftfsm.Order, now time.Time) {
+	switch {
+	case o.Op == raftfsm.OpSeal && o.Gentle:
+		g.steps = append(g.steps, step{"the old primary is read-only", now})
+	case o.Op == raftfsm.OpPrepare:
+		g.steps = append(g.steps, step{"the new primary has applied everything", now})
+	case o.Op == raftfsm.OpPromote:
+		g.steps = append(g.steps, step{"the new primary is open", now})
+	case o.Op == raftfsm.OpBarrier && len(g.steps) > 0:
+		g.steps = append(g.steps, step{"its first row is acknowledged", now})
+	}
+}
+
+// since gives the steps after the moment from which on nobody took writes.
+func (g *reign) since(began time.Time) []raftfsm.Step {
+	var out []raftfsm.Step
+	for _, s := range g.steps {
+		if d := s.at.Sub(began); d >= 0 {
+			out = append(out, raftfsm.Step{What: s.what, After: d.Milliseconds()})
+		}
+	}
+	return out
 }
 
 func (g *reign) of(primary raftfsm.NodeID, now time.Time) {
@@ -45,7 +77,7 @@ func (g *reign) reported(s *raftfsm.State, r *raftfsm.Report, now time.Time) {
 // closing notes that the epoch of s is being closed.
 func (g *reign) closing(s *raftfsm.State, now time.Time) {
 	g.of(s.Primary, now)
-	g.closed, g.gone, g.handed = s.Epoch, 0, time.Time{}
+	g.closed, g.gone, g.handed, g.steps = s.Epoch, 0, time.Time{}, nil
 	switch silent := now.Sub(g.heard); {
 	case !g.lost.IsZero():
 		g.gone = now.Sub(g.lost)
@@ -89,16 +121,25 @@ func (g *reign) outage(s *raftfsm.State, now time.Time) (took time.Duration, swi
 // levelOutage is from when on events say how long nobody took writes.
 const levelOutage = 2
 
-// outageOf is for how long nobody has taken writes when the primary of s is settled; 0: not known.
-func (c *Coordinator) outageOf(s *raftfsm.State, now time.Time) time.Duration {
+// outageOf is for how long nobody has taken writes when the primary of s is settled, and what that went
+// into; 0: not known.
+func (c *Coordinator) outageOf(s *raftfsm.State, now time.Time) (time.Duration, []raftfsm.Step) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	took, _, _ := c.reign.outage(s, now)
-	return took
+	took, _, ok := c.reign.outage(s, now)
+	if !ok {
+		return 0, nil
+	}
+	return took, c.reign.since(now.Add(-took))
 }
 
 // timeOutage notes what a committed command means for those who write.
 func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
+	if cmd.Kind == raftfsm.CmdPromote {
+		c.mu.Lock()
+		c.reign.steps = append(c.reign.steps, step{"the next reign is recorded", c.Now()})
+		c.mu.Unlock()
+	}
 	if c.Changed == nil || cmd.Kind != raftfsm.CmdRevoke && cmd.Kind != raftfsm.CmdSettle {
 		return
 	}
@@ -110,6 +151,7 @@ func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 		return
 	}
 	took, switchover, ok := c.reign.outage(&s, now)
+	c.reign.steps = nil // what is done from now on is on no way to a new primary
 	c.mu.Unlock()
 	if ok {
 		c.Changed(took, switchover)

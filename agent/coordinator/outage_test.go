@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -78,5 +79,25 @@ func TestOutage(t *testing.T) {
 	first := raftfsm.State{Epoch: 1, Primary: "a", Events: []raftfsm.Event{event(raftfsm.CmdRevoke, 0, 0), event(raftfsm.CmdSettle, 50, 1)}}
 	if _, _, ok := new(reign).outage(&first, at(50)); ok {
 		t.Error("the first primary of a cluster ended no outage")
+	}
+}
+
+// The steps to a new primary are told from when nobody took writes; what came before is none of them.
+func TestSteps(t *testing.T) {
+	began := time.Now()
+	at := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
+	var g reign
+	g.answered(raftfsm.Order{Op: raftfsm.OpBarrier}, at(-2)) // of the reign before
+	g.answered(raftfsm.Order{Op: raftfsm.OpPrepare}, at(-1))
+	g.answered(raftfsm.Order{Op: raftfsm.OpSeal}, at(1))
+	g.answered(raftfsm.Order{Op: raftfsm.OpSeal, Gentle: true}, at(4))
+	g.answered(raftfsm.Order{Op: raftfsm.OpPromote}, at(20))
+	g.answered(raftfsm.Order{Op: raftfsm.OpBarrier}, at(26))
+	var after []int64
+	for _, s := range g.since(began) {
+		after = append(after, s.After)
+	}
+	if want := []int64{4, 20, 26}; !slices.Equal(after, want) {
+		t.Errorf("steps after %v ms, want %v", after, want)
 	}
 }

@@ -31,7 +31,7 @@ func (c *Coordinator) surely(ctx context.Context) (raftfsm.State, raftfsm.View, 
 	if _, _, leading := c.Look(); !leading {
 		return raftfsm.State{}, raftfsm.View{}, ErrNot
 	}
-	if err := c.verify(ctx); err != nil {
+	if err := c.verify(ctx, c.Raft.VerifyLeader); err != nil {
 		return raftfsm.State{}, raftfsm.View{}, coded.NoQuorum("no majority of agents answers the coordinator: %w", err).WithHint("%s", ErrNone.Hint)
 	}
 	s, v, leading := c.Look()

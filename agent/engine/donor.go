@@ -22,6 +22,7 @@ import (
 // silence ends a tool that writes nothing for that long, while the recipient would
 // take it. DDL on the donor may hold it up for a while, and so may a commit that waits
 // for its acknowledgement: the tool asks the server for a position that is none's.
+// Before its first byte it opens all tables, and may take as long as it needs.
 const silence = 2 * time.Minute
 
 // Login is how a tool reaches the server that it copies.
@@ -160,8 +161,11 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			return 0, context.Cause(ctx)
 		}
 	})
+	if err := cmd.Start(); err != nil {
+		return xtra.Sum{}, ended(ctx, cmd, said, err)
+	}
 	done := make(chan error, 1)
-	go func() { done <- run(ctx, cmd, said) }()
+	go func() { done <- ended(ctx, cmd, said, cmd.Wait()) }()
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()
 	var sum xtra.Digest
@@ -170,6 +174,7 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	pace := stream.Pace{Limit: throttle}
 	patience := cmp.Or(d.patience, silence)
 	moved := time.Now()
+	opening := work{pid: cmd.Process.Pid, every: min(patience/4, lookEvery)}
 	lost := s.Note(stream.NoteProgress, at)
 	for {
 		if lost != nil {
@@ -183,6 +188,9 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			at.Done += int64(len(p))
 			moved = time.Now()
 		case <-tick.C:
+			if at.Done == 0 && opening.goesOn() {
+				moved = time.Now()
+			}
 			if lost = s.Note(stream.NoteProgress, at); lost == nil && time.Since(moved) > patience {
 				cancel(fmt.Errorf("%s has written nothing for %s", e.backup, patience))
 			}

@@ -30,6 +30,12 @@ case "$*" in
 	fails) echo half; echo "no space" >&2; exit 1 ;;
 	silent-end) echo whole; exit 0 ;;
 	hangs) echo whole; exec sleep 60 ;;
+	busy-first)
+		end=$(($(date +%s) + 4))
+		while [ "$(date +%s)" -lt $end ]; do
+			t=0
+			while [ $t -lt 20000 ]; do t=$((t + 1)); done
+		done ;;
 	big) head -c 4194304 /dev/zero ;;
 	esac
 	echo whole
@@ -228,6 +234,19 @@ func TestThrottle(t *testing.T) {
 	got, err := XtraBackup.Fetch(t.Context(), client, addr, filepath.Join(t.TempDir(), "data"), 2<<20, func(api.BackupProgress) {})
 	if took := time.Since(began); err != nil || got.Bytes < 4<<20 || took < 1900*time.Millisecond {
 		t.Errorf("%d bytes in %s: %v", got.Bytes, took, err)
+	}
+}
+
+// A tool that opens many tables writes nothing for long, and is not ended for that.
+func TestToolThatIsBusyFirst(t *testing.T) {
+	fakes(t, "busy-first")
+	d := fakeDonor(t, "9.7.4")
+	d.patience = 2 * time.Second
+	addr, client := serve(t, d)
+	began := time.Now()
+	_, err := XtraBackup.Fetch(t.Context(), client, addr, filepath.Join(t.TempDir(), "data"), 0, func(api.BackupProgress) {})
+	if took := time.Since(began); err != nil || took < d.patience {
+		t.Errorf("after %s: %v", took, err)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ha/mysqlctl"
 )
 
 // threads is how many files a tool reads, or writes, at a time: a fast disk gives more to
@@ -27,6 +29,28 @@ func tool(ctx context.Context, said *tail, name string, args ...string) *exec.Cm
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = killBound
 	return cmd
+}
+
+// lookEvery is how often it is looked whether a tool does something.
+const lookEvery = 10 * time.Second
+
+// work is what a tool has done when it was last looked at.
+type work struct {
+	pid   int
+	every time.Duration // it is looked at
+	done  mysqlctl.Work
+	at    time.Time
+}
+
+// goesOn says that the tool has done something since it was last asked, and not only waited.
+func (w *work) goesOn() bool {
+	since := time.Since(w.at)
+	if since < w.every {
+		return false
+	}
+	now, before, first := mysqlctl.WorkOf(w.pid), w.done, w.at.IsZero()
+	w.done, w.at = now, time.Now()
+	return !first && now.Busy(before, since)
 }
 
 // run runs one until its end.

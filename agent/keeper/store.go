@@ -73,7 +73,7 @@ func lacking(here, there []backup.Kept, now time.Time, keep time.Duration) []bac
 // copyLogs copies the archive until ctx ends.
 func (k *Keeper) copyLogs(ctx context.Context) {
 	var tail time.Time
-	for ; ctx.Err() == nil; _ = wait.For(ctx, logsEvery) {
+	for ; ctx.Err() == nil; _ = wait.Idle(ctx, logsEvery) {
 		if !k.logs.ready() {
 			continue
 		}

@@ -192,11 +192,12 @@ func (b *bench) lead(epoch uint64) {
 	b.mustOrder(raftfsm.Order{Token: tok(epoch, 10*epoch, 1), Op: raftfsm.OpPromote, K: 1})
 }
 
-// within polls each millisecond of the bubble's time and gives how long it took.
+// within polls each millisecond of the bubble's time and gives how long it took. All that is done in the
+// same millisecond has been done then.
 func (b *bench) within(d time.Duration, what string, ok func() bool) time.Duration {
 	b.t.Helper()
 	began := time.Now()
-	for !ok() {
+	for synctest.Wait(); !ok(); synctest.Wait() {
 		if time.Since(began) > d {
 			b.t.Fatalf("not within %s: %s (%s)", d, what, b.md.effects())
 		}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -25,9 +26,6 @@ const (
 	sizeEvery = 10 * time.Minute
 	sizeMoved = 32 << 20 // bytes
 	sizeShare = 100
-	// dropPause is the rest after each piece of old data that is removed: 800 MB/s at
-	// the most.
-	dropPause = 20 * time.Millisecond
 )
 
 // room is what is known of the disk: for reports.
@@ -138,8 +136,8 @@ func (n *Node) keepClean(ctx context.Context) error {
 		n.measure()
 		n.lookForRows(ctx)
 		n.room.place(n.noCopy())
-		if !sleep(ctx, cleanEvery) {
-			return ctx.Err()
+		if err := wait.Idle(ctx, cleanEvery); err != nil {
+			return err
 		}
 	}
 }
@@ -149,7 +147,7 @@ func (n *Node) clean(ctx context.Context) error {
 	// Commits wait for the same disk. A rebuild that begins removes the rest itself.
 	more := func() bool {
 		n.measure()
-		return !n.copy.active() && sleep(ctx, dropPause)
+		return !n.copy.active() && sleep(ctx, xtra.FreePause)
 	}
 	if done, err := n.place.Sweep(more); !done || err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/wait"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -16,6 +17,7 @@ import (
 // only when its SQL session is gone from the server.
 type executor struct {
 	turn     chan struct{} // holds one value while an order is being carried out
+	sealed   bool          // it receives nothing since it was sealed; whose turn it is has it
 	declined raftfsm.Token // of the last gentle seal that was; whose turn it is has it
 
 	mu     sync.Mutex
@@ -194,10 +196,9 @@ func (n *Node) takeTurn(ctx context.Context, urgent bool) error {
 // would cost clients a millisecond of the failover to it: the other replicas acknowledge
 // nothing until the server has looked through the log for their places.
 func (n *Node) keepTidy(ctx context.Context) error {
-	said := ""
-	tick, events := time.NewTicker(binlogEvery), time.NewTicker(eventsEvery)
+	said, events := "", n.clock.Boottime()
+	tick := time.NewTimer(wait.About(binlogEvery))
 	defer tick.Stop()
-	defer events.Stop()
 	for {
 		select {
 		case <-n.tidy:
@@ -205,12 +206,12 @@ func (n *Node) keepTidy(ctx context.Context) error {
 			if !sleep(ctx, tidyAfter) {
 				return ctx.Err()
 			}
-		case <-events.C:
-			if n.tokens.Now().Role != RolePrimary || !n.isUp() {
-				continue
-			}
 		case <-tick.C:
-			if !n.binlogIsLong() {
+			now := n.clock.Boottime()
+			tick.Reset(wait.About(binlogEvery))
+			if n.tokens.Now().Role == RolePrimary && n.isUp() && now-events >= eventsEvery-wait.Beat {
+				events = now
+			} else if !n.binlogIsLong() {
 				continue
 			}
 		case <-ctx.Done():

@@ -34,6 +34,8 @@ type fakeMysqld struct {
 	alive    bool
 	runs     int
 	exit     chan struct{}
+	dead     chan struct{} // closed before exit
+	untold   bool          // that it is dead is seen by who looks
 	superRO  bool
 	k        int // 0: semi-sync off
 	waiting  int // commits that wait: a Fence does not return
@@ -48,7 +50,8 @@ type fakeMysqld struct {
 	binlog   int64 // bytes in the one that is written to
 	executed gtid.Set
 	received gtid.Set
-	void     gtid.Set // transactions that change no row
+	heard    time.Time // from its source, for the last time; zero: all the time
+	void     gtid.Set  // transactions that change no row
 	offline  gtid.Set
 	uuid     string
 	named    bool // a copy has got a uuid of its own
@@ -60,6 +63,9 @@ type fakeMysqld struct {
 	lookFor  time.Duration // what a Status takes
 	clone    func(ctx context.Context, dir string) error
 
+	probes  int // of its disk
+	glances int // looks that may miss something
+
 	log  []string // effects, in their order
 	inst atomic.Int32
 }
@@ -67,7 +73,7 @@ type fakeMysqld struct {
 func newFake(t *testing.T) *fakeMysqld {
 	exited := make(chan struct{})
 	close(exited)
-	return &fakeMysqld{t: t, inited: true, superRO: true, exit: exited, uuid: ownUUID, startFor: 900 * time.Millisecond,
+	return &fakeMysqld{t: t, inited: true, superRO: true, exit: exited, dead: exited, uuid: ownUUID, startFor: 900 * time.Millisecond,
 		hang: map[string]bool{}, fail: map[string]error{}, after: map[string]func(*fakeMysqld){},
 		executed: gtid.MustParse(otherUUID + ":1-10"), offline: gtid.MustParse(otherUUID + ":1-10")}
 }
@@ -94,7 +100,7 @@ func (f *fakeMysqld) forget() { f.set(func(f *fakeMysqld) { f.log = nil }) }
 // run starts the process: as mysqld always starts.
 func (f *fakeMysqld) run() {
 	f.alive, f.superRO, f.io, f.k, f.frozen, f.dumping, f.waiting = true, true, false, 0, false, false, 0
-	f.exit = make(chan struct{})
+	f.exit, f.dead, f.untold = make(chan struct{}), make(chan struct{}), false
 	f.runs++
 }
 
@@ -104,7 +110,17 @@ func (f *fakeMysqld) die() {
 	}
 	if f.alive {
 		f.alive, f.dumping = false, false
+		f.doom()
 		close(f.exit)
+	}
+}
+
+// doom kills the process, which goes on giving its memory back.
+func (f *fakeMysqld) doom() {
+	select {
+	case <-f.dead:
+	default:
+		close(f.dead)
 	}
 }
 
@@ -180,7 +196,8 @@ func (f *fakeMysqld) reads(ctx context.Context, name string) error {
 func (f *fakeMysqld) Initialized() (bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.inited, nil
+	_, err := os.Lstat(f.dir)
+	return f.inited && err == nil, nil // half way through a swap there is no directory
 }
 
 func (f *fakeMysqld) Initialize(ctx context.Context) error {
@@ -243,6 +260,20 @@ func (f *fakeMysqld) Exited() <-chan struct{} {
 	return f.exit
 }
 
+func (f *fakeMysqld) Dead() <-chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.dead
+}
+
+func (f *fakeMysqld) CheckDead() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.untold {
+		f.doom()
+	}
+}
+
 func (f *fakeMysqld) CoreDumping() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -268,6 +299,9 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 		return mysqlctl.Status{}, err
 	}
 	f.mu.Lock()
+	if mysqlctl.Glances(ctx) {
+		f.glances++
+	}
 	takes := f.lookFor
 	f.mu.Unlock()
 	if takes > 0 && !sleep(ctx, takes) {
@@ -284,6 +318,9 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 	if f.channel != "" {
 		state := map[bool]string{true: "Yes", false: "No"}
 		st.Replica = &mysqlctl.ReplicaStatus{SourceHost: f.channel, SourcePort: 3306, SourceUUID: otherUUID, IOState: state[f.io], SQLState: "Yes", Channels: 1}
+		if !f.heard.IsZero() {
+			st.Replica.HeartbeatAge = time.Since(f.heard)
+		}
 	}
 	return st, nil
 }
@@ -403,9 +440,20 @@ func (f *fakeMysqld) UnlockEverywhere(ctx context.Context, user string) error {
 	return f.changes(ctx, "unlockEverywhere "+user, func() error { return nil })
 }
 
+// SyncTime is known after as many probes as that of a real server.
+func (f *fakeMysqld) SyncTime() time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.probes < 30 {
+		return 0
+	}
+	return time.Millisecond
+}
+
 func (f *fakeMysqld) ProbeDisk(context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.probes++
 	return f.fail["ProbeDisk"]
 }
 

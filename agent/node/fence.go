@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/wait"
 	"ha/raftfsm"
 )
 
@@ -24,6 +25,7 @@ type fencer struct {
 	mu    sync.Mutex
 	gen   uint64 // counts the times it was armed; 0 when disarmed
 	last  uint64
+	ended uint64 // the times it was disarmed
 	wake  chan struct{}
 	doing sync.Mutex // one fence at a time
 	open  bool       // Opened was called, Closed not yet
@@ -44,6 +46,24 @@ func (f *fencer) arm() {
 	signal(f.wake)
 }
 
+// found arms it for a server that a look has found writable. The look began when the server had been closed
+// ended times: what it saw may be from before the last of them.
+func (f *fencer) found(ended uint64) {
+	f.mu.Lock()
+	unknown := f.gen == 0 && f.ended == ended
+	f.mu.Unlock()
+	if unknown {
+		f.arm()
+	}
+}
+
+// closings counts them.
+func (f *fencer) closings() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.ended
+}
+
 // armed gives the number to disarm with; 0 if it is not armed.
 func (f *fencer) armed() uint64 {
 	f.mu.Lock()
@@ -58,6 +78,7 @@ func (f *fencer) disarm(gen uint64) {
 	defer f.mu.Unlock()
 	if f.gen == gen {
 		f.gen = 0
+		f.ended++
 	}
 }
 
@@ -78,7 +99,7 @@ func (n *Node) keepFenced(ctx context.Context) error {
 				}
 				continue
 			}
-			timer.Reset(min(left, fenceTick))
+			timer.Reset(min(left, wait.Next()))
 			due = timer.C
 		}
 		select {

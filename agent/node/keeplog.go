@@ -100,6 +100,7 @@ func (n *Node) complete(ctx context.Context, o raftfsm.Order) error {
 	}
 	began := time.Now()
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
+	n.exec.sealed = false
 	if err := n.md.Follow(ctx, src, false); err != nil {
 		return err
 	}
@@ -126,6 +127,7 @@ func (n *Node) complete(ctx context.Context, o raftfsm.Order) error {
 	if _, err := n.md.SealReplica(ctx); err != nil {
 		return err
 	}
+	n.exec.sealed = true
 	n.log.Info("received from the witness what was missing", "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }

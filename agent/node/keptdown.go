@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/agent/wait"
 	"ha/raftfsm"
 )
 
@@ -140,7 +141,7 @@ func (n *Node) awaitUp(ctx context.Context, before uint64) error {
 // keepKept keeps a mysqld down that an earlier agent was told to stop, until somebody
 // starts it, by whatever means.
 func (n *Node) keepKept(ctx context.Context) error {
-	for sleep(ctx, keptEvery) {
+	for wait.Idle(ctx, keptEvery) == nil {
 		n.sup.mu.Lock()
 		stopping := n.sup.stopping
 		n.sup.mu.Unlock()

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ha/agent/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -26,16 +27,16 @@ import (
 
 const (
 	// heartbeat is how often a report is sent when nothing happens.
-	heartbeat = 200 * time.Millisecond
+	heartbeat = wait.Beat
 	// lookWait is how long a report waits for a look at mysqld that was just
 	// begun: 2 ms is usual, and the heartbeat must not wait for a slow one.
 	lookWait = 50 * time.Millisecond
 	// lookTimeout ends a look; mysqld is called hung when none has succeeded
 	// for that long.
 	lookTimeout = time.Second
-	// pausedAfter: reports further apart than that mean that this agent was
+	// pausedAfter: a report that is later than that means that this agent was
 	// stopped or starved itself, and blames nobody for the time between.
-	pausedAfter = 3 * heartbeat
+	pausedAfter = 2 * heartbeat
 	// sendTimeout must be longer than a bad network's round trip.
 	sendTimeout = 2 * time.Second
 	// maxSends may be under way at once: a dead coordinator must not keep the
@@ -43,8 +44,6 @@ const (
 	maxSends = 4
 	// refreshEvery is how often slow facts are looked at.
 	refreshEvery = 10 * time.Second
-	// probeEvery is how often the disk is tried.
-	probeEvery = time.Second
 )
 
 // Config is what a node is made from.
@@ -109,6 +108,8 @@ type Config struct {
 	// Closed is called at the start as well, if the node does not serve then.
 	Opened func(epoch uint64, until time.Duration)
 	Closed func(succession bool)
+	// HangUp, if set, ends the connections to a dead mysqld whose process lasts. It must return soon.
+	HangUp func()
 	// Lead and Leave, if set, have clients come here, and end that. Lead is called when there is
 	// a lease for an epoch and the server is about to be opened: held says whether that lease
 	// lasts, and the opening waits for what is returned. Both must return at once, and are called
@@ -274,12 +275,5 @@ func signal(ch chan struct{}) {
 
 // sleep waits for d; false if ctx ended first.
 func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
+	return wait.For(ctx, d) == nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -18,6 +19,8 @@ type observer struct {
 	seen     bool // there was a good look at this mysqld
 	status   mysqlctl.Status
 	at       time.Duration // of the last good look
+	asked    time.Duration // when the first look after that was asked for
+	awaited  bool          // one was
 	err      error         // of the last one
 	dumping  bool          // mysqld dumps its core
 	accounts []string
@@ -37,9 +40,13 @@ type observer struct {
 	run      uint64        // counts the mysqlds seen
 	seq      uint64
 	last     raftfsm.Report
-	pushed   time.Duration // the last report was due
+	due      time.Duration // when the next report is
+	rest     time.Duration // how long after a report without news the next one is due; 0: as usual
+	alert    time.Duration // until when there is no rest
+	news     bool          // the last report was
 	resumed  time.Duration // the agent itself came back from a pause
 
+	exact bool          // the next look is to see all that there is
 	next  chan struct{} // closed when the next look is done
 	ask   chan struct{}
 	slots chan struct{}
@@ -82,10 +89,15 @@ func (o *observer) refresh() {
 	o.slowAt = 0
 }
 
-// look asks for a look that begins now; the channel is closed when it is done.
-func (o *observer) look() <-chan struct{} {
+// look asks for a look that begins now; the channel is closed when it is done. One that is not exact may
+// have missed for a second what comes with no transaction and no order.
+func (o *observer) look(now time.Duration, exact bool) <-chan struct{} {
 	o.mu.Lock()
+	if !o.awaited {
+		o.asked, o.awaited = now, true
+	}
 	done := o.next
+	o.exact = o.exact || exact
 	o.mu.Unlock()
 	signal(o.ask)
 	return done
@@ -101,8 +113,10 @@ func (n *Node) keepLooking(ctx context.Context) error {
 		n.obs.mu.Lock()
 		done := n.obs.next
 		n.obs.next = make(chan struct{})
+		exact := n.obs.exact
+		n.obs.exact = false
 		n.obs.mu.Unlock()
-		n.lookAt(ctx)
+		n.lookAt(ctx, exact)
 		close(done)
 	}
 }
@@ -115,15 +129,19 @@ func (n *Node) status(ctx context.Context, d time.Duration) (mysqlctl.Status, er
 }
 
 // lookAt looks at mysqld once.
-func (n *Node) lookAt(ctx context.Context) {
-	if !n.isUp() {
+func (n *Node) lookAt(ctx context.Context, exact bool) {
+	if !n.isUp() || n.isDead() {
 		return
 	}
 	n.obs.mu.Lock()
 	run := n.obs.run
 	n.obs.mu.Unlock()
-	began := n.clock.Boottime()
-	st, err := n.status(ctx, lookTimeout)
+	began, closings := n.clock.Boottime(), n.fence.closings()
+	glance := ctx
+	if !exact {
+		glance = mysqlctl.Glancing(ctx)
+	}
+	st, err := n.status(glance, lookTimeout)
 	if c := st.Replica; err == nil && c != nil && c.SQLError.Number != 0 {
 		limited, cancel := context.WithTimeout(ctx, lookTimeout)
 		c.SQLError = n.md.WorkerError(limited, c.SQLError)
@@ -139,7 +157,7 @@ func (n *Node) lookAt(ctx context.Context) {
 	n.obs.err, n.obs.dumping = err, dumping
 	now := n.clock.Boottime()
 	if err == nil {
-		n.obs.seen, n.obs.status, n.obs.at = true, st, now
+		n.obs.seen, n.obs.status, n.obs.at, n.obs.awaited = true, st, now, false
 		if st.Waiting == 0 || st.Source.YesTx != n.obs.acked || n.obs.ackedAt == 0 {
 			n.obs.acked, n.obs.ackedAt = st.Source.YesTx, now
 		}
@@ -158,9 +176,7 @@ func (n *Node) lookAt(ctx context.Context) {
 	n.obs.mu.Unlock()
 
 	if err == nil && !st.SuperReadOnly && int64(began) >= n.writable.Load() {
-		if n.fence.armed() == 0 {
-			n.fence.arm() // whoever opened it: without a lease it is closed
-		}
+		n.fence.found(closings) // whoever opened it: without a lease it is closed
 		if st.Replica != nil || st.ReplicaAckWanted {
 			signal(n.tidy)
 		}
@@ -207,92 +223,70 @@ func (n *Node) lookSlowly(ctx context.Context, run uint64, st mysqlctl.Status) {
 	}
 }
 
-// keepProbing tries the disk. A disk that hangs holds up nothing but this.
-func (n *Node) keepProbing(ctx context.Context) error {
-	for sleep(ctx, probeEvery) {
-		if !n.isUp() { // the probe's file would make an empty directory a used one
-			continue
-		}
-		limited, cancel := context.WithTimeout(ctx, probeEvery)
-		err := n.md.ProbeDisk(limited)
-		cancel()
-		problem := diskProblem(err)
-		n.obs.mu.Lock()
-		before := n.obs.disk
-		n.obs.disk = problem
-		if before == nil {
-			n.obs.diskAt = n.clock.Boottime()
-		}
-		n.obs.mu.Unlock()
-		if (before == nil) != (problem == nil) || before != nil && before.Code != problem.Code {
-			if problem != nil {
-				n.log.Warn("disk of mysqld is not well", "code", problem.Code, "err", err)
-			} else {
-				n.log.Info("disk of mysqld works again")
-			}
-			n.Trigger()
-		}
-		if problem != nil && problem.Code == raftfsm.ProblemDiskWait {
-			n.endWait(ctx)
-		}
-	}
-	return ctx.Err()
-}
+const (
+	// hush is longer than a source that lives is silent: it sends a heartbeat four times a second.
+	hush = 270 * time.Millisecond
+	// hushEvery is how often is reported meanwhile, until it has lasted for hushMost: its host may be lost.
+	hushEvery = 50 * time.Millisecond
+	hushMost  = 2 * time.Second
+)
 
-// waitsLong is how long mysqld may wait for room that it has before it is ended.
-const waitsLong = 3 * time.Second
-
-// endWait kills the mysqld of a replica that waits for room on a disk where there is some
-// again: it comes up at once and follows, and would do nothing for up to a minute else.
-// A primary is the coordinator's.
-func (n *Node) endWait(ctx context.Context) {
+// hushed says that nothing comes from the source, since a moment ago.
+func (n *Node) hushed() bool {
 	n.obs.mu.Lock()
-	long := n.clock.Boottime()-n.obs.diskAt >= waitsLong
+	defer n.obs.mu.Unlock()
+	c := n.obs.status.Replica
+	return n.obs.seen && c != nil && c.IOState == "Yes" && c.HeartbeatAge > hush && c.HeartbeatAge < hushMost
+}
+
+// alertFor is for how long a node does not rest after it was asked for news.
+const alertFor = time.Second
+
+// Alert has it look at mysqld and report at once, and neither rest nor miss anything for a moment: the
+// coordinator misses somebody.
+func (n *Node) Alert() {
+	n.obs.mu.Lock()
+	n.obs.alert = n.clock.Boottime() + alertFor
 	n.obs.mu.Unlock()
-	if !long || n.reigned() || n.copy.active() {
-		return
-	}
-	select {
-	case n.exec.turn <- struct{}{}:
-	default: // an order is being carried out
-		return
-	}
-	defer func() { <-n.exec.turn }()
-	n.log.Warn("mysqld waits for room that there is: it is restarted")
-	if err := n.kill(ctx); err != nil {
-		n.log.Warn("mysqld not ended", "err", err)
-	}
+	n.Trigger()
 }
 
-func diskProblem(err error) *raftfsm.Problem {
-	code := ""
+func (n *Node) alerted() bool {
+	n.obs.mu.Lock()
+	defer n.obs.mu.Unlock()
+	return n.clock.Boottime() <= n.obs.alert
+}
+
+// pause is the time until the next report, if nobody wants one before.
+func (n *Node) pause() time.Duration {
+	pause, hushed, now := wait.Next(), n.hushed(), n.clock.Boottime()
+	o := &n.obs
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	switch {
-	case errors.Is(err, mysqlctl.ErrDiskFull):
-		code = "HA-DISK-FULL"
-	case errors.Is(err, mysqlctl.ErrDiskReadOnly):
-		code = "HA-READ-ONLY-FS"
-	case errors.Is(err, mysqlctl.ErrDiskHung):
-		code = "HA-DISK-STALL"
-	case errors.Is(err, mysqlctl.ErrDiskWait):
-		code = raftfsm.ProblemDiskWait
-	default:
-		return nil
+	case hushed:
+		pause = min(pause, hushEvery)
+	case o.rest > heartbeat && !o.news && !o.awaited && now > o.alert:
+		pause = wait.About(o.rest)
 	}
-	return &raftfsm.Problem{Code: code, Text: err.Error()}
+	o.due = now + pause
+	return pause
 }
 
-// keepReporting sends a report each heartbeat, and at once when triggered.
+// keepReporting makes a report each heartbeat, and at once when triggered. It rests where that is allowed
+// and nothing happens.
 func (n *Node) keepReporting(ctx context.Context) error {
-	tick := time.NewTicker(heartbeat)
+	tick, patience := time.NewTimer(0), time.NewTimer(0)
 	defer tick.Stop()
-	wait := time.NewTimer(0)
-	defer wait.Stop()
+	defer patience.Stop()
 	for {
 		if n.md != nil {
-			wait.Reset(lookWait)
+			patience.Reset(lookWait)
 			select {
-			case <-n.obs.look():
-			case <-wait.C:
+			case <-n.obs.look(n.clock.Boottime(), n.alerted()):
+			case <-n.dead():
+			case <-patience.C:
+				n.checkDead()
 			case <-ctx.Done():
 			}
 		}
@@ -300,6 +294,7 @@ func (n *Node) keepReporting(ctx context.Context) error {
 			return ctx.Err()
 		}
 		n.push(ctx)
+		tick.Reset(n.pause())
 		select {
 		case <-tick.C:
 		case <-n.trigger:
@@ -333,7 +328,17 @@ func (n *Node) send(ctx context.Context, r raftfsm.Report, at time.Duration) (ra
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	g, err := n.cfg.Send(ctx, r)
+	n.obs.mu.Lock()
+	rested := n.obs.rest > 0
+	n.obs.rest = 0
+	if err == nil {
+		n.obs.rest = g.Rest
+	}
+	n.obs.mu.Unlock()
 	if err != nil {
+		if rested { // there may be another coordinator
+			n.Trigger()
+		}
 		return g, err
 	}
 	n.take(g, at)
@@ -370,8 +375,10 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 	n.room.fill(&r)
 	n.obs.own.fill(&r)
 	var stateErr error
-	var upSince time.Duration
+	var upSince, starting time.Duration
+	dead := n.md != nil && n.isDead()
 	if n.md != nil {
+		starting = n.startingFor()
 		r.Mysqld, stateErr = n.mysqldState()
 		n.sup.mu.Lock()
 		upSince = n.sup.upSince
@@ -381,23 +388,29 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := n.clock.Boottime()
-	if o.pushed != 0 && now-o.pushed > pausedAfter {
+	if o.due != 0 && now-o.due > pausedAfter {
 		o.resumed = now
 	}
-	o.pushed = now
 	o.seq++
 	r.Seq = o.seq
 	if r.Mysqld == raftfsm.MysqldHung { // since it was found
 		r.HungFor = now - max(upSince, o.resumed)
 	}
-	if r.Mysqld == raftfsm.MysqldRunning {
-		if silent := now - max(o.at, upSince, o.resumed); silent > lookTimeout {
+	if r.Mysqld == raftfsm.MysqldStarting {
+		r.HungFor = starting
+	}
+	switch {
+	case r.Mysqld != raftfsm.MysqldRunning:
+	case o.dumping:
+		r.Mysqld, stateErr = raftfsm.MysqldDown, errors.New("mysqld crashed and is dumping its core")
+	case dead:
+		r.Mysqld, stateErr = raftfsm.MysqldDown, errExited
+	default:
+		// While this node rested nobody asked.
+		if silent := now - max(o.at, o.asked-heartbeat, upSince, o.resumed); o.awaited && silent > lookTimeout {
 			r.Mysqld, r.HungFor = raftfsm.MysqldHung, silent
 		}
 		stateErr = o.err
-		if o.dumping {
-			r.Mysqld, r.HungFor, stateErr = raftfsm.MysqldDown, 0, errors.New("mysqld crashed and is dumping its core")
-		}
 	}
 	if stateErr != nil && r.Mysqld != raftfsm.MysqldRunning {
 		r.MysqldErr = stateErr.Error()
@@ -428,6 +441,7 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 		problem.For = now - max(o.diskAt, o.resumed)
 		r.Problems = append(slices.Clip(r.Problems), problem)
 	}
+	o.news = r.IsNews(&o.last)
 	o.last = r
 	return r, now
 }

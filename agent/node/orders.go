@@ -12,6 +12,7 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -140,15 +141,24 @@ func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 	if !n.isUp() {
 		return coded.Refused(raftfsm.CodeFailed, "mysqld is not running")
 	}
-	// Both at once: clients wait.
-	group, both := errgroup.WithContext(ctx)
+	// All at once: clients wait.
+	group, all := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		if err := n.requestGrant(both, o.Token.Epoch); err != nil {
+		if err := n.requestGrant(all, o.Token.Epoch); err != nil {
 			return err
 		}
-		return n.lead(o.Token.Epoch)(both)
+		return n.lead(o.Token.Epoch)(all)
 	})
-	group.Go(func() error { return n.md.ConfigureSource(both, o.K) })
+	group.Go(func() error {
+		// Before the source is on: what is applied then waits for acknowledgements too.
+		if err := n.catchUp(all, o.Await); err != nil {
+			return err
+		}
+		if !o.Await.IsEmpty() && !n.exec.sealed {
+			group.Go(func() error { _, err := n.md.SealReplica(all); return err })
+		}
+		return n.md.ConfigureSource(all, o.K)
+	})
 	if err := group.Wait(); err != nil {
 		if !n.isUp() { // it died meanwhile, and that was told before clients were led here
 			n.leave()
@@ -168,13 +178,30 @@ func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 	return nil
 }
 
+// catchUp has a server that was not sealed execute the last rows of the primary before it.
+func (n *Node) catchUp(ctx context.Context, last gtid.Set) error {
+	if last.IsEmpty() {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, awaitTimeout)
+	defer cancel()
+	_, err := n.md.WaitExecuted(limited, last)
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		return coded.Refused(raftfsm.CodeBehind, "it has not executed the last rows within %s: %v", awaitTimeout, err)
+	}
+	return nil
+}
+
 // tell has the coordinator know what this server has executed before it hears that the
 // server is open: whoever has rows that an earlier look had not seen would be errant.
 func (n *Node) tell(ctx context.Context) {
 	wait := time.NewTimer(freshLook)
 	defer wait.Stop()
 	select {
-	case <-n.obs.look():
+	case <-n.obs.look(n.clock.Boottime(), true):
 	case <-wait.C:
 	case <-ctx.Done():
 		return
@@ -311,6 +338,7 @@ func (n *Node) follow(ctx context.Context, o raftfsm.Order) error {
 		}
 	}
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
+	n.exec.sealed = false
 	if err := n.md.Follow(ctx, src, o.Ack); err != nil {
 		return err
 	}

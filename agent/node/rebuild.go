@@ -19,8 +19,9 @@ import (
 const (
 	// progressEvery bounds how often progress causes a report of its own.
 	progressEvery = time.Second
-	// copyStall ends a copy of which nothing has come for that long: CLONE itself
-	// waits for a frozen donor for ever. DDL on the donor may hold it up for a while.
+	// copyStall ends a copy of which nothing has come for that long, and for which nothing
+	// was done here: CLONE itself waits for a frozen donor for ever. DDL on the donor may
+	// hold it up for a while.
 	copyStall = 2 * time.Minute
 	// copySpare is what a copy leaves free on the disk, in bytes: the server beside
 	// it goes on writing.
@@ -284,7 +285,7 @@ func (n *Node) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, fun
 	by, cleanUp := n.md, func() {}
 	err := errors.New("its data go first")
 	if !o.InPlace {
-		err = n.ensureUp(ctx)
+		err = n.upForCopy(ctx)
 	}
 	if err != nil && ctx.Err() != nil {
 		return nil, nil, err
@@ -309,10 +310,10 @@ func (n *Node) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, fun
 		defer cancel(nil)
 		watch := n.newCopyWatch(cancel)
 		began := n.clock.Boottime()
-		err := by.Clone(ctx, src, dir, o.Throttle, watch.progress)
+		err := by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
 		for (errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked)) && n.clock.Boottime()-began < deniedFor && sleep(ctx, deniedPause) {
 			if err = os.RemoveAll(dir); err == nil {
-				err = by.Clone(ctx, src, dir, o.Throttle, watch.progress)
+				err = by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
 			}
 		}
 		if errors.Is(err, mysqlctl.ErrAbandoned) && by == n.md {
@@ -336,7 +337,7 @@ func (n *Node) scratch(ctx context.Context, o raftfsm.Order, beside bool) (Mysql
 	}
 	release := func() {}
 	if !beside {
-		if err := n.hold(ctx); err != nil {
+		if err := n.holdForCopy(ctx); err != nil {
 			return nil, nil, err
 		}
 		release = n.release
@@ -358,7 +359,7 @@ func (n *Node) scratch(ctx context.Context, o raftfsm.Order, beside bool) (Mysql
 		}
 		release()
 	}
-	limited, cancel := context.WithTimeout(ctx, n.cfg.StartTimeout)
+	limited, cancel := n.starting(ctx, md)
 	defer cancel()
 	err := md.Initialize(limited)
 	if err == nil {

@@ -291,6 +291,7 @@ func TestRebuildOfAFormerPrimary(t *testing.T) {
 			b.up()
 			b.lead(1)
 			b.mustOrder(raftfsm.Order{Token: tok(1, 15, 1), Op: raftfsm.OpSeal, Former: true})
+			time.Sleep(time.Second) // a look that was under way has found it writable still
 			b.md.set(func(f *fakeMysqld) {
 				f.clone = func(ctx context.Context, dir string) error {
 					if !sleep(ctx, 10*time.Second) {
@@ -477,14 +478,12 @@ func TestSwapComesAgain(t *testing.T) {
 				if err := os.Rename(f.dir, f.dir+".old"); err != nil {
 					t.Error(err)
 				}
-				f.inited = false
 				cancel()
 			}
 		})
 		if a := b.n.Execute(ctx, raftfsm.Order{Token: b.next(), To: "n1", Op: raftfsm.OpSwap, Lease: 19}); a.OK {
 			t.Errorf("%+v", a)
 		}
-		b.md.set(func(f *fakeMysqld) { f.inited = true })
 		if r := b.ended(19); !r.Done || b.data() != "new" || b.md.did("Initialize") {
 			t.Errorf("%+v, %q, %s", r, b.data(), b.md.effects())
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ha/agent/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -80,7 +81,7 @@ func (n *Node) keepRefilled(ctx context.Context) error {
 	}
 	pause, restarts := unfilledEvery, 0
 	next := n.clock.Boottime() // before it nothing is asked: each question holds up the primary's writers
-	for sleep(ctx, unfilledEvery) {
+	for wait.Idle(ctx, unfilledEvery) == nil {
 		if r.Unfilled() != "" && n.isOpen() {
 			limited, cancel := context.WithTimeout(ctx, refillBound)
 			if err := r.SayEmptied(limited); err != nil {

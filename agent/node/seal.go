@@ -40,7 +40,7 @@ const (
 // (R3). Nothing unseals the node but an order: mysqld always starts read-only
 // and without replication.
 func (n *Node) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
-	if n.md.Alive() && n.md.CoreDumping() { // dead already: do not wait for the dump
+	if n.md.Alive() && (n.isDead() || n.md.CoreDumping()) { // do not wait for the dump
 		if err := n.kill(ctx); err != nil {
 			return err
 		}
@@ -103,6 +103,7 @@ func (n *Node) sealReplica(ctx context.Context, a *raftfsm.Answer) error {
 			return err
 		}
 	}
+	n.exec.sealed = true
 	if err := n.applierError(ctx, pos, a); err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func (n *Node) problems(others func() []raftfsm.Problem) []raftfsm.Problem {
 		}
 		return out
 	}
-	if n.stopped.reign != s.Reign && !n.md.Alive() { // a reign ends with its mysqld
+	if n.stopped.reign != s.Reign && n.isDead() { // a reign ends with its mysqld
 		n.stopped.reign, n.stopped.letGo = s.Reign, w.LetGo()
 	}
 	if n.stopped.reign == s.Reign && n.stopped.letGo { // also when it has been started again

@@ -18,7 +18,7 @@ import (
 func (n *Node) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
 	cleanUp := func() {}
 	if o.InPlace {
-		if err := n.hold(ctx); err != nil {
+		if err := n.holdForCopy(ctx); err != nil {
 			return nil, nil, err
 		}
 		if err := n.empty(ctx, o); err != nil {

@@ -38,7 +38,8 @@ type supervisor struct {
 	inRow    uint64 // and since the last that did not
 	err      error  // why it is not up; while it starts, why the last attempt failed
 	upSince  time.Duration
-	stopping bool // its end is wanted: no news
+	began    time.Duration // the attempt that lasts
+	stopping bool          // its end is wanted: no news
 	changed  chan struct{}
 	wake     chan struct{}
 }
@@ -74,6 +75,16 @@ func (n *Node) mysqldState() (raftfsm.MysqldState, error) {
 		return raftfsm.MysqldStarting, nil // found alive in its crash recovery
 	}
 	return raftfsm.MysqldStarting, n.sup.err
+}
+
+// startingFor is how long the start lasts that is under way; 0: none is.
+func (n *Node) startingFor() time.Duration {
+	n.sup.mu.Lock()
+	defer n.sup.mu.Unlock()
+	if !n.sup.starting {
+		return 0
+	}
+	return n.clock.Boottime() - n.sup.began
 }
 
 // isUp says that mysqld runs and that SQL has answered once.
@@ -164,6 +175,11 @@ func (n *Node) supervise(ctx context.Context) error {
 			}
 		case up:
 			select {
+			case <-n.dead():
+				n.noteDead()
+			case <-ctx.Done():
+			}
+			select {
 			case <-n.md.Exited():
 				fails = n.exited(fails)
 				if fails == 0 { // else it is waited anyway
@@ -177,7 +193,7 @@ func (n *Node) supervise(ctx context.Context) error {
 		case !n.mayStart():
 			n.waitFor(ctx, nil, 0)
 		case n.backoff(fails) > 0 && !n.orderedUp():
-			if woken := n.waitFor(ctx, nil, n.backoff(fails)); woken && !n.orderedUp() || n.handsOff() {
+			if woken := n.waitFor(ctx, nil, n.backoff(fails)); woken && !n.orderedUp() || n.handsOff() || !n.mayStart() {
 				continue // it may be another matter now whether it may start
 			}
 			fallthrough
@@ -248,7 +264,7 @@ func (n *Node) exited(fails int) int {
 			fails++
 		}
 		n.sup.up, n.sup.stopping = false, false
-		n.sup.upSince, n.sup.err = 0, errors.New("mysqld exited")
+		n.sup.upSince, n.sup.err = 0, errExited
 	})
 	n.fence.disarm(n.fence.armed())
 	if !wanted {
@@ -260,20 +276,28 @@ func (n *Node) exited(fails int) int {
 	return fails
 }
 
-// start makes one attempt.
+// start makes one attempt, and says whether it did not fail.
 func (n *Node) start(ctx context.Context) bool {
+	held := false
 	n.sup.change(func() {
+		if held = n.sup.held; held { // since it was looked at
+			return
+		}
 		n.sup.starting, n.sup.up, n.sup.stopping = true, false, false
+		n.sup.began = n.clock.Boottime()
 		if n.sup.inRow == 0 { // else it says why the last attempt failed, until one does not
 			n.sup.err = nil
 		}
 	})
+	if held {
+		return true
+	}
 	n.Trigger()
-	limited, cancel := context.WithTimeout(ctx, n.cfg.StartTimeout)
+	limited, cancel := n.starting(ctx, n.md)
 	err := n.tryStart(limited)
 	cancel()
 	if err != nil && !errors.Is(err, errKeptDown) && ctx.Err() == nil && n.md.Alive() {
-		// It did not come up in the time it was given.
+		// It did not come up in the time it was given, or stands still.
 		dead, cancel := context.WithTimeout(ctx, killTimeout)
 		err = errors.Join(err, n.md.Kill(dead))
 		cancel()

@@ -307,6 +307,33 @@ func TestExitIsReportedAtOnce(t *testing.T) {
 	})
 }
 
+// Whoever hears nothing of his source says so soon, whatever the silence is that the coordinator waits for.
+func TestSilentSourceIsReportedSoon(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.md.set(func(f *fakeMysqld) { f.channel, f.io = "n9", true })
+		time.Sleep(time.Second)
+		for phase := range 10 {
+			time.Sleep(heartbeat / 10 * time.Duration(phase))
+			began := time.Now()
+			b.md.set(func(f *fakeMysqld) { f.heard = began })
+			for _, silence := range []time.Duration{450 * time.Millisecond, 800 * time.Millisecond} {
+				b.within(2*time.Second, "reported", func() bool { return b.co.last().Replica.Silence >= silence })
+				if took := time.Since(began); took > silence+hushEvery+10*time.Millisecond {
+					t.Errorf("a silence of %s was reported after %s", silence, took)
+				}
+			}
+			b.md.set(func(f *fakeMysqld) { f.heard = time.Time{} })
+			time.Sleep(time.Second)
+		}
+		before, _ := b.co.all()
+		time.Sleep(10 * time.Second)
+		if after, _ := b.co.all(); len(after)-len(before) > int(10*time.Second/heartbeat)+1 {
+			t.Errorf("%d reports in 10 s of a source that is heard", len(after)-len(before))
+		}
+	})
+}
+
 // A mysqld that hangs delays no heartbeat, and is called hung after a second.
 func TestHungMysqld(t *testing.T) {
 	inBubble(t, func(b *bench) {
@@ -361,6 +388,36 @@ func TestCoreDumpCountsAsDown(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.fail["Status"] = errTest; f.dumping = true })
 		b.within(time.Second, "down", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown })
 	})
+}
+
+// Nobody waits until a killed mysqld has given its memory back, and it is started when it has.
+func TestDeadCountsAsDown(t *testing.T) {
+	for name, tc := range map[string]struct {
+		kill   func(*fakeMysqld)
+		within time.Duration
+	}{
+		"a kernel that tells":           {(*fakeMysqld).doom, 5 * time.Millisecond},
+		"one where it has to be looked": {func(f *fakeMysqld) { f.untold, f.frozen = true, true }, heartbeat + lookWait + 5*time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.up()
+				b.lead(1)
+				time.Sleep(time.Second)
+				b.md.set(tc.kill)
+				b.within(tc.within, "down", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown })
+				b.within(time.Millisecond, "clients sent away", func() bool { return strings.Contains(b.hooked(), "closed") })
+				time.Sleep(10 * time.Second)
+				if b.md.runs != 1 || b.co.last().Mysqld != raftfsm.MysqldDown {
+					t.Errorf("started %d times, and %s, while its process lasts", b.md.runs, b.co.last().Mysqld)
+				}
+				b.md.crash()
+				if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpStart}); !a.OK || b.md.runs != 2 {
+					t.Errorf("not started after its end: %+v, %d", a, b.md.runs)
+				}
+			})
+		})
+	}
 }
 
 func TestDiskProblems(t *testing.T) {

@@ -41,7 +41,7 @@ func (n *Node) swap(ctx context.Context, o raftfsm.Order) error {
 	case now.Err != "" || now.Phase != raftfsm.CopyReady:
 		return coded.Refused(raftfsm.CodeBusy, "the copy is not ready: %s", now.Phase)
 	}
-	if err := n.hold(ctx); err != nil {
+	if err := n.holdForCopy(ctx); err != nil {
 		return err
 	}
 	defer n.release()

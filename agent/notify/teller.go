@@ -111,7 +111,7 @@ func (t *Teller) Run(ctx context.Context) {
 // watch finds out what there is to tell.
 func (t *Teller) watch(ctx context.Context, d *Desk) {
 	w := Watch{After: t.After, From: t.From}
-	for failed := 0; ctx.Err() == nil; _ = wait.For(ctx, lookEvery) {
+	for failed := 0; ctx.Err() == nil; _ = wait.Idle(ctx, lookEvery) {
 		seen, turn := d.Look(ctx)
 		if d.turn.Store(turn); !turn {
 			w = Watch{After: t.After, From: t.From}

@@ -333,7 +333,7 @@ func (s *Store) fetchOnce(ctx context.Context, name, to string, progress func(n 
 		return "", err
 	}
 	sum := sha256.New()
-	_, err = io.Copy(io.MultiWriter(out, sum, counter(progress)), alive.reader(in))
+	_, err = io.Copy(io.MultiWriter(&xtra.Paced{File: out}, sum, counter(progress)), alive.reader(in))
 	if err = errors.Join(s.failed("read", alive.because(err)), out.Close()); err != nil {
 		return "", err
 	}

@@ -13,7 +13,7 @@ import (
 // Apply has the group commit cmd and returns its index and what the FSM answered. Errors are
 // [ErrNotLeader] and [ErrOutcomeUnknown]; the context's deadline bounds the wait.
 func (n *Node) Apply(ctx context.Context, cmd []byte) (index uint64, resp any, err error) {
-	f, err := wait(ctx, n.stop, func() raft.ApplyFuture { return n.raft.Apply(cmd, enqueueTimeout(ctx)) })
+	f, err := await(ctx, n.stop, func() raft.ApplyFuture { return n.raft.Apply(cmd, enqueueTimeout(ctx)) })
 	n.watchTransfer(err)
 	switch {
 	case err == nil:
@@ -28,7 +28,7 @@ func (n *Node) Apply(ctx context.Context, cmd []byte) (index uint64, resp any, e
 // Barrier returns when the FSM has seen everything that was committed before. Call it once after
 // winning leadership. Errors as for [Node.Apply].
 func (n *Node) Barrier(ctx context.Context) error {
-	_, err := wait(ctx, n.stop, func() raft.Future { return n.raft.Barrier(enqueueTimeout(ctx)) })
+	_, err := await(ctx, n.stop, func() raft.Future { return n.raft.Barrier(enqueueTimeout(ctx)) })
 	n.watchTransfer(err)
 	return err
 }
@@ -36,7 +36,13 @@ func (n *Node) Barrier(ctx context.Context) error {
 // VerifyLeader asks a majority whether this node still leads. [ErrNotLeader] says that it does not,
 // [ErrOutcomeUnknown] that they did not answer in time.
 func (n *Node) VerifyLeader(ctx context.Context) error {
-	_, err := wait(ctx, n.stop, n.raft.VerifyLeader)
+	defer n.peers.beats.ask()()
+	return n.Leads(ctx)
+}
+
+// Leads is a [Node.VerifyLeader] that nobody waits for: it goes with the next heartbeats.
+func (n *Node) Leads(ctx context.Context) error {
+	_, err := await(ctx, n.stop, n.raft.VerifyLeader)
 	if errors.Is(err, raft.ErrLeadershipLost) {
 		return fmt.Errorf("%w: %w", ErrNotLeader, raft.ErrLeadershipLost)
 	}
@@ -53,10 +59,10 @@ func enqueueTimeout(ctx context.Context) time.Duration {
 	return max(time.Until(deadline), time.Millisecond)
 }
 
-// wait starts something in Raft and waits for it, but not beyond ctx: Raft's own waits have no end, and
+// await starts something in Raft and waits for it, but not beyond ctx: Raft's own waits have no end, and
 // even starting can block when its main loop stands still. What has been started is given up when
 // stopped is closed.
-func wait[F raft.Future](ctx context.Context, stopped chan struct{}, start func() F) (F, error) {
+func await[F raft.Future](ctx context.Context, stopped chan struct{}, start func() F) (F, error) {
 	type result struct {
 		f   F
 		err error

@@ -33,10 +33,10 @@ var (
 type Timing struct {
 	Heartbeat time.Duration // a follower that hears nothing for 1–2 times this stands for election; 600 ms
 	Election  time.Duration // a candidate that did not win tries again after 1–2 times this; 600 ms, ≥ Heartbeat
-	Lease     time.Duration // a leader that reaches no majority for this long steps down; 500 ms, ≤ Heartbeat
-	Commit    time.Duration // followers learn of a commit within 1–2 times this; 200 ms: agents act on orders, not on their copy
+	Lease     time.Duration // a leader that reaches no majority for this long steps down; 600 ms, ≤ Heartbeat
+	Commit    time.Duration // followers learn of a commit within 1–2 times this; 400 ms: agents act on orders, not on their copy
 	RPC       time.Duration // a peer that does not answer for this long is dialled anew; 1 s
-	DiskCheck time.Duration // a leader probes its disk this often; 500 ms
+	DiskCheck time.Duration // a leader probes its disk about this often; 600 ms
 	DiskMute  time.Duration // a leader whose probe takes longer says no more, so that another one is elected; 2 s
 	DiskBound time.Duration // a probe that takes longer is fatal; 5 s: a disk that others keep busy stalls for 2 s now and then
 }
@@ -45,10 +45,10 @@ func (t Timing) withDefaults() Timing {
 	return Timing{
 		Heartbeat: cmp.Or(t.Heartbeat, 600*time.Millisecond),
 		Election:  cmp.Or(t.Election, 600*time.Millisecond),
-		Lease:     cmp.Or(t.Lease, 500*time.Millisecond),
-		Commit:    cmp.Or(t.Commit, 200*time.Millisecond),
+		Lease:     cmp.Or(t.Lease, 600*time.Millisecond),
+		Commit:    cmp.Or(t.Commit, 400*time.Millisecond),
 		RPC:       cmp.Or(t.RPC, time.Second),
-		DiskCheck: cmp.Or(t.DiskCheck, 500*time.Millisecond),
+		DiskCheck: cmp.Or(t.DiskCheck, 600*time.Millisecond),
 		DiskMute:  cmp.Or(t.DiskMute, 2*time.Second),
 		DiskBound: cmp.Or(t.DiskBound, 5*time.Second),
 	}

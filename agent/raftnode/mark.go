@@ -34,6 +34,7 @@ type MarkFile struct {
 const (
 	markSize  = 128 // written in one piece
 	markEvery = time.Second
+	markStays = 10 * time.Second       // a file may be gone after that, with its directory
 	putWait   = 200 * time.Millisecond // mysqld's disk may hang, and Raft goes on
 	readWait  = 2 * time.Second
 )
@@ -147,6 +148,7 @@ type marks struct {
 
 	mu   sync.Mutex // no mark of an entry is written while that entry is being taken back
 	last mark
+	at   time.Time // when that was last seen to
 }
 
 type markFile struct {
@@ -164,15 +166,8 @@ func newMarks(s *store, cfg Config) *marks {
 
 // keepMarks looks once a second whether the store has come further.
 func (n *Node) keepMarks() {
-	tick := time.NewTicker(markEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			n.marks.keep(n.raft.CurrentTerm(), n.raft.LastIndex())
-		case <-n.stop:
-			return
-		}
+	for n.rest(markEvery) {
+		n.marks.keep(n.raft.CurrentTerm(), n.raft.LastIndex())
 	}
 }
 
@@ -187,10 +182,10 @@ func (m *marks) keep(term, index uint64) {
 		if err != nil {
 			return
 		}
-		m.last = now
+		m.last, m.at = now, time.Time{}
 	}
-	if m.last.term > 0 {
-		m.put(m.last)
+	if m.last.term > 0 && time.Since(m.at) >= markStays && m.put(m.last) {
+		m.at = time.Now()
 	}
 }
 
@@ -211,43 +206,46 @@ func (m *marks) beforeCut(last uint64) (cut func()) {
 	return m.mu.Unlock
 }
 
-// put writes a mark where it is not there yet. It does not wait for a disk that hangs.
-func (m *marks) put(now mark) {
-	var wg sync.WaitGroup
-	done := make(chan struct{})
+// put writes a mark where it is not there yet, and says whether it is in all places. It does not wait
+// for a disk that hangs.
+func (m *marks) put(now mark) bool {
+	there := make(chan bool, len(m.files))
 	for _, f := range m.files {
-		wg.Go(func() { f.put(now.encode()) })
+		go func() { there <- f.put(now.encode()) }()
 	}
-	go func() {
-		wg.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-time.After(putWait):
+	late, all := time.After(putWait), true
+	for range m.files {
+		select {
+		case ok := <-there:
+			all = all && ok
+		case <-late:
+			return false
+		}
 	}
+	return all
 }
 
 // put writes in place and without fsync: a mark has to outlive this process and a copy of the Raft
 // directory, not the machine. The file is opened by name each time, as its directory may be another one
 // than it was (a rebuild swaps it) and hold another node's mark or none.
-func (f *markFile) put(text []byte) {
+func (f *markFile) put(text []byte) bool {
 	if !f.mu.TryLock() {
-		return // another one hangs
+		return false // another one hangs
 	}
 	defer f.mu.Unlock()
 	if f.Ready != nil && !f.Ready() {
-		return
+		return false
 	}
 	if b, err := os.ReadFile(f.Path); err == nil && bytes.Equal(b, text) {
-		return
+		return true
 	}
 	file, err := os.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
-		return // the next tick tries again
+		return false // the next tick tries again
 	}
 	defer file.Close()
-	if _, err := file.WriteAt(text, 0); err == nil {
-		_ = file.Truncate(markSize)
+	if _, err := file.WriteAt(text, 0); err != nil {
+		return false
 	}
+	return file.Truncate(markSize) == nil
 }

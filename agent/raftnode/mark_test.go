@@ -206,7 +206,7 @@ func TestMarksAreWrittenRarely(t *testing.T) {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(1100 * time.Millisecond)
+		time.Sleep(markStays + markEvery)
 		if m := read(); m.index != g.nodes["a"].LastIndex() {
 			t.Errorf("after its directory was swapped: %v", m)
 		}

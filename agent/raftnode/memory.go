@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"ha/agent/wait"
 )
 
 // errNoMemory is what a node answers that has not heard of its own membership.
@@ -58,6 +60,7 @@ func (p *patient) SetHeartbeatHandler(beat func(raft.RPC)) {
 	p.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if p.takes(p.ctx, rpc) {
 			beat(rpc)
+			wait.Align() // it wakes this process: what else is to be done now and then is done at once
 		}
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"ha/agent/wait"
 )
 
 // Node is a running member. Its methods may be used from any goroutine.
@@ -184,15 +186,18 @@ func (n *Node) tell(leading bool) {
 // noteCommits keeps the commit index on disk: Raft itself forgets it. It writes at most once a second and
 // nothing while the group is idle.
 func (n *Node) noteCommits() {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			n.store.noteCommit(n.raft.CommitIndex())
-		case <-n.stop:
-			return
-		}
+	for n.rest(time.Second) {
+		n.store.noteCommit(n.raft.CommitIndex())
+	}
+}
+
+// rest waits for about d; false: this node ends.
+func (n *Node) rest(d time.Duration) bool {
+	select {
+	case <-time.After(wait.About(d)):
+		return true
+	case <-n.stop:
+		return false
 	}
 }
 
@@ -205,6 +210,9 @@ func (n *Node) Leader() (id, addr string) {
 	a, i := n.raft.LeaderWithID()
 	return string(i), string(a)
 }
+
+// OnAnswer has f called whenever another node answers a heartbeat of this one, as it does five times a second.
+func (n *Node) OnAnswer(f func(id string)) { n.peers.alive.Store(&f) }
 
 // IsLeader tells whether this node believes that it leads; see [Node.VerifyLeader].
 func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,6 +24,8 @@ type patient struct {
 	n     *Node
 	ctx   context.Context // until it is closed
 	asked chan raft.RPC   // what Raft is to answer
+	beats *spacing
+	alive atomic.Pointer[func(id string)] // see [Node.OnAnswer]
 
 	mu   sync.Mutex
 	lost map[raft.ServerID]bool // peers that do not answer, or do not store
@@ -45,7 +48,14 @@ func (p *patient) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *
 		return err
 	}
 	if req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0 { // as Raft tells a heartbeat
-		return try()
+		if !p.beats.rest(id, p.n.stop) {
+			return raft.ErrTransportShutdown
+		}
+		err := try()
+		if tell := p.alive.Load(); err == nil && tell != nil {
+			(*tell)(string(id))
+		}
+		return err
 	}
 	return p.persist(id, addr, req.Term, try)
 }

@@ -25,7 +25,7 @@ func newTransport(n *Node) *patient {
 		MaxRPCsInFlight: 1,                            // pipelining can wedge a follower for ever (hashicorp/raft#612)
 		Logger:          newQuietLogger(n.cfg.Logger), // Raft reports what matters, once more
 	}
-	p := &patient{NetworkTransport: raft.NewNetworkTransportWithConfig(tc), n: n, ctx: ctx, asked: make(chan raft.RPC), lost: map[raft.ServerID]bool{}, has: map[raft.ServerID]held{}}
+	p := &patient{NetworkTransport: raft.NewNetworkTransportWithConfig(tc), n: n, ctx: ctx, asked: make(chan raft.RPC), beats: newSpacing(n.cfg.Timing.Heartbeat / 3), lost: map[raft.ServerID]bool{}, has: map[raft.ServerID]held{}}
 	go p.sift()
 	return p
 }

@@ -23,14 +23,7 @@ func (n *Node) fatal(reason error) {
 // (hashicorp/raft#503). Such a one is muted, so that another one is elected before the primary's lease
 // ends, and if that lasts, and Raft stands still here and believes that it leads, the process has to end.
 func (n *Node) watchDisk() {
-	tick := time.NewTicker(n.cfg.Timing.DiskCheck)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-n.stop:
-			return
-		}
+	for n.rest(n.cfg.Timing.DiskCheck) {
 		if !n.tryDisk() {
 			return
 		}

@@ -80,6 +80,13 @@ func (f *FSM) State() raftfsm.State {
 	return f.machine.State.Clone()
 }
 
+// Member gives one member, without a copy of all the rest: it is asked for at each heartbeat.
+func (f *FSM) Member(id raftfsm.NodeID) (raftfsm.Member, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.machine.State.Member(id)
+}
+
 // Watch gives a copy and a channel that is closed when it is out of date.
 func (f *FSM) Watch() (raftfsm.State, <-chan struct{}) {
 	f.mu.Lock()

@@ -343,7 +343,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	case raftfsm.MysqldStarting:
 		b.degraded = true
-		b.issue(api.Info, IssueMysqldStarting, m.Name, "", "mysqld of %s is starting", m.Name)
+		b.issue(api.Info, IssueMysqldStarting, m.Name, "", "mysqld of %s %s", m.Name, startsFor(r.HungFor))
 		return
 	case raftfsm.MysqldHung:
 		b.degraded = true

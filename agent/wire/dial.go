@@ -36,7 +36,7 @@ func Dial(ctx context.Context, addr, proto string, id *Identity) (net.Conn, erro
 }
 
 // HTTPClient returns a client for the API of any number of agents (https://host:port/…). Requests to
-// one agent share one HTTP/2 connection that is kept open; pings break it about 2 s after its peer has
+// one agent share one HTTP/2 connection that is kept open; pings break it about 3 s after its peer has
 // gone. The client sets no deadline of its own: each request's context does. Errors go through
 // [ClassifyDialError] to recognise a wrong secret.
 //
@@ -46,7 +46,7 @@ func HTTPClient(id *Identity) *http.Client {
 	p.SetHTTP2(true)
 	t := transport(p, id, "h2")
 	t.HTTP2 = &http.HTTP2Config{
-		SendPingTimeout:  time.Second,
+		SendPingTimeout:  2 * time.Second,
 		PingTimeout:      time.Second,
 		WriteByteTimeout: 3 * time.Second,
 	}

@@ -70,7 +70,7 @@ func newRelay(t *testing.T, to string) *relay {
 	return r
 }
 
-// A request without a deadline, over a connection whose other end has vanished, fails in about 2 s.
+// A request without a deadline, over a connection whose other end has vanished, fails in about 3 s.
 func TestVanishedPeerIsNoticed(t *testing.T) {
 	t.Parallel()
 	begun := make(chan struct{}, 1)

@@ -19,7 +19,7 @@ type Network interface {
 // hostNetwork is the kernel's.
 type hostNetwork struct{}
 
-// Dead peers are noticed by TCP within about 10 s, by HTTP/2 within about 2 s.
+// Dead peers are noticed by TCP within about 10 s, by HTTP/2 within about 3 s.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 4 * time.Second, Interval: 2 * time.Second, Count: 3}
 
 const (

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -68,7 +67,7 @@ func (l *Log) note() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seen.has, l.seen.purged, l.seen.size, l.seen.broken = set, purged, size, ""
+	l.seen.has, l.seen.purged, l.seen.size = set, purged, size
 	return nil
 }
 
@@ -202,7 +201,7 @@ func (l *Log) cut(at place) error {
 		return err
 	}
 	name := logstore.Name(l.cfg.Dir, at.number)
-	if err := copyFile(name, filepath.Join(aside, filepath.Base(name))); err != nil {
+	if err := xtra.Copy(name, filepath.Join(aside, filepath.Base(name)), os.O_EXCL, 0o640); err != nil {
 		return err
 	}
 	for i := len(numbers) - 1; i >= 0 && numbers[i] > at.number; i-- {
@@ -227,20 +226,6 @@ func (l *Log) aside() (string, error) {
 			return dir, err
 		}
 	}
-}
-
-func copyFile(from, to string) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Sync(), out.Close())
 }
 
 // BeginAnew makes it another log, which holds nothing yet. Files with what the cluster has are

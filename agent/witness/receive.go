@@ -15,6 +15,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 	"golang.org/x/sync/semaphore"
 
+	"ha/agent/cores"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -24,10 +25,9 @@ import (
 const (
 	heartbeat   = 500 * time.Millisecond // a source with nothing to send says so that often
 	silence     = 5 * time.Second        // ends a connection
-	dialBound   = 2 * time.Second
-	queueBytes  = 32 << 20
+	askBound    = 10 * time.Second       // for a login to the source, and what it is asked
+	queueBytes  = 8 << 20
 	queueEvents = 4096
-	semiMagic   = 0xef
 )
 
 // receive stays connected to the source until ctx ends. first gets how the first try ended.
@@ -39,13 +39,13 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 		}
 	}
 	for ctx.Err() == nil {
-		c, err := l.attach(ctx, to)
+		c, stream, err := l.attach(ctx, to)
 		if err == nil {
 			l.mu.Lock()
 			l.seen.connected, l.seen.err, l.seen.errno, l.seen.heard = true, "", 0, time.Now()
 			l.mu.Unlock()
 			tell(nil)
-			err = l.take(ctx, c, to)
+			err = l.take(ctx, stream, to)
 			err = errors.Join(err, l.Mend())
 			_ = c.Close()
 		}
@@ -57,21 +57,6 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 		}
 	}
 	tell(ctx.Err())
-}
-
-// Mend drops what was being written when the connection ended, and tries files anew that could not
-// be written.
-func (l *Log) Mend() error {
-	l.files.Lock()
-	defer l.files.Unlock()
-	l.mu.Lock()
-	broken := l.seen.broken != ""
-	l.mu.Unlock()
-	if l.store.Whole() && !broken {
-		return nil
-	}
-	_ = l.store.Close() // it ends where it was durable
-	return l.failed(l.open())
 }
 
 // lost notes why there is no connection.
@@ -93,57 +78,53 @@ func (l *Log) lost(ctx context.Context, err error) {
 }
 
 // attach connects as a replica that acknowledges, if it is to.
-func (l *Log) attach(ctx context.Context, to target) (*client.Conn, error) {
+func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *mysqlctl.Stream, error) {
+	if err := l.Mend(); err != nil { // commits would wait for one that is attached and cannot write
+		return nil, nil, err
+	}
 	tls, err := l.cfg.TLS(ctx, to.Host, to.Port)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "",
-		func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := (&net.Dialer{Timeout: dialBound}).DialContext(ctx, network, addr)
-			if err == nil {
-				context.AfterFunc(ctx, func() { _ = conn.Close() })
-			}
-			return conn, err
-		},
+	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", mysqlctl.Dial(askBound),
 		func(c *client.Conn) error {
-			c.ReadTimeout, c.WriteTimeout = silence, silence
 			if tls != nil {
 				c.SetTLSConfig(tls)
 			}
 			return nil
 		})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if err := l.ask(c, to); err != nil {
-		return nil, errors.Join(err, c.Close())
+	stream, err := l.ask(c, to)
+	if err != nil {
+		return nil, nil, errors.Join(err, c.Close())
 	}
-	return c, nil
+	return c, stream, nil
 }
 
 // ask asks for the log from where it ends here.
-func (l *Log) ask(c *client.Conn, to target) error {
+func (l *Log) ask(c *client.Conn, to target) (*mysqlctl.Stream, error) {
 	r, err := c.Execute("SELECT @@global.server_uuid, @@global.gtid_executed, @@global.gtid_purged")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var texts [3]string
 	for i := range texts {
 		if texts[i], err = r.GetString(0, i); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if to.UUID != "" && texts[0] != to.UUID { // it has lost what it sent before, perhaps
-		return fmt.Errorf("the server is %s now, and was to be %s", texts[0], to.UUID)
+		return nil, fmt.Errorf("the server is %s now, and was to be %s", texts[0], to.UUID)
 	}
 	executed, err := gtid.Parse(texts[1])
 	if err != nil {
-		return err
+		return nil, err
 	}
 	purged, err := gtid.Parse(texts[2])
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var have gtid.Set
 	var uuid, acksFor string
@@ -155,37 +136,17 @@ func (l *Log) ask(c *client.Conn, to target) error {
 		acksFor = uuid
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	settings := []string{
-		"SET @" + mysqlctl.AcksFor + " = '" + acksFor + "'",
-		fmt.Sprintf("SET @source_heartbeat_period = %d, @master_heartbeat_period = %[1]d", heartbeat.Nanoseconds()),
-		"SET @source_binlog_checksum = @@global.binlog_checksum, @master_binlog_checksum = @@global.binlog_checksum",
-		"SET @replica_uuid = '" + uuid + "', @slave_uuid = '" + uuid + "'",
-	}
-	if to.ack {
-		settings = append(settings, "SET @rpl_semi_sync_replica = 1, @rpl_semi_sync_slave = 1")
-	}
-	for _, statement := range settings {
-		if _, err := c.Execute(statement); err != nil {
-			return err
-		}
-	}
-	set := have.Binary()
-	p := append(make([]byte, 4, 64+len(set)), mysql.COM_BINLOG_DUMP_GTID)
-	p = binary.LittleEndian.AppendUint16(p, 4) // by GTIDs
-	p = binary.LittleEndian.AppendUint32(p, l.cfg.ServerID())
-	p = binary.LittleEndian.AppendUint32(p, 0) // no file's name
-	p = binary.LittleEndian.AppendUint64(p, 4)
-	p = binary.LittleEndian.AppendUint32(p, uint32(len(set)))
-	c.ResetSequence()
-	if err := c.WritePacket(append(p, set...)); err != nil {
-		return err
+	stream, err := mysqlctl.Subscription{ServerID: l.cfg.ServerID(), UUID: uuid, AcksFor: acksFor, Acks: to.ack, Have: have,
+		Beat: heartbeat, Silence: silence}.Begin(c)
+	if err != nil {
+		return nil, err
 	}
 	l.mu.Lock()
 	l.seen.source, l.seen.goal = texts[0], executed
 	l.mu.Unlock()
-	return nil
+	return stream, nil
 }
 
 // follows sees that the source has what comes next, and begins a log where there is none. One that
@@ -250,38 +211,34 @@ func (l *Log) goesOn(purged gtid.Set) (have gtid.Set, uuid string, err error) {
 	return have, l.seen.uuid, nil
 }
 
-// packet is an event as it came.
-type packet struct {
-	raw   []byte
-	wants bool // the source waits for an acknowledgement of it
-}
-
 // take stores what the source sends, and acknowledges what is durable.
-func (l *Log) take(ctx context.Context, c *client.Conn, to target) error {
+func (l *Log) take(ctx context.Context, from *mysqlctl.Stream, to target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	in, room := make(chan packet, queueEvents), semaphore.NewWeighted(queueBytes)
+	in, room := make(chan mysqlctl.Piece, queueEvents), semaphore.NewWeighted(queueBytes)
 	go func() {
 		defer close(in)
 		for {
-			p, err := read(c, to.ack)
-			if err == nil {
-				err = room.Acquire(ctx, weight(p))
-			}
+			err := from.Next(func(p mysqlctl.Piece) error {
+				if err := room.Acquire(ctx, int64(len(p.Raw))); err != nil {
+					return err
+				}
+				select {
+				case in <- p:
+					return nil
+				case <-ctx.Done():
+					return ctx.Err()
+				}
+			})
 			if err != nil {
 				cancel(err)
 				return
 			}
-			select {
-			case in <- p:
-			case <-ctx.Done():
-				return
-			}
 		}
 	}()
-	a := &acker{l: l, c: c, on: to.ack, events: mysqlctl.NewEvents(), ends: ctx.Done()}
+	a := &acker{l: l, to: from, on: to.ack, events: mysqlctl.NewEvents(), ends: ctx.Done()}
 	for {
-		var p packet
+		var p mysqlctl.Piece
 		var more bool
 		select {
 		case p, more = <-in:
@@ -297,7 +254,7 @@ func (l *Log) take(ctx context.Context, c *client.Conn, to target) error {
 		if err := a.take(p); err != nil {
 			return err
 		}
-		room.Release(weight(p))
+		room.Release(int64(len(p.Raw)))
 		if a.late() {
 			if err := a.acknowledge(); err != nil {
 				return err
@@ -306,34 +263,10 @@ func (l *Log) take(ctx context.Context, c *client.Conn, to target) error {
 	}
 }
 
-func weight(p packet) int64 { return min(int64(len(p.raw)), queueBytes) }
-
-// read reads one event.
-func read(c *client.Conn, semi bool) (packet, error) {
-	p, err := c.ReadPacket()
-	switch {
-	case err != nil:
-		return packet{}, err
-	case len(p) > 0 && p[0] == mysql.ERR_HEADER:
-		return packet{}, c.HandleErrorPacket(p)
-	case len(p) < 2 || p[0] != mysql.OK_HEADER:
-		return packet{}, errors.New("the source has ended the connection")
-	case !semi:
-		return packet{raw: p[1:]}, nil
-	case len(p) < 4 || p[1] != semiMagic:
-		return packet{}, errors.New("the source does not speak semi-sync")
-	}
-	wants := p[2] == 1
-	if wants {
-		c.Sequence = 1 // the source counts anew behind an event that wants an answer
-	}
-	return packet{raw: p[3:], wants: wants}, nil
-}
-
 // acker follows the position in the source's log, by which it is told what is durable.
 type acker struct {
 	l      *Log
-	c      *client.Conn
+	to     *mysqlctl.Stream
 	on     bool
 	events *mysqlctl.Events
 	file   string
@@ -343,26 +276,26 @@ type acker struct {
 	idle   bool // the source has sent all
 	synced time.Time
 	noted  time.Time
+	heard  time.Time // when reports were last told that something had come
+	begun  *mysqlctl.Begun
+	began  time.Time       // when that transaction did
 	ends   <-chan struct{} // closed when the connection is given up
 }
 
-func (a *acker) take(p packet) error {
-	if len(p.raw) < replication.EventHeaderSize {
-		return fmt.Errorf("an event of %d bytes", len(p.raw))
+func (a *acker) take(p mysqlctl.Piece) error {
+	if p.First {
+		a.follow(p.Raw)
 	}
-	a.follow(p.raw)
-	e, ours, err := a.events.Read(p.raw)
+	e, ours, err := a.events.Read(p)
 	if err != nil {
 		return err
 	}
-	a.due = a.due || p.wants
+	a.due = a.due || p.Wants
 	if e.Idle { // where an acknowledgement was lost its commit waits for the next one
 		a.due = a.due || a.on && a.pos != a.told
-		a.l.mu.Lock()
-		a.l.seen.heard = time.Now()
-		a.l.mu.Unlock()
 	}
 	a.idle = e.Idle
+	a.hear(e.Begins, ours && !e.Idle && !e.Format)
 	if !ours || e.Idle {
 		return nil
 	}
@@ -377,6 +310,28 @@ func (a *acker) take(p packet) error {
 		err = s.More(e.Raw)
 	}
 	return a.l.failed(err)
+}
+
+// longTransaction is how long one has to have been coming for its next part to be progress: many short ones that
+// come do not say that they are acknowledged.
+const longTransaction = 200 * time.Millisecond
+
+// hear has reports know that something has come, and whether it is a part of a long transaction.
+func (a *acker) hear(begins *mysqlctl.Begun, part bool) {
+	now := time.Now()
+	if begins != nil {
+		a.begun, a.began = begins, now
+	}
+	if now.Sub(a.heard) < noteEvery {
+		return
+	}
+	a.heard = now
+	a.l.mu.Lock()
+	defer a.l.mu.Unlock()
+	a.l.seen.heard, a.l.seen.long = now, ""
+	if part && now.Sub(a.began) > longTransaction {
+		a.l.seen.part, a.l.seen.long = now, a.begun.String()
+	}
 }
 
 // follow notes where in which file the source is. Events have 32 bits of that.
@@ -411,14 +366,17 @@ func (a *acker) late() bool { return time.Since(a.synced) > syncEvery }
 func (a *acker) acknowledge() error {
 	l := a.l
 	l.files.Lock()
-	if !l.store.Whole() || !a.due && !a.idle && !a.late() {
+	whole := l.store.Whole()
+	// Else a long transaction would be written to the disk when all of it has come, and its commit would wait.
+	early := !whole && a.late() && time.Since(a.began) > longTransaction
+	if !whole && !early || !a.due && !a.idle && !a.late() {
 		l.files.Unlock()
 		return nil
 	}
 	a.synced = time.Now()
 	err := l.store.Sync()
 	l.files.Unlock()
-	if err := l.failed(err); err != nil {
+	if err := l.failed(err); err != nil || !whole {
 		return err
 	}
 	if a.due && a.on {
@@ -448,13 +406,9 @@ func (a *acker) tell() error {
 			}
 		}
 	}
-	p := append(make([]byte, 4, 64), semiMagic)
-	p = binary.LittleEndian.AppendUint64(p, a.pos)
-	p = append(p, a.file...)
-	p[0] = byte(len(p) - 4)
+	cores.Answered()
 	a.due, a.told = false, a.pos
-	_, err := a.c.Conn.Write(p)
-	return err
+	return a.to.Acknowledge(a.file, a.pos)
 }
 
 // noteSet is note without a look at all files.
@@ -466,16 +420,6 @@ func (l *Log) noteSet() error {
 	defer l.mu.Unlock()
 	if err == nil {
 		l.seen.has, l.seen.heard, l.seen.broken = set, time.Now(), ""
-	}
-	return err
-}
-
-// failed has reports say that the files cannot be written.
-func (l *Log) failed(err error) error {
-	if err != nil {
-		l.mu.Lock()
-		l.seen.broken = err.Error()
-		l.mu.Unlock()
 	}
 	return err
 }

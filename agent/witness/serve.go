@@ -1,6 +1,8 @@
 package witness
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -266,7 +268,7 @@ func (d *dump) begin(f *os.File, name string) error {
 	if err := d.send(d.event(replication.ROTATE_EVENT, artificial, 0, append(binary.LittleEndian.AppendUint64(nil, 4), name...))); err != nil {
 		return err
 	}
-	format, err := eventAt(f, int64(len(replication.BinLogFileHeader)))
+	format, err := formatOf(f)
 	if err != nil {
 		return err
 	}
@@ -280,31 +282,40 @@ func (d *dump) begin(f *os.File, name string) error {
 
 func (d *dump) events(f *os.File, off, end int64) error {
 	for off < end {
-		e, err := eventAt(f, off)
+		size, pos, err := sizeAt(f, off)
+		if err == nil {
+			err = d.sendPart(io.NewSectionReader(f, off, size), size)
+		}
 		if err != nil {
 			return err
 		}
-		if err := d.send(e); err != nil {
-			return err
-		}
-		off += int64(len(e))
-		d.pos = binary.LittleEndian.Uint32(e[13:])
+		off += size
+		d.pos = pos
 	}
 	return nil
 }
 
-// eventAt reads one event.
-func eventAt(f io.ReaderAt, off int64) ([]byte, error) {
+// sizeAt reads how large an event is, and where it ended in the log of its source.
+func sizeAt(f io.ReaderAt, off int64) (size int64, pos uint32, err error) {
 	head := make([]byte, replication.EventHeaderSize)
 	if _, err := f.ReadAt(head, off); err != nil {
-		return nil, err
+		return 0, 0, err
 	}
-	size := binary.LittleEndian.Uint32(head[9:])
+	size = int64(binary.LittleEndian.Uint32(head[9:]))
 	if size < replication.EventHeaderSize {
-		return nil, errors.New("an event without a length")
+		return 0, 0, errors.New("an event without a length")
+	}
+	return size, binary.LittleEndian.Uint32(head[13:]), nil
+}
+
+// formatOf reads the event that describes the others of a file.
+func formatOf(f io.ReaderAt) ([]byte, error) {
+	size, _, err := sizeAt(f, int64(len(replication.BinLogFileHeader)))
+	if err != nil || size > sendSize {
+		return nil, cmp.Or(err, errors.New("the first event describes nothing"))
 	}
 	e := make([]byte, size)
-	_, err := f.ReadAt(e, off)
+	_, err = f.ReadAt(e, int64(len(replication.BinLogFileHeader)))
 	return e, err
 }
 
@@ -337,7 +348,5 @@ func (d *dump) event(kind replication.EventType, flags uint16, pos uint32, body 
 }
 
 func (d *dump) send(event []byte) error {
-	_ = d.raw.SetDeadline(time.Now().Add(time.Minute))
-	p := make([]byte, 5, 5+len(event)) // room for the packet's head, and an OK
-	return d.c.WritePacket(append(p, event...))
+	return d.sendPart(bytes.NewReader(event), int64(len(event)))
 }

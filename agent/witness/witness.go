@@ -88,6 +88,8 @@ type status struct {
 	connected bool
 	source    string // its server_uuid
 	heard     time.Time
+	part      time.Time // when a part of a long transaction came last
+	long      string    // that transaction, while it is coming
 	err       string
 	errno     int
 	broken    string   // the files cannot be used
@@ -246,6 +248,9 @@ func (l *Log) Fill(r *raftfsm.Report) {
 	r.Replica = &raftfsm.ReplicaReport{SourceHost: l.to.Host, SourcePort: l.to.Port, SourceUUID: s.source,
 		IORunning: s.connected, IOWanted: true, SQLRunning: true, IOError: s.err, IOErrno: s.errno,
 		Silence: time.Since(s.heard), Ack: s.connected && l.to.ack, AckWanted: l.to.ack}
+	if !s.part.IsZero() {
+		r.Replica.Progress = max(time.Since(s.part), 1)
+	}
 }
 
 // Receives says from where it was told to receive, if it was, and whether it is connected.
@@ -257,6 +262,13 @@ func (l *Log) Receives() (from *raftfsm.Source, connected bool) {
 	}
 	src := l.to.Source
 	return &src, l.seen.connected
+}
+
+// Hears says how long ago something came from the source, and which long transaction is coming, if one is.
+func (l *Log) Hears() (silence time.Duration, long string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.seen.heard), l.seen.long
 }
 
 // Lost says that what had been acknowledged could not be read when the log was opened.

@@ -30,11 +30,13 @@ type rig struct {
 
 const replicaUser, secret = "ha_r_b", "secret"
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T) *rig { return rigIn(t, t.TempDir()) }
+
+func rigIn(t *testing.T, dir string) *rig {
 	r := &rig{t: t}
 	r.held.Store(&gtid.Set{})
 	free := mysqltest.Config(t, t.TempDir()) // has a port that nobody uses
-	r.cfg = Config{Dir: t.TempDir(), Host: free.Host, Port: free.Port, ServerID: func() uint32 { return 99 }, Log: mysqltest.Logger(t),
+	r.cfg = Config{Dir: dir, Host: free.Host, Port: free.Port, ServerID: func() uint32 { return 99 }, Log: mysqltest.Logger(t),
 		Held:     func() gtid.Set { return *r.held.Load() },
 		Password: func(user string) (string, bool) { return secret, user == replicaUser },
 		TLS: func(context.Context, string, int) (*tls.Config, error) {
@@ -43,6 +45,17 @@ func newRig(t *testing.T) *rig {
 	r.start()
 	t.Cleanup(func() { r.stop() })
 	return r
+}
+
+// onlyAcker is a witness without which its source acknowledges nothing.
+func onlyAcker(t *testing.T) (*mysqltest.Node, *rig) {
+	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	ctx := mysqltest.Ctx(t, time.Minute)
+	r := newRig(t)
+	r.follow(a, true)
+	must(t, a.ConfigureSource(ctx, 1))
+	must(t, a.Insert(ctx, "first"))
+	return a, r
 }
 
 func (r *rig) start() {
@@ -140,12 +153,7 @@ func TestTheLastRows(t *testing.T) {
 
 // The agent of the witness dies and comes back: commits wait for it, and nothing is missing.
 func TestAgentOfTheWitnessDies(t *testing.T) {
-	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
-	ctx := mysqltest.Ctx(t, time.Minute)
-	r := newRig(t)
-	r.follow(a, true)
-	must(t, a.ConfigureSource(ctx, 1))
-	must(t, a.Insert(ctx, "first"))
+	a, r := onlyAcker(t)
 	r.stop()
 	a.Exec("FLUSH LOCAL BINARY LOGS")
 	waiting := a.InsertWaiting("second")

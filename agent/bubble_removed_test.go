@@ -1,0 +1,46 @@
+package agent
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"ha/agent/api"
+)
+
+// A host that was away is removed for good, and comes back with an agent that has not ended: Raft does not
+// speak to it any more, and it learns from the others what it is.
+func TestBubbleRemovedWhileAway(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.dataCluster(3, 0)
+		co, s := b.coordinator()
+		var away *bubbleHost
+		for _, h := range b.hosts {
+			if h != co && h != b.primaryOf(&s) {
+				away = h
+			}
+		}
+		b.net.Isolate(away.ip)
+		began := b.now()
+		b.within(time.Minute, away.name+" is forgotten", func() (bool, string) {
+			h, _ := b.coordinator()
+			_, err := h.coord.Remove(b.t.Context(), api.Ask{Node: away.name, Gone: true})
+			now := h.fsm.State()
+			_, member := now.Member(away.id)
+			return !member, fmt.Sprint(err)
+		})
+		time.Sleep(5 * time.Second)
+		if away.isRemoved() {
+			b.t.Error("it knows already: nothing is tried")
+		}
+		b.net.Cut(nil)
+		took := b.within(5*time.Second, away.name+" knows that it was removed", func() (bool, string) { return away.isRemoved(), "" })
+		b.t.Logf("known %v after it was back", took)
+		if away.writable() {
+			b.t.Error("its mysqld takes writes")
+		}
+		if gap := b.longestGap(began); gap > 2*time.Second {
+			b.t.Errorf("clients waited for %v", gap)
+		}
+	})
+}

@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"ha/raftfsm"
+)
+
+// patientMysqld does something all the time while it starts.
+type patientMysqld struct{ *fakeMysqld }
+
+func (patientMysqld) Starting(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithCancel(ctx)
+}
+
+// A start that goes on is not ended when its time is over, and reports say how long it lasts.
+func TestStartThatGoesOn(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.cfg.StartTimeout = 10 * time.Second
+		b.cfg.Mysqld = patientMysqld{b.md}
+		b.md.set(func(f *fakeMysqld) { f.startFor = 2 * time.Minute })
+		b.begin()
+		time.Sleep(time.Minute)
+		if r := b.co.last(); r.Mysqld != raftfsm.MysqldStarting || r.HungFor < 58*time.Second || r.MysqldErr != "" {
+			t.Errorf("after a minute: %s for %s, %q", r.Mysqld, r.HungFor, r.MysqldErr)
+		}
+		b.within(2*time.Minute, "up", b.n.isUp)
+		if b.md.did("Kill") {
+			t.Error("it was killed")
+		}
+	})
+}
+
+// A copy does not wait for hours until mysqld has recovered the data that it replaces.
+func TestCopyDoesNotWaitForALongStart(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.oldData()
+		b.cfg.StartTimeout = 20 * time.Second
+		b.cfg.Mysqld = patientMysqld{b.md}
+		scratch := newFake(t)
+		b.cfg.Scratch = func(string) Mysqld { return scratch }
+		b.md.set(func(f *fakeMysqld) { f.startFor = 100 * time.Hour })
+		scratch.set(func(f *fakeMysqld) {
+			f.clone = func(_ context.Context, dir string) error {
+				b.md.set(func(f *fakeMysqld) { f.startFor = time.Second }) // the copy's
+				return cloneFiles(dir)
+			}
+		})
+		b.begin()
+		time.Sleep(time.Second)
+		b.mustOrder(rebuild(1, 19))
+		if r := b.ended(19); !r.Done {
+			t.Errorf("%+v", r)
+		}
+		if b.data() != "new" || !scratch.did("Clone") {
+			t.Errorf("data %q, the throw-away server did %s", b.data(), scratch.effects())
+		}
+	})
+}

@@ -1,0 +1,121 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// A node rests as long as its coordinator allows it, nothing happens and nobody asks.
+func TestRests(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		reports := func(d time.Duration) int {
+			before, _ := b.co.all()
+			time.Sleep(d)
+			after, _ := b.co.all()
+			return len(after) - len(before)
+		}
+		usual := int(10 * time.Second / heartbeat)
+		if got := reports(10 * time.Second); got < usual-1 {
+			t.Errorf("%d reports in 10 s, though nobody has allowed it to rest", got)
+		}
+		b.co.set(func(c *coordinator) { c.grant.Rest = time.Second })
+		time.Sleep(time.Second)
+		if got := reports(10 * time.Second); got > 12 {
+			t.Errorf("%d reports in 10 s at rest", got)
+		}
+		glances := func() (n int) {
+			b.md.set(func(f *fakeMysqld) { n = f.glances })
+			return n
+		}
+		before := glances()
+		b.n.Alert()
+		if got := reports(10 * time.Millisecond); got != 1 {
+			t.Errorf("%d reports when it was asked", got)
+		}
+		if got := reports(alertFor - 10*time.Millisecond); got < int(alertFor/heartbeat)-1 {
+			t.Errorf("%d reports in the second after that", got)
+		}
+		if after := glances(); after > before {
+			t.Errorf("%d of them may have missed who replicates from it", after-before)
+		}
+		time.Sleep(2 * time.Second)
+		b.md.crash()
+		if took := b.within(time.Second, "its end", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown }); took > 5*time.Millisecond {
+			t.Errorf("the end of mysqld was reported after %s", took)
+		}
+		b.within(time.Minute, "up again", func() bool { return b.co.last().Mysqld == raftfsm.MysqldRunning })
+		time.Sleep(5 * time.Second)
+		b.co.set(func(c *coordinator) { c.err = errTest })
+		time.Sleep(time.Second) // the first that fails
+		if got := reports(10 * time.Second); got < usual-1 {
+			t.Errorf("%d reports in 10 s that no coordinator answers", got)
+		}
+	})
+}
+
+// A server is not silent while nobody asks it: one that takes a moment to answer after a rest does not hang.
+// One that does is said to as soon as it has been asked in vain for long enough.
+func TestRestIsNoSilenceOfMysqld(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.co.set(func(c *coordinator) { c.grant.Rest = time.Second })
+		time.Sleep(3 * time.Second)
+		for range 5 {
+			b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * lookWait })
+			time.Sleep(2 * time.Second)
+			b.md.set(func(f *fakeMysqld) { f.lookFor = 0 })
+			time.Sleep(3 * time.Second)
+		}
+		reports, _ := b.co.all()
+		for _, r := range reports {
+			if r.Mysqld == raftfsm.MysqldHung {
+				t.Fatalf("mysqld answers within %s, and is said to have hung for %s", 2*lookWait, r.HungFor)
+			}
+		}
+		b.md.set(func(f *fakeMysqld) { f.lookFor = 10 * time.Second })
+		b.within(time.Second+lookTimeout+heartbeat, "that it hangs", func() bool { return b.co.last().Mysqld == raftfsm.MysqldHung })
+	})
+}
+
+// While transactions come the disk is known to work, and a probe would hold up commits. How long a
+// sync takes is found out all the same: that matters most where writers never rest.
+func TestDiskIsSeldomProbedUnderLoad(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		time.Sleep(5 * time.Second)
+		last := 10
+		probes := func(load bool) int {
+			before := 0
+			b.md.set(func(f *fakeMysqld) { before = f.probes })
+			for range 100 {
+				time.Sleep(100 * time.Millisecond)
+				b.md.set(func(f *fakeMysqld) {
+					if load {
+						last++
+						f.executed = f.executed.Union(gtid.MustParse(fmt.Sprintf("%s:%d", otherUUID, last)))
+					}
+				})
+			}
+			after := 0
+			b.md.set(func(f *fakeMysqld) { after = f.probes })
+			return after - before
+		}
+		if got := probes(true) + probes(true) + probes(true); b.md.SyncTime() == 0 {
+			t.Errorf("%d probes in the first 30 s under load: the time of a sync is not known", got)
+		}
+		if got := probes(false); got < 9 {
+			t.Errorf("%d probes in 10 s at rest", got)
+		}
+		if got := probes(true) + probes(true); got < 1 || got > 3 {
+			t.Errorf("%d probes in 20 s under load", got)
+		}
+		b.md.set(func(f *fakeMysqld) { f.fail["ProbeDisk"] = mysqlctl.ErrDiskHung })
+		b.within(3*time.Second, "a disk that hangs", func() bool { return len(b.co.last().Problems) > 0 })
+	})
+}

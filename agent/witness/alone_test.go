@@ -1,0 +1,22 @@
+package witness
+
+import (
+	"testing"
+	"time"
+
+	"ha/mysqlctl/mysqltest"
+)
+
+// A witness that is the only acker keeps its connection for as long as the source speaks: each new one
+// would hold up commits for a second.
+func TestAloneForLong(t *testing.T) {
+	a, _ := onlyAcker(t)
+	ctx := mysqltest.Ctx(t, time.Minute)
+	connection := a.Rows("SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'")
+	for end := time.Now().Add(silence * 3 / 2); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		must(t, a.Insert(ctx, "row"))
+	}
+	if now := a.Rows("SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'"); now != connection {
+		t.Errorf("the connection was %q and is %q", connection, now)
+	}
+}

@@ -1,0 +1,40 @@
+package witness
+
+import (
+	"testing"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// That parts of a long transaction come is progress; that many short ones come is none.
+func TestOnlyALongTransactionIsProgress(t *testing.T) {
+	l := &Log{to: &target{}}
+	progress := func() time.Duration {
+		var r raftfsm.Report
+		l.Fill(&r)
+		return r.Replica.Progress
+	}
+	a := &acker{l: l}
+	for n := range uint64(3) {
+		a.heard = time.Time{}
+		a.hear(&mysqlctl.Begun{Number: n}, true)
+		a.heard = time.Time{}
+		a.hear(nil, true)
+	}
+	if _, long := l.Hears(); long != "" || progress() != 0 {
+		t.Errorf("short transactions: %q, progress %s ago", long, progress())
+	}
+	a.began = a.began.Add(-time.Second)
+	a.heard = time.Time{}
+	a.hear(nil, true)
+	if _, long := l.Hears(); long != ":2" || progress() == 0 || progress() > time.Second {
+		t.Errorf("a long one: %q, progress %s ago", long, progress())
+	}
+	a.heard = time.Time{}
+	a.hear(nil, false)
+	if _, long := l.Hears(); long != "" || progress() == 0 {
+		t.Errorf("a heartbeat behind it: %q, progress %s ago", long, progress())
+	}
+}

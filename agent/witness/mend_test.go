@@ -1,0 +1,54 @@
+package witness
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"ha/mysqlctl/mysqltest"
+	"ha/raftfsm"
+)
+
+// A witness whose disk is full says so all the time, and stays away from its source: attached now and then
+// it would pass for an acker, and commits would wait for it. It goes on by itself when there is room.
+func TestFullDisk(t *testing.T) {
+	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	const size = 4 << 20
+	dir := t.TempDir()
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=4m"); err != nil {
+		t.Skipf("cannot mount a tmpfs here: %v", err)
+	}
+	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+	r := rigIn(t, dir)
+	r.follow(a, true)
+	r.has(a.MustStatus().Executed)
+	filler := filepath.Join(dir, "filler")
+	if err := os.WriteFile(filler, make([]byte, size), 0o600); !errors.Is(err, unix.ENOSPC) {
+		t.Fatalf("the disk is not full: %v", err)
+	}
+	for range 100 {
+		must(t, a.Insert(mysqltest.Ctx(t, time.Minute), "row"))
+	}
+	away := func() bool {
+		var said raftfsm.Report
+		r.log.Fill(&said)
+		return raftfsm.Says(&said, codeFailed) && !said.Replica.IORunning
+	}
+	mysqltest.Eventually(t, 10*time.Second, "the witness says that it cannot write", away)
+	for end := time.Now().Add(3 * connectPause); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		if !away() {
+			t.Fatal("it passes for well while its disk is full")
+		}
+	}
+	must(t, r.log.Seal())
+	if err := r.log.Follow(t.Context(), source(a), true); !errors.Is(err, unix.ENOSPC) || !away() {
+		t.Fatalf("told to follow anew: %v", err)
+	}
+	must(t, os.Remove(filler))
+	r.has(a.MustStatus().Executed)
+	must(t, r.log.Unfit())
+}

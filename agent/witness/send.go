@@ -1,0 +1,43 @@
+package witness
+
+import (
+	"bytes"
+	"io"
+	"time"
+
+	"github.com/go-mysql-org/go-mysql/mysql"
+)
+
+const (
+	// sendSize is how much of an event is in memory while it is sent.
+	sendSize = 256 << 10
+	// sendBound is how long a replica may take in nothing.
+	sendBound = time.Minute
+)
+
+// sendPart sends an event of this size. One that is larger than MySQL's packets comes in several, the last of
+// which is smaller than they can be.
+func (d *dump) sendPart(event io.Reader, size int64) error {
+	in := io.MultiReader(bytes.NewReader([]byte{mysql.OK_HEADER}), event)
+	buf := make([]byte, min(size+5, sendSize)) // with the head of a packet and the OK
+	for left := size + 1; ; {
+		packet := min(left, int64(mysql.MaxPayloadLen))
+		buf[0], buf[1], buf[2], buf[3] = byte(packet), byte(packet>>8), byte(packet>>16), d.c.Sequence
+		d.c.Sequence++
+		left -= packet
+		for at, rest := 4, packet; at > 0 || rest > 0; at = 0 {
+			n := int(min(rest, int64(len(buf)-at)))
+			if _, err := io.ReadFull(in, buf[at:at+n]); err != nil {
+				return err
+			}
+			_ = d.raw.SetDeadline(time.Now().Add(sendBound))
+			if _, err := d.c.Write(buf[:at+n]); err != nil {
+				return err
+			}
+			rest -= int64(n)
+		}
+		if packet < int64(mysql.MaxPayloadLen) {
+			return nil
+		}
+	}
+}
