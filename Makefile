@@ -8,7 +8,7 @@ export HA_MYSQLD ?= $(abspath $(HA_DEPS_DIR)/mysql/bin/mysqld)
 FUZZTIME ?= 20s
 
 .DEFAULT_GOAL := help
-.PHONY: help deps-tests takeover deps deps-mariadb deps-mysql build packages packages-test check fmt test install-test test-mysql upgrade-mysql race fuzz sim sim-mutants demo bench-failover bench-shutdown bench-switchover bench-vip e2e faults copies-all join bench-rebuild bench-idle bench-checks bench-writes bench-peers lab tutorial lab-fast lab-all chaos stress worlds clean
+.PHONY: help deps-tests takeover deps deps-mariadb deps-mysql build packages packages-test check fmt test install-test test-mysql upgrade-mysql race fuzz sim sim-mutants demo bench-failover bench-shutdown bench-switchover bench-vip e2e faults copies-all join bench-rebuild bench-idle bench-size bench-checks bench-writes bench-peers bench-fifty bench-overhead lab tutorial lab-fast lab-all chaos stress worlds clean
 
 help: ## print this
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -74,8 +74,8 @@ demo: build ## a cluster on this machine that loses its primary before your eyes
 	@scripts/demo.sh
 
 LOG ?= 0
-bench-failover: deps ## how long clients wait when the primary dies, with LOG (0) MB in its binary log
-	go run ./bench/failover -log $(LOG)
+bench-failover: deps ## how long clients wait when the primary dies, with LOG (0) MB in its binary log; MEMORY=4: when its mysqld has as many GB of memory, without the script
+	go run ./bench/failover -log $(LOG) $(if $(MEMORY),-memory $(MEMORY) -rounds 5 -bare 0 -agents 0)
 
 bench-shutdown: deps ## how long clients wait when somebody shuts the primary's mysqld down, beside its crash; then all servers at once
 	go run ./bench/failover -stop 20 -stop-all 10
@@ -102,7 +102,7 @@ copies-all: deps ## every fault in the middle of a copy, at 10, 50 and 90 %, and
 
 SIZE ?= 5
 THROTTLE ?= 40MB
-bench-rebuild: deps ## ha rebuild of SIZE (5) GB beside a script with CLONE, and what clients notice of one at THROTTLE (40MB)
+bench-rebuild: deps ## ha rebuild of SIZE (5) GB beside a script with CLONE, and what clients notice of one, and of a backup, at THROTTLE (40MB)
 	go run ./bench/rebuild -size $(SIZE) -throttle $(THROTTLE)
 
 join: deps ## empty hosts join a cluster with SIZE (5) GB under load: how long until they acknowledge
@@ -110,6 +110,10 @@ join: deps ## empty hosts join a cluster with SIZE (5) GB under load: how long u
 
 bench-idle: deps ## what an idle cluster costs
 	go run ./bench/idle
+
+TABLES ?= 10000
+bench-size: deps ## one server with 100 and 10,000 connections, and with 1,000 and TABLES (10000) tablespaces: looking, ending clients, starting, copying (4 minutes; 40000: -prepare 10m)
+	go run ./bench/size -tables $(TABLES)
 
 lab: deps ## hosts, network and virtual IP on this machine, to break by hand (root); until Ctrl-C
 	go run ./lab/up
@@ -120,8 +124,19 @@ tutorial: deps ## the four hosts of docs/TUTORIAL.md on this machine (root); unt
 bench-writes: deps ## acknowledged writes of 1, 16 and 64 clients by semi-sync, with a compressed binary log and by the agents, also where a sync takes 1 ms (needs cc)
 	go run ./bench/writes
 
-bench-peers: deps ## ha, MySQL's Group Replication and a script, struck in the same ways in one run (15 minutes)
-	go run ./bench/peers
+ORCHESTRATOR ?=
+XENON ?=
+MYSYNC ?=
+ZOOKEEPER ?= /usr/share/zookeeper/bin/zkServer.sh
+bench-peers: deps ## ha, MySQL's Group Replication and a script, struck in the same ways in one run (15 minutes); Orchestrator, Xenon and mysync (with ZOOKEEPER's zkServer.sh) too, if these name their programs
+	go run ./bench/peers -orchestrator '$(ORCHESTRATOR)' -xenon '$(XENON)' -mysync '$(MYSYNC)' -zookeeper '$(ZOOKEEPER)'
+
+bench-overhead: deps ## what the agents cost 16 clients that write, beside the same servers without them
+	go run ./bench/overhead
+
+NODES ?= 50
+bench-fifty: ## what the coordinator of NODES (50) agents costs, and how soon it decides; their servers are fakes
+	go test ./agent -count=1 -v -timeout 30m -run '^TestFifty$$' -args -nodes=$(NODES)
 
 bench-checks: deps ## what thousands of health checks a second cost the agent that answers them
 	go run ./bench/checks

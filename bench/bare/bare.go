@@ -35,9 +35,10 @@ const attachBound = 10 * time.Second
 // Cluster is three servers; the first of them is the primary at the beginning.
 type Cluster struct {
 	Servers []*Server
+	Dir     string // all files are below it
 
-	dir    string
-	mysqld string
+	mysqld   string
+	programs []*Program
 }
 
 // Load gives the servers as those who write to them know them.
@@ -50,13 +51,26 @@ func (b *Cluster) Load() (servers []load.Server) {
 
 // New starts them on the addresses of the network after base, a sandbox's.
 func New(ctx context.Context, base string) (*Cluster, error) {
+	b, err := Replicating(ctx, base, semisync)
+	if err == nil {
+		err = b.Servers[0].Exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled=ON")
+	}
+	if err != nil && b != nil {
+		b.Close()
+		return nil, err
+	}
+	return b, err
+}
+
+// Replicating is New with these options for the servers, for a manager that sets the rest by itself.
+func Replicating(ctx context.Context, base string, options []string) (*Cluster, error) {
 	dir, err := os.MkdirTemp("", "ha-bare-")
 	if err != nil {
 		return nil, err
 	}
-	b := &Cluster{dir: dir}
+	b := &Cluster{Dir: dir}
 	if b.mysqld, err = Template(ctx, filepath.Join(dir, "template")); err == nil {
-		err = b.start(ctx, base)
+		err = b.start(ctx, base, options)
 	}
 	if err != nil {
 		b.Close()
@@ -78,14 +92,14 @@ func Template(ctx context.Context, dir string) (mysqld string, err error) {
 }
 
 // start starts three servers and makes the first the primary.
-func (b *Cluster) start(ctx context.Context, base string) error {
+func (b *Cluster) start(ctx context.Context, base string, options []string) error {
 	for i := 1; i <= 3; i++ {
 		ip, err := Address(base, i)
 		if err != nil {
 			return err
 		}
 		name := fmt.Sprintf("b%d", i)
-		s := &Server{Name: name, Mysqld: b.mysqld, Dir: filepath.Join(b.dir, name), IP: ip, ID: i, Options: semisync}
+		s := &Server{Name: name, Mysqld: b.mysqld, Dir: filepath.Join(b.Dir, name), IP: ip, ID: i, Options: options}
 		b.Servers = append(b.Servers, s)
 		if err := b.copyTemplate(s); err != nil {
 			return err
@@ -106,13 +120,13 @@ func (b *Cluster) start(ctx context.Context, base string) error {
 			return err
 		}
 	}
-	return p.Exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled=ON")
+	return nil
 }
 
 // copyTemplate gives a server fresh data.
 func (b *Cluster) copyTemplate(s *Server) error {
 	s.ID += 10 // a replica skips what a server with its own id wrote
-	return errors.Join(os.MkdirAll(s.Dir, 0o700), os.RemoveAll(s.Data()), sandbox.CopyData(filepath.Join(b.dir, "template"), s.Data()))
+	return errors.Join(os.MkdirAll(s.Dir, 0o700), os.RemoveAll(s.Data()), sandbox.CopyData(filepath.Join(b.Dir, "template"), s.Data()))
 }
 
 func source(p *Server) string {
@@ -231,8 +245,11 @@ func (b *Cluster) Replace(ctx context.Context, old, primary *Server) error {
 
 // Close ends the servers and removes their files.
 func (b *Cluster) Close() {
+	for _, p := range b.programs {
+		p.close()
+	}
 	for _, s := range slices.Backward(b.Servers) {
 		s.Close()
 	}
-	os.RemoveAll(b.dir)
+	os.RemoveAll(b.Dir)
 }

@@ -13,7 +13,6 @@ import (
 
 	"ha/agent/sandbox"
 	"ha/agent/wait"
-	"ha/bench/bare"
 	"ha/bench/load"
 	"ha/bench/stage"
 	"ha/raftfsm"
@@ -21,10 +20,15 @@ import (
 
 // What is promised.
 const (
-	wantP50   = 200 * time.Millisecond
-	wantMax   = 1500 * time.Millisecond
-	wantRatio = 1.6 // of the p50 to that of the script in the same run
+	wantRatio = 1.0 // of the p50 to that of the script in the same run
+	wantLate  = 1.2 // of the p95 to that same p50
 )
+
+// explained is a gap that is so long that the agents' logs are printed.
+const explained = 1500 * time.Millisecond
+
+// enough failovers have a p95 that is not their maximum.
+const enough = 20
 
 func main() { stage.Main(run) }
 
@@ -33,6 +37,7 @@ func run(ctx context.Context) error {
 	bareRounds := flag.Int("bare", 10, "how often the bare servers' primary is killed; 0: not at all")
 	pace := flag.Duration("pace", time.Millisecond, "time between two rows that a writer wants to write")
 	logMB := flag.Int("log", 0, "MB that are written to each server's binary log first")
+	memory := flag.Int("memory", 0, "GB of memory that the primary's mysqld holds when it is killed")
 	base := flag.String("base-address", "127.0.60.0", "of the sandbox; the bare servers use the network after it")
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	stop := flag.Int("stop", 0, "instead: how often the primary's mysqld is killed, and shut down by somebody")
@@ -43,18 +48,36 @@ func run(ctx context.Context) error {
 		return stops(ctx, *binary, *base, *stop, *all, *pace)
 	}
 
+	s := &script{wanted: *bareRounds, every: max(1, *rounds/max(1, *bareRounds))}
+	defer s.end()
+	if *bareRounds > 0 {
+		if err := s.begin(ctx, *base, *pace); err != nil {
+			return fmt.Errorf("bare semi-sync: %w", err)
+		}
+	}
 	var gaps []time.Duration
 	var verdict load.Verdict
 	if *rounds > 0 {
 		var err error
-		if gaps, verdict, err = measure(ctx, *binary, *base, *rounds, *logMB, *pace, raftfsm.AcksByMysqld); err != nil {
+		if gaps, verdict, err = measure(ctx, *binary, *base, *rounds, size{*logMB, *memory}, *pace, raftfsm.AcksByMysqld, s.turn); err != nil {
 			return err
 		}
+	}
+	for len(s.gaps) < *bareRounds {
+		if err := s.round(ctx); err != nil {
+			return err
+		}
+	}
+	s.end()
+	if *rounds > 0 {
 		report("ha", gaps)
 		fmt.Println(verdict)
 	}
+	if *bareRounds > 0 {
+		report("bare semi-sync by a script", s.gaps)
+	}
 	if *agents > 0 {
-		byAgents, lost, err := measure(ctx, *binary, *base, *agents, *logMB, *pace, raftfsm.AcksByAgent)
+		byAgents, lost, err := measure(ctx, *binary, *base, *agents, size{*logMB, *memory}, *pace, raftfsm.AcksByAgent, nil)
 		if err != nil {
 			return err
 		}
@@ -64,43 +87,32 @@ func run(ctx context.Context) error {
 		case !lost.OK():
 			return fmt.Errorf("rows were lost, or two servers acknowledged: %s", lost)
 		case gaps != nil:
-			fmt.Printf("ratio of p50, agents to mysqld: %.2f\n", ratio(byAgents, gaps))
+			fmt.Printf("ratio of p50, agents to mysqld: %s\n", stage.Compare(byAgents, gaps))
 		}
-	}
-	var script []time.Duration
-	if *bareRounds > 0 {
-		var err error
-		if script, err = measureBare(ctx, *base, *bareRounds, *pace); err != nil {
-			return fmt.Errorf("bare semi-sync: %w", err)
-		}
-		report("bare semi-sync by a script", script)
 	}
 	if *rounds == 0 {
 		return nil
 	}
-	if script != nil {
-		fmt.Printf("ratio of p50: %.2f\n", ratio(gaps, script))
-	}
 	if !verdict.OK() {
 		return fmt.Errorf("rows were lost, or two servers acknowledged: %s", verdict)
 	}
-	return judge(gaps, script)
+	return judge(gaps, s.gaps)
 }
 
-// judge compares with what is promised. Without rounds of the script there is no ratio.
+// judge compares with what is promised, by ratios: a slow day makes everything slower.
+// Without rounds of the script there is none to it.
 func judge(gaps, script []time.Duration) error {
-	var errs []error
-	if p50, worst := stage.Percentile(gaps, 50), stage.Percentile(gaps, 100); p50 > wantP50 || worst > wantMax {
-		errs = append(errs, fmt.Errorf("too slow: p50 %s (at most %s), max %s (at most %s)", ms(p50), ms(wantP50), ms(worst), ms(wantMax)))
+	if len(script) == 0 {
+		return nil
 	}
-	if script != nil && ratio(gaps, script) > wantRatio {
-		errs = append(errs, fmt.Errorf("too slow: %.2f times the script's p50 (at most %.1f)", ratio(gaps, script), wantRatio))
+	ratio := stage.Compare(gaps, script)
+	fmt.Printf("ratio of p50: %s\n", ratio)
+	err := ratio.AtMost(wantRatio, "the script's p50")
+	p95, usual := stage.Percentile(gaps, 95), stage.Percentile(script, 50)
+	if late := float64(p95) / float64(usual); len(gaps) >= enough && late > wantLate {
+		err = errors.Join(err, fmt.Errorf("too late at times: p95 is %.2f times the script's p50 (%s and %s), and at most %.1f is promised", late, ms(p95), ms(usual), wantLate))
 	}
-	return errors.Join(errs...)
-}
-
-func ratio(gaps, script []time.Duration) float64 {
-	return float64(stage.Percentile(gaps, 50)) / float64(stage.Percentile(script, 50))
+	return err
 }
 
 func report(what string, gaps []time.Duration) {
@@ -110,8 +122,12 @@ func report(what string, gaps []time.Duration) {
 
 func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
 
-// measure kills the primary again and again, with full recovery in between.
-func measure(ctx context.Context, binary, base string, rounds, logMB int, pace time.Duration, by raftfsm.AcksBy) ([]time.Duration, load.Verdict, error) {
+// size is what a primary has.
+type size struct{ logMB, memoryGB int }
+
+// measure kills the primary again and again, with full recovery in between. Then it is the turn of
+// another cluster; nil: there is none.
+func measure(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, by raftfsm.AcksBy, other func(ctx context.Context, round int) error) ([]time.Duration, load.Verdict, error) {
 	var v load.Verdict
 	st, err := stage.Up(ctx, binary, base)
 	if err != nil {
@@ -128,7 +144,7 @@ func measure(ctx context.Context, binary, base string, rounds, logMB int, pace t
 	if err := load.CreateTable(ctx, st.Servers); err != nil {
 		return nil, v, err
 	}
-	if err := fillLogs(ctx, st, logMB); err != nil {
+	if err := fillLogs(ctx, st, has.logMB); err != nil {
 		return nil, v, err
 	}
 	l, err := load.Start(ctx, st.Servers, pace)
@@ -145,15 +161,20 @@ func measure(ctx context.Context, binary, base string, rounds, logMB int, pace t
 		if err != nil {
 			return nil, v, err
 		}
+		free, err := hold(ctx, st, old, has.memoryGB)
+		if err != nil {
+			return nil, v, err
+		}
 		f, err := load.Outage(ctx, l, old, func() error {
 			_, err := st.Kill(old, sandbox.KillMysqld)
 			return err
 		})
+		free()
 		if err != nil {
 			return nil, v, fmt.Errorf("round %d: %w", round, err)
 		}
 		gaps = append(gaps, f.Gap)
-		if f.Gap > wantMax {
+		if f.Gap > explained {
 			at := f.First.At.Add(-f.Took)
 			st.Explain(at, at.Add(-time.Second), f.First.At.Add(2*time.Second))
 		}
@@ -163,6 +184,17 @@ func measure(ctx context.Context, binary, base string, rounds, logMB int, pace t
 		}
 		fmt.Printf("%2d: %s killed, gap %s (from %d ms after the kill), first row from %s after %s; recovered %.1f s later, %d rows so far\n",
 			round, old, ms(f.Gap), f.Began.Milliseconds(), f.First.Server, ms(f.Took), time.Since(began).Seconds(), l.Count())
+		if other == nil {
+			continue
+		}
+		l.Pause()
+		if err := other(ctx, round); err != nil {
+			return nil, v, err
+		}
+		l.Resume()
+		if err := load.Settle(ctx, l); err != nil {
+			return nil, v, err
+		}
 	}
 	acks := l.Stop()
 	if by == raftfsm.AcksByAgent {
@@ -247,52 +279,6 @@ func fillLogs(ctx context.Context, st *stage.Stage, mb int) error {
 	}
 	fmt.Printf("%d MB of binary log were written in %.0f s\n", mb, time.Since(began).Seconds())
 	return nil
-}
-
-// measureBare does the same to bare servers by a script.
-func measureBare(ctx context.Context, base string, rounds int, pace time.Duration) ([]time.Duration, error) {
-	b, err := bare.New(ctx, base)
-	if err != nil {
-		return nil, err
-	}
-	defer b.Close()
-	servers := b.Load()
-	if err := load.CreateTable(ctx, servers[:1]); err != nil {
-		return nil, err
-	}
-	l, err := load.Start(ctx, servers, pace)
-	if err != nil {
-		return nil, err
-	}
-	defer l.Stop()
-	if err := load.Settle(ctx, l); err != nil {
-		return nil, err
-	}
-	primary := b.Servers[0]
-	var gaps []time.Duration
-	for range rounds {
-		var next *bare.Server
-		old := primary
-		f, err := load.Outage(ctx, l, old.Name, func() (err error) {
-			next, err = b.FailOver(ctx, old)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		gaps = append(gaps, f.Gap)
-		primary = next
-		if err := b.Replace(ctx, old, primary); err != nil {
-			return nil, fmt.Errorf("bring %s back: %w", old.Name, err)
-		}
-		wctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-		err = load.AwaitCaughtUp(wctx, servers, l)
-		cancel()
-		if err != nil {
-			return nil, err
-		}
-	}
-	return gaps, nil
 }
 
 // recovered waits until the killed server is back, acknowledges, and no replica

@@ -57,7 +57,7 @@ func stops(ctx context.Context, binary, base string, rounds, all int, pace time.
 			return fmt.Errorf("round %d: %w", round, err)
 		}
 		*gaps = append(*gaps, f.Gap)
-		if f.Gap > wantMax {
+		if f.Gap > explained {
 			at := f.First.At.Add(-f.Took)
 			st.Explain(at, at.Add(-time.Second), f.First.At.Add(2*time.Second))
 		}
@@ -89,11 +89,9 @@ func stops(ctx context.Context, binary, base string, rounds, all int, pace time.
 	}
 	report("killed", killed)
 	report("shut down", stopped)
-	fmt.Printf("ratio of p50: %.2f\n", ratio(stopped, killed))
-	if r := ratio(stopped, killed); r > wantStop {
-		err = errors.Join(err, fmt.Errorf("too slow: a shutdown takes %.2f times as long as a crash (at most %.1f)", r, wantStop))
-	}
-	return err
+	ratio := stage.Compare(stopped, killed)
+	fmt.Printf("ratio of p50: %s\n", ratio)
+	return errors.Join(err, ratio.AtMost(wantStop, "the p50 of a crash"))
 }
 
 // shutDown is what mysqladmin shutdown does.

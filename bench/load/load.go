@@ -54,6 +54,7 @@ type Ack struct {
 	Row      Row
 	Server   string
 	Sent, At time.Time // when the statement was given to the driver, and its OK came
+	First    time.Time // when the writer tried first to write since its last OK
 }
 
 // Load is a set of writers, one for each server. All try all the time: only the
@@ -65,6 +66,9 @@ type Load struct {
 
 	mu   sync.Mutex
 	acks []Ack
+
+	gate   sync.RWMutex // held while nobody is to write
+	paused atomic.Bool
 
 	warm func(ctx context.Context) error
 }
@@ -124,7 +128,7 @@ func Roam(ctx context.Context, servers []Server, writers int, pace time.Duration
 	}
 	l.warm = func(ctx context.Context) error { return warm(ctx, dbs, writers) }
 	for i := range writers {
-		l.done.Go(func() { l.roam(ctx, servers, dbs, time.Now().UnixMicro()*100+int64(i), pace) })
+		l.done.Go(func() { l.roam(ctx, servers, dbs, time.Now().UnixMicro()*1000+int64(i), pace) })
 	}
 	go func() {
 		l.done.Wait()
@@ -140,7 +144,7 @@ func Roam(ctx context.Context, servers []Server, writers int, pace time.Duration
 func (l *Load) Warm(ctx context.Context) error { return l.warm(ctx) }
 
 func warm(ctx context.Context, dbs []*sql.DB, writers int) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	for _, db := range dbs {
 		var held []*sql.Conn
@@ -166,15 +170,22 @@ func warm(ctx context.Context, dbs []*sql.DB, writers int) error {
 // roam is one such writer: an application with a list of addresses.
 func (l *Load) roam(ctx context.Context, servers []Server, dbs []*sql.DB, writer int64, pace time.Duration) {
 	at := 0
+	var first time.Time
 	for row := (Row{Writer: writer}); ctx.Err() == nil; {
 		row.Seq++
+		l.gate.RLock()
 		cctx, cancel := context.WithTimeout(ctx, commitBound)
 		sent := time.Now()
+		if first.IsZero() {
+			first = sent
+		}
 		_, err := dbs[at].ExecContext(cctx, fmt.Sprintf("INSERT INTO load_rows VALUES (%d, %d)", row.Writer, row.Seq))
 		cancel()
+		l.gate.RUnlock()
 		wait := pace
 		if err == nil {
-			l.acked(Ack{row, servers[at].Name, sent, time.Now()})
+			l.acked(Ack{row, servers[at].Name, sent, time.Now(), first})
+			first = time.Time{}
 		} else {
 			at, wait = (at+1)%len(servers), refusedWait
 		}
@@ -188,6 +199,7 @@ func (l *Load) roam(ctx context.Context, servers []Server, dbs []*sql.DB, writer
 func (l *Load) write(ctx context.Context, db *sql.DB, server Server, writer int64, pace time.Duration) {
 	tick := time.NewTicker(pace)
 	defer tick.Stop()
+	var first time.Time
 	for row := (Row{Writer: writer}); ; {
 		select {
 		case <-ctx.Done():
@@ -195,12 +207,18 @@ func (l *Load) write(ctx context.Context, db *sql.DB, server Server, writer int6
 		case <-tick.C:
 		}
 		row.Seq++
+		l.gate.RLock()
 		cctx, cancel := context.WithTimeout(ctx, commitBound)
 		sent := time.Now()
+		if first.IsZero() {
+			first = sent
+		}
 		err := server.insert(cctx, db, row)
 		cancel()
+		l.gate.RUnlock()
 		if err == nil {
-			l.acked(Ack{row, server.Name, sent, time.Now()})
+			l.acked(Ack{row, server.Name, sent, time.Now(), first})
+			first = time.Time{}
 			continue
 		}
 		wait := refusedWait
@@ -229,9 +247,48 @@ func (l *Load) acked(a Ack) {
 // Count is how many rows were acknowledged so far.
 func (l *Load) Count() int64 { return l.count.Load() }
 
+// Pause has the writers rest, once what they have sent is answered, until Resume.
+func (l *Load) Pause() {
+	if l.paused.CompareAndSwap(false, true) {
+		l.gate.Lock()
+	}
+}
+
+// Resume ends a pause, if there is one.
+func (l *Load) Resume() {
+	if l.paused.CompareAndSwap(true, false) {
+		l.gate.Unlock()
+	}
+}
+
+// Continue counts what an earlier load wrote into the same table as this one's.
+func (l *Load) Continue(earlier []Ack) {
+	l.mu.Lock()
+	l.acks = slices.Concat(earlier, l.acks)
+	l.mu.Unlock()
+	l.count.Add(int64(len(earlier)))
+}
+
+// WroteSince is how many writers have had an OK since then.
+func (l *Load) WroteSince(t time.Time) int {
+	writers := map[int64]bool{}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, a := range slices.Backward(l.acks) {
+		if a.At.Before(t.Add(-time.Second)) { // they stand almost in order of time
+			break
+		}
+		if a.At.After(t) {
+			writers[a.Row.Writer] = true
+		}
+	}
+	return len(writers)
+}
+
 // Stop ends the writers and returns what was acknowledged, in order of time.
 func (l *Load) Stop() []Ack {
 	l.stop()
+	l.Resume()
 	l.done.Wait()
 	return l.Acks()
 }
@@ -275,15 +332,13 @@ func Gap(acks []Ack, from, to time.Time) time.Duration {
 	return longest
 }
 
-// WorstWriter is the longest time that one writer went without an acknowledgement
+// WorstWriter is the longest time that one writer waited for its OK, of those that waited
 // between from and to.
 func WorstWriter(acks []Ack, from, to time.Time) (worst time.Duration) {
-	by := map[int64][]Ack{}
 	for _, a := range acks {
-		by[a.Row.Writer] = append(by[a.Row.Writer], a)
-	}
-	for _, own := range by {
-		worst = max(worst, Gap(own, from, to))
+		if a.At.After(from) && a.First.Before(to) {
+			worst = max(worst, a.At.Sub(a.First))
+		}
 	}
 	return worst
 }

@@ -2,10 +2,15 @@ package load
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 )
+
+// serveBound is how long an acknowledged row is waited for.
+const serveBound = 30 * time.Second
+
+// ErrNobody is that none came.
+var ErrNobody = fmt.Errorf("no row is acknowledged for %s", serveBound)
 
 // Takeover is one change of the primary as the writers saw it.
 type Takeover struct {
@@ -22,11 +27,14 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 	if err := strike(); err != nil {
 		return f, err
 	}
-	wctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	wctx, cancel := context.WithTimeout(ctx, serveBound)
 	defer cancel()
 	var err error
 	if f.First, err = l.AwaitOther(wctx, old, at); err != nil {
-		return f, fmt.Errorf("no other server than %s acknowledges: %w", old, err)
+		if ctx.Err() == nil {
+			err = fmt.Errorf("%w by another server than %s", ErrNobody, old)
+		}
+		return f, err
 	}
 	// What follows the first OK belongs to it: a successor that stops again.
 	if err := Settle(ctx, l); err != nil {
@@ -40,13 +48,13 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 // Settle lets the writers run for a moment and sees that they get somewhere.
 func Settle(ctx context.Context, l *Load) error {
 	before := l.Count()
-	deadline := time.After(30 * time.Second)
+	deadline := time.After(serveBound)
 	for pause := time.After(1500 * time.Millisecond); ; pause = time.After(100 * time.Millisecond) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-deadline:
-			return errors.New("no row is acknowledged for 30 s")
+			return ErrNobody
 		case <-pause:
 		}
 		if l.Count() > before+10 {

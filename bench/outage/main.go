@@ -1,6 +1,7 @@
 // Command outage measures how long clients of the virtual IP wait when the primary's
 // mysqld is killed, at a switchover, and when its host loses power: in the lab, from
-// hosts of their own, with ARP caches. It looks for every row afterwards.
+// hosts of their own, with ARP caches. Beside them clients on the servers' hosts try all
+// servers: what they wait is no matter of the address. It looks for every row afterwards.
 package main
 
 import (
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -35,26 +37,29 @@ var rest = raftfsm.DefaultPolicy().CoolDown + time.Second
 
 // event is something that moves the virtual IP.
 type event struct {
-	name             string
-	wantP50, wantMax time.Duration // what is promised; 0: nothing
+	name string
+	// What is promised: so many times the p50 of those that need no virtual IP. Where the
+	// agents' clocks decide, and not the machine, it is a time. 0: nothing is.
+	wantRatio        float64
+	wantP50, wantMax time.Duration
 	do               func(ctx context.Context, h *lab.Host) error
 }
 
 var events = []event{
-	{"mysqld of the primary killed", 300 * time.Millisecond, 0, func(_ context.Context, h *lab.Host) error {
+	{"mysqld of the primary killed", 1.5, 0, 0, func(_ context.Context, h *lab.Host) error {
 		if h.Signal(lab.Mysqld, unix.SIGKILL) == 0 {
 			return fmt.Errorf("no mysqld on %s", h.Name)
 		}
 		return nil
 	}},
-	{"ha switchover", 150 * time.Millisecond, 0, func(ctx context.Context, h *lab.Host) error {
+	{"ha switchover", 2, 0, 0, func(ctx context.Context, h *lab.Host) error {
 		out, err := exec.CommandContext(ctx, "sh", "-c", h.Enter()+" -c 'ha switchover'").CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("switchover: %w: %s", err, out)
 		}
 		return nil
 	}},
-	{"host of the primary without power", 2500 * time.Millisecond, 5 * time.Second, func(_ context.Context, h *lab.Host) error { return h.PowerOff() }},
+	{"host of the primary without power", 0, 2500 * time.Millisecond, 5 * time.Second, func(_ context.Context, h *lab.Host) error { return h.PowerOff() }},
 }
 
 func main() {
@@ -105,19 +110,33 @@ func measure(ctx context.Context, l *lab.Lab, rounds int) error {
 		return err
 	}
 	defer w.Stop()
+	direct, err := load.Start(ctx, servers, pace)
+	if err != nil {
+		return err
+	}
+	defer direct.Stop()
 	var errs []error
 	for _, e := range events {
-		var all, each []time.Duration
+		var all, each, others []time.Duration
 		for range rounds {
-			gap, worst, err := once(ctx, l, w, e)
+			at, err := once(ctx, l, w, e)
 			if err != nil {
 				return fmt.Errorf("%s: %w", e.name, err)
 			}
-			all, each = append(all, gap), append(each, worst)
+			from, to := at.Add(-100*time.Millisecond), time.Now()
+			acks := w.Acks()
+			all, each = append(all, load.Gap(acks, from, to)), append(each, load.WorstWriter(acks, from, to))
+			others = append(others, load.Gap(direct.Acks(), from, to))
+			if err := back(l); err != nil {
+				return fmt.Errorf("%s: %w", e.name, err)
+			}
 		}
-		errs = append(errs, e.judge("all clients of the virtual IP", all), e.judge("the one of them that waited longest", each))
+		fmt.Printf("%s: clients that try all servers: %s\n", e.name, summary(others))
+		errs = append(errs, e.judge("all clients of the virtual IP", all, others), e.judge("the one of them that waited longest", each, others))
 	}
-	v, err := load.Check(ctx, servers, w.Stop(), -1, bound)
+	acks := slices.Concat(w.Stop(), direct.Stop())
+	slices.SortStableFunc(acks, func(a, b load.Ack) int { return a.At.Compare(b.At) })
+	v, err := load.Check(ctx, servers, acks, -1, bound)
 	fmt.Println(v)
 	if err == nil && !v.OK() {
 		err = errors.New("rows were lost")
@@ -125,40 +144,55 @@ func measure(ctx context.Context, l *lab.Lab, rounds int) error {
 	return errors.Join(append(errs, err)...)
 }
 
+func summary(gaps []time.Duration) string {
+	ms := func(p int) int64 { return stage.Percentile(gaps, p).Milliseconds() }
+	return fmt.Sprintf("%d times, p50 %d ms p95 %d ms max %d ms", len(gaps), ms(50), ms(95), ms(100))
+}
+
 // judge prints how long clients waited and compares that with what is promised.
-func (e event) judge(who string, gaps []time.Duration) error {
+func (e event) judge(who string, gaps, others []time.Duration) error {
+	ratio := stage.Compare(gaps, others)
+	fmt.Printf("%s: %s: %s; ratio of p50 to those that try all servers: %s\n", e.name, who, summary(gaps), ratio)
 	p50, worst := stage.Percentile(gaps, 50), stage.Percentile(gaps, 100)
-	fmt.Printf("%s: %d times, %s: p50 %d ms p95 %d ms max %d ms\n", e.name, len(gaps), who,
-		p50.Milliseconds(), stage.Percentile(gaps, 95).Milliseconds(), worst.Milliseconds())
-	if p50 > e.wantP50 || e.wantMax > 0 && worst > e.wantMax {
-		return fmt.Errorf("%s: %s: too slow: p50 at most %s, max at most %s (0s: any)", e.name, who, e.wantP50, e.wantMax)
+	if e.wantP50 > 0 && p50 > e.wantP50 || e.wantMax > 0 && worst > e.wantMax {
+		return fmt.Errorf("%s: %s: too slow: p50 %s (at most %s), max %s (at most %s)", e.name, who, p50, e.wantP50, worst, e.wantMax)
+	}
+	if e.wantRatio == 0 {
+		return nil
+	}
+	if err := ratio.AtMost(e.wantRatio, "what those wait that try all servers"); err != nil {
+		return fmt.Errorf("%s: %s: %w", e.name, who, err)
 	}
 	return nil
 }
 
-// once has it happen to a healthy cluster and gives the longest time without an
-// acknowledged row around it: of all clients, and of the one that waited longest.
-func once(ctx context.Context, l *lab.Lab, w *load.Load, e event) (gap, worst time.Duration, err error) {
+// once has it happen to a healthy cluster, and gives when. All clients write again then.
+func once(ctx context.Context, l *lab.Lab, w *load.Load, e event) (at time.Time, err error) {
 	st, err := l.AwaitHealthy(ctx, bound)
 	if err != nil {
-		return 0, 0, err
+		return at, err
 	}
 	h, err := l.Host(st.Primary)
 	if err != nil {
-		return 0, 0, err
+		return at, err
 	}
 	if err := rested(ctx, l, w, st.Primary); err != nil {
-		return 0, 0, err
+		return at, err
 	}
-	at := time.Now()
+	at = time.Now()
 	if err := e.do(ctx, h); err != nil {
-		return 0, 0, err
+		return at, err
 	}
-	if err := resumed(ctx, l, w, st.Primary); err != nil {
-		return 0, 0, err
+	return at, resumed(ctx, l, w, st.Primary)
+}
+
+// back gives all hosts their power again.
+func back(l *lab.Lab) error {
+	var errs []error
+	for _, h := range l.Hosts {
+		errs = append(errs, h.On())
 	}
-	acks, from, to := w.Acks(), at.Add(-100*time.Millisecond), time.Now()
-	return load.Gap(acks, from, to), load.WorstWriter(acks, from, to), h.On()
+	return errors.Join(errs...)
 }
 
 // rested waits until the primary has been the same for long enough and every client

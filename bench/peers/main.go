@@ -9,7 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"os/exec"
-	"strings"
+	"regexp"
 	"syscall"
 	"time"
 
@@ -17,11 +17,17 @@ import (
 	"ha/bench/bare"
 	"ha/bench/group"
 	"ha/bench/load"
+	"ha/bench/mysync"
+	"ha/bench/orchestrator"
 	"ha/bench/stage"
+	"ha/bench/xenon"
 	"ha/raftfsm"
 )
 
 func main() { stage.Main(run) }
+
+// strike strikes the primary; back puts right again what that did.
+type strike func(ctx context.Context, primary string) (back func() error, err error)
 
 // peer is one of those that are compared.
 type peer struct {
@@ -29,9 +35,36 @@ type peer struct {
 	servers []load.Server
 	// well waits until the cluster is whole, and names the primary.
 	well func(ctx context.Context) (primary string, err error)
-	// Each strikes the primary; back puts right again what that did. nil: it cannot be done there.
-	kill, freeze, switchOver func(ctx context.Context, primary string) (back func() error, err error)
-	close                    func()
+	// Each is nil where it cannot be done.
+	kill, freeze, switchOver strike
+	// used is what each program that looks after the servers has used so far; nil: there is none.
+	used  func() (map[string]stage.Used, error)
+	close func()
+	// again makes it anew: another manager's servers are, before each strike. nil: back does.
+	again func() (*peer, error)
+}
+
+// renew begins with new servers, where that is how it is done.
+func (p *peer) renew(ctx context.Context) error {
+	if p.again == nil {
+		return nil
+	}
+	p.close()
+	next, err := p.again()
+	if err != nil {
+		p.close = func() {}
+		return err
+	}
+	next.name, next.again = p.name, p.again
+	*p = *next
+	return load.CreateTable(ctx, p.servers)
+}
+
+// candidate is a peer that is not there yet.
+type candidate struct {
+	name string
+	make func(ctx context.Context, base string) (*peer, error)
+	anew bool // before each strike
 }
 
 const (
@@ -42,56 +75,110 @@ const (
 func run(ctx context.Context) error {
 	rounds := flag.Int("rounds", 5, "how often each is struck in each way")
 	base := flag.String("base-address", "127.0.68.0", "of the sandbox; the others use the network after it")
-	only := flag.String("only", "", "only those whose names contain this")
+	only := flag.String("only", "", "only those whose names this regular expression finds")
+	by := flag.String("by", "", "strike in this way only: killed, frozen or switchover")
+	orchestratorPath := flag.String("orchestrator", "", "path of Orchestrator's program, which is compared then too")
+	xenonPath := flag.String("xenon", "", "path of Xenon's program, which is compared then too; it needs xenoncli beside it and MySQL 8.0 in HA_MYSQLD")
+	mysyncPath := flag.String("mysync", "", "path of mysync's program, which is compared then too; it needs ZooKeeper and MySQL 8.0 in HA_MYSQLD")
+	zkServer := flag.String("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh", "path of ZooKeeper's script zkServer.sh")
+	rest := flag.Duration("rest", 0, "how long to measure what the programs that look after the servers cost at rest")
 	flag.Parse()
-	peers := []struct {
-		name string
-		make func(ctx context.Context, base string) (*peer, error)
-	}{
-		{"ha", func(ctx context.Context, base string) (*peer, error) { return ofHA(ctx, base, raftfsm.AcksByMysqld) }},
-		{"ha, agents acknowledge", func(ctx context.Context, base string) (*peer, error) { return ofHA(ctx, base, raftfsm.AcksByAgent) }},
-		{"Group Replication as shipped", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, nil) }},
-		{"Group Replication, tuned", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, group.Tuned) }},
-		{"a script, bare semi-sync", ofScript},
+	chosen, err := regexp.Compile(*only)
+	if err != nil {
+		return err
+	}
+	peers := []candidate{
+		{"ha", func(ctx context.Context, base string) (*peer, error) { return ofHA(ctx, base, raftfsm.AcksByMysqld) }, false},
+		{"ha, agents acknowledge", func(ctx context.Context, base string) (*peer, error) { return ofHA(ctx, base, raftfsm.AcksByAgent) }, false},
+		{"Group Replication as shipped", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, nil) }, false},
+		{"Group Replication, tuned", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, group.Tuned) }, false},
+		{"a script, bare semi-sync", ofScript, false},
+	}
+	if *orchestratorPath != "" {
+		peers = append(peers, candidate{"Orchestrator, tuned", func(ctx context.Context, base string) (*peer, error) {
+			return ofManager(orchestrator.New(ctx, base, *orchestratorPath))
+		}, true})
+	}
+	if *xenonPath != "" {
+		peers = append(peers, candidate{"Xenon, tuned", func(ctx context.Context, base string) (*peer, error) {
+			return ofManager(xenon.New(ctx, base, *xenonPath))
+		}, true})
+	}
+	if *mysyncPath != "" {
+		peers = append(peers, candidate{"mysync, tuned", func(ctx context.Context, base string) (*peer, error) {
+			return ofManager(mysync.New(ctx, base, *mysyncPath, *zkServer))
+		}, true})
 	}
 	fmt.Println("| | mysqld killed | host frozen | switchover | rows/s |\n|---|---|---|---|---|")
 	var errs []error
+	var rests []string
 	for _, p := range peers {
-		if !strings.Contains(p.name, *only) {
+		if !chosen.MatchString(p.name) {
 			continue
 		}
 		made, err := p.make(ctx, *base)
 		if err == nil {
 			made.name = p.name
-			err = made.measure(ctx, *rounds)
+			if p.anew {
+				made.again = func() (*peer, error) { return p.make(ctx, *base) }
+			}
+			err = made.measure(ctx, *rounds, *by)
+			if err == nil && *rest > 0 && made.used != nil {
+				var cost string
+				cost, err = made.rest(ctx, *rest)
+				rests = append(rests, cost)
+			}
 			made.close()
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
 		}
 	}
+	for _, cost := range rests {
+		fmt.Println("\n" + cost)
+	}
 	return errors.Join(errs...)
 }
 
-func (p *peer) measure(ctx context.Context, rounds int) error {
+func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 	if err := load.CreateTable(ctx, p.servers); err != nil {
 		return err
 	}
 	line := "| " + p.name + " |"
-	for _, strike := range []func(context.Context, string) (func() error, error){p.kill, p.freeze, p.switchOver} {
-		if strike == nil {
+	for _, way := range []struct {
+		name   string
+		strike func(*peer) strike
+	}{{"killed", func(p *peer) strike { return p.kill }}, {"frozen", func(p *peer) strike { return p.freeze }}, {"switchover", func(p *peer) strike { return p.switchOver }}} {
+		if way.strike(p) == nil || by != "" && by != way.name {
 			line += " – |"
 			continue
 		}
 		var gaps []time.Duration
+		nobody := 0
 		for range rounds {
-			gap, err := p.round(ctx, strike)
-			if err != nil {
+			if err := p.renew(ctx); err != nil {
 				return err
 			}
-			gaps = append(gaps, gap)
+			gap, err := p.round(ctx, way.strike(p))
+			switch {
+			case err == nil:
+				gaps = append(gaps, gap)
+			case p.again != nil && errors.Is(err, load.ErrNobody): // that is a result, too
+				nobody++
+			default:
+				return err
+			}
 		}
-		line += fmt.Sprintf(" %d ms, max %d |", stage.Percentile(gaps, 50).Milliseconds(), stage.Percentile(gaps, 100).Milliseconds())
+		if len(gaps) > 0 {
+			line += fmt.Sprintf(" %d ms, max %d", stage.Percentile(gaps, 50).Milliseconds(), stage.Percentile(gaps, 100).Milliseconds())
+		}
+		if nobody > 0 {
+			line += fmt.Sprintf(" (%d of %d times nobody served for 30 s)", nobody, rounds)
+		}
+		line += " |"
+	}
+	if err := p.renew(ctx); err != nil {
+		return err
 	}
 	if _, err := p.well(ctx); err != nil {
 		return err
@@ -113,7 +200,7 @@ func (p *peer) measure(ctx context.Context, rounds int) error {
 }
 
 // round strikes once, and says for how long no row was acknowledged.
-func (p *peer) round(ctx context.Context, strike func(context.Context, string) (func() error, error)) (time.Duration, error) {
+func (p *peer) round(ctx context.Context, do strike) (time.Duration, error) {
 	primary, err := p.well(ctx)
 	if err != nil {
 		return 0, err
@@ -127,7 +214,7 @@ func (p *peer) round(ctx context.Context, strike func(context.Context, string) (
 		return 0, err
 	}
 	back := func() error { return nil }
-	f, err := load.Outage(ctx, l, primary, func() (err error) { back, err = strike(ctx, primary); return err })
+	f, err := load.Outage(ctx, l, primary, func() (err error) { back, err = do(ctx, primary); return err })
 	l.Stop()
 	return f.Gap, errors.Join(err, back())
 }
@@ -144,6 +231,7 @@ func ofHA(ctx context.Context, base string, by raftfsm.AcksBy) (*peer, error) {
 		return nil, err
 	}
 	return &peer{servers: st.Servers, close: st.Down,
+		used: st.UsedByAgents,
 		well: func(ctx context.Context) (string, error) {
 			if _, err := st.AwaitHealthy(ctx, nil); err != nil {
 				return "", err
@@ -202,6 +290,36 @@ func ofGroup(ctx context.Context, base string, options []string) (*peer, error) 
 			return func() error { return old.Signal(syscall.SIGCONT) }, old.Signal(syscall.SIGSTOP)
 		},
 		switchOver: func(ctx context.Context, _ string) (func() error, error) { return nothing, g.SwitchOver(ctx, primary) }}, nil
+}
+
+// managed are bare servers that another manager looks after.
+type managed interface {
+	Load() []load.Server
+	Well(ctx context.Context) (*bare.Server, error)
+	SwitchOver(ctx context.Context, old *bare.Server) error
+	// Signal sends one to all that runs on a server's host.
+	Signal(s *bare.Server, sig syscall.Signal) error
+	Used() (map[string]stage.Used, error)
+	Close()
+}
+
+func ofManager(m managed, err error) (*peer, error) {
+	if err != nil {
+		return nil, err
+	}
+	var primary *bare.Server
+	return &peer{servers: m.Load(), close: m.Close, used: m.Used,
+		well: func(ctx context.Context) (_ string, err error) {
+			if primary, err = m.Well(ctx); err != nil {
+				return "", err
+			}
+			return primary.Name, nil
+		},
+		kill: func(context.Context, string) (func() error, error) { return nothing, primary.Signal(syscall.SIGKILL) },
+		freeze: func(context.Context, string) (func() error, error) {
+			return nothing, m.Signal(primary, syscall.SIGSTOP)
+		},
+		switchOver: func(ctx context.Context, _ string) (func() error, error) { return nothing, m.SwitchOver(ctx, primary) }}, nil
 }
 
 func ofScript(ctx context.Context, base string) (*peer, error) {

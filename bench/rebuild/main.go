@@ -1,6 +1,6 @@
 // Command rebuild measures how long `ha rebuild` takes, beside a script that does as
 // much with CLONE and beside a plain copy of the files; and what clients notice of a
-// rebuild with a throttle.
+// rebuild and of a backup with a throttle.
 package main
 
 import (
@@ -45,15 +45,15 @@ func run(ctx context.Context) error {
 	var o options
 	flag.Float64Var(&o.size, "size", 5, "GB of data")
 	flag.IntVar(&o.rounds, "rounds", 3, "how often each is measured without load; 0: not at all")
-	flag.StringVar(&o.throttle, "throttle", "40MB", "of the rebuild under load; empty: that is not measured")
+	flag.StringVar(&o.throttle, "throttle", "40MB", "of the rebuild and the backup under load; empty: they are not measured")
 	flag.IntVar(&o.writers, "writers", 4, "writers, under load")
 	flag.DurationVar(&o.pace, "pace", 2*time.Millisecond, "time between two rows of a writer")
 	flag.StringVar(&o.base, "base-address", "127.0.64.0", "of the sandbox; the script's server uses the network after it")
 	flag.StringVar(&o.binary, "ha", "", "path of ha; built if empty")
 	flag.Parse()
 
-	// Three nodes, a copy beside one, and a copy more.
-	if err := enoughRoom(os.TempDir(), int64(o.size*5.5e9)+4<<30); err != nil {
+	// Three nodes, a copy beside one, a backup, and a copy more.
+	if err := enoughRoom(os.TempDir(), int64(o.size*6.5e9)+4<<30); err != nil {
 		return err
 	}
 	st, err := stage.Up(ctx, o.binary, o.base)
@@ -246,90 +246,6 @@ func (b *bench) cleaned(ctx context.Context, node string) error {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-}
-
-// loaded rebuilds under load, with a throttle, and compares what clients see with
-// before.
-func (b *bench) loaded(ctx context.Context) error {
-	if b.throttle == "" {
-		return nil
-	}
-	l, err := load.Roam(ctx, b.st.Servers, b.writers, b.pace)
-	if err != nil {
-		return err
-	}
-	defer l.Stop()
-	if err := stretch(ctx, 5*time.Second); err != nil { // to warm up
-		return err
-	}
-	to, _, primary, err := b.roles(ctx)
-	if err != nil {
-		return err
-	}
-	began := time.Now()
-	if err := stretch(ctx, 20*time.Second); err != nil {
-		return err
-	}
-	at := time.Now()
-	took, err := b.rebuild(ctx, to, primary, "--throttle", b.throttle)
-	if err != nil {
-		return err
-	}
-	end := time.Now()
-	if err := b.well(ctx); err != nil {
-		return err
-	}
-	// How long clients wait at the longest depends on for how long one looks, most of
-	// all where three servers share a disk.
-	rested := time.Now()
-	if err := stretch(ctx, took); err != nil {
-		return err
-	}
-	acks := l.Stop()
-	before, during := rate(acks, began, at), rate(acks, at, end)
-	gap, gapAt := load.LongestGap(acks, at, end)
-	quiet := load.Gap(acks, rested, rested.Add(took))
-	share := during / before
-	fmt.Printf("under load (%d writers, %s between two rows), %s: ha rebuild %s; longest time without an acknowledged row %d ms, %s after its start (%d ms in as long a time after it); %.0f rows/s, %.0f %% of the %.0f before\n",
-		b.writers, b.pace, b.throttle, sec(took), gap.Milliseconds(), sec(gapAt.Sub(at)), quiet.Milliseconds(), during, 100*share, before)
-	if gap > wantGap {
-		b.st.Explain(at, gapAt.Add(-time.Second), gapAt.Add(gap+time.Second))
-	}
-	v, err := load.Check(ctx, b.st.Servers, acks, -1, time.Minute)
-	if err != nil {
-		return err
-	}
-	fmt.Println(v)
-	switch {
-	case !v.OK():
-		return fmt.Errorf("rows were lost: %s", v)
-	case quiet > wantGap:
-		return fmt.Errorf("the machine is too busy to tell: %d ms without a row, and without a rebuild", quiet.Milliseconds())
-	case gap > wantGap || share < wantShare:
-		return fmt.Errorf("clients noticed it: %d ms without a row (at most %d), %.0f %% of the rows (at least %.0f)",
-			gap.Milliseconds(), wantGap.Milliseconds(), 100*share, 100*wantShare)
-	}
-	return b.same(ctx, to, primary)
-}
-
-// stretch lets the load run for a while.
-func stretch(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
-func rate(acks []load.Ack, from, to time.Time) float64 {
-	n := 0
-	for _, a := range acks {
-		if a.At.After(from) && a.At.Before(to) {
-			n++
-		}
-	}
-	return float64(n) / to.Sub(from).Seconds()
 }
 
 func sec(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }

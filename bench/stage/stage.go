@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,12 +41,9 @@ func UpWith(ctx context.Context, binary string, o sandbox.Options) (*Stage, erro
 	st := &Stage{Dir: dir}
 	if binary == "" {
 		binary = filepath.Join(dir, "ha")
-		build := exec.CommandContext(ctx, "go", "build", "-o", binary, "ha")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		build.Stderr = os.Stderr
-		if err := build.Run(); err != nil {
+		if err := Build(ctx, binary, "ha"); err != nil {
 			st.Down()
-			return nil, fmt.Errorf("build ha: %w", err)
+			return nil, err
 		}
 	}
 	uctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
@@ -110,6 +106,17 @@ func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
 	if err := st.Set(ctx, "acks_by="+string(by)); err != nil {
 		return err
 	}
+	want := 0
+	if by == raftfsm.AcksByAgent {
+		want = len(st.Nodes) - 1
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return st.AwaitAcksBy(ctx, want)
+}
+
+// AwaitAcksBy waits until so many agents acknowledge in the place of their mysqlds.
+func (st *Stage) AwaitAcksBy(ctx context.Context, want int) error {
 	name, err := st.Primary(ctx)
 	if err != nil {
 		return err
@@ -119,12 +126,6 @@ func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
 		return err
 	}
 	defer primary.Close()
-	want := 0
-	if by == raftfsm.AcksByAgent {
-		want = len(st.Nodes) - 1
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
 	for {
 		var n int
 		err := primary.QueryRowContext(ctx, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = ?", mysqlctl.AcksFor).Scan(&n)

@@ -1,252 +1,174 @@
 // Command switchover measures how long clients wait when the primary is switched
 // over under load, plain and with an idle transaction open, and whether a row is
-// lost. Beside it, in the same run, it measures a script with bare servers.
+// lost. By turns, in the same run, it does the same by a script with bare servers.
 package main
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"flag"
 	"fmt"
 	"os/exec"
-	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"ha/bench/bare"
 	"ha/bench/load"
 	"ha/bench/stage"
+	"ha/coded"
 )
 
 // What is promised.
 const (
-	wantP50 = 60 * time.Millisecond
-	wantMax = 500 * time.Millisecond
+	wantRatio  = 1.0 // of the p50 to that of the script in the same run
+	wantSteady = 2.0 // of the p95 to the p50
 )
 
-// atRest is how long all has been well before the primary is switched over, by ha and by
-// the script: half a second after the last time its new primary still tidies up.
+// atRest is how long a primary has reigned before it is switched over, by ha and by the
+// script: half a second after the last time that a new one still tidies up.
 const atRest = 2 * time.Second
+
+// explained is a gap that is so long that the agents' logs are printed.
+const explained = 500 * time.Millisecond
 
 func main() { stage.Main(run) }
 
-// bench is a cluster under load whose primary is switched over.
-type bench struct {
-	servers []load.Server
-	load    *load.Load
-	// well waits until the primary can be switched over, and names it.
-	well func(ctx context.Context) (primary string, err error)
-	// switchOver hands its role to another server.
-	switchOver func(ctx context.Context, primary string) error
-	// explain prints what happened in a round that took too long.
-	explain func(from, to time.Time)
-}
-
 func run(ctx context.Context) error {
-	rounds := flag.Int("rounds", 20, "how often the primary is switched over, of each kind")
-	bareRounds := flag.Int("bare", 20, "how often the bare servers' primary is; 0: not at all")
-	writers := flag.Int("writers", 8, "clients that write")
-	pace := flag.Duration("pace", 2*time.Millisecond, "rest of a writer between two rows")
+	rounds := flag.Int("rounds", 20, "how often the primary is switched over, of each kind; half as often with the second number of writers and those after it")
+	bareRounds := flag.Int("bare", 20, "how often the bare servers' primary is, at most; 0: not at all")
+	list := flag.String("writers", "8,200", "numbers of clients that write, one after the other")
+	pace := flag.Duration("pace", 2*time.Millisecond, "rest of a writer between two rows; it is longer where there are more than 8")
 	base := flag.String("base-address", "127.0.62.0", "of the sandbox; the bare servers use the network after it")
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	flag.Parse()
-
-	p50, slow, err := measure(ctx, *binary, *base, *rounds, *writers, *pace)
-	if err != nil || *bareRounds == 0 {
-		return errors.Join(err, slow)
-	}
-	script, err := measureBare(ctx, *base, *bareRounds, *writers, *pace)
+	writers, err := numbers(*list)
 	if err != nil {
-		return fmt.Errorf("bare semi-sync: %w", err)
+		return fmt.Errorf("-writers: %w", err)
 	}
-	fmt.Printf("ratio of p50: %.2f\n", float64(p50)/float64(script))
-	return slow
-}
 
-// measure switches a sandbox over and gives the p50 of plain switchovers. slow: not
-// what is promised.
-func measure(ctx context.Context, binary, base string, rounds, writers int, pace time.Duration) (p50 time.Duration, slow, err error) {
-	st, err := stage.Up(ctx, binary, base)
+	st, err := stage.Up(ctx, *binary, *base)
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
 	defer st.Down()
+	ha := byAgents(st)
+	if err := ha.prepare(ctx); err != nil {
+		return err
+	}
+	defer ha.stop()
+	var script *side
+	if *bareRounds > 0 {
+		c, err := bare.New(ctx, *base)
+		if err != nil {
+			return fmt.Errorf("bare semi-sync: %w", err)
+		}
+		defer c.Close()
+		script = byScript(c)
+		if err := script.prepare(ctx); err != nil {
+			return err
+		}
+		defer script.stop()
+	}
 	began, err := st.Status(ctx)
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
-	b := &bench{servers: st.Servers,
-		well: func(ctx context.Context) (string, error) {
-			if _, err := st.AwaitHealthy(ctx, nil); err != nil {
-				return "", err
-			}
-			return st.Primary(ctx)
-		},
-		switchOver: func(ctx context.Context, _ string) error { return ask(ctx, st) },
-		explain:    func(from, to time.Time) { st.Explain(from, from, to) },
-	}
-	if err := b.begin(ctx, writers, pace); err != nil {
-		return 0, nil, err
-	}
-	defer b.load.Stop()
-	for _, kind := range []string{"plain", "idle BEGIN open"} {
-		gaps, err := b.rounds(ctx, fmt.Sprintf("ha switchover, %d writers, %s", writers, kind), rounds, kind != "plain")
-		if err != nil {
-			return 0, nil, err
+	var slow error
+	for i, n := range writers {
+		if i > 0 {
+			*rounds, *bareRounds = (*rounds+1)/2, (*bareRounds+1)/2
 		}
-		middle, most := stage.Percentile(gaps, 50), stage.Percentile(gaps, 100)
-		if kind == "plain" {
-			p50 = middle
+		err := compare(ctx, ha, script, n, *rounds, *bareRounds, *pace)
+		if _, late := errors.AsType[verdict](err); err != nil && !late {
+			return err
 		}
-		if middle > wantP50 || most > wantMax {
-			slow = fmt.Errorf("too slow: at most %s in the middle and %s ever are promised", wantP50, wantMax)
-		}
+		slow = errors.Join(slow, err)
 	}
-	acks := b.load.Stop()
 	end, err := st.Status(ctx)
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
-	v, err := load.Check(ctx, st.Servers, acks, int(end.Epoch-began.Epoch), 30*time.Second)
+	v, err := load.Check(ctx, st.Servers, ha.stop(), int(end.Epoch-began.Epoch), 30*time.Second)
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
 	fmt.Println(v)
 	if !v.OK() {
-		return 0, nil, fmt.Errorf("rows were lost, or two servers acknowledged")
+		return errors.New("rows were lost, or two servers acknowledged")
 	}
-	return p50, slow, nil
+	return slow
 }
 
-// measureBare does the same by a script with bare servers: what the machine and MySQL
-// alone take.
-func measureBare(ctx context.Context, base string, rounds, writers int, pace time.Duration) (p50 time.Duration, err error) {
-	c, err := bare.New(ctx, base)
-	if err != nil {
-		return 0, err
+func numbers(list string) (out []int, err error) {
+	for word := range strings.SplitSeq(list, ",") {
+		n, err := strconv.Atoi(strings.TrimSpace(word))
+		if err != nil || n < 1 || n > 1000 {
+			return nil, fmt.Errorf("%q: want numbers from 1 to 1000 with commas between them", list)
+		}
+		out = append(out, n)
 	}
-	defer c.Close()
-	primary := c.Servers[0]
-	b := &bench{servers: c.Load(),
-		well: func(context.Context) (string, error) { return primary.Name, nil },
-		switchOver: func(ctx context.Context, _ string) (err error) {
-			primary, err = c.SwitchOver(ctx, primary)
-			return err
-		},
-		explain: func(time.Time, time.Time) {},
-	}
-	if err := b.begin(ctx, writers, pace); err != nil {
-		return 0, err
-	}
-	defer b.load.Stop()
-	gaps, err := b.rounds(ctx, "the same by a script, with bare semi-sync", rounds, false)
-	return stage.Percentile(gaps, 50), err
+	return out, nil
 }
 
-// begin makes the table and has the writers begin.
-func (b *bench) begin(ctx context.Context, writers int, pace time.Duration) (err error) {
-	if err := load.CreateTable(ctx, b.servers); err != nil {
+// verdict says that something is slower than promised.
+type verdict struct{ error }
+
+// compare switches over by turns and prints how long clients waited. A [verdict] is what
+// is not as promised.
+func compare(ctx context.Context, ha, script *side, writers, rounds, bareRounds int, pace time.Duration) error {
+	var plain, idle, bare waits
+	// A primary that cannot keep up with its commits is not switched over.
+	pace = max(pace, time.Duration(writers-8)*2*time.Millisecond)
+	if err := ha.begin(ctx, writers, pace); err != nil {
 		return err
 	}
-	b.load, err = load.Roam(ctx, b.servers, writers, pace)
-	return err
-}
-
-// rounds switches over again and again and prints how long clients waited.
-func (b *bench) rounds(ctx context.Context, what string, rounds int, idle bool) (gaps []time.Duration, err error) {
-	var worst []time.Duration
-	for round := 1; round <= rounds; round++ {
-		gap, one, err := b.round(ctx, idle)
-		if err != nil {
-			return nil, fmt.Errorf("%s, round %d: %w", what, round, err)
-		}
-		gaps, worst = append(gaps, gap), append(worst, one)
-	}
-	ms := func(d []time.Duration, p int) int64 { return stage.Percentile(d, p).Milliseconds() }
-	fmt.Printf("%s: %d times, client-seen gap p50 %d ms p95 %d ms max %d ms; the unluckiest writer p50 %d ms max %d ms\n",
-		what, rounds, ms(gaps, 50), ms(gaps, 95), ms(gaps, 100), ms(worst, 50), ms(worst, 100))
-	return gaps, nil
-}
-
-// round waits until all is well, switches over and says how long no row was
-// acknowledged, and how long one writer had none.
-func (b *bench) round(ctx context.Context, idle bool) (gap, worst time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	old, err := b.well(ctx)
-	if err != nil {
-		return 0, 0, err
-	}
-	select {
-	case <-ctx.Done():
-		return 0, 0, ctx.Err()
-	case <-time.After(atRest):
-	}
-	if err := load.AwaitCaughtUp(ctx, b.servers, b.load); err != nil {
-		return 0, 0, err
-	}
-	if idle {
-		end, err := b.idle(ctx, old)
-		if err != nil {
-			return 0, 0, err
-		}
-		defer end()
-	}
-	if err := b.load.Warm(ctx); err != nil {
-		return 0, 0, err
-	}
-	at := time.Now()
-	if err := b.switchOver(ctx, old); err != nil {
-		return 0, 0, err
-	}
-	first, err := b.load.AwaitOther(ctx, old, at)
-	if err != nil {
-		return 0, 0, err
-	}
-	for before := b.load.Count(); b.load.Count() < before+100; time.Sleep(5 * time.Millisecond) {
-		if ctx.Err() != nil {
-			return 0, 0, ctx.Err()
+	if script != nil {
+		if err := script.begin(ctx, writers, pace); err != nil {
+			return err
 		}
 	}
-	acks, to := b.load.Acks(), time.Now()
-	gap = load.Gap(acks, at, to)
-	worst = load.WorstWriter(acks, at, to)
-	if gap > wantMax {
-		b.explain(at, to)
+	for i := range rounds {
+		if err := ha.round(ctx, &plain, false); err != nil {
+			return err
+		}
+		if script != nil && i < bareRounds {
+			if err := script.round(ctx, &bare, false); err != nil {
+				return err
+			}
+		}
+		if err := ha.round(ctx, &idle, true); err != nil {
+			return err
+		}
 	}
-	fmt.Printf("%s to %s: gap %d ms, unluckiest writer %d ms\n", old, first.Server, gap.Milliseconds(), worst.Milliseconds())
-	return gap, worst, nil
+	with := fmt.Sprintf("%d writers", writers)
+	fmt.Printf("ha switchover, %s, plain: %s\n", with, &plain)
+	fmt.Printf("ha switchover, %s, idle BEGIN open: %s\n", with, &idle)
+	errs := []error{stage.Steady(plain.gaps, wantSteady), stage.Steady(idle.gaps, wantSteady)}
+	if len(bare.gaps) > 0 {
+		ratio := stage.Compare(plain.gaps, bare.gaps)
+		fmt.Printf("the same by a script, with bare semi-sync: %s\n", &bare)
+		fmt.Printf("ratio of p50, %s: %s; of the unluckiest writer's: %s\n", with, ratio, stage.Compare(plain.worst, bare.worst))
+		errs = append(errs, ratio.AtMost(wantRatio, "the script's p50"))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return verdict{fmt.Errorf("%s: %w", with, err)}
+	}
+	return nil
 }
 
-// idle opens a transaction that writes a row and then does nothing.
-func (b *bench) idle(ctx context.Context, server string) (end func(), err error) {
-	i := slices.IndexFunc(b.servers, func(s load.Server) bool { return s.Name == server })
-	if i < 0 {
-		return nil, fmt.Errorf("no server %q", server)
-	}
-	db, err := sql.Open("mysql", b.servers[i].DSN)
-	if err != nil {
-		return nil, err
-	}
-	tx, err := db.BeginTx(ctx, nil)
-	if err == nil {
-		_, err = tx.ExecContext(ctx, fmt.Sprintf("INSERT INTO load_rows VALUES (%d, 1)", -time.Now().UnixNano()))
-	}
-	if err != nil {
-		db.Close()
-		return nil, err
-	}
-	return func() {
-		_ = tx.Rollback()
-		db.Close()
-	}, nil
-}
+// errGivenUp: the old primary goes on, as it did not become read-only in time.
+var errGivenUp = errors.New("the switchover was given up")
 
 // ask runs `ha switchover`.
 func ask(ctx context.Context, st *stage.Stage) error {
 	cmd := exec.CommandContext(ctx, st.Binary, "switchover", "--addr", st.Nodes[0].Agent, "--config", st.ClientConfig(), "--timeout", "20s")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("ha switchover: %w\n%s", err, out)
+	out, err := cmd.CombinedOutput()
+	switch {
+	case err == nil:
+		return nil
+	case cmd.ProcessState != nil && cmd.ProcessState.ExitCode() == coded.ExitBusy:
+		return fmt.Errorf("%w:\n%s", errGivenUp, out)
 	}
-	return nil
+	return fmt.Errorf("ha switchover: %w\n%s", err, out)
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"ha/agent/wait"
+	"ha/bench/load"
 	"ha/bench/stage"
 	"ha/raftfsm"
 )
@@ -35,6 +36,9 @@ var ways = []way{
 	{"acknowledged by the agents", true, true, "half"},
 	{"without acknowledgements", false, false, "0"},
 }
+
+// warm is for how long new sessions write before they are measured.
+const warm = time.Second
 
 // What the agents' acknowledgements are to give 16 writers, on this disk and where a sync takes 1 ms.
 const minHere, minSlow = 1.5, 5
@@ -77,12 +81,7 @@ func run(ctx context.Context) error {
 // build gives an ha whose agents sync in that time, too.
 func build(ctx context.Context, dir, us string) (string, error) {
 	binary := filepath.Join(dir, "ha")
-	c := exec.CommandContext(ctx, "go", "build", "-ldflags", "-X ha/agent/logstore.syncTakes="+us+"us", "-o", binary, "ha")
-	c.Env = append(os.Environ(), "CGO_ENABLED=0", "LD_PRELOAD=")
-	if out, err := c.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build ha: %w: %s", err, out)
-	}
-	return binary, nil
+	return binary, stage.Build(ctx, binary, "-ldflags", fmt.Sprintf("-X ha/agent/logstore.syncTakes=%[1]sus -X ha/mysqlctl.syncTakes=%[1]sus", us), "ha")
 }
 
 // slowSync has all programs that are started from here on sync in that time.
@@ -135,6 +134,11 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 	}
 	defer db.Close()
 	db.SetMaxIdleConns(0)
+	if us != "" {
+		if err := byThemselves(ctx, st); err != nil {
+			return 0, err
+		}
+	}
 	if _, err := db.ExecContext(ctx, "CREATE TABLE app.writes (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(200) NOT NULL)"); err != nil {
 		return 0, err
 	}
@@ -172,6 +176,33 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 		}
 	}
 	return ratio, nil
+}
+
+// byThemselves waits, under load, until the agents of a new cluster acknowledge since syncs take long.
+func byThemselves(ctx context.Context, st *stage.Stage) error {
+	const bound = 2 * time.Minute
+	if err := load.CreateTable(ctx, st.Servers); err != nil {
+		return err
+	}
+	began := time.Now()
+	l, err := load.Start(ctx, st.Servers, 4*time.Millisecond)
+	if err != nil {
+		return err
+	}
+	defer l.Stop()
+	limited, cancel := context.WithTimeout(ctx, bound)
+	defer cancel()
+	if err := st.AwaitAcksBy(limited, len(st.Nodes)-1); err != nil {
+		return err
+	}
+	took := time.Since(began)
+	if err := wait.For(ctx, time.Second); err != nil {
+		return err
+	}
+	gap, at := load.LongestGap(l.Stop(), began.Add(time.Second), time.Now())
+	fmt.Printf("  the agents of a new cluster acknowledge by themselves after %s; meanwhile the longest time without a commit was %s, after %s\n",
+		took.Round(time.Second), gap.Round(time.Millisecond), at.Sub(began).Round(100*time.Millisecond))
+	return nil
 }
 
 func short(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
@@ -223,9 +254,10 @@ func (f *figures) add(ctx context.Context, db *sql.DB, compress bool, n int, per
 			ready <- struct{}{}
 			<-begin
 			var own []time.Duration
-			for end := time.Now().Add(period); err == nil && time.Now().Before(end); {
+			from := time.Now().Add(warm)
+			for err == nil && time.Since(from) < period {
 				at := time.Now()
-				if _, err = c.ExecContext(ctx, "INSERT INTO app.writes (v) VALUES ('a row as many have it, of no great length')"); err == nil {
+				if _, err = c.ExecContext(ctx, "INSERT INTO app.writes (v) VALUES ('a row as many have it, of no great length')"); err == nil && at.After(from) {
 					own = append(own, time.Since(at))
 				}
 			}

@@ -1,0 +1,122 @@
+package bare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"ha/agent/wait"
+)
+
+// wellBound is how long a manager may take to change the primary, or to have all follow it.
+const wellBound = 2 * time.Minute
+
+// Whole says which server is open, if the two others follow it.
+func (b *Cluster) Whole(ctx context.Context) (*Server, error) {
+	primary, err := b.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range b.Servers {
+		if s == primary {
+			continue
+		}
+		var from, receives, applies string
+		err := s.DB.QueryRowContext(ctx, "SELECT c.HOST, s.SERVICE_STATE, a.SERVICE_STATE FROM performance_schema.replication_connection_configuration c"+
+			" JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) JOIN performance_schema.replication_applier_status a USING (CHANNEL_NAME)").
+			Scan(&from, &receives, &applies)
+		if err != nil {
+			return nil, fmt.Errorf("%s does not replicate: %w", s.Name, err)
+		}
+		if from != primary.IP || receives != "ON" || applies != "ON" {
+			return nil, fmt.Errorf("%s replicates from %s (%s, %s), and %s is open", s.Name, from, receives, applies, primary.Name)
+		}
+	}
+	return primary, nil
+}
+
+// Open gives the server that takes writes.
+func (b *Cluster) Open(ctx context.Context) (*Server, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var open *Server
+	for _, s := range b.Servers {
+		var closed bool
+		if s.DB.QueryRowContext(ctx, "SELECT @@global.read_only").Scan(&closed) != nil || closed {
+			continue
+		}
+		if open != nil {
+			return nil, fmt.Errorf("%s and %s are open", open.Name, s.Name)
+		}
+		open = s
+	}
+	if open == nil {
+		return nil, errors.New("no server is open")
+	}
+	return open, nil
+}
+
+// Await waits until there is no error.
+func Await(ctx context.Context, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, wellBound)
+	defer cancel()
+	for {
+		err := try(ctx)
+		if err == nil {
+			return nil
+		}
+		if wait.For(ctx, 100*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+// Program is one that manages the servers.
+type Program struct {
+	cmd    *exec.Cmd
+	log    string
+	exited chan struct{}
+}
+
+// Run starts one in a directory, where its log is then. It ends with the servers.
+func (b *Cluster) Run(dir, path string, args ...string) (*Program, error) {
+	p := &Program{cmd: exec.Command(path, args...), log: filepath.Join(dir, "log"), exited: make(chan struct{})}
+	log, err := os.Create(p.log)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, log, log
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	if err := p.cmd.Start(); err != nil {
+		return nil, err
+	}
+	go func() { _ = p.cmd.Wait(); close(p.exited) }()
+	b.programs = append(b.programs, p)
+	return p, nil
+}
+
+// Explain adds the end of the log to an error.
+func (p *Program) Explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	text, readErr := os.ReadFile(p.log)
+	if readErr != nil {
+		return errors.Join(err, readErr)
+	}
+	return fmt.Errorf("%w\n%s", err, text[max(0, len(text)-2000):])
+}
+
+// Signal sends one to it.
+func (p *Program) Signal(sig syscall.Signal) error { return p.cmd.Process.Signal(sig) }
+
+func (p *Program) close() {
+	_ = p.cmd.Process.Kill()
+	<-p.exited
+}

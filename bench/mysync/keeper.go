@@ -1,0 +1,52 @@
+package mysync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+
+	"ha/bench/bare"
+)
+
+// keeper starts a ZooKeeper on the address after the servers', and says where it listens.
+func (c *Cluster) keeper(ctx context.Context, base, zkServer string) (string, error) {
+	zkServer, err := filepath.Abs(zkServer)
+	if err != nil {
+		return "", err
+	}
+	ip, err := bare.Address(base, len(c.Servers)+1)
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(c.Dir, "zookeeper")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return "", err
+	}
+	// It has a disk of its own elsewhere; here it must not slow that of the servers down.
+	settings := fmt.Sprintf("dataDir=%s\nclientPortAddress=%s\nclientPort=2181\ntickTime=100\nforceSync=no\nadmin.enableServer=false\n", filepath.Join(dir, "data"), ip)
+	file := filepath.Join(dir, "zoo.cfg")
+	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
+		return "", err
+	}
+	p, err := c.Run(dir, zkServer, "start-foreground", file)
+	if err != nil {
+		return "", fmt.Errorf("start ZooKeeper, whose zkServer.sh -zookeeper names: %w", err)
+	}
+	endpoint := net.JoinHostPort(ip, "2181")
+	var ended error
+	err = bare.Await(ctx, func(ctx context.Context) error {
+		if ended = p.Signal(0); ended != nil {
+			ended = fmt.Errorf("ZooKeeper: %w", ended)
+			return nil // it is no use to wait
+		}
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", endpoint)
+		if err == nil {
+			err = conn.Close()
+		}
+		return err
+	})
+	return endpoint, p.Explain(errors.Join(err, ended))
+}

@@ -1,0 +1,164 @@
+// Command overhead measures what agents cost the writes: rows acknowledged in a second by
+// three servers with semi-sync, with the agents beside them and with the same agents stopped,
+// by turns in one run.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"ha/agent/wait"
+	"ha/bench/load"
+	"ha/bench/stage"
+	"ha/raftfsm"
+)
+
+// least is how many rows are to be written with agents, of those without.
+const least = 0.99
+
+const (
+	// lease keeps the primary open while its agent is stopped.
+	lease = time.Minute
+	// after a change the writers have as long to find their speed, and the agents to agree.
+	after = 2 * time.Second
+)
+
+func main() { stage.Main(run) }
+
+func run(ctx context.Context) error {
+	rounds := flag.Int("rounds", 5, "how often each is measured")
+	period := flag.Duration("for", 10*time.Second, "how long each time")
+	writers := flag.Int("writers", 16, "clients that write")
+	base := flag.String("base-address", "127.0.66.0", "of the sandbox")
+	binary := flag.String("ha", "", "path of ha; built if empty")
+	flag.Parse()
+	if *rounds < 1 || *writers < 1 || *writers > 90 || *period < time.Second || *period > lease/2 {
+		return fmt.Errorf("want -rounds 1 or more, -writers 1 to 90, -for 1s to %s", lease/2)
+	}
+	st, err := stage.Up(ctx, *binary, *base)
+	if err != nil {
+		return err
+	}
+	defer st.Down()
+	m, err := begin(ctx, st, *writers)
+	if err != nil {
+		return err
+	}
+	defer m.signal(syscall.SIGCONT)
+	defer m.load.Stop()
+
+	var with, without []float64
+	for round := range *rounds {
+		turns := []bool{true, false}
+		if round%2 == 1 {
+			slices.Reverse(turns) // what changes with time changes nothing
+		}
+		for _, agents := range turns {
+			rate, err := m.rate(ctx, agents, *period)
+			if err != nil {
+				return fmt.Errorf("round %d: %w", round+1, err)
+			}
+			if agents {
+				with = append(with, rate)
+			} else {
+				without = append(without, rate)
+			}
+		}
+		fmt.Printf("%d: %.0f rows/s with agents, %.0f without\n", round+1, with[round], without[round])
+	}
+	ratio := stage.Compare(with, without)
+	fmt.Printf("%d writers: %.0f rows/s with agents, %.0f without (medians); ratio %s\n", *writers, stage.Median(with), stage.Median(without), ratio)
+	// Rows a second vary by more than is looked for; this does not.
+	fmt.Printf("the primary's agent takes %.1f %% of a core meanwhile\n", stage.Median(m.taken))
+	if ratio.High < least {
+		return fmt.Errorf("the agents cost too much: with them %s times as many rows, and at least %.2f is promised", ratio, least)
+	}
+	return nil
+}
+
+// meter is the cluster that writers write to.
+type meter struct {
+	*stage.Stage
+	primary string
+	load    *load.Load
+	taken   []float64 // by the primary's agent in each of its turns, in percent of a core
+}
+
+func begin(ctx context.Context, st *stage.Stage, writers int) (*meter, error) {
+	// An agent that acknowledged could not be stopped.
+	if err := st.Set(ctx, "lease="+lease.String(), "acks_by="+string(raftfsm.AcksByMysqld)); err != nil {
+		return nil, err
+	}
+	m := &meter{Stage: st}
+	var err error
+	if m.primary, err = st.Primary(ctx); err != nil {
+		return nil, err
+	}
+	if err := load.CreateTable(ctx, st.Servers); err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(st.Servers, func(s load.Server) bool { return s.Name == m.primary })
+	if m.load, err = load.Roam(ctx, st.Servers[i:i+1], writers, 0); err != nil {
+		return nil, err
+	}
+	m.load.Pause()
+	return m, nil
+}
+
+// rate is how many rows are acknowledged in a second, with the agents or without them.
+func (m *meter) rate(ctx context.Context, agents bool, period time.Duration) (float64, error) {
+	if err := m.ready(ctx); err != nil {
+		return 0, err
+	}
+	if !agents {
+		m.signal(syscall.SIGSTOP)
+		defer m.signal(syscall.SIGCONT)
+	}
+	m.load.Resume()
+	defer m.load.Pause()
+	if err := wait.For(ctx, after); err != nil {
+		return 0, err
+	}
+	began, before := time.Now(), m.load.Count()
+	shares, err := stage.Shares(ctx, period, m.UsedByAgents)
+	if err != nil {
+		return 0, err
+	}
+	if agents {
+		m.taken = append(m.taken, shares[m.primary].CPU)
+	}
+	rows := m.load.Count() - before
+	if rows == 0 {
+		return 0, errors.New("no row is acknowledged")
+	}
+	return float64(rows) / time.Since(began).Seconds(), nil
+}
+
+// ready waits until all agents are well and the replicas have caught up, and sees that the
+// primary is the same.
+func (m *meter) ready(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	st, err := m.AwaitHealthy(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if st.Primary != m.primary {
+		return fmt.Errorf("%s has taken over from %s: agents that were stopped are to disturb nothing", st.Primary, m.primary)
+	}
+	return load.AwaitCaughtUp(ctx, m.Servers, m.load)
+}
+
+// signal sends one to all agents.
+func (m *meter) signal(s syscall.Signal) {
+	for _, n := range m.Nodes {
+		for _, pid := range m.PIDs(n.Name, "agent") {
+			_ = syscall.Kill(pid, s)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/agent/wait"
+	"ha/bench/stage"
+)
+
+// settles is how long what the writers left to do may take. It is not rest.
+const settles = 5 * time.Second
+
+// rest says what each program that looks after the servers costs while nobody writes.
+func (p *peer) rest(ctx context.Context, period time.Duration) (string, error) {
+	if err := wait.For(ctx, settles); err != nil {
+		return "", err
+	}
+	shares, err := stage.Shares(ctx, period, p.used)
+	if err != nil {
+		return "", err
+	}
+	var each []string
+	for _, name := range slices.Sorted(maps.Keys(shares)) {
+		each = append(each, fmt.Sprintf("%s: %s", name, shares[name]))
+	}
+	return fmt.Sprintf("%s, at rest for %s\n- %s", p.name, period, strings.Join(each, "\n- ")), nil
+}
