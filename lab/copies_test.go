@@ -70,7 +70,7 @@ func init() {
 		s.must(s.Heal())
 	})
 	// At last it is copied from the primary, at a time of its own choosing.
-	add("no way between recipient and donor's mysqld", 50, fault{direct: 3 * time.Second, vip: 3 * time.Second}, func(s *scene, to, from string) {
+	add("no way between recipient and donor's mysqld", 50, fault{two: true, direct: 3 * time.Second, vip: 3 * time.Second}, func(s *scene, to, from string) {
 		s.must(s.Lose(both(to, []string{from}, mysqlPort)...))
 		s.copied(to, 8*time.Minute)
 	})

@@ -25,6 +25,7 @@ import (
 	"ha/agent/api"
 	"ha/agent/sandbox"
 	"ha/agent/wire"
+	"ha/bench/stage"
 	"ha/raftfsm"
 )
 
@@ -113,13 +114,12 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 		return err
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-o", l.Dir+"/", "ha")
+	programs := []string{"ha"}
 	if o.Faulty {
-		build.Args = append(build.Args, "ha/agent/sandbox/faulty")
+		programs = append(programs, "ha/agent/sandbox/faulty")
 	}
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build ha: %w: %s", err, out)
+	if err := stage.Build(ctx, l.Dir+"/", programs...); err != nil {
+		return err
 	}
 	if l.net, err = newFabric(); err != nil {
 		return err
@@ -149,12 +149,14 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
+	by := raftfsm.AcksByMysqld // whatever this disk is like
 	if o.ByAgents {
-		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-		defer cancel()
-		if err := l.api.Post(ctx, api.PathPolicy, api.SetPolicy{Set: []string{"acks_by=" + string(raftfsm.AcksByAgent)}}, new(api.Policy)); err != nil {
-			return err
-		}
+		by = raftfsm.AcksByAgent
+	}
+	pctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if err := l.api.Post(pctx, api.PathPolicy, api.SetPolicy{Set: []string{"acks_by=" + string(by)}}, new(api.Policy)); err != nil {
+		return err
 	}
 	return l.createAccount(ctx, st.Primary)
 }

@@ -83,9 +83,12 @@ func init() {
 			thaw()
 		}},
 		{name: "host of the primary loses power", quick: true, moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, strike: func(s *scene, st api.Status) {
+			waits := s.patient(s.Clients[1].Name)
+			s.wait(3 * time.Second) // the others hear of that client
 			at := time.Now()
 			s.must(s.host(st.Primary).PowerOff())
 			s.takenOver(st.Primary, at, 20*time.Second)
+			s.toldOff(waits, at)
 			s.must(s.Grow(100, 20*time.Second))
 		}},
 		{name: "host of the primary loses power for a moment", moves: moved, direct: 10 * time.Second, strike: func(s *scene, st api.Status) {

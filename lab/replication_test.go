@@ -22,7 +22,9 @@ func init() {
 	groups["Replication"] = []fault{
 		{name: "errant transaction on a replica", quick: true, direct: 3 * time.Second, well: 60 * time.Second, strike: func(s *scene, st api.Status) {
 			r := s.replica(st).Name
+			thaw := s.freeze(r, lab.Agent) // it would close the server and end the session
 			s.exec(r, "SET GLOBAL super_read_only=0", fmt.Sprintf("INSERT INTO app.load_rows VALUES (%d, 7)", -time.Now().UnixNano()), "SET GLOBAL super_read_only=1")
+			thaw()
 			s.eventually(10*time.Second, "it is flagged", func() (bool, string) {
 				said := s.status()
 				return strings.Contains(said, "HA-ERRANT") || strings.Contains(said, "HA-DIVERGED") || strings.Contains(said, "rebuil"), said

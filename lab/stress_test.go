@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/agent/api"
 	"ha/lab"
 )
 
@@ -20,10 +21,14 @@ const (
 	stopFor   = 200 * time.Millisecond
 	stopEvery = 2 * time.Second // at random, twice that at most
 	lostShare = 0.05
+	latency   = 300 * time.Millisecond // of a question and its answer
+	diskWaits = 2 * time.Second        // once in so many stops of an agent:
+	diskEvery = 5
 )
 
-// TestStress lets other processes want every core several times over, packets get
-// lost and agents be stopped for a moment, and demands that nobody is taken for dead.
+// TestStress lets other processes want every core several times over and agents be stopped for a
+// moment, while packets get lost, then while each takes long, then while the primary's disk stands
+// still now and then. It demands that nobody is taken for dead.
 func TestStress(t *testing.T) {
 	if *stress == 0 {
 		t.Skip("not asked for: make stress MINUTES=20")
@@ -32,25 +37,52 @@ func TestStress(t *testing.T) {
 	before, err := s.AwaitHealthy(t.Context(), time.Minute)
 	s.must(err)
 	s.busy(busyLoops * runtime.NumCPU())
-	s.must(s.Lose(lab.Loss{Share: lostShare}))
 	stops := 0
-	for end := time.Now().Add(*stress); time.Now().Before(end); stops++ {
-		h := s.Hosts[rand.IntN(len(s.Hosts))]
-		h.Signal(lab.Agent, unix.SIGSTOP)
-		s.wait(stopFor)
-		h.Signal(lab.Agent, unix.SIGCONT)
-		s.wait(rand.N(2 * stopEvery))
-		if st, err := s.Status(t.Context()); err == nil && st.Epoch != before.Epoch {
-			t.Fatalf("failed over after %d stops: %s of epoch %d was succeeded by %s, epoch %d", stops, before.Primary, before.Epoch, st.Primary, st.Epoch)
-		}
+	for _, w := range []struct {
+		name   string
+		begins func()
+		each   func(stops int)
+	}{
+		{"lost packets", func() { s.must(s.Lose(lab.Loss{Share: lostShare})) }, func(int) {}},
+		{"latency", func() {
+			for _, h := range s.Hosts {
+				s.must(h.Delay(latency/4, 0)) // there and back, at either end
+			}
+		}, func(int) {}},
+		{"a disk that waits", func() {}, func(stops int) {
+			if stops%diskEvery == 0 {
+				s.slow(s.host(before.Primary), lab.MySQLDisk, diskWaits, 0, 1)
+			}
+		}},
+	} {
+		w.begins()
+		stops += s.weather(w.name, before, *stress/3, w.each)
+		s.must(s.Heal())
 	}
-	s.must(s.Heal())
 	v, err := s.Check(context.WithoutCancel(t.Context()), 2*time.Minute)
 	s.must(err)
 	if v.Status.Epoch != before.Epoch {
 		t.Errorf("epoch %d became %d", before.Epoch, v.Status.Epoch)
 	}
-	t.Logf("%s with %d busy loops per core, %.0f %% loss and %d stops of an agent for %s: no failover; %s", *stress, busyLoops, 100*lostShare, stops, stopFor, v.Rows)
+	t.Logf("%s with %d busy loops per core and %d stops of an agent for %s, a third each with %.0f %% loss, %s of latency and a disk that waits for %s: no failover; %s",
+		*stress, busyLoops, stops, stopFor, 100*lostShare, latency, diskWaits, v.Rows)
+}
+
+// weather stops agents for a moment, again and again, and says how often.
+func (s *scene) weather(name string, before api.Status, long time.Duration, each func(stops int)) (stops int) {
+	s.Helper()
+	for end := time.Now().Add(long); time.Now().Before(end); stops++ {
+		h := s.Hosts[rand.IntN(len(s.Hosts))]
+		h.Signal(lab.Agent, unix.SIGSTOP)
+		s.wait(stopFor)
+		h.Signal(lab.Agent, unix.SIGCONT)
+		s.wait(rand.N(2 * stopEvery))
+		each(stops)
+		if st, err := s.Status(s.Context()); err == nil && st.Epoch != before.Epoch {
+			s.Fatalf("%s: failed over after %d stops: %s of epoch %d was succeeded by %s, epoch %d", name, stops, before.Primary, before.Epoch, st.Primary, st.Epoch)
+		}
+	}
+	return stops
 }
 
 // busy runs loops until the test's end.

@@ -149,6 +149,7 @@ func TestBalancer(t *testing.T) {
 			t.Errorf("%s: clients of HAProxy waited %s, others %s", fault, gap, own)
 		}
 	}
+	through.Stop() // servers are compared while nobody writes
 	e.healthy()
 	e.check()
 }

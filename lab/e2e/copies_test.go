@@ -202,16 +202,7 @@ func TestCopy(t *testing.T) {
 	})
 	uuid = c.value(node, "SELECT @@server_uuid")
 	c.must(0, "config", "set", "rebuild_broken=2s")
-	one, err := c.root(node).Conn(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, statement := range []string{"SET sql_log_bin = 0", "SET GLOBAL super_read_only = OFF", "DELETE FROM missed", "SET GLOBAL super_read_only = ON"} {
-		if _, err := one.ExecContext(t.Context(), statement); err != nil {
-			t.Fatalf("%s: %v", statement, err)
-		}
-	}
-	one.Close()
+	c.writeOnReplica(node, "SET sql_log_bin = 0", "DELETE FROM missed")
 	c.exec(st.Primary, "DELETE FROM missed")
 	at = time.Now()
 	c.eventually(60*time.Second, "other data at "+node, func() (bool, string) {

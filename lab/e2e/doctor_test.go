@@ -51,6 +51,9 @@ func TestDoctor(t *testing.T) {
 	if _, err := e.root(st.Primary).Exec("SET GLOBAL sync_binlog = 0"); err != nil {
 		t.Fatal(err)
 	}
+	e.eventually(20*time.Second, "the cluster knows of it", func() (bool, string) {
+		return slices.ContainsFunc(e.status().Issues, func(i api.Issue) bool { return i.Code == "HA-SYNC-BINLOG" }), ""
+	})
 	if found := e.doctor(st.Primary, "--fix"); found["HA-SYNC-BINLOG"] == "" {
 		t.Errorf("not fixed: %q", found)
 	}
@@ -61,11 +64,7 @@ func TestDoctor(t *testing.T) {
 	i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name != st.Primary })
 	replica := st.Nodes[i].Name
 	e.ha("config", "set", "rebuild_diverged=false")
-	for _, statement := range []string{"SET GLOBAL super_read_only = OFF", "CREATE DATABASE only_here", "SET GLOBAL super_read_only = ON"} {
-		if _, err := e.root(replica).Exec(statement); err != nil {
-			t.Fatal(err)
-		}
-	}
+	e.writeOnReplica(replica, "CREATE DATABASE only_here")
 	e.eventually(20*time.Second, "rows that only "+replica+" has are found", func() (bool, string) {
 		_, is := e.doctor(replica)["HA-ERRANT"]
 		return is, ""

@@ -55,11 +55,13 @@ func up(t *testing.T, binary, base string) *stage.Stage {
 	if err != nil {
 		t.Fatal(err)
 	}
+	by := raftfsm.AcksByMysqld // whatever this disk is like
 	if strings.Contains(layout, "agents") {
-		if err := st.Set(t.Context(), "acks_by="+string(raftfsm.AcksByAgent)); err != nil {
-			st.Down()
-			t.Fatal(err)
-		}
+		by = raftfsm.AcksByAgent
+	}
+	if err := st.Set(t.Context(), "acks_by="+string(by)); err != nil {
+		st.Down()
+		t.Fatal(err)
 	}
 	return st
 }

@@ -22,6 +22,7 @@ import (
 	"ha/agent/api"
 	"ha/agent/sandbox"
 	"ha/bench/load"
+	"ha/bench/stage"
 	"ha/mysqlctl/gtid"
 )
 
@@ -69,10 +70,8 @@ func newFaulty(t *testing.T, base string) (*e2e, string) {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
 	}
 	dir := t.TempDir()
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", dir+"/", "ha", "ha/agent/sandbox/faulty")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	if err := stage.Build(t.Context(), dir+"/", "ha", "ha/agent/sandbox/faulty"); err != nil {
+		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "fault")
 	t.Setenv("HA_FAULT_FILE", file)
@@ -168,6 +167,23 @@ func (e *e2e) frozen(node, kind string) (thaw func()) {
 	e.Cleanup(thaw)
 	e.signal(node, kind, unix.SIGSTOP)
 	return thaw
+}
+
+// writeOnReplica makes a replica writable for some statements of one session. Its agent stands meanwhile: it
+// would close the server and end the session.
+func (e *e2e) writeOnReplica(node string, statements ...string) {
+	e.Helper()
+	one, err := e.root(node).Conn(e.Context())
+	if err != nil {
+		e.Fatal(err)
+	}
+	defer one.Close()
+	defer e.frozen(node, "agent")()
+	for _, s := range slices.Concat([]string{"SET GLOBAL super_read_only = OFF"}, statements, []string{"SET GLOBAL super_read_only = ON"}) {
+		if _, err := one.ExecContext(e.Context(), s); err != nil {
+			e.Fatalf("%s on %s: %v", s, node, err)
+		}
+	}
 }
 
 // endDumps ends the connections of a server's replicas.
@@ -541,22 +557,7 @@ var faults = []fault{
 		thaw()
 	}, stays},
 	{"errant transaction on a replica", func(e *e2e, st api.Status) {
-		r := e.root(replicaOf(st))
-		ctx := e.Context()
-		c, err := r.Conn(ctx)
-		if err != nil {
-			e.Fatal(err)
-		}
-		defer c.Close()
-		// Its agent may close it between the two.
-		e.eventually(10*time.Second, "a row of its own", func() (bool, string) {
-			_, err := c.ExecContext(ctx, "SET GLOBAL super_read_only=0")
-			if err == nil {
-				_, err = c.ExecContext(ctx, fmt.Sprintf("INSERT INTO load_rows VALUES (%d, 7)", -time.Now().UnixNano()))
-			}
-			return err == nil, fmt.Sprint(err)
-		})
-		_, _ = c.ExecContext(ctx, "SET GLOBAL super_read_only=1")
+		e.writeOnReplica(replicaOf(st), fmt.Sprintf("INSERT INTO load_rows VALUES (%d, 7)", -time.Now().UnixNano()))
 		e.eventually(60*time.Second, "it is seen", func() (bool, string) {
 			text := fmt.Sprint(e.status().Issues, e.status().Doing)
 			return strings.Contains(text, "HA-ERRANT") || strings.Contains(text, "HA-DIVERGED") || strings.Contains(text, "rebuil"), text

@@ -236,7 +236,11 @@ func TestHostStopped(t *testing.T) {
 // stopped: commits that wait get no OK, as a SIGTERM to mysqld would give them.
 func TestHostStoppedWhileCommitsWait(t *testing.T) {
 	e := newE2E(t, "127.0.76.0")
-	for _, what := range []string{"mysqld", "host", "no agent"} {
+	ways := []string{"mysqld", "host", "no agent"}
+	if os.Getenv("HA_LAYOUT") != "" {
+		ways = ways[1:] // agents acknowledge there, whatever becomes of the other mysqlds
+	}
+	for _, what := range ways {
 		before := e.healthy()
 		var others []string
 		for _, n := range before.Nodes {

@@ -41,7 +41,7 @@ func TestRowsThatAreInNoLog(t *testing.T) {
 			got := c.value(n, "SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'early'")
 			return got == "1", got
 		})
-		unlogged(n, "SET GLOBAL super_read_only = OFF", "INSERT INTO app.early VALUES (1)", "SET GLOBAL super_read_only = ON")
+		e.writeOnReplica(n, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (1)")
 	}
 
 	e.kill(other, sandbox.KillHost)

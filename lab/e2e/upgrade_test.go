@@ -44,10 +44,8 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
 	}
 	old, today := buildRelease(t, firstRelease), filepath.Join(t.TempDir(), "ha")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", today, "ha")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	if err := stage.Build(t.Context(), today, "ha"); err != nil {
+		t.Fatal(err)
 	}
 	st, err := stage.Up(t.Context(), old, "127.0.68.0")
 	if err != nil {
@@ -176,8 +174,8 @@ func TestCrashedAgentIsStartedAgain(t *testing.T) {
 	}
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "ha")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "ha").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	if err := stage.Build(t.Context(), binary, "ha"); err != nil {
+		t.Fatal(err)
 	}
 	agent := exec.CommandContext(t.Context(), binary, "agent", "--witness", "--name", "w", "--listen", "127.0.49.2", "--data-dir", dir+"/w", "--runtime-dir", dir+"/w")
 	log, err := agent.StderrPipe()

@@ -20,6 +20,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"ha/bench/stage"
 	"ha/coded"
 )
 
@@ -61,9 +62,7 @@ func newLAN(t *testing.T, names ...string) *lan {
 	}
 	l := &lan{T: t, dir: t.TempDir(), hosts: make(map[string]*lanHost)}
 	l.ha = filepath.Join(l.dir, "ha")
-	build := exec.Command("go", "build", "-o", l.ha, "ha")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	l.must(build.Run())
+	l.must(stage.Build(t.Context(), l.ha, "ha"))
 	l.must(os.WriteFile(filepath.Join(l.dir, "secret"), []byte("not so secret, in a test\n"), 0o600))
 	runtime.LockOSThread() // never unlocked: the thread ends with the test, and the namespaces with it
 	l.ns, l.here = l.newNet()

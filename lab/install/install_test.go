@@ -5,14 +5,14 @@ package install_test
 import (
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"ha/bench/stage"
 )
 
 // The hosts are namespaces with a root directory each, made by debootstrap, and addresses of
@@ -28,10 +28,8 @@ func build(t *testing.T) string {
 		t.Skip("needs a root directory with mysql-server: make install-test")
 	}
 	ha := filepath.Join(t.TempDir(), "ha")
-	cmd := exec.Command("go", "build", "-o", ha, "ha")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	if err := stage.Build(t.Context(), ha, "ha"); err != nil {
+		t.Fatal(err)
 	}
 	return ha
 }

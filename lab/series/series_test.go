@@ -17,6 +17,7 @@ import (
 	"ha/agent/api"
 	"ha/agent/sandbox"
 	"ha/bench/load"
+	"ha/bench/stage"
 	"ha/coded"
 )
 
@@ -68,10 +69,8 @@ type cluster struct {
 func up(t *testing.T, mysqld, base string, o sandbox.Options) *cluster {
 	t.Helper()
 	if _, err := os.Stat(binary); err != nil {
-		build := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "ha")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("build: %v\n%s", err, out)
+		if err := stage.Build(t.Context(), binary, "ha"); err != nil {
+			t.Fatal(err)
 		}
 	}
 	dir, err := os.MkdirTemp("", "has") // short: sockets are below it

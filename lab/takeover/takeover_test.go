@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ha/bench/load"
+	"ha/bench/stage"
 )
 
 // The hosts are mount namespaces: each has its own /etc/ha, /etc/mysql, /var/lib and /run.
@@ -117,11 +118,7 @@ func newLab(t *testing.T) *lab {
 	l := &lab{T: t, dir: t.TempDir(), base: "127.0.187."}
 	tools := filepath.Join(l.dir, "bin")
 	l.must(os.MkdirAll(tools, 0o755))
-	build := exec.Command("go", "build", "-o", filepath.Join(tools, "ha"), "ha")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	l.must(stage.Build(t.Context(), filepath.Join(tools, "ha"), "ha"))
 	l.must(os.WriteFile(filepath.Join(tools, "systemctl"), []byte(systemctl), 0o755)) //nolint:gosec // a program
 	l.bin = tools + ":" + filepath.Dir(os.Getenv("HA_MYSQLD"))
 	secret, err := exec.Command(filepath.Join(tools, "ha"), "keygen").Output()

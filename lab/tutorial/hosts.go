@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ha/bench/stage"
 )
 
 const (
@@ -90,10 +92,8 @@ func newWorld(ctx context.Context, dir, mysqld string) (w *world, err error) {
 	if err := os.MkdirAll(tools, 0o755); err != nil { //nolint:gosec // mysqld runs as another user
 		return w, err
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-o", filepath.Join(tools, "ha"), "ha")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return w, fmt.Errorf("build ha: %w: %s", err, out)
+	if err := stage.Build(ctx, filepath.Join(tools, "ha"), "ha"); err != nil {
+		return w, err
 	}
 	if err := os.WriteFile(filepath.Join(tools, "systemctl"), []byte(systemctl), 0o755); err != nil { //nolint:gosec // a program
 		return w, err

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -14,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ha/bench/stage"
 )
 
 var (
@@ -47,10 +48,8 @@ func build(t *testing.T, overlay map[string]string) string {
 	if err := os.WriteFile(filepath.Join(dir, "overlay"), text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-overlay", filepath.Join(dir, "overlay"), "-o", filepath.Join(dir, "ha"), "ha")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build ha: %v\n%s", err, out)
+	if err := stage.Build(t.Context(), filepath.Join(dir, "ha"), "-overlay", filepath.Join(dir, "overlay"), "ha"); err != nil {
+		t.Fatal(err)
 	}
 	return filepath.Join(dir, "ha")
 }

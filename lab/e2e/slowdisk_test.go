@@ -1,0 +1,54 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"ha/agent/sandbox"
+	"ha/bench/load"
+	"ha/bench/stage"
+	"ha/raftfsm"
+)
+
+// On disks that take long to sync the agents of a new cluster acknowledge by themselves. Writers notice
+// nothing of it, and lose nothing when the primary's host dies then.
+func TestSlowDisk(t *testing.T) {
+	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
+		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+	}
+	binary := filepath.Join(t.TempDir(), "ha")
+	if err := stage.Build(t.Context(), binary, "-ldflags", "-X ha/mysqlctl.syncTakes=2ms", "ha"); err != nil {
+		t.Fatal(err)
+	}
+	st, err := stage.UpWith(t.Context(), binary, sandbox.Options{Base: "127.0.158.0", Witnesses: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := loaded(t, st)
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	if err := st.AwaitAcksBy(ctx, len(st.Nodes)-1); err != nil {
+		t.Fatal(err)
+	}
+	e.grow(200)
+	if gap := load.Gap(e.load.Acks(), began, time.Now()); gap > time.Second {
+		t.Errorf("writers waited for %s when the agents began to acknowledge", gap)
+	}
+	before, at := e.healthy(), time.Now()
+	e.kill(before.Primary, sandbox.KillHost)
+	e.takenOver(before.Primary, at, 30*time.Second)
+	e.start(before.Primary)
+	e.healthy()
+	if err := st.Set(t.Context(), "acks_by="+string(raftfsm.AcksByMysqld)); err != nil {
+		t.Error(err)
+	}
+	if err := st.AwaitAcksBy(ctx, 0); err != nil {
+		t.Error(err)
+	}
+	e.grow(200)
+	e.check()
+}
