@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"os"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -55,6 +57,35 @@ func TestKillClientsOfAllKinds(t *testing.T) {
 	})
 	if r := nodes[1].MustStatus().Replica; r.IOState != "Yes" || len(p.MustStatus().DumpThreads) != 1 {
 		t.Errorf("the replica: %+v", r)
+	}
+}
+
+// Clients that are idle in one moment and busy in the next are cut off too.
+func TestKillClientsThatComeAndGo(t *testing.T) {
+	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	ctx := mysqltest.Ctx(t, time.Minute)
+	var clients sync.WaitGroup
+	var spared atomic.Int32
+	var killed atomic.Bool
+	for range 40 {
+		c := p.Session(mysqltest.AppUser, mysqltest.AppPassword)
+		clients.Go(func() {
+			for after := 0; after < 3; time.Sleep(3 * time.Millisecond) {
+				if killed.Load() {
+					after++
+				}
+				if _, err := c.ExecContext(ctx, "DO SLEEP(0.003)"); err != nil {
+					return
+				}
+			}
+			spared.Add(1)
+		})
+	}
+	must(t, p.KillClients(ctx))
+	killed.Store(true)
+	clients.Wait()
+	if n := spared.Load(); n > 0 {
+		t.Errorf("%d clients of 40 go on", n)
 	}
 }
 

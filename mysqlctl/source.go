@@ -183,22 +183,32 @@ func (s *Server) KillClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	query := `SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE ` + isClient + `
+	var busy, idle []uint64
+	err = s.read(ctx, func(rows *sql.Rows) error { // in one look: between two a client could change sides
+		busy, idle = nil, nil
+		for rows.Next() {
+			var id uint64
+			var sleeps bool
+			if err := rows.Scan(&id, &sleeps); err != nil {
+				return err
+			}
+			if sleeps {
+				idle = append(idle, id)
+			} else {
+				busy = append(busy, id)
+			}
+		}
+		return nil
+	}, `SELECT t.PROCESSLIST_ID, t.PROCESSLIST_COMMAND = 'Sleep' FROM performance_schema.threads t WHERE `+isClient+`
  AND t.PROCESSLIST_USER IS NOT NULL AND t.PROCESSLIST_USER <> ?
- AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND t.PROCESSLIST_COMMAND <> 'clone'
- AND (t.PROCESSLIST_COMMAND = 'Sleep') = ?`
-	busy, err := s.ids(ctx, query, s.cfg.Account.User, false)
+ AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND t.PROCESSLIST_COMMAND <> 'clone'`, s.cfg.Account.User)
 	if err == nil {
 		err = p.kill(ctx, busy)
 	}
-	if err != nil {
-		return orDeadline(ctx, err)
+	if err == nil {
+		err = p.kill(ctx, s.hangUp(ctx, idle))
 	}
-	idle, err := s.ids(ctx, query, s.cfg.Account.User, true)
-	if err != nil {
-		return err
-	}
-	return orDeadline(ctx, p.kill(ctx, s.hangUp(ctx, idle)))
+	return orDeadline(ctx, err)
 }
 
 // KillOwnSessions ends all other sessions of the agent's own account, those of an
