@@ -122,6 +122,7 @@ func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 
 // Status has what the agent received, and says of a replica whose agent acknowledges that it does.
 func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
+	changes := s.turn.changes()
 	st, err := s.Mysqld.Status(ctx)
 	if err != nil {
 		return st, err
@@ -141,6 +142,9 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 		st.ReplicaAckWanted, st.ReplicaAck = true, connected
 		if connected && st.Replica != nil {
 			st.Replica = s.heard(*st.Replica)
+			if changes || s.turn.changes() { // mysqld connects anew, and its agent receives meanwhile
+				st.Replica.IOState = "Yes"
+			}
 		}
 		st.Problems = slices.DeleteFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == "HA-SYNC-RELAY" })
 		s.pace.look(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), s.cfg.MostTakeover())

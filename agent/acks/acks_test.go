@@ -270,6 +270,37 @@ func TestWhoAcknowledges(t *testing.T) {
 	}
 }
 
+// The only acker's mysqld and agent take turns: commits do not wait for the second that a source may take to
+// listen to the new one, and the replica never seems to have stopped.
+func TestTurnsAreUnnoticed(t *testing.T) {
+	r := newRig(t)
+	ctx := mysqltest.Ctx(t, time.Minute)
+	r.follow()
+	must(t, r.a.ConfigureSource(ctx, 1))
+	r.eventuallyBy("agent")
+	must(t, r.a.Insert(ctx, "first"))
+	late := 0
+	for turn := range 12 {
+		r.wanted.Store(turn%2 == 1)
+		for done := false; !done; {
+			done = r.by() == []string{"mysqld", "agent"}[turn%2] && !r.turn.changes()
+			began := time.Now()
+			must(t, r.a.Insert(ctx, began.Format(time.StampMicro)))
+			if time.Since(began) > 800*time.Millisecond {
+				late++
+			}
+			st, err := r.Status(ctx)
+			must(t, err)
+			if st.Replica.IOState != "Yes" {
+				t.Errorf("turn %d: the replica's receiver is said to be %q", turn, st.Replica.IOState)
+			}
+		}
+	}
+	if late > 1 { // a disk may take as long, once
+		t.Errorf("commits waited for a second in %d of 12 turns", late)
+	}
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

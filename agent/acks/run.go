@@ -100,6 +100,7 @@ func (s *Server) takeOver(ctx context.Context) {
 		err = s.own.Follow(ctx, source(src), true)
 	}
 	if err == nil {
+		overlap(ctx, func(context.Context) time.Duration { silence, _ := s.own.Hears(); return silence })
 		err = s.Mysqld.SetReplicaAck(ctx, false)
 	}
 	if err == nil {
@@ -132,6 +133,7 @@ func (s *Server) handBack(ctx context.Context, why string) {
 		return
 	}
 	s.relaySynced()
+	overlap(ctx, s.mysqldSilence)
 	s.leave()
 	s.log.Info("mysqld acknowledges in the place of its agent", "why", why)
 }

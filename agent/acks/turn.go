@@ -39,6 +39,13 @@ func (t *turn) ordered() bool {
 	return t.orders > 0
 }
 
+// changes says that the agent is changing by itself who acknowledges.
+func (t *turn) changes() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.cancel != nil
+}
+
 // aside calls f, unless there is an order.
 func (t *turn) aside(ctx context.Context, f func(ctx context.Context)) {
 	ctx, cancel := context.WithTimeout(ctx, changeBound)

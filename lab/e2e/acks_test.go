@@ -1,0 +1,40 @@
+package e2e
+
+import (
+	"math/rand/v2"
+	"os"
+	"testing"
+	"time"
+
+	"ha/bench/load"
+	"ha/raftfsm"
+)
+
+// Agents begin and cease to acknowledge whenever their disks or the policy say so: also while the primary
+// changes.
+func TestAckersChangeInSwitchovers(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.159.0")
+	rounds := 12
+	if os.Getenv("HA_FAULTS") == "all" {
+		rounds = 60
+	}
+	dice := rand.New(rand.NewPCG(1, 1))
+	for round := range rounds {
+		e.healthy()
+		by, at := []raftfsm.AcksBy{raftfsm.AcksByAgent, raftfsm.AcksByAgent, raftfsm.AcksByMysqld}[round%3], time.Now()
+		if err := e.Set(t.Context(), "acks_by="+string(by)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Duration(dice.IntN(300)) * time.Millisecond)
+		e.ha("switchover")
+		e.grow(50)
+		gap := load.Gap(e.load.Acks(), at, time.Now())
+		t.Logf("round %d, acks by %s: writers waited %s", round, by, gap.Round(time.Millisecond))
+		if gap > 3*time.Second {
+			t.Fatalf("round %d: writers waited for %s", round, gap)
+		}
+	}
+	e.healthy()
+	e.check()
+}
