@@ -404,7 +404,7 @@ func (s *Sandbox) died(nodes ...Node) error {
 			continue
 		}
 		text, _ := os.ReadFile(s.AgentLog(n.Name))
-		return coded.Failed("the agent of %s has ended; it said last:\n%s", n.Name, lastLines(text, 5)).
+		return coded.Failed("the agent of %s has ended; it said last:\n%s", n.Name, lastWords(text)).
 			WithHint("Its log: %s", s.AgentLog(n.Name))
 	}
 	return nil
