@@ -156,8 +156,8 @@ stress: deps ## MINUTES (30) of busy processors, lost packets and stopped agents
 	go test ./lab -count=1 -v -timeout 3h -run '^TestStress$$' -args -stress $(MINUTES)m
 
 SETTING ?=
-worlds: deps ## settings as companies have them (those that contain SETTING) by all that happens to a cluster; SEED (1) says in which order
-	go test ./lab/worlds -count=1 -v -timeout 3h -run '^Test(Worlds|GuardGone)$$' -args -all -seed $(SEED) -setting '$(SETTING)'
+worlds: deps ## settings as companies have them (those that contain SETTING) by all that happens to a cluster; SEED (1) says in which order; AGENTS=1: agents acknowledge
+	go test ./lab/worlds -count=1 -v -timeout 3h -run '^Test(Worlds|GuardGone)$$' -args -all -seed $(SEED) -setting '$(SETTING)' $(if $(AGENTS),-agents)
 
 clean: ## remove what was built, but not .deps
 	rm -rf ha artifacts

@@ -217,6 +217,11 @@ func (w *world) form(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if w.told.Agents {
+		if err := w.ha(ctx, "config", "set", "acks_by=agent"); err != nil {
+			return err
+		}
+	}
 	for _, n := range s.Nodes {
 		if err := w.meet(ctx, n); err != nil {
 			return err

@@ -79,6 +79,7 @@ type Options struct {
 	Worlds   int           // only so many; 0: all
 	Journeys int           // only so many in each world, that of forming it among them; 0: all
 	Bound    time.Duration // for each journey; 0: 3 minutes
+	Agents   bool          // they acknowledge, however quick the disk is
 	Binary   string        // ha
 	Mysqld   string
 	Out      io.Writer // is told how it goes

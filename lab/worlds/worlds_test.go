@@ -23,6 +23,7 @@ var (
 	seed   = flag.Uint64("seed", uint64(time.Now().Unix()/86400), "of how settings are packed, and of the order of what happens; by default that of the day")
 	match  = flag.String("setting", "", "only settings that contain one of these, with | between them")
 	size   = flag.Int("size", 32, "most settings in one world")
+	agents = flag.Bool("agents", false, "agents acknowledge in the place of their mysqlds")
 	binary = flag.String("ha", "", "path of ha; by default it is built")
 )
 
@@ -59,7 +60,7 @@ func options(t *testing.T) Options {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
 	}
-	o := Options{Settings: settings(t), Size: *size, Seed: *seed, Binary: *binary, Mysqld: os.Getenv("HA_MYSQLD"), Out: os.Stdout}
+	o := Options{Settings: settings(t), Size: *size, Seed: *seed, Agents: *agents, Binary: *binary, Mysqld: os.Getenv("HA_MYSQLD"), Out: os.Stdout}
 	if o.Binary == "" {
 		o.Binary = build(t, nil)
 	}
