@@ -109,6 +109,7 @@ func TestDiskIsSeldomProbedUnderLoad(t *testing.T) {
 		if got := probes(true) + probes(true) + probes(true); b.md.SyncTime() == 0 {
 			t.Errorf("%d probes in the first 30 s under load: the time of a sync is not known", got)
 		}
+		time.Sleep(2 * probeEvery) // the last transaction is seen by a look, and then by a probe
 		if got := probes(false); got < 9 {
 			t.Errorf("%d probes in 10 s at rest", got)
 		}
