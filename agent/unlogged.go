@@ -80,6 +80,7 @@ func (a *Agent) unlogged(ctx context.Context, o *outline) string {
 	found, err := verify.Outline(ctx, a.cfg.Name, own, a.othersOf(&s))
 	if err != nil {
 		a.log.Debug("names of tables not compared", "err", err)
+		return o.found
 	}
 	o.at, o.found = time.Now(), found
 	return found
