@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"syscall"
@@ -17,6 +16,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	bolterrors "go.etcd.io/bbolt/errors"
 	"golang.org/x/sys/unix"
+
+	"ha/xtra"
 )
 
 // CodeDisk is the stable word for a Raft store that cannot be written.
@@ -166,26 +167,12 @@ func (d *disk) look() error {
 	if st.Bavail*uint64(st.Bsize) >= lowRoom && d.isFull() == nil { //nolint:gosec // sizes are not negative
 		return nil
 	}
-	err := d.tryRoom()
+	err := xtra.TryRoom(d.dir, someRoom)
 	if err != nil && !isFull(err) {
 		return err
 	}
 	d.setFull(err)
 	return nil
-}
-
-// tryRoom writes a little more than would be needed, and removes it.
-func (d *disk) tryRoom() error {
-	path := filepath.Join(d.dir, "room")
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(make([]byte, someRoom))
-	if err == nil {
-		err = unix.Fdatasync(int(f.Fd())) // some file systems find out only then
-	}
-	return errors.Join(err, f.Close(), os.Remove(path))
 }
 
 // DiskFull says why nothing more can be stored here, nil if it can: then this node should not lead, and

@@ -1,10 +1,6 @@
 package witness
 
-import (
-	"errors"
-	"os"
-	"path/filepath"
-)
+import "ha/xtra"
 
 // someRoom has to be written before files that could not be are tried again.
 const someRoom = 1 << 20
@@ -33,7 +29,7 @@ func (l *Log) Mend() error {
 	_ = l.store.Close() // it ends where it was durable
 	err := l.open()
 	if err == nil && broken { // files open on a full disk too
-		err = l.tryRoom()
+		err = xtra.TryRoom(l.cfg.Dir, someRoom)
 	}
 	if err != nil {
 		return l.failed(err)
@@ -42,14 +38,4 @@ func (l *Log) Mend() error {
 	defer l.mu.Unlock()
 	l.seen.broken = ""
 	return nil
-}
-
-func (l *Log) tryRoom() error {
-	path := filepath.Join(l.cfg.Dir, "room")
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(make([]byte, someRoom))
-	return errors.Join(err, f.Sync(), f.Close(), os.Remove(path))
 }

@@ -329,7 +329,7 @@ func (a *acker) hear(begins *mysqlctl.Begun, part bool) {
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
 	a.l.seen.heard, a.l.seen.long = now, ""
-	if part && now.Sub(a.began) > longTransaction {
+	if part && a.begun != nil && now.Sub(a.began) > longTransaction {
 		a.l.seen.part, a.l.seen.long = now, a.begun.String()
 	}
 }
