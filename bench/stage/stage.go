@@ -86,13 +86,17 @@ func (st *Stage) Down() {
 	os.RemoveAll(st.Dir)
 }
 
-// Set changes the policy.
-func (st *Stage) Set(ctx context.Context, settings ...string) error {
+func (st *Stage) client() (*api.Client, error) {
 	cluster, err := st.Cluster()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	client, err := cluster.Client()
+	return cluster.Client()
+}
+
+// Set changes the policy.
+func (st *Stage) Set(ctx context.Context, settings ...string) error {
+	client, err := st.client()
 	if err != nil {
 		return err
 	}

@@ -142,7 +142,7 @@ func compare(ctx context.Context, ha, script *side, writers, rounds, bareRounds 
 		}
 	}
 	with := fmt.Sprintf("%d writers", writers)
-	fmt.Printf("ha switchover, %s, plain: %s\n", with, &plain)
+	fmt.Printf("ha switchover, %s, plain: %s\n%s", with, &plain, &plain.steps)
 	fmt.Printf("ha switchover, %s, idle BEGIN open: %s\n", with, &idle)
 	errs := []error{stage.Steady(plain.gaps, wantSteady), stage.Steady(idle.gaps, wantSteady)}
 	if len(bare.gaps) > 0 {

@@ -29,6 +29,8 @@ type side struct {
 	switchOver func(ctx context.Context, primary string) error
 	// explain prints what happened in a round that took too long.
 	explain func(from, to time.Time)
+	// note adds the steps of the last switchover.
+	note func(context.Context, *stage.Timeline) error
 }
 
 // byAgents is a sandbox.
@@ -55,6 +57,7 @@ func byAgents(st *stage.Stage) *side {
 		},
 		switchOver: func(ctx context.Context, _ string) error { return ask(ctx, st) },
 		explain:    func(from, to time.Time) { st.Explain(from, from, to) },
+		note:       func(ctx context.Context, t *stage.Timeline) error { return t.Note(ctx, st) },
 	}
 }
 
@@ -76,6 +79,7 @@ func byScript(c *bare.Cluster) *side {
 			return err
 		},
 		explain: func(time.Time, time.Time) {},
+		note:    func(context.Context, *stage.Timeline) error { return nil },
 	}
 }
 
@@ -112,6 +116,7 @@ type waits struct {
 	gaps  []time.Duration // in which no row was acknowledged
 	worst []time.Duration // of the unluckiest writer
 	usual []time.Duration // of the unluckiest writer when nothing happens
+	steps stage.Timeline
 
 	givenUp int // so many were, which changes nothing for clients
 }
@@ -188,7 +193,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 		b.explain(at, to)
 	}
 	fmt.Printf("%s to %s: gap %d ms, unluckiest writer %d ms\n", old, first.Server, gap.Milliseconds(), worst.Milliseconds())
-	return nil
+	return b.note(ctx, &w.steps)
 }
 
 // allWrite waits until each writer has had an OK since then, and all of them a hundred.
