@@ -1,6 +1,10 @@
 package raftfsm
 
-import "ha/mysqlctl/gtid"
+import (
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
 
 // handOver is the first step of closing an epoch for a switchover while the
 // primary lives: it alone is asked, gently, and may decline. The answer is its
@@ -68,3 +72,27 @@ func (d *decider) awaited() gtid.Set {
 
 // late says that a primary could not be opened as it did not get what it had to execute first.
 func late(o *OrderView) bool { return o.Answer != nil && o.Answer.Code == CodeBehind }
+
+// servedFor is how long ackers that are attached to a new primary already are relied on alone.
+const servedFor = 200 * time.Millisecond
+
+// served says that the new primary needs nobody else for its first rows, as in a switchover with a chain. The
+// others follow it after those: their logins would be in the way, and the clients that the former primary sends
+// away then find this one open.
+func (d *decider) served() bool {
+	left := servedFor - d.v.PhaseAge
+	if d.s.K == 0 || left <= 0 {
+		return false
+	}
+	unsealed := 0
+	for _, a := range d.s.Ackers {
+		if o := d.v.Node(a.Node).last(OpSeal); IsAttached(d.s, d.v, a) && (o == nil || o.Order.Token.Epoch+1 < d.s.Epoch) {
+			unsealed++
+		}
+	}
+	if unsealed < d.s.K {
+		return false
+	}
+	d.recheck(left)
+	return true
+}

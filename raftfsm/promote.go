@@ -13,7 +13,9 @@ func (d *decider) open() {
 		return
 	}
 	opened := carriedOut(d.give(Order{To: d.s.Primary, Op: OpPromote, K: d.s.K, Await: d.awaited()})) != nil
-	d.followAll()
+	if !d.served() {
+		d.followAll()
+	}
 	if !opened {
 		d.why("opening %s for epoch %d%s", d.name(d.s.Primary), d.s.Epoch, lastError(p.last(OpPromote)))
 		d.recheck(retryStep)
