@@ -73,7 +73,9 @@ func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
 		}
 		n.log.Debug("order failed", "op", o.Op, "token", o.Token, "code", a.Code, "err", err)
 	}
-	n.obs.refresh()
+	if o.Op != raftfsm.OpSeal || !o.Gentle { // that changes none of it, and clients wait
+		n.obs.refresh()
+	}
 	n.Trigger()
 	return a
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ha/agent/wait"
@@ -22,6 +23,8 @@ const (
 
 // fencer watches the lease of a server that may be writable.
 type fencer struct {
+	cuts atomic.Uint64 // how often clients were sent away
+
 	mu    sync.Mutex
 	gen   uint64 // counts the times it was armed; 0 when disarmed
 	last  uint64
@@ -147,7 +150,9 @@ func (n *Node) cutClients(ctx context.Context) {
 	defer cancel()
 	if err := n.md.KillClients(ctx); err != nil {
 		n.log.Warn("client sessions not ended", "err", err)
+		return
 	}
+	n.fence.cuts.Add(1)
 }
 
 // opened and closed tell the VIP, once each; renewed does again while it is open.

@@ -32,6 +32,9 @@ const (
 	// awaitTimeout is for the target of a switchover to receive and apply the
 	// primary's last transactions before it seals.
 	awaitTimeout = time.Second
+	// successorOpens is how long the clients of a primary that has handed over stay at the most. As a rule they
+	// are sent away when it is told to follow: before, they would find nobody open and come back.
+	successorOpens = 300 * time.Millisecond
 	// maxBlockers are named at most.
 	maxBlockers = 5
 )
@@ -140,7 +143,7 @@ func (n *Node) sealPrimary(ctx context.Context, a *raftfsm.Answer) error {
 	if err == nil {
 		err = n.sealFenced(ctx, a)
 		if err == nil {
-			n.deposed(gen)
+			n.deposed(gen, 0)
 			return nil
 		}
 	}
@@ -183,7 +186,7 @@ func (n *Node) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answe
 	}
 	if err == nil {
 		if err = n.sealFenced(ctx, a); err == nil {
-			n.deposed(gen)
+			n.deposed(gen, successorOpens)
 			return nil
 		}
 	}
@@ -238,11 +241,16 @@ func (n *Node) blockers(ctx context.Context) string {
 
 // deposed notes that a primary is closed for good and ends its clients' sessions,
 // after whoever waits for that has his answer: they cannot write any more.
-func (n *Node) deposed(gen uint64) {
+func (n *Node) deposed(gen uint64, within time.Duration) {
 	n.fence.disarm(gen)
 	n.closed(true)
+	cuts := n.fence.cuts.Load()
 	if run := n.running(); run != nil {
-		n.obs.sends.Go(func() { n.cutClients(run) })
+		n.obs.sends.Go(func() {
+			if within == 0 || sleep(run, within) && n.fence.cuts.Load() == cuts && n.fence.armed() == 0 {
+				n.cutClients(run)
+			}
+		})
 	}
 }
 
