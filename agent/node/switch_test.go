@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -146,6 +147,25 @@ func TestCutBeforeStart(t *testing.T) {
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpStart, Truncate: true, Keep: keep})
 		if got := b.md.effects(); got != "cut Start" {
 			t.Errorf("again: %q", got)
+		}
+	})
+}
+
+// Clients that are sent away before the next primary is open find nobody else, and come back.
+func TestClientsAreSentAwayOnceAfterAHandOver(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.lead(1)
+		b.md.forget()
+		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
+		time.Sleep(successorOpens / 3)
+		if b.md.did("KillClients") {
+			t.Error("they were sent away while nobody was open")
+		}
+		b.mustOrder(raftfsm.Order{Token: tok(2, 12, 1), Op: raftfsm.OpFollow, Source: source("n2")})
+		time.Sleep(2 * successorOpens)
+		if got := b.md.effects(); strings.Count(got, "KillClients") != 1 {
+			t.Errorf("not once: %s", got)
 		}
 	})
 }
