@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -87,7 +88,7 @@ func (k *Keeper) Problems() []raftfsm.Problem {
 
 // Run keeps them until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTimer(lookEvery)
 	defer tick.Stop()
 	var now pass
 	for {
@@ -101,6 +102,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		if role != unknown && pid != 0 && time.Since(now.at) >= k.readEvery {
 			k.keep(ctx, &now)
 		}
+		tick.Reset(wait.About(lookEvery))
 		select {
 		case <-k.wake:
 		case <-tick.C:
