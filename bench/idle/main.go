@@ -32,8 +32,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer st.Down()
-	// What starting has left to do is not idleness.
-	if err := wait.For(ctx, 5*time.Second); err != nil {
+	if err := wait.For(ctx, stage.Settles); err != nil {
 		return err
 	}
 	shares, err := stage.Shares(ctx, *period, st.UsedByAgents)

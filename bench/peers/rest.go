@@ -12,12 +12,9 @@ import (
 	"ha/bench/stage"
 )
 
-// settles is how long what the writers left to do may take. It is not rest.
-const settles = 5 * time.Second
-
 // rest says what each program that looks after the servers costs while nobody writes.
 func (p *peer) rest(ctx context.Context, period time.Duration) (string, error) {
-	if err := wait.For(ctx, settles); err != nil {
+	if err := wait.For(ctx, stage.Settles); err != nil {
 		return "", err
 	}
 	shares, err := stage.Shares(ctx, period, p.used)

@@ -14,19 +14,26 @@ import (
 // ticksPerSec is USER_HZ, the same on every Linux.
 const ticksPerSec = 100
 
+// Settles is how long after a start, or the last write, rest begins: an agent stays watchful for ten seconds.
+const Settles = 15 * time.Second
+
 // Used is what a process has used of the machine.
 type Used struct {
 	CPU time.Duration // user and system time
 	RSS int           // MB
+	Own int           // those of them that are no pages of files, as the program's are
 }
 
 // Share is what a process takes for as long as it is looked at.
 type Share struct {
 	CPU float64 // percent of a core
 	RSS int     // MB, at the end
+	Own int
 }
 
-func (s Share) String() string { return fmt.Sprintf("%.1f %% of a core, %d MB resident", s.CPU, s.RSS) }
+func (s Share) String() string {
+	return fmt.Sprintf("%.2f %% of a core, %d MB resident (%d MB without the program's pages)", s.CPU, s.RSS, s.Own)
+}
 
 // Shares has used say twice what processes have used, and gives what they took in between.
 func Shares(ctx context.Context, period time.Duration, used func() (map[string]Used, error)) (map[string]Share, error) {
@@ -45,7 +52,7 @@ func Shares(ctx context.Context, period time.Duration, used func() (map[string]U
 	elapsed := time.Since(began)
 	shares := make(map[string]Share, len(after))
 	for name, u := range after {
-		shares[name] = Share{float64(u.CPU-before[name].CPU) / float64(elapsed) * 100, u.RSS}
+		shares[name] = Share{float64(u.CPU-before[name].CPU) / float64(elapsed) * 100, u.RSS, u.Own}
 	}
 	return shares, nil
 }
@@ -64,11 +71,18 @@ func UsedBy(pid int) (Used, error) {
 	}
 	user, err1 := strconv.ParseInt(f[11], 10, 64)
 	system, err2 := strconv.ParseInt(f[12], 10, 64)
-	pages, err3 := strconv.ParseInt(f[21], 10, 64)
-	if err1 != nil || err2 != nil || err3 != nil {
+	if err1 != nil || err2 != nil {
 		return Used{}, fmt.Errorf("/proc/%d/stat: not numbers", pid)
 	}
-	return Used{time.Duration(user+system) * time.Second / ticksPerSec, int(pages * int64(os.Getpagesize()) >> 20)}, nil
+	if text, err = os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid)); err != nil {
+		return Used{}, err
+	}
+	var all, resident, files int
+	if _, err := fmt.Sscan(string(text), &all, &resident, &files); err != nil {
+		return Used{}, fmt.Errorf("/proc/%d/statm: %w", pid, err)
+	}
+	page := os.Getpagesize()
+	return Used{time.Duration(user+system) * time.Second / ticksPerSec, resident * page >> 20, (resident - files) * page >> 20}, nil
 }
 
 // UsedByAgents tells it of each node's agent.
