@@ -36,14 +36,18 @@ func (s Server) insert(ctx context.Context, db *sql.DB, row Row) error {
 		_, err := db.ExecContext(ctx, statement)
 		return err
 	}
-	tx, err := db.BeginTx(ctx, nil)
+	c, err := db.Conn(ctx) // the Commit of a Tx has no deadline, and one may wait for ever
 	if err != nil {
 		return err
 	}
-	if _, err := tx.ExecContext(ctx, statement); err != nil {
-		return errors.Join(err, tx.Rollback())
+	defer c.Close()
+	for _, statement := range []string{"BEGIN", statement, "COMMIT"} {
+		if _, err := c.ExecContext(ctx, statement); err != nil {
+			_, back := c.ExecContext(ctx, "ROLLBACK")
+			return errors.Join(err, back)
+		}
 	}
-	return tx.Commit()
+	return nil
 }
 
 // Row is a row; no two attempts write the same one.
