@@ -94,7 +94,7 @@ func verifyData(c *cli.Context) error {
 	if format == "json" {
 		err = printJSON(c.App.Writer, result)
 	} else {
-		err = printVerified(c.App.Writer, result)
+		err = printVerified(c.App.Writer, &result)
 	}
 	switch {
 	case err != nil:

@@ -102,22 +102,22 @@ func (n Remote) Ask(ctx context.Context, q api.AskData, ready func()) (api.DataN
 }
 
 // Ask has the agent of the primary at addr compare data, and tells how it goes.
-func Ask(ctx context.Context, client *http.Client, addr string, q api.AskVerify, tell func(api.VerifyNote)) (*api.VerifyResult, error) {
+func Ask(ctx context.Context, client *http.Client, addr string, q api.AskVerify, tell func(api.VerifyNote)) (api.VerifyResult, error) {
 	in, err := stream.Open(ctx, client, addr, api.PathVerify, q)
 	if err != nil {
-		return nil, err
+		return api.VerifyResult{}, err
 	}
 	defer in.Close()
 	for d := json.NewDecoder(in); ; {
 		var note api.VerifyNote
 		if err := d.Decode(&note); err != nil {
-			return nil, coded.Unreachable("the primary's agent has gone: %w", in.Because(err)).WithHint("compare again")
+			return api.VerifyResult{}, coded.Unreachable("the primary's agent has gone: %w", in.Because(err)).WithHint("compare again")
 		}
 		switch {
 		case note.Error != nil:
-			return nil, note.Error
+			return api.VerifyResult{}, note.Error
 		case note.Result != nil:
-			return note.Result, nil
+			return *note.Result, nil
 		}
 		tell(note)
 	}

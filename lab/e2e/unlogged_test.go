@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -67,5 +69,44 @@ func TestRowsThatAreInNoLog(t *testing.T) {
 	if _, err := os.Stat(old); err != nil {
 		t.Errorf("the old data are gone: %v", err)
 	}
+	e.check()
+}
+
+// The comparison of a copy breaks off, as the primary's agent dies: the old data stay, and go after the next one.
+func TestComparisonOfACopyBreaksOff(t *testing.T) {
+	e := newE2E(t, "127.0.160.0")
+	c := copies{e}
+	st := e.healthy()
+	node, other := c.replicas(st)[0], c.replicas(st)[1]
+	e.exec(st.Primary, "CREATE TABLE held (id INT PRIMARY KEY)")
+	holder, err := e.root(st.Primary).Conn(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer holder.Close()
+	do := func(statement string) {
+		t.Helper()
+		if _, err := holder.ExecContext(t.Context(), statement); err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+	says := func(text string) {
+		t.Helper()
+		e.eventually(time.Minute, text, func() (bool, string) {
+			log, _ := os.ReadFile(e.AgentLog(node))
+			return bytes.Contains(log, []byte(text)), fmt.Sprint("agents: ", e.PIDs(node, "agent"))
+		})
+	}
+	do("DROP TABLE ha.whole") // as founded by an earlier release
+	do("LOCK TABLES app.held WRITE")
+	e.grow(200)
+	c.must(0, "rebuild", "--node", node, "--from", other, "--wait", "50s")
+	says("comparing the data of this node")
+	e.kill(st.Primary, sandbox.KillAgent)
+	do("UNLOCK TABLES")
+	e.start(st.Primary)
+	says("the data that it replaced are kept")
+	says("old data removed")
+	e.healthy()
 	e.check()
 }
