@@ -685,17 +685,19 @@ func (e *e2e) settings(st api.Status) {
 		if n.Mysqld != "running" {
 			continue
 		}
-		var ro, source, replica, noReplica bool
-		var k int
-		err := e.root(n.Name).QueryRowContext(e.Context(), "SELECT @@global.super_read_only, @@global.rpl_semi_sync_source_enabled, @@global.rpl_semi_sync_replica_enabled, "+
-			"@@global.rpl_semi_sync_source_wait_no_replica, @@global.rpl_semi_sync_source_wait_for_replica_count").Scan(&ro, &source, &replica, &noReplica, &k)
-		primary := n.Name == st.Primary
-		if strings.Contains(os.Getenv("HA_LAYOUT"), "agents") {
-			replica = !primary // its agent acknowledges
-		}
-		if err != nil || ro == primary || source != primary || replica == primary || primary && (!noReplica || k != 1) {
-			e.Errorf("settings of %s (primary: %v): super_read_only %v, source %v, replica %v, wait_no_replica %v, count %d, %v", n.Name, primary, ro, source, replica, noReplica, k, err)
-		}
+		db, primary := e.root(n.Name), n.Name == st.Primary
+		// An acker that a fault has thrown out may be leaving the ack set, to enter it again.
+		e.eventually(10*time.Second, fmt.Sprintf("the settings of %s (primary: %v)", n.Name, primary), func() (bool, string) {
+			var ro, source, replica, noReplica bool
+			var k int
+			err := db.QueryRowContext(e.Context(), "SELECT @@global.super_read_only, @@global.rpl_semi_sync_source_enabled, @@global.rpl_semi_sync_replica_enabled, "+
+				"@@global.rpl_semi_sync_source_wait_no_replica, @@global.rpl_semi_sync_source_wait_for_replica_count").Scan(&ro, &source, &replica, &noReplica, &k)
+			seen := fmt.Sprintf("super_read_only %v, source %v, replica %v, wait_no_replica %v, count %d, %v", ro, source, replica, noReplica, k, err)
+			if err != nil || ro == primary || source != primary || primary && (!noReplica || k != 1) {
+				e.Fatalf("settings of %s (primary: %v): %s", n.Name, primary, seen)
+			}
+			return replica != primary || strings.Contains(os.Getenv("HA_LAYOUT"), "agents"), seen
+		})
 	}
 }
 
