@@ -20,6 +20,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// deadWithin is the worst case among three: probes go round in an order of chance, so it may take three of them
+// until one is for the dead peer; then its timeout, the suspicion, and a round of gossip.
+const deadWithin = 7 * time.Second
+
 // inBubble runs f with virtual time and sees to it that nothing is left behind.
 func inBubble(t *testing.T, f func(t *testing.T, n *memnet)) {
 	t.Helper()
@@ -113,7 +117,7 @@ func TestDeadPeerIsNoticedAndComesBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		a, b, c := trio(t, n)
 		c.Stop()
-		took := within(t, 5*time.Second, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
+		took := within(t, deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 		t.Logf("noticed after %v", took)
 		for _, p := range a.Peers() {
 			if p.ID == "c" && (p.Alive || time.Since(p.Since) > took) {
@@ -420,6 +424,6 @@ func TestRealSockets(t *testing.T) {
 	b, c := start("b", seed), start("c", seed)
 	within(t, 5*time.Second, "three see each other", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") && sees(c, "a", "b") })
 	c.Stop()
-	took := within(t, 5*time.Second, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
+	took := within(t, deadWithin, "c is dead", func() bool { return sees(a, "b") && sees(b, "a") })
 	t.Logf("noticed after %v", took)
 }

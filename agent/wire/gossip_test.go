@@ -1,12 +1,14 @@
 package wire_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/netip"
+	"runtime"
 	"testing"
 	"time"
 
@@ -48,6 +50,13 @@ func startGossip(t *testing.T, secret, name string, seeds ...string) (*gossip.Go
 // Gossip over the one port: TLS streams and UDP packets, and an error that tells a wrong secret.
 func TestGossipOverTheWire(t *testing.T) {
 	t.Parallel()
+	// Run last. memberlist does not end a probe that is under way: that waits up to 2 s for its answer.
+	t.Cleanup(func() {
+		wait(t, "the last probe ends", func() bool {
+			stacks := make([]byte, 8<<20)
+			return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("hashicorp/memberlist."))
+		})
+	})
 	a, seed := startGossip(t, "right", "a")
 	b, _ := startGossip(t, "right", "b", seed)
 	c, _ := startGossip(t, "right", "c", seed)
@@ -82,11 +91,12 @@ func TestGossipOverTheWire(t *testing.T) {
 	t.Logf("noticed after %v", time.Since(start).Round(time.Millisecond))
 }
 
+// wait leaves time for a round of probes, a second each, and for the suspicion after it.
 func wait(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(5 * time.Second); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("not in 5 s: %s", what)
+			t.Fatalf("not in 20 s: %s", what)
 		}
 	}
 }
