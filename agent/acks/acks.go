@@ -147,7 +147,8 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 			}
 		}
 		st.Problems = slices.DeleteFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == "HA-SYNC-RELAY" })
-		s.pace.look(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), s.cfg.MostTakeover())
+		runs := st.Replica != nil && st.Replica.SQLState == "Yes"
+		s.pace.look(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), runs, s.cfg.MostTakeover())
 	}
 	return st, nil
 }

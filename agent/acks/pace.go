@@ -32,14 +32,15 @@ func (p *pace) now() time.Duration {
 	return p.pause
 }
 
-// look takes in how far the applier is.
-func (p *pace) look(now time.Time, executed, backlog uint64, most time.Duration) {
+// look takes in how far the applier is. The time in which it does not run says nothing of its speed: that of
+// a former primary begins more than a second after the receiver.
+func (p *pace) look(now time.Time, executed, backlog uint64, runs bool, most time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.began.IsZero() {
 		p.began = now
 	}
-	p.meter.Look(now.Sub(p.began), executed, backlog, true)
+	p.meter.Look(now.Sub(p.began), executed, backlog, runs)
 	p.pause = 0
 	if backlog < fewBehind || p.meter.Rate == 0 { // nothing is known of the applier yet
 		return

@@ -11,9 +11,33 @@ func TestPaceOfAQuickApplier(t *testing.T) {
 	now, executed := time.Now(), uint64(0)
 	for i := range 200 {
 		now, executed = now.Add(200*time.Millisecond), executed+5
-		if p.look(now, executed, uint64(i%40), 5*time.Second); p.now() != 0 {
+		if p.look(now, executed, uint64(i%40), true, 5*time.Second); p.now() != 0 {
 			t.Fatalf("acknowledgements are held back by %s", p.now())
 		}
+	}
+}
+
+// The applier of a former primary begins late and then catches up at once. A moment's backlog later is no
+// reason to hold writers back: in the next switchover they would wait for this replica alone.
+func TestPaceOfAnApplierThatBeginsLate(t *testing.T) {
+	var p pace
+	now := time.Now()
+	for _, l := range []struct {
+		after             time.Duration
+		executed, backlog uint64
+		runs              bool
+	}{
+		{0, 1000, 30, false},
+		{1500 * time.Millisecond, 1000, 600, false},
+		{20 * time.Millisecond, 1010, 600, true},
+		{200 * time.Millisecond, 1700, 0, true},
+		{200 * time.Millisecond, 1720, 60, true},
+	} {
+		now = now.Add(l.after)
+		p.look(now, l.executed, l.backlog, l.runs, 5*time.Second)
+	}
+	if p.now() != 0 {
+		t.Errorf("acknowledgements are held back by %s", p.now())
 	}
 }
 
@@ -28,7 +52,7 @@ func TestPace(t *testing.T) {
 		commits := writers / (0.013 + p.now().Seconds()) * step.Seconds()
 		applied := min(backlog+commits, applies*step.Seconds())
 		executed, backlog, now = executed+applied, backlog+commits-applied, now.Add(step)
-		p.look(now, uint64(executed), uint64(backlog), most)
+		p.look(now, uint64(executed), uint64(backlog), true, most)
 		if drain := backlog / applies; drain > most.Seconds() {
 			t.Fatalf("a takeover would take %.1f s", drain)
 		}
@@ -38,7 +62,7 @@ func TestPace(t *testing.T) {
 	}
 	for range 100 {
 		now, executed = now.Add(step), executed+1
-		p.look(now, uint64(executed), 0, most)
+		p.look(now, uint64(executed), 0, true, most)
 	}
 	if p.now() != 0 {
 		t.Errorf("acknowledgements are held back by %s with nothing to apply", p.now())
