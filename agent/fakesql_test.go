@@ -483,6 +483,10 @@ func (c fakeSQL) Drain(ctx context.Context) (gtid.Set, error) {
 	return c.WaitExecuted(ctx, set)
 }
 
+func (c fakeSQL) WaitReceived(ctx context.Context, set gtid.Set) error {
+	return c.await(ctx, func(s *fakeServer) (bool, error) { return s.img.executed.Union(s.img.received).Contains(set), nil })
+}
+
 func (c fakeSQL) WaitExecuted(ctx context.Context, set gtid.Set) (executed gtid.Set, err error) {
 	err = c.await(ctx, func(s *fakeServer) (bool, error) {
 		executed = s.img.executed

@@ -10,6 +10,22 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
+// positionPoll is how often a server is asked how far it is, while clients may wait for that.
+const positionPoll = 2 * time.Millisecond
+
+// WaitReceived waits until the server has received or executed the set, or ctx ends.
+func (s *Server) WaitReceived(ctx context.Context, set gtid.Set) error {
+	for {
+		pos, err := s.Position(ctx)
+		if err != nil || pos.All().Contains(set) {
+			return err
+		}
+		if !sleep(ctx, positionPoll) {
+			return fmt.Errorf("wait to receive %s: %w", set.Minus(pos.All()), ctx.Err())
+		}
+	}
+}
+
 // WaitExecuted waits until the server has executed the set, or ctx ends, and returns
 // what it has executed.
 func (s *Server) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error) {
@@ -22,7 +38,7 @@ func (s *Server) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, erro
 		if err != nil || executed.Contains(set) {
 			return executed, err
 		}
-		if !sleep(ctx, 2*time.Millisecond) {
+		if !sleep(ctx, positionPoll) {
 			return executed, fmt.Errorf("wait for %s: %w", set.Minus(executed), ctx.Err())
 		}
 	}

@@ -30,6 +30,25 @@ func TestWaitExecuted(t *testing.T) {
 	}
 }
 
+func TestWaitReceived(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, enough)
+	mysqltest.CaughtUp(t, p, r)
+	must(t, r.StopApplier(ctx))
+	must(t, p.Insert(ctx, "received"))
+	all := p.MustStatus().Executed
+	must(t, r.WaitReceived(ctx, all))
+	if r.MustStatus().Executed.Contains(all) {
+		t.Error("the row was executed, too")
+	}
+	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	defer cancel()
+	if err := r.WaitReceived(short, gtid.MustParse("00000000-0000-0000-0000-000000000001:1")); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("for what never comes: %v", err)
+	}
+}
+
 // Sessions that read are for a moment in a state of commits that wait. Nothing is put off
 // for them.
 func TestReadersHoldUpNothing(t *testing.T) {

@@ -48,7 +48,7 @@ const (
 	// the primary of the epoch: of what else the node wrote itself it answers what is Void.
 	OpSeal Op = "seal"
 	// OpReady makes a replica ready to take over by a switchover: it waits until
-	// Await is executed and begins a new binary log.
+	// Await is executed, begins a new binary log, and draws level with the primary.
 	OpReady Op = "ready"
 	// OpPrepare makes the candidate ready: starts its mysqld if it is down
 	// (super_read_only, without replication), applies all that it received,

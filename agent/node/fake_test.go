@@ -390,6 +390,18 @@ func (f *fakeMysqld) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, 
 	return gtid.Set{}, ctx.Err()
 }
 
+func (f *fakeMysqld) WaitReceived(ctx context.Context, set gtid.Set) error {
+	for {
+		pos, err := f.Position(ctx)
+		if err != nil || pos.All().Contains(set) {
+			return err
+		}
+		if !sleep(ctx, 10*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+}
+
 func (f *fakeMysqld) FlushBinlog(ctx context.Context) error {
 	return f.changes(ctx, "flush", func() error { f.binlog = 0; return nil })
 }

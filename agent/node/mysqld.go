@@ -78,6 +78,7 @@ type replicaSide interface {
 	SetReplicaAck(ctx context.Context, ack bool) error
 	SealReplica(ctx context.Context) (mysqlctl.Position, error) // stops receiving, for a final position
 	Drain(ctx context.Context) (gtid.Set, error)
+	WaitReceived(ctx context.Context, set gtid.Set) error // by mysqld itself
 	WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error)
 	StopApplier(ctx context.Context) error
 	FlushBinlog(ctx context.Context) error

@@ -12,7 +12,6 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl"
-	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -149,13 +148,11 @@ func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 		}
 		return n.lead(o.Token.Epoch)(all)
 	})
+	group.Go(func() error { return n.sealAfter(all, o.Await) })
 	group.Go(func() error {
 		// Before the source is on: what is applied then waits for acknowledgements too.
 		if err := n.catchUp(all, o.Await); err != nil {
 			return err
-		}
-		if !o.Await.IsEmpty() && !n.exec.sealed {
-			group.Go(func() error { _, err := n.md.SealReplica(all); return err })
 		}
 		return n.md.ConfigureSource(all, o.K)
 	})
@@ -175,23 +172,6 @@ func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 		return err
 	}
 	answerPosition(a, pos)
-	return nil
-}
-
-// catchUp has a server that was not sealed execute the last rows of the primary before it.
-func (n *Node) catchUp(ctx context.Context, last gtid.Set) error {
-	if last.IsEmpty() {
-		return nil
-	}
-	limited, cancel := context.WithTimeout(ctx, awaitTimeout)
-	defer cancel()
-	_, err := n.md.WaitExecuted(limited, last)
-	switch {
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case err != nil:
-		return coded.Refused(raftfsm.CodeBehind, "it has not executed the last rows within %s: %v", awaitTimeout, err)
-	}
 	return nil
 }
 
@@ -448,15 +428,6 @@ func (n *Node) unlockEverywhere(ctx context.Context, o raftfsm.Order, a *raftfsm
 		answerPosition(a, pos)
 	}
 	return err
-}
-
-// ready prepares a replica for a switchover to it, while its primary serves still.
-// In a new binary log the others find their places at once.
-func (n *Node) ready(ctx context.Context, o raftfsm.Order) error {
-	if _, err := n.md.WaitExecuted(ctx, o.Await); err != nil {
-		return err
-	}
-	return n.md.FlushBinlog(ctx)
 }
 
 // startFormer starts the mysqld of a former primary. Its last transactions are

@@ -109,21 +109,6 @@ func TestSealAwaits(t *testing.T) {
 	})
 }
 
-func TestReady(t *testing.T) {
-	inBubble(t, func(b *bench) {
-		b.up()
-		b.md.forget()
-		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpReady, Await: gtid.MustParse(otherUUID + ":1-5")})
-		if got := b.md.effects(); got != "flush" {
-			t.Errorf("did %q", got)
-		}
-		a := b.order(raftfsm.Order{Token: tok(1, 11, 2), Op: raftfsm.OpReady, Await: gtid.MustParse(otherUUID + ":1-99")})
-		if a.OK {
-			t.Error("ready without what it was to have")
-		}
-	})
-}
-
 // A former primary's tail is cut before it starts; that of a server that runs, or
 // that still reigns, is not.
 func TestCutBeforeStart(t *testing.T) {

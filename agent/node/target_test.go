@@ -1,0 +1,106 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+func upTo(n int) gtid.Set { return gtid.MustParse(fmt.Sprintf("%s:1-%d", otherUUID, n)) }
+
+func TestReady(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.md.forget()
+		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpReady, Await: gtid.MustParse(otherUUID + ":1-5")})
+		if got := b.md.effects(); got != "flush" {
+			t.Errorf("did %q", got)
+		}
+		a := b.order(raftfsm.Order{Token: tok(1, 11, 2), Op: raftfsm.OpReady, Await: gtid.MustParse(otherUUID + ":1-99")})
+		if a.OK {
+			t.Error("ready without what it was to have")
+		}
+	})
+}
+
+// A target is ready when its applier is level, or comes no nearer.
+func TestReadyDrawsLevel(t *testing.T) {
+	const step, writes = 10 * time.Millisecond, 10
+	for name, tc := range map[string]struct {
+		behind, applies int // transactions, and so many in a step
+		left            uint64
+		within          time.Duration
+	}{
+		"it gains":       {2000, 2 * writes, 4 * writes, 3 * time.Second},
+		"it keeps pace":  {500, writes, 500, 2 * time.Second},
+		"it stands":      {500, 0, 1 << 20, readyWithin + step},
+		"it is not late": {0, writes, 0, step},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.up()
+				executed, received := 10, 10+tc.behind
+				b.md.set(func(f *fakeMysqld) { f.received = upTo(received) })
+				ctx, stop := context.WithCancel(context.Background())
+				defer stop()
+				go func() {
+					for sleep(ctx, step) {
+						received += writes
+						executed = min(received, executed+tc.applies)
+						b.md.set(func(f *fakeMysqld) { f.executed, f.received = upTo(executed), upTo(received) })
+					}
+				}()
+				began := time.Now()
+				b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpReady, Await: upTo(10)})
+				pos := b.md.position()
+				if left, took := pos.Received.Minus(pos.Executed).Count(), time.Since(began); left > tc.left || took > tc.within {
+					t.Errorf("ready after %s, with %d transactions to apply", took, left)
+				}
+			})
+		})
+	}
+}
+
+// The target stops receiving when it has the last rows, and opens when it has executed them.
+func TestTargetSealsWhileItApplies(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.md.forget()
+		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: b.n.cfg.ID, Lease: 5 * time.Second} })
+		answer := make(chan raftfsm.Answer)
+		go func() {
+			answer <- b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1, Await: upTo(12)})
+		}()
+		did := func(want string) {
+			t.Helper()
+			time.Sleep(100 * time.Millisecond)
+			if got := b.md.effects(); got != want {
+				t.Errorf("did %q, want %q", got, want)
+			}
+		}
+		did("")
+		b.md.set(func(f *fakeMysqld) { f.received = upTo(12) })
+		did("SealReplica")
+		b.md.set(func(f *fakeMysqld) { f.executed = upTo(12) })
+		did("SealReplica ConfigureSource1 OpenWrites")
+		if a := <-answer; !a.OK {
+			t.Errorf("%+v", a)
+		}
+	})
+}
+
+// One that never gets them is not opened, and says that it is behind.
+func TestTargetWithoutTheLastRows(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: b.n.cfg.ID, Lease: 5 * time.Second} })
+		a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1, Await: upTo(12)})
+		if a.Code != raftfsm.CodeBehind || b.open() {
+			t.Errorf("%+v, open %v", a, b.open())
+		}
+	})
+}
