@@ -17,6 +17,7 @@ import (
 	"ha/bench/load"
 	"ha/bench/stage"
 	"ha/coded"
+	"ha/raftfsm"
 )
 
 // What is promised.
@@ -29,9 +30,6 @@ const (
 // script: half a second after the last time that a new one still tidies up.
 const atRest = 2 * time.Second
 
-// explained is a gap that is so long that the agents' logs are printed.
-const explained = 500 * time.Millisecond
-
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
@@ -41,6 +39,8 @@ func run(ctx context.Context) error {
 	pace := flag.Duration("pace", 2*time.Millisecond, "rest of a writer between two rows; it is longer where there are more than 8")
 	base := flag.String("base-address", "127.0.62.0", "of the sandbox; the bare servers use the network after it")
 	binary := flag.String("ha", "", "path of ha; built if empty")
+	by := flag.String("acks-by", string(raftfsm.AcksByMysqld), "who acknowledges: mysqld, as beside the script, or agent")
+	explained := flag.Duration("explain", 500*time.Millisecond, "the agents' logs are printed for a gap that is longer")
 	flag.Parse()
 	writers, err := numbers(*list)
 	if err != nil {
@@ -52,7 +52,11 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer st.Down()
+	if err := st.AcksBy(ctx, raftfsm.AcksBy(*by)); err != nil {
+		return err
+	}
 	ha := byAgents(st)
+	ha.explained = *explained
 	if err := ha.prepare(ctx); err != nil {
 		return err
 	}

@@ -29,6 +29,8 @@ type side struct {
 	switchOver func(ctx context.Context, primary string) error
 	// explain prints what happened in a round that took too long.
 	explain func(from, to time.Time)
+	// explained is the longest gap of a round that did not.
+	explained time.Duration
 	// note adds the steps of the last switchover.
 	note func(context.Context, *stage.Timeline) error
 }
@@ -172,6 +174,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	if errors.Is(err, errGivenUp) {
 		w.givenUp++
 		fmt.Println(err)
+		b.explain(at, time.Now())
 		return nil
 	}
 	if err != nil {
@@ -189,7 +192,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	gap, worst := load.Gap(acks, at, to), load.WorstWriter(acks, at, to)
 	w.gaps, w.worst = append(w.gaps, gap), append(w.worst, worst)
 	w.usual = append(w.usual, load.WorstWriter(acks, quiet, at))
-	if gap > explained {
+	if gap > b.explained {
 		b.explain(at, to)
 	}
 	fmt.Printf("%s to %s: gap %d ms, unluckiest writer %d ms\n", old, first.Server, gap.Milliseconds(), worst.Milliseconds())
