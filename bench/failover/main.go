@@ -37,7 +37,8 @@ func run(ctx context.Context) error {
 	bareRounds := flag.Int("bare", 10, "how often the bare servers' primary is killed; 0: not at all")
 	pace := flag.Duration("pace", time.Millisecond, "time between two rows that a writer wants to write")
 	logMB := flag.Int("log", 0, "MB that are written to each server's binary log first")
-	memory := flag.Int("memory", 0, "GB of memory that the primary's mysqld holds when it is killed")
+	memory := flag.Int("memory", 0, "instead: GB of memory that the primary's mysqld holds in every other round")
+	clients := flag.Int("clients", 0, "instead: idle clients that it has in every other round")
 	base := flag.String("base-address", "127.0.60.0", "of the sandbox; the bare servers use the network after it")
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	stop := flag.Int("stop", 0, "instead: how often the primary's mysqld is killed, and shut down by somebody")
@@ -46,6 +47,10 @@ func run(ctx context.Context) error {
 	flag.Parse()
 	if *stop+*all > 0 {
 		return stops(ctx, *binary, *base, *stop, *all, *pace)
+	}
+	has := size{*logMB, *memory, *clients}
+	if has.large() {
+		return compareSizes(ctx, *binary, *base, *rounds, has, *pace)
 	}
 
 	s := &script{wanted: *bareRounds, every: max(1, *rounds/max(1, *bareRounds))}
@@ -59,7 +64,7 @@ func run(ctx context.Context) error {
 	var verdict load.Verdict
 	if *rounds > 0 {
 		var err error
-		if gaps, verdict, err = measure(ctx, *binary, *base, *rounds, size{*logMB, *memory}, *pace, raftfsm.AcksByMysqld, s.turn); err != nil {
+		if gaps, verdict, err = measure(ctx, *binary, *base, *rounds, has, *pace, raftfsm.AcksByMysqld, s.turn); err != nil {
 			return err
 		}
 	}
@@ -77,7 +82,7 @@ func run(ctx context.Context) error {
 		report("bare semi-sync by a script", s.gaps)
 	}
 	if *agents > 0 {
-		byAgents, lost, err := measure(ctx, *binary, *base, *agents, size{*logMB, *memory}, *pace, raftfsm.AcksByAgent, nil)
+		byAgents, lost, err := measure(ctx, *binary, *base, *agents, has, *pace, raftfsm.AcksByAgent, nil)
 		if err != nil {
 			return err
 		}
@@ -122,9 +127,6 @@ func report(what string, gaps []time.Duration) {
 
 func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
 
-// size is what a primary has.
-type size struct{ logMB, memoryGB int }
-
 // measure kills the primary again and again, with full recovery in between. Then it is the turn of
 // another cluster; nil: there is none.
 func measure(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, by raftfsm.AcksBy, other func(ctx context.Context, round int) error) ([]time.Duration, load.Verdict, error) {
@@ -161,9 +163,15 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 		if err != nil {
 			return nil, v, err
 		}
-		free, err := hold(ctx, st, old, has.memoryGB)
-		if err != nil {
-			return nil, v, err
+		free := func() {}
+		if has.largeIn(round) {
+			if free, err = has.enlarge(ctx, st, old); err != nil {
+				return nil, v, err
+			}
+			if err := load.Settle(ctx, l); err != nil { // that is no part of the failover
+				free()
+				return nil, v, err
+			}
 		}
 		f, err := load.Outage(ctx, l, old, func() error {
 			_, err := st.Kill(old, sandbox.KillMysqld)

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+	"time"
+
+	"ha/bench/load"
+	"ha/bench/stage"
+	"ha/raftfsm"
+)
+
+// size is what a primary has.
+type size struct{ logMB, memoryGB, clients int }
+
+// spareClients is what a sandbox allows anyway.
+const spareClients = 100
+
+// mostLarge is how long clients may wait for the successor of a large server.
+const mostLarge = time.Second
+
+func (s size) large() bool { return s.memoryGB > 0 || s.clients > 0 }
+
+// largeIn says in which rounds it is: in the others it is as usual.
+func (s size) largeIn(round int) bool { return s.large() && round%2 == 0 }
+
+// compareSizes kills a usual primary and a large one by turns.
+func compareSizes(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration) error {
+	if err := load.FilesFor(has.clients + 5*spareClients); err != nil {
+		return err
+	}
+	gaps, verdict, err := measure(ctx, binary, base, 2*rounds, has, pace, raftfsm.AcksByMysqld, nil)
+	if err != nil {
+		return err
+	}
+	var usual, large []time.Duration
+	for i, gap := range gaps {
+		if has.largeIn(i + 1) {
+			large = append(large, gap)
+		} else {
+			usual = append(usual, gap)
+		}
+	}
+	report("as usual", usual)
+	report(fmt.Sprintf("with %d GB more and %d idle clients", has.memoryGB, has.clients), large)
+	fmt.Printf("%s\nratio of p50: %s\n", verdict, stage.Compare(large, usual))
+	switch p50 := stage.Percentile(large, 50); {
+	case !verdict.OK():
+		return fmt.Errorf("rows were lost, or two servers acknowledged: %s", verdict)
+	case p50 > mostLarge:
+		return fmt.Errorf("too slow: clients of the large server wait for %s, and at most %s is promised", ms(p50), mostLarge)
+	}
+	return nil
+}
+
+// enlarge has a node's mysqld be large, until it ends or free is called.
+func (s size) enlarge(ctx context.Context, st *stage.Stage, node string) (free func(), err error) {
+	db, err := st.Root(node)
+	if err != nil {
+		return nil, err
+	}
+	dsn, err := st.DSN(node)
+	if err == nil {
+		err = hold(ctx, db, s.memoryGB)
+	}
+	if err == nil {
+		_, err = db.ExecContext(ctx, fmt.Sprintf("SET GLOBAL max_connections = %d", s.clients+spareClients))
+	}
+	var idlers *load.Idlers
+	if err == nil {
+		idlers, err = load.Idle(ctx, dsn, s.clients)
+	}
+	if err != nil {
+		db.Close()
+		return nil, fmt.Errorf("have mysqld of %s hold %d GB and %d clients: %w", node, s.memoryGB, s.clients, err)
+	}
+	return func() { idlers.Close(); db.Close() }, nil
+}
+
+// What one session holds. What a variable takes is limited by max_allowed_packet.
+const (
+	variables = 20
+	megabytes = 50 // each
+)
+
+// hold has mysqld hold that many GB of memory, until db is closed.
+func hold(ctx context.Context, db *sql.DB, gb int) error {
+	var set []string
+	for i := range variables {
+		set = append(set, fmt.Sprintf("@held%d = REPEAT('x', %d)", i, megabytes*1000*1000))
+	}
+	for range gb {
+		c, err := db.Conn(ctx) // not given back: its session has the memory
+		if err == nil {
+			_, err = c.ExecContext(ctx, "SET "+strings.Join(set, ", "))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
