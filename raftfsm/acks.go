@@ -115,7 +115,7 @@ func (d *decider) removeAcker(p *NodeView) bool {
 			d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: rest, Why: "the log of " + d.name(a.Node) + " is full"})
 			return true
 		}
-		if rest >= d.waitedFor(p) {
+		if rest-d.untold(a.Node) >= d.waitedFor(p) {
 			// Also while k is 0: once it is raised, an acknowledgement by a node
 			// that was not excluded would count on the primary and not in need.
 			d.commit(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRemove, Node: a.Node}})
@@ -144,6 +144,18 @@ func (d *decider) attachedBut(id NodeID) int {
 	return len(slices.DeleteFunc(d.attached(), func(a Acker) bool {
 		return a.Node == id || d.v.Node(a.Node).Age > d.s.Policy.Lease
 	}))
+}
+
+// untold counts those of attachedBut that say themselves that they do not acknowledge: they have just
+// entered. They are told to when no removal is under way, and commits would wait until then.
+func (d *decider) untold(but NodeID) (n int) {
+	for _, a := range d.attached() {
+		o := d.v.Node(a.Node)
+		if a.Node != but && d.fresh(o) && o.Report.Replica != nil && !o.Report.Replica.AckWanted {
+			n++
+		}
+	}
+	return n
 }
 
 func (d *decider) shouldLeave(p *NodeView, a Acker) bool {
