@@ -15,3 +15,9 @@ func SetVariables() []string {
 func (s *Server) SetGlobal(ctx context.Context, assignment string) error {
 	return s.exec(ctx, "SET GLOBAL "+assignment)
 }
+
+// Heard are the columns by which a look tells how long ago something came from the source.
+func (s *Server) Heard() string {
+	d, _ := s.dialect()
+	return d.heard()
+}

@@ -200,13 +200,14 @@ SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM per
 SELECT 'now' AS kind, @@global.gtid_purged AS purged, @@global.gtid_executed AS executed`
 }
 
-// heard is how often and how long ago something came from a source.
+// heard is how often and how long ago something came from a source. NOW would be the beginning of the
+// statement, and from a busy source something has come since.
 func (d dialect) heard() string {
 	arrived := "LAST_HEARTBEAT_TIMESTAMP"
 	if d.hasQueueTimes() {
 		arrived = "GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP)"
 	}
-	return "COUNT_RECEIVED_HEARTBEATS AS beats, IF(" + arrived + " = 0, -1, TIMESTAMPDIFF(MICROSECOND, " + arrived + ", NOW(6))) AS age"
+	return "COUNT_RECEIVED_HEARTBEATS AS beats, IF(" + arrived + " = 0, -1, TIMESTAMPDIFF(MICROSECOND, " + arrived + ", SYSDATE(6))) AS age"
 }
 
 // row is one row by column name; NULL is "".

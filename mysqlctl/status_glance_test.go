@@ -1,6 +1,7 @@
 package mysqlctl_test
 
 import (
+	"fmt"
 	"strconv"
 	"testing"
 	"time"
@@ -95,5 +96,18 @@ func TestGlanceUnderLoad(t *testing.T) {
 	r.Thaw()
 	if stop() == 0 {
 		t.Error("nothing was written")
+	}
+}
+
+// What comes from a busy source comes after the beginning of the statement that asks for it: that is no silence.
+func TestHeardAfterTheLookBegan(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
+	must(t, p.Insert(mysqltest.Ctx(t, time.Minute), "heard"))
+	mysqltest.CaughtUp(t, p, r)
+	began := time.Now().Add(-time.Minute).Unix()
+	age := r.Value(fmt.Sprintf("SELECT /*+ SET_VAR(timestamp = %d) */ age FROM (SELECT %s FROM performance_schema.replication_connection_status) heard", began, r.Heard()))
+	if us, err := strconv.Atoi(age); err != nil || us < 0 {
+		t.Errorf("it was heard %q µs ago", age)
 	}
 }
