@@ -26,9 +26,14 @@ const stopPatience = 40 * time.Millisecond
 // Position reads what the server has received and executed, in this order. It is
 // a final position only where nothing can be added: see SealReplica and Fence.
 func (s *Server) Position(ctx context.Context) (Position, error) {
-	var pos Position
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		pos = Position{}
+	pos, _, err := s.position(ctx)
+	return pos, err
+}
+
+// position counts the receivers that run, too.
+func (s *Server) position(ctx context.Context) (pos Position, running int, err error) {
+	err = s.read(ctx, func(rows *sql.Rows) error {
+		pos, running = Position{}, 0
 		for {
 			for rows.Next() {
 				var kind, text string
@@ -43,18 +48,21 @@ func (s *Server) Position(ctx context.Context) (Position, error) {
 				if err != nil {
 					return err
 				}
-				if kind == "received" {
-					pos.Received = pos.Received.Union(set)
-				} else {
+				if kind == "executed" {
 					pos.Executed = set
+					continue
+				}
+				pos.Received = pos.Received.Union(set)
+				if kind != "OFF" {
+					running++
 				}
 			}
 			if !rows.NextResultSet() {
 				return rows.Err()
 			}
 		}
-	}, `SELECT 'received', RECEIVED_TRANSACTION_SET FROM performance_schema.replication_connection_status; SELECT 'executed', @@global.gtid_executed UNION ALL SELECT 'uuid', @@global.server_uuid`)
-	return pos, err
+	}, `SELECT SERVICE_STATE, RECEIVED_TRANSACTION_SET FROM performance_schema.replication_connection_status; SELECT 'executed', @@global.gtid_executed UNION ALL SELECT 'uuid', @@global.server_uuid`)
+	return pos, running, err
 }
 
 // SealReplica stops the receiver of every channel, sees that it is stopped, and
@@ -68,15 +76,11 @@ func (s *Server) SealReplica(ctx context.Context) (Position, error) {
 	if err := s.exec(ctx, d.stopReceiver()); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
-	var running int
-	err = s.readOne(ctx, []any{&running}, `SELECT COUNT(*) FROM performance_schema.replication_connection_status WHERE SERVICE_STATE <> 'OFF'`)
-	if err != nil {
-		return Position{}, err
-	}
-	if running > 0 {
+	pos, running, err := s.position(ctx)
+	if err == nil && running > 0 {
 		return Position{}, fmt.Errorf("%w: %d receivers run", ErrNotSealed, running)
 	}
-	return s.Position(ctx)
+	return pos, err
 }
 
 // applier is the state of the applier threads of all channels.
@@ -404,7 +408,7 @@ func (s *Server) awaitReceiver(ctx context.Context, ack bool) error {
 			}
 			return rows.Err()
 		}, `SELECT SERVICE_STATE, LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE,
- (SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_`+d.replica+`_status')
+ IF(SERVICE_STATE = 'ON', (SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_`+d.replica+`_status'), NULL)
  FROM performance_schema.replication_connection_status`)
 		switch {
 		case err != nil && ctx.Err() == nil:
