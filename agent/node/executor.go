@@ -73,11 +73,26 @@ func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
 		}
 		n.log.Debug("order failed", "op", o.Op, "token", o.Token, "code", a.Code, "err", err)
 	}
-	if o.Op != raftfsm.OpSeal || !o.Gentle { // that changes none of it, and clients wait
-		n.obs.refresh()
+	n.lookAfter(o.Op, a.OK)
+	return a
+}
+
+// hurryFor is for how long clients are taken to wait after a step of a change of the primary.
+const hurryFor = 150 * time.Millisecond
+
+// lookAfter has mysqld looked at after an order. While clients wait, it is asked nothing that the next step
+// does not need: the answer of a seal has said it all, and a new primary has just reported.
+func (n *Node) lookAfter(op raftfsm.Op, ok bool) {
+	n.obs.refresh()
+	switch {
+	case ok && (op == raftfsm.OpSeal || op == raftfsm.OpPromote):
+		n.obs.hurry(n.clock.Boottime() + hurryFor)
+		time.AfterFunc(hurryFor, n.Trigger)
+		return
+	case op == raftfsm.OpBarrier: // rows are acknowledged again
+		n.obs.hurry(0)
 	}
 	n.Trigger()
-	return a
 }
 
 func (n *Node) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
@@ -273,7 +288,7 @@ func (n *Node) tidyUp(ctx context.Context) error {
 	defer context.AfterFunc(newest, func() { cancel(errSuperseded) })()
 	limited, stop := context.WithTimeout(ctx, limits[raftfsm.OpFollow])
 	defer stop()
-	st, err := n.md.Status(limited)
+	st, err := n.statusToTidy(limited)
 	switch {
 	case err != nil:
 	case n.tokens.Now().Role == RolePrimary && !st.SuperReadOnly:
@@ -291,6 +306,17 @@ func (n *Node) tidyUp(ctx context.Context) error {
 		return errSuperseded
 	}
 	return err
+}
+
+// statusToTidy makes do with the last look at an open primary that has nothing left to remove.
+func (n *Node) statusToTidy(ctx context.Context) (mysqlctl.Status, error) {
+	n.obs.mu.Lock()
+	st, seen := n.obs.status, n.obs.seen
+	n.obs.mu.Unlock()
+	if seen && n.fence.armed() != 0 && !st.SuperReadOnly && st.Replica == nil && !st.ReplicaAckWanted {
+		return st, nil
+	}
+	return n.md.Status(ctx)
 }
 
 // tidyPrimary removes what an open primary has of its time as a replica, the channel

@@ -32,6 +32,8 @@ type observer struct {
 	noTx     int64         // commits let go when the source was last told to wait; -1: to be read
 	recount  time.Duration // looks that began before do not count
 	slowAt   time.Duration // accounts and cluster were looked at; 0: never
+	stale    bool          // an order may have changed them since
+	hurried  time.Duration // until when they are not looked at again
 	stood    string        // the error with which the applier last stood still
 	stoodAt  time.Duration // when it was last seen to
 	disk     *raftfsm.Problem
@@ -86,7 +88,14 @@ func (o *observer) countAnew(now time.Duration) {
 func (o *observer) refresh() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.slowAt = 0
+	o.stale = true
+}
+
+// hurry puts that off until then, unless nothing is known of them.
+func (o *observer) hurry(until time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.hurried = until
 }
 
 // look asks for a look that begins now; the channel is closed when it is done. One that is not exact may
@@ -169,9 +178,9 @@ func (n *Node) lookAt(ctx context.Context, exact bool) {
 	if len(n.obs.locked) > 0 && st.SuperReadOnly { // until the primary's unlocking has come
 		every = lockedEvery
 	}
-	slow := err == nil && (n.obs.slowAt == 0 || now-n.obs.slowAt > every)
+	slow := err == nil && (n.obs.slowAt == 0 || (n.obs.stale || now-n.obs.slowAt > every) && now >= n.obs.hurried)
 	if slow {
-		n.obs.slowAt = now
+		n.obs.slowAt, n.obs.stale = now, false
 	}
 	n.obs.mu.Unlock()
 

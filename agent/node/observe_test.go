@@ -143,3 +143,21 @@ func TestApplierErrorOutlastsAStart(t *testing.T) {
 		t.Errorf("of an earlier channel: %q", got)
 	}
 }
+
+// While clients wait for the next primary, mysqld is not asked for what rarely changes. It is soon after.
+func TestNoSlowLookWhileClientsWait(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.md.set(func(f *fakeMysqld) { f.events = 2 })
+		b.lead(1)
+		b.n.Trigger()
+		time.Sleep(hurryFor / 2)
+		if r := b.co.last(); r.SuperReadOnly || r.SleepingEvents != 0 {
+			t.Errorf("read-only %v, and %d events were counted", r.SuperReadOnly, r.SleepingEvents)
+		}
+		time.Sleep(hurryFor/2 + time.Millisecond)
+		if r := b.co.last(); r.SleepingEvents != 2 {
+			t.Errorf("%d of 2 events told", r.SleepingEvents)
+		}
+	})
+}
