@@ -160,8 +160,6 @@ var (
 	violated = regexp.MustCompile(`: unsafe at \d+ ms: (.*)`)
 )
 
-// TestMutants switches each rule off in turn: the simulator must see it. The files
-// themselves stay as they are; the compiler is given others.
 // A mutant that does not fit the source any more would be found with the next long run only.
 func TestMutantsFit(t *testing.T) {
 	for _, m := range mutants {
@@ -169,6 +167,8 @@ func TestMutantsFit(t *testing.T) {
 	}
 }
 
+// TestMutants switches each rule off in turn: the simulator must see it. The files
+// themselves stay as they are; the compiler is given others.
 func TestMutants(t *testing.T) {
 	if *runMutants == 0 {
 		t.Skip("-mutants=SEEDS runs it")
@@ -189,7 +189,7 @@ func TestMutants(t *testing.T) {
 			case err == nil && len(schedules) == 0:
 				t.Fatalf("not caught within %d seeds", *runMutants)
 			case err == nil:
-				t.Logf("%d seeds of %s do not catch it, its schedule does", *runMutants, cmp.Or(m.profile, "all"))
+				t.Logf("%d seeds of %s do not catch it: its schedule has to", *runMutants, cmp.Or(m.profile, "all"))
 			case hit == nil || !strings.Contains(hit[0], "unsafe"):
 				t.Fatalf("it failed in another way:\n%s", out)
 			default:
@@ -200,7 +200,8 @@ func TestMutants(t *testing.T) {
 				t.Logf("%5s seeds of %-8s %4.0f s  %s", hit[1], cmp.Or(m.profile, "all"), time.Since(began).Seconds(), what)
 			}
 			for _, file := range schedules {
-				args := []string{"-test.run", "TestSchedules/^" + file + "$", "-sim.safety"}
+				// Which seed meets the moment depends on all timing.
+				args := []string{"-test.run", "TestSchedules/^" + file + "$", "-sim.safety", "-sim.reseed=1000"}
 				if out, err := exec.Command(binary, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "unsafe") {
 					t.Errorf("its schedule %s does no harm any more: write another\n%s", file, out)
 				}

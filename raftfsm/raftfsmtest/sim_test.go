@@ -27,6 +27,7 @@ var (
 	simBlunt   = flag.Bool("sim.blunt", false, "see the loss of a row when it has come, not when it has become possible")
 	simTrace   = flag.Bool("sim.trace", false, "print what happens")
 	simReplay  = flag.String("sim.replay", "", "play the schedule in this file")
+	simReseed  = flag.Uint64("sim.reseed", 0, "play kept schedules with so many other seeds too")
 	simShrink  = flag.Duration("sim.shrink", 30*time.Second, "how long to make the schedule of a failure smaller; 0: not at all")
 )
 
@@ -155,7 +156,12 @@ func replay(t *testing.T, file string) {
 	if got, _ := ParseSchedule(s.String()); got.String() != s.String() {
 		t.Errorf("printed and read again it is another schedule:\n%s", &got)
 	}
-	if err := play(&s); err != nil {
-		t.Error(err)
+	err = play(&s)
+	for seed := uint64(1); seed <= *simReseed && err == nil; seed++ {
+		s.Seed = seed
+		err = play(&s)
+	}
+	if err != nil {
+		t.Errorf("seed %d: %v", s.Seed, err)
 	}
 }
