@@ -115,7 +115,7 @@ func (d *decider) removeAcker(p *NodeView) bool {
 			d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: rest, Why: "the log of " + d.name(a.Node) + " is full"})
 			return true
 		}
-		if rest-d.untold(a.Node) >= d.waitedFor(p) {
+		if d.acknowledgingBut(a.Node) >= d.waitedFor(p) {
 			// Also while k is 0: once it is raised, an acknowledgement by a node
 			// that was not excluded would count on the primary and not in need.
 			d.commit(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRemove, Node: a.Node}})
@@ -138,24 +138,27 @@ func (d *decider) heldFromCopy(p *NodeView, a Acker) bool {
 	return no == ""
 }
 
-// attachedBut counts the attached ackers but for one that is to leave. Of those
-// that are as silent as that one, none counts.
-func (d *decider) attachedBut(id NodeID) int {
-	return len(slices.DeleteFunc(d.attached(), func(a Acker) bool {
-		return a.Node == id || d.v.Node(a.Node).Age > d.s.Policy.Lease
+// attachedBut counts the attached ackers but for one that is to leave.
+func (d *decider) attachedBut(id NodeID) int { return d.stay(d.attached(), id) }
+
+// acknowledgingBut counts those of them that commits can rely on at this moment.
+func (d *decider) acknowledgingBut(id NodeID) int { return d.stay(d.acknowledging(), id) }
+
+// stay counts the ackers but for one that is to leave. Of those that are as silent as that one, none counts.
+func (d *decider) stay(ackers []Acker, leaves NodeID) int {
+	return len(slices.DeleteFunc(ackers, func(a Acker) bool {
+		return a.Node == leaves || d.v.Node(a.Node).Age > d.s.Policy.Lease
 	}))
 }
 
-// untold counts those of attachedBut that say themselves that they do not acknowledge: they have just
-// entered. They are told to when no removal is under way, and commits would wait until then.
-func (d *decider) untold(but NodeID) (n int) {
-	for _, a := range d.attached() {
-		o := d.v.Node(a.Node)
-		if a.Node != but && d.fresh(o) && o.Report.Replica != nil && !o.Report.Replica.AckWanted {
-			n++
-		}
-	}
-	return n
+// acknowledging are the attached ackers without those that have just entered, and say themselves that they
+// do not acknowledge. Nobody tells them to while an acker is removed or a switchover is prepared: whoever
+// takes an acker away from the primary counts by this.
+func (d *decider) acknowledging() []Acker {
+	return slices.DeleteFunc(d.attached(), func(a Acker) bool {
+		n := d.v.Node(a.Node)
+		return d.fresh(n) && n.Report.Replica != nil && !n.Report.Replica.AckWanted
+	})
 }
 
 func (d *decider) shouldLeave(p *NodeView, a Acker) bool {
@@ -216,7 +219,7 @@ func (d *decider) continueIntent(p *NodeView) bool {
 	case IntentRemove:
 		rest := without(d.s.Ackers, i.Node)
 		d.why("%s leaves the ack set", d.name(i.Node))
-		if d.attachedBut(i.Node) < d.waitedFor(p) {
+		if d.acknowledgingBut(i.Node) < d.waitedFor(p) {
 			d.commit(Command{Kind: CmdIntent}) // given up: its acknowledgements are needed
 			return true
 		}

@@ -150,6 +150,8 @@ type Order struct {
 	Await       gtid.Set `json:"await"`
 	Truncate    bool     `json:"cut,omitempty"`
 	Keep        gtid.Set `json:"keep"`
+	// Within is when OpReady stops drawing level at the latest; 0: as the agent sees fit.
+	Within time.Duration `json:"within,omitempty"`
 	// Lease is the index of the rebuild lease that OpRebuild and OpSwap carry out
 	// and that OpEndRebuild saw end.
 	Lease uint64 `json:"lease,omitempty"`

@@ -226,10 +226,10 @@ func (d *decider) best() (NodeID, Refusal) {
 // chain picks the ackers that may replicate from the target beforehand: as many
 // as it will wait for, and never so many that fewer than k stay with the primary.
 func (d *decider) chain(target NodeID) []NodeID {
-	attached := d.attached()
+	ackers := d.acknowledging()
 	var out []NodeID
-	for _, a := range attached {
-		if a.Node != target && d.unfit(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(attached)-len(out)-1 >= max(d.s.K, 1) {
+	for _, a := range ackers {
+		if a.Node != target && d.unfit(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {
 			out = append(out, a.Node)
 		}
 	}
@@ -321,7 +321,7 @@ func (d *decider) request(p *NodeView) bool {
 	if last := d.v.Node(to.ID).under(OpReady, d.s); last != nil {
 		await = last.Order.Await // what it was asked first is enough
 	}
-	ready := carriedOut(d.give(Order{To: to.ID, Op: OpReady, Await: await})) != nil
+	ready := carriedOut(d.give(Order{To: to.ID, Op: OpReady, Await: await, Within: r.Timeout / 2})) != nil
 	if ready {
 		for _, id := range r.Chain { // only under a target that has caught up
 			m, _ := d.s.Member(id)

@@ -39,3 +39,20 @@ func TestReceiverThatBeginsAnew(t *testing.T) {
 		}
 	}
 }
+
+// An acker that has just entered is told to acknowledge after the switchover: the only one that does stays
+// with the primary.
+func TestChainLeavesOneThatAcknowledges(t *testing.T) {
+	for told, want := range map[bool]int{true: 1, false: 0} {
+		s, v := raised(t)
+		s.Ackers = append(s.Ackers, Acker{Node: "c", ServerUUID: uuidC})
+		c := *v.Nodes[1].Report
+		replica := *c.Replica
+		replica.Ack, replica.AckWanted = told, told
+		c.Node, c.ServerUUID, c.Replica = "c", uuidC, &replica
+		v.Nodes[2] = NodeView{ID: "c", Report: &c}
+		if r, no := PlanSwitchover(&s, &v, "c"); no.Code != "" || len(r.Chain) != want {
+			t.Errorf("the target acknowledges: %v; chain %v, %+v", told, r.Chain, no)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -14,14 +15,14 @@ import (
 const (
 	// levelEnough is how soon an applier that is level executes what it has received: with its next commit.
 	levelEnough = 20 * time.Millisecond
-	// readyWithin is when a target stops drawing level. The coordinator waits 10 s for it.
+	// readyWithin is when a target stops drawing level, unless the order has less time. The coordinator waits 10 s for it.
 	readyWithin = 8 * time.Second
 )
 
 // ready prepares a replica for a switchover to it, while its primary serves still.
 // In a new binary log the others find their places at once.
 func (n *Node) ready(ctx context.Context, o raftfsm.Order) error {
-	limited, cancel := context.WithTimeout(ctx, readyWithin)
+	limited, cancel := context.WithTimeout(ctx, min(readyWithin, cmp.Or(o.Within, readyWithin)))
 	defer cancel()
 	if _, err := n.md.WaitExecuted(ctx, o.Await); err != nil {
 		return err
