@@ -34,7 +34,7 @@ func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
 	rounds := flag.Int("rounds", 20, "how often the primary is killed")
-	bareRounds := flag.Int("bare", 10, "how often the bare servers' primary is killed; 0: not at all")
+	bareRounds := flag.Int("bare", 20, "how often the bare servers' primary is killed; 0: not at all")
 	pace := flag.Duration("pace", time.Millisecond, "time between two rows that a writer wants to write")
 	logMB := flag.Int("log", 0, "MB that are written to each server's binary log first")
 	memory := flag.Int("memory", 0, "instead: GB of memory that the primary's mysqld holds in every other round")
@@ -88,18 +88,12 @@ func run(ctx context.Context) error {
 		}
 		report("ha, where the agents acknowledge", byAgents)
 		fmt.Println(lost)
-		switch {
-		case !lost.OK():
-			return fmt.Errorf("rows were lost, or two servers acknowledged: %s", lost)
-		case gaps != nil:
+		if gaps != nil {
 			fmt.Printf("ratio of p50, agents to mysqld: %s\n", stage.Compare(byAgents, gaps))
 		}
 	}
 	if *rounds == 0 {
 		return nil
-	}
-	if !verdict.OK() {
-		return fmt.Errorf("rows were lost, or two servers acknowledged: %s", verdict)
 	}
 	return judge(gaps, s.gaps)
 }
@@ -121,8 +115,9 @@ func judge(gaps, script []time.Duration) error {
 }
 
 func report(what string, gaps []time.Duration) {
-	fmt.Printf("%s: %d failovers, client-seen gap p50 %s p95 %s max %s\n", what, len(gaps),
-		ms(stage.Percentile(gaps, 50)), ms(stage.Percentile(gaps, 95)), ms(stage.Percentile(gaps, 100)))
+	p50, p95 := stage.Percentile(gaps, 50), stage.Percentile(gaps, 95)
+	fmt.Printf("%s: %d failovers, client-seen gap p50 %s p95 %s (%.2f times p50) max %s\n", what, len(gaps),
+		ms(p50), ms(p95), float64(p95)/float64(p50), ms(stage.Percentile(gaps, 100)))
 }
 
 func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
@@ -217,6 +212,9 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 		return nil, v, err
 	}
 	v, err = load.Check(ctx, st.Servers, acks, int(end.Epoch-began.Epoch), 30*time.Second)
+	if err == nil && !v.OK() {
+		err = fmt.Errorf("rows were lost, or two servers acknowledged: %s", v)
+	}
 	return gaps, v, err
 }
 

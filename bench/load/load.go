@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -116,7 +117,7 @@ func Start(ctx context.Context, servers []Server, pace time.Duration) (*Load, er
 }
 
 // Roam begins to write with that many writers, each to the server that took its
-// last row, and to the next one when that refuses.
+// last row, and to the next one when that refuses. Each rests for pace between two rows, on average.
 func Roam(ctx context.Context, servers []Server, writers int, pace time.Duration) (*Load, error) {
 	ctx, stop := context.WithCancel(ctx)
 	l := &Load{stop: stop}
@@ -186,7 +187,7 @@ func (l *Load) roam(ctx context.Context, servers []Server, dbs []*sql.DB, writer
 		_, err := dbs[at].ExecContext(cctx, fmt.Sprintf("INSERT INTO load_rows VALUES (%d, %d)", row.Writer, row.Seq))
 		cancel()
 		l.gate.RUnlock()
-		wait := pace
+		wait := rand.N(2*pace + 1) // else all write at one moment, and nobody in between
 		if err == nil {
 			l.acked(Ack{row, servers[at].Name, sent, time.Now(), first})
 			first = time.Time{}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -21,18 +22,23 @@ import (
 // least is how many rows are to be written with agents, of those without.
 const least = 0.99
 
+// enough rounds tell how much other runs would differ.
+const enough = 5
+
 const (
 	// lease keeps the primary open while its agent is stopped.
 	lease = time.Minute
 	// after a change the writers have as long to find their speed, and the agents to agree.
 	after = 2 * time.Second
+	// calm is when agents that were stopped do again what they do all day.
+	calm = 7 * time.Second
 )
 
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
-	rounds := flag.Int("rounds", 5, "how often each is measured")
-	period := flag.Duration("for", 10*time.Second, "how long each time")
+	rounds := flag.Int("rounds", 20, "how often each is measured")
+	period := flag.Duration("for", 5*time.Second, "how long each time")
 	writers := flag.Int("writers", 16, "clients that write")
 	base := flag.String("base-address", "127.0.66.0", "of the sandbox")
 	binary := flag.String("ha", "", "path of ha; built if empty")
@@ -74,8 +80,9 @@ func run(ctx context.Context) error {
 	ratio := stage.Compare(with, without)
 	fmt.Printf("%d writers: %.0f rows/s with agents, %.0f without (medians); ratio %s\n", *writers, stage.Median(with), stage.Median(without), ratio)
 	// Rows a second vary by more than is looked for; this does not.
-	fmt.Printf("the primary's agent takes %.1f %% of a core meanwhile\n", stage.Median(m.taken))
-	if ratio.High < least {
+	taken := stage.Median(m.taken)
+	fmt.Printf("all agents together take %.1f %% of a core meanwhile, %.1f %% of this machine\n", taken, taken/float64(runtime.NumCPU()))
+	if *rounds >= enough && ratio.High < least {
 		return fmt.Errorf("the agents cost too much: with them %s times as many rows, and at least %.2f is promised", ratio, least)
 	}
 	return nil
@@ -86,7 +93,9 @@ type meter struct {
 	*stage.Stage
 	primary string
 	load    *load.Load
-	taken   []float64 // by the primary's agent in each of its turns, in percent of a core
+	taken   []float64 // by all agents in each of their turns, in percent of a core
+
+	continued time.Time // when they last were
 }
 
 func begin(ctx context.Context, st *stage.Stage, writers int) (*meter, error) {
@@ -115,7 +124,11 @@ func (m *meter) rate(ctx context.Context, agents bool, period time.Duration) (fl
 	if err := m.ready(ctx); err != nil {
 		return 0, err
 	}
+	if err := wait.For(ctx, time.Until(m.continued.Add(calm-after))); err != nil {
+		return 0, err
+	}
 	if !agents {
+		defer func() { m.continued = time.Now() }()
 		m.signal(syscall.SIGSTOP)
 		defer m.signal(syscall.SIGCONT)
 	}
@@ -130,7 +143,11 @@ func (m *meter) rate(ctx context.Context, agents bool, period time.Duration) (fl
 		return 0, err
 	}
 	if agents {
-		m.taken = append(m.taken, shares[m.primary].CPU)
+		all := 0.0
+		for _, share := range shares {
+			all += share.CPU
+		}
+		m.taken = append(m.taken, all)
 	}
 	rows := m.load.Count() - before
 	if rows == 0 {

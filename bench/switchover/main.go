@@ -55,8 +55,7 @@ func run(ctx context.Context) error {
 	if err := st.AcksBy(ctx, raftfsm.AcksBy(*by)); err != nil {
 		return err
 	}
-	ha := byAgents(st)
-	ha.explained = *explained
+	ha := byAgents(st, *explained)
 	if err := ha.prepare(ctx); err != nil {
 		return err
 	}
@@ -122,8 +121,8 @@ type verdict struct{ error }
 // is not as promised.
 func compare(ctx context.Context, ha, script *side, writers, rounds, bareRounds int, pace time.Duration) error {
 	var plain, idle, bare waits
-	// A primary that cannot keep up with its commits is not switched over.
-	pace = max(pace, time.Duration(writers-8)*2*time.Millisecond)
+	// Many write 200 rows a second together: with more the appliers of both clusters fall behind for good.
+	pace = max(pace, time.Duration(writers-8)*5*time.Millisecond)
 	if err := ha.begin(ctx, writers, pace); err != nil {
 		return err
 	}

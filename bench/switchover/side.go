@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -28,15 +29,13 @@ type side struct {
 	// switchOver hands its role to another server.
 	switchOver func(ctx context.Context, primary string) error
 	// explain prints what happened in a round that took too long.
-	explain func(from, to time.Time)
-	// explained is the longest gap of a round that did not.
-	explained time.Duration
+	explain func(from, to time.Time, gap time.Duration)
 	// note adds the steps of the last switchover.
 	note func(context.Context, *stage.Timeline) error
 }
 
-// byAgents is a sandbox.
-func byAgents(st *stage.Stage) *side {
+// byAgents is a sandbox. A longer gap than explained is too long.
+func byAgents(st *stage.Stage, explained time.Duration) *side {
 	return &side{servers: st.Servers,
 		exec: func(ctx context.Context, statement string) error {
 			for _, n := range st.Nodes {
@@ -58,8 +57,12 @@ func byAgents(st *stage.Stage) *side {
 			return st.Primary(ctx)
 		},
 		switchOver: func(ctx context.Context, _ string) error { return ask(ctx, st) },
-		explain:    func(from, to time.Time) { st.Explain(from, from, to) },
-		note:       func(ctx context.Context, t *stage.Timeline) error { return t.Note(ctx, st) },
+		explain: func(from, to time.Time, gap time.Duration) {
+			if gap > explained {
+				st.Explain(from, from, to)
+			}
+		},
+		note: func(ctx context.Context, t *stage.Timeline) error { return t.Note(ctx, st) },
 	}
 }
 
@@ -80,7 +83,7 @@ func byScript(c *bare.Cluster) *side {
 			primary, err = c.SwitchOver(ctx, primary)
 			return err
 		},
-		explain: func(time.Time, time.Time) {},
+		explain: func(time.Time, time.Time, time.Duration) {},
 		note:    func(context.Context, *stage.Timeline) error { return nil },
 	}
 }
@@ -174,7 +177,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	if errors.Is(err, errGivenUp) {
 		w.givenUp++
 		fmt.Println(err)
-		b.explain(at, time.Now())
+		b.explain(at, time.Now(), math.MaxInt64)
 		return nil
 	}
 	if err != nil {
@@ -192,9 +195,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	gap, worst := load.Gap(acks, at, to), load.WorstWriter(acks, at, to)
 	w.gaps, w.worst = append(w.gaps, gap), append(w.worst, worst)
 	w.usual = append(w.usual, load.WorstWriter(acks, quiet, at))
-	if gap > b.explained {
-		b.explain(at, to)
-	}
+	b.explain(at, to, gap)
 	fmt.Printf("%s to %s: gap %d ms, unluckiest writer %d ms\n", old, first.Server, gap.Milliseconds(), worst.Milliseconds())
 	return b.note(ctx, &w.steps)
 }
