@@ -83,8 +83,8 @@ bench-shutdown: deps ## how long clients wait when somebody shuts the primary's 
 bench-switchover: deps ## how long clients wait when the primary is switched over, beside a script
 	go run ./bench/switchover
 
-bench-vip: deps ## how long clients of the virtual IP wait, from hosts of their own (root)
-	go run ./bench/outage
+bench-vip: deps ## how long clients of the virtual IP wait, from hosts of their own; EVENT=killed, switchover or power: at that one only (root)
+	go run ./bench/outage -only '$(EVENT)'
 
 e2e: deps-tests ## the whole product on real servers, killed and misused (40 minutes); make test plays a sixth, another one each day
 	go test ./lab/e2e -count=1 -v -timeout 2h

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -69,7 +70,12 @@ func main() {
 
 func run(ctx context.Context) error {
 	rounds := flag.Int("rounds", 20, "how often each happens")
+	only := flag.String("only", "", "only what has this in its name: killed, switchover or power")
 	flag.Parse()
+	events = slices.DeleteFunc(events, func(e event) bool { return !strings.Contains(e.name, *only) })
+	if len(events) == 0 {
+		return fmt.Errorf("-only %q: want killed, switchover or power", *only)
+	}
 	if m := lab.Missing(); m != "" {
 		return fmt.Errorf("no lab can be made here: %s", m)
 	}
