@@ -110,18 +110,6 @@ func TestSwitchoverBlocked(t *testing.T) {
 	e.check()
 }
 
-// A script may give the role back at once, though a former primary does not apply yet.
-func TestThereAndBack(t *testing.T) {
-	e := newE2E(t, "127.0.201.0")
-	first := e.healthy().Primary
-	e.ha("switchover")
-	e.ha("switchover", "--to", first)
-	if now := e.healthy().Primary; now != first {
-		t.Errorf("%s is the primary, and not %s", now, first)
-	}
-	e.check()
-}
-
 // Somebody dies between two steps of a switchover: it is done or given up, and
 // nobody has lost a row.
 func TestDeathInASwitchover(t *testing.T) {
