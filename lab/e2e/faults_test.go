@@ -407,6 +407,7 @@ func TestAckersFrozen(t *testing.T) {
 				thaw = append(thaw, e.frozen(n.Name, "mysqld"))
 			}
 		}
+		stand := time.Now()
 		said, saidAfter := "", time.Duration(0)
 		for time.Since(at) < 10*time.Second {
 			now := e.status()
@@ -417,7 +418,7 @@ func TestAckersFrozen(t *testing.T) {
 		}
 		during := 0
 		for _, a := range e.load.Acks() {
-			if a.At.After(at.Add(100*time.Millisecond)) && a.At.Before(at.Add(10*time.Second)) {
+			if a.Sent.After(stand) && a.At.Before(at.Add(10*time.Second)) {
 				during++
 			}
 		}
