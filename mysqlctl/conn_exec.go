@@ -16,6 +16,24 @@ const (
 	upkeepTime  = 100 * time.Millisecond
 )
 
+// patience is the grace of those who are [Patient]. A statement that writes to a busy disk does not heed
+// a KILL: to start an applier takes most of a second then.
+const patience = 5 * time.Second
+
+type patient struct{}
+
+// Patient has the methods that change something wait for longer than [KillGrace] until a statement that
+// was KILLed is gone. It is for those who keep nobody waiting: a server is killed for [ErrAbandoned].
+func Patient(ctx context.Context) context.Context { return context.WithValue(ctx, patient{}, true) }
+
+// Grace is how long after the end of ctx such a method may return.
+func Grace(ctx context.Context) time.Duration {
+	if ctx.Value(patient{}) != nil {
+		return patience
+	}
+	return KillGrace
+}
+
 // exec runs a statement whose late effect would do harm. It returns when the
 // statement has: or, past the deadline of ctx, when the statement was KILLed and
 // its session is gone from the server. If that cannot be seen: ErrAbandoned.
@@ -28,7 +46,7 @@ func (s *Server) exec(ctx context.Context, query string, args ...any) error {
 	if err != nil {
 		return err
 	}
-	keep, err := s.execOn(ctx, c, KillGrace, query, args...)
+	keep, err := s.execOn(ctx, c, Grace(ctx), query, args...)
 	p.put(c, keep)
 	return err
 }

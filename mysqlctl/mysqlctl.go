@@ -4,7 +4,7 @@
 // Three rules hold for every method:
 //
 //   - A method that only reads returns at its deadline, also on a frozen server.
-//     A method that changes something returns at most [KillGrace] after it, for
+//     A method that changes something returns at most its [Grace] after it, for
 //     it does not leave its statement behind: go-sql-driver's cancel closes the
 //     client's end only, and an abandoned SET takes effect seconds later. So the
 //     statement is KILLed by connection id over a connection that is already
@@ -98,7 +98,7 @@ var (
 )
 
 // KillGrace is how long after its deadline a changing method may return: the time
-// to KILL its statement and to see it gone.
+// to KILL its statement and to see it gone. See also [Patient].
 const KillGrace = 300 * time.Millisecond
 
 // Account is a MySQL account and its password.

@@ -111,6 +111,9 @@ func (n *Node) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 	if mayStart[o.Op] {
 		limit += n.cfg.StartTimeout
 	}
+	if o.Op != raftfsm.OpSeal && o.Op != raftfsm.OpPromote { // these close and open the server
+		ctx = mysqlctl.Patient(ctx)
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	stopRun := context.AfterFunc(run, cancel)
@@ -128,14 +131,21 @@ func (n *Node) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 		err = n.carryOut(ctx, o, a)
 	}
 	n.cfg.Step("done " + string(o.Op))
-	if errors.Is(err, mysqlctl.ErrAbandoned) {
-		// It may take effect at any time: the next order must not meet it.
-		err = errors.Join(err, n.kill(context.WithoutCancel(ctx)))
-	}
+	err = n.endAbandoned(ctx, err)
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
 		return coded.Refused(raftfsm.CodeStaleToken, "%w: %w", errSuperseded, err)
 	}
 	return err
+}
+
+// endAbandoned kills mysqld if err says that a statement of ours cannot be ended otherwise. That may take
+// effect at any time: the next order must not meet it.
+func (n *Node) endAbandoned(ctx context.Context, err error) error {
+	if !errors.Is(err, mysqlctl.ErrAbandoned) {
+		return err
+	}
+	n.log.Warn("a statement does not end: killing mysqld", "why", err)
+	return errors.Join(err, n.kill(context.WithoutCancel(ctx)))
 }
 
 // admit stores the token, ends what an older order does, and waits until that is
@@ -165,7 +175,7 @@ func (n *Node) admit(ctx context.Context, o raftfsm.Order) (context.Context, fun
 		stop()
 		cancel(nil)
 	}
-	if err := n.takeTurn(ctx, o.Op == raftfsm.OpSeal && verdict == Fresh); err != nil {
+	if err := n.takeTurn(ctx, o.Op == raftfsm.OpSeal && !o.Gentle && verdict == Fresh); err != nil {
 		done()
 		return nil, nil, err
 	}
@@ -177,7 +187,8 @@ func (n *Node) admit(ctx context.Context, o raftfsm.Order) (context.Context, fun
 
 // takeTurn waits until no order is being carried out. The one before has been
 // told to end and does so within mysqlctl's grace; should it not, a new seal must
-// not wait for it: SIGKILL ends whatever it waits for.
+// not wait for it: SIGKILL ends whatever it waits for. That of a switchover does wait:
+// the primary serves meanwhile.
 func (n *Node) takeTurn(ctx context.Context, urgent bool) error {
 	var late <-chan time.Time
 	if urgent && n.md != nil {
@@ -283,7 +294,7 @@ func (n *Node) tidyUp(ctx context.Context) error {
 	}
 	newest := n.exec.ctx
 	n.exec.mu.Unlock()
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(mysqlctl.Patient(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(newest, func() { cancel(errSuperseded) })()
 	limited, stop := context.WithTimeout(ctx, limits[raftfsm.OpFollow])
@@ -299,9 +310,7 @@ func (n *Node) tidyUp(ctx context.Context) error {
 		defer stop()
 		err = n.md.FlushBinlog(flushing)
 	}
-	if errors.Is(err, mysqlctl.ErrAbandoned) {
-		err = errors.Join(err, n.kill(context.WithoutCancel(ctx)))
-	}
+	err = n.endAbandoned(ctx, err)
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
 		return errSuperseded
 	}

@@ -108,6 +108,36 @@ func TestAbandonedStatementKills(t *testing.T) {
 	})
 }
 
+// A statement that writes to a busy disk heeds no KILL. That a coordinator hangs up costs no server its life.
+func TestSlowStatementKillsNot(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.md.set(func(f *fakeMysqld) { f.hang["Follow"], f.deaf = true, 2*time.Second })
+		ctx, cancel := context.WithTimeout(b.t.Context(), time.Second)
+		defer cancel()
+		a := b.n.Execute(ctx, raftfsm.Order{Token: tok(1, 10, 1), To: "n1", Op: raftfsm.OpFollow, Source: source("n2")})
+		if a.OK || b.md.did("Kill") || !b.md.did("Follow-ended") {
+			t.Errorf("%+v, %s", a, b.md.effects())
+		}
+	})
+}
+
+// A seal waits for such a statement for a moment only; that of a switchover kills nobody.
+func TestSealBehindASlowStatement(t *testing.T) {
+	for _, gentle := range []bool{false, true} {
+		inBubble(t, func(b *bench) {
+			b.up()
+			b.md.set(func(f *fakeMysqld) { f.hang["Follow"], f.deaf = true, 3*sealTimeout })
+			go b.order(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2")})
+			synctest.Wait()
+			b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: gentle})
+			if b.md.did("Kill") == gentle {
+				t.Errorf("gentle %v: %s", gentle, b.md.effects())
+			}
+		})
+	}
+}
+
 // Clients that hold up a candidate's applier are ended; where it does not take long
 // nobody is.
 func TestPrepareEndsBlockers(t *testing.T) {

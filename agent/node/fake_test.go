@@ -43,6 +43,7 @@ type fakeMysqld struct {
 	events   int   // scheduled ones that are off
 	yes, no  int64 // commits acknowledged, and let go without
 	frozen   bool
+	deaf     time.Duration // for how long a statement that hangs heeds no KILL
 	dumping  bool
 	channel  string // host of the source; "" none
 	io, ack  bool
@@ -139,7 +140,7 @@ func (f *fakeMysqld) changes(ctx context.Context, name string, effect func() err
 	}
 	f.mu.Lock()
 	alive, frozen, hang, err := f.alive, f.frozen, f.hang[name] || name == "Fence" && f.waiting > 0, f.fail[name]
-	exit := f.exit
+	exit, deaf := f.exit, f.deaf
 	f.mu.Unlock()
 	switch {
 	case !alive:
@@ -149,9 +150,12 @@ func (f *fakeMysqld) changes(ctx context.Context, name string, effect func() err
 	case hang, frozen:
 		select {
 		case <-ctx.Done():
-			time.Sleep(killGrace)
+			select {
+			case <-time.After(max(killGrace, min(deaf, mysqlctl.Grace(ctx)))):
+			case <-exit:
+			}
 			f.set(func(f *fakeMysqld) { f.log = append(f.log, name+"-ended") })
-			if frozen {
+			if frozen || deaf > mysqlctl.Grace(ctx) {
 				return fmt.Errorf("%w: %w", mysqlctl.ErrAbandoned, ctx.Err())
 			}
 			return ctx.Err()

@@ -141,7 +141,7 @@ func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 		return coded.Refused(raftfsm.CodeFailed, "mysqld is not running")
 	}
 	// All at once: clients wait.
-	group, all := errgroup.WithContext(ctx)
+	group, all := errgroup.WithContext(mysqlctl.Patient(ctx))
 	group.Go(func() error {
 		if err := n.requestGrant(all, o.Token.Epoch); err != nil {
 			return err

@@ -316,10 +316,10 @@ func (n *Node) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, fun
 				err = by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
 			}
 		}
-		if errors.Is(err, mysqlctl.ErrAbandoned) && by == n.md {
+		if by == n.md {
 			// A frozen donor holds it, and every later copy. It serves nobody: it is
 			// under a lease.
-			err = errors.Join(err, n.kill(context.WithoutCancel(ctx)))
+			err = n.endAbandoned(ctx, err)
 		}
 		if ctx.Err() != nil && err != nil {
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
