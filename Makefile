@@ -91,7 +91,7 @@ e2e: deps-tests ## the whole product on real servers, killed and misused (40 min
 
 ROUNDS ?= 10
 faults: deps ## every fault that one host can show and a death between any two steps, ROUNDS (10) times; WITNESS=1 and AGENTS=1 as for lab-all
-	HA_FAULTS=all HA_LAYOUT=$(if $(WITNESS),witness)$(if $(AGENTS),agents) go test ./lab/e2e -count=$(ROUNDS) -v -timeout 8h -run '^Test(Faults|Death|PrimaryKilled|AgentsKilled|AllKilled|AllDie|TwoDeaths|OldPrimary|Ackers|HostStopped|SwitchoverBlocked|Witness)'
+	HA_FAULTS=all HA_LAYOUT=$(if $(WITNESS),witness)$(if $(AGENTS),agents) go test ./lab/e2e -count=$(ROUNDS) -v -timeout 8h -run '^Test(Faults|Death|PrimaryKilled|AgentsKilled|AllKilled|AllDie|TwoDeaths|OldPrimary|Ackers|HostStopped|SwitchoverBlocked|ThereAndBack|Witness)'
 
 takeover: deps ## docs/TAKEOVER.md carried out with DATA (300) MB on three servers, under load
 	go test ./lab/takeover -count=1 -v -args -data=$(or $(DATA),300)

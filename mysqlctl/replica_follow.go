@@ -111,18 +111,43 @@ func (s *Server) KeepDelay(ctx context.Context) error {
 	return errors.Join(s.delay(ctx, &st), s.startApplier(ctx))
 }
 
-// clientsLeave is how long the clients of a server that was the primary a moment
-// ago have to find the next one.
-const clientsLeave = 500 * time.Millisecond
+const (
+	// ackersLeave is how long a source may list an acker that has gone.
+	ackersLeave = 1500 * time.Millisecond
+	ackersPoll  = 50 * time.Millisecond
+	// listensOn is how long it listens for acknowledgements after that.
+	listensOn = 1050 * time.Millisecond
+)
 
-// startApplying starts the applier, which must not wait for acks. To switch the
-// source side of a former primary off takes a second while replicas are attached,
-// and until a second after: whoever logs in or reads a global variable waits for as
-// long. So it comes when the receiver acknowledges and the clients have gone.
+// awaitUnheard waits until a former primary listens for no acknowledgement any more, unless an acker stays.
+func (s *Server) awaitUnheard(ctx context.Context) error {
+	for end := time.Now().Add(ackersLeave); time.Now().Before(end); {
+		st, err := s.Status(ctx)
+		if err != nil {
+			return err
+		}
+		if !st.hasAckers() {
+			sleep(ctx, listensOn)
+			break
+		}
+		sleep(ctx, ackersPoll)
+	}
+	return ctx.Err()
+}
+
+func (st *Status) hasAckers() bool {
+	return slices.ContainsFunc(st.DumpThreads, func(d DumpThread) bool { return d.SemiSync })
+}
+
+// startApplying starts the applier, which must not wait for acks. To switch the source side of a former
+// primary off takes up to a second while it listens for them, and whoever logs in or reads a global
+// variable would wait for as long: clients that look for the next primary do.
 func (s *Server) startApplying(ctx context.Context, st Status) error {
 	if st.Source.Enabled {
-		if len(st.DumpThreads) > 0 && !sleep(ctx, clientsLeave) {
-			return ctx.Err()
+		if st.hasAckers() {
+			if err := s.awaitUnheard(ctx); err != nil {
+				return err
+			}
 		}
 		if err := s.ConfigureSource(ctx, 0); err != nil {
 			return err

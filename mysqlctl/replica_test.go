@@ -580,3 +580,21 @@ func TestRelayLogsAreShort(t *testing.T) {
 	r.Exec("START REPLICA SQL_THREAD")
 	sameRows(t, p, r)
 }
+
+// Whoever logs in waits for the statement that switches the source side off.
+func TestFormerPrimaryHoldsUpNoLogin(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	a, b := mysqltest.Primary(t, 1, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	must(t, a.Insert(ctx, "on the old one"))
+	mysqltest.CaughtUp(t, a, b)
+	must(t, a.Fence(ctx))
+	_, err := b.SealReplica(ctx)
+	must(t, err)
+	must(t, a.Follow(ctx, b.Source(), true))
+	ms := a.Value(`SELECT MAX(MAX_TIMER_WAIT) DIV 1000000000 FROM performance_schema.events_statements_summary_by_digest
+ WHERE DIGEST_TEXT LIKE 'SET GLOBAL _rpl_semi_sync_source_enabled%OFF%' OR DIGEST_TEXT LIKE 'SET GLOBAL _rpl_semi_sync_master_enabled%OFF%'`)
+	if took, err := time.ParseDuration(ms + "ms"); err != nil || took > 250*time.Millisecond {
+		t.Errorf("it took %q ms", ms)
+	}
+}

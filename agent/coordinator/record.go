@@ -15,8 +15,9 @@ import (
 
 const (
 	// momentTries and momentPause are how often and how soon is looked again at
-	// what may be over in a moment.
-	momentTries = 30
+	// what may be over in a moment: longer than a former primary takes to apply,
+	// and shorter than a client waits for its answer.
+	momentTries = 42
 	momentPause = 100 * time.Millisecond
 	// reignBegins is how long the others may need to follow a new primary.
 	reignBegins = 5 * time.Second

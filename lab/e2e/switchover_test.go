@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -106,6 +107,23 @@ func TestSwitchoverBlocked(t *testing.T) {
 		}
 		c.Close()
 		<-hung
+	}
+	e.check()
+}
+
+// A script may give the role back at once, though a former primary does not apply yet.
+func TestThereAndBack(t *testing.T) {
+	e := newE2E(t, "127.0.201.0")
+	first := e.healthy().Primary
+	e.ha("switchover")
+	e.ha("switchover", "--to", first)
+	if now := e.healthy().Primary; now != first {
+		t.Errorf("%s is the primary, and not %s", now, first)
+	}
+	for _, n := range e.Nodes { // coordination was handed over twice or more, while orders were carried out
+		if log, err := os.ReadFile(e.AgentLog(n.Name)); err != nil || bytes.Contains(log, []byte("killing mysqld")) {
+			t.Errorf("the agent of %s has killed its mysqld (%v)", n.Name, err)
+		}
 	}
 	e.check()
 }
