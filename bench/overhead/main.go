@@ -22,7 +22,7 @@ import (
 // least is how many rows are to be written with agents, of those without.
 const least = 0.99
 
-// enough rounds tell how much other runs would differ.
+// enough rounds tell how much other runs would differ: fewer are refused.
 const enough = 5
 
 const (
@@ -43,8 +43,8 @@ func run(ctx context.Context) error {
 	base := flag.String("base-address", "127.0.66.0", "of the sandbox")
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	flag.Parse()
-	if *rounds < 1 || *writers < 1 || *writers > 90 || *period < time.Second || *period > lease/2 {
-		return fmt.Errorf("want -rounds 1 or more, -writers 1 to 90, -for 1s to %s", lease/2)
+	if *rounds < enough || *writers < 1 || *writers > 90 || *period < time.Second || *period > lease/2 {
+		return fmt.Errorf("want -rounds %d or more, -writers 1 to 90, -for 1s to %s", enough, lease/2)
 	}
 	st, err := stage.Up(ctx, *binary, *base)
 	if err != nil {
@@ -82,7 +82,7 @@ func run(ctx context.Context) error {
 	// Rows a second vary by more than is looked for; this does not.
 	taken := stage.Median(m.taken)
 	fmt.Printf("all agents together take %.1f %% of a core meanwhile, %.1f %% of this machine\n", taken, taken/float64(runtime.NumCPU()))
-	if *rounds >= enough && ratio.High < least {
+	if ratio.High < least {
 		return fmt.Errorf("the agents cost too much: with them %s times as many rows, and at least %.2f is promised", ratio, least)
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -28,14 +27,15 @@ type side struct {
 	well func(ctx context.Context) (primary string, err error)
 	// switchOver hands its role to another server.
 	switchOver func(ctx context.Context, primary string) error
-	// explain prints what happened in a round that took too long.
-	explain func(from, to time.Time, gap time.Duration)
+	// explain prints what happened in a round that was given up, or had a longer gap than tooLong.
+	explain func(from, to time.Time)
+	tooLong time.Duration
 	// note adds the steps of the last switchover.
 	note func(context.Context, *stage.Timeline) error
 }
 
-// byAgents is a sandbox. A longer gap than explained is too long.
-func byAgents(st *stage.Stage, explained time.Duration) *side {
+// byAgents is a sandbox.
+func byAgents(st *stage.Stage, tooLong time.Duration) *side {
 	return &side{servers: st.Servers,
 		exec: func(ctx context.Context, statement string) error {
 			for _, n := range st.Nodes {
@@ -57,12 +57,9 @@ func byAgents(st *stage.Stage, explained time.Duration) *side {
 			return st.Primary(ctx)
 		},
 		switchOver: func(ctx context.Context, _ string) error { return ask(ctx, st) },
-		explain: func(from, to time.Time, gap time.Duration) {
-			if gap > explained {
-				st.Explain(from, from, to)
-			}
-		},
-		note: func(ctx context.Context, t *stage.Timeline) error { return t.Note(ctx, st) },
+		explain:    func(from, to time.Time) { st.Explain(from, from, to) },
+		tooLong:    tooLong,
+		note:       func(ctx context.Context, t *stage.Timeline) error { return t.Note(ctx, st) },
 	}
 }
 
@@ -83,7 +80,7 @@ func byScript(c *bare.Cluster) *side {
 			primary, err = c.SwitchOver(ctx, primary)
 			return err
 		},
-		explain: func(time.Time, time.Time, time.Duration) {},
+		explain: func(time.Time, time.Time) {},
 		note:    func(context.Context, *stage.Timeline) error { return nil },
 	}
 }
@@ -177,7 +174,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	if errors.Is(err, errGivenUp) {
 		w.givenUp++
 		fmt.Println(err)
-		b.explain(at, time.Now(), math.MaxInt64)
+		b.explain(at, time.Now())
 		return nil
 	}
 	if err != nil {
@@ -195,7 +192,9 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	gap, worst := load.Gap(acks, at, to), load.WorstWriter(acks, at, to)
 	w.gaps, w.worst = append(w.gaps, gap), append(w.worst, worst)
 	w.usual = append(w.usual, load.WorstWriter(acks, quiet, at))
-	b.explain(at, to, gap)
+	if gap > b.tooLong {
+		b.explain(at, to)
+	}
 	fmt.Printf("%s to %s: gap %d ms, unluckiest writer %d ms\n", old, first.Server, gap.Milliseconds(), worst.Milliseconds())
 	return b.note(ctx, &w.steps)
 }
