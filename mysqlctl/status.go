@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"ha/mysqlctl/gtid"
@@ -200,16 +199,6 @@ SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM per
 SELECT 'now' AS kind, @@global.gtid_purged AS purged, @@global.gtid_executed AS executed`
 }
 
-// heard is how often and how long ago something came from a source. NOW would be the beginning of the
-// statement, and from a busy source something has come since.
-func (d dialect) heard() string {
-	arrived := "LAST_HEARTBEAT_TIMESTAMP"
-	if d.hasQueueTimes() {
-		arrived = "GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP)"
-	}
-	return "COUNT_RECEIVED_HEARTBEATS AS beats, IF(" + arrived + " = 0, -1, TIMESTAMPDIFF(MICROSECOND, " + arrived + ", SYSDATE(6))) AS age"
-}
-
 // row is one row by column name; NULL is "".
 type row map[string]string
 
@@ -258,50 +247,6 @@ func (s *Server) readSets(ctx context.Context, query string) (map[string][]row, 
 // STATUS. Made once: it is used some hundred times a second.
 var modernWords = strings.NewReplacer("Master", "Source", "Slave", "Replica")
 
-// receiving remembers when the receiver last moved. performance_schema does not
-// say when the last piece of a long transaction came.
-type receiving struct {
-	mu     sync.Mutex
-	source string // the place without the heartbeats, as Status has last read it
-	place  string
-	since  time.Time
-}
-
-// again is heard at the place of the last Status.
-func (r *receiving) again(heard row) time.Duration {
-	r.mu.Lock()
-	place := r.source
-	r.mu.Unlock()
-	return r.heard(place, heard)
-}
-
-// heard is how long ago something came: the server says so in heard, or place or the number of
-// heartbeats changed before the eyes of this Server. Negative: never.
-func (r *receiving) heard(place string, heard row) time.Duration {
-	said := time.Duration(-1)
-	if us := number(heard["age"]); heard["age"] != "" && us >= 0 {
-		said = time.Duration(us) * time.Microsecond
-	}
-	if seen, ok := r.age(place + " " + heard["beats"]); ok && (said < 0 || seen < said) {
-		return seen
-	}
-	return said
-}
-
-// age returns how long ago place changed before the eyes of this Server.
-func (r *receiving) age(place string) (time.Duration, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.place != place {
-		first := r.place == ""
-		r.place, r.since = place, time.Now()
-		if first {
-			r.since = time.Time{}
-		}
-	}
-	return time.Since(r.since), !r.since.IsZero()
-}
-
 func (s *Server) replicaStatus(channels, receivers []row) *ReplicaStatus {
 	if len(channels) == 0 {
 		return nil
@@ -330,9 +275,6 @@ func (s *Server) replicaStatus(channels, receivers []row) *ReplicaStatus {
 		}
 	}
 	place := strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"]}, " ")
-	s.receiving.mu.Lock()
-	s.receiving.source = place
-	s.receiving.mu.Unlock()
 	r.HeartbeatAge = s.receiving.heard(place, heard)
 	return r
 }

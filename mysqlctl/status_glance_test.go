@@ -111,3 +111,32 @@ func TestHeardAfterTheLookBegan(t *testing.T) {
 		t.Errorf("it was heard %q µs ago", age)
 	}
 }
+
+// A source that stops under load has been silent since then, and not since the next whole look.
+func TestSilenceBeginsWithTheLastRow(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	must(t, p.Insert(ctx, "first"))
+	for range 20 { // until no heartbeat has come in between
+		beats := func() string {
+			return r.Value("SELECT COUNT_RECEIVED_HEARTBEATS FROM performance_schema.replication_connection_status")
+		}
+		before := beats()
+		r.MustStatus()
+		must(t, p.Insert(ctx, "last"))
+		p.Freeze()
+		const silent = 600 * time.Millisecond
+		time.Sleep(silent)
+		age := r.MustStatus().Replica.HeartbeatAge
+		quiet := beats() == before
+		p.Thaw()
+		if quiet {
+			if age < silent/2 {
+				t.Errorf("after %s the source is said to be silent for %s", silent, age)
+			}
+			return
+		}
+	}
+	t.Error("a heartbeat came each time")
+}
