@@ -60,7 +60,7 @@ var events = []event{
 		}
 		return nil
 	}},
-	{"host of the primary without power", 0, 2500 * time.Millisecond, 5 * time.Second, func(_ context.Context, h *lab.Host) error { return h.PowerOff() }},
+	{"host of the primary without power", 0, 800 * time.Millisecond, 5 * time.Second, func(_ context.Context, h *lab.Host) error { return h.PowerOff() }},
 }
 
 func main() {

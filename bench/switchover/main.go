@@ -36,7 +36,8 @@ func run(ctx context.Context) error {
 	rounds := flag.Int("rounds", 20, "how often the primary is switched over, of each kind; half as often with the second number of writers and those after it")
 	bareRounds := flag.Int("bare", 20, "how often the bare servers' primary is, at most; 0: not at all")
 	list := flag.String("writers", "8,200", "numbers of clients that write, one after the other")
-	pace := flag.Duration("pace", 2*time.Millisecond, "rest of a writer between two rows; it is longer where there are more than 8")
+	pace := flag.Duration("pace", 2*time.Millisecond, "rest of a writer between two rows")
+	rate := flag.Int("rate", 200, "about how many rows a second more than 8 writers write together; with too many the target falls behind")
 	base := flag.String("base-address", "127.0.62.0", "of the sandbox; the bare servers use the network after it")
 	binary := flag.String("ha", "", "path of ha; built if empty")
 	by := flag.String("acks-by", string(raftfsm.AcksByMysqld), "who acknowledges: mysqld, as beside the script, or agent")
@@ -45,6 +46,10 @@ func run(ctx context.Context) error {
 	writers, err := numbers(*list)
 	if err != nil {
 		return fmt.Errorf("-writers: %w", err)
+	}
+
+	if *rate < 1 {
+		return errors.New("-rate: want 1 or more")
 	}
 
 	st, err := stage.Up(ctx, *binary, *base)
@@ -82,7 +87,7 @@ func run(ctx context.Context) error {
 		if i > 0 {
 			*rounds, *bareRounds = (*rounds+1)/2, (*bareRounds+1)/2
 		}
-		err := compare(ctx, ha, script, n, *rounds, *bareRounds, *pace)
+		err := compare(ctx, ha, script, n, *rounds, *bareRounds, max(*pace, time.Duration(n-8)*time.Second/time.Duration(*rate)))
 		if _, late := errors.AsType[verdict](err); err != nil && !late {
 			return err
 		}
@@ -121,8 +126,6 @@ type verdict struct{ error }
 // is not as promised.
 func compare(ctx context.Context, ha, script *side, writers, rounds, bareRounds int, pace time.Duration) error {
 	var plain, idle, bare waits
-	// Many write 200 rows a second together: with more the appliers of both clusters fall behind for good.
-	pace = max(pace, time.Duration(writers-8)*5*time.Millisecond)
 	if err := ha.begin(ctx, writers, pace); err != nil {
 		return err
 	}
