@@ -85,9 +85,10 @@ func overInAMoment(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 	switch no.Code {
 	case raftfsm.CodeInProgress:
 		return s.Request == nil
-	case raftfsm.CodeSilent, raftfsm.CodeCannotClose, raftfsm.CodeNeeded:
+	case raftfsm.CodeCannotClose, raftfsm.CodeNeeded:
 		return v.Leading <= s.Policy.DeadAfter
-	case raftfsm.CodeNotFollowing, raftfsm.CodeBehind, raftfsm.CodeNoCandidate: // of a primary that has just taken over
+	case raftfsm.CodeNotFollowing, raftfsm.CodeBehind, raftfsm.CodeNoCandidate, // of a primary that has just taken over
+		raftfsm.CodeSilent: // the former one answers no look while its applier starts
 		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= reignBegins
 	case raftfsm.CodeNotSettled:
 		return s.Phase == raftfsm.PhasePromote
