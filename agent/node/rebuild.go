@@ -282,7 +282,7 @@ func (n *Node) tryRebuild(ctx context.Context, o raftfsm.Order) error {
 // start, or its data go first, or the copy has to be in its data directory: CLONE refuses
 // to write there, and looks at that of the server which copies only.
 func (n *Node) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
-	by, cleanUp := n.md, func() {}
+	by, own, cleanUp := n.md, true, func() {}
 	err := errors.New("its data go first")
 	if !o.InPlace {
 		err = n.upForCopy(ctx)
@@ -301,7 +301,7 @@ func (n *Node) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, fun
 		if scratchErr != nil {
 			return nil, nil, fmt.Errorf("start a throw-away server, which makes the copy as the data directory is a mount point: %w", scratchErr)
 		}
-		by, cleanUp = scratch, end
+		by, own, cleanUp = scratch, false, end
 	}
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
 	return func(ctx context.Context, dir string, _ xtra.Progress) error {
@@ -316,7 +316,7 @@ func (n *Node) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, fun
 				err = by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
 			}
 		}
-		if by == n.md {
+		if own {
 			// A frozen donor holds it, and every later copy. It serves nobody: it is
 			// under a lease.
 			err = n.endAbandoned(ctx, err)

@@ -174,6 +174,24 @@ func TestRebuildWaitsForItsAccount(t *testing.T) {
 	}
 }
 
+// A copy that a frozen donor holds is ended with the server that makes it. An agent's is a value that
+// cannot be compared.
+func TestAbandonedCopyKills(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.cfg.Mysqld = struct {
+			*fakeMysqld
+			_ func()
+		}{fakeMysqld: b.md}
+		b.oldData()
+		b.up()
+		b.md.set(func(f *fakeMysqld) { f.fail["Clone"] = mysqlctl.ErrAbandoned })
+		b.mustOrder(rebuild(1, 19))
+		if r := b.ended(19); r.Err == "" || !b.md.did("Kill") || b.data() != "old" {
+			t.Errorf("%+v, %s, data %q", r, b.md.effects(), b.data())
+		}
+	})
+}
+
 // A failed copy leaves the data as they were, and nothing beside them.
 func TestRebuildFails(t *testing.T) {
 	for name, change := range map[string]func(*fakeMysqld){
