@@ -228,6 +228,8 @@ func (s *Server) killApplier(ctx context.Context) error {
 	}
 	all := pos.All()
 	var ids []uint64
+	// STRAIGHT_JOIN makes the server scan the workers. If it looks one up by THREAD_ID while
+	// the applier stops, 8.0 and 8.4 read freed memory and crash.
 	err = s.read(ctx, func(rows *sql.Rows) error {
 		ids = nil
 		for rows.Next() {
@@ -243,7 +245,7 @@ func (s *Server) killApplier(ctx context.Context) error {
 		}
 		return nil
 	}, `SELECT w.APPLYING_TRANSACTION, t.PROCESSLIST_ID FROM performance_schema.replication_applier_status_by_worker w
- JOIN performance_schema.threads t ON t.THREAD_ID = w.THREAD_ID WHERE w.APPLYING_TRANSACTION <> ''
+ STRAIGHT_JOIN performance_schema.threads t ON t.THREAD_ID = w.THREAD_ID WHERE w.APPLYING_TRANSACTION <> ''
 UNION ALL SELECT 'coordinator', t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.NAME IN ('thread/sql/replica_sql', 'thread/sql/slave_sql')`)
 	if err != nil {
 		return err
