@@ -16,6 +16,7 @@ import (
 	"ha/agent/api"
 	"ha/agent/config"
 	"ha/agent/doctor"
+	"ha/agent/node"
 	"ha/agent/raftnode"
 	"ha/coded"
 	"ha/mysqlctl"
@@ -66,7 +67,7 @@ func Doctor(ctx context.Context, c *config.Config, file string, login string, fi
 		defer cancel()
 		own, err := askLocal[api.Diagnosis](actx, c, http.MethodPost, api.PathDoctor, api.AskDoctor{Fix: fix})
 		if err == nil {
-			return api.Diagnosis{Findings: append(d.Findings, own.Findings...), Skipped: own.Skipped}, nil
+			return api.Diagnosis{Findings: append(d.Findings, own.Findings...), Advice: own.Advice, Skipped: own.Skipped}, nil
 		}
 		d.Skipped = append(d.Skipped, "what the agent knows: "+err.Error()) // an older one does not know the question
 	}
@@ -89,13 +90,19 @@ func (a *Agent) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diagnosis,
 		return api.Diagnosis{}, coded.Usage("%s is a witness: it has no mysqld", a.cfg.Name)
 	}
 	h := hostOf(&a.cfg, "")
-	h.Mysqld = a.mysqldConfig(a.fsm.State().AgentPassword)
+	s := a.fsm.State()
+	h.Mysqld = a.mysqldConfig(s.AgentPassword)
 	found, err := h.Ask(ctx, ask.Fix)
 	d := api.Diagnosis{Findings: found}
 	if err != nil {
 		d.Skipped = append(d.Skipped, err.Error())
 	}
 	asked := err == nil
+	if t := a.trust.Load(); t != nil {
+		if server, ok := node.As[*mysqlctl.Server](t.md); ok {
+			d.Advice = doctor.Advise(&s, server.SyncTime())
+		}
+	}
 	st, err := a.Status(ctx)
 	if err != nil {
 		d.Skipped = append(d.Skipped, "the cluster's status: "+err.Error())

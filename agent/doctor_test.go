@@ -4,10 +4,12 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/big"
 	"net"
 	"os"
@@ -19,6 +21,8 @@ import (
 	"testing"
 	"time"
 
+	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/go-mysql-org/go-mysql/replication"
 	"golang.org/x/sys/unix"
 
 	"ha/agent/api"
@@ -179,6 +183,10 @@ var faults = []fault{
 	statements("HA-NO-CLONE", "UNINSTALL PLUGIN clone", "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"),
 	statements("HA-NO-SEMISYNC", "UNINSTALL PLUGIN rpl_semi_sync_replica", "INSTALL PLUGIN rpl_semi_sync_replica SONAME 'semisync_replica.so'"),
 	{"HA-PLAIN-LOGIN", plainLogin},
+	statements("", "SET GLOBAL binlog_transaction_compression = ON", "SET GLOBAL binlog_transaction_compression = OFF"),
+	statements("HA-COMPRESSED", "SET GLOBAL binlog_transaction_compression = ON, GLOBAL replica_max_allowed_packet = 16777216",
+		"SET GLOBAL binlog_transaction_compression = OFF, GLOBAL replica_max_allowed_packet = DEFAULT"),
+	{"HA-COMPRESSED", foreignReader},
 	{"HA-OTHER-MANAGER", func(p *patient) func() {
 		_, port, _ := net.SplitHostPort(unusedAddress(p.t)) // it takes the address of an interface only
 		p.node.Exec("INSTALL PLUGIN group_replication SONAME 'group_replication.so'", "SET GLOBAL group_replication_group_name = 'aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa'",
@@ -369,6 +377,19 @@ func plainLogin(p *patient) func() {
 		return p.node.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE CONNECTION_TYPE = 'TCP/IP' AND PROCESSLIST_USER = ?", mysqltest.AppUser) == "1"
 	})
 	return func() { p.must(in.Close()); p.must(second.Wait()) }
+}
+
+// foreignReader reads a compressed binary log with an account that is not a member's.
+func foreignReader(p *patient) func() {
+	const dumps = "FROM performance_schema.threads WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'"
+	c := p.node.Config
+	p.node.Exec("SET GLOBAL binlog_transaction_compression = ON")
+	reader := replication.NewBinlogSyncer(replication.BinlogSyncerConfig{ServerID: 4242, Host: c.Host, Port: uint16(c.Port), DisableRetrySync: true,
+		User: mysqltest.ReplUser, Password: mysqltest.ReplPassword, TLSConfig: &tls.Config{InsecureSkipVerify: true}, Logger: slog.New(slog.DiscardHandler)})
+	_, err := reader.StartSync(gomysql.Position{Pos: 4})
+	p.must(err)
+	mysqltest.Eventually(p.t, 10*time.Second, "a dump thread", func() bool { return p.node.Value("SELECT COUNT(*) "+dumps) == "1" })
+	return func() { reader.Close(); p.node.Exec("SET GLOBAL binlog_transaction_compression = OFF") }
 }
 
 // oldCertificate gives mysqld one that ends tomorrow.

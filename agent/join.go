@@ -116,8 +116,6 @@ func (a *Agent) found(ctx context.Context) error {
 		}
 	}
 	policy := raftfsm.DefaultPolicy()
-	// Who reads the change stream of data that were there before may not know compressed ones.
-	policy.CompressLog = !a.cfg.Found && a.outside == nil && !restored(a.cfg.MySQL.DataDir) && len(foreignSchemas(a.cfg.MySQL.DataDir)) == 0
 	m := a.member()
 	c := raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: random(8), Policy: &policy, AgentPassword: random(16), Member: &m, Outside: a.outside, Level: raftfsm.LevelToday, At: time.Now().UnixMilli()}
 	if _, _, err := a.raft.Apply(ctx, c.Encode()); err != nil {

@@ -103,6 +103,9 @@ func writeFindings(c *cli.Context, d api.Diagnosis, good string) {
 			fmt.Fprintf(w, "    next: %s\n", f.Do)
 		}
 	}
+	for _, f := range d.Advice {
+		fmt.Fprintf(w, "advice: %s %s\n    next: %s\n", f.Code, f.Text, f.Do)
+	}
 	for _, what := range d.Skipped {
 		fmt.Fprintf(w, "not looked at: %s\n", what)
 	}

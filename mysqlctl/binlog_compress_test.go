@@ -30,7 +30,12 @@ func TestCompressLog(t *testing.T) {
 			t.Errorf("after %t it is %s", c.on, got)
 		}
 	}
-	free.Exec("SET GLOBAL binlog_transaction_compression = OFF")
+	free.Exec("SET GLOBAL replica_max_allowed_packet = 16777216")
+	must(t, free.CompressLog(ctx, true))
+	if got := is(free); got == "ON" {
+		t.Error("compression is on although a large transaction would exceed the replicas' packet limit")
+	}
+	free.Exec("SET GLOBAL replica_max_allowed_packet = DEFAULT", "SET GLOBAL binlog_transaction_compression = OFF")
 	must(t, free.CompressLog(ctx, true))
 	if got := is(free); got == "ON" {
 		t.Error("what a person has set by hand is changed")

@@ -93,7 +93,7 @@ func (s *Server) Hazards(ctx context.Context) ([]Problem, error) {
 		}
 	}
 	for _, look := range []func(context.Context, dialect) ([]Problem, error){
-		s.nativeAccounts, s.oldPlugins, s.missingPrivileges, s.sharedID, s.certificate, s.connections,
+		s.nativeAccounts, s.oldPlugins, s.missingPrivileges, s.sharedID, s.certificate, s.connections, s.compressionHazards,
 	} {
 		more, err := look(ctx, d)
 		found, errs = append(found, more...), append(errs, err)

@@ -105,8 +105,6 @@ func DefaultPolicy() Policy {
 		RebuildDiverged: true,
 		RebuildBroken:   10 * time.Minute,
 		MaxRebuilds:     2,
-		CompressLog:     true,
-		AcksBy:          AcksByAuto,
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// slowFrom is how long a sync takes where an agent that acknowledges makes writes twice as fast.
-	slowFrom = 800 * time.Microsecond
+	// SlowSync is the sync time from which acknowledgement by the agent makes writes twice as fast.
+	SlowSync = 800 * time.Microsecond
 	// quickBelow is where it makes little difference.
 	quickBelow = 400 * time.Microsecond
 	// slowLasts is how long a decision lasts at least: for a moment after each change nobody acknowledges
@@ -27,7 +27,7 @@ type Slow struct {
 func (s *Slow) Look(now time.Time, sync time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slow := sync >= slowFrom || s.is && sync >= quickBelow; sync > 0 && slow != s.is && now.Sub(s.at) >= slowLasts {
+	if slow := sync >= SlowSync || s.is && sync >= quickBelow; sync > 0 && slow != s.is && now.Sub(s.at) >= slowLasts {
 		s.is, s.at = slow, now
 	}
 	return s.is

@@ -8,6 +8,8 @@ type AskDoctor struct {
 // Diagnosis is what a host has that hurts, or will.
 type Diagnosis struct {
 	Findings []Finding `json:"findings"`
+	// Advice is what could be improved. It does not count for the exit code.
+	Advice []Finding `json:"advice,omitempty"`
 	// Skipped is what could not be looked at, and why.
 	Skipped []string `json:"skipped,omitempty"`
 }

@@ -193,6 +193,8 @@ var Groups = []Group{
 		{"HA-PRIVILEGES", "The agent's account lacks privileges.", "`ha mysqld restart NODE`: each start gives it what it needs."},
 		{"HA-SERVER-ID", "Two servers have the same `server_id`.", "Set another `mysql.server_id` in the configuration of one, restart its agent, then `ha mysqld restart` it. A node whose data are new starts by itself once its my.cnf has another one, or none."},
 		{"HA-CERTIFICATE", "mysqld's certificate ends soon.", "Replace the files that `ssl_cert` and `ssl_key` name, then run `ALTER INSTANCE RELOAD TLS`."},
+		{"HA-COMPRESSED", "The binary log is compressed, and a reader may not cope: a program outside the cluster (gh-ost, Maxwell, AWS DMS and others cannot read it), or a replica with a lowered `replica_max_allowed_packet`.", "Unless all readers support it: `ha config set compress_log=false`, and remove `binlog_transaction_compression` from my.cnf."},
+		{"HA-SLOW-SYNC", "Syncs on this host's disk are slow, and a replica's mysqld syncs several times for each transaction that it acknowledges. This is advice: it does not change the exit code.", "For faster commits: `ha config set acks_by=agent`."},
 		{"HA-CONNECTIONS", "`max_connections` leaves no room for the agent and the replicas.", "Raise it: `SET PERSIST max_connections = 200`."},
 	}},
 	{"Changing the secret", []Code{

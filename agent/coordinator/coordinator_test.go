@@ -77,7 +77,7 @@ func newTestCoordinator(t *testing.T, answer func(raftfsm.Order) (raftfsm.Answer
 	t.Helper()
 	f := state.New()
 	g := &oneNodeGroup{fsm: f}
-	policy := firstPolicy()
+	policy := raftfsm.DefaultPolicy()
 	cmds := []raftfsm.Command{{Kind: raftfsm.CmdFound, Cluster: "c1", Policy: &policy, AgentPassword: "p"}}
 	for _, m := range members {
 		cmds = append(cmds, raftfsm.Command{Kind: raftfsm.CmdMember, Member: &raftfsm.Member{ID: raftfsm.NodeID(m), Name: m, Address: m + ":8801", MySQLHost: m, MySQLPort: 3306}})
@@ -238,13 +238,6 @@ func TestCoordinatorTakesOverNames(t *testing.T) {
 			t.Errorf("members %+v", s.Members)
 		}
 	})
-}
-
-// firstPolicy is that of a cluster which the first release has founded.
-func firstPolicy() raftfsm.Policy {
-	p := raftfsm.DefaultPolicy()
-	p.CompressLog, p.AcksBy = false, ""
-	return p
 }
 
 // A lease is prolonged well before it ends, and not with each report: a majority is asked for that.

@@ -54,7 +54,7 @@ func TestRebuildRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
-				policy := firstPolicy()
+				policy := raftfsm.DefaultPolicy()
 				if policy.RebuildDiverged = false; len(tc.members) > len(only) {
 					policy.Acks = 0 // nobody is needed
 				}

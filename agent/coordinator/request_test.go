@@ -298,7 +298,7 @@ func TestSwitchoverRefused(t *testing.T) {
 		wantCode(t, ask(api.Ask{Node: "bb"}), coded.ExitUsage, "")
 		wantCode(t, ask(api.Ask{Node: "w"}), coded.ExitRefused, raftfsm.CodeNotDataNode)
 		time.Sleep(reignBegins)
-		policy := firstPolicy()
+		policy := raftfsm.DefaultPolicy()
 		policy.RebuildDiverged = false
 		srv.commit(t, raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: &policy})
 		srv.mu.Lock()
@@ -392,7 +392,7 @@ func TestFailoverByHand(t *testing.T) {
 }
 
 func paused() *raftfsm.Policy {
-	p := firstPolicy()
+	p := raftfsm.DefaultPolicy()
 	p.Paused = true
 	return &p
 }

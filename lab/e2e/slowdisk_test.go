@@ -3,7 +3,9 @@ package e2e
 import (
 	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,8 +15,8 @@ import (
 	"ha/raftfsm"
 )
 
-// On disks that take long to sync the agents of a new cluster acknowledge by themselves. Writers notice
-// nothing of it, and lose nothing when the primary's host dies then.
+// On slow disks mysqld acknowledges in a new cluster, and ha doctor recommends the agents. With acks_by=auto
+// they take over. Writers notice nothing of that, and lose nothing when the primary's host dies.
 func TestSlowDisk(t *testing.T) {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
@@ -28,9 +30,20 @@ func TestSlowDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := loaded(t, st)
+	e.eventually(2*time.Minute, "doctor's advice", func() (bool, string) {
+		// The exit code depends on what else this machine has.
+		out, _ := exec.CommandContext(t.Context(), binary, "doctor", "--config", filepath.Join(st.NodeDir("n1"), "ha.toml")).CombinedOutput()
+		return strings.Contains(string(out), "ha config set acks_by=agent"), string(out)
+	})
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+	if err := st.AwaitAcksBy(ctx, 0); err != nil {
+		t.Fatal(err)
+	}
+	if err := st.Set(ctx, "acks_by="+string(raftfsm.AcksByAuto)); err != nil {
+		t.Fatal(err)
+	}
 	if err := st.AwaitAcksBy(ctx, len(st.Nodes)-1); err != nil {
 		t.Fatal(err)
 	}
