@@ -66,7 +66,7 @@ var hazards = []hazard{
 		"members of a replication group, which has a primary of its own choice: STOP GROUP_REPLICATION, and take the plugin out of the configuration"},
 	{"HA-PLAIN-LOGIN", `SELECT DISTINCT CONCAT(t.PROCESSLIST_USER, '@', t.PROCESSLIST_HOST) FROM performance_schema.threads t
  JOIN performance_schema.session_connect_attrs a ON a.PROCESSLIST_ID = t.PROCESSLIST_ID AND a.ATTR_NAME = '_client_name'
- WHERE t.CONNECTION_TYPE = 'TCP/IP' AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND a.ATTR_VALUE IN ('libmysql', 'MySQL Connector/J')
+ WHERE t.CONNECTION_TYPE = 'TCP/IP' AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND a.ATTR_VALUE IN ('libmysql', 'MySQL Connector/J', 'MariaDB Connector/J', 'Node-MySQL-2')
  AND t.PROCESSLIST_USER IN (SELECT User FROM mysql.user WHERE plugin = 'caching_sha2_password')
  AND t.PROCESSLIST_USER NOT IN (SELECT User FROM mysql.user WHERE plugin <> 'caching_sha2_password')`,
 		"logged in without TLS: that works while this server remembers the password (caching_sha2_password), and a new primary does not, unless the client may ask for the server's key"},
@@ -130,15 +130,18 @@ func listed(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// nativeAccounts log in by a plugin that MySQL 9 does not have.
+// nativeAccounts log in by a plugin that MySQL 8.4 disables and MySQL 9 does not have.
 func (s *Server) nativeAccounts(ctx context.Context, d dialect) ([]Problem, error) {
 	names, err := s.names(ctx, "SELECT CONCAT(User, '@', Host) FROM mysql.user WHERE plugin = 'mysql_native_password' AND account_locked = 'N'")
 	if len(names) == 0 || !d.atLeast(8, 0, 4) { // before that there is nothing to change to
 		return nil, err
 	}
-	text := "MySQL 9 does not have it, and they cannot log in after the upgrade"
-	if d.atLeast(9, 0, 0) {
+	text := "MySQL 8.4 disables it by default and MySQL 9 does not have it, so they cannot log in after an upgrade"
+	switch {
+	case d.atLeast(9, 0, 0):
 		text = "this version does not have it, and they cannot log in"
+	case d.atLeast(8, 4, 0):
+		text = "on MySQL 8.4 they can log in only with mysql_native_password=ON, and on MySQL 9 not at all"
 	}
 	return []Problem{{"HA-OLD-LOGIN", listed(names) + ": use mysql_native_password: " + text}}, err
 }
