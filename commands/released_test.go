@@ -17,17 +17,19 @@ import (
 	"ha/agent/config"
 )
 
-// Whatever scripts and programs could build on when d7daf90 was released is still there: commands, flags, codes,
+// Whatever scripts and programs could build on in a release is still there: commands, flags, codes,
 // the keys of the configuration and the fields of all documents. A line may go only if its result was wrong.
 func TestReleasedSurfaceStays(t *testing.T) {
-	text, err := os.ReadFile("../testdata/released/d7daf90.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
 	today := surface()
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); !slices.Contains(today, line) {
-			t.Errorf("gone: %s", line)
+	for _, release := range []string{"d7daf90", "05f16fe"} {
+		text, err := os.ReadFile("../testdata/released/" + release + ".txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.Lines(string(text)) {
+			if line = strings.TrimSpace(line); !slices.Contains(today, line) {
+				t.Errorf("gone since %s: %s", release, line)
+			}
 		}
 	}
 }

@@ -23,7 +23,7 @@ import (
 const (
 	levelFirst = 1
 	// LevelToday is the highest that this release understands.
-	LevelToday = 2
+	LevelToday = 3
 	// levelVoid is from when on transactions are told apart that change no row (void.go).
 	levelVoid = 2
 	// levelOutside is from when on a cluster can follow an outside source.
@@ -100,21 +100,27 @@ func needs(v reflect.Value) int {
 	return most
 }
 
-// Behind gives the members that do not understand a level, or have not been heard of by
-// this coordinator.
-func Behind(s *State, v *View, level int) []NodeID {
-	var out []NodeID
+// commonLevel is the highest level that all members understand. A member that has not
+// reported to this coordinator counts as the first release.
+func commonLevel(s *State, v *View) int {
+	level := LevelToday
 	for _, m := range s.Members {
-		if n := v.Node(m.ID); n.Report == nil || max(n.Report.Level, levelFirst) < level {
-			out = append(out, m.ID)
+		r := v.Node(m.ID).Report
+		if r == nil {
+			return levelFirst
 		}
+		level = min(level, max(r.Level, levelFirst))
 	}
-	return out
+	return level
 }
 
-// raiseLevel puts today's level in force once all agents, absent ones too, understand it.
+// raiseLevel puts a higher level in force once all agents, absent ones too, understand it.
 func (d *decider) raiseLevel() bool {
-	if d.s.At(LevelToday) || len(Behind(d.s, d.v, LevelToday)) > 0 {
+	if d.s.At(LevelToday) {
+		return false
+	}
+	level := commonLevel(d.s, d.v)
+	if d.s.At(level) {
 		return false
 	}
 	for _, m := range d.s.Members {
@@ -127,6 +133,6 @@ func (d *decider) raiseLevel() bool {
 			return false
 		}
 	}
-	d.commit(Command{Kind: CmdLevel, Level: LevelToday})
+	d.commit(Command{Kind: CmdLevel, Level: level})
 	return true
 }

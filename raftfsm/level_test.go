@@ -1,9 +1,12 @@
 package raftfsm
 
 import (
+	"cmp"
+	"fmt"
 	"os"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -34,33 +37,41 @@ func storedFields(typ reflect.Type, path string, into map[string]string) {
 	}
 }
 
-// TestFieldsHaveLevels compares what is replicated with what the first release knows:
-// what has come since says its level, and is not there below it.
+// TestFieldsHaveLevels compares what is replicated with what each release knows: a field
+// has the level of the release that brought it, and is not written below that level.
 func TestFieldsHaveLevels(t *testing.T) {
-	text, err := os.ReadFile("testdata/levels/1.fields")
-	if err != nil {
-		t.Fatal(err)
-	}
-	first := strings.Fields(string(text))
 	now := map[string]string{}
 	storedFields(reflect.TypeFor[Command](), "command", now)
 	storedFields(reflect.TypeFor[State](), "state", now)
-	if len(first) < 100 || len(now) < len(first) {
-		t.Fatalf("%d fields in the first release, %d now", len(first), len(now))
-	}
-	for _, path := range first {
-		if level, there := now[path]; !there || level != "" {
-			t.Errorf("%s: there=%v, level %q: the first release writes and reads it", path, there, level)
+	since := map[string]int{}
+	for level := LevelToday - 1; level >= levelFirst; level-- {
+		text, err := os.ReadFile(fmt.Sprintf("testdata/levels/%d.fields", level))
+		if err != nil {
+			t.Fatal(err)
+		}
+		released := strings.Fields(string(text))
+		if len(released) < 100 {
+			t.Fatalf("only %d fields at level %d", len(released), level)
+		}
+		for _, path := range released {
+			since[path] = level
+			if _, there := now[path]; !there {
+				t.Errorf("%s is gone: agents of level %d write and read it", path, level)
+			}
 		}
 	}
-	for path, level := range now {
-		below := false
-		for up := path; !below && strings.Contains(up, "."); {
+	for path, tag := range now {
+		level := cmp.Or(since[path], LevelToday)
+		want, inherited := strconv.Itoa(level), false
+		if level == levelFirst {
+			want = ""
+		}
+		for up := path; level > levelFirst && !inherited && strings.Contains(up, "."); {
 			up = up[:strings.LastIndex(up, ".")]
-			below = now[up] != "" // a part of what is new
+			inherited = now[up] == want // a part of what is new
 		}
-		if !slices.Contains(first, path) && !below && level != "2" {
-			t.Errorf("%s is not in the first release: it needs `level:\"2\"` and omitempty, and has %q", path, level)
+		if tag != want && !inherited {
+			t.Errorf("%s belongs to level %d: it needs `level:%q` and omitempty, and has %q", path, level, want, tag)
 		}
 	}
 }
@@ -122,7 +133,7 @@ func TestLevelIsRaised(t *testing.T) {
 			continue
 		}
 		m := Machine{State: s}
-		if r := m.Apply(9, d.Commit[0]); r.Dropped != "" || !m.State.At(2) || len(m.State.Events) != 1 {
+		if r := m.Apply(9, d.Commit[0]); r.Dropped != "" || m.State.Level != 2 || len(m.State.Events) != 1 {
 			t.Errorf("applied: %+v, %+v", r, m.State)
 		}
 		if d := Decide(m.State, view(nil)); len(d.Commit) > 0 {
