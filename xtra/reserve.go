@@ -1,0 +1,157 @@
+package xtra
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Every bulk write leaves a reserve free on its file system, for mysqld and the Raft store.
+// CheckRoom refuses work whose size is known, a Meter guards a loop that writes, and Watch
+// guards work that another process does.
+const (
+	reserveShare = 20 // 5% of the file system
+	reserveMax   = 2 << 30
+	// meterStep is the most that a Meter allows between two checks.
+	meterStep  = 1 << 20
+	watchEvery = 20 * time.Millisecond
+	// watchSamples covers one second, the time that a writer is given to stop.
+	watchSamples = int(time.Second / watchEvery)
+)
+
+// ErrNoRoom means that a write would use the reserve. Errors that match it also match
+// ENOSPC, so code that handles a full disk handles them too.
+var ErrNoRoom = errors.New("not enough disk space")
+
+// Space describes a file system, in bytes.
+type Space struct {
+	Free    int64 // available to an unprivileged user
+	Reserve int64 // the part of Free that bulk writes must leave
+
+	unknown bool // the file system reports no size, as some FUSE mounts do
+}
+
+// SpaceOf describes the file system of dir, or of its nearest parent if dir does not exist.
+func SpaceOf(dir string) (Space, error) {
+	var st unix.Statfs_t
+	err := unix.Statfs(dir, &st)
+	if parent := filepath.Dir(dir); errors.Is(err, unix.ENOENT) && parent != dir {
+		return SpaceOf(parent)
+	}
+	if err != nil {
+		return Space{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
+	}
+	return Space{
+		Free:    int64(st.Bavail) * st.Bsize,
+		Reserve: min(int64(st.Blocks)*st.Bsize/reserveShare, reserveMax),
+		unknown: st.Blocks == 0,
+	}, nil
+}
+
+// Fits reports whether need more bytes leave the reserve free.
+func (s Space) Fits(need int64) bool { return s.unknown || s.Free-need >= s.Reserve }
+
+type roomError struct {
+	dir   string
+	space Space
+	need  int64 // 0 if it is not known
+}
+
+func (e *roomError) Error() string {
+	text := fmt.Sprintf("%v in %s: %s are free, and ha leaves %s for MySQL and the Raft store", ErrNoRoom, e.dir, megabytes(e.space.Free), megabytes(e.space.Reserve))
+	if e.need >= meterStep {
+		text += fmt.Sprintf("; %s more are to be written", megabytes(e.need))
+	}
+	return text
+}
+
+func (e *roomError) Unwrap() []error { return []error{ErrNoRoom, unix.ENOSPC} }
+
+func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+
+// CheckRoom returns ErrNoRoom unless need more bytes in dir leave the reserve free.
+func CheckRoom(dir string, need int64) error {
+	_, err := checkRoom(dir, need)
+	return err
+}
+
+func checkRoom(dir string, need int64) (Space, error) {
+	s, err := SpaceOf(dir)
+	if err == nil && !s.Fits(need) {
+		err = &roomError{dir, s, need}
+	}
+	return s, err
+}
+
+// Meter guards a loop that writes to Dir. It makes about one system call per megabyte, so it
+// can be used on the commit path. It is not safe for concurrent use.
+type Meter struct {
+	Dir    string
+	credit int64 // bytes that may be written before the next check
+}
+
+// Take is called before n bytes are written. It returns ErrNoRoom if they would use the
+// reserve, and succeeds again as soon as there is room.
+func (m *Meter) Take(n int) error {
+	if m.credit -= int64(n); m.credit > 0 {
+		return nil
+	}
+	m.credit = 0
+	s, err := checkRoom(m.Dir, int64(n))
+	if err != nil {
+		return err
+	}
+	if m.credit = meterStep; !s.unknown {
+		m.credit = min(meterStep, s.Reserve/4, s.Free-s.Reserve-int64(n))
+	}
+	return nil
+}
+
+// Watch runs write, which fills dir directly or through another process, and cancels its
+// context when the file system is about to reach the reserve. It then returns ErrNoRoom.
+// Removing what was written is up to the caller.
+//
+// A writer needs time to stop, so Watch acts early by the amount that was used in the last
+// second, up to the size of the reserve.
+func Watch(ctx context.Context, dir string, write func(context.Context) error) error {
+	if err := CheckRoom(dir, 0); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go watch(ctx, dir, cancel) // not awaited: statfs blocks on a hung mount
+	err := write(ctx)
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrNoRoom) {
+		return cause
+	}
+	return err
+}
+
+func watch(ctx context.Context, dir string, stop context.CancelCauseFunc) {
+	tick := time.NewTicker(watchEvery)
+	defer tick.Stop()
+	var free [watchSamples]int64 // ring of recent samples
+	for i := 0; ; i = (i + 1) % watchSamples {
+		if s, err := SpaceOf(dir); err == nil { // the writer reports a disk that fails
+			free[i] = s.Free
+			var used int64
+			for _, before := range free {
+				used = max(used, before-s.Free)
+			}
+			if !s.Fits(min(used, s.Reserve)) {
+				stop(&roomError{dir: dir, space: s})
+				return
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
