@@ -90,7 +90,7 @@ of_today() {
 }
 
 stage_real() {
-	local packages sample series
+	local packages sample series older
 	if [[ ! -x $HA_MYSQLD ]]; then
 		echo "no mysqld at $HA_MYSQLD: run make deps, or set HA_MYSQLD"
 		return 1
@@ -111,6 +111,14 @@ stage_real() {
 	in_two ./mysqlctl || return
 	# One package at a time: each starts several servers.
 	go test -count=1 -p 1 -timeout 40m "${packages[@]}" || return
+	# ./lab/series has failover, switchover, rebuild and backup on these series.
+	for series in 8.0 8.4; do
+		older=${HA_DEPS_DIR:-$PWD/.deps}/mysql-$series/bin/mysqld
+		if [[ -x $older && $older != "$HA_MYSQLD" ]]; then
+			echo "== takeover on MySQL $series"
+			HA_MYSQLD=$older go test -count=1 -timeout 10m -run '^TestTakeover$' ./lab/takeover || return
+		fi
+	done
 	echo "== a sixth of ./lab/e2e, another one each day (make e2e plays all): $sample"
 	go test -count=1 -timeout 40m -run "$sample" ./lab/e2e || return
 	# A sample, another one each day, of the servers that make worlds tries.

@@ -19,6 +19,7 @@ import (
 	"ha/bench/load"
 	"ha/bench/stage"
 	"ha/coded"
+	"ha/mysqlctl/mysqltest"
 )
 
 var (
@@ -179,7 +180,7 @@ func (c *cluster) check() {
 	c.Log(v)
 }
 
-// One failover and one copy on each series.
+// A failover, a rebuild, a switchover and a backup on each series, under load.
 func TestSeries(t *testing.T) {
 	for i, series := range []string{"8.0", "8.4"} {
 		t.Run(series, func(t *testing.T) {
@@ -197,8 +198,39 @@ func TestSeries(t *testing.T) {
 			t.Logf("%s took over after %v", first.Server, first.At.Sub(at).Round(time.Millisecond))
 			c.healthy()
 			c.ha(coded.ExitOK, "rebuild", "--node", old, "--from", "best", "--wait", "50s")
+			c.healthy()
+			c.ha(coded.ExitOK, "switchover", "--to", old)
+			if now := c.healthy().Primary; now != old {
+				t.Errorf("the primary is %s after a switchover to %s", now, old)
+			}
+			c.backUpAndRestore(mysqld(t, series))
 			c.check()
 		})
+	}
+}
+
+// backUpAndRestore takes a backup, restores it, and looks for the rows that were acknowledged before.
+func (c *cluster) backUpAndRestore(mysqld string) {
+	c.Helper()
+	dir, acked := c.TempDir(), c.load.Count()
+	c.ha(coded.ExitOK, "backup", "--from", c.healthy().Primary, "--to", filepath.Join(dir, "backups"))
+	manifests, err := filepath.Glob(filepath.Join(dir, "backups", "*", "manifest.json"))
+	if err != nil || len(manifests) != 1 {
+		c.Fatalf("backups: %v, %v", manifests, err)
+	}
+	c.Setenv("HA_MYSQLD", mysqld)
+	config := mysqltest.Config(c, dir)
+	restore := exec.CommandContext(c.Context(), binary, "restore", filepath.Dir(manifests[0]), "--listen", "127.0.0.1",
+		"--mysqld", mysqld, "--mysql-data-dir", config.DataDir, "--data-dir", filepath.Join(dir, "agent"))
+	if out, err := restore.CombinedOutput(); err != nil {
+		c.Fatalf("ha restore: %v\n%s", err, out)
+	}
+	restored := mysqltest.Wrap(c, config)
+	if err := restored.Start(mysqltest.Ctx(c, time.Minute)); err != nil {
+		c.Fatal(err)
+	}
+	if restored.Value("SELECT COUNT(*) >= ? FROM app.load_rows", acked) != "1" {
+		c.Errorf("the restored backup lacks some of the %d rows that were acknowledged before it", acked)
 	}
 }
 
