@@ -17,14 +17,17 @@ import (
 	"ha/coded"
 )
 
-// firstRelease is the oldest whose agents run in one cluster with today's.
-const firstRelease = "d7daf90"
+// The releases whose agents run in one cluster with today's.
+const (
+	firstRelease = "d7daf90"
+	lastRelease  = "05f16fe"
+)
 
 // buildRelease builds ha as it was at a commit.
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	if err := exec.CommandContext(t.Context(), "git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Skipf("NOT TESTED: agents of the first release beside today's: this clone lacks %s (git fetch --unshallow gets it)", commit)
+		t.Skipf("NOT TESTED: agents of an older release beside today's: this clone lacks %s (git fetch --unshallow gets it)", commit)
 	}
 	dir := t.TempDir()
 	script := `set -o pipefail; git -C "$(git rev-parse --show-toplevel)" archive "$0" | tar -x -C "$1" && cd "$1" && go build -trimpath -o "$1/ha" .`
@@ -36,14 +39,18 @@ func buildRelease(t *testing.T, commit string) string {
 	return filepath.Join(dir, "ha")
 }
 
-// A cluster of the first release is upgraded agent by agent under load, taken back
-// half way, and upgraded in the other order. Clients notice nothing of it; what is new
+func TestUpgrade(t *testing.T) { testUpgrade(t, firstRelease) }
+
+func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
+
+// testUpgrade upgrades a cluster of a release agent by agent under load, takes that back
+// half way, and upgrades in the other order. Clients notice nothing of it; what is new
 // is in force once all agents know it, and not before.
-func TestUpgrade(t *testing.T) {
+func testUpgrade(t *testing.T, release string) {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
 	}
-	old, today := buildRelease(t, firstRelease), filepath.Join(t.TempDir(), "ha")
+	old, today := buildRelease(t, release), filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), today, "ha"); err != nil {
 		t.Fatal(err)
 	}
@@ -83,9 +90,9 @@ func TestUpgrade(t *testing.T) {
 	slices.Reverse(names)
 	for i, n := range names {
 		if i > 0 && e.inForce() {
-			t.Errorf("with %s of the first release, what is new is in force", strings.Join(names[i:], ", "))
+			t.Errorf("with %s of the older release, what is new is in force", strings.Join(names[i:], ", "))
 		}
-		if i == 1 {
+		if i == 1 && release == firstRelease {
 			e.Binary = today
 			if exit, said := e.rotate(""); exit != coded.ExitRefused || !strings.Contains(said, "HA-OLD-AGENT") || strings.Contains(said, "1 of 3") {
 				t.Errorf("ha secret rotate with agents of the first release: exit %d\n%s", exit, said)
