@@ -38,6 +38,7 @@ type chaos struct {
 
 	history history
 	hot     []*sql.DB
+	heavy   *heavy // nil without a heavy load
 	watch   watch
 	clients sync.WaitGroup
 	stop    context.CancelFunc
@@ -79,7 +80,29 @@ func (c *chaos) begin(ctx context.Context) (err error) {
 	for i, db := range c.hot {
 		c.clients.Go(func() { c.history.fight(ctx, i, db) })
 	}
+	if c.layout.heavy {
+		if err := c.startHeavy(ctx); err != nil {
+			return err
+		}
+	}
 	return c.watch.start(ctx, c.lab)
+}
+
+// startHeavy starts the client with large transactions and long statements.
+func (c *chaos) startHeavy(ctx context.Context) error {
+	db, err := sql.Open("mysql", c.lab.DSN(c.lab.Clients[0].Name, lab.VIP, heavyTimeout))
+	if err != nil {
+		return err
+	}
+	c.heavy = &heavy{db: db}
+	if err := c.heavy.createTables(ctx); err != nil {
+		return errors.Join(err, db.Close())
+	}
+	c.clients.Go(func() {
+		defer db.Close()
+		c.heavy.run(ctx)
+	})
+	return nil
 }
 
 // fighters connects the clients of the hot rows: from every client through the
@@ -113,6 +136,11 @@ func (c *chaos) quiet(ctx context.Context, primary string) error {
 		return err
 	}
 	defer db.Close()
+	if c.heavy != nil {
+		if err := c.heavy.check(ctx, db); err != nil {
+			return err
+		}
+	}
 	return c.history.cut(func() ([]int64, error) { return readHot(ctx, db) })
 }
 

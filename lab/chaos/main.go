@@ -35,20 +35,22 @@ type layout struct {
 	data, witnesses int
 	keepLog         bool
 	agents          bool // acknowledge
+	heavy           bool // the load has large transactions and long statements
 }
 
 var layouts = []layout{
-	{"3 data hosts", 3, 0, false, false},
-	{"2 data hosts and a witness", 2, 1, false, false},
-	{"2 data hosts and a witness that keeps the log", 2, 1, true, false},
-	{"3 hosts whose agents acknowledge", 3, 0, false, true},
-	{"5 data hosts", 5, 0, false, false},
+	{name: "3 data hosts", data: 3},
+	{name: "2 data hosts and a witness", data: 2, witnesses: 1},
+	{name: "2 data hosts and a witness that keeps the log", data: 2, witnesses: 1, keepLog: true},
+	{name: "3 hosts whose agents acknowledge", data: 3, agents: true},
+	{name: "5 data hosts", data: 5},
 }
 
 func run(ctx context.Context) error {
 	minutes := flag.Float64("minutes", 3, "how long, of all layouts together")
 	seed := flag.Uint64("seed", uint64(time.Now().Unix()), "of the blows")
 	agents := flag.Bool("agents", false, "agents acknowledge in every layout")
+	heavy := flag.Bool("heavy", false, "add large transactions and long statements to the load")
 	only := flag.String("layout", "", "only the layout whose name contains this")
 	mysqld := flag.String("mysqld", os.Getenv("HA_MYSQLD"), "path of mysqld")
 	report := flag.String("report", "", "write the report to this file as well")
@@ -64,7 +66,7 @@ func run(ctx context.Context) error {
 	var chosen []layout
 	for _, l := range layouts {
 		if strings.Contains(l.name, *only) {
-			l.agents = l.agents || *agents
+			l.agents, l.heavy = l.agents || *agents, *heavy
 			chosen = append(chosen, l)
 		}
 	}

@@ -19,6 +19,9 @@ type outage struct {
 // report tells how it went with one cluster; err is what ended it.
 func (c *chaos) report(seed uint64, err error) string {
 	verdict := "none lost; " + c.history.String()
+	if c.heavy != nil {
+		verdict += "; " + c.heavy.String()
+	}
 	if err != nil {
 		verdict = "**FAILED**: " + err.Error()
 	}
