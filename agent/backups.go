@@ -34,13 +34,10 @@ func (a *Agent) givesBackup() bool {
 
 // noBackup says what forbids a backup now: a server gives one copy at a time.
 func (a *Agent) noBackup() string {
-	s := a.fsm.State()
-	for _, r := range s.Rebuilds {
-		if r.Donor == a.id {
-			return "it is being copied from, for " + s.Name(r.Recipient)
-		}
+	if why := a.noCopying(); why != "" {
+		return why
 	}
-	return a.noCopying()
+	return a.ownFitness(raftfsm.UseBackup).Text
 }
 
 // takeOverTime is how long an agent that has just been started has to take its mysqld

@@ -98,7 +98,12 @@ func (a *Agent) tookBackup(ctx context.Context, began time.Time) {
 
 // takeBackup has the best replica give one.
 func (a *Agent) takeBackup(ctx context.Context) (xtra.Manifest, error) {
-	donor, why, err := backup.Choose(a.status(ctx), backup.Best)
+	s := a.fsm.State()
+	var agents []string
+	for _, m := range s.DataMembers() {
+		agents = append(agents, m.Address)
+	}
+	donor, why, err := backup.Choose(ctx, a.streams, agents, backup.Best)
 	if err != nil {
 		return xtra.Manifest{}, err
 	}

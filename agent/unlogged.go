@@ -198,3 +198,14 @@ func (a *Agent) proveOwn(ctx context.Context) time.Duration {
 	}
 	return again
 }
+
+// ownFitness says whether this node is fit for a use, by its last report.
+func (a *Agent) ownFitness(use raftfsm.Use) raftfsm.Refusal {
+	s := a.fsm.State() // first: its checkpoint must not be newer than the report
+	r := raftfsm.Report{Node: a.id}
+	if n := a.node.Load(); n != nil {
+		r = (*n).Report()
+		r.Node = a.id // it may not have made a report yet
+	}
+	return raftfsm.OwnFitness(&s, &r, use)
+}

@@ -84,7 +84,18 @@ func takeBackup(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	donor, why, err := backup.Choose(st, c.String("from"))
+	stream, err := cluster.Stream()
+	if err != nil {
+		return err
+	}
+	defer stream.CloseIdleConnections()
+	var agents []string
+	for _, n := range st.Nodes {
+		if n.Agent == "up" && n.Address != "" {
+			agents = append(agents, n.Address)
+		}
+	}
+	donor, why, err := backup.Choose(c.Context, stream, agents, c.String("from"))
 	if err != nil {
 		return err
 	}
@@ -98,11 +109,6 @@ func takeBackup(c *cli.Context) error {
 	for _, name := range left {
 		talk.line(fmt.Sprintf("%s is left of an interrupted backup: ha backup delete removes it", filepath.Join(dir, name)))
 	}
-	stream, err := cluster.Stream()
-	if err != nil {
-		return err
-	}
-	defer stream.CloseIdleConnections()
 	m, err := backup.Fetch(c.Context, stream, donor.Address, dir, api.BackupRequest{Throttle: rate, WithoutRows: c.Bool("without-rows")}, meter(talk))
 	talk.done()
 	if err != nil {

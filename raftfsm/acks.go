@@ -54,9 +54,7 @@ func (d *decider) addAcker(p *NodeView) bool {
 // is well and near, its settings are right.
 func (d *decider) mayEnter(p *NodeView, m Member) bool {
 	n := d.v.Node(m.ID)
-	_, leased := d.s.Rebuild(m.ID)
-	_, requested := d.s.RebuildRequest(m.ID)
-	if leased || requested || !d.fresh(n) || n.Report.Mysqld != MysqldRunning {
+	if d.fitness(m.ID, UseAck).Code != "" {
 		return false
 	}
 	r := n.Report
@@ -64,8 +62,7 @@ func (d *decider) mayEnter(p *NodeView, m Member) bool {
 		return false // also without a lease, until its end is confirmed
 	}
 	c := r.Replica
-	if m.ServerUUID == "" || r.ServerUUID != m.ServerUUID || !d.follows(r, false) || !c.IORunning || c.SQLError != "" ||
-		len(durability(r.Problems)) > 0 {
+	if m.ServerUUID == "" || r.ServerUUID != m.ServerUUID || !d.follows(r, false) || !c.IORunning || c.SQLError != "" {
 		return false
 	}
 	// An applier that is far behind makes a slow failover, no lost row: where
@@ -73,7 +70,7 @@ func (d *decider) mayEnter(p *NodeView, m Member) bool {
 	// outrun its replicas' appliers for ever.) One that has diverged will have to go.
 	sound := slices.DeleteFunc(d.attached(), func(a Acker) bool {
 		n := d.v.Node(a.Node)
-		return n.Report != nil && !d.provenErrant(p, n).IsEmpty()
+		return n.Report != nil && d.needsCopy(p, n)
 	})
 	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(sound) >= d.s.KPolicy() {
 		return false
@@ -93,11 +90,6 @@ var AckProblems = []string{
 // ProblemLogLost says that an agent cannot read the log of what it has acknowledged, and that its node may
 // lack some of it.
 const ProblemLogLost = "HA-LOG-LOST"
-
-// durability picks the problems that make an ack worthless.
-func durability(ps []Problem) []Problem {
-	return slices.DeleteFunc(slices.Clone(ps), func(p Problem) bool { return !slices.Contains(AckProblems, p.Code) })
-}
 
 // removeAcker begins to remove an acker that is detached, whose applier stands
 // or lags, but never so that fewer than k attached ones remain.
@@ -131,7 +123,7 @@ func (d *decider) removeAcker(p *NodeView) bool {
 func (d *decider) heldFromCopy(p *NodeView, a Acker) bool {
 	m, _ := d.s.Member(a.Node)
 	n := d.v.Node(a.Node)
-	if m.Witness || d.s.Policy.Availability == Strict || !d.leased(p) || m.Leaving || !d.fresh(n) || d.provenErrant(p, n).IsEmpty() || d.returning(p, a.Node) {
+	if m.Witness || d.s.Policy.Availability == Strict || !d.leased(p) || m.Leaving || !d.fresh(n) || !d.needsCopy(p, n) || d.returning(p, a.Node) {
 		return false
 	}
 	_, no := d.copyRefused(m, "has diverged")
@@ -184,7 +176,7 @@ func (d *decider) shouldLeave(p *NodeView, a Acker) bool {
 	// A late one stays where there are too few, as it could enter there: else it
 	// would leave and enter for ever.
 	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedBut(a.Node) >= d.s.KPolicy()
-	return !c.SQLRunning && c.SQLError != "" || late || len(durability(n.Report.Problems)) > 0
+	return !c.SQLRunning && c.SQLError != "" || late || d.worthlessAcks(a.Node)
 }
 
 // raiseK begins to raise k when enough ackers are attached.

@@ -57,12 +57,11 @@ func (d *decider) borrows(p, n *NodeView, m Member) bool {
 func (d *decider) lends(p, n *NodeView, m, o Member) bool {
 	l := d.v.Node(o.ID)
 	_, copied := d.s.Rebuild(o.ID)
-	if o.ID == m.ID || o.ID == d.s.Primary || copied || o.Leaving || !d.fresh(l) || l.Report.Mysqld != MysqldRunning {
+	if o.ID == m.ID || o.ID == d.s.Primary || copied || o.Leaving || !d.fresh(l) || d.s.Outdated(m.ID) || d.fitness(o.ID, UseArchive).Code != "" {
 		return false
 	}
 	r, c := l.Report, l.Report.Replica
 	return c != nil && c.IORunning && c.SQLRunning && c.SourceUUID == d.s.PrimaryUUID &&
-		!slices.ContainsFunc(LackingProblems, func(code string) bool { return Says(r, code) }) &&
 		!slices.Contains(r.Locked, m.ReplicationUser()) && d.errantOf(p, r).IsEmpty() &&
 		r.Executed.Contains(p.Report.Purged) && n.Report.Position().Contains(r.Purged)
 }

@@ -60,7 +60,7 @@ func (d *decider) sooner() {
 	late := d.slow(cands[0], required)
 	for _, c := range cands[1:] {
 		// Who stands behind for a reason of its own is no choice while a better one is soon ready.
-		if !late && (d.unwanted(c) || d.sick(c) || d.poor(c, required)) {
+		if !late && (d.unwanted(c) || d.sick(c) || d.secondChoice(c, required)) {
 			continue
 		}
 		if d.prepared(c, required) {
@@ -106,13 +106,19 @@ const ProblemNotRefilled = "HA-NOT-REFILLED"
 // ProblemNoTLS says that no replica would follow this server.
 const ProblemNoTLS = "HA-NO-TLS"
 
-// poor says that whoever else can be promoted is better: a replica that is delayed on
-// purpose and has not applied yet what is required, one that lacks the rows of tables that
-// are only in memory or may lack others, or one that nobody would follow.
-func (d *decider) poor(c sealed, required requirement) bool {
-	r := d.v.Node(c.m.ID).Report
-	return delayed(r) && !required.metBy(c.a.Executed) || c.a.Running && Says(r, ProblemNotRefilled) || Says(r, ProblemNoTLS) ||
-		slices.ContainsFunc(LackingProblems, func(code string) bool { return Says(r, code) })
+// secondChoice says that any other candidate is better: this one has a defect, or is delayed
+// on purpose and has yet to apply what is required.
+func (d *decider) secondChoice(c sealed, required requirement) bool {
+	return d.grade(c.m.ID, UsePromote) != fit || delayed(d.v.Node(c.m.ID).Report) && !required.metBy(c.a.Executed)
+}
+
+// purged counts the transactions that a member's binary logs no longer hold. The fewer, the
+// further back a reader of its change stream can resume.
+func (d *decider) purged(id NodeID) uint64 {
+	if r := d.v.Node(id).Report; r != nil {
+		return r.Purged.Count()
+	}
+	return 0
 }
 
 // strands counts the members that would have to be copied anew if this one were the
@@ -140,7 +146,7 @@ func (d *decider) strands(id NodeID) int {
 // error comes last: where nobody else holds what is required it is tried again and again,
 // as the error may be gone, by itself or by somebody's hand.
 func (d *decider) candidates(f []sealed, required requirement, lossy bool) []sealed {
-	var out, newer, errant []sealed
+	var out, newer, errant, incomplete []sealed
 	first := d.s.Primary == "" && !d.s.cutsOver()
 	for _, x := range f {
 		if x.m.Witness || first && x.m.ID != d.s.Founder {
@@ -150,6 +156,8 @@ func (d *decider) candidates(f []sealed, required requirement, lossy bool) []sea
 		switch {
 		case (x.m.NoPromote || x.m.Leaving || d.s.HandsOff(x.m.ID)) && x.m.ID != d.s.Primary && !first: // the founder has to be the first
 		case !required.metBy(x.within()):
+		case !first && d.grade(x.m.ID, UsePromote) == unfit:
+			incomplete = append(incomplete, x)
 		case !d.errantSealed(x).IsEmpty():
 			errant = append(errant, x)
 		case x.m.ID != d.s.Primary && d.olderOf(x.m.ID, ids(f)) != "":
@@ -168,11 +176,19 @@ func (d *decider) candidates(f []sealed, required requirement, lossy bool) []sea
 	if len(out) == 0 && (lossy || !d.fresh(d.v.Node(d.s.Primary)) || d.v.PhaseAge > restartPatience) {
 		out = newer
 	}
+	if lossy {
+		for _, x := range incomplete {
+			if x.m.ID == d.target() || !slices.ContainsFunc(out, func(o sealed) bool { return !o.within().IsEmpty() && d.grade(o.m.ID, UsePromote) < unfit }) {
+				out = append(out, x)
+			}
+		}
+	}
 	slices.SortStableFunc(out, func(a, b sealed) int {
 		return cmp.Or(
 			trueFirst(!required.stuck(a.a), !required.stuck(b.a)),
 			trueFirst(a.m.ID == d.target(), b.m.ID == d.target()),
 			trueFirst(lossy && a.a.Position().Count() > b.a.Position().Count(), lossy && b.a.Position().Count() > a.a.Position().Count()),
+			trueFirst(d.grade(a.m.ID, UsePromote) < lastResort, d.grade(b.m.ID, UsePromote) < lastResort),
 			trueFirst(a.a.Running, b.a.Running),
 			trueFirst(!d.sick(a), !d.sick(b)),
 			trueFirst(!d.failed(a), !d.failed(b)),
@@ -180,11 +196,12 @@ func (d *decider) candidates(f []sealed, required requirement, lossy bool) []sea
 			// somebody wants another one.
 			trueFirst(d.stays(a), d.stays(b)),
 			trueFirst(!d.unwanted(a), !d.unwanted(b)),
-			trueFirst(!d.poor(a, required), !d.poor(b, required)),
+			trueFirst(!d.secondChoice(a, required), !d.secondChoice(b, required)),
 			cmp.Compare(b.a.Position().Count(), a.a.Position().Count()),
 			cmp.Compare(b.a.Executed.Count(), a.a.Executed.Count()),
 			cmp.Compare(b.m.Priority, a.m.Priority),
 			cmp.Compare(d.strands(a.m.ID), d.strands(b.m.ID)),
+			cmp.Compare(d.purged(a.m.ID), d.purged(b.m.ID)),
 			strings.Compare(a.m.Name, b.m.Name),
 		)
 	})

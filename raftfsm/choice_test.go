@@ -49,12 +49,12 @@ func TestTheBetterOfTwoCandidates(t *testing.T) {
 		want NodeID
 	}{
 		"equal":                             {Report{}, Report{}, all, "b"},
-		"nobody lacks what b has purged":    {Report{Purged: old}, Report{}, all, "b"},
+		"the logs of c reach further back":  {Report{Purged: old}, Report{}, all, "c"},
 		"a lacks what b has purged":         {Report{Purged: all}, Report{}, old, "c"},
 		"both have purged what a lacks":     {Report{Purged: all}, Report{Purged: all}, old, "b"},
 		"b is delayed":                      {Report{Executed: old, Received: gtid.MustParse(uuidA + ":1-10"), Problems: []Problem{{Code: ProblemDelay}}}, Report{}, all, "c"},
 		"b lacks rows of MEMORY tables":     {Report{Problems: []Problem{{Code: ProblemNotRefilled}}}, Report{}, all, "c"},
-		"b leaves out rows":                 {Report{Problems: []Problem{{Code: ProblemFilter}}}, Report{}, all, "c"},
+		"b may have skipped rows":           {Report{Problems: []Problem{{Code: "HA-SKIP-ERRORS"}}}, Report{}, all, "c"},
 		"b is delayed, and has all applied": {Report{Problems: []Problem{{Code: ProblemDelay}}}, Report{}, all, "b"},
 	} {
 		s, v := raised(t)

@@ -35,6 +35,7 @@ const (
 	CmdHandBack       Kind = "hand_back"      // the former outside source is to take the writes again
 	CmdMaintain       Kind = "maintain"       // a person works on a node, or has ended that
 	CmdPage           Kind = "page"           // what agents keep for each other (pages.go)
+	CmdBreak          Kind = "break"          // the primary has data that replication cannot pass on (breaks.go)
 	CmdLevel          Kind = "level"          // all agents understand what a release has brought: it may be used
 )
 
@@ -84,6 +85,8 @@ type Command struct {
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
 	// Steps are what that time went into.
 	Steps []Step `json:"steps,omitempty" level:"2"`
+	// Break is what the primary has reported. After a reset, Floor is its executed set.
+	Break *Break `json:"break,omitempty" level:"3"`
 	// Level is put in force by level, and by found for a new cluster.
 	Level int `json:"level,omitempty" level:"2"`
 }

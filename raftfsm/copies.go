@@ -210,6 +210,7 @@ func (s *State) endRebuild(c Command) string {
 	failed := m.RebuildsFailed + 1
 	if c.Why == "" {
 		failed = 0
+		s.copied(r)
 	}
 	s.change(c.Node, func(m *Member) {
 		m.RebuildsFailed, m.FailedCode = failed, c.Code

@@ -41,6 +41,7 @@ func Decide(s State, v View) Decision {
 		d.followOutside()
 	case s.Phase == PhaseNone:
 		d.openFirst()
+	case d.recordBreak():
 	case s.Phase == PhaseRevoke:
 		d.passOverEmpty()
 		d.closeEpoch()

@@ -26,9 +26,9 @@ func (d *decider) comesBack(p *NodeView, m Member) bool {
 	case n.Report.Mysqld == MysqldDown || n.Report.Mysqld == MysqldStarting:
 		return goesWell(n.last(OpStart))
 	case n.Report.Mysqld == MysqldRunning:
-		if d.provenErrant(p, n).IsEmpty() && !d.mustNotReplay(p, n) {
+		if !d.needsCopy(p, n) && !d.mustNotReplay(p, n) {
 			c := n.Report.Replica
-			return len(durability(n.Report.Problems)) == 0 && (c == nil || c.IOError == "" && c.SQLError == "")
+			return !d.worthlessAcks(m.ID) && (c == nil || c.IOError == "" && c.SQLError == "")
 		}
 		_, no := d.copyRefused(m, "has diverged")
 		return no == ""

@@ -10,14 +10,17 @@ import (
 // GTIDs are the same.
 func replays(p *Report) bool {
 	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.No != "" }) &&
-		!slices.ContainsFunc(p.Problems, func(p Problem) bool { return p.Code == "HA-BINLOG-FILTER" })
+		!slices.ContainsFunc(p.Problems, func(p Problem) bool { return p.Code == ProblemBinlogFilter })
 }
+
+// replayable says that the primary's binary logs hold all data, and have had no break.
+func (d *decider) replayable(p *Report) bool { return d.s.Break == nil && replays(p) }
 
 // mustNotReplay says that a member has no data yet, and would not get all by replicating. It
 // gets a copy, once there is a settled primary and the member is no acker. What a primary's
 // logs hold is known only when its data are the cluster's, from its first barrier on.
 func (d *decider) mustNotReplay(p, n *NodeView) bool {
-	return n.Report != nil && n.Report.noData() && (p.Report == nil || p.Report.ClusterOnDisk == "" || !replays(p.Report))
+	return n.Report != nil && n.Report.noData() && (p.Report == nil || p.Report.ClusterOnDisk == "" || !d.replayable(p.Report))
 }
 
 // noData says that there are no schemas. (Agents of level 1 say Blank as it was when mysqld
@@ -55,7 +58,7 @@ func NotFilled(s *State, v *View, id NodeID) Refusal {
 		return Refusal{}
 	case !d.fresh(p) || p.Report.Mysqld != MysqldRunning || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || !d.hasNothing(p, n, m):
 		return Refusal{}
-	case replays(p.Report) && p.Report.Purged.IsEmpty():
+	case d.replayable(p.Report) && p.Report.Purged.IsEmpty():
 		return Refusal{}
 	}
 	cands, _ := d.unaskedDonors(m)
@@ -86,14 +89,14 @@ func (d *decider) hasNothing(p, n *NodeView, m Member) bool {
 		return true
 	}
 	// One that does not replicate may have logged statements that change no row.
-	return !replays(p.Report) && d.errantOf(p, r).IsEmpty() && d.notAtPrimary(p, r.Received).IsEmpty()
+	return !d.replayable(p.Report) && d.errantOf(p, r).IsEmpty() && d.notAtPrimary(p, r.Received).IsEmpty()
 }
 
 // fill gives a member that has nothing a copy of what the others have. It says whether
 // the node is to be left alone otherwise: not where it replicates from the first binary
 // log as well, and there is little to copy, or nobody who can be copied from.
 func (d *decider) fill(p, n *NodeView, m Member) bool {
-	copied := !replays(p.Report)
+	copied := !d.replayable(p.Report)
 	if !d.hasNothing(p, n, m) {
 		return false
 	}

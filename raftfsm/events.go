@@ -169,6 +169,8 @@ func (s *State) tell(before *State, c Command) string {
 		return s.acksText() + because
 	case CmdRebuild, CmdRebuildEnd, CmdRebuildRequest, CmdCancel:
 		return s.copyEvent(c, because)
+	case CmdBreak:
+		return s.breakEvent(before, c)
 	case CmdNote:
 		return s.noteText(c)
 	case CmdOutside:

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"ha/mysqlctl/gtid"
 )
@@ -36,6 +37,9 @@ func (d *decider) replica(p *NodeView, m Member) {
 		}
 		a, acker := d.s.Acker(m.ID)
 		acker = acker && a.ServerUUID == r.ServerUUID
+		if d.s.Outdated(m.ID) && d.rebuildAnew(m, Rebuild{Why: d.s.Break.Text}) {
+			return
+		}
 		if d.borrows(p, n, m) {
 			return
 		}
@@ -83,7 +87,7 @@ func (d *decider) start(p, n *NodeView, m Member) Order {
 // primary lacks was never acknowledged: the reign waited for acknowledgements to
 // its end, and it and all since were closed by the rules.
 func (d *decider) mayTruncate(m Member) bool {
-	if _, acker := d.s.Acker(m.ID); acker || d.s.Phase != PhaseSettled {
+	if _, acker := d.s.Acker(m.ID); acker || d.s.Phase != PhaseSettled || d.s.Outdated(m.ID) {
 		return false
 	}
 	reigned, lossy := d.lossySince(m.ServerUUID)
@@ -111,8 +115,10 @@ func (d *decider) lossySince(uuid string) (reigned, lossy bool) {
 // connect is: that it does not succeed is for status to tell.
 func (d *decider) follows(r *Report, acker bool) bool {
 	p, _ := d.s.Member(d.s.Primary)
+	m, _ := d.s.Member(r.Node)
 	c := r.Replica
 	return r.SuperReadOnly && c != nil && c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort &&
+		(c.User == "" || c.User == m.ReplicationUser()) &&
 		c.IOWanted && c.SQLRunning && c.AckWanted == acker &&
 		(!c.IORunning || c.SourceUUID == d.s.PrimaryUUID)
 }
@@ -201,7 +207,7 @@ func (d *decider) cannotBeServed(p, n *NodeView) string {
 	if !r.refused() || r.Replica.SourceHost != to.MySQLHost || r.Replica.SourcePort != to.MySQLPort {
 		return ""
 	}
-	if n.Refused < p.Said+retryStep {
+	if n.Refused < p.Said+retryStep || d.purgedUnexplained(p) {
 		d.recheck(retryStep)
 		return ""
 	}
@@ -273,16 +279,16 @@ func (d *decider) rebuildAnew(m Member, lease Rebuild) bool {
 // copyRefused says why a member that has diverged or does not apply is not copied anew
 // without a person; empty: it would be, from the donor.
 func (d *decider) copyRefused(m Member, what string) (donor NodeID, no string) {
-	r := d.v.Node(m.ID).Report
+	keep := d.fitness(m.ID, UseReplace)
 	donor, ok := d.donor(m)
 	rest, paused := d.pause(m)
 	switch {
-	case r.ClusterOnDisk != d.s.Cluster && !r.Position().IsEmpty():
-		return "", fmt.Sprintf("%s holds data that did not come from this cluster, and %s: they are not replaced without a person", m.Name, what)
+	case keep.Code != "":
+		return "", fmt.Sprintf("%s %s and%s", m.Name, what, strings.TrimPrefix(keep.Text, m.Name))
 	case !d.s.Policy.RebuildDiverged:
 		return "", fmt.Sprintf("%s %s; the policy leaves rebuilding to you", m.Name, what)
-	case d.lossyEnd(d.notAtPrimary(d.v.Node(d.s.Primary), r.Position())):
-		return "", fmt.Sprintf("%s %s and may hold the last copy of acknowledged rows: it is not rebuilt without a person", m.Name, what)
+	case d.loading() != "":
+		return "", fmt.Sprintf("%s %s, and is not rebuilt while the primary is loading data (%s)", m.Name, what, d.loading())
 	case rest > 0:
 		return "", fmt.Sprintf("%s %s: %s", m.Name, what, paused)
 	case d.gives(m.ID):

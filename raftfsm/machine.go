@@ -75,6 +75,8 @@ func (s *State) apply(index uint64, c Command) string {
 		why, authorises = s.setPolicy(c), false
 	case CmdLevel:
 		why, authorises = s.setLevel(c), false
+	case CmdBreak:
+		why, authorises = s.setBreak(index, c), false
 	case CmdRevoke:
 		why = s.revoke(index, c)
 	case CmdPromote:
@@ -248,6 +250,7 @@ func (s *State) promote(index uint64, c Command) string {
 			s.Members[i].ServerUUID = a.ServerUUID
 		}
 	}
+	s.adoptPrimary(index)
 	s.Phase, s.PhaseIndex = PhasePromote, index
 	s.Request = nil
 	if w, ok := s.RebuildRequest(s.Primary); ok {

@@ -175,7 +175,7 @@ func (d *decider) soonAckers(p *NodeView) []Acker {
 			continue
 		}
 		c := n.Report.Replica
-		if c != nil && c.SQLError == "" && c.IOError == "" && len(durability(n.Report.Problems)) == 0 && d.errantOf(p, n.Report).IsEmpty() {
+		if c != nil && c.SQLError == "" && c.IOError == "" && !d.worthlessAcks(m.ID) && d.errantOf(p, n.Report).IsEmpty() {
 			out = append(out, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
 		}
 	}

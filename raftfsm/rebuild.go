@@ -151,37 +151,9 @@ func (d *decider) mayBeRebuilt(w RebuildRequest) Refusal {
 		return no
 	}
 	if w.InPlace {
-		return d.mayLoseOld(m, n)
+		return d.fitness(m.ID, UseOverwrite)
 	}
 	return Refusal{}
-}
-
-// mayLoseOld says why the old data must not be removed before there is a copy.
-func (d *decider) mayLoseOld(m Member, n *NodeView) Refusal {
-	r, p := n.Report, d.v.Node(d.s.Primary)
-	holds := r.Position() // what it has received and cannot apply may be nowhere else, after a loss
-	if r.Mysqld != MysqldRunning {
-		holds = holds.Union(d.s.Checkpoint(m.ID))
-	}
-	errant := d.notAtPrimary(p, holds)
-	switch {
-	case r.Mysqld != MysqldRunning && (d.lossyReign(m.ServerUUID) || d.lossEver()): // what is known of it may be from before its last rows
-		return Refusal{CodeNeeded, m.Name + " may hold the last copy of acknowledged rows: its data are not removed before there is a copy"}
-	case !errant.IsEmpty():
-		return Refusal{CodeErrant, m.Name + " holds transactions that nobody else has (" + errant.String() + "): they are kept beside a copy, and lost if they are removed first"}
-	}
-	if no := d.mayHaveOthers(m, r); no.Code != "" {
-		return no
-	}
-	for _, o := range d.s.DataMembers() {
-		if o.ID != m.ID && o.ID != d.s.Primary && d.donorUnfit(o).Code == "" {
-			return Refusal{}
-		}
-	}
-	if Says(r, ProblemFilter) || r.Mysqld != MysqldRunning || d.unfit(m.ID).Code == CodeNotFollowing {
-		return Refusal{} // it is no good copy
-	}
-	return Refusal{CodeNeeded, m.Name + " has the only good copy beside the primary's: it is not removed before there is another one"}
 }
 
 // lossyReign says that the last reign of this server may have acknowledged rows
@@ -228,7 +200,7 @@ func (d *decider) donors(rec Member, w RebuildRequest) []donor {
 		if m.ID == rec.ID || w.From != "" && m.ID != w.From {
 			continue
 		}
-		c := donor{m: m, no: d.donorUnfit(m)}
+		c := donor{m: m, no: d.fitness(m.ID, UseDonate)}
 		if c.no.Code == "" {
 			c.no = d.donorUnsuited(rec, m, w)
 		}
@@ -251,51 +223,6 @@ func (d *decider) donors(rec Member, w RebuildRequest) []donor {
 			cmp.Compare(a.lag/time.Second, b.lag/time.Second), strings.Compare(a.m.Name, b.m.Name))
 	})
 	return out
-}
-
-// LackingProblems are the codes of the problems with which a replica may lack rows that its
-// GTIDs say it has: nothing is copied from it.
-var LackingProblems = []string{CodeUnverified, ProblemFilter, "HA-SKIP-ERRORS", "HA-EXEC-MODE"}
-
-// donorUnfit says why a member's data are not to be copied.
-func (d *decider) donorUnfit(m Member) Refusal {
-	n, p := d.v.Node(m.ID), d.v.Node(d.s.Primary)
-	_, requested := d.s.RebuildRequest(m.ID)
-	_, leased := d.s.Rebuild(m.ID)
-	no := func(code, text string) Refusal { return Refusal{code, m.Name + " " + text} }
-	switch {
-	case m.Witness:
-		return no(CodeNotDataNode, "is a witness and has no data")
-	case requested || leased:
-		return no(CodeRebuilding, "is being rebuilt itself")
-	case d.donates(m.ID):
-		return no(CodeDonorBusy, "is being copied from already, and a server gives one copy at a time")
-	case !d.fresh(n) || n.Report.Mysqld != MysqldRunning:
-		return no(CodeSilent, "does not answer: look at its agent and its mysqld")
-	case n.Report.Giving:
-		return no(CodeDonorBusy, "is giving a backup, and a server gives one copy at a time")
-	case m.ID == d.s.Primary:
-		return Refusal{}
-	}
-	for _, p := range n.Report.Problems {
-		if slices.Contains(LackingProblems, p.Code) {
-			return no(CodeUnverified, "may lack rows: "+p.Text)
-		}
-	}
-	// Also those that change no row, until the primary has them: a copy has no log to show it.
-	if errant := d.notAtPrimary(p, n.Report.Executed); !errant.IsEmpty() {
-		return no(CodeErrant, "holds transactions that the primary lacks: "+errant.String())
-	}
-	lacks := d.s.Floor.Minus(n.Report.Executed)
-	switch c := n.Report.Replica; {
-	case c == nil || !c.IORunning || !c.SQLRunning || c.SourceUUID != d.s.PrimaryUUID:
-		return no(CodeNotFollowing, "does not replicate from the primary")
-	case c.Lag > d.s.Policy.MaxAckerLag:
-		return no(CodeBehind, fmt.Sprintf("applies %s late", c.Lag.Round(time.Second)))
-	case !lacks.IsEmpty():
-		return no(CodeBehind, "has not applied all that the primary began with: "+lacks.String())
-	}
-	return Refusal{}
 }
 
 // donorUnsuited says why a donor does not go with this recipient.
@@ -425,7 +352,7 @@ func (d *decider) requested(n *NodeView, m Member) bool {
 		return false // removeAcker lets it leave as soon as it may
 	}
 	if w.InPlace && (m.RebuildsFailed == 0 || n.Report.Mysqld == MysqldRunning) { // else they are gone already
-		if no := d.mayLoseOld(m, n); no.Code == CodeErrant {
+		if no := d.fitness(m.ID, UseOverwrite); no.Code == CodeErrant {
 			d.endRebuild(m.ID, no.Text)
 			return true
 		} else if no.Code != "" {
@@ -523,6 +450,10 @@ func (d *decider) rebuild(lease Rebuild, n *NodeView, m Member) {
 		return
 	}
 	d.why("%s is being rebuilt from %s", m.Name, d.name(lease.Donor))
+	if b := d.s.Break; b != nil && lease.Index < b.Index && n.Report.Rebuild.underWay() && n.Report.Rebuild.Phase == CopyRunning {
+		d.endRebuild(lease.Recipient, "the copy would be incomplete: "+b.Text)
+		return
+	}
 	if rb := n.Report.Rebuild; rb != nil && rb.Index == lease.Index {
 		lost := d.donorLost(lease)
 		switch {
@@ -546,7 +477,7 @@ func (d *decider) rebuild(lease Rebuild, n *NodeView, m Member) {
 	if last := n.last(OpRebuild); last != nil && last.Order.Lease == lease.Index {
 		floor = last.Order.Keep // that of a later epoch may be beyond the copy
 	}
-	d.keep(Order{To: m.ID, Op: OpRebuild, Lease: lease.Index, Copying: lease.Copying, Keep: floor, Unlogged: d.unlogged(), Source: &Source{Node: donor.ID, Host: donor.MySQLHost,
+	d.keep(Order{To: m.ID, Op: OpRebuild, Lease: lease.Index, Copying: lease.Copying, Keep: floor, Unlogged: d.unlogged() || d.s.Outdated(m.ID), Source: &Source{Node: donor.ID, Host: donor.MySQLHost,
 		Port: donor.MySQLPort, UUID: donor.ServerUUID, User: m.ReplicationUser(), Password: m.ReplicationPassword}})
 	d.failedOrder(lease, n, OpRebuild)
 }

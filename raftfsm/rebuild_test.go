@@ -208,15 +208,15 @@ func TestInPlaceLooksAgain(t *testing.T) {
 
 // A replica that may lack rows under the same GTIDs is no donor.
 func TestDonorThatMayLackRows(t *testing.T) {
-	for _, code := range LackingProblems {
+	for _, code := range lackingProblems {
 		s, v := replicated(t)
 		d := &decider{s: &s, v: &v}
 		b, _ := s.Member("b")
-		if no := d.donorUnfit(b); no.Code != "" {
+		if no := d.fitness(b.ID, UseDonate); no.Code != "" {
 			t.Fatalf("%+v", no)
 		}
 		v.Nodes[1].Report.Problems = []Problem{{Code: code}}
-		if no := d.donorUnfit(b); no.Code != CodeUnverified {
+		if no := d.fitness(b.ID, UseDonate); no.Code != CodeUnverified {
 			t.Errorf("with %s: %+v", code, no)
 		}
 	}

@@ -292,6 +292,9 @@ type Report struct {
 	// is among them only where it cannot.
 	Engines []EngineReport `json:"engines,omitempty"`
 
+	// Integrity tells of changes that bypassed the binary log; nil: the agent does not watch for them.
+	Integrity *Integrity `json:"integrity,omitempty"`
+
 	// VIPs are the virtual IPs that the node is configured with.
 	VIPs []VIPReport `json:"vips,omitempty"`
 
@@ -331,8 +334,9 @@ type ReplicaReport struct {
 	SourceHost string `json:"source_host"`
 	SourcePort int    `json:"source_port"`
 	SourceUUID string `json:"source_uuid"`
-	IORunning  bool   `json:"io_running"` // connected and receiving ("Yes", not "Connecting")
-	IOWanted   bool   `json:"io_wanted"`  // the thread is on, connected or not
+	User       string `json:"user,omitempty"` // the account that it logs in with; empty: not known
+	IORunning  bool   `json:"io_running"`     // connected and receiving ("Yes", not "Connecting")
+	IOWanted   bool   `json:"io_wanted"`      // the thread is on, connected or not
 	SQLRunning bool   `json:"sql_running"`
 	IOError    string `json:"io_error,omitempty"`
 	// IOErrno is MySQL's number of that error. What is decided goes by it: the words are

@@ -92,7 +92,7 @@ func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
 		if to, why = d.best(); why.Code != "" {
 			return Request{}, why
 		}
-	} else if why := d.unfit(to); why.Code != "" {
+	} else if why := d.cannotTakeOver(to); why.Code != "" {
 		return Request{}, why
 	}
 	return Request{Kind: RequestSwitchover, Target: to, Chain: d.chain(to)}, Refusal{}
@@ -123,10 +123,29 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 	case !slices.ContainsFunc(s.DataMembers(), func(m Member) bool { return m.ID != s.Primary && d.fresh(v.Node(m.ID)) }):
 		return Request{}, Refusal{CodeNoCandidate, "no other member with a mysqld answers"}
 	}
+	if no := d.noFitSuccessor(to); no.Code != "" && !allowLoss {
+		return Request{}, no
+	}
 	if empty := d.emptyOnes(); to == "" && allowLoss && len(empty) > 0 {
 		return Request{}, Refusal{CodeNoCandidate, "of the other members that answer none holds any rows (" + names(s, empty) + "): to begin anew with nothing, name one"}
 	}
 	return Request{Kind: RequestFailover, Target: to, AllowLoss: allowLoss}, Refusal{}
+}
+
+// noFitSuccessor refuses a failover to a member whose data are incomplete. If none is named,
+// it refuses when that holds for all.
+func (d *decider) noFitSuccessor(to NodeID) (no Refusal) {
+	for _, m := range d.s.DataMembers() {
+		if m.ID == d.s.Primary || to != "" && m.ID != to {
+			continue
+		}
+		defect, g := d.defect(m.ID, UsePromote)
+		if g < unfit {
+			return Refusal{}
+		}
+		no = Refusal{defect.Code, defect.Text + "; --allow-data-loss promotes it all the same"}
+	}
+	return no
 }
 
 // emptyOnes gives the members that could be promoted beside the primary, if none of
@@ -145,42 +164,17 @@ func (d *decider) emptyOnes() (empty []NodeID) {
 	return empty
 }
 
-// unfit says why a member could not take over from the living primary now.
-func (d *decider) unfit(id NodeID) Refusal {
-	m, ok := d.s.Member(id)
-	n, p := d.v.Node(id), d.v.Node(d.s.Primary)
-	_, leased := d.s.Rebuild(id)
-	no := func(code, text string) Refusal { return Refusal{code, m.Name + " " + text} }
-	switch {
-	case !ok:
-		return Refusal{CodeNotDataNode, string(id) + " is no member"}
-	case m.Witness:
-		return no(CodeNotDataNode, "is a witness and has no mysqld")
-	case m.Maintained():
-		return no(CodeMaintenance, "is under maintenance")
-	case m.NoPromote || m.Leaving:
-		return no(CodeNoPromote, "is not to be promoted")
-	case leased:
-		return no(CodeRebuilding, "is being rebuilt")
-	case !d.fresh(n) || n.Report.Mysqld != MysqldRunning:
-		return no(CodeSilent, "does not answer: look at its agent and its mysqld")
+// cannotTakeOver says why a switchover to a member cannot begin: it is not fit, or too far behind.
+func (d *decider) cannotTakeOver(id NodeID) Refusal {
+	if no := d.fitness(id, UsePromote); no.Code != "" {
+		return no
 	}
-	if errant := d.provenErrant(p, n); !errant.IsEmpty() {
-		return no(CodeErrant, "holds transactions that the primary lacks: "+errant.String())
+	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
+	if r.Replica == nil {
+		return Refusal{CodeNotFollowing, d.name(id) + " does not replicate from the primary"}
 	}
-	c := n.Report.Replica
-	if o := d.olderOf(id, memberIDs(d.s.DataMembers())); o != "" {
-		return no(CodeNewer, "runs MySQL "+n.Report.Version+", and "+d.name(o)+" with "+d.v.Node(o).Report.Version+" could not follow it")
-	}
-	switch {
-	case Says(n.Report, ProblemFilter):
-		return no(ProblemFilter, "leaves out rows that it is sent")
-	case Says(n.Report, ProblemNoTLS):
-		return no(ProblemNoTLS, "has no TLS, and nobody would follow it")
-	case c == nil || !c.SQLRunning || (!c.IORunning || c.SourceUUID != d.s.PrimaryUUID) && !d.connects(n):
-		return no(CodeNotFollowing, "does not replicate from the primary")
-	case c.Lag > d.s.Policy.MaxAckerLag || p.Report.Executed.Minus(n.Report.Executed).Count() > switchoverBehind:
-		return no(CodeBehind, fmt.Sprintf("lacks %d transactions", p.Report.Executed.Minus(n.Report.Executed).Count()))
+	if lacks := p.Executed.Minus(r.Executed).Count(); r.Replica.Lag > d.s.Policy.MaxAckerLag || lacks > switchoverBehind {
+		return Refusal{CodeBehind, fmt.Sprintf("%s lacks %d transactions", d.name(id), lacks)}
 	}
 	return Refusal{}
 }
@@ -202,7 +196,7 @@ func (d *decider) best() (NodeID, Refusal) {
 		if m.ID == d.s.Primary {
 			continue
 		}
-		if no := d.unfit(m.ID); no.Code != "" {
+		if no := d.cannotTakeOver(m.ID); no.Code != "" {
 			why = append(why, no.Text)
 			continue
 		}
@@ -218,8 +212,9 @@ func (d *decider) best() (NodeID, Refusal) {
 	acks := func(m Member) bool { _, ok := d.s.Acker(m.ID); return ok }
 	receives := func(m Member) bool { return d.v.Node(m.ID).Report.Replica.IORunning }
 	return slices.MinFunc(fit, func(a, b Member) int {
-		return cmp.Or(trueFirst(acks(a), acks(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
-			cmp.Compare(d.strands(a.ID), d.strands(b.ID)), cmp.Compare(behind(a), behind(b)), strings.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(d.grade(a.ID, UsePromote), d.grade(b.ID, UsePromote)),
+			trueFirst(acks(a), acks(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
+			cmp.Compare(d.strands(a.ID), d.strands(b.ID)), cmp.Compare(behind(a), behind(b)), cmp.Compare(d.purged(a.ID), d.purged(b.ID)), strings.Compare(a.Name, b.Name))
 	}).ID, Refusal{}
 }
 
@@ -229,7 +224,7 @@ func (d *decider) chain(target NodeID) []NodeID {
 	ackers := d.acknowledging()
 	var out []NodeID
 	for _, a := range ackers {
-		if a.Node != target && d.unfit(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {
+		if a.Node != target && d.cannotTakeOver(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {
 			out = append(out, a.Node)
 		}
 	}
@@ -321,7 +316,7 @@ func (d *decider) request(p *NodeView) bool {
 	if last := d.v.Node(to.ID).under(OpReady, d.s); last != nil {
 		await = last.Order.Await // what it was asked first is enough
 	}
-	ready := carriedOut(d.give(Order{To: to.ID, Op: OpReady, Await: await, Within: r.Timeout / 2})) != nil
+	ready := carriedOut(d.give(Order{To: to.ID, Op: OpReady, Await: await, Within: r.Timeout / 2})) != nil && d.checkedFor(r)
 	if ready {
 		for _, id := range r.Chain { // only under a target that has caught up
 			m, _ := d.s.Member(id)
@@ -356,7 +351,7 @@ func (d *decider) isChained(id NodeID) bool {
 func (d *decider) giveUp(p *NodeView) string {
 	r := d.s.Request
 	unheard := d.v.Leading <= d.s.Policy.DeadAfter // a new coordinator does not know yet
-	if no := d.unfit(r.Target); no.Code != "" && no.Code != CodeBehind && !(no.Code == CodeSilent && unheard) {
+	if no := d.cannotTakeOver(r.Target); no.Code != "" && no.Code != CodeBehind && !(no.Code == CodeSilent && unheard) {
 		return no.Text
 	}
 	for _, id := range r.Chain { // nobody can tell it any more to acknowledge to the target
@@ -371,6 +366,8 @@ func (d *decider) giveUp(p *NodeView) string {
 		}
 	}
 	switch {
+	case r.Timeout > 0 && d.v.RequestAge > r.Timeout && !d.checkedFor(r) && carriedOut(d.v.Node(r.Target).under(OpReady, d.s)) != nil:
+		return "it was not prepared within " + r.Timeout.String() + ": the tables of " + d.name(r.Target) + " could not be compared with the primary's"
 	case r.Timeout > 0 && d.v.RequestAge > r.Timeout:
 		return "it was not prepared within " + r.Timeout.String() + lastError(d.v.Node(r.Target).under(OpReady, d.s))
 	case stay < d.s.K:

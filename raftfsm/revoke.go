@@ -27,6 +27,11 @@ func (d *decider) closeEpoch() {
 	if d.s.cutsOver() && d.lossAllowed() { // who had the source's last row is gone
 		lossy = !slices.ContainsFunc(f, func(x sealed) bool { return x.a.Position().Contains(d.s.Floor) })
 	}
+	if closed && !d.s.cutsOver() && d.lossAllowed() { // those that hold the last rows may lack others
+		lossy = d.whyUnfit(f) != "" && !slices.ContainsFunc(d.candidates(f, d.required(f), false), func(c sealed) bool {
+			return !d.unwanted(c) && (d.target() == "" || c.m.ID == d.target() || d.grade(d.target(), UsePromote) < unfit)
+		})
+	}
 	if declined {
 		return
 	}
@@ -46,8 +51,8 @@ func (d *decider) closeEpoch() {
 		return
 	}
 	if len(cands) == 0 {
-		d.why("epoch %d is closed, but no member of %s may be promoted: each lacks acknowledged rows or is errant; start %s",
-			d.s.Epoch, names(d.s, ids(f)), orNobody(names(d.s, d.missing(f))))
+		d.why("epoch %d is closed, but no member of %s may be promoted: each lacks acknowledged rows or is errant; start %s%s",
+			d.s.Epoch, names(d.s, ids(f)), orNobody(names(d.s, d.missing(f))), d.whyUnfit(f))
 		d.recheck(time.Second)
 		return
 	}
@@ -76,6 +81,16 @@ func (d *decider) closeEpoch() {
 	}
 	d.why("epoch %d is closed, but no candidate could be prepared: %s", d.s.Epoch, d.prepareError(cands))
 	d.recheck(time.Second)
+}
+
+// whyUnfit lists the sealed members whose data rule out a promotion, each after a semicolon.
+func (d *decider) whyUnfit(f []sealed) (text string) {
+	for _, x := range f {
+		if no, g := d.defect(x.m.ID, UsePromote); g == unfit && !x.m.Witness && !x.m.NoPromote {
+			text += "; " + no.Text
+		}
+	}
+	return text
 }
 
 // sealAll asks every member that holds the log to seal and gives those that did, and those
@@ -391,7 +406,7 @@ func (d *decider) ackersOf(c sealed, executed gtid.Set, f []sealed) []Acker {
 		if r := d.v.Node(c.m.ID).Report; d.s.cutsOver() && (r == nil || !slices.Contains(r.Accounts, x.m.ReplicationUser())) {
 			continue
 		}
-		if r := d.v.Node(x.m.ID).Report; r != nil && len(durability(r.Problems)) > 0 {
+		if d.worthlessAcks(x.m.ID) || d.s.Outdated(c.m.ID) {
 			continue
 		}
 		if x.m.ID != c.m.ID && !x.m.Follower && !x.m.Maintained() && x.a.Running && x.a.ServerUUID != "" && x.a.ApplierError == "" && executed.Contains(p) && !p.IsEmpty() {

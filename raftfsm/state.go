@@ -174,6 +174,9 @@ type State struct {
 	// Former is the one that it has followed.
 	Former *Outside `json:"former,omitempty" level:"2"`
 
+	// Break is the last change of a primary that replication could not pass on; nil: there was none.
+	Break *Break `json:"break,omitempty" level:"3"`
+
 	Rebuilds        []Rebuild        `json:"rebuilds,omitempty"`    // leases, by recipient
 	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // rebuilds asked for, by recipient
 	Rebuilt         []Rebuilt        `json:"rebuilt,omitempty"`     // how the last ones ended, by recipient
@@ -293,6 +296,11 @@ func (s State) Clone() State {
 	if s.Former != nil {
 		o := *s.Former
 		s.Former = &o
+	}
+	if s.Break != nil {
+		b := *s.Break
+		b.Outdated = slices.Clone(b.Outdated)
+		s.Break = &b
 	}
 	if s.Intent != nil {
 		i := *s.Intent

@@ -90,6 +90,6 @@ func (d *decider) diskTrigger(r *Report) string {
 func (d *decider) anotherIsWell() bool {
 	return slices.ContainsFunc(d.s.DataMembers(), func(m Member) bool {
 		_, sick := diskProblem(d.v.Node(m.ID).Report)
-		return m.ID != d.s.Primary && d.unfit(m.ID).Code == "" && !sick
+		return m.ID != d.s.Primary && d.cannotTakeOver(m.ID).Code == "" && !sick
 	})
 }

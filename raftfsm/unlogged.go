@@ -4,15 +4,6 @@ import (
 	"fmt"
 )
 
-// Codes of problems with data that GTIDs do not tell of.
-const (
-	// CodeUnverified: a member brought its own data, and it is not proven yet that they are
-	// those of the primary. What it acknowledges it may not hold.
-	CodeUnverified = "HA-UNVERIFIED"
-	// CodeUnlogged: some data are on some nodes only, and in no binary log.
-	CodeUnlogged = "HA-UNLOGGED"
-)
-
 // CodeNotCloned says that a copy would lack the rows of some tables.
 const CodeNotCloned = "HA-NOT-CLONED"
 
@@ -33,16 +24,4 @@ func leavesBehind(m Member, r *Report) Refusal {
 func (d *decider) unlogged() bool {
 	r := d.v.Node(d.s.Primary).Report
 	return Says(r, CodeUnlogged)
-}
-
-// mayHaveOthers says why a member may hold rows that nobody else has, though others have all
-// its transactions.
-func (d *decider) mayHaveOthers(m Member, r *Report) Refusal {
-	switch {
-	case Says(r, CodeUnverified):
-		return Refusal{CodeUnverified, "the data of " + m.Name + " are not proven to be the primary's: they are kept beside a copy, and lost if they are removed first"}
-	case d.unlogged():
-		return Refusal{CodeUnlogged, "some tables are on some nodes only (the status names them), and " + m.Name + " may have the only ones: its data are kept beside a copy, and lost if they are removed first"}
-	}
-	return Refusal{}
 }

@@ -39,7 +39,7 @@ func (d *decider) keepLog(m Member) {
 	}
 	a, acker := d.s.Acker(m.ID)
 	acker = acker && a.ServerUUID == n.Report.ServerUUID
-	strange := !acker && d.s.Phase == PhaseSettled && !d.provenErrant(d.v.Node(d.s.Primary), n).IsEmpty()
+	strange := !acker && d.s.Phase == PhaseSettled && d.needsCopy(d.v.Node(d.s.Primary), n)
 	full := !acker && Says(n.Report, ProblemWitnessFull) // it begins a new log when it attaches
 	if d.follows(n.Report, acker) && !strange && !full {
 		return

@@ -12,55 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/coded"
-	"ha/raftfsm"
 	"ha/xtra"
 )
-
-func node(name, role string, lag float64, change func(*api.NodeStatus)) api.NodeStatus {
-	n := api.NodeStatus{Name: name, Role: role, Agent: "up", Mysqld: raftfsm.MysqldRunning}
-	if role == "replica" {
-		n.LagSeconds = &lag
-	}
-	if change != nil {
-		change(&n)
-	}
-	return n
-}
-
-func TestChoose(t *testing.T) {
-	p, w := node("n1", "primary", 0, nil), node("w", "witness", 0, nil)
-	for name, c := range map[string]struct {
-		from, want string
-		nodes      []api.NodeStatus
-	}{
-		"least lag":           {"best", "n3", []api.NodeStatus{p, node("n2", "replica", 2, nil), node("n3", "replica", 1, nil), w}},
-		"not the primary":     {"", "n2", []api.NodeStatus{p, node("n2", "replica", 900, nil)}},
-		"rebuilt":             {"best", "n3", []api.NodeStatus{p, node("n2", "replica", 0, func(n *api.NodeStatus) { n.Doing = "rebuild" }), node("n3", "replica", 5, nil)}},
-		"busy, by name":       {"n2", "cannot give a backup now: it is being copied to n3", []api.NodeStatus{p, node("n2", "replica", 0, func(n *api.NodeStatus) { n.Doing = "is being copied to n3" })}},
-		"agent down":          {"best", "n1", []api.NodeStatus{p, node("n2", "replica", 0, func(n *api.NodeStatus) { n.Agent = "down" })}},
-		"does not replicate":  {"best", "n1", []api.NodeStatus{p, node("n2", "replica", 0, func(n *api.NodeStatus) { n.LagSeconds = nil })}},
-		"by name":             {"n1", "n1", []api.NodeStatus{p, node("n2", "replica", 0, nil)}},
-		"witness by name":     {"w", "HA-NO-DONOR", []api.NodeStatus{p, w}},
-		"nobody of that name": {"n9", "no node", []api.NodeStatus{p}},
-		"diverged":            {"best", "n3", []api.NodeStatus{p, node("errant", "replica", 0, nil), node("n3", "replica", 9, nil)}},
-		"diverged, by name":   {"errant", "HA-NO-DONOR", []api.NodeStatus{p, node("errant", "replica", 0, nil)}},
-		"nobody":              {"best", "HA-NO-DONOR", []api.NodeStatus{w}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			st := api.Status{Nodes: c.nodes, Issues: []api.Issue{{Code: "HA-LAG", Node: "n3"}, {Code: "HA-ERRANT", Node: "errant"}}}
-			donor, why, err := Choose(st, c.from)
-			got := donor.Name
-			if e, ok := err.(*coded.Error); ok { //nolint:errorlint // it is made there
-				got = e.Word + " " + e.Error()
-			}
-			if !strings.Contains(got, c.want) || err == nil && why == "" {
-				t.Errorf("%s: %s", got, why)
-			}
-		})
-	}
-}
 
 // lay puts backups of one file each, the oldest first, into a directory.
 func lay(t *testing.T, names ...string) string {

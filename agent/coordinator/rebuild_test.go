@@ -50,7 +50,7 @@ func TestRebuildRefused(t *testing.T) {
 		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeNoEngine, "b cannot copy with clone: no plugin"},
 		"none is fit": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
 			r["a"].Version, r["c"].Executed = "8.4.6", gtid.Set{}
-		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeNoCandidate, "c has not applied all that the primary began with"},
+		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeNoCandidate, "c has lost transactions that it had executed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {

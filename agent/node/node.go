@@ -96,6 +96,8 @@ type Config struct {
 	Problems func() []raftfsm.Problem
 	// Archived, if set, is the report's.
 	Archived func() time.Time
+	// Integrity, if set, tells of changes that bypassed the binary log.
+	Integrity func() *raftfsm.Integrity
 	// Send gives a report to the coordinator and returns its grant. It is
 	// called from several goroutines.
 	Send func(context.Context, raftfsm.Report) (raftfsm.Grant, error)

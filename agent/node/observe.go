@@ -374,6 +374,9 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 	if n.cfg.Archived != nil {
 		r.Archived = n.cfg.Archived()
 	}
+	if n.cfg.Integrity != nil {
+		r.Integrity = n.cfg.Integrity()
+	}
 	if n.cfg.VIPs != nil {
 		r.VIPs = n.cfg.VIPs()
 	}
@@ -493,7 +496,7 @@ func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 		return
 	}
 	r.Replica = &raftfsm.ReplicaReport{
-		SourceHost: c.SourceHost, SourcePort: c.SourcePort, SourceUUID: c.SourceUUID,
+		SourceHost: c.SourceHost, SourcePort: c.SourcePort, SourceUUID: c.SourceUUID, User: c.User,
 		IORunning: c.IOState == "Yes", IOWanted: c.IOState != "No", SQLRunning: c.SQLState == "Yes",
 		IOError: c.IOError.Text, IOErrno: c.IOError.Number, SQLError: c.SQLError.Text, Damaged: c.SQLError.Damaged(),
 		Silence: c.HeartbeatAge, Lag: max(c.Lag, 0), Ack: st.ReplicaAck, AckWanted: st.ReplicaAckWanted,

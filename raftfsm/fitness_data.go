@@ -1,0 +1,141 @@
+package raftfsm
+
+import "slices"
+
+// Codes of defects in a member's data.
+const (
+	// CodeUnverified means that a member's data have not been found equal to the primary's yet.
+	CodeUnverified = "HA-UNVERIFIED"
+	// CodeUnlogged means that some data are on some nodes only, and in no binary log.
+	CodeUnlogged = "HA-UNLOGGED"
+	// CodeReset means that the primary's GTIDs were reset, so that it issues numbers a second time.
+	CodeReset = "HA-GTID-RESET"
+	// CodeShrunk means that a member lacks transactions that it has reported before.
+	CodeShrunk = "HA-GTID-SHRUNK"
+	// CodeLoading means that data are being loaded into the primary without the binary log.
+	CodeLoading = "HA-LOADING"
+	// ProblemBinlogFilter means that a server keeps some schemas out of its binary log.
+	ProblemBinlogFilter = "HA-BINLOG-FILTER"
+)
+
+// SkippingProblems are the settings with which a replica records GTIDs without applying all their changes.
+var SkippingProblems = []string{ProblemFilter, "HA-SKIP-ERRORS", "HA-EXEC-MODE"}
+
+// lackingProblems are the problems with which a replica may lack rows that its GTIDs promise.
+var lackingProblems = append([]string{CodeUnverified}, SkippingProblems...)
+
+// grade is how much a defect speaks against a use.
+type grade int
+
+const (
+	fit        grade = iota
+	avoid            // any other fit member is preferred
+	lastResort       // refused, but a failover takes it if nobody else can be promoted
+	unfit            // refused; a failover takes it only if a person accepts the loss
+)
+
+// grades are those of one defect. A use that is not listed is not affected.
+type grades map[Use]grade
+
+var (
+	// incomplete is for data that lack rows, or cannot be shown to have them all.
+	incomplete = grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
+	// doubtful is for settings that skip rows only after something else went wrong.
+	doubtful = grades{UsePromote: avoid, UseCutover: avoid, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
+	// lacksUnlogged is for a replica that has the whole binary log, and lacks what never was in it.
+	lacksUnlogged = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
+	// shrunk is for a replica that is receiving again what it lost.
+	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
+	// partial is for a replica of a primary that keeps some schemas out of its binary log.
+	partial = grades{UseDonate: unfit, UseBackup: unfit}
+	// loading is for a primary in the middle of an import.
+	loading = grades{UseDonate: unfit, UseBackup: unfit}
+)
+
+// replicaProblems grades the problems that a replica reports. [AckProblems] come on top.
+var replicaProblems = map[string]grades{
+	CodeUnverified:     incomplete,
+	ProblemFilter:      incomplete,
+	"HA-SKIP-ERRORS":   doubtful,
+	"HA-EXEC-MODE":     doubtful,
+	ProblemDelay:       {UseCutover: unfit, UseBackup: avoid},
+	ProblemNotRefilled: {UsePromote: avoid},
+	ProblemNoTLS:       {UsePromote: avoid},
+}
+
+// defect returns the worst that is known against a member's data for a use. It does not ask
+// whether the member runs, so it also holds for one that was sealed.
+func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
+	found := func(h grade, code, text string) {
+		if h > g {
+			worst, g = Refusal{code, d.name(id) + " " + text}, h
+		}
+	}
+	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
+	// The primary's data are the reference. Those of a receiver are not: it is a replica.
+	reference := id == d.s.Primary && d.s.Outside == nil
+	if r != nil {
+		for _, problem := range r.Problems {
+			h := replicaProblems[problem.Code][use]
+			if reference {
+				h = fit
+			}
+			if use == UseAck && slices.Contains(AckProblems, problem.Code) {
+				h = unfit
+			}
+			if h > g {
+				found(h, problem.Code, problemText(problem))
+			}
+		}
+	}
+	if reference {
+		if why := d.loading(); why != "" {
+			found(loading[use], CodeLoading, "is loading data without the binary log ("+why+"): wait until that has ended")
+		}
+		return worst, g
+	}
+	if b := d.breakAgainst(id); b != nil {
+		found(incomplete[use], b.Code, b.Consequence())
+	}
+	if p != nil && p.Integrity != nil && lacksUnlogged[use] > g {
+		for _, gap := range p.Integrity.Gaps {
+			if gap.Node == id {
+				found(lacksUnlogged[use], CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): "+gap.Text+
+					". Copy them with: ha rebuild --node "+d.name(id)+" --from "+d.name(d.s.Primary))
+			}
+		}
+	}
+	if id != d.s.Primary && Says(p, ProblemBinlogFilter) {
+		found(partial[use], ProblemBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
+	}
+	if m, _ := d.s.Member(id); shrunk[use] > g && r != nil && r.Mysqld == MysqldRunning && r.ServerUUID == m.ServerUUID {
+		if lost := d.s.Checkpoint(id).Minus(r.Position()); !lost.IsEmpty() {
+			found(shrunk[use], CodeShrunk, "has lost transactions that it had executed: "+lost.String())
+		}
+	}
+	return worst, g
+}
+
+func problemText(p Problem) string {
+	switch {
+	case p.Code == ProblemFilter:
+		return "leaves out rows that it is sent: " + p.Text
+	case slices.Contains(lackingProblems, p.Code):
+		return "may lack rows: " + p.Text
+	}
+	return "is not suited: " + p.Text
+}
+
+// grade is that of a member's worst defect for a use.
+func (d *decider) grade(id NodeID, use Use) grade {
+	_, g := d.defect(id, use)
+	return g
+}
+
+// worthlessAcks says that a member may not hold what it acknowledges.
+func (d *decider) worthlessAcks(id NodeID) bool { return d.grade(id, UseAck) == unfit }
+
+// needsCopy says that replication will never make a member's data equal to the primary's.
+func (d *decider) needsCopy(p, n *NodeView) bool {
+	return d.s.Outdated(n.ID) || !d.provenErrant(p, n).IsEmpty()
+}

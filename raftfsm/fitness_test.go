@@ -1,0 +1,138 @@
+package raftfsm
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+// healthyThree is the primary a with two equal replicas, b and c.
+func healthyThree(t *testing.T) (State, View) {
+	s, v := replicated(t)
+	s.Members, v.Nodes = s.Members[:3], v.Nodes[:3]
+	a, b := v.Nodes[0].Report, v.Nodes[1].Report
+	a.Token.Epoch, a.LeaseEpoch, a.ClusterOnDisk, b.ClusterOnDisk = s.Epoch, s.Epoch, s.Cluster, s.Cluster
+	c, channel := *b, *b.Replica
+	c.Node, c.ServerUUID, c.Replica = "c", uuidC, &channel
+	v.Nodes[2].Report = &c
+	v.Nodes[0].Seen = 9
+	return s, v
+}
+
+// TestFitness has a row for each kind of unfit server, with a verdict for every use: the
+// code without its "HA-", or "-" for fit. A new use fails every row until it has a verdict.
+func TestFitness(t *testing.T) {
+	type change func(s *State, primary, b *Report)
+	says := func(code string) change {
+		return func(_ *State, _, b *Report) { b.Problems = []Problem{{Code: code}} }
+	}
+	broken := func(code string, lost bool) change {
+		return func(s *State, _, _ *Report) {
+			s.Break = &Break{ID: "1", Code: code, Lost: lost, Outdated: []Acker{{Node: "b", ServerUUID: uuidB}}}
+		}
+	}
+	columns := []Use{UseAck, UsePromote, UseCutover, UseDonate, UseBackup, UseArchive, UseReplace, UseOverwrite}
+	for _, row := range []struct {
+		name   string
+		member NodeID
+		change change
+		want   string
+	}{
+		{"healthy", "b", func(*State, *Report, *Report) {}, "- - - - - - - -"},
+		{"the primary", "a", func(*State, *Report, *Report) {}, "IS-PRIMARY - - - - - IS-PRIMARY IS-PRIMARY"},
+		{"filtered", "b", says(ProblemFilter), "FILTER FILTER FILTER UNVERIFIED FILTER FILTER - -"},
+		{"a filtered primary", "a", func(_ *State, a, _ *Report) { a.Problems = []Problem{{Code: ProblemFilter}} },
+			"IS-PRIMARY - - - - - IS-PRIMARY IS-PRIMARY"},
+		{"a filtered receiver", "b", func(s *State, _, b *Report) {
+			s.Outside, b.Problems = &Outside{Receiver: "b"}, []Problem{{Code: ProblemFilter}}
+		}, "IS-PRIMARY FILTER FILTER UNVERIFIED FILTER FILTER IS-PRIMARY IS-PRIMARY"},
+		{"skips errors", "b", says("HA-SKIP-ERRORS"), "- - - UNVERIFIED SKIP-ERRORS SKIP-ERRORS - -"},
+		{"idempotent", "b", says("HA-EXEC-MODE"), "- - - UNVERIFIED EXEC-MODE EXEC-MODE - -"},
+		{"delayed", "b", says(ProblemDelay), "DELAY - DELAY - - - - -"},
+		{"unverified", "b", says(CodeUnverified), "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
+		{"not durable", "b", says("HA-SYNC-BINLOG"), "SYNC-BINLOG - - - - - - -"},
+		{"without TLS", "b", says(ProblemNoTLS), "- NO-TLS - - - - - -"},
+		{"errant", "b", func(_ *State, _, b *Report) { b.Executed = b.Executed.Union(gtid.MustParse(uuidB + ":1")) },
+			"ERRANT ERRANT ERRANT ERRANT ERRANT - - ERRANT"},
+		{"its set shrank", "b", func(s *State, a, b *Report) {
+			s.Checkpoints, b.Executed = []Checkpoint{{Node: "b", Set: a.Executed}}, gtid.MustParse(uuidA+":1-50")
+		}, "- GTID-SHRUNK GTID-SHRUNK GTID-SHRUNK GTID-SHRUNK - - -"},
+		{"numbers issued twice", "b", broken(CodeReset, false), "GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET - -"},
+		{"a reset that is not recorded yet", "b", func(_ *State, a, _ *Report) { a.Integrity = &Integrity{Break: &Break{ID: "1", Code: CodeReset}} },
+			"GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET - NEEDED"},
+		{"missed an import", "b", broken(CodeUnlogged, false), "UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED - -"},
+		{"holds an import that was given up", "b", broken(CodeUnlogged, true), "UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED NEEDED NEEDED"},
+		{"a primary that is loading", "a", func(_ *State, a, _ *Report) { a.Integrity = &Integrity{Loading: "session 7"} },
+			"IS-PRIMARY - - LOADING LOADING - IS-PRIMARY IS-PRIMARY"},
+		{"lacks a schema", "b", func(_ *State, a, _ *Report) { a.Integrity = &Integrity{Gaps: []Gap{{Node: "b"}}} },
+			"- UNLOGGED UNLOGGED UNLOGGED UNLOGGED - - -"},
+		{"its primary filters its log", "b", func(_ *State, a, _ *Report) { a.Problems = []Problem{{Code: ProblemBinlogFilter}} },
+			"- - - BINLOG-FILTER BINLOG-FILTER - - NEEDED"},
+		{"data of another cluster", "b", func(_ *State, _, b *Report) { b.ClusterOnDisk = "other" }, "- - - - - - UNVERIFIED -"},
+		{"down", "b", func(_ *State, _, b *Report) { b.Mysqld = MysqldDown }, "SILENT SILENT SILENT SILENT SILENT SILENT - -"},
+		{"being rebuilt", "b", func(s *State, _, _ *Report) { s.Rebuilds = []Rebuild{{Recipient: "b", Donor: "a"}} },
+			"REBUILDING REBUILDING REBUILDING REBUILDING REBUILDING - - -"},
+		{"a follower", "b", func(s *State, _, _ *Report) { s.Members[1].Follower, s.Members[1].NoPromote = true, true },
+			"NO-PROMOTE NO-PROMOTE NO-PROMOTE - - - - -"},
+		{"a witness", "b", func(s *State, _, _ *Report) { s.Members[1].Witness = true }, strings.Repeat("NO-DATA ", 8)},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			s, v := healthyThree(t)
+			row.change(&s, v.Nodes[0].Report, v.Nodes[1].Report)
+			want := map[Use]string{}
+			for i, verdict := range strings.Fields(row.want) {
+				want[columns[i]] = verdict
+			}
+			for _, use := range Uses {
+				no := Fitness(&s, &v, row.member, use)
+				got := "-"
+				if no.Code != "" {
+					got = strings.TrimPrefix(no.Code, "HA-")
+				}
+				if got != want[use] || no.Code != "" && !strings.HasPrefix(no.Text, string(row.member)+" ") {
+					t.Errorf("%s: %s (%s), want %q", use, got, no.Text, want[use])
+				}
+			}
+		})
+	}
+}
+
+func TestSwitchoverPrefersLongerLogs(t *testing.T) {
+	s, v := healthyThree(t)
+	v.Nodes[1].Report.Purged = gtid.MustParse(uuidA + ":1-90")
+	if r, no := PlanSwitchover(&s, &v, ""); r.Target != "c" {
+		t.Errorf("chose %q (%s), want c, whose logs hold everything", r.Target, no.Text)
+	}
+}
+
+func TestSwitchoverWaitsForFreshCheck(t *testing.T) {
+	s, v := healthyThree(t)
+	s.Request = &Request{Kind: RequestSwitchover, Target: "b", Index: s.AuthIndex}
+	a := v.Nodes[0].Report
+	a.Integrity = &Integrity{}
+	ready := Order{Token: Token{Epoch: s.Epoch, Index: s.AuthIndex, Step: 1}, To: "b", Op: OpReady, Await: a.Executed}
+	v.Nodes[1].Orders = []OrderView{{Order: ready, Answer: &Answer{OK: true}, Age: time.Second}}
+	if d := Decide(s, v); len(d.Commit) > 0 {
+		t.Fatalf("before the check: %+v", d.Commit)
+	}
+	a.Integrity.Checked = s.Request.Index
+	if d := Decide(s, v); len(d.Commit) != 1 || d.Commit[0].Kind != CmdRevoke {
+		t.Errorf("after a clean check: %+v", d)
+	}
+	a.Integrity.Gaps = []Gap{{Node: "b", Text: "schema shop"}}
+	if d := Decide(s, v); len(d.Commit) != 1 || d.Commit[0].Kind != CmdRequest || !strings.Contains(d.Commit[0].Why, "schema shop") {
+		t.Errorf("after a check that found a gap: %+v", d)
+	}
+}
+
+func TestChannelOfAnotherAccountIsRepointed(t *testing.T) {
+	s, v := healthyThree(t)
+	d, b := &decider{s: &s, v: &v}, v.Nodes[1].Report
+	for user, want := range map[string]bool{"": true, "ha_r_b": true, "ha_r_former": false} {
+		if b.Replica.User = user; d.follows(b, false) != want {
+			t.Errorf("with the account %q it follows: %v", user, !want)
+		}
+	}
+}
