@@ -52,7 +52,7 @@ type nodeSide interface {
 	Reigns() bool
 	Trigger()
 	Alert()
-	EndForGood(ctx context.Context) error
+	EndForGood(ctx context.Context, reason node.KillReason, cause error) error
 	Close() error
 }
 

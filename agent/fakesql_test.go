@@ -322,6 +322,8 @@ func (c fakeSQL) BinlogSize() (int64, error)                           { return 
 func (c fakeSQL) FlushBinlog(ctx context.Context) error {
 	return c.do(ctx, func(*fakeServer) error { return nil })
 }
+func (c fakeSQL) FenceQueued(context.Context) (bool, error) { return false, nil }
+
 func (c fakeSQL) KillOwnSessions(ctx context.Context) error { return c.FlushBinlog(ctx) }
 
 // --- as a source.

@@ -9,6 +9,7 @@ import (
 
 	"ha/agent/api"
 	"ha/agent/coordinator"
+	"ha/agent/node"
 	"ha/agent/raftnode"
 	"ha/agent/wait"
 	"ha/agent/wire"
@@ -145,7 +146,7 @@ func (a *Agent) endGivenUp(reason error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), killBound)
 	defer cancel()
-	if err := (*n).EndForGood(ctx); err != nil {
+	if err := (*n).EndForGood(ctx, node.KillGivenUp, reason); err != nil {
 		a.log.Error("mysqld was not ended: stop it", "err", err)
 	}
 }

@@ -41,6 +41,7 @@ func (a *Agent) newNode(s raftfsm.State) (nodeSide, error) {
 		return nil, err
 	}
 	c.HandsOff = a.handsOff
+	a.hookKills(&c)
 	a.hookVIP(&c)
 	c.HangUp = a.hangUp
 	a.hookRole(&c)

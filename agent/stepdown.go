@@ -65,7 +65,7 @@ func (a *Agent) stepDown(ctx context.Context, req api.StepDown) (api.StepDownRep
 	// Whoever asked may be gone: this is done nevertheless.
 	kctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), killBound)
 	defer cancel()
-	if err := n.EndForGood(kctx); err != nil {
+	if err := n.EndForGood(kctx, node.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
 		return api.StepDownReply{}, fmt.Errorf("no switchover (%w), and mysqld is not dead: %w", why, err)
 	}
 	a.log.Warn("stepped down by killing mysqld, which stays down", "why", why)
@@ -212,5 +212,5 @@ func stepDownAlone(ctx context.Context, cfg config.Config) (api.StepDownReply, e
 	if !found {
 		return api.StepDownReply{Done: api.StepDownNothing}, nil
 	}
-	return api.StepDownReply{Done: api.StepDownKilled}, md.Kill(ctx)
+	return api.StepDownReply{Done: api.StepDownKilled}, node.KillWithoutAgent(ctx, md, cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
 }

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	maxSessions    = 12              // of ours in one mysqld, beside the emergency one
-	readySessions  = 4               // opened at the start, beside those of barriers: a waiting CREATE USER blocks every new login
-	connectTimeout = 2 * time.Second // for one connection
+	maxSessions    = 12                    // of ours in one mysqld, beside the emergency one
+	readySessions  = 4                     // opened at the start, beside those of barriers: a waiting CREATE USER blocks every new login
+	connectTimeout = 2 * time.Second       // for one connection
+	borrowWait     = 50 * time.Millisecond // for a session in use, when no new one can be had
 )
 
 // session is one connection with its id in the server, which is what KILL needs.
@@ -139,34 +140,50 @@ func (p *pool) own() []uint64 {
 	return slices.Collect(maps.Keys(p.ids))
 }
 
-// get returns a free session or a new one. It waits while all are in use.
+// get returns a free session or a new one. It waits while all are in use. If the server refuses a
+// new one, it waits a moment for one of those that are in use.
 func (p *pool) get(ctx context.Context) (*session, error) {
 	select {
 	case p.slots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	if c := p.takeFree(ctx); c != nil {
+		return c, nil
+	}
+	c, err := p.open(ctx)
+	for end := time.Now().Add(borrowWait); Refused(err) && len(p.slots) > 1 && time.Now().Before(end) && sleep(ctx, time.Millisecond); {
+		if c := p.takeFree(ctx); c != nil {
+			return c, nil
+		}
+	}
+	if err != nil {
+		if c := p.takeFree(ctx); c != nil {
+			return c, nil
+		}
+		<-p.slots
+		return nil, err
+	}
+	return c, nil
+}
+
+// takeFree returns a free session that is still connected, or nil.
+func (p *pool) takeFree(ctx context.Context) *session {
 	for {
 		p.mu.Lock()
 		n := len(p.free)
 		if n == 0 || p.closed {
 			p.mu.Unlock()
-			break
+			return nil
 		}
 		c := p.free[n-1]
 		p.free = p.free[:n-1]
 		p.mu.Unlock()
 		if c.alive(ctx) {
-			return c, nil
+			return c
 		}
 		c.close()
 	}
-	c, err := p.open(ctx)
-	if err != nil {
-		<-p.slots
-		return nil, err
-	}
-	return c, nil
 }
 
 // put gives a session back; keep is false where its state is not known.
@@ -247,7 +264,7 @@ func (s *Server) read(ctx context.Context, scan func(*sql.Rows) error, query str
 			return err
 		}
 		err = readOn(ctx, c, scan, query, args...)
-		p.put(c, err == nil)
+		p.put(c, err == nil || ctx.Err() == nil && reusable(err))
 		if err == nil || try > 0 || ctx.Err() != nil || !lostConnection(err) {
 			return err
 		}
@@ -275,6 +292,10 @@ func (s *Server) readOne(ctx context.Context, dest []any, query string, args ...
 		return rows.Scan(dest...)
 	}, query, args...)
 }
+
+// reusable says that a session is in order after a statement failed with err. It is kept then: the
+// server may refuse the next login.
+func reusable(err error) bool { return errors.Is(err, sql.ErrNoRows) || Answered(err) }
 
 // lostConnection tells a connection that broke from an error the server sent.
 func lostConnection(err error) bool {

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
-
-	"github.com/go-sql-driver/mysql"
 )
 
 const (
@@ -16,28 +15,16 @@ const (
 	upkeepTime  = 100 * time.Millisecond
 )
 
-// patience is the grace of those who are [Patient]. A statement that writes to a busy disk does not heed
-// a KILL: to start an applier takes most of a second then.
-const patience = 5 * time.Second
-
-type patient struct{}
-
-// Patient has the methods that change something wait for longer than [KillGrace] until a statement that
-// was KILLed is gone. It is for those who keep nobody waiting: a server is killed for [ErrAbandoned].
-func Patient(ctx context.Context) context.Context { return context.WithValue(ctx, patient{}, true) }
-
-// Grace is how long after the end of ctx such a method may return.
-func Grace(ctx context.Context) time.Duration {
-	if ctx.Value(patient{}) != nil {
-		return patience
-	}
-	return KillGrace
-}
+// countSession is 1 while the session with that id exists.
+const countSession = "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_ID = ?"
 
 // exec runs a statement whose late effect would do harm. It returns when the
 // statement has: or, past the deadline of ctx, when the statement was KILLed and
 // its session is gone from the server. If that cannot be seen: ErrAbandoned.
 func (s *Server) exec(ctx context.Context, query string, args ...any) error {
+	if err := s.awaitPending(ctx, effectOf(query).undoneBy()); err != nil {
+		return err
+	}
 	p, err := s.connected()
 	if err != nil {
 		return err
@@ -46,7 +33,7 @@ func (s *Server) exec(ctx context.Context, query string, args ...any) error {
 	if err != nil {
 		return err
 	}
-	keep, err := s.execOn(ctx, c, Grace(ctx), query, args...)
+	keep, err := s.execOn(ctx, c, KillGrace, query, args...)
 	p.put(c, keep)
 	return err
 }
@@ -59,8 +46,11 @@ const wholeTime = 5 * time.Second
 // KILL in the midst of one that makes, repoints or removes a channel leaves a channel that
 // the server cannot open any more (errors 1201, 1872), or none, where none can be made before
 // the server is started again (error 1794). One that switches the source off is not ended
-// by a KILL: it would seem to be abandoned, and the server would be killed for it.
+// by a KILL: it would seem to be abandoned.
 func (s *Server) execWhole(ctx context.Context, query string) error {
+	if err := s.awaitPending(ctx, effectOf(query).undoneBy()); err != nil {
+		return err
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -83,13 +73,14 @@ func (s *Server) execOn(ctx context.Context, c *session, grace time.Duration, qu
 	if stop() {
 		// An error may have left half of a multi-statement behind it: a session
 		// with sql_log_bin=0 for one. Such a session is not used again.
-		return err == nil, err
+		return err == nil || reusable(err) && !strings.Contains(query, ";"), err
 	}
 	abandoned := <-gone
 	switch {
 	case err == nil: // it was done before the KILL came
 		return false, nil
 	case abandoned != nil:
+		s.pending.add(c.pool.proc, c.id, query)
 		return false, fmt.Errorf("%w: %w: %w", ErrAbandoned, ctx.Err(), abandoned)
 	}
 	return false, orDeadline(ctx, err)
@@ -180,8 +171,7 @@ func (e *emergency) do(ctx context.Context, f func(*session) error) error {
 		return err
 	}
 	err = f(c)
-	var fromServer *mysql.MySQLError
-	if err != nil && !errors.As(err, &fromServer) {
+	if err != nil && !Answered(err) {
 		e.mu.Lock()
 		if e.c == c {
 			e.c = nil
@@ -208,8 +198,7 @@ func (s *Server) killSession(id uint64, grace time.Duration) error {
 			if grace == 0 {
 				return nil
 			}
-			return c.conn.QueryRowContext(ctx,
-				"SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_ID = ?", id).Scan(&left)
+			return c.conn.QueryRowContext(ctx, countSession, id).Scan(&left)
 		})
 		if err != nil || grace == 0 || left == 0 {
 			return err

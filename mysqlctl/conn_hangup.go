@@ -48,10 +48,19 @@ func (s *Server) hangUp(ctx context.Context, ids []uint64) (left []uint64) {
 		}))
 	}
 	hang()
-	if err != nil {
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
+		s.log.Warn("clients' sessions are ended one by one: closing them at once needs Linux 5.6 and CAP_SYS_PTRACE", "sessions", len(open), "err", err)
+	} else if err != nil {
 		s.log.Debug("clients' connections not closed", "err", err)
 	}
 	return slices.DeleteFunc(ids, func(id uint64) bool { return !open[id] })
+}
+
+// KernelCanHangUp reports whether the kernel has pidfd_getfd (Linux 5.6), with which the connections
+// of all clients are closed at once.
+func KernelCanHangUp() bool {
+	_, err := unix.PidfdGetfd(-1, 0, 0)
+	return !errors.Is(err, unix.ENOSYS)
 }
 
 // shutAll ends connections in one go. All threads that wait for them wake up, and would

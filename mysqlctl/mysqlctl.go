@@ -4,12 +4,12 @@
 // Three rules hold for every method:
 //
 //   - A method that only reads returns at its deadline, also on a frozen server.
-//     A method that changes something returns at most its [Grace] after it, for
+//     A method that changes something returns at most [KillGrace] after it, for
 //     it does not leave its statement behind: go-sql-driver's cancel closes the
 //     client's end only, and an abandoned SET takes effect seconds later. So the
 //     statement is KILLed by connection id over a connection that is already
 //     open, and seen gone. Where that fails the error is [ErrAbandoned], and
-//     the caller's one safe answer is [Server.Kill].
+//     whatever the statement could undo waits until it is gone ([ErrPending]).
 //   - Commits (Barrier, EnsureSchema, accounts) are the exception: one that waits
 //     for an acknowledgement cannot be ended by anything but SIGKILL, and its
 //     late effect harms nobody. They return at their deadline, outcome unknown.
@@ -46,8 +46,10 @@ var (
 	// ErrExited: mysqld ended while it was being started.
 	ErrExited = errors.New("mysqld exited")
 	// ErrAbandoned: a statement went past its deadline, was KILLed and could not
-	// be seen to be gone: it may take effect later. Kill the server.
+	// be seen to be gone: it may take effect later.
 	ErrAbandoned = errors.New("statement abandoned, may still take effect")
+	// ErrPending: nothing was done, because an abandoned statement still runs and could undo it.
+	ErrPending = errors.New("an earlier statement has not finished")
 	// ErrNotFenced: the server may still commit.
 	ErrNotFenced = errors.New("not fenced")
 	// ErrWaitingCommits: refused as a commit waits for an acknowledgement.
@@ -98,7 +100,7 @@ var (
 )
 
 // KillGrace is how long after its deadline a changing method may return: the time
-// to KILL its statement and to see it gone. See also [Patient].
+// to KILL its statement and to see it gone.
 const KillGrace = 300 * time.Millisecond
 
 // Account is a MySQL account and its password.
@@ -154,6 +156,7 @@ type Server struct {
 
 	starting  sync.Mutex // one Start or Adopt at a time
 	emergency emergency
+	pending   pendingStatements
 	upkept    atomic.Int64 // when, in Unix nanoseconds
 	barriers  barriers
 	receiving receiving

@@ -120,13 +120,12 @@ func (s *Server) connect(ctx context.Context) error {
 	proc.watchThreads()
 	_ = os.Remove(s.initFile()) // of a Start that ended too early for it
 	s.emergency.reset(p)
-	if err := s.emergency.do(ctx, func(*session) error { return nil }); err != nil {
-		return err
+	err = s.emergency.do(ctx, func(*session) error { return nil })
+	if err == nil {
+		err = errors.Join(p.ready(ctx, readySessions), p.readyTrackers(ctx, maxBarriers))
 	}
-	err = errors.Join(p.ready(ctx, readySessions), p.readyTrackers(ctx, maxBarriers))
-	if isError(err, errUserConnections, errUserLimit) {
-		// An earlier release has started it: a start frees the agent's account of it.
-		s.log.Warn("max_user_connections leaves fewer sessions to the agent than it wants: raise it, or restart mysqld", "err", err)
+	if exhausted(err) { // upkeep opens the others when there is room
+		s.log.Warn("max_connections or max_user_connections leaves fewer sessions to the agent than it wants: raise it", "err", err)
 		return nil
 	}
 	return err
@@ -249,13 +248,17 @@ func (s *Server) StopFast(ctx context.Context) error {
 // up to 12 s with replicas attached. A clean shutdown answers OK to commits that
 // wait for an acknowledgement, so where one waits it refuses (ErrWaitingCommits);
 // the server is left running then, but may be read-only. Nothing to do if no
-// server runs.
+// server runs. A server that refuses the agent's account gets SIGTERM instead: the next
+// start repairs the account.
 func (s *Server) Stop(ctx context.Context) error {
 	if !s.Alive() {
 		return nil
 	}
 	exited := s.Exited()
 	if err := s.Fence(ctx); err != nil {
+		if s.lockedOut(ctx, err) {
+			return s.Terminate(ctx)
+		}
 		if errors.Is(err, ErrWaitingCommits) {
 			return fmt.Errorf("stop mysqld: %w", err)
 		}

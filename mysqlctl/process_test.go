@@ -359,19 +359,6 @@ func TestStopFastFlushesNothing(t *testing.T) {
 	}
 }
 
-// Whoever is patient sees the end of a statement that heeds no KILL for a while.
-func TestPatientSeesAStatementEnd(t *testing.T) {
-	n := mysqltest.Start(t, 1)[0]
-	n.Freeze()
-	thaw := time.AfterFunc(4*mysqlctl.KillGrace, n.Thaw)
-	defer thaw.Stop()
-	ctx, cancel := context.WithTimeout(mysqlctl.Patient(t.Context()), mysqlctl.KillGrace)
-	defer cancel()
-	if err := n.Poison(ctx); errors.Is(err, mysqlctl.ErrAbandoned) || ctx.Err() == nil {
-		t.Errorf("it returned %v, with its context at %v", err, ctx.Err())
-	}
-}
-
 // A frozen server must not hold its callers, whatever they ask of it.
 func TestCallsReturnAtTheirDeadlineOnAFrozenServer(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]

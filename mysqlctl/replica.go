@@ -73,6 +73,14 @@ func (s *Server) SealReplica(ctx context.Context) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
+	if err := s.awaitPending(ctx, startsReceiver); err != nil {
+		return Position{}, fmt.Errorf("stop receiver: %w", err)
+	}
+	if len(s.pending.with(changesChannel)) > 0 { // STOP would wait for that, even with nothing to stop
+		if pos, running, err := s.position(ctx); err != nil || running == 0 {
+			return pos, err
+		}
+	}
 	if err := s.exec(ctx, d.stopReceiver()); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
@@ -190,6 +198,9 @@ func (s *Server) StopApplier(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.awaitPending(ctx, changesChannel); err != nil {
+		return fmt.Errorf("stop applier: %w", err)
+	}
 	a, err := s.applier(ctx)
 	if err != nil {
 		return err
@@ -199,6 +210,7 @@ func (s *Server) StopApplier(ctx context.Context) error {
 	}
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.exec(ctx, d.stopApplier()) }()
+	began := time.Now()
 	patience := time.NewTimer(stopPatience)
 	defer patience.Stop()
 	for {
@@ -211,10 +223,10 @@ func (s *Server) StopApplier(ctx context.Context) error {
 		case <-patience.C:
 			// Not only what performance_schema calls half received: after a restart it
 			// does not know that any more.
-			if err := s.killApplier(ctx); err != nil {
+			if err := s.killApplier(ctx); err != nil && ctx.Err() == nil {
 				s.log.Warn("applier threads not ended", "err", err)
 			}
-			patience.Reset(stopPatience)
+			patience.Reset(max(stopPatience, time.Since(began)/4)) // a long statement may take hours
 		}
 	}
 }
@@ -293,6 +305,9 @@ func (s *Server) ResetReplica(ctx context.Context) error {
 func (s *Server) SetReplicaAck(ctx context.Context, on bool) error {
 	d, err := s.dialect()
 	if err != nil {
+		return err
+	}
+	if err := s.awaitPending(ctx, changesChannel); err != nil {
 		return err
 	}
 	st, err := s.Status(ctx)

@@ -32,6 +32,9 @@ func (s *Server) Follow(ctx context.Context, src Source, ack bool) error {
 	if err := s.Fence(ctx); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
+	if err := s.awaitPending(ctx, changesChannel|changesSource); err != nil {
+		return fmt.Errorf("follow: %w", err)
+	}
 	st, err := s.Status(ctx)
 	if err != nil {
 		return fmt.Errorf("follow: %w", err)

@@ -3,8 +3,8 @@ package mysqlctl
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -27,13 +27,15 @@ const isClient = "t.TYPE = 'FOREGROUND' AND t.NAME LIKE '%one_connection'"
 // commits picks all threads that commit for somebody: scheduled events do as well.
 const commits = "(" + isClient + " OR t.NAME LIKE '%/event_worker')"
 
+const fenceStatement = "SET GLOBAL super_read_only = ON"
+
 // Fence makes the server read-only. nil means that the SET has returned and that
 // no commit waits for an acknowledgement: nothing is committed or acknowledged by
 // clients from then on. Otherwise the error is ErrNotFenced, and the SET was taken
 // back (or ErrAbandoned too): commits that wait hold it up, and it lets every new
 // write queue behind it meanwhile. Takes 0.1 ms on an idle server.
 func (s *Server) Fence(ctx context.Context) error {
-	if err := s.exec(ctx, "SET GLOBAL super_read_only = ON"); err != nil {
+	if err := s.exec(ctx, fenceStatement); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
 	}
 	// Whoever waits is there at each look. Sessions that were let go, or that read, are in
@@ -56,6 +58,13 @@ func (s *Server) Fence(ctx context.Context) error {
 			return fmt.Errorf("%w: %w (%d)", ErrNotFenced, ErrWaitingCommits, len(waiting))
 		}
 	}
+}
+
+// FenceQueued reports whether the SET of a Fence waits for its lock. No write can begin while it does.
+func (s *Server) FenceQueued(ctx context.Context) (bool, error) {
+	ids, err := s.ids(ctx, `SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO = ?
+ AND PROCESSLIST_STATE IN ('Waiting for global read lock', 'Waiting for commit lock')`, s.cfg.Account.User, fenceStatement)
+	return len(ids) > 0, err
 }
 
 // waiting are the sessions that wait for an acknowledgement, and those that look so.
@@ -88,6 +97,9 @@ func (s *Server) OpenWrites(ctx context.Context) error {
 func (s *Server) ConfigureSource(ctx context.Context, k int) error {
 	info, err := s.withSource()
 	if err != nil {
+		return err
+	}
+	if err := s.awaitPending(ctx, changesSource); err != nil {
 		return err
 	}
 	d := info.dialect
@@ -171,7 +183,7 @@ func (s *Server) withSource() (serverInfo, error) {
 	return s.info, nil
 }
 
-// KillClients ends all client sessions: not ours, not the system's, not those of
+// KillClients ends all client sessions and running events: not ours, not the system's, not those of
 // replicas and clones. It returns when all have been told; clients are cut off then,
 // though the thread of a commit that waits stays in the server, unacknowledged.
 //
@@ -199,7 +211,7 @@ func (s *Server) KillClients(ctx context.Context) error {
 			}
 		}
 		return nil
-	}, `SELECT t.PROCESSLIST_ID, t.PROCESSLIST_COMMAND = 'Sleep' FROM performance_schema.threads t WHERE `+isClient+`
+	}, `SELECT t.PROCESSLIST_ID, t.PROCESSLIST_COMMAND = 'Sleep' FROM performance_schema.threads t WHERE `+commits+`
  AND t.PROCESSLIST_USER IS NOT NULL AND t.PROCESSLIST_USER <> ?
  AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND t.PROCESSLIST_COMMAND <> 'clone'`, s.cfg.Account.User)
 	if err == nil {
@@ -214,22 +226,41 @@ func (s *Server) KillClients(ctx context.Context) error {
 // KillOwnSessions ends all other sessions of the agent's own account, those of an
 // agent that was here before, and sees them gone: its abandoned SETs would take
 // effect later. Commits that wait for an acknowledgement stay: nothing ends them,
-// and ours carry nothing but barriers and accounts.
+// and ours carry nothing but barriers and accounts. A statement that ignores KILL is
+// remembered as abandoned; ErrAbandoned if it sets super_read_only, which cannot be read then.
 func (s *Server) KillOwnSessions(ctx context.Context) error {
 	p, err := s.connected()
 	if err != nil {
 		return err
 	}
+	var left map[uint64]string // the statement of each session
 	err = s.endAll(ctx, "sessions of an earlier agent", func() ([]uint64, error) {
-		ids, err := s.ids(ctx, "SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = ? AND "+
-			isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates, s.cfg.Account.User)
-		own := p.own()
-		return slices.DeleteFunc(ids, func(id uint64) bool { return slices.Contains(own, id) }), err
+		sets, err := s.readSets(ctx, "SELECT 'own' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_INFO AS info FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = "+
+			quote(s.cfg.Account.User)+" AND "+isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates)
+		if err != nil {
+			return nil, err
+		}
+		own := setOf(p.own())
+		left = make(map[uint64]string)
+		for _, r := range sets["own"] {
+			if id := uint64(number(r["id"])); !own[id] {
+				left[id] = r["info"]
+			}
+		}
+		return slices.Collect(maps.Keys(left)), nil
 	})
-	if errors.Is(err, errStillThere) {
-		return fmt.Errorf("%w: %w", ErrAbandoned, err)
+	if err == nil || ctx.Err() == nil || left == nil {
+		return err
 	}
-	return err
+	for _, query := range left {
+		if effectOf(query)&(opensWrites|closesWrites) != 0 {
+			return fmt.Errorf("%w: %w", ErrAbandoned, err)
+		}
+	}
+	for id, query := range left {
+		s.pending.add(p.proc, id, query)
+	}
+	return nil
 }
 
 // KillDump ends the connections of the replica with this server uuid, and all of account
@@ -245,10 +276,7 @@ func (s *Server) KillDump(ctx context.Context, replicaUUID, account string) erro
 	})
 }
 
-var errStillThere = errors.New("still there")
-
-// endAll kills the sessions of a list, once each, until it is empty; errStillThere if ctx
-// ends before.
+// endAll kills the sessions of a list, once each, until it is empty or ctx ends.
 func (s *Server) endAll(ctx context.Context, what string, list func() ([]uint64, error)) error {
 	told := make(map[uint64]bool)
 	for {
@@ -266,7 +294,7 @@ func (s *Server) endAll(ctx context.Context, what string, list func() ([]uint64,
 			}
 		}
 		if !sleep(ctx, killPoll) {
-			return fmt.Errorf("%d %s: %w: %w", len(ids), what, errStillThere, ctx.Err())
+			return fmt.Errorf("%d %s: still there: %w", len(ids), what, ctx.Err())
 		}
 	}
 }

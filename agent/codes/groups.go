@@ -90,7 +90,7 @@ var Groups = []Group{
 		{"HA-DISK-FULL", "The file system of mysqld's data is full.", "Make room on the file system of `mysql.data_dir` on NODE."},
 		{"HA-READ-ONLY-FS", "The file system of mysqld's data is read-only.", "Check the kernel log (`dmesg`), repair the file system and mount it again."},
 		{"HA-DISK-STALL", "The disk of mysqld's data does not answer.", "Check the kernel log and the load of the disk."},
-		{"HA-DISK-WAIT", "The disk was full and has room again, but mysqld still waits.", "Nothing: the agent restarts mysqld."},
+		{"HA-DISK-WAIT", "The disk was full and has room again, but mysqld still waits.", "Nothing: mysqld tries again within a minute, and a primary is replaced meanwhile."},
 		{"HA-RAFT-DISK", "The agent's own `data_dir` has no room. Its vote does not count meanwhile.", "Make room there, or repair the file system. The agent goes on by itself."},
 		{"HA-NOT-MOUNTED", "A directory is empty because its disk is not mounted.", "Mount the disk. If there is none any more, correct `/etc/fstab` or delete the mark that the message names."},
 	}},

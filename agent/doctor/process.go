@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/mysqlctl"
 	"ha/size"
 )
 
@@ -19,6 +20,9 @@ func (h *Host) process() (out []finding) {
 	files := h.openFiles(pid)
 	if files < fewFiles {
 		out = append(out, finding{code: "HA-LIMITS", text: fmt.Sprintf("mysqld could open %d files", files), do: "raise it: LimitNOFILE in the unit, as in ha.service, or ulimit -n"})
+	}
+	if !mysqlctl.KernelCanHangUp() {
+		out = append(out, finding{code: "HA-SLOW-DISCONNECT", text: "the kernel lacks pidfd_getfd (Linux 5.6): a primary that is replaced needs a KILL for each client, and those that are left after a second stay connected"})
 	}
 	if pid == 0 {
 		return out

@@ -14,7 +14,7 @@ import (
 
 // executor lets one order at a time touch mysqld. A newer order cancels the one
 // that is being carried out and waits until that has returned: mysqlctl returns
-// only when its SQL session is gone from the server.
+// when its SQL session is gone from the server, or else holds back what that could undo.
 type executor struct {
 	turn     chan struct{} // holds one value while an order is being carried out
 	sealed   bool          // it receives nothing since it was sealed; whose turn it is has it
@@ -111,9 +111,6 @@ func (n *Node) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 	if mayStart[o.Op] {
 		limit += n.cfg.StartTimeout
 	}
-	if o.Op != raftfsm.OpSeal && o.Op != raftfsm.OpPromote { // these close and open the server
-		ctx = mysqlctl.Patient(ctx)
-	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	stopRun := context.AfterFunc(run, cancel)
@@ -131,21 +128,10 @@ func (n *Node) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 		err = n.carryOut(ctx, o, a)
 	}
 	n.cfg.Step("done " + string(o.Op))
-	err = n.endAbandoned(ctx, err)
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
 		return coded.Refused(raftfsm.CodeStaleToken, "%w: %w", errSuperseded, err)
 	}
 	return err
-}
-
-// endAbandoned kills mysqld if err says that a statement of ours cannot be ended otherwise. That may take
-// effect at any time: the next order must not meet it.
-func (n *Node) endAbandoned(ctx context.Context, err error) error {
-	if !errors.Is(err, mysqlctl.ErrAbandoned) {
-		return err
-	}
-	n.log.Warn("a statement does not end: killing mysqld", "why", err)
-	return errors.Join(err, n.kill(context.WithoutCancel(ctx)))
 }
 
 // admit stores the token, ends what an older order does, and waits until that is
@@ -175,7 +161,7 @@ func (n *Node) admit(ctx context.Context, o raftfsm.Order) (context.Context, fun
 		stop()
 		cancel(nil)
 	}
-	if err := n.takeTurn(ctx, o.Op == raftfsm.OpSeal && !o.Gentle && verdict == Fresh); err != nil {
+	if err := n.takeTurn(ctx); err != nil {
 		done()
 		return nil, nil, err
 	}
@@ -185,17 +171,9 @@ func (n *Node) admit(ctx context.Context, o raftfsm.Order) (context.Context, fun
 	}, nil
 }
 
-// takeTurn waits until no order is being carried out. The one before has been
-// told to end and does so within mysqlctl's grace; should it not, a new seal must
-// not wait for it: SIGKILL ends whatever it waits for. That of a switchover does wait:
-// the primary serves meanwhile.
-func (n *Node) takeTurn(ctx context.Context, urgent bool) error {
-	var late <-chan time.Time
-	if urgent && n.md != nil {
-		t := time.NewTimer(sealTimeout)
-		defer t.Stop()
-		late = t.C
-	}
+// takeTurn waits until no order is being carried out. The one before has been told to end. It does
+// so within mysqlctl.KillGrace, or within seconds if its statement must not be interrupted.
+func (n *Node) takeTurn(ctx context.Context) error {
 	for {
 		select {
 		case n.exec.turn <- struct{}{}:
@@ -204,10 +182,6 @@ func (n *Node) takeTurn(ctx context.Context, urgent bool) error {
 				continue
 			}
 			return nil
-		case <-late:
-			late = nil
-			n.log.Warn("an order does not end and a seal waits for it")
-			_ = n.kill(ctx)
 		case <-ctx.Done():
 			if errors.Is(context.Cause(ctx), errSuperseded) {
 				return coded.Refused(raftfsm.CodeStaleToken, "%w", errSuperseded)
@@ -266,9 +240,7 @@ const (
 	// eventsEvery is how often a primary notes which events are off: one that is
 	// disabled within as long before a crash is on again at the next primary.
 	eventsEvery = 2 * time.Second
-	// flushTimeout is long: where the disk stalls the statement cannot be ended, and
-	// mysqld would have to be killed, which goes on by itself once the disk does. An
-	// order does not wait for it.
+	// flushTimeout is long: where the disk stalls the statement cannot be ended. An order does not wait for it.
 	flushTimeout = time.Minute
 )
 
@@ -294,7 +266,7 @@ func (n *Node) tidyUp(ctx context.Context) error {
 	}
 	newest := n.exec.ctx
 	n.exec.mu.Unlock()
-	ctx, cancel := context.WithCancelCause(mysqlctl.Patient(ctx))
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(newest, func() { cancel(errSuperseded) })()
 	limited, stop := context.WithTimeout(ctx, limits[raftfsm.OpFollow])
@@ -310,7 +282,6 @@ func (n *Node) tidyUp(ctx context.Context) error {
 		defer stop()
 		err = n.md.FlushBinlog(flushing)
 	}
-	err = n.endAbandoned(ctx, err)
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
 		return errSuperseded
 	}

@@ -96,46 +96,29 @@ func TestOnlyTheNewestOrderWaits(t *testing.T) {
 	})
 }
 
-// A statement that cannot be ended may take effect later: the server is killed.
-func TestAbandonedStatementKills(t *testing.T) {
+// A statement that cannot be ended fails its order, and nothing more.
+func TestAbandonedStatementDoesNotKill(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.fail["SetReplicaAck-false"] = mysqlctl.ErrAbandoned })
 		a := b.order(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpExclude})
-		if a.OK || !b.md.did("Kill") {
+		if a.OK || b.md.did("Kill") {
 			t.Errorf("%+v, %s", a, b.md.effects())
 		}
 	})
 }
 
-// A statement that writes to a busy disk heeds no KILL. That a coordinator hangs up costs no server its life.
-func TestSlowStatementKillsNot(t *testing.T) {
+// A seal waits for whatever holds the executor, such as a clean shutdown, and kills nothing for it.
+func TestSealBehindASlowOrder(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.hang["Follow"], f.deaf = true, 2*time.Second })
-		ctx, cancel := context.WithTimeout(b.t.Context(), time.Second)
-		defer cancel()
-		a := b.n.Execute(ctx, raftfsm.Order{Token: tok(1, 10, 1), To: "n1", Op: raftfsm.OpFollow, Source: source("n2")})
-		if a.OK || b.md.did("Kill") || !b.md.did("Follow-ended") {
-			t.Errorf("%+v, %s", a, b.md.effects())
+		b.n.exec.turn <- struct{}{}
+		time.AfterFunc(4*sealTimeout, func() { <-b.n.exec.turn })
+		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
+		if b.md.did("Kill") {
+			t.Errorf("did %s", b.md.effects())
 		}
 	})
-}
-
-// A seal waits for such a statement for a moment only; that of a switchover kills nobody.
-func TestSealBehindASlowStatement(t *testing.T) {
-	for _, gentle := range []bool{false, true} {
-		inBubble(t, func(b *bench) {
-			b.up()
-			b.md.set(func(f *fakeMysqld) { f.hang["Follow"], f.deaf = true, 3*sealTimeout })
-			go b.order(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2")})
-			synctest.Wait()
-			b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: gentle})
-			if b.md.did("Kill") == gentle {
-				t.Errorf("gentle %v: %s", gentle, b.md.effects())
-			}
-		})
-	}
 }
 
 // Clients that hold up a candidate's applier are ended; where it does not take long
@@ -364,12 +347,12 @@ func TestSealReplicaThatDoesNotStop(t *testing.T) {
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
 		b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true })
 		go func() {
-			b.within(3*time.Second, "killed", func() bool { return b.md.did("Kill") })
+			b.within(2*sealPatience, "killed", func() bool { return b.md.did("Kill") })
 			b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = false })
 		}()
 		began := time.Now()
 		a := b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-		if took := time.Since(began); took > sealTimeout+b.md.startFor+100*time.Millisecond {
+		if took := time.Since(began); took < sealPatience || took > sealPatience+sealTimeout+b.md.startFor || !b.md.did("KillClients") {
 			t.Errorf("took %s", took)
 		}
 		if !a.Running || b.md.io {
@@ -391,13 +374,12 @@ func TestSealPrimary(t *testing.T) {
 		running bool
 		want    string
 	}{
-		"alive":           {func(*bench) {}, true, "Fence SealReplica KillClients"},
-		"commits wait":    {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.waiting = 3 }) }, false, "Fence-ended Poison Kill OfflinePosition"},
-		"frozen":          {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.frozen = true }) }, false, "Fence-ended Poison-ended Kill OfflinePosition"},
-		"dead":            {func(b *bench) { b.md.crash(); time.Sleep(time.Second) }, false, "OfflinePosition"},
-		"dumping core":    {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.dumping, f.frozen = true, true }) }, false, "Kill OfflinePosition"},
-		"died just now":   {func(b *bench) { b.md.crash() }, false, "OfflinePosition"},
-		"does not answer": {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true }) }, false, "Fence SealReplica-ended Poison Kill OfflinePosition"},
+		"alive":         {func(*bench) {}, true, "Fence SealReplica KillClients"},
+		"commits wait":  {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.waiting = 3 }) }, false, "Fence-ended Poison Kill OfflinePosition"},
+		"frozen":        {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.frozen = true }) }, false, "Fence-ended Poison-ended Kill OfflinePosition"},
+		"dead":          {func(b *bench) { b.md.crash(); time.Sleep(time.Second) }, false, "OfflinePosition"},
+		"dumping core":  {func(b *bench) { b.md.set(func(f *fakeMysqld) { f.dumping, f.frozen = true, true }) }, false, "Kill OfflinePosition"},
+		"died just now": {func(b *bench) { b.md.crash() }, false, "OfflinePosition"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {

@@ -43,6 +43,9 @@ type fakeMysqld struct {
 	events   int   // scheduled ones that are off
 	yes, no  int64 // commits acknowledged, and let go without
 	frozen   bool
+	blocked  bool          // a client's statement holds up a Fence, until its session is ended
+	rollback time.Duration // and for this long after that
+	fences   int           // that wait for it
 	deaf     time.Duration // for how long a statement that hangs heeds no KILL
 	dumping  bool
 	channel  string // host of the source; "" none
@@ -151,11 +154,11 @@ func (f *fakeMysqld) changes(ctx context.Context, name string, effect func() err
 		select {
 		case <-ctx.Done():
 			select {
-			case <-time.After(max(killGrace, min(deaf, mysqlctl.Grace(ctx)))):
+			case <-time.After(max(killGrace, min(deaf, mysqlctl.KillGrace))):
 			case <-exit:
 			}
 			f.set(func(f *fakeMysqld) { f.log = append(f.log, name+"-ended") })
-			if frozen || deaf > mysqlctl.Grace(ctx) {
+			if frozen || deaf > mysqlctl.KillGrace {
 				return fmt.Errorf("%w: %w", mysqlctl.ErrAbandoned, ctx.Err())
 			}
 			return ctx.Err()
@@ -478,7 +481,12 @@ func (f *fakeMysqld) KillOwnSessions(ctx context.Context) error {
 }
 
 func (f *fakeMysqld) KillClients(ctx context.Context) error {
-	return f.changes(ctx, "KillClients", func() error { return nil })
+	return f.changes(ctx, "KillClients", func() error {
+		if f.blocked {
+			time.AfterFunc(f.rollback, func() { f.set(func(f *fakeMysqld) { f.blocked = false }) })
+		}
+		return nil
+	})
 }
 
 func (f *fakeMysqld) KillDump(ctx context.Context, uuid, _ string) error {
@@ -488,7 +496,20 @@ func (f *fakeMysqld) KillDump(ctx context.Context, uuid, _ string) error {
 	})
 }
 
+func (f *fakeMysqld) FenceQueued(ctx context.Context) (bool, error) {
+	err := f.reads(ctx, "FenceQueued")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return err == nil && f.fences > 0, err
+}
+
 func (f *fakeMysqld) Fence(ctx context.Context) error {
+	f.set(func(f *fakeMysqld) { f.fences++ })
+	for blocked := true; blocked; {
+		f.set(func(f *fakeMysqld) { blocked = f.blocked && f.alive })
+		blocked = blocked && sleep(ctx, 10*time.Millisecond)
+	}
+	f.set(func(f *fakeMysqld) { f.fences-- })
 	err := f.changes(ctx, "Fence", func() error { f.superRO = true; return nil })
 	if err != nil {
 		return fmt.Errorf("%w: %w", mysqlctl.ErrNotFenced, err)

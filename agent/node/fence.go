@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,7 +12,7 @@ import (
 )
 
 const (
-	// fenceTimeout is what the SET of super_read_only may take; then SIGKILL.
+	// fenceTimeout is what the SET of super_read_only may take, with the sessions in its way ended.
 	fenceTimeout = 500 * time.Millisecond
 	// cutTimeout is what ending the clients' sessions may take. They cannot
 	// write any more by then.
@@ -24,14 +25,15 @@ const (
 // fencer watches the lease of a server that may be writable.
 type fencer struct {
 	cuts atomic.Uint64 // how often clients were sent away
+	// unfinished says that a fence has begun, and the server is neither read-only nor killed.
+	unfinished atomic.Bool
 
 	mu    sync.Mutex
 	gen   uint64 // counts the times it was armed; 0 when disarmed
 	last  uint64
 	ended uint64 // the times it was disarmed
 	wake  chan struct{}
-	doing sync.Mutex // one fence at a time
-	open  bool       // Opened was called, Closed not yet
+	open  bool // Opened was called, Closed not yet
 
 	// telling keeps Opened and Closed in order: a grant that is being noted must
 	// not put the VIP back on a server that has just been closed.
@@ -82,6 +84,7 @@ func (f *fencer) disarm(gen uint64) {
 	if f.gen == gen {
 		f.gen = 0
 		f.ended++
+		f.unfinished.Store(false)
 	}
 }
 
@@ -95,12 +98,20 @@ func (n *Node) keepFenced(ctx context.Context) error {
 		var due <-chan time.Time
 		if n.fence.armed() != 0 {
 			epoch, left := n.lease.left()
-			if left == 0 {
-				n.log.Warn("mysqld may be writable and no lease lasts: fencing", "epoch", epoch)
-				if !n.fenceNow(ctx) {
+			switch {
+			case n.handsOff():
+				left = fenceTick
+			case left == 0:
+				if !n.fence.unfinished.Load() {
+					n.log.Warn("mysqld may be writable and no lease lasts: fencing", "epoch", epoch)
+				}
+				if !n.fenceNow(ctx, true) {
 					sleep(ctx, fenceTick)
 				}
 				continue
+			case n.fence.unfinished.Swap(false) && n.tokens.Now().Reign == epoch: // it never stopped serving
+				n.opened(n.lease.get())
+				n.lead(epoch)
 			}
 			timer.Reset(min(left, wait.Next()))
 			due = timer.C
@@ -115,28 +126,38 @@ func (n *Node) keepFenced(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// fenceNow takes the VIP off and makes the server read-only, or kills it if that
-// does not return in time, as when commits wait. False: neither can be said.
-func (n *Node) fenceNow(ctx context.Context) bool {
-	n.fence.doing.Lock()
-	defer n.fence.doing.Unlock()
+// fenceNow takes the VIP off and makes the server read-only, or kills it where a promise needs that,
+// as when commits wait. If patient, it waits for the rollback of the statements that it has ended.
+// False: the server is neither read-only nor dead.
+func (n *Node) fenceNow(ctx context.Context, patient bool) bool {
 	gen := n.fence.armed()
 	if gen == 0 {
 		return true
 	}
 	n.closed(false) // who reaches this server from now on may read what is stale
-	limited, cancel := context.WithTimeout(ctx, fenceTimeout)
-	err := n.md.Fence(limited)
-	cancel()
-	if err == nil {
+	attempt := n.beginReadOnly(ctx)
+	attempt.wait(ctx, fenceTimeout)
+	if patient && attempt.rollingBack() {
+		n.log.Warn("fenced: no client can write, and mysqld becomes read-only when a rollback has ended")
+		n.fence.unfinished.Store(true)
+		attempt.waitForRollback(ctx)
+	}
+	switch err := attempt.end(); {
+	case err == nil:
 		n.cutClients(ctx)
 		n.log.Warn("fenced: mysqld is read-only")
-	} else if ctx.Err() != nil {
+	case ctx.Err() != nil:
 		return false
-	} else if killed := n.kill(ctx); killed != nil {
-		n.log.Error("not fenced", "err", err, "kill", killed)
+	case n.md.Alive() && !n.mustKillToFence(err):
+		if !n.fence.unfinished.Swap(true) {
+			n.log.Warn("not fenced yet: trying again", "err", err)
+		}
 		return false
-	} else {
+	default:
+		if killed := n.kill(ctx, KillNotFenced, fmt.Errorf("it holds no lease: %w", err)); killed != nil {
+			n.log.Error("not fenced", "err", err, "kill", killed)
+			return false
+		}
 		n.log.Warn("fenced: mysqld was killed", "why", err)
 	}
 	n.fence.disarm(gen)
@@ -196,6 +217,9 @@ func (n *Node) isOpen() bool {
 
 // take applies the grant that answered a report sent at sentAt.
 func (n *Node) take(g raftfsm.Grant, sentAt time.Duration) {
+	for known := n.epoch.Load(); known < g.Epoch && !n.epoch.CompareAndSwap(known, g.Epoch); {
+		known = n.epoch.Load()
+	}
 	switch {
 	case g.Epoch < n.tokens.Now().Token.Epoch: // of a reign that is over
 	case g.Primary != n.cfg.ID:

@@ -88,8 +88,9 @@ type replicaSide interface {
 
 // fenced keeps the server from serving.
 type fenced interface {
-	Fence(ctx context.Context) error  // read-only, and no commit waits
-	Poison(ctx context.Context) error // it can acknowledge nothing any more
+	Fence(ctx context.Context) error               // read-only, and no commit waits
+	FenceQueued(ctx context.Context) (bool, error) // a Fence waits, and new writes behind it
+	Poison(ctx context.Context) error              // it can acknowledge nothing any more
 }
 
 // sessions ends them.

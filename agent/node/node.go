@@ -85,6 +85,10 @@ type Config struct {
 	// HandsOff, if set, says that a person works on this node: its mysqld is neither started nor
 	// ended.
 	HandsOff func() bool
+	// Alone, if set, says that no other member has a mysqld or acknowledges: nobody could take over.
+	Alone func() bool
+	// Record, if set, adds an event about this node to those of the cluster.
+	Record func(ctx context.Context, text string) error
 	// StartTimeout bounds a start of mysqld, crash recovery included. Default
 	// 10 minutes.
 	StartTimeout time.Duration
@@ -143,6 +147,7 @@ type Node struct {
 	place  xtra.Place
 	tokens *Tokens
 	lease  *lease
+	kills  *killLog
 
 	exec  executor
 	sup   supervisor
@@ -154,6 +159,9 @@ type Node struct {
 
 	stopped stopped
 	taking  receiving
+	checks  checks
+
+	epoch atomic.Uint64 // the newest that a coordinator has named
 
 	// writable is until when a look at mysqld may find it writable for an account to be made:
 	// nothing to fence.
@@ -191,6 +199,7 @@ func New(cfg Config) (*Node, error) {
 			cfg.Log.Warn("something was in the way of the data, and is put aside", "was", was, "is", is)
 		}},
 		id:      rand.Text(),
+		kills:   openKillLog(cfg.DataDir, cfg.Log),
 		trigger: make(chan struct{}, 1),
 		tidy:    make(chan struct{}, 1),
 	}
@@ -214,7 +223,10 @@ func New(cfg Config) (*Node, error) {
 }
 
 // Close closes the files. Run must have returned.
-func (n *Node) Close() error { return errors.Join(n.tokens.Close(), n.lease.close()) }
+func (n *Node) Close() error {
+	n.kills.flush()
+	return errors.Join(n.tokens.Close(), n.lease.close())
+}
 
 // Stored is what the node keeps of the orders it was given.
 func (n *Node) Stored() Stored { return n.tokens.Now() }
@@ -234,6 +246,10 @@ func (n *Node) Run(ctx context.Context) error {
 		group.Go(func() error { return n.keepTidy(ctx) })
 		group.Go(func() error { return n.keepClean(ctx) })
 		group.Go(func() error { return n.keepRefilled(ctx) })
+		group.Go(func() error { return n.keepChecking(ctx) })
+	}
+	if n.cfg.Record != nil {
+		group.Go(func() error { return n.kills.run(ctx, n.cfg.Record) })
 	}
 	n.mu.Lock()
 	n.run = ctx

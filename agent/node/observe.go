@@ -18,10 +18,12 @@ type observer struct {
 	mu       sync.Mutex
 	seen     bool // there was a good look at this mysqld
 	status   mysqlctl.Status
-	at       time.Duration // of the last good look
+	at       time.Duration // of the last answer
 	asked    time.Duration // when the first look after that was asked for
 	awaited  bool          // one was
 	err      error         // of the last one
+	refused  error         // how mysqld refused the last one: it does not hang then
+	timedOut bool          // a look has got no answer since the last good one
 	dumping  bool          // mysqld dumps its core
 	accounts []string
 	locked   []string // accounts, too
@@ -68,6 +70,7 @@ func (o *observer) forget() {
 	defer o.mu.Unlock()
 	o.run++
 	o.seen, o.err, o.dumping, o.slowAt = false, nil, false, 0
+	o.refused, o.timedOut = nil, false
 	o.accounts, o.locked, o.cluster = nil, nil, ""
 	o.ackedAt, o.noTx = 0, -1
 	o.stood = ""
@@ -156,7 +159,7 @@ func (n *Node) lookAt(ctx context.Context, exact bool) {
 		c.SQLError = n.md.WorkerError(limited, c.SQLError)
 		cancel()
 	}
-	dumping := err != nil && n.md.CoreDumping()
+	dumping, stopping := err != nil && n.md.CoreDumping(), err != nil && n.shuttingDown()
 
 	n.obs.mu.Lock()
 	if n.obs.run != run {
@@ -165,6 +168,7 @@ func (n *Node) lookAt(ctx context.Context, exact bool) {
 	}
 	n.obs.err, n.obs.dumping = err, dumping
 	now := n.clock.Boottime()
+	n.obs.noteRefusal(err, stopping, now)
 	if err == nil {
 		n.obs.seen, n.obs.status, n.obs.at, n.obs.awaited = true, st, now, false
 		if st.Waiting == 0 || st.Source.YesTx != n.obs.acked || n.obs.ackedAt == 0 {
@@ -193,6 +197,43 @@ func (n *Node) lookAt(ctx context.Context, exact bool) {
 	if slow {
 		n.lookSlowly(ctx, run, st)
 	}
+}
+
+// noteRefusal takes the result of a look. A refusal is an answer. But a server that hangs runs out of
+// connections too, so after a timeout only a refusal of the account counts as one.
+func (o *observer) noteRefusal(err error, stopping bool, now time.Duration) {
+	o.refused = nil
+	switch {
+	case err == nil:
+		o.timedOut = false
+	case stopping: // it has removed its socket
+	case mysqlctl.AccountRefused(err), mysqlctl.Refused(err) && !o.timedOut:
+		o.refused, o.at, o.awaited, o.timedOut = err, now, false, false
+	case errors.Is(err, context.DeadlineExceeded):
+		o.timedOut = true
+	}
+}
+
+// silence is how long mysqld has not answered, if that is long enough to say that it hangs. While
+// this node rested nobody asked.
+func (o *observer) silence(now, upSince time.Duration) time.Duration {
+	if silent := now - max(o.at, o.asked-heartbeat, upSince, o.resumed); o.awaited && silent > lookTimeout {
+		return silent
+	}
+	return 0
+}
+
+// hangs says that mysqld runs and does not answer.
+func (n *Node) hangs() bool {
+	if state, _ := n.mysqldState(); state == raftfsm.MysqldHung {
+		return n.refusedFromTheStart() == nil
+	}
+	n.sup.mu.Lock()
+	upSince := n.sup.upSince
+	n.sup.mu.Unlock()
+	n.obs.mu.Lock()
+	defer n.obs.mu.Unlock()
+	return n.obs.silence(n.clock.Boottime(), upSince) > 0
 }
 
 // lockedEvery is how often a replica looks whether accounts are locked here still.
@@ -395,6 +436,11 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 		n.sup.mu.Lock()
 		upSince = n.sup.upSince
 		n.sup.mu.Unlock()
+		unseen, refusal := n.refusal()
+		if unseen {
+			r.Mysqld, stateErr = raftfsm.MysqldStarting, refusal // nothing is known of it, but it does not hang
+		}
+		r.Problems = append(slices.Clip(r.Problems), n.controlProblems(refusal)...)
 	}
 	o := &n.obs
 	o.mu.Lock()
@@ -418,8 +464,7 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 	case dead:
 		r.Mysqld, stateErr = raftfsm.MysqldDown, errExited
 	default:
-		// While this node rested nobody asked.
-		if silent := now - max(o.at, o.asked-heartbeat, upSince, o.resumed); o.awaited && silent > lookTimeout {
+		if silent := o.silence(now, upSince); silent > 0 {
 			r.Mysqld, r.HungFor = raftfsm.MysqldHung, silent
 		}
 		stateErr = o.err
@@ -456,6 +501,20 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 	o.news = r.IsNews(&o.last)
 	o.last = r
 	return r, now
+}
+
+// refusal is the error with which mysqld refuses the agent now, if it does. unseen says that it has
+// never let this agent read its status.
+func (n *Node) refusal() (unseen bool, err error) {
+	if err := n.refusedFromTheStart(); err != nil {
+		return true, err
+	}
+	if !n.isUp() {
+		return false, nil
+	}
+	n.obs.mu.Lock()
+	defer n.obs.mu.Unlock()
+	return n.obs.refused != nil && !n.obs.seen, n.obs.refused
 }
 
 // standsAgain is how soon an applier that is started after an error meets it again, at

@@ -117,7 +117,7 @@ func (n *Node) prepare(ctx context.Context, a *raftfsm.Answer) error {
 	return nil
 }
 
-// endBlockers ends the clients' sessions, again and again, where the applier takes
+// endBlockers ends the clients' sessions, again and again, where replication takes
 // long: a LOCK TABLES or a transaction that somebody forgot may hold it up for ever,
 // and the cluster has no primary meanwhile.
 func (n *Node) endBlockers(ctx context.Context) (stop func()) {
@@ -126,7 +126,7 @@ func (n *Node) endBlockers(ctx context.Context) (stop func()) {
 	go func() {
 		defer close(done)
 		for wait := drainPatience; sleep(ctx, wait); wait = drainAgain {
-			n.log.Warn("the applier takes long: ending the clients' sessions, which may hold it up")
+			n.log.Warn("replication takes long: ending the clients' sessions, which may hold it up")
 			n.cutClients(ctx)
 		}
 	}()
@@ -141,7 +141,7 @@ func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 		return coded.Refused(raftfsm.CodeFailed, "mysqld is not running")
 	}
 	// All at once: clients wait.
-	group, all := errgroup.WithContext(mysqlctl.Patient(ctx))
+	group, all := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		if err := n.requestGrant(all, o.Token.Epoch); err != nil {
 			return err
@@ -227,7 +227,7 @@ func (n *Node) openWrites(ctx context.Context, epoch uint64) error {
 	}
 	if err != nil {
 		n.fence.arm() // a fence that came before the statement has disarmed it
-		n.fenceNow(context.WithoutCancel(ctx))
+		n.fenceNow(context.WithoutCancel(ctx), false)
 		return err
 	}
 	n.opened(n.lease.get())
@@ -341,20 +341,17 @@ func (n *Node) checkAckerData(o raftfsm.Order) error {
 	return nil
 }
 
-// depose closes a server that was a primary, before it follows another. If it
-// cannot be closed it is killed, and stays down: its waiting commits are rows
-// that nobody else has, and what becomes of them is not decided here.
+// depose closes a server that was a primary, before it follows another. If it has to be
+// killed for that it stays down: its waiting commits are rows that nobody else has, and
+// what becomes of them is not decided here.
 func (n *Node) depose(ctx context.Context) error {
 	gen := n.fence.armed()
-	limited, cancel := context.WithTimeout(ctx, closeTimeout)
-	err := n.md.Fence(limited)
-	cancel()
-	if err != nil {
-		if ctx.Err() != nil {
+	if err := n.makeReadOnly(ctx, closeTimeout); err != nil {
+		// A refusal by a server that is known to be read-only endangers nothing.
+		if ctx.Err() != nil || !n.mustKillToFence(err) || gen == 0 && mysqlctl.Refused(err) {
 			return err
 		}
-		n.log.Warn("former primary does not become read-only: killing it", "why", err)
-		if killed := n.kill(ctx); killed != nil {
+		if killed := n.kill(ctx, KillNotFenced, fmt.Errorf("it is to follow another primary: %w", err)); killed != nil {
 			return errors.Join(err, killed)
 		}
 		n.fence.disarm(gen)

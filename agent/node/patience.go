@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"ha/mysqlctl"
@@ -33,18 +34,27 @@ func (n *Node) upForCopy(ctx context.Context) error {
 	if err == nil || ctx.Err() != nil || limited.Err() == nil {
 		return err
 	}
-	return errors.Join(errStillStarting, n.kill(ctx))
+	return errors.Join(errStillStarting, n.kill(ctx, KillReplaced, errStillStarting))
 }
 
 // holdForCopy keeps mysqld from being started on data that are to be replaced. A start that
 // has taken longer than a copy waits for it is ended.
 func (n *Node) holdForCopy(ctx context.Context) error {
 	if n.startingFor() > n.cfg.StartTimeout {
-		if err := n.kill(ctx); err != nil {
+		if err := n.kill(ctx, KillReplaced, errStillStarting); err != nil {
 			return err
 		}
 	}
 	return n.hold(ctx)
+}
+
+// endAbandonedClone kills mysqld if err says that its CLONE cannot be ended otherwise. That holds up
+// every later copy.
+func (n *Node) endAbandonedClone(ctx context.Context, err error) error {
+	if !errors.Is(err, mysqlctl.ErrAbandoned) {
+		return err
+	}
+	return errors.Join(err, n.kill(context.WithoutCancel(ctx), KillReplaced, fmt.Errorf("a CLONE that was given up blocks the next one: %w", err)))
 }
 
 // cloned is progress of a copy by CLONE, whose threads may do much before more comes.

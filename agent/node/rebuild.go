@@ -319,7 +319,7 @@ func (n *Node) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, fun
 		if own {
 			// A frozen donor holds it, and every later copy. It serves nobody: it is
 			// under a lease.
-			err = n.endAbandoned(ctx, err)
+			err = n.endAbandonedClone(ctx, err)
 		}
 		if ctx.Err() != nil && err != nil {
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
@@ -351,9 +351,7 @@ func (n *Node) scratch(ctx context.Context, o raftfsm.Order, beside bool) (Mysql
 	dir := n.place.Scratch()
 	md := n.cfg.Scratch(dir)
 	end := func() {
-		dead, cancel := context.WithTimeout(context.Background(), killTimeout)
-		defer cancel()
-		err := errors.Join(md.Kill(dead), md.Close(), os.RemoveAll(dir))
+		err := errors.Join(killScratch(context.Background(), md), md.Close(), os.RemoveAll(dir))
 		if err != nil {
 			n.log.Warn("throw-away server not ended", "err", err)
 		}
@@ -383,7 +381,7 @@ func (n *Node) endScratch(ctx context.Context) {
 		found, _ := md.Adopt(limited)
 		err := md.Close()
 		if found {
-			err = errors.Join(md.Kill(limited), err)
+			err = errors.Join(killScratch(limited, md), err)
 		}
 		cancel()
 		if err != nil {

@@ -15,10 +15,12 @@ import (
 )
 
 const (
-	// sealTimeout is what a living server has to end its acknowledgements; it
-	// is killed then.
+	// sealTimeout is one attempt of a server to end its acknowledgements.
 	sealTimeout = time.Second
-	// closeTimeout is the same for a primary with commits on their way: their
+	// sealPatience is how long a server that answers may fail to seal while a failover waits for it.
+	sealPatience = 5 * time.Second
+	sealAgain    = 50 * time.Millisecond // between two attempts
+	// closeTimeout is sealTimeout for a primary with commits on their way: their
 	// acks may take a second where the only acker has just reconnected, and a
 	// healthy server is not killed for that.
 	closeTimeout = 1200 * time.Millisecond
@@ -39,12 +41,14 @@ const (
 	maxBlockers = 5
 )
 
+var errDumping = errors.New("it has crashed, and a failover does not wait for its core file")
+
 // seal ends every acknowledgement by this node and answers its final position
 // (R3). Nothing unseals the node but an order: mysqld always starts read-only
 // and without replication.
 func (n *Node) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if n.md.Alive() && (n.isDead() || n.md.CoreDumping()) { // do not wait for the dump
-		if err := n.kill(ctx); err != nil {
+		if err := n.kill(ctx, KillCrashed, errDumping); err != nil {
 			return err
 		}
 	}
@@ -57,11 +61,13 @@ func (n *Node) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) err
 		case o.Gentle:
 			return n.sealGently(ctx, o, a)
 		case state == raftfsm.MysqldRunning || state == raftfsm.MysqldHung:
-			return n.sealPrimary(ctx, a)
+			return n.sealPrimary(ctx, o, a)
 		}
 	}
-	if err := n.ensureUp(ctx); err != nil {
-		return err
+	if n.refusedFromTheStart() == nil { // else it does not come up by waiting
+		if err := n.ensureUp(ctx); err != nil {
+			return err
+		}
 	}
 	if !o.Await.IsEmpty() {
 		limited, cancel := context.WithTimeout(ctx, awaitTimeout)
@@ -72,7 +78,7 @@ func (n *Node) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) err
 		}
 		// What it lacks is seen in its position.
 	}
-	return n.sealReplica(ctx, a)
+	return n.sealReplica(ctx, o, a)
 }
 
 // reigned says that this node's server may have been opened, or was seen open.
@@ -85,18 +91,56 @@ func (n *Node) reigned() bool {
 	return n.obs.seen && (!n.obs.status.SuperReadOnly || n.obs.status.Source.Enabled)
 }
 
-// sealReplica stops the receiver, and kills mysqld where that does not return:
-// what it had received survives, and it comes up without replication.
-func (n *Node) sealReplica(ctx context.Context, a *raftfsm.Answer) error {
-	limited, cancel := context.WithTimeout(ctx, sealTimeout)
-	pos, err := n.md.SealReplica(limited)
-	cancel()
+// insist repeats an attempt to seal until it succeeds or mysqld has to be killed. It gives up without
+// a kill as soon as the epoch has been closed without this node.
+func (n *Node) insist(ctx context.Context, o raftfsm.Order, attempt func() error) (kill bool, err error) {
+	for began := n.clock.Boottime(); ; {
+		look := time.AfterFunc(blockersAfter, n.Trigger) // to know in time whether it hangs
+		err = attempt()
+		look.Stop()
+		switch {
+		case err == nil, ctx.Err() != nil, coded.Word(err) != "": // a kill would not help
+			return false, err
+		case !n.md.Alive(), errors.Is(err, mysqlctl.ErrWaitingCommits):
+			return true, err
+		case n.epoch.Load() > o.Token.Epoch, n.alone() && n.shuttingDown():
+			return false, err
+		case n.hangs():
+			return true, fmt.Errorf("it does not answer: %w", err)
+		case errors.Is(err, errRollingBack) && n.alone():
+			return false, err
+		case n.clock.Boottime()-began >= sealPatience:
+			return true, err
+		case !sleep(ctx, sealAgain):
+			return false, err
+		}
+	}
+}
+
+// sealReplica stops the receiver. An acker where that keeps failing is killed and started again:
+// what it had received survives, and it comes up without replication. No failover waits for others.
+func (n *Node) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+	var pos mysqlctl.Position
+	attempt := func() (err error) {
+		limited, cancel := context.WithTimeout(ctx, sealTimeout)
+		defer cancel()
+		pos, err = n.md.SealReplica(limited)
+		return err
+	}
+	var kill bool
+	var err error
+	if o.Former && n.tokens.Now().Role != RolePrimary {
+		err = attempt()
+	} else {
+		stop := n.endBlockers(ctx)
+		kill, err = n.insist(ctx, o, attempt)
+		stop()
+	}
 	if err != nil {
-		if ctx.Err() != nil || coded.Word(err) != "" { // to kill it would not help
+		if !kill {
 			return err
 		}
-		n.log.Warn("replica does not stop receiving: killing and restarting it", "err", err)
-		if err := n.kill(ctx); err != nil {
+		if err := n.kill(ctx, KillNotSealed, fmt.Errorf("a failover waits for it to stop receiving: %w", err)); err != nil {
 			return err
 		}
 		if err := n.ensureUp(ctx); err != nil {
@@ -133,28 +177,27 @@ func answerPosition(a *raftfsm.Answer, pos mysqlctl.Position) {
 	a.Executed, a.Received, a.ServerUUID, a.Running = pos.Executed, pos.Received, pos.ServerUUID, true
 }
 
-// sealPrimary makes the server read-only, with no commit on its way. Where that
-// does not return, nothing but SIGKILL ends what waits without acknowledging it.
-func (n *Node) sealPrimary(ctx context.Context, a *raftfsm.Answer) error {
+// sealPrimary makes the server read-only, with no commit on its way. Nothing but SIGKILL ends a
+// commit that waits without acknowledging it.
+func (n *Node) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	gen := n.fence.armed()
-	limited, cancel := context.WithTimeout(ctx, closeTimeout)
-	err := n.md.Fence(limited)
-	cancel()
-	if err == nil {
-		err = n.sealFenced(ctx, a)
-		if err == nil {
-			n.deposed(gen, 0)
-			return nil
+	reason := KillNotFenced
+	kill, err := n.insist(ctx, o, func() error {
+		if err := n.makeReadOnly(ctx, closeTimeout); err != nil {
+			return err
 		}
+		reason = KillNotSealed
+		return n.sealFenced(ctx, a)
+	})
+	if err == nil {
+		n.deposed(gen, 0)
+		return nil
 	}
-	if ctx.Err() != nil {
+	needed := !o.Former || n.tokens.Now().Role == RolePrimary || errors.Is(err, mysqlctl.ErrWaitingCommits)
+	if !kill || !needed { // as for a replica that a person has opened
 		return err
 	}
-	n.log.Warn("primary does not become read-only: killing it", "why", err)
-	poison, cancel := context.WithTimeout(ctx, poisonTimeout)
-	_ = n.md.Poison(poison)
-	cancel()
-	if err := n.kill(ctx); err != nil {
+	if err := n.poisonAndKill(ctx, reason, fmt.Errorf("its epoch is being closed: %w", err)); err != nil {
 		return err
 	}
 	n.fence.disarm(gen)
@@ -190,10 +233,9 @@ func (n *Node) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answe
 			return nil
 		}
 	}
-	if errors.Is(err, mysqlctl.ErrAbandoned) {
-		return err
-	}
-	if back := n.goOn(context.WithoutCancel(ctx)); back != nil {
+	reopen, cancel := context.WithTimeout(context.WithoutCancel(ctx), sealPatience)
+	defer cancel()
+	if back := n.goOn(reopen); back != nil {
 		return errors.Join(err, back)
 	}
 	n.exec.declined = o.Token

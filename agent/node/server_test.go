@@ -84,8 +84,6 @@ func TestRealFailover(t *testing.T) {
 		t.Errorf("%+v; sealed with %s", back, dead.Executed)
 	}
 	a.Exec("SET GLOBAL super_read_only = OFF", "INSERT INTO app.t (v) VALUES ('errant')")
-	// The fence may meet the INSERT's commit on its way: mysqld is killed then,
-	// and started again by its agent.
 	mysqltest.Eventually(t, 20*time.Second, "closed again", func() bool {
 		st, err := a.Status(mysqltest.Ctx(t, time.Second))
 		return err == nil && st.SuperReadOnly && a.n.fence.armed() == 0 && a.report().Mysqld == raftfsm.MysqldRunning
@@ -238,35 +236,34 @@ func TestRealSealOfAStarvedPrimary(t *testing.T) {
 	}
 }
 
-// A statement that hangs on a table lock is ended by a newer order.
+// A statement that hangs on a lock is ended by a newer order.
 func TestRealSupersede(t *testing.T) {
 	c := newCell(t, 1)
 	a := c.nodes[0]
 	c.reign(a, 0)
-	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	ctx := mysqltest.Ctx(t, time.Minute)
 	locker, err := a.Root.Conn(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer locker.Close()
-	if _, err := locker.ExecContext(ctx, "LOCK TABLES app.t WRITE"); err != nil {
+	if _, err := locker.ExecContext(ctx, "LOCK TABLES mysql.db READ"); err != nil {
 		t.Fatal(err)
 	}
-	follow := make(chan raftfsm.Answer, 1)
-	go func() { follow <- a.order(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source()}) }()
-	hangs := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'SET GLOBAL super_read_only%'"
-	mysqltest.Eventually(t, 5*time.Second, "the SET hangs", func() bool { return a.Value(hangs) == "1" })
+	lockOut := make(chan raftfsm.Answer, 1)
+	go func() { lockOut <- a.order(raftfsm.Order{Op: raftfsm.OpLockOut, Account: mysqltest.ReplUser}) }()
+	hangs := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'Waiting for table metadata lock'"
+	mysqltest.Eventually(t, 5*time.Second, "ALTER USER hangs", func() bool { return a.Value(hangs) == "1" })
 	began := time.Now()
 	a.must(raftfsm.Order{Op: raftfsm.OpBarrier})
 	if took := time.Since(began); took > time.Second {
 		t.Errorf("the barrier waited %s", took)
 	}
-	if got := <-follow; got.OK || got.Code != raftfsm.CodeStaleToken {
+	if got := <-lockOut; got.OK || got.Code != raftfsm.CodeStaleToken {
 		t.Errorf("%+v", got)
 	}
-	if a.Value(hangs) != "0" || a.MustStatus().SuperReadOnly {
-		t.Error("the SET is still there, or took effect")
+	if a.Value(hangs) != "0" || a.Value("SELECT account_locked FROM mysql.user WHERE User = ?", mysqltest.ReplUser) != "N" {
+		t.Error("ALTER USER is still there, or took effect")
 	}
 }
 

@@ -18,7 +18,7 @@ func (n *Node) Reigns() bool {
 // EndForGood sees to it that this server acknowledges nothing any more, without
 // answering those that wait: poison, SIGKILL, and nothing starts it again as long
 // as this agent runs. SIGTERM would answer OK to commits that nobody else has.
-func (n *Node) EndForGood(ctx context.Context) error {
+func (n *Node) EndForGood(ctx context.Context, reason KillReason, cause error) error {
 	if n.md == nil {
 		return nil
 	}
@@ -26,10 +26,7 @@ func (n *Node) EndForGood(ctx context.Context) error {
 	signal(n.sup.wake)
 	gen := n.fence.armed()
 	for {
-		poison, cancel := context.WithTimeout(ctx, poisonTimeout)
-		_ = n.md.Poison(poison)
-		cancel()
-		if err := n.kill(ctx); err != nil {
+		if err := n.poisonAndKill(ctx, reason, cause); err != nil {
 			return err
 		}
 		n.sup.mu.Lock()

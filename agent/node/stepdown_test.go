@@ -18,7 +18,7 @@ func TestEndForGood(t *testing.T) {
 			t.Error("a primary does not reign")
 		}
 		b.md.forget()
-		if err := b.n.EndForGood(context.Background()); err != nil {
+		if err := b.n.EndForGood(context.Background(), KillShutdown, errTest); err != nil {
 			t.Fatal(err)
 		}
 		if got := b.md.effects(); got != "Poison Kill" {
@@ -48,7 +48,7 @@ func TestEndForGoodDuringStart(t *testing.T) {
 		time.Sleep(time.Second)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if err := b.n.EndForGood(ctx); err != nil {
+		if err := b.n.EndForGood(ctx, KillShutdown, errTest); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -59,6 +60,16 @@ func (s *stopped) ended() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ends = false
+}
+
+// shuttingDown says that mysqld has been told to end, by whomever, and is not gone yet.
+func (n *Node) shuttingDown() bool {
+	n.sup.mu.Lock()
+	stopping := n.sup.stopping
+	n.sup.mu.Unlock()
+	n.stopped.mu.Lock()
+	defer n.stopped.mu.Unlock()
+	return stopping || n.stopped.ends
 }
 
 // leaves notes that mysqld ends before its source.
@@ -139,7 +150,7 @@ func (n *Node) keepFromStopping(ctx context.Context) error {
 		n.endStrangers(ctx)
 		if by := w.AwaitStop(ctx); by != "" {
 			n.stopped.note(by, n.clock.Boottime())
-			if n.reigned() {
+			if n.reigned() && !n.alone() && !n.handsOff() { // alone, no commit waits and nobody takes over
 				n.endStopping(ctx, by)
 			} else {
 				n.leavesFirst()
@@ -177,8 +188,8 @@ func (n *Node) endStopping(ctx context.Context, by string) {
 	case <-quick.Done(): // it ends with its server
 	}
 	cancel()
-	n.log.Warn("somebody stops the primary's mysqld: it is killed, so that no commit that waits is answered", "how", by)
-	if err := n.kill(ctx); err != nil {
+	cause := fmt.Errorf("a primary that stops (%s) would answer commits that nobody has acknowledged", by)
+	if err := n.kill(ctx, KillShutdown, cause); err != nil {
 		n.log.Error("mysqld not ended", "err", err)
 	}
 }

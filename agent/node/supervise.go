@@ -21,7 +21,6 @@ const (
 	hearsay      = 300 * time.Millisecond
 	adoptTimeout = 5 * time.Second
 	ownSessions  = time.Second // to end the sessions of an earlier agent
-	killTimeout  = 10 * time.Second
 )
 
 // supervisor knows whether mysqld runs. It alone starts it: an order that needs
@@ -77,6 +76,16 @@ func (n *Node) mysqldState() (raftfsm.MysqldState, error) {
 	return raftfsm.MysqldStarting, n.sup.err
 }
 
+// refusedFromTheStart is the error with which a living mysqld has refused every login of this agent.
+func (n *Node) refusedFromTheStart() error {
+	n.sup.mu.Lock()
+	defer n.sup.mu.Unlock()
+	if n.sup.up || n.sup.starting || !mysqlctl.Answered(n.sup.err) || !n.md.Alive() {
+		return nil
+	}
+	return n.sup.err
+}
+
 // startingFor is how long the start lasts that is under way; 0: none is.
 func (n *Node) startingFor() time.Duration {
 	n.sup.mu.Lock()
@@ -124,10 +133,11 @@ func (n *Node) takeCharge(ctx context.Context) {
 		n.log.Info("mysqld goes on serving under the lease", "epoch", epoch, "left", left)
 		n.opened(n.lease.get())
 		n.lead(epoch)
+	case n.handsOff():
 	default:
 		n.log.Warn("mysqld may be writable and no lease lasts: fencing", "epoch", epoch)
 		n.fence.arm()
-		n.fenceNow(ctx)
+		n.fenceNow(ctx, false)
 	}
 }
 
@@ -295,12 +305,11 @@ func (n *Node) start(ctx context.Context) bool {
 	n.Trigger()
 	limited, cancel := n.starting(ctx, n.md)
 	err := n.tryStart(limited)
+	late := limited.Err() != nil
 	cancel()
-	if err != nil && !errors.Is(err, errKeptDown) && ctx.Err() == nil && n.md.Alive() {
-		// It did not come up in the time it was given, or stands still.
-		dead, cancel := context.WithTimeout(ctx, killTimeout)
-		err = errors.Join(err, n.md.Kill(dead))
-		cancel()
+	// After any other failure, and if it refuses the agent, it is adopted when that is possible.
+	if err != nil && late && ctx.Err() == nil && !mysqlctl.Answered(err) {
+		err = errors.Join(err, n.kill(ctx, KillStartTimeout, err))
 	}
 	n.sup.change(func() {
 		n.sup.starting, n.sup.ordered = false, false
@@ -410,20 +419,6 @@ func (n *Node) ensureUp(ctx context.Context) error {
 			return fmt.Errorf("wait for mysqld: %w", context.Cause(ctx))
 		}
 	}
-}
-
-// kill ends mysqld with SIGKILL, which nothing waits behind.
-func (n *Node) kill(ctx context.Context) error {
-	if !n.md.Alive() {
-		return nil
-	}
-	n.sup.mu.Lock()
-	n.sup.stopping = true
-	n.sup.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, killTimeout)
-	defer cancel()
-	n.log.Warn("killing mysqld", "pid", n.md.PID())
-	return n.md.Kill(ctx)
 }
 
 // hold keeps mysqld from being started until release.

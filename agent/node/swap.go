@@ -219,7 +219,7 @@ func (n *Node) putBack(o raftfsm.Order) error {
 	if err := n.mayReplace(o.Token.Epoch); err != nil {
 		return err
 	}
-	if err := n.kill(ctx); err != nil {
+	if err := n.kill(ctx, KillReplaced, errors.New("it runs on a copy that is unusable")); err != nil {
 		return err
 	}
 	n.log.Warn("the copy is unusable: the old data are put back")
@@ -276,5 +276,5 @@ func (n *Node) stopMysqld(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return n.kill(ctx)
+	return n.kill(ctx, KillReplaced, errors.Join(errors.New("it does not shut down"), err))
 }

@@ -1,0 +1,307 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+
+	"ha/raftfsm"
+)
+
+// mayKill are the files and directories that may call Kill or name SIGKILL.
+var mayKill = []string{
+	"agent/node/kill.go",                               // the gate
+	"mysqlctl/process.go", "mysqlctl/process_pidfd.go", // what the gate calls
+	"mysqlctl/process_dead.go",               // reads pending signals
+	"mysqlctl/process_start.go",              // processes that never opened the data
+	"agent/backup/",                          // temporary servers on copies
+	"agent/engine/tool.go", "agent/program/", // programs other than mysqld
+	"agent/sandbox/", "commands/sandbox.go", // `ha sandbox kill` and `down`
+	"agent/nettest/", "agent/objects/objectstest/", "mysqlctl/mysqltest/", // tests
+}
+
+func TestOnlyTheGateKills(t *testing.T) {
+	files := token.NewFileSet()
+	inGate := 0
+	check := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		f, err := parser.ParseFile(files, path, nil, 0)
+		if err != nil {
+			return err
+		}
+		name := strings.TrimPrefix(filepath.ToSlash(path), "../../")
+		allowed := slices.ContainsFunc(mayKill, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		ast.Inspect(f, func(n ast.Node) bool {
+			if call, ok := n.(*ast.CallExpr); ok {
+				if id, ok := call.Fun.(*ast.Ident); ok && id.Name == "sendKill" && name != mayKill[0] {
+					t.Errorf("%s: use Node.kill", files.Position(n.Pos()))
+				}
+			}
+			sel, ok := n.(*ast.SelectorExpr)
+			if !ok || sel.Sel.Name != "Kill" && sel.Sel.Name != "SIGKILL" {
+				return true
+			}
+			switch pkg, _ := sel.X.(*ast.Ident); {
+			case name == mayKill[0]:
+				inGate++
+			case sel.Sel.Name == "Kill" && pkg != nil && (pkg.Name == "unix" || pkg.Name == "syscall"): // its signal tells
+			case !allowed:
+				t.Errorf("%s: only agent/node/kill.go may kill mysqld", files.Position(n.Pos()))
+			}
+			return true
+		})
+		return nil
+	}
+	for _, dir := range []string{"agent", "commands", "mysqlctl", "xtra"} {
+		if err := filepath.WalkDir(filepath.Join("../..", dir), check); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if inGate != 1 {
+		t.Errorf("the gate calls Kill %d times", inGate)
+	}
+}
+
+func TestKillReasons(t *testing.T) {
+	page, err := os.ReadFile("../../docs/SAFETY.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "## When mysqld is killed\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var documented []KillReason
+	for line := range strings.Lines(section) {
+		if rest, ok := strings.CutPrefix(line, "| `"); ok {
+			reason, _, _ := strings.Cut(rest, "`")
+			documented = append(documented, KillReason(reason))
+		}
+	}
+	if !slices.Equal(documented, KillReasons) {
+		t.Errorf("SAFETY.md lists %v, the code %v", documented, KillReasons)
+	}
+}
+
+// recorder is the coordinator's end of Config.Record.
+type recorder struct {
+	mu     sync.Mutex
+	away   bool
+	events []string
+}
+
+func (r *recorder) record(_ context.Context, text string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.away {
+		return errTest
+	}
+	r.events = append(r.events, text)
+	return nil
+}
+
+func (r *recorder) String() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return strings.Join(r.events, "\n")
+}
+
+var (
+	errDropped = &mysql.MySQLError{Number: 1045, Message: "Access denied"}
+	errFull    = &mysql.MySQLError{Number: 1040, Message: "Too many connections"}
+)
+
+func TestWhenMysqldIsKilled(t *testing.T) {
+	primary := func(b *bench) { b.lead(1) }
+	replica := func(b *bench) {
+		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
+	}
+	loseLease := func(b *bench) { b.co.set(func(c *coordinator) { c.err = errTest }) }
+	seal := func(b *bench) { b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal}) }
+	sealFormer := func(b *bench) { b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true}) }
+	succeeded := func(b *bench) {
+		time.AfterFunc(100*time.Millisecond, func() { b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n2"} }) })
+		seal(b)
+	}
+	depose := func(b *bench) {
+		b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpFollow, Source: source("n2")})
+	}
+	nothing := func(*bench) {}
+
+	statement := func(f *fakeMysqld) { f.blocked = true }
+	rollback := func(f *fakeMysqld) { f.blocked, f.rollback = true, 30*time.Second }
+	commits := func(f *fakeMysqld) { f.waiting = 1 }
+	frozen := func(f *fakeMysqld) { f.frozen = true }
+	stuck := func(f *fakeMysqld) { f.hang["SealReplica"] = true }
+	refuses := func(f *fakeMysqld) {
+		f.fail["Status"], f.fail["Fence"], f.fail["SealReplica"] = errDropped, errDropped, errDropped
+	}
+
+	for _, tc := range []struct {
+		name               string
+		role               func(*bench)
+		change             func(*fakeMysqld)
+		then               func(*bench)
+		alone, maintenance bool
+		want               KillReason
+		readOnly           bool
+	}{
+		{name: "fence, long statement", role: primary, change: statement, then: loseLease, readOnly: true},
+		{name: "fence, long rollback", role: primary, change: rollback, then: loseLease, readOnly: true},
+		{name: "fence, commits wait", role: primary, change: commits, then: loseLease, want: KillNotFenced},
+		{name: "fence, commits wait behind a rollback", role: primary, change: rollback, want: KillNotFenced,
+			then: func(b *bench) { loseLease(b); time.Sleep(2 * testLease); b.md.set(commits) }},
+		{name: "fence, frozen", role: primary, change: frozen, then: loseLease, want: KillNotFenced},
+		{name: "fence, refused", role: primary, change: refuses, then: loseLease, want: KillNotFenced},
+		{name: "fence, refused, only host", role: primary, change: refuses, then: loseLease, alone: true},
+		{name: "refused under a lease", role: primary, change: refuses, then: nothing},
+		{name: "replica opened by hand", role: replica, change: func(f *fakeMysqld) { f.superRO, f.hang["Fence"] = false, true }, then: nothing},
+		{name: "seal of a primary, long statement", role: primary, change: statement, then: sealFormer, readOnly: true},
+		{name: "seal of a primary, long rollback", role: primary, change: rollback, then: sealFormer, want: KillNotFenced},
+		{name: "seal of a primary, long rollback, succeeded", role: primary, change: rollback, then: succeeded, readOnly: true},
+		{name: "seal of a primary, long rollback, only host", role: primary, change: rollback, then: sealFormer, alone: true},
+		{name: "seal of a primary, no position", role: primary, change: stuck, then: sealFormer, want: KillNotSealed},
+		{name: "seal of a primary, frozen, only host", role: primary, change: frozen, then: sealFormer, alone: true, want: KillNotFenced},
+		{name: "deposed, long statement", role: primary, change: statement, then: depose, readOnly: true},
+		{name: "deposed, long rollback", role: primary, change: rollback, then: depose},
+		{name: "deposed, commits wait", role: primary, change: commits, then: depose, want: KillNotFenced},
+		{name: "seal of an acker, stuck", role: replica, change: stuck, then: seal, want: KillNotSealed},
+		{name: "seal of an acker, slow", role: replica, change: stuck, then: func(b *bench) {
+			time.AfterFunc(3*time.Second, func() { b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = false }) })
+			b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
+		}},
+		{name: "seal of an acker, stuck, succeeded", role: replica, change: stuck, then: succeeded},
+		{name: "seal of an acker, frozen", role: replica, change: frozen, then: seal, want: KillNotSealed},
+		{name: "seal of an acker, refused", role: replica, change: refuses, then: seal, want: KillNotSealed},
+		{name: "seal of another replica, frozen", role: replica, change: frozen, then: sealFormer},
+		{name: "seal under maintenance", role: replica, change: frozen, then: seal, maintenance: true},
+		{name: "core dump", role: primary, change: func(f *fakeMysqld) { f.dumping, f.frozen = true, true }, then: sealFormer, want: KillCrashed},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				var events recorder
+				var maintained sync.Map
+				b.cfg.Record, b.cfg.Alone = events.record, func() bool { return tc.alone }
+				b.cfg.HandsOff = func() bool { _, ok := maintained.Load(true); return ok }
+				b.up()
+				tc.role(b)
+				time.Sleep(time.Second)
+				maintained.Store(tc.maintenance, nil)
+				b.md.set(tc.change)
+				tc.then(b)
+				time.Sleep(time.Minute)
+				got := events.String()
+				if tc.want == "" && (got != "" || b.md.did("Kill")) {
+					t.Errorf("killed: %s; did %s", got, b.md.effects())
+				}
+				if tc.want != "" && (!strings.HasPrefix(got, fmt.Sprintf("mysqld was killed (%s)", tc.want)) || strings.Contains(got, "\n") || !b.md.did("Kill")) {
+					t.Errorf("events %q, want one for %s; did %s", got, tc.want, b.md.effects())
+				}
+				if tc.readOnly && b.open() {
+					t.Errorf("still writable: %s", b.md.effects())
+				}
+			})
+		})
+	}
+}
+
+func TestWritableNodeUnderMaintenanceIsLeftAlone(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.cfg.HandsOff = func() bool { return true }
+		b.up()
+		b.md.set(func(f *fakeMysqld) { f.superRO = false })
+		time.Sleep(time.Minute)
+		if !b.open() {
+			t.Errorf("did %s", b.md.effects())
+		}
+	})
+}
+
+func TestOnlyHostShutsDownInOrder(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		by := make(chan string)
+		b.cfg.Mysqld, b.cfg.Alone = told{fakeMysqld: b.md, by: by}, func() bool { return true }
+		b.up()
+		b.lead(1)
+		by <- "SHUTDOWN by root"
+		b.md.set(func(f *fakeMysqld) { f.frozen = true })
+		time.Sleep(time.Minute)
+		if b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true}); b.md.did("Kill") {
+			t.Errorf("did %s", b.md.effects())
+		}
+	})
+}
+
+// A kill that no coordinator has heard of is recorded once, by the next agent if need be.
+func TestKillIsRecordedLater(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		events := recorder{away: true}
+		b.cfg.Record = events.record
+		b.up()
+		b.lead(1)
+		b.co.set(func(c *coordinator) { c.err = errTest })
+		b.md.set(func(f *fakeMysqld) { f.waiting = 1 })
+		time.Sleep(10 * time.Minute)
+		b.end()
+		events.away = false
+		for range 2 {
+			b.begin()
+			time.Sleep(time.Minute)
+			b.end()
+		}
+		if len(events.events) != 1 || !strings.Contains(events.String(), "(not-fenced)") || !strings.Contains(events.String(), "a commit waits") {
+			t.Errorf("events: %q", events.events)
+		}
+	})
+}
+
+func TestRefusalIsNoHang(t *testing.T) {
+	for name, tc := range map[string]struct {
+		err            error
+		restart, after bool // of the agent; the refusals follow timeouts
+		want           raftfsm.MysqldState
+	}{
+		"account dropped":                  {err: errDropped, want: raftfsm.MysqldRunning},
+		"account locked":                   {err: &mysql.MySQLError{Number: 3118}, want: raftfsm.MysqldRunning},
+		"password expired":                 {err: &mysql.MySQLError{Number: 1862}, want: raftfsm.MysqldRunning},
+		"too many connections":             {err: errFull, want: raftfsm.MysqldRunning},
+		"account dropped, agent restarted": {err: errDropped, restart: true, want: raftfsm.MysqldStarting},
+		"a hang uses up the connections":   {err: errFull, after: true, want: raftfsm.MysqldHung},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.up()
+				b.lead(1)
+				b.md.set(func(f *fakeMysqld) { f.hang["Status"] = tc.after })
+				time.Sleep(3 * time.Second)
+				b.md.set(func(f *fakeMysqld) { f.fail["Status"], f.fail["Adopt"] = tc.err, tc.err })
+				if tc.restart {
+					b.end()
+					b.begin()
+				}
+				time.Sleep(time.Minute)
+				r := b.co.last()
+				if r.Mysqld != tc.want || problem(r, CodeRefused) == tc.after || !b.open() {
+					t.Errorf("reported %s %+v; did %s", r.Mysqld, r.Problems, b.md.effects())
+				}
+				b.md.set(func(f *fakeMysqld) { clear(f.fail); clear(f.hang) })
+				b.within(5*time.Second, "well again", func() bool {
+					r := b.co.last()
+					return r.Mysqld == raftfsm.MysqldRunning && len(r.Problems) == 0
+				})
+			})
+		})
+	}
+}

@@ -1,0 +1,142 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ha/mysqlctl"
+)
+
+// SET GLOBAL super_read_only waits for every statement that writes and for every table lock. New writes
+// queue behind it. So once it is queued and the clients' sessions are ended, nobody can write or be
+// answered any more, even if the SET itself waits for a rollback that takes an hour.
+
+const (
+	// blockersAfter is how long the SET waits before the sessions in its way are ended.
+	blockersAfter = 100 * time.Millisecond
+	// blockersEvery is how often the server is checked from then on, and rollbackEvery how often while
+	// only a rollback is left.
+	blockersEvery = 40 * time.Millisecond
+	rollbackEvery = 250 * time.Millisecond
+)
+
+// errRollingBack says that only statements that were ended keep the server from becoming read-only.
+var errRollingBack = errors.New("the statements in the way were ended and are still rolling back")
+
+// readOnlyAttempt is one SET GLOBAL super_read_only that is under way.
+type readOnlyAttempt struct {
+	n      *Node
+	cancel context.CancelFunc
+	done   chan struct{}
+	err    error // of the SET, once done is closed
+
+	cut     bool // the clients' sessions were ended while the SET was queued
+	waiting bool // commits waited for acknowledgements at the last check
+}
+
+// makeReadOnly makes the server read-only within limit, and ends the sessions in the way. The error is
+// errRollingBack or mysqlctl.ErrWaitingCommits if that is why it failed.
+func (n *Node) makeReadOnly(ctx context.Context, limit time.Duration) error {
+	a := n.beginReadOnly(ctx)
+	a.wait(ctx, limit)
+	return a.end()
+}
+
+func (n *Node) beginReadOnly(ctx context.Context) *readOnlyAttempt {
+	ctx, cancel := context.WithCancel(ctx)
+	a := &readOnlyAttempt{n: n, cancel: cancel, done: make(chan struct{})}
+	go func() {
+		defer close(a.done)
+		a.err = n.md.Fence(ctx)
+	}()
+	return a
+}
+
+// running waits for d, and says whether the SET and ctx still last then.
+func (a *readOnlyAttempt) running(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return ctx.Err() == nil
+	case <-a.done:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// wait waits for the SET, for limit at most.
+func (a *readOnlyAttempt) wait(ctx context.Context, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for pause := blockersAfter; a.running(ctx, pause); pause = blockersEvery {
+		a.check(ctx)
+	}
+}
+
+// waitForRollback leaves the SET queued for as long as nothing but a rollback is in its way.
+func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
+	for a.rollingBack() && a.running(ctx, rollbackEvery) {
+		limited, cancel := context.WithTimeout(ctx, lookTimeout)
+		a.check(limited)
+		cancel()
+	}
+}
+
+// check ends the clients' sessions once. It does not while commits wait: their acknowledgements may
+// still come, and ending a session does not end such a wait.
+func (a *readOnlyAttempt) check(ctx context.Context) {
+	st, err := a.n.md.Status(ctx)
+	if err != nil {
+		return
+	}
+	a.waiting = st.Waiting > 0 && st.Source.On
+	if a.cut || a.waiting {
+		return
+	}
+	if queued, _ := a.n.md.FenceQueued(ctx); queued {
+		a.n.log.Warn("ending the clients' sessions, which keep mysqld from becoming read-only")
+		a.cut = a.n.md.KillClients(ctx) == nil
+	}
+}
+
+func (a *readOnlyAttempt) rollingBack() bool {
+	select {
+	case <-a.done:
+		return false
+	default:
+		return a.cut && !a.waiting
+	}
+}
+
+// end takes the SET back if it has not returned, and gives the result.
+func (a *readOnlyAttempt) end() error {
+	rollingBack := a.rollingBack()
+	a.cancel()
+	<-a.done
+	switch {
+	case a.err == nil:
+		return nil
+	case rollingBack:
+		return errRollingBack
+	case !errors.Is(a.err, context.Canceled):
+		return a.err
+	case a.waiting:
+		return mysqlctl.ErrWaitingCommits
+	}
+	return fmt.Errorf("SET GLOBAL super_read_only did not return in time: %w", a.err)
+}
+
+// mustKillToFence says whether a promise needs the kill of a server that failed with err to become
+// read-only. None does if it is no primary, as when a person has opened a replica, or if no other
+// server could take its place.
+func (n *Node) mustKillToFence(err error) bool {
+	if errors.Is(err, mysqlctl.ErrWaitingCommits) {
+		return true
+	}
+	return n.tokens.Now().Role == RolePrimary && !n.alone() && !errors.Is(err, errRollingBack)
+}
+
+func (n *Node) alone() bool { return n.cfg.Alone != nil && n.cfg.Alone() }

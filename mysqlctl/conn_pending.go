@@ -1,0 +1,158 @@
+package mysqlctl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Some statements ignore KILL: STOP REPLICA waits for a long transaction, and anything may wait for a
+// busy disk. Such a statement is abandoned, but may still take effect. The Server remembers it until
+// its session is gone, and whatever it could undo waits for that. Everything else goes on.
+
+const (
+	pendingPoll = 20 * time.Millisecond
+	// pendingReported is how long an abandoned statement runs before it is reported.
+	pendingReported = 5 * time.Second
+)
+
+// CodeStatementStuck is the problem that a statement of the agent does not finish.
+const CodeStatementStuck = "HA-STATEMENT-STUCK"
+
+// effect is a set of things that a statement changes.
+type effect uint8
+
+const (
+	opensWrites effect = 1 << iota
+	closesWrites
+	startsReceiver
+	changesChannel
+	changesSource
+	changesAccount
+)
+
+// effectsByText says what a statement changes. It goes by the text because that is all that is known
+// of the statements that an earlier agent left behind.
+var effectsByText = []struct {
+	text   []string
+	effect effect
+}{
+	{[]string{"super_read_only = OFF"}, opensWrites},
+	{[]string{"super_read_only = ON"}, closesWrites},
+	{[]string{"START REPLICA IO_THREAD", "START SLAVE IO_THREAD"}, startsReceiver},
+	{[]string{"START REPLICA", "START SLAVE", "STOP REPLICA", "STOP SLAVE", "RESET REPLICA", "RESET SLAVE", "CHANGE REPLICATION", "CHANGE MASTER",
+		"GLOBAL rpl_semi_sync_replica_", "GLOBAL rpl_semi_sync_slave_", "GLOBAL sync_relay_log"}, changesChannel},
+	{[]string{"GLOBAL rpl_semi_sync_source_", "GLOBAL rpl_semi_sync_master_"}, changesSource},
+	{[]string{"ALTER USER"}, changesAccount},
+}
+
+func effectOf(query string) (e effect) {
+	for _, row := range effectsByText {
+		if slices.ContainsFunc(row.text, func(text string) bool { return strings.Contains(query, text) }) {
+			e |= row.effect
+		}
+	}
+	return e
+}
+
+// undoneBy gives the effects that would undo e if they came after it.
+func (e effect) undoneBy() effect {
+	by := e &^ (opensWrites | closesWrites)
+	if e&opensWrites != 0 {
+		by |= closesWrites
+	}
+	if e&closesWrites != 0 {
+		by |= opensWrites
+	}
+	return by
+}
+
+// pendingStatement is an abandoned statement whose session may still exist.
+type pendingStatement struct {
+	proc    *process
+	session uint64
+	effect  effect
+	summary string // its first words: the rest may hold a password
+	since   time.Time
+}
+
+type pendingStatements struct {
+	mu   sync.Mutex
+	list []pendingStatement
+}
+
+// add remembers a statement, unless it does no harm when it is late.
+func (p *pendingStatements) add(proc *process, session uint64, query string) {
+	e := effectOf(query)
+	if e == 0 {
+		return
+	}
+	words := strings.Fields(query)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.list = append(p.list, pendingStatement{proc, session, e, strings.Join(words[:min(3, len(words))], " "), time.Now()})
+}
+
+// with returns the statements that have one of the effects, and forgets those of servers that have ended.
+func (p *pendingStatements) with(e effect) []pendingStatement {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.list = slices.DeleteFunc(p.list, func(st pendingStatement) bool { return !st.proc.alive() })
+	return slices.DeleteFunc(slices.Clone(p.list), func(st pendingStatement) bool { return st.effect&e == 0 })
+}
+
+func (p *pendingStatements) remove(gone pendingStatement) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.list = slices.DeleteFunc(p.list, func(st pendingStatement) bool { return st == gone })
+}
+
+// stillRuns checks whether the session of a statement exists, and forgets the statement if not.
+func (s *Server) stillRuns(ctx context.Context, st pendingStatement) (bool, error) {
+	var count int
+	if err := s.readOne(ctx, []any{&count}, countSession, st.session); err != nil {
+		return true, err
+	}
+	if count == 0 {
+		s.pending.remove(st)
+	}
+	return count > 0, nil
+}
+
+// awaitPending waits until no abandoned statement with one of the effects is left. It returns
+// ErrPending if ctx ends first.
+func (s *Server) awaitPending(ctx context.Context, e effect) error {
+	for _, st := range s.pending.with(e) {
+		for first := true; ; first = false {
+			runs, err := s.stillRuns(ctx, st)
+			if !runs {
+				break
+			}
+			if err == nil && first { // a frozen server did not get the first KILL
+				_ = s.killSession(st.session, 0)
+			}
+			if err == nil && !sleep(ctx, pendingPoll) {
+				err = ctx.Err()
+			}
+			if err != nil {
+				return fmt.Errorf("%w (%s, session %d): %w", ErrPending, st.summary, st.session, err)
+			}
+		}
+	}
+	return nil
+}
+
+// StuckStatements reports the abandoned statements that have been running for a while.
+func (s *Server) StuckStatements(ctx context.Context) []Problem {
+	var found []Problem
+	for _, st := range s.pending.with(^effect(0)) {
+		if runs, _ := s.stillRuns(ctx, st); runs && time.Since(st.since) >= pendingReported {
+			found = append(found, Problem{CodeStatementStuck, fmt.Sprintf(
+				"the agent's %s (session %d) has not finished: it waits for a long transaction, a lock or the disk", st.summary, st.session)})
+		}
+	}
+	return found
+}

@@ -1,0 +1,79 @@
+package mysqlctl_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+)
+
+// STOP REPLICA ignores KILL while a worker is busy. What it could undo waits for it, also in the
+// next agent, and a seal or a fence does not.
+func TestAbandonedStatement(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	must(t, p.Insert(ctx, "one"))
+	mysqltest.CaughtUp(t, p, r)
+	locker, err := r.Root.Conn(ctx)
+	must(t, err)
+	defer locker.Close()
+	_, err = locker.ExecContext(ctx, "LOCK TABLES app.t READ")
+	must(t, err)
+	must(t, p.Insert(ctx, "two"))
+	mysqltest.Eventually(t, 10*time.Second, "the worker waits", func() bool {
+		return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'Waiting for table metadata lock'") == "1"
+	})
+	mustBe(t, r.DiscardReceived(mysqltest.Ctx(t, time.Second)), mysqlctl.ErrAbandoned)
+
+	next := mysqlctl.New(r.Config, nil)
+	defer next.Close()
+	for _, s := range []*mysqlctl.Server{r.Server, next} {
+		if s == next {
+			_, err := next.Adopt(ctx)
+			must(t, err)
+			must(t, next.KillOwnSessions(mysqltest.Ctx(t, time.Second)))
+		}
+		mustBe(t, s.Follow(mysqltest.Ctx(t, 500*time.Millisecond), p.Source(), false), mysqlctl.ErrPending)
+		must(t, s.Fence(ctx))
+		_, err = s.SealReplica(mysqltest.Ctx(t, 5*time.Second))
+		must(t, err)
+	}
+	mysqltest.Eventually(t, 10*time.Second, "it is reported", func() bool {
+		found := r.StuckStatements(ctx)
+		return len(found) == 1 && strings.Contains(found[0].Text, "SQL_THREAD")
+	})
+
+	_, err = locker.ExecContext(ctx, "UNLOCK TABLES")
+	must(t, err)
+	must(t, next.DiscardReceived(ctx))
+	must(t, next.Follow(ctx, p.Source(), false))
+	mysqltest.CaughtUp(t, p, r)
+	if found := r.StuckStatements(ctx); len(found) > 0 {
+		t.Errorf("still reported: %v", found)
+	}
+}
+
+// The sessions that are open go on working when the account is gone, and a restart repairs it.
+func TestAccountRefused(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
+	must(t, n.OpenWrites(ctx))
+	account := "'" + n.Config.Account.User + "'@'localhost'"
+	for _, change := range []string{"ALTER USER @ ACCOUNT LOCK", "ALTER USER @ ACCOUNT UNLOCK PASSWORD EXPIRE", "DROP USER @"} {
+		n.Exec(strings.Replace(change, "@", account, 1))
+		if err := n.TryLogin(ctx); !mysqlctl.AccountRefused(err) || !mysqlctl.Refused(err) {
+			t.Errorf("%s: %v", change, err)
+		}
+		for range 20 { // each finds no row
+			must(t, n.LockAccount(ctx, "nobody", true))
+		}
+		n.MustStatus()
+	}
+	must(t, n.Close())
+	must(t, n.Stop(ctx))
+	must(t, n.Start(ctx))
+	must(t, n.TryLogin(ctx))
+}

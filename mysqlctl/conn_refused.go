@@ -1,0 +1,58 @@
+package mysqlctl
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"syscall"
+)
+
+// Errors of a server that has run out of something.
+const (
+	errConnections = 1040
+	errResources   = 1041
+	errNoThread    = 1135
+)
+
+// Refused reports that mysqld has answered with an error, or that the agent cannot use its socket.
+// Neither shows that the server hangs.
+func Refused(err error) bool {
+	var op *net.OpError
+	if errors.As(err, &op) && op.Op == "dial" {
+		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE)
+	}
+	return Answered(err)
+}
+
+// AccountRefused reports that mysqld refuses the agent's account itself: it was dropped or locked, its
+// password was changed or has expired, or it lacks a privilege.
+func AccountRefused(err error) bool {
+	const errSchemaDenied, errTableDenied, errPrivilege, errNoPlugin, errMustChange, errBlocked = 1044, 1142, 1227, 1524, 1820, 3955
+	return isError(err, errAccessDenied, errLocked, errExpired, errSchemaDenied, errTableDenied, errPrivilege, errNoPlugin, errMustChange, errBlocked)
+}
+
+// exhausted reports that the server has no room for another session.
+func exhausted(err error) bool {
+	return isError(err, errConnections, errResources, errNoThread, errUserConnections, errUserLimit)
+}
+
+// lockedOut reports that a statement failed with err because the agent's account is refused.
+func (s *Server) lockedOut(ctx context.Context, err error) bool {
+	if errors.Is(err, ErrNotRunning) { // it never got in
+		err = s.connect(ctx)
+	}
+	return AccountRefused(err)
+}
+
+// TryLogin opens and closes one session. The sessions that are open keep working when the account is
+// dropped or locked, so nothing else shows it before a new one is needed.
+func (s *Server) TryLogin(ctx context.Context) error {
+	p, err := s.connected()
+	if err != nil {
+		return err
+	}
+	c, err := p.open(ctx)
+	c.close()
+	return err
+}

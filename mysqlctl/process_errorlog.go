@@ -1,0 +1,74 @@
+package mysqlctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// fileSink is the log component that writes to the file of --log-error.
+	fileSink = "log_sink_internal"
+	// warningsVerbosity is the lowest log_error_verbosity at which warnings are written.
+	warningsVerbosity = 2
+)
+
+// ErrErrorLog says that mysqld does not write what the agent needs to the file that the agent reads.
+var ErrErrorLog = errors.New("the agent would not see a shutdown in mysqld's error log")
+
+// KeepErrorLog makes mysqld write what [Server.AwaitStop] and [Server.LetGo] look for: it adds the
+// file sink to log_error_services, and raises log_error_verbosity to warnings. Other sinks stay.
+func (s *Server) KeepErrorLog(ctx context.Context) error {
+	d, err := s.dialect()
+	if err != nil || !d.atLeast(8, 0, 0) {
+		return err
+	}
+	var path, services string
+	var verbosity int
+	if err := s.readOne(ctx, []any{&path, &services, &verbosity}, "SELECT @@global.log_error, @@global.log_error_services, @@global.log_error_verbosity"); err != nil {
+		return err
+	}
+	if theirs, err := os.Stat(path); err == nil {
+		if ours, err := os.Stat(s.cfg.LogFile); err == nil && !os.SameFile(theirs, ours) {
+			return fmt.Errorf("%w: that is %s, not %s", ErrErrorLog, path, s.cfg.LogFile)
+		}
+	}
+	if verbosity < warningsVerbosity {
+		if err := s.exec(ctx, "SET GLOBAL log_error_verbosity = ?", warningsVerbosity); err != nil {
+			return fmt.Errorf("%w: raise log_error_verbosity: %w", ErrErrorLog, err)
+		}
+		s.log.Warn("log_error_verbosity raised: the agent reads warnings in mysqld's error log", "was", verbosity, "is", warningsVerbosity)
+	}
+	names := strings.FieldsFunc(services, func(r rune) bool { return r == ';' || r == ',' || r == ' ' })
+	if slices.Contains(names, fileSink) {
+		return nil
+	}
+	if err := s.markStart(); err != nil {
+		return fmt.Errorf("%w: %w", ErrErrorLog, err)
+	}
+	with := strings.Join(append(names, fileSink), "; ")
+	if err := s.exec(ctx, "SET GLOBAL log_error_services = ?", with); err != nil {
+		return fmt.Errorf("%w: add %s to log_error_services: %w", ErrErrorLog, fileSink, err)
+	}
+	s.log.Warn("log_error_services extended: the agent reads mysqld's error log", "was", services, "is", with)
+	return nil
+}
+
+// markStart writes the line that separates this mysqld's messages from those of earlier ones, if
+// mysqld has written it to another sink.
+func (s *Server) markStart() error {
+	pid := s.PID()
+	if saidBy(pid, s.lastWords()) != nil {
+		return nil
+	}
+	f, err := s.openLog()
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "%s 0 [Note] [ha] %s enabled for mysqld starting as process %d\n", time.Now().UTC().Format("2006-01-02T15:04:05.000000Z"), fileSink, pid)
+	return errors.Join(err, f.Close())
+}

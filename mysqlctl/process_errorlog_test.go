@@ -1,0 +1,34 @@
+package mysqlctl_test
+
+import (
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"ha/mysqlctl/mysqltest"
+)
+
+// A stop, and the commits that it lets go, are seen on a server that was configured to log errors only,
+// and only as JSON.
+func TestKeepErrorLog(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	mysqltest.Primary(t, 1, n)
+	n.Exec("SET GLOBAL rpl_semi_sync_source_enabled = OFF", "INSTALL COMPONENT 'file://component_log_sink_json'", "SET GLOBAL rpl_semi_sync_source_enabled = ON",
+		"SET GLOBAL log_error_services = 'log_filter_internal, log_sink_json'", "SET GLOBAL log_error_verbosity = 1")
+	must(t, os.Truncate(n.Config.LogFile, 0)) // as if it had been so from the start
+	must(t, n.KeepErrorLog(ctx))
+	if got := n.Value("SELECT @@log_error_services"); got != "log_filter_internal; log_sink_json; log_sink_internal" {
+		t.Errorf("log_error_services is %s", got)
+	}
+	n.InsertWaiting("nobody has it")
+	n.Signal(syscall.SIGTERM)
+	if by := n.AwaitStop(ctx); by != "SIGTERM" {
+		t.Errorf("stopped by %q", by)
+	}
+	<-n.Exited()
+	if !n.LetGo() {
+		t.Errorf("the commit that was let go is not seen:\n%s", n.Log())
+	}
+}
