@@ -75,6 +75,7 @@ func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error)
 			return s.checkSettings(ctx, now)
 		}))
 	}
+	errs = append(errs, s.checkKills())
 	return v, errors.Join(errs...)
 }
 

@@ -71,6 +71,9 @@ func loaded(t *testing.T, st *stage.Stage) *e2e {
 	t.Helper()
 	e := &e2e{T: t, Stage: st}
 	t.Cleanup(func() {
+		if err := stage.CheckSandboxKills(st.Sandbox); err != nil {
+			t.Error(err)
+		}
 		if t.Failed() {
 			for _, n := range st.Nodes {
 				text, _ := os.ReadFile(st.AgentLog(n.Name))

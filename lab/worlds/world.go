@@ -15,6 +15,7 @@ import (
 
 	"ha/agent/sandbox"
 	"ha/bench/load"
+	"ha/bench/stage"
 )
 
 // journey is what happens to a cluster in its life.
@@ -175,6 +176,9 @@ func (w *world) travel(ctx context.Context, j journey) (leg, error) {
 	}
 	if !v.OK() {
 		return leg{}, lostError{v}
+	}
+	if err := stage.CheckSandboxKills(w.Sandbox); err != nil {
+		return leg{}, err
 	}
 	return leg{j, load.Gap(acks, from, time.Now())}, w.same(ctx)
 }
