@@ -121,5 +121,14 @@ func (a *Agent) keepMark() {
 	_ = os.Remove(filepath.Join(dir, backup.RestoredFile)) // they are this cluster's now, and found no other
 }
 
+// keepReadOnlyPersisted restores the persisted super_read_only of a running server: RESET PERSIST removes
+// it, and an earlier release did not write it.
+func (a *Agent) keepReadOnlyPersisted() error {
+	if n := a.node.Load(); n == nil || (*n).Report().Mysqld != raftfsm.MysqldRunning || a.handsOff() || a.isRemoved() {
+		return nil
+	}
+	return mysqlctl.PersistReadOnly(a.cfg.MySQL.DataDir)
+}
+
 // markEvery is how often the file is looked at.
 const markEvery = 2 * time.Second

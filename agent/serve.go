@@ -63,8 +63,14 @@ func beside(ctx context.Context, run func(context.Context)) (end func()) {
 }
 
 func (a *Agent) keepMarks(ctx context.Context) {
+	failing := false
 	for wait.Idle(ctx, markEvery) == nil {
 		a.keepMark()
+		err := a.keepReadOnlyPersisted()
+		if err != nil && !failing {
+			a.log.Warn("super_read_only is not persisted: mysqld would be writable if it were started without the agent", "err", err)
+		}
+		failing = err != nil
 	}
 }
 

@@ -6,12 +6,12 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strings"
 
 	"ha/agent/config"
 	"ha/mysqlctl"
+	"ha/mysqlctl/osuser"
 )
 
 // obeyMyCnf takes mysqld's user from the my.cnf, as mysqld does: of two it obeys the first
@@ -76,11 +76,11 @@ func makeRoom(c *config.Config) error {
 // rootStatements give root@localhost of a new server to the user of the host that runs
 // the agent, who needs no password then, and to nobody else who can reach the socket.
 func rootStatements() (string, error) {
-	u, err := user.Current()
+	u, err := osuser.LookupID(os.Getuid())
 	if err != nil {
 		return "", err
 	}
-	name := strings.ReplaceAll(strings.ReplaceAll(u.Username, `\`, `\\`), `'`, `''`)
+	name := strings.ReplaceAll(strings.ReplaceAll(u.Name, `\`, `\\`), `'`, `''`)
 	return "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';\n" +
 		"ALTER USER 'root'@'localhost' IDENTIFIED WITH auth_socket AS '" + name + "';\n", nil
 }

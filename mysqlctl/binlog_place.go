@@ -7,16 +7,16 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/mysqlctl/osuser"
 )
 
 // ErrLogPlace says that the log of a server cannot be where it is to be. The text says what to do.
@@ -290,19 +290,16 @@ func (s *Server) mayWrite(st *unix.Stat_t) bool {
 	if s.cfg.User == "" || s.cfg.User == "root" || os.Geteuid() != 0 {
 		return true
 	}
-	u, err := user.Lookup(s.cfg.User)
+	u, err := osuser.Lookup(s.cfg.User)
 	if err != nil {
 		return true // mysqld says it
 	}
 	const write = 0o3
-	if u.Uid == strconv.FormatUint(uint64(st.Uid), 10) {
+	if u.UID == int(st.Uid) {
 		return st.Mode>>6&write == write
 	}
-	groups, _ := u.GroupIds()
-	for _, g := range append(groups, u.Gid) {
-		if g == strconv.FormatUint(uint64(st.Gid), 10) {
-			return st.Mode>>3&write == write
-		}
+	if u.InGroup(int(st.Gid)) {
+		return st.Mode>>3&write == write
 	}
 	return st.Mode&write == write
 }

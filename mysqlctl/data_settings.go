@@ -312,6 +312,7 @@ func newSettingsID() string {
 // Those of the data stay theirs: they are put aside when a server is started on the copy,
 // and are back when one is started on the data again. No mysqld runs.
 func (s *Server) HandOn(to string) error {
+	s.persistReadOnly(to)
 	now := s.handed.Load() // of data that went before there was a copy
 	if ok, err := s.Initialized(); err != nil {
 		return err

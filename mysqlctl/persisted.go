@@ -20,8 +20,8 @@ var guarded = []string{
 	"binlog_expire_logs_auto_purge", "transaction_read_only", "binlog_format", "replica_net_timeout", "slave_net_timeout", "performance_schema",
 }
 
-// harmless are values of theirs that are ha's own. super_read_only is none: a persisted one
-// holds before the init file has made ha's account.
+// harmless are values of theirs that are ha's own. super_read_only is none: a value from
+// SET PERSIST takes effect before the init file has made ha's account. See [PersistReadOnly].
 var harmless = map[string]string{
 	"read_only": "ON", "gtid_mode": "ON", "enforce_gtid_consistency": "ON", "sync_binlog": "1", "innodb_flush_log_at_trx_commit": "1",
 	"sync_relay_log": "1", "log_replica_updates": "ON", "transaction_read_only": "OFF", "binlog_format": "ROW", "performance_schema": "ON",
@@ -46,19 +46,21 @@ func (s *Server) persisted(out bool) []string {
 	if err != nil {
 		return nil
 	}
-	var all map[string]any
-	d := json.NewDecoder(strings.NewReader(string(text)))
-	d.UseNumber()
-	if d.Decode(&all) != nil {
+	all, err := parsePersisted(text)
+	if err != nil {
 		return nil // mysqld says so itself
 	}
+	readOnly := all.removeStartReadOnly()
 	found := withoutGuarded(all)
 	if !out || len(found) == 0 {
 		return found
 	}
+	if readOnly {
+		all.addStartReadOnly()
+	}
 	changed, err := json.Marshal(all)
 	if err == nil {
-		err = s.replacePersisted(name, text, changed)
+		err = replacePersisted(name, text, changed)
 	}
 	if err != nil {
 		s.log.Warn("mysqld-auto.cnf is not read", "why", fmt.Sprintf("it sets %s, and is not changed: %v", strings.Join(found, ", "), err))
@@ -67,19 +69,11 @@ func (s *Server) persisted(out bool) []string {
 	return found
 }
 
-func (s *Server) replacePersisted(name string, old, text []byte) error {
-	for _, f := range []struct {
-		name string
-		text []byte
-	}{{name + ".before-ha", old}, {name + ".new", text}} {
-		if err := os.WriteFile(f.name, f.text, 0o640); err != nil { //nolint:gosec // as mysqld's own
-			return err
-		}
-		if err := s.giveAway(f.name); err != nil {
-			return err
-		}
+func replacePersisted(name string, old, text []byte) error {
+	if err := replaceInDataDir(name+".before-ha", old); err != nil {
+		return err
 	}
-	return os.Rename(name+".new", name)
+	return replaceInDataDir(name, text)
 }
 
 // withoutGuarded removes guarded variables from what mysqld-auto.cnf says, on whatever level
@@ -103,8 +97,8 @@ func withoutGuarded(m map[string]any) (names []string) {
 	return names
 }
 
-// StartsReadOnly says that a server takes no writes when it is started without ha: its my.cnf or
-// a persisted variable keeps it closed.
+// StartsReadOnly reports whether a server would start read-only after [RestorePersisted]: because of
+// its my.cnf or a variable that its user has persisted.
 func StartsReadOnly(ctx context.Context, c Config) (bool, error) {
 	theirs, err := configured(ctx, c)
 	if err != nil {
@@ -117,13 +111,14 @@ func StartsReadOnly(ctx context.Context, c Config) (bool, error) {
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
-		var all map[string]any
+		var all persistedVariables
 		if err == nil {
-			err = json.Unmarshal(text, &all)
+			all, err = parsePersisted(text)
 		}
 		if err != nil {
 			return false, fmt.Errorf("%s: %w", name, err)
 		}
+		all.removeStartReadOnly()
 		if value, ok := persistedValue(all, "super_read_only"); ok {
 			closed = sameValue(value, "ON")
 		}
@@ -152,11 +147,11 @@ func persistedValue(m map[string]any, variable string) (string, bool) {
 	return "", false
 }
 
-// RestorePersisted puts the persisted variables back that ownPersisted has taken out.
+// RestorePersisted puts back the persisted variables that ha has removed, and undoes [PersistReadOnly].
 func RestorePersisted(dataDir string) error {
 	name := filepath.Join(dataDir, persistedFile)
-	if err := os.Rename(name+".before-ha", name); !errors.Is(err, os.ErrNotExist) {
+	if err := os.Rename(name+".before-ha", name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return nil
+	return editPersisted(dataDir, persistedVariables.removeStartReadOnly)
 }

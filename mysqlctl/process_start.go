@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ha/mysqlctl/osuser"
 )
 
 // readyPoll is how often Start looks whether SQL answers.
@@ -110,6 +112,7 @@ func (s *Server) Start(ctx context.Context) error {
 	logEnd := fileSize(s.cfg.LogFile)
 	if !s.cfg.Visit {
 		s.ownPersisted()
+		s.persistReadOnly(s.cfg.DataDir)
 	}
 	args := s.startArgs(d, initFile, w)
 	s.sayOverridden(theirs, args)
@@ -215,11 +218,11 @@ func (s *Server) giveAway(path string) error {
 	if s.cfg.User == "" || s.cfg.User == "root" || os.Geteuid() != 0 {
 		return nil
 	}
-	uid, gid, err := lookupUser(s.cfg.User)
+	u, err := osuser.Lookup(s.cfg.User)
 	if err != nil {
 		return err
 	}
-	return os.Chown(path, uid, gid)
+	return os.Chown(path, u.UID, u.GID)
 }
 
 func fileSize(path string) int64 {

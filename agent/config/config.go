@@ -5,7 +5,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"ha/mysqlctl/osuser"
 	"ha/size"
 	"ha/vip"
 )
@@ -259,8 +259,8 @@ func Owner(dir string) string {
 		return "root"
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		if u, err := user.LookupId(strconv.FormatUint(uint64(st.Uid), 10)); err == nil {
-			return u.Username
+		if u, err := osuser.LookupID(int(st.Uid)); err == nil {
+			return u.Name
 		}
 	}
 	return "root"

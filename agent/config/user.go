@@ -1,14 +1,12 @@
 package config
 
 import (
-	"errors"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"syscall"
 
+	"ha/mysqlctl/osuser"
 	"ha/xtra"
 )
 
@@ -20,13 +18,8 @@ type Account struct{ Uid, Gid int }
 
 // Lookup finds a user of this host.
 func Lookup(name string) (Account, error) {
-	u, err := user.Lookup(name)
-	if err != nil {
-		return Account{}, err
-	}
-	uid, err1 := strconv.Atoi(u.Uid)
-	gid, err2 := strconv.Atoi(u.Gid)
-	return Account{uid, gid}, errors.Join(err1, err2)
+	u, err := osuser.Lookup(name)
+	return Account{u.UID, u.GID}, err
 }
 
 // May says whether the account has all of these rights (4 read, 2 write, 1 pass) on a
