@@ -28,6 +28,9 @@ func raftError(err error) error {
 		return coded.Refused(raftnode.CodeOldStore, "%w: with it this node could elect a coordinator that lacks what was committed", err).
 			WithHint("move all but mysqld's data out of the agent's data_dir and start it with --join: it comes back as a new node under its old name")
 	}
+	if errors.Is(err, raftnode.ErrDamaged) {
+		return coded.Refused(raftnode.CodeDamaged, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(raftnode.CodeDamaged, ""))
+	}
 	if errors.Is(err, raftnode.ErrGivenUp) {
 		return givenUpError(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -41,14 +42,21 @@ func openStore(cfg Config) (*store, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("raft directory: %w", err)
 	}
+	path := filepath.Join(cfg.Dir, boltFile)
+	if err := checkFile(path); err != nil {
+		return nil, openError(cfg.Dir, err)
+	}
 	bolt, err := raftboltdb.New(raftboltdb.Options{
-		Path: filepath.Join(cfg.Dir, boltFile),
+		Path: path,
 		BoltOptions: &bbolt.Options{
 			Timeout:        lockTimeout, // without it a second process would wait for ever
 			NoFreelistSync: true,
 			FreelistType:   bbolt.FreelistMapType,
 		},
 	})
+	if errors.Is(err, bolterrors.ErrIncompatibleValue) { // a bucket has lost its flag
+		return nil, damaged(path, err)
+	}
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, fmt.Errorf("%s: %w", cfg.Dir, ErrLocked)
 	}
@@ -56,6 +64,10 @@ func openStore(cfg Config) (*store, error) {
 		return nil, openError(cfg.Dir, err)
 	}
 	st := &store{disk: &disk{BoltStore: bolt, dir: cfg.Dir, log: cfg.Logger, fatal: func(error) {}}}
+	if err := checkEntries(st.disk); err != nil {
+		bolt.Close()
+		return nil, damaged(path, err)
+	}
 	if err := st.init(cfg); err != nil {
 		bolt.Close()
 		return nil, openError(cfg.Dir, err)
@@ -127,7 +139,7 @@ func replayUpTo(s *store, fsm raft.FSM, upTo uint64) (*replayedFSM, error) {
 	for index++; index <= min(upTo, last); index++ {
 		var entry raft.Log
 		if err := s.log.GetLog(index, &entry); err != nil {
-			return nil, fmt.Errorf("entry %d: %w", index, err)
+			return nil, damaged(s.disk.dir, fmt.Errorf("entry %d: %w", index, err))
 		}
 		if entry.Type == raft.LogCommand {
 			fsm.Apply(&entry)
@@ -144,8 +156,11 @@ func restoreLatest(snaps raft.SnapshotStore, fsm raft.FSM) (uint64, error) {
 		return 0, err
 	}
 	meta, r, err := snaps.Open(list[0].ID)
-	if err != nil {
+	if errors.As(err, new(*fs.PathError)) && !errors.Is(err, fs.ErrNotExist) {
 		return 0, fmt.Errorf("snapshot %s: %w", list[0].ID, err)
+	}
+	if err != nil { // its file is missing or has a wrong checksum
+		return 0, damaged("snapshot "+list[0].ID, err)
 	}
 	defer r.Close()
 	if err := fsm.Restore(r); err != nil {
