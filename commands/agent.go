@@ -33,6 +33,7 @@ func agentCommand() *cli.Command {
 			&cli.BoolFlag{Name: "found", Usage: "found a cluster on a mysqld that holds data already"},
 			&cli.BoolFlag{Name: "follow", Usage: "found a cluster on a replica that holds data, and follow its source until `ha cutover`"},
 			&cli.BoolFlag{Name: "check", Usage: "start nothing: say what would hurt on this host, and how to cure it"},
+			&cli.BoolFlag{Name: "print-config", Usage: "start nothing: print the effective configuration, with flags and defaults applied"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret (see ha keygen)"},
 			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` for the node id and the Raft store"},
 			&cli.StringFlag{Name: "runtime-dir", Usage: "`DIR` for the lease and the local socket"},
@@ -57,6 +58,11 @@ func runAgent(c *cli.Context) error {
 	cfg, err := agentConfig(c)
 	if err != nil {
 		return cmp.Or(agent.NotMounted(&cfg), err)
+	}
+	if c.Bool("print-config") {
+		if err := cfg.Print(c.App.Writer); err != nil || !c.Bool("check") {
+			return err
+		}
 	}
 	if c.Bool("check") {
 		return checkHost(c, &cfg)

@@ -38,6 +38,10 @@ func LoadAnyway(path string) (Config, error) {
 	}
 	meta, err := toml.Decode(string(text), &c)
 	if err != nil {
+		if wrong := wrongTypes(string(text)); len(wrong) > 0 {
+			return c, coded.Usage("configuration %s: %s", path, strings.Join(wrong, "; ")).
+				WithHint("docs/CONFIG.md shows every key with an example.")
+		}
 		var parse toml.ParseError
 		if errors.As(err, &parse) {
 			return c, coded.Usage("configuration %s is not valid TOML: %s", path, secretText.ReplaceAllString(strings.TrimSpace(parse.ErrorWithPosition()), "${1}...")).
