@@ -1,0 +1,108 @@
+package mysqlctl
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// ErrInvalidConfig means that mysqld would not start with its present options.
+var ErrInvalidConfig = errors.New("mysqld rejects its configuration")
+
+var unknownOption = regexp.MustCompile(`unknown (?:variable|option) '(?:--)?([^=']+)`)
+
+// ValidateConfig runs the installed mysqld with --validate-config and the options of the next start.
+// The server must be running: validation loads neither components nor installed plugins, so only the
+// running server can tell their options from misspelt ones.
+func (s *Server) ValidateConfig(ctx context.Context) error {
+	d, err := s.installed(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
+	}
+	if !d.atLeast(8, 0, 16) {
+		return nil // it has no --validate-config
+	}
+	theirs, err := configured(ctx, s.cfg)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
+	}
+	w, err := s.settings(theirs)
+	if err != nil {
+		return err
+	}
+	args := s.startArgs(d, os.DevNull, w)
+	for range len(theirs) + 1 { // mysqld stops at the first unknown option
+		out, err := exec.CommandContext(ctx, s.cfg.Mysqld, append(args, "--validate-config")...).CombinedOutput()
+		if err == nil || ctx.Err() != nil {
+			return ctx.Err()
+		}
+		invalid := fmt.Errorf("%w: %s", ErrInvalidConfig, lastErrors(bytes.NewReader(out)))
+		m := unknownOption.FindSubmatch(out)
+		if m == nil || bytes.Contains(out, []byte("Error while setting value")) {
+			return invalid
+		}
+		name := strings.ReplaceAll(string(m[1]), "-", "_")
+		known, err := s.isExtensionOption(ctx, name)
+		if err != nil {
+			return err
+		}
+		if !known {
+			return invalid
+		}
+		if args, err = s.withoutOption(ctx, args, name); err != nil {
+			return err
+		}
+	}
+	return errors.New("mysqld --validate-config keeps rejecting options of plugins")
+}
+
+// isExtensionOption reports whether an option belongs to a component or an installed plugin of the
+// running server.
+func (s *Server) isExtensionOption(ctx context.Context, name string) (bool, error) {
+	var variables int
+	if err := s.readOne(ctx, []any{&variables}, "SELECT COUNT(*) FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name); err != nil {
+		return false, err
+	}
+	known := variables > 0 && strings.Contains(name, ".") // the variables of components have a dot
+	err := s.read(ctx, func(rows *sql.Rows) error {
+		for rows.Next() {
+			var plugin, status string
+			if err := rows.Scan(&plugin, &status); err != nil {
+				return err
+			}
+			// A disabled plugin accepts its options but registers no variables.
+			known = known || name == plugin || strings.HasPrefix(name, plugin+"_") && (variables > 0 || status != "ACTIVE")
+		}
+		return nil
+	}, "SELECT LOWER(PLUGIN_NAME), PLUGIN_STATUS FROM information_schema.PLUGINS WHERE PLUGIN_LIBRARY IS NOT NULL")
+	return known, err
+}
+
+// withoutOption removes an option from a command line, with the option file's content spelt out.
+func (s *Server) withoutOption(ctx context.Context, args []string, name string) ([]string, error) {
+	if none := "--defaults-file=" + os.DevNull; args[0] != none {
+		out, err := exec.CommandContext(ctx, s.cfg.Mysqld, args[0], "--print-defaults").Output()
+		if err != nil {
+			return nil, fmt.Errorf("%s --print-defaults: %w", s.cfg.Mysqld, err)
+		}
+		expanded := []string{none}
+		_, list, _ := strings.Cut(string(out), "\n--")
+		for option := range strings.SplitSeq(list, " --") { // values may contain spaces
+			if option = strings.TrimSpace(option); option != "" {
+				expanded = append(expanded, "--"+option)
+			}
+		}
+		args = append(expanded, args[1:]...)
+	}
+	return slices.DeleteFunc(args, func(arg string) bool {
+		_, is := options([]string{arg})[name]
+		return is
+	}), nil
+}
