@@ -27,6 +27,8 @@ const (
 	recordBound = 30 * time.Second
 	// openedBound is how long the first primary may take to open after that.
 	openedBound = 30 * time.Second
+	// checkBound is how long the checks of events and settings may take.
+	checkBound  = time.Minute
 	cutoverLook = 5 * time.Millisecond
 )
 
@@ -44,7 +46,11 @@ type cutoverJob struct {
 	now   api.Cutover
 	err   error
 	asked atomic.Int64 // when somebody asked last, in Unix milliseconds
+	check atomic.Value // the check that is under way, as a string for people
 }
+
+// preparing notes which check is under way; "" means none.
+func (j *cutoverJob) preparing(what string) { j.check.Store(what) }
 
 // attended says that somebody still waits for it.
 func (j *cutoverJob) attended() bool {
@@ -71,7 +77,7 @@ func (j *cutoverJob) take(ctx context.Context, ask api.AskCutover) (api.Cutover,
 		ended := make(chan struct{})
 		j.id, j.ended = ask.ID, ended
 		go func() {
-			j.now, j.err = j.a.cutover(context.Background(), ask, j.attended)
+			j.now, j.err = j.a.cutover(context.Background(), ask, j)
 			j.now.Done = true
 			close(ended)
 		}()
@@ -84,6 +90,9 @@ func (j *cutoverJob) take(ctx context.Context, ask api.AskCutover) (api.Cutover,
 	case <-ended:
 		return j.now, j.err
 	case <-ctx.Done():
+		if check, _ := j.check.Load().(string); check != "" {
+			return api.Cutover{Doing: check, Preparing: true}, nil
+		}
 		doing := "the last row is on its way"
 		if ask.Back {
 			doing = "the server gets what it has missed"
@@ -95,14 +104,12 @@ func (j *cutoverJob) take(ctx context.Context, ask api.AskCutover) (api.Cutover,
 // cutover closes the outside source that this node receives from, and has the cluster go on
 // with all that it ever answered. Until that is recorded the source is opened again if
 // anything fails.
-func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, attended func() bool) (api.Cutover, error) {
+func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, job *cutoverJob) (api.Cutover, error) {
 	if ask.Back {
 		ctx, cancel := context.WithTimeout(ctx, catchUp+ask.Timeout+openedBound)
 		defer cancel()
-		return a.handBack(ctx, ask, attended)
+		return a.handBack(ctx, ask, job)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ask.Timeout+recordBound+openedBound)
-	defer cancel()
 	s := a.fsm.State()
 	o := s.Outside
 	switch {
@@ -111,23 +118,51 @@ func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, attended func()
 	case o.Receiver != a.id:
 		return api.Cutover{}, coded.Busy("%s receives from %s now", s.Name(o.Receiver), o.Address()).WithHint("try again")
 	}
-	done := api.Cutover{Source: o.Address(), Plan: cutoverPlan(o.Address(), a.cfg.Name, ask.Off)}
+	done := api.Cutover{Source: o.Address()}
 	if err := a.mayCutOver(&s, ask.Off); err != nil {
 		return done, err
 	}
-	if ask.Off {
-		if ask.DryRun {
-			return done, nil
+	checks, cancel := context.WithTimeout(ctx, checkBound)
+	defer cancel()
+	var f *mysqlctl.Foreign
+	if !ask.Off {
+		var err error
+		if f, err = connectOutside(checks, o, ask.User, ask.Password); err != nil {
+			return done, coded.Refused(codeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is off for good: ha cutover --source-is-off")
 		}
-		return a.cutOverAlone(ctx, *o, done)
+		defer f.Close()
+		if err := a.mayClose(checks, f, &s); err != nil {
+			return done, err
+		}
 	}
-	f, err := connectOutside(ctx, o, ask.User, ask.Password)
+	check, err := newCutoverCheck(job, o, f)
 	if err != nil {
-		return done, coded.Refused(codeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is off for good: ha cutover --source-is-off")
-	}
-	defer f.Close()
-	if err := a.mayClose(ctx, f, &s); err != nil || ask.DryRun {
 		return done, err
+	}
+	if err := check.eventsAndSettings(checks); err != nil {
+		return done, err
+	}
+	if ask.SkipVerify || ask.Off {
+		check.plan = append(check.plan, "the data are not compared with those of "+o.Address())
+	} else if err := check.data(ctx, &s); err != nil { // as long as somebody waits for it
+		return done, err
+	}
+	acks, err := check.ackers(ctx, ask.DryRun)
+	if err != nil {
+		return done, err
+	}
+	done.Plan = cutoverPlan(o.Address(), a.cfg.Name, acks, ask.Off)
+	check.addTo(&done)
+	if ask.DryRun {
+		return done, nil
+	}
+	if err := a.stillMayCutOver(job, o, ask.Off); err != nil {
+		return done, err
+	}
+	ctx, cancel = context.WithTimeout(ctx, ask.Timeout+recordBound+openedBound)
+	defer cancel()
+	if ask.Off {
+		return a.cutOverAlone(ctx, *o, done)
 	}
 	a.log.Info("closing the outside source", "addr", o.Address(), "by", ask.By)
 	began := time.Now()
@@ -139,10 +174,29 @@ func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, attended func()
 	if err != nil {
 		return done, a.openAgain(ctx, f, o, fmt.Errorf("the last row of %s did not arrive: %w", o.Address(), err), "look at the lag in `ha status` and try again")
 	}
+	events, err := f.EventStates(ctx)
+	if err == nil {
+		err = check.own.ExpectEvents(ctx, events)
+	}
+	if err != nil {
+		return done, a.openAgain(ctx, f, o, fmt.Errorf("the state of the events of %s could not be saved: %w", o.Address(), err), "try again")
+	}
 	if !durable {
-		done.Note = "put super_read_only=ON into the my.cnf of " + o.Address() + ": it would take writes after a restart"
+		addNote(&done, "put super_read_only=ON into the my.cnf of "+o.Address()+": it would take writes after a restart")
 	}
 	return a.recordCutover(ctx, done, last, began, false)
+}
+
+// stillMayCutOver repeats the quick checks after those that take long.
+func (a *Agent) stillMayCutOver(job *cutoverJob, o *raftfsm.Outside, off bool) error {
+	s := a.fsm.State()
+	switch {
+	case !job.attended():
+		return coded.Timeout("nobody waits for the cutover any more").WithHint("nothing has changed: run it again")
+	case s.Outside == nil || *s.Outside != *o:
+		return coded.Busy("%s no longer receives from %s", a.cfg.Name, o.Address()).WithHint("nothing has changed: try again")
+	}
+	return a.mayCutOver(&s, off)
 }
 
 // openAgain has the source take writes again after a failure, as long as the cluster surely
@@ -162,12 +216,12 @@ func openByHand(source string) string {
 	return "only while `ha status` says \"follows " + source + "\" may you open that server: RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"
 }
 
-func cutoverPlan(source, node string, off bool) []string {
+func cutoverPlan(source, node, acks string, off bool) []string {
 	first := source + " becomes read-only, also after a restart; writers wait from here on"
 	if off {
 		first = source + " is off, as you say: what did not arrive is lost"
 	}
-	return []string{first, node + " applies the last row", node + " becomes the primary and takes writes; the others acknowledge"}
+	return []string{first, node + " applies the last row", node + " becomes the primary and takes writes; " + acks}
 }
 
 // mayCutOver says why writers would wait too long.
@@ -276,7 +330,7 @@ func (a *Agent) cutOverAlone(ctx context.Context, o raftfsm.Outside, done api.Cu
 	if err != nil {
 		return done, coded.Refused(codeNotReady, "%s does not apply what it has received: %w", a.cfg.Name, err).WithHint("`ha status` says why")
 	}
-	done.Note = "never start " + done.Source + " as it was: it would take writes that the cluster does not see"
+	addNote(&done, "never start "+done.Source+" as it was: it would take writes that the cluster does not see")
 	return a.recordCutover(ctx, done, executed, began, true)
 }
 

@@ -19,7 +19,7 @@ const catchUp = time.Hour
 
 // handBack gives the writes back to the server that the cluster has followed: it gets what it
 // has missed as a replica, the cluster is closed, and it is opened with the last row.
-func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, attended func() bool) (api.Cutover, error) {
+func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, job *cutoverJob) (api.Cutover, error) {
 	s := a.fsm.State()
 	o := s.Former
 	if s.Outside != nil { // it was closed, and the source not opened
@@ -47,6 +47,14 @@ func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, attended func(
 	if err := noOthersReplica(ctx, f, &s); err != nil {
 		return done, err
 	}
+	check, err := newCutoverCheck(job, o, f)
+	if err == nil {
+		err = check.reverse(ctx)
+	}
+	if err != nil {
+		return done, err
+	}
+	check.addTo(&done)
 	if s.Outside == nil {
 		if err := a.follower(ctx, f, o, ask); err != nil {
 			return done, err
@@ -55,7 +63,7 @@ func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, attended func(
 	if ask.DryRun {
 		return done, nil
 	}
-	if !attended() {
+	if !job.attended() {
 		return done, coded.Timeout("nobody waits any more for %s to take the writes", o.Address()).WithHint("it goes on following: run this again")
 	}
 	began := time.Now()
@@ -72,10 +80,17 @@ func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, attended func(
 		return done, coded.Failed("%s is not opened: %w", o.Address(), err).
 			WithHint("the cluster is closed and has every row. Mend that server and run this again, or go on with the cluster: ha cutover --source-is-off")
 	}
+	events, eventsErr := check.own.EventStates(ctx) // the cluster is closed, so they are final
 	if err := errors.Join(f.Leave(ctx), f.OpenWrites(ctx)); err != nil {
 		return done, coded.Failed("open %s: %w", o.Address(), err).WithHint("it has every row: SET GLOBAL super_read_only=OFF, read_only=OFF there")
 	}
 	done.Primary, done.ClosedMS = o.Address(), time.Since(began).Milliseconds()
+	if eventsErr == nil {
+		eventsErr = f.RestoreEvents(ctx, events)
+	}
+	if eventsErr != nil {
+		addNote(&done, "enable the events that should run on "+o.Address()+" with ALTER EVENT, because that failed: "+eventsErr.Error())
+	}
 	return done, nil
 }
 

@@ -110,6 +110,20 @@ func (a *Agent) compareData(ctx context.Context, d *dataReader, q api.AskVerify,
 		return api.VerifyResult{}, coded.Busy("%s is not the settled primary now", a.cfg.Name).WithHint("try again when `ha status` shows one")
 	}
 	c := verify.Comparer{Primary: a.cfg.Name, Tables: q.Tables, Share: q.Share, Tell: say}
+	var open []api.Difference
+	if o := s.Outside; o != nil && q.Outside {
+		f, err := outsideReference(ctx, o, q)
+		switch {
+		case err == nil:
+			defer f.Close()
+			c.Primary, c.Own = o.Address(), f
+		case q.User != "":
+			return api.VerifyResult{}, coded.Refused(codeNotReady, "%w", err).WithHint(accountHint)
+		default: // the nodes can still be compared with each other
+			open = append(open, api.Difference{Node: a.cfg.Name, Object: "the source", Text: err.Error() + ": " + accountHint})
+		}
+	}
+	inside := c.Own == nil
 	members := slices.DeleteFunc(s.DataMembers(), func(m raftfsm.Member) bool { return m.Follower }) // they may be late or lack rows on purpose
 	if len(q.Nodes) > 0 {
 		members = nil
@@ -118,26 +132,31 @@ func (a *Agent) compareData(ctx context.Context, d *dataReader, q api.AskVerify,
 			if err != nil {
 				return api.VerifyResult{}, err
 			}
-			if m.Witness || m.ID == a.id {
+			if m.Witness || m.ID == a.id && inside && open == nil {
 				return api.VerifyResult{}, coded.Usage("%s is the primary or a witness: others are compared with the primary", m.Name)
 			}
 			members = append(members, m)
 		}
 	}
 	for _, m := range members {
-		if m.ID != a.id {
+		if m.ID != a.id || !inside {
 			c.Others = append(c.Others, verify.Remote{Name: m.Name, Addr: m.Address, Client: a.streams})
 		}
+	}
+	if len(c.Others) == 0 && open != nil {
+		return api.VerifyResult{}, coded.Refused(codeNotReady, "%s", open[0].Text)
 	}
 	if len(c.Others) == 0 {
 		return api.VerifyResult{}, coded.Usage("there is no other data node to compare %s with", a.cfg.Name)
 	}
-	own, free, err := d.open(ctx)
-	if err != nil {
-		return api.VerifyResult{}, err
+	if inside {
+		own, free, err := d.open(ctx)
+		if err != nil {
+			return api.VerifyResult{}, err
+		}
+		defer free()
+		c.Own = own
 	}
-	defer free()
-	c.Own = own
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
@@ -151,5 +170,23 @@ func (a *Agent) compareData(ctx context.Context, d *dataReader, q api.AskVerify,
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = cause
 	}
+	result.Open = append(result.Open, open...)
 	return result, err
+}
+
+const accountHint = "give an account for the source: ha verify --data --user ACCOUNT --password-file FILE"
+
+// outsideReference logs in to the outside source for a comparison.
+func outsideReference(ctx context.Context, o *raftfsm.Outside, q api.AskVerify) (*mysqlctl.Foreign, error) {
+	if q.User == "" {
+		q.User, q.Password = o.User, o.Password
+	}
+	f, err := connectOutside(ctx, o, q.User, q.Password)
+	if err != nil {
+		return nil, err
+	}
+	if err := mayCompare(ctx, f, o.Address()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }

@@ -23,13 +23,16 @@ func cutoverCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "cutover",
 		Usage: "give a cluster that follows another server a primary of its own",
-		Description: "The server that the cluster follows becomes read-only, also after a restart. When its last\n" +
+		Description: "First the data, events and settings are compared with those of the server that the cluster\n" +
+			"follows; --timeout does not count that time.\n" +
+			"Then that server becomes read-only, also after a restart. When its last\n" +
 			"row has arrived one of the nodes takes the writes. If anything fails before that, the\n" +
 			"server is opened again. See docs/TAKEOVER.md.\n" +
 			"Exit codes: 0 done, 1 not done, 3 refused, 4 not sure, 5 timed out, 9 busy.",
 		Flags: askFlags(cutoverTime,
-			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` at that server, which may SET PERSIST super_read_only"},
-			&cli.StringFlag{Name: "password-file", Usage: "`FILE` with its password; without it the variable MYSQL_PWD counts"},
+			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` at that server, which may read all data and SET PERSIST super_read_only"},
+			passwordFlag(),
+			&cli.BoolFlag{Name: "skip-verify", Usage: "do not compare the data with that server first"},
 			&cli.BoolFlag{Name: "source-is-off", Usage: "that server takes no writes any more and never will: go on with what has arrived"},
 			&cli.BoolFlag{Name: "back", Usage: "the way back: that server gets what it has missed and takes the writes again"},
 			&cli.DurationFlag{Name: "wait", Value: 5 * time.Second, Usage: "`TIME` for the last row to arrive; nobody can write meanwhile"},
@@ -40,23 +43,37 @@ func cutoverCommand() *cli.Command {
 	}
 }
 
+func passwordFlag() cli.Flag {
+	return &cli.StringFlag{Name: "password-file", Usage: "`FILE` with its password; without it the variable MYSQL_PWD counts"}
+}
+
+// sourcePassword is the password of --user.
+func sourcePassword(c *cli.Context) (string, error) {
+	file := c.String("password-file")
+	if file == "" {
+		return os.Getenv("MYSQL_PWD"), nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return "", coded.Usage("--password-file: %w", err)
+	}
+	return strings.TrimRight(string(text), "\r\n"), nil
+}
+
 func cutOver(c *cli.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	ask := api.AskCutover{ID: rand.Text(), User: c.String("user"), Password: os.Getenv("MYSQL_PWD"), Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: whoAsks()}
+	ask := api.AskCutover{ID: rand.Text(), User: c.String("user"), SkipVerify: c.Bool("skip-verify"), Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: whoAsks()}
 	if ask.Off && ask.Back {
 		return coded.Usage("ha cutover: --source-is-off and --back exclude each other").WithHint("Only a server that runs can take the writes back.")
 	}
 	if ask.Timeout <= 0 {
 		return coded.Usage("--wait: %s is no time", ask.Timeout).WithHint("Give for how long writers may wait: 5s.")
 	}
-	if file := c.String("password-file"); file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return coded.Usage("--password-file: %w", err)
-		}
-		ask.Password = strings.TrimRight(string(text), "\r\n")
+	var err error
+	if ask.Password, err = sourcePassword(c); err != nil {
+		return err
 	}
 	return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
 		var st api.Status
@@ -78,8 +95,15 @@ func cutOver(c *cli.Context) error {
 		talk := newProgress(c.App.ErrWriter)
 		defer talk.done()
 		var done api.Cutover
-		for !done.Done {
-			if err := own.Post(ctx, api.PathCutover, ask, &done); err != nil {
+		for deadline, _ := ctx.Deadline(); !done.Done; {
+			if done.Preparing {
+				deadline = time.Now().Add(c.Duration("timeout"))
+			}
+			done = api.Cutover{}
+			limited, cancel := context.WithDeadline(c.Context, deadline)
+			err := own.Post(limited, api.PathCutover, ask, &done)
+			cancel()
+			if err != nil {
 				return err
 			}
 			if !done.Done {

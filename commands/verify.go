@@ -19,8 +19,8 @@ func verifyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "verify",
 		Usage: "compare the nodes' data while clients write",
-		Description: "Compares tables, views, routines, triggers, events and rows with those of the primary.\n" +
-			"Nothing is changed.\n" +
+		Description: "Compares tables, views, routines, triggers, events, accounts and rows with those of the\n" +
+			"primary, or before a cutover with the server that the cluster follows. Nothing is changed.\n" +
 			"Exit codes: 0 equal, 1 something differs, 5 something could not be compared, 6 a node\n" +
 			"does not answer, 9 no settled primary.",
 		Flags: askFlags(operationTimeout,
@@ -28,6 +28,8 @@ func verifyCommand() *cli.Command {
 			&cli.StringSliceFlag{Name: "node", Usage: "`NODE` to compare with the primary; may be given more than once; default: all"},
 			&cli.StringSliceFlag{Name: "table", Usage: "`PATTERN` of the tables to compare, like 'shop.*'; may be given more than once; default: all"},
 			&cli.StringFlag{Name: "throttle", Value: "50%", Usage: "`SHARE` of the time in which tables are read"},
+			&cli.StringFlag{Name: "user", Usage: "`ACCOUNT` at the server that the cluster follows; default: the replication account"},
+			passwordFlag(),
 			outputFlag("text", "json"),
 		),
 		Action: verifyData,
@@ -67,9 +69,15 @@ func verifyData(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	primary := ""
+	name, primary := st.Primary, ""
+	if st.Follows != nil {
+		name, ask.Outside, ask.User = st.Follows.Receiver, true, c.String("user")
+		if ask.Password, err = sourcePassword(c); err != nil {
+			return err
+		}
+	}
 	for _, n := range st.Nodes {
-		if n.Name == st.Primary {
+		if n.Name == name {
 			primary = n.Address
 		}
 	}
@@ -126,14 +134,7 @@ func verifyMeter(talk *progress) func(api.VerifyNote) {
 func printVerified(w io.Writer, r *api.VerifyResult) error {
 	show := func(what string, all []api.Difference) error {
 		for _, d := range all {
-			line := fmt.Sprintf("%s  %s: %s in schema %s", what, d.Node, d.Object, d.Schema)
-			if d.Object == "schema" {
-				line = fmt.Sprintf("%s  %s: schema %s", what, d.Node, d.Schema)
-			}
-			if d.Range != "" {
-				line += ", " + d.Range
-			}
-			if _, err := fmt.Fprintf(w, "%s: %s\n", line, d.Text); err != nil {
+			if _, err := fmt.Fprintf(w, "%s  %s: %s\n", what, d.Node, d); err != nil {
 				return err
 			}
 		}

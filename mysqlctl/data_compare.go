@@ -2,7 +2,9 @@ package mysqlctl
 
 import (
 	"context"
+	"database/sql"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -16,9 +18,10 @@ import (
 // Reader is a session that reads data to compare them with another server's. Its statements
 // end with the context that it was made with, in the server too. It is for one goroutine.
 type Reader struct {
-	s    *Server
-	c    *session
-	stop func() bool
+	conn     *sql.Conn
+	close    func()
+	version  string
+	complete bool // see ShowAll
 }
 
 // Reader opens a session for comparing. What it reads does not depend on the server's settings.
@@ -31,17 +34,14 @@ func (s *Server) Reader(ctx context.Context) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{s: s, c: c, stop: context.AfterFunc(ctx, func() { _ = s.killSession(c.id, 0) })}
-	// Names are read as they were made, texts as bytes, times in UTC.
-	if err := r.exec(ctx, "SET SESSION autocommit = 1, transaction_isolation = 'REPEATABLE-READ', time_zone = '+00:00', sql_mode = 'ANSI_QUOTES', "+
-		"innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, max_execution_time = 0, sql_select_limit = 18446744073709551615, big_tables = 0"); err != nil {
-		r.Close()
-		return nil, err
-	}
+	stop := context.AfterFunc(ctx, func() { _ = s.killSession(c.id, 0) })
+	r := &Reader{conn: c.conn, close: func() { stop(); p.put(c, false) }}
 	// A mysqld that an older agent has started hides tables from it, and says nothing.
 	var may int
-	err = c.conn.QueryRowContext(ctx, `SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES
+	if err = r.begin(ctx); err == nil {
+		err = c.conn.QueryRowContext(ctx, `SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES
  WHERE PRIVILEGE_TYPE = 'SELECT' AND GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''')`).Scan(&may)
+	}
 	if err == nil && may == 0 {
 		err = fmt.Errorf("%w: mysqld was started by an older agent, and does not show its tables to this one: restart it (ha mysqld restart)", ErrUnsupported)
 	}
@@ -52,14 +52,62 @@ func (s *Server) Reader(ctx context.Context) (*Reader, error) {
 	return r, nil
 }
 
-// Close ends the session, and with it what it holds.
-func (r *Reader) Close() {
-	r.stop()
-	r.c.pool.put(r.c, false)
+// Reader opens another session for comparing. The account needs [ComparePrivileges].
+func (f *Foreign) Reader(ctx context.Context) (*Reader, error) {
+	db := f.db
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var id uint64
+	if err := conn.QueryRowContext(ctx, "SELECT CONNECTION_ID()").Scan(&id); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	killed := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(killed)
+		ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
+		defer cancel()
+		_, _ = db.ExecContext(ctx, fmt.Sprintf("KILL %d", id)) // it may have ended
+	})
+	r := &Reader{conn: conn, close: func() {
+		_ = conn.Close()
+		if !stop() {
+			<-killed
+		}
+	}}
+	if err := r.begin(ctx); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
 }
 
+// begin adds to the settings that all our sessions have (conn_session.go).
+func (r *Reader) begin(ctx context.Context) error {
+	if err := r.exec(ctx, "SET SESSION transaction_isolation = 'REPEATABLE-READ', innodb_lock_wait_timeout = 1, lock_wait_timeout = 1"); err != nil {
+		return err
+	}
+	return r.rows(ctx, func(v []string) { r.version = versionPattern.FindString(v[0]) }, "SELECT VERSION()")
+}
+
+// ShowAll makes the session see what the server's settings hide, such as generated invisible
+// primary keys, and makes Definitions independent of how a table was created. Agents of earlier
+// releases read without it, so both sides of a comparison have to agree on it.
+func (r *Reader) ShowAll(ctx context.Context) error {
+	r.complete = true
+	return r.exec(ctx, "SET SESSION sql_quote_show_create = 1, show_create_table_verbosity = 0"+
+		" /*!80018 , show_create_table_skip_secondary_engine = 0 */ /*!80030 , show_gipk_in_create_table_and_information_schema = 1 */")
+}
+
+// Version is the server's version, like 8.4.2.
+func (r *Reader) Version() string { return r.version }
+
+// Close ends the session, and with it what it holds.
+func (r *Reader) Close() { r.close() }
+
 func (r *Reader) exec(ctx context.Context, statement string) error {
-	_, err := r.c.conn.ExecContext(ctx, statement)
+	_, err := r.conn.ExecContext(ctx, statement)
 	return orDeadline(ctx, err)
 }
 
@@ -69,7 +117,7 @@ type Table struct {
 	Schema  string   `json:"schema"`
 	Name    string   `json:"name"`
 	Engine  string   `json:"engine"`
-	Columns []Column `json:"columns"`       // but for generated ones
+	Columns []Column `json:"columns"`       // except virtual ones
 	Index   string   `json:"index"`         // by which it is read in pieces; empty: it is read whole
 	Key     []Column `json:"key,omitempty"` // the first columns of that; they need not be unique
 }
@@ -123,7 +171,7 @@ func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 		if v[5] == "0" {
 			t.Columns = append(t.Columns, c)
 		}
-	}, `SELECT COLUMN_NAME, DATA_TYPE, CHARACTER_SET_NAME, COLLATION_NAME, CHARACTER_OCTET_LENGTH, GENERATION_EXPRESSION <> ''
+	}, `SELECT COLUMN_NAME, DATA_TYPE, CHARACTER_SET_NAME, COLLATION_NAME, CHARACTER_OCTET_LENGTH, EXTRA LIKE '%VIRTUAL GENERATED%'
  FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? ORDER BY ORDINAL_POSITION`, t.Schema, t.Name)
 	if err != nil {
 		return t, err

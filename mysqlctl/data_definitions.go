@@ -45,6 +45,9 @@ var nextNumber = regexp.MustCompile(` AUTO_INCREMENT=\d+`)
 // Definitions returns what there is in a schema, by kind and name ("table orders"), each as a
 // sum of what defines it.
 func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]string, error) {
+	if schema == AccountSchema && r.complete {
+		return r.accounts(ctx)
+	}
 	text := make(map[string]string)
 	for _, query := range definitions {
 		if err := r.rows(ctx, func(v []string) { text[strings.TrimSpace(v[0]+" "+v[1])] += strings.Join(v[2:], "\x00") + "\x01" }, query, schema); err != nil {
@@ -75,11 +78,54 @@ func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]str
 		}
 		text[m[0]+" "+m[1]] = nextNumber.ReplaceAllString(statement, "")
 	}
+	if r.complete {
+		if err := r.normalize(ctx, schema, text); err != nil {
+			return nil, err
+		}
+	}
+	return checksums(text), nil
+}
+
+func checksums(text map[string]string) map[string]string {
 	for object, t := range text {
 		sum := sha256.Sum256([]byte(t))
 		text[object] = hex.EncodeToString(sum[:8])
 	}
-	return text, nil
+	return text
+}
+
+// SHOW CREATE TABLE prints these depending on the server's version, and on whether the table was
+// loaded from a dump.
+var (
+	charsetClause = regexp.MustCompile(` (CHARACTER SET |COLLATE[ =]|DEFAULT CHARSET=)\w+`)
+	displayWidth  = regexp.MustCompile(`(" (?:(?:tiny|small|medium|big)?int|year))\(\d+\)`)
+)
+
+// normalize removes the differences in spelling from definitions. The collations that this takes
+// out of a table's definition are added again from information_schema.
+func (r *Reader) normalize(ctx context.Context, schema string, text map[string]string) error {
+	for object, t := range text {
+		if strings.HasPrefix(object, "table ") {
+			text[object] = displayWidth.ReplaceAllString(charsetClause.ReplaceAllString(t, ""), "$1")
+		}
+	}
+	for _, query := range []string{
+		"SELECT TABLE_NAME, TABLE_COLLATION FROM information_schema.TABLES WHERE TABLE_SCHEMA = ?",
+		"SELECT TABLE_NAME, COLLATION_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? ORDER BY ORDINAL_POSITION",
+	} {
+		err := r.rows(ctx, func(v []string) {
+			if _, ok := text["table "+v[0]]; ok {
+				text["table "+v[0]] += "\x01" + v[1]
+			}
+		}, query, schema)
+		if err != nil {
+			return err
+		}
+	}
+	for object, t := range text {
+		text[object] = strings.ReplaceAll(t, "utf8mb3", "utf8")
+	}
+	return nil
 }
 
 // Error numbers of what is not there.
@@ -93,27 +139,38 @@ func name(s string) string { return "`" + strings.ReplaceAll(s, "`", "``") + "`"
 
 // rows hands each row of a query to f; NULL is "\x00".
 func (r *Reader) rows(ctx context.Context, f func([]string), query string, args ...any) error {
-	return readOn(ctx, r.c, func(rows *sql.Rows) error {
-		columns, err := rows.Columns()
-		if err != nil {
+	return readOn(ctx, &session{conn: r.conn}, func(rows *sql.Rows) error { return scanText(rows, f) }, query, args...)
+}
+
+// textRows returns all rows of a query; NULL is "\x00".
+func (s *Server) textRows(ctx context.Context, query string) (all [][]string, err error) {
+	err = s.read(ctx, func(rows *sql.Rows) error {
+		all = nil // it may be a second attempt
+		return scanText(rows, func(v []string) { all = append(all, v) })
+	}, query)
+	return all, err
+}
+
+func scanText(rows *sql.Rows, f func([]string)) error {
+	columns, err := rows.Columns()
+	if err != nil {
+		return err
+	}
+	values, dest := make([]sql.NullString, len(columns)), make([]any, len(columns))
+	for i := range values {
+		dest[i] = &values[i]
+	}
+	for rows.Next() {
+		if err := rows.Scan(dest...); err != nil {
 			return err
 		}
-		values, dest := make([]sql.NullString, len(columns)), make([]any, len(columns))
+		v := make([]string, len(values))
 		for i := range values {
-			dest[i] = &values[i]
-		}
-		for rows.Next() {
-			if err := rows.Scan(dest...); err != nil {
-				return err
+			if v[i] = values[i].String; !values[i].Valid {
+				v[i] = "\x00"
 			}
-			v := make([]string, len(values))
-			for i := range values {
-				if v[i] = values[i].String; !values[i].Valid {
-					v[i] = "\x00"
-				}
-			}
-			f(v)
 		}
-		return rows.Err()
-	}, query, args...)
+		f(v)
+	}
+	return rows.Err()
 }

@@ -49,6 +49,13 @@ func (s *Server) EnsureSchema(ctx context.Context, clusterID string) error {
 			}
 		}
 	}
+	if tables == 0 { // before ha.barrier: see eventNotes.legacy
+		for _, statement := range []string{"CREATE DATABASE IF NOT EXISTS ha", createEventState} {
+			if err := s.commit(ctx, statement); err != nil {
+				return readOnly(err)
+			}
+		}
+	}
 	if tables < 2 {
 		for _, statement := range []string{
 			"CREATE DATABASE IF NOT EXISTS ha",

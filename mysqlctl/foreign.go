@@ -24,6 +24,8 @@ type Foreign struct {
 	conn *sql.Conn
 	db   *sql.DB
 	d    dialect
+
+	version string
 }
 
 // ErrCutover is that another session of ours works on that server.
@@ -42,21 +44,21 @@ func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 	c.Net, c.Addr, c.User, c.Passwd = "tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password
 	c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // its replicas do not verify it either
 	c.AllowFallbackToPlaintext = src.NoTLS
-	c.Timeout = connectTimeout
+	c.Timeout, c.InterpolateParams = connectTimeout, true
 	c.Logger = log.New(io.Discard, "", 0)
-	connector, err := mysql.NewConnector(c)
+	connector, err := sessions(c, false)
 	if err != nil {
 		return nil, err
 	}
 	f := &Foreign{src: src, db: sql.OpenDB(connector)}
-	var version string
+	f.db.SetMaxIdleConns(-1) // closing a session must release its locks
 	if f.conn, err = f.db.Conn(ctx); err == nil {
-		if err = f.conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version); err == nil {
-			f.d, err = dialectOf(version)
+		if err = f.conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&f.version); err == nil {
+			f.d, err = dialectOf(f.version)
 		}
 	}
 	if err == nil {
-		_, err = f.conn.ExecContext(ctx, fmt.Sprintf("SET SESSION lock_wait_timeout = %d, autocommit = 1", closeWait))
+		_, err = f.conn.ExecContext(ctx, fmt.Sprintf("SET SESSION lock_wait_timeout = %d", closeWait))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("log in to %s as %s: %w", c.Addr, c.User, err), f.Close())

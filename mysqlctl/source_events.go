@@ -2,176 +2,313 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 )
 
-// A scheduled event runs on the primary only: MySQL marks it as disabled where it
-// arrives by replication, and nobody takes the mark away when that server is
-// promoted. The same mark covers events that a person had disabled (tried on 9.7): a
-// replica cannot tell them from the others. So the primary notes those in a table of
-// its own, which is replicated.
+// Scheduled events run on the primary only. MySQL gives every replicated event the status
+// REPLICA_SIDE_DISABLED, whether it is enabled or disabled on the source, and leaves it so
+// after a promotion.
+//
+// An event is enabled only on evidence that this very version of it, identified by
+// LAST_ALTERED, was enabled on the previous primary. The evidence is, in this order:
+//
+//  1. the state read from the outside source during a cutover (ExpectEvents),
+//  2. the previous primary's notes (NoteEvents),
+//  3. the CREATE EVENT or ALTER EVENT statement in the binary log.
+//
+// Without evidence the event stays disabled, and the caller is told.
 
-// eventStates are those of an event that came by replication.
-const eventStates = "('REPLICA_SIDE_DISABLED', 'SLAVESIDE_DISABLED')"
+// replicaSideStatuses are the statuses of a replicated event, as an SQL list.
+const replicaSideStatuses = "('REPLICA_SIDE_DISABLED', 'SLAVESIDE_DISABLED')"
 
-// eventsOff is the table of events that a person has disabled. It is made when there
-// is one.
-const eventsOff = "CREATE TABLE IF NOT EXISTS ha.event_off (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
-
-// DisabledEvents counts the events that are disabled as they came by replication:
-// all on a replica, and none on a primary after EnableEvents. 1 ms.
-func (s *Server) DisabledEvents(ctx context.Context) (n int, err error) {
-	err = s.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS IN "+eventStates)
-	return n, err
-}
-
-// NoteEvents notes on the writable primary which events a person has disabled, for
-// the server that is primary next. Now and then is often enough: one that was
-// disabled since, and not noted, is enabled by a failover. It writes nothing if all
-// is noted; what it writes waits for acknowledgements like any commit.
-func (s *Server) NoteEvents(ctx context.Context) error {
-	noted, err := s.notedEvents(ctx)
-	if err != nil {
-		return fmt.Errorf("note events: %w", err)
-	}
-	off := make(map[eventName]bool)
-	events, err := s.events(ctx)
-	if err != nil {
-		return fmt.Errorf("note events: %w", err)
-	}
-	var statements []string
-	for _, e := range events {
-		// One that waits for EnableEvents is as it was noted.
-		off[e.eventName] = e.status == "DISABLED" || e.replicaSide() && noted[e.eventName]
-		if off[e.eventName] && !noted[e.eventName] {
-			statements = append(statements, "INSERT IGNORE INTO ha.event_off VALUES ("+quote(e.db)+", "+quote(e.name)+")")
-		}
-	}
-	if len(statements) > 0 && len(noted) == 0 {
-		statements = append([]string{eventsOff}, statements...)
-	}
-	for e := range noted {
-		if !off[e] {
-			statements = append(statements, "DELETE FROM ha.event_off WHERE db = "+quote(e.db)+" AND name = "+quote(e.name))
-		}
-	}
-	for _, statement := range statements {
-		if err := s.commit(ctx, statement); err != nil {
-			return fmt.Errorf("note events: %w", readOnly(err))
-		}
-	}
-	return nil
-}
-
-// EnableEvents gives the events that came by replication their own state on the
-// writable primary: enabled, or disabled where a person had done that (NoteEvents).
-// Their definers stay, also those that do not exist. Each is one commit, and waits for
-// acknowledgements like any. Nothing to do where there is none. ErrReadOnly where the
-// server cannot write. An event that cannot be changed does not keep the rest.
-func (s *Server) EnableEvents(ctx context.Context) error {
-	events, err := s.events(ctx)
-	if err != nil {
-		return fmt.Errorf("enable events: %w", err)
-	}
-	noted, err := s.notedEvents(ctx)
-	if err != nil {
-		return fmt.Errorf("enable events: %w", err)
-	}
-	var failed []error
-	for _, e := range events {
-		if !e.replicaSide() {
-			continue
-		}
-		state := "ENABLE"
-		if noted[e.eventName] || e.done {
-			state = "DISABLE"
-		}
-		statement, err := s.inCharset(ctx, e.charset, "ALTER DEFINER = "+e.definerClause()+" EVENT "+backquote(e.db)+"."+backquote(e.name)+" "+state)
-		if err == nil {
-			err = s.commit(ctx, "SET character_set_client = "+e.charset+", collation_connection = "+e.collation+"; "+statement)
-		}
-		switch {
-		case err == nil, isError(err, errNoSuchEvent): // it ended meanwhile
-		case isError(err, errReadOnly), ctx.Err() != nil:
-			return fmt.Errorf("enable events: %w", readOnly(err))
-		default:
-			failed = append(failed, fmt.Errorf("enable event %s.%s: %w", e.db, e.name, err))
-		}
-	}
-	return errors.Join(failed...)
-}
+// expectedEventsFile in the data directory holds the states given to ExpectEvents.
+const expectedEventsFile = "ha.events"
 
 const errNoSuchEvent = 1539
 
+// EventState says whether a scheduled event should run on the primary.
+type EventState struct {
+	Schema  string `json:"schema"`
+	Name    string `json:"name"`
+	Enabled bool   `json:"enabled"`
+	// Unknown means that there is no evidence either way. Enabled is false then.
+	Unknown bool `json:"-"`
+	// Active means that the event has the status ENABLED on the server that was asked.
+	Active bool `json:"-"`
+	// Altered is LAST_ALTERED on that server, in Unix seconds.
+	Altered int64 `json:"altered"`
+}
+
+func (e EventState) String() string { return e.Schema + "." + e.Name }
+
+func (e EventState) key() eventName { return eventName{e.Schema, e.Name} }
+
 type eventName struct{ db, name string }
+
+func (n eventName) quoted() string { return name(n.db) + "." + name(n.name) }
 
 type scheduledEvent struct {
 	eventName
 	definer string // user@host
 	status  string
-	// charset and collation are those of whoever made it. ALTER EVENT stores those of
-	// its session, whatever it changes, and the event compares texts by them.
+	// ALTER EVENT overwrites these with the values of its session.
 	charset, collation string
-	// done: it was to run once, is over and is kept. MySQL does not log that it ran.
-	done bool
+	// done is set for a preserved one-time event whose time has passed.
+	done             bool
+	created, altered int64
+	// settled means that any further change will have a different LAST_ALTERED, which
+	// has a resolution of one second.
+	settled bool
 }
 
-func (e scheduledEvent) replicaSide() bool { return strings.Contains(eventStates, "'"+e.status+"'") }
+func (e scheduledEvent) replicaSide() bool {
+	return strings.Contains(replicaSideStatuses, "'"+e.status+"'")
+}
 
 func (e scheduledEvent) definerClause() string {
-	at := max(strings.LastIndexByte(e.definer, '@'), 0) // a user may have one in the name, a host may not
-	return backquote(e.definer[:at]) + "@" + backquote(strings.TrimPrefix(e.definer[at:], "@"))
+	at := max(strings.LastIndexByte(e.definer, '@'), 0) // a user name may contain one, a host name may not
+	return name(e.definer[:at]) + "@" + name(strings.TrimPrefix(e.definer[at:], "@"))
 }
 
-func backquote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+// state is the state that the event's own status shows.
+func (e scheduledEvent) state() EventState {
+	on := e.status == "ENABLED"
+	return EventState{Schema: e.db, Name: e.name, Enabled: on, Active: on, Unknown: e.replicaSide(), Altered: e.altered}
+}
 
-func (s *Server) events(ctx context.Context) ([]scheduledEvent, error) {
+// eventHost is a server whose events can be read and changed: a Server or a Foreign.
+type eventHost interface {
+	textRows(ctx context.Context, query string) ([][]string, error)
+	// commitAs runs a statement that is encoded in the given character set.
+	commitAs(ctx context.Context, charset, collation, statement string) error
+}
+
+func (s *Server) commitAs(ctx context.Context, charset, collation, statement string) error {
+	return s.commit(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation+"; "+statement)
+}
+
+// listEvents returns the events that match an SQL condition.
+func listEvents(ctx context.Context, h eventHost, condition string) ([]scheduledEvent, error) {
+	rows, err := h.textRows(ctx, `SELECT EVENT_SCHEMA, EVENT_NAME, DEFINER, STATUS, CHARACTER_SET_CLIENT, COLLATION_CONNECTION,
+ EVENT_TYPE = 'ONE TIME' AND ON_COMPLETION = 'PRESERVE' AND CONVERT_TZ(EXECUTE_AT, TIME_ZONE, @@session.time_zone) <= NOW() IS TRUE,
+ UNIX_TIMESTAMP(CREATED), UNIX_TIMESTAMP(LAST_ALTERED), LAST_ALTERED < NOW() - INTERVAL 1 SECOND
+ FROM information_schema.EVENTS WHERE `+condition+" ORDER BY EVENT_SCHEMA, EVENT_NAME")
 	var events []scheduledEvent
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		events = nil
-		for rows.Next() {
-			var e scheduledEvent
-			if err := rows.Scan(&e.db, &e.name, &e.definer, &e.status, &e.charset, &e.collation, &e.done); err != nil {
-				return err
-			}
-			events = append(events, e)
-		}
-		return nil
-	}, `SELECT EVENT_SCHEMA, EVENT_NAME, DEFINER, STATUS, CHARACTER_SET_CLIENT, COLLATION_CONNECTION,
- EVENT_TYPE = 'ONE TIME' AND ON_COMPLETION = 'PRESERVE' AND CONVERT_TZ(EXECUTE_AT, TIME_ZONE, @@session.time_zone) <= NOW() IS TRUE
- FROM information_schema.EVENTS ORDER BY EVENT_SCHEMA, EVENT_NAME`)
+	for _, v := range rows {
+		e := scheduledEvent{eventName: eventName{v[0], v[1]}, definer: v[2], status: v[3], charset: v[4], collation: v[5], done: v[6] == "1", settled: v[9] == "1"}
+		e.created, _ = strconv.ParseInt(v[7], 10, 64)
+		e.altered, _ = strconv.ParseInt(v[8], 10, 64)
+		events = append(events, e)
+	}
 	return events, err
 }
 
-// inCharset gives a statement, which may hold names in any script, as a session with
-// this character set sends it.
-func (s *Server) inCharset(ctx context.Context, charset, statement string) (string, error) {
-	if strings.HasPrefix(charset, "utf8") || !strings.ContainsFunc(statement, func(r rune) bool { return r > 127 }) {
-		return statement, nil
+// setEvent enables or disables an event and keeps its definer and character set. It does
+// nothing if the event has changed since it was listed.
+func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) error {
+	now, err := listEvents(ctx, h, "EVENT_SCHEMA = "+quote(e.db)+" AND EVENT_NAME = "+quote(e.name))
+	unchanged := func(n scheduledEvent) bool {
+		return n.eventName == e.eventName && n.status == e.status && n.altered == e.altered
 	}
-	var raw []byte
-	err := s.readOne(ctx, []any{&raw}, "SELECT CAST(CONVERT("+quote(statement)+" USING "+charset+") AS BINARY)")
-	return string(raw), err
+	if err != nil || !slices.ContainsFunc(now, unchanged) {
+		return err
+	}
+	statement := "ALTER DEFINER = " + e.definerClause() + " EVENT " + e.quoted()
+	if enable {
+		statement += " ENABLE"
+	} else {
+		statement += " DISABLE"
+	}
+	if !strings.HasPrefix(e.charset, "utf8") && strings.ContainsFunc(statement, func(r rune) bool { return r > 127 }) {
+		encoded, err := h.textRows(ctx, "SELECT CAST(CONVERT("+quote(statement)+" USING "+e.charset+") AS BINARY)")
+		if err != nil {
+			return err
+		}
+		statement = encoded[0][0]
+	}
+	if err := h.commitAs(ctx, e.charset, e.collation, statement); err != nil && !isError(err, errNoSuchEvent) {
+		return fmt.Errorf("event %s.%s: %w", e.db, e.name, readOnly(err))
+	}
+	return nil
 }
 
-func (s *Server) notedEvents(ctx context.Context) (map[eventName]bool, error) {
-	noted := make(map[eventName]bool)
-	var tables int
-	err := s.readOne(ctx, []any{&tables}, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME = 'event_off'")
-	if err != nil || tables == 0 {
-		return noted, err
+// DisabledEvents counts the events that wait for EnableEvents: all on a replica, and none on a
+// primary afterwards.
+func (s *Server) DisabledEvents(ctx context.Context) (n int, err error) {
+	err = s.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS IN "+replicaSideStatuses)
+	if exists(s.expectedEventsPath()) {
+		n = max(n, 1)
 	}
-	return noted, s.read(ctx, func(rows *sql.Rows) error {
-		for rows.Next() {
-			var e eventName
-			if err := rows.Scan(&e.db, &e.name); err != nil {
-				return err
-			}
-			noted[e] = true
+	return n, err
+}
+
+// EventStates returns the state that each event would have if this server were the primary.
+func (s *Server) EventStates(ctx context.Context) ([]EventState, error) {
+	_, states, err := s.resolveEvents(ctx, nil)
+	return states, err
+}
+
+// resolveEvents lists the events and decides the state of each.
+func (s *Server) resolveEvents(ctx context.Context, expected map[eventName]EventState) ([]scheduledEvent, []EventState, error) {
+	events, err := listEvents(ctx, s, "TRUE")
+	if err != nil || len(events) == 0 {
+		return nil, nil, err
+	}
+	notes, err := s.readEventNotes(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	states := make([]EventState, len(events))
+	var open []scheduledEvent
+	for i, e := range events {
+		st := e.state()
+		if x, ok := expected[e.eventName]; ok && x.Altered == e.altered {
+			st.Enabled, st.Unknown = x.Enabled, false
+		} else if st.Unknown && e.done { // MySQL does not log that it ran
+			st.Unknown = false
+		} else if enabled, known := notes.stateOf(e); st.Unknown && known {
+			st.Enabled, st.Unknown = enabled, false
+		} else if st.Unknown {
+			open = append(open, e)
+		}
+		states[i] = st
+	}
+	logged, err := s.loggedEventStates(ctx, open)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, e := range events {
+		if enabled, known := logged[e.eventName]; known {
+			states[i].Enabled, states[i].Unknown = enabled, false
+		} else if states[i].Unknown && (notes.legacy || notes.off[e.eventName]) {
+			states[i].Enabled, states[i].Unknown = !notes.off[e.eventName], false
+		}
+	}
+	return events, states, nil
+}
+
+// EnableEvents is RestoreEvents for callers that leave reporting to the log.
+func (s *Server) EnableEvents(ctx context.Context) error {
+	_, err := s.RestoreEvents(ctx)
+	return err
+}
+
+// RestoreEvents gives each replicated event, on the writable primary, the state that it had on
+// the previous primary. It returns the events that stay disabled because that state is unknown.
+// Each change is a commit that waits for acknowledgements. One event that cannot be changed does
+// not hold up the others. The error is ErrReadOnly if the server cannot write.
+func (s *Server) RestoreEvents(ctx context.Context) (unknown []EventState, err error) {
+	expected, err := s.expectedEvents()
+	if err != nil {
+		return nil, fmt.Errorf("restore events: %w", err)
+	}
+	events, states, err := s.resolveEvents(ctx, expected)
+	if err != nil {
+		return nil, fmt.Errorf("restore events: %w", err)
+	}
+	var failed []error
+	for i, e := range events {
+		// An expected state is logged even if this server has it: a replica may not.
+		if x, ok := expected[e.eventName]; !e.replicaSide() && (!ok || x.Altered != e.altered) {
+			continue
+		}
+		switch err := setEvent(ctx, s, e, states[i].Enabled); {
+		case errors.Is(err, ErrReadOnly), err != nil && ctx.Err() != nil:
+			return unknown, fmt.Errorf("restore events: %w", err)
+		case err != nil:
+			failed = append(failed, err)
+		case states[i].Unknown:
+			s.log.Warn("an event stays disabled because its state on the previous primary is unknown", "event", states[i].String())
+			unknown = append(unknown, states[i])
+		}
+	}
+	if len(failed) > 0 {
+		return unknown, errors.Join(failed...)
+	}
+	return unknown, s.ExpectEvents(ctx, nil)
+}
+
+func (s *Server) expectedEventsPath() string { return filepath.Join(s.cfg.DataDir, expectedEventsFile) }
+
+// ExpectEvents stores the states that events have on the outside source, for RestoreEvents.
+// The source must be read-only, and this server must have applied all its transactions. A
+// stored state is void once the event is altered.
+func (s *Server) ExpectEvents(ctx context.Context, source []EventState) error {
+	if len(source) == 0 {
+		if err := os.Remove(s.expectedEventsPath()); !errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
 		return nil
-	}, "SELECT db, name FROM ha.event_off")
+	}
+	events, err := listEvents(ctx, s, "TRUE")
+	if err != nil {
+		return err
+	}
+	states := eventsByName(source)
+	var expected []EventState
+	for _, e := range events {
+		if x, ok := states[e.eventName]; ok {
+			x.Altered = e.altered
+			expected = append(expected, x)
+		}
+	}
+	text, err := json.Marshal(expected)
+	if err != nil {
+		return err
+	}
+	return writeDurably(s.expectedEventsPath(), text)
+}
+
+func (s *Server) expectedEvents() (map[eventName]EventState, error) {
+	text, err := os.ReadFile(s.expectedEventsPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var states []EventState
+	if err := json.Unmarshal(text, &states); err != nil {
+		s.log.Warn("ignoring a damaged file", "path", s.expectedEventsPath(), "err", err)
+		return nil, nil
+	}
+	return eventsByName(states), nil
+}
+
+func eventsByName(states []EventState) map[eventName]EventState {
+	all := make(map[eventName]EventState, len(states))
+	for _, e := range states {
+		all[e.key()] = e
+	}
+	return all
+}
+
+// EventStates returns the states of its events. Without the EVENT privilege there are none.
+func (f *Foreign) EventStates(ctx context.Context) ([]EventState, error) {
+	events, err := listEvents(ctx, f, "TRUE")
+	var states []EventState
+	for _, e := range events {
+		states = append(states, e.state())
+	}
+	return states, err
+}
+
+// RestoreEvents gives its events the states that they have in the cluster. It must be writable.
+func (f *Foreign) RestoreEvents(ctx context.Context, cluster []EventState) error {
+	events, err := listEvents(ctx, f, "TRUE")
+	states := eventsByName(cluster)
+	for _, e := range events {
+		if x, ok := states[e.eventName]; ok && (e.replicaSide() || e.state().Enabled != x.Enabled) {
+			err = errors.Join(err, setEvent(ctx, f, e, x.Enabled))
+		}
+	}
+	return err
 }

@@ -31,6 +31,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	if states != "an `event\tENABLED\nnever\tDISABLED\nruns\tENABLED\nstopped\tDISABLED\n" {
 		t.Fatal(states)
 	}
+	time.Sleep(2 * time.Second) // until the notes are final
 	must(t, p.NoteEvents(ctx))
 	was := p.MustStatus().Executed
 	must(t, p.NoteEvents(ctx))
@@ -59,7 +60,6 @@ func TestEventsFollowThePrimary(t *testing.T) {
 		count(x.p, 0)
 		was := x.p.MustStatus().Executed
 		must(t, x.p.EnableEvents(ctx))
-		must(t, x.p.NoteEvents(ctx))
 		wantSet(t, "done already", x.p.MustStatus().Executed, was)
 		must(t, x.r.Follow(ctx, x.p.Source(), true))
 		mysqltest.CaughtUp(t, x.p, x.r)
@@ -108,5 +108,54 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	must(t, x.p.NoteEvents(ctx))
 	if got := x.p.Rows("SELECT * FROM ha.event_off"); strings.TrimSpace(got) != "" {
 		t.Errorf("still noted: %s", got)
+	}
+}
+
+// An event is enabled only if its current version is known to have been enabled.
+func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 3*time.Minute)
+	must(t, p.EnsureSchema(ctx, "test"))
+	create := func(names ...string) {
+		for _, name := range names {
+			p.Exec("CREATE EVENT app." + name + " ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO DO 1")
+		}
+	}
+	create("noted", "off_after_note", "off_and_purged", "off_unlogged", "on_at_source", "off_at_source")
+	p.Exec("ALTER EVENT app.on_at_source DISABLE")
+	time.Sleep(2 * time.Second) // until they can be noted
+	unlogged, err := p.Root.Conn(ctx)
+	must(t, err)
+	for _, s := range []string{"SET sql_log_bin = 0", "ALTER EVENT app.off_unlogged DISABLE", "SET sql_log_bin = 1"} {
+		_, err := unlogged.ExecContext(ctx, s)
+		must(t, err)
+	}
+	must(t, unlogged.Close())
+	must(t, p.NoteEvents(ctx))
+	p.Exec("ALTER EVENT app.off_and_purged DISABLE")
+	mysqltest.CaughtUp(t, p, r)
+	r.Exec("FLUSH LOCAL BINARY LOGS", "SET GLOBAL binlog_transaction_compression = ON", "STOP REPLICA", "START REPLICA")
+	logs, err := r.Binlogs()
+	must(t, err)
+	must(t, r.PurgeTo(ctx, logs[len(logs)-1].Name))
+	p.Exec("ALTER EVENT app.off_after_note DISABLE", "CREATE EVENT app.replica_side ON SCHEDULE EVERY 1 DAY DISABLE ON SLAVE DO DO 1")
+	create("fresh")
+	mysqltest.CaughtUp(t, p, r)
+
+	must(t, r.ExpectEvents(ctx, []mysqlctl.EventState{{Schema: "app", Name: "on_at_source", Enabled: true}, {Schema: "app", Name: "off_at_source"}}))
+	must(t, r.ResetReplica(ctx))
+	must(t, r.OpenWrites(ctx))
+	unknown, err := r.RestoreEvents(ctx)
+	must(t, err)
+	if len(unknown) != 1 || unknown[0].String() != "app.off_and_purged" {
+		t.Errorf("unknown: %v", unknown)
+	}
+	const enabled = "SELECT EVENT_NAME FROM information_schema.EVENTS WHERE STATUS <> 'DISABLED' ORDER BY EVENT_NAME"
+	if got := r.Rows(enabled); got != "fresh\nnoted\non_at_source\n" {
+		t.Errorf("not disabled:\n%s", got)
+	}
+	if n, err := r.DisabledEvents(ctx); n != 0 || err != nil {
+		t.Errorf("%d events still wait, %v", n, err)
 	}
 }

@@ -31,6 +31,8 @@ type AskCutover struct {
 	DryRun  bool          `json:"dry_run,omitempty"`
 	Timeout time.Duration `json:"timeout"` // for the source's last row to arrive
 	By      string        `json:"by,omitempty"`
+	// SkipVerify leaves out the comparison of data with the source.
+	SkipVerify bool `json:"skip_verify,omitempty"`
 }
 
 // Cutover says what came of it.
@@ -40,6 +42,8 @@ type Cutover struct {
 	Source  string   `json:"source"`
 	Primary string   `json:"primary,omitempty"` // name; empty in a dry run
 	Plan    []string `json:"plan"`
+	// Preparing means that checks are under way, and nothing has been closed.
+	Preparing bool `json:"preparing,omitempty"`
 	// ClosedMS is for how long nobody took writes.
 	ClosedMS int64 `json:"closed_ms,omitempty"`
 	// Note is what a person has to see to.

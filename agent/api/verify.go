@@ -14,6 +14,11 @@ type AskVerify struct {
 	Tables []string `json:"tables,omitempty"`
 	// Share is the part of the time in which tables are read, from 0 to 1; 0: a half.
 	Share float64 `json:"share,omitempty"`
+	// Outside compares with the outside source that the cluster follows, instead of with the
+	// node that receives from it. Without a User the replication account is tried.
+	Outside  bool   `json:"outside,omitempty"`
+	User     string `json:"user,omitempty"`
+	Password string `json:"password,omitempty"`
 }
 
 // VerifyNote says how a comparison goes, or how it ended.
@@ -49,11 +54,27 @@ type Difference struct {
 	Engine string `json:"engine,omitempty"` // of a table
 }
 
+func (d Difference) String() string {
+	what := d.Object + " in schema " + d.Schema
+	if d.Object == "schema" {
+		what = "schema " + d.Schema
+	}
+	if d.Range != "" {
+		what += ", " + d.Range
+	}
+	if d.Schema == "" {
+		what = d.Object
+	}
+	return what + ": " + d.Text
+}
+
 // AskData asks what a node's data hold once it has executed Await.
 type AskData struct {
 	Await gtid.Set `json:"await"`
 	// Schema asks for the definitions in it; "*" for the names of all.
 	Schema string `json:"schema,omitempty"`
+	// ShowAll asks for the definitions as [mysqlctl.Reader.ShowAll] has them.
+	ShowAll bool `json:"show_all,omitempty"`
 	// Table asks for the sum of a range of its rows. Held: they do not change until Ready
 	// was answered.
 	Table *mysqlctl.Table `json:"table,omitempty"`
@@ -66,6 +87,8 @@ type DataNote struct {
 	Ready       bool              `json:"ready,omitempty"`
 	Definitions map[string]string `json:"definitions,omitempty"`
 	Sum         *mysqlctl.Sum     `json:"sum,omitempty"`
+	// Version is that of mysqld. Agents that do not know ShowAll leave it out.
+	Version string `json:"version,omitempty"`
 	// Missing: the table or a column of it is not there.
 	Missing string       `json:"missing,omitempty"`
 	Error   *coded.Error `json:"error,omitempty"`

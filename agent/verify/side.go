@@ -35,7 +35,7 @@ func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func
 	}
 	defer r.Close()
 	if q.Table == nil {
-		return definitions(ctx, r, q.Schema)
+		return definitions(ctx, r, q)
 	}
 	if q.Held && q.Table.Snapshots() {
 		if err := r.Snapshot(ctx); err != nil {
@@ -50,13 +50,19 @@ func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func
 	return api.DataNote{Sum: &sum}, err
 }
 
-func definitions(ctx context.Context, r *mysqlctl.Reader, schema string) (api.DataNote, error) {
-	if schema != "*" {
-		all, err := r.Definitions(ctx, schema)
-		return api.DataNote{Definitions: all}, err
+func definitions(ctx context.Context, r *mysqlctl.Reader, q api.AskData) (note api.DataNote, err error) {
+	note.Version = r.Version()
+	if q.ShowAll {
+		if err := r.ShowAll(ctx); err != nil {
+			return note, err
+		}
 	}
-	all, err := r.Schemas(ctx)
-	return api.DataNote{Definitions: all}, err
+	if q.Schema == "*" {
+		note.Definitions, err = r.Schemas(ctx)
+	} else {
+		note.Definitions, err = r.Definitions(ctx, q.Schema)
+	}
+	return note, err
 }
 
 // missing says that a table, a column or an index is not there.

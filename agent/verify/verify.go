@@ -41,20 +41,26 @@ const (
 	noteEvery  = 500 * time.Millisecond
 )
 
+// Reference is the server that others are compared with: the primary, or an outside source.
+type Reference interface {
+	Reader(ctx context.Context) (*mysqlctl.Reader, error)
+}
+
 // Comparer compares the data of a primary with others'.
 type Comparer struct {
 	Primary string
-	Own     *mysqlctl.Server
+	Own     Reference
 	Others  []Remote
 	Tables  []string // patterns; none: all
 	Share   float64  // of the time, in which tables are read
 	Tell    func(api.VerifyNote)
 
-	r      *mysqlctl.Reader
-	result api.VerifyResult
-	total  int
-	told   time.Time
-	found  map[string]int // ranges, by node and table
+	r       *mysqlctl.Reader
+	result  api.VerifyResult
+	total   int
+	showAll bool // all agents know it
+	told    time.Time
+	found   map[string]int // ranges, by node and table
 }
 
 // Run compares all that is wanted.
@@ -63,7 +69,7 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 	for _, o := range c.Others {
 		c.result.Nodes = append(c.result.Nodes, o.Name)
 	}
-	c.found = make(map[string]int)
+	c.found, c.total = make(map[string]int), 0
 	if c.Share <= 0 || c.Share > 1 {
 		c.Share = 0.5
 	}
@@ -86,6 +92,9 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 		alike, err := c.definitions(ctx, schema)
 		if err != nil {
 			return c.result, err
+		}
+		if schema == mysqlctl.AccountSchema {
+			continue
 		}
 		all, err := c.r.Tables(ctx, schema)
 		if err != nil {
@@ -144,10 +153,44 @@ func (c *Comparer) schemas(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	answers, err := ask(ctx, c.Others, api.AskData{Schema: "*"}, func() {})
+	if err != nil {
+		return nil, err
+	}
+	c.showAll = true
 	for _, a := range answers {
 		maps.Copy(own, a.Definitions)
+		c.showAll = c.showAll && a.Version != ""
+	}
+	if c.showAll {
+		own[mysqlctl.AccountSchema] = ""
+		err = c.r.ShowAll(ctx)
 	}
 	return slices.Sorted(maps.Keys(own)), err
+}
+
+// excuseAccounts removes from an answer the differences that a replica may have.
+func (c *Comparer) excuseAccounts(own map[string]string, a api.DataNote) {
+	otherVersion := a.Version != c.r.Version()
+	maps.DeleteFunc(a.Definitions, func(object, _ string) bool {
+		_, here := own[object]
+		return !here && (object == mysqlctl.TimeZoneTables || strings.HasPrefix(object, mysqlctl.LocalAccount) ||
+			otherVersion && strings.HasPrefix(object, mysqlctl.DynamicPrivileges))
+	})
+	for object, sum := range own {
+		if otherVersion && a.Definitions != nil && strings.HasPrefix(object, mysqlctl.DynamicPrivileges) {
+			a.Definitions[object] = sum
+		}
+	}
+}
+
+// Patterns returns the patterns that select exactly the tables of the given differences.
+func Patterns(all []api.Difference) []string {
+	escape := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`)
+	var patterns []string
+	for _, d := range all {
+		patterns = append(patterns, escape.Replace(d.Schema+"."+strings.TrimPrefix(d.Object, "table ")))
+	}
+	return patterns
 }
 
 // definitions compares what defines a schema. alike gives the nodes on which an object of it
@@ -163,13 +206,16 @@ func (c *Comparer) definitions(ctx context.Context, schema string) (alike func(o
 			at, err = c.r.Executed(ctx)
 		}
 		if err == nil {
-			answers, err = ask(ctx, c.Others, api.AskData{Schema: schema, Await: at}, func() {})
+			answers, err = ask(ctx, c.Others, api.AskData{Schema: schema, Await: at, ShowAll: c.showAll}, func() {})
 		}
 		if err != nil {
 			return nil, err
 		}
 		all := maps.Clone(own)
 		for _, a := range answers {
+			if schema == mysqlctl.AccountSchema {
+				c.excuseAccounts(own, a)
+			}
 			maps.Copy(all, a.Definitions)
 		}
 		objects = slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(object string) bool {

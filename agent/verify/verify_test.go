@@ -53,9 +53,10 @@ func TestCompare(t *testing.T) {
 	served.StartTLS()
 	t.Cleanup(served.Close)
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // the test's own server
+	var reference Reference = p.Server
 	compare := func(tables ...string) api.VerifyResult {
 		t.Helper()
-		c := Comparer{Primary: "p", Own: p.Server, Others: []Remote{{Name: "r", Addr: strings.TrimPrefix(served.URL, "https://"), Client: client}},
+		c := Comparer{Primary: "p", Own: reference, Others: []Remote{{Name: "r", Addr: strings.TrimPrefix(served.URL, "https://"), Client: client}},
 			Tables: tables, Share: 1, Tell: func(api.VerifyNote) {}}
 		result, err := c.Run(ctx)
 		must(t, err)
@@ -96,7 +97,7 @@ func TestCompare(t *testing.T) {
 	must(t, conn.Close())
 	loaded, err := p.Root.Conn(ctx)
 	must(t, err)
-	for _, statement := range []string{"SET sql_log_bin = 0", "CREATE DATABASE dump", "CREATE TABLE dump.d (id INT)"} {
+	for _, statement := range []string{"SET sql_log_bin = 0", "CREATE DATABASE dump", "CREATE TABLE dump.d (id INT)", "SET sql_log_bin = 1"} {
 		_, err := loaded.ExecContext(ctx, statement)
 		must(t, err)
 	}
@@ -117,5 +118,48 @@ func TestCompare(t *testing.T) {
 	}
 	if got := compare("app.hott*"); len(got.Differences) > 0 || got.Tables != 1 {
 		t.Errorf("one table: %+v", got)
+	}
+
+	// An outside source as the reference, with settings that hide differences.
+	p.Exec("CREATE DATABASE hid", "CREATE USER admin IDENTIFIED BY 'admin'", "CREATE ROLE comparer", "CREATE USER job@localhost",
+		"GRANT "+strings.Join(mysqlctl.ComparePrivileges, ", ")+" ON *.* TO comparer", "GRANT comparer TO admin", "SET DEFAULT ROLE ALL TO admin",
+		"CREATE TABLE hid.dumped (id INT PRIMARY KEY, v CHAR(3)) COLLATE utf8mb4_bin")
+	session := func(n *mysqltest.Node, statements ...string) {
+		t.Helper()
+		conn, err := n.Root.Conn(ctx)
+		must(t, err)
+		defer conn.Close()
+		for _, statement := range statements {
+			_, err := conn.ExecContext(ctx, statement)
+			must(t, err)
+		}
+	}
+	session(p, "SET sql_log_bin = 1, sql_generate_invisible_primary_key = 1", "CREATE TABLE hid.gipk (v INT)", "INSERT INTO hid.gipk VALUES (1), (2)")
+	mysqltest.CaughtUp(t, p, r)
+	session(r, "SET sql_log_bin = 0", "UPDATE hid.gipk SET my_row_id = 9 WHERE v = 2", "GRANT DELETE ON hid.* TO job@localhost", "CREATE USER monitor@localhost",
+		"ALTER TABLE hid.dumped MODIFY v CHAR(3) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin")
+	for _, n := range nodes {
+		n.Exec("SET GLOBAL show_gipk_in_create_table_and_information_schema = OFF, GLOBAL sql_select_limit = 1, GLOBAL max_execution_time = 1")
+	}
+	p.Exec("SET GLOBAL time_zone = '+05:00', GLOBAL sql_quote_show_create = OFF")
+	source := p.Source()
+	source.User, source.Password = "admin", "admin"
+	outside, err := mysqlctl.ConnectForeign(ctx, source)
+	must(t, err)
+	defer outside.Close()
+	if missing, err := outside.MissingPrivileges(ctx, "SELECT", "LOCK TABLES", "DROP"); err != nil || fmt.Sprint(missing) != "[DROP]" {
+		t.Errorf("missing privileges: %v, %v", missing, err)
+	}
+	reference = outside
+	var more []string
+	for _, d := range compare().Differences {
+		if d.Schema != "app" && d.Schema != "dump" {
+			more = append(more, d.Object)
+		} else if !strings.Contains(said.String(), d.Object) {
+			t.Errorf("only with an outside source: %s", d)
+		}
+	}
+	if got := strings.Join(more, "; "); got != "local account 'job'@'localhost'; table gipk" {
+		t.Errorf("hidden differences: %s", got)
 	}
 }

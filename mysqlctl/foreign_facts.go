@@ -1,0 +1,153 @@
+package mysqlctl
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// ComparePrivileges are the global privileges without which a server hides objects from a
+// comparison, or refuses to lock rows for it.
+var ComparePrivileges = []string{"SELECT", "SHOW VIEW", "TRIGGER", "EVENT", "LOCK TABLES"}
+
+func (f *Foreign) textRows(ctx context.Context, query string) (all [][]string, err error) {
+	err = readOn(ctx, &session{conn: f.conn}, func(rows *sql.Rows) error {
+		return scanText(rows, func(v []string) { all = append(all, v) })
+	}, query)
+	return all, err
+}
+
+func (f *Foreign) commitAs(ctx context.Context, charset, collation, statement string) error {
+	_, err := f.conn.ExecContext(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation)
+	if err == nil {
+		_, err = f.conn.ExecContext(ctx, statement)
+	}
+	_, reset := f.conn.ExecContext(ctx, "SET character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci")
+	return errors.Join(err, reset)
+}
+
+// MissingPrivileges returns those of the given static privileges that the session does not have
+// for all schemas. Active roles and partial revokes count.
+func (f *Foreign) MissingPrivileges(ctx context.Context, wanted ...string) ([]string, error) {
+	grants, err := f.textRows(ctx, "SHOW GRANTS")
+	if err != nil {
+		return nil, err
+	}
+	var granted, revoked []string
+	for _, v := range grants {
+		verb, rest, _ := strings.Cut(v[0], " ")
+		list, object, _ := strings.Cut(rest, " ON ")
+		names := strings.Split(list, ", ")
+		if list == "ALL PRIVILEGES" {
+			names = wanted
+		}
+		switch {
+		case verb == "REVOKE":
+			revoked = append(revoked, names...)
+		case strings.HasPrefix(object, "*.* "):
+			granted = append(granted, names...)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(wanted), func(p string) bool {
+		return slices.Contains(granted, p) && !slices.Contains(revoked, p)
+	}), nil
+}
+
+// Profile is what replication does not carry from one server to another, and clients rely on.
+type Profile struct {
+	Variables map[string]string
+	// Logins maps each active authentication plugin to an account that uses it, or to "".
+	Logins map[string]string
+}
+
+// protections are variables that may not go from ON to OFF when another server takes over.
+var protections = []string{"require_secure_transport", "default_table_encryption", "table_encryption_privilege_check",
+	"binlog_encryption", "innodb_redo_log_encrypt", "innodb_undo_log_encrypt"}
+
+// behaviours are variables that change what the statements of clients do.
+var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "character_set_server", "collation_server", "transaction_isolation",
+	"autocommit", "init_connect", "auto_increment_increment", "max_connections", "max_allowed_packet", "sql_generate_invisible_primary_key"}
+
+// Profile reads it from this server.
+func (s *Server) Profile(ctx context.Context) (Profile, error) { return readProfile(ctx, s) }
+
+// Profile reads it from that server.
+func (f *Foreign) Profile(ctx context.Context) (Profile, error) { return readProfile(ctx, f) }
+
+const errTableAccess = 1142
+
+func readProfile(ctx context.Context, h eventHost) (Profile, error) {
+	p := Profile{Variables: make(map[string]string), Logins: make(map[string]string)}
+	names := slices.Concat(protections, behaviours, []string{"event_scheduler", "lower_case_table_names"})
+	rows, err := h.textRows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('"+strings.Join(names, "', '")+"')")
+	if err != nil {
+		return p, err
+	}
+	for _, v := range rows {
+		p.Variables[v[0]] = v[1]
+	}
+	if rows, err = h.textRows(ctx, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_TYPE = 'AUTHENTICATION' AND PLUGIN_STATUS = 'ACTIVE'"); err != nil {
+		return p, err
+	}
+	for _, v := range rows {
+		p.Logins[v[0]] = ""
+	}
+	rows, err = h.textRows(ctx, "SELECT plugin, MIN(CONCAT(User, '@', Host)) FROM mysql.user WHERE account_locked = 'N' AND User NOT IN ('root', 'debian-sys-maint') GROUP BY plugin")
+	if err != nil && !isError(err, errTableAccess) { // a small account cannot check this
+		return p, err
+	}
+	for _, v := range rows {
+		if _, active := p.Logins[v[0]]; active {
+			p.Logins[v[0]] = v[1]
+		}
+	}
+	return p, nil
+}
+
+// Set applies a variable that will be set when the server becomes the primary.
+func (p Profile) Set(v Variable) {
+	value := fmt.Sprint(v.Value)
+	if now := p.Variables[v.Name]; now == "ON" || now == "OFF" {
+		value = map[bool]string{true: "ON", false: "OFF"}[sameValue(value, "ON")]
+	}
+	p.Variables[v.Name] = value
+}
+
+// HandOver says what clients would lose, and what else would change for them, if a server with
+// the profile next took the writes from this one. The event scheduler matters only if events
+// are enabled.
+func (p Profile) HandOver(next Profile, enabledEvents bool) (lost, changed []string) {
+	differs := func(name string) bool {
+		now, known := p.Variables[name]
+		return known && strings.ReplaceAll(now, "utf8mb3", "utf8") != strings.ReplaceAll(next.Variables[name], "utf8mb3", "utf8")
+	}
+	change := func(name string) string {
+		return fmt.Sprintf("%s from %q to %q", name, p.Variables[name], next.Variables[name])
+	}
+	for _, name := range protections {
+		if p.Variables[name] == "ON" && differs(name) {
+			lost = append(lost, change(name))
+		}
+	}
+	if differs("lower_case_table_names") {
+		lost = append(lost, change("lower_case_table_names"))
+	}
+	if enabledEvents && (p.Variables["event_scheduler"] == "ON") != (next.Variables["event_scheduler"] == "ON") {
+		lost = append(lost, change("event_scheduler"))
+	}
+	for plugin, account := range p.Logins {
+		if _, active := next.Logins[plugin]; account != "" && !active {
+			lost = append(lost, fmt.Sprintf("plugin %s, which %s logs in with, from active to inactive", plugin, account))
+		}
+	}
+	for _, name := range behaviours {
+		if differs(name) {
+			changed = append(changed, change(name))
+		}
+	}
+	slices.Sort(lost)
+	return lost, changed
+}

@@ -1,0 +1,256 @@
+package mysqlctl
+
+import (
+	"context"
+	"encoding/binary"
+	"os"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+)
+
+const (
+	// eventSearchTime bounds the search of the binary logs for statements about events.
+	eventSearchTime = 5 * time.Second
+	// eventSearchSkew allows for a source whose clock is ahead of this host's.
+	eventSearchSkew = time.Hour
+)
+
+// eventStatement is a CREATE EVENT or ALTER EVENT statement in a binary log.
+type eventStatement struct {
+	at          int64 // Unix seconds; it becomes LAST_ALTERED
+	event       eventName
+	renamed     eventName // the name afterwards
+	ifNotExists bool
+	// sets means that the statement determines the state, and enabled is that state.
+	sets, enabled bool
+}
+
+// loggedEventStates returns the states that the binary log proves for the given events. Logs
+// that are encrypted, purged or not reached in time prove nothing.
+func (s *Server) loggedEventStates(ctx context.Context, events []scheduledEvent) (map[eventName]bool, error) {
+	if len(events) == 0 {
+		return nil, nil
+	}
+	var ignoreCase bool
+	if err := s.readOne(ctx, []any{&ignoreCase}, "SELECT @@lower_case_table_names <> 0"); err != nil {
+		return nil, err
+	}
+	oldest := events[0].altered
+	for _, e := range events {
+		oldest = min(oldest, e.altered)
+	}
+	search, cancel := context.WithTimeout(ctx, eventSearchTime)
+	defer cancel()
+	files, err := s.binlogFiles()
+	var statements []eventStatement
+	var states map[eventName]bool
+	for _, file := range slices.Backward(files) {
+		var earlier []eventStatement
+		var written time.Time
+		if earlier, written, err = readEventStatements(search, file); err != nil {
+			break
+		}
+		statements = append(earlier, statements...)
+		states = replayEventStatements(statements, events, ignoreCase)
+		if len(states) == len(events) || written.Add(eventSearchSkew).Unix() < oldest {
+			break
+		}
+	}
+	if err != nil {
+		s.log.Warn("the binary log could not be searched for the state of events", "err", err)
+	}
+	return states, ctx.Err()
+}
+
+// readEventStatements returns the statements about events in one binary log, and when the file
+// was last written.
+func readEventStatements(ctx context.Context, file string) (found []eventStatement, written time.Time, err error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, written, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, written, err
+	}
+	r := &binlogReader{file: f, size: info.Size(), parser: replication.NewBinlogParser()}
+	r.each = func(t transaction) error {
+		first, err := r.header(t.off)
+		if err != nil {
+			return err
+		}
+		e, err := r.header(first.end())
+		if err != nil {
+			return err
+		}
+		if e.kind != replication.QUERY_EVENT || e.end() != t.end { // not DDL
+			return ctx.Err()
+		}
+		header, err := r.at(e.off, headerSize)
+		if err != nil {
+			return err
+		}
+		at := int64(binary.LittleEndian.Uint32(header))
+		parsed, err := r.parse(e)
+		if q, ok := parsed.(*replication.QueryEvent); ok {
+			if st, ok := parseEventStatement(string(q.Schema), string(q.Query)); ok {
+				st.at = at
+				found = append(found, st)
+			}
+		}
+		return err
+	}
+	err = r.walk()
+	return found, info.ModTime(), err
+}
+
+// replayEventStatements returns the state of each event whose current version the statements
+// account for. They must be consecutive up to the end of the binary log.
+func replayEventStatements(statements []eventStatement, events []scheduledEvent, ignoreCase bool) map[eventName]bool {
+	key := func(n eventName) eventName {
+		if ignoreCase {
+			n.db = strings.ToLower(n.db)
+		}
+		return eventName{n.db, strings.ToLower(n.name)}
+	}
+	created := make(map[eventName]int64)
+	for _, e := range events {
+		created[key(e.eventName)] = e.created
+	}
+	last := make(map[eventName]eventStatement)
+	for _, st := range statements {
+		before := last[key(st.event)]
+		switch {
+		case st.ifNotExists && st.at != created[key(st.event)]:
+			continue // it is logged even if it does nothing
+		case st.ifNotExists && before.at == st.at:
+			st.sets, st.enabled = before.sets, before.enabled && st.enabled
+		case !st.sets:
+			st.sets, st.enabled = before.sets, before.enabled
+		}
+		delete(last, key(st.event))
+		last[key(st.renamed)] = st
+	}
+	states := make(map[eventName]bool)
+	for _, e := range events {
+		if st := last[key(e.eventName)]; st.sets && st.at == e.altered {
+			states[e.eventName] = st.enabled
+		}
+	}
+	return states
+}
+
+// parseEventStatement reads a statement up to the event's comment or body. schema is the
+// default schema of the session that ran it.
+func parseEventStatement(schema, query string) (st eventStatement, ok bool) {
+	l := &lexer{rest: query}
+	l.next()
+	create := l.accept("CREATE")
+	if !create && !l.accept("ALTER") {
+		return st, false
+	}
+	if l.accept("DEFINER") && l.accept("=") {
+		l.next() // the user
+		if l.accept("(") {
+			l.accept(")")
+		} else if l.accept("@") {
+			for l.next(); l.accept("."); {
+				l.next()
+			}
+		}
+	}
+	if !l.accept("EVENT") {
+		return st, false
+	}
+	st.ifNotExists = l.accept("IF") && l.accept("NOT") && l.accept("EXISTS")
+	st.event = l.eventName(schema)
+	st.renamed, st.sets, st.enabled = st.event, create, create
+	for !l.ended && !l.accept("DO") && !l.accept("COMMENT") {
+		switch {
+		case l.accept("RENAME") && l.accept("TO"):
+			st.renamed = l.eventName(schema)
+		case l.accept("ENABLE"):
+			st.sets, st.enabled = true, true
+		case l.accept("DISABLE"): // including DISABLE ON REPLICA
+			st.sets, st.enabled = true, false
+		default:
+			l.next()
+		}
+	}
+	return st, true
+}
+
+// lexer splits SQL into words, quoted texts and single characters.
+type lexer struct {
+	rest          string
+	token         string
+	quoted, ended bool
+}
+
+// accept consumes the current token if it is the given keyword or character.
+func (l *lexer) accept(word string) bool {
+	if l.quoted || !strings.EqualFold(l.token, word) {
+		return false
+	}
+	l.next()
+	return true
+}
+
+func (l *lexer) eventName(schema string) eventName {
+	n := eventName{schema, l.identifier()}
+	if l.accept(".") {
+		n = eventName{n.name, l.identifier()}
+	}
+	return n
+}
+
+// identifier consumes the current token. One that is not UTF-8 is read as Latin-1.
+func (l *lexer) identifier() string {
+	text := l.token
+	l.next()
+	if utf8.ValidString(text) {
+		return text
+	}
+	var b strings.Builder
+	for _, c := range []byte(text) {
+		b.WriteRune(rune(c))
+	}
+	return b.String()
+}
+
+func (l *lexer) next() {
+	for { // the content of a version comment counts
+		l.rest = skipComments(l.rest)
+		if rest, ok := strings.CutPrefix(l.rest, "/*!"); ok {
+			l.rest = strings.TrimLeft(rest, "0123456789")
+		} else if l.rest, ok = strings.CutPrefix(l.rest, "*/"); !ok {
+			break
+		}
+	}
+	l.token, l.quoted, l.ended = "", false, l.rest == ""
+	if l.ended {
+		return
+	}
+	if mark := l.rest[:1]; strings.Contains("`'\"", mark) {
+		for l.quoted = true; strings.HasPrefix(l.rest, mark); { // a doubled mark stands for itself
+			var part string
+			part, l.rest, _ = strings.Cut(l.rest[1:], mark)
+			l.token += mark + part
+		}
+		l.token = l.token[1:]
+		return
+	}
+	end := strings.IndexFunc(l.rest, func(r rune) bool {
+		return r < 128 && r != '_' && r != '$' && (r < '0' || r > '9') && (r|0x20 < 'a' || r|0x20 > 'z')
+	})
+	if end < 0 {
+		end = len(l.rest)
+	}
+	end = max(end, 1)
+	l.token, l.rest = l.rest[:end], l.rest[end:]
+}

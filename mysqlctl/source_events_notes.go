@@ -1,0 +1,149 @@
+package mysqlctl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+// The primary records the state of its events in two replicated tables. ha.event_state has the
+// state of one version of each event. ha.event_off lists the disabled ones, and is all that
+// agents of earlier releases read and write.
+const (
+	createEventState = "CREATE TABLE IF NOT EXISTS ha.event_state (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, enabled BOOL NOT NULL, altered BIGINT NOT NULL, settled BOOL NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
+	createEventOff   = "CREATE TABLE IF NOT EXISTS ha.event_off (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
+)
+
+type eventNote struct {
+	enabled bool
+	altered int64
+	settled bool // see scheduledEvent
+}
+
+// eventNotes is the content of both tables.
+type eventNotes struct {
+	states           map[eventName]eventNote
+	off              map[eventName]bool
+	hasState, hasOff bool // the table exists
+	// legacy means that the previous primary's agent is of an earlier release. For such an
+	// agent, an event that is missing from ha.event_off is enabled.
+	legacy bool
+}
+
+// stateOf returns the noted state if it applies to this version of the event. A note of a later
+// version stems from a change made with sql_log_bin=0, and is trusted only to disable.
+func (n eventNotes) stateOf(e scheduledEvent) (enabled, known bool) {
+	note, ok := n.states[e.eventName]
+	if note.enabled {
+		return !n.off[e.eventName], note.altered == e.altered
+	}
+	// It may have been enabled again within the second of the note.
+	return false, ok && (note.altered > e.altered || note.altered == e.altered && note.settled)
+}
+
+func (s *Server) readEventNotes(ctx context.Context) (eventNotes, error) {
+	n := eventNotes{states: make(map[eventName]eventNote), off: make(map[eventName]bool)}
+	tables, err := s.textRows(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('barrier', 'event_off', 'event_state')")
+	if err != nil {
+		return n, err
+	}
+	has := func(table string) bool {
+		return slices.ContainsFunc(tables, func(v []string) bool { return v[0] == table })
+	}
+	n.hasState, n.hasOff = has("event_state"), has("event_off")
+	n.legacy = has("barrier") && !n.hasState
+	if n.hasOff {
+		rows, err := s.textRows(ctx, "SELECT db, name FROM ha.event_off")
+		if err != nil {
+			return n, err
+		}
+		for _, v := range rows {
+			n.off[eventName{v[0], v[1]}] = true
+		}
+	}
+	if n.hasState {
+		rows, err := s.textRows(ctx, "SELECT db, name, enabled, altered, settled FROM ha.event_state")
+		if err != nil {
+			return n, err
+		}
+		for _, v := range rows {
+			altered, _ := strconv.ParseInt(v[3], 10, 64)
+			n.states[eventName{v[0], v[1]}] = eventNote{v[2] == "1", altered, v[4] == "1"}
+		}
+	}
+	return n, nil
+}
+
+// NoteEvents records the state of each event on the writable primary, for the next primary. It
+// writes nothing if the notes are up to date. Its commits wait for acknowledgements.
+func (s *Server) NoteEvents(ctx context.Context) error {
+	notes, err := s.readEventNotes(ctx)
+	if err != nil {
+		return fmt.Errorf("note events: %w", err)
+	}
+	events, err := listEvents(ctx, s, "TRUE")
+	if err != nil {
+		return fmt.Errorf("note events: %w", err)
+	}
+	for _, e := range events {
+		// MySQL disables a finished event without logging that. A replica that was cloned
+		// from this server still has it enabled, and would run it again when promoted.
+		if e.done && e.status == "DISABLED" && !notes.off[e.eventName] {
+			if err := setEvent(ctx, s, e, false); err != nil {
+				s.log.Warn("a finished event could not be disabled on the replicas", "err", err)
+			}
+		}
+	}
+	for _, statement := range notes.update(events) {
+		if err := s.commit(ctx, statement); err != nil {
+			return fmt.Errorf("note events: %w", readOnly(err))
+		}
+	}
+	return nil
+}
+
+// update returns the statements that bring the notes up to date. The notes of events that wait
+// for RestoreEvents stay as they are.
+func (n eventNotes) update(events []scheduledEvent) (statements []string) {
+	values := func(e eventName) string { return quote(e.db) + ", " + quote(e.name) }
+	where := func(e eventName) string { return " WHERE db = " + quote(e.db) + " AND name = " + quote(e.name) }
+	// Creating ha.event_state changes what the notes of an earlier release mean, so it waits
+	// until every event can be noted there.
+	waiting := n.legacy && slices.ContainsFunc(events, func(e scheduledEvent) bool { return e.replicaSide() || !e.settled })
+	present := make(map[eventName]bool)
+	for _, e := range events {
+		present[e.eventName] = true
+		if e.replicaSide() {
+			continue
+		}
+		now := eventNote{e.state().Enabled, e.altered, e.settled}
+		switch off := n.off[e.eventName]; {
+		case now.enabled && off:
+			statements = append(statements, "DELETE FROM ha.event_off"+where(e.eventName))
+		case !now.enabled && !off:
+			if !n.hasOff {
+				statements, n.hasOff = append(statements, createEventOff), true
+			}
+			statements = append(statements, "INSERT IGNORE INTO ha.event_off VALUES ("+values(e.eventName)+")")
+		}
+		if waiting || now.enabled && !e.settled || n.states[e.eventName] == now {
+			continue
+		}
+		if !n.hasState {
+			statements, n.hasState = append(statements, createEventState), true
+		}
+		statements = append(statements, fmt.Sprintf("REPLACE INTO ha.event_state VALUES (%s, %t, %d, %t)", values(e.eventName), now.enabled, now.altered, now.settled))
+	}
+	for e := range n.off {
+		if !present[e] {
+			statements = append(statements, "DELETE FROM ha.event_off"+where(e))
+		}
+	}
+	for e := range n.states {
+		if !present[e] {
+			statements = append(statements, "DELETE FROM ha.event_state"+where(e))
+		}
+	}
+	return statements
+}
