@@ -53,7 +53,7 @@ func (a *Agent) lookFirst(ctx context.Context) (joined bool, err error) {
 	switch {
 	case brings && !a.cfg.Found && !restored(dir):
 		return false, nil // refused for that
-	case brings && a.cfg.Found:
+	case brings && a.cfg.Found, !named && !restored(dir) && mayBeReplica(dir, a.cfg.Found):
 		if err := a.mayFoundOn(ctx); err != nil {
 			return false, err
 		}

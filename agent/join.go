@@ -110,7 +110,7 @@ func (a *Agent) found(ctx context.Context) error {
 	if a.cluster() != "" || a.raft.Barrier(ctx) == nil && a.cluster() != "" {
 		return nil // it had been founded already
 	}
-	if a.cfg.Found && !a.looked && len(foreignSchemas(a.cfg.MySQL.DataDir)) > 0 { // it had begun to found, and was stopped
+	if a.cfg.Found && !a.looked && (len(foreignSchemas(a.cfg.MySQL.DataDir)) > 0 || mayBeReplica(a.cfg.MySQL.DataDir, true)) { // it had begun to found, and was stopped
 		if err := a.mayFoundOn(ctx); err != nil {
 			return err
 		}

@@ -78,9 +78,9 @@ func mysqldOf(c *config.Config, serverID uint32, password string) mysqlctl.Confi
 	if len(c.VIPs)+len(c.Addresses) > 0 { // they are not on this host when it starts
 		m.Host = "*"
 	}
-	return mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Placed(m.Socket), PidFile: m.Placed(m.PidFile), LogFile: m.LogFile,
+	return withInheritance(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Placed(m.Socket), PidFile: m.Placed(m.PidFile), LogFile: m.LogFile,
 		Host: m.Host, Port: m.Port, ServerID: serverID, ServerIDFound: m.ServerID == 0, User: m.User, DefaultsFile: m.DefaultsFile, Options: m.Options,
-		Account: mysqlctl.Account{User: agentAccount, Password: password}, Delay: c.Delay, Patient: m.Found.StartTimeout}
+		Account: mysqlctl.Account{User: agentAccount, Password: password}, Delay: c.Delay, Patient: m.Found.StartTimeout})
 }
 
 // scratchConfig is of a throw-away server that nobody but its agent can reach.

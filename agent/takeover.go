@@ -44,10 +44,11 @@ type Takeover struct {
 	Writers string   `json:"writers"`
 	Back    string   `json:"back"`
 
-	before before
-	pid    int
-	cfg    *config.Config
-	needed bool // its source waits for its acknowledgements
+	before    before
+	inherited mysqlctl.Inheritance
+	pid       int
+	cfg       *config.Config
+	needed    bool // its source waits for its acknowledgements
 }
 
 // The ways to begin.
@@ -69,8 +70,8 @@ type before struct {
 }
 
 // PlanTakeover looks at the mysqld that runs on this host's data, and says what would be done.
-// login is a my.cnf with an account.
-func PlanTakeover(ctx context.Context, c *config.Config, login string) (*Takeover, error) {
+// login is a my.cnf with an account. discard names settings that need not be kept.
+func PlanTakeover(ctx context.Context, c *config.Config, login string, discard []string) (*Takeover, error) {
 	h := hostOf(c, "")
 	pid, unit, ours := h.Old()
 	switch {
@@ -106,11 +107,17 @@ func PlanTakeover(ctx context.Context, c *config.Config, login string) (*Takeove
 			return nil, noGTIDs(err)
 		}
 		t.before.Source = &src
+		if err := refuseActiveWriter(ctx, s, st); err != nil {
+			return nil, err
+		}
 		if err := t.askSource(ctx); err != nil {
 			return nil, err
 		}
 	}
 	if err := t.decide(st); err != nil {
+		return nil, err
+	}
+	if err := t.lookAtSettings(ctx, s, discard); err != nil {
 		return nil, err
 	}
 	return t, t.describe(ctx)
@@ -181,7 +188,7 @@ func (t *Takeover) describe(ctx context.Context) error {
 		who += ", of " + t.before.Unit + ", which is disabled"
 	}
 	t.Plan = []string{who + ") is shut down in an orderly way: its clients lose their connections"}
-	pairs, err := mysqlctl.New(mysqldHere(t.cfg), nil).Overridden(ctx)
+	pairs, err := mysqlctl.New(inherit(t.cfg, mysqldHere(t.cfg), t.inherited), nil).Overridden(ctx)
 	if err != nil {
 		return coded.Failed("read the options of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration")
 	}
@@ -194,7 +201,8 @@ func (t *Takeover) describe(ctx context.Context) error {
 		}
 		next += p[1] + " (was " + p[0] + ")"
 	}
-	t.Plan = append(t.Plan, next, map[string]string{
+	t.Plan = append(append(t.Plan, next), t.keptSteps()...)
+	t.Plan = append(t.Plan, map[string]string{
 		BeginFound:  "a cluster is founded with it as the primary",
 		BeginFollow: "a cluster is founded that follows " + strings.TrimPrefix(t.Role, "a replica of "),
 		BeginJoin:   "it joins the cluster and follows it; its data are compared, not copied",
@@ -212,6 +220,9 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 	if err := os.MkdirAll(t.cfg.DataDir, 0o700); err != nil {
 		return coded.Failed("make the agent's directory: %w", err)
 	}
+	if err := writeInheritance(t.cfg, t.inherited); err != nil {
+		return err
+	}
 	if err := t.before.write(t.cfg); err != nil {
 		return err
 	}
@@ -223,8 +234,9 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 	return endProcess(ctx, t.pid)
 }
 
-// TakeBack ends the mysqld that an agent has started and has it run as before.
-func TakeBack(ctx context.Context, c *config.Config, login string) (next string, err error) {
+// TakeBack ends the mysqld that an agent has started and has it run as before. A dry run only
+// says what would be done.
+func TakeBack(ctx context.Context, c *config.Config, login string, dryRun bool) (next string, err error) {
 	b, err := readBefore(c)
 	if err != nil {
 		return "", coded.Refused(codeNotReady, "how mysqld was run before is not known: %w", err).WithHint("`ha takeover` notes it; start mysqld as you did before")
@@ -243,6 +255,18 @@ func TakeBack(ctx context.Context, c *config.Config, login string) (next string,
 		return "", coded.Refused(codeNotReady, "mysqld does not run, and would go on replicating from this cluster").
 			WithHint("start the agent, wait until mysqld runs, stop the agent, and run this again")
 	}
+	in, err := readInheritance(c)
+	if err != nil {
+		return "", coded.Failed("read %s: %w", inheritedFile, err).WithHint("repair or remove it")
+	}
+	command, unset := b.startAsBefore(in)
+	note := ""
+	if len(unset) > 0 {
+		note = "\nthese were set with SET GLOBAL, and have to be set again: " + strings.Join(unset, ", ")
+	}
+	if dryRun {
+		return "mysqld would be shut down, and run as before by: " + cmp.Or(b.Unit, command) + note, nil
+	}
 	if pid != 0 && ours {
 		if err := replicateAsBefore(ctx, h, b.Source, login); err != nil {
 			return "", err
@@ -259,9 +283,9 @@ func TakeBack(ctx context.Context, c *config.Config, login string) (next string,
 		return "", coded.Failed("put the persisted variables back: %w", err)
 	}
 	if b.Unit != "" {
-		return "mysqld runs as before, by " + b.Unit, systemctl(ctx, "enable", "--now", b.Unit)
+		return "mysqld runs as before, by " + b.Unit + note, systemctl(ctx, "enable", "--now", b.Unit)
 	}
-	return "start mysqld as before: " + strings.Join(b.Args, " "), nil
+	return "start mysqld as before: " + command + note, nil
 }
 
 func (b before) write(c *config.Config) error {

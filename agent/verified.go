@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"ha/agent/node"
 	"ha/mysqlctl"
@@ -19,10 +20,13 @@ type verified struct {
 // Unwrap gives the server itself, which can do more.
 func (v verified) Unwrap() node.Mysqld { return v.Mysqld }
 
-// Start refuses a server_id that another member's server has.
+// Start refuses a server_id that another member's server has, and to start without inherited settings.
 func (v verified) Start(ctx context.Context) error {
 	if err := v.a.ownServerID(ctx, v.Mysqld); err != nil {
 		return worded(err)
+	}
+	if _, err := readInheritance(&v.a.cfg); err != nil {
+		return fmt.Errorf("the settings kept at the takeover cannot be read: repair or remove %s, and restart the agent: %w", filepath.Join(v.a.cfg.DataDir, inheritedFile), err)
 	}
 	return v.Mysqld.Start(ctx)
 }
@@ -40,7 +44,7 @@ func (v verified) Adopt(ctx context.Context) (bool, error) {
 
 // Follow says by what the source is known.
 func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
-	if s := v.a.fsm.State(); s.At(levelTrust) {
+	if s := v.a.fsm.State(); s.At(levelTrust) && !v.verifiesOutside(ctx, &s, src) {
 		how, _, err := v.a.trust.Load().of(ctx, &s, src.Host, src.Port)
 		if err != nil {
 			return worded(err)
@@ -53,6 +57,30 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 		return err
 	}
 	return v.Mysqld.Follow(ctx, src, ack)
+}
+
+// verifiesOutside reports whether the channel leads to the outside source and verifies it with a
+// CA that the user has configured. Its TLS options then stay as they are.
+func (v verified) verifiesOutside(ctx context.Context, s *raftfsm.State, src mysqlctl.Source) bool {
+	server, able := node.As[certified](v.Mysqld)
+	if o := s.Outside; !able || o == nil || o.Host != src.Host || o.Port != src.Port {
+		return false
+	}
+	c, err := server.Channel(ctx)
+	return err == nil && c.Verifies && c.Host == src.Host && c.Port == src.Port
+}
+
+// EnableEvents adds the events that stay disabled to the cluster's history.
+func (v verified) EnableEvents(ctx context.Context) error {
+	server, able := node.As[eventKeeper](v.Mysqld)
+	if !able {
+		return v.Mysqld.EnableEvents(ctx)
+	}
+	unknown, err := server.RestoreEvents(ctx)
+	if len(unknown) > 0 {
+		v.a.note("events stay disabled because their state on the previous primary is unknown (ALTER EVENT ... ENABLE starts them): " + someOf(unknown))
+	}
+	return err
 }
 
 // changed says whether a source that is refused has had other certificates for a moment, of which was not

@@ -25,6 +25,7 @@ func takeoverCommand() *cli.Command {
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}, Value: "/etc/ha/ha.toml"},
 			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` whose [client] may do all on this mysqld (default: ~/.my.cnf, else root without a password)"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
+			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting of the running mysqld that need not be kept; may be given more than once"},
 			&cli.BoolFlag{Name: "back", Usage: "the way back: mysqld runs as before, once the agent is stopped"},
 			&cli.DurationFlag{Name: "timeout", Value: 15 * time.Minute, Usage: "`TIME` for mysqld to end, to start and to follow"},
 			outputFlag("text", "json"),
@@ -52,13 +53,13 @@ func takeOver(c *cli.Context) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	if c.Bool("back") {
-		next, err := agent.TakeBack(ctx, &cfg, c.String("login"))
+		next, err := agent.TakeBack(ctx, &cfg, c.String("login"), c.Bool("dry-run"))
 		if err == nil {
 			_, err = fmt.Fprintln(c.App.Writer, next)
 		}
 		return err
 	}
-	t, err := agent.PlanTakeover(ctx, &cfg, c.String("login"))
+	t, err := agent.PlanTakeover(ctx, &cfg, c.String("login"), c.StringSlice("discard"))
 	if err != nil {
 		return err
 	}

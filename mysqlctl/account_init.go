@@ -32,7 +32,7 @@ func (s *Server) writeInitFile(ctx context.Context, d dialect, fill *Refill) (st
 	if err := s.giveAway(file); err != nil {
 		return "", err
 	}
-	_, err = f.WriteString(strings.Join(accountStatements(d, s.cfg.Account), ";\n") + ";\n" + theirs + refillStatements(fill))
+	_, err = f.WriteString(strings.Join(accountStatements(d, s.cfg.Account), ";\n") + ";\n" + s.inheritedStatements() + theirs + refillStatements(fill))
 	return file, err
 }
 

@@ -3,7 +3,6 @@ package mysqlctl
 import (
 	"context"
 	"fmt"
-	"maps"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -112,31 +111,8 @@ func PackagedPlaces(ctx context.Context, c Config) (socket, pidFile, logFile str
 	return socket, pidFile, logFile, nil
 }
 
-// configured returns the options that my.cnf and Options give, as the names of variables.
-func configured(ctx context.Context, c Config) (map[string]string, error) {
-	all := map[string]string{}
-	if c.DefaultsFile != "" {
-		out, err := exec.CommandContext(ctx, c.Mysqld, "--defaults-file="+c.DefaultsFile, "--print-defaults").Output()
-		if err != nil {
-			return nil, fmt.Errorf("%s --print-defaults: %w", c.Mysqld, err)
-		}
-		all = printed(out)
-	}
-	maps.Copy(all, options(c.Options))
-	return all, nil
-}
-
 // printed are the options that --print-defaults has printed, as the names of variables.
-func printed(out []byte) map[string]string {
-	var args []string
-	_, list, _ := strings.Cut(string(out), "\n--")      // before it a sentence
-	for _, option := range strings.Split(list, " --") { // values may have spaces
-		if option = strings.TrimSpace(option); option != "" {
-			args = append(args, option)
-		}
-	}
-	return options(args)
-}
+func printed(out []byte) map[string]string { return options(printedArgs(out)) }
 
 // options are those of a command line, as the names of variables.
 func options(args []string) map[string]string {

@@ -130,6 +130,10 @@ type Config struct {
 	Options       []string // further --name=value, before the ones that ha needs
 	Account       Account  // the agent's own account, made at each start, @localhost only
 	Founding      string   // a file of statements that a new server begins with; "" = none
+	// BindAddress lists more addresses to listen on than Host. ReportHost is the default of report_host.
+	BindAddress, ReportHost string
+	// Inherited are settings that were kept at a takeover. They come after Options.
+	Inherited []Inherited
 	// Delay is how late a replica applies on purpose; 0: as somebody has set it.
 	Delay time.Duration
 	// DieWithParent kills mysqld when this process dies. For tests: in

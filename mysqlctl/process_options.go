@@ -51,7 +51,7 @@ func (s *Server) firstArgs() []string {
 }
 
 func (s *Server) initArgs() []string {
-	args := append(s.firstArgs(), s.cfg.Options...)
+	args := s.userInitArgs()
 	return append(args, "--initialize-insecure", "--loose-mysqlx=OFF",
 		"--skip-log-bin", // what it begins with is no transaction of its own
 		"--init-file="+cmp.Or(s.cfg.Founding, "/dev/null"), // the first start runs the my.cnf's
@@ -80,7 +80,7 @@ func (s *Server) startArgs(d dialect, initFile string, w ownSettings) []string {
 		}
 	}
 	args = append(args, "--max-relay-log-size="+strconv.Itoa(relayLogSize))
-	args = append(args, c.Options...)
+	args = append(args, s.userArgs(d)...)
 	args = append(args,
 		"--socket="+c.Socket, "--pid-file="+c.PidFile, "--log-error="+c.LogFile,
 		"--server-id="+strconv.FormatUint(uint64(w.ServerID), 10),
@@ -107,7 +107,7 @@ func (s *Server) startArgs(d dialect, initFile string, w ownSettings) []string {
 	}
 	args = append(args, d.withoutOld()...)
 	if c.Host != "" {
-		args = append(args, "--bind-address="+c.Host)
+		args = append(args, "--bind-address="+c.bindAddress())
 	}
 	if c.Port != 0 {
 		args = append(args, "--port="+strconv.Itoa(c.Port))

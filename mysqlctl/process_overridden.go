@@ -41,7 +41,7 @@ var reasons = map[string]string{
 	"datadir":                "the agent replaces it in a rebuild: see mysql.data_dir",
 	"socket":                 "the agent connects there: see mysql.socket", "pid_file": "the agent finds mysqld by it: see mysql.pid_file",
 	"log_error": "the agent says from it why mysqld ends: see mysql.log_file", "user": "see mysql.user",
-	"port": "members find each other there: see mysql.port", "bind_address": "members find each other there: see mysql.host",
+	"port": "members find each other there: see mysql.port", "bind_address": "members find each other there: see mysql.host, and mysql.bind_address for more addresses",
 }
 
 // why is the reason of one.

@@ -46,9 +46,9 @@ func (src Source) asBefore() []option {
 // with: they are in the server's own tables.
 func (s *Server) Origin(ctx context.Context) (Source, error) {
 	var src Source
-	var tls bool
-	err := s.readOne(ctx, []any{&src.Host, &src.Port, &src.User, &src.Password, &tls},
-		"SELECT Host, Port, User_name, User_password, Enabled_ssl FROM mysql.slave_master_info WHERE Channel_name = ''")
+	var tls, autoPosition bool
+	err := s.readOne(ctx, []any{&src.Host, &src.Port, &src.User, &src.Password, &tls, &autoPosition},
+		"SELECT Host, Port, User_name, User_password, Enabled_ssl, Enabled_auto_position FROM mysql.slave_master_info WHERE Channel_name = ''")
 	if err != nil {
 		return src, fmt.Errorf("read where this replica replicates from: %w", err)
 	}
@@ -63,15 +63,32 @@ func (s *Server) Origin(ctx context.Context) (Source, error) {
 			src.Also[o.name] = value.String
 		}
 	}
-	var others int
-	err = s.readOne(ctx, []any{&others}, "SELECT COUNT(*) FROM mysql.gtid_executed WHERE source_uuid <> @@server_uuid")
-	if err != nil {
-		return src, fmt.Errorf("read what this replica has: %w", err)
+	if autoPosition { // it works with GTIDs only
+		return src, nil
 	}
-	if others == 0 {
-		return src, ErrNoGTIDs
+	return src, s.sourceHasGTIDs(ctx, src)
+}
+
+// sourceHasGTIDs asks the source. If that does not answer, a transaction of another server here
+// is taken as proof.
+func (s *Server) sourceHasGTIDs(ctx context.Context, src Source) error {
+	has := false
+	f, err := ConnectForeign(ctx, src)
+	if err == nil {
+		defer f.Close()
+		err = f.conn.QueryRowContext(ctx, "SELECT @@GLOBAL.gtid_mode = 'ON'").Scan(&has)
+	} else {
+		var st Status
+		st, err = s.Status(ctx)
+		has = !st.Executed.Minus(st.Executed.Only(st.ServerUUID)).IsEmpty()
 	}
-	return src, nil
+	switch {
+	case err != nil:
+		return fmt.Errorf("find out whether the source has GTIDs: %w", err)
+	case !has:
+		return ErrNoGTIDs
+	}
+	return nil
 }
 
 // Rejoin leads the server to a source by an account of its own, as before an agent came. Its

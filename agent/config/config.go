@@ -104,6 +104,8 @@ type MySQL struct {
 	UserFound    bool     `toml:"-"`             // nobody was configured
 	DefaultsFile string   `toml:"defaults_file"` // optional my.cnf
 	Options      []string `toml:"options"`       // more --name=value
+	// BindAddress is mysqld's bind_address, if it is to listen on more than Host.
+	BindAddress string `toml:"bind_address"`
 	// Found says what nobody has configured. SocketLink leads to the socket; mostly none.
 	Found      struct{ Socket, PidFile, LogFile, StartTimeout bool } `toml:"-"`
 	SocketLink string                                                `toml:"-"`

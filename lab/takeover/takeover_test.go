@@ -245,6 +245,7 @@ func (l *lab) servers() {
 		CREATE USER admin@'%' IDENTIFIED BY 'admin'; GRANT ALL ON *.* TO admin@'%' WITH GRANT OPTION;
 		CREATE DATABASE app; CREATE USER app@'%' IDENTIFIED BY 'app'; GRANT ALL ON app.* TO app@'%';
 		CREATE TABLE app.big (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(4000));
+		CREATE EVENT app.runs ON SCHEDULE EVERY 1 DAY DO DO 1; CREATE EVENT app.retired ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1;
 		USE app; INSERT INTO app.big (v) SELECT REPEAT(UUID(), 90) FROM information_schema.COLLATIONS LIMIT 250"`)
 	more := ""
 	for rows := 250; rows*3200 < *megabytes<<20; rows *= 2 {
@@ -287,21 +288,49 @@ func TestTakeover(t *testing.T) {
 		}
 	}
 
+	sql := func(i int, statements string) string {
+		t.Helper()
+		return strings.TrimSpace(l.on(i, `mysql --defaults-file=/etc/mysql/my.cnf -Ne "`+statements+`"`))
+	}
+	eventsRunOn := func(i int) {
+		t.Helper()
+		l.until("the events have their states", func() bool {
+			return sql(i, "SELECT GROUP_CONCAT(EVENT_NAME, '=', STATUS ORDER BY EVENT_NAME) FROM information_schema.EVENTS") == "retired=DISABLED,runs=ENABLED"
+		})
+	}
+
+	sql(2, "SET GLOBAL max_connections = 77")
 	l.on(2, steps["On db2"])
+	if got := sql(2, "SELECT @@max_connections"); got != "77" {
+		t.Errorf("max_connections is %s after the takeover", got)
+	}
 	l.on(3, steps["Then the same on db3"])
 	l.until("both follow", l.well(3, "follows "+l.base+"1:3306", "db3   replica"))
 	waited("the replicas", began)
+
+	const account = " --user admin --password-file /etc/ha/db1.password"
+	l.on(3, "ha verify --data --throttle 100%"+account)
+	sql(1, "SET sql_log_bin = 0; CREATE TABLE app.forgotten (id INT PRIMARY KEY)")
+	if out, err := l.try(3, "ha cutover"+account); err == nil || !strings.Contains(out, "table forgotten") {
+		t.Fatalf("a cutover to a replica that lacks a table: %v: %s", err, out)
+	}
+	sql(1, "SET sql_log_bin = 0; DROP TABLE app.forgotten")
 
 	at := time.Now()
 	cutover := steps["When `ha status` is `ok`, on any of the hosts"]
 	l.on(3, cutover)
 	l.until("the cluster has a primary", l.well(2, "primary db2"))
 	waited("the cutover", at)
+	eventsRunOn(2)
+	if got := sql(2, "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_no_tx'"); !strings.HasSuffix(got, "\t0") {
+		t.Errorf("commits were not acknowledged after the cutover: %s", got)
+	}
 
 	at = time.Now()
 	l.on(2, "ha cutover --back --user admin --password-file /etc/ha/db1.password")
 	l.until("the cluster follows again", l.well(2, "follows "+l.base+"1:3306"))
 	waited("the way back", at)
+	eventsRunOn(1)
 
 	at = time.Now()
 	l.on(3, "systemctl disable --now ha && ha takeover --back | tee /dev/stderr | sed -n 's/^start mysqld as before: //p' >/run/again && sh /run/again")
@@ -317,7 +346,7 @@ func TestTakeover(t *testing.T) {
 	})
 	l.on(3, steps["Then the same on db3"])
 	l.until("it follows again", l.well(3, "db3   replica"))
-	l.on(2, cutover)
+	l.on(2, "ha cutover --skip-verify"+account)
 	l.until("the cluster has a primary again", l.well(2, "primary db2"))
 	l.on(1, steps["On db1"])
 	l.until("all acknowledge", l.well(1, "set db1 db3"))

@@ -1,0 +1,47 @@
+package agent
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ha/agent/wait"
+	"ha/coded"
+	"ha/mysqlctl"
+)
+
+// mayBeReplica reports whether a data directory without schemas has to be checked for a
+// replication channel before a cluster is founded on it: it is being taken over, or it has relay
+// logs under their usual name.
+func mayBeReplica(dir string, takenOver bool) bool {
+	if _, err := os.Stat(filepath.Join(dir, "auto.cnf")); err != nil {
+		return false
+	}
+	relayLogs, _ := fs.Glob(os.DirFS(dir), "*relay*.[0-9]*")
+	return takenOver || len(relayLogs) > 0
+}
+
+// writeWatch is how long a writable replica is watched for writes of its own.
+const writeWatch = time.Second
+
+// refuseActiveWriter refuses the server that takes the writes in a pair that replicates both
+// ways. It looks like a replica, but its clients would not be able to write after the takeover.
+func refuseActiveWriter(ctx context.Context, s *mysqlctl.Server, st mysqlctl.Status) error {
+	if st.ReadOnly || st.SuperReadOnly {
+		return nil
+	}
+	if err := wait.For(ctx, writeWatch); err != nil {
+		return err
+	}
+	later, err := s.Status(ctx)
+	if err != nil {
+		return coded.Failed("ask mysqld how it is: %w", err)
+	}
+	if own := later.Executed.Minus(st.Executed).Only(st.ServerUUID); !own.IsEmpty() {
+		return coded.Refused("HA-IS-PRIMARY", "this replica takes writes of its own (%s), and would be read-only afterwards", own).
+			WithHint("begin with a server that takes none; this one comes last (docs/TAKEOVER.md)")
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"ha/agent/config"
+	"ha/coded"
+	"ha/mysqlctl"
+)
+
+// inheritedFile in the agent's data directory holds the settings that mysqld had at the takeover
+// and that its configuration lacked. It is not beside the data, which a rebuild replaces.
+const inheritedFile = "inherited.json"
+
+func readInheritance(c *config.Config) (in mysqlctl.Inheritance, err error) {
+	text, err := os.ReadFile(filepath.Join(c.DataDir, inheritedFile))
+	if err == nil {
+		err = json.Unmarshal(text, &in)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return in, err
+}
+
+func writeInheritance(c *config.Config, in mysqlctl.Inheritance) error {
+	text, err := json.MarshalIndent(in, "", " ")
+	if err == nil {
+		err = os.WriteFile(filepath.Join(c.DataDir, inheritedFile), append(text, '\n'), 0o600)
+	}
+	if err != nil {
+		return coded.Failed("save the settings of mysqld: %w", err).WithHint("nothing has changed")
+	}
+	return nil
+}
+
+// withInheritance adds the addresses and the inherited settings to how mysqld is run.
+func withInheritance(c *config.Config, run mysqlctl.Config) mysqlctl.Config {
+	in, _ := readInheritance(c) // verified.Start refuses an unreadable file
+	return inherit(c, run, in)
+}
+
+func inherit(c *config.Config, run mysqlctl.Config, in mysqlctl.Inheritance) mysqlctl.Config {
+	run.ReportHost, run.BindAddress, run.Inherited = c.MySQL.Host, cmp.Or(c.MySQL.BindAddress, in.BindAddress), in.Options
+	return run
+}
+
+// lookAtSettings finds what the running server has beyond its configuration, and refuses if
+// some of it cannot be kept.
+func (t *Takeover) lookAtSettings(ctx context.Context, s *mysqlctl.Server, discard []string) error {
+	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", t.pid)) // only its owner may
+	in, err := s.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
+	if err != nil {
+		return coded.Failed("read the settings of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration, and --login")
+	}
+	if len(in.Lost) > 0 {
+		return coded.Refused(codeSettingsLost, "a restart by the agent would lose: %s", someOf(in.Lost)).
+			WithHint("nothing has changed: do that and try again, or accept the loss: ha takeover --discard %s", in.Lost[0].Name)
+	}
+	if in.BindAddress == t.cfg.MySQL.Host {
+		in.BindAddress = ""
+	}
+	if m, now := t.cfg.MySQL, s.Config().Socket; now != m.Socket && now != m.SocketLink {
+		in.Changes = append(in.Changes, "its socket moves from "+now+" to "+m.Socket+" (mysql.socket)")
+	}
+	t.inherited = in
+	return nil
+}
+
+// keptSteps are the lines of the plan about what mysqld keeps.
+func (t *Takeover) keptSteps() []string {
+	var kept []string
+	if t.inherited.BindAddress != "" && t.cfg.MySQL.BindAddress == "" {
+		kept = append(kept, "bind_address="+t.inherited.BindAddress)
+	}
+	for _, i := range t.inherited.Options {
+		kept = append(kept, strings.TrimPrefix(strings.TrimPrefix(i.Option, "--"), "loose-"))
+	}
+	if len(kept) == 0 {
+		return t.inherited.Changes
+	}
+	return append([]string{"it keeps these settings, which other nodes do not get, in " + filepath.Join(t.cfg.DataDir, inheritedFile) + ": " + strings.Join(kept, ", ")}, t.inherited.Changes...)
+}
+
+// startAsBefore returns the command that starts mysqld as before the takeover, and the variables
+// that it had from SET GLOBAL and that the command does not give it.
+func (b before) startAsBefore(in mysqlctl.Inheritance) (command string, unset []string) {
+	args := b.Args
+	for _, i := range in.Options {
+		switch _, value, _ := strings.Cut(i.Option, "="); {
+		case !i.Dynamic:
+		case b.Unit == "" && i.IsOption():
+			args = append(args, i.Option)
+		default:
+			unset = append(unset, i.Name()+"="+value)
+		}
+	}
+	var words []string
+	for _, arg := range args {
+		if !shellWord.MatchString(arg) {
+			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+		}
+		words = append(words, arg)
+	}
+	return strings.Join(words, " "), unset
+}
+
+var shellWord = regexp.MustCompile(`^[\w./=:,+@%-]+$`)

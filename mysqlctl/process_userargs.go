@@ -1,0 +1,205 @@
+package mysqlctl
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Inherited is a setting that a server had when it was taken over, and that neither my.cnf nor
+// Options gave it.
+type Inherited struct {
+	// Option is the setting as a command-line option.
+	Option string `json:"option"`
+	// Configured is the value that my.cnf or Options had for it at that time, if any. Once that
+	// changes, the user has decided otherwise and Option no longer applies.
+	Configured *string `json:"configured,omitempty"`
+	// Dynamic means that it was set with SET GLOBAL.
+	Dynamic bool `json:"dynamic,omitempty"`
+}
+
+// Name is the name of the variable.
+func (i Inherited) Name() string { return optionName(i.Option) }
+
+// IsOption is false for the variables that only SET can change.
+func (i Inherited) IsOption() bool { return setOnly[i.Name()] == "" }
+
+func (i Inherited) appliesTo(own map[string]string) bool {
+	now, named := own[i.Name()]
+	if repeatable(i.Name()) {
+		return true
+	}
+	return named == (i.Configured != nil) && (!named || now == *i.Configured)
+}
+
+func optionName(arg string) string {
+	for name := range options([]string{arg}) {
+		return name
+	}
+	return ""
+}
+
+// repeatable reports whether further occurrences of an option add to earlier ones.
+func repeatable(name string) bool {
+	return name == "plugin_load_add" || name == "performance_schema_instrument" || name == "binlog_do_db" || name == "binlog_ignore_db" ||
+		strings.HasPrefix(name, "replicate_")
+}
+
+// printDefaults returns the options that mysqld reads from option files when given these arguments.
+func printDefaults(ctx context.Context, mysqld string, args ...string) ([]string, error) {
+	out, err := exec.CommandContext(ctx, mysqld, append(args, "--print-defaults")...).Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s --print-defaults: %w", mysqld, err)
+	}
+	return printedArgs(out), nil
+}
+
+func printedArgs(out []byte) (args []string) {
+	_, list, _ := strings.Cut(string(out), "\n--")      // a sentence comes first
+	for _, option := range strings.Split(list, " --") { // values may have spaces
+		if option = strings.TrimSpace(option); option != "" {
+			args = append(args, "--"+option)
+		}
+	}
+	return args
+}
+
+// configuredArgs returns the options of my.cnf and Options, and the inherited ones that apply.
+func configuredArgs(ctx context.Context, c Config) (own []string, inherited []Inherited, err error) {
+	if c.DefaultsFile != "" {
+		if own, err = printDefaults(ctx, c.Mysqld, "--defaults-file="+c.DefaultsFile); err != nil {
+			return nil, nil, err
+		}
+	}
+	own = append(own, c.Options...)
+	values := options(own)
+	return own, slices.DeleteFunc(slices.Clone(c.Inherited), func(i Inherited) bool { return !i.appliesTo(values) }), nil
+}
+
+// configured returns the options that my.cnf, Options and Inherited give, by variable name.
+func configured(ctx context.Context, c Config) (map[string]string, error) {
+	own, inherited, err := configuredArgs(ctx, c)
+	return options(append(own, inheritedArgs(inherited)...)), err
+}
+
+func inheritedArgs(all []Inherited) (args []string) {
+	for _, i := range all {
+		if i.IsOption() {
+			args = append(args, i.Option)
+		}
+	}
+	return args
+}
+
+// userOptions is configuredArgs for building a command line. Start reports an unreadable my.cnf.
+func (s *Server) userOptions() (own []string, inherited []Inherited) {
+	ctx, cancel := context.WithTimeout(context.Background(), boundConfigured)
+	defer cancel()
+	own, inherited, _ = configuredArgs(ctx, s.cfg)
+	return own, inherited
+}
+
+// userArgs is the part of the command line that follows from the user's configuration.
+func (s *Server) userArgs(d dialect) []string {
+	own, inherited := s.userOptions()
+	args := slices.Concat(s.cfg.Options, inheritedArgs(inherited))
+	all := options(slices.Concat(own, args))
+	if _, named := all["report_host"]; !named && s.cfg.ReportHost != "" && s.cfg.Host != "" {
+		args = append(args, "--report-host="+s.cfg.ReportHost) // for SHOW REPLICAS
+	}
+	if len(d.withoutOld()) == 0 {
+		return args
+	}
+	// mysqld knows the options of the former semi-sync plugins only while these are loaded.
+	// withoutOld keeps them disabled.
+	for _, side := range []string{"master", "slave"} {
+		for name := range all {
+			if strings.HasPrefix(name, "rpl_semi_sync_"+side+"_") {
+				args = append(args, fmt.Sprintf("--plugin-load-add=rpl_semi_sync_%[1]s=semisync_%[1]s.so", side))
+				break
+			}
+		}
+	}
+	return args
+}
+
+// userInitArgs begins the command line of --initialize. That loads no plugins and rejects their
+// options, so a configuration with plugins is passed with --loose. The first start still rejects
+// an option that is misspelled.
+func (s *Server) userInitArgs() []string {
+	own, inherited := s.userOptions()
+	static := inheritedArgs(slices.DeleteFunc(inherited, func(i Inherited) bool { return i.Dynamic }))
+	all := slices.Concat(own, static)
+	if !slices.ContainsFunc(all, func(arg string) bool {
+		name := optionName(arg)
+		return strings.HasPrefix(name, "rpl_semi_sync_") || strings.HasPrefix(name, "clone_") || strings.HasPrefix(name, "plugin_load")
+	}) {
+		return slices.Concat(s.firstArgs(), s.cfg.Options, static)
+	}
+	args := append([]string{"--no-defaults"}, s.firstArgs()[1:]...)
+	for _, arg := range all {
+		name := optionName(arg)
+		switch rest, long := strings.CutPrefix(arg, "--"); {
+		case name == "datadir", name == "user" && s.cfg.User != "":
+		case long && !strings.HasPrefix(rest, "loose"):
+			args = append(args, "--loose-"+rest)
+		default:
+			args = append(args, arg)
+		}
+	}
+	return args
+}
+
+// inheritedStatements set the inherited variables that have no option, unless they are persisted.
+func (s *Server) inheritedStatements() string {
+	var persisted map[string]any
+	if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, persistedFile)); err == nil {
+		_ = json.Unmarshal(text, &persisted) // mysqld reports a damaged file
+	}
+	var b strings.Builder
+	for _, i := range s.cfg.Inherited {
+		_, value, _ := strings.Cut(i.Option, "=")
+		if _, set := persistedValue(persisted, i.Name()); !i.IsOption() && !set && word.MatchString(value) {
+			fmt.Fprintf(&b, "SET GLOBAL %s = %s;\n", i.Name(), value)
+		}
+	}
+	return b.String()
+}
+
+// bindAddress is the value of --bind-address: BindAddress, extended to include Host.
+func (c Config) bindAddress() string {
+	if c.BindAddress == "" || c.Host == "*" {
+		return c.Host
+	}
+	list := strings.Split(c.BindAddress, ",")
+	host, err := netip.ParseAddr(c.Host)
+	switch {
+	case slices.Contains(list, c.Host), c.BindAddress == "*", c.BindAddress == "::", c.BindAddress == "0.0.0.0" && (err != nil || host.Is4()):
+		return c.BindAddress
+	case c.BindAddress == "0.0.0.0": // a list may not contain a wildcard
+		return "*"
+	}
+	return strings.Join(append(list, missingAddresses(c.Host, list)...), ",")
+}
+
+// missingAddresses returns host unless an entry of the list resolves to the same address.
+// mysqld cannot bind one address twice.
+func missingAddresses(host string, list []string) []string {
+	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
+	defer cancel()
+	wanted, _ := net.DefaultResolver.LookupHost(ctx, host)
+	for _, entry := range list {
+		have, _ := net.DefaultResolver.LookupHost(ctx, entry)
+		if slices.ContainsFunc(have, func(a string) bool { return slices.Contains(wanted, a) }) {
+			return nil
+		}
+	}
+	return []string{host}
+}
