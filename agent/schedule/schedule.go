@@ -31,14 +31,14 @@ func ParsePlan(text string) (Plan, error) {
 	if zone, _, fields := strings.Cut(text, " "); strings.Contains(zone, "TZ=") && !fields {
 		return Plan{}, errors.New("nothing follows the time zone") // cron would panic
 	}
-	times, err := cron.ParseStandard(text)
+	times, err := cron.ParseStandard(sundayAsZero(text))
 	if err != nil {
 		return Plan{}, err
 	}
 	if times.Next(time.Unix(0, 0)).IsZero() {
 		return Plan{}, errors.New("there is no such day")
 	}
-	return Plan{times}, nil
+	return Plan{byWallClock(times)}, nil
 }
 
 // Next is when one is due after that of last. Several that were missed count as one. Hours

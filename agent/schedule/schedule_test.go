@@ -51,3 +51,29 @@ func TestParseSpan(t *testing.T) {
 		}
 	}
 }
+
+func TestDaylightSavingAndSundays(t *testing.T) {
+	for _, tt := range []struct{ plan, last, want string }{
+		{"CRON_TZ=America/New_York 0 2 * * 0", "2027-03-07T02:00:00-05:00", "2027-03-14T03:00:00-04:00"},
+		{"CRON_TZ=America/New_York 0 2 * * 0", "2027-03-14T03:00:00-04:00", "2027-03-21T02:00:00-04:00"},
+		{"CRON_TZ=Europe/Helsinki 0 3 * * *", "2027-03-27T03:00:00+02:00", "2027-03-28T04:00:00+03:00"},
+		{"CRON_TZ=America/Santiago @daily", "2027-09-04T00:00:00-04:00", "2027-09-05T01:00:00-03:00"},
+		{"CRON_TZ=Europe/Berlin 30 2 * * *", "2027-10-30T02:30:00+02:00", "2027-10-31T02:30:00+02:00"},
+		{"CRON_TZ=Europe/Berlin 30 2 * * *", "2027-10-31T02:30:00+02:00", "2027-11-01T02:30:00+01:00"},
+		{"CRON_TZ=Europe/Berlin 30 * * * *", "2027-10-31T02:30:00+02:00", "2027-10-31T02:30:00+01:00"},
+		{"CRON_TZ=UTC 0 3 * * 7", "2027-01-01T12:00:00Z", "2027-01-03T03:00:00Z"},
+		{"CRON_TZ=UTC 0 3 * * 1-7", "2027-01-02T12:00:00Z", "2027-01-03T03:00:00Z"},
+		{"CRON_TZ=UTC 0 3 * * 2-7/2", "2027-01-02T12:00:00Z", "2027-01-05T03:00:00Z"},
+	} {
+		p, err := ParsePlan(tt.plan)
+		if err != nil {
+			t.Errorf("%q: %v", tt.plan, err)
+			continue
+		}
+		last, _ := time.Parse(time.RFC3339, tt.last)
+		want, _ := time.Parse(time.RFC3339, tt.want)
+		if got := p.Next(last); !got.Equal(want) {
+			t.Errorf("%q after %s: %s, want %s", tt.plan, tt.last, got, tt.want)
+		}
+	}
+}

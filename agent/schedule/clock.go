@@ -1,0 +1,85 @@
+package schedule
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/robfig/cron/v3"
+)
+
+// everyHour has the bits of all 24 hours in a cron.SpecSchedule.
+const everyHour = 1<<24 - 1
+
+// wallClock runs a schedule once for each matching time of day, also when daylight saving
+// time begins or ends. The cron library drops a skipped time and fires twice on a repeated one.
+type wallClock struct{ spec cron.SpecSchedule }
+
+// byWallClock leaves alone the schedules that run every hour: they follow real time.
+func byWallClock(s cron.Schedule) cron.Schedule {
+	if spec, ok := s.(*cron.SpecSchedule); ok && spec.Hour&everyHour != everyHour {
+		return wallClock{*spec}
+	}
+	return s
+}
+
+// Next evaluates the schedule in UTC, where every time of day exists exactly once.
+func (w wallClock) Next(last time.Time) time.Time {
+	zone := w.spec.Location
+	w.spec.Location = time.UTC
+	for wall := last.UTC().Add(offsetAt(last, zone)); ; {
+		if wall = w.spec.Next(wall); wall.IsZero() {
+			return wall
+		}
+		if at := instant(wall, zone); at.After(last) {
+			return at.In(last.Location())
+		}
+	}
+}
+
+// instant is when the clocks of zone first show wall. A skipped time moves forward by the
+// length of the gap.
+func instant(wall time.Time, zone *time.Location) time.Time {
+	before, after := offsetAt(wall.Add(-Day), zone), offsetAt(wall.Add(Day), zone)
+	for _, offset := range []time.Duration{before, after} {
+		if at := wall.Add(-offset); offsetAt(at, zone) == offset {
+			return at
+		}
+	}
+	return wall.Add(-before)
+}
+
+func offsetAt(t time.Time, zone *time.Location) time.Duration {
+	_, seconds := t.In(zone).Zone()
+	return time.Duration(seconds) * time.Second
+}
+
+// sundayAsZero rewrites day 7 in the last field, which crontab accepts and the library does not.
+func sundayAsZero(text string) string {
+	fields := strings.Fields(text)
+	if len(fields) < 5 {
+		return text
+	}
+	days := strings.Split(fields[len(fields)-1], ",")
+	for i, day := range days {
+		span, stepText, stepped := strings.Cut(day, "/")
+		fromText, ok := strings.CutSuffix(span, "-7")
+		if span == "7" || span == "7-7" {
+			days[i] = "0"
+			continue
+		}
+		from, err := strconv.Atoi(fromText)
+		step := 1
+		if stepped {
+			step, _ = strconv.Atoi(stepText)
+		}
+		if !ok || err != nil || step < 1 {
+			continue // the library accepts or explains it
+		}
+		if days[i] = fromText + "-6/" + strconv.Itoa(step); (7-from)%step == 0 {
+			days[i] += ",0"
+		}
+	}
+	fields[len(fields)-1] = strings.Join(days, ",")
+	return strings.Join(fields, " ")
+}
