@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"net/url"
 	"path"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"ha/coded"
 )
@@ -45,16 +47,20 @@ type Store struct {
 }
 
 // Open connects to nothing yet.
-func Open(c Config) (*Store, error) {
+func Open(c Config) (*Store, error) { return open(c, nil) }
+
+// open uses the library's own transport if transport is nil.
+func open(c Config, transport http.RoundTripper) (*Store, error) {
 	at, err := url.Parse(c.Endpoint)
 	if err != nil || at.Host == "" {
 		return nil, coded.Usage("%q is no address of a store", c.Endpoint).WithHint(`set backup.endpoint to something like "https://s3.example.com"`)
 	}
 	creds := credentialsOf(c.CredentialsFile)
-	client, err := minio.New(at.Host, &minio.Options{Creds: creds, Secure: at.Scheme == "https", Region: c.Region, MaxRetries: tries})
+	client, err := minio.New(at.Host, &minio.Options{Creds: creds, Secure: at.Scheme == "https", Region: c.Region, MaxRetries: tries, Transport: transport})
 	if err != nil {
 		return nil, coded.Usage("store %s: %w", c.Endpoint, err)
 	}
+	client.SetS3EnableDualstack(strings.Contains(at.Host, ".dualstack.")) // by default it replaces the configured host
 	client.SetAppInfo("ha", "1")
 	s := &Store{client: client, creds: creds, file: c.CredentialsFile}
 	s.bucket, s.prefix, _ = strings.Cut(strings.Trim(strings.TrimPrefix(c.Place, Scheme), "/"), "/")
@@ -140,7 +146,13 @@ func (s *Store) get(ctx context.Context, name string) (io.ReadCloser, error) {
 func (s *Store) put(ctx context.Context, name string, r io.Reader, size int64, notes map[string]string) error {
 	ctx, alive := whileMoving(ctx)
 	defer alive.stop()
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, alive.reader(r), size, minio.PutObjectOptions{UserMetadata: notes, SendContentMd5: true})
+	opts := minio.PutObjectOptions{UserMetadata: notes, SendContentMd5: true}
+	var err error
+	if size > minPart && s3utils.IsGoogleEndpoint(*s.client.EndpointURL()) {
+		err = s.putParts(ctx, s.prefix+name, alive.reader(r), size, opts)
+	} else {
+		_, err = s.client.PutObject(ctx, s.bucket, s.prefix+name, alive.reader(r), size, opts)
+	}
 	return s.failed("write to", alive.because(err))
 }
 
