@@ -88,7 +88,12 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.Abort()
 	d.Log.Info("copy begins", "engine", e.Name)
 	began := time.Now()
-	sum, err := d.send(r.Context(), e, s, req.Throttle)
+	var sum xtra.Sum
+	// The tool spools the redo log to d.Dir while it copies.
+	err = xtra.Watch(r.Context(), d.Dir, func(ctx context.Context) (err error) {
+		sum, err = d.send(ctx, e, s, req.Throttle)
+		return err
+	})
 	if err == nil {
 		err = s.End(api.CopyEnd{Bytes: sum.Bytes, SHA256: sum.SHA256, Server: version})
 	}
@@ -150,8 +155,8 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 		parallel = 1 // reading ahead on many files is what the throttle is to spare the disk
 	}
 	said := &tail{}
-	cmd := tool(ctx, said, e.backup, "--defaults-file="+options, "--backup", "--stream=xbstream",
-		"--target-dir="+d.Dir, "--tmpdir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))
+	args := append([]string{"--defaults-file=" + options, "--backup", "--stream=xbstream"}, e.options...)
+	cmd := tool(ctx, said, e.backup, append(args, "--target-dir="+d.Dir, "--tmpdir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))...)
 	blocks := make(chan []byte)
 	cmd.Stdout = writeFunc(func(p []byte) (int, error) {
 		select {

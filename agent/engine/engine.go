@@ -32,6 +32,8 @@ type Engine struct {
 	positions, states []string
 	// prepared is the state of a copy that a server can be started on.
 	prepared string
+	// options are added to --backup.
+	options []string
 }
 
 // XtraBackup is Percona's tool for MySQL. It was not run yet: what it writes is taken
@@ -39,6 +41,8 @@ type Engine struct {
 var XtraBackup = Engine{
 	Name: "xtrabackup", Server: "MySQL", backup: "xtrabackup", unpack: "xbstream",
 	positions: []string{"xtrabackup_binlog_info"}, states: []string{"xtrabackup_checkpoints"}, prepared: "full-prepared",
+	// The version check reports to Percona. Not every series has the option.
+	options: []string{"--loose-no-version-check"},
 }
 
 // MariaDBBackup is MariaDB's tool.

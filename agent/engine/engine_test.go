@@ -84,3 +84,13 @@ func TestTail(t *testing.T) {
 		t.Errorf("%q", s.last(2))
 	}
 }
+
+func TestPrepareMemory(t *testing.T) {
+	for meminfo, want := range map[string]int64{
+		"": minPrepareMemory, "MemFree: 1 kB\nMemAvailable:    4194304 kB\n": 1 << 30, "MemAvailable: 99999999 kB\n": maxPrepareMemory,
+	} {
+		if got := prepareMemory(meminfo); got != want {
+			t.Errorf("%q: %d, want %d", meminfo, got, want)
+		}
+	}
+}

@@ -25,6 +25,7 @@ case "$*" in
 *--backup*)
 	case "$*" in *'cr#et'*) exit 9 ;; esac
 	case "$*" in *"--parallel=${PARALLEL:-4}") ;; *) exit 7 ;; esac
+	case "$*" in *no-version-check*) ;; *) exit 6 ;; esac
 	grep -q 'password="se\\\\cr#et"' "${1#--defaults-file=}" || exit 8
 	case $FAKE in
 	fails) echo half; echo "no space" >&2; exit 1 ;;
@@ -42,6 +43,7 @@ case "$*" in
 	echo "completed OK!" >&2
 	;;
 *--prepare*)
+	case "$*" in *--use-memory=*) ;; *) exit 6 ;; esac
 	for last; do :; done
 	dir=${last#--target-dir=}
 	[ "$FAKE" != prepare-hangs ] || exec sleep 60

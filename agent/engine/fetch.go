@@ -10,17 +10,12 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"ha/agent/api"
 	"ha/agent/stream"
 	"ha/coded"
 	"ha/xtra"
 )
-
-// prepareBound is how long a copy may take to be prepared: to apply what was written
-// while it was made.
-const prepareBound = time.Hour
 
 // Copy says what Fetch has got.
 type Copy struct {
@@ -55,15 +50,8 @@ func (e Engine) fetch(ctx context.Context, client *http.Client, addr, dir string
 		return Copy{}, coded.Refused("HA-NO-ENGINE", "the copy cannot be prepared here: %s", why)
 	}
 	progress(api.BackupProgress{Phase: api.PhaseVerifying}) // the donor has done its part
-	said := &tail{}
-	ctx, cancel := context.WithTimeoutCause(ctx, prepareBound, fmt.Errorf("not done after %s", prepareBound))
-	defer cancel()
-	// Its options are in the copy itself. Unlike those of backups they are nobody's secret.
-	if err := run(ctx, tool(ctx, said, e.backup, "--no-defaults", "--prepare", "--target-dir="+dir), said); err != nil {
+	if err := e.prepare(ctx, dir); err != nil {
 		return Copy{}, fmt.Errorf("prepare the copy: %w", err)
-	}
-	if !said.done() {
-		return Copy{}, fmt.Errorf("prepare the copy: %s ended without saying that all went well: %s", e.backup, said.last(3))
 	}
 	if err := e.checkPrepared(dir); err != nil {
 		return Copy{}, err

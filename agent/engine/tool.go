@@ -53,11 +53,6 @@ func (w *work) goesOn() bool {
 	return !first && now.Busy(before, since)
 }
 
-// run runs one until its end.
-func run(ctx context.Context, cmd *exec.Cmd, said *tail) error {
-	return ended(ctx, cmd, said, cmd.Run())
-}
-
 // ended explains how one ended.
 func ended(ctx context.Context, cmd *exec.Cmd, said *tail, err error) error {
 	switch {

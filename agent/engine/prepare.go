@@ -1,0 +1,64 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+)
+
+const (
+	// prepareIdle ends a --prepare that has used neither processor nor disk for that long.
+	// One that works may take hours: it applies all that was written during the copy.
+	prepareIdle = 10 * time.Minute
+	// The tools default to the lower limit; Percona recommends up to the upper one.
+	minPrepareMemory = 100 << 20
+	maxPrepareMemory = 2 << 30
+)
+
+// prepare applies the redo log to the copy in dir.
+func (e Engine) prepare(ctx context.Context, dir string) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	meminfo, _ := os.ReadFile("/proc/meminfo") // without it the lower limit applies
+	said := &tail{}
+	// Its other options are in the copy itself.
+	cmd := tool(ctx, said, e.backup, "--no-defaults", "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
+	if err := cmd.Start(); err != nil {
+		return ended(ctx, cmd, said, err)
+	}
+	go stopWhenIdle(ctx, cmd.Process.Pid, cancel)
+	if err := ended(ctx, cmd, said, cmd.Wait()); err != nil {
+		return err
+	}
+	if !said.done() {
+		return fmt.Errorf("%s ended without saying that all went well: %s", e.backup, said.last(3))
+	}
+	return nil
+}
+
+// prepareMemory is a quarter of the available memory, within the limits: mysqld may run beside the tool.
+func prepareMemory(meminfo string) int64 {
+	var kB int64
+	_, rest, _ := strings.Cut(meminfo, "MemAvailable:")
+	_, _ = fmt.Sscan(rest, &kB)
+	return min(max(kB<<10/4, minPrepareMemory), maxPrepareMemory)
+}
+
+func stopWhenIdle(ctx context.Context, pid int, stop context.CancelCauseFunc) {
+	tick := time.NewTicker(lookEvery)
+	defer tick.Stop()
+	w := work{pid: pid}
+	for moved := time.Now(); time.Since(moved) < prepareIdle; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if w.goesOn() {
+			moved = time.Now()
+		}
+	}
+	stop(fmt.Errorf("it has done nothing for %s", prepareIdle))
+}
