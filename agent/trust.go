@@ -61,6 +61,7 @@ type trust struct {
 
 	mu      sync.Mutex
 	own     *mysqlctl.Certificates
+	ownPID  int // of the mysqld that showed them
 	others  map[raftfsm.NodeID]known
 	problem []raftfsm.Problem
 }
@@ -75,7 +76,7 @@ func (a *Agent) certificates(ctx context.Context) (mysqlctl.Certificates, error)
 		return mysqlctl.Certificates{}, coded.Failed("%s has no mysqld, or not yet", a.cfg.Name)
 	}
 	own := t.shows()
-	if own == nil { // it was started a moment ago
+	if own == nil || t.restarted() { // after a rebuild it has new certificates
 		ctx, cancel := context.WithTimeout(ctx, certificatesAsk*4/5)
 		defer cancel()
 		t.learn(ctx)
@@ -93,8 +94,17 @@ func (t *trust) shows() *mysqlctl.Certificates {
 	return t.own
 }
 
+// restarted reports whether another mysqld runs than the one whose certificates are known.
+func (t *trust) restarted() bool {
+	pid, alive := t.md.PID(), t.md.Alive()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return alive && pid != t.ownPID
+}
+
 // learn asks the own server.
 func (t *trust) learn(ctx context.Context) (ok bool) {
+	pid := t.md.PID()
 	var c mysqlctl.Certificates
 	if s, able := node.As[certified](t.md); able {
 		ctx, cancel := context.WithTimeout(ctx, certificatesLogin)
@@ -109,18 +119,16 @@ func (t *trust) learn(ctx context.Context) (ok bool) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.own = &c
+	t.own, t.ownPID = &c, pid
 	return true
 }
 
 // keepOwn asks the own server when it was started, and from time to time.
 func (t *trust) keepOwn(ctx context.Context) {
-	var of int
 	var at time.Time
 	for wait.Idle(ctx, certificatesLook) == nil {
-		pid := t.md.PID()
-		if t.md.Alive() && (pid != of || time.Since(at) > certificatesOld) && t.learn(ctx) {
-			of, at = pid, time.Now()
+		if t.md.Alive() && (t.restarted() || time.Since(at) > certificatesOld) && t.learn(ctx) {
+			at = time.Now()
 		}
 	}
 }
@@ -214,6 +222,17 @@ func (t *trust) of(ctx context.Context, s *raftfsm.State, host string, port int)
 		}
 	}
 	return k.judge(s.Policy.SourceTLS, m.Name)
+}
+
+// ofDonor is like of, but asks the donor's agent first. A receiver reconnects until its CA file is
+// right; CLONE tries once, and a donor that was just rebuilt has new certificates.
+func (t *trust) ofDonor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
+	if i := memberAt(s, host, port); i >= 0 {
+		if _, err := t.ask(ctx, s.Members[i]); err != nil { // what it said before is still known
+			t.a.log.Debug("certificates of the donor", "err", err)
+		}
+	}
+	return t.of(ctx, s, host, port)
 }
 
 // noTLSHint is what to do about a mysqld without TLS.

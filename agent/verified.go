@@ -105,7 +105,7 @@ func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.So
 func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error {
 	server, able := node.As[certified](v.Mysqld)
 	if s := v.a.fsm.State(); able && s.At(levelTrust) {
-		how, why, err := v.a.trust.Load().of(ctx, &s, donor.Host, donor.Port)
+		how, why, err := v.a.trust.Load().ofDonor(ctx, &s, donor.Host, donor.Port)
 		if err != nil {
 			return worded(err)
 		}
