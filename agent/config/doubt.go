@@ -48,6 +48,7 @@ func Doubts(path string) []Doubt {
 	if info, err := os.Stat(path); err == nil && c.Notify.Webhook != "" && info.Mode().Perm()&0o007 != 0 {
 		doubt("notify.webhook", "may be read by everybody on this host, who may then post there", "chmod 600 "+path+", or move the URL to notify.webhook_file")
 	}
+	c.Backup.doubts(doubt)
 	if c.MySQL.User != "" {
 		if _, err := Lookup(c.MySQL.User); err != nil {
 			doubt("mysql.user", "names "+c.MySQL.User+", whom this host does not know: mysqld would not start", "create the user, or name the owner of the data")
