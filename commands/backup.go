@@ -120,9 +120,17 @@ func takeBackup(c *cli.Context) error {
 	if len(m.Without) > 0 {
 		talk.line("it has these tables without their rows: " + backup.NamesOf(m.Without))
 	}
+	sayKeys(talk, m.Keys, m.Donor)
 	_, err = fmt.Fprintf(c.App.Writer, "%s\n%s in %d files from %s (MySQL %s), %.1f s, GTID set %s\n", filepath.Join(dir, m.Name),
 		size.Text(m.Bytes), len(m.Files), m.Donor, m.MySQL, m.Ended.Sub(m.Began).Seconds(), m.Executed)
 	return err
+}
+
+// sayKeys tells which keys an encrypted backup needs.
+func sayKeys(talk *progress, keys []string, donor string) {
+	if len(keys) > 0 {
+		talk.line("the backup has encrypted data. A restore needs these keys from the keyring of " + donor + ", which is not in the backup: " + strings.Join(keys, ", "))
+	}
 }
 
 // backupTo is the directory of --to, or that of the schedule.
@@ -216,6 +224,7 @@ func verifyBackup(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	sayKeys(talk, m.Keys, m.Donor)
 	_, err = fmt.Fprintf(c.App.Writer, "%s is whole: %s in %d files\n", c.Args().First(), size.Text(m.Bytes), len(m.Files))
 	return err
 }

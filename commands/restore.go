@@ -2,10 +2,13 @@ package commands
 
 import (
 	"fmt"
+	"os"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/backup"
+	"ha/agent/locate"
 	"ha/size"
 )
 
@@ -18,10 +21,12 @@ func restoreCommand() *cli.Command {
 			"in the configuration the data become a new cluster; with it the node returns to the\n" +
 			"backup's cluster. --binlogs also replays binary logs, up to --until. Without DIR/NAME the\n" +
 			"configuration says where the backups and the logs are, and the best one is taken.\n" +
+			"It fails if the logs end before --until. --rescue replaces nothing: it opens the backup\n" +
+			"read-only on a socket, also beside a running node, until you interrupt it.\n" +
 			"Exit codes: 0 done, 1 failed, 3 refused, 9 another restore is running, 130 interrupted.\n" +
 			"After an error nothing is left.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE` (TOML)", EnvVars: []string{"HA_CONFIG"}},
+			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE` (TOML; default: /etc/ha/ha.toml)", EnvVars: []string{"HA_CONFIG"}},
 			&cli.StringFlag{Name: "listen", Usage: "own `ADDRESS` of the agent, as for ha agent"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, as for ha agent"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret, as for ha agent"},
@@ -30,6 +35,7 @@ func restoreCommand() *cli.Command {
 			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`, which is empty or missing"},
 			&cli.StringFlag{Name: "binlogs", Usage: "`DIR` with one server's binary logs since the backup, or an archive of them, to be replayed"},
 			&cli.StringFlag{Name: "until", Usage: "`TIME|GTID` before which the replay ends: 2026-01-31T12:00:00Z, or a transaction"},
+			&cli.BoolFlag{Name: "rescue", Usage: "open a temporary copy, read-only and with events off, and remove it on exit"},
 			outputFlag("text", "json"),
 		},
 		Action: restore,
@@ -44,6 +50,14 @@ func restore(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	talk := newProgress(c.App.ErrWriter)
+	defer talk.done()
+	if path := restoreConfig(c); path != "" {
+		talk.line("using the configuration " + path)
+		if err := c.Set("config", path); err != nil {
+			return err
+		}
+	}
 	cfg, err := agentConfig(c)
 	if err != nil {
 		return err
@@ -52,29 +66,63 @@ func restore(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	talk := newProgress(c.App.ErrWriter)
-	defer talk.done()
-	m, err := restoreFirst(c, cfg, &r, found, talk)
-	talk.done()
-	if err != nil {
+	report := func(m backup.Restored, where, next string) error {
+		talk.done()
+		if format == "json" {
+			return printJSON(c.App.Writer, m)
+		}
+		sayGaps(talk, m)
+		_, err := fmt.Fprintf(c.App.Writer, "%s has the data of %s: %s, GTID set %s\n%s\n%s\n", where, r.Backup, size.Text(m.Bytes), m.Set, reached(m), next)
 		return err
 	}
-	if format == "json" {
-		return printJSON(c.App.Writer, m)
+	if c.Bool("rescue") {
+		r.Opened = func(m backup.Restored) error {
+			return report(m, "a read-only server", "log in with the backup's accounts: mysql -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the copy")
+		}
 	}
-	if !r.Until.Time.IsZero() && !m.Reached {
-		talk.line("the logs have no transaction of that time or later: all of them were replayed")
+	m, err := restoreFirst(c, cfg, &r, found, talk)
+	if err != nil || r.Opened != nil {
+		return err
 	}
+	next := "`ha agent` founds a new cluster on them; others are started with --join and empty directories"
+	if len(cfg.Join) > 0 {
+		next = "`ha agent` takes the node back into cluster " + m.Cluster
+	}
+	return report(m, cfg.MySQL.DataDir, next)
+}
+
+// restoreConfig is the host's configuration file, if none was named and one is needed: flags
+// alone are enough where they name both the backup and the node's directory.
+func restoreConfig(c *cli.Context) string {
+	if c.String("config") != "" || c.NArg() > 0 && c.IsSet("data-dir") {
+		return ""
+	}
+	for _, path := range locate.UsualPlaces() {
+		if _, err := os.Stat(path); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+// reached says which moment the restored data are of.
+func reached(m backup.Restored) string {
+	at := m.Moment.UTC().Format(time.RFC3339Nano)
+	if m.Set.Equal(m.Executed) {
+		return "reached " + at + ", when the backup was copied: no later transaction was replayed"
+	}
+	return "reached " + at + ", when the last replayed transaction was committed"
+}
+
+// sayGaps names what the restored data lack.
+func sayGaps(talk *progress, m backup.Restored) {
 	if m.Torn != "" {
 		talk.line(m.Torn + " ends in the middle of a transaction (it was still being written, or copied in part): later changes were not replayed")
 	}
 	if len(m.Without) > 0 {
 		talk.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
 	}
-	next := "`ha agent` founds a new cluster on them; others are started with --join and empty directories"
-	if len(cfg.Join) > 0 {
-		next = "`ha agent` takes the node back into cluster " + m.Cluster
+	if len(m.MissingKeys) > 0 {
+		talk.line("encrypted tables cannot be read, because the keyring lacks " + backup.NamesOf(m.MissingKeys))
 	}
-	_, err = fmt.Fprintf(c.App.Writer, "%s has the data of %s: %s, GTID set %s\n%s\n", cfg.MySQL.DataDir, r.Backup, size.Text(m.Bytes), m.Set, next)
-	return err
 }

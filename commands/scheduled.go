@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -27,27 +28,34 @@ type place struct {
 	store *objects.Store // nil: it is a directory
 }
 
-// placesOf are those of the configuration, the directory first. A store is asked for its
-// logs.
+// placesOf are those of the configuration, the directory first. A backup in either place can be
+// continued with the logs of either: the store's copy of the archive is minutes behind.
 func placesOf(ctx context.Context, cfg *config.Config) ([]place, error) {
+	var logs []archive.Logs
+	if _, err := os.Stat(cfg.Archive.Dir); err == nil {
+		logs = append(logs, archive.Dir(cfg.Archive.Dir))
+	}
+	store, err := agent.StoreOf(&cfg.Backup)
+	if store != nil {
+		var all []*objects.Logs
+		all, err = store.Archives(ctx)
+		for _, l := range all {
+			logs = append(logs, l)
+		}
+	}
+	archive.LatestFirst(ctx, logs)
 	var out []place
 	if cfg.Backup.To != "" {
-		p := place{Shelf: backup.Dir(cfg.Backup.To)}
-		if cfg.Archive.Dir != "" {
-			p.logs = append(p.logs, archive.Dir(cfg.Archive.Dir))
+		p := place{Shelf: backup.Dir(cfg.Backup.To), logs: logs}
+		if len(logs) == 0 && cfg.Archive.Dir != "" { // a missing archive is an error, not an empty one
+			p.logs = []archive.Logs{archive.Dir(cfg.Archive.Dir)}
 		}
 		out = append(out, p)
 	}
-	store, err := agent.StoreOf(&cfg.Backup)
-	if err != nil || store == nil {
-		return out, err
+	if store != nil {
+		out = append(out, place{Shelf: store, store: store, logs: logs})
 	}
-	p := place{Shelf: store, store: store}
-	all, err := store.Archives(ctx)
-	for _, l := range all {
-		p.logs = append(p.logs, l)
-	}
-	return append(out, p), err
+	return out, err
 }
 
 // storeAt reads s3://BUCKET/PREFIX, which a person may give instead of a directory.
@@ -120,9 +128,7 @@ func (p place) scheduled(ctx context.Context) (scheduled, error) {
 		if err != nil {
 			return s, coded.Failed("binary logs: %w", err)
 		}
-		if r.From.Before(s.From) && !r.From.IsZero() || s.From.IsZero() {
-			s.Reach = r
-		}
+		s.Reach = s.Reach.Extended(r)
 	}
 	return s, nil
 }
@@ -134,7 +140,7 @@ func (s scheduled) reach() string {
 	case !s.logs:
 		text = "only the backups themselves can be restored: there is no archive of binary logs"
 	case s.From.IsZero():
-		text = "only the backups themselves can be restored: the archive has no binary logs that follow on them"
+		text = "only the backups themselves can be restored: the archive has no later transactions that follow on them"
 	}
 	var last *backup.Entry
 	for i, b := range s.Backups {
@@ -187,7 +193,7 @@ func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found 
 	if r.Until, err = backup.ParseUntil(c.String("until"), where); err != nil {
 		return r, nil, err
 	}
-	replay := c.IsSet("until") || r.Logs != "" || !stored && len(cfg.Join) == 0
+	replay := c.IsSet("until") || r.Logs != "" || !stored && (len(cfg.Join) == 0 || c.Bool("rescue"))
 	for _, p := range places {
 		some, failed := p.fitting(c.Context, replay, r.Until)
 		err = cmp.Or(err, failed)
@@ -247,6 +253,6 @@ func (f choice) into(r *backup.Restore) {
 	case archive.Dir:
 		r.Logs = string(l)
 	case backup.Remote:
-		r.Logs, r.Archive = f.place.String(), l
+		r.Logs, r.Archive = l.String(), l
 	}
 }

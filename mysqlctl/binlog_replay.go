@@ -40,11 +40,15 @@ func (u Until) reached(t transaction) bool {
 
 // Replayed says what PrepareReplay found.
 type Replayed struct {
-	Set     gtid.Set // what the server has when it has replayed
-	Files   int      // that it reads for that
-	Reached bool     // a transaction at which it ends was found
-	Torn    string   // the last log, if that ends within a transaction: it is left out
+	Set     gtid.Set  // what the server has when it has replayed
+	Files   int       // that it reads for that
+	Reached bool      // a transaction at which it ends was found
+	Last    time.Time // when the last wanted transaction was committed
+	Torn    string    // the last log, if that ends within a transaction: it is left out
 }
+
+// copyStep is how much of a log is copied between two checks for cancellation.
+const copyStep = 4 << 20
 
 var errReached = errors.New("reached")
 
@@ -66,7 +70,7 @@ func (s *Server) PrepareReplay(ctx context.Context, have gtid.Set, logs []string
 			break
 		}
 		relay := fmt.Sprintf("relay-bin.%06d", r.Files+1)
-		found, filled, reached, torn, err := copyLog(ctx, name, filepath.Join(s.cfg.DataDir, relay), have, r.Set, until)
+		found, filled, reached, torn, err := copyLog(ctx, name, filepath.Join(s.cfg.DataDir, relay), have, r.Set, until, &r.Last)
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}
@@ -121,8 +125,8 @@ func unfollowed(have, found, filled, logged gtid.Set) string {
 
 // copyLog copies a log up to where the replay ends, if it holds anything that have
 // lacks. before is what there is once the logs before it are replayed. torn: it ends
-// within a transaction.
-func copyLog(ctx context.Context, from, to string, have, before gtid.Set, until Until) (found, filled gtid.Set, reached, torn bool, err error) {
+// within a transaction. last is set to the commit time of each wanted transaction.
+func copyLog(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (found, filled gtid.Set, reached, torn bool, err error) {
 	if strings.HasSuffix(from, PackedSuffix) {
 		unpacked := to + ".unpacked"
 		if err := unpackLog(from, unpacked); err != nil {
@@ -159,7 +163,7 @@ func copyLog(ctx context.Context, from, to string, have, before gtid.Set, until 
 			return err
 		}
 		set.add(t.sid, t.tag, t.number, t.number)
-		end = t.end
+		end, *last = t.end, t.at
 		if uuid := string(t.sid); !begun[uuid] {
 			only, err := r.fillsGap(t)
 			if err != nil {
@@ -194,7 +198,11 @@ func copyLog(ctx context.Context, from, to string, have, before gtid.Set, until 
 		return found, filled, false, false, err
 	}
 	// What closes a log is left out: it names the next one of another server.
-	_, err = io.Copy(out, io.NewSectionReader(in, 0, max(end, r.head)))
+	for off, size := int64(0), max(end, r.head); off < size && err == nil; off += copyStep {
+		if err = ctx.Err(); err == nil {
+			_, err = io.Copy(out, io.NewSectionReader(in, off, min(copyStep, size-off)))
+		}
+	}
 	return found, filled, reached, torn, errors.Join(err, out.Close())
 }
 

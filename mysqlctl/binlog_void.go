@@ -21,8 +21,9 @@ import (
 // Only its own binary log is believed, and only about what this server made itself: an
 // empty transaction of another server may stand where somebody skipped a row. What is in
 // no log any more, or cannot be read, is not among those returned; nor what has a tag, as
-// the primary's account may not write that ([Server.FillGaps]). mysqld may run or not. It
-// reads the files that have what is asked for, and of the others the beginning.
+// the primary's account may not write that ([Server.FillGaps]). It reads the files
+// that have what is asked for, and of the others the beginning. mysqld has to run only if
+// they are encrypted.
 func (s *Server) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	void, err := s.findVoid(ctx, set)
 	if err != nil {
@@ -46,6 +47,17 @@ func (s *Server) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	}
 	var found gtidCollector
 	for _, name := range slices.Backward(files) {
+		if EncryptedLog(name) {
+			plain, err := found.set()
+			if err != nil {
+				return gtid.Set{}, err
+			}
+			void, err := s.dumpVoid(ctx, left)
+			if err != nil {
+				return gtid.Set{}, fmt.Errorf("%s is encrypted: %w", filepath.Base(name), err)
+			}
+			return void.Union(plain), nil
+		}
 		if left, err = readVoid(ctx, name, left, &found); err != nil {
 			return gtid.Set{}, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}

@@ -26,7 +26,8 @@ const (
 	CodePlace     = "HA-PLACE"      // no copy can be put in the place of the data
 )
 
-// copySpare is room that a copy leaves free, in bytes.
+// copySpare is the least room that a copy needs beyond its size, in bytes. A fast one is
+// stopped at up to twice the recipient's reserve.
 const copySpare = 256 << 20
 
 // DonorChoice is what speaks for and against copying from a member.
@@ -250,7 +251,7 @@ func (d *decider) donorUnsuited(rec, m Member, w RebuildRequest) Refusal {
 	if w.InPlace {
 		room += to.DataSize
 	}
-	if need := from.DataSize + copySpare; from.DataSize > 0 && to.DiskFree > 0 && room < need {
+	if need := from.DataSize + max(copySpare, 2*to.DiskReserve); from.DataSize > 0 && to.DiskFree > 0 && room < need {
 		text := fmt.Sprintf("%s has %s free and a copy of %s takes %s: make room", rec.Name, size.Text(room), m.Name, size.Text(need))
 		if !w.InPlace {
 			text += ", or have its old data removed first"

@@ -277,6 +277,8 @@ type Report struct {
 	// Blank says that mysqld was found or started on data without any schema but those
 	// of a new server.
 	Blank bool `json:"blank,omitempty"`
+	// DiskReserve is the part of DiskFree that a copy must leave, in bytes.
+	DiskReserve int64 `json:"disk_reserve,omitempty"`
 	// DataSize is what a copy of the data takes, DiskFree the room beside them, in
 	// bytes; 0: not known, 1: none. OldData is what kept data of earlier copies take, OldWhy
 	// why the last of them are not removed, if it is not for the policy.

@@ -35,11 +35,12 @@ const (
 // else ends in Partial is somebody else's.
 var partialName = regexp.MustCompile(`^(backup-\d+|\d{8}T\d{6}Z-.+)\.partial$`)
 
-// manifestFormat is the version of what is written here. In the first one a manifest had
-// no sum of itself; those are taken as they are.
+// Formats of a manifest. An encrypted backup has a format of its own, so that a release
+// that does not check its keys refuses it, and still reads the others.
 const (
-	manifestFormat = 2
 	withoutSum     = 1
+	manifestFormat = 2
+	withKeys       = 3
 )
 
 // Manifest says what a backup holds. Fields are only ever added.
@@ -60,6 +61,8 @@ type Manifest struct {
 	Bytes   int64    `json:"bytes"`
 	// Without are tables that had rows, and that have none in the backup.
 	Without []string `json:"without,omitempty"`
+	// Keys are the ids of the keyring keys that the data are encrypted with.
+	Keys []string `json:"keys,omitempty"`
 	// Sum is the SHA-256 of the manifest with an empty Sum.
 	Sum string `json:"manifest_sha256"`
 	Tree
@@ -74,6 +77,9 @@ func BackupName(t time.Time, cluster string) string {
 // WriteManifest makes a directory a backup. All else in it must be durable.
 func WriteManifest(dir string, m Manifest) error {
 	m.Format, m.Sum = manifestFormat, ""
+	if len(m.Keys) > 0 {
+		m.Format = withKeys
+	}
 	text, err := json.MarshalIndent(m, "", " ")
 	if err != nil {
 		return err
@@ -108,8 +114,8 @@ func ReadManifest(dir string) (Manifest, error) {
 	if err := json.Unmarshal(text, &m); err != nil {
 		return m, fmt.Errorf("%s: %w", ManifestFile, err)
 	}
-	if m.Format != manifestFormat && m.Format != withoutSum {
-		return m, fmt.Errorf("%s has format %d, and this ha knows %d", ManifestFile, m.Format, manifestFormat)
+	if m.Format < withoutSum || m.Format > withKeys {
+		return m, fmt.Errorf("%s has format %d, and this ha knows %d", ManifestFile, m.Format, withKeys)
 	}
 	// Of the text itself: it may have fields of a later version.
 	sum := sha256.Sum256(bytes.Replace(bytes.TrimSuffix(text, []byte("\n")), []byte(m.Sum), nil, 1))

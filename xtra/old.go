@@ -307,17 +307,17 @@ func (p Place) dropGone() error {
 	return os.RemoveAll(p.gone())
 }
 
-// Free is the room beside the data, in bytes.
-func (p Place) Free() (int64, error) {
-	var st unix.Statfs_t
-	where := p.Real()
-	if !p.Inside() {
-		where = filepath.Dir(where)
+// Space describes the file system on which copies of the data are made.
+func (p Place) Space() (Space, error) { return SpaceOf(p.spaceDir()) }
+
+// CheckRoom returns ErrNoRoom unless need more bytes fit beside the data.
+func (p Place) CheckRoom(need int64) error { return CheckRoom(p.spaceDir(), need) }
+
+func (p Place) spaceDir() string {
+	if p.Inside() {
+		return p.Real()
 	}
-	if err := unix.Statfs(where, &st); err != nil {
-		return 0, err
-	}
-	return int64(st.Bavail) * st.Bsize, nil
+	return filepath.Dir(p.Real())
 }
 
 // Schemas are those in a data directory that a new server does not have. Directories of

@@ -111,8 +111,8 @@ func TestEmptyAndSizes(t *testing.T) {
 	if data, old := p.DataSize(), p.OldSize(); data < 1<<20 || data > 3<<19 || old == 0 || old > 1<<18 {
 		t.Errorf("data %d, old %d", data, old)
 	}
-	if free, err := p.Free(); free <= 0 || err != nil {
-		t.Errorf("free %d, %v", free, err)
+	if free, err := p.Space(); free.Free <= 0 || err != nil {
+		t.Errorf("free %v, %v", free, err)
 	}
 	must(t, p.Empty())
 	if entries, err := os.ReadDir(p.DataDir); len(entries) > 0 || err != nil {

@@ -104,13 +104,16 @@ func (p Place) Prepare() error {
 }
 
 // Take makes a copy beside the data with clone, verifies it and gives it a new
-// server identity. Swap puts it in place.
+// server identity. Swap puts it in place. ErrNoRoom: the disk reached its reserve.
 func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) error {
 	dir := p.Unfinished()
 	if err := p.step("copy"); err != nil {
 		return err
 	}
-	if err := Pushed(ctx, dir, func() error { return clone(ctx, dir, progress) }); err != nil {
+	err := Watch(ctx, dir, func(ctx context.Context) error {
+		return Pushed(ctx, dir, func() error { return clone(ctx, dir, progress) })
+	})
+	if err != nil {
 		return fmt.Errorf("copy: %w", err)
 	}
 	if err := p.step("verify"); err != nil {

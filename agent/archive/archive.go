@@ -9,16 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"ha/agent/logstore"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/xtra"
 )
 
 // Code words of what keeps an archive from going on. They are stable: scripts know them.
@@ -70,6 +68,9 @@ type Archive struct {
 	cfg   Config
 	store *logstore.Store // nil: not open
 	safe  gtid.Set
+	room  xtra.Meter
+	// large is the length of the last transaction, if it alone fills a file.
+	large int64
 
 	mu     sync.Mutex
 	status Status
@@ -80,7 +81,7 @@ func New(cfg Config) *Archive {
 	if cfg.Size == 0 {
 		cfg.Size = fileSize
 	}
-	return &Archive{cfg: cfg}
+	return &Archive{cfg: cfg, room: xtra.Meter{Dir: cfg.Dir}}
 }
 
 // Status may be called at any time.
@@ -156,14 +157,11 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 // lock keeps two agents from one archive. It is let go when the process ends, too. The
 // directory is not made: where a disk is not mounted a second archive would begin.
 func lock(dir string) (release func(), err error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
+	release, err = xtra.LockDir(dir)
+	if errors.Is(err, xtra.ErrLocked) {
+		return nil, fmt.Errorf("another agent has the archive %s: %w", dir, err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("another agent has the archive %s: %w", dir, err), f.Close())
-	}
-	return func() { _ = f.Close() }, nil
+	return release, err
 }
 
 // follows sees that the server's history goes on where the archive ends, and returns
@@ -203,6 +201,9 @@ func (a *Archive) event(ctx context.Context, s mysqlctl.Sent) error {
 	case s.Idle:
 		return failed(a.sync())
 	case s.Begins == nil:
+		if err := a.room.Take(len(s.Raw)); err != nil {
+			return a.full(err)
+		}
 		if err := a.store.More(s.Raw); err != nil {
 			return failed(err)
 		}
@@ -210,14 +211,39 @@ func (a *Archive) event(ctx context.Context, s mysqlctl.Sent) error {
 		if err := a.hold(ctx, s.Begins); err != nil {
 			return err
 		}
+		if err := a.roomFor(s.Begins.Length); err != nil {
+			return a.full(err)
+		}
 		if err := a.store.Begin(s.Begins, s.Raw); err != nil {
 			return failed(err)
+		}
+		if a.large = 0; s.Begins.Length >= a.cfg.Size {
+			a.large = s.Begins.Length
 		}
 	}
 	if time.Since(a.store.SyncedAt()) > syncEvery {
 		return failed(a.sync())
 	}
 	return nil
+}
+
+// roomFor checks that a transaction fits before it is begun. After a large one the store first
+// compresses that file, which needs room too.
+func (a *Archive) roomFor(length int64) error {
+	if a.large > 0 {
+		if err := xtra.CheckRoom(a.cfg.Dir, a.large); err != nil {
+			return err
+		}
+	}
+	return a.room.Take(int(length))
+}
+
+// full words a lack of space without figures, so that the problem is reported only once.
+func (a *Archive) full(err error) error {
+	if errors.Is(err, xtra.ErrNoRoom) {
+		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when there is room", xtra.ErrNoRoom, a.cfg.Dir)
+	}
+	return failed(err)
 }
 
 // hold waits until a transaction can no longer be lost. Nothing is read meanwhile, so

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -71,6 +72,17 @@ func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) 
 		return h.Before, h.First, err
 	}
 	return mysqlctl.ReadLogEnd(filepath.Join(string(d), name))
+}
+
+// LatestFirst sorts archives by the time of their end. Those that cannot be read come last.
+func LatestFirst(ctx context.Context, all []Logs) {
+	ends := map[Logs]time.Time{}
+	for _, l := range all {
+		if names, err := l.Names(ctx); err == nil && len(names) > 0 {
+			_, ends[l], _ = l.End(ctx, names[len(names)-1])
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Logs) int { return ends[b].Compare(ends[a]) })
 }
 
 // Head reads how a file begins.

@@ -24,20 +24,15 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ha/agent/api"
 	"ha/agent/config"
 	"ha/agent/stream"
 	"ha/coded"
 	"ha/mysqlctl"
-	"ha/size"
 	"ha/xtra"
 )
 
 const (
-	// spare is what a copy leaves free on the donor's disk, in bytes.
-	spare = 64 << 20
 	// endBound is what the end of a throw-away server may take.
 	endBound = 30 * time.Second
 	// tidyTries bounds the removal of what an earlier agent left: the next backup says
@@ -101,11 +96,8 @@ func (d *Donor) count(err error) {
 func (d *Donor) dir() string  { return d.place().Beside(".backup") }
 func (d *Donor) data() string { return filepath.Join(d.dir(), "data") }
 
-// throwaway is the server on the copy.
-func (d *Donor) throwaway() *mysqlctl.Server { return d.private(d.data()) }
-
-func (d *Donor) private(data string) *mysqlctl.Server {
-	return Private(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log)
+func (d *Donor) private(data string, more ...string) *mysqlctl.Server {
+	return Private(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
 }
 
 // Private is a server on a copy of data that nobody but this process can reach, and
@@ -133,6 +125,7 @@ func PrivateSocket(socket, suffix string) string {
 // ThrowawayOptions keep such a server to itself, and small: the real one may run beside it.
 var ThrowawayOptions = []string{
 	"--skip-networking", "--innodb-buffer-pool-size=134217728", "--loose-replica-skip-errors=OFF", "--loose-slave-skip-errors=OFF",
+	"--event-scheduler=OFF", "--loose-binlog-encryption=OFF", // it would add keys for logs that are thrown away
 }
 
 // Tidy ends and removes what an earlier run of the agent left. Until it returns no
@@ -224,15 +217,11 @@ func (d *Donor) check() error {
 	if err != nil {
 		return coded.Failed("size of the data: %w", err)
 	}
-	free, err := d.place().Free()
-	if err != nil {
-		return coded.Failed("free space: %w", err)
-	}
-	if int64(need+spare) > free {
-		return coded.Refused("HA-NO-SPACE", "%s has %s free beside its data and the copy may need %s", d.Node, size.Text(free), size.Text(int64(need+spare))).
-			WithHint("make room there, or take another donor with --from")
-	}
-	return nil
+	return noSpace(d.place().CheckRoom(int64(need)), d.roomHint())
+}
+
+func (d *Donor) roomHint() string {
+	return "make room on " + d.Node + ", or take another donor with --from"
 }
 
 // numbered are logs by whatever name my.cnf gives them.
@@ -260,15 +249,6 @@ func dirSize(dir string) (uint64, error) {
 	return n, err
 }
 
-// freeBytes is what an ordinary user may still write.
-func freeBytes(dir string) (uint64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, err
-	}
-	return st.Bavail * uint64(st.Bsize), nil
-}
-
 // take makes the copy and sends it. Nothing of it is left when it returns.
 func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest) (xtra.Manifest, error) {
 	m := xtra.Manifest{Donor: d.Node, Cluster: d.Cluster(), HA: d.Version, Began: time.Now().UTC()}
@@ -282,16 +262,7 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 	if err := makeDir(d.dir(), d.Server.DataDir); err != nil {
 		return m, err
 	}
-	err := during(ctx, s, "copy", func(ctx context.Context, report func(done, total int64)) (err error) {
-		m.Without, err = d.clone(ctx, req.WithoutRows, report)
-		return err
-	})
-	if err != nil {
-		return m, err
-	}
-	m.Copied = time.Now().UTC()
-	err = during(ctx, s, "prepare", func(ctx context.Context, _ func(done, total int64)) error { return d.prepare(ctx, &m) })
-	if err != nil {
+	if err := watchRoom(ctx, d.dir(), d.roomHint(), func(ctx context.Context) error { return d.make(ctx, s, req, &m) }); err != nil {
 		return m, err
 	}
 	total, err := dirSize(d.data())
@@ -310,6 +281,19 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 		d.remove(func(dir string) error { return xtra.RemoveGently(ctx, dir) })
 		return nil
 	})
+}
+
+// make copies the data and prepares the copy.
+func (d *Donor) make(ctx context.Context, s *xtra.Sender, req api.BackupRequest, m *xtra.Manifest) error {
+	err := during(ctx, s, "copy", func(ctx context.Context, report func(done, total int64)) (err error) {
+		m.Without, err = d.clone(ctx, req.WithoutRows, report)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	m.Copied = time.Now().UTC()
+	return during(ctx, s, "prepare", func(ctx context.Context, _ func(done, total int64)) error { return d.prepare(ctx, m) })
 }
 
 func (d *Donor) remove(all func(dir string) error) {
@@ -333,18 +317,26 @@ func makeDir(dir, like string) error {
 	return nil
 }
 
-// clone copies the data, and names the tables that are empty in the copy for that. It has
-// connections of its own to the agent's mysqld.
-func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, total int64)) (without []string, err error) {
+// live opens separate connections to the agent's mysqld.
+func (d *Donor) live(ctx context.Context) (*mysqlctl.Server, error) {
 	live := mysqlctl.New(d.Server, d.Log)
-	defer live.Close()
 	found, err := live.Adopt(ctx)
 	if !found {
-		return nil, errors.Join(fmt.Errorf("mysqld of %s does not run", d.Node), err)
+		err = errors.Join(fmt.Errorf("mysqld of %s does not run", d.Node), err)
 	}
+	if err != nil {
+		return nil, errors.Join(err, live.Close())
+	}
+	return live, nil
+}
+
+// clone copies the data, and names the tables that are empty in the copy for that.
+func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, total int64)) (without []string, err error) {
+	live, err := d.live(ctx)
 	if err != nil {
 		return nil, err
 	}
+	defer live.Close()
 	if _, err := d.leavesOut(ctx, live, withoutRows); err != nil {
 		return nil, err
 	}
@@ -376,11 +368,30 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 
 // prepare opens the copy, learns what it holds, and takes out what belongs to this
 // server alone.
-func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) (err error) {
-	md := d.throwaway()
+func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
+	ring, err := mysqlctl.CopyKeyring(ctx, d.Server, filepath.Join(d.dir(), "keyring"))
+	if err == nil {
+		err = ring.Install(d.data())
+	}
+	if err != nil {
+		return err
+	}
+	md := d.private(d.data(), ring.Options...)
 	if m.ServerUUID, err = mysqlctl.New(d.Server, nil).ServerUUIDOnDisk(); err != nil {
 		return err
 	}
+	if err := d.open(ctx, md, m); err != nil {
+		return err
+	}
+	if err := errors.Join(strip(d.data()), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
+		return err
+	}
+	m.Keys, err = d.neededKeys(ctx, ring)
+	return err
+}
+
+// open runs md on the copy once and notes what it holds.
+func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest) (err error) {
 	ctx, cancel := md.Starting(ctx, d.StartTimeout)
 	defer cancel()
 	if err := md.Start(ctx); err != nil {
@@ -401,7 +412,7 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) (err error) {
 	if err = errors.Join(err, End(md, err != nil || ctx.Err() != nil)); err != nil {
 		return fmt.Errorf("prepare the copy: %w", err)
 	}
-	return strip(d.data())
+	return nil
 }
 
 // End ends a throw-away server, cleanly or not.

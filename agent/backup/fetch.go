@@ -13,12 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ha/agent/api"
 	"ha/agent/stream"
 	"ha/coded"
-	"ha/size"
 	"ha/xtra"
 )
 
@@ -37,20 +34,25 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	if err != nil {
 		return m, err
 	}
-	defer release()
+	const hint = "make room there (ha backup delete), or take another directory with --to"
 	data := filepath.Join(part, xtra.BackupData)
 	if err = os.Mkdir(data, 0o700); err == nil {
-		m, err = receive(ctx, client, addr, req, progress, func(total int64) error { return roomFor(part, total) },
-			func(ctx context.Context, in io.Reader, note noted, took func(int64)) (xtra.Tree, []byte, error) {
-				return xtra.Receive(ctx, in, data, note, took)
-			})
+		err = watchRoom(ctx, dir, hint, func(ctx context.Context) (err error) {
+			m, err = receive(ctx, client, addr, req, progress, func(total int64) error { return needRoom(dir, total, hint) },
+				func(ctx context.Context, in io.Reader, note noted, took func(int64)) (xtra.Tree, []byte, error) {
+					return xtra.Receive(ctx, in, data, note, took)
+				})
+			return err
+		})
 	}
 	if err == nil {
 		m.Name, err = publish(dir, part, m)
 	}
+	release() // NFS removes no directory with an open file
 	if err != nil {
 		return m, errors.Join(err, os.RemoveAll(part))
 	}
+	_ = os.Remove(filepath.Join(dir, m.Name, xtra.LockFile))
 	return m, nil
 }
 
@@ -90,27 +92,15 @@ func makePartial(dir string) (path string, release func(), err error) {
 		return "", nil, coded.Failed("make the directory of the backup: %w", err)
 	}
 	path = filepath.Join(dir, strings.TrimPrefix(filepath.Base(hidden), "."))
-	f, err := os.Open(hidden)
-	if err == nil {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	}
-	if err == nil {
-		err = os.Rename(hidden, path)
+	if release, err = xtra.LockDir(hidden); err == nil {
+		if err = os.Rename(hidden, path); err != nil {
+			release()
+		}
 	}
 	if err != nil {
-		return "", nil, errors.Join(coded.Failed("lock %s: %w", path, err), os.Remove(hidden))
+		return "", nil, errors.Join(coded.Failed("lock %s: %w", path, err), os.RemoveAll(hidden))
 	}
-	return path, func() { _ = f.Close() }, nil
-}
-
-// beingMade says that a running process holds the lock of an unfinished backup.
-func beingMade(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK)
+	return path, release, nil
 }
 
 // receive has take keep what comes, and compares it with what the donor has read. room
@@ -158,15 +148,6 @@ func receive(ctx context.Context, client *http.Client, addr string, req api.Back
 		return m, coded.Failed("the backup is not what the donor sent: %w", err)
 	}
 	return m, nil
-}
-
-func roomFor(dir string, total int64) error {
-	free, err := freeBytes(dir)
-	if err == nil && free < uint64(total) {
-		return coded.Refused("HA-NO-SPACE", "the backup has %s and %s has %s free", size.Text(int64(total)), filepath.Dir(dir), size.Text(int64(free))).
-			WithHint("make room there (ha backup delete), or take another directory with --to")
-	}
-	return err
 }
 
 // publish makes the backup durable and gives it its name.

@@ -32,6 +32,23 @@ type Reach struct {
 	To   time.Time `json:"to,omitzero"`
 }
 
+// Extended adds the reach of other logs if no gap lies between the two.
+func (r Reach) Extended(other Reach) Reach {
+	switch {
+	case r.From.IsZero():
+		return other
+	case other.From.IsZero() || other.To.Before(r.From) || other.From.After(r.To):
+		return r
+	}
+	if other.From.Before(r.From) {
+		r.From = other.From
+	}
+	if other.To.After(r.To) {
+		r.To = other.To
+	}
+	return r
+}
+
 // ReachOf finds it for backups and the logs that follow on them.
 func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) {
 	var r Reach
@@ -43,7 +60,7 @@ func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) 
 	if err != nil {
 		return r, err
 	}
-	held, to, err := logs.End(ctx, names[len(names)-1])
+	_, to, err := logs.End(ctx, names[len(names)-1])
 	if err != nil {
 		return r, err
 	}
@@ -54,9 +71,6 @@ func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) 
 		at := k.moment().Truncate(time.Second).Add(time.Second)
 		if r.From.IsZero() || at.Before(r.From) {
 			r.From = at
-		}
-		if held.Contains(k.Executed) && at.After(to) { // nothing was written since
-			to = at
 		}
 	}
 	if r.From.IsZero() || to.Before(r.From) {

@@ -24,12 +24,25 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 	if d.Self == nil {
 		return errors.New("no account is known by which a throw-away server could copy mysqld")
 	}
-	md := d.private(d.recipient())
+	ring, err := mysqlctl.CopyKeyring(ctx, d.Server, d.recipient()+".keyring")
+	if err != nil {
+		return err
+	}
+	// It holds no data, and would create a master key for these.
+	md := d.private(d.recipient(), append(ring.Options, "--loose-innodb-redo-log-encrypt=OFF", "--loose-innodb-undo-log-encrypt=OFF")...)
 	defer func() { err = errors.Join(err, End(md, true), os.RemoveAll(d.recipient())) }()
 	limited, cancel := context.WithTimeout(ctx, d.StartTimeout)
 	defer cancel()
 	if err := md.Initialize(limited); err != nil {
 		return fmt.Errorf("make a throw-away server: %w", err)
+	}
+	if err := ring.Install(d.recipient()); err != nil {
+		return err
+	}
+	if ring.Private {
+		if err := reuseKey(ctx, live, d.recipient()); err != nil {
+			return err
+		}
 	}
 	if err := md.Start(limited); err != nil {
 		return fmt.Errorf("start a throw-away server: %w", err)

@@ -34,7 +34,7 @@ func Delete(dir string, keep int) ([]Deleted, error) {
 		path := filepath.Join(dir, b.Name)
 		why := ""
 		switch {
-		case b.State == xtra.BackupPartial && !beingMade(path):
+		case b.State == xtra.BackupPartial && !xtra.DirLocked(path):
 			why = "it was never finished"
 		case b.State == xtra.BackupWhole:
 			if whole[b.Cluster]++; whole[b.Cluster] > max(keep, 1) {
@@ -75,7 +75,7 @@ func Leftovers(dir string) ([]string, error) {
 	}
 	var out []string
 	for _, b := range all {
-		if b.State == xtra.BackupPartial && !beingMade(filepath.Join(dir, b.Name)) {
+		if b.State == xtra.BackupPartial && !xtra.DirLocked(filepath.Join(dir, b.Name)) {
 			out = append(out, b.Name)
 		}
 	}

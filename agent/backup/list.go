@@ -24,6 +24,8 @@ type Entry struct {
 	Ended    time.Time `json:"ended,omitzero"`
 	Bytes    int64     `json:"bytes,omitempty"`
 	Files    int       `json:"files,omitempty"`
+	// Keys are those of the keyring that a restore needs.
+	Keys []string `json:"keys,omitempty"`
 	// Verified is when it was last restored on a throw-away server.
 	Verified time.Time `json:"verified,omitzero"`
 }
@@ -46,12 +48,12 @@ func Entries(all []Kept) []Entry {
 		switch b.State {
 		case xtra.BackupPartial:
 			e.Why = cmp.Or(b.Why, "left of an interrupted backup: ha backup delete removes it")
-			if beingMade(b.Where) {
+			if xtra.DirLocked(b.Where) {
 				e.State, e.Why = "being made", ""
 			}
 		case xtra.BackupWhole:
 			e.Cluster, e.Donor, e.MySQL, e.Executed = b.Cluster, b.Donor, b.MySQL, b.Executed.String()
-			e.Began, e.Ended, e.Bytes, e.Files = b.Began, b.Ended, b.Bytes, len(b.Files)
+			e.Began, e.Ended, e.Bytes, e.Files, e.Keys = b.Began, b.Ended, b.Bytes, len(b.Files), b.Keys
 			if b.Trial != nil {
 				e.Verified = b.Trial.At
 			}

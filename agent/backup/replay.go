@@ -17,7 +17,6 @@ import (
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
-	"ha/size"
 	"ha/xtra"
 )
 
@@ -142,7 +141,7 @@ const bringTries = 5
 // it compresses and removes them. Those of a server are read where they are.
 func (r *Restore) keepPlain(names []string) error {
 	packed := func(name string) bool { return strings.HasSuffix(name, mysqlctl.PackedSuffix) }
-	if !r.trial && !slices.ContainsFunc(names, packed) {
+	if !r.temporary() && !slices.ContainsFunc(names, packed) {
 		return nil
 	}
 	dir := filepath.Join(r.dir(), "logs")
@@ -188,16 +187,7 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	if err != nil {
 		return nil, err
 	}
-	return logs, r.roomForLogs(2 * size) // the server writes binary logs of what it replays
-}
-
-func (r *Restore) roomForLogs(need int64) error {
-	free, err := freeBytes(r.dir())
-	if err == nil && free < uint64(need)+spare {
-		return coded.Refused("HA-NO-SPACE", "%s are needed for the binary logs, and %s has %s free", size.Text(need), filepath.Dir(r.dir()), size.Text(int64(free))).
-			WithHint("make room there, or restore on another host")
-	}
-	return err
+	return logs, needRoom(dir, 2*size, restoreRoomHint) // the server writes binary logs of what it replays
 }
 
 func headOf(name string) (mysqlctl.LogHead, error) {
@@ -217,14 +207,14 @@ func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored,
 		return found, coded.Refused("HA-LOG-GAP", "%w", err).WithHint("add the logs that hold them, or take a newer backup")
 	case errors.Is(err, mysqlctl.ErrPast):
 		return found, tooLate(err)
+	case errors.Is(err, mysqlctl.ErrUnreadable) && slices.ContainsFunc(logs, mysqlctl.EncryptedLog):
+		return found, coded.Refused("HA-BAD-LOG", "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
 	case errors.Is(err, mysqlctl.ErrUnreadable):
 		return found, coded.Refused("HA-BAD-LOG", "%w", err).WithHint("take another server's logs, or end before it: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")
 	case err != nil:
 		return found, coded.Failed("read logs: %w", err)
-	case !found.Reached && !r.Until.GTID.IsEmpty():
-		return found, coded.Refused("HA-NOT-REACHED", "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` prints what is in them")
 	}
-	return found, nil
+	return found, r.checkReached(m, found)
 }
 
 // tooLate refuses a backup that holds what was to be left out.

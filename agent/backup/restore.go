@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -20,12 +19,13 @@ import (
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
-	"ha/size"
 	"ha/xtra"
 )
 
 // CodeDamaged says that a backup is not what it was.
 const CodeDamaged = "HA-BAD-BACKUP"
+
+const restoreRoomHint = "make room there, or restore on another host"
 
 // RestoredFile stands in data that Restore has put in place for a new cluster, and
 // allows a founder to take them. The agent removes it once they are a cluster's.
@@ -50,8 +50,11 @@ type Restore struct {
 	// From, if set, has the backup, which is in no directory, and Archive the logs.
 	From    Source
 	Archive Remote
+	// Opened is for Rescue, which calls it when clients can connect.
+	Opened func(Restored) error
 
 	trial bool // it is put nowhere, and the real server may run
+	end   logsEnd
 }
 
 // Source has one backup.
@@ -64,6 +67,7 @@ type Source interface {
 // Remote are logs that have to be fetched.
 type Remote interface {
 	archive.Logs
+	String() string
 	Fetch(ctx context.Context, name, dir string) error
 }
 
@@ -95,6 +99,11 @@ type Restored struct {
 	Reached bool `json:"reached"`
 	// Torn names the last log if it ends within a transaction, which is left out.
 	Torn string `json:"torn,omitempty"`
+	// Moment is when the last replayed transaction was committed, or else when the backup was copied.
+	Moment time.Time `json:"moment,omitzero"`
+	// Socket and MissingKeys are of a rescue: where it is open, and the keys that it lacks.
+	Socket      string   `json:"socket,omitempty"`
+	MissingKeys []string `json:"missing_keys,omitempty"`
 }
 
 // dir holds all that an unfinished restore leaves.
@@ -106,26 +115,44 @@ func (r *Restore) place() xtra.Place { return xtra.Place{DataDir: r.Server.DataD
 // with the manifest, opened once by a throw-away mysqld and durable; until then it is
 // as it was: empty, or not there.
 func (r *Restore) Run(ctx context.Context, progress func(Progress)) (Restored, error) {
-	var out Restored
-	var err error
-	if out.Manifest, err = r.source().Manifest(ctx); err != nil {
-		return out, unusable(r.Backup, err)
-	}
-	_, size, err := r.logs(out.Executed)
+	out, need, err := r.plan(ctx)
 	if err != nil {
 		return out, err
 	}
-	// What is later than its copy may be in it all the same: ErrPast sees that.
-	if at := cmp.Or(out.Copied, out.Ended); !r.Until.Time.IsZero() && r.Until.Time.Before(at) {
-		return out, tooLate(fmt.Errorf("its data are of %s", at.Format(time.RFC3339)))
-	}
-	release, err := r.begin(out.Bytes + 2*size) // the server writes binary logs of what it replays
+	release, err := r.begin(need)
 	if err != nil {
 		return out, err
 	}
 	defer release()
 	err = r.run(ctx, &out, progress)
 	return out, errors.Join(err, r.remove())
+}
+
+// plan reads the manifest, checks Until and estimates the space that is needed.
+func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error) {
+	if out.Manifest, err = r.source().Manifest(ctx); err != nil {
+		return out, 0, unusable(r.Backup, err)
+	}
+	out.Moment = cmp.Or(out.Copied, out.Ended)
+	logs, size, err := r.logs(out.Executed)
+	if err != nil {
+		return out, 0, err
+	}
+	return out, out.Bytes + 2*size, r.checkUntil(ctx, &out, logs) // the server writes binary logs of what it replays
+}
+
+// clear removes what an interrupted run left in the directory, which is locked.
+func (r *Restore) clear() error {
+	left, err := os.ReadDir(r.dir())
+	for _, e := range left {
+		if e.Name() != xtra.LockFile {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(r.dir(), e.Name())))
+		}
+	}
+	if err != nil {
+		return coded.Failed("remove what an earlier restore left: %w", err)
+	}
+	return nil
 }
 
 // remove removes all that a restore leaves, if it has put nothing in place.
@@ -174,19 +201,10 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 	if err := r.empty(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	left, err := os.ReadDir(r.dir())
-	for _, e := range left {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(r.dir(), e.Name())))
+	if err := r.clear(); err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
-	if err != nil {
-		return nil, errors.Join(coded.Failed("remove what an earlier restore left: %w", err), f.Close())
-	}
-	free, err := freeBytes(r.dir())
-	if err == nil && free < uint64(bytes)+spare {
-		err = coded.Refused("HA-NO-SPACE", "%s are needed, for the backup and its logs, and %s has %s free", size.Text(int64(bytes+spare)), filepath.Dir(r.dir()), size.Text(int64(free))).
-			WithHint("make room there, or restore on another host")
-	}
-	if err != nil {
+	if err := needRoom(filepath.Dir(r.dir()), bytes, restoreRoomHint); err != nil {
 		return nil, errors.Join(err, r.remove(), f.Close())
 	}
 	return func() { _ = f.Close() }, nil
@@ -230,10 +248,13 @@ func (r *Restore) empty() error {
 }
 
 func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress)) error {
-	if err := r.copy(ctx, m.Manifest, progress); err != nil {
-		return err
-	}
-	if err := r.open(ctx, m, progress); err != nil {
+	err := watchRoom(ctx, r.dir(), restoreRoomHint, func(ctx context.Context) error {
+		if err := r.copy(ctx, m.Manifest, progress); err != nil {
+			return err
+		}
+		return r.open(ctx, m, progress)
+	})
+	if err != nil {
 		return err
 	}
 	if err := strip(r.data()); err != nil {
@@ -258,9 +279,13 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err != nil {
 		return err
 	}
-	server := r.Server
-	server.ServerID, server.ServerIDFound = mysqlctl.ReplayServerID, false
-	md := Private(server, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log)
+	md, err := r.server(ctx)
+	if err != nil {
+		return coded.Failed("%w", err)
+	}
+	if m.Keys, err = mysqlctl.MasterKeys(r.data()); err != nil { // older manifests do not list them
+		return coded.Failed("look for encrypted files: %w", err)
+	}
 	m.Set = m.Executed
 	replay := false
 	if len(logs) > 0 {
@@ -270,10 +295,15 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 			return err
 		}
 		m.Set, m.Reached, m.Torn, replay = found.Set, found.Reached, found.Torn, found.Files > 0
+		if replay {
+			m.Moment = found.Last.UTC()
+		}
 	}
 	progress(Progress{Phase: "open"})
 	err = r.started(ctx, md)
-	if err != nil {
+	if missing := r.checkKeys(ctx, md, m, err); missing != nil {
+		err = missing
+	} else if err != nil {
 		err = coded.Failed("open the copy: %w", err).
 			WithHint("mysqld of the same version (%s) opens it, told %s (mysql.options)", m.MySQL, strings.Join(m.Options, " "))
 	}
@@ -283,7 +313,25 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err == nil && !r.Member {
 		err = md.ForgetCluster(ctx)
 	}
-	return cmp.Or(errors.Join(err, End(md, err != nil || ctx.Err() != nil)), ctx.Err())
+	if err == nil && r.Opened != nil {
+		err = r.keepOpen(ctx, md, m)
+	}
+	return cmp.Or(errors.Join(err, End(md, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
+}
+
+// server is the mysqld for the copy. For a restore that stays it uses the host's own keyring,
+// which must get the keys that a replay creates.
+func (r *Restore) server(ctx context.Context) (*mysqlctl.Server, error) {
+	var ring mysqlctl.Keyring
+	var err error
+	if r.temporary() {
+		if ring, err = mysqlctl.CopyKeyring(ctx, r.Server, filepath.Join(r.dir(), "keyring")); err != nil {
+			return nil, err
+		}
+	}
+	c := r.Server
+	c.ServerID, c.ServerIDFound = mysqlctl.ReplayServerID, false
+	return Private(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
 }
 
 func (r *Restore) started(ctx context.Context, md *mysqlctl.Server) error {

@@ -8,28 +8,27 @@ import (
 	"path/filepath"
 
 	"ha/coded"
-	"ha/size"
 	"ha/xtra"
 )
 
-// trialSpare is what a trial leaves free for the server whose disk it uses, in bytes.
-const trialSpare = 1 << 30
-
 func (r *Restore) suffix() string {
-	if r.trial {
+	switch {
+	case r.trial:
 		return ".trial"
+	case r.Opened != nil:
+		return ".rescue"
 	}
 	return ".restore"
 }
 
+// temporary reports whether the copy is thrown away, and the node's own server may run beside it.
+func (r *Restore) temporary() bool { return r.trial || r.Opened != nil }
+
 // Try restores a backup with its logs beside the data of the server, which may run, opens
 // it with a throw-away server and removes it. What it read is as Run would have made it.
-func (r *Restore) Try(ctx context.Context, progress func(Progress)) (out Restored, err error) {
+func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, error) {
 	r.trial, r.Member = true, true
-	if out.Manifest, err = r.source().Manifest(ctx); err != nil {
-		return out, unusable(r.Backup, err)
-	}
-	_, logBytes, err := r.logs(out.Executed)
+	out, need, err := r.plan(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -39,22 +38,31 @@ func (r *Restore) Try(ctx context.Context, progress func(Progress)) (out Restore
 	if _, err := r.place().Above(); err != nil {
 		return out, coded.Failed("make room for a trial: %w", err)
 	}
-	free, err := r.place().Free()
-	if need := out.Bytes + 2*logBytes + trialSpare; err == nil && free < need {
-		err = coded.Refused("HA-NO-SPACE", "%s are needed beside %s to try a backup, and %s are free", size.Text(need), r.Server.DataDir, size.Text(free))
-	}
-	if err != nil {
+	if err := noSpace(r.place().CheckRoom(need), restoreRoomHint); err != nil {
 		return out, err
 	}
 	if err := makeDir(r.dir(), r.Server.DataDir); err != nil {
 		return out, coded.Failed("make %s: %w", r.dir(), err)
 	}
-	defer func() { err = errors.Join(err, xtra.RemoveGently(ctx, r.dir())) }()
-	err = xtra.Pushed(ctx, r.dir(), func() error { return r.copy(ctx, out.Manifest, progress) })
-	if err == nil {
-		err = r.open(ctx, &out, progress)
-	}
+	err = r.beside(ctx, &out, progress)
 	return out, err
+}
+
+// beside copies, opens and removes the backup, sparing a server that uses the same disk.
+func (r *Restore) beside(ctx context.Context, out *Restored, progress func(Progress)) error {
+	err := watchRoom(ctx, r.dir(), restoreRoomHint, func(ctx context.Context) error {
+		if err := xtra.Pushed(ctx, r.dir(), func() error { return r.copy(ctx, out.Manifest, progress) }); err != nil {
+			return err
+		}
+		return r.open(ctx, out, progress)
+	})
+	if errors.Is(err, xtra.ErrNoRoom) { // the live server needs the space now
+		return errors.Join(err, os.RemoveAll(r.dir()))
+	}
+	if r.Opened != nil { // an interrupt is how a rescue ends
+		ctx = context.WithoutCancel(ctx)
+	}
+	return errors.Join(err, xtra.RemoveGently(ctx, r.dir()))
 }
 
 // TidyTrial ends and removes what a trial left whose agent was killed.

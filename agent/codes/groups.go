@@ -133,7 +133,7 @@ var Groups = []Group{
 		{"HA-REBUILDING", "The node's data are being copied already.", "`ha rebuild status` shows the progress."},
 		{"HA-DONOR-BUSY", "The donor is giving another copy.", "Wait, or choose another donor."},
 		{"HA-NO-DONOR", "No node can give a copy.", "The text says why for each node."},
-		{"HA-NO-SPACE", "There is not enough room for the copy.", "Make room, or use `ha rebuild --in-place`."},
+		{"HA-NO-SPACE", "A copy, backup or restore would not leave the disk's reserve free.", "Make room. For a rebuild you can also use `ha rebuild --in-place`."},
 		{"HA-VERSION", "The MySQL versions of the two nodes do not fit together.", "Install the same version on both."},
 		{"HA-NO-ENGINE", "One of the hosts cannot use that copying tool.", "Install it on both hosts, or use `--engine clone`."},
 		{"HA-PLACE", "No copy can be put in place of the data: the agent may not write there, or some of mysqld's files are elsewhere or on a disk of their own.", "Make `mysql.data_dir` a directory, or the mount point of a disk, that the agent may write and that holds all of mysqld's files."},
@@ -143,7 +143,7 @@ var Groups = []Group{
 		{"HA-BAD-BACKUP", "The backup is damaged or incomplete.", "Take another one: `ha backup list DIR`."},
 		{"HA-BAD-LOG", "A binary log is damaged.", "Use another server's logs, or end before the damage with `--until`."},
 		{"HA-LOG-GAP", "A binary log is missing between the backup and the logs given.", "Add the missing logs, or take a newer backup."},
-		{"HA-NOT-REACHED", "The GTID given with `--until` is not in the logs.", "`mysqlbinlog` prints what is in them."},
+		{"HA-NOT-REACHED", "The binary logs end before the time or GTID given with `--until`.", "Name logs that reach further with `--binlogs`, or omit `--until` to restore all that there is."},
 		{"HA-TOO-LATE", "The backup is newer than `--until`.", "Take an older one: `ha backup list DIR`."},
 	}},
 	{"When an agent does not start", []Code{

@@ -1,3 +1,6 @@
 package codes
 
-var storageCodes = []Code{}
+var storageCodes = []Code{
+	{"HA-KEYRING", "A backup is encrypted with keys that this host's keyring lacks.", "Load a keyring in mysqld's configuration, and copy or migrate the donor's keys into it. See docs/ENCRYPTION.md."},
+	{"HA-CLEAR-COPY", "The binary log is encrypted, but the copies that `ha` keeps of it are not.", "Put the named places on encrypted storage, or do without them: remove `[archive]`, and run `ha config set acks_by=mysqld`. See docs/ENCRYPTION.md."},
+}

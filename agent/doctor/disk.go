@@ -47,8 +47,8 @@ func (h *Host) place(ctx context.Context) (out []finding) {
 	if option, err := mysqlctl.Outside(ctx, h.Mysqld); err == nil && option != "" {
 		out = append(out, finding{code: "HA-PLACE", text: "files of the data are elsewhere (" + option + ")", do: "move them into " + dir + ": until then the data cannot be replaced by a copy"})
 	}
-	if free, err := p.Free(); err == nil && free < p.DataSize() {
-		out = append(out, finding{code: "HA-NO-SPACE", text: fmt.Sprintf("the data take %s and %s are free", size.Text(p.DataSize()), size.Text(free)), do: "make room for a second copy of the data: a rebuild needs it"})
+	if space, err := p.Space(); err == nil && !space.Fits(p.DataSize()) {
+		out = append(out, finding{code: "HA-NO-SPACE", text: fmt.Sprintf("the data take %s and %s are free, of which ha leaves %s", size.Text(p.DataSize()), size.Text(space.Free), size.Text(space.Reserve)), do: "make room for a second copy of the data: a rebuild needs it"})
 	}
 	return out
 }

@@ -307,7 +307,7 @@ func (k *Keeper) tryOne(ctx context.Context) error {
 	err = k.cfg.Try(ctx, newest)
 	damaged := coded.Word(err) == backup.CodeDamaged
 	if ctx.Err() != nil || err != nil && !damaged {
-		if coded.Word(err) != "HA-NO-SPACE" { // that is said before anything is copied
+		if coded.Word(err) != raftfsm.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a refusal up front costs nothing
 			k.nextTry = time.Now().Add(tryPause)
 		}
 		return err

@@ -32,6 +32,7 @@ const (
 type room struct {
 	mu              sync.Mutex
 	data, old, free int64
+	reserve         int64         // the part of free that a copy leaves
 	sizedAt         time.Duration // 0: not yet, or they have changed
 	sizeTook        time.Duration
 	sizeFree        int64  // what was free then
@@ -69,6 +70,7 @@ func (r *room) fill(rep *raftfsm.Report) {
 		r.blank = err == nil && len(schemas) == 0
 	}
 	rep.NoCopy, rep.Blank, rep.DataSize, rep.OldData, rep.OldWhy, rep.DiskFree = r.no, r.blank, r.data, r.old, r.why, r.free
+	rep.DiskReserve = r.reserve
 	if r.uncloned != "" {
 		rep.Engines = append(slices.Clip(rep.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, Leaves: r.uncloned})
 	}
@@ -221,7 +223,8 @@ func (n *Node) noCopy() string {
 
 func (n *Node) measure() {
 	now := n.clock.Boottime()
-	free, err := n.place.Free()
+	space, err := n.place.Space()
+	free := space.Free
 	n.room.mu.Lock()
 	due := n.room.due(now, free)
 	n.room.mu.Unlock()
@@ -235,6 +238,7 @@ func (n *Node) measure() {
 	defer n.room.mu.Unlock()
 	if err == nil {
 		n.room.sawFree(free)
+		n.room.reserve = space.Reserve
 	}
 	if due {
 		n.room.data, n.room.old, n.room.sizedAt, n.room.sizeTook, n.room.sizeFree = data, old, now, took, free

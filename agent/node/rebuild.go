@@ -23,9 +23,6 @@ const (
 	// was done here: CLONE itself waits for a frozen donor for ever. DDL on the donor may
 	// hold it up for a while.
 	copyStall = 2 * time.Minute
-	// copySpare is what a copy leaves free on the disk, in bytes: the server beside
-	// it goes on writing.
-	copySpare = 64 << 20
 	// deniedFor is how long a donor may not know the recipient's account yet, or have it
 	// locked: that of a new member is made at the primary and replicated.
 	deniedFor   = 10 * time.Second
@@ -221,7 +218,7 @@ func passing(err error) string {
 	}{
 		{mysqlctl.ErrDenied, raftfsm.CodeDenied}, {mysqlctl.ErrLocked, raftfsm.CodeLocked}, {mysqlctl.ErrExpired, raftfsm.CodeExpired},
 		{mysqlctl.ErrTaken, raftfsm.CodeDonorBusy},
-		{errNoRoom, raftfsm.CodeNoSpace}, {mysqlctl.ErrDiskFull, raftfsm.CodeNoSpace}, {syscall.ENOSPC, raftfsm.CodeNoSpace},
+		{mysqlctl.ErrDiskFull, raftfsm.CodeNoSpace}, {syscall.ENOSPC, raftfsm.CodeNoSpace},
 	} {
 		if errors.Is(err, r.err) {
 			return r.code
@@ -359,7 +356,14 @@ func (n *Node) scratch(ctx context.Context, o raftfsm.Order, beside bool) (Mysql
 	}
 	limited, cancel := n.starting(ctx, md)
 	defer cancel()
-	err := md.Initialize(limited)
+	err := xtra.Watch(limited, dir, md.Initialize)
+	var ring mysqlctl.Keyring
+	if err == nil {
+		ring, err = mysqlctl.SharedKeyring(mysqlctl.Config{DataDir: n.place.DataDir})
+	}
+	if err == nil {
+		err = ring.Install(dir)
+	}
 	if err == nil {
 		err = md.Start(limited)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"ha/mysqlctl"
 	"ha/raftfsm"
-	"ha/size"
 	"ha/xtra"
 )
 
@@ -46,8 +45,6 @@ func (n *Node) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, f
 		return err
 	}, cleanUp, nil
 }
-
-var errNoRoom = errors.New("the copy does not fit")
 
 // copyWatch follows one copy: how fast it is, whether anything comes, whether it fits.
 type copyWatch struct {
@@ -93,11 +90,12 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 	}
 	w.told = now
 	w.n.Trigger()
-	free, err := w.n.place.Free()
-	switch {
-	case now-w.moved > copyStall:
+	if now-w.moved > copyStall {
 		w.cancel(fmt.Errorf("nothing has come from the donor for %s", copyStall))
-	case err == nil && free < copySpare+max(p.Estimate-p.Done, 0) && (first || free < copySpare):
-		w.cancel(fmt.Errorf("%w: %s are free, and %s of it are to come", errNoRoom, size.Text(int64(free)), size.Text(p.Estimate-p.Done)))
+	}
+	if first { // fail early by the estimate; xtra.Place.Take watches the disk from then on
+		if err := w.n.place.CheckRoom(max(p.Estimate-p.Done, 0)); errors.Is(err, xtra.ErrNoRoom) {
+			w.cancel(fmt.Errorf("the copy does not fit: %w", err))
+		}
 	}
 }

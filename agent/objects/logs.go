@@ -29,6 +29,9 @@ type Logs struct {
 // Logs gives the archive with this id.
 func (s *Store) Logs(id string) *Logs { return &Logs{s, id} }
 
+// String is where they are.
+func (l *Logs) String() string { return l.store.where(l.key("")) }
+
 func (l *Logs) key(name string) string { return path.Join(logsDir, l.id, name) }
 
 // Archives are those that the store has, the one that was written to last first.

@@ -1,0 +1,95 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ha/coded"
+	"ha/mysqlctl"
+)
+
+// CodeKeyring says that the keyring lacks keys that a backup is encrypted with.
+const CodeKeyring = "HA-KEYRING"
+
+// firstKey matches the first master key that a server creates, and captures the server's UUID.
+var firstKey = regexp.MustCompile(`^INNODBKey-(.{36})-1$`)
+
+func without(keys, have []string) []string {
+	return slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return slices.Contains(have, k) })
+}
+
+// reuseKey has a CLONE recipient encrypt the copy with a key of the live server. A recipient
+// uses the first key of its own UUID and creates it if necessary; a new key would be lost.
+func reuseKey(ctx context.Context, live *mysqlctl.Server, recipient string) error {
+	keys, err := live.KeyringKeys(ctx)
+	if err != nil {
+		return fmt.Errorf("list the keys of the keyring: %w", err)
+	}
+	own, err := live.ServerUUIDOnDisk()
+	if err != nil {
+		return err
+	}
+	uuid := ""
+	for _, key := range keys {
+		if m := firstKey.FindStringSubmatch(key); m != nil && (uuid == "" || m[1] == own) {
+			uuid = m[1]
+		}
+	}
+	if uuid == "" {
+		return nil
+	}
+	return os.WriteFile(filepath.Join(recipient, "auto.cnf"), []byte("[auto]\nserver-uuid="+uuid+"\n"), 0o640)
+}
+
+// neededKeys lists the keys of the prepared copy, and fails if only a temporary keyring had one.
+func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string, error) {
+	keys, err := mysqlctl.MasterKeys(d.data())
+	if err != nil || len(keys) == 0 || !ring.Private {
+		return keys, err
+	}
+	live, err := d.live(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer live.Close()
+	have, err := live.KeyringKeys(ctx)
+	if missing := without(keys, have); err == nil && len(missing) > 0 {
+		return nil, coded.Refused(CodeKeyring, "the copy is encrypted with %s, which the keyring of %s lacks", NamesOf(missing), d.Node).
+			WithHint("restart its mysqld if the encryption settings in my.cnf have changed, and try again")
+	}
+	return keys, err
+}
+
+// checkKeys finds out whether the server on the copy has its keys. started is the result of its
+// start, which fails without the keys of the redo log or of the mysql tablespace. A rescue goes
+// on without keys: the other tables can be read.
+func (r *Restore) checkKeys(ctx context.Context, md *mysqlctl.Server, m *Restored, started error) error {
+	if len(m.Keys) == 0 {
+		return nil
+	}
+	if started != nil {
+		if text := strings.ToLower(started.Error()); !strings.Contains(text, "keyring") && !strings.Contains(text, "encrypt") {
+			return nil
+		}
+		return errors.Join(missingKeys(m, m.Keys), started)
+	}
+	have, err := md.KeyringKeys(ctx)
+	if err != nil {
+		return coded.Failed("list the keys of the keyring: %w", err)
+	}
+	if m.MissingKeys = without(m.Keys, have); len(m.MissingKeys) > 0 && r.Opened == nil {
+		return missingKeys(m, m.MissingKeys)
+	}
+	return nil
+}
+
+func missingKeys(m *Restored, keys []string) error {
+	return coded.Refused(CodeKeyring, "the backup is encrypted, and this host's keyring does not supply %s", NamesOf(keys)).
+		WithHint("load a keyring in mysqld's configuration, and copy or migrate the keys of %s into it", m.Donor)
+}

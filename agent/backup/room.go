@@ -1,0 +1,35 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ha/coded"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// ErrStopped marks a lack of space that showed only after writing had begun.
+var ErrStopped = errors.New("stopped before the disk was full")
+
+// needRoom refuses to start writing need bytes to dir if they do not fit.
+func needRoom(dir string, need int64, hint string) error {
+	return noSpace(xtra.CheckRoom(dir, need), hint)
+}
+
+// watchRoom runs write and stops it when dir reaches its reserve.
+func watchRoom(ctx context.Context, dir, hint string, write func(context.Context) error) error {
+	err := xtra.Watch(ctx, dir, write)
+	if errors.Is(err, xtra.ErrNoRoom) && coded.Word(err) == "" {
+		return noSpace(fmt.Errorf("%w: %w", ErrStopped, err), hint)
+	}
+	return err
+}
+
+func noSpace(err error, hint string) error {
+	if errors.Is(err, xtra.ErrNoRoom) {
+		return coded.Refused(raftfsm.CodeNoSpace, "%w", err).WithHint("%s", hint)
+	}
+	return err
+}

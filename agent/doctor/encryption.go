@@ -1,0 +1,34 @@
+package doctor
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+
+	"ha/mysqlctl"
+)
+
+// clearCopies names the unencrypted copies that ha keeps of an encrypted binary log.
+func (h *Host) clearCopies(ctx context.Context, s *mysqlctl.Server) []finding {
+	if v, err := s.Globals(ctx, "binlog_encryption"); err != nil || v["binlog_encryption"] != "1" {
+		return nil
+	}
+	var places []string
+	if c := h.Config; c.Archive.Dir != "" {
+		places = append(places, "the archive "+c.Archive.Dir)
+		if c.Backup.S3 != "" {
+			places = append(places, "its copy in s3://"+c.Backup.S3)
+		}
+	}
+	own := filepath.Join(h.Config.DataDir, "log")
+	if logs, _ := filepath.Glob(filepath.Join(own, "binlog.*")); len(logs) > 0 {
+		places = append(places, "this agent's log "+own)
+	}
+	if n, err := s.ReceivingAgents(ctx); err == nil && n > 0 {
+		places = append(places, "the data_dir of the agents or witnesses that receive from this server")
+	}
+	if len(places) == 0 {
+		return nil
+	}
+	return []finding{{code: "HA-CLEAR-COPY", text: "binlog_encryption is ON, but MySQL decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in ")}}
+}

@@ -1,0 +1,269 @@
+package mysqlctl
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// A keyring component can be set up per instance, with these files in the data directory.
+// CLONE does not copy them.
+const (
+	localManifest  = "mysqld.my"
+	componentFiles = "component_keyring_*.cnf"
+	// fileComponent holds only a path. The files of other components may hold credentials.
+	fileComponent = "component_keyring_file.cnf"
+)
+
+// defaultKeyrings are where the keyring_file plugin keeps its keys in packages and in tarballs.
+var defaultKeyrings = []string{"/var/lib/mysql-keyring/keyring", "/usr/local/mysql/keyring/keyring"}
+
+// KeyringKeys lists the ids of the keys in the server's keyring.
+func (s *Server) KeyringKeys(ctx context.Context) (ids []string, err error) {
+	err = s.read(ctx, func(rows *sql.Rows) error {
+		for ids = nil; rows.Next(); {
+			var id string
+			if err := rows.Scan(&id); err != nil {
+				return err
+			}
+			ids = append(ids, id)
+		}
+		return rows.Err()
+	}, "SELECT KEY_ID FROM performance_schema.keyring_keys")
+	return ids, err
+}
+
+// Keyring gives a temporary server the keys of the live one. The zero value gives it nothing.
+type Keyring struct {
+	// Options are added to the temporary server's.
+	Options []string
+	// Private means that keys which the temporary server creates are lost with it.
+	Private bool
+
+	live  *Server
+	local map[string][]byte // files for its data directory
+}
+
+// SharedKeyring has a temporary server use the live server's keyring itself, for a copy that
+// replaces the live data: CLONE encrypts that with a key that the recipient creates.
+func SharedKeyring(live Config) (Keyring, error) {
+	k := Keyring{live: New(live, nil), local: map[string][]byte{}}
+	for _, path := range localKeyringFiles(live.DataDir) {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return k, fmt.Errorf("keyring setup: %w", err)
+		}
+		k.local[filepath.Base(path)] = text
+	}
+	return k, nil
+}
+
+// CopyKeyring copies the live server's keyring file, if it has one, into the new directory dir.
+// Two servers must not share such a file: the plugin rewrites it at each start, after which the
+// live server cannot store keys, and each write by the component drops the other's new keys.
+func CopyKeyring(ctx context.Context, live Config, dir string) (Keyring, error) {
+	k, err := SharedKeyring(live)
+	if err != nil {
+		return k, err
+	}
+	options, err := configured(ctx, live)
+	if err == nil {
+		err = errors.Join(k.copyPlugin(options, dir), k.copyComponents(ctx, options, dir))
+	}
+	if err != nil {
+		return k, fmt.Errorf("copy the keyring for a temporary server: %w", err)
+	}
+	return k, nil
+}
+
+func (k *Keyring) copyPlugin(options map[string]string, dir string) error {
+	for _, plugin := range []string{"keyring_file", "keyring_encrypted_file"} {
+		from := options[plugin+"_data"]
+		for _, usual := range defaultKeyrings {
+			if from == "" && strings.Contains(options["early_plugin_load"], "keyring_file") && plugin == "keyring_file" && exists(usual) {
+				from = usual
+			}
+		}
+		if from == "" {
+			continue
+		}
+		to, err := k.copyKeys(from, dir, plugin)
+		if err != nil {
+			return err
+		}
+		k.Options = append(k.Options, "--loose-"+plugin+"-data="+to)
+	}
+	return nil
+}
+
+// copyComponents redirects the components' configuration files. A global one is in the plugin
+// directory, so the temporary server gets a directory of links to the plugins.
+func (k *Keyring) copyComponents(ctx context.Context, options map[string]string, dir string) (err error) {
+	for name, text := range k.local {
+		if k.local[name], err = k.redirect(text, dir, name); err != nil {
+			return err
+		}
+	}
+	plugins := options["plugin_dir"]
+	if plugins == "" {
+		plugins = k.live.defaultPluginDir(ctx, options["basedir"])
+	}
+	if global, _ := filepath.Glob(filepath.Join(plugins, componentFiles)); plugins == "" || len(global) == 0 {
+		return nil
+	}
+	entries, err := os.ReadDir(plugins)
+	if err != nil {
+		return err
+	}
+	links := filepath.Join(dir, "plugin")
+	if err := errors.Join(privateDir(dir), privateDir(links)); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		from, to := filepath.Join(plugins, e.Name()), filepath.Join(links, e.Name())
+		if ok, _ := filepath.Match(componentFiles, e.Name()); !ok {
+			if err := os.Symlink(from, to); err != nil {
+				return err
+			}
+			continue
+		}
+		text, err := os.ReadFile(from)
+		if err == nil {
+			text, err = k.redirect(text, dir, "global-"+e.Name())
+		}
+		if err == nil {
+			err = replaceOwned(to, text)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	k.Options = append(k.Options, "--plugin-dir="+links)
+	return nil
+}
+
+// redirect points a component's configuration to a copy of its keyring file, if it names one.
+func (k *Keyring) redirect(text []byte, dir, name string) ([]byte, error) {
+	var config map[string]any
+	_ = json.Unmarshal(text, &config) // mysqld reports a file that is not valid
+	from, ok := config["path"].(string)
+	if !ok {
+		return text, nil
+	}
+	to, err := k.copyKeys(from, dir, name+".keys")
+	if err != nil {
+		return nil, err
+	}
+	config["path"] = to
+	return json.Marshal(config)
+}
+
+func (k *Keyring) copyKeys(from, dir, name string) (to string, err error) {
+	keys, err := os.ReadFile(k.live.inDir(from))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	if err := privateDir(dir); err != nil {
+		return "", err
+	}
+	k.Private, to = true, filepath.Join(dir, name)
+	return to, replaceOwned(to, keys)
+}
+
+func privateDir(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return ownLikeParent(dir)
+}
+
+// replaceOwned replaces path without following a link: mysqld's user owns the directory.
+func replaceOwned(path string, text []byte) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	err := writeFile(path, os.O_EXCL, func(out io.Writer) error {
+		_, err := out.Write(text)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return ownLikeParent(path)
+}
+
+// ownLikeParent gives path to the owner of its directory, who is mysqld's user.
+func ownLikeParent(path string) error {
+	var parent unix.Stat_t
+	if err := unix.Stat(filepath.Dir(path), &parent); err != nil || int(parent.Uid) == os.Geteuid() {
+		return err
+	}
+	return os.Lchown(path, int(parent.Uid), int(parent.Gid))
+}
+
+// Install puts the per-instance setup into the temporary server's data directory.
+func (k *Keyring) Install(dataDir string) error {
+	for name, text := range k.local {
+		if err := replaceOwned(filepath.Join(dataDir, name), text); err != nil {
+			return fmt.Errorf("keyring setup: %w", err)
+		}
+	}
+	return nil
+}
+
+// KeepKeyringSetup replaces what Install put into a backup with the live server's own files, as
+// far as they hold no secret: a restore needs them, and its data directory starts empty.
+func KeepKeyringSetup(live Config, dataDir string) error {
+	for _, path := range localKeyringFiles(dataDir) {
+		if err := os.Remove(path); err != nil {
+			return err
+		}
+	}
+	k, err := SharedKeyring(live)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(k.local, func(name string, _ []byte) bool { return name != localManifest && name != fileComponent })
+	return k.Install(dataDir)
+}
+
+func localKeyringFiles(dataDir string) []string {
+	paths, _ := filepath.Glob(filepath.Join(dataDir, componentFiles))
+	if manifest := filepath.Join(dataDir, localManifest); exists(manifest) {
+		paths = append(paths, manifest)
+	}
+	return paths
+}
+
+// defaultPluginDir asks the binary; it is empty if that does not say.
+func (s *Server) defaultPluginDir(ctx context.Context, basedir string) string {
+	args := []string{"--no-defaults", "--verbose", "--help"}
+	if basedir != "" {
+		args = append(args, "--basedir="+basedir)
+	}
+	out, _ := exec.CommandContext(ctx, s.cfg.Mysqld, args...).Output()
+	for line := range strings.Lines(string(out)) {
+		if dir, ok := strings.CutPrefix(line, "plugin-dir "); ok {
+			return strings.TrimSpace(dir)
+		}
+	}
+	return ""
+}
+
+// ReceivingAgents counts the agents that receive this server's binary log, which they store
+// without its encryption.
+func (s *Server) ReceivingAgents(ctx context.Context) (n int, err error) {
+	err = s.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = '"+AcksFor+"'")
+	return n, err
+}
