@@ -28,7 +28,7 @@ func (a *Agent) coordinatorStatus(ctx context.Context) (api.Status, bool) {
 
 // seenStatus is the cluster's, as this agent sees it while it coordinates.
 func (a *Agent) seenStatus(s raftfsm.State, v raftfsm.View, doing string) api.Status {
-	in := status.Input{Now: time.Now(), Self: a.id, Leader: a.id, Quorum: true, State: s, Doing: doing, Raft: raftOf(a.raftServers()),
+	in := status.Input{Now: time.Now(), Self: a.id, Leader: a.id, Quorum: true, State: s, View: &v, Doing: doing, Raft: raftOf(a.raftServers()),
 		Reports: map[raftfsm.NodeID]status.Seen{}}
 	for _, n := range v.Nodes {
 		if n.Report != nil {

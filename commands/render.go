@@ -22,6 +22,9 @@ func renderStatus(st api.Status, wide, colours bool) string {
 	b.WriteString(nodeTable(st, wide, p))
 	b.WriteString("\n")
 	b.WriteString(takeovers(st))
+	if v := st.Verdict; v != nil && v.HostDies != nil && v.HostDies.Not != "" && st.Health == api.HealthDegraded {
+		b.WriteString(v.Summary + "\n")
+	}
 	b.WriteString(vipTable(st))
 	if wide && st.Cluster != "" {
 		fmt.Fprintf(&b, "\ncluster %s, answered by %s\n", st.Cluster, st.Source)

@@ -27,8 +27,8 @@ func (d *decider) closeEpoch() {
 	if d.s.cutsOver() && d.lossAllowed() { // who had the source's last row is gone
 		lossy = !slices.ContainsFunc(f, func(x sealed) bool { return x.a.Position().Contains(d.s.Floor) })
 	}
-	if closed && !d.s.cutsOver() && d.lossAllowed() { // those that hold the last rows may lack others
-		lossy = d.whyUnfit(f) != "" && !slices.ContainsFunc(d.candidates(f, d.required(f), false), func(c sealed) bool {
+	if closed && !d.s.cutsOver() && d.lossAllowed() { // those that hold the last rows may lack others, or be unable to apply them
+		lossy = d.deadEnd(f) || d.whyUnfit(f) != "" && !slices.ContainsFunc(d.candidates(f, d.required(f), false), func(c sealed) bool {
 			return !d.unwanted(c) && (d.target() == "" || c.m.ID == d.target() || d.grade(d.target(), UsePromote) < unfit)
 		})
 	}

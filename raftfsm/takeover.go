@@ -2,60 +2,58 @@ package raftfsm
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
-// TakeOver says in what time a member could succeed the primary, or why it could not.
+// TakeOver says in what time a member could succeed the primary, or why it could not. Whether it is
+// fit is for [Fitness] to say; this adds whether it has the transactions, and how long it needs to
+// apply them. The text of a refusal does not begin with the member's name.
 func TakeOver(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	d := &decider{s: s, v: v}
-	m, _ := s.Member(id)
 	n, p := v.Node(id), v.Node(s.Primary)
-	_, leased := s.Rebuild(id)
 	no := func(code, format string, args ...any) (time.Duration, Refusal) {
 		return 0, Refusal{code, fmt.Sprintf(format, args...)}
 	}
+	unfit := d.fitness(id, UsePromote)
 	switch {
-	case m.Witness || m.ID == "":
-		return no(CodeNotDataNode, "has no mysqld")
-	case m.Maintained():
-		return no(CodeMaintenance, "is under maintenance")
-	case m.NoPromote || m.Leaving:
-		return no(CodeNoPromote, "is not to be promoted")
-	case leased:
-		return no(CodeRebuilding, "is being rebuilt")
-	case !d.fresh(n):
+	case unfit.Code == CodeSilent && (n.Report == nil || n.Age > s.Policy.DeadAfter):
 		return no(CodeSilent, "is silent")
-	case n.Report.Mysqld != MysqldRunning:
+	case unfit.Code == CodeSilent:
 		return no(CodeSilent, "its mysqld is %s", n.Report.Mysqld)
+	case unfit.Code != "" && unfit.Code != CodeNotFollowing:
+		return no(unfit.Code, "%s", strings.TrimPrefix(unfit.Text, s.Name(id)+" "))
 	}
 	c := n.Report.Replica
-	if d.fresh(p) && p.Report.Mysqld == MysqldRunning {
-		if errant := d.errantOf(p, n.Report); !errant.IsEmpty() {
-			return no(CodeErrant, "has transactions that %s lacks", s.Name(s.Primary))
-		}
+	switch {
+	case c != nil && c.SQLError != "":
+		return no(CodeBehind, "cannot apply")
+	case d.running(p) && s.Phase != PhaseRevoke:
 		switch unreceived := p.Report.Executed.Minus(n.Report.Position()).Count(); {
-		case c == nil || !c.IORunning || c.SourceUUID != s.PrimaryUUID:
+		case c == nil || !c.IORunning || c.SourceUUID != s.PrimaryUUID || unreceived > 0 && c.Silence > StandsAfter:
 			return no(CodeNotFollowing, "does not receive")
+		case unfit.Code != "":
+			return no(unfit.Code, "does not apply")
 		case unreceived > switchoverBehind:
 			return no(CodeBehind, "has not received %d transactions", unreceived)
 		}
-	}
-	if o := d.olderOf(id, memberIDs(s.DataMembers())); o != "" {
-		return no(CodeNewer, "runs a newer MySQL than %s", s.Name(o))
-	}
-	if Says(n.Report, ProblemFilter) {
-		return no(ProblemFilter, "leaves out rows")
-	}
-	if Says(n.Report, ProblemNoTLS) {
-		return no(ProblemNoTLS, "has no TLS, and nobody would follow it")
-	}
-	if c != nil && c.SQLError != "" {
-		return no(CodeBehind, "cannot apply")
+	default:
+		if lacks := d.lacksAcknowledged(id); !lacks.IsEmpty() {
+			return no(CodeBehind, "lacks transactions that may have been acknowledged: %s", lacks)
+		}
 	}
 	if n.Backlog > 0 && delayed(n.Report) {
 		return no(CodeBehind, "is delayed on purpose and has to apply %s", n.Backlogged())
 	}
 	return n.Drain(), Refusal{}
+}
+
+// Defect returns what is wrong with a member's data that keeps it from being promoted, if anything.
+func Defect(s *State, v *View, id NodeID) Refusal {
+	if no, g := (&decider{s: s, v: v}).defect(id, UsePromote); g >= lastResort {
+		return no
+	}
+	return Refusal{}
 }
 
 // olderOf gives one of the others that could not follow this one, as its MySQL is of an older

@@ -16,7 +16,7 @@ type Health string
 // The healths, worst last. The exit code of `ha status` follows.
 const (
 	HealthOK        Health = "ok"
-	HealthDegraded  Health = "degraded"   // fewer attached ackers than wanted, or a member down or not replicating
+	HealthDegraded  Health = "degraded"   // a member is down or does not replicate, or the loss of the primary's host would not be survived
 	HealthNoPrimary Health = "no_primary" // nobody takes writes
 	HealthNoQuorum  Health = "no_quorum"  // no majority of agents: nothing can be decided
 )
@@ -50,6 +50,8 @@ type Status struct {
 	Nodes       []NodeStatus `json:"nodes"`
 	Issues      []Issue      `json:"issues"`
 	VIPs        []VIPStatus  `json:"vips,omitempty"`
+	// Verdict is absent if the coordinator is of an older release.
+	Verdict *Verdict `json:"verdict,omitempty"`
 	// Follows is set for a cluster that follows an outside source and has no primary yet.
 	Follows *Follows `json:"follows,omitempty"`
 	// Doing says what the coordinator is doing or waiting for; empty when

@@ -54,6 +54,9 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 			b.Target, b.Name = r.Target, s.Name(r.Target)
 		}
 		b.Plan, b.Loss = words(s, v, r)
+		if no := planImpasse(s, v, r, &b); no.Code != "" {
+			return nil, no, nil
+		}
 		if in.DryRun {
 			return nil, raftfsm.Refusal{}, nil
 		}

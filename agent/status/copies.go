@@ -42,7 +42,7 @@ func (b *statusBuilder) copyIssues(m raftfsm.Member, r *raftfsm.Report) {
 	_, requested := b.State.RebuildRequest(m.ID)
 	_, leased := b.State.Rebuild(m.ID)
 	if _, acker := b.State.Acker(m.ID); !requested && !leased && !acker {
-		if why := raftfsm.CopyPause(&b.State, b.view(), m.ID); why != "" {
+		if why := raftfsm.CopyPause(&b.State, b.View, m.ID); why != "" {
 			b.issue(api.Warning, IssueRebuild, m.Name, "see the log of its agent, or begin at once: ha rebuild --node "+m.Name+" --from best", "%s is not copied again: %s", m.Name, why)
 		}
 	}

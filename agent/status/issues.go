@@ -9,7 +9,6 @@ import (
 
 	"ha/agent/api"
 	"ha/agent/codes"
-	"ha/agent/raftnode"
 	"ha/raftfsm"
 )
 
@@ -46,7 +45,9 @@ const (
 	IssueStands         = "HA-STANDS"       // it has a backlog, and applies nothing
 	IssueNotFilled      = "HA-NOT-FILLED"   // it has no data, and gets none
 	IssueVIPNotServed   = "HA-VIP-NOT-SERVED"
-	IssueCannotClose    = "HA-CANNOT-CLOSE" // no failover: those that answer do not know every acknowledged row
+	IssueCannotClose    = "HA-CANNOT-CLOSE"     // no failover: those that answer do not know every acknowledged row
+	IssueNoFailover     = "HA-NO-FAILOVER"      // the loss of the primary's host would not be survived
+	IssueBlocked        = "HA-FAILOVER-BLOCKED" // the epoch is closed, and nobody can be promoted
 )
 
 // waitShown is how long commits wait before status speaks of it.
@@ -59,7 +60,7 @@ func (b *statusBuilder) issue(sev api.Severity, code, node, next, format string,
 		next = codes.Do(code, node)
 	}
 	b.st.Issues = append(b.st.Issues, api.Issue{
-		Code: code, Severity: sev, Node: node, Text: fmt.Sprintf(format, args...), Next: next,
+		Code: code, Severity: sev, Node: node, Text: fmt.Sprintf(format, args...), Next: b.advice(code, node, next),
 	})
 }
 
@@ -154,7 +155,7 @@ func (b *statusBuilder) primaryIssues() {
 			why += "; " + b.Doing
 		}
 		b.issue(api.Critical, IssueNoPrimary, "", next, "epoch %d is being closed%s", s.Epoch, why)
-		b.cannotClose(missing)
+		b.blockedIssue(missing)
 	case s.Phase == raftfsm.PhasePromote && !b.serving:
 		next := "wait: it is being opened"
 		if !b.up(s.Primary) {
@@ -169,9 +170,11 @@ func (b *statusBuilder) primaryIssues() {
 			next = missing
 		} else if s.Policy.Paused {
 			next = "ha resume, ha failover, or start " + b.primary.Name
+		} else if r := b.report; r != nil && r.Mysqld == raftfsm.MysqldRunning && r.ReadOnly && !r.SuperReadOnly {
+			next = "SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: no failover follows from read_only"
 		}
 		b.issue(api.Critical, IssueNoPrimary, "", next, "%s is the primary and takes no writes", b.primary.Name)
-		b.cannotClose(missing)
+		b.blockedIssue(missing)
 	case s.Phase != raftfsm.PhaseSettled:
 		b.issue(api.Warning, IssueChanging, "", "", "epoch %d is in phase %s%s", s.Epoch, s.Phase, why)
 	}
@@ -204,9 +207,17 @@ func (b *statusBuilder) unsealed() string {
 	return fmt.Sprintf("start %s, or %s", b.primary.Name, either(silent, missing))
 }
 
-// cannotClose says why there is no failover, and who would do: missing.
-func (b *statusBuilder) cannotClose(missing string) {
-	if missing == "" {
+// blockedIssue says why there is no failover. missing names the silent hosts that would do.
+func (b *statusBuilder) blockedIssue(missing string) {
+	switch {
+	case missing != "":
+	case b.impasse == nil:
+		return
+	case b.impasse.Closed:
+		b.issue(api.Critical, IssueBlocked, "", b.impasseAdvice(), "nobody can take over from %s: %s", b.primary.Name, b.impasse.Why)
+		return
+	default:
+		b.issue(api.Critical, IssueCannotClose, "", b.impasseAdvice(), "%s", b.impasse.Why)
 		return
 	}
 	s := &b.State
@@ -309,14 +320,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	}
 	r := seen.Report
-	for _, p := range r.Problems {
-		if m.Follower && slices.Contains([]string{raftfsm.ProblemDelay, raftfsm.ProblemFilter, "HA-SYNC-BINLOG", "HA-FLUSH-LOG"}, p.Code) {
-			continue // that is what it is for
-		}
-		b.degraded = b.degraded || p.Code == raftnode.CodeDisk || p.Code == IssueSourceClosed || slices.Contains(raftfsm.DiskProblems, p.Code) ||
-			p.Code == IssueVIPNotServed && m.ID == b.State.Primary
-		b.issue(api.Warning, p.Code, m.Name, "", "%s: %s", m.Name, p.Text)
-	}
+	b.problemIssues(m, r)
 	if m.Witness {
 		return
 	}
@@ -352,6 +356,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	}
 	if m.ID != b.State.Primary {
+		b.defectIssue(m, r)
 		b.replicaIssues(m, r)
 	}
 }
@@ -367,7 +372,7 @@ func (b *statusBuilder) silentIssue(m raftfsm.Member, seen Seen) {
 	if m.ID == b.State.Primary {
 		sev = api.Critical
 	}
-	start := "start it: systemctl start ha on " + m.Name + " (sandbox: ha sandbox start " + m.Name + ")"
+	start := "start it: systemctl start ha on " + m.Name
 	switch {
 	case m.Witness:
 		b.issue(sev, IssueAgentDown, m.Name, start, "the witness %s %s", m.Name, silent)
@@ -386,7 +391,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 			"%s is not the primary and its mysqld is writable", m.Name)
 	}
 	if b.report != nil && b.serving {
-		if errant := raftfsm.Difference(&b.State, b.view(), m.ID); !errant.IsEmpty() {
+		if errant := raftfsm.Difference(&b.State, b.View, m.ID); !errant.IsEmpty() {
 			b.degraded = true
 			next := ""
 			if !b.State.Policy.RebuildDiverged {
@@ -397,7 +402,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		}
 	}
 	rep, log := r.Replica, "see mysqld's error log on "+m.Name
-	switch no := raftfsm.NotFilled(&b.State, b.view(), m.ID); {
+	switch no := raftfsm.NotFilled(&b.State, b.View, m.ID); {
 	case no.Code != "":
 		b.degraded = true
 		b.issue(api.Warning, IssueNotFilled, m.Name, fillAdvice(no.Code, m.Name, b.primary.Name),
@@ -440,7 +445,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	late := m.Follower && raftfsm.Says(b.Reports[m.ID].Report, raftfsm.ProblemDelay)
 	switch apply := b.Reports[m.ID].Applying; {
 	case late: // on purpose
-	case apply.Standing >= standsShown:
+	case apply.Standing >= raftfsm.StandsAfter:
 		b.issue(api.Warning, IssueStands, m.Name, "",
 			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.Standing), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
 	case rep.Lag > limit:
@@ -450,7 +455,11 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	switch {
 	case b.report == nil || b.State.KPolicy() == 0 || m.Follower:
 	case !acker:
-		b.issue(api.Info, IssueNotAcking, m.Name, "", "%s replicates and is not in the ack set", m.Name)
+		next := ""
+		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {
+			next = "see " + no.Code + ": " + no.Text
+		}
+		b.issue(api.Info, IssueNotAcking, m.Name, next, "%s replicates and is not in the ack set", m.Name)
 	case !b.attached(m.ID):
 		b.issue(api.Info, IssueNotAcking, m.Name, "wait: it is connecting", "%s is in the ack set and does not acknowledge now", m.Name)
 	}

@@ -22,7 +22,9 @@ type Input struct {
 	Raft    []api.RaftServer
 	// Doing is what the coordinator does or waits for.
 	Doing string
-	Now   time.Time
+	// View is all that the coordinator sees, with its orders. If it is nil, it is made from Reports.
+	View *raftfsm.View
+	Now  time.Time
 }
 
 // Seen is a node's last report and how long ago it came.
@@ -39,11 +41,12 @@ type Seen struct {
 //     counts if its report, not older than its lease, says that it is writable;
 //     while an epoch is being closed or opened the report must name the epoch's
 //     lease too.
-//   - degraded: fewer ackers attached than the policy wants, a member down, not
-//     replicating, writable or errant without leave, nobody who could take over
-//     within seconds, a virtual IP that nobody holds, or an epoch not settled.
-//   - ok. A missing witness, one lagging replica of two and the like are issues
-//     only, and so is that a cluster of one data node has nobody to take over.
+//   - degraded: the cluster would not survive the loss of its primary's host (no quorum would be
+//     left, the epoch could not be closed, or nobody could take over within seconds), fewer
+//     ackers are attached than the policy wants, a member is down, not replicating, writable or
+//     errant, clients may not reach the primary, or the epoch is not settled.
+//   - ok. That includes layouts and settings that promise no failover: one data node, two nodes
+//     without a witness, one voter, no replica that may be promoted, acks=0, and a pause.
 func Build(in Input) api.Status {
 	b := newStatusBuilder(in)
 	for _, m := range b.members {
@@ -64,6 +67,7 @@ func Build(in Input) api.Status {
 	for _, m := range b.members {
 		b.memberIssues(m)
 	}
+	b.survivalIssue()
 	return b.finish()
 }
 
@@ -77,6 +81,7 @@ type statusBuilder struct {
 	report   *raftfsm.Report  // of the primary, if it is fresh
 	serving  bool             // the primary takes writes
 	outside  *raftfsm.Outside // the source that the cluster follows: primary is who receives from it
+	impasse  *raftfsm.Impasse // why the failover is blocked; nil if it is not
 	degraded bool
 }
 
@@ -87,6 +92,9 @@ func newStatusBuilder(in Input) *statusBuilder {
 	if b.silence == 0 {
 		b.silence = raftfsm.DefaultPolicy().DeadAfter
 	}
+	if b.View == nil {
+		b.View = viewOf(in.Reports)
+	}
 	slices.SortFunc(b.members, func(x, y raftfsm.Member) int { return cmp.Compare(x.Name, y.Name) })
 	s := in.State
 	b.primary, _ = s.Member(s.Primary)
@@ -95,6 +103,11 @@ func newStatusBuilder(in Input) *statusBuilder {
 	}
 	b.outside = outside
 	b.serving = b.isServing() || b.receives()
+	if in.Quorum && !b.serving && outside == nil {
+		if im, blocked := raftfsm.FindImpasse(&b.State, b.View, ""); blocked {
+			b.impasse = &im
+		}
+	}
 	b.st = api.Status{
 		Cluster: s.Cluster, Epoch: s.Epoch, Phase: string(s.Phase),
 		Coordinator: b.name(in.Leader), Source: b.name(in.Self),
@@ -335,6 +348,7 @@ func (b *statusBuilder) finish() api.Status {
 	slices.SortStableFunc(b.st.Issues, func(x, y api.Issue) int {
 		return cmp.Compare(rank[x.Severity], rank[y.Severity])
 	})
+	b.st.Verdict = b.forecast().verdict()
 	return b.st
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ha/agent/api"
+	"ha/agent/status"
 	"ha/agent/web"
 	"ha/raftfsm"
 )
@@ -80,6 +81,17 @@ func recorded(t *testing.T, name string) api.Status {
 	if err := json.Unmarshal(text, &st); err != nil {
 		t.Fatal(err)
 	}
+	return judged(st)
+}
+
+// judged returns the status with the verdict that an agent draws from it.
+func judged(st api.Status) api.Status {
+	s := raftfsm.State{Policy: raftfsm.DefaultPolicy(), K: st.Acks, Ackers: make([]raftfsm.Acker, len(st.AckSet))}
+	for _, n := range st.Nodes {
+		s.Members = append(s.Members, raftfsm.Member{ID: raftfsm.NodeID(n.ID), Witness: n.Role == "witness"})
+	}
+	st.Verdict = nil
+	st.Verdict = status.VerdictOf(&s, st)
 	return st
 }
 

@@ -37,15 +37,19 @@ func situations(t *testing.T) []situation {
 	waits.Issues = []api.Issue{{Code: "HA-WRITES-WAIT", Severity: api.Critical, Node: "n1", Text: "3 commits wait on n1 for acknowledgements, the oldest for 4.0 s", Next: "bring the replicas back: see their issues"}}
 	well := recorded(t, "vip")
 	well.VIPs[1].Holder, well.VIPs[1].Interface = "n2", "eth0"
+	blocked := recorded(t, "no_primary")
+	blocked.Issues[0].Next = "bring back n1"
+	blocked.Issues = append(blocked.Issues, api.Issue{Code: "HA-FAILOVER-BLOCKED", Severity: api.Critical, Text: "nobody can take over from n1: n2 cannot apply", Next: "bring back n1"})
 	return []situation{
-		{"well", well, old, "ok", "Clients can write", "Nothing is wrong."},
+		{"well", judged(well), old, "ok", "Clients can write", "Nothing is wrong."},
 		{"failing-over", recorded(t, "no_primary"), failing(old, 3*time.Second), "bad", "Clients cannot write", "mysqld of n1 is gone. A new primary is being chosen."},
-		{"degraded", recorded(t, "degraded"), now, "warn", "Clients can write, but n3 is down", "If n1 fails, n2 takes over at once."},
-		{"copying", recorded(t, "rebuild"), now, "warn", "Clients can write, but n3 is being copied", "If n1 fails, n2 takes over at once."},
+		{"degraded", recorded(t, "degraded"), now, "warn", "Clients can write, but n3 is down", "If the host of n1 is lost, nobody takes over: 1 of 3 voting agents would be left"},
+		{"copying", recorded(t, "rebuild"), now, "warn", "Clients can write, but n3 is being copied", "If the host of n1 is lost, n2 takes over within 1.5 s."},
 		{"after-a-failover", recorded(t, "ok"), now, "ok", "Clients can write", "n1 became the primary "},
 		{"no-quorum", recorded(t, "no_quorum"), old, "bad", "Unclear whether clients can write", "1 of 3 voting agents answer and 2 are needed. If n1 or n3 runs, open this page there."},
-		{"behind", recorded(t, "behind"), old, "warn", "Clients can write, but nobody could take over soon", "If n1 fails, n2 takes over in about 5 min."},
-		{"writes-wait", waits, old, "bad", "Clients wait: writes hang", "3 commits wait on n1 for acknowledgements"},
+		{"behind", recorded(t, "behind"), old, "warn", "Clients can write, but nobody could take over soon", "If the host of n1 is lost, n2 takes over within 5 min."},
+		{"blocked", judged(blocked), failing(old, time.Minute), "bad", "Clients cannot write", "No server can take over by itself. To do: bring back n1."},
+		{"writes-wait", judged(waits), old, "bad", "Clients wait: writes hang", "3 commits wait on n1 for acknowledgements"},
 	}
 }
 

@@ -3,42 +3,38 @@
 
 const LATELY = 3600e3; // a change of the primary is worth a word in the headline for that long
 
-// Codes that keep clients from writing when the primary has them.
-const OBSTACLES = ["HA-DISK-FULL", "HA-READ-ONLY-FS", "HA-DISK-STALL", "HA-DISK-WAIT", "HA-OFFLINE-MODE", "HA-VIP-NOT-SERVED", "HA-VIP-DUPLICATE"];
+const found = (st, code) => st.issues.find(i => i.code === code);
 
-const found = (st, code, severity) => st.issues.find(i => i.code === code && (!severity || i.severity === severity));
+// The headline for each value of verdict.writes. The agent draws the conclusions; this file only
+// puts them into words.
+const TITLES = {
+  no: "Clients cannot write",
+  waiting: "Clients wait: writes hang",
+  doubtful: "Clients may be unable to write",
+  ending: "Clients can write for seconds only",
+  unknown: "Unclear whether clients can write",
+};
 
 // headline says whether clients can write, and what is wrong: a tone (ok, warn, bad), a title and a text.
 export function headline(st, events, now) {
   const said = (tone, title, ...text) => ({ tone, title, text: text.filter(Boolean).map(t => sentence(t, st)).join(" ") });
-  if (st.follows) return following(st, said);
-  if (st.health === "no_quorum") return cutOff(st, said);
-  if (st.health === "no_primary") return said("bad", "Clients cannot write", ...replacing(st, events, now));
-  const waits = found(st, "HA-WRITES-WAIT", "critical") || found(st, "HA-ACKS-SHORT", "critical");
-  if (waits) return said("bad", "Clients wait: writes hang", brief(waits));
-  const nowhere = (st.vips || []).find(v => v.role === "primary" && !v.holder);
-  const obstacle = st.issues.find(i => OBSTACLES.includes(i.code) && i.node === st.primary);
-  if (obstacle) return said("bad", "Clients may be unable to write", brief(obstacle));
-  if (nowhere) return said("bad", "Clients may be unable to write", "no server has the virtual IP " + nowhere.address);
+  const { writes, cause, summary } = st.verdict, title = TITLES[writes];
+  if (cause) return said("bad", title, brief(cause));
+  if (writes === "elsewhere") return following(st, said);
+  if (st.health === "no_quorum") return said("bad", st.cluster ? title : "No cluster yet", wrong(st), writes === "unknown" && elsewhere(st));
+  if (writes !== "yes") return said("bad", title, ...replacing(st, events, now));
   if (st.health !== "ok") {
     const but = trouble(st), more = st.issues.filter(i => i.severity !== "info").length > 1;
-    return said("warn", "Clients can write" + (but && ", but " + but), (!but || more) && (wrong(st) || st.doing), successor(st));
+    return said("warn", "Clients can write" + (but && ", but " + but), (!but || more) && (wrong(st) || st.doing), summary);
   }
   const last = changes(events, st)[0];
   const lately = last && last.from && now - last.at < LATELY && `${last.name} became the primary ${ago(now - last.at)} ago`;
   const urgent = st.issues.some(i => i.severity !== "info");
-  return said(urgent ? "warn" : "ok", "Clients can write", urgent ? wrong(st) : "nothing is wrong", lately, successor(st));
+  return said(urgent ? "warn" : "ok", "Clients can write", urgent ? wrong(st) : "nothing is wrong", lately, summary);
 }
 
-// cutOff: this agent reaches no majority. The others may well have one, and a primary.
-function cutOff(st, said) {
-  const silent = st.nodes.filter(n => n.agent !== "up").map(n => n.name);
-  const primary = st.nodes.find(n => n.name === st.primary && n.agent === "up");
-  if (!st.cluster) return said("bad", "No cluster yet", wrong(st));
-  if (!primary && silent.length) return said("bad", "Unclear whether clients can write", wrong(st), `if ${either(silent)} runs, open this page there`);
-  const open = primary && primary.mysqld === "running" && !primary.read_only;
-  return said("bad", open ? "Clients can write for seconds only" : "Clients cannot write", wrong(st));
-}
+// elsewhere is the advice of an agent that reaches no majority. The others may well have one.
+const elsewhere = st => `if ${either(st.nodes.filter(n => n.agent !== "up").map(n => n.name))} runs, open this page there`;
 
 // trouble is what is wrong with the servers, in few words.
 function trouble(st) {
@@ -50,22 +46,19 @@ function trouble(st) {
 }
 
 function following(st, said) {
-  const f = st.follows, closed = found(st, "HA-SOURCE-CLOSED");
-  if (closed) return said("bad", "Clients cannot write", brief(closed));
-  const receives = f.lag_seconds != null;
+  const f = st.follows, receives = f.lag_seconds != null;
   return said(receives && st.health === "ok" ? "ok" : "warn", "Clients write to " + f.address,
     "this cluster only follows that server" + (receives ? `, ${f.lag_seconds.toFixed(1)} s behind` : ""), !receives && wrong(st));
 }
 
 // replacing says why nobody takes writes, for how long, and what comes next.
 function replacing(st, events, now) {
-  const stuck = found(st, "HA-CANNOT-CLOSE");
   const none = found(st, "HA-NO-PRIMARY");
-  if (stuck) return ["no server can take over by itself", "to do: " + stuck.next];
+  if (st.verdict.blocked) return ["no server can take over by itself", none && "to do: " + none.next];
   const begun = events.findLast(e => e.kind === "revoke" && e.epoch === (st.phase === "promote" ? st.epoch - 1 : st.epoch));
   if (st.phase !== "revoke" && st.phase !== "promote") return none ? [brief(none), none.next] : [];
   const why = begun ? reason(begun) : / is being closed: ([^;]+)/.exec(none?.text)?.[1]; // this agent may not have the event yet
-  const next = st.phase === "promote" ? st.primary + " is taking over" : "a new primary is being chosen";
+  const next = none && !none.next.startsWith("wait") ? "to do: " + none.next : st.phase === "promote" ? st.primary + " is taking over" : "a new primary is being chosen";
   return [why, next, begun && now - begun.at >= 2000 && `it has taken ${ago(now - begun.at)} so far`];
 }
 
@@ -136,7 +129,7 @@ export function does(n, st) {
 }
 
 // undecided: it is of no use to say who could take over.
-const undecided = st => st.follows || st.health === "no_quorum" || found(st, "HA-CANNOT-CLOSE");
+const undecided = st => st.follows || st.health === "no_quorum" || st.verdict.blocked;
 
 export function takeover(n, st) {
   if (undecided(st) || n.role !== "replica") return "";
@@ -144,19 +137,6 @@ export function takeover(n, st) {
   if (n.takeover_seconds == null) return "";
   if (n.takeover_seconds < 1) return "can take over now";
   return `can take over in ${span(n.takeover_seconds)}` + (n.missing ? ` (${n.missing} transactions to apply)` : "");
-}
-
-// successor says what happens when the primary fails.
-export function successor(st) {
-  if (undecided(st) || !st.primary || st.health === "no_primary" || st.nodes.filter(n => n.mysql).length < 2) return "";
-  const fails = `If ${st.primary} fails, `;
-  if (st.paused) return fails + "nobody takes over by itself: automatic failover is paused.";
-  if (!st.acks) return fails + "nobody takes over by itself: commits wait for no replica.";
-  const able = st.nodes.filter(n => n.role === "replica" && !n.takeover_not && n.takeover_seconds != null)
-    .sort((a, b) => a.takeover_seconds - b.takeover_seconds);
-  const soon = able.filter(n => n.takeover_seconds < 1).map(n => n.name);
-  if (soon.length) return fails + either(soon) + " takes over at once.";
-  return fails + (able.length ? `${able[0].name} takes over in about ${span(able[0].takeover_seconds)}.` : "nobody can take over.");
 }
 
 const joined = word => names => names.length < 2 ? names.join("") : names.slice(0, -1).join(", ") + word + names.at(-1);

@@ -1,0 +1,43 @@
+package api
+
+// Verdict is what the status concludes. The command line, the page, metrics and notifications
+// show it and draw no conclusions of their own.
+type Verdict struct {
+	Writes Writes `json:"writes"`
+	// Cause is the issue that makes writes wait or fail on a server that is open.
+	Cause *Issue `json:"cause,omitempty"`
+	// MysqldDies and HostDies say what would follow if the primary's mysqld or its whole host failed
+	// now. They are absent while there is no primary.
+	MysqldDies *Outlook `json:"mysqld_dies,omitempty"`
+	HostDies   *Outlook `json:"host_dies,omitempty"`
+	// Summary is HostDies as a sentence.
+	Summary string `json:"summary,omitempty"`
+	// Blocked is true if there is no primary, and none will be chosen without an operator.
+	Blocked bool `json:"blocked,omitempty"`
+}
+
+// Writes says whether clients can write.
+type Writes string
+
+// The values of Writes.
+const (
+	WritesYes       Writes = "yes"
+	WritesWait      Writes = "waiting"   // commits wait for acknowledgements
+	WritesDoubtful  Writes = "doubtful"  // the primary is open, but clients may not get through
+	WritesEnding    Writes = "ending"    // there is no quorum: until the primary's lease ends
+	WritesUnknown   Writes = "unknown"   // the agent that answers reaches neither a majority nor the primary
+	WritesElsewhere Writes = "elsewhere" // on the server that the cluster follows
+	WritesNo        Writes = "no"
+)
+
+// Outlook says who would take over, or why nobody would.
+type Outlook struct {
+	// Next are the candidates. The one that has received the most would take over.
+	Next  []string `json:"next,omitempty"`
+	After float64  `json:"after_seconds"`
+	// Restart is true if the primary's own mysqld would be started again and keep the role, unless
+	// one of Next has every row.
+	Restart bool   `json:"restart,omitempty"`
+	Not     string `json:"not,omitempty"` // why nobody would
+	Do      string `json:"do,omitempty"`  // what to do about that
+}

@@ -1,0 +1,45 @@
+package coordinator
+
+import (
+	"fmt"
+
+	"ha/agent/api"
+	"ha/agent/status"
+	"ha/raftfsm"
+)
+
+// planImpasse corrects the plan of a failover that is blocked although enough agents answer. It
+// names the loss, or refuses a request that could not be carried out.
+func planImpasse(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request, b *api.Begun) raftfsm.Refusal {
+	if r.Kind != raftfsm.RequestFailover || b.Loss != "" {
+		return raftfsm.Refusal{}
+	}
+	im, blocked := raftfsm.FindImpasse(s, v, r.Target)
+	if !blocked {
+		if why := raftfsm.IncompleteSuccessor(s, v, r.Target); why != "" && r.AllowLoss {
+			b.Loss = "what the new primary lacks: " + why
+		}
+		return raftfsm.Refusal{}
+	}
+	code := raftfsm.CodeCannotClose
+	if im.Closed {
+		code = raftfsm.CodeNoCandidate
+	}
+	switch {
+	case im.Heir == "":
+		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Do}
+	case !r.AllowLoss:
+		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Do + ", or accept a loss with --allow-data-loss"}
+	}
+	heir := s.Name(im.Heir)
+	b.Plan = []string{
+		"no failover without a loss is possible: " + im.Why,
+		fmt.Sprintf("%s is opened as the primary of epoch %d with what it has, and the others follow it", heir, s.Epoch+1),
+	}
+	b.Loss = "rows that " + s.Name(s.Primary) + " wrote and " + heir + " lacks"
+	if !im.Lost.IsEmpty() {
+		b.Loss = fmt.Sprintf("%s that %s lacks and that may have been acknowledged (%s)",
+			status.Plural(int(im.Lost.Count()), "transaction", "transactions"), heir, im.Lost)
+	}
+	return raftfsm.Refusal{}
+}

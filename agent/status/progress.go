@@ -1,0 +1,112 @@
+package status
+
+import (
+	"strings"
+	"time"
+
+	"ha/raftfsm"
+)
+
+const (
+	// phasePatience is how long a change of the primary may take while nothing is seen to move.
+	phasePatience = 20 * time.Second
+	// attachPatience is how long an acker may take to connect.
+	attachPatience = 10 * time.Second
+	// startPatience is how long mysqld may start before its error log is worth a look.
+	startPatience = time.Minute
+)
+
+// advice returns the next step for an issue. Every issue passes through here: advice to wait is
+// replaced if what would be waited for makes no progress.
+func (b *statusBuilder) advice(code, node, next string) string {
+	if !strings.HasPrefix(next, "wait") {
+		return next
+	}
+	instead := ""
+	if m, ok := b.State.MemberByName(node); ok {
+		instead = b.nodeStalled(code, m)
+	} else if code == IssueNoPrimary || code == IssueChanging || code == IssueRequest {
+		instead = b.changeStalled()
+	}
+	if instead != "" {
+		return instead
+	}
+	return next
+}
+
+// changeStalled returns what to do if the change of the primary makes no progress.
+func (b *statusBuilder) changeStalled() string {
+	switch {
+	case !b.Quorum:
+		return withoutQuorum
+	case b.impasse != nil:
+		return b.impasseAdvice()
+	case b.State.Phase == raftfsm.PhaseSettled:
+		return ""
+	}
+	standing := ""
+	for _, m := range b.members {
+		n := b.View.Node(m.ID)
+		if !b.up(m.ID) {
+			continue
+		}
+		applies := n.Backlog > 0 && n.Report.Replica != nil && n.Report.Replica.SQLRunning
+		switch {
+		case applies && n.Standing >= raftfsm.StandsAfter:
+			standing = "see SHOW PROCESSLIST on " + m.Name + ": it has applied nothing for " + seconds(n.Standing) +
+				". End a session that blocks its applier; let a large transaction finish"
+		case applies, n.Report.Mysqld == raftfsm.MysqldStarting && startError(n.Report) == "":
+			return ""
+		}
+	}
+	switch {
+	case standing != "" && b.View.PhaseAge >= raftfsm.StandsAfter:
+		return standing
+	case b.View.PhaseAge >= phasePatience:
+		return "see the issues of the nodes and the log of the agent on " + b.name(b.Leader) + ": this step has taken " + seconds(b.View.PhaseAge) + Colon(b.Doing)
+	}
+	return ""
+}
+
+const withoutQuorum = "restore the quorum first: nothing changes without it"
+
+func (b *statusBuilder) impasseAdvice() string {
+	if b.impasse.Heir == "" {
+		return b.impasse.Do
+	}
+	return b.impasse.Do + "; `ha failover --allow-data-loss --dry-run` says what going on with " + b.name(b.impasse.Heir) + " would lose"
+}
+
+// nodeStalled returns what to do if the issue of a node will not go away by waiting.
+func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
+	n := b.View.Node(m.ID)
+	if !b.up(m.ID) {
+		return "start the agent on " + m.Name
+	}
+	switch code {
+	case IssueMysqldStarting:
+		if n.Report.HungFor >= startPatience {
+			return "see mysqld's error log on " + m.Name + ": it shows how far the start has come"
+		}
+		return ""
+	case IssueJoining, IssueLeaving, IssueNotAcking, IssueNotReplicating, IssueErrant, IssueRebuild, raftfsm.CodeReset:
+	default:
+		return "" // the coordinator has no part in it
+	}
+	_, copying := b.State.Rebuild(m.ID)
+	_, acker := b.State.Acker(m.ID)
+	switch failing := raftfsm.FailingOrder(&b.State, b.View, m.ID); {
+	case !b.Quorum:
+		return withoutQuorum
+	case failing != "":
+		return "see the log of the agent on " + m.Name + ": " + failing
+	case (code == IssueErrant || code == IssueRebuild || code == raftfsm.CodeReset) && !copying && strings.HasPrefix(b.Doing, m.Name+" "):
+		return "see why no copy has begun: " + b.Doing
+	case code != IssueNotAcking:
+	case acker && n.Detached >= attachPatience:
+		return "see the log of the agent on " + m.Name + ", and whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)
+	case !acker && n.Standing >= raftfsm.StandsAfter:
+		return "see SHOW PROCESSLIST on " + m.Name + ": it does not catch up"
+	}
+	return ""
+}
