@@ -82,6 +82,8 @@ type Agent struct {
 	outside     *raftfsm.Outside
 	looked      bool     // at data that are to be taken over, in this run
 	webProblems sync.Map // by the key of the configuration; why nobody is answered there
+	// open is true while mysqld is open for writes, as far as this agent has opened it.
+	open atomic.Bool
 	// sourceClosed: the outside source takes no writes.
 	sourceClosed atomic.Bool
 	// outsideData is the option by which data lie outside of their directory.

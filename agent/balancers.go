@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/url"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 
 	"ha/agent/api"
 	"ha/agent/coordinator"
+	"ha/agent/node"
+	"ha/agent/status"
 	"ha/agent/wait"
 	"ha/agent/web"
 	"ha/coded"
@@ -30,7 +33,13 @@ func (a *Agent) serveOutsiders(ctx context.Context) error {
 	if err != nil {
 		a.log.Warn("monitoring gets no answer", "err", coded.Usage("http.token_file: %w", err))
 	}
-	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: a.looker(), Status: a.Status, Log: a.log, Metrics: a.metrics.Handler(a.log),
+	withVerdict := func(ctx context.Context) (api.Status, error) { // the page needs one, also from an older coordinator
+		st, err := a.Status(ctx)
+		state := a.fsm.State()
+		st.Verdict = status.VerdictOf(&state, st)
+		return st, err
+	}
+	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: a.looker(), Status: withVerdict, Log: a.log, Metrics: a.metrics.Handler(a.log),
 		Events: func() api.Events { e, _ := a.eventsOf(a.fsm.State(), "", url.Values{}); return e }})
 	group, ctx := errgroup.WithContext(ctx)
 	for _, serve := range []struct {
@@ -96,29 +105,75 @@ func (a *Agent) looker() func() web.Node {
 
 // outward is this node as balancers see it.
 func (a *Agent) outward() web.Node {
-	out := web.Node{Name: a.cfg.Name, Role: web.RoleNone}
-	n := a.node.Load()
-	if a.cfg.Witness {
+	out := web.Node{Role: web.RoleNone}
+	if n := a.node.Load(); a.cfg.Witness {
 		out.Role = web.RoleWitness
+	} else if n != nil {
+		s, r := a.fsm.State(), (*n).Report()
+		out = dataNode(&s, a.id, &r, a.open.Load(), time.Now())
 	}
-	if n == nil || a.cfg.Witness {
-		return out
-	}
-	s, r := a.fsm.State(), (*n).Report()
-	m, member := s.Member(a.id)
-	out.Running, out.LagLimit = r.Mysqld == raftfsm.MysqldRunning, s.Policy.MaxAckerLag
-	if !member {
-		return out
-	}
-	if s.Primary != a.id {
-		out.Role = web.RoleReplica
-		out.Away = m.Leaving || m.Maintained()
-		out.Replicates = coordinator.Reads(&s, a.id, &r)
-		if r.Replica != nil {
-			out.Lag = r.Replica.Lag
+	out.Name = a.cfg.Name
+	return out
+}
+
+// dataNode describes a node with a mysqld. open says that its server has been opened for writes and
+// not been closed since, which a report may show later.
+//
+// Balancers end the sessions of a server that they take out, so a switchover changes nothing here
+// while it can still be given up.
+func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open bool, now time.Time) web.Node {
+	out := web.Node{Role: web.RoleNone, Running: r.Mysqld == raftfsm.MysqldRunning, LagLimit: s.Policy.MaxAckerLag}
+	m, member := s.Member(id)
+	switch {
+	case !member:
+	case s.Primary != id:
+		out.Role, out.Away = web.RoleReplica, m.Leaving || m.Maintained()
+		out.Replicates = coordinator.Reads(s, id, r)
+		if c := r.Replica; c != nil {
+			// An acker may be pointed at the target of a switchover, and back.
+			_, acker := s.Acker(id)
+			out.Replicates = out.Replicates || acker && c.IOError == "" && c.SQLError == "" && (handsOver(s) || justGivenUp(s, now))
+			out.Lag = c.Lag
 		}
-	} else if s.Phase != raftfsm.PhaseRevoke && !r.ReadOnly && !r.SuperReadOnly {
+	case !r.ReadOnly && !r.SuperReadOnly && (s.Phase != raftfsm.PhaseRevoke || open && handsOver(s)):
 		out.Role = web.RolePrimary
 	}
 	return out
+}
+
+// handsOver reports whether a change of the primary is under way that the primary may decline.
+func handsOver(s *raftfsm.State) bool {
+	return s.Request != nil && (s.Request.Kind == raftfsm.RequestSwitchover || s.Request.Kind == raftfsm.RequestHandBack)
+}
+
+// repointing is how long replicas have to return to the primary after a switchover was given up.
+const repointing = 3 * time.Second
+
+func justGivenUp(s *raftfsm.State, now time.Time) bool {
+	for _, e := range slices.Backward(s.Events) {
+		if now.Sub(time.UnixMilli(e.At)).Abs() > repointing {
+			break
+		}
+		if e.Kind == raftfsm.CmdResume || e.EndsRequest() {
+			return true
+		}
+	}
+	return false
+}
+
+// hookOpen keeps Agent.open up to date.
+func hookOpen(c *node.Config, open *atomic.Bool) {
+	opened, closed := c.Opened, c.Closed
+	c.Opened = func(epoch uint64, until time.Duration) {
+		open.Store(true)
+		if opened != nil {
+			opened(epoch, until)
+		}
+	}
+	c.Closed = func(succession bool) {
+		open.Store(false)
+		if closed != nil {
+			closed(succession)
+		}
+	}
 }

@@ -45,6 +45,7 @@ func (a *Agent) newNode(s raftfsm.State) (nodeSide, error) {
 	a.hookVIP(&c)
 	c.HangUp = a.hangUp
 	a.hookRole(&c)
+	hookOpen(&c, &a.open)
 	a.hookAddresses(&c)
 	a.hookVariables(&c)
 	a.hookCompression(&c)

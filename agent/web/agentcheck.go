@@ -67,9 +67,9 @@ func (s *Server) answer(asked string) string {
 	}
 	switch {
 	case err != nil:
-		return "down#" + err.Error()
+		return "down #" + err.Error()
 	case good(s.cfg.Look(), lag):
 		return "up"
 	}
-	return "down#it is no " + what
+	return "down #it is no " + what // HAProxy splits at blanks, and does not know a word like "down#it"
 }

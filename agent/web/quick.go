@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"net"
@@ -70,6 +71,12 @@ func (q *quick) Accept() (net.Conn, error) {
 
 // talk answers usual questions, one after the other.
 func (q *quick) talk(b *begun) {
+	if q.s.cfg.TLS != nil && speaksTLS(b) {
+		if !q.pass(tls.Server(b, q.s.cfg.TLS)) {
+			q.drop(b)
+		}
+		return
+	}
 	var until, at time.Time
 	var asked, answer []byte
 	var last bool
@@ -83,11 +90,8 @@ func (q *quick) talk(b *begun) {
 			asked, at = append(asked[:0], head...), now
 		}
 		if answer == nil {
-			_ = b.SetDeadline(time.Time{})
-			select {
-			case q.rest <- b:
+			if q.pass(b) {
 				return
-			case <-q.ended:
 			}
 			break
 		}
@@ -96,8 +100,37 @@ func (q *quick) talk(b *begun) {
 		}
 		_, _ = b.in.Discard(len(head))
 	}
+	q.drop(b)
+}
+
+// pass hands a connection to the HTTP server. It returns false if that has ended.
+func (q *quick) pass(c net.Conn) bool {
+	_ = c.SetDeadline(time.Time{})
+	select {
+	case q.rest <- c:
+		return true
+	case <-q.ended:
+		return false
+	}
+}
+
+func (q *quick) drop(b *begun) {
 	q.crowd.Leave(b)
 	_ = b.Close()
+}
+
+// tlsHandshake is the first byte that a TLS client sends. No HTTP request begins with it.
+const tlsHandshake = 0x16
+
+// speaksTLS waits for a client's first byte. A client that sends none is closed.
+func speaksTLS(b *begun) bool {
+	_ = b.SetDeadline(time.Now().Add(idleBound))
+	first, err := b.in.Peek(1)
+	if err != nil {
+		_ = b.Close()
+		return false
+	}
+	return first[0] == tlsHandshake
 }
 
 // readHead waits for a whole question, and says when it came. One that is too long comes in part.

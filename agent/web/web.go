@@ -38,7 +38,8 @@ const (
 type Config struct {
 	// Token is the credential for all but health; empty: that is closed.
 	Token string
-	// TLS is nil for plain HTTP. Then the credential is taken from this host only.
+	// TLS adds HTTPS on the same port; it may be nil. Plain HTTP is always answered, so that a
+	// certificate does not break a balancer's checks, but takes the credential from this host only.
 	TLS *tls.Config
 	// Look tells of this node at once, from memory.
 	Look func() Node
@@ -64,30 +65,23 @@ func New(c Config) *Server {
 // Serve answers at l until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	crowd := wire.Crowd{Most: maxConns}
-	if s.cfg.TLS != nil {
-		l = tls.NewListener(l, s.cfg.TLS)
-	} else {
-		q := &quick{Listener: l, s: s, crowd: &crowd, rest: make(chan net.Conn), ended: make(chan struct{})}
-		go q.run(ctx)
-		l = q
-	}
+	q := &quick{Listener: l, s: s, crowd: &crowd, rest: make(chan net.Conn), ended: make(chan struct{})}
+	go q.run(ctx)
 	h := &http.Server{
 		Handler: s.Handler(), ReadHeaderTimeout: headerBound, ReadTimeout: headerBound, WriteTimeout: writeBound,
 		IdleTimeout: idleBound, MaxHeaderBytes: maxHeader, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 		ConnState: func(c net.Conn, state http.ConnState) {
-			switch state {
-			case http.StateNew:
-				if s.cfg.TLS != nil { // the others have entered
-					crowd.Enter(c)
-				}
-			case http.StateClosed, http.StateHijacked:
+			if secure, ok := c.(*tls.Conn); ok {
+				c = secure.NetConn()
+			}
+			if state == http.StateClosed || state == http.StateHijacked {
 				crowd.Leave(c)
 			}
 		},
 	}
 	stop := context.AfterFunc(ctx, func() { _ = h.Close() })
 	defer stop()
-	if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := h.Serve(q); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("answer balancers: %w", err)
 	}
 	return nil
@@ -185,7 +179,7 @@ func (s *Server) refuse(r *http.Request) (code int, why string) {
 		return http.StatusForbidden, "no credential is configured for this: set http.token_file"
 	}
 	if r.TLS == nil && !fromHere(r) {
-		return http.StatusForbidden, "the credential may not cross a network in the clear: set http.certificate and http.key, or ask from this host"
+		return http.StatusForbidden, "the credential may not cross a network in the clear: use HTTPS (set http.certificate and http.key), or ask from this host"
 	}
 	given, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !bearer {

@@ -125,8 +125,8 @@ func TestAgentCheck(t *testing.T) {
 		n          Node
 		send, want string
 	}{
-		{primary, "", "up"}, {replica, "", "down#it is no primary"}, {replica, "replica\n", "up"}, {replica, "replica 1s\n", "down#it is no replica"},
-		{replica, "replica lag=5s\n", "up"}, {primary, "ready\n", "up"}, {primary, "master\n", "down#ask for"}, {replica, strings.Repeat("x", 1000), "down#ask for"},
+		{primary, "", "up"}, {replica, "", "down #it is no primary"}, {replica, "replica\n", "up"}, {replica, "replica 1s\n", "down #it is no replica"},
+		{replica, "replica lag=5s\n", "up"}, {primary, "ready\n", "up"}, {primary, "master\n", "down #ask for"}, {replica, strings.Repeat("x", 1000), "down #ask for"},
 	} {
 		addr := serving(t, serverOf(c.n, "").ServeChecks)
 		conn, err := net.Dial("tcp", addr)
