@@ -29,6 +29,10 @@ func TestOutage(t *testing.T) {
 	well := raftfsm.Report{Node: "a", Mysqld: raftfsm.MysqldRunning}
 	down := raftfsm.Report{Node: "a", Mysqld: raftfsm.MysqldDown}
 	hung := raftfsm.Report{Node: "a", Mysqld: raftfsm.MysqldHung, HungFor: 3 * time.Second}
+	stalled := raftfsm.Report{Node: "a", Mysqld: raftfsm.MysqldRunning, Problems: []raftfsm.Problem{{Code: "HA-DISK-STALL", For: 3 * time.Second}}}
+	hears := func(ms int) raftfsm.Report {
+		return raftfsm.Report{Node: "b", Mysqld: raftfsm.MysqldRunning, Replica: &raftfsm.ReplicaReport{Silence: time.Duration(ms) * time.Millisecond}}
+	}
 	type report struct {
 		ms int
 		r  raftfsm.Report
@@ -47,6 +51,10 @@ func TestOutage(t *testing.T) {
 		{name: "it came back meanwhile", reports: []report{{1000, down}, {4900, well}}, took: 100},
 		{name: "mysqld hung", reports: []report{{4900, well}, {5000, hung}}, took: 3100},
 		{name: "the host is silent", reports: []report{{3000, well}}, took: 2100},
+		{name: "the host is given up before dead_after", reports: []report{{4400, well}}, took: 700},
+		{name: "the coordinator died with it, and a replica knows when", reports: []report{{4900, hears(1500)}}, took: 1700},
+		{name: "its agent died, and its mysqld served until it was replaced", reports: []report{{100, well}, {4950, hears(50)}}, took: 100},
+		{name: "its disk stalled", reports: []report{{5000, stalled}}, took: 3100},
 		{name: "switchover", reports: []report{{4900, well}}, events: []raftfsm.Event{asked(4000)}, took: 100, switchover: true},
 		{name: "switchover, and the primary took writes until it was told", reports: []report{{4900, well}}, events: []raftfsm.Event{asked(4000)}, handed: 5040, took: 60, switchover: true},
 		{name: "it died before it was its turn", reports: []report{{4900, down}}, events: []raftfsm.Event{asked(4000)}, took: 200},
@@ -99,5 +107,27 @@ func TestSteps(t *testing.T) {
 	}
 	if want := []int64{4, 20, 26}; !slices.Equal(after, want) {
 		t.Errorf("steps after %v ms, want %v", after, want)
+	}
+}
+
+// An outage goes on if the first successor fails before it is settled.
+func TestOutageSpansFailedPromotions(t *testing.T) {
+	at := func(ms int64) time.Time { return time.UnixMilli(1_000_000 + ms) }
+	s := raftfsm.State{Epoch: 3, Primary: "a", Policy: raftfsm.DefaultPolicy()}
+	add := func(kind raftfsm.Kind, ms int64) {
+		s.Events = append(s.Events, raftfsm.Event{Kind: kind, At: at(ms).UnixMilli(), Epoch: s.Epoch})
+	}
+	var g reign
+	add(raftfsm.CmdSettle, 0)
+	g.reported(&s, &raftfsm.Report{Node: "a", Mysqld: raftfsm.MysqldDown}, at(900))
+	for i, next := range []raftfsm.NodeID{"b", "c"} {
+		ms := int64(1000 + 2000*i)
+		add(raftfsm.CmdRevoke, ms)
+		g.closing(&s, at(ms))
+		s.Epoch, s.Primary = s.Epoch+1, next
+		add(raftfsm.CmdPromote, ms+50)
+	}
+	if took, _, ok := g.outage(&s, at(3100)); !ok || took != 2200*time.Millisecond {
+		t.Errorf("%s, %v; want 2.2s", took, ok)
 	}
 }
