@@ -49,7 +49,7 @@ func (a *Agent) lookForAll(ctx context.Context, another bool) (notify.Sight, boo
 	}
 	s := a.fsm.State()
 	issues := slices.DeleteFunc(st.Issues, func(i api.Issue) bool { return i.Code == codeNotify && !another })
-	return notify.Sight{Issues: issues, Primary: st.Primary, State: &s}, true
+	return notify.Sight{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
 }
 
 // lookAlone is what each agent tells by itself: that nobody else does.

@@ -44,6 +44,9 @@ type Message struct {
 	Cluster string `json:"cluster"`             // its id
 	Name    string `json:"cluster_name,omitempty"`
 	By      string `json:"by"` // the agent that tells
+	// Health and Outlook are the verdict of the status when the message is sent.
+	Health  api.Health `json:"health,omitempty"`
+	Outlook string     `json:"outlook,omitempty"` // what would follow if the primary's host were lost
 }
 
 // Longest texts, in bytes: a webhook may refuse long messages.
@@ -111,7 +114,7 @@ func (m *Message) env() []string {
 		"HA_ID=" + m.ID, "HA_EVENT=" + string(m.Event), "HA_CODE=" + m.Code, "HA_SEVERITY=" + string(m.Severity),
 		"HA_NODE=" + m.Node, "HA_TEXT=" + m.Text, "HA_WHAT=" + m.What, "HA_NEXT=" + m.Next, "HA_SINCE=" + m.Since.Format(time.RFC3339),
 		"HA_PRIMARY=" + m.Primary, "HA_FORMER_PRIMARY=" + m.Former, "HA_OUTAGE_MS=" + strconv.FormatInt(m.Outage, 10),
-		"HA_CLUSTER=" + m.Cluster, "HA_CLUSTER_NAME=" + m.Name, "HA_BY=" + m.By,
+		"HA_CLUSTER=" + m.Cluster, "HA_CLUSTER_NAME=" + m.Name, "HA_BY=" + m.By, "HA_HEALTH=" + string(m.Health), "HA_OUTLOOK=" + m.Outlook,
 	}
 	until := ""
 	if m.Until != nil {

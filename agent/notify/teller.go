@@ -33,12 +33,16 @@ type Desk struct {
 	// Look says how things are; false: it is another agent's turn to tell.
 	Look func(context.Context) (Sight, bool)
 	turn atomic.Bool
+	last atomic.Pointer[Sight]
 }
 
 // Sight is how things are.
 type Sight struct {
 	Issues  []api.Issue
 	Primary string
+	// Health and Outlook are those of the status; empty if it is not known here.
+	Health  api.Health
+	Outlook string
 	// State has the events that tell of changes of the primary; nil: nobody is told of them here.
 	State *raftfsm.State
 }
@@ -113,6 +117,7 @@ func (t *Teller) watch(ctx context.Context, d *Desk) {
 	w := Watch{After: t.After, From: t.From}
 	for failed := 0; ctx.Err() == nil; _ = wait.Idle(ctx, lookEvery) {
 		seen, turn := d.Look(ctx)
+		d.last.Store(&Sight{Health: seen.Health, Outlook: seen.Outlook})
 		if d.turn.Store(turn); !turn {
 			w = Watch{After: t.After, From: t.From}
 			failed = 0
@@ -180,7 +185,11 @@ func (t *Teller) step(ctx context.Context, w Way, d *Desk, c *Courier) bool {
 		}
 	case Send:
 	}
-	err := t.send(ctx, w, b.id(l.Number), l.Message)
+	m := l.Message
+	if last := d.last.Load(); last != nil {
+		m.Health, m.Outlook = last.Health, last.Outlook
+	}
+	err := t.send(ctx, w, b.id(l.Number), m)
 	if ctx.Err() != nil { // who comes next tells it, maybe again
 		return false
 	}

@@ -97,6 +97,7 @@ func (s *sight) look(is api.Issue, here bool, known int, now time.Time, step, af
 func merged(issues []api.Issue) map[key]api.Issue {
 	out := map[key]api.Issue{}
 	for _, is := range issues {
+		is.Text, is.Next = withoutRowValues(is.Text), withoutRowValues(is.Next)
 		k := key{is.Code, is.Node}
 		was, twice := out[k]
 		if !twice {

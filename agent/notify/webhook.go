@@ -62,7 +62,7 @@ func (w *Webhook) Send(ctx context.Context, m Message) error {
 	if err != nil {
 		return err
 	}
-	text, err := m.document()
+	text, err := webhookBody(m, to)
 	if err != nil {
 		return err
 	}
