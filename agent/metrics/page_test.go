@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"ha/agent/api"
 	"ha/agent/codes"
+	"ha/agent/status"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/METRICS.md and the alerts of the codes anew where they differ")
@@ -42,7 +44,8 @@ const intro = `<!-- Made from agent/metrics: go test ./agent/metrics -rewrite --
 # Metrics
 
 Each agent answers ` + "`GET /metrics`" + ` for Prometheus, on the port and with the token of
-[BALANCERS.md](BALANCERS.md#monitoring). Let Prometheus ask all agents, with one job for each cluster:
+[BALANCERS.md](BALANCERS.md#monitoring). Let Prometheus ask all agents, with one job for each cluster.
+Name the job ` + "`ha` or `ha-NAME`" + `: the alerts then notice it even if none of its agents has ever answered.
 
 ` + "```yaml" + `
 scrape_configs:
@@ -125,17 +128,19 @@ func TestAlertsOfCodes(t *testing.T) {
 func codeAlerts(t *testing.T) string {
 	worst := severities(t)
 	var b strings.Builder
+	var covered []string
 	for _, g := range codes.Groups {
 		if g.Title == "When a command is refused" {
-			break // and what follows is in no status
+			break // few of the codes that follow are in a status
 		}
 		fmt.Fprintf(&b, "  - name: %q\n    rules:\n", "ha: "+g.Title)
 		for _, c := range g.Codes {
 			wait := "5m"
-			switch worst[c.Word] {
-			case "Info":
+			covered = append(covered, c.Word)
+			switch reported := status.ProblemSeverity(c.Word); {
+			case worst[c.Word] == "Info", reported == api.Info:
 				continue
-			case "Critical":
+			case worst[c.Word] == "Critical", reported == api.Critical:
 				wait = "30s"
 			}
 			if c.Word == "HA-NO-QUORUM" {
@@ -152,11 +157,21 @@ func codeAlerts(t *testing.T) string {
 `, alertName(c.Word), c.Word, wait, quoted("{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: "+plain(c.Means)+" ("+c.Word+")"), quoted(do+" `ha status` says more."))
 		}
 	}
+	b.WriteString("  - name: \"ha: All other codes\"\n    rules:\n")
+	for _, a := range [][3]string{{"HaOtherCritical", "critical", "30s"}, {"HaOtherWarning", "warning", "5m"}} {
+		fmt.Fprintf(&b, `      - alert: %s
+        expr: max by (job, code, severity, node) (ha_cluster_issue{code!~%q,severity=%q})
+        for: %s
+        annotations:
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: {{ $labels.code }}'
+          description: %s
+`, a[0], strings.Join(covered, "|"), a[1], a[2], quoted("`ha status` says what is wrong and what to do."))
+	}
 	return b.String()
 }
 
-// severities gives the worst with which agent/status shows a code; one that nodes report as a
-// problem is a warning, and not in there.
+// severities gives the worst with which agent/status shows a code; those that nodes report as
+// problems are not in there.
 func severities(t *testing.T) map[string]string {
 	word := regexp.MustCompile(`\b((?:Issue|Code|Problem)\w+)\s*=\s*"(HA-[A-Z0-9-]+)"`)
 	shown := regexp.MustCompile(`b\.issue\((?:api\.)?(\w+), (?:raftfsm\.|raftnode\.)?(\w+),`)

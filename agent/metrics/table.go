@@ -117,7 +117,7 @@ var Groups = []Group{
 			}
 		}},
 	}},
-	{"Changes of the primary", "Each agent counts those that it has coordinated, so the sum over all agents is the cluster's. If the coordinator's host dies together with the primary, the time until another agent coordinates is missing.", []Metric{
+	{"Changes of the primary", "Each agent counts those that it has coordinated, so the sum over all agents is the cluster's. An outage counts from the former primary's last sign of life.", []Metric{
 		{outageName, Histogram, "For how long nobody took writes, by kind: failover, switchover", []string{"kind"}, nil},
 	}},
 	{"The cluster", "Only the coordinator exports these, so that nothing is counted three times. They move to another instance with it, and are missing without a quorum.", []Metric{
@@ -134,6 +134,13 @@ var Groups = []Group{
 					seen[x] = true
 					put(1, x.code, x.severity, x.node)
 				}
+			}
+		})},
+		{"ha_cluster_failover_seconds", Gauge, "How soon another node would take over if the primary's host were lost now; +Inf: nobody would", nil, cluster(func(c *Cluster, put func(float64, ...string)) {
+			if v := c.Status.Verdict; v != nil && v.HostDies != nil && v.HostDies.Not == "" {
+				put(v.HostDies.After)
+			} else {
+				put(math.Inf(1))
 			}
 		})},
 		{"ha_cluster_paused", Gauge, "Whether automatic failover is paused", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(truth(c.Status.Paused)) })},

@@ -5,12 +5,13 @@ groups:
   - name: ha
     rules:
       - alert: HaAgentNotScraped
-        expr: up == 0 and on (job, instance) last_over_time(ha_epoch[1d])
+        # A job is a cluster if it is named so, or if any of its agents has answered within a day.
+        expr: up == 0 and on (job) (up{job=~"ha([-_].*)?"} or last_over_time(ha_epoch[1d]))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: 'The agent at {{ $labels.instance }} does not answer Prometheus'
-          description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again.'
+          description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again. If it runs, check the token and the certificate in the scrape configuration.'
       - alert: HaNoQuorum
         expr: max by (job) (ha_raft_leader_known) == 0
         for: 15s
@@ -624,3 +625,17 @@ groups:
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The archive cannot be written or read. (HA-ARCHIVE-FAILED)'
           description: 'Check the directory that the text names: room, owner, damage. The agent keeps trying. `ha status` says more.'
+  - name: "ha: All other codes"
+    rules:
+      - alert: HaOtherCritical
+        expr: max by (job, code, severity, node) (ha_cluster_issue{code!~"HA-NO-QUORUM|HA-NO-PRIMARY|HA-CANNOT-CLOSE|HA-CHANGING|HA-REQUEST|HA-PAUSED|HA-NO-SUCCESSOR|HA-SINGLE|HA-NO-WITNESS|HA-MIXED-RELEASES|HA-MIXED-MYSQL|HA-ASYNC|HA-ACKS-SHORT|HA-WRITES-WAIT|HA-NOT-ACKING|HA-WITNESS-FULL|HA-LOG-LOST|HA-WITNESS-FAILED|HA-STRAY-ACKER|HA-NODE-DOWN|HA-AGENT-DOWN|HA-JOINING|HA-LEAVING|HA-REMOVED|HA-MYSQLD-DOWN|HA-MYSQLD-STARTING|HA-MYSQLD-HUNG|HA-STOPPED|HA-KEPT-DOWN|HA-HTTP|HA-MAINTENANCE|HA-LET-GO|HA-LEFT-FIRST|HA-WRITABLE|HA-NOT-REPLICATING|HA-LAG|HA-STANDS|HA-ERRANT|HA-CHANNELS|HA-DELAY|HA-AUTO-POSITION|HA-SOURCE-REFUSED|HA-SOURCE-UNVERIFIED|HA-FOLLOWS|HA-SOURCE-CLOSED|HA-NOT-RECEIVED|HA-NO-TLS|HA-REBUILD|HA-NOT-FILLED|HA-OLD-DATA|HA-UNVERIFIED|HA-UNLOGGED|HA-NOT-CLONED|HA-NOT-REFILLED|HA-GTID-OFF|HA-BINLOG-OFF|HA-BINLOG-FORMAT|HA-BINLOG-FILTER|HA-BINLOG-ERROR|HA-SYNC-BINLOG|HA-FLUSH-LOG|HA-DOUBLEWRITE|HA-SYNC-RELAY|HA-RELAY-RECOVERY|HA-COMMIT-ORDER|HA-OFFLINE-MODE|HA-NO-SEMISYNC|HA-WAIT-POINT|HA-WAIT-NO-REPLICA|HA-SKIP-ERRORS|HA-EXEC-MODE|HA-FILTER|HA-DISK-FULL|HA-READ-ONLY-FS|HA-DISK-STALL|HA-DISK-WAIT|HA-RAFT-DISK|HA-NOT-MOUNTED|HA-VIP-NOBODY|HA-VIP-CONFIG|HA-VIP-NOT-SERVED|HA-VIP-DUPLICATE|HA-VIP-FAILED|HA-VIP-INTERFACE|HA-VIP-CAPABILITY|HA-VIP-IN-USE|HA-VIP-ANSWERS|HA-BINLOGS-KEPT|HA-ARCHIVE-GAP|HA-ARCHIVE-DIVERGED|HA-ARCHIVE-FAILED",severity="critical"})
+        for: 30s
+        annotations:
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: {{ $labels.code }}'
+          description: '`ha status` says what is wrong and what to do.'
+      - alert: HaOtherWarning
+        expr: max by (job, code, severity, node) (ha_cluster_issue{code!~"HA-NO-QUORUM|HA-NO-PRIMARY|HA-CANNOT-CLOSE|HA-CHANGING|HA-REQUEST|HA-PAUSED|HA-NO-SUCCESSOR|HA-SINGLE|HA-NO-WITNESS|HA-MIXED-RELEASES|HA-MIXED-MYSQL|HA-ASYNC|HA-ACKS-SHORT|HA-WRITES-WAIT|HA-NOT-ACKING|HA-WITNESS-FULL|HA-LOG-LOST|HA-WITNESS-FAILED|HA-STRAY-ACKER|HA-NODE-DOWN|HA-AGENT-DOWN|HA-JOINING|HA-LEAVING|HA-REMOVED|HA-MYSQLD-DOWN|HA-MYSQLD-STARTING|HA-MYSQLD-HUNG|HA-STOPPED|HA-KEPT-DOWN|HA-HTTP|HA-MAINTENANCE|HA-LET-GO|HA-LEFT-FIRST|HA-WRITABLE|HA-NOT-REPLICATING|HA-LAG|HA-STANDS|HA-ERRANT|HA-CHANNELS|HA-DELAY|HA-AUTO-POSITION|HA-SOURCE-REFUSED|HA-SOURCE-UNVERIFIED|HA-FOLLOWS|HA-SOURCE-CLOSED|HA-NOT-RECEIVED|HA-NO-TLS|HA-REBUILD|HA-NOT-FILLED|HA-OLD-DATA|HA-UNVERIFIED|HA-UNLOGGED|HA-NOT-CLONED|HA-NOT-REFILLED|HA-GTID-OFF|HA-BINLOG-OFF|HA-BINLOG-FORMAT|HA-BINLOG-FILTER|HA-BINLOG-ERROR|HA-SYNC-BINLOG|HA-FLUSH-LOG|HA-DOUBLEWRITE|HA-SYNC-RELAY|HA-RELAY-RECOVERY|HA-COMMIT-ORDER|HA-OFFLINE-MODE|HA-NO-SEMISYNC|HA-WAIT-POINT|HA-WAIT-NO-REPLICA|HA-SKIP-ERRORS|HA-EXEC-MODE|HA-FILTER|HA-DISK-FULL|HA-READ-ONLY-FS|HA-DISK-STALL|HA-DISK-WAIT|HA-RAFT-DISK|HA-NOT-MOUNTED|HA-VIP-NOBODY|HA-VIP-CONFIG|HA-VIP-NOT-SERVED|HA-VIP-DUPLICATE|HA-VIP-FAILED|HA-VIP-INTERFACE|HA-VIP-CAPABILITY|HA-VIP-IN-USE|HA-VIP-ANSWERS|HA-BINLOGS-KEPT|HA-ARCHIVE-GAP|HA-ARCHIVE-DIVERGED|HA-ARCHIVE-FAILED",severity="warning"})
+        for: 5m
+        annotations:
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: {{ $labels.code }}'
+          description: '`ha status` says what is wrong and what to do.'

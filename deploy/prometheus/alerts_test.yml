@@ -75,7 +75,42 @@ tests:
           - exp_labels: {severity: warning, job: ha, instance: b}
             exp_annotations:
               summary: 'The agent at b does not answer Prometheus'
-              description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again.'
+              description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again. If it runs, check the token and the certificate in the scrape configuration.'
+
+  - name: agents of which the last day has no sample
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ha-shop",instance="a"}', values: '0x4'}
+      - {series: 'up{job="orders",instance="b"}', values: '1x4'}
+      - {series: 'ha_epoch{job="orders",instance="b",node="db1"}', values: '3x4'}
+      - {series: 'up{job="orders",instance="c"}', values: '0x4'}
+      - {series: 'up{job="haproxy",instance="d"}', values: '0x4'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: HaAgentNotScraped
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ha-shop, instance: a}
+            exp_annotations:
+              summary: 'The agent at a does not answer Prometheus'
+              description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again. If it runs, check the token and the certificate in the scrape configuration.'
+          - exp_labels: {severity: warning, job: orders, instance: c}
+            exp_annotations:
+              summary: 'The agent at c does not answer Prometheus'
+              description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again. If it runs, check the token and the certificate in the scrape configuration.'
+
+  - name: a code without an alert of its own
+    interval: 15s
+    input_series:
+      - {series: 'ha_cluster_issue{job="ha",instance="a",code="HA-NO-FAILOVER",severity="warning",node=""}', values: '1x30'}
+      - {series: 'ha_cluster_issue{job="ha",instance="a",code="HA-LAG",severity="warning",node="db2"}', values: '1x30'}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: HaOtherWarning
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ha, code: HA-NO-FAILOVER}
+            exp_annotations:
+              summary: 'ha: HA-NO-FAILOVER'
+              description: '`ha status` says what is wrong and what to do.'
 
   - name: two servers take writes
     interval: 15s
