@@ -37,7 +37,8 @@ type Verdict struct {
 // (iii) nor did a deposed one; (iv) no errant GTID; (v) no read through the virtual
 // IP was staler than the lease allows; (vi) it is writable with the right number of
 // ackers within bound; (vii) the settings of semi-sync are right everywhere; (viii)
-// nothing is left over. The network must be whole and all hosts on.
+// nothing is left over; and whenever the status said ok, that was true. The network
+// must be whole and all hosts on.
 func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error) {
 	var v Verdict
 	var errs []error
@@ -54,6 +55,7 @@ func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error)
 		errs = append(errs, fmt.Errorf("(v) a read through the virtual IP was %s old", v.Stalest))
 	}
 	s.Stop()
+	errs, s.falseOK = append(errs, s.falseOK), nil
 	slices.SortStableFunc(s.past, func(a, b load.Ack) int { return a.At.Compare(b.At) })
 	epochs := -1
 	if end, serr := s.Status(ctx); err == nil && serr == nil { // else it may be out of date

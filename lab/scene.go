@@ -3,6 +3,7 @@ package lab
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"ha/bench/load"
+	"ha/lab/truth"
 )
 
 // pace is how often each writer writes at most: appliers of three servers on two
@@ -30,6 +32,8 @@ type Scene struct {
 	past    []load.Ack    // of earlier loads
 	epoch   uint64        // before past began
 	reads   *readers
+	status  *truth.Watch // while the load runs
+	falseOK error        // what watches have found since the last check
 }
 
 // NewScene puts a healthy lab under load.
@@ -66,6 +70,7 @@ func (s *Scene) Resume(ctx context.Context) error {
 	if s.Load, err = load.Start(ctx, writers, pace); err != nil {
 		return err
 	}
+	s.status = truth.Start(watched{s.Lab})
 	s.reads, err = s.startReaders(ctx)
 	return err
 }
@@ -76,6 +81,7 @@ func (s *Scene) Stop() {
 		s.past = append(s.past, s.Load.Stop()...)
 		s.Load = nil
 		s.reads.end()
+		s.falseOK = errors.Join(s.falseOK, s.status.Stop())
 	}
 }
 

@@ -92,6 +92,7 @@ func loaded(t *testing.T, st *stage.Stage) *e2e {
 		t.Fatal(err)
 	}
 	e.epoch = now.Epoch
+	e.watchStatus()
 	if e.load, err = load.Start(context.Background(), st.Servers, pace); err != nil {
 		t.Fatal(err)
 	}

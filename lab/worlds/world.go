@@ -16,6 +16,7 @@ import (
 	"ha/agent/sandbox"
 	"ha/bench/load"
 	"ha/bench/stage"
+	"ha/lab/truth"
 )
 
 // journey is what happens to a cluster in its life.
@@ -148,6 +149,8 @@ func (w *world) travel(ctx context.Context, j journey) (leg, error) {
 		return leg{}, err
 	}
 	defer l.Stop()
+	status := truth.Start(watched{w.Sandbox})
+	defer func() { _ = status.Stop() }()
 	if err := grow(ctx, l); err != nil {
 		return leg{}, fmt.Errorf("before it: %w", err)
 	}
@@ -163,6 +166,9 @@ func (w *world) travel(ctx context.Context, j journey) (leg, error) {
 	}
 	if err := w.business(ctx, j); err != nil {
 		return leg{}, fmt.Errorf("the application's own statements: %w", err)
+	}
+	if err := status.Stop(); err != nil {
+		return leg{}, err
 	}
 	acks := l.Stop()
 	w.acks = append(w.acks, acks...)
@@ -181,6 +187,14 @@ func (w *world) travel(ctx context.Context, j journey) (leg, error) {
 		return leg{}, err
 	}
 	return leg{j, load.Gap(acks, from, time.Now())}, w.same(ctx)
+}
+
+// watched is a sandbox as package truth sees it.
+type watched struct{ *sandbox.Sandbox }
+
+// Root connects to a node's server as root.
+func (w watched) Root(node string) (*sql.DB, error) {
+	return sql.Open("mysql", "root@unix("+filepath.Join(w.NodeDir(node), "mysqld.sock")+")/")
 }
 
 // grow waits for some more rows.
