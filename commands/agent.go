@@ -31,7 +31,7 @@ func agentCommand() *cli.Command {
 			&cli.StringFlag{Name: "advertise", Usage: "`ADDRESS` where others reach it (default: that of --listen)"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, host[:port]; may be repeated"},
 			&cli.BoolFlag{Name: "found", Usage: "found a cluster on a mysqld that holds data already"},
-			&cli.BoolFlag{Name: "follow", Usage: "found a cluster on a replica that holds data, and follow its source until `ha cutover`"},
+			&cli.BoolFlag{Name: "follow", Usage: "found a cluster on a replica that holds data, and follow its source until the cutover"},
 			&cli.BoolFlag{Name: "check", Usage: "start nothing: say what would hurt on this host, and how to cure it"},
 			&cli.BoolFlag{Name: "print-config", Usage: "start nothing: print the effective configuration, with flags and defaults applied"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret (see ha keygen)"},

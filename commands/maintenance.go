@@ -21,7 +21,7 @@ func maintenanceCommand() *cli.Command {
 			"data. The other nodes go on without it. It ends with `off`, and not by itself.\n" +
 			"Exit codes: 0 done or already so, 3 refused (the primary, or the last node), 5 timed out.",
 		Flags: operationFlags(
-			&cli.DurationFlag{Name: "for", Usage: "warn in `ha status` when it has been on for this `TIME`"},
+			&cli.DurationFlag{Name: "for", Usage: "have the status warn when it has been on for this `TIME`"},
 			&cli.StringFlag{Name: "reason", Usage: "`TEXT` for the others to read"},
 		),
 		Action: maintain,

@@ -206,8 +206,14 @@ func (s *State) acksText() string {
 	for _, a := range s.Ackers {
 		ids = append(ids, a.Node)
 	}
+	if s.K > 1 && s.At(levelPlural) {
+		return plural(s.K) + " acknowledgements of " + names(s, ids)
+	}
 	return plural(s.K) + " acknowledgement of " + names(s, ids)
 }
+
+// levelPlural is the level from which events say "2 acknowledgements". Older agents parse the singular.
+const levelPlural = 3
 
 func policyChanges(a, b Policy) []string {
 	var out []string

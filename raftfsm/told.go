@@ -21,7 +21,7 @@ func (e Event) AcksTold() (k int, of []string, ok bool) {
 	if strings.HasPrefix(text, "no acknowledgements") {
 		return 0, nil, true
 	}
-	number, members, ok := strings.Cut(text, " acknowledgement of ")
+	number, members, ok := strings.Cut(strings.Replace(text, " acknowledgements of ", " acknowledgement of ", 1), " acknowledgement of ")
 	if !ok {
 		return 0, nil, false
 	}
