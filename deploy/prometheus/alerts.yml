@@ -515,7 +515,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The disk was full and has room again, but mysqld still waits. (HA-DISK-WAIT)'
-          description: 'Nothing: the agent restarts mysqld. `ha status` says more.'
+          description: 'Nothing: mysqld tries again within a minute, and a primary is replaced meanwhile. `ha status` says more.'
       - alert: HaRaftDisk
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-RAFT-DISK",severity!="info"})
         for: 5m
