@@ -73,6 +73,23 @@ func (t *Takeover) lookAtSettings(ctx context.Context, s *mysqlctl.Server, disca
 		in.Changes = append(in.Changes, "its socket moves from "+now+" to "+m.Socket+" (mysql.socket)")
 	}
 	t.inherited = in
+	return validateStart(ctx, inherit(t.cfg, s.Config(), in))
+}
+
+// validateStart refuses if mysqld would not start again with the agent's options.
+func validateStart(ctx context.Context, run mysqlctl.Config) error {
+	s, err := mysqlctl.Visit(ctx, run)
+	if err == nil {
+		defer s.Close()
+		err = s.ValidateConfig(ctx)
+	}
+	switch {
+	case errors.Is(err, mysqlctl.ErrInvalidConfig):
+		return coded.Refused(codeNotReady, "mysqld would not start again: %w", err).
+			WithHint("nothing has changed: correct my.cnf or mysql.options; to leave out an option of the running server: --discard NAME")
+	case err != nil:
+		return coded.Failed("validate the options of mysqld: %w", err)
+	}
 	return nil
 }
 
