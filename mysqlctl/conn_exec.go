@@ -63,12 +63,21 @@ func (s *Server) execOn(ctx context.Context, c *session, grace time.Duration, qu
 	run, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	gone := make(chan error, 1)
+	returned, markReturned := context.WithCancel(context.Background())
 	stop := context.AfterFunc(ctx, func() {
-		gone <- s.endSession(c, grace)
-		cancel()
+		defer cancel()
+		switch {
+		case effectOf(query)&startsThread == 0:
+			gone <- s.endSession(c, grace)
+		case sleep(returned, grace):
+			gone <- fmt.Errorf("session %d is left to finish", c.id)
+		default:
+			gone <- nil
+		}
 	})
 	s.glance.stir()
 	_, err = c.conn.ExecContext(run, query, args...)
+	markReturned()
 	s.glance.stir()
 	if stop() {
 		// An error may have left half of a multi-statement behind it: a session

@@ -29,6 +29,9 @@ const (
 	opensWrites effect = 1 << iota
 	closesWrites
 	startsReceiver
+	// startsThread marks statements that must not be KILLed: mysqld can deadlock then, if its threads are
+	// being listed at that moment.
+	startsThread
 	changesChannel
 	changesSource
 	changesAccount
@@ -43,7 +46,8 @@ var effectsByText = []struct {
 	{[]string{"super_read_only = OFF"}, opensWrites},
 	{[]string{"super_read_only = ON"}, closesWrites},
 	{[]string{"START REPLICA IO_THREAD", "START SLAVE IO_THREAD"}, startsReceiver},
-	{[]string{"START REPLICA", "START SLAVE", "STOP REPLICA", "STOP SLAVE", "RESET REPLICA", "RESET SLAVE", "CHANGE REPLICATION", "CHANGE MASTER",
+	{[]string{"START REPLICA", "START SLAVE"}, startsThread | changesChannel},
+	{[]string{"STOP REPLICA", "STOP SLAVE", "RESET REPLICA", "RESET SLAVE", "CHANGE REPLICATION", "CHANGE MASTER",
 		"GLOBAL rpl_semi_sync_replica_", "GLOBAL rpl_semi_sync_slave_", "GLOBAL sync_relay_log"}, changesChannel},
 	{[]string{"GLOBAL rpl_semi_sync_source_", "GLOBAL rpl_semi_sync_master_"}, changesSource},
 	{[]string{"ALTER USER"}, changesAccount},
@@ -131,7 +135,7 @@ func (s *Server) awaitPending(ctx context.Context, e effect) error {
 			if !runs {
 				break
 			}
-			if err == nil && first { // a frozen server did not get the first KILL
+			if err == nil && first && st.effect&startsThread == 0 { // a frozen server did not get the first KILL
 				_ = s.killSession(st.session, 0)
 			}
 			if err == nil && !sleep(ctx, pendingPoll) {
@@ -144,6 +148,9 @@ func (s *Server) awaitPending(ctx context.Context, e effect) error {
 	}
 	return nil
 }
+
+// HasAbandoned reports whether an abandoned statement may still be running. It asks the server nothing.
+func (s *Server) HasAbandoned() bool { return len(s.pending.with(^effect(0))) > 0 }
 
 // StuckStatements reports the abandoned statements that have been running for a while.
 func (s *Server) StuckStatements(ctx context.Context) []Problem {

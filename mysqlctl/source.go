@@ -234,6 +234,7 @@ func (s *Server) KillOwnSessions(ctx context.Context) error {
 		return err
 	}
 	var left map[uint64]string // the statement of each session
+	starts := make(map[uint64]string)
 	err = s.endAll(ctx, "sessions of an earlier agent", func() ([]uint64, error) {
 		sets, err := s.readSets(ctx, "SELECT 'own' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_INFO AS info FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = "+
 			quote(s.cfg.Account.User)+" AND "+isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates)
@@ -243,12 +244,19 @@ func (s *Server) KillOwnSessions(ctx context.Context) error {
 		own := setOf(p.own())
 		left = make(map[uint64]string)
 		for _, r := range sets["own"] {
-			if id := uint64(number(r["id"])); !own[id] {
+			switch id := uint64(number(r["id"])); {
+			case own[id]:
+			case effectOf(r["info"])&startsThread != 0:
+				starts[id] = r["info"]
+			default:
 				left[id] = r["info"]
 			}
 		}
 		return slices.Collect(maps.Keys(left)), nil
 	})
+	for id, query := range starts {
+		s.pending.add(p.proc, id, query)
+	}
 	if err == nil || ctx.Err() == nil || left == nil {
 		return err
 	}
