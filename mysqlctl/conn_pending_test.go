@@ -56,7 +56,7 @@ func TestAbandonedStatement(t *testing.T) {
 	}
 }
 
-// The sessions that are open go on working when the account is gone, and a restart repairs it.
+// The sessions that are open go on working when the account is gone, and a script or a restart repairs it.
 func TestAccountRefused(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
@@ -72,7 +72,12 @@ func TestAccountRefused(t *testing.T) {
 		}
 		n.MustStatus()
 	}
-	must(t, n.Close())
+	script, err := n.RepairScript(ctx)
+	must(t, err)
+	n.Exec(strings.Split(strings.TrimSuffix(script, ";\n"), ";\n")...)
+	must(t, n.TryLogin(ctx))
+
+	n.Exec("DROP USER " + account)
 	must(t, n.Stop(ctx))
 	must(t, n.Start(ctx))
 	must(t, n.TryLogin(ctx))

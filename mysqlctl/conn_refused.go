@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"net"
+	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -43,6 +45,17 @@ func (s *Server) lockedOut(ctx context.Context, err error) bool {
 		err = s.connect(ctx)
 	}
 	return AccountRefused(err)
+}
+
+// RepairScript returns the statements with which an administrator restores the agent's account. They
+// go into the binary log, so on the primary they repair all members. They hold the password.
+func (s *Server) RepairScript(ctx context.Context) (string, error) {
+	d, err := s.installed(ctx)
+	if err != nil {
+		return "", err
+	}
+	statements := slices.DeleteFunc(accountStatements(d, s.cfg.Account), func(text string) bool { return strings.HasPrefix(text, "SET SESSION") })
+	return strings.Join(statements, ";\n") + ";\n", nil
 }
 
 // TryLogin opens and closes one session. The sessions that are open keep working when the account is

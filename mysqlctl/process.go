@@ -274,7 +274,9 @@ func (s *Server) Stop(ctx context.Context) error {
 		p.closeFree()
 		s.emergency.reset(p)
 	}
-	if err := s.exec(ctx, "SHUTDOWN"); err != nil && !lostConnection(err) {
+	if err := s.exec(ctx, "SHUTDOWN"); Refused(err) {
+		return s.Terminate(ctx)
+	} else if err != nil && !lostConnection(err) {
 		return fmt.Errorf("stop mysqld: %w", err)
 	}
 	select {

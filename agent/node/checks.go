@@ -3,6 +3,9 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -11,7 +14,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Problems that are reported and waited out. None is a reason to kill mysqld.
+// Problems that are reported and waited out.
 const (
 	// CodeRefused is the problem that mysqld refuses the agent.
 	CodeRefused = "HA-AGENT-REFUSED"
@@ -22,12 +25,19 @@ const (
 const (
 	checkEvery = 2 * time.Second
 	loginEvery = 10 * time.Second
+	// deadlockedAfter is how long mysqld may answer nothing while a statement of the agent is stuck in it.
+	deadlockedAfter = time.Minute
+	// repairFile, in the agent's data directory, has the statements that restore the agent's account. It
+	// exists while mysqld refuses that account.
+	repairFile = "repair-account.sql"
 )
 
 // checkable is a [Mysqld] that can check what the agent needs in order to control it.
 type checkable interface {
 	StuckStatements(ctx context.Context) []mysqlctl.Problem
+	HasAbandoned() bool
 	TryLogin(ctx context.Context) error
+	RepairScript(ctx context.Context) (string, error)
 	KeepErrorLog(ctx context.Context) error
 }
 
@@ -46,6 +56,8 @@ func (n *Node) keepChecking(ctx context.Context) error {
 		return nil
 	}
 	var tried time.Duration
+	offered := false
+	n.offerRepair(ctx, md, false)
 	for wait.Idle(ctx, checkEvery) == nil {
 		pid := n.md.PID()
 		login := n.checks.loginError(pid)
@@ -53,19 +65,68 @@ func (n *Node) keepChecking(ctx context.Context) error {
 		if n.isUp() && !n.handsOff() {
 			limited, cancel := context.WithTimeout(ctx, lookTimeout)
 			problems = checkServer(limited, md)
-			if now := n.clock.Boottime(); now-tried >= loginEvery {
+			if now := n.clock.Boottime(); now-tried >= loginEvery || login != nil {
 				tried = now
 				if err := md.TryLogin(limited); err == nil || mysqlctl.AccountRefused(err) {
 					login = err
 				}
 			}
 			cancel()
+			n.endDeadlock(ctx, md)
 		}
 		n.checks.mu.Lock()
 		n.checks.pid, n.checks.login, n.checks.problems = pid, login, problems
 		n.checks.mu.Unlock()
+		if refused := n.accountRefused(); refused != offered && n.offerRepair(ctx, md, refused) {
+			offered = refused
+		}
 	}
 	return ctx.Err()
+}
+
+// accountRefused says that mysqld does not let the agent's account log in.
+func (n *Node) accountRefused() bool {
+	_, err := n.refusal()
+	return mysqlctl.AccountRefused(err) || n.checks.loginError(n.md.PID()) != nil
+}
+
+// offerRepair writes or removes the repair file, and says whether that is done.
+func (n *Node) offerRepair(ctx context.Context, md checkable, wanted bool) bool {
+	file := filepath.Join(n.cfg.DataDir, repairFile)
+	if !wanted {
+		_ = os.Remove(file)
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, adoptTimeout)
+	defer cancel()
+	script, err := md.RepairScript(ctx)
+	return err == nil && writeDurably(file, script) == nil
+}
+
+// restartIfRefused shuts mysqld down in order if it refuses the agent's account, because the next start
+// repairs that. It is for a sealed candidate, which could not be opened otherwise.
+func (n *Node) restartIfRefused(ctx context.Context) error {
+	md, ok := As[stopper](n.md)
+	if !ok || !n.accountRefused() || n.fence.armed() != 0 {
+		return nil
+	}
+	n.log.Warn("mysqld refuses the agent's account and is to take over: it is restarted")
+	n.sup.change(func() { n.sup.stopping = true })
+	return md.Stop(ctx)
+}
+
+// endDeadlock kills a replica that has stopped answering in the middle of one of the agent's statements:
+// it would never follow again. A stalled disk explains such a silence, and a kill would not cure it.
+// For a primary the coordinator decides.
+func (n *Node) endDeadlock(ctx context.Context, md checkable) {
+	n.obs.mu.Lock()
+	diskIsWell := n.obs.disk == nil
+	n.obs.mu.Unlock()
+	if silent := n.silentFor(); silent >= deadlockedAfter && diskIsWell && md.HasAbandoned() && !n.reigned() && !n.shuttingDown() {
+		if err := n.kill(ctx, KillHung, fmt.Errorf("it has not answered for %s, and a statement of the agent is stuck in it", silent.Round(time.Second))); err != nil {
+			n.log.Error("mysqld not ended", "err", err)
+		}
+	}
 }
 
 func checkServer(ctx context.Context, md checkable) (problems []raftfsm.Problem) {
@@ -96,7 +157,8 @@ func (n *Node) controlProblems(refusal error) (problems []raftfsm.Problem) {
 	}
 	switch {
 	case mysqlctl.AccountRefused(refusal):
-		problems = append(problems, raftfsm.Problem{Code: CodeRefused, Text: "mysqld refuses the agent's account, which was dropped, locked or changed: " + refusal.Error()})
+		problems = append(problems, raftfsm.Problem{Code: CodeRefused, Text: fmt.Sprintf(
+			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); %s restores it", refusal, filepath.Join(n.cfg.DataDir, repairFile))})
 	case refusal != nil:
 		problems = append(problems, raftfsm.Problem{Code: CodeRefused, Text: "mysqld runs and refuses the agent: " + refusal.Error()})
 	}

@@ -27,6 +27,8 @@ const (
 	KillShutdown KillReason = "shutdown"
 	// KillGivenUp is for a node that `ha recover` has left behind.
 	KillGivenUp KillReason = "given-up"
+	// KillHung is for a mysqld that has long stopped answering, with a statement of the agent stuck in it.
+	KillHung KillReason = "hung"
 	// KillCrashed is for a mysqld that has crashed and is writing its core file.
 	KillCrashed KillReason = "crashed"
 	// KillStartTimeout is for a mysqld that has not come up within mysql.start_timeout.
@@ -36,7 +38,7 @@ const (
 )
 
 // KillReasons lists them all.
-var KillReasons = []KillReason{KillNotFenced, KillNotSealed, KillShutdown, KillGivenUp, KillCrashed, KillStartTimeout, KillReplaced}
+var KillReasons = []KillReason{KillNotFenced, KillNotSealed, KillShutdown, KillGivenUp, KillHung, KillCrashed, KillStartTimeout, KillReplaced}
 
 // KillMessage is the message that the agent logs for each kill, with the attribute "reason".
 const KillMessage = "killing mysqld"

@@ -17,6 +17,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
@@ -240,6 +241,33 @@ func TestOnlyHostShutsDownInOrder(t *testing.T) {
 		time.Sleep(time.Minute)
 		if b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true}); b.md.did("Kill") {
 			t.Errorf("did %s", b.md.effects())
+		}
+	})
+}
+
+// abandoning is a fake in which a statement of the agent is stuck.
+type abandoning struct{ *fakeMysqld }
+
+func (abandoning) StuckStatements(context.Context) []mysqlctl.Problem { return nil }
+func (abandoning) HasAbandoned() bool                                 { return true }
+func (abandoning) TryLogin(context.Context) error                     { return nil }
+func (abandoning) RepairScript(context.Context) (string, error)       { return "", nil }
+func (abandoning) KeepErrorLog(context.Context) error                 { return nil }
+
+// A stuck statement is a reason only together with a long silence.
+func TestDeadlockedReplicaIsKilled(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		var events recorder
+		b.cfg.Mysqld, b.cfg.Record = abandoning{b.md}, events.record
+		b.up()
+		time.Sleep(10 * time.Minute)
+		b.md.set(func(f *fakeMysqld) { f.frozen = true })
+		if took := b.within(2*deadlockedAfter, "killed", func() bool { return b.md.did("Kill") }); took < deadlockedAfter-time.Second {
+			t.Errorf("killed after %s", took)
+		}
+		time.Sleep(10 * time.Second)
+		if !strings.Contains(events.String(), "(hung)") || !b.n.isUp() {
+			t.Errorf("events %q; did %s", events.String(), b.md.effects())
 		}
 	})
 }

@@ -228,12 +228,17 @@ func (n *Node) hangs() bool {
 	if state, _ := n.mysqldState(); state == raftfsm.MysqldHung {
 		return n.refusedFromTheStart() == nil
 	}
+	return n.silentFor() > 0
+}
+
+// silentFor is for how long a mysqld that has been up has not answered; 0 if it does.
+func (n *Node) silentFor() time.Duration {
 	n.sup.mu.Lock()
 	upSince := n.sup.upSince
 	n.sup.mu.Unlock()
 	n.obs.mu.Lock()
 	defer n.obs.mu.Unlock()
-	return n.obs.silence(n.clock.Boottime(), upSince) > 0
+	return n.obs.silence(n.clock.Boottime(), upSince)
 }
 
 // lockedEvery is how often a replica looks whether accounts are locked here still.
