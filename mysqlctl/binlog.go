@@ -40,6 +40,7 @@ type binlogReader struct {
 	windowOff int64
 	parser    *replication.BinlogParser
 	checksums bool     // events end with a CRC32
+	skim      bool     // the checksums within transactions are left to the caller
 	inUse     bool     // the flag: nobody has closed the file, nor recovered it
 	begun     bool     // Previous_gtids was seen
 	previous  gtid.Set // Previous_gtids
@@ -231,7 +232,7 @@ func (r *binlogReader) transaction(e event) (int64, error) {
 	if end > r.size {
 		return 0, errTorn
 	}
-	if end > r.size-verifyTail {
+	if end > r.size-verifyTail && !r.skim {
 		if _, err := r.verify(e.off, end); err != nil {
 			return 0, err
 		}
@@ -360,6 +361,7 @@ func (r *binlogReader) parse(e event) (parsed replication.Event, err error) {
 	}
 	_, err = r.parser.ParseSingleEvent(bytes.NewReader(raw), func(ev *replication.BinlogEvent) error {
 		parsed = ev.Event
+		correctTaggedNumber(parsed, raw)
 		return nil
 	})
 	if err != nil {

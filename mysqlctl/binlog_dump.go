@@ -135,6 +135,7 @@ func (e *Events) begin(sent *Sent) error {
 		if err != nil {
 			return err
 		}
+		correctTaggedNumber(parsed.Event, sent.Raw)
 		g, err := gtidOf(parsed.Event)
 		if err != nil {
 			return err
