@@ -71,36 +71,6 @@ func (d *decider) cureLostAck(p *NodeView) {
 	}
 }
 
-// shutOut ends what acknowledges to the primary and is not in the ack set: it releases
-// commits, and need does not count it. Accounts that no member has any more are
-// locked, as is that of a member without an agent; others are told by their own
-// orders. A stranger comes back: status names it.
-func (d *decider) shutOut(p *NodeView) {
-	members := d.s.LogMembers()
-	for _, user := range p.Report.Accounts {
-		if !slices.ContainsFunc(members, func(m Member) bool { return m.ReplicationUser() == user }) {
-			d.keep(Order{To: d.s.Primary, Op: OpLockOut, Account: user})
-			return
-		}
-	}
-	if o := p.last(OpBarrier); d.s.K == 0 || carriedOut(o) != nil && p.Seen < o.Seen {
-		return // the report is from before they were ended
-	}
-	for _, uuid := range p.Report.Attached {
-		if slices.ContainsFunc(d.s.Ackers, func(a Acker) bool { return a.ServerUUID == uuid }) {
-			continue
-		}
-		d.why("server %s acknowledges commits of %s and is not in the ack set", uuid, d.name(d.s.Primary))
-		i := slices.IndexFunc(members, func(m Member) bool { return m.ServerUUID == uuid })
-		if i >= 0 && !d.fresh(d.v.Node(members[i].ID)) {
-			d.keep(Order{To: d.s.Primary, Op: OpLockOut, Account: members[i].ReplicationUser(), UUID: uuid})
-			return
-		}
-		d.keep(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})
-		return
-	}
-}
-
 // forget removes members that are to leave and that nothing rests on. One that may
 // acknowledge yet stays: it would be at a later primary what nobody counts.
 func (d *decider) forget() bool {
@@ -116,19 +86,6 @@ func (d *decider) forget() bool {
 		return true
 	}
 	return false
-}
-
-// harmless says that the member's server acknowledges nothing, to whomever it
-// replicates from. Of one that hangs nothing is seen: it may when it goes on.
-func (d *decider) harmless(id NodeID) bool {
-	n := d.v.Node(id)
-	return d.fresh(n) && n.Report.Mysqld != MysqldHung && (n.Report.Replica == nil || !n.Report.Replica.AckWanted) && !d.mayBeTold(n)
-}
-
-// mayBeTold says that the order to acknowledge, given to the member before it left
-// the ack set, may reach it still: its agent has stored no token of after that.
-func (d *decider) mayBeTold(n *NodeView) bool {
-	return slices.ContainsFunc(d.s.Left, func(l Left) bool { return l.Node == n.ID && n.Report.Token.Index < l.Index })
 }
 
 // hears says that some acker has received something from the primary within that time.
@@ -262,6 +219,9 @@ func (d *decider) accounts(p *NodeView) {
 		}
 		if n := d.v.Node(m.ID); m.ID != d.s.Primary && d.fresh(n) && d.mayBeTold(n) && d.follows(n.Report, false) {
 			d.keep(Order{To: m.ID, Op: OpExclude}) // it is as it should be: only a token is to reach it
+		}
+		if n := d.v.Node(m.ID); !acker && m.ID != d.s.Primary && d.fresh(n) && d.mayReceiveAlone(n) {
+			d.keep(Order{To: m.ID, Op: OpExclude})
 		}
 		switch {
 		case acker:

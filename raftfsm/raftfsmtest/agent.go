@@ -154,7 +154,7 @@ func (a *Agent) tend(run int) {
 		if a.armed && a.leaseHeld() == 0 && !a.fencing {
 			a.fence()
 		}
-		if !m.up && !m.starting && !a.held && (a.ordered || a.role != rolePrimary) {
+		if !m.up && !m.starting && !m.unmounted && !a.held && (a.ordered || a.role != rolePrimary) {
 			a.startMysqld()
 		}
 		a.dropOld()
@@ -654,6 +654,10 @@ func (t *task) sealReplica() {
 	a, m := t.a, t.a.md
 	t.ensureUp(func() {
 		t.wait(1000, m.usable, func() {
+			if m.lostLog() {
+				t.fail(raftfsm.ProblemLogLost, "what the agent has acknowledged cannot be read")
+				return
+			}
 			if a.w.Mutant("position-before-seal") {
 				t.position(true)
 				t.later(func() {

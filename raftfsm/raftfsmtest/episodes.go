@@ -47,8 +47,8 @@ var profiles = []struct {
 	{"relay", []int{3, 4}, 15000, 40, map[string]int{"relay": 6, "allow": 1, "lead": 1}},
 	{"own", []int{2, 3, 3, 4}, 2500, 40, map[string]int{"own": 8, "mysqld": 2, "host": 1, "agent": 1, "lead": 1, "step": 1, "switchover": 2, "tail": 1}},
 	{"stopped", []int{3, 3, 4}, 4000, 25, map[string]int{"shutdown": 8, "lead": 1, "step": 1, "switchover": 1, "mysqld": 1}},
-	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "keeper": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
-	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
+	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "keeper": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
+	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "unmounted": 2, "damaged": 2, "stalled": 3, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
 	{memoryProfile, []int{3}, 3000, 60, map[string]int{memoryProfile: 1}}, // last: no seed chooses it
 }
 
@@ -178,10 +178,13 @@ func (g *generator) hit(who string) string {
 
 // episodeOrder keeps a seed's choice the same.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
-	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "stands", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "keeper", "purged", "overtaken", "unapplied"}
+	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "stands", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "keeper", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled"}
 
 var episodes = map[string]func(g *generator){
 	memoryProfile: (*generator).memory,
+	"unmounted":   (*generator).unmounted,
+	"damaged":     (*generator).damaged,
+	"stalled":     (*generator).stalled,
 	"mysqld": func(g *generator) {
 		g.at(g.t, "kill mysqld %s", g.of("P", string(g.node()), g.replica()))
 	},

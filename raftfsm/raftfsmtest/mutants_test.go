@@ -93,8 +93,8 @@ var mutants = []mutant{
 	{name: "removal without a barrier", profile: "members", changes: []change{
 		{"acks.go", "if carriedOut(d.give(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(rest)})) == nil {", "if false {"}}},
 	{name: "flag off without a restart of the receiver", agents: "flag-without-restart", profile: "members"},
-	{name: "a server that hangs is harmless", profile: "frozen", changes: []change{{"settled.go", "n.Report.Mysqld != MysqldHung && ", ""}}},
-	{name: "let in while an order to acknowledge is under way", profile: "late", changes: []change{{"settled.go", " && !d.mayBeTold(n)\n", "\n"}}},
+	{name: "a server that hangs is harmless", profile: "frozen", changes: []change{{"strays.go", "n.Report.Mysqld != MysqldHung && ", ""}}},
+	{name: "let in while an order to acknowledge is under way", profile: "late", changes: []change{{"strays.go", " && !d.mayBeTold(n)\n", "\n"}}},
 	{name: "rebuilt though it may acknowledge", profile: "return", changes: []change{{"follow.go", "	case !d.harmless(m.ID): // nobody", "	case false: // nobody"}}},
 	{name: "let in while a copy may be put in place", profile: "copies", changes: []change{{"acks.go", "	if r.Rebuild.underWay() {", "	if false {"}}},
 	{name: "old data removed with the swap", agents: "old-data-removed", profile: "relay"},
@@ -143,6 +143,11 @@ var mutants = []mutant{
 	// An agent that acknowledges beside its mysqld.
 	{name: "the agent acknowledges before its sync", agents: "agent-acks-before-the-sync", profile: "acks"},
 	{name: "nothing is received from the agent after a loss of power", agents: "relay-logs-are-all", profile: "acks"},
+	{name: "the agent's receiver outlives its mysqld", agents: "receiver-outlives-mysqld", profile: "acks"},
+	{name: "the agent's damaged log counts", agents: "damaged-log-counts", profile: "acks"},
+	{name: "the witness's damaged log counts", agents: "damaged-log-counts", profile: "log"},
+	{name: "the agent acknowledges while its log stalls", agents: "stalled-log-acknowledges", profile: "acks"},
+	{name: "mysqld takes over from its agent without syncing its relay logs", agents: "hands-back-without-a-sync", profile: "acks"},
 
 	// Raft's own rules.
 	{name: "a voter without its memory votes", agents: "vote-without-memory", profile: memoryProfile},

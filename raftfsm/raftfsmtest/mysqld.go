@@ -95,8 +95,10 @@ type Mysqld struct {
 	retryAt      int64
 	heard        int64
 	sql          bool
-	broken       bool // the applier stands on an error
-	lagging      bool // receives nothing
+	broken       bool  // the applier stands on an error
+	lagging      bool  // receives nothing
+	unmounted    bool  // it cannot be started
+	stalledAt    int64 // since when the disk of its agent's log hangs; 0: it does not
 	applyTime    int64
 	applyNext    int64
 	pumpAt       int64
@@ -548,8 +550,10 @@ func (m *Mysqld) connect() {
 // pump lets the replica receive and apply a little.
 func (m *Mysqld) pump(n int) (busy bool) {
 	if !m.usable() {
+		m.receiveAlone()
 		return false
 	}
+	m.recoverLog()
 	if d := m.link; d != nil && m.linkTo.up && m.linkTo.run != d.run && m.w.linked(m.node, m.linkTo.node) {
 		m.dropped(d) // its source was started anew and knows nothing of it
 	}
@@ -561,7 +565,7 @@ func (m *Mysqld) pump(n int) (busy bool) {
 	} else if m.io && m.link == nil && m.w.now >= m.retryAt {
 		m.connect()
 	}
-	if d := m.link; d != nil && m.io && m.linkTo.usable() && m.w.linked(m.node, m.linkTo.node) && !m.lagging {
+	if d := m.link; d != nil && m.io && m.linkTo.usable() && m.w.linked(m.node, m.linkTo.node) && !m.lagging && (m.keeps == nil || !m.stalled()) {
 		m.heard = m.w.now
 		for i := 0; i < n && m.link == d && d.next < len(m.linkTo.binlog); {
 			t := m.linkTo.binlog[d.next]
@@ -629,6 +633,7 @@ func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int) {
 // --- what an agent sees.
 
 func (m *Mysqld) fill(r *raftfsm.Report) {
+	defer m.fillLogFaults(r)
 	r.Version, r.ServerUUID = "9.7.4", m.uuid
 	r.ReadOnly, r.SuperReadOnly = m.sro, m.sro
 	r.Executed, r.Received, r.Purged = m.executed, m.received, m.purged

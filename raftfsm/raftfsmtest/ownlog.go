@@ -11,6 +11,7 @@ import (
 type ownLog struct {
 	has  gtid.Set // synced
 	late []*Txn   // the last of it
+	lost bool     // it was damaged, and the node does not have everything again yet
 }
 
 // agentWorks says that there is somebody to acknowledge.
@@ -31,8 +32,14 @@ func (m *Mysqld) syncOwn(d *dump) {
 	if m.ownLog == nil || !d.ack || d.told == d.next || !m.agentWorks() {
 		return
 	}
+	// While the log's disk hangs nobody acknowledges, until mysqld has synced its relay logs and does.
+	hangs := m.stalled() && !m.stallNoticed()
+	if hangs && !m.w.Mutant("stalled-log-acknowledges") {
+		return
+	}
+	unsynced := hangs || m.stalled() && m.w.Mutant("hands-back-without-a-sync")
 	for _, t := range m.relay {
-		if !m.ownLog.has.Contains(t.set) {
+		if !m.ownLog.has.Contains(t.set) && !unsynced {
 			m.ownLog.has = m.ownLog.has.Union(t.set)
 			m.ownLog.late = append(m.ownLog.late, t)
 		}

@@ -349,6 +349,8 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 				m.keeps.full = true
 			}
 		})
+	case "unmount", "mount", "damage", "stall", "unstall": // NODE
+		onMysqld(id(1), func(m *Mysqld) { m.logFault(f[0]) })
 	case "purge": // somebody purges the binary logs of NODE
 		onMysqld(id(1), (*Mysqld).purgeLogs)
 	case "drop": // the connection of the replica NODE

@@ -126,6 +126,7 @@ func (s *Sim) heal() {
 		if m := w.mysqld(id); m != nil {
 			m.thaw()
 			m.lagging, m.broken, m.applyTime, m.unlogged = false, false, 0, false
+			m.unmounted, m.stalledAt = false, 0
 		}
 	}
 	if p := w.machine.State.Policy; p.Acks != s.s.Acks {

@@ -216,6 +216,11 @@ func (w *World) logsKept(p *Mysqld) string {
 // onLog is what a witness does with an order.
 func (t *task) onLog() {
 	a, m, o := t.a, t.a.md, t.order
+	if m.stallNoticed() {
+		m.stopIO()
+		t.fail(raftfsm.CodeFailed, "its disk does not answer")
+		return
+	}
 	switch o.Op {
 	case raftfsm.OpSeal:
 		m.stopIO()

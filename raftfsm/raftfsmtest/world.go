@@ -1054,7 +1054,7 @@ func (w *World) checkHeld(r *Row) {
 	}
 	lack := 0
 	for _, a := range s.Ackers {
-		if m := w.mysqld(a.Node); m.uuid == a.ServerUUID && !m.tells(r) {
+		if m := w.mysqld(a.Node); m.uuid == a.ServerUUID && !m.lostLog() && !m.tells(r) {
 			lack++
 		}
 	}
