@@ -3,6 +3,8 @@ package mysqlctl
 import (
 	"bufio"
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -79,71 +81,132 @@ func hasChecksums(format []byte) bool {
 	return replication.BinlogChecksum(format[len(format)-checksumSize-1]) == replication.BINLOG_CHECKSUM_ALG_CRC32
 }
 
-// OpenLog opens a log to go on with, and cuts off what is behind its last whole
-// transaction: what was being written when the writer died. cut is how much that was.
-// ErrUnreadable: it is not a log, or its head is damaged; it is left as it is.
-func OpenLog(name string) (l *LogFile, cut int64, err error) {
+// OpenLog opens a log for appending, and cuts off what follows its last whole transaction:
+// what was being written when the writer died. cut is how much that was.
+// ErrUnreadable means that it is not a log, or that its head is damaged; it is left as it is.
+func OpenLog(name string) (l *LogFile, cut int64, err error) { return OpenSyncedLog(name, 0) }
+
+// OpenSyncedLog is OpenLog for a log whose first synced bytes are known to have been durable.
+// A defect within them is damage and not an interrupted write: the result is ErrUnreadable.
+func OpenSyncedLog(name string, synced int64) (l *LogFile, cut int64, err error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return nil, 0, err
 	}
-	if l, cut, err = openLog(f); err == nil {
+	if l, cut, err = openLog(f, synced); err == nil {
 		return l, cut, nil
 	}
 	return nil, 0, errors.Join(err, f.Close())
 }
 
-func openLog(f *os.File) (*LogFile, int64, error) {
+func openLog(f *os.File, synced int64) (*LogFile, int64, error) {
 	st, err := f.Stat()
 	if err != nil {
 		return nil, 0, err
 	}
-	l := &LogFile{file: f}
-	r := &binlogReader{file: f, size: st.Size(), parser: replication.NewBinlogParser()}
-	r.parser.SetVerifyChecksum(true)
-	r.each = func(t transaction) error {
-		if _, err := r.verify(t.off, t.end); err != nil {
-			return err
-		}
-		l.end, l.at = t.end, t.at
-		return nil
-	}
-	// What was not synced may be anything after a power loss.
-	if err := r.walk(); err != nil && !errors.Is(err, ErrUnreadable) && !errors.Is(err, errTorn) {
+	r := newLogReader(f, st.Size())
+	if err := r.verifyAll(context.Background(), synced); err != nil {
 		return nil, 0, err
 	}
-	if !r.begun {
-		return nil, 0, fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
-	}
-	if _, err := r.verify(int64(len(replication.BinLogFileHeader)), r.head); err != nil {
-		return nil, 0, fmt.Errorf("%w: its head: %w", ErrUnreadable, err)
-	}
-	l.end = max(l.end, r.head)
-	l.gtids = r.gtids
-	l.out = bufio.NewWriterSize(f, windowSize)
-	cut := st.Size() - l.end
-	return l, cut, l.toEnd()
+	l := &LogFile{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.whole()}
+	return l, st.Size() - l.end, l.toEnd()
 }
 
-// ReadLog calls each for the whole transactions of a log, in their order: where they begin and
-// end in the file. What is written in part at the end is left out.
-func ReadLog(name string, each func(b Begun, off, end int64) error) error {
+// VerifyLog checks that the first size bytes of a log, or all of it if size is negative, are
+// whole transactions with right checksums. It returns what the log holds at its start and
+// at that point.
+func VerifyLog(ctx context.Context, name string, size int64) (before, after gtid.Set, err error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return err
+		return before, after, err
 	}
 	defer f.Close()
 	st, err := f.Stat()
 	if err != nil {
+		return before, after, err
+	}
+	if size < 0 {
+		size = st.Size()
+	}
+	r := newLogReader(f, min(size, st.Size()))
+	if err := r.verifyAll(ctx, size); err != nil {
+		return before, after, err
+	}
+	after, err = r.gtids.set()
+	return r.previous, after, err
+}
+
+// ReadLog calls each for the whole transactions of a log, in their order, with where they begin
+// and end in the file. It returns what the log holds after them. Only the first event of each
+// transaction is read, so a large one causes no delay.
+func ReadLog(name string, each func(b Begun, off, end int64) error) (gtid.Set, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return gtid.Set{}, err
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		return gtid.Set{}, err
+	}
+	r := newLogReader(f, st.Size())
+	err = r.transactions(func(t transaction) error {
+		return each(Begun{UUID: uuidText(t.sid), Tag: t.tag, Number: t.number, At: t.at, Length: t.end - t.off}, t.off, t.end)
+	})
+	if err != nil {
+		return gtid.Set{}, fmt.Errorf("%s: %w", name, err)
+	}
+	return r.gtids.set()
+}
+
+// logReader reads what a LogFile wrote: a head, and then nothing but transactions.
+type logReader struct {
+	binlogReader
+	end       int64     // of the last whole transaction
+	committed time.Time // of that transaction
+}
+
+func newLogReader(file io.ReaderAt, size int64) *logReader {
+	r := &logReader{binlogReader: binlogReader{file: file, size: size, parser: replication.NewBinlogParser(), skim: true}}
+	r.parser.SetVerifyChecksum(true)
+	return r
+}
+
+// whole is where the intact part of the file ends.
+func (r *logReader) whole() int64 { return max(r.end, r.head) }
+
+func (r *logReader) transactions(each func(transaction) error) error {
+	r.each = func(t transaction) error {
+		if t.off != r.whole() { // a damaged GTID event was taken for another kind
+			return fmt.Errorf("%w: no transaction begins at %d", ErrUnreadable, r.whole())
+		}
+		if err := each(t); err != nil {
+			return err
+		}
+		r.end, r.committed = t.end, t.at
+		return nil
+	}
+	return r.walk()
+}
+
+// verifyAll reads up to the first defect, which must not lie within the first synced bytes.
+// What was not synced may be anything after a power loss.
+func (r *logReader) verifyAll(ctx context.Context, synced int64) error {
+	err := r.transactions(func(t transaction) error {
+		_, err := r.verify(t.off, t.end)
+		return cmp.Or(err, ctx.Err())
+	})
+	if err != nil && !errors.Is(err, ErrUnreadable) {
 		return err
 	}
-	r := &binlogReader{file: f, size: st.Size(), parser: replication.NewBinlogParser()}
-	r.parser.SetVerifyChecksum(true)
-	r.each = func(t transaction) error {
-		return each(Begun{UUID: uuidText(t.sid), Tag: t.tag, Number: t.number, At: t.at, Length: t.end - t.off}, t.off, t.end)
+	if !r.begun {
+		return fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
 	}
-	if err := r.walk(); err != nil && !errors.Is(err, errTorn) {
-		return fmt.Errorf("%s: %w", name, err)
+	if _, err := r.verify(int64(len(replication.BinLogFileHeader)), r.head); err != nil {
+		return fmt.Errorf("%w: its head: %w", ErrUnreadable, err)
+	}
+	if r.whole() < synced {
+		return fmt.Errorf("%w: %d bytes were synced, and only the first %d are intact", ErrUnreadable, synced, r.whole())
 	}
 	return nil
 }

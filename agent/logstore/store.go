@@ -41,8 +41,21 @@ type Store struct {
 // Open finds the end of the archive, cuts off what was being written when its
 // agent died, and finishes what that had begun.
 func Open(dir string, size int64, pack bool, log *slog.Logger) (*Store, error) {
-	s := &Store{dir: dir, size: size, packs: pack, log: log}
-	numbers, err := Files(dir)
+	return open(&Store{dir: dir, size: size, packs: pack, log: log}, Extent{})
+}
+
+// OpenSynced opens an uncompressed store that is known to have been synced up to durable.
+// It returns mysqlctl.ErrUnreadable if the store ends before that. Only the last file is
+// read: see [Verify].
+func OpenSynced(dir string, size int64, durable Extent, log *slog.Logger) (*Store, error) {
+	return open(&Store{dir: dir, size: size, log: log}, durable)
+}
+
+func open(s *Store, durable Extent) (*Store, error) {
+	numbers, err := Files(s.dir)
+	if err == nil {
+		err = reaches(numbers, durable)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -51,14 +64,17 @@ func Open(dir string, size int64, pack bool, log *slog.Logger) (*Store, error) {
 	}
 	s.number, numbers = numbers[len(numbers)-1], numbers[:len(numbers)-1]
 	name := s.name(s.number)
-	l, cut, err := mysqlctl.OpenLog(name)
+	if s.number != durable.Number {
+		durable.Size = 0
+	}
+	l, cut, err := mysqlctl.OpenSyncedLog(name, durable.Size)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("the last file, %s, is compressed: the one behind it is gone; put that back, or `zstd -d --rm` this one", name)
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", name, err)
 	case cut > 0:
-		log.Info("unfinished end of the log cut off", "file", name, "bytes", cut)
+		s.log.Info("unfinished end of the log cut off", "file", name, "bytes", cut)
 	}
 	s.last, s.at = l, l.At()
 	if err := xtra.SyncDir(s.dir); err != nil {
@@ -198,6 +214,14 @@ func (s *Store) Sync() error {
 		s.at = at
 	}
 	return nil
+}
+
+// End is where the last whole transaction ends.
+func (s *Store) End() Extent {
+	if s.last == nil {
+		return Extent{}
+	}
+	return Extent{s.number, s.last.Size()}
 }
 
 // Whole tells whether no transaction is half written.

@@ -2,11 +2,8 @@ package node
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"ha/coded"
-	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -17,6 +14,7 @@ type LogKeeper interface {
 	Fill(r *raftfsm.Report)
 	Position() (set gtid.Set, uuid string) // all that is durable
 	Seal() error                           // ends every acknowledgement
+	Verified(ctx context.Context) error    // fails until the position is known to be true
 	Follow(ctx context.Context, from raftfsm.Source, ack bool) error
 	// PutAside takes away what is of an earlier reign, once sure says that the order's lasts.
 	PutAside(floor gtid.Set, primary string, sure func() error) error
@@ -30,6 +28,9 @@ func (n *Node) onLog(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) er
 	switch o.Op {
 	case raftfsm.OpSeal:
 		if err := l.Seal(); err != nil {
+			return err
+		}
+		if err := l.Verified(ctx); err != nil {
 			return err
 		}
 		if o.UUID != "" {
@@ -54,7 +55,10 @@ func (n *Node) onLog(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) er
 			return err
 		}
 		if o.Discard {
-			if err := errors.Join(sure(), l.BeginAnew(o.Keep)); err != nil {
+			if err := sure(); err != nil {
+				return err
+			}
+			if err := l.BeginAnew(o.Keep); err != nil {
 				return err
 			}
 		}
@@ -85,49 +89,5 @@ func (n *Node) lasts(ctx context.Context, epoch uint64) error {
 	if g.Epoch != epoch {
 		return coded.Refused(raftfsm.CodeNoGrant, "the order is of epoch %d, and there is epoch %d", epoch, g.Epoch)
 	}
-	return nil
-}
-
-const (
-	completeStall = 3 * time.Second // without anything new it is given up
-	completeLook  = 10 * time.Millisecond
-)
-
-// complete has a candidate receive from a witness what it lacks.
-func (n *Node) complete(ctx context.Context, o raftfsm.Order) error {
-	if err := n.ensureUp(ctx); err != nil {
-		return err
-	}
-	began := time.Now()
-	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
-	n.exec.sealed = false
-	if err := n.md.Follow(ctx, src, false); err != nil {
-		return err
-	}
-	var had uint64
-	for moved := time.Now(); ; {
-		pos, err := n.md.Position(ctx)
-		if err != nil {
-			return err
-		}
-		has := pos.Executed.Union(pos.Received)
-		if has.Contains(o.Await) {
-			break
-		}
-		if count := has.Count(); count != had {
-			had, moved = count, time.Now()
-		}
-		if time.Since(moved) > completeStall {
-			return coded.Refused(raftfsm.CodeFailed, "the witness does not send what is missing: %s", o.Await.Minus(has))
-		}
-		if !sleep(ctx, completeLook) {
-			return ctx.Err()
-		}
-	}
-	if _, err := n.md.SealReplica(ctx); err != nil {
-		return err
-	}
-	n.exec.sealed = true
-	n.log.Info("received from the witness what was missing", "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }

@@ -41,21 +41,55 @@ func newUUID(dir string) (string, error) {
 	return id, xtra.ReplaceDurably(filepath.Join(dir, uuidFile), []byte(id+"\n"), 0o644)
 }
 
-// open opens the files. Whoever calls has l.files.
+// reopen closes the files and opens them again. A log that has lost durable transactions is
+// replaced. The caller holds l.files.
+func (l *Log) reopen() error {
+	l.closeStore()
+	err := l.open()
+	if damaged(err) {
+		return l.replaceDamaged(err)
+	}
+	return err
+}
+
+// closeStore leaves the files as far as they are durable, and a store without files in their place.
+func (l *Log) closeStore() {
+	_ = l.store.Close() // after an error it ends where it was durable
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.foldRecent()
+	l.store = &logstore.Store{Before: l.seen.has}
+}
+
+// open opens the files. The caller holds l.files.
 func (l *Log) open() error {
 	size := int64(fileSize)
 	if l.cfg.Beside != nil {
 		size = besideSize
 	}
-	store, err := logstore.Open(l.cfg.Dir, size, false, l.cfg.Log)
+	durable, err := l.marks.Durable()
+	if err != nil {
+		return err
+	}
+	store, err := logstore.OpenSynced(l.cfg.Dir, size, durable, l.cfg.Log)
 	if err != nil {
 		return err
 	}
 	l.store = store
+	l.marks.Advance(store.End())
 	return l.note()
 }
 
-// note has reports know what is durable. Whoever calls has l.files, and has synced.
+// sync makes all whole transactions durable, and marks that. The caller holds l.files.
+func (l *Log) sync() error {
+	if err := l.store.Sync(); err != nil {
+		return l.failed(err)
+	}
+	l.marks.Advance(l.store.End())
+	return nil
+}
+
+// note has reports know what is durable. The caller holds l.files, and has synced.
 func (l *Log) note() error {
 	set, err := l.store.Set()
 	if err != nil {
@@ -67,8 +101,15 @@ func (l *Log) note() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seen.has, l.seen.purged, l.seen.size = set, purged, size
+	l.seen.setDurable(set)
+	l.seen.purged, l.seen.size = purged, size
 	return nil
+}
+
+func (s *status) setDurable(set gtid.Set) {
+	if !s.frozen {
+		s.has, s.recent = set, nil
+	}
 }
 
 // begin says behind what the log begins, and how large it is.
@@ -146,7 +187,7 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at place, found bool, err
 	numbers, err := logstore.Files(l.cfg.Dir)
 	for i := len(numbers) - 1; err == nil && i >= 0; i-- {
 		first, all := int64(-1), true
-		err = mysqlctl.ReadLog(logstore.Name(l.cfg.Dir, numbers[i]), func(b mysqlctl.Begun, off, _ int64) error {
+		_, err = mysqlctl.ReadLog(logstore.Name(l.cfg.Dir, numbers[i]), func(b mysqlctl.Begun, off, _ int64) error {
 			switch {
 			case !strange(&b, floor, primary):
 				first, all = -1, false
@@ -170,7 +211,7 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at place, found bool, err
 func (l *Log) PutAside(floor gtid.Set, primary string, sure func() error) error {
 	l.files.Lock()
 	defer l.files.Unlock()
-	if err := l.store.Sync(); err != nil {
+	if err := l.sync(); err != nil {
 		return err
 	}
 	at, found, err := l.surplus(floor, primary)
@@ -181,17 +222,17 @@ func (l *Log) PutAside(floor gtid.Set, primary string, sure func() error) error 
 		return err
 	}
 	l.closeDumps()
-	if err := l.store.Close(); err != nil {
-		return err
-	}
-	if err := l.cut(at); err != nil {
-		return errors.Join(err, l.open())
-	}
-	return l.open()
+	l.closeStore()
+	return errors.Join(l.cut(at), l.failed(l.reopen()))
 }
 
 // cut keeps a copy of what it takes away.
 func (l *Log) cut(at place) error {
+	l.rewrites++
+	_, uuid := l.Position()
+	if err := l.marks.Reset(uuid, logstore.Extent{Number: at.number, Size: at.off}); err != nil {
+		return err
+	}
 	aside, err := l.aside()
 	if err != nil {
 		return err
@@ -231,37 +272,37 @@ func (l *Log) aside() (string, error) {
 // BeginAnew makes it another log, which holds nothing yet. Files with what the cluster has are
 // removed, the others put aside.
 func (l *Log) BeginAnew(has gtid.Set) error {
-	l.stop()
-	l.files.Lock()
-	defer l.files.Unlock()
-	return l.beginAnew(has)
+	if err := l.stop(stallAfter); err != nil {
+		return err
+	}
+	return l.files.within(renewBound, func() error { return l.failed(l.beginAnew(has)) })
 }
 
 func (l *Log) beginAnew(has gtid.Set) error {
 	l.closeDumps()
-	var end gtid.Set
-	if l.store != nil {
-		var err error
-		if end, err = l.store.Set(); err != nil {
-			return err
-		}
-		if err := l.store.Close(); err != nil {
-			return err
-		}
+	l.rewrites++
+	end, err := l.store.Set()
+	if err != nil {
+		return err
 	}
+	l.closeStore()
 	uuid, err := newUUID(l.cfg.Dir) // first: from here on it is not the one that acknowledged
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
-	l.seen.uuid = uuid
+	l.seen.uuid, l.seen.frozen = uuid, false
 	l.mu.Unlock()
+	l.need = 0
+	if err := l.marks.Reset(uuid, logstore.Extent{}); err != nil {
+		return err
+	}
 	numbers, err := logstore.Files(l.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	aside := ""
-	if !end.IsEmpty() && !has.Contains(end) || end.IsEmpty() && len(numbers) > 0 {
+	if len(numbers) > 0 && (end.IsEmpty() || !has.Contains(end)) {
 		if aside, err = l.aside(); err != nil {
 			return err
 		}

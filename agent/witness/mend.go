@@ -1,6 +1,9 @@
 package witness
 
-import "ha/xtra"
+import (
+	"ha/mysqlctl"
+	"ha/xtra"
+)
 
 // someRoom has to be written before files that could not be are tried again.
 const someRoom = 1 << 20
@@ -15,21 +18,59 @@ func (l *Log) failed(err error) error {
 	return err
 }
 
+// reserve returns an error if an event would use the disk's reserve. A large transaction is
+// refused at its start, and not again and again when most of it has been written. The caller
+// holds l.files.
+func (l *Log) reserve(e mysqlctl.Sent) error {
+	if e.Begins != nil && e.Begins.Length > someRoom {
+		if err := xtra.CheckRoom(l.cfg.Dir, e.Begins.Length); err != nil {
+			l.need = e.Begins.Length
+			return err
+		}
+		l.need = 0
+	}
+	return l.room.Take(len(e.Raw))
+}
+
+// skipOversized starts a witness's log anew when a transaction does not fit on its disk, and all
+// servers have moved past the log's end. The caller holds l.files.
+func (l *Log) skipOversized() error {
+	if l.cfg.Beside != nil || l.need == 0 || xtra.CheckRoom(l.cfg.Dir, l.need+someRoom) == nil {
+		return nil
+	}
+	has, _ := l.Position()
+	if held := l.cfg.Held(); held.Contains(has) && !has.Contains(held) {
+		return l.beginAnew(held)
+	}
+	return nil
+}
+
 // Mend drops what was being written when the connection ended, and tries files anew that could not
 // be written.
-func (l *Log) Mend() error {
+func (l *Log) Mend() error { return l.files.within(stallAfter, l.mendLocked) }
+
+// mend is Mend for the receiver, which waits for the disk as long as it takes.
+func (l *Log) mend() error {
 	l.files.Lock()
 	defer l.files.Unlock()
+	return l.mendLocked()
+}
+
+func (l *Log) mendLocked() error {
 	l.mu.Lock()
 	broken := l.seen.broken != ""
 	l.mu.Unlock()
 	if l.store.Whole() && !broken {
 		return nil
 	}
-	_ = l.store.Close() // it ends where it was durable
-	err := l.open()
+	err := l.reopen()
+	if err == nil && broken {
+		err = l.skipOversized()
+	}
 	if err == nil && broken { // files open on a full disk too
-		err = xtra.TryRoom(l.cfg.Dir, someRoom)
+		if err = xtra.CheckRoom(l.cfg.Dir, l.need+someRoom); err == nil {
+			err = xtra.TryRoom(l.cfg.Dir, someRoom)
+		}
 	}
 	if err != nil {
 		return l.failed(err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
+	"ha/xtra"
 )
 
 // A witness whose disk is full says so all the time, and stays away from its source: attached now and then
@@ -50,5 +52,17 @@ func TestFullDisk(t *testing.T) {
 	}
 	must(t, os.Remove(filler))
 	r.has(a.MustStatus().Executed)
+	must(t, r.log.Unfit())
+
+	// A transaction that would use the reserve is not written, and is skipped when all servers have it.
+	a.Exec("CREATE TABLE app.big (b LONGBLOB)", "INSERT INTO app.big VALUES (REPEAT('x', 4000000))")
+	mysqltest.Eventually(t, 10*time.Second, "the witness refuses the transaction", func() bool {
+		err := r.log.Unfit()
+		return err != nil && strings.Contains(err.Error(), xtra.ErrNoRoom.Error())
+	})
+	all := a.MustStatus().Executed
+	_ = r.log.Follow(t.Context(), source(a), false) // it fails until then
+	r.held.Store(&all)
+	r.has(all)
 	must(t, r.log.Unfit())
 }

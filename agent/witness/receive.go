@@ -42,12 +42,13 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 		c, stream, err := l.attach(ctx, to)
 		if err == nil {
 			l.mu.Lock()
-			l.seen.connected, l.seen.err, l.seen.errno, l.seen.heard = true, "", 0, time.Now()
+			l.seen.connected, l.seen.err, l.seen.errno = ctx.Err() == nil, "", 0
+			l.seen.heard, l.seen.since = time.Now(), time.Now()
 			l.mu.Unlock()
 			tell(nil)
 			err = l.take(ctx, stream, to)
-			err = errors.Join(err, l.Mend())
 			_ = c.Close()
+			err = errors.Join(err, l.mend())
 		}
 		l.lost(ctx, err)
 		tell(fmt.Errorf("%w: %w", mysqlctl.ErrNotConnected, err))
@@ -63,7 +64,9 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 func (l *Log) lost(ctx context.Context, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seen.connected = false
+	if l.seen.connected {
+		l.seen.connected, l.seen.since = false, time.Now()
+	}
 	if ctx.Err() != nil || err == nil {
 		return
 	}
@@ -77,10 +80,16 @@ func (l *Log) lost(ctx context.Context, err error) {
 	}
 }
 
+// errReplaced keeps a new log from acknowledging on the strength of an order to the old one.
+var errReplaced = errors.New("the log was damaged and has been replaced")
+
 // attach connects as a replica that acknowledges, if it is to.
 func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *mysqlctl.Stream, error) {
-	if err := l.Mend(); err != nil { // commits would wait for one that is attached and cannot write
+	if err := l.mend(); err != nil { // commits would wait for one that is attached and cannot write
 		return nil, nil, err
+	}
+	if _, uuid := l.Position(); to.ack && uuid != to.log {
+		return nil, nil, errReplaced
 	}
 	tls, err := l.cfg.TLS(ctx, to.Host, to.Port)
 	if err != nil {
@@ -149,12 +158,27 @@ func (l *Log) ask(c *client.Conn, to target) (*mysqlctl.Stream, error) {
 	return stream, nil
 }
 
+// durable syncs the log and returns what it holds. A source takes what a replica says it has as
+// acknowledged. The caller holds l.files.
+func (l *Log) durable() (gtid.Set, error) {
+	if err := l.sync(); err != nil {
+		return gtid.Set{}, err
+	}
+	set, err := l.store.Set()
+	if err == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.seen.setDurable(set)
+	}
+	return set, err
+}
+
 // follows sees that the source has what comes next, and begins a log where there is none. One that
 // cannot go on, or is over its limit and not needed, begins anew.
 func (l *Log) follows(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid string, err error) {
 	l.files.Lock()
 	defer l.files.Unlock()
-	if have, err = l.store.Set(); err != nil {
+	if have, err = l.durable(); err != nil {
 		return have, "", err
 	}
 	l.mu.Lock()
@@ -196,7 +220,7 @@ var ErrGap = errors.New("the source has purged what comes next")
 func (l *Log) goesOn(purged gtid.Set) (have gtid.Set, uuid string, err error) {
 	l.files.Lock()
 	defer l.files.Unlock()
-	if have, err = l.store.Set(); err != nil {
+	if have, err = l.durable(); err != nil {
 		return have, "", err
 	}
 	if have.IsEmpty() {
@@ -208,6 +232,7 @@ func (l *Log) goesOn(purged gtid.Set) (have gtid.Set, uuid string, err error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.seen.setDurable(have)
 	return have, l.seen.uuid, nil
 }
 
@@ -236,7 +261,7 @@ func (l *Log) take(ctx context.Context, from *mysqlctl.Stream, to target) error 
 			}
 		}
 	}()
-	a := &acker{l: l, to: from, on: to.ack, events: mysqlctl.NewEvents(), ends: ctx.Done()}
+	a := &acker{l: l, to: from, on: to.ack, log: to.log, events: mysqlctl.NewEvents(), ends: ctx.Done()}
 	for {
 		var p mysqlctl.Piece
 		var more bool
@@ -268,6 +293,8 @@ type acker struct {
 	l      *Log
 	to     *mysqlctl.Stream
 	on     bool
+	log    string            // the identity of the log that may acknowledge
+	taken  []*mysqlctl.Begun // since the last sync
 	events *mysqlctl.Events
 	file   string
 	pos    uint64
@@ -301,10 +328,14 @@ func (a *acker) take(p mysqlctl.Piece) error {
 	}
 	a.l.files.Lock()
 	defer a.l.files.Unlock()
+	if err := a.l.reserve(e); err != nil {
+		return a.l.failed(err)
+	}
 	switch s := a.l.store; {
 	case e.Format:
 		s.Describe(e.Raw)
 	case e.Begins != nil:
+		a.taken = append(a.taken, e.Begins)
 		err = s.Begin(e.Begins, e.Raw)
 	default:
 		err = s.More(e.Raw)
@@ -374,12 +405,16 @@ func (a *acker) acknowledge() error {
 		return nil
 	}
 	a.synced = time.Now()
-	err := l.store.Sync()
+	err := l.sync()
 	l.files.Unlock()
-	if err := l.failed(err); err != nil || !whole {
+	if err != nil || !whole {
 		return err
 	}
-	if a.due && a.on {
+	wanted, err := a.vouch()
+	if err != nil {
+		return err
+	}
+	if wanted && a.due && a.on {
 		if err := a.tell(); err != nil {
 			return err
 		}
@@ -389,6 +424,23 @@ func (a *acker) acknowledge() error {
 	}
 	a.noted = time.Now()
 	return l.failed(l.noteSet())
+}
+
+// vouch adds what was synced to the log's position, before it is acknowledged. It returns false
+// once the receiver has been stopped: a seal may have told the position already.
+func (a *acker) vouch() (wanted bool, err error) {
+	a.l.mu.Lock()
+	defer a.l.mu.Unlock()
+	if a.on && a.log != a.l.seen.uuid {
+		return false, errReplaced
+	}
+	select {
+	case <-a.ends:
+		return false, nil
+	default:
+	}
+	a.l.seen.recent, a.taken = append(a.l.seen.recent, a.taken...), a.taken[:0]
+	return true, nil
 }
 
 // noteEvery is how often reports hear what has come while more comes: large sets take a while to read.
@@ -403,6 +455,7 @@ func (a *acker) tell() error {
 			case <-a.ends:
 				return nil
 			case <-time.After(d):
+				a.synced = time.Now() // what has come meanwhile shares one sync and one pause
 			}
 		}
 	}
@@ -414,12 +467,13 @@ func (a *acker) tell() error {
 // noteSet is note without a look at all files.
 func (l *Log) noteSet() error {
 	l.files.Lock()
+	defer l.files.Unlock()
 	set, err := l.store.Set()
-	l.files.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil {
-		l.seen.has, l.seen.heard, l.seen.broken = set, time.Now(), ""
+		l.seen.setDurable(set)
+		l.seen.heard = time.Now()
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -29,13 +30,12 @@ const (
 	maxDumps   = 16
 	loginBound = 5 * time.Second
 	lookEvery  = 50 * time.Millisecond // for more to send
-	version    = "8.0.40-ha"           // replicas only look whether it is older than they
+	// emptyVersion is announced while the log has no file. It is one that has tagged GTIDs.
+	emptyVersion = "8.4.0"
 )
 
 // serve gives the log to replicas.
 func (l *Log) serve(ctx context.Context, in net.Listener) {
-	conf := server.NewServer(version, mysql.DEFAULT_COLLATION_ID, mysql.AUTH_CACHING_SHA2_PASSWORD, nil,
-		&tls.Config{Certificates: []tls.Certificate{l.cert}, MinVersion: tls.VersionTLS12})
 	slots := make(chan struct{}, maxDumps)
 	for {
 		c, err := in.Accept()
@@ -63,11 +63,32 @@ func (l *Log) serve(ctx context.Context, in net.Listener) {
 				l.mu.Unlock()
 				<-slots
 			}()
-			if err := l.answer(ctx, conf, c); err != nil {
+			if err := l.answer(ctx, c); err != nil {
 				l.cfg.Log.Debug("a replica of the witness has gone", "from", c.RemoteAddr(), "err", err)
 			}
 		}()
 	}
+}
+
+// version is that of the server that sent the last file. A replica chooses its protocol by it:
+// it leaves its tagged GTIDs out of the request to a source that is too old for them.
+func (l *Log) version() string {
+	const at, size = replication.EventHeaderSize + 2, 50 // in the format description event
+	numbers, err := logstore.Files(l.cfg.Dir)
+	if err != nil || len(numbers) == 0 {
+		return emptyVersion
+	}
+	f, err := os.Open(logstore.Name(l.cfg.Dir, numbers[len(numbers)-1]))
+	if err != nil {
+		return emptyVersion
+	}
+	defer f.Close()
+	format, err := formatOf(f)
+	if err != nil || len(format) < at+size {
+		return emptyVersion
+	}
+	version, _, _ := strings.Cut(strings.TrimRight(string(format[at:at+size]), "\x00"), "-")
+	return version
 }
 
 // servedID is its server_id for replicas: none follows a source with its own.
@@ -102,7 +123,9 @@ func (l *Log) OnAuthFailure(c *server.Conn, err error) {
 }
 
 // answer talks to one replica.
-func (l *Log) answer(ctx context.Context, conf *server.Server, raw net.Conn) error {
+func (l *Log) answer(ctx context.Context, raw net.Conn) error {
+	conf := server.NewServer(l.version()+"-ha", mysql.DEFAULT_COLLATION_ID, mysql.AUTH_CACHING_SHA2_PASSWORD, nil,
+		&tls.Config{Certificates: []tls.Certificate{l.cert}, MinVersion: tls.VersionTLS12})
 	r := &reader{l: l, ctx: ctx, raw: raw}
 	_ = raw.SetDeadline(time.Now().Add(loginBound))
 	c, err := conf.NewCustomizedConn(raw, l, r)
@@ -204,10 +227,11 @@ func (r *reader) dump(data []byte) error {
 type dump struct {
 	*reader
 	has    gtid.Set
-	number int   // of the file
-	off    int64 // behind what was sent of it, or passed over
-	sums   bool  // its events have checksums
-	pos    uint32
+	number int      // of the file
+	off    int64    // behind what was sent of it, or passed over
+	sums   bool     // its events have checksums
+	held   gtid.Set // what the log holds up to off
+	pos    uint64   // not less than the position that the replica has counted in this file
 	beatAt time.Time
 }
 
@@ -243,12 +267,19 @@ func (d *dump) file(number int, name string) error {
 	}
 	defer f.Close()
 	if number != d.number {
+		before, err := d.l.before(number)
+		if err != nil {
+			return err
+		}
+		if gap := before.Minus(d.held).Minus(d.has); !gap.IsEmpty() { // the replica would not notice
+			return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness is damaged: it lacks "+gap.String())
+		}
 		if err := d.begin(f, filepath.Base(name)); err != nil {
 			return err
 		}
 		d.number = number
 	}
-	return mysqlctl.ReadLog(name, func(b mysqlctl.Begun, off, end int64) error {
+	d.held, err = mysqlctl.ReadLog(name, func(b mysqlctl.Begun, off, end int64) error {
 		if end <= d.off {
 			return nil
 		}
@@ -258,8 +289,9 @@ func (d *dump) file(number int, name string) error {
 			}
 		}
 		d.off = end
-		return nil
+		return d.beat() // it may take long to pass over what the replica has
 	})
+	return err
 }
 
 // begin says which file follows, and how its events are made.
@@ -276,6 +308,7 @@ func (d *dump) begin(f *os.File, name string) error {
 		return err
 	}
 	d.off = int64(len(replication.BinLogFileHeader) + len(format))
+	d.pos = uint64(d.off)
 	d.sums = replication.BinlogChecksum(format[len(format)-checksum-1]) == replication.BINLOG_CHECKSUM_ALG_CRC32
 	return nil
 }
@@ -290,7 +323,7 @@ func (d *dump) events(f *os.File, off, end int64) error {
 			return err
 		}
 		off += size
-		d.pos = pos
+		d.pos = max(d.pos+uint64(size), uint64(pos))
 	}
 	return nil
 }
@@ -319,13 +352,14 @@ func formatOf(f io.ReaderAt) ([]byte, error) {
 	return e, err
 }
 
-// beat says that there is no more, from time to time.
+// beat sends a heartbeat from time to time. A replica stops its receiver at one that names
+// no file it knows, or a position below its own, so none is sent that cannot be right.
 func (d *dump) beat() error {
-	if time.Since(d.beatAt) < heartbeat {
+	if d.number == 0 || d.pos > math.MaxUint32 || time.Since(d.beatAt) < heartbeat {
 		return nil
 	}
 	d.beatAt = time.Now()
-	return d.send(d.event(replication.HEARTBEAT_EVENT, 0, d.pos, []byte(filepath.Base(logstore.Name("", max(d.number, 1))))))
+	return d.send(d.event(replication.HEARTBEAT_EVENT, 0, uint32(d.pos), []byte(logstore.Name("", d.number))))
 }
 
 // event makes one of the server's own.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
+	"ha/xtra"
 )
 
 const (
@@ -29,6 +31,10 @@ const (
 	// followBound is how long an order to follow waits for the connection.
 	followBound = 2 * time.Second
 	purgeEvery  = 5 * time.Second
+	// stopBound is how long Stop waits for the disk. A replica has one second for its seal.
+	stopBound = 400 * time.Millisecond
+	// renewBound is how long it may take to remove all files.
+	renewBound = 10 * time.Second
 )
 
 // codeFailed says that the log cannot be written.
@@ -42,6 +48,12 @@ type Config struct {
 	// ServerID is its own, and beside a mysqld that one's: a source counts the acknowledgements of both as one.
 	ServerID func() uint32
 	Limit    int64 // bytes of all files
+	// Marks are directories outside Dir in which the node named Node records how much of the log
+	// is durable.
+	Marks []string
+	Node  string
+	// OnLost, if set, is called before a damaged log is replaced.
+	OnLost func() error
 	// Beside, if set, gives the server_uuid of the mysqld that this log is kept beside, and acknowledges for.
 	Beside func() string
 	// Held is what all hosts with a mysqld have, or the one that it is beside: nobody will ask for it.
@@ -60,16 +72,23 @@ type Log struct {
 	cfg  Config
 	cert tls.Certificate
 
-	files sync.Mutex // whoever reads or writes them for longer than a moment
-	store *logstore.Store
+	verified    chan struct{} // closed when all files have been read once
+	setVerified func()
+
+	files    diskLock
+	store    *logstore.Store
+	marks    *logstore.Marks
+	room     xtra.Meter
+	need     int64 // bytes of the last transaction that did not fit on the disk
+	rewrites int   // counts the times that the log was cut or replaced
 
 	mu     sync.Mutex
 	seen   status
 	to     *target
-	ended  chan struct{} // of the receiver; nil: there is none
+	ended  chan struct{} // of the last receiver; nil: there was none
 	cancel context.CancelFunc
+	sealed bool // nothing was received since the last seal
 	dumps  map[net.Conn]bool
-	unread bool            // what was there when it was opened could not be read
 	run    context.Context // of Run
 }
 
@@ -77,12 +96,16 @@ type Log struct {
 type target struct {
 	raftfsm.Source
 	ack bool
+	log string // the identity of the log that may acknowledge
 }
 
 // status is what reports say.
 type status struct {
 	uuid      string
-	has       gtid.Set // durable, or before the log
+	has       gtid.Set          // durable, or before the log
+	recent    []*mysqlctl.Begun // durable too, and not in has yet
+	frozen    bool              // has does not grow any more: see Stop
+	since     time.Time         // when connected last changed
 	purged    gtid.Set
 	size      int64
 	connected bool
@@ -98,7 +121,8 @@ type status struct {
 
 // Open opens the log, or makes a new one.
 func Open(cfg Config) (*Log, error) {
-	l := &Log{cfg: cfg, dumps: map[net.Conn]bool{}}
+	l := &Log{cfg: cfg, dumps: map[net.Conn]bool{}, sealed: true, verified: make(chan struct{}), room: xtra.Meter{Dir: cfg.Dir}}
+	l.setVerified = sync.OnceFunc(func() { close(l.verified) })
 	var err error
 	if l.cert, err = certificate(cfg.Dir, cfg.Host); err != nil {
 		return nil, fmt.Errorf("certificate of the witness: %w", err)
@@ -108,13 +132,14 @@ func Open(cfg Config) (*Log, error) {
 	if l.seen.uuid, err = readUUID(cfg.Dir); err != nil {
 		return nil, err
 	}
-	err = l.open()
-	if errors.Is(err, mysqlctl.ErrUnreadable) { // what it acknowledged is lost: it is another one from now on
-		cfg.Log.Error("what was acknowledged cannot be read: the log begins anew", "dir", cfg.Dir, "err", err)
-		l.unread = true
-		err = l.beginAnew(gtid.Set{})
+	l.store, l.marks = &logstore.Store{}, logstore.OpenMarks(cfg.Marks, cfg.Node, l.seen.uuid)
+	if err := l.reopen(); err != nil {
+		return nil, err
 	}
-	return l, err
+	if numbers, err := logstore.Files(cfg.Dir); err == nil && len(numbers) <= 1 {
+		l.setVerified() // opening has read the last file
+	}
+	return l, nil
 }
 
 // Lend serves the log at a port, 0 for any, until end is called.
@@ -152,6 +177,7 @@ func (l *Log) Run(ctx context.Context) error {
 	l.run = ctx
 	l.mu.Unlock()
 	var wg sync.WaitGroup
+	wg.Go(func() { l.keepVerifying(ctx) })
 	wg.Go(func() {
 		for tick := time.NewTicker(purgeEvery); ; {
 			select {
@@ -160,22 +186,28 @@ func (l *Log) Run(ctx context.Context) error {
 				return
 			case <-tick.C:
 				l.purge()
+				if err := l.marks.Sync(); err != nil {
+					l.cfg.Log.Debug("the marks of the log are not synced", "err", err)
+				}
 			}
 		}
 	})
 	<-ctx.Done()
-	l.stop()
+	_ = l.stop(stallAfter)
 	end()
+	if l.files.stalled() {
+		return errStalled
+	}
 	wg.Wait()
-	l.files.Lock()
-	defer l.files.Unlock()
-	return l.store.Close()
+	return l.files.within(stallAfter, func() error { return errors.Join(l.store.Close(), l.marks.Close()) })
 }
 
 // Follow receives from a source from now on. It returns when it is connected, or with the reason
 // for which it is not: it tries on then.
 func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
-	l.stop()
+	if err := l.stop(followBound); err != nil {
+		return err
+	}
 	l.mu.Lock()
 	run := l.run
 	if run == nil {
@@ -183,8 +215,8 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 		return coded.Refused(raftfsm.CodeBusy, "the agent is starting or stopping")
 	}
 	receiving, cancel := context.WithCancel(run)
-	to, ended := &target{from, ack}, make(chan struct{})
-	l.to, l.cancel, l.ended = to, cancel, ended
+	to, ended := &target{from, ack, l.seen.uuid}, make(chan struct{})
+	l.to, l.cancel, l.ended, l.sealed, l.seen.since = to, cancel, ended, false, time.Now()
 	l.seen.connected, l.seen.err, l.seen.errno, l.seen.source = false, "", 0, ""
 	l.mu.Unlock()
 	first := make(chan error, 1)
@@ -202,31 +234,78 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 	}
 }
 
-// stop ends the receiver and waits until it acknowledges no more.
-func (l *Log) stop() {
+// stop ends the receiver. The position then includes all that it has acknowledged or still
+// can, even if the receiver is stuck on the disk and has not ended within limit.
+func (l *Log) stop(limit time.Duration) error {
 	l.mu.Lock()
-	cancel, ended := l.cancel, l.ended
-	l.mu.Unlock()
-	if cancel == nil {
-		return
+	if l.cancel != nil {
+		l.cancel()
 	}
-	cancel()
-	<-ended
-	l.mu.Lock()
-	l.to, l.cancel, l.ended = nil, nil, nil
-	l.seen.connected = false
+	ended := l.ended
+	l.to, l.cancel, l.seen.connected = nil, nil, false
+	l.foldRecent()
 	l.mu.Unlock()
+	if ended == nil {
+		return nil
+	}
+	if l.files.stalled() {
+		return errStalled
+	}
+	select {
+	case <-ended:
+		return nil
+	case <-time.After(limit):
+		return errStalled
+	}
+}
+
+// foldRecent adds to the position what was synced since it was last read from the store.
+// The caller holds l.mu.
+func (l *Log) foldRecent() {
+	texts := make([]string, len(l.seen.recent))
+	for i, b := range l.seen.recent {
+		texts[i] = b.String()
+	}
+	if set, err := gtid.Parse(strings.Join(texts, ",")); err == nil {
+		l.seen.has, l.seen.recent = l.seen.has.Union(set), nil
+	}
 }
 
 // Seal ends every acknowledgement, and makes all durable that was received.
-func (l *Log) Seal() error {
-	l.stop()
-	l.files.Lock()
-	defer l.files.Unlock()
-	if err := l.store.Sync(); err != nil {
+func (l *Log) Seal() error { return l.seal(stallAfter) }
+
+func (l *Log) seal(limit time.Duration) error {
+	began := time.Now()
+	if err := l.stop(limit); err != nil {
 		return err
 	}
-	return l.note()
+	err := l.files.within(limit-time.Since(began), func() error {
+		if err := l.sync(); err != nil {
+			return err
+		}
+		return l.note()
+	})
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sealed = l.sealed || err == nil
+	return err
+}
+
+// Stop is Seal for a caller that cannot wait for the disk. If the end of the log is not durable
+// in time, the position stays at what was acknowledged, and the log is unfit until BeginAnew.
+func (l *Log) Stop() {
+	l.mu.Lock()
+	sealed := l.sealed
+	l.mu.Unlock()
+	if sealed {
+		return
+	}
+	if err := l.seal(stopBound); err != nil {
+		l.cfg.Log.Warn("the end of the agent's log is not durable", "err", err)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.sealed, l.seen.frozen = true, true
+	}
 }
 
 // Fill says how the log is.
@@ -234,6 +313,9 @@ func (l *Log) Fill(r *raftfsm.Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.seen
+	if l.files.stalled() {
+		s.broken, s.connected = errStalled.Error(), false
+	}
 	r.Mysqld, r.ServerUUID, r.ReadOnly, r.SuperReadOnly = raftfsm.MysqldRunning, s.uuid, true, true
 	r.Executed, r.Received, r.Purged = s.has, s.has, s.purged
 	if s.broken != "" {
@@ -261,7 +343,7 @@ func (l *Log) Receives() (from *raftfsm.Source, connected bool) {
 		return nil, false
 	}
 	src := l.to.Source
-	return &src, l.seen.connected
+	return &src, l.seen.connected && !l.files.stalled()
 }
 
 // Hears says how long ago something came from the source, and which long transaction is coming, if one is.
@@ -271,8 +353,12 @@ func (l *Log) Hears() (silence time.Duration, long string) {
 	return time.Since(l.seen.heard), l.seen.long
 }
 
-// Lost says that what had been acknowledged could not be read when the log was opened.
-func (l *Log) Lost() bool { return l.unread }
+// Connection says for how long the receiver has been connected, or has not been and why.
+func (l *Log) Connection() (lasted time.Duration, failure string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.seen.since), l.seen.err
+}
 
 // Level says that it has all that its source had when they were connected.
 func (l *Log) Level() bool {
@@ -281,13 +367,17 @@ func (l *Log) Level() bool {
 	return l.seen.connected && l.seen.has.Contains(l.seen.goal)
 }
 
-// Unfit says why it cannot go on: its files cannot be written, or have grown to their limit.
+// Unfit says why it cannot go on: its files cannot be written, stall, or have grown to their limit.
 func (l *Log) Unfit() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
+	case l.files.stalled():
+		return errStalled
 	case l.seen.broken != "":
 		return errors.New(l.seen.broken)
+	case l.seen.frozen:
+		return errors.New("its end could not be synced in time")
 	case l.full():
 		return fmt.Errorf("it has %d MB, and keep_log allows %d MB", l.seen.size>>20, l.cfg.Limit>>20)
 	}

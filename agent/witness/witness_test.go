@@ -36,7 +36,7 @@ func rigIn(t *testing.T, dir string) *rig {
 	r := &rig{t: t}
 	r.held.Store(&gtid.Set{})
 	free := mysqltest.Config(t, t.TempDir()) // has a port that nobody uses
-	r.cfg = Config{Dir: dir, Host: free.Host, Port: free.Port, ServerID: func() uint32 { return 99 }, Log: mysqltest.Logger(t),
+	r.cfg = Config{Dir: dir, Marks: []string{t.TempDir()}, Host: free.Host, Port: free.Port, ServerID: func() uint32 { return 99 }, Log: mysqltest.Logger(t),
 		Held:     func() gtid.Set { return *r.held.Load() },
 		Password: func(user string) (string, bool) { return secret, user == replicaUser },
 		TLS: func(context.Context, string, int) (*tls.Config, error) {

@@ -1,0 +1,53 @@
+package logstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+// Verify reads an uncompressed store up to durable. It returns mysqlctl.ErrUnreadable if a
+// checksum is wrong or transactions are missing. The store may be written and purged meanwhile.
+func Verify(ctx context.Context, dir string, durable Extent) error {
+	numbers, err := Files(dir)
+	if err != nil {
+		return err
+	}
+	if err := reaches(numbers, durable); err != nil {
+		return err
+	}
+	var held *gtid.Set // at the end of the previous file
+	for _, n := range numbers {
+		if n > durable.Number {
+			break
+		}
+		size := int64(-1)
+		if n == durable.Number {
+			size = durable.Size
+		}
+		before, after, err := mysqlctl.VerifyLog(ctx, Name(dir, n), size)
+		switch {
+		case errors.Is(err, fs.ErrNotExist): // purged, and so are those before it
+			held = nil
+			continue
+		case err != nil:
+			return fmt.Errorf("%s: %w", Name(dir, n), err)
+		case held != nil && !held.Contains(before):
+			return fmt.Errorf("%w: %s is missing before %s", mysqlctl.ErrUnreadable, before.Minus(*held), Name(dir, n))
+		}
+		held = &after
+	}
+	return nil
+}
+
+// reaches checks that the file of durable, or a later one, exists.
+func reaches(numbers []int, durable Extent) error {
+	if durable.Number > 0 && (len(numbers) == 0 || numbers[len(numbers)-1] < durable.Number) {
+		return fmt.Errorf("%w: %s is missing", mysqlctl.ErrUnreadable, Name("", durable.Number))
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package witness
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// stallAfter is how long one operation on the files may take before the log counts as stalled.
+const stallAfter = 2 * time.Second
+
+var errStalled = errors.New("its disk does not answer")
+
+// started is the origin of monotonic readings.
+var started = time.Now()
+
+// diskLock guards the files. It knows for how long it has been held: a write to a disk that
+// hangs cannot be interrupted, so others must be able to go on without it.
+type diskLock struct {
+	mu    sync.Mutex
+	since atomic.Int64 // nanoseconds after started; 0 while it is free
+}
+
+func (d *diskLock) Lock() {
+	d.mu.Lock()
+	d.since.Store(max(int64(time.Since(started)), 1))
+}
+
+func (d *diskLock) Unlock() {
+	d.since.Store(0)
+	d.mu.Unlock()
+}
+
+func (d *diskLock) stalled() bool {
+	since := d.since.Load()
+	return since != 0 && time.Since(started)-time.Duration(since) > stallAfter
+}
+
+// within runs f under the lock, and returns errStalled if that takes longer than limit.
+// If f has not begun by then, it never runs.
+func (d *diskLock) within(limit time.Duration, f func() error) error {
+	if d.stalled() {
+		return errStalled
+	}
+	var abandoned atomic.Bool
+	done := make(chan error, 1)
+	go func() {
+		d.Lock()
+		defer d.Unlock()
+		if !abandoned.Load() {
+			done <- f()
+		}
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(limit):
+		abandoned.Store(true)
+		return errStalled
+	}
+}

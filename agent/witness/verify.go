@@ -1,0 +1,89 @@
+package witness
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"ha/agent/logstore"
+	"ha/agent/wait"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+const (
+	verifyEvery = time.Minute
+	// verifyShare limits verification of a large log to one part in so many of the time.
+	verifyShare = 100
+	// verifiedBound is how long a seal waits for the first verification. It is asked again.
+	verifiedBound = 300 * time.Millisecond
+)
+
+// Verified returns an error until all files have been read once. Before that, the position
+// may include transactions that the log has lost.
+func (l *Log) Verified(ctx context.Context) error {
+	select {
+	case <-l.verified:
+		return nil
+	case <-ctx.Done():
+	case <-time.After(verifiedBound):
+	}
+	return coded.Refused(raftfsm.CodeBusy, "the agent is still verifying its log in %s", l.cfg.Dir)
+}
+
+// keepVerifying reads the whole log after the start, and then from time to time.
+func (l *Log) keepVerifying(ctx context.Context) {
+	for {
+		began := time.Now()
+		pause := purgeEvery
+		if err := l.verify(ctx); err == nil {
+			l.setVerified()
+			pause = max(verifyEvery, verifyShare*time.Since(began))
+		} else if ctx.Err() == nil {
+			l.cfg.Log.Warn("the log could not be verified", "dir", l.cfg.Dir, "err", err)
+		}
+		if wait.For(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+// verify replaces the log if it is damaged. An error means that this is not known.
+func (l *Log) verify(ctx context.Context) error {
+	l.files.Lock()
+	rewrites := l.rewrites
+	durable, _ := l.marks.Durable() // open has dealt with its error
+	l.files.Unlock()
+	if durable == (logstore.Extent{}) {
+		return nil
+	}
+	err := logstore.Verify(ctx, l.cfg.Dir, durable)
+	if !damaged(err) {
+		return err
+	}
+	l.files.Lock()
+	defer l.files.Unlock()
+	if l.rewrites != rewrites {
+		return errors.New("it was cut while it was being read")
+	}
+	return l.failed(l.replaceDamaged(err))
+}
+
+func damaged(err error) bool {
+	return errors.Is(err, mysqlctl.ErrUnreadable) || errors.Is(err, syscall.EIO)
+}
+
+// replaceDamaged puts the files aside and starts a log with a new identity, so that it cannot
+// vouch for what the old one acknowledged. The caller holds l.files.
+func (l *Log) replaceDamaged(cause error) error {
+	l.cfg.Log.Error("acknowledged transactions cannot be read: starting a new log", "dir", l.cfg.Dir, "err", cause)
+	if l.cfg.OnLost != nil {
+		if err := l.cfg.OnLost(); err != nil {
+			return err
+		}
+	}
+	return l.beginAnew(gtid.Set{})
+}
