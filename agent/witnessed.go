@@ -33,7 +33,7 @@ func (a *Agent) openLog(c *node.Config) error {
 		return coded.Failed("%w", err)
 	}
 	l, err := witness.Open(witness.Config{Dir: dir, Host: a.cfg.MySQL.Host, Port: a.cfg.MySQL.Port, ServerID: a.serverID, Limit: a.cfg.LogLimit(),
-		Held: a.heldByAll, Password: a.replicaPassword, TLS: (&trust{a: a}).sourceTLS, Log: a.log})
+		Marks: a.logMarks(), Node: string(a.id), Held: a.heldByAll, Password: a.replicaPassword, TLS: (&trust{a: a}).sourceTLS, Log: a.log})
 	if err != nil {
 		return coded.Failed("the log of the witness in %s: %w", dir, err)
 	}
@@ -55,14 +55,24 @@ func (a *Agent) openAcks(c *node.Config) error {
 	}
 	s, err := acks.New(acks.Config{Mysqld: c.Mysqld,
 		Log: witness.Config{Dir: dir, Host: "127.0.0.1", ServerID: func() uint32 { return cmp.Or(a.usedID.Load(), a.serverID()) }, Limit: a.cfg.LogLimit(),
-			Password: a.replicaPassword, TLS: a.primaryTLS, Log: a.log},
+			Marks: a.logMarks(), Node: string(a.id), Password: a.replicaPassword, TLS: a.primaryTLS, Log: a.log},
 		Wanted: func() bool {
 			s := a.fsm.State()
+			if s.Outside != nil && s.Outside.Receiver == a.id {
+				return false // a server outside the cluster relies on its replica's mysqld, as it did before
+			}
 			by := s.Policy.AcksBy
 			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Look(time.Now(), server.SyncTime())
 		},
+		Dismissed: func() bool {
+			s, n := a.fsm.State(), a.node.Load()
+			return n != nil && s.Dismissed(a.id, (*n).Report().Token)
+		},
 		MostTakeover: func() time.Duration {
 			s := a.fsm.State()
+			if !s.ThrottleHelps(a.id) {
+				return 0
+			}
 			return s.Policy.MostTakeover()
 		},
 		Account: func() (user, password string) {
@@ -78,6 +88,10 @@ func (a *Agent) openAcks(c *node.Config) error {
 	c.Beside = append(c.Beside, s.Run)
 	return nil
 }
+
+// logMarks are the directories that record how much of the log is durable. The one in data_dir
+// survives a reboot, and the one in runtime_dir a data_dir that is restored from a copy.
+func (a *Agent) logMarks() []string { return []string{a.cfg.DataDir, a.cfg.RuntimeDir} }
 
 // primaryTLS says by what the own mysqld knows a source.
 func (a *Agent) primaryTLS(ctx context.Context, host string, port int) (*tls.Config, error) {

@@ -9,10 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -24,28 +22,29 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 const (
 	// ownerFile names the server_uuid of the data that the log belongs to.
 	ownerFile = "beside"
+	// sourceFile names the source for which the agent acknowledges, so that an agent that is
+	// started after a crash goes on.
+	sourceFile = "source"
 	// level is how long a seal waits for mysqld to have read what its agent has.
 	level     = 10 * time.Millisecond
 	levelLook = time.Millisecond
-	// completeStall is for how long nothing may come of the agent's own log before that is given up.
-	completeStall = 3 * time.Second
-	completeLook  = 2 * time.Millisecond
 )
 
 // Config is what a Server is made from.
 type Config struct {
 	Mysqld node.Mysqld
-	Log    witness.Config // its Beside, Held and Pause are filled in
+	Log    witness.Config // its OnLost, Beside, Held and Pause are filled in
 	// Wanted says that the cluster has agents acknowledge.
 	Wanted func() bool
+	// Dismissed says that the recorded ack set is without this node.
+	Dismissed func() bool
 	// MostTakeover is how long this replica may come to need to take over: before it does, its
-	// acknowledgements come later and later.
+	// acknowledgements come later and later. It is 0 where that cannot help.
 	MostTakeover func() time.Duration
 	// Account is that with which this node replicates.
 	Account func() (user, password string)
@@ -60,15 +59,19 @@ type Server struct {
 
 	turn turn // of whoever changes who acknowledges
 
+	owner, source, lost, unsynced *note // see the constants that name their files
+
 	executed atomic.Pointer[gtid.Set] // of the server that the log is of, as last seen
-	owner    atomic.Pointer[string]   // its server_uuid
 	acking   atomic.Bool              // the agent is to acknowledge
 	seen     atomic.Pointer[look]
-	looked   chan struct{} // somebody has; whoever looks does so several times a second
-	lost     atomic.Bool   // see lost.go
-	unsynced atomic.Bool   // see unsynced.go
+	looked   chan struct{} // wakes Run; whoever looks does so several times a second
 	pace     pace
-	mended   time.Time // when that was tried last; Run's own
+	failures failures
+	loan     loan
+
+	// Only Run uses these.
+	used   time.Time // when the log was last in use, or tidied
+	placed time.Time // when the agent was last seen not to acknowledge outside the ack set
 }
 
 // look is a look at mysqld.
@@ -81,22 +84,31 @@ type look struct {
 func New(c Config) (*Server, error) {
 	s := &Server{Mysqld: c.Mysqld, cfg: c, log: c.Log.Log, looked: make(chan struct{}, 1)}
 	s.executed.Store(&gtid.Set{})
-	text, err := os.ReadFile(filepath.Join(c.Log.Dir, ownerFile))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	var errs [4]error
+	s.owner, errs[0] = readNote(filepath.Join(c.Log.Dir, ownerFile), true)
+	s.source, errs[1] = readNote(filepath.Join(c.Log.Dir, sourceFile), false)
+	s.lost, errs[2] = readNote(filepath.Join(c.Log.Dir, lostFile), true)
+	s.unsynced, errs[3] = readNote(filepath.Join(c.Log.Dir, unsyncedFile), true)
+	err := errors.Join(errs[:]...)
+	if err != nil {
 		return nil, err
 	}
-	owner := strings.TrimSpace(string(text))
-	s.owner.Store(&owner)
-	c.Log.Beside = func() string { return *s.owner.Load() }
+	c.Log.OnLost = func() error { return s.lost.set("") }
+	c.Log.Beside = s.owner.text
 	c.Log.Held = func() gtid.Set { return *s.executed.Load() }
 	c.Log.Pause = s.pace.now
 	if s.own, err = witness.Open(c.Log); err != nil {
 		return nil, err
 	}
-	s.acking.Store(s.noted() != "") // as long as its mysqld receives
-	_, err = os.Stat(s.unsyncedPath())
-	s.unsynced.Store(err == nil)
-	return s, s.openLost()
+	s.acking.Store(s.source.text() != "") // as long as its mysqld receives
+	return s, nil
+}
+
+func (s *Server) wake() {
+	select {
+	case s.looked <- struct{}{}:
+	default:
+	}
 }
 
 // Unwrap gives the server itself, which can do more.
@@ -104,7 +116,7 @@ func (s *Server) Unwrap() node.Mysqld { return s.Mysqld }
 
 // beyond is what the agent has and its server lacks.
 func (s *Server) beyond(pos mysqlctl.Position) gtid.Set {
-	if *s.owner.Load() != pos.ServerUUID {
+	if s.owner.text() != pos.ServerUUID {
 		return gtid.Set{}
 	}
 	has, _ := s.own.Position()
@@ -128,28 +140,34 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 		return st, err
 	}
 	s.seen.Store(&look{st, time.Now()})
-	select {
-	case s.looked <- struct{}{}:
-	default:
-	}
+	s.wake()
+	st.Problems = slices.Clone(st.Problems) // mysqlctl keeps it for the next glance
 	st.Received = st.Received.Union(s.beyond(mysqlctl.Position{ServerUUID: st.ServerUUID, Executed: st.Executed, Received: st.Received}))
-	if st.ServerUUID == *s.owner.Load() {
-		s.executed.Store(&st.Executed)
+	if st.ServerUUID == s.owner.text() {
+		executed := st.Executed
+		s.executed.Store(&executed)
 	}
 	s.tellLost(&st)
-	if s.acking.Load() {
-		_, connected := s.own.Receives()
-		st.ReplicaAckWanted, st.ReplicaAck = true, connected
-		if connected && st.Replica != nil {
-			st.Replica = s.heard(*st.Replica)
-			if changes || s.turn.changes() { // mysqld connects anew, and its agent receives meanwhile
-				st.Replica.IOState = "Yes"
-			}
-		}
-		st.Problems = slices.DeleteFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == "HA-SYNC-RELAY" })
-		runs := st.Replica != nil && st.Replica.SQLState == "Yes"
-		s.pace.look(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), runs, s.cfg.MostTakeover())
+	s.tellObstacle(&st)
+	if !s.acking.Load() {
+		return st, nil
 	}
+	var most time.Duration
+	if !st.ReplicaAckWanted { // else commits do not wait for the agent
+		most = s.cfg.MostTakeover()
+	}
+	runs := st.Replica != nil && st.Replica.SQLState == "Yes"
+	s.pace.look(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), runs, most)
+	_, connected := s.own.Receives()
+	st.ReplicaAckWanted, st.ReplicaAck = true, st.ReplicaAck || connected
+	if connected && st.Replica != nil {
+		s.pace.tell(&st)
+		st.Replica = s.heard(*st.Replica)
+		if changes || s.turn.changes() { // mysqld connects anew, and its agent receives meanwhile
+			st.Replica.IOState = "Yes"
+		}
+	}
+	st.Problems = slices.DeleteFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == "HA-SYNC-RELAY" })
 	return st, nil
 }
 
@@ -165,28 +183,33 @@ func (s *Server) heard(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStatus {
 	return &r
 }
 
-// Follow has the agent acknowledge, if somebody is to and the cluster wants it so.
+// Follow has the agent acknowledge, if somebody is to, the cluster wants it so, and the agent can.
+// Whoever acknowledges to src already goes on: Run makes the change without delaying commits.
 func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	defer s.turn.take()()
-	if !ack || !s.cfg.Wanted() || s.own.Unfit() != nil {
+	defer s.wake()
+	s.loan.end()
+	if !ack {
 		s.leave()
-		if s.lost.Load() {
-			return errors.Join(s.Mysqld.Follow(ctx, src, false), s.own.Follow(ctx, source(src), false))
-		}
-		return s.follow(ctx, src, ack)
+		return s.Mysqld.Follow(ctx, src, false)
 	}
 	// A source listens to a new connection up to a second late: one that is there stays.
 	from, connected := s.own.Receives()
-	attached := connected && *from == source(src)
-	if !attached {
-		if err := errors.Join(s.begin(ctx), s.relayUnsynced()); err != nil {
-			s.log.Warn("the agent cannot keep the log, so mysqld acknowledges", "err", err)
+	attached := s.acking.Load() && connected && *from == source(src)
+	if s.obstacle() != nil || s.mysqldAcksTo(src) {
+		if !attached {
 			s.leave()
-			return s.follow(ctx, src, true)
 		}
+		return s.follow(ctx, src)
 	}
-	s.acking.Store(true)
-	s.note(src.Host, src.Port)
+	err := s.unsynced.set("")
+	if err == nil && !attached {
+		err = s.begin(ctx)
+	}
+	if err != nil {
+		return s.fallBack(ctx, src, fmt.Errorf("the agent cannot keep its log: %w", err))
+	}
+	s.enter(src)
 	var both errgroup.Group
 	var received error
 	both.Go(func() error {
@@ -196,12 +219,31 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 		return nil
 	})
 	both.Go(func() error { return s.Mysqld.Follow(ctx, src, false) })
-	err := both.Wait()
-	if errors.Is(received, witness.ErrGap) { // until it has applied more
-		s.leave()
-		return s.follow(ctx, src, true)
+	err = both.Wait()
+	switch {
+	case received == nil:
+		s.failures.reset()
+	case err == nil || errors.Is(received, witness.ErrGap):
+		return s.fallBack(ctx, src, fmt.Errorf("the agent cannot receive from the source: %w", received))
 	}
 	return errors.Join(err, received)
+}
+
+// mysqldAcksTo says that mysqld itself acknowledged to src at the last look.
+func (s *Server) mysqldAcksTo(src mysqlctl.Source) bool {
+	st := s.seen.Load()
+	return st != nil && st.ReplicaAck && st.Replica != nil && st.Replica.SourceHost == src.Host && st.Replica.SourcePort == src.Port
+}
+
+// fallBack has mysqld acknowledge because the agent cannot.
+func (s *Server) fallBack(ctx context.Context, src mysqlctl.Source, why error) error {
+	if ctx.Err() != nil {
+		return why
+	}
+	s.log.Warn("mysqld acknowledges in the place of its agent", "why", why)
+	s.failures.add(why)
+	s.leave()
+	return s.follow(ctx, src)
 }
 
 func source(src mysqlctl.Source) raftfsm.Source {
@@ -219,28 +261,37 @@ func (s *Server) begin(ctx context.Context) error {
 	}
 	s.executed.Store(&pos.Executed)
 	has, _ := s.own.Position()
-	mine := *s.owner.Load() == pos.ServerUUID
+	mine := s.owner.text() == pos.ServerUUID
 	// One that ends before its mysqld is needed for nothing, and its source may have purged what comes next.
-	if mine && (!pos.Executed.Contains(has) || has.Contains(pos.Executed)) {
-		return nil
+	if !mine || pos.Executed.Contains(has) && !has.Contains(pos.Executed) {
+		if err := s.own.BeginAnew(pos.Executed); err != nil {
+			return err
+		}
 	}
-	if err := s.own.BeginAnew(pos.Executed); err != nil || mine {
-		return err
+	return s.owner.set(pos.ServerUUID)
+}
+
+// enter notes that the agent acknowledges to src.
+func (s *Server) enter(src mysqlctl.Source) {
+	s.acking.Store(true)
+	if err := s.source.set(address(src.Host, src.Port)); err != nil {
+		s.log.Debug("source not noted", "err", err)
 	}
-	if err := xtra.ReplaceDurably(filepath.Join(s.cfg.Log.Dir, ownerFile), []byte(pos.ServerUUID+"\n"), 0o644); err != nil {
-		return err
-	}
-	s.owner.Store(&pos.ServerUUID)
-	return nil
 }
 
 // leave ends the agent's acknowledgements.
 func (s *Server) leave() {
-	if err := s.own.Seal(); err != nil { // what it has acknowledged was synced before
-		s.log.Warn("the end of the agent's log is not durable", "err", err)
-	}
+	s.stop()
 	s.acking.Store(false)
-	s.note("", 0)
+}
+
+// stop ends the agent's receiver for good: the next agent does not start it again.
+func (s *Server) stop() {
+	s.own.Stop()
+	s.pace.release()
+	if err := s.source.clear(); err != nil {
+		s.log.Debug("the note of the source is not removed", "err", err)
+	}
 }
 
 // SetReplicaAck ends the agent's acknowledgements as well.
@@ -253,16 +304,17 @@ func (s *Server) SetReplicaAck(ctx context.Context, ack bool) error {
 // SealReplica ends the acknowledgements of both.
 func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	defer s.turn.take()()
-	if s.lost.Load() {
+	if err := s.own.Verified(ctx); err != nil {
+		return mysqlctl.Position{}, err
+	}
+	if s.lost.present() {
 		return mysqlctl.Position{}, errLost
 	}
-	if from, _ := s.own.Receives(); from != nil {
-		if err := s.own.Seal(); err != nil {
-			s.log.Warn("the end of the agent's log is not durable", "err", err)
-		}
+	from, _ := s.own.Receives()
+	if s.stop(); from != nil {
 		s.awaitLevel(ctx)
 	}
-	s.note("", 0)
+	defer s.loan.end()
 	pos, err := s.Mysqld.SealReplica(ctx)
 	if err == nil {
 		pos.Received = pos.Received.Union(s.beyond(pos))
@@ -280,55 +332,6 @@ func (s *Server) awaitLevel(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// Drain has mysqld apply what its agent has received, too.
-func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
-	pos, err := s.Mysqld.Position(ctx)
-	if err != nil {
-		return gtid.Set{}, err
-	}
-	if missing := s.beyond(pos); !missing.IsEmpty() {
-		if err := s.complete(ctx, missing); err != nil {
-			return pos.Executed, fmt.Errorf("receive %s from the agent's own log: %w", missing, err)
-		}
-	}
-	return s.Mysqld.Drain(ctx)
-}
-
-// complete has mysqld receive from the agent's log.
-func (s *Server) complete(ctx context.Context, missing gtid.Set) error {
-	began := time.Now()
-	port, end, err := s.own.Lend(ctx, 0)
-	if err != nil {
-		return err
-	}
-	defer end()
-	src := mysqlctl.Source{Host: s.cfg.Log.Host, Port: port}
-	src.User, src.Password = s.cfg.Account()
-	if err := s.Mysqld.Follow(ctx, src, false); err != nil {
-		return err
-	}
-	left := missing.Count()
-	for moved := time.Now(); left > 0; {
-		pos, err := s.Mysqld.Position(ctx)
-		if err != nil {
-			return err
-		}
-		if now := missing.Minus(pos.All()).Count(); now != left {
-			left, moved = now, time.Now()
-			continue
-		}
-		if time.Since(moved) > completeStall {
-			return fmt.Errorf("nothing comes: %d transactions are missing", left)
-		}
-		if err := wait.For(ctx, completeLook); err != nil {
-			return err
-		}
-	}
-	_, err = s.Mysqld.SealReplica(ctx)
-	s.log.Info("mysqld has received from its agent what it lacked", "transactions", missing.Count(), "took", time.Since(began).Round(time.Millisecond))
-	return err
 }
 
 // DiscardReceived throws away what the agent has received and the server has not applied, too.

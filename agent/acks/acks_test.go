@@ -24,11 +24,11 @@ import (
 // rig is a primary, and a replica whose agent may acknowledge.
 type rig struct {
 	*Server
-	t      *testing.T
-	a, b   *mysqltest.Node
-	wanted atomic.Bool
-	cfg    Config
-	stop   func()
+	t                 *testing.T
+	a, b              *mysqltest.Node
+	wanted, dismissed atomic.Bool
+	cfg               Config
+	stop              func()
 }
 
 func newRig(t *testing.T) *rig {
@@ -36,9 +36,9 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, a: nodes[0], b: nodes[1]}
 	mysqltest.Primary(t, 0, r.a)
 	r.wanted.Store(true)
-	r.cfg = Config{Mysqld: r.b.Server, Wanted: r.wanted.Load, MostTakeover: func() time.Duration { return time.Minute },
+	r.cfg = Config{Mysqld: r.b.Server, Wanted: r.wanted.Load, Dismissed: r.dismissed.Load, MostTakeover: func() time.Duration { return time.Minute },
 		Account: func() (string, string) { return r.a.Source().User, r.a.Source().Password },
-		Log: witness.Config{Dir: t.TempDir(), Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
+		Log: witness.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
 			Password: func(user string) (string, bool) { return r.a.Source().Password, user == r.a.Source().User },
 			TLS: func(context.Context, string, int) (*tls.Config, error) {
 				return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // the test's own server
@@ -233,7 +233,7 @@ func TestLostLog(t *testing.T) {
 		t.Fatalf("its position was told: %v", err)
 	}
 	r.follow()
-	mysqltest.Eventually(t, 5*time.Second, "it has all again", func() bool { return !r.lost.Load() })
+	mysqltest.Eventually(t, 5*time.Second, "it has all again", func() bool { return !r.lost.present() })
 	if _, err := r.SealReplica(ctx); err != nil {
 		t.Fatal(err)
 	}

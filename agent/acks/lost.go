@@ -1,45 +1,40 @@
 package acks
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
+	"context"
 
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
-// lostFile is there from when the log could not be read until the node has all again. It may lack rows
-// until then that its agent has acknowledged, and has to be silent on what it has.
+// lostFile exists from when the log was found damaged until the node has everything again.
+// Until then it may lack rows that its agent acknowledged, and must not tell its position.
 const lostFile = "lost"
 
 var errLost = coded.Refused(raftfsm.ProblemLogLost, "what the agent has acknowledged cannot be read")
 
-func (s *Server) openLost() error {
-	path := filepath.Join(s.cfg.Log.Dir, lostFile)
-	if s.own.Lost() {
-		if err := xtra.ReplaceDurably(path, nil, 0o644); err != nil {
-			return err
-		}
+func (s *Server) tellLost(st *mysqlctl.Status) {
+	if s.lost.present() {
+		st.Problems = append(st.Problems, mysqlctl.Problem{Code: raftfsm.ProblemLogLost, Text: "what its agent has acknowledged cannot be read, and is received again"})
 	}
-	_, err := os.Stat(path)
-	s.lost.Store(err == nil)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	return err
 }
 
-// tellLost says so in a status, until the log has all that the source had.
-func (s *Server) tellLost(st *mysqlctl.Status) {
-	if !s.lost.Load() {
-		return
+// whole says that a node whose log was lost lacks nothing any more: its new log has all that
+// the source had, or it is the primary.
+func (s *Server) whole(st *mysqlctl.Status) bool {
+	has, _ := s.own.Position()
+	return s.own.Level() && !has.IsEmpty() || !st.SuperReadOnly && st.Replica == nil
+}
+
+// receiveAgain fills the new log without acknowledging.
+func (s *Server) receiveAgain(ctx context.Context, st *mysqlctl.Status) {
+	err := s.begin(ctx)
+	if err == nil {
+		err = s.own.Follow(ctx, source(s.sourceOf(st.Replica)), false)
 	}
-	if s.own.Level() && os.Remove(filepath.Join(s.cfg.Log.Dir, lostFile)) == nil {
-		s.lost.Store(false)
-		return
+	if err != nil {
+		s.own.Stop()
+		s.failures.add(err)
 	}
-	st.Problems = append(st.Problems, mysqlctl.Problem{Code: raftfsm.ProblemLogLost, Text: "what its agent has acknowledged cannot be read, and is received again"})
 }

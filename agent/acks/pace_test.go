@@ -3,6 +3,9 @@ package acks
 import (
 	"testing"
 	"time"
+
+	"ha/mysqlctl"
+	"ha/raftfsm"
 )
 
 // An applier that is level now and then, as few write, is not taken for a slow one.
@@ -66,5 +69,36 @@ func TestPace(t *testing.T) {
 	}
 	if p.now() != 0 {
 		t.Errorf("acknowledgements are held back by %s with nothing to apply", p.now())
+	}
+}
+
+// Writers are not slowed down while the applier stands at one long statement, nor for that
+// reason afterwards. When they are, the status says so.
+func TestPaceOfALongStatement(t *testing.T) {
+	const most, step = 5 * time.Second, 200 * time.Millisecond
+	var p pace
+	now, executed := time.Now(), uint64(0)
+	look := func(applied, backlog uint64) {
+		now, executed = now.Add(step), executed+applied
+		p.look(now, executed, backlog, true, most)
+	}
+	said := func() bool {
+		var st mysqlctl.Status
+		p.tell(&st)
+		return len(st.Problems) == 1 && st.Problems[0].Code == raftfsm.ProblemThrottled
+	}
+	for range 20 {
+		look(100, 200)
+	}
+	for i := range uint64(225) {
+		if look(0, 200+20*i); p.now() != 0 || said() {
+			t.Fatalf("held back by %s after %s of one statement", p.now(), time.Duration(i)*step)
+		}
+	}
+	if look(100, 500); p.now() != 0 {
+		t.Errorf("held back by %s for what takes a second to apply", p.now())
+	}
+	if look(100, 5000); p.now() == 0 || !said() {
+		t.Errorf("held back by %s for what takes ten seconds to apply; reported: %t", p.now(), said())
 	}
 }

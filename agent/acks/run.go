@@ -3,156 +3,185 @@ package acks
 import (
 	"context"
 	"errors"
-	"net"
-	"os"
-	"path/filepath"
-	"strconv"
 	"time"
 
 	"ha/mysqlctl"
 )
 
 const (
-	lookOld   = time.Second
-	mendEvery = 5 * time.Second
-	// changeBound is what a change of who acknowledges may take.
-	changeBound = 2 * time.Second
-	// sourceFile names the source for which the agent acknowledges: one that died and is started again goes
-	// on with that.
-	sourceFile = "source"
+	// lookOld is the age from which a look at mysqld is no basis for a step.
+	lookOld = time.Second
+	// idleAfter is how long a log is unused before it is emptied or repaired.
+	idleAfter = 5 * time.Second
+	// dismissedAfter is how long the state must show the node outside the ack set. The order to
+	// acknowledge may arrive before the entry that it follows from.
+	dismissedAfter = time.Second
+	// stepBound is what one step of a change may take, and endBound all steps when the agent ends.
+	stepBound = 10 * time.Second
+	endBound  = 8 * time.Second
+	// stepGrace is how long the step that is under way may go on before that.
+	stepGrace = 3 * time.Second
+	// statusBound is what a look at mysqld may take within a step.
+	statusBound = 2 * time.Second
 )
 
-// Run keeps the log, and has that one of the two acknowledge that is to: after a change of the policy,
-// after a start of the agent, and where the log cannot be written. When ctx ends mysqld takes over, so
-// that the agent can be restarted.
+// step is one thing that the agent does by itself. It has the turn, and a fresh look at mysqld.
+type step func(ctx context.Context, st *mysqlctl.Status)
+
+// Run keeps the log, and has the right one of agent and mysqld acknowledge: after a change of the
+// policy, after a start of the agent, and when the agent cannot. When ctx ends mysqld takes over,
+// so that the agent can be restarted.
 func (s *Server) Run(ctx context.Context) error {
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	served := make(chan error, 1)
 	go func() { served <- s.own.Run(serving) }()
+	// A step that is cut short may leave mysqld's receiver stopped, so it gets time to finish.
+	steps, cut := context.WithCancel(serving)
+	defer cut()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stepGrace, cut) })()
+	s.used, s.placed = time.Now(), time.Now()
 	for ctx.Err() == nil {
+		var exited <-chan struct{}
+		var again <-chan time.Time // nobody looks at a mysqld that hangs
+		if from, _ := s.own.Receives(); from != nil {
+			exited, again = s.Exited(), time.After(dismissedAfter)
+		}
 		select {
 		case <-s.looked:
-			s.look(ctx)
+			s.look(steps)
+		case <-again:
+			s.look(steps)
+		case <-exited:
+			s.endWithMysqld()
 		case <-ctx.Done():
 		case err := <-served:
 			return err
 		}
 	}
-	if s.acking.Load() && s.Alive() {
-		s.turn.aside(serving, func(ctx context.Context) { s.handBack(ctx, "the agent ends") })
-	}
+	s.retire(serving)
+	s.loan.end()
 	end()
 	return errors.Join(ctx.Err(), <-served)
 }
 
-// look changes who acknowledges where that is to be the other one.
+// endWithMysqld ends the receiver when mysqld has exited. The node's reports show no
+// replication then, so the cluster takes it for one that does not acknowledge.
+func (s *Server) endWithMysqld() {
+	defer s.turn.take()()
+	select {
+	case <-s.Exited():
+		s.leave()
+	default: // another one was started meanwhile
+	}
+}
+
+// retire hands back to mysqld before the agent ends.
+func (s *Server) retire(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, endBound)
+	defer cancel()
+	for again := true; again && ctx.Err() == nil && s.acking.Load() && s.Alive(); {
+		again = false
+		s.run(ctx, func(ctx context.Context, st *mysqlctl.Status) {
+			again = s.acksFor(st) && s.handBack(ctx, st, errors.New("the agent ends"))
+		})
+	}
+}
+
+// look takes the next step, if one is due.
 func (s *Server) look(ctx context.Context) {
+	if from, _ := s.own.Receives(); from != nil {
+		s.used = time.Now()
+	}
+	if !s.acking.Load() || !s.cfg.Dismissed() {
+		s.placed = time.Now()
+	} else if time.Since(s.placed) > dismissedAfter {
+		s.turn.aside(ctx, func(context.Context) {
+			s.log.Warn("the node is not in the ack set: its agent stops acknowledging")
+			s.leave()
+		})
+		return
+	}
 	seen := s.seen.Load()
 	if seen == nil || time.Since(seen.at) > lookOld || !s.Alive() {
 		return
 	}
-	unfit := s.own.Unfit()
-	wanted := s.cfg.Wanted() && unfit == nil
+	if s.lost.present() && s.whole(&seen.Status) {
+		_ = s.lost.clear() // if the file stays, the next agent checks again
+	}
+	if s.next(&seen.Status) != nil {
+		s.run(ctx, func(ctx context.Context, st *mysqlctl.Status) {
+			if step := s.next(st); step != nil { // an order may have come since that look
+				step(ctx, st)
+			}
+		})
+	}
+}
+
+// run calls a step unless an order has the turn. An order that comes meanwhile cancels it.
+func (s *Server) run(ctx context.Context, f step) {
+	s.turn.aside(ctx, func(ctx context.Context) {
+		limited, cancel := context.WithTimeout(ctx, statusBound)
+		st, err := s.Mysqld.Status(limited)
+		cancel()
+		if err == nil {
+			f(ctx, &st)
+		}
+	})
+}
+
+// next chooses the step that is due; nil if none is.
+func (s *Server) next(st *mysqlctl.Status) step {
 	from, _ := s.own.Receives()
-	if unfit != nil && from == nil && time.Since(s.mended) > mendEvery {
-		s.mended = time.Now()
-		if err := s.own.Mend(); err != nil {
-			s.log.Debug("the agent's log cannot be written yet", "err", err)
+	agent := s.acksFor(st)
+	receives := st.SuperReadOnly && st.Replica != nil && st.Replica.IOState == "Yes"
+	why := s.obstacle()
+	if agent && why == nil {
+		if why = s.connectionFailure(st); why != nil {
+			s.failures.add(why)
 		}
 	}
-	back, take := s.acking.Load() && !wanted, from == nil && wanted
 	switch {
-	case !back && !take || !s.mayTake(&seen.Status):
-	case back:
-		why := "the cluster wants it so"
-		if unfit != nil {
-			why = "the agent cannot keep the log: " + unfit.Error()
-		}
-		s.turn.aside(ctx, func(ctx context.Context) { s.handBack(ctx, why) })
-	case take:
-		s.turn.aside(ctx, s.takeOver)
+	case agent && why != nil:
+		return func(ctx context.Context, st *mysqlctl.Status) { s.handBack(ctx, st, why) }
+	case agent && from != nil && st.ReplicaAckWanted && s.own.Level():
+		return s.takeOver
+	case agent && from != nil && !st.ReplicaAckWanted && receives && s.lagsBehind(st):
+		return s.askMysqld
+	case from != nil && s.acking.Load():
+		return nil
+	case why == nil && receives && (agent || st.ReplicaAck) && !s.cfg.Dismissed():
+		return s.join
+	case from != nil && !s.lost.present():
+		return func(context.Context, *mysqlctl.Status) { s.own.Stop() }
+	case from == nil && s.lost.present() && receives && s.own.Unfit() == nil && s.failures.waiting() == nil:
+		return s.receiveAgain
+	case from == nil && time.Since(s.used) > idleAfter && (s.spent(st) || s.own.Unfit() != nil):
+		return s.tidy
 	}
+	return nil
 }
 
-// mayTake says that mysqld acknowledges, or that an earlier agent did and nobody has ended that: whoever
-// seals a replica, or takes it out of the ack set, ends its receiver or leaves no name.
-func (s *Server) mayTake(st *mysqlctl.Status) bool {
-	r := st.Replica
-	if r == nil || !st.SuperReadOnly || r.IOState != "Yes" {
-		return false
-	}
-	return st.ReplicaAck || s.noted() == net.JoinHostPort(r.SourceHost, strconv.Itoa(r.SourcePort))
+// spent says that the log holds something, and that mysqld needs none of it.
+func (s *Server) spent(st *mysqlctl.Status) bool {
+	has, _ := s.own.Position()
+	return !has.IsEmpty() && !s.stillNeeded(st)
 }
 
-// takeOver has the agent acknowledge in the place of mysqld, which goes on replicating. The source counts
-// both as one for as long as both do.
-func (s *Server) takeOver(ctx context.Context) {
-	st, err := s.Mysqld.Status(ctx)
-	if err != nil || !s.mayTake(&st) {
-		return
-	}
-	src := mysqlctl.Source{Host: st.Replica.SourceHost, Port: st.Replica.SourcePort}
-	src.User, src.Password = s.cfg.Account()
-	if err = errors.Join(s.begin(ctx), s.relayUnsynced()); err == nil {
-		s.note(src.Host, src.Port)
-		s.acking.Store(true)
-		err = s.own.Follow(ctx, source(src), true)
-	}
-	if err == nil {
-		overlap(ctx, func(context.Context) time.Duration { silence, _ := s.own.Hears(); return silence })
-		err = s.Mysqld.SetReplicaAck(ctx, false)
-	}
-	if err == nil {
-		s.log.Info("the agent acknowledges in the place of mysqld")
-		return
-	}
-	s.log.Debug("the agent does not acknowledge yet", "err", err)
-	if !st.ReplicaAck || s.turn.ordered() { // an order sets all anew
-		return
-	}
-	// mysqld goes on. Its receiver may stand, if this was ended at the wrong moment.
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeBound)
-	defer cancel()
-	if err := s.follow(last, src, true); err != nil {
-		s.log.Warn("mysqld does not acknowledge in the place of its agent yet", "err", err)
-		return
-	}
-	s.leave()
+func (s *Server) stillNeeded(st *mysqlctl.Status) bool {
+	has, _ := s.own.Position()
+	return s.owner.text() == st.ServerUUID && !st.Executed.Contains(has)
 }
 
-// handBack has mysqld acknowledge again. The agent ends when that does: a commit of which mysqld has
-// received all without acknowledging it would wait for the next one.
-func (s *Server) handBack(ctx context.Context, why string) {
-	st, err := s.Mysqld.Status(ctx)
-	if err != nil || !s.acking.Load() || st.Replica == nil || st.Replica.IOState == "No" { // sealed, by an order that came first
-		return
+// tidy empties a log that is not needed, so that damage to it costs nothing, and tries files
+// again that could not be written.
+func (s *Server) tidy(_ context.Context, st *mysqlctl.Status) {
+	s.used = time.Now()
+	var err error
+	if !s.stillNeeded(st) {
+		err = s.own.BeginAnew(st.Executed)
 	}
-	if err := s.Mysqld.SetReplicaAck(ctx, true); err != nil {
-		s.log.Warn("mysqld does not acknowledge in the place of its agent yet", "err", err)
-		return
+	if err = errors.Join(err, s.own.Mend()); err != nil {
+		s.log.Debug("the agent's log cannot be written yet", "err", err)
 	}
-	s.relaySynced()
-	overlap(ctx, s.mysqldSilence)
-	s.leave()
-	s.log.Info("mysqld acknowledges in the place of its agent", "why", why)
-}
-
-// note keeps the name of the source for which the agent acknowledges; "" for none.
-func (s *Server) note(host string, port int) {
-	path := filepath.Join(s.cfg.Log.Dir, sourceFile)
-	err := error(nil)
-	if host == "" {
-		err = os.Remove(path)
-	} else {
-		err = os.WriteFile(path, []byte(net.JoinHostPort(host, strconv.Itoa(port))), 0o644) //nolint:gosec // no secret
-	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		s.log.Debug("source not noted", "err", err)
-	}
-}
-
-func (s *Server) noted() string {
-	text, _ := os.ReadFile(filepath.Join(s.cfg.Log.Dir, sourceFile))
-	return string(text)
 }

@@ -48,7 +48,7 @@ func (t *turn) changes() bool {
 
 // aside calls f, unless there is an order.
 func (t *turn) aside(ctx context.Context, f func(ctx context.Context)) {
-	ctx, cancel := context.WithTimeout(ctx, changeBound)
+	ctx, cancel := context.WithTimeout(ctx, stepBound)
 	defer cancel()
 	t.mu.Lock()
 	if t.orders > 0 {

@@ -1,0 +1,77 @@
+package acks
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"ha/agent/node"
+	"ha/agent/witness"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+// Drain has mysqld apply what its agent has received, too.
+func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
+	pos, err := s.Mysqld.Position(ctx)
+	if err != nil {
+		return gtid.Set{}, err
+	}
+	if missing := s.beyond(pos); !missing.IsEmpty() {
+		if err := s.complete(ctx, missing); err != nil {
+			return pos.Executed, fmt.Errorf("receive %s from the agent's own log: %w", missing, err)
+		}
+	} else if s.loan.end() { // an earlier attempt has finished meanwhile
+		if _, err := s.Mysqld.SealReplica(ctx); err != nil {
+			return pos.Executed, err
+		}
+	}
+	return s.Mysqld.Drain(ctx)
+}
+
+// complete has mysqld receive from the agent's log.
+func (s *Server) complete(ctx context.Context, missing gtid.Set) error {
+	began := time.Now()
+	port, err := s.loan.begin(ctx, s.own)
+	if err != nil {
+		return err
+	}
+	src := mysqlctl.Source{Host: s.cfg.Log.Host, Port: port}
+	src.User, src.Password = s.cfg.Account()
+	if err := node.Fetch(ctx, s.Mysqld, src, missing); err != nil {
+		return err
+	}
+	s.loan.end()
+	s.log.Info("mysqld has received from its agent what it lacked", "transactions", missing.Count(), "took", time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// loan serves the log to the agent's own mysqld. It outlasts an order that times out, so that
+// the next one does not start a large transaction from its first byte.
+type loan struct {
+	mu   sync.Mutex
+	port int
+	stop func() // nil while the log is not served
+}
+
+func (l *loan) begin(ctx context.Context, log *witness.Log) (port int, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stop == nil {
+		l.port, l.stop, err = log.Lend(context.WithoutCancel(ctx), 0)
+	}
+	return l.port, err
+}
+
+// end stops serving, and says whether the log was served.
+func (l *loan) end() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stop == nil {
+		return false
+	}
+	l.stop()
+	l.stop = nil
+	return true
+}

@@ -1,0 +1,256 @@
+package acks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"ha/agent/wait"
+	"ha/mysqlctl"
+)
+
+// Agent and mysqld change places in two steps. First both acknowledge, which the source counts
+// as one replica. The old one stops only when the new one has caught up with it. So the node
+// is never absent from the ack set, and no commit waits for a backlog.
+const (
+	// catchUpBound is how far behind the new one may be. It is longer than an idle source is silent.
+	catchUpBound = 600 * time.Millisecond
+	catchUpLook  = 10 * time.Millisecond
+	// yieldPause holds the agent's acknowledgements back while mysqld catches up. mysqld syncs
+	// each event, and would never reach an agent that lets writers go at full speed.
+	yieldPause = 300 * time.Millisecond
+	// absentBound is how long the agent may fail to connect to a source that mysqld hears.
+	absentBound = 400 * time.Millisecond
+	// retryFirst and retryMost bound the pause after the agent has failed to acknowledge.
+	retryFirst = 5 * time.Second
+	retryMost  = time.Minute
+)
+
+// codeAgentFailed says that mysqld acknowledges although the policy wants the agent to.
+const codeAgentFailed = "HA-AGENT-ACKS"
+
+var errNotWanted = errors.New("the cluster wants it so")
+
+// connectionLimits are MySQL's errors for max_connections and max_user_connections.
+var connectionLimits = []int{1040, 1203, 1226}
+
+// obstacle says why the agent is not to acknowledge now.
+func (s *Server) obstacle() error {
+	if !s.cfg.Wanted() {
+		return errNotWanted
+	}
+	if err := s.own.Unfit(); err != nil {
+		return fmt.Errorf("the agent cannot keep its log: %w", err)
+	}
+	return s.failures.waiting()
+}
+
+// connectionFailure says why only one of agent and mysqld can connect to the source.
+func (s *Server) connectionFailure(st *mysqlctl.Status) error {
+	from, connected := s.own.Receives()
+	lasted, failure := s.own.Connection()
+	switch r := st.Replica; {
+	case from == nil:
+	case crowded(r):
+		return fmt.Errorf("the source has no connection left for both agent and mysqld: %s", r.IOError.Text)
+	case !connected && lasted > absentBound && failure != "" && r.IOState == "Yes" && r.HeartbeatAge >= 0 && r.HeartbeatAge < absentBound:
+		return fmt.Errorf("the agent cannot receive from the source: %s", failure)
+	}
+	return nil
+}
+
+func crowded(r *mysqlctl.ReplicaStatus) bool {
+	return r.IOState != "Yes" && slices.Contains(connectionLimits, r.IOError.Number)
+}
+
+// acksFor says that this agent, or the one before it, was told to acknowledge to mysqld's source.
+// A seal or an exclusion removes that note.
+func (s *Server) acksFor(st *mysqlctl.Status) bool {
+	r := st.Replica
+	return s.acking.Load() && st.SuperReadOnly && r != nil && r.IOState != "No" && s.source.text() == address(r.SourceHost, r.SourcePort)
+}
+
+func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+func (s *Server) sourceOf(r *mysqlctl.ReplicaStatus) mysqlctl.Source {
+	src := mysqlctl.Source{Host: r.SourceHost, Port: r.SourcePort}
+	src.User, src.Password = s.cfg.Account()
+	return src
+}
+
+// join starts the agent's receiver, and leaves mysqld as it is.
+func (s *Server) join(ctx context.Context, st *mysqlctl.Status) {
+	src := s.sourceOf(st.Replica)
+	err := s.begin(ctx)
+	if err == nil {
+		s.enter(src)
+		err = s.own.Follow(ctx, source(src), true)
+	}
+	if err != nil && !s.turn.ordered() { // an order sets everything anew
+		s.failures.add(fmt.Errorf("the agent cannot receive from the source: %w", err))
+		s.wake()
+	}
+}
+
+// takeOver ends mysqld's acknowledgements, if the agent has caught up.
+func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
+	overlap(ctx, func() time.Duration { silence, _ := s.own.Hears(); return silence })
+	pos, err := s.Mysqld.Position(ctx)
+	if err != nil || !s.catchesUp(ctx, func() bool { has, _ := s.own.Position(); return has.Contains(pos.Received.Only(st.Replica.SourceUUID)) }) {
+		return
+	}
+	if err := s.unsynced.set(""); err != nil {
+		s.failures.add(err)
+		return
+	}
+	if err := s.Mysqld.SetReplicaAck(ctx, false); err != nil {
+		s.log.Debug("mysqld still acknowledges beside its agent", "err", err)
+		return
+	}
+	s.failures.reset()
+	s.log.Info("the agent acknowledges in the place of mysqld")
+}
+
+// lagsBehind says that the agent, since it connected, has not yet got what mysqld has.
+func (s *Server) lagsBehind(st *mysqlctl.Status) bool {
+	_, connected := s.own.Receives()
+	lasted, _ := s.own.Connection()
+	has, _ := s.own.Position()
+	return connected && lasted > catchUpBound && !s.own.Level() && !has.Contains(st.Received)
+}
+
+// askMysqld has mysqld acknowledge beside the agent.
+func (s *Server) askMysqld(ctx context.Context, _ *mysqlctl.Status) { _ = s.mysqldAcks(ctx) }
+
+func (s *Server) mysqldAcks(ctx context.Context) error {
+	err := s.Mysqld.SetReplicaAck(ctx, true)
+	if err != nil && !errors.Is(err, mysqlctl.ErrNotConnected) { // else its receiver tries on
+		s.log.Warn("mysqld does not acknowledge in the place of its agent yet", "err", err)
+		return err
+	}
+	s.relaySynced()
+	return nil
+}
+
+// handBack has mysqld acknowledge, and ends the agent's receiver if mysqld has caught up.
+// It says whether mysqld is still catching up.
+func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (catchingUp bool) {
+	r := st.Replica
+	_, connected := s.own.Receives()
+	helps := connected && !crowded(r)
+	if !helps {
+		s.own.Stop()
+	}
+	if !st.ReplicaAckWanted || r.IOState == "Yes" && !st.ReplicaAck {
+		if s.mysqldAcks(ctx) != nil {
+			return false
+		}
+	}
+	if helps {
+		if !overlap(ctx, func() time.Duration { return s.mysqldSilence(ctx) }) {
+			return true
+		}
+		s.pace.yield(time.Now())
+		has, _ := s.own.Position()
+		if !s.catchesUp(ctx, func() bool {
+			pos, err := s.Mysqld.Position(ctx)
+			return err == nil && pos.All().Contains(has.Only(r.SourceUUID))
+		}) {
+			return true
+		}
+	}
+	s.leave()
+	s.log.Info("mysqld acknowledges in the place of its agent", "why", why)
+	return false
+}
+
+// catchesUp waits a moment for reached. Nobody has caught up while a long transaction is on its
+// way: one of the two may have received much less of it.
+func (s *Server) catchesUp(ctx context.Context, reached func() bool) bool {
+	return soon(ctx, func() bool {
+		_, long := s.own.Hears()
+		return long == "" && reached()
+	})
+}
+
+// overlap waits until the source sends to the one that acknowledges from now on; silence says for
+// how long it has not. A source notes a new acker when an old one speaks or leaves, or else a second
+// later: if the old one left first, commits would wait for that second.
+func overlap(ctx context.Context, silence func() time.Duration) bool {
+	silence() // what came before is news to the first look only
+	began := time.Now()
+	return soon(ctx, func() bool { since := time.Since(began); return silence() < since })
+}
+
+func soon(ctx context.Context, reached func() bool) bool {
+	for end := time.Now().Add(catchUpBound); time.Now().Before(end) && wait.For(ctx, catchUpLook) == nil; {
+		if reached() {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Server) mysqldSilence(ctx context.Context) time.Duration {
+	st, err := s.Mysqld.Status(ctx)
+	if err != nil || st.Replica == nil || st.Replica.IOState != "Yes" || st.Replica.HeartbeatAge < 0 {
+		return time.Hour
+	}
+	return st.Replica.HeartbeatAge
+}
+
+// tellObstacle reports why mysqld acknowledges although the agent is to.
+func (s *Server) tellObstacle(st *mysqlctl.Status) {
+	if !st.ReplicaAckWanted || st.Replica == nil || !s.cfg.Wanted() {
+		return
+	}
+	why := s.obstacle()
+	if why == nil {
+		why = s.failures.last()
+	}
+	if why != nil {
+		st.Problems = append(st.Problems, mysqlctl.Problem{Code: codeAgentFailed, Text: "mysqld acknowledges in the place of its agent: " + why.Error()})
+	}
+}
+
+// failures spaces out the agent's attempts to acknowledge.
+type failures struct {
+	mu    sync.Mutex
+	err   error
+	pause time.Duration
+	until time.Time
+}
+
+func (f *failures) add(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.err, f.pause = err, min(max(2*f.pause, retryFirst), retryMost)
+	f.until = time.Now().Add(f.pause)
+}
+
+func (f *failures) reset() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.err, f.pause, f.until = nil, 0, time.Time{}
+}
+
+func (f *failures) last() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.err
+}
+
+// waiting returns the last failure until the next attempt is due.
+func (f *failures) waiting() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Now().Before(f.until) {
+		return f.err
+	}
+	return nil
+}
