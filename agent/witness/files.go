@@ -293,7 +293,7 @@ func (l *Log) beginAnew(has gtid.Set) error {
 	l.mu.Lock()
 	l.seen.uuid, l.seen.frozen = uuid, false
 	l.mu.Unlock()
-	l.need = 0
+	l.oversized = nil
 	if err := l.marks.Reset(uuid, logstore.Extent{}); err != nil {
 		return err
 	}

@@ -24,25 +24,30 @@ func (l *Log) failed(err error) error {
 func (l *Log) reserve(e mysqlctl.Sent) error {
 	if e.Begins != nil && e.Begins.Length > someRoom {
 		if err := xtra.CheckRoom(l.cfg.Dir, e.Begins.Length); err != nil {
-			l.need = e.Begins.Length
+			l.oversized = e.Begins
 			return err
 		}
-		l.need = 0
 	}
 	return l.room.Take(len(e.Raw))
 }
 
-// skipOversized starts a witness's log anew when a transaction does not fit on its disk, and all
-// servers have moved past the log's end. The caller holds l.files.
-func (l *Log) skipOversized() error {
-	if l.cfg.Beside != nil || l.need == 0 || xtra.CheckRoom(l.cfg.Dir, l.need+someRoom) == nil {
-		return nil
+// tryRoom checks that files that could not be written have room again. A witness skips a
+// transaction that does not fit once all servers have it. The caller holds l.files.
+func (l *Log) tryRoom() error {
+	if b := l.oversized; b != nil {
+		err := xtra.CheckRoom(l.cfg.Dir, b.Length+someRoom)
+		if held := l.cfg.Held(); err != nil && l.cfg.Beside == nil && held.Has(b.UUID, b.Tag, b.Number) {
+			err = l.beginAnew(held)
+		}
+		if err != nil {
+			return err
+		}
+		l.oversized = nil
 	}
-	has, _ := l.Position()
-	if held := l.cfg.Held(); held.Contains(has) && !has.Contains(held) {
-		return l.beginAnew(held)
+	if err := xtra.CheckRoom(l.cfg.Dir, someRoom); err != nil {
+		return err
 	}
-	return nil
+	return xtra.TryRoom(l.cfg.Dir, someRoom)
 }
 
 // Mend drops what was being written when the connection ended, and tries files anew that could not
@@ -64,13 +69,8 @@ func (l *Log) mendLocked() error {
 		return nil
 	}
 	err := l.reopen()
-	if err == nil && broken {
-		err = l.skipOversized()
-	}
 	if err == nil && broken { // files open on a full disk too
-		if err = xtra.CheckRoom(l.cfg.Dir, l.need+someRoom); err == nil {
-			err = xtra.TryRoom(l.cfg.Dir, someRoom)
-		}
+		err = l.tryRoom()
 	}
 	if err != nil {
 		return l.failed(err)

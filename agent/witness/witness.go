@@ -75,12 +75,12 @@ type Log struct {
 	verified    chan struct{} // closed when all files have been read once
 	setVerified func()
 
-	files    diskLock
-	store    *logstore.Store
-	marks    *logstore.Marks
-	room     xtra.Meter
-	need     int64 // bytes of the last transaction that did not fit on the disk
-	rewrites int   // counts the times that the log was cut or replaced
+	files     diskLock
+	store     *logstore.Store
+	marks     *logstore.Marks
+	room      xtra.Meter
+	oversized *mysqlctl.Begun // the next transaction, if it does not fit on the disk
+	rewrites  int             // counts the times that the log was cut or replaced
 
 	mu     sync.Mutex
 	seen   status
