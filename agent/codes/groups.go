@@ -21,8 +21,8 @@ var Groups = []Group{
 		{"HA-WRITES-WAIT", "Commits are waiting for acknowledgements.", "Bring the replicas back: see their issues."},
 		{"HA-NOT-ACKING", "A replica replicates, but its acknowledgements do not count yet.", "Wait until it has caught up."},
 		{"HA-WITNESS-FULL", "The log of a witness has reached `keep_log`, because a host that lacks it is away. The witness acknowledges no more, and begins a new log.", "Start that host, or remove it: `ha remove NODE --gone`. To allow more: `keep_log` on the witness."},
-		{"HA-LOG-LOST", "The agent's own log of what it has acknowledged (`log` in `data_dir`) cannot be read. Until the node has received all again it does not say what it has, and is not in the ack set.", "Nothing, if it goes away by itself. Look at the disk. What was there is in `log/put-aside`."},
-		{"HA-WITNESS-FAILED", "A witness cannot write its log, so it acknowledges nothing.", "Fix what the text names, mostly a full disk."},
+		{"HA-LOG-LOST", "The agent's own log of what it has acknowledged (`log` in `data_dir`) cannot be read. Until the node has received all again it does not say what it has, and is not in the ack set.", "Nothing, if it goes away by itself. Look at the disk. What was there is in `log/put-aside`. If the primary is gone for good, ACKS.md says how to accept the loss."},
+		{"HA-WITNESS-FAILED", "A witness cannot write its log, so it acknowledges nothing.", "Fix what the text names, mostly a disk that is full or hangs."},
 		{"HA-STRAY-ACKER", "A server that is not in the cluster acknowledges commits. Rows that only it has would be lost in a failover.", "On that server, set `rpl_semi_sync_replica_enabled=OFF` and restart its IO thread."},
 	}},
 	{"Nodes", []Code{
