@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
 const (
 	barrierRows = 64 // a barrier that waits holds its row: the next one takes another
 	maxBarriers = 4  // that wait in the server at a time
+	// remindEvery is how often a barrier that waits looks for replicas that have connected since.
+	remindEvery = 400 * time.Millisecond
 )
 
 // ErrUnproven says that a barrier got its OK and proves nothing.
@@ -19,8 +22,9 @@ var ErrUnproven = errors.New("the barrier proves nothing")
 
 // barriers counts those that still wait.
 type barriers struct {
-	next    atomic.Uint64
-	waiting atomic.Int64
+	next      atomic.Uint64
+	waiting   atomic.Int64
+	reminders atomic.Int64 // that wait
 }
 
 // Barrier commits one row of ha's own table. That it returns without an error proves
@@ -60,8 +64,12 @@ func (s *Server) Barrier(ctx context.Context, epoch, index uint64) error {
 		p.putTracker(c, err == nil)
 		done <- result{gtid, err}
 	}()
+	reminding, stop := context.WithCancel(ctx)
+	defer stop()
+	go s.remind(reminding, epoch, index)
 	select {
 	case r := <-done:
+		stop()
 		if r.err != nil {
 			return fmt.Errorf("barrier: %w", readOnly(r.err))
 		}
@@ -75,6 +83,33 @@ func (s *Server) Barrier(ctx context.Context, epoch, index uint64) error {
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("barrier: %w", ctx.Err())
+	}
+}
+
+// remind commits another row when a replica has connected while a barrier waits. A replica that
+// received the barrier before it began to acknowledge never acknowledges it, and all clients may
+// be waiting behind it. The acknowledgement of any later row releases them.
+func (s *Server) remind(ctx context.Context, epoch, index uint64) {
+	var seen, reminded uint64 // ids of the newest dump thread
+	for began := time.Now(); sleep(ctx, remindEvery); {
+		if seen > reminded { // it has had time to acknowledge by itself
+			reminded = seen
+			go s.reminder(ctx, epoch, index)
+		}
+		_ = s.readOne(ctx, []any{&seen}, `SELECT COALESCE(MAX(PROCESSLIST_ID), 0) FROM performance_schema.threads
+ WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND PROCESSLIST_TIME <= ?`, int(time.Since(began).Seconds())+1)
+	}
+}
+
+func (s *Server) reminder(ctx context.Context, epoch, index uint64) {
+	defer s.barriers.reminders.Add(-1)
+	p, err := s.connected()
+	if s.barriers.reminders.Add(1) > maxBarriers || err != nil {
+		return
+	}
+	if c, err := p.getTracker(ctx); err == nil {
+		_, err = s.barrier(c, epoch, index)
+		p.putTracker(c, err == nil)
 	}
 }
 

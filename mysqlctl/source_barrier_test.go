@@ -1,0 +1,25 @@
+package mysqlctl_test
+
+import (
+	"testing"
+	"time"
+
+	"ha/mysqlctl/mysqltest"
+)
+
+// A replica receives a barrier, and only then begins to acknowledge.
+func TestBarrierReceivedBeforeAcknowledging(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := nodes[0], nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	mysqltest.Primary(t, 0, p)
+	must(t, r.Follow(ctx, p.Source(), false))
+	mysqltest.CaughtUp(t, p, r)
+	must(t, p.ConfigureSource(ctx, 1))
+	before := p.MustStatus().Executed
+	done := make(chan error, 1)
+	go func() { done <- p.Barrier(mysqltest.Ctx(t, 15*time.Second), 1, 1) }()
+	mysqltest.Eventually(t, 10*time.Second, "the replica has the barrier", func() bool { return !before.Contains(r.MustStatus().Received) })
+	must(t, r.SetReplicaAck(ctx, true))
+	must(t, <-done)
+}
