@@ -271,12 +271,19 @@ func (b *statusBuilder) ackIssues() {
 		b.issue(api.Warning, IssueAcksShort, "", "",
 			"%d of %d wanted replicas acknowledge, and each commit waits for %d", attached, want, s.K)
 	}
-	for _, uuid := range b.report.Attached {
-		of := func(m raftfsm.Member) bool { return m.ServerUUID == uuid }
-		if s.K == 0 || slices.ContainsFunc(s.Members, of) { // a member's own report tells of it
+	for _, uuid := range s.Strays(b.report) {
+		// A member whose mysqld runs has only just left the ack set, or its own report tells of it.
+		i := slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.ServerUUID == uuid })
+		if s.K == 0 || i >= 0 && (!b.up(s.Members[i].ID) || b.Reports[s.Members[i].ID].Report.Mysqld == raftfsm.MysqldRunning) {
 			continue
 		}
 		b.degraded = true
+		if i >= 0 {
+			name := s.Members[i].Name
+			b.issue(api.Critical, IssueStrayAcker, name, "its account is being locked; if this stays, restart the agent on "+name,
+				"the agent of %s acknowledges commits of %s and is not in the ack set: a row that it alone has would be lost in a failover", name, b.primary.Name)
+			continue
+		}
 		b.issue(api.Critical, IssueStrayAcker, b.primary.Name, "",
 			"server %s acknowledges commits of %s and is no member: its connection is ended again and again, for a row that it alone has would be lost in a failover", uuid, b.primary.Name)
 	}

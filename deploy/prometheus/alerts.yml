@@ -120,14 +120,14 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The agent''s own log of what it has acknowledged (`log` in `data_dir`) cannot be read. Until the node has received all again it does not say what it has, and is not in the ack set. (HA-LOG-LOST)'
-          description: 'Nothing, if it goes away by itself. Look at the disk. What was there is in `log/put-aside`. `ha status` says more.'
+          description: 'Nothing, if it goes away by itself. Look at the disk. What was there is in `log/put-aside`. If the primary is gone for good, ACKS.md says how to accept the loss. `ha status` says more.'
       - alert: HaWitnessFailed
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-WITNESS-FAILED",severity!="info"})
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A witness cannot write its log, so it acknowledges nothing. (HA-WITNESS-FAILED)'
-          description: 'Fix what the text names, mostly a full disk. `ha status` says more.'
+          description: 'Fix what the text names, mostly a disk that is full or hangs. `ha status` says more.'
       - alert: HaStrayAcker
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-STRAY-ACKER",severity!="info"})
         for: 5m
