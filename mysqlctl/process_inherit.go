@@ -112,7 +112,7 @@ func (in *Inheritance) keep(option string, own []string, dynamic bool) {
 // addOptions keeps the options of the command line, and those of option files that ha does not read.
 func (in *Inheritance) addOptions(ctx context.Context, c Config, own, args []string) error {
 	var line, defaults []string
-	for _, arg := range args[min(1, len(args)):] {
+	for _, arg := range afterProgram(args) {
 		switch last := len(line) - 1; {
 		case arg == "--no-defaults", strings.HasPrefix(arg, "--defaults-"):
 			defaults = append(defaults, arg)
@@ -146,6 +146,17 @@ func (in *Inheritance) addOptions(ctx context.Context, c Config, own, args []str
 		}
 	}
 	return nil
+}
+
+// afterProgram returns the arguments of mysqld itself. A dynamic loader that runs it has arguments
+// of its own before the path of the program.
+func afterProgram(args []string) []string {
+	for i := len(args) - 1; i > 0; i-- {
+		if info, err := os.Stat(args[i]); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
+			return args[i+1:]
+		}
+	}
+	return args[min(1, len(args)):]
 }
 
 // addVariables keeps the variables that were changed with SET GLOBAL.

@@ -19,7 +19,7 @@ func TestInheritedSettings(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	n.Exec("SET GLOBAL max_connections = 77, GLOBAL time_zone = '+02:00', GLOBAL sql_safe_updates = ON, GLOBAL init_connect = 'SET @a = 1', GLOBAL lock_wait_timeout = 9",
 		"SET PERSIST long_query_time = 3", "SET PERSIST net_retry_count = 5", "SET GLOBAL net_retry_count = 6", "SET SESSION sort_buffer_size = 99999")
-	args := []string{"mysqld", "--no-defaults", "--daemonize", "--user", "root", "--back-log", "33", "--sync-binlog=0"}
+	args := []string{"ld.so", "--library-path", "/lib", n.Config.Mysqld, "--no-defaults", "--daemonize", "--user", "root", "--back-log", "33", "--sync-binlog=0"}
 	in, err := n.Inheritance(ctx, args, nil, []string{"lock-wait-timeout"})
 	must(t, err)
 	var names []string
