@@ -226,7 +226,7 @@ func (f forecast) successors() api.Outlook {
 	}
 	var able []candidate
 	for _, n := range f.st.Nodes {
-		if n.TakeoverSeconds == nil {
+		if n.TakeoverSeconds == nil || n.TakeoverNot != "" {
 			continue
 		}
 		m, _ := f.s.Member(raftfsm.NodeID(n.ID))

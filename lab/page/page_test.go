@@ -246,7 +246,7 @@ func TestHostileNames(t *testing.T) {
 	st.Nodes[1].Name, st.Nodes[1].Doing, st.Nodes[1].TakeoverNot, st.Nodes[1].Maintenance = name+"2", "is being copied to "+name, name, name
 	st.VIPs[0].Address, st.VIPs[0].Holder, st.VIPs[0].Interface = name, name, name
 	events = append(events, raftfsm.Event{Index: 99, Epoch: 4, At: time.Now().UnixMilli(), Kind: raftfsm.CmdSettle, Text: name + " is the primary of epoch 4"})
-	p := open(t, serve(t, st, events).url(), 360, 780, "light")
+	p := open(t, serve(t, judged(st), events).url(), 360, 780, "light")
 	p.says("Clients can write, but "+name+" is being copied", name)
 	p.await("document.querySelector('#latest').innerText.includes('<img')")
 	if n := get[int](p, "document.querySelectorAll('img, main script, [onerror]').length"); n != 0 {
