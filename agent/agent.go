@@ -27,6 +27,7 @@ import (
 	"ha/agent/coordinator"
 	"ha/agent/engine"
 	"ha/agent/hook"
+	"ha/agent/integrity"
 	"ha/agent/keeper"
 	"ha/agent/metrics"
 	"ha/agent/node"
@@ -94,6 +95,8 @@ type Agent struct {
 	archive atomic.Pointer[archive.Archive]
 	purger  atomic.Pointer[purge.Purger] // nil: no mysqld, or not yet
 	vip     *vip.Manager                 // nil: no virtual IPs
+	// integrity is nil where there is no mysqld, or not yet.
+	integrity atomic.Pointer[integrity.Watcher]
 	// keeper is nil where no backups are scheduled, or not yet.
 	keeper atomic.Pointer[keeper.Keeper]
 	// noStore says why its store of objects cannot be used; nil: it can, or there is none.

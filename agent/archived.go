@@ -18,6 +18,7 @@ func (a *Agent) openArchive(c *node.Config) {
 	if a.cfg.Archive.Dir == "" || !ok {
 		return
 	}
+	source = fitSource{Source: source, dir: a.cfg.Archive.Dir, state: a.fsm.State, fitness: a.ownFitness}
 	ar := archive.New(archive.Config{Dir: a.cfg.Archive.Dir, Source: source, Safe: a.safe, Log: a.log})
 	a.archive.Store(ar)
 	c.Archived = func() time.Time { return ar.Status().UpTo }

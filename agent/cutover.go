@@ -231,16 +231,16 @@ func (a *Agent) mayCutOver(s *raftfsm.State, off bool) error {
 		return coded.Busy("the agent of %s is starting", a.cfg.Name).WithHint("try again in a moment")
 	}
 	r := (*n).Report()
-	c := r.Replica
+	c, unfit := r.Replica, a.ownFitness(raftfsm.UseCutover)
 	switch {
 	case r.Mysqld != raftfsm.MysqldRunning || c == nil || c.SQLError != "" || !c.SQLRunning:
 		return coded.Refused(codeNotReady, "%s does not apply what it receives", a.cfg.Name).WithHint("`ha status` says why")
 	case !c.IORunning && !off:
 		return coded.Refused(codeNotReady, "%s does not receive: %s", a.cfg.Name, c.IOError).WithHint("`ha status` says what to do; if the source is gone for good: ha cutover --source-is-off")
-	case a.maintained():
-		return coded.Refused(raftfsm.CodeMaintenance, "%s receives, and is under maintenance", a.cfg.Name).WithHint("ha maintenance %s off", a.cfg.Name)
-	case a.unproven() || a.cfg.NoPromote:
-		return coded.Refused(codeNotReady, "%s receives, and may not become the primary: its data are not proven, or no_promote is set", a.cfg.Name).WithHint("wait until another node receives: `ha status`")
+	case unfit.Code == raftfsm.CodeMaintenance:
+		return coded.Refused(unfit.Code, "%s receives, and is under maintenance", a.cfg.Name).WithHint("ha maintenance %s off", a.cfg.Name)
+	case unfit.Code != "":
+		return coded.Refused(codeNotReady, "%s receives, and may not become the primary (%s): %s", a.cfg.Name, unfit.Code, unfit.Text).WithHint("fix that, or let another node receive: `ha status`")
 	case c.Lag > cutoverLag && !off:
 		return coded.Refused(codeNotReady, "%s applies %s late, and writers would wait as long", a.cfg.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
 	case len(s.Rebuilds) > 0:

@@ -58,7 +58,9 @@ func (a *Agent) keepEngines(ctx context.Context) {
 	defer proving.Wait()
 	proving.Go(func() { a.keepProving(ctx) })
 	proving.Go(func() { a.keepSource(ctx) })
-	names := outline{data: &dataReader{a: a}}
+	if w := a.integrity.Load(); w != nil {
+		proving.Go(func() { w.Run(ctx) })
+	}
 	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
 		limited, cancel := context.WithTimeout(ctx, installedBound)
 		outside, err := mysqlctl.Outside(limited, mysqldOf(&a.cfg, 0, ""))
@@ -76,9 +78,6 @@ func (a *Agent) keepEngines(ctx context.Context) {
 		var all []raftfsm.EngineReport
 		for _, e := range engine.All {
 			all = append(all, raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), No: e.Check(ctx, version)})
-		}
-		if why := a.unlogged(ctx, &names); why != "" {
-			all = append(all, raftfsm.EngineReport{Engine: raftfsm.EngineReplay, No: why})
 		}
 		a.engines.Store(&all)
 	}
@@ -105,6 +104,7 @@ func (a *Agent) hookEngines(c *node.Config) {
 	}
 	c.Stream = a.streamCopy
 	a.hookData(c)
+	a.hookIntegrity(c)
 	a.hookRefill(c)
 }
 

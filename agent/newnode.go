@@ -62,13 +62,6 @@ func (a *Agent) handsOff() bool {
 	return s.HandsOff(a.id)
 }
 
-// maintained says that a person works on this node, or is to.
-func (a *Agent) maintained() bool {
-	s := a.fsm.State()
-	m, _ := s.Member(a.id)
-	return m.Maintained()
-}
-
 func (a *Agent) mysqldConfig(password string) mysqlctl.Config {
 	return mysqldOf(&a.cfg, a.serverID(), password)
 }

@@ -50,51 +50,9 @@ func (a *Agent) hookData(c *node.Config) {
 		if text, err := os.ReadFile(filepath.Join(a.cfg.MySQL.DataDir, ownDataFile)); err == nil {
 			out = append(out, raftfsm.Problem{Code: raftfsm.CodeUnverified, Text: "its data are not proven to be the primary's, and it does not acknowledge: " + string(text)})
 		}
-		if all := a.engines.Load(); all != nil {
-			for _, e := range *all {
-				if e.Engine == raftfsm.EngineReplay && e.No != "" {
-					out = append(out, raftfsm.Problem{Code: raftfsm.CodeUnlogged, Text: e.No + ": it was made without the binary log (sql_log_bin=0), and a node without it may become the primary. Load it again with the log, or copy the others again from who has it (ha rebuild --node NODE --from NODE); `ha verify --data` names all that differs"})
-				}
-			}
-		}
 		return out
 	}
 }
-
-// unlogged says, on the primary, what others have otherwise though they have its GTIDs.
-func (a *Agent) unlogged(ctx context.Context, o *outline) string {
-	s := a.fsm.State()
-	if s.Primary != a.id || s.Phase != raftfsm.PhaseSettled || len(s.DataMembers()) < 2 {
-		o.at = time.Time{}
-		return ""
-	}
-	if o.found == "" && time.Since(o.at) < outlineEvery {
-		return ""
-	}
-	own, free, err := o.data.open(ctx)
-	if err != nil {
-		return ""
-	}
-	defer o.data.close()
-	defer free()
-	found, err := verify.Outline(ctx, a.cfg.Name, own, a.othersOf(&s))
-	if err != nil {
-		a.log.Debug("names of tables not compared", "err", err)
-		return o.found
-	}
-	o.at, o.found = time.Now(), found
-	return found
-}
-
-// outline is the last comparison of names. It is made again with each look at the tools while there is a
-// difference, so that a cure shows.
-type outline struct {
-	data  *dataReader
-	at    time.Time
-	found string
-}
-
-const outlineEvery = 2 * time.Minute
 
 const (
 	// proveEvery is how often it is looked whether data that a member has brought can be
@@ -197,15 +155,4 @@ func (a *Agent) proveOwn(ctx context.Context) time.Duration {
 		a.log.Warn("what came of comparing data is not noted", "path", path, "err", err)
 	}
 	return again
-}
-
-// ownFitness says whether this node is fit for a use, by its last report.
-func (a *Agent) ownFitness(use raftfsm.Use) raftfsm.Refusal {
-	s := a.fsm.State() // first: its checkpoint must not be newer than the report
-	r := raftfsm.Report{Node: a.id}
-	if n := a.node.Load(); n != nil {
-		r = (*n).Report()
-		r.Node = a.id // it may not have made a report yet
-	}
-	return raftfsm.OwnFitness(&s, &r, use)
 }

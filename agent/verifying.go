@@ -92,17 +92,6 @@ func (d *dataReader) compare(ctx context.Context, q api.AskVerify, say func(api.
 	say(api.VerifyNote{Result: &result})
 }
 
-// othersOf are the data nodes beside this one.
-func (a *Agent) othersOf(s *raftfsm.State) []verify.Remote {
-	var out []verify.Remote
-	for _, m := range s.DataMembers() {
-		if m.ID != a.id && !m.Follower {
-			out = append(out, verify.Remote{Name: m.Name, Addr: m.Address, Client: a.streams})
-		}
-	}
-	return out
-}
-
 // compareData compares this primary's data with others', for as long as it reigns.
 func (a *Agent) compareData(ctx context.Context, d *dataReader, q api.AskVerify, say func(api.VerifyNote)) (api.VerifyResult, error) {
 	s := a.fsm.State().Received()

@@ -62,7 +62,7 @@ var Groups = []Group{
 		{"HA-NOT-FILLED", "The node is empty and stays so: the binary logs do not have everything, and no copy can be made.", "Remove the reason that the text gives. The node is then filled automatically."},
 		{"HA-OLD-DATA", "Data that a copy replaced are still on the disk.", "Look at what the text names (`DATA.old`, `DATA.kept-N`, or `DATA/.ha/` where the data directory is a mount point) and delete what nobody needs."},
 		{"HA-UNVERIFIED", "The node's data have not been proven equal to the primary's. It does not acknowledge and is not promoted.", "Wait for the comparison. If data differ, fix them or run `ha rebuild --node NODE --from best`."},
-		{"HA-UNLOGGED", "Some tables exist only on some nodes. They were created without the binary log.", "Create them everywhere, or drop them."},
+		{"HA-UNLOGGED", "Some data exist only on some nodes. They were written without the binary log, for example by the import of a dump.", "After an import, wait until the replicas are rebuilt. Otherwise rebuild them from the node that has the data, or drop those ([FITNESS.md](FITNESS.md#import-a-dump))."},
 		{"HA-NOT-CLONED", "CLONE would leave these tables without rows, because it copies InnoDB only.", "Convert them to InnoDB, or install xtrabackup on both hosts (`ha rebuild --engine xtrabackup`)."},
 		{"HA-NOT-REFILLED", "A restart emptied MEMORY tables, and they do not have the primary's rows yet.", "Wait: the agent asks again and restarts mysqld of NODE to load the rows. If it stays, convert the tables to InnoDB."},
 	}},
@@ -84,7 +84,7 @@ var Groups = []Group{
 		{"HA-WAIT-NO-REPLICA", "`rpl_semi_sync_source_wait_no_replica` is off: commits stop waiting when replicas leave.", "Switch it on."},
 		{"HA-SKIP-ERRORS", "`replica_skip_errors` leaves out changes that fail.", "Remove the option, restart mysqld, then run `ha verify --data`."},
 		{"HA-EXEC-MODE", "`replica_exec_mode` passes over missing rows.", "Set it to `STRICT`, then run `ha verify --data`."},
-		{"HA-FILTER", "A replication filter leaves out data.", "Remove it from the configuration and restart mysqld."},
+		{"HA-FILTER", "A replication filter leaves out data. The node is not promoted, copied or backed up.", "Remove it from the configuration and restart mysqld. Its data are then compared with the primary's."},
 	}},
 	{"Disks", []Code{
 		{"HA-DISK-FULL", "The file system of mysqld's data is full.", "Make room on the file system of `mysql.data_dir` on NODE."},

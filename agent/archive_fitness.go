@@ -1,0 +1,92 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ha/agent/archive"
+	"ha/agent/logstore"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+const (
+	codeArchiveUnfit = "HA-ARCHIVE-UNFIT"
+	// archiveResetFile, in the archive, names the last reset of GTIDs before its first log.
+	archiveResetFile = "archive-reset"
+	// archiveCheckEvery is how often fitness is checked while events come.
+	archiveCheckEvery = 200 * time.Millisecond
+)
+
+// fitSource feeds the archive only while the server is fit for that.
+type fitSource struct {
+	archive.Source
+	dir     string
+	state   func() raftfsm.State
+	fitness func(raftfsm.Use) raftfsm.Refusal
+}
+
+// History refuses a server that is not fit, or has not reported yet.
+func (f fitSource) History(ctx context.Context) (executed, purged gtid.Set, err error) {
+	if err := f.check(true); err != nil {
+		return executed, purged, err
+	}
+	return f.Source.History(ctx)
+}
+
+// Dump ends when the server is no longer fit.
+func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(mysqlctl.Sent) error) error {
+	var checked time.Time
+	return f.Source.Dump(ctx, have, func(s mysqlctl.Sent) error {
+		if (s.Begins != nil || s.Idle) && time.Since(checked) > archiveCheckEvery {
+			if err := f.check(false); err != nil {
+				return err
+			}
+			checked = time.Now()
+		}
+		return each(s)
+	})
+}
+
+func (f fitSource) check(needsReport bool) error {
+	switch no := f.fitness(raftfsm.UseArchive); {
+	case no.Code == raftfsm.CodeSilent && needsReport: // without a code: the server has a status of its own
+		return errors.New(no.Text)
+	case no.Code != "" && no.Code != raftfsm.CodeSilent:
+		return coded.Coded(codeArchiveUnfit, "the archive %s is not written: %s", f.dir, no.Text)
+	}
+	if b := f.state().Break; b != nil && b.Reset != "" {
+		return beganAfterReset(f.dir, b.Reset)
+	}
+	return nil
+}
+
+// beganAfterReset refuses an archive with logs from before a reset: their GTIDs stand for other
+// transactions now.
+func beganAfterReset(dir, reset string) error {
+	path := filepath.Join(dir, archiveResetFile)
+	noted, err := os.ReadFile(path)
+	if string(noted) == reset {
+		return nil
+	}
+	var logs []int
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		logs, err = logstore.Files(dir)
+	}
+	if err == nil && len(logs) > 0 {
+		return coded.Coded(archive.CodeDiverged, "the archive %s holds logs from before the GTIDs were reset: move them away, and take a new backup", dir)
+	}
+	if err == nil {
+		err = os.WriteFile(path, []byte(reset), 0o600)
+	}
+	if err != nil {
+		return coded.Coded(archive.CodeFailed, "%w", err)
+	}
+	return nil
+}

@@ -1,0 +1,207 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"ha/agent/wait"
+	"ha/raftfsm"
+)
+
+// Data that are written with sql_log_bin=0 leave no trace in the GTID sets. The primary finds them
+// by comparing table names, and by comparing rows after a dump was loaded.
+
+const (
+	tablesEvery = 2 * time.Minute
+	// tablesAgain is the pause while there is a difference, so that its cure shows soon.
+	tablesAgain = 5 * time.Second
+	// rowsAgain is the pause after a comparison of rows that could not be made, and rowsAgainLater
+	// after one that found a difference.
+	rowsAgain      = 20 * time.Second
+	rowsAgainLater = 5 * time.Minute
+)
+
+// ErrBehind is returned by Config.CompareTables for a member that has not caught up in time.
+var ErrBehind = errors.New("the member has not applied what the primary has")
+
+type tableDiff struct{ lacks, extra string }
+
+// suspect is a member's server that may lack the rows of a dump.
+type suspect struct {
+	Node       raftfsm.NodeID `json:"node"`
+	ServerUUID string         `json:"server_uuid"`
+	Text       string         `json:"text"`
+}
+
+// keepComparingTables compares table names now and then, and afresh for each switchover.
+func (w *Watcher) keepComparingTables(ctx context.Context) {
+	timer := time.NewTimer(tablesEvery)
+	defer timer.Stop()
+	var checked uint64
+	for ctx.Err() == nil {
+		s, changed := w.cfg.State()
+		w.forgetOthers(&s)
+		if r := s.Request; r != nil && r.Kind == raftfsm.RequestSwitchover && r.Index != checked && s.Primary == w.cfg.Self {
+			if w.checkTarget(ctx, &s) {
+				checked = r.Index
+			}
+			if len(w.Differences()) > 0 {
+				timer.Reset(tablesAgain)
+			}
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-timer.C:
+			pause := tablesEvery
+			if !w.compareAll(ctx, &s) || len(w.Differences()) > 0 {
+				pause = tablesAgain
+			}
+			timer.Reset(wait.About(pause))
+		}
+	}
+}
+
+// compareAll compares the tables of all members. It gives way to a switchover, and then returns false.
+func (w *Watcher) compareAll(ctx context.Context, s *raftfsm.State) bool {
+	if s.Primary != w.cfg.Self || s.Phase != raftfsm.PhaseSettled {
+		return true
+	}
+	w.suspectAfterDump(ctx, s)
+	for _, m := range s.DataMembers() {
+		if now, _ := w.cfg.State(); now.Request != nil {
+			return false
+		}
+		if _, rebuilding := s.Rebuild(m.ID); m.ID != w.cfg.Self && !m.Follower && !rebuilding {
+			_ = w.compareTables(ctx, m) // what was found before stays
+		}
+	}
+	return true
+}
+
+// checkTarget looks afresh at this primary and at the target of a switchover. It returns false if
+// it has to be repeated. Other errors hold up nothing: a switchover is how one leaves a sick primary.
+func (w *Watcher) checkTarget(ctx context.Context, s *raftfsm.State) bool {
+	w.look(ctx, true)
+	w.suspectAfterDump(ctx, s)
+	target, _ := s.Member(s.Request.Target)
+	switch err := w.compareTables(ctx, target); {
+	case errors.Is(err, ErrBehind):
+		return false
+	case err != nil:
+		w.cfg.Log.Warn("tables not compared before the switchover", "target", target.Name, "err", err)
+	}
+	w.mu.Lock()
+	w.checked = s.Request.Index
+	w.mu.Unlock()
+	w.cfg.Notify()
+	return true
+}
+
+func (w *Watcher) compareTables(ctx context.Context, m raftfsm.Member) error {
+	lacks, extra, err := w.cfg.CompareTables(ctx, m)
+	if err != nil {
+		w.cfg.Log.Debug("names of tables not compared", "member", m.Name, "err", err)
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.tables[m.ID] = tableDiff{lacks, extra}
+	return nil
+}
+
+// forgetOthers drops what was found of members that are gone or rebuilt, and everything once
+// another member is the primary.
+func (w *Watcher) forgetOthers(s *raftfsm.State) {
+	if s.Cluster == "" {
+		return
+	}
+	w.mu.Lock()
+	maps.DeleteFunc(w.tables, func(id raftfsm.NodeID, _ tableDiff) bool {
+		_, member := s.Member(id)
+		return !member || s.Primary != w.cfg.Self
+	})
+	w.mu.Unlock()
+	w.dropSuspects(func(x suspect) bool {
+		m, member := s.Member(x.Node)
+		return !member || m.ServerUUID != x.ServerUUID || s.Primary != w.cfg.Self
+	})
+}
+
+func (w *Watcher) dropSuspects(drop func(suspect) bool) {
+	if slices.ContainsFunc(w.findings().Suspects, drop) {
+		w.update(func(l *ledger) { l.Suspects = slices.DeleteFunc(slices.Clone(l.Suspects), drop) })
+	}
+}
+
+// countDumps says whether a dump was loaded since the last count.
+func (w *Watcher) countDumps(ctx context.Context) (more bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	n, err := w.cfg.Server.DumpLoads(ctx)
+	if err != nil {
+		w.cfg.Log.Debug("loads of dumps not counted", "err", err)
+		return false
+	}
+	w.update(func(l *ledger) { more, l.DumpLoads = l.DumpLoads != nil && n > *l.DumpLoads, &n })
+	return more
+}
+
+// suspectAfterDump notices a dump that has replaced existing tables without changing gtid_purged.
+func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
+	if !w.countDumps(ctx) || w.findings().Break != nil {
+		return
+	}
+	var all []suspect
+	for _, m := range s.DataMembers() {
+		if m.ID != w.cfg.Self && !m.Follower && !s.Outdated(m.ID) {
+			all = append(all, suspect{m.ID, m.ServerUUID, "a dump was loaded on " + s.Name(w.cfg.Self) + ", and " + m.Name + " has not been compared with it yet"})
+		}
+	}
+	w.update(func(l *ledger) { l.Suspects = all })
+}
+
+// keepComparingRows compares the suspects with this primary, once the load has ended.
+func (w *Watcher) keepComparingRows(ctx context.Context) {
+	for pause := tablesAgain; wait.Idle(ctx, pause) == nil; {
+		pause = tablesAgain
+		for _, x := range w.findings().Suspects {
+			pause = max(pause, w.compareRows(ctx, x))
+		}
+	}
+}
+
+// compareRows returns how long to wait before the next comparison.
+func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
+	limited, cancel := context.WithTimeout(ctx, lookTimeout)
+	sessions, err := w.cfg.Server.UnloggedSessions(limited)
+	cancel()
+	if err != nil || len(sessions) > 0 {
+		return tablesAgain
+	}
+	s, _ := w.cfg.State()
+	m, _ := s.Member(x.Node)
+	loads := w.findings().DumpLoads
+	differs, err := w.cfg.CompareRows(ctx, m)
+	if err != nil {
+		w.cfg.Log.Info("data not compared after a dump was loaded", "member", m.Name, "err", err)
+		return rowsAgain
+	}
+	if differs != "" {
+		w.update(func(l *ledger) {
+			if i := slices.Index(l.Suspects, x); i >= 0 {
+				l.Suspects = slices.Clone(l.Suspects)
+				l.Suspects[i].Text = m.Name + " differs from " + s.Name(w.cfg.Self) + " since a dump was loaded, at first in " + differs
+			}
+		})
+		return rowsAgainLater
+	}
+	if now := w.findings().DumpLoads; loads == nil || now == nil || *now == *loads { // no further dump meanwhile
+		w.dropSuspects(func(o suspect) bool { return o == x })
+	}
+	return 0
+}

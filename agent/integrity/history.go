@@ -1,0 +1,231 @@
+package integrity
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// loadPause is for how long no session may have had sql_log_bin=0 before a load counts as ended.
+// Dumps are often loaded one after the other.
+const loadPause = 10 * time.Second
+
+var errUnsteady = errors.New("the server changed while it was being read")
+
+// look compares the server's history with that of the last look. Unless it is to be exact, it
+// runs no query while the node's reports show no change.
+func (w *Watcher) look(ctx context.Context, exact bool) {
+	w.looking.Lock()
+	defer w.looking.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	r := w.cfg.Report()
+	if r.Mysqld != raftfsm.MysqldRunning || r.ServerUUID == "" {
+		return
+	}
+	if w.findings().ServerUUID != r.ServerUUID { // other data
+		w.update(func(l *ledger) { *l = ledger{ServerUUID: r.ServerUUID} })
+	}
+	s, _ := w.cfg.State()
+	err := w.advance(ctx, &s, &r, exact)
+	if err != nil {
+		w.cfg.Log.Debug("history of the server not read", "err", err)
+	}
+	w.mu.Lock()
+	w.watching = err == nil
+	w.mu.Unlock()
+	if s.Primary == w.cfg.Self {
+		w.followLoad(ctx, &s)
+	} else {
+		w.distrustReplica(&s, &r)
+	}
+}
+
+// advance reads the server's position, and notes what has happened since the last one.
+func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Report, exact bool) error {
+	if raftfsm.Says(r, "HA-BINLOG-OFF") { // everything that it applies goes into gtid_purged
+		return errors.New("the server does not log what it applies")
+	}
+	l := w.findings()
+	last, srv := l.Position, w.cfg.Server
+	now := position{Process: srv.ProcessID()}
+	if now.Process == "" {
+		return mysqlctl.ErrNotRunning
+	}
+	// Only looks at one process are compared: crash recovery and truncation change the logs.
+	same := now.Process == last.Process
+	fateOfLast := func() (mysqlctl.BinlogFate, error) {
+		if !same {
+			return mysqlctl.BinlogKept, nil
+		}
+		return srv.FateOf(last.Newest)
+	}
+	fate, err := fateOfLast()
+	if err != nil {
+		return err
+	}
+	if !exact && same && fate == mysqlctl.BinlogKept && r.Executed.Equal(last.Executed) && r.Purged.Equal(last.Purged) {
+		return nil
+	}
+
+	// The order matters. A purge updates the index, then gtid_purged, and then removes the files.
+	if now.Oldest, _, err = srv.BinlogSpan(); err != nil {
+		return err
+	}
+	if now.Executed, now.Purged, err = srv.History(ctx); err != nil {
+		return err
+	}
+	oldest, newest, err := srv.BinlogSpan()
+	if err != nil {
+		return err
+	}
+	now.Newest = newest
+	if again, err := fateOfLast(); err != nil || again != fate || srv.ProcessID() != now.Process {
+		return errors.Join(errUnsteady, err)
+	}
+
+	if l.DumpLoads == nil {
+		w.countDumps(ctx)
+	} else if !same {
+		w.update(func(l *ledger) { l.DumpLoads = new(int64) })
+	}
+	var found *raftfsm.Break
+	if same {
+		found = findBreak(last, now, fate, oldest != last.Oldest, r)
+	}
+	if found != nil {
+		found.ID, found.Text = rand.Text(), found.Text+" on "+s.Name(w.cfg.Self)
+		if l.Break != nil && l.Break.Code == raftfsm.CodeReset { // an import often follows a reset, and does not undo it
+			found.Code, found.Text = l.Break.Code, l.Break.Text
+		}
+		w.cfg.Log.Warn("the server's GTIDs no longer describe its data", "code", found.Code, "why", found.Text)
+		w.beginLoad()
+		defer w.cfg.Notify()
+	}
+	w.update(func(l *ledger) {
+		l.Position = now
+		if found != nil {
+			l.Break = found
+		}
+	})
+	return nil
+}
+
+// findBreak compares two positions of one process. fate is that of the file that was the newest at
+// the first, and purging says that the oldest file has changed.
+func findBreak(last, now position, fate mysqlctl.BinlogFate, purging bool, r *raftfsm.Report) *raftfsm.Break {
+	// Busy clients may have taken the set past its former end already: the files tell then.
+	replaced := fate == mysqlctl.BinlogReplaced || fate == mysqlctl.BinlogRemoved && !now.Purged.Contains(last.Executed)
+	if !last.Executed.IsEmpty() && (replaced || !now.Executed.Contains(last.Executed)) {
+		return &raftfsm.Break{Code: raftfsm.CodeReset, Text: "the binary logs and GTIDs were reset"}
+	}
+	added := now.Purged.Minus(last.Executed)
+	if purging { // transactions may have come and been purged since the last look
+		for _, uuid := range slices.Concat(last.Executed.UUIDs(), r.Received.UUIDs(), []string{r.ServerUUID}) {
+			added = added.Minus(added.Only(uuid))
+		}
+	}
+	if added.IsEmpty() {
+		return nil
+	}
+	return &raftfsm.Break{Code: raftfsm.CodeUnlogged, Text: "a dump, or another SET gtid_purged, added " + brief(added) + " without a binary log"}
+}
+
+func brief(set gtid.Set) string {
+	first, _, more := strings.Cut(set.String(), ",")
+	if more || len(first) > 80 {
+		return first[:min(len(first), 80)] + " and more"
+	}
+	return first
+}
+
+// skipping returns the code of a setting with which a replica leaves out changes.
+func skipping(r *raftfsm.Report) string {
+	for _, code := range raftfsm.SkippingProblems {
+		if r.Replica != nil && raftfsm.Says(r, code) {
+			return code
+		}
+	}
+	return ""
+}
+
+// beginLoad assumes that a load follows a break, until the sessions have been looked at.
+func (w *Watcher) beginLoad() {
+	w.lastLoader = time.Now()
+	w.setLoading("a session may write with sql_log_bin=0")
+}
+
+func (w *Watcher) setLoading(why string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.loading = why
+}
+
+// followLoad looks, on the primary, whether the load behind a break or a gap goes on.
+func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
+	if w.findings().Skipped != "" && s.Phase == raftfsm.PhaseSettled { // its data are the reference now
+		w.update(func(l *ledger) { l.Skipped = "" })
+	}
+	i := w.Integrity()
+	if i.Break == nil && len(i.Gaps) == 0 {
+		w.setLoading("")
+		return
+	}
+	recorded := i.Break != nil && s.Break != nil && s.Break.ID == i.Break.ID
+	if recorded && i.Loading == "" {
+		w.update(func(l *ledger) { l.Break = nil })
+		return
+	}
+	switch sessions, err := w.cfg.Server.UnloggedSessions(ctx); {
+	case err != nil:
+		w.cfg.Log.Debug("sessions without the binary log not read", "err", err)
+	case len(sessions) > 0:
+		w.lastLoader = time.Now()
+		w.setLoading(sessions[0] + " has sql_log_bin=0")
+	case time.Since(w.lastLoader) >= loadPause:
+		if i.Break != nil { // the rebuilds account for this load
+			w.countDumps(ctx)
+		}
+		w.setLoading("")
+	}
+}
+
+// distrustReplica has a replica's data compared with the primary's after a break, and after a
+// setting that left out changes was taken back: the rows are still missing then.
+func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
+	w.setLoading("")
+	// Two looks in a row: one report may catch the filter with which MEMORY tables are refilled.
+	if code := skipping(r); code != "" && w.wasSkipping && w.findings().Skipped == "" {
+		w.update(func(l *ledger) { l.Skipped = code })
+	}
+	w.wasSkipping = skipping(r) != ""
+	l, why := w.findings(), ""
+	switch {
+	case l.Break != nil && (s.Break == nil || s.Break.ID != l.Break.ID):
+		why = l.Break.Text
+	case l.Skipped != "" && r.Replica != nil && skipping(r) == "":
+		why = "it has replicated with a setting that leaves out changes (" + l.Skipped + ")"
+	case l.Break == nil:
+		return
+	}
+	// A receiver has no primary to be compared with. The cutover compares it with its source.
+	if why != "" && (s.Outside == nil || s.Outside.Receiver != w.cfg.Self) {
+		if err := w.cfg.Distrust(why); err != nil {
+			w.cfg.Log.Warn("the data of this node could not be marked as unverified", "why", why, "err", err)
+			return
+		}
+		w.cfg.Notify()
+	}
+	w.update(func(l *ledger) {
+		if l.Break = nil; skipping(r) == "" && why != "" {
+			l.Skipped = ""
+		}
+	})
+}

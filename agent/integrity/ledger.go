@@ -1,0 +1,97 @@
+package integrity
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"reflect"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// saveEvery is how often the position alone is saved. An older one finds the same breaks.
+const saveEvery = time.Minute
+
+// ledger is what is known of one server's history.
+type ledger struct {
+	ServerUUID string   `json:"server_uuid"`
+	Position   position `json:"position"`
+	// Break is kept until the state has it and its load has ended.
+	Break *raftfsm.Break `json:"break,omitempty"`
+	// Skipped is the code of a setting with which this replica may have left out changes.
+	Skipped string `json:"skipped,omitempty"`
+	// DumpLoads is the last value of [Server.DumpLoads] that is accounted for; nil: it was never read.
+	DumpLoads *int64 `json:"dump_loads,omitempty"`
+	// Suspects are the members that have not been found equal since a dump was loaded here.
+	Suspects []suspect `json:"suspects,omitempty"`
+}
+
+// position is how far a mysqld process had come at one look.
+type position struct {
+	Process  string              `json:"process"`
+	Executed gtid.Set            `json:"executed"`
+	Purged   gtid.Set            `json:"purged"`
+	Oldest   string              `json:"oldest"` // the oldest binary log before the sets were read
+	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest after that
+}
+
+func readLedger(path string) (l ledger, err error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return l, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &l)
+	}
+	if err != nil {
+		return ledger{}, err
+	}
+	return l, nil
+}
+
+// keepLedger saves the ledger. It has a goroutine of its own, so that a stalled disk delays no check.
+func (w *Watcher) keepLedger(ctx context.Context) {
+	saved, at := w.findings(), time.Now()
+	for ctx.Err() == nil {
+		select {
+		case <-w.save:
+		case <-ctx.Done():
+		}
+		l := w.findings()
+		if ctx.Err() != nil || time.Since(at) < saveEvery && l.Position.Process == saved.Position.Process {
+			saved.Position = l.Position
+		}
+		if reflect.DeepEqual(l, saved) {
+			continue
+		}
+		if err := writeLedger(w.cfg.File, l); err != nil {
+			w.cfg.Log.Debug("findings about the server's history not saved", "file", w.cfg.File, "err", err)
+			continue
+		}
+		saved, at = l, time.Now()
+	}
+}
+
+func writeLedger(path string, l ledger) error {
+	text, err := json.Marshal(l)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err == nil && (l.Break != nil || l.Skipped != "" || len(l.Suspects) > 0) { // a position is of no use after a reboot
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
+}

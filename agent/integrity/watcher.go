@@ -1,0 +1,150 @@
+// Package integrity watches a mysqld for changes that bypass its binary log, after which equal
+// GTID sets no longer mean equal data. It only collects evidence: raftfsm.Fitness judges it.
+package integrity
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"ha/agent/wait"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+const (
+	lookEvery   = time.Second
+	lookTimeout = 10 * time.Second
+)
+
+// Server is the local mysqld.
+type Server interface {
+	ProcessID() string
+	History(ctx context.Context) (executed, purged gtid.Set, err error)
+	BinlogSpan() (oldest string, newest mysqlctl.BinlogMark, err error)
+	FateOf(mysqlctl.BinlogMark) (mysqlctl.BinlogFate, error)
+	UnloggedSessions(ctx context.Context) ([]string, error)
+	DumpLoads(ctx context.Context) (int64, error)
+}
+
+// Config is what a Watcher is made from.
+type Config struct {
+	Self   raftfsm.NodeID
+	File   string // keeps the findings across restarts of the agent
+	Server Server
+	// State returns the replicated state, and a channel that is closed when it changes.
+	State func() (raftfsm.State, <-chan struct{})
+	// Report returns this node's last report, and Notify has it send a new one.
+	Report func() raftfsm.Report
+	Notify func()
+	// CompareTables compares the names of a member's tables with this server's. It says what the
+	// member lacks, and what only the member has.
+	CompareTables func(ctx context.Context, m raftfsm.Member) (lacks, extra string, err error)
+	// CompareRows compares all data of a member with this server's, and says how they differ.
+	CompareRows func(ctx context.Context, m raftfsm.Member) (string, error)
+	// Distrust marks this replica's data as unverified, until they are compared with the primary's.
+	Distrust func(why string) error
+	Log      *slog.Logger
+}
+
+// Watcher watches one server. Make it with New and run it once.
+type Watcher struct {
+	cfg  Config
+	save chan struct{}
+
+	looking     sync.Mutex // held while the server's history is read; guards the next two
+	lastLoader  time.Time  // when a load was last seen
+	wasSkipping bool       // the last look saw a setting that leaves out changes
+
+	mu       sync.Mutex
+	ledger   ledger
+	watching bool // the last look succeeded
+	loading  string
+	tables   map[raftfsm.NodeID]tableDiff
+	checked  uint64
+}
+
+// New makes a Watcher with what an earlier one has found.
+func New(cfg Config) *Watcher {
+	w := &Watcher{cfg: cfg, save: make(chan struct{}, 1), tables: map[raftfsm.NodeID]tableDiff{}}
+	var err error
+	if w.ledger, err = readLedger(cfg.File); err != nil {
+		cfg.Log.Warn("earlier findings about the server's history are lost", "file", cfg.File, "err", err)
+	}
+	if w.ledger.Break != nil {
+		w.beginLoad()
+	}
+	return w
+}
+
+// Run watches until ctx ends.
+func (w *Watcher) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { w.keepLedger(ctx) })
+	wg.Go(func() { w.keepComparingTables(ctx) })
+	wg.Go(func() { w.keepComparingRows(ctx) })
+	for wait.Idle(ctx, lookEvery) == nil {
+		w.look(ctx, false)
+	}
+}
+
+// Integrity is what goes into the node's reports.
+func (w *Watcher) Integrity() *raftfsm.Integrity {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	out := &raftfsm.Integrity{Break: w.ledger.Break, Loading: w.loading, Checked: w.checked}
+	if w.watching {
+		purged := w.ledger.Position.Purged.Count()
+		out.Purged = &purged
+	}
+	for _, id := range slices.Sorted(maps.Keys(w.tables)) {
+		if text := w.tables[id].lacks; text != "" {
+			out.Gaps = append(out.Gaps, raftfsm.Gap{Node: id, Text: text})
+		}
+	}
+	for _, s := range w.ledger.Suspects {
+		if w.tables[s.Node].lacks == "" {
+			out.Gaps = append(out.Gaps, raftfsm.Gap{Node: s.Node, Text: s.Text})
+		}
+	}
+	return out
+}
+
+// Differences lists how other members are known or suspected to differ from this primary.
+func (w *Watcher) Differences() []string {
+	var out []string
+	for _, gap := range w.Integrity().Gaps {
+		out = append(out, gap.Text)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(w.tables)) {
+		if text := w.tables[id].extra; text != "" {
+			out = append(out, text)
+		}
+	}
+	return out
+}
+
+// update changes the findings, and has them saved.
+func (w *Watcher) update(change func(l *ledger)) {
+	w.mu.Lock()
+	change(&w.ledger)
+	w.mu.Unlock()
+	select {
+	case w.save <- struct{}{}:
+	default:
+	}
+}
+
+// findings returns a copy of the ledger. Its slices and pointers are replaced, never changed.
+func (w *Watcher) findings() ledger {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.ledger
+}

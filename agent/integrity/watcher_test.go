@@ -1,0 +1,167 @@
+package integrity
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/mysqlctl/mysqltest"
+	"ha/raftfsm"
+)
+
+// rig is a real server with a watcher that looks when the test says so.
+type rig struct {
+	*testing.T
+	*mysqltest.Node
+	cfg        Config
+	w          *Watcher
+	state      raftfsm.State
+	problems   []raftfsm.Problem
+	distrusted string
+}
+
+func newRig(t *testing.T) *rig {
+	r := &rig{T: t, Node: mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)}
+	r.cfg = Config{Self: "a", File: filepath.Join(t.TempDir(), "history.json"), Server: r.Server, Log: slog.New(slog.DiscardHandler), Notify: func() {},
+		State:    func() (raftfsm.State, <-chan struct{}) { return r.state, nil },
+		Distrust: func(why string) error { r.distrusted = why; return nil },
+		Report: func() raftfsm.Report {
+			st := r.MustStatus()
+			return raftfsm.Report{Mysqld: raftfsm.MysqldRunning, ServerUUID: st.ServerUUID, Executed: st.Executed, Purged: st.Purged,
+				Problems: r.problems, Replica: &raftfsm.ReplicaReport{}}
+		}}
+	return r
+}
+
+// begin starts a watcher that knows nothing yet.
+func (r *rig) begin(primary raftfsm.NodeID) {
+	r.state = raftfsm.State{Cluster: "x", Primary: primary, Phase: raftfsm.PhaseSettled, Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}}
+	r.w, r.distrusted, r.problems = New(r.cfg), "", nil
+	r.write(3)
+	r.found("")
+}
+
+func (r *rig) write(rows int) {
+	for range rows {
+		if err := r.Insert(r.Context(), "row"); err != nil {
+			r.Fatal(err)
+		}
+	}
+}
+
+// found looks, and checks the code of the break that is reported.
+func (r *rig) found(want string) {
+	r.Helper()
+	r.w.look(r.Context(), false)
+	i, got := r.w.Integrity(), ""
+	if i.Break != nil {
+		got = i.Break.Code
+	}
+	if got != want || i.Purged == nil {
+		r.Fatalf("found %q (%+v), want %q", got, i.Break, want)
+	}
+}
+
+func (r *rig) purge() {
+	r.Exec("FLUSH BINARY LOGS")
+	_, newest, err := r.Server.BinlogSpan()
+	if err != nil {
+		r.Fatal(err)
+	}
+	r.Exec("PURGE BINARY LOGS TO '" + filepath.Base(newest.Path) + "'")
+}
+
+// session runs statements in one session of root's, and ignores their errors, as mysql --force does.
+func (r *rig) session(statements ...string) (end func()) {
+	conn, err := r.Root.Conn(r.Context())
+	if err != nil {
+		r.Fatal(err)
+	}
+	for _, s := range statements {
+		_, _ = conn.ExecContext(r.Context(), s)
+	}
+	return func() {
+		_, _ = conn.ExecContext(context.Background(), "SET sql_log_bin = 1")
+		conn.Close()
+	}
+}
+
+func TestWatcher(t *testing.T) {
+	r := newRig(t)
+	const reset, foreign = "RESET BINARY LOGS AND GTIDS", "11111111-1111-1111-1111-111111111111"
+	dumpHead := []string{"SET @MYSQLDUMP_TEMP_LOG_BIN = @@SESSION.SQL_LOG_BIN", "SET @@SESSION.SQL_LOG_BIN= 0",
+		"SET @@GLOBAL.GTID_PURGED=/*!80000 '+'*/ '" + foreign + ":1-500'"}
+
+	t.Log("a reset, after which clients pass the former end before the next look")
+	r.begin("a")
+	time.Sleep(1100 * time.Millisecond) // files tell their age in seconds
+	count := r.MustStatus().Executed.Count()
+	r.Exec(reset)
+	r.write(int(count) + 50)
+	r.found(raftfsm.CodeReset)
+
+	t.Log("rotations and purges, also of transactions that no look has seen, are no break")
+	r.begin("a")
+	for range 3 {
+		r.write(2)
+		r.purge()
+		r.found("")
+	}
+
+	t.Log("a reset that removes the file of the last look")
+	count = r.MustStatus().Executed.Count()
+	r.Exec(reset)
+	r.write(int(count) + 1)
+	r.found(raftfsm.CodeReset)
+
+	t.Log("an import lasts as long as its session, also across a restart of the agent")
+	r.begin("a")
+	end := r.session(dumpHead...)
+	r.found(raftfsm.CodeUnlogged)
+	file := r.cfg.File + ".kept"
+	if err := writeLedger(file, r.w.findings()); err != nil {
+		t.Fatal(err)
+	}
+	restarted := r.cfg
+	restarted.File = file
+	r.w = New(restarted)
+	r.w.lastLoader = time.Time{}
+	if r.found(raftfsm.CodeUnlogged); !strings.Contains(r.w.Integrity().Loading, "of root@") {
+		t.Errorf("during the load: %+v", r.w.Integrity())
+	}
+	end()
+	r.w.lastLoader, r.state.Break = time.Time{}, r.w.Integrity().Break
+	if r.found(raftfsm.CodeUnlogged); r.w.Integrity().Loading != "" {
+		t.Errorf("after the load: %+v", r.w.Integrity())
+	}
+	r.found("")
+
+	t.Log("a dump whose GTIDs are there already counts only if it goes on after the error")
+	r.session(dumpHead...)()
+	if r.w.suspectAfterDump(t.Context(), &r.state); len(r.w.Integrity().Gaps) > 0 {
+		t.Errorf("after a load that failed at once: %+v", r.w.Integrity().Gaps)
+	}
+	r.session(append(dumpHead, "SET @@SESSION.SQL_LOG_BIN = @MYSQLDUMP_TEMP_LOG_BIN")...)()
+	if r.w.suspectAfterDump(t.Context(), &r.state); len(r.w.Integrity().Gaps) != 1 {
+		t.Errorf("after a forced load: %+v", r.w.Integrity().Gaps)
+	}
+
+	t.Log("a replica is unverified after a reset, and after a filter was removed")
+	r.begin("b")
+	r.Exec(reset)
+	if r.found(""); !strings.Contains(r.distrusted, "reset") {
+		t.Errorf("after a reset: %q", r.distrusted)
+	}
+	r.begin("b")
+	r.problems = []raftfsm.Problem{{Code: raftfsm.ProblemFilter}}
+	r.found("")
+	r.write(1)
+	r.found("")
+	r.problems = nil
+	if r.found(""); !strings.Contains(r.distrusted, raftfsm.ProblemFilter) {
+		t.Errorf("after a filter: %q", r.distrusted)
+	}
+}

@@ -1,0 +1,97 @@
+package mysqlctl
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// BinlogMark identifies one binary log file. RESET BINARY LOGS AND GTIDS makes another file
+// under the same name.
+type BinlogMark struct {
+	Path string `json:"path"`
+	// Created differs between two files that were created in different seconds.
+	Created string `json:"created"`
+	Size    int64  `json:"size"`
+}
+
+// BinlogFate is what has become of a marked file.
+type BinlogFate int
+
+// The fates.
+const (
+	BinlogKept     BinlogFate = iota
+	BinlogRemoved             // from the index and the disk, by a purge or a reset
+	BinlogReplaced            // another file has its name
+)
+
+// BinlogSpan returns the path of the oldest binary log, and a mark of the newest. No SQL.
+func (s *Server) BinlogSpan() (oldest string, newest BinlogMark, err error) {
+	files, err := s.binlogFiles()
+	if err != nil {
+		return "", newest, err
+	}
+	if len(files) == 0 {
+		return "", newest, errors.New("the binary log index is empty")
+	}
+	newest, err = markBinlog(files[len(files)-1])
+	return files[0], newest, err
+}
+
+// FateOf says what has become of a marked file. One that somebody removed by hand is still in
+// the index, and counts as kept. No SQL.
+func (s *Server) FateOf(mark BinlogMark) (BinlogFate, error) {
+	now, err := markBinlog(mark.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		files, err := s.binlogFiles()
+		if err != nil || slices.Contains(files, mark.Path) {
+			return BinlogKept, err
+		}
+		return BinlogRemoved, nil
+	case err != nil:
+		return BinlogKept, err
+	case now.Created != mark.Created || now.Size < mark.Size:
+		return BinlogReplaced, nil
+	}
+	return BinlogKept, nil
+}
+
+func markBinlog(path string) (BinlogMark, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return BinlogMark{}, err
+	}
+	defer f.Close()
+	var head [8]byte // the magic number, and the time of the format description event
+	if _, err := io.ReadFull(f, head[:]); err != nil {
+		return BinlogMark{}, fmt.Errorf("read %s: %w", path, err)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return BinlogMark{}, err
+	}
+	mark := BinlogMark{Path: path, Created: hex.EncodeToString(head[:]), Size: info.Size()}
+	const encryptedMagic = 0xfd // such a file does not show the time
+	var st unix.Statx_t
+	if head[0] == encryptedMagic && unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st) == nil && st.Mask&unix.STATX_BTIME != 0 {
+		mark.Created = fmt.Sprint(st.Btime.Sec)
+	}
+	return mark, nil
+}
+
+// ProcessID identifies the running mysqld process, also across reboots; empty: none runs.
+func (s *Server) ProcessID() string {
+	pid := s.PID()
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if pid == 0 || err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d %.36s", pid, boot)
+}
