@@ -122,6 +122,9 @@ func sayGaps(talk *progress, m backup.Restored) {
 	if len(m.Without) > 0 {
 		talk.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
 	}
+	if len(m.UnknownEvents) > 0 {
+		talk.line("these events stay disabled, because it is not known whether they were enabled: " + backup.NamesOf(m.UnknownEvents))
+	}
 	if len(m.MissingKeys) > 0 {
 		talk.line("encrypted tables cannot be read, because the keyring lacks " + backup.NamesOf(m.MissingKeys))
 	}

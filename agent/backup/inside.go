@@ -11,6 +11,10 @@ import (
 	"ha/xtra"
 )
 
+// RecipientOptions are for an empty temporary server that only runs CLONE. With encrypted logs it
+// would need a keyring to be initialised, and would create a master key. The copy stays encrypted.
+var RecipientOptions = []string{"--loose-innodb-redo-log-encrypt=OFF", "--loose-innodb-undo-log-encrypt=OFF"}
+
 // recipient is the data directory of the server that copies where mysqld cannot.
 func (d *Donor) recipient() string { return filepath.Join(d.dir(), "recipient") }
 
@@ -28,8 +32,7 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 	if err != nil {
 		return err
 	}
-	// It holds no data, and would create a master key for these.
-	md := d.private(d.recipient(), append(ring.Options, "--loose-innodb-redo-log-encrypt=OFF", "--loose-innodb-undo-log-encrypt=OFF")...)
+	md := d.private(d.recipient(), append(ring.Options, RecipientOptions...)...)
 	defer func() { err = errors.Join(err, End(md, true), os.RemoveAll(d.recipient())) }()
 	limited, cancel := context.WithTimeout(ctx, d.StartTimeout)
 	defer cancel()

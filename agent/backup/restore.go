@@ -101,6 +101,8 @@ type Restored struct {
 	Torn string `json:"torn,omitempty"`
 	// Moment is when the last replayed transaction was committed, or else when the backup was copied.
 	Moment time.Time `json:"moment,omitzero"`
+	// UnknownEvents are scheduled events that stay disabled because their state is not known.
+	UnknownEvents []string `json:"unknown_events,omitempty"`
 	// Socket and MissingKeys are of a rescue: where it is open, and the keys that it lacks.
 	Socket      string   `json:"socket,omitempty"`
 	MissingKeys []string `json:"missing_keys,omitempty"`
@@ -309,6 +311,9 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	}
 	if err == nil && replay {
 		err = r.replay(ctx, md, m, progress)
+	}
+	if err == nil && !r.Member {
+		m.UnknownEvents, err = keepEvents(ctx, md)
 	}
 	if err == nil && !r.Member {
 		err = md.ForgetCluster(ctx)

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -76,6 +77,13 @@ func (e *e2e) nothingLeft(node string) {
 func TestRestore(t *testing.T) {
 	e := newE2E(t, "127.0.102.0")
 	st := e.healthy()
+	e.exec(st.Primary, "CREATE EVENT app.runs ON SCHEDULE EVERY 1 DAY DO DO 1", "CREATE EVENT app.rests ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1")
+	root := e.root(st.Primary)
+	e.eventually(60*time.Second, "the notes of the events", func() (bool, string) {
+		var n int
+		err := root.QueryRowContext(t.Context(), "SELECT COUNT(*) FROM ha.event_state").Scan(&n)
+		return n == 2, fmt.Sprint(n, err)
+	})
 	before := len(e.load.Acks())
 	dir := filepath.Join(t.TempDir(), "backups")
 	path, _ := e.taken(dir)
@@ -119,7 +127,10 @@ func TestRestore(t *testing.T) {
 	if code, out := e.restore("n1", path, "--binlogs", logs, "--until", moment.Add(-time.Hour).Format(time.RFC3339)); code != coded.ExitRefused || !strings.Contains(out, "HA-TOO-LATE") {
 		t.Errorf("until before the backup: exit %d\n%s", code, out)
 	}
-	if code, out := e.restore("n1", path, "--binlogs", logs, "--until", moment.Format(time.RFC3339Nano)); code != 0 {
+	if code, out := e.restore("n1", path, "--binlogs", logs, "--until", moment.Add(time.Hour).Format(time.RFC3339)); code != coded.ExitRefused || !strings.Contains(out, "HA-NOT-REACHED") {
+		t.Errorf("until after the logs: exit %d\n%s", code, out)
+	}
+	if code, out := e.restore("n1", path, "--binlogs", logs, "--until", moment.Format(time.RFC3339Nano)); code != 0 || !strings.Contains(out, "reached ") {
 		t.Fatalf("restore: exit %d\n%s", code, out)
 	}
 	if code, out := e.restore("n1", path); code != coded.ExitRefused {
@@ -147,6 +158,10 @@ func TestRestore(t *testing.T) {
 			t.Errorf("%s has %d rows of the dropped table, not 3", n.Name, got)
 		}
 	}
+	e.eventually(30*time.Second, "each event in its former state", func() (bool, string) {
+		got := e.number("n1", "SELECT COUNT(*) FROM information_schema.EVENTS WHERE CONCAT(EVENT_NAME, ' ', STATUS) IN ('runs ENABLED', 'rests DISABLED')")
+		return got == 2, strconv.FormatInt(got, 10)
+	})
 	t.Logf("%d rows were acknowledged before the backup, %d at the end, %d are back on each node", before, len(acks), all)
 }
 

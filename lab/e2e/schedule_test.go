@@ -159,8 +159,13 @@ func TestScheduleStore(t *testing.T) {
 		there, err := all[0].Names(t.Context())
 		return slices.Contains(there, here[len(here)-1]+".zst"), fmt.Sprint(there, err)
 	})
+	e.exec(primary, "CREATE TABLE app.local_only (id INT PRIMARY KEY)")
+	late := time.Now()
+	e.exec(primary, "DROP TABLE app.local_only")
+	e.archived("n3", late)
 	e.load.Stop()
 	e.lost()
+	e.reaches(filepath.Join(e.NodeDir("n3"), "ha.toml"), []time.Time{moment.Add(time.Second), late}) // by the local archive
 	if err := os.RemoveAll(logs); err != nil {
 		t.Fatal(err)
 	}

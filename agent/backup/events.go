@@ -1,0 +1,31 @@
+package backup
+
+import (
+	"context"
+
+	"ha/coded"
+	"ha/mysqlctl"
+)
+
+// keepEvents stores the state of the scheduled events for the new cluster's first primary. The
+// evidence for it is in the schema ha and in the binary logs, and a restore removes both. It
+// returns the events whose state is unknown, which stay disabled.
+func keepEvents(ctx context.Context, md *mysqlctl.Server) (unknown []string, err error) {
+	states, err := md.EventStates(ctx)
+	var known []mysqlctl.EventState
+	for _, e := range states {
+		switch {
+		case e.Unknown:
+			unknown = append(unknown, e.String())
+		case !e.Active:
+			known = append(known, e)
+		}
+	}
+	if err == nil {
+		err = md.ExpectEvents(ctx, known)
+	}
+	if err != nil {
+		return nil, coded.Failed("keep the state of scheduled events: %w", err)
+	}
+	return unknown, nil
+}

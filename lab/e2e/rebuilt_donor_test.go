@@ -1,0 +1,31 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ha/coded"
+)
+
+// A rebuilt server has new certificates, and can be a donor at once.
+func TestRebuildFromRebuiltDonor(t *testing.T) {
+	e := newE2E(t, "127.0.233.0")
+	donor := e.healthy().Primary
+	primary := donor
+	for _, n := range e.Nodes {
+		if n.Name == primary {
+			continue
+		}
+		if code, out := e.try("rebuild", "--node", n.Name, "--from", donor); code != coded.ExitOK {
+			t.Fatalf("rebuild of %s from %s: exit %d\n%s", n.Name, donor, code, out)
+		}
+		if log, err := os.ReadFile(filepath.Join(e.NodeDir(n.Name), "agent.log")); err != nil || strings.Contains(string(log), "rebuild failed") {
+			t.Errorf("the first attempt for %s failed, or its log is missing: %v", n.Name, err)
+		}
+		donor = n.Name
+	}
+	e.healthy()
+	e.check()
+}
