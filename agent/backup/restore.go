@@ -7,9 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +17,7 @@ import (
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/osuser"
 	"ha/xtra"
 )
 
@@ -347,6 +346,9 @@ func (r *Restore) started(ctx context.Context, md *mysqlctl.Server) error {
 
 // mark says whose the data are.
 func (r *Restore) mark(m xtra.Manifest) error {
+	if err := mysqlctl.PersistReadOnly(r.data()); err != nil { // also if no agent starts the server
+		return err
+	}
 	name, text := RestoredFile, filepath.Base(filepath.Clean(r.Backup))
 	if r.Member {
 		name, text = "ha.cluster", m.Cluster
@@ -378,19 +380,11 @@ func give(path, name string, chown func(string, int, int) error) error {
 	if name == "" || name == "root" || os.Geteuid() != 0 {
 		return nil
 	}
-	u, err := user.Lookup(name)
+	u, err := osuser.Lookup(name)
 	if err != nil {
 		return err
 	}
-	uid, err := strconv.Atoi(u.Uid)
-	if err != nil {
-		return err
-	}
-	gid, err := strconv.Atoi(u.Gid)
-	if err != nil {
-		return err
-	}
-	return chown(path, uid, gid)
+	return chown(path, u.UID, u.GID)
 }
 
 // unusable says that a backup is not restored.
