@@ -105,6 +105,9 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 			}
 		}
 	}
+	if lost := lostLogins(p, r); lost != "" {
+		found(locksOut[use], ProblemLoginPlugin, "would lock clients out: "+lost)
+	}
 	if id != d.s.Primary && Says(p, ProblemBinlogFilter) {
 		found(partial[use], ProblemBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
 	}

@@ -26,7 +26,8 @@ type observer struct {
 	timedOut bool          // a look has got no answer since the last good one
 	dumping  bool          // mysqld dumps its core
 	accounts []string
-	locked   []string // accounts, too
+	locked   []string          // accounts, too
+	logins   []raftfsm.Problem // accounts that cannot log in
 	cluster  string
 	asleep   int           // scheduled events that are off
 	acked    int64         // commits acknowledged so far
@@ -71,7 +72,7 @@ func (o *observer) forget() {
 	o.run++
 	o.seen, o.err, o.dumping, o.slowAt = false, nil, false, 0
 	o.refused, o.timedOut = nil, false
-	o.accounts, o.locked, o.cluster = nil, nil, ""
+	o.accounts, o.locked, o.logins, o.cluster = nil, nil, nil, ""
 	o.ackedAt, o.noTx = 0, -1
 	o.stood = ""
 	if o.disk != nil && o.disk.Code == raftfsm.ProblemDiskWait { // that was the other mysqld
@@ -254,6 +255,7 @@ func (n *Node) lookSlowly(ctx context.Context, run uint64, st mysqlctl.Status) {
 	if accountsErr == nil && accounts == nil {
 		accounts = []string{}
 	}
+	logins, loginsErr := loginProblems(ctx, n.md)
 	var asleepErr error
 	asleep := 0
 	if !st.SuperReadOnly {
@@ -272,6 +274,9 @@ func (n *Node) lookSlowly(ctx context.Context, run uint64, st mysqlctl.Status) {
 	}
 	if lockedErr == nil {
 		n.obs.locked = locked
+	}
+	if loginsErr == nil {
+		n.obs.logins = logins
 	}
 	if asleepErr == nil {
 		n.obs.asleep = asleep
@@ -491,6 +496,7 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 	r.ClusterOnDisk, r.Locked = o.cluster, o.locked
 	if o.seen {
 		r.Accounts = o.accounts
+		r.Problems = append(slices.Clip(r.Problems), o.logins...)
 	}
 	if !r.SuperReadOnly && o.seen {
 		r.SleepingEvents = o.asleep

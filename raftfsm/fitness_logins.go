@@ -1,0 +1,24 @@
+package raftfsm
+
+import "slices"
+
+// ProblemLoginPlugin means that accounts cannot log in to a server because their authentication
+// plugin is not active there. Servers with the same accounts and plugins report the same text.
+const ProblemLoginPlugin = "HA-LOGIN-PLUGIN"
+
+// locksOut is for a replica that would refuse accounts that the primary lets in.
+var locksOut = grades{UsePromote: lastResort}
+
+// lostLogins describes the accounts that can log in to the primary but not to a replica; "" if
+// there are none.
+func lostLogins(primary, replica *Report) string {
+	if primary == nil || replica == nil {
+		return ""
+	}
+	for _, p := range replica.Problems {
+		if p.Code == ProblemLoginPlugin && !slices.Contains(primary.Problems, p) {
+			return p.Text
+		}
+	}
+	return ""
+}

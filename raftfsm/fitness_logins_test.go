@@ -1,0 +1,19 @@
+package raftfsm
+
+import "testing"
+
+func TestPromotionKeepsLogins(t *testing.T) {
+	s, v := healthyThree(t)
+	lockedOut := []Problem{{Code: ProblemLoginPlugin, Text: "account shop@% cannot log in"}}
+	v.Nodes[1].Report.Problems = lockedOut
+	if no := Fitness(&s, &v, "b", UsePromote); no.Code != ProblemLoginPlugin {
+		t.Errorf("promotion of a server that locks an account out: %+v", no)
+	}
+	if no := Fitness(&s, &v, "b", UseAck); no.Code != "" {
+		t.Errorf("it may not acknowledge: %+v", no)
+	}
+	v.Nodes[0].Report.Problems = lockedOut
+	if no := Fitness(&s, &v, "b", UsePromote); no.Code != "" {
+		t.Errorf("the account cannot log in to the primary either: %+v", no)
+	}
+}
