@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ha/agent/address"
+	"ha/agent/api"
 	"ha/agent/archive"
 	"ha/agent/backup"
 	"ha/agent/config"
@@ -85,6 +86,8 @@ type Agent struct {
 	webProblems sync.Map // by the key of the configuration; why nobody is answered there
 	// open is true while mysqld is open for writes, as far as this agent has opened it.
 	open atomic.Bool
+	// candidate is set while this host waits for the other initial hosts.
+	candidate atomic.Pointer[api.Candidate]
 	// sourceClosed: the outside source takes no writes.
 	sourceClosed atomic.Bool
 	// outsideData is the option by which data lie outside of their directory.
@@ -300,9 +303,15 @@ func (a *Agent) fail(reason error) {
 }
 
 // form makes this node a member of a cluster: the one its data dir names, the seeds',
-// or without --join a new one, if there is none that has this host as a member.
+// or a new one, if it may found and knows of no other.
 func (a *Agent) form(ctx context.Context, fresh bool) error {
+	servers := a.raftServers()
+	begun := a.cluster() == "" && len(servers) == 1 && servers[0].ID == a.id // it stopped while it was founding
 	switch {
+	case a.cfg.BootstrapExpect > 0 && begun:
+		return a.found(ctx)
+	case a.cfg.BootstrapExpect > 0 && !a.raft.HasState():
+		return a.bootstrap(ctx)
 	case a.raft.HasState() && (len(a.cfg.Join) > 0 || a.cluster() != ""):
 		if len(a.cfg.Join) > 0 { // it may have ended before it had stored its first entry
 			a.raft.Expect()
@@ -317,12 +326,8 @@ func (a *Agent) form(ctx context.Context, fresh bool) error {
 		}()
 		return nil
 	case len(a.cfg.Join) == 0:
-		if joined, err := a.lookFirst(ctx); joined || err != nil {
-			return err
-		}
-		return a.found(ctx)
+		return a.foundUnlessKnown(ctx)
 	}
-	a.raft.Expect()
 	if fresh {
 		a.log.Info("joining", "seeds", a.cfg.Join)
 	}

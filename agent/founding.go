@@ -1,18 +1,20 @@
 package agent
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"ha/agent/api"
 	"ha/agent/backup"
-	"ha/agent/wait"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -20,7 +22,7 @@ import (
 
 // An agent without --join founds a cluster, unless there is one that it belongs to. One
 // whose disks were emptied does not know its cluster, but that one knows its address and
-// calls there, within a second.
+// calls there, within a second. A host remembers such a call, and never founds by itself afterwards.
 
 const (
 	// listenFirst is how long a founder listens for a cluster that calls: a leader does so at once, who
@@ -41,6 +43,27 @@ const (
 	codeNoGTIDs       = "HA-NO-GTIDS"       // its source has none
 )
 
+// foundUnlessKnown founds a cluster, unless this host finds that it belongs to one.
+func (a *Agent) foundUnlessKnown(ctx context.Context) error {
+	if joined, err := a.lookFirst(ctx); joined || err != nil {
+		return err
+	}
+	return a.found(ctx)
+}
+
+// toldToFound reports whether a person has asked for a new cluster on this host's data.
+func (a *Agent) toldToFound() bool { return a.cfg.Found || restored(a.cfg.MySQL.DataDir) }
+
+// knownPeers are the addresses of a cluster's agents that this host has met in earlier runs.
+func (a *Agent) knownPeers() []string {
+	var addrs []string
+	text, err := os.ReadFile(filepath.Join(a.cfg.DataDir, peersFile))
+	if err != nil || a.toldToFound() || json.Unmarshal(text, &addrs) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == a.cfg.Advertise })
+}
+
 // lookFirst is what a founder does before it founds: it refuses to where that would harm somebody, and
 // joins the cluster that has this host as a member.
 func (a *Agent) lookFirst(ctx context.Context) (joined bool, err error) {
@@ -58,16 +81,19 @@ func (a *Agent) lookFirst(ctx context.Context) (joined bool, err error) {
 			return false, err
 		}
 	}
+	if known := a.knownPeers(); len(known) > 0 && !named {
+		return true, a.joinBack(ctx, known...)
+	}
 	addr, p, err := a.elsewhere(ctx)
 	switch {
 	case err != nil:
 		return false, err
-	case addr != "" && (a.cfg.Found || restored(dir) || id != "" && id != p.Cluster):
-		return false, coded.Refused(codeClusterLives, "cluster %s lives and has this host as a member: %s at %s says so", p.Cluster, p.Name, addr).
+	case addr != "" && (a.toldToFound() || id != "" && p.Cluster != "" && id != p.Cluster):
+		return false, coded.Refused(codeClusterLives, "cluster %s lives and has this host as a member: %s at %s says so", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
 			WithHint("to take this host back into it start the agent with --join %s; to have it found another one, remove it there (ha remove NODE --gone)", addr)
 	case addr != "":
 		a.log.Info("this host is a member of a cluster that lives: joining that instead of founding one", "cluster", p.Cluster, "seed", addr)
-		return true, a.joinBack(ctx, addr, id)
+		return true, a.joinBack(ctx, addr)
 	case named:
 		return false, nil // refused for that
 	case a.raft.HasState(): // an agent of an earlier release took part in elections without its memory
@@ -77,26 +103,17 @@ func (a *Agent) lookFirst(ctx context.Context) (joined bool, err error) {
 	return false, a.vipIsFree(ctx)
 }
 
-// joinBack joins the cluster whose agents call, through the one that called last.
-func (a *Agent) joinBack(ctx context.Context, addr, dataOf string) error {
-	a.raft.Expect()
-	req := api.JoinRequest{Member: a.introduction(), Cluster: dataOf, Version: a.version}
-	for {
-		if done, err := a.askToJoin(ctx, addr, req); done {
-			return err
-		}
-		if err := wait.For(ctx, seedPause); err != nil {
-			return err
-		}
-		select {
-		case addr = <-a.raft.Callers():
-		default:
-		}
+// joinBack joins the cluster of agents that this host has met, and remembers them first.
+func (a *Agent) joinBack(ctx context.Context, known ...string) error {
+	if err := writePeers(filepath.Join(a.cfg.DataDir, peersFile), known); err != nil {
+		return ownDirError("note the cluster's agents", err)
 	}
+	a.candidate.Store(nil)
+	return a.join(ctx, known...)
 }
 
 // elsewhere gives an agent of a cluster that has this host as a member; empty: nobody
-// called.
+// called. p is empty if the caller did not answer in turn.
 func (a *Agent) elsewhere(ctx context.Context) (addr string, p api.Ping, err error) {
 	enough := time.NewTimer(listenFirst)
 	defer enough.Stop()
@@ -104,7 +121,7 @@ func (a *Agent) elsewhere(ctx context.Context) (addr string, p api.Ping, err err
 		select {
 		case addr = <-a.raft.Callers():
 		case <-enough.C:
-			return "", p, nil
+			return addr, api.Ping{}, nil
 		case <-ctx.Done():
 			return "", p, ctx.Err()
 		}

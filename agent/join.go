@@ -28,6 +28,9 @@ const (
 	nobodyText = 10 * time.Second // then it is said that nobody has founded
 )
 
+// codeOtherCluster is the code for an agent that is pointed at a cluster that is not its own.
+const codeOtherCluster = "HA-OTHER-CLUSTER"
+
 func random(n int) string {
 	b := make([]byte, n)
 	_, _ = rand.Read(b) // never fails: crypto/rand aborts the program instead
@@ -143,9 +146,10 @@ func (a *Agent) seeds() []string {
 	return out
 }
 
-// join asks the seeds until one of them passes us on to a coordinator that takes
-// us. It never bootstraps. A refusal that trying again cannot cure ends it.
-func (a *Agent) join(ctx context.Context) error {
+// join asks the known agents and the seeds until one of them passes us on to a coordinator that
+// takes us. It never bootstraps. A refusal that trying again cannot cure ends it.
+func (a *Agent) join(ctx context.Context, known ...string) error {
+	a.raft.Expect()
 	dataOf, named := clusterOfData(a.cfg.MySQL.DataDir)
 	if err := a.bringsData(); err != nil {
 		return coded.Failed("note that the data are this node's own: %w", err)
@@ -157,12 +161,24 @@ func (a *Agent) join(ctx context.Context) error {
 	began, told := time.Now(), false
 	for {
 		var last error
-		for _, seed := range a.allAddresses(a.seeds()) {
+		select {
+		case caller := <-a.raft.Callers():
+			if len(known) > 0 && !slices.Contains(known, caller) {
+				known = append([]string{caller}, known...)
+			}
+		default:
+		}
+		for _, seed := range a.allAddresses(slices.Concat(known, a.seeds())) {
 			done, err := a.askToJoin(ctx, seed, req)
 			if done {
 				return err
 			}
 			last = err
+		}
+		if !told && time.Since(began) > nobodyText && len(known) > 0 {
+			told = true
+			a.log.Warn("this host has met a cluster and waits to join it; to found a new one instead, start the agent with --found",
+				"agents", strings.Join(known, " "), "err", last)
 		}
 		if !told && time.Since(began) > nobodyText {
 			told = true
@@ -183,8 +199,7 @@ func (a *Agent) askToJoin(ctx context.Context, seed string, req api.JoinRequest)
 	r, err := call[api.JoinReply](sctx, a.client, seed, api.PathJoin, req)
 	switch {
 	case errors.Is(err, wire.ErrWrongSecret):
-		return true, coded.Refused("HA-WRONG-SECRET", "%s has another cluster secret than this agent", seed).
-			WithHint("give all agents of a cluster the same secret (secret_file)")
+		return true, wrongSecret(seed)
 	case err != nil:
 		return false, err
 	case r.Refused:
@@ -200,6 +215,11 @@ func (a *Agent) askToJoin(ctx context.Context, seed string, req api.JoinRequest)
 		a.log.Info("joined", "cluster", r.Cluster, "seed", seed, "node", a.cfg.Name)
 	}
 	return true, nil
+}
+
+func wrongSecret(seed string) error {
+	return coded.Refused("HA-WRONG-SECRET", "%s has another cluster secret than this agent", seed).
+		WithHint("give all agents of a cluster the same secret (secret_file)")
 }
 
 // allAddresses resolves names to all of their addresses.
@@ -245,20 +265,9 @@ func (a *Agent) takeJoin(ctx context.Context, req api.JoinRequest) (api.JoinRepl
 // become another cluster's, tells the group a changed address, and learns whether
 // it was removed meanwhile. It returns when a coordinator has answered.
 func (a *Agent) resume(ctx context.Context) error {
-	own := a.cluster()
 	for ctx.Err() == nil {
-		for _, seed := range a.allAddresses(a.seeds()) {
-			sctx, cancel := context.WithTimeout(ctx, seedBound)
-			p, err := call[api.Ping](sctx, a.client, seed, api.PathPing, nil)
-			cancel()
-			if errors.Is(err, wire.ErrWrongSecret) {
-				return coded.Refused("HA-WRONG-SECRET", "%s has another cluster secret than this agent", seed).
-					WithHint("give all agents of a cluster the same secret (secret_file)")
-			}
-			if err == nil && own != "" && p.Cluster != "" && p.Cluster != own {
-				return coded.Refused("HA-OTHER-CLUSTER", "%s belongs to cluster %s, and this agent's data dir %s to %s", seed, p.Cluster, a.cfg.DataDir, own).
-					WithHint("point --join at its own cluster, or start it with a new data dir")
-			}
+		if err := a.checkSeeds(ctx); err != nil {
+			return err
 		}
 		switch told, err := a.describeSelf(ctx); {
 		case isRemovedError(err):
@@ -276,6 +285,38 @@ func (a *Agent) resume(ctx context.Context) error {
 	return nil
 }
 
+// checkSeeds refuses a join list that leads to another cluster only. It is no mistake in the list if
+// a member's host has founded a second cluster: this agent goes on then, and reports the conflict.
+func (a *Agent) checkSeeds(ctx context.Context) error {
+	s := a.fsm.State()
+	var other error
+	ours := false
+	for _, entry := range a.seeds() {
+		for _, seed := range a.allAddresses([]string{entry}) {
+			sctx, cancel := context.WithTimeout(ctx, seedBound)
+			p, err := call[api.Ping](sctx, a.client, seed, api.PathPing, nil)
+			cancel()
+			member := func(m raftfsm.Member) bool {
+				return m.ID != a.id && slices.Contains([]string{entry, seed, p.Address}, m.Address)
+			}
+			switch {
+			case errors.Is(err, wire.ErrWrongSecret):
+				return wrongSecret(seed)
+			case err != nil || s.Cluster == "" || p.Cluster == "" || p.Node == a.id:
+			case p.Cluster == s.Cluster || slices.ContainsFunc(s.Members, member):
+				ours = true
+			default:
+				other = coded.Refused(codeOtherCluster, "%s belongs to cluster %s, and this agent's data dir %s to %s", seed, p.Cluster, a.cfg.DataDir, s.Cluster).
+					WithHint("point --join at its own cluster, or start it with a new data dir")
+			}
+		}
+	}
+	if ours {
+		return nil
+	}
+	return other
+}
+
 // describeSelf tells the group how this node is configured now. Any member passes
 // it on: a leader that knows only our old address cannot reach us.
 func (a *Agent) describeSelf(ctx context.Context) (told bool, err error) {
@@ -286,7 +327,11 @@ func (a *Agent) describeSelf(ctx context.Context) (told bool, err error) {
 		return a.coord.Join(ctx, req).OK, nil
 	}
 	for _, addr := range a.peers() {
-		if done, err := a.askToJoin(ctx, addr, req); done {
+		done, err := a.askToJoin(ctx, addr, req)
+		if e := new(coded.Error); errors.As(err, &e) && e.Word == codeOtherCluster {
+			continue // checkSeeds decides whether that is a mistake of this host
+		}
+		if done {
 			return true, err
 		}
 	}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ha/agent/api"
 	"ha/agent/node"
+	"ha/agent/restart"
 	"ha/coded"
 	"ha/mysqlctl"
 )
@@ -24,15 +27,38 @@ const (
 // stopsMysqld is a node that can stop and start its mysqld for a person.
 type stopsMysqld interface {
 	StopMysqld(ctx context.Context, by string) error
+	StopForShutdown(ctx context.Context) error
 	StartMysqld(ctx context.Context) error
 }
 
 // mysqldJob is what somebody has asked for last, to be done with this node's mysqld.
 type mysqldJob struct {
-	a   *Agent
+	a        *Agent
+	stopping atomic.Bool // mysqld is about to stop, or has not started again yet
+
 	mu  sync.Mutex
 	id  string
 	now api.MysqldDone
+	// previousID and previous are of the job before it.
+	previousID string
+	previous   api.MysqldDone
+	// interrupt is set while the job only waits for the node's duties, and ends that wait.
+	interrupt func()
+	done      chan struct{} // closed when the job has ended
+}
+
+func (j *mysqldJob) isStopping(context.Context) (api.MysqldStopping, error) {
+	return api.MysqldStopping{Stopping: j.stopping.Load()}, nil
+}
+
+func (j *mysqldJob) doing(what string) { j.set(func(d *api.MysqldDone) { d.Doing = what }) }
+
+func (j *mysqldJob) warn(text string) {
+	j.set(func(d *api.MysqldDone) {
+		if text != "" && !slices.Contains(d.Warnings, text) {
+			d.Warnings = append(slices.Clip(d.Warnings), text)
+		}
+	})
 }
 
 func (j *mysqldJob) set(change func(*api.MysqldDone)) {
@@ -59,12 +85,23 @@ func (j *mysqldJob) take(_ context.Context, ask api.AskMysqld) (api.MysqldDone, 
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if j.previousID == ask.ID && ask.ID != "" { // its client still asks: do not do it a second time
+		return j.previous, nil
+	}
 	if j.id != ask.ID {
+		if interrupt, done := j.interrupt, j.done; interrupt != nil {
+			interrupt()
+			j.mu.Unlock()
+			<-done
+			j.mu.Lock()
+		}
 		if j.id != "" && !j.now.Done {
 			return api.MysqldDone{}, coded.Busy("%s is at it already: %s", a.cfg.Name, j.now.Doing).WithHint("Wait until that is done.")
 		}
+		j.previousID, j.previous = j.id, j.now
 		j.id, j.now = ask.ID, api.MysqldDone{Name: a.cfg.Name, Do: ask.Do, Doing: "it begins"}
 		a.log.Info("a person asks for mysqld", "what", ask.Do, "by", ask.By)
+		j.done = make(chan struct{})
 		go j.do(*p, n, ask)
 	}
 	now := j.now
@@ -74,26 +111,48 @@ func (j *mysqldJob) take(_ context.Context, ask api.AskMysqld) (api.MysqldDone, 
 
 // do does it. It goes on whether or not somebody waits for it.
 func (j *mysqldJob) do(side nodeSide, n stopsMysqld, ask api.AskMysqld) {
-	a, ctx := j.a, context.Background()
-	err := error(nil)
-	if ask.Do != api.MysqldStart {
-		err = j.stop(ctx, side, n, ask)
-	}
-	if err == nil && ask.Do != api.MysqldStop {
-		j.set(func(d *api.MysqldDone) { d.Doing = "mysqld starts" })
-		sctx, cancel := context.WithTimeout(ctx, a.startBound())
-		err = n.StartMysqld(sctx)
-		cancel()
-	}
+	err := j.run(context.Background(), side, n, ask)
+	j.stopping.Store(false)
 	if err != nil {
-		a.log.Warn("what a person asked of mysqld was not done", "what", ask.Do, "err", err)
+		j.a.log.Warn("what a person asked of mysqld was not done", "what", ask.Do, "err", err)
 	}
 	j.set(func(d *api.MysqldDone) {
-		d.Done, d.Doing = true, ""
+		d.Done, d.Doing, j.interrupt = true, "", nil
 		if err != nil {
 			d.Failed, d.Exit = err.Error(), coded.ExitCode(err)
 		}
+		if e := new(coded.Error); errors.As(err, &e) {
+			d.Code, d.Hint = e.Word, e.Hint
+		}
+		close(j.done)
 	})
+}
+
+func (j *mysqldJob) run(ctx context.Context, side nodeSide, n stopsMysqld, ask api.AskMysqld) error {
+	if ask.Do == api.MysqldStart {
+		return j.start(ctx, n)
+	}
+	if ask.Do == api.MysqldRestart {
+		if err := j.validate(ctx, side); err != nil {
+			return err
+		}
+	}
+	duties, err := j.stop(ctx, side, n, ask)
+	if err != nil || ask.Do == api.MysqldStop {
+		return err
+	}
+	if err := j.start(ctx, n); err != nil {
+		return err
+	}
+	j.stopping.Store(false)
+	return j.awaitDuties(ctx, duties)
+}
+
+func (j *mysqldJob) start(ctx context.Context, n stopsMysqld) error {
+	j.doing("mysqld starts")
+	ctx, cancel := context.WithTimeout(ctx, j.a.startBound())
+	defer cancel()
+	return n.StartMysqld(ctx)
 }
 
 func (a *Agent) startBound() time.Duration {
@@ -103,20 +162,28 @@ func (a *Agent) startBound() time.Duration {
 	return 24 * time.Hour // the node itself ends a start that stands still
 }
 
-// stop hands the primary's role over, if this node has it, and stops mysqld then.
-func (j *mysqldJob) stop(ctx context.Context, side nodeSide, n stopsMysqld, ask api.AskMysqld) error {
+// stop hands the primary's role over, if this node has it, and stops mysqld then. It returns the
+// duties that the node had.
+func (j *mysqldJob) stop(ctx context.Context, side nodeSide, n stopsMysqld, ask api.AskMysqld) (restart.Duties, error) {
 	a := j.a
-	s := a.fsm.State()
-	if others := len(s.DataMembers()) > 1; others && a.reigns(side) {
-		j.set(func(d *api.MysqldDone) { d.Doing = "another node becomes the primary" })
+	c, err := j.awaitAckers(ctx, ask.Do)
+	duties := c.DutiesOf(a.id)
+	if err != nil {
+		return duties, err
+	}
+	if others := len(c.State.DataMembers()) > 1; others && a.reigns(side) {
+		j.doing("another node becomes the primary")
 		hctx, cancel := context.WithTimeout(ctx, roleBound)
 		err := a.handOver(hctx, side)
 		cancel()
 		if err != nil {
-			return coded.Refused("HA-NO-SUCCESSOR", "%s is the primary, and no other node could take over: %w", a.cfg.Name, err)
+			return duties, coded.Refused("HA-NO-SUCCESSOR", "%s is the primary, and no other node could take over: %w", a.cfg.Name, err)
+		}
+		if _, err := j.awaitAckers(ctx, ask.Do); err != nil { // they connect to the new primary
+			return duties, err
 		}
 	}
-	j.set(func(d *api.MysqldDone) { d.Doing = "mysqld ends" })
+	j.doing("mysqld ends")
 	by := ask.By
 	if ask.Do == api.MysqldRestart {
 		by = ""
@@ -125,11 +192,11 @@ func (j *mysqldJob) stop(ctx context.Context, side nodeSide, n stopsMysqld, ask 
 	defer cancel()
 	if err := n.StopMysqld(sctx, by); err != nil {
 		if errors.Is(err, node.ErrStays) {
-			return coded.Busy("%w", err)
+			return duties, coded.Busy("%w", err)
 		}
-		return fmt.Errorf("stop mysqld: %w", err)
+		return duties, fmt.Errorf("stop mysqld: %w", err)
 	}
-	return nil
+	return duties, nil
 }
 
 // started answers api.PathStarted.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"ha/agent/api"
@@ -61,7 +60,7 @@ func (a *Agent) memoryRows(ctx context.Context, d *dataReader, q api.AskMemory) 
 func (a *Agent) hookRefill(c *node.Config) { c.Refill, c.MayRestart = a.refillFrom, a.mayRestart }
 
 // mayRestart says that this replica may stop acknowledging for a moment: it is its turn, by
-// the clock, and all others that acknowledge are there.
+// the clock, and no other acker has to return first.
 func (a *Agent) mayRestart(ctx context.Context) bool {
 	s := a.fsm.State()
 	data := s.DataMembers()
@@ -69,7 +68,7 @@ func (a *Agent) mayRestart(ctx context.Context) bool {
 	if len(data) == 0 || data[turn%int64(len(data))].ID != a.id || into > turnTime.Milliseconds()/2 {
 		return false
 	}
-	return !slices.ContainsFunc(a.status(ctx).Nodes, func(n api.NodeStatus) bool { return n.ID != string(a.id) && n.Acker && !n.Attached })
+	return a.restartView(ctx).MayStop(a.id).WaitFor == ""
 }
 
 // refillFrom asks the primary. order is the last one that this node was given. Where there is

@@ -18,6 +18,7 @@ func (a *Agent) routes() http.Handler {
 	mux.HandleFunc("GET "+api.PathCoordinator, answer(a.coordinates))
 	mux.HandleFunc("GET "+api.PathCertificates, answer(a.certificates))
 	mux.HandleFunc("GET "+api.PathStarted, answer(a.started))
+	mux.HandleFunc("GET "+api.PathBootstrap, answer(a.candidacy))
 
 	mux.HandleFunc("POST "+api.PathSwitchover, operate(a, api.PathSwitchover, a.coord.Switchover))
 	mux.HandleFunc("POST "+api.PathFailover, operate(a, api.PathFailover, a.coord.Failover))
@@ -31,7 +32,9 @@ func (a *Agent) routes() http.Handler {
 	mux.HandleFunc("POST "+api.PathRebuild, operate(a, api.PathRebuild, a.coord.AskRebuild))
 	mux.HandleFunc("POST "+api.PathRebuildCancel, operate(a, api.PathRebuildCancel, a.coord.CancelRebuild))
 
-	mux.HandleFunc("POST "+api.PathMysqld, take((&mysqldJob{a: a}).take))
+	job := &mysqldJob{a: a}
+	mux.HandleFunc("POST "+api.PathMysqld, take(job.take))
+	mux.HandleFunc("GET "+api.PathMysqld, answer(job.isStopping))
 	mux.HandleFunc("POST "+api.PathCutover, take((&cutoverJob{a: a}).take))
 	mux.HandleFunc("POST "+api.PathSecret, take(a.secrets.step))
 
@@ -63,6 +66,7 @@ func (a *Agent) routes() http.Handler {
 func (a *Agent) local() http.Handler {
 	mux := a.readOnly()
 	mux.HandleFunc("POST "+api.PathStepDown, take(a.stepDown))
+	mux.HandleFunc("POST "+api.PathStopForShutdown, take(a.stopForShutdown))
 	mux.HandleFunc("POST "+api.PathDoctor, take(a.diagnose))
 	mux.HandleFunc("POST "+api.PathRecover, take(a.recover))
 	return mux

@@ -21,7 +21,6 @@ import (
 	"ha/agent/node"
 	"ha/agent/raftnode"
 	"ha/coded"
-	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
@@ -186,26 +185,29 @@ func askSocket[Out any](ctx context.Context, socket, method, path string, in any
 	return out, json.NewDecoder(resp.Body).Decode(&out)
 }
 
+// storedRole is the role that the last order gave this node.
+func storedRole(dataDir string) (node.Role, error) {
+	if _, err := os.Stat(filepath.Join(dataDir, node.TokenFile)); errors.Is(err, fs.ErrNotExist) {
+		return node.RoleNone, nil
+	}
+	tokens, err := node.OpenTokens(dataDir)
+	if err != nil {
+		return node.RoleNone, err
+	}
+	role := tokens.Now().Role
+	return role, tokens.Close()
+}
+
 // stepDownAlone kills a mysqld that the last order made a primary. There is no
 // password for it here, so it is not poisoned: SIGKILL answers nobody either.
 func stepDownAlone(ctx context.Context, cfg config.Config) (api.StepDownReply, error) {
 	if cfg.Witness {
 		return api.StepDownReply{Done: api.StepDownNothing}, nil
 	}
-	if _, err := os.Stat(filepath.Join(cfg.DataDir, node.TokenFile)); errors.Is(err, fs.ErrNotExist) {
-		return api.StepDownReply{Done: api.StepDownNothing}, nil
-	}
-	tokens, err := node.OpenTokens(cfg.DataDir)
-	if err != nil {
-		return api.StepDownReply{}, err
-	}
-	role := tokens.Now().Role
-	if err := tokens.Close(); err != nil || role != node.RolePrimary {
+	if role, err := storedRole(cfg.DataDir); err != nil || role != node.RolePrimary {
 		return api.StepDownReply{Done: api.StepDownNothing}, err
 	}
-	m := cfg.MySQL
-	md := mysqlctl.New(mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Socket, PidFile: m.PidFile, LogFile: m.LogFile,
-		Host: m.Host, Port: m.Port, Account: mysqlctl.Account{User: agentAccount}}, nil)
+	md := withoutLogin(cfg.MySQL)
 	ctx, cancel := context.WithTimeout(ctx, killBound)
 	defer cancel()
 	found, _ := md.Adopt(ctx) // it cannot log in, and need not

@@ -96,7 +96,7 @@ func (a *Agent) vipReports() []raftfsm.VIPReport {
 // problems are those of the agent itself, for its reports.
 func (a *Agent) problems() []raftfsm.Problem {
 	out := slices.Concat(a.raftProblems(), a.archiveProblems(), a.purgeProblems(), a.secrets.problems(), a.trustProblems(),
-		a.notifyProblems(), a.addressProblems(), a.variableProblems(), a.scheduleProblems(), a.lineageProblems())
+		a.notifyProblems(), a.addressProblems(), a.variableProblems(), a.scheduleProblems(), a.lineageProblems(), a.conflictProblems())
 	if a.vip == nil {
 		return out
 	}

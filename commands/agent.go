@@ -21,15 +21,17 @@ func agentCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "agent",
 		Usage: "run the agent beside a mysqld, or as a witness",
-		Description: "The first agent founds a cluster. Agents with --join join it and never found one. Flags\n" +
-			"override the configuration file, which docs/CONFIG.md describes. SIGTERM stops the agent\n" +
-			"and leaves mysqld running.",
+		Description: "Give the N initial hosts the same --join list and --bootstrap-expect N: they found a cluster\n" +
+			"once all of them answer that they have none. Without --bootstrap-expect, an agent without\n" +
+			"--join founds a cluster, and agents with --join never do. Flags override the configuration\n" +
+			"file, which docs/CONFIG.md describes. SIGTERM stops the agent and leaves mysqld running.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML)", EnvVars: []string{"HA_CONFIG"}},
 			&cli.StringFlag{Name: "name", Usage: "what people call this node (default: the host name)"},
 			&cli.StringFlag{Name: "listen", Usage: "own `ADDRESS`, host[:port], TCP and UDP (default: 127.0.0.1:8801)"},
 			&cli.StringFlag{Name: "advertise", Usage: "`ADDRESS` where others reach it (default: that of --listen)"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, host[:port]; may be repeated"},
+			&cli.StringFlag{Name: "bootstrap-expect", Usage: "found a cluster only when all `N` initial hosts answer that they have none"},
 			&cli.BoolFlag{Name: "found", Usage: "found a cluster on a mysqld that holds data already"},
 			&cli.BoolFlag{Name: "follow", Usage: "found a cluster on a replica that holds data, and follow its source until the cutover"},
 			&cli.BoolFlag{Name: "check", Usage: "start nothing: say what would hurt on this host, and how to cure it"},
@@ -112,6 +114,13 @@ func agentConfig(c *cli.Context) (config.Config, error) {
 	}
 	if c.IsSet("join") {
 		cfg.Join = c.StringSlice("join")
+	}
+	if c.IsSet("bootstrap-expect") {
+		n, err := strconv.Atoi(strings.TrimSpace(c.String("bootstrap-expect")))
+		if err != nil {
+			return cfg, coded.Usage("--bootstrap-expect: %q is not a number", c.String("bootstrap-expect")).WithHint("Give the number of initial hosts, witnesses included.")
+		}
+		cfg.BootstrapExpect = n
 	}
 	if c.IsSet("witness") {
 		cfg.Witness = c.Bool("witness")

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -25,8 +26,8 @@ func mysqldCommand() *cli.Command {
 	sub := func(do, usage, more string) *cli.Command {
 		return &cli.Command{
 			Name: do, Usage: usage, ArgsUsage: "NODE",
-			Description: more + "\nExit codes: 0 done or already so, 1 failed, 3 refused (no other node could take over), 5 not\n" +
-				"done within --timeout (it goes on), 6 its agent does not answer, 9 busy.",
+			Description: more + "\nExit codes: 0 done or already so, 1 failed, 3 refused (no other node could take over, or mysqld\n" +
+				"rejects its configuration), 5 not done within --timeout (it goes on), 6 its agent does not\nanswer, 9 busy.",
 			Flags:  askFlags(mysqldTimeout, outputFlag("text", "json")),
 			Action: func(c *cli.Context) error { return doMysqld(c, do) },
 		}
@@ -38,10 +39,10 @@ func mysqldCommand() *cli.Command {
 			"agent starts it again.",
 		Subcommands: []*cli.Command{
 			sub("stop", "stop mysqld and keep it down",
-				"If the node is the primary, another one takes over first. mysqld stays down until\n`ha mysqld start`, even if the agent or the host restarts. The last replica may be stopped\ntoo: then commits wait for nobody, unless `availability` is strict."),
+				"If the node is the primary, another one takes over first. mysqld stays down until\n`ha mysqld start`, even if the agent or the host restarts. The last replica may be stopped\ntoo: then commits wait for nobody, unless `availability` is strict. If another replica is\nabout to acknowledge again, the stop first waits for it for up to a minute."),
 			sub("start", "start mysqld after ha mysqld stop", "The node follows the primary again."),
 			sub("restart", "restart mysqld, for new settings or a new version",
-				"If the node is the primary, another one takes over first and keeps the role."),
+				"If the node is the primary, another one takes over first and keeps the role. mysqld's\nconfiguration is checked before anything stops. While another replica that is needed for\nacknowledgements is about to return, the restart waits, and is refused after a minute. The\ncommand returns when the node replicates and acknowledges as before."),
 		},
 	}
 }
@@ -65,7 +66,9 @@ func doMysqld(c *cli.Context, do string) error {
 		case err != nil:
 			return err
 		case d.Failed != "":
-			return coded.Errorf(d.Exit, "ha mysqld %s: %s", do, d.Failed).WithHint("`ha status` says how %s is now.", n.Name)
+			e := coded.Errorf(d.Exit, "ha mysqld %s: %s", do, d.Failed).WithHint("%s", cmp.Or(d.Hint, "`ha status` says how "+n.Name+" is now."))
+			e.Word = d.Code
+			return e
 		case format == "json":
 			return printJSON(c.App.Writer, d)
 		}
@@ -100,10 +103,13 @@ func ofMysqld(ctx context.Context, client *api.Client, command, name string) (ap
 
 // awaitMysqld asks again and again until it is done: the first question begins it.
 func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *progress) (api.MysqldDone, error) {
-	begun := false
+	begun, warned := false, 0
 	for {
 		var d api.MysqldDone
 		err := own.Post(ctx, api.PathMysqld, ask, &d)
+		for ; warned < len(d.Warnings); warned++ {
+			talk.line("warning: " + d.Warnings[warned])
+		}
 		var refused *coded.Error
 		switch {
 		case err == nil && d.Done:

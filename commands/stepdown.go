@@ -22,11 +22,12 @@ func stepDownCommand() *cli.Command {
 		Name:  "step-down",
 		Usage: "prepare this host for a shutdown",
 		Description: "Moves the primary's role to another node. If that takes too long, mysqld is killed and\n" +
-			"stays down. deploy/systemd/ha-step-down.service calls this.\n" +
+			"stays down. deploy/systemd/ha-step-down.service calls this with --stop-mysqld.\n" +
 			"Exit codes: 0 the host may stop, 1 neither could be done.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}},
 			&cli.DurationFlag{Name: "timeout", Usage: "`TIME` to wait for another primary", Value: stepDownTimeout},
+			&cli.BoolFlag{Name: "stop-mysqld", Usage: "then shut mysqld down cleanly; it stays down until the agent starts again"},
 		},
 		Action: stepDown,
 	}
@@ -53,6 +54,11 @@ func stepDown(c *cli.Context) error {
 		}
 	}
 	cfg.SetDefaults()
+	stop := c.Bool("stop-mysqld") && !cfg.Witness
+	if stop && agent.StopSoleMysqld(c.Context, cfg) {
+		_, err := fmt.Fprintln(c.App.Writer, "mysqld is stopped; no other node has one")
+		return err
+	}
 	r, err := agent.StepDown(c.Context, cfg, c.Duration("timeout"))
 	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // what it says of this node may be elsewhere
 		return faulty
@@ -60,7 +66,13 @@ func stepDown(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(c.App.Writer, steppedDown(r))
+	if _, err = fmt.Fprintln(c.App.Writer, steppedDown(r)); err != nil || !stop || r.Done == api.StepDownKilled {
+		return err
+	}
+	if err := agent.StopMysqld(c.Context, cfg); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(c.App.Writer, "mysqld is stopped")
 	return err
 }
 

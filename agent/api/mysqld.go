@@ -25,4 +25,14 @@ type MysqldDone struct {
 	// Failed is why it was not done; Exit is the exit code for that.
 	Failed string `json:"failed,omitempty"`
 	Exit   int    `json:"exit,omitempty"`
+	// Code and Hint belong to Failed: its HA- code, and what to do.
+	Code string `json:"code,omitempty"`
+	Hint string `json:"hint,omitempty"`
+	// Warnings are risks that did not prevent it.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// MysqldStopping tells other agents that this node's mysqld is being stopped or restarted.
+type MysqldStopping struct {
+	Stopping bool `json:"stopping"`
 }

@@ -2,7 +2,7 @@ package api
 
 // Paths, all on the agent's one port under mutual TLS: who holds the cluster's secret may
 // ask. The local unix socket serves PathPing, PathStatus, PathSelf, PathStepDown,
-// PathDoctor and PathRecover only.
+// PathStopForShutdown, PathDoctor and PathRecover only.
 // An agent answers 404 to a path that its release does not know.
 
 // What an agent tells.
@@ -13,6 +13,7 @@ const (
 	// GET → Status; refused by an agent that does not coordinate.
 	PathCoordinator  = "/v1/coordinator"
 	PathCertificates = "/v1/mysqld/certificates" // GET → mysqlctl.Certificates, of its mysqld
+	PathBootstrap    = "/v1/bootstrap"           // GET → Candidate
 )
 
 // What people do with a cluster. Any agent answers: it passes on to the coordinator what
@@ -34,7 +35,7 @@ const (
 
 // What people do with one node: its own agent is asked.
 const (
-	// POST AskMysqld → MysqldDone. The same question again tells how far it is.
+	// POST AskMysqld → MysqldDone. The same question again tells how far it is. GET → MysqldStopping.
 	PathMysqld   = "/v1/mysqld"
 	PathStarted  = "/v1/mysqld/started" // GET → mysqlctl.Started, of its mysqld
 	PathCutover  = "/v1/cutover"        // POST AskCutover → Cutover; of the node that receives from the outside source
@@ -42,6 +43,8 @@ const (
 	PathStepDown = "/v1/step-down"      // POST StepDown → StepDownReply; on the local unix socket only
 	PathDoctor   = "/v1/doctor"         // POST AskDoctor → Diagnosis, of its mysqld; on the local unix socket only
 	PathRecover  = "/v1/recover"        // POST AskRecover → Recovery; on the local unix socket only
+	// PathStopForShutdown takes POST {} → nothing once mysqld has ended; on the local unix socket only.
+	PathStopForShutdown = "/v1/mysqld/shutdown"
 )
 
 // What agents say to their coordinator, each of its own node.

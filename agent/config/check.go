@@ -95,10 +95,15 @@ func (c *Config) checkNode(f *faults) {
 			f.add("listen", "%s cannot be reached from %s, which join names: set listen to this host's own address", c.Listen, a)
 		}
 	}
-	if len(c.Join) > 0 && others == 0 {
+	switch {
+	case c.BootstrapExpect < 0:
+		f.add("bootstrap_expect", "%d is negative: give the number of initial hosts, witnesses included", c.BootstrapExpect)
+	case c.BootstrapExpect > 1 && others == 0:
+		f.add("bootstrap_expect", "is %d, and join names no other agent: list all initial hosts in join", c.BootstrapExpect)
+	case len(c.Join) > 0 && others == 0 && c.BootstrapExpect == 0:
 		f.add("join", "names this agent only: name another agent, or remove join on the one that founds the cluster")
 	}
-	if (c.Found || c.Follow) && len(c.Join) > 0 {
+	if (c.Found || c.Follow) && len(c.Join) > 0 && c.BootstrapExpect == 0 {
 		f.add("found", "goes without join, as does follow: an agent that joins never founds")
 	}
 	switch {

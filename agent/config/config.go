@@ -37,6 +37,9 @@ type Config struct {
 	Advertise string `toml:"advertise"`
 	// Join are seeds: addresses of other agents. Empty: this agent founds.
 	Join []string `toml:"join"`
+	// BootstrapExpect is the number of initial hosts, which all have the same Join. One of them founds
+	// the cluster when all answer that they have none. 0: an agent with Join never founds.
+	BootstrapExpect int `toml:"bootstrap_expect"`
 	// Found lets a founder take over a mysqld that holds data already. It is a
 	// flag only: a file that says it would say it again after a lost disk.
 	Found bool `toml:"-"`

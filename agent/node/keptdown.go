@@ -82,6 +82,16 @@ func (n *Node) StopMysqld(ctx context.Context, by string) error {
 	return nil
 }
 
+// StopForShutdown is StopMysqld for a host that is stopping: the next agent starts mysqld again.
+func (n *Node) StopForShutdown(ctx context.Context) error {
+	if err := n.StopMysqld(ctx, ""); err != nil {
+		return err
+	}
+	n.sup.change(func() { n.sup.ended = true })
+	n.Trigger()
+	return nil
+}
+
 // StartMysqld takes StopMysqld back and waits until mysqld runs. A former primary is
 // started by the group's order, when it is clear what of its last rows stays.
 func (n *Node) StartMysqld(ctx context.Context) error {
@@ -169,7 +179,7 @@ func (n *Node) keptProblem() (raftfsm.Problem, bool) {
 	ended := n.sup.ended
 	n.sup.mu.Unlock()
 	if by == "" && ended {
-		return raftfsm.Problem{Code: raftfsm.ProblemKeptDown, Text: "mysqld was killed for a shutdown of this host, and stays down until `ha mysqld start` or until the agent is restarted"}, true
+		return raftfsm.Problem{Code: raftfsm.ProblemKeptDown, Text: "mysqld was ended for a shutdown of this host, and stays down until `ha mysqld start` or until the agent is restarted"}, true
 	}
 	return raftfsm.Problem{Code: raftfsm.ProblemKeptDown, Text: "mysqld was stopped by " + by + " and stays down until `ha mysqld start`"}, by != ""
 }

@@ -153,6 +153,9 @@ func (e *e2e) stopHost(node string, timeout time.Duration) string {
 			if err != nil {
 				e.Errorf("ha step-down: %v: %s", err, out)
 			}
+			if left := e.PIDs(node, "mysqld"); len(left) > 0 {
+				e.Errorf("mysqld (%v) outlives the units, and would lose its disks and network", left)
+			}
 			continue
 		}
 		e.signal(node, "agent", unix.SIGTERM) // KillMode=process: the main one

@@ -1,0 +1,114 @@
+package agent
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"ha/agent/api"
+)
+
+// expecting adds three hosts with the same join list and bootstrap_expect.
+func (b *bubble) expecting() {
+	for range 3 {
+		b.host(hostIP(1)+":8801", hostIP(2)+":8801", hostIP(3)+":8801").cfg.BootstrapExpect = 3
+	}
+}
+
+// staysWithoutCluster fails if one of the hosts is in a cluster after half a minute.
+func (b *bubble) staysWithoutCluster(hosts ...*bubbleHost) {
+	b.t.Helper()
+	time.Sleep(30 * time.Second)
+	for _, h := range hosts {
+		if isOver(h.done) || h.cluster() != "" {
+			b.t.Fatalf("%s is in cluster %q, or has ended", h.name, h.cluster())
+		}
+	}
+}
+
+func TestBubbleBootstrapExpect(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(b *bubble) {
+		b.expecting()
+		n1, n2, n3 := b.hosts[0], b.hosts[1], b.hosts[2]
+		n1.start()
+		n2.start()
+		b.staysWithoutCluster(n1, n2)
+		n3.start()
+		b.within(formBound, "one cluster", b.oneCluster)
+		was := n1.cluster()
+
+		// A host loses its disk while the others are down.
+		n2.kill()
+		n3.kill()
+		n1.empty()
+		n1.start()
+		b.staysWithoutCluster(n1)
+		for _, h := range b.hosts[1:] {
+			h.join()
+			h.start()
+		}
+		b.within(formBound, "one cluster again", b.oneCluster)
+		if got := n1.cluster(); got != was {
+			t.Errorf("cluster %s became %s", was, got)
+		}
+	})
+}
+
+// A first host without join that was called by its cluster does not found another one, not even
+// after a restart at which nobody calls.
+func TestBubbleSeenClusterIsRemembered(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(b *bubble) {
+		was, n1, n2, n3 := b.three(), b.hosts[0], b.hosts[1], b.hosts[2]
+		n3.kill()
+		n1.empty()
+		n1.start()
+		b.staysWithoutCluster(n1)
+		n2.kill()
+		n1.kill()
+		n1.join()
+		n1.start()
+		b.staysWithoutCluster(n1)
+		for _, h := range b.hosts[1:] {
+			h.join()
+			h.start()
+		}
+		b.within(formBound, "one cluster again", b.oneCluster)
+		if got := n1.cluster(); got != was {
+			t.Errorf("cluster %s became %s", was, got)
+		}
+	})
+}
+
+// Without bootstrap_expect an emptied first host that hears nobody founds a second cluster. The
+// members of the first one start all the same, and both clusters report the other.
+func TestBubbleTwoClustersMeet(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(b *bubble) {
+		b.three()
+		time.Sleep(2 * time.Second) // until all have stored who the members are
+		n1 := b.hosts[0]
+		b.hosts[1].kill()
+		b.hosts[2].kill()
+		n1.empty()
+		n1.start()
+		b.within(formBound, "a second cluster", func() (bool, string) { return n1.cluster() != "", "" })
+		for _, h := range b.hosts[1:] {
+			h.join()
+			h.start()
+		}
+		time.Sleep(10 * time.Second)
+		for _, h := range b.hosts {
+			if isOver(h.done) {
+				b.t.Fatalf("%s has ended: %v", h.name, h.err)
+			}
+			b.within(formBound, h.name+" reports the conflict", func() (bool, string) {
+				st := h.status(b.t.Context())
+				critical := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == codeTwoClusters && i.Severity == api.Critical })
+				return critical && st.Health != api.HealthOK, fmt.Sprint(st.Health, st.Issues)
+			})
+		}
+	})
+}

@@ -1,0 +1,179 @@
+// Package restart decides when a member's mysqld can be stopped without leaving the primary short of
+// acknowledgements, and when a restarted one has its duties back. It does no I/O.
+package restart
+
+import (
+	"fmt"
+	"slices"
+
+	"ha/raftfsm"
+)
+
+// Cluster is what the members' agents say at one moment.
+type Cluster struct {
+	State raftfsm.State
+	// Reports are those of the agents that answered.
+	Reports map[raftfsm.NodeID]*raftfsm.Report
+	// Stopping are the members whose agents are stopping or restarting their mysqld.
+	Stopping map[raftfsm.NodeID]bool
+}
+
+func (c Cluster) fitToAcknowledge(id raftfsm.NodeID) raftfsm.Refusal {
+	var v raftfsm.View
+	for _, m := range c.State.Members {
+		v.Nodes = append(v.Nodes, raftfsm.NodeView{ID: m.ID, Report: c.Reports[m.ID]})
+	}
+	return raftfsm.Fitness(&c.State, &v, id, raftfsm.UseAck)
+}
+
+// primary is the report of the primary if it takes writes, else nil.
+func (c Cluster) primary() *raftfsm.Report {
+	if r := c.Reports[c.State.Primary]; r != nil && c.State.Outside == nil && r.Mysqld == raftfsm.MysqldRunning && !r.SuperReadOnly {
+		return r
+	}
+	return nil
+}
+
+// acknowledges reports whether a member is in the ack set and connected, by the primary's report
+// and, if there is one, its own.
+func (c Cluster) acknowledges(id raftfsm.NodeID) bool {
+	a, acker := c.State.Acker(id)
+	p, own := c.primary(), c.Reports[id]
+	if !acker || p == nil || !slices.Contains(p.Attached, a.ServerUUID) {
+		return false
+	}
+	m, _ := c.State.Member(id)
+	return own == nil || m.Witness || own.Mysqld == raftfsm.MysqldRunning && own.Replica != nil && own.Replica.IORunning && own.Replica.Ack
+}
+
+func (c Cluster) ackers() (n int) {
+	for _, a := range c.State.Ackers {
+		if c.acknowledges(a.Node) {
+			n++
+		}
+	}
+	return n
+}
+
+func (c Cluster) replicates(id raftfsm.NodeID) bool {
+	r := c.Reports[id]
+	return r != nil && r.Mysqld == raftfsm.MysqldRunning && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning
+}
+
+// returning reports whether a member that does not acknowledge now is expected to do so without help.
+func (c Cluster) returning(id raftfsm.NodeID) bool {
+	r := c.Reports[id]
+	if r == nil || raftfsm.Says(r, raftfsm.ProblemKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
+		return false
+	}
+	no := c.fitToAcknowledge(id)
+	return no.Code == "" || no.Code == raftfsm.CodeSilent && r.Mysqld != raftfsm.MysqldHung
+}
+
+// Verdict says whether a mysqld can be stopped now. The zero value means that it can.
+type Verdict struct {
+	// WaitFor is the name of a member that should acknowledge again first.
+	WaitFor string
+	// Warning is set if the stop leaves too few ackers, whether or not waiting helps.
+	Warning string
+}
+
+// MayStop judges a stop of a member's mysqld. A primary hands its role to an acker first.
+func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
+	s := &c.State
+	wanted, primary := s.KPolicy(), id == s.Primary
+	// A member of the ack set counts although it is not connected yet, as after a switchover.
+	_, acker := s.Acker(id)
+	if own := c.Reports[id]; c.primary() == nil || wanted == 0 || !primary && (!acker || own != nil && own.Mysqld != raftfsm.MysqldRunning) {
+		return Verdict{}
+	}
+	var v Verdict
+	left := 0
+	for _, m := range s.Members {
+		switch {
+		case m.ID == id:
+		case c.Stopping[m.ID] && (m.ID == s.Primary || c.acknowledges(m.ID)):
+			v.WaitFor = m.Name
+			if m.ID == s.Primary {
+				left-- // its successor
+			}
+		case c.acknowledges(m.ID):
+			left++
+		case c.returning(m.ID):
+			v.WaitFor = m.Name
+		}
+	}
+	if primary {
+		left--
+	}
+	switch {
+	case left >= wanted:
+		return Verdict{}
+	case s.Policy.Availability == raftfsm.Strict:
+		v.Warning = fmt.Sprintf("too few replicas acknowledge while %s is down: writes wait until it is back", s.Name(id))
+	case left <= 0:
+		v.Warning = fmt.Sprintf("no replica acknowledges while %s is down: writes pause briefly and are then asynchronous, so a failure of the primary could lose rows", s.Name(id))
+	default:
+		v.Warning = fmt.Sprintf("only %d of %d wanted replicas acknowledge while %s is down", left, wanted, s.Name(id))
+	}
+	return v
+}
+
+// Duties are what a member did for the cluster before a restart.
+type Duties struct {
+	id      raftfsm.NodeID
+	serves  bool     // it was the primary, or replicated
+	ackers  int      // how many acknowledged; 0 if it was neither one of them nor the primary
+	k       int      // how many acknowledgements a commit waited for
+	readers []string // the readers' addresses that it held
+}
+
+// DutiesOf records the present duties of a member.
+func (c Cluster) DutiesOf(id raftfsm.NodeID) Duties {
+	primary := id == c.State.Primary && c.primary() != nil
+	d := Duties{id: id, serves: primary || c.replicates(id), k: c.State.K}
+	if primary || c.acknowledges(id) {
+		d.ackers = c.ackers()
+	}
+	if r := c.Reports[id]; r != nil {
+		for _, vip := range r.VIPs {
+			if vip.Reader && vip.Held {
+				d.readers = append(d.readers, vip.Addr)
+			}
+		}
+	}
+	return d
+}
+
+// Missing names a duty that neither the member nor another one performs yet; "" if there is none.
+// A former primary counts as back when it replicates and acknowledges.
+func (c Cluster) Missing(d Duties) string {
+	name, p := c.State.Name(d.id), c.primary()
+	primary := d.id == c.State.Primary && p != nil
+	switch {
+	case d.serves && !primary && !c.replicates(d.id):
+		return name + " does not replicate yet"
+	case d.ackers > 0 && !primary && !c.acknowledges(d.id) && c.ackers() < d.ackers:
+		if no := c.fitToAcknowledge(d.id); no.Code != "" {
+			return name + " does not acknowledge yet: " + no.Text
+		}
+		return name + " does not acknowledge yet"
+	case d.ackers > 0 && c.State.K < min(d.k, c.ackers(), c.State.KPolicy()):
+		return "commits do not wait for " + name + " yet"
+	}
+	for _, addr := range d.readers {
+		if !c.held(addr) {
+			return "nobody holds the readers' address " + addr + " yet"
+		}
+	}
+	return ""
+}
+
+func (c Cluster) held(addr string) bool {
+	for _, r := range c.Reports {
+		if r != nil && slices.ContainsFunc(r.VIPs, func(v raftfsm.VIPReport) bool { return v.Addr == addr && v.Held }) {
+			return true
+		}
+	}
+	return false
+}
