@@ -421,7 +421,9 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		}
 	case rep.SQLError != "":
 		next := applyAdvice(rep.SQLError, m.Name)
-		if p := b.State.Policy; p.RebuildDiverged && p.RebuildBroken > 0 {
+		if b.impasse != nil && strings.Contains(next, "ha rebuild") {
+			next = "repair the rows or tables that the error names on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"
+		} else if p := b.State.Policy; b.serving && p.RebuildDiverged && p.RebuildBroken > 0 {
 			next += "; if it stands for " + p.RebuildBroken.String() + " its data are copied again from a healthy node (rebuild_broken)"
 		}
 		b.notReplicating(m, next, "it cannot apply: "+rep.SQLError)

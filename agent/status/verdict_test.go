@@ -112,6 +112,9 @@ func TestWaitIsAdvisedOnlyWithProgress(t *testing.T) {
 		if !strings.HasPrefix(next, c.next) || st.Verdict.Blocked != c.blocked || c.blocked && !strings.Contains(next, "going on with n3") {
 			t.Errorf("%s: %+v, %+v", c.name, st.Verdict, st.Issues)
 		}
+		if cure := issueOf(st, IssueNotReplicating).Next; strings.Contains(cure, "ha rebuild") {
+			t.Errorf("%s: the only copy of a transaction is to be replaced: %s", c.name, cure)
+		}
 		if closed := issueOf(st, IssueCannotClose).Code == ""; closed && st.Nodes[2].TakeoverSeconds != nil {
 			t.Errorf("%s: n3 lacks a transaction and is offered", c.name)
 		}
