@@ -342,8 +342,8 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Some tables exist only on some nodes. They were created without the binary log. (HA-UNLOGGED)'
-          description: 'Create them everywhere, or drop them. `ha status` says more.'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Some data exist only on some nodes. They were written without the binary log, for example by the import of a dump. (HA-UNLOGGED)'
+          description: 'After an import, wait until the replicas are rebuilt. Otherwise rebuild them from the node that has the data, or drop those. `ha status` says more.'
       - alert: HaNotCloned
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-NOT-CLONED",severity!="info"})
         for: 5m
@@ -484,8 +484,8 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A replication filter leaves out data. (HA-FILTER)'
-          description: 'Remove it from the configuration and restart mysqld. `ha status` says more.'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A replication filter leaves out data. The node is not promoted, copied or backed up. (HA-FILTER)'
+          description: 'Remove it from the configuration and restart mysqld. Its data are then compared with the primary''s. `ha status` says more.'
   - name: "ha: Disks"
     rules:
       - alert: HaDiskFull
