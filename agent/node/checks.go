@@ -103,18 +103,6 @@ func (n *Node) offerRepair(ctx context.Context, md checkable, wanted bool) bool 
 	return err == nil && writeDurably(file, script) == nil
 }
 
-// restartIfRefused shuts mysqld down in order if it refuses the agent's account, because the next start
-// repairs that. It is for a sealed candidate, which could not be opened otherwise.
-func (n *Node) restartIfRefused(ctx context.Context) error {
-	md, ok := As[stopper](n.md)
-	if !ok || !n.accountRefused() || n.fence.armed() != 0 {
-		return nil
-	}
-	n.log.Warn("mysqld refuses the agent's account and is to take over: it is restarted")
-	n.sup.change(func() { n.sup.stopping = true })
-	return md.Stop(ctx)
-}
-
 // endDeadlock kills a replica that has stopped answering in the middle of one of the agent's statements:
 // it would never follow again. A stalled disk explains such a silence, and a kill would not cure it.
 // For a primary the coordinator decides.
@@ -162,7 +150,7 @@ func (n *Node) controlProblems(refusal error) (problems []raftfsm.Problem) {
 	case refusal != nil:
 		problems = append(problems, raftfsm.Problem{Code: CodeRefused, Text: "mysqld runs and refuses the agent: " + refusal.Error()})
 	}
-	if n.fence.unfinished.Load() {
+	if n.fence.unfinished.Load() && refusal == nil {
 		problems = append(problems, raftfsm.Problem{Code: mysqlctl.CodeStatementStuck,
 			Text: "the agent's SET GLOBAL super_read_only has not finished: it waits for a rollback or a long transaction"})
 	}

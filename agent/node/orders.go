@@ -97,9 +97,6 @@ func (n *Node) noteEvents(ctx context.Context) {
 
 // prepare makes the candidate apply all that it received.
 func (n *Node) prepare(ctx context.Context, a *raftfsm.Answer) error {
-	if err := n.restartIfRefused(ctx); err != nil {
-		return err
-	}
 	if err := n.ensureUp(ctx); err != nil {
 		return err
 	}
