@@ -69,6 +69,11 @@ func TestMysqldStopped(t *testing.T) {
 		t.Errorf("status does not say that somebody stopped it: %+v", e.status().Issues)
 	}
 
+	e.eventually(10*time.Second, "the kill is an event", func() (bool, string) {
+		events := e.ha("events")
+		return strings.Contains(events, before.Primary+": mysqld was killed (shutdown)"), events
+	})
+
 	before = e.healthy()
 	e.shutDown("RESTART", replicas(before)...)
 	if after := e.healthy(); after.Epoch != before.Epoch {
