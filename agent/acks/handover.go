@@ -151,6 +151,13 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 			return false
 		}
 	}
+	if helps && s.own.Stalled() {
+		// It stays connected: its disk may only be slow, and it may have most of a large transaction.
+		if s.failures.waiting() == nil {
+			s.failures.add(why)
+		}
+		return false
+	}
 	if helps {
 		if !overlap(ctx, func() time.Duration { return s.mysqldSilence(ctx) }) {
 			return true

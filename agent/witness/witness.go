@@ -343,8 +343,11 @@ func (l *Log) Receives() (from *raftfsm.Source, connected bool) {
 		return nil, false
 	}
 	src := l.to.Source
-	return &src, l.seen.connected && !l.files.stalled()
+	return &src, l.seen.connected
 }
+
+// Stalled says that an operation on the files has not returned for a while.
+func (l *Log) Stalled() bool { return l.files.stalled() }
 
 // Hears says how long ago something came from the source, and which long transaction is coming, if one is.
 func (l *Log) Hears() (silence time.Duration, long string) {
