@@ -34,7 +34,7 @@ type stopsMysqld interface {
 // mysqldJob is what somebody has asked for last, to be done with this node's mysqld.
 type mysqldJob struct {
 	a        *Agent
-	stopping atomic.Bool // mysqld is about to stop, or has not started again yet
+	stopping atomic.Bool // mysqld is about to stop, or its restart is not over yet
 
 	mu  sync.Mutex
 	id  string
@@ -144,7 +144,6 @@ func (j *mysqldJob) run(ctx context.Context, side nodeSide, n stopsMysqld, ask a
 	if err := j.start(ctx, n); err != nil {
 		return err
 	}
-	j.stopping.Store(false)
 	return j.awaitDuties(ctx, duties)
 }
 

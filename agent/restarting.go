@@ -22,6 +22,8 @@ const (
 	validateBound = 30 * time.Second
 	// ackerBound is how long a stop waits for another acker to return.
 	ackerBound = time.Minute
+	// ackerGrace is how long that wait outlasts a missed answer or a passing problem of that acker.
+	ackerGrace = 10 * time.Second
 	// dutiesBound is how long a restarted node may take to get its duties back.
 	dutiesBound = 10 * time.Minute
 	// restartPoll is how often the other agents are asked meanwhile.
@@ -33,7 +35,7 @@ const codeMysqldConfig = "HA-MYSQLD-CONFIG"
 
 // restartView asks every member's agent for its report and whether it is stopping its mysqld.
 func (a *Agent) restartView(ctx context.Context) restart.Cluster {
-	ctx, cancel := context.WithTimeout(ctx, statusBound)
+	ctx, cancel := context.WithTimeout(ctx, askBound)
 	defer cancel()
 	c := restart.Cluster{Reports: map[raftfsm.NodeID]*raftfsm.Report{}, Stopping: map[raftfsm.NodeID]bool{}}
 	var mu sync.Mutex
@@ -83,10 +85,17 @@ func (j *mysqldJob) validate(ctx context.Context, side nodeSide) error {
 // Each agent announces its stop before it asks the others, so of two that stop at once at least
 // one sees the other. It withdraws the announcement while it waits.
 func (j *mysqldJob) awaitAckers(ctx context.Context, do string) (restart.Cluster, error) {
+	var awaited string
+	var awaitedAt time.Time
 	for end := time.Now().Add(ackerBound); ; {
 		j.stopping.Store(true)
 		c := j.a.restartView(ctx)
 		v, late := c.MayStop(j.a.id), time.Now().After(end)
+		if v.WaitFor != "" {
+			awaited, awaitedAt = v.WaitFor, time.Now()
+		} else if unsure := v.Warning != "" || c.Reports[c.State.Primary] == nil; unsure && time.Since(awaitedAt) < ackerGrace {
+			v.WaitFor = awaited
+		}
 		if v.WaitFor == "" || late && do == api.MysqldStop {
 			j.warn(v.Warning)
 			return c, nil

@@ -92,7 +92,7 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 	for _, m := range s.Members {
 		switch {
 		case m.ID == id:
-		case c.Stopping[m.ID] && (m.ID == s.Primary || c.acknowledges(m.ID)):
+		case c.Stopping[m.ID]: // whatever it reports meanwhile: a mysqld that shuts down may look hung
 			v.WaitFor = m.Name
 			if m.ID == s.Primary {
 				left-- // its successor

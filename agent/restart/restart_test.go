@@ -49,6 +49,7 @@ func TestMayStop(t *testing.T) {
 		{"other is catching up", "b", func(c *Cluster) { c.detach("c") }, "c", true},
 		{"primary while one catches up", "a", func(c *Cluster) { c.detach("c") }, "c", true},
 		{"other is about to stop", "b", func(c *Cluster) { c.Stopping["c"] = true }, "c", true},
+		{"other is shutting down slowly", "b", func(c *Cluster) { c.Stopping["c"], c.detach("c").Mysqld = true, raftfsm.MysqldHung }, "c", true},
 		{"primary is about to stop", "b", func(c *Cluster) { c.Stopping["a"] = true }, "a", true},
 		{"other is kept down", "b", problem(raftfsm.ProblemKeptDown), "", true},
 		{"other has a filter", "b", problem(raftfsm.ProblemFilter), "", true},
