@@ -45,7 +45,7 @@ func (m *Mysqld) damage() {
 	case m.keeps != nil:
 		w.KillHost(m.node)
 		m.beginAnew()
-	case m.ownLog != nil && w.machine.State.Primary != m.node:
+	case m.ownLog != nil && !m.ownLog.has.IsEmpty() && w.machine.State.Primary != m.node:
 		m.ownLog.has, m.ownLog.lost = gtid.Set{}, !unnoticed
 		w.KillHost(m.node)
 	}
