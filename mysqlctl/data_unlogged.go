@@ -35,11 +35,12 @@ func (s *Server) UnloggedSessions(ctx context.Context) ([]string, error) {
 
 // DumpLoads returns a number that grows whenever the output of mysqldump is loaded with the binary
 // log switched off. It counts the statements with which a dump saves and restores sql_log_bin. A
-// load that stopped at its SET GTID_PURGED has changed nothing, and does not count.
+// load that stopped at its SET sql_log_bin or SET GTID_PURGED has changed nothing, and does not count.
 func (s *Server) DumpLoads(ctx context.Context) (int64, error) {
+	const dumpSaves, dumpRestores = "SET @_ = @@SESSION . _SQL_LOG_BIN%", "SET @@SESSION . _SQL_LOG_BIN_ = @%"
 	var n int64
-	err := s.readOne(ctx, []any{&n}, `SELECT COALESCE(SUM(IF(DIGEST_TEXT LIKE '%GTID_PURGED%', -CAST(SUM_ERRORS AS SIGNED), COUNT_STAR)), 0)
+	err := s.readOne(ctx, []any{&n}, `SELECT COALESCE(SUM(IF(DIGEST_TEXT LIKE '`+dumpSaves+`' OR DIGEST_TEXT LIKE '`+dumpRestores+`', COUNT_STAR, -CAST(SUM_ERRORS AS SIGNED))), 0)
  FROM performance_schema.events_statements_summary_by_digest
- WHERE DIGEST_TEXT LIKE 'SET @_ = @@SESSION . _SQL_LOG_BIN%' OR DIGEST_TEXT LIKE 'SET @@SESSION . _SQL_LOG_BIN_ = @%' OR DIGEST_TEXT LIKE 'SET @@GLOBAL . _GTID_PURGED%'`)
+ WHERE DIGEST_TEXT LIKE '`+dumpSaves+`' OR DIGEST_TEXT LIKE 'SET @@SESSION . _SQL_LOG_BIN_ = %' OR DIGEST_TEXT LIKE 'SET @@GLOBAL . _GTID_PURGED%'`)
 	return n, err
 }

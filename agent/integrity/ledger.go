@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"reflect"
+	"slices"
 	"time"
 
 	"ha/mysqlctl"
@@ -14,7 +15,7 @@ import (
 	"ha/raftfsm"
 )
 
-// saveEvery is how often the position alone is saved. An older one finds the same breaks.
+// saveEvery is how often the position alone is saved.
 const saveEvery = time.Minute
 
 // ledger is what is known of one server's history.
@@ -40,6 +41,12 @@ type position struct {
 	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest after that
 }
 
+// standsFor says that the next agent would find the same breaks from p as from a later position.
+// It would take the purged transactions of a server that p does not name for an import.
+func (p position) standsFor(later position) bool {
+	return p.Process == later.Process && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
+}
+
 func readLedger(path string) (l ledger, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -63,7 +70,7 @@ func (w *Watcher) keepLedger(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		l := w.findings()
-		if ctx.Err() != nil || time.Since(at) < saveEvery && l.Position.Process == saved.Position.Process {
+		if ctx.Err() != nil || time.Since(at) < saveEvery && saved.Position.standsFor(l.Position) {
 			saved.Position = l.Position
 		}
 		if reflect.DeepEqual(l, saved) {

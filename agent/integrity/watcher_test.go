@@ -3,8 +3,10 @@ package integrity
 import (
 	"context"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -65,6 +67,16 @@ func (r *rig) found(want string) {
 	}
 }
 
+// saved looks until the ledger's file has the server's position.
+func (r *rig) saved() {
+	r.Helper()
+	mysqltest.Eventually(r.T, 10*time.Second, "the position is saved", func() bool {
+		r.w.look(r.Context(), true)
+		l, _ := readLedger(r.cfg.File)
+		return l.Position.Executed.Equal(r.MustStatus().Executed)
+	})
+}
+
 func (r *rig) purge() {
 	r.Exec("FLUSH BINARY LOGS")
 	_, newest, err := r.Server.BinlogSpan()
@@ -111,6 +123,23 @@ func TestWatcher(t *testing.T) {
 		r.found("")
 	}
 
+	t.Log("nor is the purge of another server's transactions, for the next agent")
+	saving, stop := context.WithCancel(t.Context())
+	var saver sync.WaitGroup
+	r.w = New(r.cfg)
+	saver.Go(func() { r.w.keepLedger(saving) })
+	r.saved()
+	r.session("SET gtid_next = '22222222-2222-2222-2222-222222222222:1'", "BEGIN", "COMMIT", "SET gtid_next = AUTOMATIC")()
+	r.saved()
+	stop()
+	saver.Wait()
+	r.purge()
+	r.w = New(r.cfg)
+	r.found("")
+	if err := os.Remove(r.cfg.File); err != nil {
+		t.Fatal(err)
+	}
+
 	t.Log("a reset that removes the file of the last look")
 	count = r.MustStatus().Executed.Count()
 	r.Exec(reset)
@@ -143,6 +172,12 @@ func TestWatcher(t *testing.T) {
 	r.session(dumpHead...)()
 	if r.w.suspectAfterDump(t.Context(), &r.state); len(r.w.Integrity().Gaps) > 0 {
 		t.Errorf("after a load that failed at once: %+v", r.w.Integrity().Gaps)
+	}
+	for _, s := range dumpHead[:2] { // an application's account may not switch the log off
+		_, _ = r.App.ExecContext(t.Context(), s)
+	}
+	if r.w.suspectAfterDump(t.Context(), &r.state); len(r.w.Integrity().Gaps) > 0 {
+		t.Errorf("after a load that was denied: %+v", r.w.Integrity().Gaps)
 	}
 	r.session(append(dumpHead, "SET @@SESSION.SQL_LOG_BIN = @MYSQLDUMP_TEMP_LOG_BIN")...)()
 	if r.w.suspectAfterDump(t.Context(), &r.state); len(r.w.Integrity().Gaps) != 1 {
