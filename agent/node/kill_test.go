@@ -218,6 +218,28 @@ func TestWhenMysqldIsKilled(t *testing.T) {
 	}
 }
 
+func TestLeaseReturnsDuringARollback(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.lead(1)
+		b.md.set(func(f *fakeMysqld) { f.blocked, f.rollback = true, time.Minute })
+		b.co.set(func(c *coordinator) { c.err = errTest })
+		time.Sleep(2 * testLease)
+		if got := b.hooked(); got != "open closed" {
+			t.Fatalf("without a lease: %s", got)
+		}
+		b.co.set(func(c *coordinator) { c.err = nil })
+		time.Sleep(2 * time.Second)
+		if queued, _ := b.md.FenceQueued(b.t.Context()); queued || b.hooked() != "open closed open" {
+			t.Errorf("with a new lease: writes are held up: %t; hooks: %s", queued, b.hooked())
+		}
+		time.Sleep(2 * time.Minute)
+		if !b.open() || b.md.did("Kill") {
+			t.Errorf("after the rollback: did %s", b.md.effects())
+		}
+	})
+}
+
 func TestWritableNodeUnderMaintenanceIsLeftAlone(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.HandsOff = func() bool { return true }

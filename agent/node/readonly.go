@@ -76,9 +76,10 @@ func (a *readOnlyAttempt) wait(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// waitForRollback leaves the SET queued for as long as nothing but a rollback is in its way.
+// waitForRollback leaves the SET queued for as long as nothing but a rollback is in its way, and the
+// node has no lease. With a new lease nobody takes over, and every write would wait behind the SET.
 func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
-	for a.rollingBack() && a.running(ctx, rollbackEvery) {
+	for a.rollingBack() && a.n.lease.held() == 0 && a.running(ctx, rollbackEvery) {
 		limited, cancel := context.WithTimeout(ctx, lookTimeout)
 		a.check(limited)
 		cancel()
