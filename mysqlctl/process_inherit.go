@@ -42,7 +42,7 @@ var (
 		`max_insert_delayed_threads|.*_now|.*_abort|innodb_monitor_(disable|reset.*)|innodb_fast_shutdown|innodb_ft_aux_table|clone_valid_donor_list)$`)
 	// placements are set by ha, which takes their configured value into account.
 	placements = []string{"log_bin", "log_bin_index", "relay_log", "relay_log_index", "server_id"}
-	secretName = regexp.MustCompile(`_pwd$|secret|token|^keyring.*password`)
+	secretName = regexp.MustCompile(`_pwd$|secret|token|^(keyring.*|report_)password`)
 )
 
 func inheritable(name string) bool {
@@ -99,6 +99,10 @@ func (in *Inheritance) lose(name, what, fix string) { in.Lost = append(in.Lost, 
 
 func (in *Inheritance) keep(option string, own []string, dynamic bool) {
 	i := Inherited{Option: option, Dynamic: dynamic}
+	if option == maskedOption {
+		in.lose(i.Name(), "options that begin so, such as password_history, cannot be read from an option file", "set mysql.defaults_file to that file")
+		return
+	}
 	if secretName.MatchString(i.Name()) {
 		in.lose(i.Name(), "a secret, which ha does not put on a command line", "add it to mysql.defaults_file")
 		return

@@ -52,6 +52,10 @@ func repeatable(name string) bool {
 		strings.HasPrefix(name, "replicate_")
 }
 
+// maskedOption is what mysqld --print-defaults prints for any option whose name begins with
+// "password", such as password_history.
+const maskedOption = "--password=*****"
+
 // printDefaults returns the options that mysqld reads from option files when given these arguments.
 func printDefaults(ctx context.Context, mysqld string, args ...string) ([]string, error) {
 	out, err := exec.CommandContext(ctx, mysqld, append(args, "--print-defaults")...).Output()

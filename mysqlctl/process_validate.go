@@ -88,21 +88,14 @@ func (s *Server) isExtensionOption(ctx context.Context, name string) (bool, erro
 // withoutOption removes an option from a command line, with the option file's content spelt out.
 func (s *Server) withoutOption(ctx context.Context, args []string, name string) ([]string, error) {
 	if none := "--defaults-file=" + os.DevNull; args[0] != none {
-		out, err := exec.CommandContext(ctx, s.cfg.Mysqld, args[0], "--print-defaults").Output()
+		expanded, err := printDefaults(ctx, s.cfg.Mysqld, args[0])
 		if err != nil {
-			return nil, fmt.Errorf("%s --print-defaults: %w", s.cfg.Mysqld, err)
+			return nil, err
 		}
-		expanded := []string{none}
-		_, list, _ := strings.Cut(string(out), "\n--")
-		for option := range strings.SplitSeq(list, " --") { // values may contain spaces
-			if option = strings.TrimSpace(option); option != "" {
-				expanded = append(expanded, "--"+option)
-			}
-		}
-		args = append(expanded, args[1:]...)
+		args = slices.Concat([]string{none}, expanded, args[1:])
 	}
 	return slices.DeleteFunc(args, func(arg string) bool {
 		_, is := options([]string{arg})[name]
-		return is
+		return is || arg == maskedOption
 	}), nil
 }
