@@ -11,6 +11,7 @@ import (
 	"ha/agent/config"
 	"ha/agent/wait"
 	"ha/agent/wire"
+	"ha/coded"
 )
 
 // candidacy answers api.PathBootstrap. An agent that does not wait for a founding is not blank.
@@ -59,6 +60,10 @@ func (a *Agent) bootstrap(ctx context.Context) error {
 		}
 		if r.err != nil {
 			return r.err
+		}
+		if r.member != "" && restored(a.cfg.MySQL.DataDir) {
+			return coded.Refused(codeClusterLives, "the data were restored for a new cluster, and the agent at %s belongs to a running one", r.member).
+				WithHint("to found the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; to join the running one, restore without --found")
 		}
 		if r.member != "" {
 			return a.joinBack(ctx, r.member)

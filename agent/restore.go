@@ -39,7 +39,7 @@ func Restore(ctx context.Context, cfg config.Config, r backup.Restore, progress 
 	if r.Opened != nil {
 		return r.Rescue(ctx, progress)
 	}
-	r.Member = len(cfg.Join) > 0
+	r.Member = cfg.OnlyJoins()
 	return r.Run(ctx, progress)
 }
 
@@ -52,9 +52,9 @@ func checkFresh(cfg *config.Config, r *backup.Restore) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return coded.Failed("look for a node id: %w", err)
 	}
-	if len(cfg.Join) > 0 && r.Logs != "" {
+	if cfg.OnlyJoins() && r.Logs != "" {
 		return coded.Usage("logs are replayed for a new cluster only, and the configuration has join").
-			WithHint("a node that joins gets what it lacks from the primary: omit --binlogs and --until")
+			WithHint("a node that joins gets what it lacks from the primary: omit --binlogs and --until. For a new cluster remove join, or with bootstrap_expect add --found")
 	}
 	return nil
 }

@@ -85,6 +85,9 @@ func PlanTakeover(ctx context.Context, c *config.Config, login string, discard [
 	case ours:
 		return nil, coded.Refused("HA-ALREADY", "an agent has started the mysqld on %s", c.MySQL.DataDir).WithHint("ha status")
 	}
+	if err := refuseWithoutCluster(ctx, c); err != nil {
+		return nil, err
+	}
 	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit}}
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil {
@@ -334,20 +337,29 @@ func othersLive(ctx context.Context, c *config.Config) (string, error) {
 	if err == nil {
 		err = json.Unmarshal(text, &peers)
 	}
-	own := *c
-	if err == nil {
-		err = own.ReadSecret()
-	}
 	if err != nil {
 		return "", coded.Failed("see whether the cluster lives: %w", err)
+	}
+	answers, err := pingAll(ctx, c, peers)
+	if len(answers) == 0 {
+		return "", err
+	}
+	return answers[0].Name, nil
+}
+
+// pingAll returns the answers of the other agents at addrs.
+func pingAll(ctx context.Context, c *config.Config, addrs []string) (answers []api.Ping, err error) {
+	own := *c
+	if err := own.ReadSecret(); err != nil {
+		return nil, coded.Failed("see whether the cluster lives: %w", err)
 	}
 	id, err := wire.NewIdentity(wire.DeriveKeys(own.Secret), "client")
 	if err != nil {
-		return "", coded.Failed("see whether the cluster lives: %w", err)
+		return nil, coded.Failed("see whether the cluster lives: %w", err)
 	}
 	client := wire.HTTPClient(id)
 	defer client.CloseIdleConnections()
-	for _, addr := range peers {
+	for _, addr := range addrs {
 		if addr == c.Advertise {
 			continue
 		}
@@ -355,10 +367,10 @@ func othersLive(ctx context.Context, c *config.Config) (string, error) {
 		p, err := call[api.Ping](ctx, client, addr, api.PathPing, nil)
 		cancel()
 		if err == nil {
-			return p.Name, nil
+			answers = append(answers, p)
 		}
 	}
-	return "", nil
+	return answers, nil
 }
 
 // replicateAsBefore leads a replica to the source that it had.

@@ -3,6 +3,8 @@ package commands
 import (
 	"fmt"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -35,6 +37,7 @@ func restoreCommand() *cli.Command {
 			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`, which is empty or missing"},
 			&cli.StringFlag{Name: "binlogs", Usage: "`DIR` with one server's binary logs since the backup, or an archive of them, to be replayed"},
 			&cli.StringFlag{Name: "until", Usage: "`TIME|GTID` before which the replay ends: 2026-01-31T12:00:00Z, or a transaction"},
+			&cli.BoolFlag{Name: "found", Usage: "restore for a new cluster although the configuration has join and bootstrap_expect"},
 			&cli.BoolFlag{Name: "rescue", Usage: "open a temporary copy, read-only and with events off, and remove it on exit"},
 			outputFlag("text", "json"),
 		},
@@ -76,6 +79,11 @@ func restore(c *cli.Context) error {
 		return err
 	}
 	if c.Bool("rescue") {
+		if !signal.Ignored(syscall.SIGHUP) { // a lost terminal must not leave the copy behind
+			var stop func()
+			c.Context, stop = signal.NotifyContext(c.Context, syscall.SIGHUP)
+			defer stop()
+		}
 		r.Opened = func(m backup.Restored) error {
 			return report(m, "a read-only server", "log in with the backup's accounts: mysql -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the copy")
 		}
@@ -85,8 +93,11 @@ func restore(c *cli.Context) error {
 		return err
 	}
 	next := "`ha agent` founds a new cluster on them; others are started with --join and empty directories"
-	if len(cfg.Join) > 0 {
+	if cfg.OnlyJoins() {
 		next = "`ha agent` takes the node back into cluster " + m.Cluster
+		if cfg.BootstrapExpect > 0 {
+			next += "; if that cluster is gone, move these data away and restore with --found"
+		}
 	}
 	return report(m, cfg.MySQL.DataDir, next)
 }

@@ -193,7 +193,7 @@ func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found 
 	if r.Until, err = backup.ParseUntil(c.String("until"), where); err != nil {
 		return r, nil, err
 	}
-	replay := c.IsSet("until") || r.Logs != "" || !stored && (len(cfg.Join) == 0 || c.Bool("rescue"))
+	replay := c.IsSet("until") || r.Logs != "" || !stored && (!cfg.OnlyJoins() || c.Bool("rescue"))
 	for _, p := range places {
 		some, failed := p.fitting(c.Context, replay, r.Until)
 		err = cmp.Or(err, failed)
