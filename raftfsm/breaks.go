@@ -199,6 +199,34 @@ func (d *decider) recordBreak() bool {
 	return true
 }
 
+// startToSeal has the primary's dead mysqld started and sealed again, if no other member can be
+// promoted. A position that is read from its files shows neither an import nor a reset since its
+// last start, so it would be refused, or never be reached. It says whether the order was given.
+func (d *decider) startToSeal(f []sealed, closed bool) bool {
+	o := d.v.Node(d.s.Primary).last(OpSeal).given(d.s)
+	if a := carriedOut(o); a == nil || a.Running || !o.Order.Former || !d.hadBreak() || d.lossAllowed() {
+		return false
+	}
+	if closed && slices.ContainsFunc(d.candidates(f, d.required(f), false), func(c sealed) bool { return c.m.ID != d.s.Primary }) {
+		return false
+	}
+	ask := o.Order
+	ask.Former = false
+	d.give(ask)
+	d.why("closing epoch %d: mysqld of %s is started to tell its position", d.s.Epoch, d.name(d.s.Primary))
+	d.recheck(retryStep)
+	return true
+}
+
+// startedToSeal says that the order of startToSeal stands. If mysqld does not start, its files are
+// read again: another member may have become a candidate meanwhile.
+func (d *decider) startedToSeal() bool {
+	o := d.v.Node(d.s.Primary).last(OpSeal).given(d.s)
+	return d.hadBreak() && o != nil && !o.Order.Former && !o.Order.Gentle && o.Failed <= persistentFailures
+}
+
+func (d *decider) hadBreak() bool { return d.s.Break != nil || d.unrecordedBreak() != nil }
+
 // purgedUnexplained says that the primary's gtid_purged has changed, and that its agent has
 // not yet told whether by a purge or by an import.
 func (d *decider) purgedUnexplained(p *NodeView) bool {

@@ -112,3 +112,34 @@ func TestOutdatedMemberIsPromotedOnlyWithALoss(t *testing.T) {
 		t.Errorf("%s is the primary: %+v", s.Primary, s.Break)
 	}
 }
+
+// The files of a dead mysqld do not show what SET gtid_purged has added.
+func TestPrimaryThatCrashesAfterAnImportIsStarted(t *testing.T) {
+	p := newBreak(t, CodeUnlogged)
+	s, a := &p.m.State, p.v.Nodes[0].Report
+	p.apply(Decide(*s, p.v).Commit[0])
+	inFiles := a.Executed
+	imported := inFiles.Union(gtid.MustParse("11111111-1111-1111-1111-111111111111:1-500"))
+	s.Checkpoints, a.Mysqld = []Checkpoint{{Node: "a", Set: imported}}, MysqldDown
+	p.apply(Command{Kind: CmdRevoke, Epoch: s.Epoch})
+	for range 5 {
+		d := Decide(*s, p.v)
+		if len(d.Commit) > 0 {
+			if c := d.Commit[0]; c.Kind != CmdPromote || c.Primary != "a" || c.Lossy || !c.Floor.Equal(imported) {
+				t.Fatalf("committed %+v", c)
+			}
+			return
+		}
+		for _, o := range d.Do {
+			n := p.v.Node(o.To)
+			answer := &Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed}
+			if o.To == "a" {
+				if answer.Running = !o.Former; answer.Running {
+					answer.Executed = imported
+				}
+			}
+			n.Orders = []OrderView{{Order: o, Age: time.Minute, Answer: answer}}
+		}
+	}
+	t.Fatalf("nobody is promoted: %s", Decide(*s, p.v).Why)
+}

@@ -35,6 +35,9 @@ func (d *decider) closeEpoch() {
 	if declined {
 		return
 	}
+	if len(waitFor) == 0 && d.startToSeal(f, closed) {
+		return
+	}
 	if !closed && !lossy {
 		d.why("closing epoch %d (%s): sealed %s, need %s", d.s.Epoch, d.s.Why, orNobody(names(d.s, ids(f))), d.wouldClose(ids(f)))
 		d.recheck(retryStep)
@@ -109,6 +112,9 @@ func (d *decider) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 			continue
 		}
 		ask := Order{To: m.ID, Op: OpSeal, Former: !acker}
+		if m.ID == d.s.Primary && d.startedToSeal() {
+			ask.Former = false
+		}
 		if d.s.At(levelVoid) {
 			ask.Keep, ask.UUID = d.s.Floor, cmp.Or(d.s.PrimaryUUID, "none") // of the first epoch, too
 		}
