@@ -205,13 +205,30 @@ func (in *Inheritance) addVariables(ctx context.Context, s *Server, own []string
 		case isPersisted && !sameSetting(stored, value):
 			in.lose(name, fmt.Sprintf("it is %q, and persisted as %q", value, stored), "SET PERSIST the value that it should have")
 		case isPersisted, builtIn && sameSetting(start, value), setOnly[name] != "" && sameSetting(setOnly[name], value):
-		case builtIn:
-			in.keep("--"+option+"="+value, own, true)
-		default: // of a plugin or component, which a new data directory lacks
+		default: // a later series may lack the variable, and a new data directory its plugin or component
 			in.keep("--loose-"+option+"="+value, own, true)
 		}
 	}
+	in.dropAliases()
 	return nil
+}
+
+// dropAliases keeps one name of a variable that has two: the configured one, or else the new one.
+// The other would go on overriding my.cnf after the user has set the variable there.
+func (in *Inheritance) dropAliases() {
+	renamed := strings.NewReplacer("slave", "replica", "master", "source")
+	drop := make(map[string]bool)
+	for _, old := range in.Options {
+		name := renamed.Replace(old.Name())
+		switch {
+		case name == old.Name() || !slices.ContainsFunc(in.Options, func(i Inherited) bool { return i.Dynamic && i.Name() == name }):
+		case old.Configured != nil:
+			drop[name] = true
+		default:
+			drop[old.Name()] = true
+		}
+	}
+	in.Options = slices.DeleteFunc(in.Options, func(i Inherited) bool { return i.Dynamic && drop[i.Name()] })
 }
 
 // startValues returns the value of each built-in option after mysqld has read the given ones.
