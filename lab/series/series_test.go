@@ -63,8 +63,9 @@ func mysqld(t *testing.T, series string) string {
 type cluster struct {
 	*testing.T
 	*sandbox.Sandbox
-	load  *load.Load
-	epoch uint64 // when the load began
+	servers []load.Server
+	load    *load.Load
+	epoch   uint64 // when the load began
 }
 
 func up(t *testing.T, mysqld, base string, o sandbox.Options) *cluster {
@@ -101,6 +102,7 @@ func up(t *testing.T, mysqld, base string, o sandbox.Options) *cluster {
 			servers = append(servers, load.Server{Name: n.Name, DSN: dsn})
 		}
 	}
+	c.servers = servers
 	if err := load.CreateTable(t.Context(), servers); err != nil {
 		t.Fatal(err)
 	}
@@ -159,18 +161,24 @@ func (c *cluster) healthy() api.Status {
 	return st
 }
 
+// catchUp holds the writers back until every server has applied their rows. A switchover to a
+// replica with a backlog of more than a second is given up.
+func (c *cluster) catchUp() {
+	c.Helper()
+	c.healthy()
+	c.load.Pause()
+	defer c.load.Resume()
+	if err := load.AwaitCaughtUp(mysqltest.Ctx(c, time.Minute), c.servers, c.load); err != nil {
+		c.Fatal(err)
+	}
+}
+
 // check looks for every acknowledged row on every server.
 func (c *cluster) check() {
 	c.Helper()
 	acks := c.load.Stop()
 	st := c.healthy()
-	var servers []load.Server
-	for _, n := range c.Nodes {
-		if dsn, err := c.DSN(n.Name); err == nil && !n.Witness {
-			servers = append(servers, load.Server{Name: n.Name, DSN: dsn})
-		}
-	}
-	v, err := load.Check(c.Context(), servers, acks, int(st.Epoch-c.epoch), time.Minute)
+	v, err := load.Check(c.Context(), c.servers, acks, int(st.Epoch-c.epoch), time.Minute)
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -198,7 +206,7 @@ func TestSeries(t *testing.T) {
 			t.Logf("%s took over after %v", first.Server, first.At.Sub(at).Round(time.Millisecond))
 			c.healthy()
 			c.ha(coded.ExitOK, "rebuild", "--node", old, "--from", "best", "--wait", "50s")
-			c.healthy()
+			c.catchUp()
 			c.ha(coded.ExitOK, "switchover", "--to", old)
 			if now := c.healthy().Primary; now != old {
 				t.Errorf("the primary is %s after a switchover to %s", now, old)
