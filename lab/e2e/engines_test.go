@@ -22,11 +22,11 @@ import (
 // the copy itself is made by CLONE and tar. Its position is that of before the copy.
 const standIn = `#!/bin/sh
 set -e
+for a; do case $a in --target-dir=*) dir=${a#--target-dir=} ;; esac; done
 case "$*" in
 *--version*) echo "xtrabackup version VERSION-1 based on MySQL server VERSION Linux (x86_64) (revision id: 0)" >&2 ;;
 *--backup*)
 	options=${1#--defaults-file=}
-	for a; do case $a in --target-dir=*) dir=${a#--target-dir=} ;; esac; done
 	position=$(CLIENT --defaults-file="$options" -NBe "SELECT @@gtid_executed")
 	CLIENT --defaults-file="$options" -e "CLONE LOCAL DATA DIRECTORY = '$dir/copy'"
 	printf 'binlog.000001\t4\t%b\n' "$position" >"$dir/copy/xtrabackup_binlog_info"
@@ -34,7 +34,6 @@ case "$*" in
 	echo "completed OK!" >&2
 	;;
 *--prepare*)
-	dir=${3#--target-dir=}
 	echo "backup_type = full-prepared" >"$dir/xtrabackup_checkpoints"
 	echo "completed OK!" >&2
 	;;
