@@ -55,12 +55,16 @@ command = ["/bin/true"]
 		t.Fatal(err)
 	}
 	c.SetDefaults()
+	c.MySQL.Options = []string{"--authentication-ldap-simple-bind-root-pwd=long enough", "--password-history=5"}
 	var out strings.Builder
 	if err := c.Print(&out); err != nil {
 		t.Fatal(err)
 	}
 	if strings.Contains(out.String(), "long enough") || strings.Contains(out.String(), "chat.example") {
 		t.Errorf("a credential is printed:\n%s", &out)
+	}
+	if !strings.Contains(out.String(), "--password-history=5") {
+		t.Errorf("an option that is no credential is hidden:\n%s", &out)
 	}
 	again, err := loadText(t, out.String())
 	if err != nil || again.MySQL.Port != 3307 || again.Listen != "127.0.0.1:8801" || again.Hooks.Timeout != 30*time.Second || len(again.Hooks.OnPromote) != 3 {
