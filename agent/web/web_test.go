@@ -3,6 +3,7 @@ package web
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -146,12 +147,20 @@ func TestAgentCheck(t *testing.T) {
 // Whoever connects and says nothing, in any number, does not keep a balancer out.
 func TestSilentClients(t *testing.T) {
 	addr := serving(t, serverOf(primary, "").Serve)
+	var silent []net.Conn
 	for range 2 * maxConns {
 		c, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { c.Close() })
+		silent = append(silent, c)
+	}
+	// The server has accepted them all when it has closed the older half, long before they are idle.
+	last := silent[maxConns-1]
+	_ = last.SetDeadline(time.Now().Add(idleBound / 3))
+	if _, err := last.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Fatalf("the oldest connections are not closed: %v", err)
 	}
 	client := http.Client{Timeout: time.Second}
 	r, err := client.Get("http://" + addr + "/primary")
