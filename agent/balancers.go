@@ -135,7 +135,10 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open bool,
 			out.Replicates = out.Replicates || acker && c.IOError == "" && c.SQLError == "" && (handsOver(s) || justGivenUp(s, now))
 			out.Lag = c.Lag
 		}
-	case !r.ReadOnly && !r.SuperReadOnly && (s.Phase != raftfsm.PhaseRevoke || open && handsOver(s)):
+	case open && (handsOver(s) || s.Phase != raftfsm.PhaseRevoke && justGivenUp(s, now)):
+		// The report does not count here: a server may show super_read_only as ON while the SET is blocked.
+		out.Role = web.RolePrimary
+	case !r.ReadOnly && !r.SuperReadOnly && s.Phase != raftfsm.PhaseRevoke:
 		out.Role = web.RolePrimary
 	}
 	return out

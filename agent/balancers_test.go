@@ -33,6 +33,10 @@ func TestBalancersDuringASwitchover(t *testing.T) {
 		s := raftfsm.State{Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}, Primary: "a", PrimaryUUID: "a",
 			Ackers: []raftfsm.Acker{{Node: "b"}, {Node: "c"}}, Policy: raftfsm.DefaultPolicy(), Phase: c.phase, Request: c.request, Events: c.events}
 		primary := dataNode(&s, "a", &raftfsm.Report{Mysqld: raftfsm.MysqldRunning}, c.open, now)
+		blocked := dataNode(&s, "a", &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, SuperReadOnly: true}, c.open, now)
+		if want := c.writes && c.reads; blocked.Primary() != want { // only as long as the switchover explains it
+			t.Errorf("%s: a primary that reports super_read_only: %+v", c.name, blocked)
+		}
 		chained := dataNode(&s, "c", &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, ReadOnly: true,
 			Replica: &raftfsm.ReplicaReport{SourceUUID: "b", IORunning: true, SQLRunning: true}}, false, now)
 		if primary.Primary() != c.writes || chained.Replica(0) != c.reads || chained.Role != web.RoleReplica {
