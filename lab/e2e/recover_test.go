@@ -70,6 +70,16 @@ func TestRecover(t *testing.T) {
 			for _, n := range lost {
 				e.joinAnew(n, up)
 			}
+			if c.primary { // it may hold rows that were given up, and is then rebuilt only on request
+				rebuild := []string{"rebuild", "--config", e.configOf(on), "--node", before.Primary, "--from", on}
+				e.eventually(time.Minute, "the former primary can be rebuilt", func() (bool, string) {
+					code, said := e.local(append(rebuild, "--dry-run")...)
+					return code == 0, said
+				})
+				if code, said := e.local(append(rebuild, "--wait", "50s")...); code != 0 {
+					t.Fatalf("ha rebuild: exit code %d: %s", code, said)
+				}
+			}
 			after := e.healthy()
 			if len(after.Nodes) != c.nodes || slices.Contains(lost, after.Primary) {
 				t.Errorf("%d nodes, primary %s", len(after.Nodes), after.Primary)
