@@ -23,16 +23,12 @@ type Integrity struct {
 	Loading string `json:"loading,omitempty"`
 	// Purged is how many GTIDs of gtid_purged the agent has accounted for; nil: it cannot tell.
 	Purged *uint64 `json:"purged,omitempty"`
-	// Gaps are the members that lack tables of this primary.
+	// Gaps are the members that lack tables or rows of this primary.
 	Gaps []Gap `json:"gaps,omitempty"`
+	// Epoch is the one in which this primary took over State.Gaps. Gaps replaces them from then on.
+	Epoch uint64 `json:"epoch,omitempty"`
 	// Checked is the index of the last request for which all this was looked at afresh.
 	Checked uint64 `json:"checked,omitempty"`
-}
-
-// Gap says which of the primary's tables a member lacks although it has the primary's GTIDs.
-type Gap struct {
-	Node NodeID `json:"node"`
-	Text string `json:"text"`
 }
 
 // Break is a change of the primary that replication cannot pass on.

@@ -36,6 +36,7 @@ const (
 	CmdMaintain       Kind = "maintain"       // a person works on a node, or has ended that
 	CmdPage           Kind = "page"           // what agents keep for each other (pages.go)
 	CmdBreak          Kind = "break"          // the primary has data that replication cannot pass on (breaks.go)
+	CmdGaps           Kind = "gaps"           // which members lack data that are in no binary log (gaps.go)
 	CmdLevel          Kind = "level"          // all agents understand what a release has brought: it may be used
 )
 
@@ -87,6 +88,8 @@ type Command struct {
 	Steps []Step `json:"steps,omitempty" level:"2"`
 	// Break is what the primary has reported. After a reset, Floor is its executed set.
 	Break *Break `json:"break,omitempty" level:"3"`
+	// Gaps replace those of the state.
+	Gaps []Gap `json:"gaps,omitempty" level:"3"`
 	// Level is put in force by level, and by found for a new cluster.
 	Level int `json:"level,omitempty" level:"2"`
 }

@@ -97,13 +97,8 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	if b := d.breakAgainst(id); b != nil {
 		found(incomplete[use], b.Code, b.Consequence())
 	}
-	if p != nil && p.Integrity != nil && lacksUnlogged[use] > g {
-		for _, gap := range p.Integrity.Gaps {
-			if gap.Node == id {
-				found(lacksUnlogged[use], CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): "+gap.Text+
-					". Copy them with: ha rebuild --node "+d.name(id)+" --from "+d.name(d.s.Primary))
-			}
-		}
+	if gap, ok := d.gapOf(id); ok && lacksUnlogged[use] > g {
+		found(lacksUnlogged[use], CodeUnlogged, d.gapText(gap))
 	}
 	if lost := lostLogins(p, r); lost != "" {
 		found(locksOut[use], ProblemLoginPlugin, "would lock clients out: "+lost)

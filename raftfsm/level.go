@@ -44,7 +44,7 @@ const levelCalm = 10 * time.Second
 
 // kindLevels are the kinds of commands that the first release does not know. CmdLevel
 // itself is committed below its level: all have said that they know it.
-var kindLevels = map[Kind]int{CmdOutside: levelOutside, CmdCutover: levelOutside, CmdHandBack: levelOutside, CmdMaintain: levelMaintenance, CmdPage: levelPages, CmdBreak: levelBreaks}
+var kindLevels = map[Kind]int{CmdOutside: levelOutside, CmdCutover: levelOutside, CmdHandBack: levelOutside, CmdMaintain: levelMaintenance, CmdPage: levelPages, CmdBreak: levelBreaks, CmdGaps: levelBreaks}
 
 // At says whether a level is in force.
 func (s *State) At(level int) bool { return max(s.Level, levelFirst) >= level }

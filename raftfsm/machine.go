@@ -77,6 +77,9 @@ func (s *State) apply(index uint64, c Command) string {
 		why, authorises = s.setLevel(c), false
 	case CmdBreak:
 		why, authorises = s.setBreak(index, c), false
+	case CmdGaps:
+		s.setGaps(c.Gaps)
+		authorises = false
 	case CmdRevoke:
 		why = s.revoke(index, c)
 	case CmdPromote:
@@ -251,6 +254,7 @@ func (s *State) promote(index uint64, c Command) string {
 		}
 	}
 	s.adoptPrimary(index)
+	s.passGapsOn()
 	s.Phase, s.PhaseIndex = PhasePromote, index
 	s.Request = nil
 	if w, ok := s.RebuildRequest(s.Primary); ok {

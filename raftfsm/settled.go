@@ -35,7 +35,7 @@ func (d *decider) settled() {
 		d.recheck(retryStep)
 		return
 	}
-	if d.request(p) || d.describe() || d.checkpoints() || d.lowerShort() || d.recordFact(p) || d.changeAcks(p) || d.forget() || d.raiseLevel() {
+	if d.recordGaps() || d.request(p) || d.describe() || d.checkpoints() || d.lowerShort() || d.recordFact(p) || d.changeAcks(p) || d.forget() || d.raiseLevel() {
 		return
 	}
 	d.shutOut(p)

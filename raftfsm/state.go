@@ -176,6 +176,8 @@ type State struct {
 
 	// Break is the last change of a primary that replication could not pass on; nil: there was none.
 	Break *Break `json:"break,omitempty" level:"3"`
+	// Gaps are the members whose data differ from the primary's although their GTIDs do not.
+	Gaps []Gap `json:"gaps,omitempty" level:"3"`
 
 	Rebuilds        []Rebuild        `json:"rebuilds,omitempty"`    // leases, by recipient
 	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // rebuilds asked for, by recipient
@@ -285,6 +287,7 @@ func (s State) Clone() State {
 	s.Left = slices.Clone(s.Left)
 	s.Events = slices.Clip(s.Events) // only ever appended to
 	s.Pages = slices.Clone(s.Pages)
+	s.Gaps = slices.Clone(s.Gaps)
 	if s.Request != nil {
 		r := *s.Request
 		s.Request = &r

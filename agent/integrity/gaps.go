@@ -29,11 +29,12 @@ var ErrBehind = errors.New("the member has not applied what the primary has")
 
 type tableDiff struct{ lacks, extra string }
 
-// suspect is a member's server that may lack the rows of a dump.
+// suspect is a member whose rows may differ from this primary's since a dump was loaded.
 type suspect struct {
-	Node       raftfsm.NodeID `json:"node"`
-	ServerUUID string         `json:"server_uuid"`
-	Text       string         `json:"text"`
+	raftfsm.Gap
+	// Replacing is the member's server_uuid when a rebuild of it was seen. Another one means that
+	// the rebuild has succeeded. A new server_uuid alone proves nothing: a truncation brings one too.
+	Replacing string `json:"replacing,omitempty"`
 }
 
 // keepComparingTables compares table names now and then, and afresh for each switchover.
@@ -44,6 +45,9 @@ func (w *Watcher) keepComparingTables(ctx context.Context) {
 	for ctx.Err() == nil {
 		s, changed := w.cfg.State()
 		w.forgetOthers(&s)
+		if w.takeOverGaps(&s) {
+			timer.Reset(tablesAgain)
+		}
 		if r := s.Request; r != nil && r.Kind == raftfsm.RequestSwitchover && r.Index != checked && s.Primary == w.cfg.Self {
 			if w.checkTarget(ctx, &s) {
 				checked = r.Index
@@ -128,7 +132,48 @@ func (w *Watcher) forgetOthers(s *raftfsm.State) {
 	w.mu.Unlock()
 	w.dropSuspects(func(x suspect) bool {
 		m, member := s.Member(x.Node)
-		return !member || m.ServerUUID != x.ServerUUID || s.Primary != w.cfg.Self
+		return !member || x.Replacing != "" && x.Replacing != m.ServerUUID || s.Primary != w.cfg.Self
+	})
+	for _, x := range w.findings().Suspects {
+		if _, rebuilding := s.Rebuild(x.Node); rebuilding && x.Replacing == "" {
+			m, _ := s.Member(x.Node)
+			w.changeSuspect(x, func(x *suspect) { x.Replacing = m.ServerUUID })
+		}
+	}
+}
+
+// takeOverGaps continues with the recorded gaps, which an earlier primary or an earlier agent may
+// have found. Each is taken once in an epoch. It says whether there were new ones.
+func (w *Watcher) takeOverGaps(s *raftfsm.State) (taken bool) {
+	if s.Primary != w.cfg.Self {
+		return false
+	}
+	w.update(func(l *ledger) {
+		if w.epoch != s.Epoch {
+			w.epoch, w.taken = s.Epoch, nil
+		}
+		for _, g := range s.Gaps {
+			if slices.Contains(w.taken, g.Node) {
+				continue
+			}
+			w.taken, taken = append(w.taken, g.Node), true
+			if _, compared := w.tables[g.Node]; !g.Rows && !compared {
+				w.tables[g.Node] = tableDiff{lacks: g.Text}
+			}
+			if g.Rows && !slices.ContainsFunc(l.Suspects, func(x suspect) bool { return x.Node == g.Node }) {
+				l.Suspects = append(slices.Clip(l.Suspects), suspect{Gap: g})
+			}
+		}
+	})
+	return taken
+}
+
+func (w *Watcher) changeSuspect(x suspect, change func(*suspect)) {
+	w.update(func(l *ledger) {
+		if i := slices.Index(l.Suspects, x); i >= 0 {
+			l.Suspects = slices.Clone(l.Suspects)
+			change(&l.Suspects[i])
+		}
 	})
 }
 
@@ -159,7 +204,8 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	var all []suspect
 	for _, m := range s.DataMembers() {
 		if m.ID != w.cfg.Self && !m.Follower && !s.Outdated(m.ID) {
-			all = append(all, suspect{m.ID, m.ServerUUID, "a dump was loaded on " + s.Name(w.cfg.Self) + ", and " + m.Name + " has not been compared with it yet"})
+			all = append(all, suspect{Gap: raftfsm.Gap{Node: m.ID, Rows: true,
+				Text: "a dump was loaded on " + s.Name(w.cfg.Self) + ", and " + m.Name + " has not been compared with it yet"}})
 		}
 	}
 	w.update(func(l *ledger) { l.Suspects = all })
@@ -192,11 +238,8 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 		return rowsAgain
 	}
 	if differs != "" {
-		w.update(func(l *ledger) {
-			if i := slices.Index(l.Suspects, x); i >= 0 {
-				l.Suspects = slices.Clone(l.Suspects)
-				l.Suspects[i].Text = m.Name + " differs from " + s.Name(w.cfg.Self) + " since a dump was loaded, at first in " + differs
-			}
+		w.changeSuspect(x, func(x *suspect) {
+			x.Text = m.Name + " differs from " + s.Name(w.cfg.Self) + " since a dump was loaded, at first in " + differs
 		})
 		return rowsAgainLater
 	}

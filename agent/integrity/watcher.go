@@ -66,6 +66,8 @@ type Watcher struct {
 	loading  string
 	tables   map[raftfsm.NodeID]tableDiff
 	checked  uint64
+	epoch    uint64           // the last one in which this node was the primary
+	taken    []raftfsm.NodeID // whose recorded gaps were taken over in it
 }
 
 // New makes a Watcher with what an earlier one has found.
@@ -97,19 +99,20 @@ func (w *Watcher) Run(ctx context.Context) {
 func (w *Watcher) Integrity() *raftfsm.Integrity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := &raftfsm.Integrity{Break: w.ledger.Break, Loading: w.loading, Checked: w.checked}
+	out := &raftfsm.Integrity{Break: w.ledger.Break, Loading: w.loading, Checked: w.checked, Epoch: w.epoch}
 	if w.watching {
 		purged := w.ledger.Position.Purged.Count()
 		out.Purged = &purged
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.tables)) {
 		if text := w.tables[id].lacks; text != "" {
-			out.Gaps = append(out.Gaps, raftfsm.Gap{Node: id, Text: text})
+			suspected := slices.ContainsFunc(w.ledger.Suspects, func(x suspect) bool { return x.Node == id })
+			out.Gaps = append(out.Gaps, raftfsm.Gap{Node: id, Text: text, Rows: suspected})
 		}
 	}
 	for _, s := range w.ledger.Suspects {
 		if w.tables[s.Node].lacks == "" {
-			out.Gaps = append(out.Gaps, raftfsm.Gap{Node: s.Node, Text: s.Text})
+			out.Gaps = append(out.Gaps, s.Gap)
 		}
 	}
 	return out

@@ -1,0 +1,38 @@
+package integrity
+
+import (
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"ha/raftfsm"
+)
+
+func TestNewPrimaryContinuesWithRecordedGaps(t *testing.T) {
+	w := New(Config{Self: "b", File: filepath.Join(t.TempDir(), "history.json"), Log: slog.New(slog.DiscardHandler)})
+	s := raftfsm.State{Cluster: "x", Epoch: 2, Primary: "b",
+		Members: []raftfsm.Member{{ID: "a", ServerUUID: "1"}, {ID: "b", ServerUUID: "2"}, {ID: "c", ServerUUID: "3"}}}
+	expect := func(when string, want ...raftfsm.Gap) {
+		t.Helper()
+		w.forgetOthers(&s)
+		w.takeOverGaps(&s)
+		if i := w.Integrity(); !slices.Equal(i.Gaps, want) || i.Epoch != 2 {
+			t.Fatalf("%s: %+v", when, i)
+		}
+	}
+	expect("while the log is replayed")
+
+	tables, rows := raftfsm.Gap{Node: "a", Text: "schema shop"}, raftfsm.Gap{Node: "c", Text: "a dump", Rows: true}
+	s.Gaps = []raftfsm.Gap{tables, rows}
+	expect("with recorded gaps", tables, rows)
+
+	s.Members[2].ServerUUID = "4"
+	expect("after a truncation", tables, rows)
+
+	s.Rebuilds = []raftfsm.Rebuild{{Recipient: "c", Donor: "b"}}
+	expect("during a rebuild", tables, rows)
+
+	s.Rebuilds, s.Members[2].ServerUUID = nil, "5"
+	expect("after it, while the gap is still recorded", tables)
+}

@@ -1,0 +1,74 @@
+package raftfsm
+
+import "slices"
+
+// Writes with sql_log_bin=0 leave no trace in the GTID sets. The primary's agent finds the members
+// that lack them, and the coordinator records its findings: they matter most when that agent is gone.
+
+// Gap says how a member differs from the primary although it has the primary's GTIDs.
+type Gap struct {
+	Node NodeID `json:"node"`
+	Text string `json:"text"`
+	// Rows says that only a comparison of all rows, or a rebuild, ends the doubt. Other gaps are
+	// missing tables.
+	Rows bool `json:"rows,omitempty"`
+	// Ahead says that it is the primary that lacked the rows when it was promoted.
+	Ahead bool `json:"ahead,omitempty"`
+}
+
+func (s *State) setGaps(gaps []Gap) {
+	if s.Gaps = slices.Clone(gaps); len(gaps) == 0 {
+		s.Gaps = nil // as in a restored snapshot
+	}
+}
+
+// passGapsOn makes the gaps relative to a new primary. If its own rows were in doubt, any other
+// member may differ from it.
+func (s *State) passGapsOn() {
+	own := func(g Gap) bool { return g.Node == s.Primary }
+	if !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return own(g) && g.Rows }) {
+		s.setGaps(slices.DeleteFunc(s.Gaps, own))
+		return
+	}
+	s.Gaps = nil
+	for _, m := range s.DataMembers() {
+		if m.ID != s.Primary && !m.Follower {
+			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Rows: true, Ahead: true,
+				Text: s.Name(s.Primary) + " was promoted without the rows of a dump, and " + m.Name + " has not been compared with it yet"})
+		}
+	}
+}
+
+// recordGaps records what the primary reports. It says whether there is something to commit.
+func (d *decider) recordGaps() bool {
+	i := d.integrity()
+	if i == nil || i.Epoch != d.s.Epoch || !d.s.At(levelBreaks) || slices.Equal(i.Gaps, d.s.Gaps) {
+		return false
+	}
+	d.commit(Command{Kind: CmdGaps, Gaps: i.Gaps})
+	return true
+}
+
+// gapOf returns what the primary reports of a member, or else what is recorded.
+func (d *decider) gapOf(id NodeID) (Gap, bool) {
+	gaps := d.s.Gaps
+	if i := d.integrity(); i != nil && i.Epoch == d.s.Epoch {
+		gaps = i.Gaps
+	} else if i != nil {
+		gaps = slices.Concat(i.Gaps, gaps)
+	}
+	if i := slices.IndexFunc(gaps, func(g Gap) bool { return g.Node == id }); i >= 0 {
+		return gaps[i], true
+	}
+	return Gap{}, false
+}
+
+// gapText is the rest of a sentence that begins with the member's name.
+func (d *decider) gapText(g Gap) string {
+	rebuild := "ha rebuild --node " + d.name(g.Node) + " --from " + d.name(d.s.Primary)
+	if g.Ahead {
+		return "may have rows that the primary lacks, written without the binary log (sql_log_bin=0): " + g.Text +
+			". Load them into the primary again, or give them up with: " + rebuild
+	}
+	return "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild
+}

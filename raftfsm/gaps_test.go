@@ -1,0 +1,56 @@
+package raftfsm
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// gapsRecorded is a cluster of three whose primary has found these gaps, and whose host is lost then.
+// The new coordinator has never heard of it.
+func gapsRecorded(t *testing.T, gaps ...Gap) *breakPlay {
+	s, v := healthyThree(t)
+	s.Level = LevelToday
+	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}, {Node: "c", ServerUUID: uuidC}}, 1
+	v.Nodes[0].Report.Integrity = &Integrity{Epoch: s.Epoch, Gaps: gaps}
+	p := &breakPlay{T: t, m: Machine{State: s}, v: v, index: 100}
+	p.apply(Decide(s, v).Commit[0])
+
+	p.v.Nodes[0] = NodeView{ID: "a", Age: time.Hour}
+	p.apply(Command{Kind: CmdRevoke, Epoch: s.Epoch})
+	for _, o := range Decide(p.m.State, p.v).Do {
+		if n := p.v.Node(o.To); n.Report != nil {
+			n.Orders = []OrderView{{Order: o, Age: time.Minute, Answer: &Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed}}}
+		}
+	}
+	p.apply(Decide(p.m.State, p.v).Commit[0])
+	return p
+}
+
+func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
+	p := gapsRecorded(t, Gap{Node: "b", Text: "a dump", Rows: true})
+	s := &p.m.State
+	if s.Primary != "c" {
+		t.Fatalf("%s was promoted, and c has the rows", s.Primary)
+	}
+	c := p.v.Node("c").Report
+	for _, i := range []*Integrity{nil, {}} {
+		if c.Integrity = i; Fitness(s, &p.v, "b", UseBackup).Code != CodeUnlogged {
+			t.Errorf("b may supply a backup while the new primary reports %+v", i)
+		}
+	}
+	if c.Integrity = (&Integrity{Epoch: s.Epoch}); Fitness(s, &p.v, "b", UseBackup).Code != "" {
+		t.Error("b is refused after the new primary has found it equal")
+	}
+}
+
+func TestPromotionWithoutTheRowsPutsOthersInDoubt(t *testing.T) {
+	p := gapsRecorded(t, Gap{Node: "b", Rows: true}, Gap{Node: "c", Rows: true})
+	s := &p.m.State
+	if no := Defect(s, &p.v, "a"); no.Code != CodeUnlogged || !strings.Contains(no.Text, "rows that the primary lacks") {
+		t.Errorf("the former primary: %+v", no)
+	}
+	if no := Defect(s, &p.v, s.Primary); no.Code != "" {
+		t.Errorf("the new primary: %+v", no)
+	}
+}
