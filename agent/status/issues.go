@@ -235,6 +235,15 @@ func (b *statusBuilder) blockedIssue(missing string) {
 		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` says what giving it up would lose)", s.Epoch, b.primary.Name, why)
 }
 
+func (b *statusBuilder) attachedAckers() (n int) {
+	for _, a := range b.State.Ackers {
+		if b.attached(a.Node) {
+			n++
+		}
+	}
+	return n
+}
+
 func (b *statusBuilder) ackIssues() {
 	s := &b.State
 	want := s.KPolicy()
@@ -242,12 +251,7 @@ func (b *statusBuilder) ackIssues() {
 		b.degraded = true
 		return
 	}
-	attached := 0
-	for _, a := range s.Ackers {
-		if b.attached(a.Node) {
-			attached++
-		}
-	}
+	attached := b.attachedAckers()
 	if attached < want {
 		b.degraded = true
 	}
@@ -262,7 +266,7 @@ func (b *statusBuilder) ackIssues() {
 	case attached < s.K:
 		next := ""
 		if s.Policy.Availability == raftfsm.Strict {
-			next = "bring the replicas back: see their issues. If their hosts are gone for good: `ha config set availability=available` until a new one acknowledges"
+			next = "bring the replicas back: see their issues. If their hosts are gone for good, or they have to be rebuilt: `ha config set availability=available` until a new one acknowledges"
 		}
 		b.issue(api.Critical, IssueAcksShort, "", next,
 			"%d of %d wanted replicas acknowledge: writes wait", attached, want)

@@ -19,11 +19,16 @@ const (
 // advice returns the next step for an issue. Every issue passes through here: advice to wait is
 // replaced if what would be waited for makes no progress.
 func (b *statusBuilder) advice(code, node, next string) string {
+	m, member := b.State.MemberByName(node)
+	if member && promisesCopy(code, next) && b.copyCannotBegin(m) {
+		return "no rebuild begins while commits wait for an acknowledgement: `ha config set availability=available` until " +
+			m.Name + " is rebuilt, then set it back"
+	}
 	if !strings.HasPrefix(next, "wait") {
 		return next
 	}
 	instead := ""
-	if m, ok := b.State.MemberByName(node); ok {
+	if member {
 		instead = b.nodeStalled(code, m)
 	} else if code == IssueNoPrimary || code == IssueChanging || code == IssueRequest {
 		instead = b.changeStalled()
@@ -32,6 +37,18 @@ func (b *statusBuilder) advice(code, node, next string) string {
 		return instead
 	}
 	return next
+}
+
+// promisesCopy says that the cure of an issue is a rebuild of its node.
+func promisesCopy(code, next string) bool {
+	return code == IssueErrant || code == raftfsm.CodeReset || code == raftfsm.CodeUnlogged || code == IssueNotReplicating && strings.Contains(next, "ha rebuild")
+}
+
+// copyCannotBegin says that a replica's rebuild waits for the operator: it needs a commit, and with
+// availability=strict no commit ends while too few ackers are attached.
+func (b *statusBuilder) copyCannotBegin(m raftfsm.Member) bool {
+	s := &b.State
+	return m.ID != s.Primary && b.serving && b.report != nil && s.Policy.Availability == raftfsm.Strict && b.attachedAckers() < s.K
 }
 
 // changeStalled returns what to do if the change of the primary makes no progress.

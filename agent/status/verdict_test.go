@@ -161,3 +161,21 @@ func TestEveryIssueHasACodeAndAText(t *testing.T) {
 		t.Errorf("%+v", st.Issues)
 	}
 }
+
+// After an import and a restart of the primary no replica can connect.
+func TestNoCopyIsPromisedWhileCommitsWait(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.State.Policy.Availability, in.State.Phase = raftfsm.Strict, raftfsm.PhasePromote
+		in.State.Break = &raftfsm.Break{Code: raftfsm.CodeUnlogged, Text: "x", Outdated: in.State.Ackers}
+		in.Reports["a1"].Report.Attached = nil
+		for _, id := range []raftfsm.NodeID{"a2", "a3"} {
+			r := in.Reports[id].Report.Replica
+			r.IORunning, r.IOErrno, r.IOError = false, 13114, "the source has purged required binary logs"
+		}
+	})
+	for _, code := range []string{IssueAcksShort, IssueNotReplicating, raftfsm.CodeUnlogged} {
+		if i := issueOf(st, code); !strings.Contains(i.Next, "availability=available") {
+			t.Errorf("%s: %+v", code, i)
+		}
+	}
+}
