@@ -44,7 +44,11 @@ func run(ctx context.Context) error {
 	stop := flag.Int("stop", 0, "instead: how often the primary's mysqld is killed, and shut down by somebody")
 	all := flag.Int("stop-all", 0, "and how often all servers are shut down at once after that")
 	agents := flag.Int("agents", 10, "how often the primary is killed where the agents acknowledge; 0: not at all")
+	against := flag.String("against", "", "instead: path of another build of ha, whose cluster takes turns with this one's")
 	flag.Parse()
+	if *against != "" {
+		return compareBuilds(ctx, *binary, *against, *base, *rounds, *pace)
+	}
 	if *stop+*all > 0 {
 		return stops(ctx, *binary, *base, *stop, *all, *pace)
 	}
@@ -131,7 +135,8 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 		return nil, v, err
 	}
 	defer st.Down()
-	if err := st.AcksBy(ctx, by); err != nil {
+	// Releases differ in their defaults.
+	if err := errors.Join(st.Set(ctx, "compress_log=false"), st.AcksBy(ctx, by)); err != nil {
 		return nil, v, err
 	}
 	began, err := st.Status(ctx)

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"ha/bench/stage"
+	"ha/raftfsm"
+)
+
+// compareBuilds measures two builds of ha with the same settings. Their clusters take turns, so
+// that whatever else the machine does slows both.
+func compareBuilds(ctx context.Context, binary, other, base string, rounds int, pace time.Duration) error {
+	first, err := netip.ParseAddr(base)
+	if err != nil || !first.Is4() {
+		return fmt.Errorf("-base-address %q is no IPv4 address", base)
+	}
+	second := first.As4()
+	second[2]++
+
+	// Each side closes its channel when it ends, so that the other one goes on alone.
+	ourTurn, theirTurn := make(chan struct{}, rounds), make(chan struct{}, rounds)
+	pass := func(to chan<- struct{}, back <-chan struct{}) func(context.Context, int) error {
+		return func(ctx context.Context, _ int) error {
+			to <- struct{}{}
+			<-back
+			return ctx.Err()
+		}
+	}
+	var theirs []time.Duration
+	ended := make(chan error, 1)
+	go func() {
+		defer close(ourTurn)
+		var err error
+		if _, begun := <-theirTurn; begun {
+			theirs, _, err = measure(ctx, other, netip.AddrFrom4(second).String(), rounds, size{}, pace, raftfsm.AcksByMysqld, pass(ourTurn, theirTurn))
+		}
+		ended <- err
+	}()
+	ours, verdict, err := measure(ctx, binary, base, rounds, size{}, pace, raftfsm.AcksByMysqld, pass(theirTurn, ourTurn))
+	close(theirTurn)
+	if err := errors.Join(err, <-ended); err != nil {
+		return err
+	}
+	report("ha", ours)
+	fmt.Println(verdict)
+	report(other, theirs)
+	ratio := stage.Compare(ours, theirs)
+	fmt.Printf("ratio of p50: %s\n", ratio)
+	return ratio.AtMost(1, "the other build's p50")
+}
