@@ -37,13 +37,13 @@ packages-test: deps ## install, upgrade and remove the packages under systemd, b
 	go test ./lab/packages -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/packages/root
 
 check: deps ## gofmt, go vet, golangci-lint
-	@scripts/test.sh check
+	@scripts/test.sh check pages
 
 fmt: deps ## format all Go files, imports in their groups
 	go tool -modfile=tools/go.mod golangci-lint fmt ./...
 
-test: deps-tests ## the tests: check, pure, race, real (on real MySQL servers, with a sixth of make e2e), chaos
-	@scripts/test.sh check race pure real chaos
+test: deps-tests ## the tests: check, the simulator, the race detector, real MySQL servers (with a sixth of make e2e), chaos
+	@scripts/test.sh --background check,virtual,virtual_race race pure real chaos
 
 test-mysql: deps deps-mysql ## the tests on real servers, on MySQL of the series MYSQL (8.4, or 8.0)
 	@HA_MYSQLD=$(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld scripts/test.sh real
@@ -56,7 +56,7 @@ install-test: deps ## install ha on three fresh hosts with Debian's package of M
 	go test ./lab/install -count=1 -v -timeout 30m -args -root $(abspath $(HA_DEPS_DIR))/debian/root
 
 race: deps ## the race detector over the packages that need no mysqld
-	@scripts/test.sh race
+	@scripts/test.sh race virtual_race
 
 fuzz: deps ## each fuzz target for FUZZTIME (20s)
 	@scripts/fuzz.sh $(FUZZTIME)
