@@ -322,10 +322,13 @@ func TestConfigureSourceTakesAndGivesBack(t *testing.T) {
 	}
 	must(t, p.ConfigureSource(ctx, 1))
 	must(t, <-answer)
-	p.Exec("SET GLOBAL rpl_semi_sync_source_wait_no_replica = OFF", "SET GLOBAL rpl_semi_sync_source_timeout = 1000")
-	must(t, p.ConfigureSource(ctx, 1))
-	if got := p.Value("SELECT CONCAT(@@global.rpl_semi_sync_source_wait_no_replica, @@global.rpl_semi_sync_source_timeout)"); got != "14294967295000" {
-		t.Errorf("not repaired: %s", got)
+	for _, setting := range []string{"wait_no_replica = OFF", "timeout = 1000", "wait_point = AFTER_COMMIT"} {
+		if p.Exec("SET GLOBAL rpl_semi_sync_source_" + setting); p.MustStatus().Source.Enforced() {
+			t.Errorf("with %s commits count as waiting", setting)
+		}
+		if must(t, p.ConfigureSource(ctx, 1)); !p.MustStatus().Source.Enforced() {
+			t.Errorf("%s is not repaired", setting)
+		}
 	}
 	must(t, p.ConfigureSource(ctx, 0))
 	if st := p.MustStatus(); st.Source.Enabled || st.Source.On {

@@ -86,7 +86,12 @@ type SourceStatus struct {
 	NoTx         int64 `json:"no_tx"`   // commits acknowledged without acks since the start
 	YesTx        int64 `json:"yes_tx"`
 	WaitSessions int   `json:"wait_sessions"` // heads of the queue only; see Status.Waiting
+	// Lenient says that a setting lets commits end, or be seen, without their acknowledgements.
+	Lenient bool `json:"lenient,omitempty"`
 }
+
+// Enforced says that no commit ends or is seen before its acknowledgements.
+func (s SourceStatus) Enforced() bool { return s.On && !s.Lenient }
 
 // DumpThread is a replica that is attached. One that has reconnected is listed twice
 // until the source notices, which takes up to a second.
@@ -265,6 +270,9 @@ func (s *Server) replicaStatus(channels, receivers []row) *ReplicaStatus {
 	for name, value := range c {
 		r.Filtered = r.Filtered || strings.HasPrefix(name, "Replicate_") && name != "Replicate_Ignore_Server_Ids" && value != "" && (name != "Replicate_Ignore_Table" || !refilling)
 	}
+	// The receiver acknowledges the events of a source that it ignores. Other IDs do no harm.
+	ignored := strings.Split(strings.ReplaceAll(c["Replicate_Ignore_Server_Ids"], " ", ""), ",")
+	r.Filtered = r.Filtered || c["Source_Server_Id"] != "" && slices.Contains(ignored, c["Source_Server_Id"])
 	if c["Seconds_Behind_Source"] != "" {
 		r.Lag = time.Duration(number(c["Seconds_Behind_Source"])) * time.Second
 	}
@@ -290,6 +298,8 @@ func sourceStatus(info serverInfo, globals map[string]string) SourceStatus {
 		NoTx:         number(globals[name+"no_tx"]),
 		YesTx:        number(globals[name+"yes_tx"]),
 		WaitSessions: int(number(globals[name+"wait_sessions"])),
+		Lenient: info.source && (globals[name+"timeout"] != strconv.FormatInt(ackTimeout, 10) ||
+			!isOn(globals[info.dialect.waitNoReplica()]) || !strings.EqualFold(globals[name+"wait_point"], "AFTER_SYNC")),
 	}
 }
 

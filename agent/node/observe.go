@@ -552,7 +552,7 @@ func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	r.Version, r.ServerUUID = st.Version, st.ServerUUID
 	r.ReadOnly, r.SuperReadOnly = st.ReadOnly, st.SuperReadOnly
 	r.Executed, r.Received, r.Purged = st.Executed, st.Received, st.Purged
-	r.SourceOn, r.WaitFor, r.NoTx = st.Source.On, st.Source.WaitForCount, uint64(max(st.Source.NoTx, 0))
+	r.SourceOn, r.WaitFor, r.NoTx = st.Source.Enforced(), st.Source.WaitForCount, uint64(max(st.Source.NoTx, 0))
 	r.Waiting, r.WaitingFor = st.Waiting, st.WaitingFor
 	for _, p := range st.Problems {
 		if p.Code == "HA-SYNC-RELAY" && !st.ReplicaAckWanted {
