@@ -111,6 +111,9 @@ func (s *Server) Start(ctx context.Context) error {
 	s.removeStaleLock()
 	logEnd := fileSize(s.cfg.LogFile)
 	if !s.cfg.Visit {
+		if err := adoptPersisted(s.cfg.DataDir); err != nil {
+			s.log.Warn("the variables that were persisted before the rebuild are not restored", "err", err)
+		}
 		s.ownPersisted()
 		s.persistReadOnly(s.cfg.DataDir)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -113,6 +114,9 @@ func (n *Node) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.Replace
 		old.Position, old.Known = held.String(), true
 	}
 	n.handOnLogs()
+	if err := mysqlctl.CarryPersisted(n.place.DataDir); err != nil {
+		return fmt.Errorf("keep the persisted variables: %w", err)
+	}
 	if err := n.place.Mark(o.Lease, old); err != nil {
 		return err
 	}
@@ -249,6 +253,9 @@ func (n *Node) empty(ctx context.Context, o raftfsm.Order) error {
 	}
 	if err := n.stopMysqld(ctx); err != nil {
 		return err
+	}
+	if err := mysqlctl.CarryPersisted(n.place.DataDir); err != nil { // a full disk is the usual reason to be here
+		n.log.Warn("the persisted variables are lost with the data", "err", err)
 	}
 	n.log.Warn("data removed to make room for a copy", "dir", n.place.DataDir)
 	if _, err := n.dropLogs(n.place.DataDir, nil); err != nil {
