@@ -11,6 +11,7 @@ import (
 	"ha/agent/backup"
 	"ha/agent/config"
 	"ha/agent/keeper"
+	"ha/agent/logstore"
 	"ha/agent/objects"
 	"ha/agent/schedule"
 	"ha/coded"
@@ -136,6 +137,9 @@ func (a *Agent) tryBackup(ctx context.Context, b backup.Kept) error {
 	}
 	if !a.cfg.Witness {
 		r := a.trialOf(b.Where)
+		if logs, err := logstore.Files(r.Logs); err == nil && len(logs) == 0 { // the archive has not begun yet
+			r.Logs = ""
+		}
 		if store != nil {
 			r.From = store.Source(b.Name)
 		}

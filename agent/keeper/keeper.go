@@ -19,6 +19,7 @@ import (
 	"ha/agent/schedule"
 	"ha/agent/wait"
 	"ha/coded"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -75,12 +76,17 @@ type Keeper struct {
 	copied  bool      // all backups are in the store
 	nextTry time.Time // when the next trial is due
 	damaged bool      // the newest is: another one is needed at once
+	// based is a beginning of the archive for which there is a backup. nextBase is the earliest time
+	// for another backup that is taken to get one.
+	based    gtid.Set
+	nextBase time.Time
 
 	mu      sync.Mutex
 	missing string // why there is no place for backups
 	known   bool   // last is
 	last    time.Time
 	waits   bool // for its turn
+	noBase  bool // the archive follows on no backup
 }
 
 // New makes a keeper and touches nothing.
@@ -120,8 +126,13 @@ func (k *Keeper) round(ctx context.Context) {
 	if !k.look(ctx) {
 		return
 	}
-	if k.due() && k.take.ready() {
-		k.take.done(ctx, k.takeOne(ctx), k.cfg.Log, "backup failed")
+	if base := k.needsBase(ctx); (base || k.due()) && k.take.ready() {
+		err := k.takeOne(ctx)
+		k.take.done(ctx, err, k.cfg.Log, "backup failed")
+		if base && err == nil {
+			k.nextBase = time.Now().Add(tryPause)
+			k.needsBase(ctx)
+		}
 	}
 	if k.prunes.text() != "" && k.prunes.ready() {
 		k.clean(ctx)
@@ -344,6 +355,9 @@ func (k *Keeper) Problems() []raftfsm.Problem {
 	}
 	if text := k.old(time.Now()); text != "" {
 		out = append(out, raftfsm.Problem{Code: CodeOld, Text: text})
+	}
+	if k.noBase {
+		out = append(out, raftfsm.Problem{Code: CodeOld, Text: "the archive begins after the last backup, so no later moment can be restored until there is a new one"})
 	}
 	if text := k.try.text(); text != "" {
 		out = append(out, raftfsm.Problem{Code: CodeUnverified, Text: text})

@@ -30,7 +30,8 @@ type month struct {
 	asked  int // for a backup
 	fails  error
 	tried  []string
-	damage error // what the next trial finds
+	damage error    // what the next trial finds
+	more   gtid.Set // that backups hold
 }
 
 func (m *month) take(context.Context) (xtra.Manifest, error) {
@@ -41,7 +42,7 @@ func (m *month) take(context.Context) (xtra.Manifest, error) {
 		return xtra.Manifest{}, m.fails
 	}
 	now := time.Now()
-	b := xtra.Manifest{Name: xtra.BackupName(now, "c"), Cluster: "c", Began: now, Ended: now, Executed: gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-7")}
+	b := xtra.Manifest{Name: xtra.BackupName(now, "c"), Cluster: "c", Began: now, Ended: now, Executed: gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-7").Union(m.more)}
 	path := filepath.Join(m.dir, b.Name)
 	err := os.MkdirAll(filepath.Join(path, xtra.BackupData), 0o750)
 	if err == nil {

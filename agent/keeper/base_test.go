@@ -1,0 +1,49 @@
+package keeper
+
+import (
+	"bytes"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ha/agent/logstore"
+	"ha/mysqlctl"
+)
+
+func TestArchiveThatBeginsAfterTheLastBackup(t *testing.T) {
+	dir, logs := t.TempDir(), t.TempDir()
+	text, err := os.ReadFile("../../mysqlctl/testdata/crashed.binlog")
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, err := mysqlctl.ReadLogHead(bytes.NewReader(text), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir}
+		expect := func(backups int, when string) {
+			t.Helper()
+			if m.asked != backups {
+				t.Fatalf("%s: %d backups, want %d", when, m.asked, backups)
+			}
+		}
+		m.begin("@weekly", logs)
+		m.pass(time.Minute)
+		expect(1, "before the archive has begun")
+
+		if err := os.WriteFile(logstore.Name(logs, 1), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		m.pass(time.Minute)
+		m.pass(time.Hour)
+		expect(2, "while the donor is behind the archive")
+		m.says("the archive begins after the last backup")
+
+		m.more = head.Before
+		m.pass(2 * tryPause)
+		expect(3, "after it has caught up")
+		m.says()
+	})
+}
