@@ -135,7 +135,11 @@ func renderAhead(a *story.Ahead) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	if a.Primary == "" {
-		say("nobody takes writes now%s", status.Colon(a.Doing))
+		if a.Elsewhere {
+			say("the server that the cluster follows takes the writes; nobody takes over from it without `ha cutover`")
+		} else {
+			say("nobody takes writes now%s", status.Colon(a.Doing))
+		}
 		for _, i := range a.Issues {
 			say("%s %s", i.Code, i.Text)
 			if i.Next != "" {

@@ -12,6 +12,8 @@ import (
 // Ahead is what would follow if the primary failed at this moment.
 type Ahead struct {
 	Primary string `json:"primary"` // empty: nobody takes writes
+	// Elsewhere says that a server outside the cluster takes the writes.
+	Elsewhere bool `json:"elsewhere,omitempty"`
 	// Doing is what the coordinator does or waits for.
 	Doing string `json:"doing,omitempty"`
 	// Mysqld is what would follow if its mysqld died, Host if its whole host did.
@@ -45,7 +47,7 @@ func ahead(s *raftfsm.State, st api.Status, now time.Time) Ahead {
 	}
 	verdict := status.VerdictOf(s, st)
 	if verdict.MysqldDies == nil || verdict.HostDies == nil {
-		a.Primary = ""
+		a.Primary, a.Elsewhere = "", verdict.Writes == api.WritesElsewhere
 		for _, i := range st.Issues {
 			if i.Severity == api.Critical {
 				a.Issues = append(a.Issues, i)
