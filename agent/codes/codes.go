@@ -4,6 +4,7 @@ package codes
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -27,12 +28,14 @@ func Do(word, node string) string {
 	for _, g := range Groups {
 		for _, c := range g.Codes {
 			if c.Word == word {
-				return phrase(strings.ReplaceAll(c.Do, "NODE", node))
+				return phrase(markdownLink.ReplaceAllString(strings.ReplaceAll(c.Do, "NODE", node), "docs/$1"))
 			}
 		}
 	}
 	return ""
 }
+
+var markdownLink = regexp.MustCompile(`\[[^]]*\]\(([A-Z]+\.md[^)]*)\)`)
 
 // phrase writes a sentence as a part of another one.
 func phrase(s string) string {

@@ -62,7 +62,7 @@ var Groups = []Group{
 		{"HA-NOT-FILLED", "The node is empty and stays so: the binary logs do not have everything, and no copy can be made.", "Remove the reason that the text gives. The node is then filled automatically."},
 		{"HA-OLD-DATA", "Data that a copy replaced are still on the disk.", "Look at what the text names (`DATA.old`, `DATA.kept-N`, or `DATA/.ha/` where the data directory is a mount point) and delete what nobody needs."},
 		{"HA-UNVERIFIED", "The node's data have not been proven equal to the primary's. It does not acknowledge and is not promoted.", "Wait for the comparison. If data differ, fix them or run `ha rebuild --node NODE --from best`."},
-		{"HA-UNLOGGED", "Some data exist only on some nodes. They were written without the binary log, for example by the import of a dump.", "After an import, wait until the replicas are rebuilt. Otherwise rebuild them from the node that has the data, or drop those ([FITNESS.md](FITNESS.md#import-a-dump))."},
+		{"HA-UNLOGGED", "Some data exist only on some nodes. They were written without the binary log, for example by the import of a dump.", "If the text says that the replicas have to be rebuilt, that happens automatically. Otherwise rebuild them from the node that has the data, or drop those ([FITNESS.md](FITNESS.md#import-a-dump))."},
 		{"HA-NOT-CLONED", "CLONE would leave these tables without rows, because it copies InnoDB only.", "Convert them to InnoDB, or install xtrabackup on both hosts (`ha rebuild --engine xtrabackup`)."},
 		{"HA-NOT-REFILLED", "A restart emptied MEMORY tables, and they do not have the primary's rows yet.", "Wait: the agent asks again and restarts mysqld of NODE to load the rows. If it stays, convert the tables to InnoDB."},
 	}},
