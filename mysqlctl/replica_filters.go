@@ -66,7 +66,7 @@ func (s *Server) readFilters(of *pool) {
 	var found []Problem
 	for _, r := range sets["replica"] {
 		for column, option := range map[string]string{"Binlog_Do_DB": "binlog-do-db", "Binlog_Ignore_DB": "binlog-ignore-db"} {
-			if schemas := r[column]; schemas != "" {
+			if schemas := r[column]; schemas != "" && (column == "Binlog_Do_DB" || namesData(schemas)) {
 				found = append(found, Problem{"HA-BINLOG-FILTER", fmt.Sprintf("%s=%s keeps changes out of the binary log: their commits wait for nobody, and the rows are on this host only. "+
 					"Take it out of its configuration, restart mysqld, and copy the others again from this one (ha rebuild --node NODE --from THIS)", option, schemas)})
 			}
@@ -85,4 +85,11 @@ func (s *Server) readFilters(of *pool) {
 	s.filters.mu.Lock()
 	defer s.filters.mu.Unlock()
 	s.filters.of, s.filters.found = of, found
+}
+
+// namesData says that a list of schemas has one that holds rows. Many a my.cnf ignores the others.
+func namesData(schemas string) bool {
+	return slices.ContainsFunc(strings.Split(schemas, ","), func(name string) bool {
+		return name != "information_schema" && name != "performance_schema"
+	})
 }

@@ -48,6 +48,10 @@ var (
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// partial is for a replica of a primary that keeps some schemas out of its binary log.
 	partial = grades{UseDonate: unfit, UseBackup: unfit}
+	// logsLess is for a replica that keeps other schemas out of its binary log than the primary does.
+	logsLess = grades{UsePromote: lastResort, UseArchive: unfit}
+	// cannotServe is for settings with which a primary would keep out its clients or its replicas.
+	cannotServe = grades{UsePromote: lastResort, UseCutover: unfit}
 	// loading is for a primary in the middle of an import.
 	loading = grades{UseDonate: unfit, UseBackup: unfit}
 )
@@ -61,6 +65,12 @@ var replicaProblems = map[string]grades{
 	ProblemDelay:       {UseCutover: unfit, UseBackup: avoid},
 	ProblemNotRefilled: {UsePromote: avoid},
 	ProblemNoTLS:       {UsePromote: avoid},
+	"HA-OFFLINE-MODE":  cannotServe,
+	"HA-GTID-OFF":      cannotServe,
+	"HA-BINLOG-OFF":    cannotServe,
+	"HA-NO-SEMISYNC":   cannotServe,
+	"HA-BINLOG-FORMAT": {UsePromote: avoid, UseCutover: avoid},
+	"HA-BINLOG-ERROR":  {UsePromote: avoid, UseCutover: avoid},
 }
 
 // defect returns the worst that is known against a member's data for a use. It does not ask
@@ -103,6 +113,9 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	if lost := lostLogins(p, r); lost != "" {
 		found(locksOut[use], ProblemLoginPlugin, "would lock clients out: "+lost)
 	}
+	if filter := ownProblem(p, r, ProblemBinlogFilter); filter != "" {
+		found(logsLess[use], ProblemBinlogFilter, "would not pass on all rows: "+filter)
+	}
 	if id != d.s.Primary && Says(p, ProblemBinlogFilter) {
 		found(partial[use], ProblemBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
 	}
@@ -112,6 +125,19 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		}
 	}
 	return worst, g
+}
+
+// ownProblem returns the text of a problem that a replica reports and the primary does not.
+func ownProblem(primary, replica *Report, code string) string {
+	if replica == nil {
+		return ""
+	}
+	for _, p := range replica.Problems {
+		if p.Code == code && (primary == nil || !slices.Contains(primary.Problems, p)) {
+			return p.Text
+		}
+	}
+	return ""
 }
 
 func problemText(p Problem) string {

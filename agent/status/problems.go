@@ -20,6 +20,8 @@ type problemKind struct {
 	degrades bool
 	// stopsClients is true if clients may be unable to write while the primary has it.
 	stopsClients bool
+	// losesRows is true if commits may reach no replica while the primary has it.
+	losesRows bool
 	// followersMay is true for settings that followers have on purpose.
 	followersMay bool
 }
@@ -37,6 +39,8 @@ var problemKinds = map[string]problemKind{
 	"HA-OFFLINE-MODE":  {stopsClients: true},
 	IssueVIPNotServed:  {stopsClients: true},
 	"HA-VIP-DUPLICATE": {stopsClients: true},
+
+	raftfsm.ProblemBinlogFilter: {losesRows: true},
 
 	raftfsm.ProblemDelay:  {followersMay: true},
 	raftfsm.ProblemFilter: {followersMay: true},
@@ -56,7 +60,7 @@ func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 		if p.Code == "" && p.Text == "" || m.Follower && kind.followersMay { // older agents report empty problems
 			continue
 		}
-		if kind.degrades || kind.stopsClients && m.ID == b.State.Primary {
+		if kind.degrades || m.ID == b.State.Primary && (kind.stopsClients || kind.losesRows && len(b.State.DataMembers()) > 1) {
 			b.degraded = true
 		}
 		b.issue(ProblemSeverity(p.Code), cmp.Or(p.Code, IssueUnnamed), m.Name, "", "%s: %s", m.Name, cmp.Or(p.Text, "its agent reports "+p.Code))

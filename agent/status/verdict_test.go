@@ -52,6 +52,9 @@ func TestOKMeansSurvival(t *testing.T) {
 		{"clients are kept out", func(in *Input) {
 			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: "HA-OFFLINE-MODE", Text: "x"}}
 		}, api.HealthDegraded, "HA-OFFLINE-MODE", ""},
+		{"some schemas are in no binary log", func(in *Input) {
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemBinlogFilter, Text: "x"}}
+		}, api.HealthDegraded, raftfsm.ProblemBinlogFilter, ""},
 
 		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, IssuePaused, "nobody takes over: automatic failover is paused"},
 		{"acks=0", func(in *Input) { in.State.Policy.Acks, in.State.K = 0, 0 }, api.HealthOK, IssueAsync, "nobody takes over: commits wait for no replica"},
