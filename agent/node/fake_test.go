@@ -480,6 +480,8 @@ func (f *fakeMysqld) KillOwnSessions(ctx context.Context) error {
 	return f.changes(ctx, "KillOwnSessions", func() error { return nil })
 }
 
+func (f *fakeMysqld) KillReadLocks(context.Context) ([]uint64, error) { return nil, nil }
+
 func (f *fakeMysqld) KillClients(ctx context.Context) error {
 	return f.changes(ctx, "KillClients", func() error {
 		if f.blocked {

@@ -97,6 +97,7 @@ type fenced interface {
 type sessions interface {
 	KillOwnSessions(ctx context.Context) error
 	KillClients(ctx context.Context) error
+	KillReadLocks(ctx context.Context) ([]uint64, error)
 	KillDump(ctx context.Context, replicaUUID, account string) error
 }
 

@@ -167,6 +167,10 @@ func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 		return err
 	}
 	n.tell(ctx)
+	// Only now, so that the usual failover does not wait for it.
+	if ids, err := n.md.KillReadLocks(ctx); err != nil || len(ids) > 0 {
+		n.log.Warn("ending the sessions whose read locks would stop writes", "sessions", ids, "err", err)
+	}
 	pos, err := n.md.Position(ctx)
 	if err != nil {
 		return err
