@@ -42,7 +42,6 @@ var (
 		`max_insert_delayed_threads|.*_now|.*_abort|innodb_monitor_(disable|reset.*)|innodb_fast_shutdown|innodb_ft_aux_table|clone_valid_donor_list)$`)
 	// placements are set by ha, which takes their configured value into account.
 	placements = []string{"log_bin", "log_bin_index", "relay_log", "relay_log_index", "server_id"}
-	secretName = regexp.MustCompile(`_pwd$|secret|token|^(keyring.*|report_)password`)
 )
 
 func inheritable(name string) bool {
@@ -103,7 +102,7 @@ func (in *Inheritance) keep(option string, own []string, dynamic bool) {
 		in.lose(i.Name(), "options that begin so, such as password_history, cannot be read from an option file", "set mysql.defaults_file to that file")
 		return
 	}
-	if secretName.MatchString(i.Name()) {
+	if IsSecretOption(option) {
 		in.lose(i.Name(), "a secret, which ha does not put on a command line", "add it to mysql.defaults_file")
 		return
 	}
@@ -189,7 +188,7 @@ func (in *Inheritance) addVariables(ctx context.Context, s *Server, own []string
 			continue
 		}
 		names = append(names, v[0])
-		if value, named := configured[asOption(v[0])]; named {
+		if value, named := configured[asOption(v[0])]; named && !IsSecretOption(v[0]+"="+value) {
 			given = append(given, strings.TrimSuffix("--loose-"+asOption(v[0])+"="+value, "="))
 		}
 	}

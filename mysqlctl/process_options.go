@@ -50,14 +50,15 @@ func (s *Server) firstArgs() []string {
 	return append(args, "--datadir="+s.cfg.DataDir)
 }
 
-func (s *Server) initArgs() []string {
-	args := s.userInitArgs()
-	return append(args, "--initialize-insecure", "--loose-mysqlx=OFF",
+func (s *Server) initCommand(ctx context.Context) *exec.Cmd {
+	args, piped := s.userInitArgs()
+	args = append(args, "--initialize-insecure", "--loose-mysqlx=OFF",
 		"--skip-log-bin", // what it begins with is no transaction of its own
 		"--init-file="+cmp.Or(s.cfg.Founding, "/dev/null"), // the first start runs the my.cnf's
 		"--log-error="+s.cfg.LogFile,                       // the my.cnf may name one that cannot be written yet
 		"--innodb-fast-shutdown=1",                         // no server starts on what was initialised with 2
 	)
+	return mysqldCommand(ctx, s.cfg.Mysqld, args, piped)
 }
 
 // startArgs is the command line. What ha's promises rest on comes last, so that

@@ -47,7 +47,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 	}
 	defer log.Close()
 	logEnd := fileSize(s.cfg.LogFile)
-	cmd := exec.CommandContext(ctx, s.cfg.Mysqld, s.initArgs()...)
+	cmd := s.initCommand(ctx)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // half a data dir is of no use
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -136,8 +136,8 @@ func (s *Server) userArgs(d dialect) []string {
 
 // userInitArgs begins the command line of --initialize. That loads no plugins and rejects their
 // options, so a configuration with plugins is passed with --loose. The first start still rejects
-// an option that is misspelled.
-func (s *Server) userInitArgs() []string {
+// an option that is misspelled. piped is for mysqldCommand.
+func (s *Server) userInitArgs() (args, piped []string) {
 	own, inherited := s.userOptions()
 	static := inheritedArgs(slices.DeleteFunc(inherited, func(i Inherited) bool { return i.Dynamic }))
 	all := slices.Concat(own, static)
@@ -145,20 +145,24 @@ func (s *Server) userInitArgs() []string {
 		name := optionName(arg)
 		return strings.HasPrefix(name, "rpl_semi_sync_") || strings.HasPrefix(name, "clone_") || strings.HasPrefix(name, "plugin_load")
 	}) {
-		return slices.Concat(s.firstArgs(), s.cfg.Options, static)
+		return slices.Concat(s.firstArgs(), s.cfg.Options, static), nil
 	}
-	args := append([]string{"--no-defaults"}, s.firstArgs()[1:]...)
-	for _, arg := range all {
+	args = append([]string{pipedDefaults}, s.firstArgs()[1:]...)
+	for i, arg := range all {
 		name := optionName(arg)
-		switch rest, long := strings.CutPrefix(arg, "--"); {
-		case name == "datadir", name == "user" && s.cfg.User != "":
-		case long && !strings.HasPrefix(rest, "loose"):
-			args = append(args, "--loose-"+rest)
-		default:
+		if name == "datadir" || name == "user" && s.cfg.User != "" || arg == maskedOption {
+			continue
+		}
+		if rest, long := strings.CutPrefix(arg, "--"); long && !strings.HasPrefix(rest, "loose") {
+			arg = "--loose-" + rest
+		}
+		if i < len(own)-len(s.cfg.Options) { // from my.cnf
+			piped = append(piped, arg)
+		} else {
 			args = append(args, arg)
 		}
 	}
-	return args
+	return args, piped
 }
 
 // inheritedStatements set the inherited variables that have no option, unless they are persisted.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -38,8 +37,9 @@ func (s *Server) ValidateConfig(ctx context.Context) error {
 		return err
 	}
 	args := s.startArgs(d, os.DevNull, w)
+	var piped []string
 	for range len(theirs) + 1 { // mysqld stops at the first unknown option
-		out, err := exec.CommandContext(ctx, s.cfg.Mysqld, append(args, "--validate-config")...).CombinedOutput()
+		out, err := mysqldCommand(ctx, s.cfg.Mysqld, append(args, "--validate-config"), piped).CombinedOutput()
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -56,9 +56,13 @@ func (s *Server) ValidateConfig(ctx context.Context) error {
 		if !known {
 			return invalid
 		}
-		if args, err = s.withoutOption(ctx, args, name); err != nil {
-			return err
+		if args[0] != pipedDefaults { // the option may be in my.cnf
+			if piped, err = printDefaults(ctx, s.cfg.Mysqld, args[0]); err != nil {
+				return err
+			}
+			args[0] = pipedDefaults
 		}
+		args, piped = withoutOption(args, name), withoutOption(piped, name)
 	}
 	return errors.New("mysqld --validate-config keeps rejecting options of plugins")
 }
@@ -85,17 +89,6 @@ func (s *Server) isExtensionOption(ctx context.Context, name string) (bool, erro
 	return known, err
 }
 
-// withoutOption removes an option from a command line, with the option file's content spelt out.
-func (s *Server) withoutOption(ctx context.Context, args []string, name string) ([]string, error) {
-	if none := "--defaults-file=" + os.DevNull; args[0] != none {
-		expanded, err := printDefaults(ctx, s.cfg.Mysqld, args[0])
-		if err != nil {
-			return nil, err
-		}
-		args = slices.Concat([]string{none}, expanded, args[1:])
-	}
-	return slices.DeleteFunc(args, func(arg string) bool {
-		_, is := options([]string{arg})[name]
-		return is || arg == maskedOption
-	}), nil
+func withoutOption(args []string, name string) []string {
+	return slices.DeleteFunc(args, func(arg string) bool { return optionName(arg) == name || arg == maskedOption })
 }

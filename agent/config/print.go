@@ -2,14 +2,13 @@ package config
 
 import (
 	"io"
-	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/BurntSushi/toml"
-)
 
-// credentialOption matches an option of mysqld whose value is a credential.
-var credentialOption = regexp.MustCompile(`(?is)^([^=]*(?:password|pwd|secret|token|secret[-_]key)=).+`)
+	"ha/mysqlctl"
+)
 
 // Print writes the configuration as TOML. The secret, the webhook's URL and credentials among
 // mysqld's options are replaced by a placeholder.
@@ -21,7 +20,9 @@ func (c Config) Print(w io.Writer) error {
 	}
 	c.MySQL.Options = slices.Clone(c.MySQL.Options)
 	for i, option := range c.MySQL.Options {
-		c.MySQL.Options[i] = credentialOption.ReplaceAllString(option, "${1}(hidden)")
+		if name, _, _ := strings.Cut(option, "="); mysqlctl.IsSecretOption(option) {
+			c.MySQL.Options[i] = name + "=(hidden)"
+		}
 	}
 	e := toml.NewEncoder(w)
 	e.Indent = ""
