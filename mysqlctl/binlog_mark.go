@@ -87,11 +87,12 @@ func markBinlog(path string) (BinlogMark, error) {
 }
 
 // ProcessID identifies the running mysqld process, also across reboots; empty: none runs.
+// It includes the start time, because a container that is restarted gives out the same pids.
 func (s *Server) ProcessID() string {
-	pid := s.PID()
+	proc := s.process()
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if pid == 0 || err != nil {
+	if proc == nil || !proc.alive() || err != nil {
 		return ""
 	}
-	return fmt.Sprintf("%d %.36s", pid, boot)
+	return fmt.Sprintf("%d %s %.36s", proc.pid, proc.start, boot)
 }

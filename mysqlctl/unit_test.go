@@ -284,3 +284,14 @@ func TestCloneIsWatchedWhereNothingAnswers(t *testing.T) {
 		t.Errorf("%v after %d calls", err, calls)
 	}
 }
+
+func TestProcessIDWhenAPidIsReused(t *testing.T) {
+	id := func(start string) string {
+		s := New(Config{DataDir: "/none"}, nil)
+		s.proc = &process{pid: 7, start: start, exited: make(chan struct{})}
+		return s.ProcessID()
+	}
+	if first, second := id("100"), id("200"); first == "" || first == second {
+		t.Errorf("two processes have the ids %q and %q", first, second)
+	}
+}
