@@ -82,8 +82,7 @@ func (a *Agent) scratchConfig(dir, password string) mysqlctl.Config {
 	c := a.mysqldConfig(password)
 	c.DataDir, c.Host, c.Port = dir, "", 0
 	c.Socket, c.PidFile = backup.PrivateSocket(c.Socket, ".scratch"), c.PidFile+".scratch"
-	c.Options = slices.Concat(c.Options, mysqlctl.InsideOptions(dir), backup.ThrowawayOptions, backup.RecipientOptions)
-	return c
+	return c.WithOptions(slices.Concat(mysqlctl.InsideOptions(dir), backup.ThrowawayOptions, backup.RecipientOptions)...)
 }
 
 func (a *Agent) serverID() uint32 { return serverIDOf(&a.cfg, string(a.id)) }

@@ -39,6 +39,17 @@ func (i Inherited) appliesTo(own map[string]string) bool {
 	return named == (i.Configured != nil) && (!named || now == *i.Configured)
 }
 
+// WithOptions returns the configuration with further options, which no inherited setting overrides.
+func (c Config) WithOptions(more ...string) Config {
+	named := options(more)
+	c.Options = slices.Concat(c.Options, more)
+	c.Inherited = slices.DeleteFunc(slices.Clone(c.Inherited), func(i Inherited) bool {
+		_, replaced := named[i.Name()]
+		return replaced && !repeatable(i.Name())
+	})
+	return c
+}
+
 func optionName(arg string) string {
 	for name := range options([]string{arg}) {
 		return name

@@ -109,7 +109,7 @@ func Private(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more 
 	}
 	c.DataDir, c.Host, c.Port = data, "", 0
 	c.Socket, c.PidFile, c.LogFile = PrivateSocket(c.Socket, suffix), c.PidFile+suffix, log
-	c.Options = slices.Concat(c.Options, ThrowawayOptions, inside, more)
+	c = c.WithOptions(slices.Concat(ThrowawayOptions, inside, more)...)
 	c.DieWithParent, c.Visit = true, true
 	return mysqlctl.New(c, to)
 }
