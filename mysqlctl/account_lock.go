@@ -6,6 +6,12 @@ import (
 	"fmt"
 )
 
+// ReplicationUserPrefix begins the name of each member's replication account.
+const ReplicationUserPrefix = "ha_r_"
+
+// isReplicationAccount selects those accounts in mysql.user.
+const isReplicationAccount = "INSTR(User, '" + ReplicationUserPrefix + "') = 1 AND Host = '%'"
+
 // LockedAccounts returns the accounts 'ha_r_...'@'%' that are locked here. A lock is
 // made outside the binary log, on the primary of its day, and stays on that server
 // when it is a replica. Sorted, never nil without an error.
@@ -21,7 +27,7 @@ func (s *Server) LockedAccounts(ctx context.Context) ([]string, error) {
 			users = append(users, user)
 		}
 		return nil
-	}, `SELECT User FROM mysql.user WHERE User LIKE 'ha\_r\_%' AND Host = '%' AND account_locked = 'Y' ORDER BY User`)
+	}, `SELECT User FROM mysql.user WHERE `+isReplicationAccount+` AND account_locked = 'Y' ORDER BY User`)
 	return users, err
 }
 

@@ -53,7 +53,7 @@ func (s *Server) compressionHazards(ctx context.Context, d dialect) ([]Problem, 
 		found = append(found, Problem{"HA-COMPRESSED", fmt.Sprintf("the binary log is compressed and %s is %s: a larger transaction stops replication", limit, values[limit])})
 	}
 	readers, err := s.names(ctx, `SELECT DISTINCT CONCAT(PROCESSLIST_USER, '@', PROCESSLIST_HOST) FROM performance_schema.threads
- WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND LEFT(PROCESSLIST_USER, 5) <> 'ha_r_'`)
+ WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND INSTR(PROCESSLIST_USER, '`+ReplicationUserPrefix+`') <> 1`)
 	if len(readers) > 0 {
 		found = append(found, Problem{"HA-COMPRESSED", "the binary log is compressed, and is read from outside the cluster by " + listed(readers) +
 			": some readers skip compressed transactions without an error"})

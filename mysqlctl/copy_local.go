@@ -76,7 +76,7 @@ func (s *Server) ForgetCluster(ctx context.Context) error {
 			users = append(users, user)
 		}
 		return nil
-	}, `SELECT User FROM mysql.user WHERE User LIKE 'ha\_r\_%' AND Host = '%'`)
+	}, `SELECT User FROM mysql.user WHERE `+isReplicationAccount)
 	if err != nil {
 		return fmt.Errorf("forget cluster: %w", err)
 	}

@@ -53,7 +53,7 @@ func (r *Reader) accounts(ctx context.Context) (map[string]string, error) {
 		return r.rows(ctx, func(v []string) {
 			user, host := v[0], v[1]
 			local := strings.Contains(localHosts, "'"+host+"'")
-			if strings.HasPrefix(user, "ha_r_") || local && (strings.HasPrefix(user, "mysql.") || slices.Contains([]string{"root", "ha_agent", "debian-sys-maint"}, user)) {
+			if strings.HasPrefix(user, ReplicationUserPrefix) || local && (strings.HasPrefix(user, "mysql.") || slices.Contains([]string{"root", "ha_agent", "debian-sys-maint"}, user)) {
 				return
 			}
 			object := kind + " " + quote(user) + "@" + quote(host)

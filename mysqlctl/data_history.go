@@ -38,6 +38,6 @@ func (s *Server) untouched(ctx context.Context) bool {
 	}
 	others := 1
 	err = s.readOne(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.user WHERE NOT (Host = 'localhost' AND (User IN ('mysql.sys', 'mysql.session', 'mysql.infoschema', `+
-		quote(s.cfg.Account.User)+`) OR User = 'root' AND authentication_string = '')) AND NOT (Host = '%' AND User LIKE 'ha\_r\_%')`)
+		quote(s.cfg.Account.User)+`) OR User = 'root' AND authentication_string = '')) AND NOT (`+isReplicationAccount+`)`)
 	return err == nil && others == 0
 }

@@ -52,6 +52,6 @@ func (s *Server) ReplicationAccounts(ctx context.Context) ([]string, error) {
 			users = append(users, user)
 		}
 		return nil
-	}, `SELECT User FROM mysql.user u WHERE User LIKE 'ha\_r\_%' AND Host = '%' AND account_locked = 'N' AND `+d.freed()+` AND `+whole+` ORDER BY User`)
+	}, `SELECT User FROM mysql.user u WHERE `+isReplicationAccount+` AND account_locked = 'N' AND `+d.freed()+` AND `+whole+` ORDER BY User`)
 	return users, err
 }

@@ -287,7 +287,7 @@ func (s *Server) RequireTLS(ctx context.Context, on bool) error {
 			users = append(users, user)
 		}
 		return rows.Err()
-	}, `SELECT User FROM mysql.user WHERE User LIKE 'ha\_r\_%' AND Host = '%' AND ssl_type `+others)
+	}, `SELECT User FROM mysql.user WHERE `+isReplicationAccount+` AND ssl_type `+others)
 	for _, user := range users {
 		err = errors.Join(err, s.commit(ctx, "ALTER USER "+quote(user)+"@'%' REQUIRE "+want))
 	}
