@@ -1,6 +1,7 @@
 package mysqlctl_test
 
 import (
+	"database/sql"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,45 @@ func TestAbandonedStatement(t *testing.T) {
 	if found := r.StuckStatements(ctx); len(found) > 0 {
 		t.Errorf("still reported: %v", found)
 	}
+}
+
+// A KILL of START REPLICA can deadlock mysqld, whoever has sent the statement.
+func TestStartReplicaIsNotKilled(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	must(t, p.Insert(ctx, "one"))
+	mysqltest.CaughtUp(t, p, r)
+	running := func(what, condition, count string) {
+		mysqltest.Eventually(t, 10*time.Second, what, func() bool {
+			return r.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE "+condition) == count
+		})
+	}
+	locker, err := r.Root.Conn(ctx)
+	must(t, err)
+	defer locker.Close()
+	_, err = locker.ExecContext(ctx, "LOCK TABLES app.t READ")
+	must(t, err)
+	must(t, p.Insert(ctx, "two"))
+	running("the worker waits", "PROCESSLIST_STATE = 'Waiting for table metadata lock'", "1")
+	go func() { _, _ = r.Root.ExecContext(ctx, "STOP REPLICA SQL_THREAD") }() // holds the others up until it is killed
+	running("the stop waits", "PROCESSLIST_INFO LIKE 'STOP REPLICA%'", "1")
+
+	earlierAgent, err := sql.Open("mysql", r.Config.Account.User+":"+r.Config.Account.Password+"@unix("+r.Config.Socket+")/")
+	must(t, err)
+	defer earlierAgent.Close()
+	started := make(chan error, 2)
+	for _, db := range []*sql.DB{earlierAgent, r.Root} {
+		go func() {
+			_, err := db.ExecContext(ctx, "START REPLICA SQL_THREAD")
+			started <- err
+		}()
+	}
+	running("both starts wait", "PROCESSLIST_INFO LIKE 'START REPLICA%'", "2")
+	must(t, r.KillOwnSessions(ctx))
+	must(t, r.KillClients(ctx))
+	must(t, <-started)
+	must(t, <-started)
 }
 
 // The sessions that are open go on working when the account is gone, and a script or a restart repairs it.

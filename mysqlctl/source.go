@@ -184,8 +184,9 @@ func (s *Server) withSource() (serverInfo, error) {
 }
 
 // KillClients ends all client sessions and running events: not ours, not the system's, not those of
-// replicas and clones. It returns when all have been told; clients are cut off then,
-// though the thread of a commit that waits stays in the server, unacknowledged.
+// replicas and clones, and none that runs START REPLICA (see startsThread). It returns when all have
+// been told; clients are cut off then, though the thread of a commit that waits stays in the
+// server, unacknowledged.
 //
 // The server takes as long over each KILL as the thread that it is for needs to wake up:
 // many seconds for thousands of them on a busy host. So the connections of idle sessions
@@ -213,7 +214,8 @@ func (s *Server) KillClients(ctx context.Context) error {
 		return nil
 	}, `SELECT t.PROCESSLIST_ID, t.PROCESSLIST_COMMAND = 'Sleep' FROM performance_schema.threads t WHERE `+commits+`
  AND t.PROCESSLIST_USER IS NOT NULL AND t.PROCESSLIST_USER <> ?
- AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND t.PROCESSLIST_COMMAND <> 'clone'`, s.cfg.Account.User)
+ AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND t.PROCESSLIST_COMMAND <> 'clone'
+ AND UPPER(LEFT(COALESCE(t.PROCESSLIST_INFO, ''), 11)) NOT IN ('START REPLI', 'START SLAVE')`, s.cfg.Account.User)
 	if err == nil {
 		err = p.kill(ctx, busy)
 	}
