@@ -10,9 +10,9 @@ const ProblemLoginPlugin = "HA-LOGIN-PLUGIN"
 var locksOut = grades{UsePromote: lastResort}
 
 // lostLogins describes the accounts that can log in to the primary but not to a replica; "" if
-// there are none.
+// there are none, or if the primary's agent is too old to report which accounts it locks out.
 func lostLogins(primary, replica *Report) string {
-	if primary == nil || replica == nil {
+	if primary == nil || replica == nil || primary.Level < levelBreaks {
 		return ""
 	}
 	for _, p := range replica.Problems {

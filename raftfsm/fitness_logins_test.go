@@ -6,6 +6,11 @@ func TestPromotionKeepsLogins(t *testing.T) {
 	s, v := healthyThree(t)
 	lockedOut := []Problem{{Code: ProblemLoginPlugin, Text: "account shop@% cannot log in"}}
 	v.Nodes[1].Report.Problems = lockedOut
+	v.Nodes[0].Report.Level = levelBreaks - 1
+	if no := Fitness(&s, &v, "b", UsePromote); no.Code != "" {
+		t.Errorf("beside a primary whose agent does not check logins: %+v", no)
+	}
+	v.Nodes[0].Report.Level = LevelToday
 	if no := Fitness(&s, &v, "b", UsePromote); no.Code != ProblemLoginPlugin {
 		t.Errorf("promotion of a server that locks an account out: %+v", no)
 	}
