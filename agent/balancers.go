@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/url"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -39,9 +38,11 @@ func (a *Agent) serveOutsiders(ctx context.Context) error {
 		st.Verdict = status.VerdictOf(&state, st)
 		return st, err
 	}
-	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: a.looker(), Status: withVerdict, Log: a.log, Metrics: a.metrics.Handler(a.log),
+	var handOvers handOverWatch
+	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: a.looker(&handOvers), Status: withVerdict, Log: a.log, Metrics: a.metrics.Handler(a.log),
 		Events: func() api.Events { e, _ := a.eventsOf(a.fsm.State(), "", url.Values{}); return e }})
 	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { handOvers.run(ctx, a.fsm.Watch); return nil })
 	for _, serve := range []struct {
 		key, addr string
 		do        func(context.Context, net.Listener) error
@@ -87,7 +88,7 @@ func (a *Agent) webProblem() (out []raftfsm.Problem) {
 }
 
 // looker tells of this node. Thousands of questions a second cost as much as a few.
-func (a *Agent) looker() func() web.Node {
+func (a *Agent) looker(handOvers *handOverWatch) func() web.Node {
 	type kept struct {
 		at  time.Time
 		now web.Node
@@ -97,31 +98,31 @@ func (a *Agent) looker() func() web.Node {
 		if k := last.Load(); k != nil && time.Since(k.at) < lookKept {
 			return k.now
 		}
-		now := a.outward()
+		now := a.outward(handOvers.recent())
 		last.Store(&kept{time.Now(), now})
 		return now
 	}
 }
 
 // outward is this node as balancers see it.
-func (a *Agent) outward() web.Node {
+func (a *Agent) outward(repointing bool) web.Node {
 	out := web.Node{Role: web.RoleNone}
 	if n := a.node.Load(); a.cfg.Witness {
 		out.Role = web.RoleWitness
 	} else if n != nil {
 		s, r := a.fsm.State(), (*n).Report()
-		out = dataNode(&s, a.id, &r, a.open.Load(), time.Now())
+		out = dataNode(&s, a.id, &r, a.open.Load(), repointing)
 	}
 	out.Name = a.cfg.Name
 	return out
 }
 
 // dataNode describes a node with a mysqld. open says that its server has been opened for writes and
-// not been closed since, which a report may show later.
+// not been closed since, which a report may show later. repointing says that a switchover has just ended.
 //
 // Balancers end the sessions of a server that they take out, so a switchover changes nothing here
 // while it can still be given up.
-func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open bool, now time.Time) web.Node {
+func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repointing bool) web.Node {
 	out := web.Node{Role: web.RoleNone, Running: r.Mysqld == raftfsm.MysqldRunning, LagLimit: s.Policy.MaxAckerLag}
 	m, member := s.Member(id)
 	switch {
@@ -132,13 +133,10 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open bool,
 		if c := r.Replica; c != nil {
 			// An acker may be pointed at the target of a switchover, and back.
 			_, acker := s.Acker(id)
-			out.Replicates = out.Replicates || acker && c.IOError == "" && c.SQLError == "" && (handsOver(s) || justGivenUp(s, now))
+			out.Replicates = out.Replicates || acker && c.IOError == "" && c.SQLError == "" && (handsOver(s) || repointing)
 			out.Lag = c.Lag
 		}
-	case open && (handsOver(s) || s.Phase != raftfsm.PhaseRevoke && justGivenUp(s, now)):
-		// The report does not count here: a server may show super_read_only as ON while the SET is blocked.
-		out.Role = web.RolePrimary
-	case !r.ReadOnly && !r.SuperReadOnly && s.Phase != raftfsm.PhaseRevoke:
+	case !r.ReadOnly && !r.SuperReadOnly && (s.Phase != raftfsm.PhaseRevoke || open && handsOver(s)):
 		out.Role = web.RolePrimary
 	}
 	return out
@@ -149,19 +147,36 @@ func handsOver(s *raftfsm.State) bool {
 	return s.Request != nil && (s.Request.Kind == raftfsm.RequestSwitchover || s.Request.Kind == raftfsm.RequestHandBack)
 }
 
-// repointing is how long replicas have to return to the primary after a switchover was given up.
-const repointing = 3 * time.Second
+// repointTime is how long ackers have to connect to the primary after a switchover, whatever its outcome.
+const repointTime = 3 * time.Second
 
-func justGivenUp(s *raftfsm.State, now time.Time) bool {
-	for _, e := range slices.Backward(s.Events) {
-		if now.Sub(time.UnixMilli(e.At)).Abs() > repointing {
-			break
+// handOverWatch notes when a switchover ends, by this host's clock.
+type handOverWatch struct {
+	underWay atomic.Bool
+	ended    atomic.Pointer[time.Time]
+}
+
+func (w *handOverWatch) run(ctx context.Context, watch func() (raftfsm.State, <-chan struct{})) {
+	for ctx.Err() == nil {
+		s, changed := watch()
+		if now := time.Now(); w.underWay.Load() && !handsOver(&s) {
+			w.ended.Store(&now)
 		}
-		if e.Kind == raftfsm.CmdResume || e.EndsRequest() {
-			return true
+		w.underWay.Store(handsOver(&s))
+		select {
+		case <-changed:
+		case <-ctx.Done():
 		}
 	}
-	return false
+}
+
+// recent reports whether one is under way, or has ended within repointTime.
+func (w *handOverWatch) recent() bool {
+	if w.underWay.Load() {
+		return true
+	}
+	ended := w.ended.Load()
+	return ended != nil && time.Since(*ended) < repointTime
 }
 
 // hookOpen keeps Agent.open up to date.

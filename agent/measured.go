@@ -11,7 +11,7 @@ import (
 // It asks nobody and waits for nothing.
 func (a *Agent) measured() metrics.Input {
 	s := a.fsm.State()
-	in := metrics.Input{Node: a.cfg.Name, Version: a.version, Role: a.outward().Role, Epoch: s.Epoch, Witness: a.cfg.Witness}
+	in := metrics.Input{Node: a.cfg.Name, Version: a.version, Role: a.outward(false).Role, Epoch: s.Epoch, Witness: a.cfg.Witness}
 	if n := a.node.Load(); n != nil {
 		r := (*n).Report()
 		in.Report = &r

@@ -316,7 +316,8 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	st := mysqlctl.Status{ServerUUID: f.uuid, Version: "9.7.4", NoClone: f.noClone, ReadOnly: f.superRO, SuperReadOnly: f.superRO,
+	shown := f.superRO || f.fences > 0 // as MySQL 9 does
+	st := mysqlctl.Status{ServerUUID: f.uuid, Version: "9.7.4", NoClone: f.noClone, ReadOnly: shown, SuperReadOnly: shown,
 		Executed: f.executed, Received: f.received, ReplicaAck: f.io && f.ack, ReplicaAckWanted: f.ack, Waiting: f.waiting, WaitingFor: f.waitFor}
 	st.Source = mysqlctl.SourceStatus{Plugin: true, Enabled: f.k > 0, On: f.k > 0, WaitForCount: f.k, YesTx: f.yes, NoTx: f.no}
 	for _, uuid := range f.attached {

@@ -42,7 +42,8 @@ type observer struct {
 	disk     *raftfsm.Problem
 	diskAt   time.Duration // when it was first seen
 	own      examined      // what this server wrote by itself
-	run      uint64        // counts the mysqlds seen
+	closing  closing
+	run      uint64 // counts the mysqlds seen
 	seq      uint64
 	last     raftfsm.Report
 	due      time.Duration // when the next report is
@@ -67,6 +68,7 @@ func (o *observer) init() {
 // forget drops what was seen: there is another mysqld, or other data.
 func (o *observer) forget() {
 	o.own.forget()
+	o.closing.forget()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.run++
@@ -138,7 +140,7 @@ func (n *Node) keepLooking(ctx context.Context) error {
 func (n *Node) status(ctx context.Context, d time.Duration) (mysqlctl.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
-	return n.md.Status(ctx)
+	return n.obs.closing.status(ctx, n.md)
 }
 
 // lookAt looks at mysqld once.

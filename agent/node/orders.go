@@ -442,7 +442,7 @@ func (n *Node) startFormer(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	if err := n.ensureUp(ctx); err != nil {
 		return err
 	}
-	st, err := n.md.Status(ctx)
+	st, err := n.obs.closing.status(ctx, n.md)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"ha/mysqlctl"
@@ -24,6 +25,61 @@ const (
 
 // errRollingBack says that only statements that were ended keep the server from becoming read-only.
 var errRollingBack = errors.New("the statements in the way were ended and are still rolling back")
+
+// closing tracks the agent's own SET GLOBAL super_read_only. MySQL 9 shows the variable as ON while that
+// statement waits for its lock, although clients can still commit and the statement may be taken back.
+type closing struct {
+	mu        sync.Mutex
+	running   int    // statements that have not returned
+	returned  uint64 // counts those that have
+	abandoned bool   // the last one may still be running in the server
+	// writable and readOnly say that super_read_only was OFF and read_only ON when last read with no
+	// statement under way.
+	writable, readOnly bool
+}
+
+// fence is md.Fence.
+func (c *closing) fence(ctx context.Context, md Mysqld) error {
+	c.mu.Lock()
+	c.running++
+	c.mu.Unlock()
+	err := md.Fence(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running--
+	c.returned++
+	c.abandoned, c.writable = errors.Is(err, mysqlctl.ErrAbandoned), c.writable && err != nil
+	return err
+}
+
+// status is md.Status, except that a writable server stays so until the statement has returned.
+func (c *closing) status(ctx context.Context, md Mysqld) (mysqlctl.Status, error) {
+	c.mu.Lock()
+	if c.abandoned {
+		server, ok := As[checkable](md)
+		c.abandoned = ok && server.HasAbandoned()
+	}
+	returned := c.returned
+	c.mu.Unlock()
+	st, err := md.Status(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case err != nil:
+	case c.running == 0 && c.returned == returned && !c.abandoned:
+		c.writable, c.readOnly = !st.SuperReadOnly, st.ReadOnly
+	case c.writable:
+		st.SuperReadOnly, st.ReadOnly = false, st.ReadOnly && c.readOnly
+	}
+	return st, err
+}
+
+// forget is for when another mysqld runs.
+func (c *closing) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.writable, c.abandoned = false, false
+}
 
 // readOnlyAttempt is one SET GLOBAL super_read_only that is under way.
 type readOnlyAttempt struct {
@@ -49,7 +105,7 @@ func (n *Node) beginReadOnly(ctx context.Context) *readOnlyAttempt {
 	a := &readOnlyAttempt{n: n, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(a.done)
-		a.err = n.md.Fence(ctx)
+		a.err = n.obs.closing.fence(ctx, n.md)
 	}()
 	return a
 }

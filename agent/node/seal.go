@@ -245,13 +245,15 @@ func (n *Node) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answe
 func (n *Node) fenceWithin(ctx context.Context, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
-	return n.md.Fence(ctx)
+	return n.obs.closing.fence(ctx, n.md)
 }
 
 // goOn makes sure that a primary that is not switched over after all is open, as
 // long as it holds its lease.
 func (n *Node) goOn(ctx context.Context) error {
-	st, err := n.status(ctx, lookTimeout)
+	limited, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	st, err := n.md.Status(limited) // a SET that was abandoned has to be undone too
 	if err != nil || !st.SuperReadOnly && !st.ReadOnly {
 		return err
 	}

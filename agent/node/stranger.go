@@ -50,7 +50,7 @@ func (n *Node) terminateStranger(ctx context.Context, md strange) bool {
 	if up && n.reigned() { // a shutdown would answer OK to commits that wait
 		limited, cancel := context.WithTimeout(ctx, lookTimeout)
 		defer cancel()
-		if n.fence.armed() != 0 || n.md.Fence(limited) != nil {
+		if n.fence.armed() != 0 || n.obs.closing.fence(limited, n.md) != nil {
 			return false
 		}
 	}

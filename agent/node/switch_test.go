@@ -50,6 +50,35 @@ func TestSealGently(t *testing.T) {
 	}
 }
 
+// The variable shows ON while the SET is blocked. The reports say so only once it has returned.
+func TestBlockedSetIsNotReportedAsReadOnly(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.lead(1)
+		time.Sleep(time.Second)
+		before, _ := b.co.all()
+		b.md.set(func(f *fakeMysqld) { f.blocked = true })
+		time.AfterFunc(gentleTimeout/2, b.n.Trigger)
+		seal := raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true}
+		if a := b.order(seal); a.Code != raftfsm.CodeBlocked {
+			t.Fatalf("%+v", a)
+		}
+		all, _ := b.co.all()
+		if len(all) == len(before) {
+			t.Fatal("no report was made meanwhile")
+		}
+		for _, r := range all[len(before):] {
+			if r.ReadOnly || r.SuperReadOnly {
+				t.Errorf("report %d says read-only", r.Seq)
+			}
+		}
+		b.md.set(func(f *fakeMysqld) { f.blocked = false })
+		seal.Token = tok(1, 12, 1)
+		b.mustOrder(seal)
+		b.within(time.Second, "it is reported as read-only", func() bool { return b.co.last().SuperReadOnly })
+	})
+}
+
 // A SET that returned though commits wait has to be taken back.
 func TestDeclinedSwitchoverOpensAgain(t *testing.T) {
 	inBubble(t, func(b *bench) {
