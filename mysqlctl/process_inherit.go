@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // Inheritance is what a running server has beyond the configuration that ha would start it with.
@@ -26,6 +27,9 @@ type Inheritance struct {
 type Loss struct{ Name, What, Fix string }
 
 func (l Loss) String() string { return l.Name + " (" + l.What + ": " + l.Fix + ")" }
+
+// shownLength is where SHOW VARIABLES cuts a value off.
+const shownLength = 1024
 
 // setOnly are the global variables that have no option, with their defaults.
 var setOnly = map[string]string{
@@ -204,6 +208,8 @@ func (in *Inheritance) addVariables(ctx context.Context, s *Server, own []string
 		case isPersisted && !sameSetting(stored, value):
 			in.lose(name, fmt.Sprintf("it is %q, and persisted as %q", value, stored), "SET PERSIST the value that it should have")
 		case isPersisted, builtIn && sameSetting(start, value), setOnly[name] != "" && sameSetting(setOnly[name], value):
+		case utf8.RuneCountInString(value) >= shownLength:
+			in.lose(name, "its value is too long to be read whole", "SET PERSIST it, or put it into my.cnf and restart mysqld")
 		default: // a later series may lack the variable, and a new data directory its plugin or component
 			in.keep("--loose-"+option+"="+value, own, true)
 		}

@@ -19,9 +19,9 @@ func TestInheritedSettings(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	n.Exec("SET GLOBAL max_connections = 77, GLOBAL time_zone = '+02:00', GLOBAL sql_safe_updates = ON, GLOBAL init_connect = 'SET @a = 1', GLOBAL lock_wait_timeout = 9",
 		"SET PERSIST long_query_time = 3", "SET PERSIST net_retry_count = 5", "SET GLOBAL net_retry_count = 6", "SET SESSION sort_buffer_size = 99999",
-		"SET GLOBAL replica_transaction_retries = 7")
+		"SET GLOBAL replica_transaction_retries = 7", "SET GLOBAL init_replica = CONCAT('DO ', REPEAT('1 + ', 300), '1')")
 	args := []string{"ld.so", "--library-path", "/lib", n.Config.Mysqld, "--no-defaults", "--daemonize", "--user", "root", "--back-log", "33", "--sync-binlog=0", "--ngram-token-size=3"}
-	in, err := n.Inheritance(ctx, args, nil, []string{"lock-wait-timeout"})
+	in, err := n.Inheritance(ctx, args, nil, []string{"lock-wait-timeout", "init_slave"})
 	must(t, err)
 	var names []string
 	for _, i := range in.Options {
@@ -30,7 +30,7 @@ func TestInheritedSettings(t *testing.T) {
 	if got := strings.Join(names, " "); got != "back_log ngram_token_size init_connect max_connections replica_transaction_retries sql_safe_updates default_time_zone" {
 		t.Errorf("inherited: %s", got)
 	}
-	if len(in.Lost) != 1 || in.Lost[0].Name != "net_retry_count" {
+	if len(in.Lost) != 2 || in.Lost[0].Name != "init_replica" || in.Lost[1].Name != "net_retry_count" {
 		t.Errorf("lost: %v", in.Lost)
 	}
 
