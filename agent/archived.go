@@ -3,8 +3,10 @@ package agent
 import (
 	"context"
 	"log/slog"
+	"net/http"
 	"time"
 
+	"ha/agent/api"
 	"ha/agent/archive"
 	"ha/agent/node"
 	"ha/agent/wait"
@@ -19,10 +21,26 @@ func (a *Agent) openArchive(c *node.Config) {
 		return
 	}
 	source = fitSource{Source: source, dir: a.cfg.Archive.Dir, state: a.fsm.State, fitness: a.ownFitness}
-	ar := archive.New(archive.Config{Dir: a.cfg.Archive.Dir, Source: source, Safe: a.safe, Log: a.log})
+	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, a.client, a.fsm.State()) }
+	ar := archive.New(archive.Config{Dir: a.cfg.Archive.Dir, Source: source, Safe: a.safe, Primary: primary, Log: a.log})
 	a.archive.Store(ar)
 	c.Archived = func() time.Time { return ar.Status().UpTo }
 	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, ar.Status, set, a.log) }
+}
+
+// primaryReport is for archive.Config.Primary.
+func primaryReport(ctx context.Context, client *http.Client, s raftfsm.State) *raftfsm.Report {
+	m, ok := s.Member(s.Primary)
+	if !ok || s.Outside != nil || s.Phase != raftfsm.PhaseSettled {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askBound)
+	defer cancel()
+	self, err := call[api.Self](ctx, client, m.Address, api.PathSelf, nil)
+	if r := self.Report; err == nil && r != nil && r.Node == m.ID && r.Mysqld == raftfsm.MysqldRunning && r.LeaseEpoch == s.Epoch && !r.SuperReadOnly {
+		return r
+	}
+	return nil
 }
 
 // awaitArchived waits until an archive holds a set: a copy brings no binary logs along,

@@ -16,6 +16,7 @@ import (
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
 	"ha/xtra"
 )
 
@@ -51,8 +52,10 @@ type Config struct {
 	// as no epoch is being closed or opened, and a channel that is closed when either
 	// may have changed.
 	Safe func() (set gtid.Set, settled bool, changed <-chan struct{})
-	Size int64 // of a file; default 64 MB
-	Log  *slog.Logger
+	// Primary, if set, returns the last report of a primary that holds its lease; nil if there is none.
+	Primary func(context.Context) *raftfsm.Report
+	Size    int64 // of a file; default 64 MB
+	Log     *slog.Logger
 }
 
 // Status is how an archive is.
@@ -101,6 +104,11 @@ func failed(err error) error {
 // Run archives until ctx ends. What goes wrong is tried again, with pauses, and said in
 // the status if it is the archive's and not the server's: that has a status of its own.
 func (a *Archive) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if a.cfg.Primary != nil {
+		wg.Go(func() { a.keepComplete(ctx) })
+	}
 	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := time.Now()
 		err := a.archive(ctx)

@@ -29,6 +29,7 @@ type Logs interface {
 	Remove(ctx context.Context, name string) error
 	// End is what the archive holds when it ends with this file. An empty set: not known.
 	End(ctx context.Context, name string) (gtid.Set, time.Time, error)
+	Complete(ctx context.Context) (Complete, error)
 }
 
 // Dir is an archive's directory.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/agent/archive"
 	"ha/coded"
 	"ha/mysqlctl"
 )
@@ -19,6 +20,8 @@ type logsEnd struct {
 	last time.Time
 	// complete is a time up to which no transaction is missing, which can be after the last one.
 	complete time.Time
+	// idle is the archive's record, if that reaches --until. It holds for logs that contain its set.
+	idle archive.Complete
 }
 
 // endOf looks at the last log. Errors are left to the replay, which reads the same file.
@@ -28,6 +31,13 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	}
 	if len(logs) == 0 || r.Until.Time.IsZero() {
 		return end
+	}
+	var source archive.Logs = archive.Dir(r.Logs)
+	if r.Archive != nil {
+		source = r.Archive
+	}
+	if idle, err := source.Complete(ctx); err == nil && !idle.Set.IsEmpty() && !idle.Until.Before(r.Until.Time) {
+		end.idle = idle
 	}
 	name := logs[len(logs)-1]
 	switch packed := strings.HasSuffix(name, mysqlctl.PackedSuffix); {
@@ -52,7 +62,7 @@ func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) er
 	if r.Until.Time.Before(m.Moment) {
 		return tooLate(fmt.Errorf("its data are of %s", m.Moment.Format(time.RFC3339)))
 	}
-	if r.end = r.endOf(ctx, logs); !r.end.last.IsZero() && r.end.last.Before(r.Until.Time) {
+	if r.end = r.endOf(ctx, logs); !r.end.last.IsZero() && r.end.last.Before(r.Until.Time) && r.end.idle.Until.IsZero() {
 		return r.short(m, r.end.last)
 	}
 	return nil
@@ -65,6 +75,7 @@ func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 	case found.Reached:
 	case !r.Until.GTID.IsEmpty():
 		return coded.Refused(CodeNotReached, "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` prints what is in them")
+	case !r.end.idle.Until.IsZero() && found.Set.Contains(r.end.idle.Set):
 	case r.end.complete.Before(r.Until.Time):
 		return r.short(m, found.Last)
 	}

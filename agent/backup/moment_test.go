@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,8 +12,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/agent/archive"
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
 
@@ -34,6 +37,34 @@ func TestLogsThatEndEarly(t *testing.T) {
 		_, err := r.Run(t.Context(), func(Progress) {})
 		if coded.Word(err) != CodeNotReached || !strings.Contains(err.Error(), last.UTC().Format(time.RFC3339Nano)+", which is 1m29s before") {
 			t.Errorf("packed %v: %v", packed, err)
+		}
+	}
+}
+
+func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
+	const sample = "../../mysqlctl/testdata/crashed.binlog"
+	set, last, err := mysqlctl.ReadLogEnd(sample)
+	must(t, err)
+	until := last.Add(time.Hour)
+	for name, tc := range map[string]struct {
+		record  archive.Complete
+		reached bool
+	}{
+		"complete until later":   {archive.Complete{Set: set, Until: until.Add(time.Second)}, true},
+		"complete until earlier": {archive.Complete{Set: set, Until: until.Add(-time.Second)}, false},
+		"the last log is lost":   {archive.Complete{Set: set.Union(gtid.MustParse(set.UUIDs()[0] + ":99999")), Until: until}, false},
+	} {
+		dir, logs := t.TempDir(), t.TempDir()
+		shelved(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last })
+		must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
+		text, err := json.Marshal(tc.record)
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(logs, "complete.json"), text, 0o600))
+		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
+			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: until}}
+		_, err = r.Run(t.Context(), func(Progress) {})
+		if opened := strings.Contains(err.Error(), "open the copy"); opened != tc.reached || !opened && coded.Word(err) != CodeNotReached {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

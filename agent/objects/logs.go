@@ -1,7 +1,9 @@
 package objects
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -102,6 +104,32 @@ func (l *Logs) End(ctx context.Context, name string) (set gtid.Set, at time.Time
 	return set, h.First, err
 }
 
+func (l *Logs) completeKey() string { return path.Join(completeDir, l.id+".json") }
+
+// Complete returns the record that was copied last.
+func (l *Logs) Complete(ctx context.Context) (c archive.Complete, err error) {
+	in, err := l.store.get(ctx, l.completeKey())
+	if err != nil {
+		return c, err
+	}
+	defer in.Close()
+	err = json.NewDecoder(in).Decode(&c)
+	return c, err
+}
+
+// copyComplete copies that record, if the directory has one.
+func (l *Logs) copyComplete(ctx context.Context, dir archive.Dir) error {
+	c, _ := dir.Complete(ctx) // the logs are of use without it
+	if c.Until.IsZero() {
+		return nil
+	}
+	text, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	return l.store.put(ctx, l.completeKey(), bytes.NewReader(text), int64(len(text)), nil)
+}
+
 // Prune removes the files that no backup needs, and whole archives, but for own, to which
 // nothing was written since old: they reach no moment after it.
 func (s *Store) Prune(ctx context.Context, backups []schedule.Copy, old time.Time, own string) error {
@@ -115,6 +143,7 @@ func (s *Store) Prune(ctx context.Context, backups []schedule.Copy, old time.Tim
 			return err
 		}
 		if l.id != own && !slices.ContainsFunc(files, func(o object) bool { return o.at.After(old) }) {
+			_ = l.store.remove(ctx, l.completeKey()) // there may be none
 			for _, o := range files {
 				if err := l.Remove(ctx, o.name); err != nil {
 					return err
@@ -179,7 +208,10 @@ func (l *Logs) CopyFrom(ctx context.Context, dir archive.Dir, tail bool) error {
 			}
 		}
 	}
-	return nil
+	if !tail {
+		return nil
+	}
+	return l.copyComplete(ctx, dir)
 }
 
 // copyFile copies one if it has another size there. end is when it ends, if that is known.

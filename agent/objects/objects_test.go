@@ -182,8 +182,12 @@ func logs(t *testing.T, s *objects.Store) {
 	has("binlog.000001.zst") // the next one is about to be compressed, and there is to be no gap
 	must(t, mysqlctl.PackLog(filepath.Join(string(dir), "binlog.000002")))
 	must(t, os.Remove(filepath.Join(string(dir), "binlog.000002")))
+	must(t, os.WriteFile(filepath.Join(string(dir), "complete.json"), []byte(`{"until": "2026-01-31T12:00:00Z"}`), 0o600))
 	must(t, l.CopyFrom(t.Context(), dir, true))
 	has("binlog.000001.zst binlog.000002.zst binlog.000003")
+	if c, err := l.Complete(t.Context()); err != nil || c.Until.Day() != 31 {
+		t.Errorf("complete until %s; %v", c.Until, err)
+	}
 
 	want, err := archive.Head(t.Context(), dir, "binlog.000001.zst")
 	must(t, err)

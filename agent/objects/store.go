@@ -25,9 +25,11 @@ const Scheme = "s3://"
 
 const (
 	logsDir = "binlogs"
-	sumKey  = "Sha256" // of an object's own data
-	endKey  = "Last-Commit"
-	tries   = 5 // of a request
+	// completeDir has an archive.Complete for each archive. Earlier releases take all in logsDir for logs.
+	completeDir = "complete"
+	sumKey      = "Sha256" // of an object's own data
+	endKey      = "Last-Commit"
+	tries       = 5 // of a request
 )
 
 // Config says where a store is.
