@@ -130,7 +130,14 @@ func (j *mysqldJob) do(side nodeSide, n stopsMysqld, ask api.AskMysqld) {
 
 func (j *mysqldJob) run(ctx context.Context, side nodeSide, n stopsMysqld, ask api.AskMysqld) error {
 	if ask.Do == api.MysqldStart {
-		return j.start(ctx, n)
+		if err := j.start(ctx, n); err != nil {
+			return err
+		}
+		j.set(func(d *api.MysqldDone) { d.Started = true })
+		if err := j.awaitDuties(ctx, ackerBound, func(c restart.Cluster) string { return c.MissingAfterStart(j.a.id) }); err != nil {
+			j.warn(err.Error())
+		}
+		return nil
 	}
 	if ask.Do == api.MysqldRestart {
 		if err := j.validate(ctx, side); err != nil {
@@ -144,7 +151,7 @@ func (j *mysqldJob) run(ctx context.Context, side nodeSide, n stopsMysqld, ask a
 	if err := j.start(ctx, n); err != nil {
 		return err
 	}
-	return j.awaitDuties(ctx, duties)
+	return j.awaitDuties(ctx, dutiesBound, func(c restart.Cluster) string { return c.Missing(duties) })
 }
 
 func (j *mysqldJob) start(ctx context.Context, n stopsMysqld) error {

@@ -20,7 +20,7 @@ import (
 const (
 	// validateBound is how long mysqld may take to check its configuration.
 	validateBound = 30 * time.Second
-	// ackerBound is how long a stop waits for another acker to return.
+	// ackerBound is how long a stop waits for another acker to return, and a start for this one.
 	ackerBound = time.Minute
 	// ackerGrace is how long that wait outlasts a missed answer or a passing problem of that acker.
 	ackerGrace = 10 * time.Second
@@ -113,15 +113,15 @@ func (j *mysqldJob) awaitAckers(ctx context.Context, do string) (restart.Cluster
 	}
 }
 
-// awaitDuties waits until the restarted node does what it did before. Another request may end the wait.
-func (j *mysqldJob) awaitDuties(ctx context.Context, d restart.Duties) error {
-	ctx, cancel := context.WithTimeout(ctx, dutiesBound)
+// awaitDuties waits until lacks names no duty of the node any more. Another request may end the wait.
+func (j *mysqldJob) awaitDuties(ctx context.Context, limit time.Duration, lacks func(restart.Cluster) string) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	j.mu.Lock()
 	j.interrupt = cancel
 	j.mu.Unlock()
 	for {
-		missing := j.a.restartView(ctx).Missing(d)
+		missing := lacks(j.a.restartView(ctx))
 		if missing == "" {
 			return nil
 		}

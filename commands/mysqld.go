@@ -40,7 +40,7 @@ func mysqldCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			sub("stop", "stop mysqld and keep it down",
 				"If the node is the primary, another one takes over first. mysqld stays down until\n`ha mysqld start`, even if the agent or the host restarts. The last replica may be stopped\ntoo: then commits wait for nobody, unless `availability` is strict. If another replica is\nabout to acknowledge again, the stop first waits for it for up to a minute."),
-			sub("start", "start mysqld after ha mysqld stop", "The node follows the primary again."),
+			sub("start", "start mysqld after ha mysqld stop", "If there is a primary, the command waits up to a minute until the node replicates and\nacknowledges again. If that takes longer it warns, and exits with 0."),
 			sub("restart", "restart mysqld, for new settings or a new version",
 				"If the node is the primary, another one takes over first and keeps the role. mysqld's\nconfiguration is checked before anything stops. While another replica that is needed for\nacknowledgements is about to return, the restart waits, and is refused after a minute. The\ncommand returns when the node replicates and acknowledges as before."),
 		},
@@ -104,6 +104,7 @@ func ofMysqld(ctx context.Context, client *api.Client, command, name string) (ap
 // awaitMysqld asks again and again until it is done: the first question begins it.
 func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *progress) (api.MysqldDone, error) {
 	begun, warned := false, 0
+	var last api.MysqldDone
 	for {
 		var d api.MysqldDone
 		err := own.Post(ctx, api.PathMysqld, ask, &d)
@@ -115,14 +116,20 @@ func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *
 		case err == nil && d.Done:
 			return d, nil
 		case err == nil:
-			begun = true
+			begun, last = true, d
 			talk.say(d.Doing)
+		case last.Started && ctx.Err() != nil:
 		case !begun || errors.As(err, &refused) && refused.Code != coded.ExitUnreachable && refused.Code != coded.ExitTimeout:
 			return d, err
 		}
 		select {
 		case <-ctx.Done():
-			return d, ctx.Err()
+			if !last.Started {
+				return d, ctx.Err()
+			}
+			talk.line("warning: " + last.Doing)
+			last.Done, last.Doing, last.Warnings = true, "", append(last.Warnings, last.Doing)
+			return last, nil
 		case <-time.After(mysqldEvery):
 		}
 	}

@@ -28,6 +28,8 @@ type MysqldDone struct {
 	// Code and Hint belong to Failed: its HA- code, and what to do.
 	Code string `json:"code,omitempty"`
 	Hint string `json:"hint,omitempty"`
+	// Started means that a start has succeeded, although it may still wait for the node's duties.
+	Started bool `json:"started,omitempty"`
 	// Warnings are risks that did not prevent it.
 	Warnings []string `json:"warnings,omitempty"`
 }

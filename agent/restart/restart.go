@@ -169,6 +169,21 @@ func (c Cluster) Missing(d Duties) string {
 	return ""
 }
 
+// MissingAfterStart is Missing for a member whose former duties are not known: it is expected to replicate
+// and, if it is fit, to acknowledge. Nothing is expected where that needs an operator, or another start.
+func (c Cluster) MissingAfterStart(id raftfsm.NodeID) string {
+	m, _ := c.State.Member(id)
+	_, copied := c.State.Rebuild(id)
+	if r := c.Reports[id]; c.primary() == nil || m.Maintained() || copied || r != nil && r.Replica != nil && r.Replica.SQLError != "" {
+		return ""
+	}
+	d := Duties{id: id, serves: true, k: c.State.KPolicy()}
+	if d.k > 0 && c.returning(id) {
+		d.ackers = len(c.State.Members)
+	}
+	return c.Missing(d)
+}
+
 func (c Cluster) held(addr string) bool {
 	for _, r := range c.Reports {
 		if r != nil && slices.ContainsFunc(r.VIPs, func(v raftfsm.VIPReport) bool { return v.Addr == addr && v.Held }) {

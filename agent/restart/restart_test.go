@@ -96,3 +96,25 @@ func TestMissing(t *testing.T) {
 		t.Error("a former primary counts as back before it acknowledges")
 	}
 }
+
+func TestMissingAfterStart(t *testing.T) {
+	for _, tt := range []struct {
+		name, want string
+		change     func(*Cluster)
+	}{
+		{"it is back", "", func(*Cluster) {}},
+		{"no channel yet", "b does not replicate yet", func(c *Cluster) { c.detach("b").Replica = nil }},
+		{"catching up", "b does not acknowledge yet", func(c *Cluster) { c.detach("b") }},
+		{"commits do not wait", "commits do not wait for b yet", func(c *Cluster) { c.State.K = 0 }},
+		{"the primary is down too", "", func(c *Cluster) { c.detach("b").Replica = nil; delete(c.Reports, "a") }},
+		{"its applier has failed", "", func(c *Cluster) { c.detach("b").Replica = &raftfsm.ReplicaReport{SQLError: "1062"} }},
+		{"it has a filter", "", func(c *Cluster) { c.detach("b").Problems = []raftfsm.Problem{{Code: raftfsm.ProblemFilter}} }},
+		{"acks=0", "", func(c *Cluster) { c.detach("b"); c.State.Policy.Acks = 0 }},
+	} {
+		c := healthy("a", "b", "c")
+		tt.change(&c)
+		if got := c.MissingAfterStart("b"); got != tt.want {
+			t.Errorf("%s: %q", tt.name, got)
+		}
+	}
+}

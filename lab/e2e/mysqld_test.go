@@ -131,6 +131,9 @@ func TestMysqldCommand(t *testing.T) {
 		if code, said := e.try(tc.args...); code != tc.code || !strings.Contains(said, tc.says) {
 			t.Errorf("%v: exit code %d: %s", tc.args, code, said)
 		}
+		if tc.says == "runs" && !slices.Contains(e.status().AckSet, name) {
+			t.Errorf("%v has returned before %s acknowledges", tc.args, name)
+		}
 		t.Logf("%v: %v", tc.args, time.Since(began).Round(time.Millisecond))
 	}
 	if after := e.healthy(); after.Epoch != before.Epoch+1 {
