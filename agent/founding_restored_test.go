@@ -37,7 +37,7 @@ func TestBubbleRestoredHostJoinsNoCluster(t *testing.T) {
 func TestTakeoverWithBootstrapExpectNeedsACluster(t *testing.T) {
 	t.Parallel()
 	c := config.Config{Secret: "secret of this test", Join: []string{"127.0.0.1:1"}, BootstrapExpect: 2}
-	if err := refuseWithoutCluster(t.Context(), &c); coded.Word(err) != codeNotReady {
+	if err := (&Takeover{cfg: &c}).lookForCluster(t.Context()); coded.Word(err) != codeNotReady {
 		t.Errorf("got %v", err)
 	}
 }

@@ -49,6 +49,8 @@ type Takeover struct {
 	pid       int
 	cfg       *config.Config
 	needed    bool // its source waits for its acknowledgements
+
+	lacksCluster bool
 }
 
 // The ways to begin.
@@ -85,10 +87,10 @@ func PlanTakeover(ctx context.Context, c *config.Config, login string, discard [
 	case ours:
 		return nil, coded.Refused("HA-ALREADY", "an agent has started the mysqld on %s", c.MySQL.DataDir).WithHint("ha status")
 	}
-	if err := refuseWithoutCluster(ctx, c); err != nil {
+	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit}}
+	if err := t.lookForCluster(ctx); err != nil {
 		return nil, err
 	}
-	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit}}
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil {
 		return nil, coded.Failed("read how mysqld was started: %w", err)
@@ -190,7 +192,10 @@ func (t *Takeover) describe(ctx context.Context) error {
 	if t.before.Unit != "" {
 		who += ", of " + t.before.Unit + ", which is disabled"
 	}
-	t.Plan = []string{who + ") is shut down in an orderly way: its clients lose their connections"}
+	if first := t.WaitsFor(); first != "" {
+		t.Plan = []string{first}
+	}
+	t.Plan = append(t.Plan, who+") is shut down in an orderly way: its clients lose their connections")
 	pairs, err := mysqlctl.New(inherit(t.cfg, mysqldHere(t.cfg), t.inherited), nil).Overridden(ctx)
 	if err != nil {
 		return coded.Failed("read the options of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration")

@@ -2,23 +2,56 @@ package agent
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"ha/agent/api"
 	"ha/agent/config"
+	"ha/agent/wait"
 	"ha/coded"
 )
 
-// refuseWithoutCluster refuses a takeover with bootstrap_expect while there is no cluster to join.
-// mysqld would be shut down, and stay down while the agent waits for a founder.
-func refuseWithoutCluster(ctx context.Context, c *config.Config) error {
-	if c.BootstrapExpect == 0 || len(c.Join) == 0 {
-		return nil
+// clusterPoll is how often a takeover asks for the cluster that it is to join.
+const clusterPoll = time.Second
+
+// lacksCluster reports whether this host is to join a cluster, and none answers. Its agent would
+// not start mysqld then.
+func lacksCluster(ctx context.Context, c *config.Config) (bool, error) {
+	if _, err := os.Stat(filepath.Join(c.DataDir, peersFile)); len(c.Join) == 0 || err == nil { // or it is a member already
+		return false, nil
 	}
 	answers, err := pingAll(ctx, c, c.Join)
-	if err != nil || slices.ContainsFunc(answers, func(p api.Ping) bool { return p.Cluster != "" }) {
+	return !slices.ContainsFunc(answers, func(p api.Ping) bool { return p.Cluster != "" && p.Leader != "" }), err
+}
+
+// lookForCluster notes that the takeover has to wait for its cluster. With bootstrap_expect it
+// refuses instead, because that cluster is not founded without this host's agent.
+func (t *Takeover) lookForCluster(ctx context.Context) (err error) {
+	if t.lacksCluster, err = lacksCluster(ctx, t.cfg); err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
 		return err
 	}
-	return coded.Refused(codeNotReady, "no host in join belongs to a cluster, and mysqld would stay down until one is founded").
+	return coded.Refused(codeNotReady, "no host in join belongs to a cluster that has a coordinator, and mysqld would stay down until one is founded").
 		WithHint("nothing has changed: take the first server over without join and bootstrap_expect, and add them afterwards")
+}
+
+// WaitsFor says what has to happen before mysqld may be stopped; "" if nothing.
+func (t *Takeover) WaitsFor() string {
+	if !t.lacksCluster {
+		return ""
+	}
+	return "mysqld runs on until a cluster answers at " + strings.Join(t.cfg.Join, ", ")
+}
+
+// AwaitCluster waits for that. The plan is out of date afterwards.
+func (t *Takeover) AwaitCluster(ctx context.Context) error {
+	for wait.For(ctx, clusterPoll) == nil {
+		if lacks, err := lacksCluster(ctx, t.cfg); err != nil || !lacks {
+			return err
+		}
+	}
+	return coded.Timeout("no cluster answers at %s", strings.Join(t.cfg.Join, ", ")).
+		WithHint("nothing has changed: start the agent there, and check join and the secret")
 }

@@ -59,7 +59,7 @@ func takeOver(c *cli.Context) error {
 		}
 		return err
 	}
-	t, err := agent.PlanTakeover(ctx, &cfg, c.String("login"), c.StringSlice("discard"))
+	t, err := planTakeover(ctx, c, &cfg)
 	if err != nil {
 		return err
 	}
@@ -85,6 +85,22 @@ func takeOver(c *cli.Context) error {
 	talk.done()
 	_, err = fmt.Fprintf(c.App.Writer, "done: start the agent for good: systemctl enable --now ha ha-step-down (mysqld runs on)\n")
 	return err
+}
+
+// planTakeover returns a plan that can be carried out at once, unless this is a dry run.
+func planTakeover(ctx context.Context, c *cli.Context, cfg *config.Config) (*agent.Takeover, error) {
+	talk := newProgress(c.App.ErrWriter)
+	defer talk.done()
+	for {
+		t, err := agent.PlanTakeover(ctx, cfg, c.String("login"), c.StringSlice("discard"))
+		if err != nil || c.Bool("dry-run") || t.WaitsFor() == "" {
+			return t, err
+		}
+		talk.say(t.WaitsFor())
+		if err := t.AwaitCluster(ctx); err != nil {
+			return nil, err
+		}
+	}
 }
 
 func printTakeover(c *cli.Context, t *agent.Takeover) error {
