@@ -122,24 +122,18 @@ func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, job *cutoverJob
 	if err := a.mayCutOver(&s, ask.Off); err != nil {
 		return done, err
 	}
-	checks, cancel := context.WithTimeout(ctx, checkBound)
-	defer cancel()
 	var f *mysqlctl.Foreign
 	if !ask.Off {
+		connect, cancel := context.WithTimeout(ctx, checkBound)
+		defer cancel()
 		var err error
-		if f, err = connectOutside(checks, o, ask.User, ask.Password); err != nil {
+		if f, err = connectOutside(connect, o, ask.User, ask.Password); err != nil {
 			return done, coded.Refused(codeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is off for good: ha cutover --source-is-off")
 		}
 		defer f.Close()
-		if err := a.mayClose(checks, f, &s); err != nil {
-			return done, err
-		}
 	}
-	check, err := newCutoverCheck(job, o, f)
+	check, err := job.quickChecks(ctx, o, f, ask)
 	if err != nil {
-		return done, err
-	}
-	if err := check.eventsAndSettings(checks); err != nil {
 		return done, err
 	}
 	if ask.SkipVerify || ask.Off {
@@ -156,10 +150,10 @@ func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, job *cutoverJob
 	if ask.DryRun {
 		return done, nil
 	}
-	if err := a.stillMayCutOver(job, o, ask.Off); err != nil {
+	if err := a.stillMayCutOver(ctx, job, o, f, ask); err != nil {
 		return done, err
 	}
-	ctx, cancel = context.WithTimeout(ctx, ask.Timeout+recordBound+openedBound)
+	ctx, cancel := context.WithTimeout(ctx, ask.Timeout+recordBound+openedBound)
 	defer cancel()
 	if ask.Off {
 		return a.cutOverAlone(ctx, *o, done)
@@ -187,8 +181,28 @@ func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, job *cutoverJob
 	return a.recordCutover(ctx, done, last, began, false)
 }
 
-// stillMayCutOver repeats the quick checks after those that take long.
-func (a *Agent) stillMayCutOver(job *cutoverJob, o *raftfsm.Outside, off bool) error {
+// quickChecks are the checks of the source and of what clients would lose, without the comparison
+// of data. f is nil if the source is off.
+func (j *cutoverJob) quickChecks(ctx context.Context, o *raftfsm.Outside, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkBound)
+	defer cancel()
+	if s := j.a.fsm.State(); f != nil {
+		if err := j.a.mayClose(ctx, f, &s); err != nil {
+			return nil, err
+		}
+	}
+	check, err := newCutoverCheck(j, o, f, ask.Discard)
+	if err != nil {
+		return nil, err
+	}
+	return check, check.eventsAndSettings(ctx)
+}
+
+// stillMayCutOver repeats the quick checks after those that may take hours.
+func (a *Agent) stillMayCutOver(ctx context.Context, job *cutoverJob, o *raftfsm.Outside, f *mysqlctl.Foreign, ask api.AskCutover) error {
+	if _, err := job.quickChecks(ctx, o, f, ask); err != nil {
+		return err
+	}
 	s := a.fsm.State()
 	switch {
 	case !job.attended():
@@ -196,7 +210,7 @@ func (a *Agent) stillMayCutOver(job *cutoverJob, o *raftfsm.Outside, off bool) e
 	case s.Outside == nil || *s.Outside != *o:
 		return coded.Busy("%s no longer receives from %s", a.cfg.Name, o.Address()).WithHint("nothing has changed: try again")
 	}
-	return a.mayCutOver(&s, off)
+	return a.mayCutOver(&s, ask.Off)
 }
 
 // openAgain has the source take writes again after a failure, as long as the cluster surely

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -46,14 +47,15 @@ type cutoverCheck struct {
 	outside *mysqlctl.Foreign // nil if it is off
 	address string            // of the outside server
 	job     *cutoverJob
+	discard []string // settings whose loss is accepted
 	// plan has the findings for the plan. Those in notes are also told after the cutover.
 	plan, notes []string
 }
 
-func newCutoverCheck(job *cutoverJob, o *raftfsm.Outside, f *mysqlctl.Foreign) (*cutoverCheck, error) {
+func newCutoverCheck(job *cutoverJob, o *raftfsm.Outside, f *mysqlctl.Foreign, discard []string) (*cutoverCheck, error) {
 	if t := job.a.trust.Load(); t != nil {
 		if own, ok := node.As[eventKeeper](t.md); ok {
-			return &cutoverCheck{a: job.a, own: own, outside: f, address: o.Address(), job: job}, nil
+			return &cutoverCheck{a: job.a, own: own, outside: f, address: o.Address(), job: job, discard: discard}, nil
 		}
 	}
 	return nil, coded.Busy("the agent of %s is starting", job.a.cfg.Name).WithHint("try again in a moment")
@@ -204,10 +206,10 @@ func (c *cutoverCheck) profiles(ctx context.Context) (own, outside mysqlctl.Prof
 }
 
 func (c *cutoverCheck) handOver(now, next mysqlctl.Profile, name string, enabledEvents bool) error {
-	lost, changed := now.HandOver(next, enabledEvents)
+	lost, changed := now.HandOver(next, enabledEvents, c.discard)
 	if len(lost) > 0 {
-		return coded.Refused(codeSettingsLost, "giving the writes to %s would change %s", name, strings.Join(lost, "; ")).
-			WithHint("nothing has changed: configure both servers alike, and try again")
+		return coded.Refused(codeSettingsLost, "giving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).
+			WithHint("nothing has changed: configure both servers alike and try again, or accept the loss: --discard %s", strings.Join(slices.Sorted(maps.Keys(lost)), " --discard "))
 	}
 	if len(changed) > 0 {
 		c.warn("settings change for clients: %s", strings.Join(changed, "; "))

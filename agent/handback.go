@@ -47,7 +47,7 @@ func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, job *cutoverJo
 	if err := noOthersReplica(ctx, f, &s); err != nil {
 		return done, err
 	}
-	check, err := newCutoverCheck(job, o, f)
+	check, err := newCutoverCheck(job, o, f, ask.Discard)
 	if err == nil {
 		err = check.reverse(ctx)
 	}

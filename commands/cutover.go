@@ -33,6 +33,7 @@ func cutoverCommand() *cli.Command {
 			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` at that server, which may read all data and SET PERSIST super_read_only"},
 			passwordFlag(),
 			&cli.BoolFlag{Name: "skip-verify", Usage: "do not compare the data with that server first"},
+			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting or authentication plugin that clients may lose; may be given more than once"},
 			&cli.BoolFlag{Name: "source-is-off", Usage: "that server takes no writes any more and never will: go on with what has arrived"},
 			&cli.BoolFlag{Name: "back", Usage: "the way back: that server gets what it has missed and takes the writes again"},
 			&cli.DurationFlag{Name: "wait", Value: 5 * time.Second, Usage: "`TIME` for the last row to arrive; nobody can write meanwhile"},
@@ -64,7 +65,8 @@ func cutOver(c *cli.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	ask := api.AskCutover{ID: rand.Text(), User: c.String("user"), SkipVerify: c.Bool("skip-verify"), Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: whoAsks()}
+	ask := api.AskCutover{ID: rand.Text(), User: c.String("user"), SkipVerify: c.Bool("skip-verify"), Discard: c.StringSlice("discard"),
+		Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: whoAsks()}
 	if ask.Off && ask.Back {
 		return coded.Usage("ha cutover: --source-is-off and --back exclude each other").WithHint("Only a server that runs can take the writes back.")
 	}

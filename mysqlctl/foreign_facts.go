@@ -116,10 +116,11 @@ func (p Profile) Set(v Variable) {
 	p.Variables[v.Name] = value
 }
 
-// HandOver says what clients would lose, and what else would change for them, if a server with
-// the profile next took the writes from this one. The event scheduler matters only if events
-// are enabled.
-func (p Profile) HandOver(next Profile, enabledEvents bool) (lost, changed []string) {
+// HandOver says what clients would lose, by the name of the variable or plugin, and what else would
+// change for them, if a server with the profile next took the writes from this one. The event
+// scheduler matters only if events are enabled. What discard names counts as a change.
+func (p Profile) HandOver(next Profile, enabledEvents bool, discard []string) (lost map[string]string, changed []string) {
+	lost = make(map[string]string)
 	differs := func(name string) bool {
 		now, known := p.Variables[name]
 		return known && strings.ReplaceAll(now, "utf8mb3", "utf8") != strings.ReplaceAll(next.Variables[name], "utf8mb3", "utf8")
@@ -129,18 +130,18 @@ func (p Profile) HandOver(next Profile, enabledEvents bool) (lost, changed []str
 	}
 	for _, name := range protections {
 		if p.Variables[name] == "ON" && differs(name) {
-			lost = append(lost, change(name))
+			lost[name] = change(name)
 		}
 	}
 	if differs("lower_case_table_names") {
-		lost = append(lost, change("lower_case_table_names"))
+		lost["lower_case_table_names"] = change("lower_case_table_names")
 	}
 	if enabledEvents && (p.Variables["event_scheduler"] == "ON") != (next.Variables["event_scheduler"] == "ON") {
-		lost = append(lost, change("event_scheduler"))
+		lost["event_scheduler"] = change("event_scheduler")
 	}
 	for plugin, account := range p.Logins {
 		if _, active := next.Logins[plugin]; account != "" && !active {
-			lost = append(lost, fmt.Sprintf("plugin %s, which %s logs in with, from active to inactive", plugin, account))
+			lost[plugin] = fmt.Sprintf("plugin %s, which %s logs in with, from active to inactive", plugin, account)
 		}
 	}
 	for _, name := range behaviours {
@@ -148,6 +149,11 @@ func (p Profile) HandOver(next Profile, enabledEvents bool) (lost, changed []str
 			changed = append(changed, change(name))
 		}
 	}
-	slices.Sort(lost)
+	for _, name := range discard {
+		if what, is := lost[optionName(name)]; is {
+			changed = append(changed, what)
+			delete(lost, optionName(name))
+		}
+	}
 	return lost, changed
 }

@@ -33,6 +33,8 @@ type AskCutover struct {
 	By      string        `json:"by,omitempty"`
 	// SkipVerify leaves out the comparison of data with the source.
 	SkipVerify bool `json:"skip_verify,omitempty"`
+	// Discard names settings and authentication plugins whose loss is accepted.
+	Discard []string `json:"discard,omitempty"`
 }
 
 // Cutover says what came of it.

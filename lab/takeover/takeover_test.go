@@ -299,6 +299,11 @@ func TestTakeover(t *testing.T) {
 		})
 	}
 
+	if out, err := l.try(3, "ha takeover --timeout 15s"); err == nil || !strings.Contains(out, "no cluster answers") {
+		t.Fatalf("a takeover before there is a cluster to join: %v: %s", err, out)
+	}
+	sql(3, "DO 'it still runs'")
+
 	sql(2, "SET GLOBAL max_connections = 77")
 	l.on(2, steps["On db2"])
 	if got := sql(2, "SELECT @@max_connections"); got != "77" {
@@ -315,6 +320,24 @@ func TestTakeover(t *testing.T) {
 		t.Fatalf("a cutover to a replica that lacks a table: %v: %s", err, out)
 	}
 	sql(1, "SET sql_log_bin = 0; DROP TABLE app.forgotten")
+
+	sql(1, "SET GLOBAL table_encryption_privilege_check = ON")
+	quick := "ha cutover --dry-run --skip-verify" + account
+	if out, err := l.try(3, quick); err == nil || !strings.Contains(out, "--discard table_encryption_privilege_check") {
+		t.Fatalf("a cutover that loses a setting: %v: %s", err, out)
+	}
+	l.on(3, quick+" --discard table-encryption-privilege-check | grep table_encryption_privilege_check")
+	sql(1, "SET GLOBAL table_encryption_privilege_check = OFF")
+
+	// A lock holds the comparison up, and meanwhile the source gets a channel to a server that is no member.
+	const comparing = `mysql --defaults-file=/etc/mysql/my.cnf -Ne "SHOW PROCESSLIST" | grep -q '^[0-9]*.admin.*metadata lock'`
+	meanwhile, err := l.try(1, fmt.Sprintf(`{ echo "LOCK TABLES app.big WRITE;"; until %s; do sleep 0.1; done
+		mysql --defaults-file=/etc/mysql/my.cnf -e "CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s1', SOURCE_USER='nobody'; START REPLICA IO_THREAD"
+		} | mysql --defaults-file=/etc/mysql/my.cnf & ha cutover%s`, comparing, l.base, account))
+	if err == nil || !strings.Contains(meanwhile, "the source replicates from") {
+		t.Fatalf("a cutover from a source that has changed since the first check: %v: %s", err, meanwhile)
+	}
+	sql(1, "STOP REPLICA; RESET REPLICA ALL")
 
 	at := time.Now()
 	cutover := steps["When `ha status` is `ok`, on any of the hosts"]
