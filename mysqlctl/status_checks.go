@@ -36,7 +36,7 @@ var checks = []check{
 
 // checkedNames is the list of variables for an SQL IN.
 var checkedNames = func() string {
-	names := []string{"'read_only'", "'super_read_only'", "'" + autoPurge + "'", "'" + expireSeconds + "'", "'" + expireDays + "'", "'replica_parallel_workers'", "'slave_parallel_workers'"}
+	names := []string{"'read_only'", "'super_read_only'", "'" + autoPurge + "'", "'" + expireSeconds + "'", "'" + expireDays + "'", "'replica_parallel_workers'", "'slave_parallel_workers'", "'default_storage_engine'"}
 	for _, c := range checks {
 		names = append(names, "'"+c.name+"'")
 		if c.old != "" {
@@ -82,6 +82,10 @@ func problems(info serverInfo, globals map[string]string, r *ReplicaStatus) []Pr
 	}
 	if r.Filtered {
 		found = append(found, Problem{"HA-FILTER", "a replication filter leaves out data: it acknowledges what it does not hold"})
+	}
+	// CREATE TABLE is logged as it was typed.
+	if strings.EqualFold(globals["default_storage_engine"], "BLACKHOLE") {
+		found = append(found, Problem{"HA-FILTER", "default_storage_engine is BLACKHOLE: new tables keep no rows here"})
 	}
 	if !r.AutoPos {
 		found = append(found, Problem{"HA-AUTO-POSITION", "the channel does not use GTID auto-positioning"})
