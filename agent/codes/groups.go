@@ -26,7 +26,7 @@ var Groups = []Group{
 		{"HA-STRAY-ACKER", "A server that is not in the cluster acknowledges commits. Rows that only it has would be lost in a failover.", "On that server, set `rpl_semi_sync_replica_enabled=OFF` and restart its IO thread."},
 	}},
 	{"Nodes", []Code{
-		{"HA-NODE-DOWN", "Neither the agent nor mysqld answers.", "Check the host, then start its agent: `systemctl start ha`."},
+		{"HA-NODE-DOWN", "The agent does not answer, and no other node sees its mysqld.", "Check the host, then start its agent: `systemctl start ha`."},
 		{"HA-AGENT-DOWN", "The agent does not answer. Its mysqld still runs.", "Start the agent: `systemctl start ha`."},
 		{"HA-JOINING", "The node is catching up and has no vote yet.", "Wait."},
 		{"HA-LEAVING", "The node is being removed.", "Wait. If its host is gone for good: `ha remove NODE --gone`."},
@@ -84,7 +84,7 @@ var Groups = []Group{
 		{"HA-WAIT-NO-REPLICA", "`rpl_semi_sync_source_wait_no_replica` is off: commits stop waiting when replicas leave.", "Switch it on."},
 		{"HA-SKIP-ERRORS", "`replica_skip_errors` leaves out changes that fail.", "Remove the option, restart mysqld, then run `ha verify --data`."},
 		{"HA-EXEC-MODE", "`replica_exec_mode` passes over missing rows.", "Set it to `STRICT`, then run `ha verify --data`."},
-		{"HA-FILTER", "A replication filter leaves out data. The node is not promoted, copied or backed up.", "Remove it from the configuration and restart mysqld. Its data are then compared with the primary's."},
+		{"HA-FILTER", "A replication filter, `IGNORE_SERVER_IDS` or a default engine that keeps no rows leaves out data. The node is not promoted, copied or backed up.", "Remove it from the configuration and restart mysqld. Its data are then compared with the primary's."},
 	}},
 	{"Disks", []Code{
 		{"HA-DISK-FULL", "The file system of mysqld's data is full.", "Make room on the file system of `mysql.data_dir` on NODE."},

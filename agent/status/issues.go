@@ -168,10 +168,10 @@ func (b *statusBuilder) primaryIssues() {
 		missing := b.unsealed()
 		if missing != "" {
 			next = missing
-		} else if s.Policy.Paused {
-			next = "ha resume, ha failover, or start " + b.primary.Name
 		} else if r := b.report; r != nil && r.Mysqld == raftfsm.MysqldRunning && r.ReadOnly && !r.SuperReadOnly {
 			next = "SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: no failover follows from read_only"
+		} else if s.Policy.Paused {
+			next = "ha resume, ha failover, or start " + b.primary.Name
 		}
 		b.issue(api.Critical, IssueNoPrimary, "", next, "%s is the primary and takes no writes", b.primary.Name)
 		b.blockedIssue(missing)
@@ -389,10 +389,26 @@ func (b *statusBuilder) silentIssue(m raftfsm.Member, seen Seen) {
 		b.issue(sev, IssueAgentDown, m.Name, start, "the witness %s %s", m.Name, silent)
 	case b.alive(m):
 		b.issue(sev, IssueAgentDown, m.Name, start, "the agent of %s %s; its mysqld still runs", m.Name, silent)
+	case b.lastPrimary() == m.ID:
+		b.issue(sev, IssueNodeDown, m.Name, "see whether the host runs, then "+start,
+			"%s %s. It was the primary: if its mysqld still runs, clients that connect to it directly hang in their commits", m.Name, silent)
 	default:
 		b.issue(sev, IssueNodeDown, m.Name, "see whether the host runs, then "+start,
 			"%s %s, agent and mysqld", m.Name, silent)
 	}
+}
+
+// lastPrimary is the primary of the epoch before, unless it is known to have become read-only.
+func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
+	h := b.State.History
+	if len(h) < 2 || h[len(h)-2].Primary == b.State.Primary {
+		return ""
+	}
+	id := h[len(h)-2].Primary
+	if r := b.Reports[id].Report; r != nil && (r.SuperReadOnly || r.Mysqld == raftfsm.MysqldDown) {
+		return ""
+	}
+	return id
 }
 
 func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {

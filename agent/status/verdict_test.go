@@ -182,3 +182,18 @@ func TestNoCopyIsPromisedWhileCommitsWait(t *testing.T) {
 		}
 	}
 }
+
+// Without its agent, the mysqld of a replaced primary stays writable.
+func TestSilentFormerPrimaryMayStillRun(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		st := statusOf(func(in *Input) {
+			in.State.History = []raftfsm.EpochRecord{{Primary: "a3"}, {Primary: "a1"}}
+			in.Reports["a1"].Report.Dumps = nil
+			in.Reports["a3"].Report.SuperReadOnly = fenced
+			silence(in, "a3", time.Minute)
+		})
+		if text := issueOf(st, IssueNodeDown).Text; text == "" || strings.Contains(text, "hang in their commits") == fenced {
+			t.Errorf("fenced %v: %q", fenced, text)
+		}
+	}
+}

@@ -142,7 +142,7 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Neither the agent nor mysqld answers. (HA-NODE-DOWN)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The agent does not answer, and no other node sees its mysqld. (HA-NODE-DOWN)'
           description: 'Check the host, then start its agent: `systemctl start ha`. `ha status` says more.'
       - alert: HaAgentDown
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-AGENT-DOWN",severity!="info"})
@@ -343,7 +343,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: Some data exist only on some nodes. They were written without the binary log, for example by the import of a dump. (HA-UNLOGGED)'
-          description: 'After an import, wait until the replicas are rebuilt. Otherwise rebuild them from the node that has the data, or drop those. `ha status` says more.'
+          description: 'If the text says that the replicas have to be rebuilt, that happens automatically. Otherwise rebuild them from the node that has the data, or drop those. `ha status` says more.'
       - alert: HaNotCloned
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-NOT-CLONED",severity!="info"})
         for: 5m
@@ -484,7 +484,7 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A replication filter leaves out data. The node is not promoted, copied or backed up. (HA-FILTER)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: A replication filter, `IGNORE_SERVER_IDS` or a default engine that keeps no rows leaves out data. The node is not promoted, copied or backed up. (HA-FILTER)'
           description: 'Remove it from the configuration and restart mysqld. Its data are then compared with the primary''s. `ha status` says more.'
   - name: "ha: Disks"
     rules:
