@@ -19,11 +19,12 @@ const (
 // Agent is one node's agent: the token rules of R7, leases, the fence, and the
 // meaning of each Op (raftfsm/report.go) on its mysqld.
 type Agent struct {
-	w   *World
-	id  raftfsm.NodeID
-	md  *Mysqld // nil: witness
-	up  bool
-	own *owner
+	w       *World
+	id      raftfsm.NodeID
+	md      *Mysqld // nil: witness
+	up      bool
+	own     *owner
+	watcher *watcher // nil: it does not look for imports and resets
 
 	// On disk.
 	token raftfsm.Token
@@ -36,25 +37,26 @@ type Agent struct {
 	leaseEnd   int64
 	proven     int64 // for the checkers: the end of the last lease, rightly counted
 
-	run      int
-	seq      uint64
-	sent     *raftfsm.Report // the last one
-	rest     int64           // when the next is due after it, if there is no news
-	due      int64           // when the next is due
-	alert    int64           // until when there is no rest
-	upSince  int64
-	armed    bool
-	declined raftfsm.Token // of the last gentle seal that was
-	fencing  bool
-	cur      *task
-	ordered  bool // an order wants mysqld up
-	rebuild  *raftfsm.RebuildReport
-	image    *Mysqld // the copy, once it is ready
-	old      *kept   // the data that it replaced
-	kept     []*kept // and those before, as long as nobody else has all of them
-	held     bool
-	letGo    uint64 // the reign whose mysqld answered what nobody had acknowledged
-	left     bool   // mysqld was stopped as a replica, and has not been connected since
+	run            int
+	seq            uint64
+	sent           *raftfsm.Report // the last one
+	rest           int64           // when the next is due after it, if there is no news
+	due            int64           // when the next is due
+	alert          int64           // until when there is no rest
+	upSince        int64
+	armed          bool
+	declined       raftfsm.Token // of the last gentle seal that was
+	fencing        bool
+	cur            *task
+	ordered        bool // an order wants mysqld up
+	rebuild        *raftfsm.RebuildReport
+	image          *Mysqld // the copy, once it is ready
+	old            *kept   // the data that it replaced
+	kept           []*kept // and those before, as long as nobody else has all of them
+	besideUnlogged bool    // the data that the copy replaces may have rows under no GTID
+	held           bool
+	letGo          uint64 // the reign whose mysqld answered what nobody had acknowledged
+	left           bool   // mysqld was stopped as a replica, and has not been connected since
 }
 
 // task is an order that is being carried out.
@@ -95,6 +97,10 @@ func (a *Agent) start() {
 	run := a.run
 	a.w.after(a.w.jitter(1, 200), func() { a.beat(run) })
 	a.w.after(a.w.jitter(1, 20), func() { a.tend(run) })
+	if x := a.watcher; x != nil {
+		x.loading, x.lastLoader, x.checked, x.uuid, x.executed = x.found != nil, a.w.now, 0, "", gtid.Set{}
+		a.watch(run, a.w.now+lookEvery)
+	}
 }
 
 func (a *Agent) kill() {
@@ -185,8 +191,7 @@ func (a *Agent) fence() {
 	a.fencing = true
 	m, run, mrun := a.md, a.run, a.md.run
 	if !m.usable() {
-		a.killMysqld()
-		a.armed, a.fencing = false, false
+		a.armed, a.fencing = !a.mustKillToFence() || !a.killMysqld(notFenced), false
 		return
 	}
 	done := false
@@ -198,26 +203,27 @@ func (a *Agent) fence() {
 			}
 		})
 	})
-	a.w.after(500, func() {
+	var late func()
+	late = func() {
 		if a.run != run || done {
 			return
 		}
+		open := m.run == mrun && a.armed
+		if open && m.setting != nil && m.rollingBack() && a.leaseHeld() == 0 { // the SET stays queued
+			a.w.after(100, late)
+			return
+		}
 		a.fencing = false
-		if m.run == mrun && a.armed {
-			a.killMysqld()
+		switch {
+		case !open:
+		case a.mustKillToFence() && a.killMysqld(notFenced):
 			a.armed = false
 			a.report(nil)
+		default: // it tries again, unless it has a lease by now
+			m.killSet()
 		}
-	})
-}
-
-// killMysqld ends a server that may have commits that wait.
-func (a *Agent) killMysqld() {
-	if a.w.Mutant("sigterm") {
-		a.md.terminate()
-		return
 	}
-	a.md.kill()
+	a.w.after(500, late)
 }
 
 // makeReport is a look at mysqld.
@@ -241,6 +247,9 @@ func (a *Agent) makeReport() *raftfsm.Report {
 		default:
 			r.Mysqld = raftfsm.MysqldRunning
 			m.fill(r)
+		}
+		if a.watcher != nil {
+			a.watcher.fill(r)
 		}
 	}
 	return r
@@ -315,7 +324,7 @@ func (a *Agent) execute(o raftfsm.Order, reply func(raftfsm.Answer)) {
 	}
 	if a.cur != nil {
 		a.cur.fail(raftfsm.CodeStaleToken, "a newer order has come")
-		a.md.killSet()
+		a.endSet()
 	}
 	t := &task{a: a, order: o, ans: ans, reply: reply, until: a.w.now + 10000}
 	a.cur = t
@@ -587,7 +596,7 @@ func (t *task) positionOfLiving() {
 
 func (t *task) offline() {
 	m := t.a.md
-	t.ans.Executed, t.ans.Received, t.ans.ServerUUID, t.ans.Running = m.executed.Union(m.loggedS), gtid.Set{}, m.uuid, false
+	t.ans.Executed, t.ans.Received, t.ans.ServerUUID, t.ans.Running = m.filed(), gtid.Set{}, m.uuid, false
 	t.ok()
 }
 
@@ -596,7 +605,7 @@ func (t *task) reigned() bool {
 }
 
 func (t *task) seal() {
-	a, m := t.a, t.a.md
+	m := t.a.md
 	if !m.up && !m.starting && t.order.Former {
 		t.offline()
 		return
@@ -606,19 +615,53 @@ func (t *task) seal() {
 		return
 	}
 	if t.reigned() && m.up {
-		t.readOnly(func() {
-			a.armed = false
-			m.stopIO()
-			t.later(func() { t.positionOfLiving() })
-		}, func() {
-			a.killMysqld()
-			a.armed = false
-			t.offline()
-		})
+		t.sealPrimary()
+		return
+	}
+	if m.hung {
+		t.stopReceiver()
 		return
 	}
 	t.ensureUp(func() {
-		t.wait(1000, func() bool { return !m.usable() || m.executed.Contains(t.order.Await) }, t.sealReplica, t.sealReplica)
+		t.wait(1000, func() bool { return !m.usable() || m.executed.Contains(t.order.Await) }, t.stopReceiver, t.stopReceiver)
+	})
+}
+
+// sealPrimary makes a server read-only that may have been open, or kills it.
+func (t *task) sealPrimary() {
+	a, m := t.a, t.a.md
+	returned := t.beginReadOnly()
+	t.insist(returned, func() {
+		a.armed = false
+		m.stopIO()
+		t.later(func() { t.positionOfLiving() })
+	}, func() {
+		needed := !m.up || !t.order.Former || a.role == rolePrimary || m.commitsWait()
+		a.endSet()
+		if !needed || !a.killMysqld(notFenced) {
+			t.fail(raftfsm.CodeFailed, "not read-only")
+			return
+		}
+		a.armed = false
+		t.offline()
+	})
+}
+
+// stopReceiver seals a replica. Only one that a failover needs is killed if that does not return.
+func (t *task) stopReceiver() {
+	a, m := t.a, t.a.md
+	stops := func() bool { return !m.hung && !m.blocked() }
+	if t.order.Former && a.role != rolePrimary {
+		t.wait(1000, stops, t.sealReplica, t.failed("its receiver does not stop"))
+		return
+	}
+	t.insist(stops, t.sealReplica, func() {
+		a.w.checkNeeded(a, t.order)
+		if !a.killMysqld(notSealed) {
+			t.fail(raftfsm.CodeFailed, "its receiver does not stop")
+			return
+		}
+		t.sealReplica()
 	})
 }
 
@@ -644,7 +687,7 @@ func (t *task) sealGently() {
 		m.stopIO()
 		t.later(func() { t.positionOfLiving() })
 	}, func() {
-		m.killSet()
+		a.endSet()
 		a.declined = t.order.Token
 		t.fail(raftfsm.CodeBlocked, "commits wait")
 	})
@@ -653,56 +696,61 @@ func (t *task) sealGently() {
 func (t *task) sealReplica() {
 	a, m := t.a, t.a.md
 	t.ensureUp(func() {
-		t.wait(1000, m.usable, func() {
-			if m.lostLog() {
-				t.fail(raftfsm.ProblemLogLost, "what the agent has acknowledged cannot be read")
-				return
-			}
-			if a.w.Mutant("position-before-seal") {
-				t.position(true)
-				t.later(func() {
-					m.stopIO()
-					t.ok()
-				})
-				return
-			}
-			if m.link != nil || !a.w.Mutant("connecting-is-sealed") {
+		if m.lostLog() {
+			t.fail(raftfsm.ProblemLogLost, "what the agent has acknowledged cannot be read")
+			return
+		}
+		if a.w.Mutant("position-before-seal") {
+			t.position(true)
+			t.later(func() {
 				m.stopIO()
-			}
-			t.later(func() { // read after the stop
-				if m.broken {
-					t.ans.ApplierError = "1062"
-				}
-				t.positionOfLiving()
+				t.ok()
 			})
-		}, func() { m.kill(); t.seal() })
+			return
+		}
+		if m.link != nil || !a.w.Mutant("connecting-is-sealed") {
+			m.stopIO()
+		}
+		t.later(func() { // read after the stop
+			if m.broken {
+				t.ans.ApplierError = "1062"
+			}
+			t.positionOfLiving()
+		})
 	})
 }
 
-// readOnly sets super_read_only; late after a second without its return.
-func (t *task) readOnly(then, late func()) {
+// endSet takes back an order's SET super_read_only. That of the fence has a session of its own.
+func (a *Agent) endSet() {
+	if !a.fencing {
+		a.md.killSet()
+	}
+}
+
+// beginReadOnly returns a function to poll: it says whether SET super_read_only has returned, and
+// sends the SET when none is under way.
+func (t *task) beginReadOnly() (returned func() bool) {
 	m := t.a.md
-	if t.a.w.Mutant("variable-is-fenced") {
-		m.setReadOnly(func(bool) {})
-		t.later(then)
-		return
-	}
-	state := 0
-	if m.usable() {
-		m.setReadOnly(func(ok bool) {
-			state = 2
-			if ok {
-				state = 1
-			}
-		})
-	}
-	t.wait(1000, func() bool { return state != 0 || !m.up }, func() {
-		if state == 1 && m.usable() {
-			then()
-			return
+	var sent, done bool
+	return func() bool {
+		if !sent && m.usable() && !t.a.fencing {
+			sent = true
+			m.setReadOnly(func(ok bool) { sent, done = ok, ok })
 		}
-		late()
-	}, func() { m.killSet(); late() })
+		return m.usable() && (done || t.a.w.Mutant("variable-is-fenced"))
+	}
+}
+
+// depose makes a former primary read-only before it follows.
+func (t *task) depose(then func()) {
+	a := t.a
+	t.wait(1000, t.beginReadOnly(), func() { a.armed = false; then() }, func() {
+		a.endSet()
+		if a.mustKillToFence() && a.killMysqld(notFenced) {
+			a.armed = false
+		}
+		t.fail(raftfsm.CodeFailed, "not read-only")
+	})
 }
 
 func (t *task) strays() []string {
@@ -812,7 +860,7 @@ func (t *task) follow() {
 		})
 	}
 	if t.reigned() || !m.sro {
-		t.readOnly(func() { a.armed = false; go1() }, func() { m.kill(); a.armed = false; t.fail(raftfsm.CodeFailed, "killed: not read-only") })
+		t.depose(go1)
 		return
 	}
 	go1()

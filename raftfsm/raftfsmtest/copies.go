@@ -12,12 +12,13 @@ import (
 type kept struct {
 	data     *Mysqld
 	position gtid.Set
+	unlogged bool // its GTIDs do not say what it holds
 }
 
 // image is what CLONE takes of a server at one moment.
 func (m *Mysqld) image() *Mysqld {
 	return &Mysqld{w: m.w, node: m.node, rows: maps.Clone(m.rows), effects: maps.Clone(m.effects), executed: m.executed,
-		cluster: m.cluster, older: m.older, accounts: maps.Clone(m.accounts)}
+		cluster: m.cluster, older: m.older, bare: maps.Clone(m.bare), numbering: m.numbering, accounts: maps.Clone(m.accounts)}
 }
 
 // rebuild copies the donor's data beside the own.
@@ -28,6 +29,7 @@ func (t *task) rebuild() {
 		return
 	}
 	a.rebuild, a.image = &raftfsm.RebuildReport{Index: o.Lease, Phase: raftfsm.CopyRunning}, nil
+	a.besideUnlogged = o.Unlogged
 	run, r := a.run, a.rebuild
 	a.w.after(a.w.jitter(500, 3000), func() {
 		if a.run != run || !a.up || a.rebuild != r || r.Err != "" {
@@ -81,7 +83,8 @@ func (a *Agent) swapIn(from raftfsm.NodeID) {
 		w.violate("S7: the data of %s are replaced while it is in the ack set", a.id)
 	}
 	position := m.executed.Union(m.received).Union(m.loggedS)
-	old := &kept{position: position, data: &Mysqld{w: w, node: m.node, uuid: m.uuid, rows: m.rows, logged: m.logged, relay: m.relay, received: m.received}}
+	old := &kept{position: position, unlogged: a.besideUnlogged,
+		data: &Mysqld{w: w, node: m.node, uuid: m.uuid, bare: m.bare, rows: m.rows, logged: m.logged, relay: m.relay, received: m.received}}
 	m.kill()
 	m.copyOf(a.image)
 	if a.old != nil {
@@ -98,7 +101,7 @@ func (a *Agent) swapIn(from raftfsm.NodeID) {
 
 // dropOld removes old data once the new ones hold all of them.
 func (a *Agent) dropOld() {
-	whole := func(k *kept) bool { return a.md.usable() && a.md.executed.Contains(k.position) }
+	whole := func(k *kept) bool { return !k.unlogged && a.md.usable() && a.md.executed.Contains(k.position) }
 	if a.old != nil && whole(a.old) {
 		a.w.dropped(a.old)
 		a.old = nil
@@ -114,6 +117,7 @@ func (a *Agent) dropOld() {
 
 // dropped is S7: what is removed is not the last of it.
 func (w *World) dropped(k *kept) {
+	w.checkGivenUp(k.data)
 	for _, r := range w.rows {
 		if k.data.has(r) {
 			w.checkLastCopy(k.data, r)

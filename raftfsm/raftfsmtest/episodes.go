@@ -47,8 +47,11 @@ var profiles = []struct {
 	{"relay", []int{3, 4}, 15000, 40, map[string]int{"relay": 6, "allow": 1, "lead": 1}},
 	{"own", []int{2, 3, 3, 4}, 2500, 40, map[string]int{"own": 8, "mysqld": 2, "host": 1, "agent": 1, "lead": 1, "step": 1, "switchover": 2, "tail": 1}},
 	{"stopped", []int{3, 3, 4}, 4000, 25, map[string]int{"shutdown": 8, "lead": 1, "step": 1, "switchover": 1, "mysqld": 1}},
-	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "keeper": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
-	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "unmounted": 2, "damaged": 2, "stalled": 3, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
+	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "unserved": 2, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "keeper": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
+	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "handover": 4, "dismissed": 2, "throttle": 2, "away": 1, "unmounted": 2, "damaged": 2, "stalled": 3, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
+	{"breaks", []int{2, 3, 3, 4}, 3000, 40, map[string]int{"bypass": 8, "rebuild": 1, "lead": 1, "lag": 1, "mysqld": 1, "agent": 1, "step": 1, "switchover": 1}},
+	{"kills", []int{3, 4, 4}, 2500, 40, map[string]int{"blocked": 8, "maintain": 1, "lead": 1, "lag": 1, "step": 1}},
+	{"steady", []int{2, 3, 4}, 5000, 40, map[string]int{"handover": 1, "throttle": 1}},
 	{memoryProfile, []int{3}, 3000, 60, map[string]int{memoryProfile: 1}}, // last: no seed chooses it
 }
 
@@ -77,11 +80,12 @@ func Generate(seed uint64, profile string) (Schedule, string) {
 		g.s.Witness = []raftfsm.NodeID{"w"}
 	}
 	g.s.Keeps = len(g.s.Witness) == 1 && (p.name == "log" || seed%2 == 1)
-	g.s.Agents = p.name == "acks" || seed%5 == 4
+	g.s.Agents = p.mix["handover"] > 0 || seed%5 == 4
+	g.s.Watched, g.s.Steady = p.mix["bypass"] > 0, p.name == "steady"
 	if p.mix["leave"] > 0 && g.chance(50) {
 		g.s.Spare = []raftfsm.NodeID{"e"}
 	}
-	g.s.Strict, g.s.Early = g.chance(20), g.chance(25)
+	g.s.Strict, g.s.Early = g.chance(20), g.chance(25) && !g.s.Steady
 	g.s.Mends = p.mix["stands"] > 0
 	g.s.For = g.span(8000, 35000)
 	if p.mix["relay"] > 0 { // it begins when the cluster is whole
@@ -178,13 +182,20 @@ func (g *generator) hit(who string) string {
 
 // episodeOrder keeps a seed's choice the same.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
-	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "stands", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "keeper", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled"}
+	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "stands", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "keeper", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
+	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked"}
 
 var episodes = map[string]func(g *generator){
 	memoryProfile: (*generator).memory,
 	"unmounted":   (*generator).unmounted,
 	"damaged":     (*generator).damaged,
 	"stalled":     (*generator).stalled,
+	"unserved":    (*generator).unserved,
+	"handover":    (*generator).handOver,
+	"dismissed":   (*generator).dismissed,
+	"throttle":    (*generator).throttle,
+	"bypass":      (*generator).bypass,
+	"blocked":     (*generator).blocked,
 	"mysqld": func(g *generator) {
 		g.at(g.t, "kill mysqld %s", g.of("P", string(g.node()), g.replica()))
 	},

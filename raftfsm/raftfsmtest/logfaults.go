@@ -13,7 +13,7 @@ import (
 // stallAfter is how many milliseconds pass before an agent notices that its log's disk hangs.
 const stallAfter = 2000
 
-// logFault carries out an entry of a schedule: unmount, mount, damage, stall or unstall.
+// logFault carries out an entry of a schedule: unmount, mount, damage, stall, unstall, unserve or serve.
 func (m *Mysqld) logFault(word string) {
 	w := m.w
 	switch word {
@@ -32,6 +32,8 @@ func (m *Mysqld) logFault(word string) {
 		}
 	case "unstall":
 		m.stalledAt = 0
+	case "unserve", "serve": // its log server speaks a protocol version that replicas do not
+		m.unserved = word == "unserve" && m.keeps != nil
 	}
 }
 
@@ -63,6 +65,11 @@ func (m *Mysqld) recoverLog() {
 
 // stalled says that writes to the log do not return.
 func (m *Mysqld) stalled() bool { return m.stalledAt != 0 }
+
+// witnessStalls says that a witness takes in nothing, as it cannot sync it.
+func (m *Mysqld) witnessStalls() bool {
+	return m.keeps != nil && m.stalled() && !m.w.Mutant("stalled-log-acknowledges")
+}
 
 // stallNoticed says that the agent knows it.
 func (m *Mysqld) stallNoticed() bool { return m.stalled() && m.w.now-m.stalledAt > stallAfter }
@@ -151,6 +158,17 @@ func (g *generator) damaged() {
 	g.at(off, "kill host P")
 	g.at(off+g.span(50, 1000), "start %s", who)
 	g.startAll(off + g.span(4000, 9000))
+}
+
+// unserved: the witness alone has the last rows, and for a while no replica can read them from it.
+func (g *generator) unserved() {
+	g.at(g.t, "unserve w")
+	dead := g.onlyAcker(g.t, "w") - 5
+	g.burst(g.t+5, 3)
+	g.at(dead, "kill host P")
+	g.t = dead + g.span(2000, 10000)
+	g.at(g.t, "serve w")
+	g.startAll(g.t + g.span(0, 3000))
 }
 
 // stalled: the disk of a log hangs. Rows come before or after that is noticed, and then power fails.

@@ -64,6 +64,16 @@ func (w *World) forget(id raftfsm.NodeID) {
 	w.forgetful = true
 }
 
+// rollBack puts an old copy in the place of a member's Raft store. Its agent refuses to start on
+// that, and a person empties it.
+func (w *World) rollBack(id raftfsm.NodeID) {
+	old := w.storeOf(id).last / 2
+	w.forget(id)
+	if s := w.storeOf(id); s.empty && w.Mutant("old-store-votes") {
+		*s = store{last: old}
+	}
+}
+
 // elects says that a majority votes for a member: those who remember no more than it does.
 // Who remembers nothing does not vote, nor stand.
 func (w *World) elects(id raftfsm.NodeID) bool {
@@ -99,7 +109,7 @@ func (g *generator) memory() {
 	g.at(g.t, "kill agent %s", away)
 	g.at(g.t+g.span(500, 2500), "kill mysqld P") // so that something is decided
 	t := g.t + g.span(3000, 6000)
-	g.at(t, "forget %s", emptied)
+	g.at(t, "%s %s", g.of("forget", "rollback"), emptied)
 	g.at(t+g.span(0, 100), "kill agent %s", dies)
 	g.at(t+g.span(100, 1500), "start %s", away)
 	g.at(t+g.span(100, 1500), "start %s", emptied)

@@ -147,10 +147,37 @@ var mutants = []mutant{
 	{name: "the agent's damaged log counts", agents: "damaged-log-counts", profile: "acks"},
 	{name: "the witness's damaged log counts", agents: "damaged-log-counts", profile: "log"},
 	{name: "the agent acknowledges while its log stalls", agents: "stalled-log-acknowledges", profile: "acks"},
+	{name: "the witness acknowledges while its log stalls", agents: "stalled-log-acknowledges", profile: "log"},
 	{name: "mysqld takes over from its agent without syncing its relay logs", agents: "hands-back-without-a-sync", profile: "acks"},
+	{name: "a candidate opens without what a log server does not serve", agents: "unserved-log-is-skipped", profile: "log", changes: []change{
+		{"revoke.go", "	case a != nil && required.metBy(a.Executed) && a.ServerUUID", "	case a != nil && a.ServerUUID"}}},
+	{name: "a hand-over goes on after a seal or an exclusion", agents: "hand-over-ignores-orders", profile: "acks"},
+	{name: "a hand-over does not wait for the backlog", agents: "old-acker-stops-first", profile: "steady"},
+	{name: "an acker that throttles is taken for stalled", profile: "steady", changes: []change{
+		{"stalled.go", "return waits >= d.s.Policy.AckStalled", "return waits >= d.s.Policy.AcksShort/2"}}},
+
+	// Imports and resets of GTIDs.
+	{name: "a member from before a break is promoted", profile: "breaks", changes: []change{
+		{"choice.go", "case !first && d.grade(x.m.ID, UsePromote) == unfit:", "case false:"}}},
+	{name: "a member from before a break donates", profile: "breaks", changes: []change{
+		{"fitness_data.go", "grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit,", "grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit,"}}},
+	{name: "a member from before a break acknowledges", profile: "breaks", changes: []change{{"fitness_data.go", "grades{UseAck: unfit, ", "grades{"}}},
+	{name: "a copy from before a break counts", profile: "breaks", changes: []change{{"breaks.go", " || r.Index < s.Break.Index || ", " || "}}},
+	{name: "a copy is made while the load behind a break goes on", profile: "breaks", changes: []change{
+		{"breaks.go", "func (d *decider) loading() string {\n", "func (d *decider) loading() string {\n	if true {\n		return \"\"\n	}\n"}}},
+	{name: "a break is taken for a purge", profile: "breaks", changes: []change{{"follow.go", " || d.purgedUnexplained(p) {", " {"}}},
+	{name: "a switchover does not look afresh for a break", profile: "breaks", changes: []change{{"request.go", "!= nil && d.checkedFor(r)", "!= nil"}}},
+	{name: "data of a break that was given up are removed", agents: "old-data-removed", profile: "breaks", changes: []change{
+		{"fitness.go", "case d.s.Outdated(m.ID) && d.s.Break.Lost:", "case false:"}}},
+
+	// Kills.
+	{name: "a replica that no failover needs is killed", profile: "kills", changes: []change{
+		{"revoke.go", "Op: OpSeal, Former: !acker}", "Op: OpSeal, Former: !acker && m.ID == d.s.Primary}"}}},
+	{name: "a primary that is not fenced is not killed", agents: "unfenced-lives", profile: "kills"},
 
 	// Raft's own rules.
 	{name: "a voter without its memory votes", agents: "vote-without-memory", profile: memoryProfile},
+	{name: "a voter with an old copy of its store votes", agents: "old-store-votes", profile: memoryProfile},
 
 	// Facts of MySQL.
 	{name: "a shutdown that lets commits go is kept quiet", agents: "stopped-in-silence", profile: "stopped"},

@@ -2,6 +2,7 @@ package raftfsmtest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -17,6 +18,8 @@ type Txn struct {
 	Body string
 	// lasting: its effect is not rolled back when its record is cut off.
 	lasting bool
+	// numbering is that of the server that wrote it.
+	numbering int
 }
 
 // waiter is a commit that is in the binlog and visible to every replica, and not
@@ -50,28 +53,33 @@ type Mysqld struct {
 	ownLog *ownLog  // nil: it acknowledges by itself
 
 	// On disk.
-	uuid     string
-	binlog   []*Txn
-	logged   map[string]*Txn // by GTID, all in the binlog
-	loggedS  gtid.Set
-	rows     map[string]*Txn // committed in the engine, by GTID
-	executed gtid.Set
-	purged   gtid.Set // executed and not in the binlog
-	relay    []*Txn   // received and not yet applied
-	received gtid.Set
-	channel  raftfsm.NodeID          // source; empty: no channel
-	source   string                  // its uuid, as seen at the last connection
-	accounts map[raftfsm.NodeID]bool // true: unlocked
-	cluster  bool
-	read     gtid.Set        // of what it wrote itself its agent knows what it is
-	void     gtid.Set        // that changes no row
-	free     uint64          // below it no number of uuid is free
-	lastFile int             // where the last binlog file begins
-	inUse    bool            // that file was not closed
-	effects  map[string]*Txn // what no rollback undoes, by GTID
-	noCopy   string          // the code with which copies of it fail
-	unlogged bool            // barriers get their OK, and are in no binary log
-	older    bool            // it has the rows that are in no GTID and in no log
+	uuid       string
+	binlog     []*Txn
+	logged     map[string]*Txn // by GTID, all in the binlog
+	loggedS    gtid.Set
+	rows       map[string]*Txn // committed in the engine, by GTID
+	executed   gtid.Set
+	purged     gtid.Set // executed and not in the binlog
+	relay      []*Txn   // received and not yet applied
+	received   gtid.Set
+	channel    raftfsm.NodeID          // source; empty: no channel
+	source     string                  // its uuid, as seen at the last connection
+	accounts   map[raftfsm.NodeID]bool // true: unlocked
+	cluster    bool
+	read       gtid.Set        // of what it wrote itself its agent knows what it is
+	void       gtid.Set        // that changes no row
+	free       uint64          // below it no number of uuid is free
+	lastFile   int             // where the last binlog file begins
+	inUse      bool            // that file was not closed
+	effects    map[string]*Txn // what no rollback undoes, by GTID
+	noCopy     string          // the code with which copies of it fail
+	unlogged   bool            // barriers get their OK, and are in no binary log
+	older      bool            // it has the rows that are in no GTID and in no log
+	bare       map[*Txn]bool   // rows under no GTID: imported, or from before a reset
+	numbering  int             // the last reset of GTIDs that these data have seen; 0: none
+	atStart    gtid.Set        // executed at the last start
+	misfiled   bool            // an import or a reset since then
+	unverified bool
 
 	// In memory.
 	up, starting bool
@@ -99,6 +107,8 @@ type Mysqld struct {
 	lagging      bool  // receives nothing
 	unmounted    bool  // it cannot be started
 	stalledAt    int64 // since when the disk of its agent's log hangs; 0: it does not
+	blockedUntil int64
+	unserved     bool // replicas cannot read from its log server
 	applyTime    int64
 	applyNext    int64
 	pumpAt       int64
@@ -122,6 +132,10 @@ func (m *Mysqld) wipe() {
 	m.effects = map[string]*Txn{}
 	m.read, m.void = gtid.Set{}, gtid.Set{}
 	m.lastFile, m.inUse, m.broken, m.older = 0, false, false, false
+	m.bare, m.numbering, m.misfiled, m.unverified = map[*Txn]bool{}, 0, false, false
+	if x := m.w.agents[m.node].watcher; x != nil {
+		*x = watcher{}
+	}
 }
 
 // copyOf makes the data a clone of another server's committed rows.
@@ -136,6 +150,7 @@ func (m *Mysqld) copyOf(d *Mysqld) {
 		}
 	}
 	m.executed, m.purged, m.cluster, m.older = d.executed, d.executed, d.cluster, d.older
+	m.bare, m.numbering = maps.Clone(d.bare), d.numbering
 	for k, v := range d.accounts {
 		m.accounts[k] = v
 	}
@@ -162,6 +177,7 @@ func (m *Mysqld) recover() {
 		m.engine(t)
 	}
 	m.lastFile, m.inUse = len(m.binlog), true
+	m.atStart, m.misfiled = m.executed, false
 }
 
 // kill is SIGKILL.
@@ -176,6 +192,10 @@ func (m *Mysqld) end(host bool) {
 	if m.starting && !m.up && m.w.chance(50) {
 		m.recover() // a start that fails may have come that far
 	}
+	if a := m.w.agents[m.node]; a.watcher != nil && m.up {
+		a.noticeBreaks()
+	}
+	m.blockedUntil = 0
 	m.thaw()
 	switch {
 	case m.keeps != nil:
@@ -277,7 +297,7 @@ func (m *Mysqld) commit(body string, done func(ok bool)) *Txn {
 
 // commitAs is commit under a GTID that was chosen.
 func (m *Mysqld) commitAs(key, body string, done func(ok bool)) *Txn {
-	t := &Txn{key: key, Body: body, lasting: m.w.writing}
+	t := &Txn{key: key, Body: body, lasting: m.w.writing, numbering: m.numbering}
 	t.set = gtid.MustParse(t.key)
 	m.log(t)
 	x := waiter{at: len(m.binlog), t: t, async: !m.sourceOn || m.k == 0, done: done}
@@ -379,7 +399,7 @@ func (m *Mysqld) release() {
 		m.engine(x.t)
 		x.answer(true)
 	}
-	if set := m.setting; len(m.waiters) == 0 && set != nil {
+	if set := m.setting; len(m.waiters) == 0 && set != nil && !m.blocked() {
 		m.setting = nil
 		set(true)
 	}
@@ -515,6 +535,8 @@ func (m *Mysqld) connect() {
 	switch {
 	case src == nil || !src.usable() || !m.w.linked(m.node, m.channel):
 		m.ioErr, m.ioErrno = "cannot connect", 2003
+	case src.unserved:
+		m.ioErr, m.ioErrno = "it speaks another version of the protocol", 1047
 	case !known:
 		m.ioErr, m.ioErrno = "who are you?", 1045
 	case !open:
@@ -535,7 +557,7 @@ func (m *Mysqld) connect() {
 		}
 		ack := m.flagAtStart
 		if m.ownLog != nil {
-			ack = m.flag && m.agentWorks()
+			ack = m.flag && m.canAcknowledge()
 		} else if m.flag != ack && m.w.chance(50) { // it may be looked at again
 			ack = m.flag
 		}
@@ -565,7 +587,7 @@ func (m *Mysqld) pump(n int) (busy bool) {
 	} else if m.io && m.link == nil && m.w.now >= m.retryAt {
 		m.connect()
 	}
-	if d := m.link; d != nil && m.io && m.linkTo.usable() && m.w.linked(m.node, m.linkTo.node) && !m.lagging && (m.keeps == nil || !m.stalled()) {
+	if d := m.link; d != nil && m.io && m.linkTo.usable() && m.w.linked(m.node, m.linkTo.node) && !m.lagging && !m.witnessStalls() {
 		m.heard = m.w.now
 		for i := 0; i < n && m.link == d && d.next < len(m.linkTo.binlog); {
 			t := m.linkTo.binlog[d.next]
@@ -585,7 +607,7 @@ func (m *Mysqld) pump(n int) (busy bool) {
 				m.received = m.received.Union(t.set)
 			}
 			if d.ack && m.ownLog == nil {
-				m.acknowledge(d, m.linkTo, d.next)
+				m.acknowledge(d, m.linkTo, d.next, 0)
 			}
 		}
 		if m.link == d {
@@ -609,7 +631,7 @@ func (m *Mysqld) pump(n int) (busy bool) {
 
 // acknowledge sends an ack. It is lost if the source has died by then; an ack
 // that is in the socket when the receiver stops may still count.
-func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int) {
+func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int, held int64) {
 	if m.w.loseAcks {
 		return
 	}
@@ -622,9 +644,12 @@ func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int) {
 	if m.keeps == nil {
 		m.w.checkOlder(m, "acknowledges")
 	}
-	run := src.run
-	m.w.tell(m.w.mysqldOf(src.node), m.w.ackDelay()+f.late, func() {
-		if src.run == run && src.usable() && m.w.linked(m.node, src.node) && (m.link == d || m.w.chance(30)) {
+	run, numbering := src.run, src.numbering
+	m.w.tell(m.w.mysqldOf(src.node), m.w.ackDelay()+f.late+held, func() {
+		if held > 0 && m.link != d {
+			return // it was never sent
+		}
+		if src.run == run && src.numbering == numbering && src.usable() && m.w.linked(m.node, src.node) && (m.link == d || m.w.chance(30)) {
 			src.ackedUpTo(d.uuid, at)
 		}
 	})
@@ -641,6 +666,9 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	r.Examined, r.Void = &read, m.void
 	if m.keeps != nil && m.keeps.full {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: raftfsm.ProblemWitnessFull})
+	}
+	if m.unverified {
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: raftfsm.CodeUnverified})
 	}
 	r.SourceOn, r.WaitFor = m.sourceOn, m.k
 	r.Waiting = len(m.waiters)

@@ -19,7 +19,7 @@ func (m *Mysqld) noSchemas() bool {
 			return false
 		}
 	}
-	return true
+	return len(m.bare) == 0
 }
 
 // checkReign looks at who was promoted.

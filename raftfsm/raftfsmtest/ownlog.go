@@ -12,6 +12,10 @@ type ownLog struct {
 	has  gtid.Set // synced
 	late []*Txn   // the last of it
 	lost bool     // it was damaged, and the node does not have everything again yet
+
+	byMysqld bool  // mysqld acknowledges again, or is taking over
+	caughtUp int64 // when the one that takes over has worked off its backlog
+	pause    int64 // by which the agent throttles
 }
 
 // agentWorks says that there is somebody to acknowledge.
@@ -20,7 +24,7 @@ func (m *Mysqld) agentWorks() bool { return m.w.agents[m.node].up && !m.w.agentO
 // agentChanged ends the connection: an agent that is gone has closed its own, and one that comes goes on
 // where the last one was told to acknowledge.
 func (m *Mysqld) agentChanged() {
-	if m.ownLog != nil && m.up && m.io {
+	if m.ownLog != nil && !m.ownLog.byMysqld && m.up && m.io {
 		m.disconnect(500)
 		m.retryAt = m.w.now
 	}
@@ -29,7 +33,11 @@ func (m *Mysqld) agentChanged() {
 // sync has the agent's log level with what came, and acknowledges it. A source that has sent all says so from
 // time to time, and that is answered as well.
 func (m *Mysqld) syncOwn(d *dump) {
-	if m.ownLog == nil || !d.ack || d.told == d.next || !m.agentWorks() {
+	if m.ownLog == nil || !d.ack || d.told == d.next {
+		return
+	}
+	held, acks := m.ackDelay()
+	if !acks {
 		return
 	}
 	// While the log's disk hangs nobody acknowledges, until mysqld has synced its relay logs and does.
@@ -37,7 +45,7 @@ func (m *Mysqld) syncOwn(d *dump) {
 	if hangs && !m.w.Mutant("stalled-log-acknowledges") {
 		return
 	}
-	unsynced := hangs || m.stalled() && m.w.Mutant("hands-back-without-a-sync")
+	unsynced := hangs || (m.stalled() || m.ownLog.byMysqld) && m.w.Mutant("hands-back-without-a-sync")
 	for _, t := range m.relay {
 		if !m.ownLog.has.Contains(t.set) && !unsynced {
 			m.ownLog.has = m.ownLog.has.Union(t.set)
@@ -46,7 +54,7 @@ func (m *Mysqld) syncOwn(d *dump) {
 	}
 	m.ownLog.late = m.ownLog.late[max(0, len(m.ownLog.late)-3):]
 	d.told = d.next
-	m.acknowledge(d, m.linkTo, d.next)
+	m.acknowledge(d, m.linkTo, d.next, held)
 }
 
 // loseRelay is a loss of power: of what was received and not applied the agent's log is left.

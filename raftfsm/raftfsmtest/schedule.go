@@ -19,6 +19,8 @@ type Schedule struct {
 	Witness []raftfsm.NodeID
 	Keeps   bool             // the witnesses keep the log
 	Agents  bool             // the agents acknowledge in the place of their mysqlds
+	Watched bool             // the agents look for imports and resets
+	Steady  bool             // no entry may cost an acker or delay a commit for long
 	Spare   []raftfsm.NodeID // hosts that are no members at first
 	Strict  bool
 	Mends   bool // a member is rebuilt soon after its applier has broken
@@ -74,6 +76,12 @@ func (s *Schedule) String() string {
 	if s.Agents {
 		b.WriteString("agents\n")
 	}
+	if s.Watched {
+		b.WriteString("watched\n")
+	}
+	if s.Steady {
+		b.WriteString("steady\n")
+	}
 	list("spare", s.Spare)
 	if s.Strict {
 		b.WriteString("strict\n")
@@ -117,6 +125,10 @@ func ParseSchedule(text string) (Schedule, error) {
 			s.Keeps = true
 		case "agents":
 			s.Agents = true
+		case "watched":
+			s.Watched = true
+		case "steady":
+			s.Steady = true
 		case "spare":
 			s.Spare = nodeIDs(f[1:])
 		case "strict":
@@ -349,8 +361,22 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 				m.keeps.full = true
 			}
 		})
-	case "unmount", "mount", "damage", "stall", "unstall": // NODE
+	case "unmount", "mount", "damage", "stall", "unstall", "unserve", "serve": // NODE
 		onMysqld(id(1), func(m *Mysqld) { m.logFault(f[0]) })
+	case "import": // NODE MS: a dump that sets gtid_purged is loaded for so long
+		onMysqld(id(1), func(m *Mysqld) { m.importDump(number(2)) })
+	case "reset": // the binary logs and GTIDs of NODE
+		onMysqld(id(1), (*Mysqld).resetGTIDs)
+	case "block": // NODE MS: a statement holds up its seal for so long
+		onMysqld(id(1), func(m *Mysqld) { m.block(number(2)) })
+	case "handover": // NODE MS: between its mysqld and its agent, with a backlog of so long
+		onMysqld(id(1), func(m *Mysqld) { m.handOver(number(2)) })
+	case "throttle": // NODE MS: its agent holds acknowledgements back, where that helps
+		onMysqld(id(1), func(m *Mysqld) {
+			if m.ownLog != nil {
+				m.ownLog.pause = number(2)
+			}
+		})
 	case "purge": // somebody purges the binary logs of NODE
 		onMysqld(id(1), (*Mysqld).purgeLogs)
 	case "drop": // the connection of the replica NODE
@@ -377,6 +403,8 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 		})
 	case "forget": // NODE loses its Raft store
 		host(id(1), func() { w.forget(id(1)) })
+	case "rollback": // the Raft store of NODE is restored from a copy
+		host(id(1), func() { w.rollBack(id(1)) })
 	case "write": // BODY at NODE [lasting]
 		w.writing = arg(4) == "lasting"
 		w.Write(id(3), arg(1))

@@ -44,8 +44,7 @@ func (w *World) stopMysqld(id raftfsm.NodeID) {
 		}
 	})
 	w.tell(w.agentOf(id), w.jitter(1, 20), func() {
-		if m.run == run {
-			m.kill()
+		if m.run == run && a.killMysqld(shuttingDown) {
 			a.report(nil)
 		}
 	})

@@ -25,6 +25,7 @@ func NewSim(s *Schedule) *Sim {
 	if s.Seed%8 == 3 && !s.Keeps {
 		sim.World.level = 0 // founded by the first release; its agents have been upgraded
 	}
+	sim.World.watched = s.Watched
 	for _, m := range s.Mutants {
 		sim.World.mutants[m] = true
 	}
@@ -75,7 +76,9 @@ func (s *Sim) Play(safetyOnly bool) error {
 	s.rest = true // the schedule writes
 	w.say("--- begin")
 	w.begin(s.s)
+	w.steady = s.s.Steady
 	w.Run(s.s.For)
+	w.steady = false
 	if w.bad != nil {
 		return w.bad
 	}
@@ -96,6 +99,9 @@ func (s *Sim) Play(safetyOnly bool) error {
 	}
 	for _, m := range w.machine.State.DataMembers() {
 		w.checkOlder(w.mysqld(m.ID), "follows")
+	}
+	if id := w.differsSilently(); id != "" {
+		w.violate("S5: %s differs from the primary in rows that bypassed the binary log", id)
 	}
 	w.checkContents()
 	w.checkEffects()
@@ -126,7 +132,10 @@ func (s *Sim) heal() {
 		if m := w.mysqld(id); m != nil {
 			m.thaw()
 			m.lagging, m.broken, m.applyTime, m.unlogged = false, false, 0, false
-			m.unmounted, m.stalledAt = false, 0
+			m.unmounted, m.stalledAt, m.unserved = false, 0, false
+			if m.ownLog != nil {
+				m.ownLog.pause = 0
+			}
 		}
 	}
 	if p := w.machine.State.Policy; p.Acks != s.s.Acks {
@@ -175,11 +184,12 @@ func (w *World) person() {
 	}
 	// A diverged node that may hold the last copy of acknowledged rows: the person
 	// has saved them and copies it anew. An acker that is needed leaves before.
-	if st.Phase != raftfsm.PhaseSettled || len(st.Rebuilds) > 0 || !strings.Contains(w.lastWhy, "without a person") {
+	if st.Phase != raftfsm.PhaseSettled || len(st.Rebuilds) > 0 {
 		return
 	}
 	for _, m := range st.DataMembers() {
-		if m.ID == st.Primary || !strings.HasPrefix(w.lastWhy, m.Name+" ") {
+		named := strings.HasPrefix(w.lastWhy, m.Name+" ") && strings.Contains(w.lastWhy, "without a person")
+		if m.ID == st.Primary || !named && m.ID != w.needsPerson() {
 			continue
 		}
 		if _, acker := st.Acker(m.ID); acker {
@@ -191,6 +201,7 @@ func (w *World) person() {
 			for _, r := range w.rows {
 				r.Kept = false
 			}
+			w.givenUp = nil
 			w.Rebuild(m.ID, st.Primary)
 			return
 		}

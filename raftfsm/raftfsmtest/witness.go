@@ -35,7 +35,7 @@ func (m *Mysqld) take(t *Txn) {
 
 // loseUnsynced: a host that loses power keeps what was synced.
 func (m *Mysqld) loseUnsynced(host bool) {
-	if host && m.w.Mutant("acks-before-the-sync") {
+	if host && (m.w.Mutant("acks-before-the-sync") || m.stalled() && !m.witnessStalls()) {
 		m.truncate(len(m.binlog) - min(m.keeps.late, len(m.binlog)))
 	}
 	m.keeps.late = 0
@@ -173,7 +173,7 @@ func (w *World) checkPurged(keeper *Mysqld, r *Row) {
 	s := &w.machine.State
 	for _, m := range s.DataMembers() {
 		_, leased := s.Rebuild(m.ID)
-		if d := w.mysqld(m.ID); d.uuid == m.ServerUUID && !leased && !d.has(r) && !w.blunt {
+		if d := w.mysqld(m.ID); d.uuid == m.ServerUUID && !leased && !d.has(r) && d.numbering == r.t.numbering && !w.blunt {
 			w.violate("S2: %s purges %s, which %s lacks", keeper.node, r.Body, m.ID)
 		}
 	}
@@ -278,6 +278,10 @@ func (t *task) complete(then func()) {
 			then()
 		}, func() {
 			m.stopIO()
+			if t.a.w.Mutant("unserved-log-is-skipped") {
+				then()
+				return
+			}
 			t.fail(raftfsm.CodeFailed, "not completed in time: "+m.ioErr)
 		})
 	})

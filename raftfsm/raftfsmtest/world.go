@@ -71,6 +71,15 @@ type World struct {
 	big        bool // data are so many that an empty member gets a copy
 	older      bool // the founder had rows before its binary log began
 
+	steady  bool // there is no fault but hand-overs and throttling
+	watched bool // agents look for imports and resets
+
+	// Imports and resets.
+	bypassed   int       // counts them
+	bypasses   []*bypass // those that the primary's data have
+	askedAfter int       // how many of them came before the last request
+	givenUp    []*Txn    // imported rows whose loss a person accepted
+
 	// What clients know.
 	rows []*Row
 
@@ -84,12 +93,13 @@ type World struct {
 
 // Row is one client's write.
 type Row struct {
-	Body string
-	Node raftfsm.NodeID
-	t    *Txn
-	OK   bool
-	Gone bool // no OK will come
-	Kept bool // acknowledged, then given up by a person who accepted a loss: what copies there are stay
+	Body  string
+	Node  raftfsm.NodeID
+	t     *Txn
+	began int64
+	OK    bool
+	Gone  bool // no OK will come
+	Kept  bool // acknowledged, then given up by a person who accepted a loss: what copies there are stay
 }
 
 type hold struct {
@@ -252,6 +262,9 @@ func (w *World) AddNode(id raftfsm.NodeID, witness bool) {
 	w.order = append(w.order, id)
 	slices.Sort(w.order)
 	if !witness {
+		if w.watched {
+			a.watcher = &watcher{}
+		}
 		a.md = newMysqld(w, id)
 		a.md.start()
 		w.as(w.mysqldOf(id), func() { w.pump(a.md) })
@@ -485,6 +498,8 @@ func (w *World) describe(c raftfsm.Command, r raftfsm.Result) string {
 		} else {
 			fmt.Fprintf(&b, " %s to %s chain %v", c.Request.Kind, c.Request.Target, c.Request.Chain)
 		}
+	case raftfsm.CmdBreak:
+		fmt.Fprintf(&b, " %s %s loading=%t floor %s", c.Break.ID, c.Break.Code, c.Break.Loading, c.Floor)
 	case raftfsm.CmdResume:
 		fmt.Fprintf(&b, ": %s", c.Why)
 	case raftfsm.CmdRebuildEnd, raftfsm.CmdRemoveMember, raftfsm.CmdCancel:
@@ -876,7 +891,7 @@ func (w *World) Write(id raftfsm.NodeID, body string) (*Row, bool) {
 		return nil, false
 	}
 	w.checkServing(m)
-	r := &Row{Body: body, Node: id}
+	r := &Row{Body: body, Node: id, began: w.now}
 	w.rows = append(w.rows, r)
 	r.t = m.commit(body, func(ok bool) {
 		r.OK, r.Gone = ok, !ok
@@ -899,7 +914,7 @@ func (m *Mysqld) holds(r *Row) bool {
 	if t == nil && !m.up {
 		t = m.logged[r.t.key]
 	}
-	return t != nil && t.Body == r.Body
+	return t != nil && t.Body == r.Body || m.bare[r.t]
 }
 
 // checkAcknowledged is S1: an OK from a server that does not reign is legal only
@@ -910,6 +925,7 @@ func (w *World) checkAcknowledged(r *Row, m *Mysqld) {
 		return
 	}
 	w.happened("ok", "", r.Node)
+	w.checkDelay(r)
 	if w.trace != nil {
 		w.say("  OK %s from %s", r.Body, r.Node)
 	}
@@ -953,6 +969,8 @@ func (w *World) checkApplied(before *raftfsm.State, c raftfsm.Command, r raftfsm
 	if r.Dropped != "" {
 		return
 	}
+	w.checkSteady(before)
+	w.checkBypasses(before, c)
 	if m, ok := s.Member(s.Primary); ok && m.Follower {
 		w.violate("S2: %s only serves, and reigns", m.ID)
 	}
@@ -989,17 +1007,21 @@ func (w *World) checkApplied(before *raftfsm.State, c raftfsm.Command, r raftfsm
 
 // checkContents: no GTID has two contents.
 func (w *World) checkContents() {
-	all := map[string]*Txn{}
+	type numbered struct {
+		numbering int
+		key       string
+	}
+	all := map[numbered]*Txn{}
 	for _, id := range w.order {
 		m := w.mysqld(id)
 		if m == nil {
 			continue
 		}
 		for k, t := range m.rows {
-			if o := all[k]; o != nil && o.Body != t.Body {
+			if o := all[numbered{t.numbering, k}]; o != nil && o.Body != t.Body {
 				w.violate("S5: %s is %q and %q", k, o.Body, t.Body)
 			}
-			all[k] = t
+			all[numbered{t.numbering, k}] = t
 		}
 	}
 }
@@ -1023,7 +1045,7 @@ func (w *World) checkLastCopy(m *Mysqld, r *Row) {
 // has says that the row is on the server's disk, in whatever log.
 func (m *Mysqld) has(r *Row) bool {
 	same := func(t *Txn) bool { return t != nil && t.Body == r.Body }
-	if same(m.rows[r.t.key]) || same(m.logged[r.t.key]) {
+	if same(m.rows[r.t.key]) || same(m.logged[r.t.key]) || m.bare[r.t] {
 		return true
 	}
 	if m.keeps != nil && slices.ContainsFunc(m.keeps.aside, same) {
@@ -1049,12 +1071,12 @@ func (w *World) checkEffects() {
 // whose data are others than those it entered A with closes nothing.)
 func (w *World) checkHeld(r *Row) {
 	s := &w.machine.State
-	if s.K == 0 || w.blunt || w.rng == nil || s.Floor.Contains(r.t.set) {
+	if s.K == 0 || w.blunt || w.rng == nil || s.Floor.Contains(r.t.set) || r.t.numbering != w.mysqld(s.Primary).numbering {
 		return
 	}
 	lack := 0
 	for _, a := range s.Ackers {
-		if m := w.mysqld(a.Node); m.uuid == a.ServerUUID && !m.lostLog() && !m.tells(r) {
+		if m := w.mysqld(a.Node); m.uuid == a.ServerUUID && !m.lostLog() && !s.Outdated(a.Node) && (m.keeps != nil || m.numbering == r.t.numbering) && !m.tells(r) {
 			lack++
 		}
 	}
@@ -1093,6 +1115,14 @@ func (w *World) Unhealthy() string {
 		return "the primary enforces another k"
 	case len(s.Rebuilds) > 0 || len(s.RebuildRequests) > 0:
 		return "a rebuild is under way or asked for: " + w.lastWhy
+	}
+	for _, m := range s.LogMembers() {
+		if m.ID != s.Primary && (s.Outdated(m.ID) || w.mysqld(m.ID).unverified) {
+			return fmt.Sprintf("%s has to be rebuilt: %s", m.ID, w.lastWhy)
+		}
+	}
+	if x := w.agents[s.Primary].watcher; x != nil && (x.found != nil || len(x.unseen) > 0) {
+		return "a break has not been recorded, or its load has not ended"
 	}
 	if why := w.logsKept(p); why != "" {
 		return why
