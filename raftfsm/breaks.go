@@ -200,10 +200,13 @@ func (d *decider) recordBreak() bool {
 // last start, so it would be refused, or never be reached. It says whether the order was given.
 func (d *decider) startToSeal(f []sealed, closed bool) bool {
 	o := d.v.Node(d.s.Primary).last(OpSeal).given(d.s)
-	if a := carriedOut(o); a == nil || a.Running || !o.Order.Former || !d.hadBreak() || d.lossAllowed() {
+	if a := carriedOut(o); a == nil || a.Running || !o.Order.Former || !d.hadBreak() {
 		return false
 	}
-	if closed && slices.ContainsFunc(d.candidates(f, d.required(f), false), func(c sealed) bool { return c.m.ID != d.s.Primary }) {
+	another := func(required requirement, lossy bool) bool {
+		return slices.ContainsFunc(d.candidates(f, required, lossy), func(c sealed) bool { return c.m.ID != d.s.Primary })
+	}
+	if closed && another(d.required(f), false) || d.lossAllowed() && another(requirement{gtid.Set{}}, true) {
 		return false
 	}
 	ask := o.Order
