@@ -54,3 +54,29 @@ func TestPromotionWithoutTheRowsPutsOthersInDoubt(t *testing.T) {
 		t.Errorf("the new primary: %+v", no)
 	}
 }
+
+// The primary's mysqld has crashed, and only it has the rows of a dump.
+func TestCrashedPrimaryComesBeforeALastResort(t *testing.T) {
+	s, v := healthyThree(t)
+	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}, {Node: "c", ServerUUID: uuidC}}, 1
+	s.Gaps = []Gap{{Node: "b", Rows: true}, {Node: "c", Rows: true}}
+	v.Nodes[0].Report.Mysqld, v.PhaseAge = MysqldDown, 0
+	p := &breakPlay{T: t, m: Machine{State: s}, v: v, index: 100}
+	p.apply(Command{Kind: CmdRevoke, Epoch: s.Epoch})
+	for range 10 {
+		d := Decide(p.m.State, p.v)
+		if len(d.Commit) > 0 {
+			if c := d.Commit[0]; c.Kind != CmdPromote || c.Primary != "a" {
+				t.Fatalf("committed %+v", c)
+			}
+			return
+		}
+		for _, o := range d.Do {
+			n := p.v.Node(o.To)
+			answer := &Answer{OK: true, Running: o.To != "a" || o.Op == OpPrepare, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed}
+			n.Orders = append(n.Orders, OrderView{Order: o, Age: time.Second, Answer: answer})
+		}
+		p.v.PhaseAge += 100 * time.Millisecond
+	}
+	t.Fatalf("nobody is promoted: %s", Decide(p.m.State, p.v).Why)
+}

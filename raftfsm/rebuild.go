@@ -463,7 +463,8 @@ func (d *decider) rebuild(lease Rebuild, n *NodeView, m Member) {
 		case rb.Done:
 			d.endRebuild(lease.Recipient, "")
 		case rb.Phase == CopyReady: // by order only: a copy whose lease has ended is put in place of nothing
-			d.keep(Order{To: m.ID, Op: OpSwap, Lease: lease.Index, KeepOld: d.s.Policy.RebuildKeepOld})
+			gap, _ := d.gapOf(m.ID)
+			d.keep(Order{To: m.ID, Op: OpSwap, Lease: lease.Index, KeepOld: d.s.Policy.RebuildKeepOld || gap.Ahead})
 			d.failedOrder(lease, n, OpSwap)
 		case rb.Phase == CopyRunning && lost != "":
 			d.endRebuild(lease.Recipient, lost)

@@ -48,6 +48,11 @@ func (d *decider) closeEpoch() {
 		required = requirement{gtid.Set{}} // the best of those that answer
 	}
 	cands := d.candidates(f, required, lossy)
+	if wait := d.waitForPrimary(f, cands); wait > 0 {
+		d.why("epoch %d is closed; %s is a last resort, so %s is waited for", d.s.Epoch, cands[0].m.Name, d.name(d.s.Primary))
+		d.recheck(min(wait, retryStep))
+		return
+	}
 	if wait := d.worthWaiting(f, cands, required, waitFor); wait > 0 {
 		d.why("epoch %d is closed; waiting a moment for %s", d.s.Epoch, names(d.s, waitFor))
 		d.recheck(wait)
@@ -282,6 +287,16 @@ func (d *decider) worthWaiting(f, cands []sealed, required requirement, waitFor 
 		limit = stragglersShort
 	}
 	return limit - d.closedFor(f)
+}
+
+// waitForPrimary says how much longer to wait for the seal of a primary whose agent answers, if the
+// best candidate lacks something that it has. Started again, it is the better choice.
+func (d *decider) waitForPrimary(f, cands []sealed) time.Duration {
+	if len(cands) == 0 || d.grade(cands[0].m.ID, UsePromote) != lastResort || d.s.Request != nil ||
+		slices.Contains(ids(f), d.s.Primary) || !d.fresh(d.v.Node(d.s.Primary)) {
+		return 0
+	}
+	return drainPatience - d.closedFor(f)
 }
 
 // closedFor is how long ago the answer came that closed the epoch.
