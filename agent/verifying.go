@@ -89,6 +89,10 @@ func (d *dataReader) compare(ctx context.Context, q api.AskVerify, say func(api.
 		say(api.VerifyNote{Error: &e})
 		return
 	}
+	if w := d.a.integrity.Load(); w != nil {
+		s := d.a.fsm.State()
+		noteComparison(w, &s, q, result)
+	}
 	say(api.VerifyNote{Result: &result})
 }
 

@@ -86,6 +86,8 @@ var (
 	ErrExpired = errors.New("the account's password has expired on the donor")
 	// ErrTaken: a server makes a copy already, or takes no further connection.
 	ErrTaken = errors.New("a server is busy")
+	// ErrDataRemoved: mysqld runs on files that are no longer in its data directory.
+	ErrDataRemoved = errors.New("the data directory no longer holds the files that mysqld has open")
 	// ErrDiskWait: the file system of the data was full. It is not any more, but mysqld
 	// waits up to a minute before it tries again, and all commits with it.
 	ErrDiskWait = errors.New("mysqld waits for room on its disk, where there is some again")

@@ -57,6 +57,7 @@ func (s *Server) SyncTime() time.Duration {
 // of the binary log if it is another, and syncs it: ErrDiskHung if that does not
 // return before ctx ends, ErrDiskFull, ErrDiskReadOnly. The block is preallocated,
 // so a probe needs no space. ErrDiskWait: the disk is well, and mysqld does not know yet.
+// ErrDataRemoved: the data are gone.
 func (s *Server) ProbeDisk(ctx context.Context) error {
 	s.disk.mu.Lock()
 	if s.disk.hung {
@@ -67,7 +68,10 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	s.disk.mu.Unlock()
 	done := make(chan error, 1)
 	go func() {
-		took, err := probeDisk(s.cfg.DataDir)
+		took, err := time.Duration(0), ErrDataRemoved
+		if there, unknown := s.Initialized(); there || unknown != nil || !s.Alive() {
+			took, err = probeDisk(s.cfg.DataDir)
+		}
 		if logs, unknown := s.binlogDir(); err == nil && unknown == nil && otherDevice(logs, s.cfg.DataDir) {
 			_, err = probeDisk(logs)
 		}

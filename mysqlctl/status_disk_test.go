@@ -151,3 +151,13 @@ func TestCommitsThatWaitForAcksAreNotTakenForThat(t *testing.T) {
 	must(t, <-first)
 	must(t, <-second)
 }
+
+func TestProbeDiskSeesRemovedData(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, enough)
+	must(t, n.ProbeDisk(ctx))
+	for _, name := range []string{"mysql.ibd", "ibdata1", "mysql"} {
+		must(t, os.RemoveAll(filepath.Join(n.Config.DataDir, name)))
+	}
+	mustBe(t, n.ProbeDisk(ctx), mysqlctl.ErrDataRemoved)
+}

@@ -14,6 +14,8 @@ const (
 	CodeShrunk = "HA-GTID-SHRUNK"
 	// CodeLoading means that data are being loaded into the primary without the binary log.
 	CodeLoading = "HA-LOADING"
+	// ProblemDataGone means that the files of a running server were removed.
+	ProblemDataGone = "HA-DATA-REMOVED"
 	// ProblemBinlogFilter means that a server keeps some schemas out of its binary log.
 	ProblemBinlogFilter = "HA-BINLOG-FILTER"
 )
@@ -42,7 +44,7 @@ var (
 	incomplete = grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
 	// doubtful is for settings that skip rows only after something else went wrong.
 	doubtful = grades{UsePromote: avoid, UseCutover: avoid, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
-	// lacksUnlogged is for a replica that has the whole binary log, and lacks what never was in it.
+	// lacksUnlogged is for a replica that has the whole binary log, and lacks data all the same.
 	lacksUnlogged = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// shrunk is for a replica that is receiving again what it lost.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
@@ -66,6 +68,8 @@ var replicaProblems = map[string]grades{
 	ProblemNotRefilled: {UsePromote: avoid},
 	ProblemNoTLS:       {UsePromote: avoid},
 	"HA-OFFLINE-MODE":  cannotServe,
+	"HA-TABLESPACE":    lacksUnlogged,
+	ProblemDataGone:    incomplete,
 	"HA-GTID-OFF":      cannotServe,
 	"HA-BINLOG-OFF":    cannotServe,
 	"HA-NO-SEMISYNC":   cannotServe,
@@ -108,7 +112,8 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		found(incomplete[use], b.Code, b.Consequence())
 	}
 	if gap, ok := d.gapOf(id); ok && lacksUnlogged[use] > g {
-		found(lacksUnlogged[use], CodeUnlogged, d.gapText(gap))
+		code, text := d.describeGap(gap)
+		found(lacksUnlogged[use], code, text)
 	}
 	if lost := lostLogins(p, r); lost != "" {
 		found(locksOut[use], ProblemLoginPlugin, "would lock clients out: "+lost)

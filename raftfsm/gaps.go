@@ -12,6 +12,8 @@ type Gap struct {
 	// Rows says that only a comparison of all rows, or a rebuild, ends the doubt. Other gaps are
 	// missing tables.
 	Rows bool `json:"rows,omitempty"`
+	// Compared says that `ha verify --data` has found the difference, whose cause is not known.
+	Compared bool `json:"compared,omitempty"`
 	// Ahead says that it is the primary that lacked the rows when it was promoted.
 	Ahead bool `json:"ahead,omitempty"`
 }
@@ -34,7 +36,7 @@ func (s *State) passGapsOn() {
 	for _, m := range s.DataMembers() {
 		if m.ID != s.Primary && !m.Follower {
 			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Rows: true, Ahead: true,
-				Text: s.Name(s.Primary) + " was promoted without the rows of a dump, and " + m.Name + " has not been compared with it yet"})
+				Text: s.Name(s.Primary) + " was promoted although it lacked rows, and " + m.Name + " has not been compared with it yet"})
 		}
 	}
 }
@@ -63,12 +65,14 @@ func (d *decider) gapOf(id NodeID) (Gap, bool) {
 	return Gap{}, false
 }
 
-// gapText is the rest of a sentence that begins with the member's name.
-func (d *decider) gapText(g Gap) string {
+// describeGap returns a code, and the rest of a sentence that begins with the member's name.
+func (d *decider) describeGap(g Gap) (code, text string) {
 	rebuild := "ha rebuild --node " + d.name(g.Node) + " --from " + d.name(d.s.Primary)
-	if g.Ahead {
-		return "may have rows that the primary lacks, written without the binary log (sql_log_bin=0): " + g.Text +
-			". Load them into the primary again, or give them up with: " + rebuild
+	switch {
+	case g.Ahead:
+		return CodeUnlogged, "may have rows that the primary lacks: " + g.Text + ". Load them into the primary again, or give them up with: " + rebuild
+	case g.Compared:
+		return CodeUnverified, "does not have the primary's data: " + g.Text + ". Repair it and run `ha verify --data` again, or copy it with: " + rebuild
 	}
-	return "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild
+	return CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild
 }

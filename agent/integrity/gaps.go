@@ -16,6 +16,8 @@ import (
 
 const (
 	tablesEvery = 2 * time.Minute
+	// dumpsEvery is how often the primary looks whether a dump was loaded.
+	dumpsEvery = 10 * time.Second
 	// tablesAgain is the pause while there is a difference, so that its cure shows soon.
 	tablesAgain = 5 * time.Second
 	// rowsAgain is the pause after a comparison of rows that could not be made, and rowsAgainLater
@@ -29,7 +31,7 @@ var ErrBehind = errors.New("the member has not applied what the primary has")
 
 type tableDiff struct{ lacks, extra string }
 
-// suspect is a member whose rows may differ from this primary's since a dump was loaded.
+// suspect is a member whose rows differ from this primary's, or may since a dump was loaded.
 type suspect struct {
 	raftfsm.Gap
 	// Replacing is the member's server_uuid when a rebuild of it was seen. Another one means that
@@ -41,6 +43,8 @@ type suspect struct {
 func (w *Watcher) keepComparingTables(ctx context.Context) {
 	timer := time.NewTimer(tablesEvery)
 	defer timer.Stop()
+	dumps := time.NewTicker(dumpsEvery)
+	defer dumps.Stop()
 	var checked uint64
 	for ctx.Err() == nil {
 		s, changed := w.cfg.State()
@@ -60,6 +64,10 @@ func (w *Watcher) keepComparingTables(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-changed:
+		case <-dumps.C:
+			if s.Primary == w.cfg.Self && s.Phase == raftfsm.PhaseSettled {
+				w.suspectAfterDump(ctx, &s)
+			}
 		case <-timer.C:
 			pause := tablesEvery
 			if !w.compareAll(ctx, &s) || len(w.Differences()) > 0 {
@@ -75,7 +83,6 @@ func (w *Watcher) compareAll(ctx context.Context, s *raftfsm.State) bool {
 	if s.Primary != w.cfg.Self || s.Phase != raftfsm.PhaseSettled {
 		return true
 	}
-	w.suspectAfterDump(ctx, s)
 	for _, m := range s.DataMembers() {
 		if now, _ := w.cfg.State(); now.Request != nil {
 			return false
@@ -211,12 +218,28 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	w.update(func(l *ledger) { l.Suspects = all })
 }
 
+// Compared takes the result of somebody else's comparison of a member with this primary: the first
+// difference, or "" if all data were equal. While a dump is being loaded, equality proves nothing.
+func (w *Watcher) Compared(s *raftfsm.State, id raftfsm.NodeID, difference string) {
+	known := slices.ContainsFunc(w.findings().Suspects, func(x suspect) bool { return x.Node == id })
+	switch {
+	case difference == "" && w.Integrity().Loading == "":
+		w.dropSuspects(func(x suspect) bool { return x.Node == id })
+	case difference != "" && !known:
+		x := suspect{Gap: raftfsm.Gap{Node: id, Rows: true, Compared: true, Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + ", at first in " + difference}}
+		w.update(func(l *ledger) { l.Suspects = append(slices.Clip(l.Suspects), x) })
+	}
+	w.cfg.Notify()
+}
+
 // keepComparingRows compares the suspects with this primary, once the load has ended.
 func (w *Watcher) keepComparingRows(ctx context.Context) {
 	for pause := tablesAgain; wait.Idle(ctx, pause) == nil; {
 		pause = tablesAgain
 		for _, x := range w.findings().Suspects {
-			pause = max(pause, w.compareRows(ctx, x))
+			if !x.Compared {
+				pause = max(pause, w.compareRows(ctx, x))
+			}
 		}
 	}
 }
@@ -239,7 +262,7 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 	}
 	if differs != "" {
 		w.changeSuspect(x, func(x *suspect) {
-			x.Text = m.Name + " differs from " + s.Name(w.cfg.Self) + " since a dump was loaded, at first in " + differs
+			x.Text = m.Name + " differs from " + s.Name(w.cfg.Self) + ", at first in " + differs
 		})
 		return rowsAgainLater
 	}

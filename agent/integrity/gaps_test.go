@@ -36,3 +36,14 @@ func TestNewPrimaryContinuesWithRecordedGaps(t *testing.T) {
 	s.Rebuilds, s.Members[2].ServerUUID = nil, "5"
 	expect("after it, while the gap is still recorded", tables)
 }
+
+func TestComparisonByAnOperatorCounts(t *testing.T) {
+	w := New(Config{Self: "a", File: filepath.Join(t.TempDir(), "history.json"), Log: slog.New(slog.DiscardHandler), Notify: func() {}})
+	s := &raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}}
+	if w.Compared(s, "b", "shop, table orders"); len(w.Integrity().Gaps) != 1 {
+		t.Fatalf("after a difference: %+v", w.Integrity())
+	}
+	if w.Compared(s, "b", ""); len(w.Integrity().Gaps) != 0 {
+		t.Errorf("after the repair: %+v", w.Integrity())
+	}
+}

@@ -118,11 +118,13 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 	return out
 }
 
-// Differences lists how other members are known or suspected to differ from this primary.
+// Differences lists what was written on some members only, without the binary log.
 func (w *Watcher) Differences() []string {
 	var out []string
 	for _, gap := range w.Integrity().Gaps {
-		out = append(out, gap.Text)
+		if !gap.Compared {
+			out = append(out, gap.Text)
+		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -80,6 +80,8 @@ func diskProblem(err error) *raftfsm.Problem {
 		code = "HA-DISK-STALL"
 	case errors.Is(err, mysqlctl.ErrDiskWait):
 		code = raftfsm.ProblemDiskWait
+	case errors.Is(err, mysqlctl.ErrDataRemoved):
+		code = raftfsm.ProblemDataGone
 	default:
 		return nil
 	}

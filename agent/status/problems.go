@@ -31,6 +31,7 @@ var problemKinds = map[string]problemKind{
 	"HA-READ-ONLY-FS":       {degrades: true, stopsClients: true},
 	"HA-DISK-STALL":         {degrades: true, stopsClients: true},
 	raftfsm.ProblemDiskWait: {degrades: true, stopsClients: true},
+	raftfsm.ProblemDataGone: {degrades: true, stopsClients: true},
 	raftnode.CodeDisk:       {degrades: true},
 	"HA-AGENT-REFUSED":      {degrades: true},
 	"HA-TWO-CLUSTERS":       {degrades: true, severity: api.Critical},
