@@ -196,7 +196,8 @@ func (n *Node) takeTurn(ctx context.Context) error {
 // promotion itself, where it would cost clients 30 ms. A look at the server asks for it,
 // so that nothing is forgotten. A replica: it keeps its binary log short. Each MB of it
 // would cost clients a millisecond of the failover to it: the other replicas acknowledge
-// nothing until the server has looked through the log for their places.
+// nothing until the server has looked through the log for their places. It also switches off
+// the source side of semi-sync where somebody has switched it on.
 func (n *Node) keepTidy(ctx context.Context) error {
 	said, events := "", n.clock.Boottime()
 	tick := time.NewTimer(wait.About(binlogEvery))
@@ -213,7 +214,7 @@ func (n *Node) keepTidy(ctx context.Context) error {
 			tick.Reset(wait.About(binlogEvery))
 			if n.tokens.Now().Role == RolePrimary && n.isUp() && now-events >= eventsEvery-wait.Beat {
 				events = now
-			} else if !n.binlogIsLong() {
+			} else if !n.binlogIsLong() && !appliesAsSource(n.tokens.Now().Role, n.obs.lastStatus()) {
 				continue
 			}
 		case <-ctx.Done():
@@ -253,6 +254,21 @@ func (n *Node) binlogIsLong() bool {
 	return err == nil && size > binlogLong
 }
 
+// appliesAsSource says that a replica's applier waits for acknowledgements, which nobody gives.
+func appliesAsSource(role Role, st mysqlctl.Status) bool {
+	return role == RoleReplica && st.Source.Enabled && st.SuperReadOnly && st.Waiting == 0 && st.Replica != nil && st.Replica.SQLState == "Yes"
+}
+
+// lastStatus is the result of the last look, or the zero Status.
+func (o *observer) lastStatus() mysqlctl.Status {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.seen {
+		return mysqlctl.Status{}
+	}
+	return o.status
+}
+
 // tidyUp does it, if the server is what it was taken for. A new order ends it.
 func (n *Node) tidyUp(ctx context.Context) error {
 	select {
@@ -276,6 +292,11 @@ func (n *Node) tidyUp(ctx context.Context) error {
 	case err != nil:
 	case n.tokens.Now().Role == RolePrimary && !st.SuperReadOnly:
 		err = n.tidyPrimary(limited, st)
+	case appliesAsSource(n.tokens.Now().Role, st) && !n.handsOff():
+		n.log.Warn("switching off the source side of semi-sync: on a replica it blocks the applier")
+		if err = n.md.Fence(limited); err == nil { // no client's commit may be released by it
+			err = n.md.ConfigureSource(limited, 0)
+		}
 	case n.binlogIsLong() && st.SuperReadOnly && st.Replica != nil && st.Replica.IOState == "Yes":
 		// One that does not receive may be about to be promoted.
 		flushing, stop := context.WithTimeout(ctx, flushTimeout)

@@ -643,3 +643,30 @@ func TestReplicaKeepsItsBinlogShort(t *testing.T) {
 		})
 	})
 }
+
+// An applier waits for acknowledgements like any commit, and nobody acknowledges a replica's.
+func TestReplicaSwitchesTheSourceSideOff(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		order   raftfsm.Order
+		waiting int
+		off     bool
+	}{
+		{"replica", raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true}, 0, true},
+		{"a client's commit waits", raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true}, 1, false},
+		{"no replica", raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpSeal}, 0, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.up()
+				b.mustOrder(tc.order)
+				b.md.forget()
+				b.md.set(func(f *fakeMysqld) { f.k, f.waiting = 1, tc.waiting })
+				time.Sleep(5 * time.Second)
+				if got := b.md.did("ConfigureSource0"); got != tc.off {
+					t.Errorf("switched off: %t (%s)", got, b.md.effects())
+				}
+			})
+		})
+	}
+}
