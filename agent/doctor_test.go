@@ -174,7 +174,10 @@ var faults = []fault{
 	statements("HA-MEMORY", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=MEMORY", "DROP TABLE app.a"),
 	statements("HA-DEFINER", "CREATE DEFINER='gone'@'%' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
 	statements("HA-DEFINER", "CREATE DEFINER='gone'@'%' VIEW app.v AS SELECT 1", "DROP VIEW app.v"),
-	statements("", "CREATE DEFINER='app'@'10.0.0.5' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"), // app@'%' does
+	statements("", "SET GLOBAL event_scheduler = ON; CREATE DEFINER='app'@'10.0.0.5' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1",
+		"DROP EVENT app.e; SET GLOBAL event_scheduler = OFF"), // app@'%' does
+	statements("HA-SCHEDULER", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
+	statements("", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DISABLE DO SELECT 1", "DROP EVENT app.e"),
 	statements("HA-PRIVILEGES", "REVOKE CLONE_ADMIN ON *.* FROM ha_agent@localhost", "GRANT CLONE_ADMIN ON *.* TO ha_agent@localhost WITH GRANT OPTION"),
 	// As an upgrade leaves them behind.
 	statements("HA-OLD-LOGIN", "CREATE USER old; UPDATE mysql.user SET plugin='mysql_native_password' WHERE User='old'; FLUSH PRIVILEGES",

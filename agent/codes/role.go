@@ -3,4 +3,5 @@ package codes
 var roleCodes = []Code{
 	{"HA-ADDRESS-NOT-MOVED", "A command did not lead an address to the primary, so clients that use it do not get there.", "Fix what the text names. The agent tries again by itself ([ADDRESSES.md](ADDRESSES.md))."},
 	{"HA-VARIABLE", "A system variable of `mysql.primary_variables` or `mysql.replica_variables` is not set.", "Correct its name or value in the agent's configuration, then restart the agent."},
+	{"HA-SCHEDULER", "Scheduled events are enabled, but the event scheduler is off on this server, so they do not run while it is the primary.", "Put `event_scheduler=ON` into my.cnf, `mysql.options` or `mysql.primary_variables` on every host, or disable the events."},
 }

@@ -48,6 +48,7 @@ func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
 		found = append(found, finding{code: "HA-NO-CLONE", text: "the clone plugin is not active: this node can give no copy by CLONE, and get none"})
 	}
 	found = append(found, h.clearCopies(ctx, s)...)
+	found = append(found, h.idleEvents(ctx, s)...)
 	hazards, err := s.Hazards(ctx)
 	for _, p := range hazards {
 		found = append(found, finding{code: p.Code, text: p.Text})
