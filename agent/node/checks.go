@@ -56,6 +56,7 @@ func (n *Node) keepChecking(ctx context.Context) error {
 		return nil
 	}
 	var tried time.Duration
+	var tablespaces tablespaceCheck
 	offered := false
 	n.offerRepair(ctx, md, false)
 	for wait.Idle(ctx, checkEvery) == nil {
@@ -73,6 +74,7 @@ func (n *Node) keepChecking(ctx context.Context) error {
 			}
 			cancel()
 			n.endDeadlock(ctx, md)
+			problems = append(problems, tablespaces.problems(ctx, n.md, n.clock.Boottime())...)
 		}
 		n.checks.mu.Lock()
 		n.checks.pid, n.checks.login, n.checks.problems = pid, login, problems

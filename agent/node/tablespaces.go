@@ -1,0 +1,52 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"ha/raftfsm"
+)
+
+// CodeTablespace is the problem that mysqld runs without some of its tablespaces.
+const CodeTablespace = "HA-TABLESPACE"
+
+// tablespacesAgain is the pause after a check that has failed, or has confirmed a problem.
+const tablespacesAgain = 30 * time.Second
+
+// tablespaceChecker is a [Mysqld] that knows which tablespaces it could not open.
+type tablespaceChecker interface {
+	UnreadableTablespaces(ctx context.Context) (string, error)
+}
+
+// tablespaceCheck looks for tablespaces that mysqld could not open. That happens at its start, so one
+// check that finds nothing is the last for that process.
+type tablespaceCheck struct {
+	pid       int
+	due       time.Duration
+	clean     bool
+	last      string // what the last check found
+	confirmed bool   // by the one before it: DDL makes a tablespace unreadable for a moment
+}
+
+func (c *tablespaceCheck) problems(ctx context.Context, md Mysqld, now time.Duration) []raftfsm.Problem {
+	checker, ok := As[tablespaceChecker](md)
+	if !ok {
+		return nil
+	}
+	if pid := md.PID(); pid != c.pid {
+		*c = tablespaceCheck{pid: pid}
+	}
+	if !c.clean && now >= c.due {
+		found, err := checker.UnreadableTablespaces(ctx)
+		if err == nil {
+			c.clean, c.confirmed, c.last = found == "", found != "" && c.last != "", found
+		}
+		if err != nil || c.confirmed {
+			c.due = now + tablespacesAgain
+		}
+	}
+	if !c.confirmed {
+		return nil
+	}
+	return []raftfsm.Problem{{Code: CodeTablespace, Text: "mysqld cannot open " + c.last + ": a file is missing or damaged, or the keyring lacks its key"}}
+}

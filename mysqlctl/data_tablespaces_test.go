@@ -1,0 +1,40 @@
+package mysqlctl_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+)
+
+func TestUnreadableTablespaces(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, 4*enough)
+	expect := func(when, want string) {
+		t.Helper()
+		if got, err := n.UnreadableTablespaces(ctx); got != want || err != nil {
+			t.Errorf("%s: %q, %v; want %q", when, got, err, want)
+		}
+	}
+	n.Exec("SET GLOBAL super_read_only = OFF", "CREATE TABLE app.lost (i INT PRIMARY KEY)", "CREATE TABLE app.kept (i INT PRIMARY KEY)",
+		"CREATE TABLE app.discarded (i INT PRIMARY KEY)", "ALTER TABLE app.discarded DISCARD TABLESPACE")
+	expect("with a discarded tablespace", "")
+
+	must(t, n.Stop(ctx))
+	must(t, os.Remove(filepath.Join(n.Config.DataDir, "app", "lost.ibd")))
+	must(t, n.Start(ctx))
+	expect("without a file", "app/lost")
+
+	n.Exec("SET GLOBAL super_read_only = OFF", "DROP TABLE app.lost")
+	expect("after DROP TABLE", "")
+}
+
+// Without the validation InnoDB opens a tablespace only when it is used.
+func TestUnusedTablespacesAreReadable(t *testing.T) {
+	n := mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--innodb-validate-tablespace-paths=OFF") })[0]
+	if got, err := n.UnreadableTablespaces(mysqltest.Ctx(t, enough)); got != "" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+}
