@@ -40,9 +40,9 @@ func (f fitSource) History(ctx context.Context) (executed, purged gtid.Set, err 
 	return f.Source.History(ctx)
 }
 
-// Dump ends when the server is no longer fit.
+// Dump ends when the server is no longer fit, or its logs may leave something out.
 func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(mysqlctl.Sent) error) error {
-	var checked time.Time
+	var checked, compared time.Time
 	return f.Source.Dump(ctx, have, func(s mysqlctl.Sent) error {
 		if (s.Begins != nil || s.Idle) && time.Since(checked) > archiveCheckEvery {
 			if err := f.check(false); err != nil {
@@ -50,8 +50,27 @@ func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(mysqlctl.S
 			}
 			checked = time.Now()
 		}
+		if s.Begins != nil && time.Since(compared) > archiveCheckEvery {
+			if err := f.continues(ctx, have); err != nil {
+				return err
+			}
+			compared = time.Now()
+		}
 		return each(s)
 	})
+}
+
+// continues fails if gtid_purged has grown beyond what the archive had when the dump began. The
+// import of a mysqldump does that, and the server goes on sending as if nothing were missing. The
+// archive tells that from a purge when it starts the next dump.
+func (f fitSource) continues(ctx context.Context, have gtid.Set) error {
+	ctx, cancel := context.WithTimeout(ctx, askBound)
+	defer cancel()
+	_, purged, err := f.Source.History(ctx)
+	if err == nil && !have.Contains(purged) {
+		return errors.New("gtid_purged has grown")
+	}
+	return err
 }
 
 func (f fitSource) check(needsReport bool) error {
