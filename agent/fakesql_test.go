@@ -313,7 +313,7 @@ func (c fakeSQL) UnlockEverywhere(ctx context.Context, user string) error {
 	return c.commit(ctx, "unlock "+user)
 }
 
-func (c fakeSQL) ProbeDisk(context.Context) error                      { return nil }
+func (c fakeSQL) ProbeDisk(context.Context) error                 { return nil }
 func (c fakeSQL) KillReadLocks(context.Context) ([]uint64, error) { return nil, nil }
 
 func (c fakeSQL) Blockers(context.Context) ([]mysqlctl.Blocker, error) { return nil, nil }
