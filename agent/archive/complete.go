@@ -47,7 +47,8 @@ func (a *Archive) keepComplete(ctx context.Context) {
 			r = a.cfg.Primary(ctx)
 		}
 		// A report has no time. But one that is two after another was begun after that was received.
-		if r != nil && earlier != nil && r.Run == earlier.Run && r.Seq >= earlier.Seq+2 && st.Has.Contains(r.Executed) {
+		// The sets have to be equal: a primary that has less was reset, and issues numbers a second time.
+		if r != nil && earlier != nil && r.Run == earlier.Run && r.Seq >= earlier.Seq+2 && st.Has.Equal(r.Executed) {
 			text, err := json.Marshal(Complete{Set: r.Executed, Until: earlierAt.UTC()})
 			if err == nil {
 				err = xtra.ReplaceDurably(filepath.Join(a.cfg.Dir, completeFile), text, 0o640)

@@ -13,13 +13,14 @@ import (
 
 func TestIdleArchiveIsRecordedAsComplete(t *testing.T) {
 	const uuid = "00000000-0000-0000-0000-00000000000a"
-	has, more := gtid.MustParse(uuid+":1-5"), gtid.MustParse(uuid+":1-6")
+	less, has, more := gtid.MustParse(uuid+":1-2"), gtid.MustParse(uuid+":1-5"), gtid.MustParse(uuid+":1-6")
 	for name, tc := range map[string]struct {
 		report   func(calls uint64) *raftfsm.Report
 		recorded bool
 	}{
 		"idle":                 {func(n uint64) *raftfsm.Report { return &raftfsm.Report{Seq: 5 * n, Executed: has} }, true},
 		"the primary has more": {func(n uint64) *raftfsm.Report { return &raftfsm.Report{Seq: 5 * n, Executed: more} }, false},
+		"it was reset":         {func(n uint64) *raftfsm.Report { return &raftfsm.Report{Seq: 5 * n, Executed: less} }, false},
 		"its report is stale":  {func(uint64) *raftfsm.Report { return &raftfsm.Report{Seq: 5, Executed: has} }, false},
 		"no primary":           {func(uint64) *raftfsm.Report { return nil }, false},
 	} {
