@@ -129,7 +129,7 @@ func (p peerComparer) rows(ctx context.Context, m raftfsm.Member) (string, error
 }
 
 // noteComparison lets the result of `ha verify --data` count for the members' fitness.
-func noteComparison(w *integrity.Watcher, s *raftfsm.State, q api.AskVerify, result api.VerifyResult) {
+func noteComparison(c integrity.Comparison, s *raftfsm.State, q api.AskVerify, result api.VerifyResult) {
 	for _, name := range result.Nodes {
 		m, _ := s.MemberByName(name)
 		of := func(d api.Difference) bool { return d.Node == name }
@@ -138,9 +138,9 @@ func noteComparison(w *integrity.Watcher, s *raftfsm.State, q api.AskVerify, res
 		switch {
 		case s.Outside != nil || m.Follower:
 		case i >= 0:
-			w.Compared(s, m.ID, result.Differences[i].Schema+", "+result.Differences[i].Object)
+			c.Found(s, m.ID, result.Differences[i].Schema+", "+result.Differences[i].Object)
 		case len(q.Tables) == 0 && !slices.ContainsFunc(result.Open, of):
-			w.Compared(s, m.ID, "")
+			c.Found(s, m.ID, "")
 		}
 	}
 }

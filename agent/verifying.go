@@ -83,16 +83,21 @@ func (d *dataReader) close() {
 
 // compare serves the comparison of data.
 func (d *dataReader) compare(ctx context.Context, q api.AskVerify, say func(api.VerifyNote)) {
+	note := func(api.VerifyResult) {}
+	if w := d.a.integrity.Load(); w != nil {
+		c := w.BeginComparison()
+		note = func(result api.VerifyResult) {
+			s := d.a.fsm.State()
+			noteComparison(c, &s, q, result)
+		}
+	}
 	result, err := d.a.compareData(ctx, d, q, say)
 	if err != nil {
 		e := stream.ErrorNote(err)
 		say(api.VerifyNote{Error: &e})
 		return
 	}
-	if w := d.a.integrity.Load(); w != nil {
-		s := d.a.fsm.State()
-		noteComparison(w, &s, q, result)
-	}
+	note(result)
 	say(api.VerifyNote{Result: &result})
 }
 

@@ -218,12 +218,31 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	w.update(func(l *ledger) { l.Suspects = all })
 }
 
-// Compared takes the result of somebody else's comparison of a member with this primary: the first
-// difference, or "" if all data were equal. While a dump is being loaded, equality proves nothing.
-func (w *Watcher) Compared(s *raftfsm.State, id raftfsm.NodeID, difference string) {
+// Comparison is somebody else's comparison of members with this primary.
+type Comparison struct {
+	w       *Watcher
+	loads   *int64 // of dumps, at its beginning
+	loading bool
+}
+
+// BeginComparison has to be called before any data are read.
+func (w *Watcher) BeginComparison() Comparison {
+	return Comparison{w: w, loads: w.findings().DumpLoads, loading: w.Integrity().Loading != ""}
+}
+
+// loadedSince says that a dump was counted after an earlier value of ledger.DumpLoads.
+func (w *Watcher) loadedSince(loads *int64) bool {
+	now := w.findings().DumpLoads
+	return loads != nil && now != nil && *now != *loads
+}
+
+// Found takes the result for a member: the first difference, or "" if all data were equal. If a dump
+// was being loaded at any time during the comparison, equality proves nothing.
+func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string) {
+	w := c.w
 	known := slices.ContainsFunc(w.findings().Suspects, func(x suspect) bool { return x.Node == id })
 	switch {
-	case difference == "" && w.Integrity().Loading == "":
+	case difference == "" && !c.loading && w.Integrity().Loading == "" && !w.loadedSince(c.loads):
 		w.dropSuspects(func(x suspect) bool { return x.Node == id })
 	case difference != "" && !known:
 		x := suspect{Gap: raftfsm.Gap{Node: id, Rows: true, Compared: true, Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + ", at first in " + difference}}
@@ -266,7 +285,7 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 		})
 		return rowsAgainLater
 	}
-	if now := w.findings().DumpLoads; loads == nil || now == nil || *now == *loads { // no further dump meanwhile
+	if !w.loadedSince(loads) {
 		w.dropSuspects(func(o suspect) bool { return o == x })
 	}
 	return 0

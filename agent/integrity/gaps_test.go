@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"context"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -40,10 +41,34 @@ func TestNewPrimaryContinuesWithRecordedGaps(t *testing.T) {
 func TestComparisonByAnOperatorCounts(t *testing.T) {
 	w := New(Config{Self: "a", File: filepath.Join(t.TempDir(), "history.json"), Log: slog.New(slog.DiscardHandler), Notify: func() {}})
 	s := &raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}}
-	if w.Compared(s, "b", "shop, table orders"); len(w.Integrity().Gaps) != 1 {
+	if w.BeginComparison().Found(s, "b", "shop, table orders"); len(w.Integrity().Gaps) != 1 {
 		t.Fatalf("after a difference: %+v", w.Integrity())
 	}
-	if w.Compared(s, "b", ""); len(w.Integrity().Gaps) != 0 {
+	if w.BeginComparison().Found(s, "b", ""); len(w.Integrity().Gaps) != 0 {
 		t.Errorf("after the repair: %+v", w.Integrity())
+	}
+}
+
+// dumpCounter is a server that has only a count of dumps.
+type dumpCounter struct {
+	Server
+	loads int64
+}
+
+func (d *dumpCounter) DumpLoads(context.Context) (int64, error) { return d.loads, nil }
+
+func TestComparisonProvesNothingOfALaterDump(t *testing.T) {
+	server := &dumpCounter{}
+	w := New(Config{Self: "a", Server: server, File: filepath.Join(t.TempDir(), "history.json"), Log: slog.New(slog.DiscardHandler), Notify: func() {}})
+	s := &raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}}
+	w.suspectAfterDump(t.Context(), s)
+	earlier := w.BeginComparison()
+	server.loads++
+	w.suspectAfterDump(t.Context(), s)
+	if earlier.Found(s, "b", ""); len(w.Integrity().Gaps) != 1 {
+		t.Errorf("after a comparison that began before the dump: %+v", w.Integrity())
+	}
+	if w.BeginComparison().Found(s, "b", ""); len(w.Integrity().Gaps) != 0 {
+		t.Errorf("after a later one: %+v", w.Integrity())
 	}
 }
