@@ -20,7 +20,8 @@ func (a *Agent) openArchive(c *node.Config) {
 	if a.cfg.Archive.Dir == "" || !ok {
 		return
 	}
-	source = fitSource{Source: source, dir: a.cfg.Archive.Dir, state: a.fsm.State, fitness: a.ownFitness}
+	fitness := fitnessBesidePrimary(a.fsm.State, a.lastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), a.client, m) })
+	source = fitSource{Source: source, dir: a.cfg.Archive.Dir, state: a.fsm.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, a.client, a.fsm.State()) }
 	ar := archive.New(archive.Config{Dir: a.cfg.Archive.Dir, Source: source, Safe: a.safe, Primary: primary, Log: a.log})
 	a.archive.Store(ar)
@@ -34,13 +35,43 @@ func primaryReport(ctx context.Context, client *http.Client, s raftfsm.State) *r
 	if !ok || s.Outside != nil || s.Phase != raftfsm.PhaseSettled {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askBound)
-	defer cancel()
-	self, err := call[api.Self](ctx, client, m.Address, api.PathSelf, nil)
-	if r := self.Report; err == nil && r != nil && r.Node == m.ID && r.Mysqld == raftfsm.MysqldRunning && r.LeaseEpoch == s.Epoch && !r.SuperReadOnly {
+	if r := reportOf(ctx, client, m); r != nil && r.LeaseEpoch == s.Epoch && !r.SuperReadOnly {
 		return r
 	}
 	return nil
+}
+
+// reportOf asks a member for its last report; nil if it does not answer, or its mysqld does not run.
+func reportOf(ctx context.Context, client *http.Client, m raftfsm.Member) *raftfsm.Report {
+	ctx, cancel := context.WithTimeout(ctx, askBound)
+	defer cancel()
+	self, err := call[api.Self](ctx, client, m.Address, api.PathSelf, nil)
+	if r := self.Report; err == nil && r != nil && r.Node == m.ID && r.Mysqld == raftfsm.MysqldRunning {
+		return r
+	}
+	return nil
+}
+
+// fitnessBesidePrimary returns a function that judges this node, for one goroutine. A filter of the
+// binary log counts only if the primary does not have it, so the primary is asked before that refusal.
+func fitnessBesidePrimary(state func() raftfsm.State, own func() raftfsm.Report, ask func(raftfsm.Member) *raftfsm.Report) func(raftfsm.Use) raftfsm.Refusal {
+	var known raftfsm.Report // has the primary's problems only: the rest is soon out of date
+	return func(use raftfsm.Use) raftfsm.Refusal {
+		s := state() // first: its checkpoint must not be newer than the report
+		r := own()
+		view := raftfsm.View{Nodes: []raftfsm.NodeView{{ID: r.Node, Report: &r}}}
+		if s.Primary != r.Node {
+			view.Nodes = append(view.Nodes, raftfsm.NodeView{ID: s.Primary, Report: &known})
+		}
+		no := raftfsm.Fitness(&s, &view, r.Node, use)
+		if m, ok := s.Member(s.Primary); ok && no.Code == raftfsm.ProblemBinlogFilter {
+			if p := ask(m); p != nil {
+				known.Problems = p.Problems
+				return raftfsm.Fitness(&s, &view, r.Node, use)
+			}
+		}
+		return no
+	}
 }
 
 // awaitArchived waits until an archive holds a set: a copy brings no binary logs along,

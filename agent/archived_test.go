@@ -9,6 +9,7 @@ import (
 
 	"ha/agent/archive"
 	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
 )
 
 // A swap waits for the archive as long as it goes on, and not for one that stands.
@@ -45,5 +46,30 @@ func TestAwaitArchived(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestArchiveAcceptsTheBinlogFilterOfThePrimary(t *testing.T) {
+	s := raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
+	filter := []raftfsm.Problem{{Code: raftfsm.ProblemBinlogFilter, Text: "binlog-ignore-db=test"}}
+	var primary *raftfsm.Report
+	fitness := fitnessBesidePrimary(func() raftfsm.State { return s },
+		func() raftfsm.Report {
+			return raftfsm.Report{Node: "b", Mysqld: raftfsm.MysqldRunning, Problems: filter}
+		},
+		func(raftfsm.Member) *raftfsm.Report { return primary })
+	for _, step := range []struct {
+		name    string
+		primary *raftfsm.Report
+		code    string
+	}{
+		{"the primary has no filter", &raftfsm.Report{}, raftfsm.ProblemBinlogFilter},
+		{"it has the same", &raftfsm.Report{Problems: filter}, ""},
+		{"it no longer answers", nil, ""},
+	} {
+		primary = step.primary
+		if no := fitness(raftfsm.UseArchive); no.Code != step.code {
+			t.Errorf("%s: %+v", step.name, no)
+		}
 	}
 }
