@@ -236,7 +236,12 @@ func (h *Host) PIDs(kind string) []int {
 	if !h.Running() {
 		return nil
 	}
-	here, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", h.pid.Load()))
+	return PIDsBeside(int(h.pid.Load()), kind)
+}
+
+// PIDsBeside are the other processes of a kind in the PID namespace of a process.
+func PIDsBeside(first int, kind string) []int {
+	here, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", first))
 	if err != nil {
 		return nil
 	}
@@ -247,7 +252,7 @@ func (h *Host) PIDs(kind string) []int {
 	var out []int
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
-		if err != nil || int64(pid) == h.pid.Load() {
+		if err != nil || pid == first {
 			continue
 		}
 		if ns, err := os.Readlink("/proc/" + e.Name() + "/ns/pid"); err != nil || ns != here {

@@ -192,9 +192,7 @@ func (c *client) waited(since time.Time) time.Duration {
 // ask runs a command of ha as somebody who has no agent, and may ask any of them.
 func (l *lan) ask(args ...string) (string, int) {
 	l.Helper()
-	config := filepath.Join(l.dir, "client.toml")
-	l.must(os.WriteFile(config, []byte("secret_file = \"secret\"\njoin = [\"10.77.0.1\", \"10.77.0.2\", \"10.77.0.3\"]\n"), 0o600))
-	cmd := exec.Command(l.ha, append(args, "--config", config)...)
+	cmd := exec.Command(l.ha, append(args, "--config", l.clientConfig())...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
 		l.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"ha/agent/sandbox"
 	"ha/bench/load"
 	"ha/bench/stage"
+	"ha/lab/truth"
 	"ha/raftfsm"
 )
 
@@ -92,7 +93,7 @@ func loaded(t *testing.T, st *stage.Stage) *e2e {
 		t.Fatal(err)
 	}
 	e.epoch = now.Epoch
-	e.watchStatus()
+	truth.During(t, st)
 	if e.load, err = load.Start(context.Background(), st.Servers, pace); err != nil {
 		t.Fatal(err)
 	}
@@ -131,6 +132,11 @@ func (e *e2e) grow(n int64) {
 
 func (e *e2e) eventually(bound time.Duration, what string, ok func() (bool, string)) {
 	e.Helper()
+	eventually(e.T, bound, what, ok)
+}
+
+func eventually(t *testing.T, bound time.Duration, what string, ok func() (bool, string)) {
+	t.Helper()
 	end := time.Now().Add(bound)
 	for {
 		good, seen := ok()
@@ -138,7 +144,7 @@ func (e *e2e) eventually(bound time.Duration, what string, ok func() (bool, stri
 			return
 		}
 		if time.Now().After(end) {
-			e.Fatalf("not within %v: %s; last seen: %s", bound, what, seen)
+			t.Fatalf("not within %v: %s; last seen: %s", bound, what, seen)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}

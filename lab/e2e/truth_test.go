@@ -2,26 +2,79 @@ package e2e
 
 import (
 	"context"
+	"database/sql"
+	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"ha/agent/api"
+	"ha/agent/locate"
 	"ha/agent/sandbox"
 	"ha/agent/status"
+	"ha/agent/wire"
 	"ha/bench/stage"
 	"ha/lab/truth"
 )
 
-// watchStatus fails the test at its end if the status has said ok when that was not true.
-func (e *e2e) watchStatus() {
-	w := truth.Start(e.Stage)
-	e.Cleanup(func() {
-		if err := w.Stop(); err != nil {
-			e.Error(err)
+// watchedLAN is the cluster on a lan as package truth sees it.
+type watchedLAN struct {
+	l      *lan
+	client *api.Client
+}
+
+// lanNetwork connects from a lan, and is for clients only.
+type lanNetwork struct {
+	wire.Network
+	l *lan
+}
+
+func (n lanNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return n.l.dial(ctx, addr)
+}
+
+// watch fails the test at its end if a mysqld was killed without a listed reason, or if the status
+// has said ok when that was not true.
+func (l *lan) watch() {
+	l.Helper()
+	cluster, err := locate.Find(locate.Options{Config: l.clientConfig()})
+	l.must(err)
+	id, err := wire.NewIdentity(wire.DeriveKeys(cluster.Secret), "client")
+	l.must(err)
+	id.Network = lanNetwork{l: l}
+	client := &api.Client{HTTP: wire.HTTPClient(id), Addrs: cluster.Addrs}
+	l.Cleanup(func() {
+		client.HTTP.CloseIdleConnections()
+		var logs []string
+		for _, h := range l.hosts {
+			logs = append(logs, filepath.Join(h.dir, "agent.log"))
+		}
+		if err := stage.CheckKills(logs); err != nil {
+			l.Error(err)
 		}
 	})
+	truth.During(l, watchedLAN{l, client})
+}
+
+func (w watchedLAN) Status(ctx context.Context) (st api.Status, err error) {
+	ctx, cancel := context.WithTimeout(ctx, locate.DefaultTimeout)
+	defer cancel()
+	_, err = w.client.Get(ctx, api.PathStatus, &st)
+	return st, err
+}
+
+func (w watchedLAN) Root(node string) (*sql.DB, error) {
+	return sql.Open("mysql", "root@unix("+filepath.Join(w.l.hosts[node].dir, "mysqld.sock")+")/")
+}
+
+func (w watchedLAN) PIDs(node, kind string) []int {
+	h := w.l.hosts[node]
+	if kind == sandbox.KillAgent {
+		return processesWith("agent\x00--config\x00" + h.dir + "/")
+	}
+	return h.servers()
 }
 
 // alwaysOK is a cluster whose status never changes.

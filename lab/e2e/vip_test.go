@@ -72,8 +72,13 @@ func newLAN(t *testing.T, names ...string) *lan {
 		l.addHost(name, i+1)
 	}
 	l.must(netns.Set(l.ns))
+	l.must(os.WriteFile(l.clientConfig(), []byte("secret_file = \"secret\"\njoin = [\"10.77.0.1\", \"10.77.0.2\", \"10.77.0.3\"]\n"), 0o600))
+	l.watch()
 	return l
 }
+
+// clientConfig is the file of somebody who has no agent, and may ask any of them.
+func (l *lan) clientConfig() string { return filepath.Join(l.dir, "client.toml") }
 
 func (l *lan) must(err error) {
 	l.Helper()
@@ -168,11 +173,14 @@ func (l *lan) end(h *lanHost) {
 }
 
 // servers are the mysqlds on the host's data. One that is just starting has no pid file yet.
-func (h *lanHost) servers() (pids []int) {
+func (h *lanHost) servers() []int { return processesWith("--datadir=" + h.dir + "/") }
+
+// processesWith returns the processes whose command line contains a text.
+func processesWith(text string) (pids []int) {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, file := range files {
 		line, err := os.ReadFile(file)
-		if err != nil || !strings.Contains(string(line), "--datadir="+h.dir+"/") {
+		if err != nil || !strings.Contains(string(line), text) {
 			continue
 		}
 		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file))); err == nil {

@@ -19,6 +19,7 @@ import (
 	"ha/bench/load"
 	"ha/bench/stage"
 	"ha/coded"
+	"ha/lab/truth"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -92,6 +93,7 @@ func up(t *testing.T, mysqld, base string, o sandbox.Options) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
+	truth.During(t, &stage.Stage{Sandbox: s})
 	var servers []load.Server
 	for _, n := range s.Nodes {
 		if !n.Witness {
@@ -119,6 +121,9 @@ func up(t *testing.T, mysqld, base string, o sandbox.Options) *cluster {
 }
 
 func (c *cluster) down() {
+	if err := stage.CheckSandboxKills(c.Sandbox); err != nil {
+		c.Error(err)
+	}
 	if c.Failed() {
 		for _, n := range c.Nodes {
 			for _, file := range []string{c.AgentLog(n.Name), filepath.Join(c.NodeDir(n.Name), "mysqld.log")} {

@@ -118,6 +118,22 @@ func Start(c Cluster) *Watch {
 	return w
 }
 
+// Test is the part of testing.TB that [During] needs.
+type Test interface {
+	Cleanup(func())
+	Error(args ...any)
+}
+
+// During watches a cluster until the end of a test, and fails the test if an ok was false.
+func During(t Test, c Cluster) {
+	w := Start(c)
+	t.Cleanup(func() {
+		if err := w.Stop(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // Err describes each ok that was found false so far.
 func (w *Watch) Err() error {
 	w.mu.Lock()

@@ -173,6 +173,7 @@ func newReader(t *testing.T, mysqld string) *reader {
 			}
 		}
 	})
+	w.watch(t)
 	return &reader{T: t, world: w}
 }
 
