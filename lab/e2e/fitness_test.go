@@ -1,7 +1,10 @@
 package e2e
 
 import (
+	"database/sql"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,130 +19,285 @@ import (
 // inSession runs statements in one session of root's, which has the binary log on again afterwards.
 func (e *e2e) inSession(node string, statements ...string) {
 	e.Helper()
-	one, err := e.root(node).Conn(e.Context())
+	inSession(e.T, e.root(node), copies{e}.value(node, "SELECT VERSION()"), statements)
+}
+
+func inSession(t *testing.T, db *sql.DB, version string, statements []string) {
+	t.Helper()
+	one, err := db.Conn(t.Context())
 	if err != nil {
-		e.Fatal(err)
+		t.Fatal(err)
 	}
 	defer one.Close()
-	version := copies{e}.value(node, "SELECT VERSION()")
 	for _, s := range append(statements, "SET sql_log_bin = 1") {
-		if _, err := one.ExecContext(e.Context(), mysqltest.Words(version, s)); err != nil {
-			e.Fatalf("%s on %s: %v", s, node, err)
+		if _, err := one.ExecContext(t.Context(), mysqltest.Words(version, s)); err != nil {
+			t.Fatalf("%s: %v", s, err)
 		}
 	}
 }
 
-// Every kind of unfit replica against every use, through the commands that DBAs run.
+// replica is a server that a row of the table makes unfit: a cluster's member, or the receiver of a
+// cluster that follows an outside source.
+type replica interface {
+	// set runs a statement that needs the applier to be stopped.
+	set(statement string)
+	// write runs a statement as if the server were writable.
+	write(statement string)
+	// onSource runs statements in one session on the server that it replicates from.
+	onSource(statements ...string)
+	// reports waits until the status has a code.
+	reports(code string)
+	// memberReports is reports for what is noticed only by comparison with a primary.
+	memberReports(code string)
+	// renew gives it good data again.
+	renew()
+}
+
+// A probe says whether the server is used, and what was said. It is told what to expect, so that it
+// changes as little as possible where the server is fit.
+type probe[T replica] func(server T, fit bool) (used bool, said string)
+
+// unfitColumns are the uses. Replacing comes last, because it cures the server.
+var unfitColumns = []raftfsm.Use{
+	raftfsm.UsePromote, raftfsm.UseCutover, raftfsm.UseAck, raftfsm.UseDonate,
+	raftfsm.UseBackup, raftfsm.UseArchive, raftfsm.UseOverwrite, raftfsm.UseReplace,
+}
+
+const (
+	dumpBegins = "SET @MYSQLDUMP_TEMP_LOG_BIN = @@SESSION.SQL_LOG_BIN"
+	dumpNoLog  = "SET @@SESSION.SQL_LOG_BIN= 0"
+)
+
+// unfitRows say for each column whether the server is used; "-" means that the case cannot occur.
+// They are played in this order on the same servers.
+var unfitRows = []struct {
+	name, verdicts string
+	spoil, cure    func(replica)
+}{
+	{"healthy", "yes yes yes yes yes yes yes no", func(replica) {}, func(replica) {}},
+	{"delayed", "yes no no yes yes yes yes no",
+		func(r replica) { r.set("CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 1"); r.reports("HA-DELAY") },
+		func(r replica) { r.set("CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0") }},
+	{"idempotent", "yes yes yes no no no yes no",
+		func(r replica) { r.set("SET GLOBAL replica_exec_mode = IDEMPOTENT"); r.reports("HA-EXEC-MODE") },
+		func(r replica) { r.set("SET GLOBAL replica_exec_mode = STRICT") }},
+	{"filtered", "no no no no no no yes no",
+		func(r replica) {
+			r.set("CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (app.fit)")
+			r.reports("HA-FILTER")
+		},
+		func(r replica) { r.onSource("INSERT INTO app.fit VALUES ()"); time.Sleep(3 * time.Second) }},
+	{"its filter was removed", "no no no no no no no no",
+		func(r replica) {
+			r.set("CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = ()")
+			r.memberReports("HA-UNVERIFIED")
+		},
+		replica.renew},
+	{"errant", "no no no no no yes no yes",
+		func(r replica) { r.write("INSERT INTO app.fit VALUES (999)"); r.memberReports("HA-ERRANT") },
+		replica.renew},
+	{"lacks a schema, which only the command's own check finds", "no no yes no no yes no no",
+		func(r replica) { r.onSource("SET sql_log_bin = 0", "CREATE DATABASE unlogged") },
+		func(r replica) { r.onSource("SET sql_log_bin = 0", "DROP DATABASE unlogged") }},
+	{"lacks the rows of a dump of its own tables", "no no yes no no yes no no",
+		func(r replica) { r.onSource(dumpBegins, dumpNoLog, "INSERT INTO app.fit VALUES (77)") },
+		replica.renew},
+	{"missed an import", "no no no no no no yes yes",
+		func(r replica) {
+			r.onSource(dumpBegins, dumpNoLog, "SET @@GLOBAL.GTID_PURGED = '+11111111-1111-1111-1111-111111111111:1-5'", "INSERT INTO app.fit VALUES (78)")
+			r.memberReports("HA-UNLOGGED")
+		},
+		replica.renew},
+	{"its source's GTIDs were reset", "no no no no no no no yes",
+		func(r replica) { r.onSource("RESET BINARY LOGS AND GTIDS"); r.memberReports("HA-GTID-RESET") },
+		replica.renew},
+	// The last row: from now on, a reset would leave the replicas with rows of that reign which the
+	// primary cannot be shown to have, and they would not be replaced.
+	{"errant, and once a primary without acknowledgements", "no - no no no yes no no",
+		func(r replica) {
+			r.(*member).reign()
+			r.write("INSERT INTO app.fit VALUES (998)")
+			r.reports("HA-ERRANT")
+		},
+		replica.renew},
+}
+
+const createFit = "CREATE TABLE app.fit (id INT AUTO_INCREMENT PRIMARY KEY)"
+
+// Every kind of unfit replica against every use, through the commands that DBAs run. That the table
+// is complete is checked without servers too.
 func TestUnfitServers(t *testing.T) {
-	needsTwoReplicas(t)
-	e := newE2E(t, "127.0.211.0")
-	c := copies{e}
-	st := e.healthy()
-	primary, node, other := st.Primary, c.replicas(st)[0], c.replicas(st)[1]
-	e.load.Stop()
-	e.archives(node, t.TempDir())
-	e.ha("config", "set", "acks=0", "rebuild_diverged=false") // no replica is needed, and none is cured unasked
-	e.exec(primary, "CREATE TABLE fit (id INT AUTO_INCREMENT PRIMARY KEY)")
-
-	succeeds := func(args ...string) (bool, string) {
-		code, said := e.try(args...)
-		return code == 0, said
-	}
-	aboutData := regexp.MustCompile(`leaves out rows|not to be promoted|may lack rows|that the primary lacks|lacks data`)
-	// Each probe says whether the node is used. It is told what to expect, so that it changes
-	// nothing where the node is fit.
-	probes := map[raftfsm.Use]func(fit bool) (bool, string){
-		raftfsm.UseAck: func(bool) (bool, string) {
-			set := e.status().AckSet
-			return slices.Contains(set, node), fmt.Sprint(set)
-		},
-		raftfsm.UsePromote: func(fit bool) (bool, string) {
-			done, said := succeeds("switchover", "--to", node, fmt.Sprint("--dry-run=", fit))
-			if done && !fit {
-				t.Fatalf("%s was promoted: %s", node, said)
-			}
-			// A refusal counts only if it is for the node's data.
-			return done || !fit && !aboutData.MatchString(said), said
-		},
-		raftfsm.UseDonate: func(bool) (bool, string) { return succeeds("rebuild", "--node", other, "--from", node, "--dry-run") },
-		raftfsm.UseBackup: func(bool) (bool, string) { return succeeds("backup", "--from", node, "--to", t.TempDir()) },
-		raftfsm.UseArchive: func(bool) (bool, string) {
-			issues := e.status().Issues
-			return !slices.ContainsFunc(issues, func(i api.Issue) bool { return i.Code == "HA-ARCHIVE-UNFIT" }), fmt.Sprint(issues)
-		},
-		raftfsm.UseOverwrite: func(bool) (bool, string) {
-			return succeeds("rebuild", "--node", node, "--from", primary, "--in-place", "--dry-run")
-		},
-		raftfsm.UseCutover: nil, // needs an outside source: lab/takeover
-		raftfsm.UseReplace: nil, // has no command: TestImportEndsWithCompleteReplicas
-	}
 	for _, use := range raftfsm.Uses {
-		if _, ok := probes[use]; !ok {
-			t.Fatalf("the use %q has no probe, and no column in the table", use)
+		if !slices.Contains(unfitColumns, use) || memberProbes[use] == nil && receiverProbes[use] == nil {
+			t.Fatalf("the use %q needs a column in the table, and a probe", use)
 		}
 	}
+	for _, row := range unfitRows {
+		if n := len(strings.Fields(row.verdicts)); n != len(unfitColumns) {
+			t.Fatalf("%s: %d verdicts for %d columns", row.name, n, len(unfitColumns))
+		}
+	}
+	t.Run("member", func(t *testing.T) { playUnfit(t, newMember(t), memberProbes) })
+	t.Run("receiver", func(t *testing.T) { playUnfit(t, newReceiver(t), receiverProbes) })
+}
 
-	onNode := func(statement string) {
-		e.asRoot(node, "STOP REPLICA SQL_THREAD", statement, "START REPLICA SQL_THREAD")
-	}
-	reported := func(code string) { e.issue(code, "", true) }
-	rebuild := func(nodes ...string) {
-		for _, n := range nodes {
-			e.eventually(time.Minute, "the rebuild of "+n, func() (bool, string) {
-				return succeeds("rebuild", "--node", n, "--from", primary, "--wait", "50s")
-			})
+// playUnfit plays the columns for which there are probes.
+func playUnfit[T replica](t *testing.T, server T, probes map[raftfsm.Use]probe[T]) {
+	cure := func(replica) {}
+	for _, row := range unfitRows {
+		verdicts := strings.Fields(row.verdicts)
+		var columns []int
+		for i, use := range unfitColumns {
+			if probes[use] != nil && verdicts[i] != "-" {
+				columns = append(columns, i)
+			}
 		}
-		e.eventually(time.Minute, node+" is fit again", func() (bool, string) { return succeeds("switchover", "--to", node, "--dry-run") })
-	}
-	const dump, dumped = "SET @MYSQLDUMP_TEMP_LOG_BIN = @@SESSION.SQL_LOG_BIN", "SET @@SESSION.SQL_LOG_BIN= 0"
-	columns := []raftfsm.Use{raftfsm.UsePromote, raftfsm.UseAck, raftfsm.UseDonate, raftfsm.UseBackup, raftfsm.UseArchive, raftfsm.UseOverwrite}
-	for _, row := range []struct {
-		name, fit   string
-		spoil, cure func()
-	}{
-		{"healthy", "yes yes yes yes yes yes", func() {}, func() {}},
-		{"delayed", "yes no yes yes yes yes",
-			func() { onNode("CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 1"); reported("HA-DELAY") },
-			func() { onNode("CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0") }},
-		{"idempotent", "yes yes no no no yes",
-			func() { onNode("SET GLOBAL replica_exec_mode = IDEMPOTENT"); reported("HA-EXEC-MODE") },
-			func() { onNode("SET GLOBAL replica_exec_mode = STRICT") }},
-		{"filtered", "no no no no no yes",
-			func() { onNode("CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (app.fit)"); reported("HA-FILTER") },
-			func() { e.exec(primary, "INSERT INTO fit VALUES ()"); time.Sleep(3 * time.Second) }},
-		{"its filter was removed", "no no no no no no",
-			func() { onNode("CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = ()"); reported("HA-UNVERIFIED") },
-			func() { rebuild(node) }},
-		{"errant", "no no no no yes no",
-			func() { e.writeOnReplica(node, "INSERT INTO app.fit VALUES (999)"); reported("HA-ERRANT") },
-			func() { rebuild(node) }},
-		{"lacks a schema, which only the switchover's own check finds", "no yes no no yes no",
-			func() { e.inSession(primary, "SET sql_log_bin = 0", "CREATE DATABASE unlogged") },
-			func() { e.inSession(primary, "SET sql_log_bin = 0", "DROP DATABASE unlogged") }},
-		{"lacks the rows of a dump of its own tables", "no yes no no yes no",
-			func() { e.inSession(primary, dump, dumped, "INSERT INTO app.fit VALUES (77)") },
-			func() { rebuild(node, other) }},
-		{"missed an import", "no no no no no yes",
-			func() {
-				e.inSession(primary, dump, dumped, "SET @@GLOBAL.GTID_PURGED = '+11111111-1111-1111-1111-111111111111:1-5'", "INSERT INTO app.fit VALUES (78)")
-				reported("HA-UNLOGGED")
-			},
-			func() { rebuild(node, other) }},
-		{"its primary's GTIDs were reset", "no no no no no no",
-			func() { e.inSession(primary, "RESET BINARY LOGS AND GTIDS"); reported("HA-GTID-RESET") },
-			func() {}},
-	} {
+		if len(columns) == 0 {
+			continue
+		}
+		cure(server)
 		t.Log(row.name)
-		row.spoil()
-		for i, verdict := range strings.Fields(row.fit) {
-			use, fit := columns[i], verdict == "yes"
-			e.eventually(40*time.Second, fmt.Sprintf("%s: %s is %s", row.name, use, verdict), func() (bool, string) {
-				used, said := probes[use](fit)
+		row.spoil(server)
+		for _, i := range columns {
+			use, fit := unfitColumns[i], verdicts[i] == "yes"
+			eventually(t, 40*time.Second, fmt.Sprintf("%s: %s is %s", row.name, use, verdicts[i]), func() (bool, string) {
+				used, said := probes[use](server, fit)
 				return used == fit, said
 			})
 		}
-		row.cure()
+		cure = row.cure
 	}
+}
+
+// member is one of the two replicas of a sandbox.
+type member struct {
+	*e2e
+	primary, node, other string
+}
+
+func newMember(t *testing.T) *member {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.211.0")
+	st := e.healthy()
+	replicas := copies{e}.replicas(st)
+	m := &member{e, st.Primary, replicas[0], replicas[1]}
+	e.load.Stop()
+	e.archives(m.node, t.TempDir())
+	e.ha("config", "set", "acks=0", "rebuild_diverged=false") // no replica is needed, and none is cured unasked
+	m.onSource(createFit)
+	return m
+}
+
+func (m *member) set(statement string) {
+	m.asRoot(m.node, "STOP REPLICA SQL_THREAD", statement, "START REPLICA SQL_THREAD")
+}
+func (m *member) write(statement string)        { m.writeOnReplica(m.node, statement) }
+func (m *member) onSource(statements ...string) { m.inSession(m.primary, statements...) }
+func (m *member) reports(code string)           { m.issue(code, "", true) }
+func (m *member) memberReports(code string)     { m.reports(code) }
+
+func (m *member) succeeds(args ...string) (bool, string) {
+	code, said := m.try(args...)
+	return code == 0, said
+}
+
+// reign makes the node the primary for a moment.
+func (m *member) reign() {
+	for _, to := range []string{m.node, m.primary} {
+		m.eventually(time.Minute, "a switchover to "+to, func() (bool, string) { return m.succeeds("switchover", "--to", to) })
+	}
+}
+
+// renew rebuilds each replica that could not be promoted.
+func (m *member) renew() {
+	for _, node := range []string{m.node, m.other} {
+		fit := func() (bool, string) { return m.succeeds("switchover", "--to", node, "--dry-run") }
+		m.eventually(2*time.Minute, "the rebuild of "+node, func() (bool, string) {
+			if ok, _ := fit(); ok {
+				return true, ""
+			}
+			return m.succeeds("rebuild", "--node", node, "--from", m.primary, "--wait", "50s")
+		})
+		m.eventually(time.Minute, node+" is fit again", fit)
+		kept, _ := filepath.Glob(filepath.Join(m.NodeDir(node), "data.kept-*"))
+		for _, dir := range kept { // with three of them no further copy is made
+			if err := os.RemoveAll(dir); err != nil {
+				m.Fatal(err)
+			}
+		}
+	}
+}
+
+var memberProbes = map[raftfsm.Use]probe[*member]{
+	raftfsm.UseAck: func(m *member, _ bool) (bool, string) {
+		set := m.status().AckSet
+		return slices.Contains(set, m.node), fmt.Sprint(set)
+	},
+	raftfsm.UsePromote: (*member).promoted,
+	raftfsm.UseDonate: func(m *member, _ bool) (bool, string) {
+		return m.succeeds("rebuild", "--node", m.other, "--from", m.node, "--dry-run")
+	},
+	raftfsm.UseBackup: func(m *member, _ bool) (bool, string) {
+		return m.succeeds("backup", "--from", m.node, "--to", m.TempDir())
+	},
+	raftfsm.UseArchive: func(m *member, _ bool) (bool, string) {
+		issues := m.status().Issues
+		return !slices.ContainsFunc(issues, func(i api.Issue) bool { return i.Code == "HA-ARCHIVE-UNFIT" }), fmt.Sprint(issues)
+	},
+	raftfsm.UseOverwrite: func(m *member, _ bool) (bool, string) {
+		return m.succeeds("rebuild", "--node", m.node, "--from", m.primary, "--in-place", "--dry-run")
+	},
+	raftfsm.UseReplace: (*member).replaced,
+}
+
+var aboutData = regexp.MustCompile(`leaves out rows|not to be promoted|may lack rows|that the primary lacks|lacks data`)
+
+func (m *member) promoted(fit bool) (bool, string) {
+	done, said := m.succeeds("switchover", "--to", m.node, fmt.Sprint("--dry-run=", fit))
+	if done && !fit {
+		m.Fatalf("%s was promoted: %s", m.node, said)
+	}
+	// A refusal counts only if it is for the node's data.
+	return done || !fit && !aboutData.MatchString(said), said
+}
+
+// replaced allows automatic rebuilds for a while, and says whether the node got one.
+func (m *member) replaced(fit bool) (bool, string) {
+	last := m.lastRebuild()
+	m.ha("config", "set", "rebuild_diverged=true")
+	defer m.ha("config", "set", "rebuild_diverged=false")
+	if !fit {
+		m.wait(3 * time.Second) // the coordinator decides as soon as the policy has changed
+		if m.lastRebuild() > last {
+			m.Fatalf("%s is rebuilt unasked:\n%s", m.node, m.ha("events"))
+		}
+		return false, ""
+	}
+	m.eventually(3*time.Minute, "the automatic rebuild of "+m.node, func() (bool, string) {
+		if ok, _ := m.succeeds("switchover", "--to", m.node, "--dry-run"); ok {
+			return true, ""
+		}
+		m.wait(time.Second)
+		_, said := m.try("explain")
+		return false, said
+	})
+	return m.lastRebuild() > last, "it is fit again without a rebuild"
+}
+
+// lastRebuild is the index of the last event that granted the node a rebuild.
+func (m *member) lastRebuild() (index uint64) {
+	var self api.Self
+	m.eventually(10*time.Second, "the events", func() (bool, string) {
+		var err error
+		self, err = m.self()
+		return err == nil, fmt.Sprint(err)
+	})
+	for _, event := range self.State.Events {
+		if event.Kind == raftfsm.CmdRebuild && strings.Contains(event.Text, "rebuilding "+m.node) {
+			index = max(index, event.Index)
+		}
+	}
+	return index
 }
 
 // No replica is rebuilt while a dump is being loaded, and all have its rows in the end. The same

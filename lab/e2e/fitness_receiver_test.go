@@ -1,0 +1,164 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ha/bench/stage"
+	"ha/coded"
+	"ha/mysqlctl/mysqltest"
+	"ha/raftfsm"
+)
+
+// receiver is the only member of a cluster that follows a server without an agent.
+type receiver struct {
+	*testing.T
+	binary         string
+	dir            string // of the agent
+	source, server *mysqltest.Node
+	agent          *exec.Cmd
+	reported       string // the last code that was waited for
+}
+
+func newReceiver(t *testing.T) *receiver {
+	mysqltest.Mysqld(t)
+	r := &receiver{T: t, binary: filepath.Join(t.TempDir(), "ha")}
+	r.must(stage.Build(t.Context(), r.binary, "ha"))
+	r.renew()
+	return r
+}
+
+func (r *receiver) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// renew begins again with two new servers: nobody could rebuild the only member.
+func (r *receiver) renew() {
+	r.end()
+	r.source, r.server, r.dir = mysqltest.Start(r, 1)[0], mysqltest.Start(r, 1)[0], r.TempDir()
+	r.source.Exec("SET GLOBAL read_only = OFF")
+	r.must(r.server.Follow(mysqltest.Ctx(r, time.Minute), r.source.Source(), false))
+	r.onSource(createFit, "CREATE USER admin@'%' IDENTIFIED BY 'admin'", "GRANT ALL ON *.* TO admin@'%'")
+	mysqltest.CaughtUp(r, r.source, r.server)
+	r.must(r.server.Stop(mysqltest.Ctx(r, time.Minute)))
+
+	c := r.server.Config
+	config := fmt.Sprintf("name = \"db2\"\nlisten = \"127.0.211.9\"\nsecret_file = \"secret\"\ndata_dir = \"agent\"\nruntime_dir = %q\n"+
+		"[mysql]\nmysqld = %q\ndata_dir = %q\nsocket = %q\noptions = [\"%s\"]\n",
+		filepath.Dir(c.Socket), c.Mysqld, c.DataDir, c.Socket, strings.Join(c.Options, `", "`))
+	for name, text := range map[string]string{"ha.toml": config, "secret": "not so secret, in a test\n", "password": "admin\n"} {
+		r.must(os.WriteFile(r.file(name), []byte(text), 0o600))
+	}
+	log, err := os.Create(r.file("agent.log"))
+	r.must(err)
+	defer log.Close()
+	agent := exec.Command(r.binary, "agent", "--config", r.file("ha.toml"), "--follow")
+	agent.Stdout, agent.Stderr = log, log
+	r.must(agent.Start())
+	r.agent = agent
+	r.Cleanup(r.end)
+	eventually(r.T, 2*time.Minute, "a cluster that could be cut over", func() (bool, string) { return r.cutOver(true) })
+}
+
+func (r *receiver) file(name string) string { return filepath.Join(r.dir, name) }
+
+// end kills the agent and both servers, if they run.
+func (r *receiver) end() {
+	if r.agent == nil {
+		return
+	}
+	_ = r.agent.Process.Kill()
+	_ = r.agent.Wait()
+	r.agent = nil
+	for _, n := range []*mysqltest.Node{r.server, r.source} {
+		eventually(r.T, 30*time.Second, "the end of mysqld", func() (bool, string) {
+			left := processesWith("--datadir=" + n.Config.DataDir)
+			for _, pid := range left {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+			return len(left) == 0, fmt.Sprint(left)
+		})
+	}
+	if err := stage.CheckKills([]string{r.file("agent.log")}); err != nil {
+		r.Error(err)
+	}
+	if r.Failed() {
+		text, _ := os.ReadFile(r.file("agent.log"))
+		r.Logf("agent:\n%s", text[max(0, len(text)-6000):])
+	}
+}
+
+func (r *receiver) try(args ...string) (int, string) {
+	r.Helper()
+	ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, r.binary, append(args, "--config", r.file("ha.toml"))...)
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		r.Fatal(err)
+	}
+	return cmd.ProcessState.ExitCode(), string(out)
+}
+
+func (r *receiver) set(statement string) {
+	r.server.Exec("STOP REPLICA SQL_THREAD", statement, "START REPLICA SQL_THREAD")
+}
+
+// write stops the agent meanwhile: it would close the server and end the session.
+func (r *receiver) write(statement string) {
+	r.must(r.agent.Process.Signal(syscall.SIGSTOP))
+	mysqltest.Eventually(r, 10*time.Second, "the agent is stopped", func() bool { return mysqltest.Stands(r.agent.Process.Pid) })
+	r.server.Exec("SET GLOBAL super_read_only = OFF", statement, "SET GLOBAL super_read_only = ON")
+	r.must(r.agent.Process.Signal(syscall.SIGCONT))
+}
+
+func (r *receiver) onSource(statements ...string) {
+	r.Helper()
+	inSession(r.T, r.source.Root, r.source.Version(), statements)
+}
+
+func (r *receiver) reports(code string) {
+	r.Helper()
+	r.reported = code
+	eventually(r.T, 40*time.Second, code, func() (bool, string) {
+		_, said := r.try("status")
+		return strings.Contains(said, code), said
+	})
+}
+
+// memberReports waits only until the code of an earlier row is gone: the cutover has to find out by itself.
+func (r *receiver) memberReports(string) {
+	r.Helper()
+	eventually(r.T, 40*time.Second, "the end of "+r.reported, func() (bool, string) {
+		_, said := r.try("status")
+		return !strings.Contains(said, r.reported), said
+	})
+}
+
+var receiverProbes = map[raftfsm.Use]probe[*receiver]{raftfsm.UseCutover: (*receiver).cutOver}
+
+// The GTIDs of an import never arrive, and those from before a reset end the replication.
+var aboutReceiversData = regexp.MustCompile(`may not become the primary|that its source lacks|HA-DATA-DIFFER|has not applied within|does not receive: .*more GTIDs`)
+
+func (r *receiver) cutOver(fit bool) (bool, string) {
+	code, said := r.try("cutover", "--user", "admin", "--password-file", r.file("password"), fmt.Sprint("--dry-run=", fit))
+	if fit {
+		return code == coded.ExitOK, said
+	}
+	if code == coded.ExitOK || r.source.Value("SELECT @@super_read_only") != "0" {
+		r.Fatalf("the source was closed for an unfit receiver: %s", said)
+	}
+	// A refusal counts only if it is for the receiver's data.
+	return code != coded.ExitRefused || !aboutReceiversData.MatchString(said), said
+}
