@@ -141,7 +141,7 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 	if first.Executed.Contains(first.Received) {
 		return first.Executed, nil
 	}
-	started := false
+	started, checked := false, time.Now()
 	for {
 		a, err := s.applier(ctx)
 		switch {
@@ -167,11 +167,17 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 		if err != nil {
 			return a.Executed, fmt.Errorf("drain: %w", err)
 		}
+		if time.Since(checked) > time.Second {
+			if err := s.noLongerSource(ctx); err != nil {
+				s.log.Debug("semi-sync not checked during a drain", "err", err)
+			}
+			checked = time.Now()
+		}
 	}
 }
 
-// noLongerSource switches the source side off that a former primary has on still where its
-// Follow was overtaken by a seal: the applier would wait for ever for an acknowledgement.
+// noLongerSource switches the source side of semi-sync off: the applier would wait for ever for an
+// acknowledgement. It is on if somebody set it, or if a seal overtook a former primary's Follow.
 func (s *Server) noLongerSource(ctx context.Context) error {
 	st, err := s.Status(ctx)
 	if err != nil || !st.Source.Enabled {

@@ -68,3 +68,18 @@ func TestDrainOfAFormerPrimary(t *testing.T) {
 	must(t, err)
 	wantSet(t, "drained", executed, p.MustStatus().Executed)
 }
+
+// The source side was switched on while the applier ran, so that it waits for an acknowledgement.
+func TestDrainOfAnApplierThatWaitsAsASource(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 30*time.Second)
+	r.Exec("SET GLOBAL rpl_semi_sync_source_enabled = ON")
+	must(t, p.Insert(ctx, "first"))
+	must(t, p.Insert(ctx, "second"))
+	_, err := r.SealReplica(ctx)
+	must(t, err)
+	executed, err := r.Drain(ctx)
+	must(t, err)
+	wantSet(t, "drained", executed, p.MustStatus().Executed)
+}
