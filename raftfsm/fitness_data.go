@@ -14,6 +14,8 @@ const (
 	CodeShrunk = "HA-GTID-SHRUNK"
 	// CodeLoading means that data are being loaded into the primary without the binary log.
 	CodeLoading = "HA-LOADING"
+	// ProblemTablespace means that a server could not open some tablespaces.
+	ProblemTablespace = "HA-TABLESPACE"
 	// ProblemDataGone means that the files of a running server were removed.
 	ProblemDataGone = "HA-DATA-REMOVED"
 	// ProblemBinlogFilter means that a server keeps some schemas out of its binary log.
@@ -68,7 +70,6 @@ var replicaProblems = map[string]grades{
 	ProblemNotRefilled: {UsePromote: avoid},
 	ProblemNoTLS:       {UsePromote: avoid},
 	"HA-OFFLINE-MODE":  cannotServe,
-	"HA-TABLESPACE":    lacksUnlogged,
 	ProblemDataGone:    incomplete,
 	"HA-GTID-OFF":      cannotServe,
 	"HA-BINLOG-OFF":    cannotServe,
@@ -117,6 +118,13 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	}
 	if lost := lostLogins(p, r); lost != "" {
 		found(locksOut[use], ProblemLoginPlugin, "would lock clients out: "+lost)
+	}
+	other := p
+	if id == d.s.Primary { // a receiver, of whose source nothing is known
+		other = nil
+	}
+	if text := ownProblem(other, r, ProblemTablespace); text != "" {
+		found(lacksUnlogged[use], ProblemTablespace, "is not suited: "+text)
 	}
 	if filter := ownProblem(p, r, ProblemBinlogFilter); filter != "" {
 		found(logsLess[use], ProblemBinlogFilter, "would not pass on all rows: "+filter)

@@ -55,7 +55,12 @@ func TestFitness(t *testing.T) {
 		{"not durable", "b", says("HA-SYNC-BINLOG"), "SYNC-BINLOG - - - - - - -"},
 		{"keeps clients out", "b", says("HA-OFFLINE-MODE"), "- OFFLINE-MODE OFFLINE-MODE - - - - -"},
 		{"without semi-sync", "b", says("HA-NO-SEMISYNC"), "NO-SEMISYNC NO-SEMISYNC NO-SEMISYNC - - - - -"},
-		{"cannot open a tablespace", "b", says("HA-TABLESPACE"), "- TABLESPACE TABLESPACE TABLESPACE TABLESPACE - - -"},
+		{"cannot open a tablespace", "b", func(_ *State, _, b *Report) { b.Problems = []Problem{{Code: ProblemTablespace, Text: "x"}} },
+			"- TABLESPACE TABLESPACE TABLESPACE TABLESPACE - - -"},
+		{"nor can the primary", "b", func(_ *State, a, b *Report) {
+			a.Problems = []Problem{{Code: ProblemTablespace, Text: "x"}}
+			b.Problems = a.Problems
+		}, "- - - - - - - -"},
 		{"its files were removed", "b", says(ProblemDataGone), "DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED - -"},
 		{"without TLS", "b", says(ProblemNoTLS), "- NO-TLS - - - - - -"},
 		{"errant", "b", func(_ *State, _, b *Report) { b.Executed = b.Executed.Union(gtid.MustParse(uuidB + ":1")) },

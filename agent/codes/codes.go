@@ -3,6 +3,7 @@
 package codes
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -25,6 +26,7 @@ type Group struct {
 
 // Do gives the advice for a code as it stands behind `next:`; empty: there is none.
 func Do(word, node string) string {
+	node = cmp.Or(node, "NODE")
 	for _, g := range Groups {
 		for _, c := range g.Codes {
 			if c.Word == word {

@@ -37,10 +37,11 @@ func (k *Keeper) lacksBase(ctx context.Context) bool {
 		return false
 	}
 	all, err := k.shelf.Backups(ctx)
-	if err != nil {
+	own := backup.Own(all, k.cfg.Cluster())
+	if err != nil || len(own) == 0 { // the first one is due anyway
 		return false
 	}
-	if len(backup.Find(backup.Own(all, k.cfg.Cluster()), &first.Before, mysqlctl.Until{})) == 0 {
+	if len(backup.Find(own, &first.Before, mysqlctl.Until{})) == 0 {
 		return true
 	}
 	k.based = first.Before

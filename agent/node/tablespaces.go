@@ -8,7 +8,7 @@ import (
 )
 
 // CodeTablespace is the problem that mysqld runs without some of its tablespaces.
-const CodeTablespace = "HA-TABLESPACE"
+const CodeTablespace = raftfsm.ProblemTablespace
 
 // tablespacesAgain is the pause after a check that has failed, or has confirmed a problem.
 const tablespacesAgain = 30 * time.Second

@@ -336,7 +336,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The node''s data have not been proven equal to the primary''s. It does not acknowledge and is not promoted. (HA-UNVERIFIED)'
-          description: 'Wait for the comparison. If data differ, fix them or run `ha rebuild --node {{ $labels.node }} --from best`. `ha status` says more.'
+          description: 'If the text names a difference, repair it and run `ha verify --data`, or run `ha rebuild --node {{ $labels.node }} --from best`. Otherwise wait for the comparison. `ha status` says more.'
       - alert: HaUnlogged
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-UNLOGGED",severity!="info"})
         for: 5m
