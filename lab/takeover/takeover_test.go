@@ -331,7 +331,7 @@ func TestTakeover(t *testing.T) {
 
 	// A lock holds the comparison up, and meanwhile the source gets a channel to a server that is no member.
 	const comparing = `mysql --defaults-file=/etc/mysql/my.cnf -Ne "SHOW PROCESSLIST" | grep -q '^[0-9]*.admin.*metadata lock'`
-	meanwhile, err := l.try(1, fmt.Sprintf(`{ echo "LOCK TABLES app.big WRITE;"; until %s; do sleep 0.1; done
+	meanwhile, err := l.try(1, fmt.Sprintf(`{ echo "LOCK TABLES app.big WRITE;"; for _ in $(seq 600); do %s && break; sleep 0.1; done
 		mysql --defaults-file=/etc/mysql/my.cnf -e "CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s1', SOURCE_USER='nobody'; START REPLICA IO_THREAD"
 		} | mysql --defaults-file=/etc/mysql/my.cnf & ha cutover%s`, comparing, l.base, account))
 	if err == nil || !strings.Contains(meanwhile, "the source replicates from") {
