@@ -38,7 +38,8 @@ func (a *Agent) keepBackups(ctx context.Context) {
 		}
 	}
 	k := keeper.New(keeper.Config{Plan: plan, Keep: a.cfg.Backup.KeepFor(), Verify: a.cfg.Backup.VerifyEvery(), Dir: a.cfg.Backup.To, Store: store,
-		Archive: a.cfg.Archive.Dir, Cluster: a.cluster, Last: a.lastBackup, Took: a.tookBackup, Turn: a.inTurn, Take: a.takeBackup, Try: a.tryBackup, Log: a.log})
+		Archive: a.cfg.Archive.Dir, Cluster: a.cluster, Last: a.lastBackup, Took: a.tookBackup, Turn: a.inTurn, Take: a.takeBackup, Try: a.tryBackup, Log: a.log,
+		Unlogged: func() time.Time { return time.UnixMilli(a.fsm.State().UnloggedAt) }})
 	a.keeper.Store(k)
 	done := make(chan struct{})
 	go func() {

@@ -101,7 +101,9 @@ func (s *State) setBreak(index uint64, c Command) string {
 			b.Outdated = append(b.Outdated, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
 		}
 	}
-	s.Break = &b
+	if s.Break = &b; !b.Loading {
+		s.UnloggedAt = c.At
+	}
 	return ""
 }
 

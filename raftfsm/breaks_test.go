@@ -26,7 +26,7 @@ func newBreak(t *testing.T, code string) *breakPlay {
 
 func (p *breakPlay) apply(c Command) {
 	p.Helper()
-	p.index, c.On = p.index+1, p.m.State.Version
+	p.index, c.On, c.At = p.index+1, p.m.State.Version, 1
 	if r := p.m.Apply(p.index, c); r.Dropped != "" {
 		p.Fatalf("%s was dropped: %s", c.Kind, r.Dropped)
 	}

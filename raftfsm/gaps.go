@@ -18,6 +18,15 @@ type Gap struct {
 	Ahead bool `json:"ahead,omitempty"`
 }
 
+// noteGaps records what the primary has found.
+func (s *State) noteGaps(c Command) {
+	ofDump := func(g Gap) bool { return g.Rows && !g.Compared && !g.Ahead }
+	if slices.ContainsFunc(c.Gaps, ofDump) && !slices.ContainsFunc(s.Gaps, ofDump) {
+		s.UnloggedAt = c.At
+	}
+	s.setGaps(c.Gaps)
+}
+
 func (s *State) setGaps(gaps []Gap) {
 	if s.Gaps = slices.Clone(gaps); len(gaps) == 0 {
 		s.Gaps = nil // as in a restored snapshot
@@ -70,7 +79,7 @@ func (d *decider) describeGap(g Gap) (code, text string) {
 	rebuild := "ha rebuild --node " + d.name(g.Node) + " --from " + d.name(d.s.Primary)
 	switch {
 	case g.Ahead:
-		return CodeUnlogged, "may have rows that the primary lacks: " + g.Text + ". Load them into the primary again, or give them up with: " + rebuild
+		return CodeUnlogged, "may have rows that the primary lacks: " + g.Text + ". Copy those that are needed to the primary, then run: " + rebuild
 	case g.Compared:
 		return CodeUnverified, "does not have the primary's data: " + g.Text + ". Repair it and run `ha verify --data` again, or copy it with: " + rebuild
 	}

@@ -78,7 +78,7 @@ func (s *State) apply(index uint64, c Command) string {
 	case CmdBreak:
 		why, authorises = s.setBreak(index, c), false
 	case CmdGaps:
-		s.setGaps(c.Gaps)
+		s.noteGaps(c)
 		authorises = false
 	case CmdRevoke:
 		why = s.revoke(index, c)

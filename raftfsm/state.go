@@ -178,6 +178,9 @@ type State struct {
 	Break *Break `json:"break,omitempty" level:"3"`
 	// Gaps are the members whose data differ from the primary's although their GTIDs do not.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
+	// UnloggedAt is when the last dump or reset on a primary was recorded, in milliseconds since 1970.
+	// Earlier backups lack data that no archive has.
+	UnloggedAt int64 `json:"unlogged_at,omitempty" level:"3"`
 
 	Rebuilds        []Rebuild        `json:"rebuilds,omitempty"`    // leases, by recipient
 	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // rebuilds asked for, by recipient

@@ -47,3 +47,11 @@ func (k *Keeper) lacksBase(ctx context.Context) bool {
 	k.based = first.Before
 	return false
 }
+
+// predates says that the last backup lacks data that bypassed the binary log. The time is another
+// host's, so one backup is enough whatever the clocks say.
+func (k *Keeper) predates(unlogged time.Time) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.last.Before(unlogged) && !unlogged.Equal(k.covered)
+}

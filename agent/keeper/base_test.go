@@ -47,3 +47,16 @@ func TestArchiveThatBeginsAfterTheLastBackup(t *testing.T) {
 		m.says()
 	})
 }
+
+func TestBackupAfterAnImport(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir}
+		m.begin("@weekly", "")
+		m.pass(time.Minute)
+		m.loaded = time.Now().Add(10 * time.Minute) // the coordinator's clock is ahead
+		if m.pass(time.Hour); m.asked != 2 {
+			t.Errorf("%d backups, want the first and one after the import", m.asked)
+		}
+	})
+}

@@ -55,6 +55,8 @@ type Config struct {
 	// not. Took tells the cluster.
 	Last func() time.Time
 	Took func(ctx context.Context, began time.Time)
+	// Unlogged is when data last reached the cluster without the binary log; long ago if none have.
+	Unlogged func() time.Time
 	// Turn runs something while no other node of the cluster does so.
 	Turn func(ctx context.Context, run func(context.Context) error) error
 	// Take takes a backup into Dir, or else into Store.
@@ -80,6 +82,7 @@ type Keeper struct {
 	// for another backup that is taken to get one.
 	based    gtid.Set
 	nextBase time.Time
+	covered  time.Time // the value of Config.Unlogged for which a backup was taken
 
 	mu      sync.Mutex
 	missing string // why there is no place for backups
@@ -126,9 +129,13 @@ func (k *Keeper) round(ctx context.Context) {
 	if !k.look(ctx) {
 		return
 	}
-	if base := k.needsBase(ctx); (base || k.due()) && k.take.ready() {
+	unlogged := k.cfg.Unlogged()
+	if base := k.needsBase(ctx); (base || k.due() || k.predates(unlogged)) && k.take.ready() {
 		err := k.takeOne(ctx)
 		k.take.done(ctx, err, k.cfg.Log, "backup failed")
+		if err == nil {
+			k.covered = unlogged
+		}
 		if base && err == nil {
 			k.nextBase = time.Now().Add(tryPause)
 			k.needsBase(ctx)

@@ -32,6 +32,7 @@ type month struct {
 	tried  []string
 	damage error    // what the next trial finds
 	more   gtid.Set // that backups hold
+	loaded time.Time
 }
 
 func (m *month) take(context.Context) (xtra.Manifest, error) {
@@ -118,7 +119,8 @@ func (m *month) begin(schedules, archive string) {
 	}
 	m.Keeper = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive, Cluster: func() string { return "c" },
 		Last: func() time.Time { return time.Time{} }, Took: func(context.Context, time.Time) {}, Take: m.take, Try: m.try,
-		Turn: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler)})
+		Turn: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
+		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded }})
 	go m.Keeper.Run(m.Context())
 }
 
