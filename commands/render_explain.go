@@ -173,6 +173,9 @@ func outlook(o story.Outlook, primary string, soon func(seconds float64) string)
 	switch {
 	case o.Not != "":
 		text = "nobody would take over: " + o.Not
+		if len(o.LastResort) > 0 {
+			text = strings.Join(o.LastResort, " or ") + " would take over as a last resort: " + o.Not
+		}
 		if o.Do != "" {
 			text += "\n    next: " + o.Do
 		}

@@ -46,8 +46,10 @@ var (
 	incomplete = grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
 	// doubtful is for settings that skip rows only after something else went wrong.
 	doubtful = grades{UsePromote: avoid, UseCutover: avoid, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
-	// lacksUnlogged is for a replica that has the whole binary log, and lacks data all the same.
+	// lacksUnlogged is for a replica that has the whole binary log, and lacks some tables all the same.
 	lacksUnlogged = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
+	// lacksRows is the same for rows of tables that are in use. Its log is as good as ever.
+	lacksRows = grades{UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// shrunk is for a replica that is receiving again what it lost.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// partial is for a replica of a primary that keeps some schemas out of its binary log.
@@ -112,9 +114,15 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	if b := d.breakAgainst(id); b != nil {
 		found(incomplete[use], b.Code, b.Consequence())
 	}
-	if gap, ok := d.gapOf(id); ok && lacksUnlogged[use] > g {
-		code, text := d.describeGap(gap)
-		found(lacksUnlogged[use], code, text)
+	if gap, ok := d.gapOf(id); ok {
+		h := lacksUnlogged[use]
+		if gap.Rows {
+			h = lacksRows[use]
+		}
+		if h > g {
+			code, text := d.describeGap(gap)
+			found(h, code, text)
+		}
 	}
 	if lost := lostLogins(p, r); lost != "" {
 		found(locksOut[use], ProblemLoginPlugin, "would lock clients out: "+lost)

@@ -16,6 +16,10 @@ func gapsRecorded(t *testing.T, gaps ...Gap) *breakPlay {
 	p := &breakPlay{T: t, m: Machine{State: s}, v: v, index: 100}
 	p.apply(Decide(s, v).Commit[0])
 
+	if p.m.State.UnloggedAt == 0 {
+		t.Error("the state does not say that earlier backups lack data")
+	}
+
 	p.v.Nodes[0] = NodeView{ID: "a", Age: time.Hour}
 	p.apply(Command{Kind: CmdRevoke, Epoch: s.Epoch})
 	for _, o := range Decide(p.m.State, p.v).Do {
@@ -23,14 +27,13 @@ func gapsRecorded(t *testing.T, gaps ...Gap) *breakPlay {
 			n.Orders = []OrderView{{Order: o, Age: time.Minute, Answer: &Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed}}}
 		}
 	}
-	p.apply(Decide(p.m.State, p.v).Commit[0])
 	return p
 }
 
 func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
 	p := gapsRecorded(t, Gap{Node: "b", Text: "a dump", Rows: true})
 	s := &p.m.State
-	if s.Primary != "c" {
+	if p.apply(Decide(*s, p.v).Commit[0]); s.Primary != "c" {
 		t.Fatalf("%s was promoted, and c has the rows", s.Primary)
 	}
 	c := p.v.Node("c").Report
@@ -47,6 +50,11 @@ func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
 func TestPromotionWithoutTheRowsPutsOthersInDoubt(t *testing.T) {
 	p := gapsRecorded(t, Gap{Node: "b", Rows: true}, Gap{Node: "c", Rows: true})
 	s := &p.m.State
+	if d := Decide(*s, p.v); len(d.Commit) > 0 {
+		t.Fatalf("without a person: %+v", d.Commit)
+	}
+	p.apply(Command{Kind: CmdRequest, Request: &Request{Kind: RequestFailover, AllowLoss: true}})
+	p.apply(Decide(*s, p.v).Commit[0])
 	if no := Defect(s, &p.v, "a"); no.Code != CodeUnlogged || !strings.Contains(no.Text, "rows that the primary lacks") {
 		t.Errorf("the former primary: %+v", no)
 	}
@@ -55,11 +63,11 @@ func TestPromotionWithoutTheRowsPutsOthersInDoubt(t *testing.T) {
 	}
 }
 
-// The primary's mysqld has crashed, and only it has the rows of a dump.
+// The primary's mysqld has crashed, and only it has some table.
 func TestCrashedPrimaryComesBeforeALastResort(t *testing.T) {
 	s, v := healthyThree(t)
 	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}, {Node: "c", ServerUUID: uuidC}}, 1
-	s.Gaps = []Gap{{Node: "b", Rows: true}, {Node: "c", Rows: true}}
+	s.Gaps = []Gap{{Node: "b"}, {Node: "c"}}
 	v.Nodes[0].Report.Mysqld, v.PhaseAge = MysqldDown, 0
 	p := &breakPlay{T: t, m: Machine{State: s}, v: v, index: 100}
 	p.apply(Command{Kind: CmdRevoke, Epoch: s.Epoch})

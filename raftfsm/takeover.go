@@ -56,6 +56,33 @@ func Defect(s *State, v *View, id NodeID) Refusal {
 	return Refusal{}
 }
 
+// LastResort says that a member is refused a promotion, and that a failover would take it all the same
+// if there were nobody else.
+func LastResort(s *State, v *View, id NodeID) bool {
+	d := &decider{s: s, v: v}
+	no, g := d.defect(id, UsePromote)
+	return g == lastResort && d.fitness(id, UsePromote) == no
+}
+
+// NotRebuilt says why an outdated member will not be rebuilt until somebody acts; empty: it will be.
+func NotRebuilt(s *State, v *View, id NodeID) string {
+	d := &decider{s: s, v: v}
+	m, _ := s.Member(id)
+	if _, leased := s.Rebuild(id); leased || !s.Outdated(id) || m.Witness || v.Node(id).Report == nil || !d.running(v.Node(s.Primary)) {
+		return ""
+	}
+	cands, _ := d.unaskedDonors(m)
+	switch keep := d.fitness(id, UseReplace); {
+	case keep.Code != "":
+		return keep.Text
+	case !s.Policy.RebuildDiverged:
+		return "rebuild_diverged is false"
+	case d.loading() == "" && len(s.Rebuilds) == 0 && len(cands) > 0:
+		return cands[0].no.Text
+	}
+	return ""
+}
+
 // olderOf gives one of the others that could not follow this one, as its MySQL is of an older
 // series. The present primary does not count: it is the last that is upgraded.
 func (d *decider) olderOf(id NodeID, others []NodeID) NodeID {

@@ -40,4 +40,6 @@ type Outlook struct {
 	Restart bool   `json:"restart,omitempty"`
 	Not     string `json:"not,omitempty"` // why nobody would
 	Do      string `json:"do,omitempty"`  // what to do about that
+	// LastResort, beside Not, names nodes that are not fit and would be taken all the same.
+	LastResort []string `json:"last_resort,omitempty"`
 }

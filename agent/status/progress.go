@@ -24,6 +24,11 @@ func (b *statusBuilder) advice(code, node, next string) string {
 		return "no rebuild begins while commits wait for an acknowledgement: `ha config set availability=available` until " +
 			m.Name + " is rebuilt, then set it back"
 	}
+	if member && (code == raftfsm.CodeReset || code == raftfsm.CodeUnlogged) {
+		if why := raftfsm.NotRebuilt(&b.State, b.View, m.ID); why != "" {
+			return "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild begins by itself: " + why
+		}
+	}
 	if !strings.HasPrefix(next, "wait") {
 		return next
 	}

@@ -29,12 +29,19 @@ type forecast struct {
 	st *api.Status
 	// cannotSeal says, by name, why an acker that answers would not help to close the epoch.
 	cannotSeal map[string]string
+	// lastResort names the members that a failover takes only if nobody is fit.
+	lastResort []string
 }
 
 func (b *statusBuilder) forecast() forecast {
 	f := forecast{s: &b.State, st: &b.st, cannotSeal: map[string]string{}}
 	for _, a := range b.State.Ackers {
 		f.cannotSeal[b.name(a.Node)] = raftfsm.CannotSeal(&b.State, b.View, a)
+	}
+	for _, m := range b.members {
+		if m.ID != b.State.Primary && raftfsm.LastResort(&b.State, b.View, m.ID) {
+			f.lastResort = append(f.lastResort, m.Name)
+		}
 	}
 	return f
 }
@@ -48,9 +55,12 @@ func (f forecast) verdict() *api.Verdict {
 	mysqld, host := f.mysqldDies(), f.hostDies()
 	v.MysqldDies, v.HostDies = &mysqld, &host
 	v.Summary = "if the host of " + f.st.Primary + " is lost, "
-	if host.Not != "" {
+	switch {
+	case len(host.LastResort) > 0:
+		v.Summary += strings.Join(host.LastResort, " or ") + " takes over as a last resort: " + host.Not
+	case host.Not != "":
 		v.Summary += "nobody takes over: " + host.Not
-	} else {
+	default:
 		v.Summary += strings.Join(host.Next, " or ") + " takes over within " + Span(host.After)
 	}
 	return v
@@ -235,6 +245,9 @@ func (f forecast) successors() api.Outlook {
 			c.after = 0
 		}
 		able = append(able, c)
+	}
+	if len(able) == 0 && len(f.lastResort) > 0 {
+		return api.Outlook{Not: "no other node is fit to take over", Do: "see why for each node", LastResort: f.lastResort}
 	}
 	if len(able) == 0 {
 		return api.Outlook{Not: "no other node could take over", Do: "see why for each node"}

@@ -46,6 +46,10 @@ func TestOKMeansSurvival(t *testing.T) {
 				in.Reports[id].Report.Problems = []raftfsm.Problem{{Code: raftfsm.CodeUnverified, Text: "x"}}
 			}
 		}, api.HealthDegraded, IssueNoSuccessor, "no other node could take over"},
+		{"the replicas lack a table", func(in *Input) { in.State.Gaps = []raftfsm.Gap{{Node: "a2"}, {Node: "a3"}} },
+			api.HealthDegraded, IssueNoSuccessor, "n2 or n3 takes over as a last resort"},
+		{"the replicas lack rows", func(in *Input) { in.State.Gaps = []raftfsm.Gap{{Node: "a2", Rows: true}, {Node: "a3", Rows: true}} },
+			api.HealthDegraded, IssueNoSuccessor, "nobody takes over"},
 		{"a replica is from before a reset", func(in *Input) {
 			in.State.Break = &raftfsm.Break{Code: raftfsm.CodeReset, Text: "x", Outdated: in.State.Ackers[1:]}
 		}, api.HealthDegraded, raftfsm.CodeReset, "n2 takes over"},
@@ -195,5 +199,15 @@ func TestSilentFormerPrimaryMayStillRun(t *testing.T) {
 		if text := issueOf(st, IssueNodeDown).Text; text == "" || strings.Contains(text, "hang in their commits") == fenced {
 			t.Errorf("fenced %v: %q", fenced, text)
 		}
+	}
+}
+
+func TestNoWaitForARebuildThatWillNotBegin(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.State.Policy.RebuildDiverged = false
+		in.State.Break = &raftfsm.Break{Code: raftfsm.CodeReset, Text: "x", Outdated: in.State.Ackers[1:]}
+	})
+	if next := issueOf(st, raftfsm.CodeReset).Next; !strings.HasPrefix(next, "run `ha rebuild --node n3") {
+		t.Errorf("next: %s", next)
 	}
 }

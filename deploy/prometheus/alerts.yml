@@ -335,7 +335,7 @@ groups:
         for: 5m
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
-          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The node''s data have not been proven equal to the primary''s. It does not acknowledge and is not promoted. (HA-UNVERIFIED)'
+          summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The node''s data have not been proven equal to the primary''s. It is not promoted, copied or backed up. (HA-UNVERIFIED)'
           description: 'If the text names a difference, repair it and run `ha verify --data`, or run `ha rebuild --node {{ $labels.node }} --from best`. Otherwise wait for the comparison. `ha status` says more.'
       - alert: HaUnlogged
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-UNLOGGED",severity!="info"})
