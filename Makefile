@@ -74,8 +74,8 @@ demo: build ## a cluster on this machine that loses its primary before your eyes
 	@scripts/demo.sh
 
 LOG ?= 0
-bench-failover: deps ## how long clients wait when the primary dies, with LOG (0) MB in its binary log; MEMORY=4, CLIENTS=10000: when its mysqld has as many GB of memory or idle clients, beside a usual one
-	go run ./bench/failover -log $(LOG) $(if $(MEMORY)$(CLIENTS),-memory $(or $(MEMORY),0) -clients $(or $(CLIENTS),0) -rounds 5)
+bench-failover: deps ## how long clients wait when the primary dies, with LOG (0) MB in its binary log; MEMORY=4, CLIENTS=10000: when its mysqld has as many GB of memory or idle clients, beside a usual one; AGAINST=PATH: beside another build of ha
+	go run ./bench/failover -log $(LOG) -against '$(AGAINST)' $(if $(MEMORY)$(CLIENTS),-memory $(or $(MEMORY),0) -clients $(or $(CLIENTS),0) -rounds 5)
 
 bench-shutdown: deps ## how long clients wait when somebody shuts the primary's mysqld down, beside its crash; then all servers at once
 	go run ./bench/failover -stop 20 -stop-all 10
