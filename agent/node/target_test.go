@@ -49,6 +49,7 @@ func TestReadyDrawsLevel(t *testing.T) {
 				ctx, stop := context.WithCancel(context.Background())
 				defer stop()
 				go func() {
+					sleep(ctx, time.Microsecond) // a step at the very instant of a poll would race with it
 					for sleep(ctx, step) {
 						received += writes
 						executed = min(received, executed+tc.applies)
