@@ -29,11 +29,11 @@ func (r *Report) noData() bool { return r.Blank && r.ClusterOnDisk == "" }
 
 // passOverEmpty keeps members without data from succeeding a primary that died before its
 // first barrier: with no GTID yet they have the same set as it, though it may have been
-// founded on data. Its data are not to be left for nothing unless a person wants that. One
+// founded on data. Only an operator who names the successor may give those data up. A member
 // whose mysqld does not run may be empty: its agent may not have looked inside yet.
 func (d *decider) passOverEmpty() {
 	p := d.v.Node(d.s.Primary).Report
-	if d.s.Primary == "" || !d.s.Floor.IsEmpty() || d.s.Request != nil || p != nil && (p.noData() || p.ClusterOnDisk != "" && replays(p)) {
+	if d.s.Primary == "" || !d.s.Floor.IsEmpty() || d.target() != "" || p != nil && (p.noData() || p.ClusterOnDisk != "" && replays(p)) {
 		return
 	}
 	d.s.Members = slices.Clone(d.s.Members)

@@ -117,7 +117,7 @@ func TestEmptyMemberWaitsForItsCopy(t *testing.T) {
 }
 
 // A founder that died before its first barrier has no GTID, and perhaps data: a member that
-// has neither does not succeed it, unless a person wants that.
+// has neither does not succeed it, unless an operator names it.
 func TestEmptyMemberSucceedsNoFounderWithData(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(s *State, p *Report)
@@ -127,9 +127,10 @@ func TestEmptyMemberSucceedsNoFounderWithData(t *testing.T) {
 		"its data may be in no log": {func(_ *State, p *Report) {
 			p.ClusterOnDisk, p.Engines = "x", []EngineReport{{Engine: EngineReplay, No: "x"}}
 		}, true},
-		"founded on nothing":                 {func(_ *State, p *Report) { p.Blank = true }, false},
-		"its logs hold all":                  {func(_ *State, p *Report) { p.ClusterOnDisk = "x" }, false},
-		"a person has asked for another one": {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover} }, false},
+		"founded on nothing":             {func(_ *State, p *Report) { p.Blank = true }, false},
+		"its logs hold all":              {func(_ *State, p *Report) { p.ClusterOnDisk = "x" }, false},
+		"an operator names it":           {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover, Target: "c"} }, false},
+		"an operator names no successor": {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover, AllowLoss: true} }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := replicated(t)
