@@ -27,6 +27,8 @@ type fencer struct {
 	cuts atomic.Uint64 // how often clients were sent away
 	// unfinished says that a fence has begun, and the server is neither read-only nor killed.
 	unfinished atomic.Bool
+	// served says that this agent opened the server as a primary, and has not closed it since.
+	served atomic.Bool
 
 	mu    sync.Mutex
 	gen   uint64 // counts the times it was armed; 0 when disarmed
@@ -85,6 +87,7 @@ func (f *fencer) disarm(gen uint64) {
 		f.gen = 0
 		f.ended++
 		f.unfinished.Store(false)
+		f.served.Store(false)
 	}
 }
 
@@ -182,6 +185,7 @@ func (n *Node) opened(epoch uint64, until time.Duration) {
 	defer n.fence.telling.Unlock()
 	n.fence.mu.Lock()
 	n.fence.open = true
+	n.fence.served.Store(n.fence.gen != 0)
 	n.fence.mu.Unlock()
 	if n.cfg.Opened != nil {
 		n.cfg.Opened(epoch, until)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -248,6 +249,26 @@ func TestWritableNodeUnderMaintenanceIsLeftAlone(t *testing.T) {
 		time.Sleep(time.Minute)
 		if !b.open() {
 			t.Errorf("did %s", b.md.effects())
+		}
+	})
+}
+
+func TestDeposedPrimaryIsFencedBeforeMaintenance(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		var maintained atomic.Bool
+		b.cfg.HandsOff = maintained.Load
+		b.up()
+		b.lead(1)
+		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "other"} })
+		maintained.Store(true)
+		time.Sleep(10 * time.Second)
+		if b.open() {
+			t.Fatalf("still writable: did %s", b.md.effects())
+		}
+		b.md.set(func(f *fakeMysqld) { f.superRO = false })
+		time.Sleep(time.Minute)
+		if !b.open() {
+			t.Errorf("the operator's change was undone: did %s", b.md.effects())
 		}
 	})
 }

@@ -242,7 +242,11 @@ func (n *Node) waitFor(ctx context.Context, ch <-chan struct{}, d time.Duration)
 	return false
 }
 
-func (n *Node) handsOff() bool { return n.cfg.HandsOff != nil && n.cfg.HandsOff() }
+// handsOff reports whether the node is under maintenance. A deposed primary can be put under
+// maintenance while it is cut off and still writable: it is fenced first.
+func (n *Node) handsOff() bool {
+	return n.cfg.HandsOff != nil && n.cfg.HandsOff() && !n.fence.served.Load()
+}
 
 func (n *Node) orderedUp() bool {
 	n.sup.mu.Lock()

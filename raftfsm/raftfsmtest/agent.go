@@ -45,6 +45,7 @@ type Agent struct {
 	alert          int64           // until when there is no rest
 	upSince        int64
 	armed          bool
+	served         bool // it opened the server, in this run of the agent
 	declined       raftfsm.Token // of the last gentle seal that was
 	fencing        bool
 	cur            *task
@@ -81,7 +82,7 @@ func (a *Agent) leaseHeld() uint64 {
 func (a *Agent) start() {
 	a.up, a.cur, a.armed, a.fencing, a.rebuild, a.held = true, nil, false, false, nil, false
 	a.image = nil
-	a.ordered = false
+	a.ordered, a.served = false, a.leaseHeld() != 0
 	a.run++
 	a.declined = raftfsm.Token{}
 	a.seq, a.upSince, a.rest, a.sent, a.alert = 0, a.w.now, 0, nil, 0
@@ -538,7 +539,7 @@ func (t *task) promote() {
 			t.fail(raftfsm.CodeNoGrant, "no lease")
 			return
 		}
-		a.armed = true
+		a.armed, a.served = true, true
 		m.sro = false
 		a.w.opened(a, o.Token.Epoch)
 		t.position(true)

@@ -12,10 +12,15 @@ const (
 // sealPatience is for how many milliseconds a server that answers may fail to seal.
 const sealPatience = 5000
 
+// handsOff reports whether the node is under maintenance. A server that this agent opened is fenced first.
+func (a *Agent) handsOff() bool {
+	return a.w.machine.State.HandsOff(a.id) && (!a.served || !a.armed)
+}
+
 // killMysqld ends a server that may have commits that wait. It says whether it did.
 func (a *Agent) killMysqld(reason string) bool {
 	w := a.w
-	if w.machine.State.HandsOff(a.id) {
+	if a.handsOff() {
 		return false
 	}
 	if a.md.up {

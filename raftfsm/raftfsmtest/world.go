@@ -952,7 +952,7 @@ func (w *World) opened(a *Agent, epoch uint64) {
 func (w *World) checkServing(m *Mysqld) {
 	a := w.agents[m.node]
 	since := max(a.proven, a.upSince, w.agentOf(m.node).thawed, w.mysqldOf(m.node).thawed)
-	if a.up && !w.agentOf(m.node).frozen && w.now-since > 1500 {
+	if a.up && !w.agentOf(m.node).frozen && !a.handsOff() && w.now-since > 1500 {
 		w.violate("S6: %s takes writes %d ms after its lease", m.node, w.now-a.proven)
 	}
 }
