@@ -240,8 +240,11 @@ func (h *Host) PIDs(kind string) []int {
 }
 
 // PIDsBeside are the other processes of a kind in the PID namespace of a process.
-func PIDsBeside(first int, kind string) []int {
-	here, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", first))
+func PIDsBeside(first int, kind string) []int { return pidsIn("pid", first, kind) }
+
+// pidsIn returns the other processes of a kind that share a namespace ("pid", "mnt") with first.
+func pidsIn(namespace string, first int, kind string) []int {
+	here, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", first, namespace))
 	if err != nil {
 		return nil
 	}
@@ -255,7 +258,7 @@ func PIDsBeside(first int, kind string) []int {
 		if err != nil || pid == first {
 			continue
 		}
-		if ns, err := os.Readlink("/proc/" + e.Name() + "/ns/pid"); err != nil || ns != here {
+		if ns, err := os.Readlink("/proc/" + e.Name() + "/ns/" + namespace); err != nil || ns != here {
 			continue
 		}
 		text, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/bench/stage"
+	"ha/lab"
 )
 
 // The hosts are namespaces with a root directory each, made by debootstrap, and addresses of
@@ -129,6 +130,11 @@ func start(t *testing.T, net, change string) *network {
 			}
 		}
 	})
+	var watched []lab.Namespace
+	for _, h := range n.hosts {
+		watched = append(watched, lab.Namespace{Node: h.name, PID: h.pid, Path: "/usr/local/bin:/usr/bin", AgentLog: filepath.Join(n.dir, h.name, "upper/var/log/ha.log")})
+	}
+	lab.Watch(t, watched)
 	return n
 }
 

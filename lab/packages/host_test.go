@@ -28,7 +28,8 @@ var boot string
 type host struct {
 	*testing.T
 	name string
-	pid  int // its first process
+	pid  int    // its first process
+	disk string // the directory of this machine with the files that it has written
 }
 
 // newSwitch gives a process in the namespace where the hosts' cables end.
@@ -97,11 +98,11 @@ func newHost(t *testing.T, sw int, name, addr string) *host {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, UseCgroupFD: true, CgroupFD: int(cgroup(t, name).Fd()),
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC | syscall.CLONE_NEWCGROUP}
 	must(t, cmd.Start())
-	h := &host{T: t, name: name, pid: cmd.Process.Pid}
+	h := &host{T: t, name: name, pid: cmd.Process.Pid, disk: filepath.Join(dir, "upper")}
 	t.Cleanup(func() {
 		if t.Failed() {
 			text, _ := os.ReadFile(log.Name())
-			said, _ := h.try("systemctl --no-pager status ha; journalctl --no-pager -n 40 -u ha; ha status")
+			said, _ := h.try("systemctl --no-pager status ha; journalctl --no-pager -n 40 -u ha; tail -n 40 /var/log/ha.log; ha status")
 			t.Logf("%s:\n%s\n%s", name, text, said)
 		}
 		_ = cmd.Process.Kill() // and all others there with it

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ha/lab"
 )
 
 var (
@@ -79,10 +81,14 @@ on_promote = "systemctl start told"
 // told is a service that the hook starts: it says what the hook may do within the unit's limits.
 const told = "[Service]\nType=oneshot\nExecStart=/usr/bin/touch /run/told\n"
 
+// logToFile keeps the agent's log readable after its host is powered off.
+const logToFile = "[Service]\nStandardError=append:/var/log/ha.log\n"
+
 // cluster installs the package on three hosts, and starts two data nodes and a witness.
 func cluster(t *testing.T, packages string) []*host {
 	sw := newSwitch(t)
 	var hosts []*host
+	var watched []lab.Namespace
 	for i, name := range []string{"db1", "db2", "w"} {
 		h := newHost(t, sw, name, fmt.Sprintf("10.0.0.%d", i+1))
 		hosts = append(hosts, h)
@@ -108,9 +114,13 @@ func cluster(t *testing.T, packages string) []*host {
 		}
 		h.write("/etc/ha/ha.toml", []byte(text))
 		h.write("/etc/systemd/system/told.service", []byte(told))
+		h.run("mkdir -p /etc/systemd/system/ha.service.d")
+		h.write("/etc/systemd/system/ha.service.d/log.conf", []byte(logToFile))
+		watched = append(watched, lab.Namespace{Node: name, PID: h.pid, Path: "/usr/bin", AgentLog: filepath.Join(h.disk, "var/log/ha.log")})
 		// Type=notify: it returns when the agent is a member.
 		h.run("systemctl daemon-reload; systemctl enable --now ha ha-step-down && ha status; systemctl is-active ha")
 	}
+	lab.Watch(t, watched)
 	hosts[0].healthy()
 	return hosts
 }

@@ -17,6 +17,7 @@ import (
 
 	"ha/bench/load"
 	"ha/bench/stage"
+	halab "ha/lab"
 )
 
 // The hosts are mount namespaces: each has its own /etc/ha, /etc/mysql, /var/lib and /run.
@@ -123,10 +124,14 @@ func newLab(t *testing.T) *lab {
 	l.bin = tools + ":" + filepath.Dir(os.Getenv("HA_MYSQLD"))
 	secret, err := exec.Command(filepath.Join(tools, "ha"), "keygen").Output()
 	l.must(err)
+	var hosts []halab.Namespace
 	for i := 1; i <= 3; i++ {
 		l.host(i, string(secret))
+		name := fmt.Sprintf("db%d", i)
+		hosts = append(hosts, halab.Namespace{Node: name, PID: l.pids[i], SharesPIDs: true, Path: tools, AgentLog: filepath.Join(l.dir, name, "log/mysql/agent.log")})
 	}
 	t.Cleanup(l.end)
+	halab.Watch(t, hosts)
 	return l
 }
 
