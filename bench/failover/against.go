@@ -11,6 +11,21 @@ import (
 	"ha/raftfsm"
 )
 
+// turnTimeout limits one turn: building ha, starting a cluster, a failover and the recovery from it.
+const turnTimeout = 15 * time.Minute
+
+// awaitTurn waits until the other side passes the turn (true) or ends (false).
+func awaitTurn(ctx context.Context, turn <-chan struct{}, timeout time.Duration) (bool, error) {
+	select {
+	case _, passed := <-turn:
+		return passed, nil
+	case <-ctx.Done():
+		return false, ctx.Err()
+	case <-time.After(timeout):
+		return false, fmt.Errorf("the other cluster has not finished its turn within %s", timeout)
+	}
+}
+
 // compareBuilds measures two builds of ha with the same settings. Their clusters take turns, so
 // that whatever else the machine does slows both.
 func compareBuilds(ctx context.Context, binary, other, base string, rounds int, pace time.Duration) error {
@@ -21,26 +36,36 @@ func compareBuilds(ctx context.Context, binary, other, base string, rounds int, 
 	second := first.As4()
 	second[2]++
 
+	// A side that fails ends the other one, which may be stuck in its turn.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
 	// Each side closes its channel when it ends, so that the other one goes on alone.
 	ourTurn, theirTurn := make(chan struct{}, rounds), make(chan struct{}, rounds)
 	pass := func(to chan<- struct{}, back <-chan struct{}) func(context.Context, int) error {
 		return func(ctx context.Context, _ int) error {
 			to <- struct{}{}
-			<-back
-			return ctx.Err()
+			_, err := awaitTurn(ctx, back, turnTimeout)
+			return err
 		}
 	}
 	var theirs []time.Duration
 	ended := make(chan error, 1)
 	go func() {
 		defer close(ourTurn)
-		var err error
-		if _, begun := <-theirTurn; begun {
+		begun, err := awaitTurn(ctx, theirTurn, turnTimeout)
+		if begun {
 			theirs, _, err = measure(ctx, other, netip.AddrFrom4(second).String(), rounds, size{}, pace, raftfsm.AcksByMysqld, pass(ourTurn, theirTurn))
+		}
+		if err != nil {
+			cancel()
 		}
 		ended <- err
 	}()
 	ours, verdict, err := measure(ctx, binary, base, rounds, size{}, pace, raftfsm.AcksByMysqld, pass(theirTurn, ourTurn))
+	if err != nil {
+		cancel()
+	}
 	close(theirTurn)
 	if err := errors.Join(err, <-ended); err != nil {
 		return err

@@ -136,7 +136,7 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 	}
 	defer st.Down()
 	// Releases differ in their defaults.
-	if err := errors.Join(st.Set(ctx, "compress_log=false"), st.AcksBy(ctx, by)); err != nil {
+	if err := errors.Join(st.StopCompressing(ctx), st.AcksBy(ctx, by)); err != nil {
 		return nil, v, err
 	}
 	began, err := st.Status(ctx)
