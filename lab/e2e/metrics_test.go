@@ -205,9 +205,10 @@ func (e *e2e) scrapes(addr map[string]string, tokenFile string) {
 			}
 		}
 		slices.Sort(took)
-		e.Logf("a scrape of %s (coordinates: %v): median %s, 95 %% below %s, %d bytes", node, node == coordinator, took[50], took[95], size)
-		if took[50] > 10*time.Millisecond {
-			e.Errorf("a scrape of %s takes %s", node, took[50])
+		e.Logf("a scrape of %s (coordinates: %v): fastest %s, median %s, 95 %% below %s, %d bytes", node, node == coordinator, took[0], took[50], took[95], size)
+		// Other processes only add time, so the fastest scrape shows what the agent itself needs.
+		if took[0] > 5*time.Millisecond {
+			e.Errorf("the fastest of %d scrapes of %s took %s", len(took), node, took[0])
 		}
 	}
 }
