@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
 	"time"
 
 	"ha/agent/api"
@@ -39,6 +40,10 @@ func (a *Agent) keepBackups(ctx context.Context) {
 	}
 	k := keeper.New(keeper.Config{Plan: plan, Keep: a.cfg.Backup.KeepFor(), Verify: a.cfg.Backup.VerifyEvery(), Dir: a.cfg.Backup.To, Store: store,
 		Archive: a.cfg.Archive.Dir, Cluster: a.cluster, Last: a.lastBackup, Took: a.tookBackup, Turn: a.inTurn, Take: a.takeBackup, Try: a.tryBackup, Log: a.log,
+		Donor: func(ctx context.Context) error {
+			_, _, err := bestDonor(ctx, a.streams, a.fsm.State())
+			return err
+		},
 		Unlogged: func() time.Time { return time.UnixMilli(a.fsm.State().UnloggedAt) }})
 	a.keeper.Store(k)
 	done := make(chan struct{})
@@ -98,14 +103,18 @@ func (a *Agent) tookBackup(ctx context.Context, began time.Time) {
 	}
 }
 
-// takeBackup has the best replica give one.
-func (a *Agent) takeBackup(ctx context.Context) (xtra.Manifest, error) {
-	s := a.fsm.State()
+// bestDonor chooses the member that gives a scheduled backup.
+func bestDonor(ctx context.Context, client *http.Client, s raftfsm.State) (donor raftfsm.Member, why string, err error) {
 	var agents []string
 	for _, m := range s.DataMembers() {
 		agents = append(agents, m.Address)
 	}
-	donor, why, err := backup.Choose(ctx, a.streams, agents, backup.Best)
+	return backup.Choose(ctx, client, agents, backup.Best)
+}
+
+// takeBackup has the best replica give one.
+func (a *Agent) takeBackup(ctx context.Context) (xtra.Manifest, error) {
+	donor, why, err := bestDonor(ctx, a.streams, a.fsm.State())
 	if err != nil {
 		return xtra.Manifest{}, err
 	}

@@ -3,6 +3,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,6 @@ import (
 	"ha/agent/schedule"
 	"ha/agent/wait"
 	"ha/coded"
-	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -35,6 +35,8 @@ const (
 	lookEvery  = 10 * time.Second
 	firstPause = 30 * time.Second // before what failed is tried again
 	mostPause  = 30 * time.Minute
+	// startGrace is how long the nodes of a cluster that starts may take until one can give a backup.
+	startGrace = 2 * time.Minute
 	// tryPause is between two trials that failed: each copies all data.
 	tryPause = 6 * time.Hour
 )
@@ -59,6 +61,8 @@ type Config struct {
 	Unlogged func() time.Time
 	// Turn runs something while no other node of the cluster does so.
 	Turn func(ctx context.Context, run func(context.Context) error) error
+	// Donor returns why no node can give a backup now, or nil.
+	Donor func(ctx context.Context) error
 	// Take takes a backup into Dir, or else into Store.
 	Take func(ctx context.Context) (xtra.Manifest, error)
 	// Try restores one from there on a throw-away server.
@@ -77,19 +81,15 @@ type Keeper struct {
 	// These are for Run alone.
 	copied  bool      // all backups are in the store
 	nextTry time.Time // when the next trial is due
-	damaged bool      // the newest is: another one is needed at once
-	// based is a beginning of the archive for which there is a backup. nextBase is the earliest time
-	// for another backup that is taken to get one.
-	based    gtid.Set
-	nextBase time.Time
-	covered  time.Time // the value of Config.Unlogged for which a backup was taken
+	needs   needs
 
 	mu      sync.Mutex
 	missing string // why there is no place for backups
 	known   bool   // last is
 	last    time.Time
-	waits   bool // for its turn
-	noBase  bool // the archive follows on no backup
+	waits   bool     // for its turn
+	reasons []string // for a backup outside the schedule
+	noDonor string   // why the backup that is due has to wait
 }
 
 // New makes a keeper and touches nothing.
@@ -129,18 +129,7 @@ func (k *Keeper) round(ctx context.Context) {
 	if !k.look(ctx) {
 		return
 	}
-	unlogged := k.cfg.Unlogged()
-	if base := k.needsBase(ctx); (base || k.due() || k.predates(unlogged)) && k.take.ready() {
-		err := k.takeOne(ctx)
-		k.take.done(ctx, err, k.cfg.Log, "backup failed")
-		if err == nil {
-			k.covered = unlogged
-		}
-		if base && err == nil {
-			k.nextBase = time.Now().Add(tryPause)
-			k.needsBase(ctx)
-		}
-	}
+	k.takeIfDue(ctx)
 	if k.prunes.text() != "" && k.prunes.ready() {
 		k.clean(ctx)
 	}
@@ -152,6 +141,47 @@ func (k *Keeper) round(ctx context.Context) {
 	if k.cfg.Verify > 0 && !time.Now().Before(k.nextTry) && k.try.ready() {
 		k.try.done(ctx, k.tryOne(ctx), k.cfg.Log, "backup not verified")
 	}
+}
+
+// takeIfDue takes a backup that the schedule or a need asks for.
+func (k *Keeper) takeIfDue(ctx context.Context) {
+	reasons := k.findNeeds(ctx)
+	if !k.hasDonor(ctx, (k.due() || k.needs.urgent(reasons)) && k.take.ready()) {
+		return
+	}
+	err := k.takeOne(ctx)
+	k.take.done(ctx, err, k.cfg.Log, "backup failed")
+	if err == nil {
+		k.needs.taken(reasons)
+		k.findNeeds(ctx)
+	}
+}
+
+func (k *Keeper) findNeeds(ctx context.Context) []string {
+	reasons := k.needs.find(ctx, &k.cfg, k.shelf)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.reasons = reasons
+	return reasons
+}
+
+// hasDonor says that a backup is wanted and a node can give it. Asking is cheap, so it is repeated
+// in each round: the problem ends, and the backup begins, as soon as there is a donor.
+func (k *Keeper) hasDonor(ctx context.Context, wanted bool) bool {
+	var err error
+	if wanted {
+		err = k.cfg.Donor(ctx)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	was := k.noDonor
+	if k.noDonor = ""; err != nil && ctx.Err() == nil && time.Since(k.began) >= startGrace {
+		k.noDonor = textOf(err)
+	}
+	if was == "" && k.noDonor != "" {
+		k.cfg.Log.Warn("backup failed", "err", err)
+	}
+	return wanted && err == nil
 }
 
 // look sees that the place is there, and when the last backup was taken to it.
@@ -235,7 +265,7 @@ func (k *Keeper) due() bool {
 	if k.last.After(now) { // the clock was wrong, then or now
 		k.last = now
 	}
-	return k.damaged || !now.Before(k.cfg.Plan.Next(k.last))
+	return !now.Before(k.cfg.Plan.Next(k.last))
 }
 
 // takeOne takes a backup when it is this node's turn, and deletes what is no longer needed:
@@ -252,7 +282,7 @@ func (k *Keeper) takeOne(ctx context.Context) error {
 			return err
 		}
 		k.setLast(began)
-		k.copied, k.damaged = false, false
+		k.copied = false
 		k.cfg.Took(ctx, began)
 		k.cfg.Log.Info("backup taken", "name", m.Name, "donor", m.Donor, "bytes", m.Bytes, "took", time.Since(began).Round(time.Millisecond))
 		k.clean(ctx)
@@ -333,7 +363,7 @@ func (k *Keeper) tryOne(ctx context.Context) error {
 	t := backup.Trial{At: time.Now()}
 	if damaged {
 		t.Damage = err.Error()
-		k.damaged = true
+		k.needs.enough = nil
 	} else {
 		k.nextTry = t.At.Add(k.cfg.Verify)
 		k.cfg.Log.Info("backup verified", "name", newest.Name, "took", time.Since(began).Round(time.Millisecond))
@@ -348,7 +378,7 @@ func (k *Keeper) Problems() []raftfsm.Problem {
 	defer k.mu.Unlock()
 	if k.missing != "" {
 		out = append(out, raftfsm.Problem{Code: CodeFailed, Text: k.missing})
-	} else if text := k.take.text(); text != "" {
+	} else if text := cmp.Or(k.noDonor, k.take.text()); text != "" {
 		out = append(out, raftfsm.Problem{Code: CodeFailed, Text: "no backup could be taken: " + text})
 	}
 	if text := k.prunes.text(); text != "" {
@@ -363,8 +393,8 @@ func (k *Keeper) Problems() []raftfsm.Problem {
 	if text := k.old(time.Now()); text != "" {
 		out = append(out, raftfsm.Problem{Code: CodeOld, Text: text})
 	}
-	if k.noBase {
-		out = append(out, raftfsm.Problem{Code: CodeOld, Text: "the archive begins after the last backup, so no later moment can be restored until there is a new one"})
+	for _, reason := range k.reasons {
+		out = append(out, raftfsm.Problem{Code: CodeOld, Text: reason})
 	}
 	if text := k.try.text(); text != "" {
 		out = append(out, raftfsm.Problem{Code: CodeUnverified, Text: text})

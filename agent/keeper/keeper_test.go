@@ -26,13 +26,14 @@ type month struct {
 	*Keeper
 	dir string
 	// mu has what follows: the test looks at it between two calls of pass.
-	mu     sync.Mutex
-	asked  int // for a backup
-	fails  error
-	tried  []string
-	damage error    // what the next trial finds
-	more   gtid.Set // that backups hold
-	loaded time.Time
+	mu      sync.Mutex
+	asked   int // for a backup
+	fails   error
+	tried   []string
+	damage  error    // what the next trial finds
+	more    gtid.Set // that backups hold
+	loaded  time.Time
+	noDonor error
 }
 
 func (m *month) take(context.Context) (xtra.Manifest, error) {
@@ -120,6 +121,7 @@ func (m *month) begin(schedules, archive string) {
 	m.Keeper = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive, Cluster: func() string { return "c" },
 		Last: func() time.Time { return time.Time{} }, Took: func(context.Context, time.Time) {}, Take: m.take, Try: m.try,
 		Turn: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
+		Donor:    func(context.Context) error { m.mu.Lock(); defer m.mu.Unlock(); return m.noDonor },
 		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded }})
 	go m.Keeper.Run(m.Context())
 }

@@ -2,6 +2,7 @@ package keeper
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -45,6 +46,32 @@ func TestArchiveThatBeginsAfterTheLastBackup(t *testing.T) {
 		m.pass(2 * tryPause)
 		expect(3, "after it has caught up")
 		m.says()
+
+		// Once a backup fits, neither the log nor the backups are read again.
+		if err := os.WriteFile(logstore.Name(logs, 1), make([]byte, len(text)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n := m.needs
+		if begin := n.archiveBegin(t.Context(), logs); begin == nil || !begin.Equal(head.Before) || len(n.find(t.Context(), &m.cfg, nil)) > 0 {
+			t.Errorf("the archive begins after %v", begin)
+		}
+	})
+}
+
+func TestBackupWaitsForADonor(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir, noDonor: errors.New("n1 does not answer")}
+		m.begin("@weekly", "")
+		m.pass(time.Minute)
+		m.says()
+		m.pass(time.Hour)
+		m.says("n1 does not answer")
+		m.noDonor = nil
+		m.pass(2 * lookEvery)
+		if m.says(); m.asked != 1 {
+			t.Errorf("%d backups, want 1", m.asked)
+		}
 	})
 }
 
