@@ -23,10 +23,22 @@ func (a *Agent) openArchive(c *node.Config) {
 	fitness := fitnessBesidePrimary(a.fsm.State, a.lastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), a.client, m) })
 	source = fitSource{Source: source, dir: a.cfg.Archive.Dir, state: a.fsm.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, a.client, a.fsm.State()) }
-	ar := archive.New(archive.Config{Dir: a.cfg.Archive.Dir, Source: source, Safe: a.safe, Primary: primary, Log: a.log})
+	ar := archive.New(archive.Config{Dir: a.cfg.Archive.Dir, Source: source, Safe: a.safe, Primary: primary, Log: a.log,
+		Unlogged: func() time.Time { return lastUnlogged(a.fsm.State()) }})
 	a.archive.Store(ar)
 	c.Archived = func() time.Time { return ar.Status().UpTo }
 	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, ar.Status, set, a.log) }
+}
+
+// lastUnlogged is for archive.Config.Unlogged.
+func lastUnlogged(s raftfsm.State) time.Time {
+	switch {
+	case s.Break != nil && s.Break.Loading:
+		return time.Now()
+	case s.UnloggedAt == 0:
+		return time.Time{}
+	}
+	return time.UnixMilli(s.UnloggedAt)
 }
 
 // primaryReport is for archive.Config.Primary.

@@ -130,6 +130,9 @@ func sayGaps(talk *progress, m backup.Restored) {
 	if m.Torn != "" {
 		talk.line(m.Torn + " ends in the middle of a transaction (it was still being written, or copied in part): later changes were not replayed")
 	}
+	if m.Unlogged != nil {
+		talk.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that dump again, or restore a later backup")
+	}
 	if len(m.Without) > 0 {
 		talk.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
 	}

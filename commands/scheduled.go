@@ -75,6 +75,7 @@ type scheduled struct {
 	Backups []backup.Entry `json:"backups"`
 
 	logs bool
+	cut  bool // loads without the binary log have shortened the reach
 }
 
 // listScheduled lists those that the configuration names, and says how far back one can go.
@@ -123,24 +124,34 @@ func (p place) scheduled(ctx context.Context) (scheduled, error) {
 		return scheduled{}, err
 	}
 	s := scheduled{Place: p.String(), Backups: backup.Entries(all), logs: len(p.logs) > 0}
+	var loads []archive.Span
 	for _, l := range p.logs {
 		r, err := backup.ReachOf(ctx, all, l)
 		if err != nil {
 			return s, coded.Failed("binary logs: %w", err)
 		}
-		s.Reach = s.Reach.Extended(r)
+		more, err := l.Unlogged(ctx)
+		if err != nil {
+			return s, coded.Failed("binary logs: %w", err)
+		}
+		s.Reach, loads = s.Extended(r), append(loads, more...)
 	}
+	left := s.Without(loads, all)
+	s.Reach, s.cut = left, left.String() != s.Reach.String()
 	return s, nil
 }
 
 // reach says in words how far back one can go.
 func (s scheduled) reach() string {
-	text := "any moment from " + s.From.UTC().Format(time.RFC3339) + " to " + s.To.UTC().Format(time.RFC3339) + " can be restored: ha restore --until TIME"
+	text := s.Reach.String() + " can be restored: ha restore --until TIME"
 	switch {
 	case !s.logs:
 		text = "only the backups themselves can be restored: there is no archive of binary logs"
 	case s.From.IsZero():
 		text = "only the backups themselves can be restored: the archive has no later transactions that follow on them"
+	}
+	if s.cut {
+		text += "\nmoments between a load without the binary log (sql_log_bin=0) and the next backup are left out"
 	}
 	var last *backup.Entry
 	for i, b := range s.Backups {

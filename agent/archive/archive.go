@@ -54,8 +54,11 @@ type Config struct {
 	Safe func() (set gtid.Set, settled bool, changed <-chan struct{})
 	// Primary, if set, returns the last report of a primary that holds its lease; nil if there is none.
 	Primary func(context.Context) *raftfsm.Report
-	Size    int64 // of a file; default 64 MB
-	Log     *slog.Logger
+	// Unlogged, if set, returns when data last bypassed the binary log: now while a load goes on,
+	// and zero if none have.
+	Unlogged func() time.Time
+	Size     int64 // of a file; default 64 MB
+	Log      *slog.Logger
 }
 
 // Status is how an archive is.
@@ -108,6 +111,9 @@ func (a *Archive) Run(ctx context.Context) {
 	defer wg.Wait()
 	if a.cfg.Primary != nil {
 		wg.Go(func() { a.keepComplete(ctx) })
+	}
+	if a.cfg.Unlogged != nil {
+		wg.Go(func() { a.keepUnlogged(ctx) })
 	}
 	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := time.Now()

@@ -30,6 +30,7 @@ type Logs interface {
 	// End is what the archive holds when it ends with this file. An empty set: not known.
 	End(ctx context.Context, name string) (gtid.Set, time.Time, error)
 	Complete(ctx context.Context) (Complete, error)
+	Unlogged(ctx context.Context) ([]Span, error)
 }
 
 // Dir is an archive's directory.

@@ -20,6 +20,9 @@ const CodeNone = "HA-NO-BACKUP"
 // moment is of when the data are, at the latest.
 func (k *Kept) moment() time.Time { return cmp.Or(k.Copied, k.Ended) }
 
+// reachesFrom is the first full second after that.
+func (k *Kept) reachesFrom() time.Time { return k.moment().Truncate(time.Second).Add(time.Second) }
+
 // earlier compares backups by that.
 func earlier(a, b Kept) bool {
 	return schedule.Earlier(schedule.Copy{Set: a.Executed, At: a.moment()}, schedule.Copy{Set: b.Executed, At: b.moment()})
@@ -30,6 +33,17 @@ func earlier(a, b Kept) bool {
 type Reach struct {
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
+	// Except are the spans between the two whose moments cannot be restored.
+	Except []archive.Span `json:"except,omitempty"`
+}
+
+// String is for a reach that is not zero.
+func (r Reach) String() string {
+	text, from := "any moment", r.From
+	for _, gap := range r.Except {
+		text, from = text+" from "+stamp(from)+" to "+stamp(gap.From)+" and", gap.To
+	}
+	return text + " from " + stamp(from) + " to " + stamp(r.To)
 }
 
 // Extended adds the reach of other logs if no gap lies between the two.
@@ -68,7 +82,7 @@ func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) 
 		if k.State != xtra.BackupWhole || !k.Executed.Contains(first.Before) {
 			continue
 		}
-		at := k.moment().Truncate(time.Second).Add(time.Second)
+		at := k.reachesFrom()
 		if r.From.IsZero() || at.Before(r.From) {
 			r.From = at
 		}
@@ -133,9 +147,13 @@ func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until mysqlctl.
 	}
 	hint := "`ha restore " + whole[0].Where + "` restores the newest one, without logs"
 	r, err := ReachOf(ctx, all, logs)
+	if err == nil {
+		var loads []archive.Span
+		loads, err = logs.Unlogged(ctx)
+		r = r.Without(loads, all)
+	}
 	if err != nil || r.From.IsZero() {
 		return nil, coded.Refused(CodeNone, "no backup in %s has binary logs that follow on it", shelf).WithHint("%s", hint)
 	}
-	return nil, coded.Refused(CodeNone, "no backup in %s is early enough: any moment from %s to %s can be restored", shelf,
-		r.From.UTC().Format(time.RFC3339), r.To.UTC().Format(time.RFC3339)).WithHint("%s", hint)
+	return nil, coded.Refused(CodeNone, "no backup in %s is early enough: %s can be restored", shelf, r).WithHint("%s", hint)
 }

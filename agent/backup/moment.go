@@ -11,7 +11,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// CodeNotReached says that the binary logs end before --until.
+// CodeNotReached says that the backup and the binary logs cannot reproduce --until.
 const CodeNotReached = "HA-NOT-REACHED"
 
 // logsEnd is what is known of the end of the logs before they are replayed.
@@ -24,6 +24,14 @@ type logsEnd struct {
 	idle archive.Complete
 }
 
+// archive is where the logs are.
+func (r *Restore) archive() archive.Logs {
+	if r.Archive != nil {
+		return r.Archive
+	}
+	return archive.Dir(r.Logs)
+}
+
 // endOf looks at the last log. Errors are left to the replay, which reads the same file.
 func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	if r.Archive != nil {
@@ -32,11 +40,7 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	if len(logs) == 0 || r.Until.Time.IsZero() {
 		return end
 	}
-	var source archive.Logs = archive.Dir(r.Logs)
-	if r.Archive != nil {
-		source = r.Archive
-	}
-	if idle, err := source.Complete(ctx); err == nil && !idle.Set.IsEmpty() && !idle.Until.Before(r.Until.Time) {
+	if idle, err := r.archive().Complete(ctx); err == nil && !idle.Set.IsEmpty() && !idle.Until.Before(r.Until.Time) {
 		end.idle = idle
 	}
 	name := logs[len(logs)-1]

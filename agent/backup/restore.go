@@ -100,6 +100,8 @@ type Restored struct {
 	Torn string `json:"torn,omitempty"`
 	// Moment is when the last replayed transaction was committed, or else when the backup was copied.
 	Moment time.Time `json:"moment,omitzero"`
+	// Unlogged is when the primary got data without the binary log, which the restore lacks.
+	Unlogged *archive.Span `json:"unlogged,omitempty"`
 	// UnknownEvents are scheduled events that stay disabled because their state is not known.
 	UnknownEvents []string `json:"unknown_events,omitempty"`
 	// Socket and MissingKeys are of a rescue: where it is open, and the keys that it lacks.
@@ -136,6 +138,9 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 	}
 	out.Moment = cmp.Or(out.Copied, out.Ended)
 	logs, size, err := r.logs(out.Executed)
+	if err == nil {
+		err = r.checkUnlogged(ctx, &out)
+	}
 	if err != nil {
 		return out, 0, err
 	}
@@ -298,6 +303,9 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 		m.Set, m.Reached, m.Torn, replay = found.Set, found.Reached, found.Torn, found.Files > 0
 		if replay {
 			m.Moment = found.Last.UTC()
+		}
+		if m.Unlogged != nil && m.Reached && m.Moment.Before(m.Unlogged.From) {
+			m.Unlogged = nil // the replay ends before the load
 		}
 	}
 	progress(Progress{Phase: "open"})

@@ -143,7 +143,7 @@ var Groups = []Group{
 		{"HA-BAD-BACKUP", "The backup is damaged or incomplete.", "Take another one: `ha backup list DIR`."},
 		{"HA-BAD-LOG", "A binary log is damaged.", "Use another server's logs, or end before the damage with `--until`."},
 		{"HA-LOG-GAP", "A binary log is missing between the backup and the logs given.", "Add the missing logs, or take a newer backup."},
-		{"HA-NOT-REACHED", "The binary logs end before the time or GTID given with `--until`.", "Name logs that reach further with `--binlogs`, or omit `--until` to restore all that there is."},
+		{"HA-NOT-REACHED", "The binary logs end before the time or GTID given with `--until`, or data bypassed them between the backup and that time.", "Choose a time that `ha backup list` offers, name logs that reach further with `--binlogs`, or omit `--until` to restore all that there is."},
 		{"HA-TOO-LATE", "The backup is newer than `--until`.", "Take an older one: `ha backup list DIR`."},
 	}},
 	{"When an agent does not start", []Code{

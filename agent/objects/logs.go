@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"ha/agent/archive"
 	"ha/agent/schedule"
 	"ha/mysqlctl"
@@ -130,6 +132,37 @@ func (l *Logs) copyComplete(ctx context.Context, dir archive.Dir) error {
 	return l.store.put(ctx, l.completeKey(), bytes.NewReader(text), int64(len(text)), nil)
 }
 
+func (l *Logs) unloggedKey() string { return path.Join(completeDir, l.id+".unlogged.json") }
+
+// Unlogged returns the spans that were copied last.
+func (l *Logs) Unlogged(ctx context.Context) (spans []archive.Span, err error) {
+	in, err := l.store.get(ctx, l.unloggedKey())
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	if err = json.NewDecoder(in).Decode(&spans); minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil, nil
+	}
+	return spans, l.store.failed("read", err)
+}
+
+// copyUnlogged copies those spans, if the directory has any that the store lacks.
+func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
+	spans, err := dir.Unlogged(ctx)
+	if err != nil || len(spans) == 0 {
+		return err
+	}
+	if there, _ := l.Unlogged(ctx); len(there) == len(spans) && there[len(there)-1].To.Equal(spans[len(spans)-1].To) {
+		return nil
+	}
+	text, err := json.Marshal(spans)
+	if err != nil {
+		return err
+	}
+	return l.store.put(ctx, l.unloggedKey(), bytes.NewReader(text), int64(len(text)), nil)
+}
+
 // Prune removes the files that no backup needs, and whole archives, but for own, to which
 // nothing was written since old: they reach no moment after it.
 func (s *Store) Prune(ctx context.Context, backups []schedule.Copy, old time.Time, own string) error {
@@ -144,6 +177,7 @@ func (s *Store) Prune(ctx context.Context, backups []schedule.Copy, old time.Tim
 		}
 		if l.id != own && !slices.ContainsFunc(files, func(o object) bool { return o.at.After(old) }) {
 			_ = l.store.remove(ctx, l.completeKey()) // there may be none
+			_ = l.store.remove(ctx, l.unloggedKey())
 			for _, o := range files {
 				if err := l.Remove(ctx, o.name); err != nil {
 					return err
@@ -167,6 +201,11 @@ func (l *Logs) Fetch(ctx context.Context, name, dir string) error {
 // CopyFrom brings the files of an archive's directory that the store lacks, the oldest
 // first. The last one, which is written to, is brought anew if tail says so.
 func (l *Logs) CopyFrom(ctx context.Context, dir archive.Dir, tail bool) error {
+	// The record of loads goes first, but the logs are of use without it.
+	return errors.Join(l.copyUnlogged(ctx, dir), l.copyLogs(ctx, dir, tail))
+}
+
+func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 	names, err := dir.Names(ctx)
 	if err != nil {
 		return err

@@ -188,6 +188,13 @@ func logs(t *testing.T, s *objects.Store) {
 	if c, err := l.Complete(t.Context()); err != nil || c.Until.Day() != 31 {
 		t.Errorf("complete until %s; %v", c.Until, err)
 	}
+	for loads, record := range []string{"[]", `[{"from": "2026-01-31T11:00:00Z", "to": "2026-01-31T11:01:00Z"}]`} {
+		must(t, os.WriteFile(filepath.Join(string(dir), "unlogged.json"), []byte(record), 0o600))
+		must(t, l.CopyFrom(t.Context(), dir, false))
+		if spans, err := l.Unlogged(t.Context()); err != nil || len(spans) != loads {
+			t.Errorf("loads %v, want %d; %v", spans, loads, err)
+		}
+	}
 
 	want, err := archive.Head(t.Context(), dir, "binlog.000001.zst")
 	must(t, err)
