@@ -88,11 +88,19 @@ func ended(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.R
 	switch {
 	case m.Follower && !stands && v.Node(r.Recipient).Report != nil: // it never acknowledges
 	case since <= backBound || behind:
+		if doing == noChannel || doing == channelStopped { // normal until the node is told to follow
+			doing = "it starts to replicate"
+		}
 		st.Phase, st.Done, st.OK, st.Doing = api.PhaseFollowing, false, false, doing
 	case stands:
 		st.OK, st.Err, st.Holds = false, "it was copied and does not follow: "+doing, "the copy is in place"
 	}
 }
+
+const (
+	noChannel      = "it does not replicate"
+	channelStopped = "its replication does not run"
+)
 
 // follows says how a rebuilt node gets on: whether something keeps it from following,
 // and whether it is only too far behind to acknowledge.
@@ -103,13 +111,13 @@ func follows(r *raftfsm.Report, s *raftfsm.State) (doing string, stands, behind 
 	case r.Mysqld != raftfsm.MysqldRunning:
 		return "its mysqld does not run" + Colon(r.MysqldErr), true, false
 	case r.Replica == nil:
-		return "it does not replicate", true, false
+		return noChannel, true, false
 	case r.Replica.IOError != "" && !r.Replica.IORunning:
 		return r.Replica.IOError, true, false
 	case r.Replica.SQLError != "":
 		return r.Replica.SQLError, true, false
 	case !r.Replica.IORunning || !r.Replica.SQLRunning:
-		return "its replication does not run", true, false
+		return channelStopped, true, false
 	}
 	return "it catches up", false, r.Replica.Lag > s.Policy.MaxAckerLag
 }

@@ -24,6 +24,7 @@ func TestHowARebuildEnded(t *testing.T) {
 		text    string // in what it says of its end
 	}{
 		"at once":        {raftfsm.Rebuilt{OK: true}, &good, false, time.Second, api.PhaseFollowing, false, ""},
+		"no channel yet": {raftfsm.Rebuilt{OK: true}, nil, false, time.Second, api.PhaseFollowing, false, "it starts to replicate"},
 		"follows":        {raftfsm.Rebuilt{OK: true}, &good, false, 2 * backBound, api.PhaseDone, true, ""},
 		"far behind":     {raftfsm.Rebuilt{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * backBound, api.PhaseFollowing, false, ""},
 		"for long":       {raftfsm.Rebuilt{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * followBound, api.PhaseDone, true, ""},
@@ -45,7 +46,7 @@ func TestHowARebuildEnded(t *testing.T) {
 			}
 			v := raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Report: r}}}
 			st := RebuildsOf(&s, &v, "", "a", at.Add(tc.after)).Rebuilds[0]
-			if st.Phase != tc.phase || st.OK != tc.ok || st.Done != (tc.phase == api.PhaseDone) || !strings.Contains(st.Err+" "+st.Holds, tc.text) {
+			if st.Phase != tc.phase || st.OK != tc.ok || st.Done != (tc.phase == api.PhaseDone) || !strings.Contains(st.Err+" "+st.Holds+st.Doing, tc.text) {
 				t.Errorf("%+v", st)
 			}
 		})
