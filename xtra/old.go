@@ -48,6 +48,13 @@ type Replaced struct {
 	Unlogged bool `json:"unlogged,omitempty"`
 }
 
+// replacedNote is the content of replacedFile.
+type replacedNote struct {
+	Replaced
+	// Copied are the tables that the copy had when it replaced the data.
+	Copied []string `json:"copied,omitempty"`
+}
+
 // Clean removes what copies left, verified or not. The data, Old and what is kept
 // are not touched. It is not called while a copy is being made.
 func (p Place) Clean() error {
@@ -114,7 +121,7 @@ func (p Place) Mark(lease uint64, r Replaced) error {
 	if err := os.WriteFile(filepath.Join(p.fresh(), leaseFile), []byte(strconv.FormatUint(lease, 10)+"\n"), 0o600); err != nil {
 		return err
 	}
-	b, err := json.Marshal(r)
+	b, err := json.Marshal(replacedNote{Replaced: r, Copied: tables(p.fresh())})
 	if err != nil {
 		return err
 	}
@@ -136,12 +143,15 @@ func (p Place) Replaced() (Replaced, bool) {
 	if found, err := exists(p.Old()); !found || err != nil {
 		return Replaced{}, false
 	}
-	var r Replaced
+	return p.replacedNote().Replaced, true
+}
+
+func (p Place) replacedNote() (note replacedNote) {
 	b, err := os.ReadFile(filepath.Join(p.Old(), replacedFile))
-	if err != nil || json.Unmarshal(b, &r) != nil {
-		return Replaced{}, true // nothing is known of them
+	if err != nil || json.Unmarshal(b, &note) != nil {
+		return replacedNote{} // nothing is known of them
 	}
-	return r, true
+	return note
 }
 
 // Compared says that the copy in the place of Old was compared and is equal to what it
@@ -157,8 +167,9 @@ func (p Place) SetCompared() error {
 }
 
 // OnlyOld names the tables, as schema.table, that Old has files of and the data have not.
+// A table that was dropped after the copy is not among them.
 func (p Place) OnlyOld() []string {
-	have := tables(p.DataDir)
+	have := append(tables(p.DataDir), p.replacedNote().Copied...)
 	return slices.DeleteFunc(tables(p.Old()), func(t string) bool { return slices.Contains(have, t) })
 }
 

@@ -181,3 +181,18 @@ func TestEmptyLeavesTheirs(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyOldIgnoresTablesDroppedAfterTheCopy(t *testing.T) {
+	p := Place{DataDir: filepath.Join(t.TempDir(), "data")}
+	for _, file := range []string{p.DataDir + "/shop/only.ibd", p.DataDir + "/shop/dropped.ibd", p.fresh() + "/shop/dropped.ibd"} {
+		must(t, os.MkdirAll(filepath.Dir(file), 0o750))
+		must(t, os.WriteFile(file, nil, 0o600))
+	}
+	must(t, p.Mark(7, Replaced{Unlogged: true}))
+	must(t, os.Rename(p.DataDir, p.Old()))
+	must(t, os.Rename(p.fresh(), p.DataDir))
+	must(t, os.Remove(p.DataDir+"/shop/dropped.ibd"))
+	if only := p.OnlyOld(); len(only) != 1 || only[0] != "shop.only" {
+		t.Errorf("only in the old data: %v", only)
+	}
+}
