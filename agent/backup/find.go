@@ -155,5 +155,9 @@ func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until mysqlctl.
 	if err != nil || r.From.IsZero() {
 		return nil, coded.Refused(CodeNone, "no backup in %s has binary logs that follow on it", shelf).WithHint("%s", hint)
 	}
+	if early := Find(all, nil, until); len(early) > 0 {
+		return nil, coded.Refused(CodeNone, "%s is early enough, but the binary logs begin after it: %s can be restored", early[0].Where, r).
+			WithHint("name the logs that follow on it with --binlogs, or restore it without logs: `ha restore %s`", early[0].Where)
+	}
 	return nil, coded.Refused(CodeNone, "no backup in %s is early enough: %s can be restored", shelf, r).WithHint("%s", hint)
 }

@@ -69,6 +69,20 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 	}
 }
 
+func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
+	const sample = "../../mysqlctl/testdata/crashed.binlog"
+	set, last, err := mysqlctl.ReadLogEnd(sample)
+	must(t, err)
+	dir, logs := t.TempDir(), t.TempDir()
+	must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
+	shelved(t, dir, "old", "1", 0, func(m *xtra.Manifest) { m.Copied = last.Add(-time.Hour) })
+	shelved(t, dir, "new", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Minute) })
+	_, err = FindIn(t.Context(), Dir(dir), archive.Dir(logs), Until{Time: last.Add(-30 * time.Minute)})
+	if coded.Word(err) != CodeNone || !strings.Contains(err.Error(), "old is early enough, but the binary logs begin after it") {
+		t.Error(err)
+	}
+}
+
 // endless is a backup that is larger than its manifest says.
 type endless struct{}
 
