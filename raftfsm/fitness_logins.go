@@ -1,7 +1,5 @@
 package raftfsm
 
-import "slices"
-
 // ProblemLoginPlugin means that accounts cannot log in to a server because their authentication
 // plugin is not active there. Servers with the same accounts and plugins report the same text.
 const ProblemLoginPlugin = "HA-LOGIN-PLUGIN"
@@ -12,13 +10,8 @@ var locksOut = grades{UsePromote: lastResort}
 // lostLogins describes the accounts that can log in to the primary but not to a replica; "" if
 // there are none, or if the primary's agent is too old to report which accounts it locks out.
 func lostLogins(primary, replica *Report) string {
-	if primary == nil || replica == nil || primary.Level < levelBreaks {
+	if primary == nil || primary.Level < levelBreaks {
 		return ""
 	}
-	for _, p := range replica.Problems {
-		if p.Code == ProblemLoginPlugin && !slices.Contains(primary.Problems, p) {
-			return p.Text
-		}
-	}
-	return ""
+	return ownProblem(primary, replica, ProblemLoginPlugin)
 }

@@ -279,24 +279,44 @@ func (d *decider) rebuildAnew(m Member, lease Rebuild) bool {
 // copyRefused says why a member that has diverged or does not apply is not copied anew
 // without a person; empty: it would be, from the donor.
 func (d *decider) copyRefused(m Member, what string) (donor NodeID, no string) {
+	donor, o := d.copyObstacle(m)
+	if o.text == "" {
+		return donor, ""
+	}
+	return "", m.Name + " " + what + o.text
+}
+
+// obstacle is what keeps an automatic rebuild from beginning.
+type obstacle struct {
+	text    string // continues a sentence such as "n2 has diverged"
+	lasting string // the reason by itself, if waiting does not remove it
+}
+
+// copyObstacle returns the donor of an automatic rebuild, or why there is no such rebuild now.
+func (d *decider) copyObstacle(m Member) (NodeID, obstacle) {
 	keep := d.fitness(m.ID, UseReplace)
-	donor, ok := d.donor(m)
+	cands, _ := d.unaskedDonors(m)
 	rest, paused := d.pause(m)
+	const noDonor = " and no donor is free"
 	switch {
 	case keep.Code != "":
-		return "", fmt.Sprintf("%s %s and%s", m.Name, what, strings.TrimPrefix(keep.Text, m.Name))
+		return "", obstacle{" and" + strings.TrimPrefix(keep.Text, m.Name), keep.Text}
 	case !d.s.Policy.RebuildDiverged:
-		return "", fmt.Sprintf("%s %s; the policy leaves rebuilding to you", m.Name, what)
+		return "", obstacle{"; the policy leaves rebuilding to you", "rebuild_diverged is false"}
 	case d.loading() != "":
-		return "", fmt.Sprintf("%s %s, and is not rebuilt while the primary is loading data (%s)", m.Name, what, d.loading())
+		return "", obstacle{text: ", and is not rebuilt while the primary is loading data (" + d.loading() + ")"}
+	case rest == never:
+		return "", obstacle{": " + paused, paused}
 	case rest > 0:
-		return "", fmt.Sprintf("%s %s: %s", m.Name, what, paused)
+		return "", obstacle{text: ": " + paused}
 	case d.gives(m.ID):
-		return "", fmt.Sprintf("%s %s and is being copied from", m.Name, what)
-	case !ok || len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
-		return "", fmt.Sprintf("%s %s and no donor is free", m.Name, what)
+		return "", obstacle{text: " and is being copied from"}
+	case len(cands) > 0 && cands[0].no.Code != "" && cands[0].no.Code != CodeDonorBusy && len(d.s.Rebuilds) == 0:
+		return "", obstacle{noDonor, cands[0].no.Text}
+	case len(cands) == 0 || cands[0].no.Code != "" || len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
+		return "", obstacle{text: noDonor}
 	}
-	return donor, ""
+	return cands[0].m.ID, obstacle{}
 }
 
 // lossyEnd says that some of these transactions were written in a reign that may

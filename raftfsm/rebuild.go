@@ -433,15 +433,6 @@ func (d *decider) unaskedDonors(m Member) ([]donor, Copying) {
 	return byClone, Copying{}
 }
 
-// donor is the best one for a rebuild that nobody asked for.
-func (d *decider) donor(m Member) (NodeID, bool) {
-	cands, _ := d.unaskedDonors(m)
-	if len(cands) == 0 || cands[0].no.Code != "" {
-		return "", false
-	}
-	return cands[0].m.ID, true
-}
-
 // rebuild carries out a lease until the recipient says how it ended.
 func (d *decider) rebuild(lease Rebuild, n *NodeView, m Member) {
 	if !d.fresh(n) {

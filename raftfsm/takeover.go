@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -64,23 +65,25 @@ func LastResort(s *State, v *View, id NodeID) bool {
 	return g == lastResort && d.fitness(id, UsePromote) == no
 }
 
-// NotRebuilt says why an outdated member will not be rebuilt until somebody acts; empty: it will be.
-func NotRebuilt(s *State, v *View, id NodeID) string {
+// NotRebuilt says why a replica will not be rebuilt until somebody acts. If commitsWait, no rebuild can
+// begin: it needs a commit, and with availability=strict none ends while too few ackers are attached.
+// Otherwise why is set for an outdated member whose rebuild has to be requested.
+func NotRebuilt(s *State, v *View, id NodeID) (why string, commitsWait bool) {
 	d := &decider{s: s, v: v}
 	m, _ := s.Member(id)
-	if _, leased := s.Rebuild(id); leased || !s.Outdated(id) || m.Witness || v.Node(id).Report == nil || !d.running(v.Node(s.Primary)) {
-		return ""
+	p := v.Node(s.Primary)
+	if id == s.Primary || m.Witness || !d.running(p) {
+		return "", false
 	}
-	cands, _ := d.unaskedDonors(m)
-	switch keep := d.fitness(id, UseReplace); {
-	case keep.Code != "":
-		return keep.Text
-	case !s.Policy.RebuildDiverged:
-		return "rebuild_diverged is false"
-	case d.loading() == "" && len(s.Rebuilds) == 0 && len(cands) > 0:
-		return cands[0].no.Text
+	detached := func(a Acker) bool { return !slices.Contains(p.Report.Attached, a.ServerUUID) }
+	if s.Policy.Availability == Strict && !p.Report.SuperReadOnly && len(slices.DeleteFunc(slices.Clone(s.Ackers), detached)) < s.K {
+		return "commits wait for an acknowledgement", true
 	}
-	return ""
+	if _, leased := s.Rebuild(id); leased || !s.Outdated(id) || v.Node(id).Report == nil {
+		return "", false
+	}
+	_, o := d.copyObstacle(m)
+	return o.lasting, false
 }
 
 // olderOf gives one of the others that could not follow this one, as its MySQL is of an older

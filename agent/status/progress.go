@@ -20,12 +20,11 @@ const (
 // replaced if what would be waited for makes no progress.
 func (b *statusBuilder) advice(code, node, next string) string {
 	m, member := b.State.MemberByName(node)
-	if member && promisesCopy(code, next) && b.copyCannotBegin(m) {
-		return "no rebuild begins while commits wait for an acknowledgement: `ha config set availability=available` until " +
-			m.Name + " is rebuilt, then set it back"
-	}
-	if member && (code == raftfsm.CodeReset || code == raftfsm.CodeUnlogged) {
-		if why := raftfsm.NotRebuilt(&b.State, b.View, m.ID); why != "" {
+	if member && promisesCopy(code, next) {
+		switch why, commitsWait := raftfsm.NotRebuilt(&b.State, b.View, m.ID); {
+		case commitsWait:
+			return "no rebuild begins while " + why + ": `ha config set availability=available` until " + m.Name + " is rebuilt, then set it back"
+		case why != "":
 			return "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild begins by itself: " + why
 		}
 	}
@@ -47,13 +46,6 @@ func (b *statusBuilder) advice(code, node, next string) string {
 // promisesCopy says that the cure of an issue is a rebuild of its node.
 func promisesCopy(code, next string) bool {
 	return code == IssueErrant || code == raftfsm.CodeReset || code == raftfsm.CodeUnlogged || code == IssueNotReplicating && strings.Contains(next, "ha rebuild")
-}
-
-// copyCannotBegin says that a replica's rebuild waits for the operator: it needs a commit, and with
-// availability=strict no commit ends while too few ackers are attached.
-func (b *statusBuilder) copyCannotBegin(m raftfsm.Member) bool {
-	s := &b.State
-	return m.ID != s.Primary && b.serving && b.report != nil && s.Policy.Availability == raftfsm.Strict && b.attachedAckers() < s.K
 }
 
 // changeStalled returns what to do if the change of the primary makes no progress.
