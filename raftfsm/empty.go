@@ -33,12 +33,12 @@ func (r *Report) noData() bool { return r.Blank && r.ClusterOnDisk == "" }
 // whose mysqld does not run may be empty: its agent may not have looked inside yet.
 func (d *decider) passOverEmpty() {
 	p := d.v.Node(d.s.Primary).Report
-	if d.s.Primary == "" || !d.s.Floor.IsEmpty() || d.target() != "" || p != nil && (p.noData() || p.ClusterOnDisk != "" && replays(p)) {
+	if d.s.Primary == "" || !d.s.Floor.IsEmpty() || p != nil && (p.noData() || p.ClusterOnDisk != "" && replays(p)) {
 		return
 	}
 	d.s.Members = slices.Clone(d.s.Members)
-	for i := range d.s.Members {
-		if r := d.v.Node(d.s.Members[i].ID).Report; r == nil || r.noData() || r.Mysqld != MysqldRunning {
+	for i, m := range d.s.Members {
+		if r := d.v.Node(m.ID).Report; m.ID != d.target() && (r == nil || r.noData() || r.Mysqld != MysqldRunning) {
 			d.s.Members[i].NoPromote = true
 		}
 	}

@@ -130,6 +130,7 @@ func TestEmptyMemberSucceedsNoFounderWithData(t *testing.T) {
 		"founded on nothing":             {func(_ *State, p *Report) { p.Blank = true }, false},
 		"its logs hold all":              {func(_ *State, p *Report) { p.ClusterOnDisk = "x" }, false},
 		"an operator names it":           {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover, Target: "c"} }, false},
+		"an operator names another one":  {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover, Target: "b"} }, true},
 		"an operator names no successor": {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover, AllowLoss: true} }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
