@@ -54,7 +54,7 @@ func (d *decider) addAcker(p *NodeView) bool {
 // is well and near, its settings are right.
 func (d *decider) mayEnter(p *NodeView, m Member) bool {
 	n := d.v.Node(m.ID)
-	if d.fitness(m.ID, UseAck).Code != "" {
+	if d.fitness(m.ID, UseAck).Code != "" || d.spare(p, m.ID) {
 		return false
 	}
 	r := n.Report
@@ -176,7 +176,16 @@ func (d *decider) shouldLeave(p *NodeView, a Acker) bool {
 	// A late one stays where there are too few, as it could enter there: else it
 	// would leave and enter for ever.
 	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedBut(a.Node) >= d.s.KPolicy()
-	return !c.SQLRunning && c.SQLError != "" || late || d.worthlessAcks(a.Node)
+	return !c.SQLRunning && c.SQLError != "" || late || d.worthlessAcks(a.Node) || d.spare(p, a.Node)
+}
+
+// spare says that a member is a second choice as an acker, and that enough better ones are attached and stay.
+func (d *decider) spare(p *NodeView, id NodeID) bool {
+	if d.grade(id, UseAck) != avoid {
+		return false
+	}
+	better := slices.DeleteFunc(d.attached(), func(a Acker) bool { return d.grade(a.Node, UseAck) != fit || d.shouldLeave(p, a) })
+	return len(better) >= max(1, d.s.KPolicy())
 }
 
 // raiseK begins to raise k when enough ackers are attached.

@@ -48,8 +48,9 @@ var (
 	doubtful = grades{UsePromote: avoid, UseCutover: avoid, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
 	// lacksUnlogged is for a replica that has the whole binary log, and lacks some tables all the same.
 	lacksUnlogged = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
-	// lacksRows is the same for rows of tables that are in use. Its log is as good as ever.
-	lacksRows = grades{UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
+	// lacksRows is the same for rows of tables that are in use. Its log is as good as ever, but no
+	// other replica can be promoted with commits that only this one has received.
+	lacksRows = grades{UseAck: avoid, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// shrunk is for a replica that is receiving again what it lost.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// partial is for a replica of a primary that keeps some schemas out of its binary log.

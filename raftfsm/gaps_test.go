@@ -88,3 +88,39 @@ func TestCrashedPrimaryComesBeforeALastResort(t *testing.T) {
 	}
 	t.Fatalf("nobody is promoted: %s", Decide(p.m.State, p.v).Why)
 }
+
+// A failover needs a successor that has the last commits, so a replica that lacks rows must not be
+// the only one to receive them. It acknowledges only while the others are too few.
+func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
+	b, c := Acker{Node: "b", ServerUUID: uuidB}, Acker{Node: "c", ServerUUID: uuidC}
+	for name, tc := range map[string]struct {
+		change func(s *State, c *NodeView)
+		needed bool
+	}{
+		"c is fit":         {func(*State, *NodeView) {}, false},
+		"c lacks rows too": {func(s *State, _ *NodeView) { s.Gaps = append(s.Gaps, Gap{Node: "c", Rows: true}) }, true},
+		"c lacks rows too, and acks is 0": {func(s *State, _ *NodeView) {
+			s.Gaps, s.K, s.Policy.Acks = append(s.Gaps, Gap{Node: "c", Rows: true}), 0, 0
+		}, true},
+		"c is detached":          {func(s *State, c *NodeView) { c.Detached = s.Policy.AcksShort }, true},
+		"c has no agent":         {func(_ *State, c *NodeView) { c.Age = time.Hour }, true},
+		"c is under maintenance": {func(s *State, _ *NodeView) { s.Members[2].Maintenance = "x" }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, v := healthyThree(t)
+			s.Ackers, s.K, s.Gaps = []Acker{b, c}, 1, []Gap{{Node: "b", Rows: true}}
+			tc.change(&s, v.Node("c"))
+			d, p := &decider{s: &s, v: &v}, v.Node("a")
+			if leaves := d.shouldLeave(p, b); leaves == tc.needed {
+				t.Errorf("b leaves the ack set: %v", leaves)
+			}
+			s.Ackers = []Acker{c}
+			m, _ := s.Member("b")
+			channel := v.Node("b").Report.Replica
+			channel.SourceHost, channel.SourcePort, channel.SQLRunning = s.Members[0].MySQLHost, s.Members[0].MySQLPort, true
+			if enters := d.mayEnter(p, m); enters != tc.needed {
+				t.Errorf("b enters the ack set: %v", enters)
+			}
+		})
+	}
+}

@@ -487,6 +487,8 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 		next := ""
 		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {
 			next = "see " + no.Code + ": " + no.Text
+		} else if raftfsm.Avoided(&b.State, b.View, m.ID, raftfsm.UseAck) {
+			next = "see its other issues: it acknowledges only while the fit replicas are too few"
 		}
 		b.issue(api.Info, IssueNotAcking, m.Name, next, "%s replicates and is not in the ack set", m.Name)
 	case !b.attached(m.ID):
