@@ -124,7 +124,7 @@ func (s *Server) Status(ctx context.Context) (Status, error) {
 
 func (s *Server) readStatus(ctx context.Context) (Status, error) {
 	var st Status
-	sets, err := s.readSets(ctx, s.statusQuery())
+	sets, err := statusSets(ctx, s)
 	if err != nil {
 		return st, err
 	}
