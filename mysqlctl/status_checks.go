@@ -27,6 +27,8 @@ var checks = []check{
 	{"HA-RELAY-RECOVERY", "relay_log_recovery", "", []string{"OFF"}, "a restart throws away what it has acknowledged"},
 	{"HA-COMMIT-ORDER", "replica_preserve_commit_order", "slave_preserve_commit_order", []string{"ON"}, "its executed set has gaps while it applies"},
 	{"HA-OFFLINE-MODE", "offline_mode", "", []string{"OFF"}, "replicas and applications are kept out"},
+	{"HA-REFUSES-WRITES", "transaction_read_only", "", []string{"OFF"}, "new sessions cannot write"},
+	{"HA-REFUSES-WRITES", "innodb_force_recovery", "", []string{"0"}, "InnoDB refuses changes to rows"},
 	{"HA-WAIT-POINT", "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "others see rows that no replica has"},
 	{"HA-SKIP-ERRORS", "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that it cannot apply are left out, and nobody is told. Take it out of its configuration, restart mysqld, and see what differs: ha verify --data"},
 	{"HA-EXEC-MODE", "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "rows that it lacks are passed over, and nobody is told. SET GLOBAL replica_exec_mode=STRICT, also in its configuration, and see what differs: ha verify --data"},

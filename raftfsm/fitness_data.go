@@ -65,20 +65,21 @@ var (
 
 // replicaProblems grades the problems that a replica reports. [AckProblems] come on top.
 var replicaProblems = map[string]grades{
-	CodeUnverified:     incomplete,
-	ProblemFilter:      incomplete,
-	"HA-SKIP-ERRORS":   doubtful,
-	"HA-EXEC-MODE":     doubtful,
-	ProblemDelay:       {UseCutover: unfit, UseBackup: avoid},
-	ProblemNotRefilled: {UsePromote: avoid},
-	ProblemNoTLS:       {UsePromote: avoid},
-	"HA-OFFLINE-MODE":  cannotServe,
-	ProblemDataGone:    incomplete,
-	"HA-GTID-OFF":      cannotServe,
-	"HA-BINLOG-OFF":    cannotServe,
-	"HA-NO-SEMISYNC":   cannotServe,
-	"HA-BINLOG-FORMAT": {UsePromote: avoid, UseCutover: avoid},
-	"HA-BINLOG-ERROR":  {UsePromote: avoid, UseCutover: avoid},
+	CodeUnverified:      incomplete,
+	ProblemFilter:       incomplete,
+	"HA-SKIP-ERRORS":    doubtful,
+	"HA-EXEC-MODE":      doubtful,
+	ProblemDelay:        {UseCutover: unfit, UseBackup: avoid},
+	ProblemNotRefilled:  {UsePromote: avoid},
+	ProblemNoTLS:        {UsePromote: avoid},
+	"HA-OFFLINE-MODE":   cannotServe,
+	"HA-REFUSES-WRITES": cannotServe,
+	ProblemDataGone:     incomplete,
+	"HA-GTID-OFF":       cannotServe,
+	"HA-BINLOG-OFF":     cannotServe,
+	"HA-NO-SEMISYNC":    cannotServe,
+	"HA-BINLOG-FORMAT":  {UsePromote: avoid, UseCutover: avoid},
+	"HA-BINLOG-ERROR":   {UsePromote: avoid, UseCutover: avoid},
 }
 
 // defect returns the worst that is known against a member's data for a use. It does not ask

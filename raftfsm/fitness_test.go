@@ -54,6 +54,7 @@ func TestFitness(t *testing.T) {
 		{"unverified", "b", says(CodeUnverified), "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
 		{"not durable", "b", says("HA-SYNC-BINLOG"), "SYNC-BINLOG - - - - - - -"},
 		{"keeps clients out", "b", says("HA-OFFLINE-MODE"), "- OFFLINE-MODE OFFLINE-MODE - - - - -"},
+		{"refuses writes", "b", says("HA-REFUSES-WRITES"), "- REFUSES-WRITES REFUSES-WRITES - - - - -"},
 		{"without semi-sync", "b", says("HA-NO-SEMISYNC"), "NO-SEMISYNC NO-SEMISYNC NO-SEMISYNC - - - - -"},
 		{"cannot open a tablespace", "b", func(_ *State, _, b *Report) { b.Problems = []Problem{{Code: ProblemTablespace, Text: "x"}} },
 			"- TABLESPACE TABLESPACE TABLESPACE TABLESPACE - - -"},

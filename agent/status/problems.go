@@ -37,9 +37,10 @@ var problemKinds = map[string]problemKind{
 	"HA-TWO-CLUSTERS":       {degrades: true, severity: api.Critical},
 	IssueSourceClosed:       {degrades: true},
 
-	"HA-OFFLINE-MODE":  {stopsClients: true},
-	IssueVIPNotServed:  {stopsClients: true},
-	"HA-VIP-DUPLICATE": {stopsClients: true},
+	"HA-OFFLINE-MODE":   {stopsClients: true},
+	"HA-REFUSES-WRITES": {stopsClients: true},
+	IssueVIPNotServed:   {stopsClients: true},
+	"HA-VIP-DUPLICATE":  {stopsClients: true},
 
 	raftfsm.ProblemBinlogFilter: {losesRows: true},
 

@@ -56,6 +56,9 @@ func TestOKMeansSurvival(t *testing.T) {
 		{"clients are kept out", func(in *Input) {
 			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: "HA-OFFLINE-MODE", Text: "x"}}
 		}, api.HealthDegraded, "HA-OFFLINE-MODE", ""},
+		{"the primary refuses writes", func(in *Input) {
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: "HA-REFUSES-WRITES", Text: "x"}}
+		}, api.HealthDegraded, "HA-REFUSES-WRITES", ""},
 		{"some schemas are in no binary log", func(in *Input) {
 			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemBinlogFilter, Text: "x"}}
 		}, api.HealthDegraded, raftfsm.ProblemBinlogFilter, ""},
