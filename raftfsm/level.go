@@ -32,6 +32,8 @@ const (
 	levelMaintenance = 2
 	// levelPages is from when on agents keep pages for each other.
 	levelPages = 2
+	// levelPassOn is from when on a candidate can receive the end of the log from a replica.
+	levelPassOn = 3
 	// LevelKeepsLog is from when on a witness can keep the log.
 	LevelKeepsLog = 2
 	// LevelFollower is from when on members can be followers.

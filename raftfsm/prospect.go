@@ -150,6 +150,7 @@ func (d *decider) blocked(c sealed, required requirement) (why, cure string) {
 		return "cannot apply what it has received: " + n.Report.Replica.SQLError,
 			"remove the cause of the error on " + c.m.Name + " (its applier is restarted automatically)"
 	case starts(n.Report), n.Backlog > 0 && n.Report.Replica != nil && n.Report.Replica.SQLRunning:
+	case o != nil && o.Order.Source != nil && c.from == nil: // what failed is no longer asked of it
 	case o != nil && o.Failed >= persistentFailures:
 		return "cannot be prepared" + lastError(o), "see the log of the agent on " + c.m.Name
 	}

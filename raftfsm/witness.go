@@ -62,7 +62,7 @@ func (d *decider) full(p *NodeView, a Acker) bool {
 	return d.s.Policy.Availability != Strict && d.leased(p) && d.fresh(n) && Says(n.Report, ProblemWitnessFull)
 }
 
-// completes gives the witness that holds what a sealed member lacks of the epoch's log; nil:
+// completes gives the witness or replica that holds what a sealed member lacks of the epoch's log; nil:
 // there is none. Its log has to begin within what the member has. Where a loss was accepted
 // and the member did not get it, it goes without.
 func (d *decider) completes(x sealed, f []sealed, lossy bool) *sealed {
@@ -70,13 +70,20 @@ func (d *decider) completes(x sealed, f []sealed, lossy bool) *sealed {
 	if !d.hasData(x, n.Report) { // it would replay all, and some may be in no binary log
 		return nil
 	}
-	if o := n.last(OpPrepare).given(d.s); lossy && o != nil && o.Order.Source != nil && o.Failed > 0 {
+	o := n.last(OpPrepare).given(d.s)
+	if lossy && o != nil && o.Order.Source != nil && o.Failed > 0 {
 		return nil
+	}
+	if lossy && carriedOut(o) != nil && o.Order.Source == nil {
+		return nil // it went without, and is ready
 	}
 	var from *sealed
 	for i, w := range f {
 		r := d.v.Node(w.m.ID).Report
-		if _, acker := d.s.Acker(w.m.ID); !w.m.Witness || !acker || r == nil || !x.a.Position().Contains(r.Purged) || x.a.Position().Contains(d.kept(w)) {
+		if _, acker := d.s.Acker(w.m.ID); !acker || r == nil || !x.a.Position().Contains(r.Purged) || x.a.Position().Contains(d.kept(w)) {
+			continue
+		}
+		if !w.m.Witness && !d.passesOn(w, x, f) {
 			continue
 		}
 		if from == nil || d.kept(w).Count() > d.kept(*from).Count() {
@@ -86,7 +93,32 @@ func (d *decider) completes(x sealed, f []sealed, lossy bool) *sealed {
 	return from
 }
 
-// kept is what a sealed witness holds of this reign.
+// passesOn reports whether the sealed replica w, which cannot be promoted itself, may send x the
+// end of the epoch's log. A mysqld sends everything that x lacks, so w must hold nothing else.
+func (d *decider) passesOn(w, x sealed, f []sealed) bool {
+	if !d.s.At(levelPassOn) || d.s.Outside != nil || d.s.Primary == "" {
+		return false
+	}
+	// A switchover whose target is behind goes back to the old primary.
+	if r := d.s.Request; r != nil && r.Kind == RequestSwitchover && slices.ContainsFunc(f, func(p sealed) bool { return p.m.ID == d.s.Primary && p.a.Running }) {
+		return false
+	}
+	if !w.m.NoPromote && !w.m.Leaving && d.grade(w.m.ID, UsePromote) != unfit {
+		return false
+	}
+	if !d.errantSealed(w).IsEmpty() || !x.a.Position().Contains(d.formerTail(w.a)) || d.grade(w.m.ID, UseArchive) >= lastResort {
+		return false
+	}
+	if o := d.v.Node(x.m.ID).last(OpPrepare).given(d.s); carriedOut(o) != nil && o.Order.Source != nil && o.Order.Source.Node == w.m.ID {
+		return true // x has received it, and needs w no longer
+	}
+	r := d.v.Node(w.m.ID).Report
+	stands := r.Replica != nil && r.Replica.SQLError != "" && !r.Executed.Contains(d.kept(w))
+	return w.a.Running && !stands && !w.m.Maintained() && d.fitness(w.m.ID, UseArchive).Code == "" &&
+		!Says(r, ProblemNoTLS) && !slices.Contains(r.Locked, x.m.ReplicationUser())
+}
+
+// kept is what a sealed member holds of this reign.
 func (d *decider) kept(w sealed) gtid.Set { return w.a.Position().Minus(d.formerTail(w.a)) }
 
 // hasData says that a sealed member is no empty one, in which somebody may have written something: it
@@ -108,10 +140,14 @@ func (x sealed) within() gtid.Set {
 	return x.a.Position().Union(x.from.a.Position())
 }
 
-// completed has the candidate get from the witness what it lacks, before it applies all.
+// completed has the candidate get what it lacks, before it applies all.
 func (d *decider) completed(c sealed, o Order) Order {
 	if c.from != nil {
 		o.Source, o.Await = d.sourceAt(c.from.m, c.m), d.kept(*c.from)
+		// A replica's binary log has only what it has applied.
+		if a := c.from.a; !c.from.m.Witness && !a.Executed.Contains(a.Received) {
+			d.give(Order{To: c.from.m.ID, Op: OpPrepare})
+		}
 	}
 	return o
 }

@@ -21,7 +21,7 @@ const (
 	completeLook  = 2 * time.Millisecond
 )
 
-// complete has a candidate receive from a witness what it lacks.
+// complete has a candidate receive what it lacks from a witness or a replica.
 func (n *Node) complete(ctx context.Context, o raftfsm.Order) error {
 	if err := n.ensureUp(ctx); err != nil {
 		return err
@@ -33,11 +33,11 @@ func (n *Node) complete(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	n.exec.sealed = true
-	n.log.Info("received from the witness what was missing", "took", time.Since(began).Round(time.Millisecond))
+	n.log.Info("received what was missing", "from", o.Source.Host, "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
-// Fetch has md receive set from an agent's log, and then stops its receiver. It waits as long
+// Fetch has md receive set from src, and then stops its receiver. It waits as long
 // as bytes arrive. After an error the receiver goes on, so another call for the same source
 // continues where this one ended.
 func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) error {

@@ -260,6 +260,11 @@ func (s *script) do(line string) {
 		w.Rebuild(id(1), id(3))
 	case "cancel": // the rebuild of NODE
 		w.Cancel(id(1))
+	case "nopromote": // NODE acknowledges, and is never promoted
+		m, _ := w.machine.State.Member(id(1))
+		m.NoPromote = true
+		w.append(raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m})
+		w.Run(1000)
 	case "leave": // NODE is to be forgotten
 		w.Leave(id(1))
 	case "state":

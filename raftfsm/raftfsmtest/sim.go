@@ -60,6 +60,9 @@ func (s *Sim) Play(safetyOnly bool) error {
 	if s.s.Seed%8 == 5 && len(s.s.Nodes) > 2 {
 		w.follower = s.s.Nodes[len(s.s.Nodes)-1]
 	}
+	if s.s.Seed%8 == 3 && len(s.s.Nodes) > 2 {
+		w.noPromote = s.s.Nodes[1]
+	}
 	w.Found(s.s.Nodes[0], p)
 	for i, id := range slices.Concat(s.s.Nodes[1:], s.s.Witness) {
 		w.after(w.jitter(100, 1500)*int64(1+i%2), func() { w.Join(id) })

@@ -89,6 +89,8 @@ type World struct {
 	bad     error // first violation
 	// follower is a member that only serves; empty: none.
 	follower raftfsm.NodeID
+	// noPromote is a member that acknowledges and is never promoted; empty: none.
+	noPromote raftfsm.NodeID
 }
 
 // Row is one client's write.
@@ -342,6 +344,7 @@ func (w *World) Join(id raftfsm.NodeID) {
 		m.KeepsLog = a.md.keeps != nil
 		m.Witness = m.KeepsLog
 	}
+	m.NoPromote = id == w.noPromote
 	if id == w.follower {
 		m.NoPromote, m.Follower = true, true
 	}
