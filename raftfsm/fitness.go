@@ -47,6 +47,13 @@ func Avoided(s *State, v *View, id NodeID, use Use) bool {
 	return (&decider{s: s, v: v}).grade(id, use) != fit
 }
 
+// PromotionDefect says what in a member's data or settings makes a failover prefer any other
+// candidate, or rules the member out. Unlike [Fitness] it does not ask whether the member runs.
+func PromotionDefect(s *State, v *View, id NodeID) Refusal {
+	no, _ := (&decider{s: s, v: v}).defect(id, UsePromote)
+	return no
+}
+
 func (d *decider) fitness(id NodeID, use Use) Refusal {
 	m, ok := d.s.Member(id)
 	switch {

@@ -34,7 +34,7 @@ type Said struct {
 	// Error is why it did not answer, or what its applier stood on.
 	Error    string `json:"error,omitempty"`
 	Priority int    `json:"priority"`
-	// Barred says why it may not become the primary at all.
+	// Barred says why it may not become the primary, or only if no other can.
 	Barred string `json:"barred,omitempty"`
 }
 
@@ -44,7 +44,7 @@ func See(s *raftfsm.State, v *raftfsm.View) Seen {
 	for _, m := range s.DataMembers() {
 		for _, o := range v.Node(m.ID).Orders {
 			if o.Order.Op == raftfsm.OpSeal && o.Order.Token.Epoch+1 == s.Epoch {
-				seen.Nodes = append(seen.Nodes, said(s, m, o))
+				seen.Nodes = append(seen.Nodes, said(s, v, m, o))
 			}
 		}
 	}
@@ -52,8 +52,8 @@ func See(s *raftfsm.State, v *raftfsm.View) Seen {
 	return seen
 }
 
-func said(s *raftfsm.State, m raftfsm.Member, o raftfsm.OrderView) Said {
-	n := Said{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, Barred: barred(m)}
+func said(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.OrderView) Said {
+	n := Said{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, Barred: barred(s, v, m)}
 	a := o.Answer
 	switch {
 	case a == nil:
@@ -67,7 +67,7 @@ func said(s *raftfsm.State, m raftfsm.Member, o raftfsm.OrderView) Said {
 	return n
 }
 
-func barred(m raftfsm.Member) string {
+func barred(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) string {
 	switch {
 	case m.Maintained():
 		return "it is under maintenance"
@@ -75,6 +75,9 @@ func barred(m raftfsm.Member) string {
 		return "it is to leave"
 	case m.NoPromote:
 		return "it is configured not to be promoted"
+	}
+	if no := raftfsm.PromotionDefect(s, v, m.ID); no.Code != "" {
+		return "it" + strings.TrimPrefix(no.Text, m.Name)
 	}
 	return ""
 }

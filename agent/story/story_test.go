@@ -139,6 +139,21 @@ func TestChangeThatIsNotKnown(t *testing.T) {
 	}
 }
 
+func TestUnfitReplicaIsNoRival(t *testing.T) {
+	p := reigned(t)
+	p.promoted("mysqld of n1 is gone", "b", 1, "c")
+	sealed := []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpSeal, Token: raftfsm.Token{Epoch: 1}},
+		Answer: &raftfsm.Answer{OK: true, Running: true, Executed: p.State.Floor}}}
+	differs := &raftfsm.Report{Problems: []raftfsm.Problem{{Code: raftfsm.CodeUnverified, Text: "shop.o differs"}}}
+	seen := See(&p.State, &raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Orders: sealed}, {ID: "c", Orders: sealed, Report: differs}}})
+	if got := seen.best("n2"); got != "no other that answered was fit for it" {
+		t.Errorf("why n2: %s", got)
+	}
+	if got := seen.Nodes[1].Barred; got != "it may lack rows: shop.o differs" {
+		t.Errorf("n3: %q", got)
+	}
+}
+
 // What the coordinator saw is kept, and says why that one was chosen.
 func TestSeen(t *testing.T) {
 	answer := func(id, executed, received string) raftfsm.OrderView {
