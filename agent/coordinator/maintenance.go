@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"ha/agent/api"
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -26,6 +27,9 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 			return &cmd, raftfsm.Refusal{}, nil
 		}
 		if no := raftfsm.RefuseMaintenance(s, m); no.Code != "" {
+			if no.Code == raftfsm.CodeIsPrimary && s.Phase == raftfsm.PhaseRevoke {
+				return nil, raftfsm.Refusal{}, beingReplaced(m)
+			}
 			return nil, no, nil
 		}
 		if cmd.Why = "by " + in.By; in.Reason != "" {
@@ -42,4 +46,11 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 	})
 	b.Index = index
 	return b, err
+}
+
+// beingReplaced refuses a request about the last primary while it has no successor, and no
+// switchover is possible.
+func beingReplaced(m raftfsm.Member) error {
+	return coded.Refused(raftfsm.CodeIsPrimary, "%s was the last primary, and has no successor yet", m.Name).
+		WithHint("try again when there is a new primary; `ha status` says what the failover waits for")
 }

@@ -64,6 +64,8 @@ func (c *Coordinator) needed(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member
 	switch {
 	case len(s.DataMembers()) == 1 && !m.Witness:
 		return needed("%s is the last node with a mysqld", m.Name)
+	case m.ID == s.Primary && s.Phase == raftfsm.PhaseRevoke:
+		return raftfsm.Refusal{}, beingReplaced(m)
 	case m.ID == s.Primary:
 		return raftfsm.Refusal{}, coded.Refused(raftfsm.CodeIsPrimary, "%s is the primary", m.Name).
 			WithHint("make another one the primary first: ha switchover, then ha remove %s", m.Name)
