@@ -176,7 +176,11 @@ func (d *decider) amnesia(m Member, a *Answer) bool {
 	if m.ID == d.s.Primary && a.ServerUUID != d.s.PrimaryUUID {
 		return true
 	}
-	return !a.Position().Contains(d.s.Checkpoint(m.ID))
+	held := d.s.Checkpoint(m.ID)
+	if m.ID == d.s.Primary && a.Running && d.s.settled() { // its first checkpoint may not be recorded yet
+		held = held.Union(d.s.Floor)
+	}
+	return !a.Position().Contains(held)
 }
 
 // closed is R1. Before the first epoch nothing was ever acknowledged; only the
