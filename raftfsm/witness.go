@@ -103,7 +103,8 @@ func (d *decider) passesOn(w, x sealed, f []sealed) bool {
 	if r := d.s.Request; r != nil && r.Kind == RequestSwitchover && slices.ContainsFunc(f, func(p sealed) bool { return p.m.ID == d.s.Primary && p.a.Running }) {
 		return false
 	}
-	if !w.m.NoPromote && !w.m.Leaving && d.grade(w.m.ID, UsePromote) != unfit {
+	// A replica logs the rows as it changed them, so one whose rows differ may leave out an update.
+	if !w.m.NoPromote && !w.m.Leaving || d.grade(w.m.ID, UsePromote) == unfit {
 		return false
 	}
 	if !d.errantSealed(w).IsEmpty() || !x.a.Position().Contains(d.formerTail(w.a)) || d.grade(w.m.ID, UseArchive) >= lastResort {

@@ -106,7 +106,10 @@ func TestWaitIsAdvisedOnlyWithProgress(t *testing.T) {
 		{"its applier has an error", func(_ *Input, n *raftfsm.NodeView) {
 			n.Report.Replica.SQLRunning, n.Report.Replica.SQLError = false, "1062 Duplicate entry"
 		}, "remove the cause of the error on n2", true},
-		{"it may not be promoted", func(in *Input, _ *raftfsm.NodeView) { in.State.Members[1].NoPromote = true }, "bring back n1", true},
+		{"it may not be promoted, and cannot pass its log on", func(in *Input, n *raftfsm.NodeView) {
+			in.State.Members[1].NoPromote = true
+			n.Report.Replica.SQLRunning, n.Report.Replica.SQLError = false, "1062 Duplicate entry"
+		}, "bring back n1", true},
 		{"it has a filter", func(_ *Input, n *raftfsm.NodeView) {
 			n.Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemFilter, Text: "x"}}
 		}, "bring back n1", true},
