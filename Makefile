@@ -64,11 +64,11 @@ fuzz: deps ## each fuzz target for FUZZTIME (20s)
 SEED ?= 1
 RUNS ?= 10000
 sim: ## RUNS (10000) random runs of the decision core from SEED (1) on
-	go test ./raftfsm/raftfsmtest -count=1 -timeout 24h -run 'TestSim$$' -args -sim.from=$(SEED) -sim.runs=$(RUNS)
+	go test ./raftfsm/sim -count=1 -timeout 24h -run 'TestSim$$' -args -sim.from=$(SEED) -sim.runs=$(RUNS)
 
 MUTANT_RUNS ?= 20000
 sim-mutants: ## see that the simulator catches each rule switched off, within MUTANT_RUNS (20000) runs
-	go test ./raftfsm/raftfsmtest -count=1 -timeout 24h -v -run 'TestMutants$$' -args -mutants=$(MUTANT_RUNS)
+	go test ./raftfsm/sim -count=1 -timeout 24h -v -run 'TestMutants$$' -args -mutants=$(MUTANT_RUNS)
 
 demo: build ## a cluster on this machine that loses its primary before your eyes
 	@scripts/demo.sh

@@ -21,29 +21,29 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ha/agent/address"
-	"ha/agent/api"
-	"ha/agent/archive"
-	"ha/agent/backup"
-	"ha/agent/config"
 	"ha/agent/coordinator"
 	"ha/agent/engine"
 	"ha/agent/hook"
 	"ha/agent/integrity"
-	"ha/agent/keeper"
 	"ha/agent/metrics"
 	"ha/agent/node"
 	"ha/agent/notify"
 	"ha/agent/purge"
-	"ha/agent/raftnode"
-	"ha/agent/state"
 	"ha/agent/sysvar"
-	"ha/agent/wait"
-	"ha/agent/wire"
 	"ha/agent/witness"
+	"ha/api"
+	"ha/backup"
+	"ha/backup/archive"
+	"ha/backup/scheduler"
 	"ha/coded"
+	"ha/config"
 	"ha/gossip"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
 	"ha/vip"
+	"ha/wire"
 )
 
 // nodeSide is what an agent does to its own mysqld, or, for a witness, does not.
@@ -101,7 +101,7 @@ type Agent struct {
 	// integrity is nil where there is no mysqld, or not yet.
 	integrity atomic.Pointer[integrity.Watcher]
 	// keeper is nil where no backups are scheduled, or not yet.
-	keeper atomic.Pointer[keeper.Keeper]
+	keeper atomic.Pointer[scheduler.Keeper]
 	// noStore says why its store of objects cannot be used; nil: it can, or there is none.
 	noStore atomic.Pointer[raftfsm.Problem]
 	// unserved are the virtual IPs that mysqld does not listen on.

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"ha/agent/archive"
-	"ha/agent/logstore"
+	"ha/backup/archive"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
 )
 

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/archive"
-	"ha/agent/logstore"
+	"ha/backup/archive"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
 )
 

@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/archive"
 	"ha/agent/node"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/backup/archive"
+	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

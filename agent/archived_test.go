@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/agent/archive"
+	"ha/backup/archive"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

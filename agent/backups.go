@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/backup"
+	"ha/api"
+	"ha/backup"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"

@@ -9,14 +9,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
 	"ha/agent/node"
-	"ha/agent/status"
-	"ha/agent/wait"
 	"ha/agent/web"
+	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 // lookKept is for how long what balancers are told is not looked up again.

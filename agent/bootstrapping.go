@@ -6,12 +6,12 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/bootstrap"
-	"ha/agent/config"
-	"ha/agent/wait"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
+	"ha/internal/wait"
+	"ha/raftnode/bootstrap"
+	"ha/wire"
 )
 
 // candidacy answers api.PathBootstrap. An agent that does not wait for a founding is not blank.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // expecting adds three hosts with the same join list and bootstrap_expect.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/config"
 	"ha/agent/notify"
+	"ha/config"
 	"ha/raftfsm"
 )
 

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/raftnode"
+	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // Most hosts are lost at once. One that is left recovers the cluster: writes go on, and every row is there

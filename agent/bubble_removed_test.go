@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // A host that was away is removed for good, and comes back with an agent that has not ended: Raft does not

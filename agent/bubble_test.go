@@ -14,10 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/agent/config"
-	"ha/agent/nettest"
 	"ha/agent/node"
+	"ha/config"
 	"ha/mysqlctl"
+	"ha/wire/wiretest"
 )
 
 // The tests on bubbles run whole agents, with real Raft, gossip and TLS, on a
@@ -28,7 +28,7 @@ import (
 type bubble struct {
 	t     *testing.T
 	began time.Time
-	net   *nettest.Network
+	net   *wiretest.Network
 	dir   string
 	log   safeBuffer
 	db    *fakeDB
@@ -48,7 +48,7 @@ type bubbleHost struct {
 	name string
 	ip   string
 	cfg  config.Config
-	proc *nettest.Process
+	proc *wiretest.Process
 	stop context.CancelFunc
 	done chan struct{}
 	err  error       // of Run, once done is closed
@@ -60,7 +60,7 @@ func inBubble(t *testing.T, f func(b *bubble)) {
 	t.Helper()
 	dir := bubbleDir(t)
 	synctest.Test(t, func(t *testing.T) {
-		b := &bubble{t: t, began: time.Now(), net: nettest.New(), dir: dir, stop: func() {}}
+		b := &bubble{t: t, began: time.Now(), net: wiretest.New(), dir: dir, stop: func() {}}
 		b.db = newFakeDB(b.net)
 		defer b.end()
 		f(b)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ha/agent/story"
+	"ha/status/explain"
 )
 
 // changed is told by the coordinator that another primary has settled. What this agent saw of the
@@ -15,11 +15,11 @@ func (a *Agent) changed(took time.Duration, switchover bool) {
 	if !leading {
 		return
 	}
-	seen := story.See(&s, &v)
+	seen := explain.See(&s, &v)
 	go func() { // the coordinator waits for nothing
 		ctx, cancel := context.WithTimeout(context.Background(), operateBound)
 		defer cancel()
-		err := a.writePage(ctx, story.Page, func(text string) (string, error) { return story.Add(text, seen) })
+		err := a.writePage(ctx, explain.Page, func(text string) (string, error) { return explain.Add(text, seen) })
 		if err != nil {
 			a.log.Debug("what was seen of the change is not kept", "epoch", seen.Epoch, "err", err)
 		}

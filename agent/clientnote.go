@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"ha/agent/locate"
+	"ha/api/locate"
 )
 
 // noteForClients has the commands on this host find an agent that was started with flags only:

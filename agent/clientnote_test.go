@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"ha/agent/config"
-	"ha/agent/locate"
+	"ha/api/locate"
+	"ha/config"
 )
 
 // Commands find an agent that was started with flags only by what it has noted.

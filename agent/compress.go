@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ha/agent/node"
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 

@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/status"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/status"
+	"ha/wire"
 )
 
 // A rebuild is asked for like a switchover: what is recorded is done by the agents,

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/wait"
+	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/node"
-	"ha/agent/verify"
-	"ha/agent/wait"
+	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
+	"ha/verify"
 )
 
 // Codes for a takeover or cutover that would not preserve what the user has.

@@ -13,13 +13,13 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/doctor"
 	"ha/agent/node"
-	"ha/agent/raftnode"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
+	"ha/doctor"
 	"ha/mysqlctl"
+	"ha/raftnode"
 )
 
 // doctorBound is what an agent may need to look at its mysqld: each question to that has a

@@ -25,8 +25,8 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/agent/config"
+	"ha/api"
+	"ha/config"
 	"ha/mysqlctl/mysqltest"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/internal/wait"
 )
 
 const (

@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/config"
 	"ha/agent/node"
-	"ha/agent/state"
-	"ha/agent/wait"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
+	"ha/raftnode/state"
 )
 
 // Which tools there are is known where mysqld does not start, too: from its binary.

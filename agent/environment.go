@@ -6,8 +6,8 @@ import (
 	"syscall"
 
 	"ha/agent/node"
-	"ha/agent/wire"
 	"ha/mysqlctl"
+	"ha/wire"
 )
 
 // environment is what an agent uses of its host beside files: tests have other ones.

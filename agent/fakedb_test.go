@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/nettest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/wire/wiretest"
 )
 
 // Fake MySQL servers for bubbles. They have what the promises rest on: binary
@@ -32,7 +32,7 @@ const (
 
 // fakeDB is all servers of a bubble. Its lock is never held while something waits.
 type fakeDB struct {
-	net *nettest.Network
+	net *wiretest.Network
 	wg  sync.WaitGroup
 
 	mu      sync.Mutex
@@ -41,7 +41,7 @@ type fakeDB struct {
 	uuids   int
 }
 
-func newFakeDB(net *nettest.Network) *fakeDB {
+func newFakeDB(net *wiretest.Network) *fakeDB {
 	return &fakeDB{net: net, images: map[string]*fakeImage{}, servers: map[string]*fakeServer{}}
 }
 

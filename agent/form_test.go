@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/config"
 	"ha/agent/node"
-	"ha/agent/wait"
 	"ha/coded"
+	"ha/config"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 

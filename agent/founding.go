@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/agent/backup"
+	"ha/api"
+	"ha/backup"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"

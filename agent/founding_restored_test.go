@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/backup"
-	"ha/agent/config"
+	"ha/backup"
 	"ha/coded"
+	"ha/config"
 )
 
 // Data that were restored for a new cluster do not join the old one, which would bring them up to date.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/config"
 	"ha/coded"
+	"ha/config"
 	"ha/mysqlctl/mysqltest"
 )
 

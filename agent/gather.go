@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/status"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 // coordinatorStatus answers for the cluster if this agent coordinates. One that has

@@ -10,11 +10,11 @@ import (
 	"net/http"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
+	"ha/wire"
 )
 
 // maxBody bounds a request: GTID sets can be long, nothing else is.

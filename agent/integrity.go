@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/integrity"
 	"ha/agent/node"
-	"ha/agent/verify"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/verify"
 )
 
 // integrityFile, in the agent's data_dir, keeps what is known of the server's history.

@@ -12,13 +12,13 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/backup"
-	"ha/agent/config"
-	"ha/agent/wait"
-	"ha/agent/wire"
+	"ha/api"
+	"ha/backup"
 	"ha/coded"
+	"ha/config"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/wire"
 	"ha/xtra"
 )
 

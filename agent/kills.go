@@ -3,8 +3,8 @@ package agent
 import (
 	"context"
 
-	"ha/agent/api"
 	"ha/agent/node"
+	"ha/api"
 )
 
 // hookKills gives the node what it needs to decide on a kill of mysqld and to record it.

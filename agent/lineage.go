@@ -7,14 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
 	"ha/agent/node"
-	"ha/agent/raftnode"
-	"ha/agent/wait"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/wire"
 )
 
 // A host that was given up may come back with its old directory. With others like it, it would be a majority

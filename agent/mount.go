@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"ha/agent/config"
-	"ha/agent/raftnode"
 	"ha/coded"
+	"ha/config"
+	"ha/raftnode"
 )
 
 // CodeNotMounted is the stable word for a directory whose disk is not there.

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/config"
 	"ha/coded"
+	"ha/config"
 )
 
 // ownMounts gives the test mounts that nobody else sees. What f

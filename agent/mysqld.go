@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/node"
 	"ha/agent/restart"
+	"ha/api"
 	"ha/coded"
 	"ha/mysqlctl"
 )

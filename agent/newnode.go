@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/backup"
-	"ha/agent/config"
 	"ha/agent/node"
+	"ha/backup"
 	"ha/coded"
+	"ha/config"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/internal/wait"
 )
 
 const (

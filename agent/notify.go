@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"ha/agent/api"
 	"ha/agent/notify"
-	"ha/agent/status"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 const (

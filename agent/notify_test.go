@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"ha/agent/notify"
-	"ha/agent/state"
 	"ha/raftfsm"
+	"ha/raftnode/state"
 )
 
 // Until all agents know of pages each has a book of its own. Then the page counts.

@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
+	"ha/wire"
 )
 
 // What people do with a cluster: they ask any agent, it passes on to the

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
+	"ha/wire"
 )
 
 // Any agent answers for the coordinator, and the agent of a removed node stays up,

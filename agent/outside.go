@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

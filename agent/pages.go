@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/config"
-	"ha/agent/raftnode"
+	"ha/config"
 	"ha/mysqlctl"
+	"ha/raftnode"
 )
 
 // keepPlaces has mysqld's socket, pid file and error log where its my.cnf says, or else, for

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ha/agent/config"
-	"ha/agent/raftnode"
+	"ha/config"
 	"ha/mysqlctl/mysqltest"
+	"ha/raftnode"
 )
 
 // Clients find mysqld where its my.cnf says, from the first start of an agent on; where one has

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"ha/agent/config"
-	"ha/agent/locate"
 	"ha/agent/node"
-	"ha/agent/raftnode"
+	"ha/api/locate"
+	"ha/config"
+	"ha/raftnode"
 )
 
 // makePrivate takes away from others what they may do with the agent's own files,

@@ -1,9 +1,9 @@
 package agent
 
 import (
-	"ha/agent/archive"
 	"ha/agent/node"
 	"ha/agent/purge"
+	"ha/backup/archive"
 	"ha/raftfsm"
 )
 

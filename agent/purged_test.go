@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"testing"
 
-	"ha/agent/archive"
 	"ha/agent/purge"
+	"ha/backup/archive"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

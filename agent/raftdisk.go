@@ -8,13 +8,13 @@ import (
 	"syscall"
 	"time"
 
-	"ha/agent/codes"
 	"ha/agent/coordinator"
-	"ha/agent/raftnode"
-	"ha/agent/state"
-	"ha/agent/wait"
 	"ha/coded"
+	"ha/coded/codes"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
 )
 
 // raftError is why Raft does not start or cannot go on, for a person.

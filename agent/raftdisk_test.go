@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/agent/raftnode"
-	"ha/agent/state"
+	"ha/api"
 	"ha/coded"
+	"ha/raftnode"
+	"ha/raftnode/state"
 )
 
 // smallDisk mounts a file system of 1 MB at dir.

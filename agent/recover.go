@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/raftnode"
-	"ha/agent/state"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
 )
 
 // When more than half of the voting agents are gone for good, nobody can decide anything any more. A person

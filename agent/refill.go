@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/node"
-	"ha/agent/stream"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/api/stream"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -11,15 +11,15 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
-	"ha/agent/raftnode"
-	"ha/agent/status"
-	"ha/agent/wait"
+	"ha/api"
 	"ha/coded"
 	"ha/gossip"
+	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/status"
 )
 
 // Codes of `ha recover`.

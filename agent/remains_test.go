@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/raftnode"
+	"ha/api"
+	"ha/config"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // What can be promised rests on who answers, and on what survivors were told of which this host knows nothing.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
+	"ha/api"
 	"ha/coded"
 )
 

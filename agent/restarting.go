@@ -7,12 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/codes"
 	"ha/agent/node"
 	"ha/agent/restart"
-	"ha/agent/wait"
+	"ha/api"
 	"ha/coded"
+	"ha/coded/codes"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

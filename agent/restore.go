@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"ha/agent/backup"
-	"ha/agent/config"
-	"ha/agent/raftnode"
+	"ha/backup"
 	"ha/coded"
+	"ha/config"
+	"ha/raftnode"
 )
 
 // Restore puts a backup in the place of this node's data, which has to be empty. The

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net/http"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
-	"ha/agent/verify"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/verify"
+	"ha/wire"
 )
 
 // routes are all that an agent is asked by who holds the cluster's secret.

@@ -8,14 +8,14 @@ import (
 	"net/http"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/backup"
-	"ha/agent/config"
-	"ha/agent/keeper"
-	"ha/agent/logstore"
-	"ha/agent/objects"
-	"ha/agent/schedule"
+	"ha/api"
+	"ha/backup"
+	"ha/backup/s3"
+	"ha/backup/scheduler"
 	"ha/coded"
+	"ha/config"
+	"ha/internal/schedule"
+	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -32,13 +32,13 @@ func (a *Agent) keepBackups(ctx context.Context) {
 	}
 	store, err := StoreOf(&a.cfg.Backup)
 	if err != nil {
-		a.noStore.Store(&raftfsm.Problem{Code: keeper.CodeFailed, Text: err.Error()})
+		a.noStore.Store(&raftfsm.Problem{Code: scheduler.CodeFailed, Text: err.Error()})
 		a.log.Warn("no store for backups", "err", err)
 		if a.cfg.Backup.To == "" {
 			return
 		}
 	}
-	k := keeper.New(keeper.Config{Plan: plan, Keep: a.cfg.Backup.KeepFor(), Verify: a.cfg.Backup.VerifyEvery(), Dir: a.cfg.Backup.To, Store: store,
+	k := scheduler.New(scheduler.Config{Plan: plan, Keep: a.cfg.Backup.KeepFor(), Verify: a.cfg.Backup.VerifyEvery(), Dir: a.cfg.Backup.To, Store: store,
 		Archive: a.cfg.Archive.Dir, Cluster: a.cluster, Last: a.lastBackup, Took: a.tookBackup, Turn: a.inTurn, Take: a.takeBackup, Try: a.tryBackup, Log: a.log,
 		Donor: func(ctx context.Context) error {
 			_, _, err := bestDonor(ctx, a.streams, a.fsm.State())
@@ -72,11 +72,11 @@ func (a *Agent) scheduleProblems() []raftfsm.Problem {
 }
 
 // StoreOf opens the store of objects that a configuration names; nil: none.
-func StoreOf(c *config.Backup) (*objects.Store, error) {
+func StoreOf(c *config.Backup) (*s3.Store, error) {
 	if c.S3 == "" {
 		return nil, nil //nolint:nilnil // there is none
 	}
-	return objects.Open(objects.Config{Place: c.S3, Endpoint: c.Endpoint, Region: c.Region, CredentialsFile: c.CredentialsFile})
+	return s3.Open(s3.Config{Place: c.S3, Endpoint: c.Endpoint, Region: c.Region, CredentialsFile: c.CredentialsFile})
 }
 
 func (a *Agent) lastBackup() time.Time {
@@ -138,7 +138,7 @@ func (a *Agent) trialOf(path string) *backup.Restore {
 
 // tryBackup restores one. A witness has no mysqld for that: it reads all of it.
 func (a *Agent) tryBackup(ctx context.Context, b backup.Kept) error {
-	var store *objects.Store
+	var store *s3.Store
 	var err error
 	if a.cfg.Backup.To == "" {
 		if store, err = StoreOf(&a.cfg.Backup); err != nil {

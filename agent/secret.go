@@ -13,11 +13,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 	"ha/raftfsm"
+	"ha/wire"
 )
 
 // codeSecretHalf is the stable word for a change of the secret that was begun and not ended.

@@ -3,8 +3,8 @@ package agent
 import (
 	"testing"
 
-	"ha/agent/api"
-	"ha/agent/wire"
+	"ha/api"
+	"ha/wire"
 )
 
 // A step may come again, at any time, and none may be left out: no two agents are ever without a secret in common.

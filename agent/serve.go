@@ -7,9 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/raftfsm"
-
 	"ha/xtra"
 )
 

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"os"
 
-	"ha/agent/config"
 	"ha/agent/node"
 	"ha/coded"
+	"ha/config"
 	"ha/mysqlctl"
 	"ha/xtra"
 )

@@ -19,13 +19,13 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
-	"ha/agent/archive"
-	"ha/agent/config"
 	"ha/agent/node"
 	"ha/agent/purge"
-	"ha/agent/state"
+	"ha/backup/archive"
+	"ha/config"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
+	"ha/raftnode/state"
 )
 
 // mysqlUser is the account of the test's host.

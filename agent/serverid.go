@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"ha/agent/api"
 	"ha/agent/node"
+	"ha/api"
 	"ha/coded"
 )
 

@@ -15,13 +15,13 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/config"
 	"ha/agent/coordinator"
 	"ha/agent/node"
-	"ha/agent/raftnode"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 const (

@@ -6,13 +6,13 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/config"
 	"ha/agent/coordinator"
 	"ha/agent/node"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 	"ha/raftfsm"
+	"ha/wire"
 )
 
 // A node that is not the primary has nothing to do but to leave the coordination

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"net/http"
 
-	"ha/agent/api"
-	"ha/agent/config"
 	"ha/agent/node"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 	"ha/mysqlctl"
 )
 

@@ -15,14 +15,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/doctor"
-	"ha/agent/wait"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
+	"ha/doctor"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
+	"ha/wire"
 )
 
 // beforeFile in the agent's data directory says how mysqld was run before, for the way back.

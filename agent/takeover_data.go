@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"ha/agent/wait"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 )
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/wait"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
+	"ha/internal/wait"
 )
 
 // clusterPoll is how often a takeover asks for the cluster that it is to join.

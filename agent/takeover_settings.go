@@ -12,8 +12,8 @@ import (
 	"regexp"
 	"strings"
 
-	"ha/agent/config"
 	"ha/coded"
+	"ha/config"
 	"ha/mysqlctl"
 )
 

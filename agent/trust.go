@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/node"
-	"ha/agent/wait"
+	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 

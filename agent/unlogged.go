@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/node"
-	"ha/agent/status"
-	"ha/agent/verify"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/status"
+	"ha/verify"
 	"ha/xtra"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/agent/config"
+	"ha/config"
 	"ha/mysqlctl"
 	"ha/mysqlctl/osuser"
 )

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ha/agent/config"
+	"ha/config"
 	"ha/mysqlctl/mysqltest"
 )
 

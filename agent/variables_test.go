@@ -10,11 +10,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ha/agent/config"
 	"ha/agent/node"
-	"ha/agent/state"
+	"ha/config"
 	"ha/mysqlctl"
 	"ha/raftfsm"
+	"ha/raftnode/state"
 )
 
 // oneVariable is a mysqld that runs and has one.

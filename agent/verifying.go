@@ -7,14 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
-	"ha/agent/stream"
-	"ha/agent/verify"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/api/stream"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
+	"ha/verify"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/internal/wait"
 	"ha/raftfsm"
 	"ha/vip"
 )

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/status"
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 // codeNotServed: connections to the virtual IP are refused.

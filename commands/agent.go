@@ -11,10 +11,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/cores"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
+	"ha/internal/cores"
 )
 
 func agentCommand() *cli.Command {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/locate"
+	"ha/api"
+	"ha/api/locate"
 	"ha/coded"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/config"
 	"ha/coded"
+	"ha/config"
 )
 
 // arrange rewrites a command line so that urfave/cli understands what a person

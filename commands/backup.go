@@ -12,11 +12,11 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/backup"
-	"ha/agent/objects"
+	"ha/api"
+	"ha/backup"
+	"ha/backup/s3"
 	"ha/coded"
-	"ha/size"
+	"ha/internal/size"
 )
 
 func backupCommand() *cli.Command {
@@ -177,7 +177,7 @@ func meter(talk *progress) func(backup.Progress) {
 }
 
 func listBackups(c *cli.Context) error {
-	if c.NArg() == 0 || c.NArg() == 1 && strings.HasPrefix(c.Args().First(), objects.Scheme) {
+	if c.NArg() == 0 || c.NArg() == 1 && strings.HasPrefix(c.Args().First(), s3.Scheme) {
 		return listScheduled(c)
 	}
 	if err := arguments(c, "DIR"); err != nil {

@@ -7,11 +7,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/locate"
+	"ha/api"
+	"ha/api/locate"
 	"ha/coded"
-	"ha/size"
+	"ha/config"
+	"ha/internal/size"
 )
 
 // clientOf makes the client of a command with clientFlags.

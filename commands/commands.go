@@ -14,8 +14,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/wire"
 	"ha/coded"
+	"ha/wire"
 )
 
 // version is set by the build.

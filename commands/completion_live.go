@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/locate"
-	"ha/agent/sandbox"
+	"ha/api"
+	"ha/api/locate"
+	"ha/commands/sandbox"
 )
 
 // completionBound is how long a person waits for names after pressing Tab.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // asked gives the words that a shell gets for a line whose last word is being typed.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/codes"
+	"ha/coded/codes"
 )
 
 // word is one that may follow.

@@ -9,9 +9,9 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
 	"ha/agent/coordinator"
-	"ha/agent/locate"
+	"ha/api"
+	"ha/api/locate"
 )
 
 func configCommand() *cli.Command {

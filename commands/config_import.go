@@ -15,10 +15,10 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/locate"
-	"ha/agent/xenon"
+	"ha/api"
+	"ha/api/locate"
 	"ha/coded"
+	"ha/commands/xenon"
 )
 
 func configImportCommand() *cli.Command {

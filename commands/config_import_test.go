@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/agent/api"
-	"ha/agent/config"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 )
 
 // xenonFile writes a xenon.json whose my.cnf is on this host, and says where.

@@ -3,7 +3,7 @@ package commands
 import (
 	"testing"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 func TestRenderStarted(t *testing.T) {

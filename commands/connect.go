@@ -14,10 +14,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/locate"
+	"ha/api"
+	"ha/api/locate"
 	"ha/coded"
+	"ha/config"
 )
 
 func connectCommand() *cli.Command {

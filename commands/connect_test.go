@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/agent/api"
-	"ha/agent/config"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 )
 
 func statusFile(t *testing.T, name string) (st api.Status) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 )
 

@@ -10,11 +10,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/status"
-	"ha/agent/wait"
-	"ha/agent/writer"
+	"ha/api"
 	"ha/coded"
+	"ha/commands/writer"
+	"ha/internal/wait"
+	"ha/status"
 )
 
 const (

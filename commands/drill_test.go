@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 )
 

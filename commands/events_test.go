@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/locate"
-	"ha/agent/story"
+	"ha/api"
+	"ha/api/locate"
 	"ha/coded"
+	"ha/status/explain"
 )
 
 func explainCommand() *cli.Command {
@@ -46,10 +46,10 @@ func explainCommand() *cli.Command {
 	}
 }
 
-func explained(ctx context.Context, client *api.Client, epoch uint64) (story.Story, error) {
+func explained(ctx context.Context, client *api.Client, epoch uint64) (explain.Story, error) {
 	var st api.Status
 	if _, err := client.Get(ctx, api.PathStatus, &st); err != nil {
-		return story.Story{}, err
+		return explain.Story{}, err
 	}
 	// Any agent has a copy of the state; the coordinator's is the newest.
 	first := *client
@@ -58,7 +58,7 @@ func explained(ctx context.Context, client *api.Client, epoch uint64) (story.Sto
 	}
 	var self api.Self
 	if _, err := first.Get(ctx, api.PathSelf, &self); err != nil {
-		return story.Story{}, err
+		return explain.Story{}, err
 	}
-	return story.Tell(self, st, epoch, time.Now())
+	return explain.Tell(self, st, epoch, time.Now())
 }

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/story"
+	"ha/api"
 	"ha/coded"
+	"ha/status/explain"
 )
 
 // Golden pictures of stories: ../testdata/explain/NAME.json told as NAME.txt.
@@ -26,7 +26,7 @@ func TestRenderStory(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".json"), func(t *testing.T) {
-			var s story.Story
+			var s explain.Story
 			text, err := os.ReadFile(file)
 			if err == nil {
 				err = json.Unmarshal(text, &s)

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/agent/api"
-	"ha/agent/wire"
+	"ha/api"
 	"ha/coded"
+	"ha/wire"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")

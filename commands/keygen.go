@@ -5,7 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/wire"
+	"ha/wire"
 )
 
 func keygenCommand() *cli.Command {

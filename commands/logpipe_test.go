@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"ha/agent/config"
+	"ha/config"
 )
 
 // A log that nobody reads holds up nobody; what was dropped is told once somebody

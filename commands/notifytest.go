@@ -7,10 +7,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/config"
-	"ha/agent/locate"
 	"ha/agent/notify"
+	"ha/api/locate"
 	"ha/coded"
+	"ha/config"
 )
 
 func notifyTestCommand() *cli.Command {

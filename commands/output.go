@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
 
-	"ha/agent/config"
 	"ha/coded"
+	"ha/config"
 )
 
 // outputFlag is -o with its formats; the first is the default.

@@ -3,8 +3,8 @@ package commands
 import (
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/locate"
+	"ha/api"
+	"ha/api/locate"
 )
 
 func pauseCommand() *cli.Command {

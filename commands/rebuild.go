@@ -12,8 +12,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/locate"
+	"ha/api"
+	"ha/api/locate"
 	"ha/coded"
 )
 

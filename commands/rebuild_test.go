@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
-	"ha/agent/api"
-	"ha/agent/config"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 )
 
 // recoverTimeout is how long a coordinator and a primary are waited for.

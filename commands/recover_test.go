@@ -14,7 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 )
 

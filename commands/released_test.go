@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/backup"
-	"ha/agent/codes"
-	"ha/agent/config"
+	"ha/api"
+	"ha/backup"
+	"ha/coded/codes"
+	"ha/config"
 )
 
 // Whatever scripts and programs could build on in a release is still there: commands, flags, codes,

@@ -9,8 +9,8 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"ha/agent/api"
-	"ha/agent/status"
+	"ha/api"
+	"ha/status"
 )
 
 // renderStatus draws a status as a person reads it: how is it, who is who, what

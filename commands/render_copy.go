@@ -9,8 +9,8 @@ import (
 	pretty "github.com/jedib0t/go-pretty/v6/progress"
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"ha/agent/api"
-	"ha/size"
+	"ha/api"
+	"ha/internal/size"
 )
 
 // copyView shows how far a copy is: a bar on a terminal, lines elsewhere.

@@ -6,12 +6,12 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"ha/agent/status"
-	"ha/agent/story"
+	"ha/status"
+	"ha/status/explain"
 )
 
 // renderStory tells a change of the primary, and what would follow if it failed now.
-func renderStory(s story.Story) string {
+func renderStory(s explain.Story) string {
 	var b strings.Builder
 	if s.Change != nil {
 		b.WriteString(renderChange(s.Change))
@@ -25,7 +25,7 @@ func renderStory(s story.Story) string {
 	return b.String()
 }
 
-func renderChange(c *story.Change) string {
+func renderChange(c *explain.Change) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	say("%s", changeHeadline(c))
@@ -67,7 +67,7 @@ func renderChange(c *story.Change) string {
 	return b.String()
 }
 
-func changeHeadline(c *story.Change) string {
+func changeHeadline(c *explain.Change) string {
 	switch {
 	case c.Primary == "":
 		return fmt.Sprintf("epoch %d is being closed, and nobody was promoted yet", c.Epoch-1)
@@ -94,7 +94,7 @@ func changeHeadline(c *story.Change) string {
 }
 
 // closingOf says who had to answer before anybody could take over.
-func closingOf(c *story.Change) string {
+func closingOf(c *explain.Change) string {
 	switch {
 	case c.Before == "" || len(c.Events) == 0 || c.Asked:
 		return ""
@@ -108,7 +108,7 @@ func closingOf(c *story.Change) string {
 	return text
 }
 
-func saidText(n story.Said) string {
+func saidText(n explain.Said) string {
 	if !n.Answered {
 		return "nothing" + status.Colon(n.Error)
 	}
@@ -131,7 +131,7 @@ func saidText(n story.Said) string {
 	return text
 }
 
-func renderAhead(a *story.Ahead) string {
+func renderAhead(a *explain.Ahead) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	if a.Primary == "" {
@@ -168,7 +168,7 @@ func renderAhead(a *story.Ahead) string {
 	return b.String()
 }
 
-func outlook(o story.Outlook, primary string, soon func(seconds float64) string) string {
+func outlook(o explain.Outlook, primary string, soon func(seconds float64) string) string {
 	text := strings.Join(o.Next, " or ") + " would take over " + soon(o.After)
 	switch {
 	case o.Not != "":

@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/backup"
-	"ha/agent/locate"
-	"ha/size"
+	"ha/api/locate"
+	"ha/backup"
+	"ha/internal/size"
 )
 
 func restoreCommand() *cli.Command {

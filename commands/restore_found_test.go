@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/agent/backup"
+	"ha/backup"
 	"ha/coded"
 )
 

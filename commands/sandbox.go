@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/locate"
-	"ha/agent/sandbox"
+	"ha/api/locate"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 func sandboxCommand() *cli.Command {

@@ -14,18 +14,18 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
-	"ha/agent/archive"
-	"ha/agent/backup"
-	"ha/agent/config"
-	"ha/agent/objects"
+	"ha/backup"
+	"ha/backup/archive"
+	"ha/backup/s3"
 	"ha/coded"
+	"ha/config"
 )
 
 // place is where the configuration has backups, with the binary logs that follow on them.
 type place struct {
 	backup.Shelf
 	logs  []archive.Logs // the best first; none: there are none
-	store *objects.Store // nil: it is a directory
+	store *s3.Store      // nil: it is a directory
 }
 
 // placesOf are those of the configuration, the directory first. A backup in either place can be
@@ -37,7 +37,7 @@ func placesOf(ctx context.Context, cfg *config.Config) ([]place, error) {
 	}
 	store, err := agent.StoreOf(&cfg.Backup)
 	if store != nil {
-		var all []*objects.Logs
+		var all []*s3.Logs
 		all, err = store.Archives(ctx)
 		for _, l := range all {
 			logs = append(logs, l)
@@ -60,10 +60,10 @@ func placesOf(ctx context.Context, cfg *config.Config) ([]place, error) {
 
 // storeAt reads s3://BUCKET/PREFIX, which a person may give instead of a directory.
 func storeAt(cfg *config.Config, name string) bool {
-	if !strings.HasPrefix(name, objects.Scheme) {
+	if !strings.HasPrefix(name, s3.Scheme) {
 		return false
 	}
-	cfg.Backup.To, cfg.Backup.S3 = "", strings.TrimPrefix(name, objects.Scheme)
+	cfg.Backup.To, cfg.Backup.S3 = "", strings.TrimPrefix(name, s3.Scheme)
 	cfg.SetDefaults()
 	return true
 }
@@ -177,7 +177,7 @@ type choice struct {
 func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []choice, err error) {
 	r = backup.Restore{Backup: c.Args().First(), Logs: c.String("binlogs"), Log: slog.New(slog.DiscardHandler)}
 	name := path.Base(r.Backup)
-	stored := strings.HasPrefix(r.Backup, objects.Scheme) && storeAt(cfg, objects.Scheme+path.Dir(strings.TrimPrefix(r.Backup, objects.Scheme)))
+	stored := strings.HasPrefix(r.Backup, s3.Scheme) && storeAt(cfg, s3.Scheme+path.Dir(strings.TrimPrefix(r.Backup, s3.Scheme)))
 	if r.Backup != "" && !stored {
 		if r.Logs == "" && c.IsSet("until") {
 			r.Logs = cfg.Archive.Dir

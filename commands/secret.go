@@ -9,10 +9,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/locate"
-	rotation "ha/agent/secret"
-	"ha/agent/wire"
+	"ha/api/locate"
 	"ha/coded"
+	rotation "ha/commands/secret"
+	"ha/wire"
 )
 
 func secretCommand() *cli.Command {

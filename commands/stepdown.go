@@ -8,9 +8,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
-	"ha/agent/api"
-	"ha/agent/config"
-	"ha/agent/locate"
+	"ha/api"
+	"ha/api/locate"
+	"ha/config"
 )
 
 // stepDownTimeout is how long a switchover is waited for. The unit file gives

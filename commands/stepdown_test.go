@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // Somebody has mistyped a key since the agent was started: a shutdown hands the role over all the same.

@@ -3,7 +3,7 @@ package commands
 import (
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 func switchoverCommand() *cli.Command {

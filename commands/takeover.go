@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
-	"ha/agent/config"
 	"ha/coded"
+	"ha/config"
 )
 
 func takeoverCommand() *cli.Command {

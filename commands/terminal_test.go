@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent/api"
-	"ha/agent/verify"
+	"ha/api"
 	"ha/coded"
+	"ha/verify"
 )
 
 func verifyCommand() *cli.Command {

@@ -12,8 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/bench/load"
+	"ha/api"
+	"ha/lab/load"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"github.com/vishvananda/netns"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
-	"ha/agent/wire"
+	"ha/api"
+	"ha/commands/sandbox"
+	"ha/wire"
 )
 
 // Client is a machine with nothing on it but connections of this process, and an

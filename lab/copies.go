@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
-	"ha/bench/load"
+	"ha/api"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 )
 
 // fillMB is what a copy has to carry beside the writers' rows.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/lab"
 	"ha/raftfsm"
 )

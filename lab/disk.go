@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/sandbox"
+	"ha/commands/sandbox"
 )
 
 // Where a host's disks are. It is a directory that exists on every Linux and that

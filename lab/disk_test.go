@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/lab"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/bench/load"
+	"ha/api"
 	"ha/lab"
+	"ha/lab/load"
 )
 
 // fault is something that goes wrong under load, and what has to hold after it.

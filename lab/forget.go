@@ -3,7 +3,7 @@ package lab
 import (
 	"context"
 
-	"ha/agent/sandbox"
+	"ha/commands/sandbox"
 )
 
 // Forget drops the rows that were checked, so that a long run does not compare them

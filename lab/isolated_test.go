@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"ha/agent/api"
-	"ha/bench/load"
+	"ha/api"
 	"ha/lab"
+	"ha/lab/load"
 	"ha/raftfsm"
 )
 

@@ -3,7 +3,7 @@ package lab
 import (
 	"fmt"
 
-	"ha/bench/stage"
+	"ha/lab/stage"
 )
 
 // checkKills checks that no agent has killed mysqld without a listed reason.

@@ -22,11 +22,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
-	"ha/agent/wire"
-	"ha/bench/stage"
+	"ha/api"
+	"ha/commands/sandbox"
+	"ha/lab/stage"
 	"ha/raftfsm"
+	"ha/wire"
 )
 
 // Options are what [Up] makes.
@@ -38,7 +38,7 @@ type Options struct {
 	Clients   int    // on the network
 	Dir       string // for logs and the binary; it stays
 	Mysqld    string
-	// Faulty: the agents are those of agent/sandbox/faulty, see [Lab.FaultFile].
+	// Faulty: the agents are those of lab/faulty, see [Lab.FaultFile].
 	Faulty bool
 	// Config is added to each agent's configuration.
 	Config string
@@ -116,7 +116,7 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	}
 	programs := []string{"ha"}
 	if o.Faulty {
-		programs = append(programs, "ha/agent/sandbox/faulty")
+		programs = append(programs, "ha/lab/faulty")
 	}
 	if err := stage.Build(ctx, l.Dir+"/", programs...); err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/bench/stage"
+	"ha/api"
+	"ha/lab/stage"
 	"ha/lab/truth"
 )
 

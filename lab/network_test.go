@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/lab"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/bench/load"
+	"ha/api"
 	"ha/lab"
+	"ha/lab/load"
 )
 
 // Who decides or is promoted dies at a given step (see [agent.Agent.Step]), once for

@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/bench/load"
+	"ha/api"
 	"ha/coded"
 	"ha/lab"
+	"ha/lab/load"
 )
 
 func TestReplication(t *testing.T) { strikeAll(t, "Replication") }

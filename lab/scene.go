@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/bench/load"
+	"ha/lab/load"
 	"ha/lab/truth"
 )
 

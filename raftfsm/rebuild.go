@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/size"
 	"ha/mysqlctl/gtid"
-	"ha/size"
 )
 
 // CopyReady is the phase of a copy that is verified and waits for the order to be

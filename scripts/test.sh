@@ -109,7 +109,7 @@ stage_check() {
 }
 
 stage_pages() {
-	go test ./commands ./agent/codes ./agent/metrics ./scripts
+	go test ./commands ./coded/codes ./agent/metrics ./scripts
 }
 
 # The arguments are flags of go test.
@@ -162,7 +162,7 @@ stage_real() {
 		return 1
 	fi
 	if ((EUID)); then echo "== NOT TESTED, as it needs root: virtual IPs, hosts and networks that break (./vip, ./lab)"; fi
-	mapfile -t packages < <(packages_with 'mysqltest\.|HA_MYSQLD|HA_DEPS_DIR|"ha/lab"|bench/stage' agent lab |
+	mapfile -t packages < <(packages_with 'mysqltest\.|HA_MYSQLD|HA_DEPS_DIR|"ha/lab"|lab/stage' agent lab |
 		grep -vxFf <(printf '%s\n' ./lab/e2e "${paired[@]}"))
 	if [[ ! -x ${HA_DEPS_DIR:-.deps}/mariadb/bin/mariadb-backup ]]; then
 		echo "== NOT TESTED: copies by a real mariadb-backup (./agent/engine); make deps-mariadb gets it"

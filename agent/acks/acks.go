@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ha/agent/node"
-	"ha/agent/wait"
 	"ha/agent/witness"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

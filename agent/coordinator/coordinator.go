@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/state"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode/state"
 )
 
 const (

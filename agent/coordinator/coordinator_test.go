@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ha/agent/api"
-	"ha/agent/state"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/raftnode/state"
 )
 
 // oneNodeGroup is a Raft group whose only log is this process's, for tests of

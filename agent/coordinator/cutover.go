@@ -3,7 +3,7 @@ package coordinator
 import (
 	"context"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

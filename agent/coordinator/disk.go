@@ -1,8 +1,8 @@
 package coordinator
 
 import (
-	"ha/agent/raftnode"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 func hasFullRaftDisk(r *raftfsm.Report) bool {

@@ -3,9 +3,9 @@ package coordinator
 import (
 	"fmt"
 
-	"ha/agent/api"
-	"ha/agent/status"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 // planImpasse corrects the plan of a failover that is blocked although enough agents answer. It

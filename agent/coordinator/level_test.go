@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
 )

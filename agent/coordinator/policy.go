@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"ha/agent/api"
-	"ha/agent/config"
+	"ha/api"
 	"ha/coded"
+	"ha/config"
 	"ha/raftfsm"
 )
 

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"time"
 
-	"ha/agent/status"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 // Reader chooses the replica that holds the address of the readers: the one that

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"ha/agent/api"
+	"ha/api"
+	"ha/internal/size"
 	"ha/raftfsm"
-	"ha/size"
 )
 
 // AskRebuild records a rebuild, or says what it would do.

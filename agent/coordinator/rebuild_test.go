@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

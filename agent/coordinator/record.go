@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/codes"
-	"ha/agent/config"
-	"ha/agent/wait"
 	"ha/coded"
+	"ha/coded/codes"
+	"ha/config"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
 )

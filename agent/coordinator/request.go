@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"ha/agent/api"
-	"ha/agent/status"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 // Switchover records one, or says what it would do.

@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/wait"
+	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/coded"
 	"ha/xtra"
 )

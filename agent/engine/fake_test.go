@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/stream"
-	"ha/agent/wire"
+	"ha/api"
+	"ha/api/stream"
 	"ha/coded"
+	"ha/wire"
 	"ha/xtra"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"syscall"
 
-	"ha/agent/api"
-	"ha/agent/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/coded"
 	"ha/xtra"
 )

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/xtra"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/program"
+	"ha/internal/program"
 	"ha/xtra"
 )
 

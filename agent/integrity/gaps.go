@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"ha/agent/api"
-	"ha/agent/backup"
+	"ha/api"
+	"ha/backup"
 	"ha/raftfsm"
 )
 

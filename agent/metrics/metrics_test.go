@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/backup"
 	"ha/agent/web"
+	"ha/api"
+	"ha/backup"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

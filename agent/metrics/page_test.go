@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/agent/api"
-	"ha/agent/codes"
-	"ha/agent/status"
+	"ha/api"
+	"ha/coded/codes"
+	"ha/status"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/METRICS.md and the alerts of the codes anew where they differ")
@@ -108,7 +108,7 @@ func TestNames(t *testing.T) {
 const (
 	alertsFile    = "../../deploy/prometheus/alerts.yml"
 	dashboardFile = "../../deploy/grafana/ha.json"
-	codesBegin    = "  # The alerts below are made from agent/codes: go test ./agent/metrics -rewrite\n"
+	codesBegin    = "  # The alerts below are made from coded/codes: go test ./agent/metrics -rewrite\n"
 )
 
 // The alerts of the HA- codes say what docs/OPERATIONS.md says.
@@ -170,14 +170,14 @@ func codeAlerts(t *testing.T) string {
 	return b.String()
 }
 
-// severities gives the worst with which agent/status shows a code; those that nodes report as
+// severities gives the worst with which status shows a code; those that nodes report as
 // problems are not in there.
 func severities(t *testing.T) map[string]string {
 	word := regexp.MustCompile(`\b((?:Issue|Code|Problem)\w+)\s*=\s*"(HA-[A-Z0-9-]+)"`)
 	shown := regexp.MustCompile(`b\.issue\((?:api\.)?(\w+), (?:raftfsm\.|raftnode\.)?(\w+),`)
 	words, worst := map[string]string{}, map[string]string{}
 	var sources []string
-	for _, pattern := range []string{"../status/*.go", "../../raftfsm/*.go", "../raftnode/*.go"} {
+	for _, pattern := range []string{"../../status/*.go", "../../raftfsm/*.go", "../../raftnode/*.go"} {
 		files, _ := filepath.Glob(pattern)
 		for _, f := range files {
 			text, err := os.ReadFile(f)
@@ -203,7 +203,7 @@ func severities(t *testing.T) map[string]string {
 		}
 	}
 	if worst["HA-NO-PRIMARY"] != "Critical" || worst["HA-PAUSED"] != "Info" || worst["HA-LAG"] != "Warning" {
-		t.Fatalf("agent/status is not understood: %v", worst)
+		t.Fatalf("status is not understood: %v", worst)
 	}
 	return worst
 }

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/web"
+	"ha/api"
 	"ha/raftfsm"
 )
 

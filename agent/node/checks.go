@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

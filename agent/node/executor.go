@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/wait"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 

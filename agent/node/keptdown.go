@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 

@@ -26,12 +26,12 @@ import (
 var mayKill = []string{
 	"agent/node/kill.go",                               // the gate
 	"mysqlctl/process.go", "mysqlctl/process_pidfd.go", // what the gate calls
-	"mysqlctl/process_dead.go",               // reads pending signals
-	"mysqlctl/process_start.go",              // processes that never opened the data
-	"agent/backup/",                          // temporary servers on copies
-	"agent/engine/tool.go", "agent/program/", // programs other than mysqld
-	"agent/sandbox/", "commands/sandbox.go", // `ha sandbox kill` and `down`
-	"agent/nettest/", "agent/objects/objectstest/", "mysqlctl/mysqltest/", // tests
+	"mysqlctl/process_dead.go",                  // reads pending signals
+	"mysqlctl/process_start.go",                 // processes that never opened the data
+	"backup/",                                   // temporary servers on copies
+	"agent/engine/tool.go", "internal/program/", // programs other than mysqld
+	"commands/sandbox/", "commands/sandbox.go", // `ha sandbox kill` and `down`
+	"wire/wiretest/", "backup/s3/s3test/", "mysqlctl/mysqltest/", // tests
 }
 
 func TestOnlyTheGateKills(t *testing.T) {
@@ -68,7 +68,7 @@ func TestOnlyTheGateKills(t *testing.T) {
 		})
 		return nil
 	}
-	for _, dir := range []string{"agent", "commands", "mysqlctl", "xtra"} {
+	for _, dir := range []string{"agent", "api", "backup", "commands", "config", "doctor", "internal", "mysqlctl", "raftnode", "status", "verify", "wire", "xtra"} {
 		if err := filepath.WalkDir(filepath.Join("../..", dir), check); err != nil {
 			t.Fatal(err)
 		}

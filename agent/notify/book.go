@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // Book is what people were told of, and what they are still to be told. The agents of a cluster

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"ha/agent/program"
+	"ha/internal/program"
 )
 
 // Command runs a program for each message. It gets the message on its standard input and in its

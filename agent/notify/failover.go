@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/codes"
+	"ha/api"
+	"ha/coded/codes"
 	"ha/raftfsm"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // Event is what a message is about.

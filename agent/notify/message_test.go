@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 func TestSentence(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // world has agents that share a book, of which one at most may tell, and a person who is told.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // office has tellers that share a book; one of them is to tell.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 )
 
 // Watch says which issues have lasted for long enough to be told, and which have been gone for long

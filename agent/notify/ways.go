@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/config"
+	"ha/api"
+	"ha/config"
 )
 
 // Ways are those that are configured.

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/size"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
-	"ha/size"
 )
 
 // CodeKept is the code word of logs that are kept though their time is over.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/wire"
+	"ha/wire"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/wire"
+	"ha/wire"
 )
 
 // quick is in front of the HTTP server and answers the few questions that balancers ask thousands

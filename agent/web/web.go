@@ -20,8 +20,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/wire"
+	"ha/api"
+	"ha/wire"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/agent/logstore"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/logstore"
 	"ha/xtra"
 )
 

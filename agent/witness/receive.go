@@ -15,8 +15,8 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 	"golang.org/x/sync/semaphore"
 
-	"ha/agent/cores"
 	"ha/coded"
+	"ha/internal/cores"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

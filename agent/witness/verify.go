@@ -6,11 +6,11 @@ import (
 	"syscall"
 	"time"
 
-	"ha/agent/logstore"
-	"ha/agent/wait"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
 )
 

@@ -14,10 +14,10 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/logstore"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
 	"ha/xtra"
 )

@@ -18,8 +18,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 )
 
 // semisync has a server acknowledge as a replica and wait for ever as a primary.

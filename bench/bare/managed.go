@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"ha/agent/wait"
+	"ha/internal/wait"
 )
 
 // wellBound is how long a manager may take to change the primary, or to have all follow it.

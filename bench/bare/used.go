@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"ha/bench/stage"
+	"ha/lab/stage"
 )
 
 // Used says what each program that manages the servers has used of the machine.

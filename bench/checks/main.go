@@ -17,10 +17,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ha/agent/sandbox"
-	"ha/agent/wait"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/commands/sandbox"
+	"ha/internal/wait"
+	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 // maxRatio is what the agent may take, beside its work at rest, compared with a program that does

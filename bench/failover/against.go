@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"ha/bench/stage"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 

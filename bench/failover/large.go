@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 

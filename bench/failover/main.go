@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"time"
 
-	"ha/agent/sandbox"
-	"ha/agent/wait"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/commands/sandbox"
+	"ha/internal/wait"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ha/bench/bare"
-	"ha/bench/load"
+	"ha/lab/load"
 )
 
 // script does to bare servers what is done to ha's, by turns with it. Its writers rest while

@@ -8,9 +8,9 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 // wantStop is what clients may wait when somebody shuts the primary's mysqld down, by the

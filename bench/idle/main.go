@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/wait"
-	"ha/bench/stage"
+	"ha/internal/wait"
+	"ha/lab/stage"
 )
 
 // What is promised, per agent.

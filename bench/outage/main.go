@@ -18,10 +18,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/commands/sandbox"
 	"ha/lab"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"ha/agent/wait"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/internal/wait"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 

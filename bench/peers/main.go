@@ -13,14 +13,14 @@ import (
 	"syscall"
 	"time"
 
-	"ha/agent/wait"
 	"ha/bench/bare"
-	"ha/bench/group"
-	"ha/bench/load"
-	"ha/bench/mysync"
-	"ha/bench/orchestrator"
-	"ha/bench/stage"
-	"ha/bench/xenon"
+	"ha/bench/peers/group"
+	"ha/bench/peers/mysync"
+	"ha/bench/peers/orchestrator"
+	"ha/bench/peers/xenon"
+	"ha/internal/wait"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/wait"
-	"ha/bench/stage"
+	"ha/internal/wait"
+	"ha/lab/stage"
 )
 
 // rest says what each program that looks after the servers costs while nobody writes.

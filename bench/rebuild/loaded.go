@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"ha/agent/wait"
-	"ha/bench/load"
+	"ha/internal/wait"
+	"ha/lab/load"
 )
 
 // copying is something that clients are not to notice.

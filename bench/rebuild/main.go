@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 // What is promised.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"ha/agent/sandbox"
 	"ha/bench/bare"
-	"ha/bench/load"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 )
 
 // Accounts of the script's own.

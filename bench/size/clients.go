@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/bench/load"
+	"ha/lab/load"
 )
 
 const (

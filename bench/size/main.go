@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/bench/stage"
+	"ha/lab/stage"
 )
 
 // What is promised of the large server.

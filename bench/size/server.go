@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"ha/agent/sandbox"
+	"ha/commands/sandbox"
 	"ha/mysqlctl"
 )
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"ha/bench/bare"
-	"ha/bench/load"
-	"ha/bench/stage"
 	"ha/coded"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 

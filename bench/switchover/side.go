@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ha/bench/bare"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 // side is a cluster under load whose primary is switched over. Its writers rest while it is

@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"time"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 func main() { stage.Main(run) }

@@ -16,9 +16,9 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/wait"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/internal/wait"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 
@@ -81,7 +81,7 @@ func run(ctx context.Context) error {
 // build gives an ha whose agents sync in that time, too.
 func build(ctx context.Context, dir, us string) (string, error) {
 	binary := filepath.Join(dir, "ha")
-	return binary, stage.Build(ctx, binary, "-ldflags", fmt.Sprintf("-X ha/agent/logstore.syncTakes=%[1]sus -X ha/mysqlctl.syncTakes=%[1]sus", us), "ha")
+	return binary, stage.Build(ctx, binary, "-ldflags", fmt.Sprintf("-X ha/mysqlctl/logstore.syncTakes=%[1]sus -X ha/mysqlctl.syncTakes=%[1]sus", us), "ha")
 }
 
 // slowSync has all programs that are started from here on sync in that time.

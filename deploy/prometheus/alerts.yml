@@ -46,7 +46,7 @@ groups:
           summary: 'The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old'
           description: 'See why the job that runs `ha backup` fails, or take one.'
 
-  # The alerts below are made from agent/codes: go test ./agent/metrics -rewrite
+  # The alerts below are made from coded/codes: go test ./agent/metrics -rewrite
   - name: "ha: The cluster"
     rules:
       - alert: HaNoPrimary

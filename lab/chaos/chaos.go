@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/bench/load"
 	"ha/lab"
+	"ha/lab/load"
 )
 
 const (

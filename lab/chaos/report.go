@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/bench/stage"
+	"ha/lab/stage"
 )
 
 // outage is how long clients of the virtual IP waited for what a strike did.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/bench/load"
+	"ha/lab/load"
 	"ha/raftfsm"
 )
 

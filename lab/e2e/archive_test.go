@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 // archives has a node's agent keep binary logs in a directory, from now on.

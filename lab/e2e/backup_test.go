@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/backup"
-	"ha/agent/sandbox"
+	"ha/backup"
 	"ha/coded"
+	"ha/commands/sandbox"
 	"ha/mysqlctl/gtid"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 )
 
 // checkEvery is how often the configuration in docs/BALANCERS.md has HAProxy ask.

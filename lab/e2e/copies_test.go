@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
-	"ha/bench/load"
+	"ha/api"
 	"ha/coded"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 	"ha/raftfsm"
 )
 

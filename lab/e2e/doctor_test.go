@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
+	"ha/api"
+	"ha/commands/sandbox"
 )
 
 // doctor gives the codes that `ha doctor` finds on a node's host, each with what it has fixed.

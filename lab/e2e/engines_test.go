@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 // standIn behaves towards agents as xtrabackup and xbstream do, by their documentation;

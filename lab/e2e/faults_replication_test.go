@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
-	"ha/bench/load"
+	"ha/api"
 	"ha/coded"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 )
 
 // replicationFaults are those of receivers and appliers, and of commits that wait.

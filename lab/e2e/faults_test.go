@@ -19,10 +19,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/api"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/mysqlctl/gtid"
 )
 
@@ -70,7 +70,7 @@ func newFaulty(t *testing.T, base string) (*e2e, string) {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
 	}
 	dir := t.TempDir()
-	if err := stage.Build(t.Context(), dir+"/", "ha", "ha/agent/sandbox/faulty"); err != nil {
+	if err := stage.Build(t.Context(), dir+"/", "ha", "ha/lab/faulty"); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "fault")

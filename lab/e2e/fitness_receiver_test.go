@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/bench/stage"
 	"ha/coded"
+	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
+	"ha/api"
+	"ha/commands/sandbox"
 )
 
 // A server that only serves never acknowledges nor takes over, and stays late and filtered

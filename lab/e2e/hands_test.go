@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
-	"ha/agent/story"
-	"ha/bench/load"
 	"ha/coded"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 	"ha/raftfsm"
+	"ha/status/explain"
 )
 
 // A primary crashes, and `ha explain` says why and who was chosen; a drill moves the role there and
@@ -35,9 +35,9 @@ func TestHands(t *testing.T) {
 	gap := load.Gap(e.load.Acks(), at, time.Now())
 	after := e.healthy()
 
-	var told story.Story
+	var told explain.Story
 	e.eventually(10*time.Second, "what the coordinator saw", func() (bool, string) {
-		told = story.Story{}
+		told = explain.Story{}
 		code, out := e.try("explain", "-o", "json")
 		err := json.Unmarshal([]byte(out), &told)
 		return code == 0 && err == nil && told.Change != nil && told.Change.Seen != nil, out

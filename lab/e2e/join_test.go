@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
-	"ha/bench/load"
+	"ha/api"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 )
 
 // Hosts with empty disks join, under load: nothing is done but starting their agents

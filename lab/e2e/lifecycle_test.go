@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
+	"ha/api"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 // Restarts of all servers, even at the same time, never leave the primary without an acker.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
+	"ha/api"
 	"ha/coded"
+	"ha/commands/sandbox"
 	"ha/raftfsm"
 )
 

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"ha/agent/metrics"
-	"ha/agent/sandbox"
-	"ha/bench/load"
+	"ha/commands/sandbox"
+	"ha/lab/load"
 )
 
 // prometheus is one that watches a sandbox.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/sandbox"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 // mount gives a dead node a data directory that is a mount point, as /var/lib/mysql is on

@@ -12,10 +12,10 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
 	"ha/agent/node"
-	"ha/agent/sandbox"
+	"ha/api"
 	"ha/coded"
+	"ha/commands/sandbox"
 	"ha/raftfsm"
 )
 

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
 	"ha/agent/notify"
-	"ha/agent/sandbox"
+	"ha/api"
+	"ha/commands/sandbox"
 )
 
 // inbox is a webhook.

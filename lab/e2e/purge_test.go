@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 // binlogs lists the binary logs of a node, the oldest first.

@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/agent/api"
-	"ha/agent/raftnode"
-	"ha/agent/sandbox"
-	"ha/bench/load"
+	"ha/api"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/raftnode"
 )
 
 // The disk of the Raft store beside the primary is full: the primary stays, also

@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/raftnode"
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/api"
 	"ha/coded"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
+	"ha/raftnode"
 )
 
 // Most hosts are lost at once under load, and one that is left recovers the cluster. Writes go on, and every

@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
+	"ha/api"
+	"ha/commands/sandbox"
 )
 
 // memoryWriter writes to a MEMORY table on whichever server takes it, until stop.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 // lost kills all nodes and deletes all that they had.

@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/archive"
-	"ha/agent/backup"
-	"ha/agent/keeper"
-	"ha/agent/objects"
-	"ha/agent/objects/objectstest"
-	"ha/agent/sandbox"
+	"ha/backup"
+	"ha/backup/archive"
+	"ha/backup/s3"
+	"ha/backup/s3/s3test"
+	"ha/backup/scheduler"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 // configured adds to the configuration of a node's agent, and starts it anew.
@@ -85,7 +85,7 @@ func TestSchedule(t *testing.T) {
 		return slices.ContainsFunc(all, func(b backup.Entry) bool { return !b.Verified.IsZero() }), fmt.Sprintf("%+v", all)
 	})
 	for _, i := range e.status().Issues {
-		if i.Code == keeper.CodeFailed || i.Code == keeper.CodeUnverified {
+		if i.Code == scheduler.CodeFailed || i.Code == scheduler.CodeUnverified {
 			t.Errorf("the status complains: %+v", i)
 		}
 	}
@@ -126,8 +126,8 @@ func TestSchedule(t *testing.T) {
 // hosts have lost all.
 func TestScheduleStore(t *testing.T) {
 	e := newE2E(t, "127.0.143.0")
-	c := objectstest.Start(t, "127.0.142.2")
-	store, err := objects.Open(c)
+	c := s3test.Start(t, "127.0.142.2")
+	store, err := s3.Open(c)
 	if err != nil {
 		t.Fatal(err)
 	}

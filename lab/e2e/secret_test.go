@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
 	"ha/coded"
+	"ha/commands/sandbox"
 )
 
 // rotate calls `ha secret rotate`; with a line's beginning it is killed once it has said that.

@@ -16,7 +16,7 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
-	"ha/bench/load"
+	"ha/lab/load"
 	"ha/mysqlctl/mysqltest"
 )
 

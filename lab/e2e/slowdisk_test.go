@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/raftfsm"
 )
 

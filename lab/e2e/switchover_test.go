@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/bench/load"
 	"ha/coded"
+	"ha/lab/load"
 )
 
 // try runs the command line and gives its exit code and all that it said.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
+	"ha/api"
+	"ha/commands/sandbox"
 )
 
 // companyCertificate puts certificates of a new CA in the place of those that a node's mysqld has made for itself,

@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/locate"
-	"ha/agent/sandbox"
-	"ha/agent/status"
-	"ha/agent/wire"
-	"ha/bench/stage"
+	"ha/api"
+	"ha/api/locate"
+	"ha/commands/sandbox"
+	"ha/lab/stage"
 	"ha/lab/truth"
+	"ha/status"
+	"ha/wire"
 )
 
 // watchedLAN is the cluster on a lan as package truth sees it.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
+	"ha/commands/sandbox"
 )
 
 // A cluster with rows that are in no binary log. An acker that lost its disk gets a copy,

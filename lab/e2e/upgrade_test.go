@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
 	"ha/coded"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 // The releases whose agents run in one cluster with today's.

@@ -20,8 +20,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"ha/bench/stage"
 	"ha/coded"
+	"ha/lab/stage"
 )
 
 // The virtual IP of a whole cluster: hosts are network namespaces on one bridge, the

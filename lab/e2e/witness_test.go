@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 // newWitnessed is two servers with data and a witness that keeps the log.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/bench/stage"
 	"ha/lab"
+	"ha/lab/stage"
 )
 
 // The hosts are namespaces with a root directory each, made by debootstrap, and addresses of

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/agent/config"
+	"ha/config"
 )
 
 // The example is a configuration as it stands, and with all that is commented out in it.

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/status"
 	"ha/agent/web"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/status"
 )
 
 const token = "t0ken"

@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/api"
 	"ha/coded"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/lab/truth"
 	"ha/mysqlctl/mysqltest"
 )

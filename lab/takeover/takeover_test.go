@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/bench/load"
-	"ha/bench/stage"
 	halab "ha/lab"
+	"ha/lab/load"
+	"ha/lab/stage"
 )
 
 // The hosts are mount namespaces: each has its own /etc/ha, /etc/mysql, /var/lib and /run.

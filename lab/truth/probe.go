@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/api"
+	"ha/api"
 	"ha/mysqlctl/gtid"
 )
 

@@ -1,6 +1,6 @@
 // Package truth checks that `ha status` says ok only when that is true. It polls the status during
 // a test and compares each ok with the real processes and servers. It shares no code with
-// agent/status, and takes from the status only who is meant to do what.
+// status, and takes from the status only who is meant to do what.
 package truth
 
 import (
@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/api"
-	"ha/agent/wait"
+	"ha/api"
+	"ha/internal/wait"
 )
 
 // Cluster is a cluster under test. Its methods are called from another goroutine.

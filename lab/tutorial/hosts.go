@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"ha/bench/stage"
+	"ha/lab/stage"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"syscall"
 
-	"ha/agent/sandbox"
+	"ha/commands/sandbox"
 	"ha/lab"
 )
 

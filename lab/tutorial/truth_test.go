@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/api"
-	"ha/bench/stage"
+	"ha/api"
 	"ha/lab"
+	"ha/lab/stage"
 	"ha/lab/truth"
 )
 

@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"ha/agent/sandbox"
+	"ha/commands/sandbox"
 	"ha/lab"
 )
 

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/sandbox"
-	"ha/bench/load"
-	"ha/bench/stage"
+	"ha/commands/sandbox"
+	"ha/lab/load"
+	"ha/lab/stage"
 	"ha/lab/truth"
 )
 

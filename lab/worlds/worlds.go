@@ -14,7 +14,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"ha/bench/stage"
+	"ha/lab/stage"
 )
 
 // Setting is how a company has its servers, in one respect.

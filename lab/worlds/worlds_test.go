@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/bench/stage"
+	"ha/lab/stage"
 )
 
 var (

@@ -1,6 +1,0 @@
-package api
-
-import "ha/agent/bootstrap"
-
-// Candidate is what an agent says to the other initial hosts of a cluster.
-type Candidate = bootstrap.Candidate

@@ -1,0 +1,62 @@
+package archive
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ha/internal/wait"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// completeFile in an archive's directory holds a Complete.
+const completeFile = "complete.json"
+
+// completeEvery is how often an idle archive is compared with the primary.
+const completeEvery = 10 * time.Second
+
+// Complete says that all transactions that were acknowledged before Until are in Set. Binary logs
+// cannot say that: those of an idle cluster look as if the last one were lost.
+type Complete struct {
+	Set   gtid.Set  `json:"gtid_executed"`
+	Until time.Time `json:"until"`
+}
+
+// Complete returns the archive's last record of that.
+func (d Dir) Complete(context.Context) (c Complete, err error) {
+	text, err := os.ReadFile(filepath.Join(string(d), completeFile))
+	if err == nil {
+		err = json.Unmarshal(text, &c)
+	}
+	return c, err
+}
+
+// keepComplete records, until ctx ends, up to when an idle archive lacks nothing.
+func (a *Archive) keepComplete(ctx context.Context) {
+	var had gtid.Set
+	var earlier *raftfsm.Report
+	var earlierAt time.Time
+	for wait.Idle(ctx, completeEvery) == nil {
+		st := a.Status()
+		var r *raftfsm.Report
+		if st.Code == "" && !st.Has.IsEmpty() && st.Has.Equal(had) {
+			r = a.cfg.Primary(ctx)
+		}
+		// A report has no time. But one that is two after another was begun after that was received.
+		// The sets have to be equal: a primary that has less was reset, and issues numbers a second time.
+		if r != nil && earlier != nil && r.Run == earlier.Run && r.Seq >= earlier.Seq+2 && st.Has.Equal(r.Executed) {
+			text, err := json.Marshal(Complete{Set: r.Executed, Until: earlierAt.UTC()})
+			if err == nil {
+				err = xtra.ReplaceDurably(filepath.Join(a.cfg.Dir, completeFile), text, 0o640)
+			}
+			if err != nil {
+				a.cfg.Log.Debug("end of the idle archive not recorded", "err", err)
+			}
+		}
+		had, earlier, earlierAt = st.Has, r, time.Now()
+	}
+}

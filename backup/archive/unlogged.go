@@ -1,0 +1,82 @@
+package archive
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ha/internal/wait"
+	"ha/xtra"
+)
+
+// unloggedFile in an archive's directory holds the spans in which data bypassed the binary log.
+const unloggedFile = "unlogged.json"
+
+const (
+	unloggedEvery = time.Second
+	// noticeDelay allows for the time that the cluster takes to notice a load. The primary looks every 10 s.
+	noticeDelay = 30 * time.Second
+)
+
+// Span is a period of time.
+type Span struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// Unlogged returns the spans in which data bypassed the binary log, the oldest first. A backup that
+// was begun before the end of one cannot be replayed to a moment after its start.
+func (d Dir) Unlogged(context.Context) (spans []Span, err error) {
+	text, err := os.ReadFile(filepath.Join(string(d), unloggedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &spans)
+	}
+	return spans, err
+}
+
+// noteUnlogged records that the cluster knew of a load at the given time.
+func (d Dir) noteUnlogged(ctx context.Context, at time.Time) error {
+	spans, err := d.Unlogged(ctx)
+	if err != nil {
+		return err
+	}
+	at = at.UTC()
+	switch from, last := at.Add(-noticeDelay).Truncate(time.Second), len(spans)-1; {
+	case last < 0 || from.After(spans[last].To):
+		spans = append(spans, Span{From: from, To: at})
+	case at.After(spans[last].To):
+		spans[last].To = at
+	default:
+		return nil
+	}
+	text, err := json.Marshal(spans)
+	if err != nil {
+		return err
+	}
+	return xtra.ReplaceDurably(filepath.Join(string(d), unloggedFile), text, 0o640)
+}
+
+// keepUnlogged records loads until ctx ends, also while the archive cannot continue.
+func (a *Archive) keepUnlogged(ctx context.Context) {
+	var noted time.Time
+	for failing := false; ctx.Err() == nil; _ = wait.Idle(ctx, unloggedEvery) {
+		at := a.cfg.Unlogged()
+		if at.IsZero() || at.Equal(noted) {
+			continue
+		}
+		err := Dir(a.cfg.Dir).noteUnlogged(ctx, at)
+		if err == nil {
+			noted = at
+		} else if !failing {
+			a.cfg.Log.Warn("load without the binary log not recorded in the archive", "err", err)
+		}
+		failing = err != nil
+	}
+}

@@ -1,0 +1,117 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ha/api"
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+// Best lets Choose choose.
+const Best = "best"
+
+// surveyTimeout is how long an agent may take to say how its node is.
+const surveyTimeout = 3 * time.Second
+
+// Choose asks the agents at addrs how their nodes are, and finds the member that gives a
+// backup: the one named, by name or id, or the best. That is the fit replica with the least
+// lag, or else the primary. why says it in words. It needs no coordinator.
+func Choose(ctx context.Context, client *http.Client, addrs []string, from string) (donor raftfsm.Member, why string, err error) {
+	s, v := survey(ctx, client, addrs)
+	if len(v.Nodes) == 0 {
+		return donor, "", coded.Unreachable("no agent answers at %s", strings.Join(addrs, ", ")).WithHint("`ha status` says what is wrong with them")
+	}
+	s = s.Received()
+	if from != Best && from != "" {
+		return chooseNamed(&s, &v, from)
+	}
+	return chooseBest(&s, &v)
+}
+
+// survey collects the reports of the agents that answer, and the newest of their states.
+func survey(ctx context.Context, client *http.Client, addrs []string) (s raftfsm.State, v raftfsm.View) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	selves := make([]api.Self, len(addrs))
+	var wg sync.WaitGroup
+	for i, addr := range addrs {
+		wg.Go(func() {
+			one := api.Client{HTTP: client, Addrs: []string{addr}}
+			_, _ = one.Get(ctx, api.PathSelf, &selves[i]) // a node without a report is not fit
+		})
+	}
+	wg.Wait()
+	var checkpoints []raftfsm.Checkpoint // each node's own: another's may be newer than its report
+	for _, self := range selves {
+		if self.State.Version > s.Version {
+			s = self.State
+		}
+		if self.Report != nil {
+			v.Nodes = append(v.Nodes, raftfsm.NodeView{ID: self.Node, Report: self.Report})
+			checkpoints = append(checkpoints, raftfsm.Checkpoint{Node: self.Node, Set: self.State.Checkpoint(self.Node)})
+		}
+	}
+	s.Checkpoints = checkpoints
+	return s, v
+}
+
+func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member, string, error) {
+	var names []string
+	for _, m := range s.Members {
+		if m.Name != from && string(m.ID) != from {
+			names = append(names, m.Name)
+			continue
+		}
+		switch no := raftfsm.Fitness(s, v, m.ID, raftfsm.UseBackup); no.Code {
+		case "":
+			return m, "it was asked for", nil
+		case raftfsm.CodeDonorBusy, raftfsm.CodeRebuilding, raftfsm.CodeLoading:
+			return m, "", coded.Busy("%s cannot give a backup now: %s", m.Name, no.Text).WithHint("wait for the end of that, or take another with --from")
+		default:
+			return m, "", coded.Refused("HA-NO-DONOR", "%s cannot give a backup: %s", m.Name, no.Text).WithHint("take another with --from, or --from best")
+		}
+	}
+	slices.Sort(names)
+	return raftfsm.Member{}, "", coded.Usage("there is no node %q", from).WithHint("Nodes: %s; or best.", strings.Join(names, ", "))
+}
+
+func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, error) {
+	var reasons []string
+	var replicas, others []raftfsm.Member // others are taken only if no replica is fit
+	for _, m := range s.DataMembers() {
+		no, r := raftfsm.Fitness(s, v, m.ID, raftfsm.UseBackup), v.Node(m.ID).Report
+		switch {
+		case no.Code != "":
+			reasons = append(reasons, no.Text)
+		case m.ID == s.Primary && s.Outside == nil:
+			others = slices.Insert(others, 0, m)
+		case r.Replica == nil || !r.Replica.IORunning || !r.Replica.SQLRunning:
+			reasons = append(reasons, m.Name+" does not replicate")
+		case raftfsm.Avoided(s, v, m.ID, raftfsm.UseBackup):
+			others, reasons = append(others, m), append(reasons, m.Name+" is delayed on purpose")
+		default:
+			replicas = append(replicas, m)
+		}
+	}
+	slices.Sort(reasons)
+	because := strings.Join(reasons, "; ")
+	lag := func(m raftfsm.Member) time.Duration { return v.Node(m.ID).Report.Replica.Lag }
+	switch {
+	case len(replicas) > 0:
+		m := slices.MinFunc(replicas, func(a, b raftfsm.Member) int { return cmp.Or(cmp.Compare(lag(a), lag(b)), cmp.Compare(a.Name, b.Name)) })
+		return m, fmt.Sprintf("the replica with the least lag (%.1f s)", lag(m).Seconds()), nil
+	case len(others) == 0:
+		return raftfsm.Member{}, "", coded.Refused("HA-NO-DONOR", "no node can give a backup: %s", because).WithHint("`ha status` says what is wrong with them")
+	case others[0].ID == s.Primary:
+		return others[0], "no replica can give one (" + because + "): it is the primary", nil
+	}
+	return others[0], "no other node can give one (" + because + ")", nil
+}

@@ -1,0 +1,472 @@
+// Package backup takes, keeps and restores backups. The donor's agent makes a copy
+// with CLONE LOCAL beside its data, opens it with a throw-away mysqld, and streams
+// the files to the client, which makes a backup of them.
+//
+// The copy is opened because only that tells its GTID set (clone_status leaves it
+// empty where CLONE has a DATA DIRECTORY), proves that it can be opened, and does the
+// recovery that each restore would have to do: what is kept is prepared.
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"ha/api"
+	"ha/api/stream"
+	"ha/coded"
+	"ha/config"
+	"ha/mysqlctl"
+	"ha/xtra"
+)
+
+const (
+	// endBound is what the end of a throw-away server may take.
+	endBound = 30 * time.Second
+	// tidyTries bounds the removal of what an earlier agent left: the next backup says
+	// what is in the way.
+	tidyTries = 120
+	// copyStall ends a copy of which nothing has come for that long: mysqld hangs, or
+	// the disk does.
+	copyStall = 5 * time.Minute
+)
+
+// Donor gives backups of one server. Its fields are set before its methods are called.
+type Donor struct {
+	// Server is how the agent runs it.
+	Server  mysqlctl.Config
+	Node    string // name
+	Cluster func() string
+	Version string // of the agent
+	// StartTimeout bounds the start of a server on the copy.
+	StartTimeout time.Duration
+	// Self says how another server on this host finds this one to clone it.
+	Self func() mysqlctl.Source
+	// Busy, if set, says what forbids a copy now; "" if nothing does.
+	Busy func() string
+	Log  *slog.Logger
+
+	turn sync.Mutex
+
+	giving atomic.Bool
+
+	given struct {
+		sync.Mutex
+		Given
+	}
+}
+
+// Given counts the backups that were taken here.
+type Given struct {
+	Done, Failed uint64
+	Last         time.Time // when the last good one was done
+}
+
+// Given may be asked for at any time.
+func (d *Donor) Given() Given {
+	d.given.Lock()
+	defer d.given.Unlock()
+	return d.given.Given
+}
+
+func (d *Donor) count(err error) {
+	d.given.Lock()
+	defer d.given.Unlock()
+	if err != nil {
+		d.given.Failed++
+		return
+	}
+	d.given.Done++
+	d.given.Last = time.Now()
+}
+
+// dir holds all that a backup leaves on the donor.
+func (d *Donor) dir() string  { return d.place().Beside(".backup") }
+func (d *Donor) data() string { return filepath.Join(d.dir(), "data") }
+
+func (d *Donor) private(data string, more ...string) *mysqlctl.Server {
+	return Private(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
+}
+
+// Private is a server on a copy of data that nobody but this process can reach, and
+// that touches no file of the real one: its socket and pid file have a suffix.
+func Private(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more ...string) *mysqlctl.Server {
+	inside := mysqlctl.InsideOptions(data)
+	if filepath.Clean(data) == filepath.Clean(c.DataDir) { // no copy: its files are where they are
+		inside = []string{"--init-file=/dev/null"}
+	}
+	c.DataDir, c.Host, c.Port = data, "", 0
+	c.Socket, c.PidFile, c.LogFile = PrivateSocket(c.Socket, suffix), c.PidFile+suffix, log
+	c = c.WithOptions(slices.Concat(ThrowawayOptions, inside, more)...)
+	c.DieWithParent, c.Visit = true, true
+	return mysqlctl.New(c, to)
+}
+
+// PrivateSocket is beside the real one.
+func PrivateSocket(socket, suffix string) string {
+	if len(socket)+len(suffix) > config.MaxSocket {
+		return filepath.Join(filepath.Dir(socket), ".ha"+suffix)
+	}
+	return socket + suffix
+}
+
+// ThrowawayOptions keep such a server to itself, and small: the real one may run beside it.
+var ThrowawayOptions = []string{
+	"--skip-networking", "--innodb-buffer-pool-size=134217728", "--loose-replica-skip-errors=OFF", "--loose-slave-skip-errors=OFF",
+	"--event-scheduler=OFF", "--loose-binlog-encryption=OFF", // it would add keys for logs that are thrown away
+}
+
+// Tidy ends and removes what an earlier run of the agent left. Until it returns no
+// backup is begun.
+func (d *Donor) Tidy(ctx context.Context) {
+	d.turn.Lock()
+	defer d.turn.Unlock()
+	for _, dir := range d.places() {
+		if _, err := os.Lstat(dir); err == nil {
+			d.tidy(ctx, dir)
+		}
+	}
+}
+
+func (d *Donor) tidy(ctx context.Context, dir string) {
+	d.Log.Info("removing an unfinished backup", "dir", dir)
+	for _, data := range []string{"data", filepath.Base(d.recipient())} {
+		if err := End(d.private(filepath.Join(dir, data)), true); err != nil {
+			d.Log.Warn("throw-away server not ended", "err", err)
+		}
+	}
+	// The real mysqld may still clone: the node ends the statements of its earlier
+	// agent, but not in this moment.
+	for gone, tries := 0, 0; gone < 6 && tries < tidyTries && ctx.Err() == nil; gone, tries = gone+1, tries+1 {
+		if _, err := os.Lstat(dir); err == nil {
+			gone = 0
+			if err := os.RemoveAll(dir); err != nil && tries == 0 {
+				d.Log.Warn("unfinished backup not removed", "err", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(stream.Beat):
+		}
+	}
+}
+
+// ServeHTTP takes a backup and answers with the stream. The request is an
+// api.BackupRequest.
+func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var req api.BackupRequest
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&req); err != nil {
+		api.WriteError(w, coded.Usage("read request: %w", err))
+		return
+	}
+	if !d.turn.TryLock() {
+		api.WriteError(w, coded.Busy("%s is taking another backup", d.Node).WithHint("wait for it, or take another donor with --from"))
+		return
+	}
+	defer d.turn.Unlock()
+	if err := d.check(); err != nil {
+		api.WriteError(w, err)
+		return
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	s, err := xtra.NewSender(stream.NewOutlet(ctx, w, req.Throttle))
+	if err != nil {
+		api.WriteError(w, err)
+		return
+	}
+	defer s.Abort()
+	d.Log.Info("backup begins", "dir", d.dir())
+	began := time.Now()
+	m, err := d.take(ctx, s, req)
+	if err == nil {
+		err = s.End(m)
+	}
+	d.count(err)
+	if err != nil {
+		d.Log.Warn("backup failed", "err", err)
+		_ = s.Note(stream.NoteError, stream.ErrorNote(err)) // if anybody is there
+		return
+	}
+	d.Log.Info("backup done", "took", time.Since(began).Round(time.Millisecond), "bytes", m.Bytes)
+}
+
+// Giving says that mysqld copies its data for a backup: no other server can clone it then.
+func (d *Donor) Giving() bool { return d.giving.Load() }
+
+// check refuses what cannot work, before anything is begun.
+func (d *Donor) check() error {
+	if d.Busy != nil {
+		if why := d.Busy(); why != "" {
+			return coded.Busy("%s cannot give a backup now: %s", d.Node, why).WithHint("take another donor with --from")
+		}
+	}
+	need, err := dirSize(d.place().Real())
+	if err != nil {
+		return coded.Failed("size of the data: %w", err)
+	}
+	return noSpace(d.place().CheckRoom(int64(need)), d.roomHint())
+}
+
+func (d *Donor) roomHint() string {
+	return "make room on " + d.Node + ", or take another donor with --from"
+}
+
+// numbered are logs by whatever name my.cnf gives them.
+var numbered = regexp.MustCompile(`\.[0-9]{6,}$`)
+
+// dirSize is what a copy of a data directory takes: binary and relay logs do not go
+// along.
+func dirSize(dir string) (uint64, error) {
+	var n uint64
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // mysqld removes files of its own
+		}
+		if err == nil && e.IsDir() && path != dir && xtra.Stays(e.Name()) {
+			return fs.SkipDir
+		}
+		if err != nil || !e.Type().IsRegular() || isLog(e.Name()) || numbered.MatchString(e.Name()) {
+			return err
+		}
+		if info, err := e.Info(); err == nil {
+			n += uint64(info.Sys().(*syscall.Stat_t).Blocks) * 512
+		}
+		return nil
+	})
+	return n, err
+}
+
+// take makes the copy and sends it. Nothing of it is left when it returns.
+func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest) (xtra.Manifest, error) {
+	m := xtra.Manifest{Donor: d.Node, Cluster: d.Cluster(), HA: d.Version, Began: time.Now().UTC()}
+	if err := os.RemoveAll(d.dir()); err != nil {
+		return m, err
+	}
+	defer d.remove(os.RemoveAll) // after an error somebody waits to hear of it
+	if _, err := d.place().Above(); err != nil {
+		return m, err
+	}
+	if err := makeDir(d.dir(), d.Server.DataDir); err != nil {
+		return m, err
+	}
+	if err := watchRoom(ctx, d.dir(), d.roomHint(), func(ctx context.Context) error { return d.make(ctx, s, req, &m) }); err != nil {
+		return m, err
+	}
+	total, err := dirSize(d.data())
+	if err != nil {
+		return m, err
+	}
+	if err := s.Note(stream.NoteProgress, api.BackupProgress{Phase: "send", Total: int64(total)}); err != nil {
+		return m, err
+	}
+	if m.Tree, err = s.Files(ctx, d.data()); err != nil {
+		return m, fmt.Errorf("send: %w", err)
+	}
+	m.Bytes, m.Ended = m.Total(), time.Now().UTC()
+	// Before anybody hears that it is done. It takes minutes where the copy is large.
+	return m, during(ctx, s, "clean up", func(ctx context.Context, _ func(done, total int64)) error {
+		d.remove(func(dir string) error { return xtra.RemoveGently(ctx, dir) })
+		return nil
+	})
+}
+
+// make copies the data and prepares the copy.
+func (d *Donor) make(ctx context.Context, s *xtra.Sender, req api.BackupRequest, m *xtra.Manifest) error {
+	err := during(ctx, s, "copy", func(ctx context.Context, report func(done, total int64)) (err error) {
+		m.Without, err = d.clone(ctx, req.WithoutRows, report)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	m.Copied = time.Now().UTC()
+	return during(ctx, s, "prepare", func(ctx context.Context, _ func(done, total int64)) error { return d.prepare(ctx, m) })
+}
+
+func (d *Donor) remove(all func(dir string) error) {
+	if err := all(d.dir()); err != nil {
+		d.Log.Warn("copy for the backup not removed", "dir", d.dir(), "err", err)
+	}
+}
+
+// makeDir makes a directory for the user that another one belongs to.
+func makeDir(dir, like string) error {
+	if err := os.Mkdir(dir, 0o750); err != nil {
+		return err
+	}
+	info, err := os.Stat(like)
+	if err != nil {
+		return err
+	}
+	if owner := info.Sys().(*syscall.Stat_t); int(owner.Uid) != os.Geteuid() {
+		return os.Chown(dir, int(owner.Uid), int(owner.Gid))
+	}
+	return nil
+}
+
+// live opens separate connections to the agent's mysqld.
+func (d *Donor) live(ctx context.Context) (*mysqlctl.Server, error) {
+	live := mysqlctl.New(d.Server, d.Log)
+	found, err := live.Adopt(ctx)
+	if !found {
+		err = errors.Join(fmt.Errorf("mysqld of %s does not run", d.Node), err)
+	}
+	if err != nil {
+		return nil, errors.Join(err, live.Close())
+	}
+	return live, nil
+}
+
+// clone copies the data, and names the tables that are empty in the copy for that.
+func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, total int64)) (without []string, err error) {
+	live, err := d.live(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer live.Close()
+	if _, err := d.leavesOut(ctx, live, withoutRows); err != nil {
+		return nil, err
+	}
+	d.giving.Store(true)
+	defer d.giving.Store(false)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var last mysqlctl.CloneProgress
+	moved := time.Now()
+	err = xtra.Pushed(ctx, d.data(), func() error {
+		return d.copy(ctx, live, func(p mysqlctl.CloneProgress) {
+			if p.Stage != last.Stage || p.Done != last.Done || p.Work != last.Work {
+				last, moved = p, time.Now()
+			}
+			if time.Since(moved) > copyStall {
+				cancel(fmt.Errorf("mysqld has copied nothing for %s", copyStall))
+			}
+			report(p.Done, p.Estimate)
+		})
+	})
+	if cause := context.Cause(ctx); err != nil && cause != nil {
+		return nil, fmt.Errorf("%w: %w", cause, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d.leavesOut(ctx, live, withoutRows) // such a table may have got its first row meanwhile
+}
+
+// prepare opens the copy, learns what it holds, and takes out what belongs to this
+// server alone.
+func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
+	ring, err := mysqlctl.CopyKeyring(ctx, d.Server, filepath.Join(d.dir(), "keyring"))
+	if err == nil {
+		err = ring.Install(d.data())
+	}
+	if err != nil {
+		return err
+	}
+	md := d.private(d.data(), ring.Options...)
+	if m.ServerUUID, err = mysqlctl.New(d.Server, nil).ServerUUIDOnDisk(); err != nil {
+		return err
+	}
+	if err := d.open(ctx, md, m); err != nil {
+		return err
+	}
+	if err := errors.Join(strip(d.data()), mysqlctl.KeepKeyringSetup(d.Server, d.data())); err != nil {
+		return err
+	}
+	m.Keys, err = d.neededKeys(ctx, ring)
+	return err
+}
+
+// open runs md on the copy once and notes what it holds.
+func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest) (err error) {
+	ctx, cancel := md.Starting(ctx, d.StartTimeout)
+	defer cancel()
+	if err := md.Start(ctx); err != nil {
+		return errors.Join(fmt.Errorf("open the copy: %w", err), End(md, true))
+	}
+	err = func() error {
+		if err := md.ResetReplica(ctx); err != nil {
+			return err
+		}
+		st, err := md.Status(ctx)
+		if err != nil {
+			return err
+		}
+		m.Executed, m.MySQL = st.Executed, st.Version
+		m.Options, err = md.CopyOptions(ctx)
+		return err
+	}()
+	if err = errors.Join(err, End(md, err != nil || ctx.Err() != nil)); err != nil {
+		return fmt.Errorf("prepare the copy: %w", err)
+	}
+	return nil
+}
+
+// End ends a throw-away server, cleanly or not.
+func End(md *mysqlctl.Server, kill bool) error {
+	ctx, cancel := context.WithTimeout(context.Background(), endBound)
+	defer cancel()
+	if kill {
+		if !md.Alive() {
+			if found, _ := md.Adopt(ctx); !found {
+				return md.Close()
+			}
+		}
+		return errors.Join(md.Kill(ctx), md.Close())
+	}
+	if err := md.Stop(ctx); err != nil {
+		return errors.Join(err, md.Kill(context.WithoutCancel(ctx)), md.Close())
+	}
+	return md.Close()
+}
+
+// strip removes from a data directory, whose server is not running, what is of one
+// server: its identity, its keys and its logs. The executed set is in a table.
+func strip(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		name := e.Name()
+		if isLog(name) || isOwn(name) {
+			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// isLog tells binary and relay logs by the names that the agent gives them.
+func isLog(name string) bool {
+	for _, pattern := range []string{"binlog.*", "relay-bin.*", "relay-bin-*"} {
+		if ok, _ := filepath.Match(pattern, name); ok {
+			return true
+		}
+	}
+	return false
+}
+
+// isOwn tells what must not get into another server.
+func isOwn(name string) bool {
+	for _, pattern := range []string{"auto.cnf", "*.pem", "ha.cluster", ".ha_*", "#clone", "*.err", "*.pid"} {
+		if ok, _ := filepath.Match(pattern, name); ok {
+			return true
+		}
+	}
+	return false
+}

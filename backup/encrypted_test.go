@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+	"ha/xtra"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// withKeyring configures a server for component_keyring_file. The component's manifest has to be
+// beside the binary, so the server is run through a link, which a wrapper script does not allow.
+func withKeyring(t *testing.T, keys string) mysqlctl.Config {
+	t.Helper()
+	dir := t.TempDir()
+	c := mysqltest.Config(t, dir)
+	for _, mysqld := range []string{c.Mysqld, filepath.Join(os.Getenv("HA_DEPS_DIR"), "mysql-8.4", "bin", "mysqld")} {
+		base := filepath.Dir(filepath.Dir(mysqld))
+		plugins, _ := filepath.Glob(filepath.Join(base, "lib", "plugin", "*.so"))
+		if len(plugins) == 0 {
+			continue
+		}
+		c.Mysqld = filepath.Join(dir, "mysqld")
+		must(t, os.Symlink(mysqld, c.Mysqld))
+		for _, p := range plugins {
+			must(t, os.Symlink(p, filepath.Join(dir, filepath.Base(p))))
+		}
+		must(t, os.WriteFile(c.Mysqld+".my", []byte(`{"components": "file://component_keyring_file"}`), 0o400))
+		must(t, os.WriteFile(filepath.Join(dir, "component_keyring_file.cnf"), fmt.Appendf(nil, `{"path": %q, "read_only": false}`, keys), 0o600))
+		c.Options = append(c.Options, "--basedir="+base, "--plugin-dir="+dir, "--binlog-encryption=ON", "--event-scheduler=ON")
+		return c
+	}
+	t.Skip("needs a mysqld that is no wrapper script: make deps-mysql MYSQL=8.4")
+	return c
+}
+
+// An encrypted server: its log can be examined, and its backup names its key, is refused without
+// that key and opens for a rescue with it. The live keyring is never written.
+func TestEncryptedServer(t *testing.T) {
+	ctx, quiet := mysqltest.Ctx(t, 5*time.Minute), func(Progress) {}
+	keys := filepath.Join(t.TempDir(), "keys")
+	n := mysqltest.Wrap(t, withKeyring(t, keys))
+	must(t, n.Initialize(ctx))
+	must(t, n.Start(ctx))
+	must(t, n.OpenWrites(ctx))
+	n.Exec("CREATE DATABASE shop", "CREATE TABLE shop.cards (id INT PRIMARY KEY) ENCRYPTION='Y'", "INSERT INTO shop.cards VALUES (7)")
+	rows := n.MustStatus().Executed
+	n.Exec("FLUSH STATUS")
+	all := n.MustStatus().Executed
+	if void, err := n.Void(ctx, all); err != nil || !void.Equal(all.Minus(rows)) || void.IsEmpty() {
+		t.Errorf("of %s, %s changes no row: %v", all, void, err)
+	}
+	before, err := os.ReadFile(keys)
+	must(t, err)
+
+	donor := httptest.NewTLSServer(&Donor{Server: n.Config, Node: "n1", Cluster: func() string { return "c" }, StartTimeout: time.Minute, Log: mysqltest.Logger(t)})
+	defer donor.Close()
+	dir := t.TempDir()
+	m, err := Fetch(ctx, donor.Client(), donor.Listener.Addr().String(), dir, api.BackupRequest{}, quiet)
+	must(t, err)
+	path := filepath.Join(dir, m.Name)
+	stored, err := xtra.ReadManifest(path)
+	if want := []string{"INNODBKey-" + m.ServerUUID + "-1"}; err != nil || !slices.Equal(stored.Keys, want) || stored.Format != 3 {
+		t.Fatalf("format %d with keys %v, want %v: %v", stored.Format, stored.Keys, want, err)
+	}
+
+	fresh := Restore{Server: withKeyring(t, filepath.Join(t.TempDir(), "empty")), StartTimeout: time.Minute, Backup: path}
+	if _, err := fresh.Run(ctx, quiet); coded.Word(err) != CodeKeyring {
+		t.Errorf("a restore without the key: %v", err)
+	}
+
+	rescuing, end := context.WithCancel(ctx)
+	defer end()
+	got := ""
+	rescue := Restore{Server: n.Config, StartTimeout: time.Minute, Backup: path, Opened: func(m Restored) error {
+		defer end()
+		db, err := sql.Open("mysql", "root@unix("+m.Socket+")/")
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		return db.QueryRowContext(ctx, "SELECT CONCAT_WS(' ', id, @@super_read_only, @@event_scheduler) FROM shop.cards").Scan(&got)
+	}}
+	if _, err := rescue.Rescue(rescuing, quiet); err != nil || got != "7 1 OFF" {
+		t.Errorf("a rescue beside the live server shows %q: %v", got, err)
+	}
+	if left, _ := filepath.Glob(n.Config.DataDir + ".*"); len(left) > 0 {
+		t.Errorf("left behind: %v", left)
+	}
+	if after, err := os.ReadFile(keys); err != nil || !bytes.Equal(before, after) {
+		t.Errorf("the live keyring was changed: %v", err)
+	}
+}

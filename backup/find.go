@@ -1,0 +1,163 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"ha/backup/archive"
+	"ha/coded"
+	"ha/internal/schedule"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/xtra"
+)
+
+// CodeNone says that there is no backup of that moment.
+const CodeNone = "HA-NO-BACKUP"
+
+// moment is of when the data are, at the latest.
+func (k *Kept) moment() time.Time { return cmp.Or(k.Copied, k.Ended) }
+
+// reachesFrom is the first full second after that.
+func (k *Kept) reachesFrom() time.Time { return k.moment().Truncate(time.Second).Add(time.Second) }
+
+// earlier compares backups by that.
+func earlier(a, b Kept) bool {
+	return schedule.Earlier(schedule.Copy{Set: a.Executed, At: a.moment()}, schedule.Copy{Set: b.Executed, At: b.moment()})
+}
+
+// Reach is from when to when any moment can be restored. Zero: none but those of the
+// backups.
+type Reach struct {
+	From time.Time `json:"from,omitzero"`
+	To   time.Time `json:"to,omitzero"`
+	// Except are the spans between the two whose moments cannot be restored.
+	Except []archive.Span `json:"except,omitempty"`
+}
+
+// String is for a reach that is not zero.
+func (r Reach) String() string {
+	text, from := "any moment", r.From
+	for _, gap := range r.Except {
+		text, from = text+" from "+stamp(from)+" to "+stamp(gap.From)+" and", gap.To
+	}
+	return text + " from " + stamp(from) + " to " + stamp(r.To)
+}
+
+// Extended adds the reach of other logs if no gap lies between the two.
+func (r Reach) Extended(other Reach) Reach {
+	switch {
+	case r.From.IsZero():
+		return other
+	case other.From.IsZero() || other.To.Before(r.From) || other.From.After(r.To):
+		return r
+	}
+	if other.From.Before(r.From) {
+		r.From = other.From
+	}
+	if other.To.After(r.To) {
+		r.To = other.To
+	}
+	return r
+}
+
+// ReachOf finds it for backups and the logs that follow on them.
+func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) {
+	var r Reach
+	names, err := logs.Names(ctx)
+	if err != nil || len(names) == 0 {
+		return r, err
+	}
+	first, err := archive.Head(ctx, logs, names[0])
+	if err != nil {
+		return r, err
+	}
+	_, to, err := logs.End(ctx, names[len(names)-1])
+	if err != nil {
+		return r, err
+	}
+	for _, k := range all {
+		if k.State != xtra.BackupWhole || !k.Executed.Contains(first.Before) {
+			continue
+		}
+		at := k.reachesFrom()
+		if r.From.IsZero() || at.Before(r.From) {
+			r.From = at
+		}
+	}
+	if r.From.IsZero() || to.Before(r.From) {
+		return Reach{}, nil
+	}
+	r.To = to
+	return r, nil
+}
+
+// Find gives the backups from which a replay up to until can begin, the best first: the
+// newest that has nothing later. begin is what the oldest log follows on; nil: there are no
+// logs.
+func Find(all []Kept, begin *gtid.Set, until mysqlctl.Until) []Kept {
+	out := slices.DeleteFunc(slices.Clone(all), func(k Kept) bool {
+		return k.State != xtra.BackupWhole ||
+			!until.Time.IsZero() && until.Time.Before(k.moment()) ||
+			!until.GTID.IsEmpty() && k.Executed.Contains(until.GTID) ||
+			begin != nil && !k.Executed.Contains(*begin)
+	})
+	slices.SortStableFunc(out, func(a, b Kept) int {
+		switch {
+		case earlier(b, a):
+			return -1
+		case earlier(a, b):
+			return 1
+		}
+		return 0
+	})
+	return out
+}
+
+// FindIn looks on a shelf, and says what there is instead where nothing fits. logs is nil
+// where there are none.
+func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until mysqlctl.Until) ([]Kept, error) {
+	all, err := shelf.Backups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	whole := Find(all, nil, mysqlctl.Until{})
+	if len(whole) == 0 {
+		return nil, coded.Refused(CodeNone, "%s has no whole backup", shelf)
+	}
+	if logs == nil {
+		return whole, nil
+	}
+	names, err := logs.Names(ctx)
+	if err != nil {
+		return nil, coded.Failed("binary logs: %w", err)
+	}
+	var begin gtid.Set
+	if len(names) > 0 {
+		head, err := archive.Head(ctx, logs, names[0])
+		if err != nil {
+			return nil, coded.Failed("binary logs: %w", err)
+		}
+		begin = head.Before
+	}
+	if found := Find(all, &begin, until); len(names) > 0 && len(found) > 0 {
+		return found, nil
+	}
+	hint := "`ha restore " + whole[0].Where + "` restores the newest one, without logs"
+	r, err := ReachOf(ctx, all, logs)
+	if err == nil {
+		var loads []archive.Span
+		loads, err = logs.Unlogged(ctx)
+		r = r.Without(loads, all)
+	}
+	if err != nil || r.From.IsZero() {
+		return nil, coded.Refused(CodeNone, "no backup in %s has binary logs that follow on it", shelf).WithHint("%s", hint)
+	}
+	if early := Find(all, nil, until); len(early) > 0 {
+		return nil, coded.Refused(CodeNone, "%s is early enough, but the binary logs begin after it: %s can be restored", early[0].Where, r).
+			WithHint("name the logs that follow on it with --binlogs, or restore it without logs: `ha restore %s`", early[0].Where)
+	}
+	return nil, coded.Refused(CodeNone, "no backup in %s is early enough: %s can be restored", shelf, r).WithHint("%s", hint)
+}

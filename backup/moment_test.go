@@ -1,0 +1,123 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"ha/backup/archive"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/xtra"
+)
+
+// Logs that end before --until fail the restore, whether that is seen before the copy or after.
+func TestLogsThatEndEarly(t *testing.T) {
+	const sample = "../mysqlctl/testdata/crashed.binlog"
+	set, last, err := mysqlctl.ReadLogEnd(sample)
+	must(t, err)
+	for _, packed := range []bool{false, true} {
+		dir, logs := t.TempDir(), t.TempDir()
+		shelved(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Second) })
+		log := filepath.Join(logs, "binlog.000001")
+		must(t, xtra.Copy(sample, log, os.O_EXCL, 0o600))
+		if packed {
+			must(t, errors.Join(mysqlctl.PackLog(log), os.Remove(log)))
+		}
+		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
+			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: last.Add(89 * time.Second)}}
+		_, err := r.Run(t.Context(), func(Progress) {})
+		if coded.Word(err) != CodeNotReached || !strings.Contains(err.Error(), last.UTC().Format(time.RFC3339Nano)+", which is 1m29s before") {
+			t.Errorf("packed %v: %v", packed, err)
+		}
+	}
+}
+
+func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
+	const sample = "../mysqlctl/testdata/crashed.binlog"
+	set, last, err := mysqlctl.ReadLogEnd(sample)
+	must(t, err)
+	until := last.Add(time.Hour)
+	for name, tc := range map[string]struct {
+		record  archive.Complete
+		reached bool
+	}{
+		"complete until later":   {archive.Complete{Set: set, Until: until.Add(time.Second)}, true},
+		"complete until earlier": {archive.Complete{Set: set, Until: until.Add(-time.Second)}, false},
+		"the last log is lost":   {archive.Complete{Set: set.Union(gtid.MustParse(set.UUIDs()[0] + ":99999")), Until: until}, false},
+	} {
+		dir, logs := t.TempDir(), t.TempDir()
+		shelved(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last })
+		must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
+		text, err := json.Marshal(tc.record)
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(logs, "complete.json"), text, 0o600))
+		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
+			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: until}}
+		_, err = r.Run(t.Context(), func(Progress) {})
+		if opened := strings.Contains(err.Error(), "open the copy"); opened != tc.reached || !opened && coded.Word(err) != CodeNotReached {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
+	const sample = "../mysqlctl/testdata/crashed.binlog"
+	set, last, err := mysqlctl.ReadLogEnd(sample)
+	must(t, err)
+	dir, logs := t.TempDir(), t.TempDir()
+	must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
+	shelved(t, dir, "old", "1", 0, func(m *xtra.Manifest) { m.Copied = last.Add(-time.Hour) })
+	shelved(t, dir, "new", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Minute) })
+	_, err = FindIn(t.Context(), Dir(dir), archive.Dir(logs), Until{Time: last.Add(-30 * time.Minute)})
+	if coded.Word(err) != CodeNone || !strings.Contains(err.Error(), "old is early enough, but the binary logs begin after it") {
+		t.Error(err)
+	}
+}
+
+// endless is a backup that is larger than its manifest says.
+type endless struct{}
+
+func (endless) Manifest(context.Context) (xtra.Manifest, error) { return xtra.Manifest{}, nil }
+
+func (endless) CopyTo(ctx context.Context, dir string, _ func(int64)) error {
+	if err := os.WriteFile(filepath.Join(dir, "ibdata1"), make([]byte, 39<<20), 0o600); err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(30 * time.Second):
+		return errors.New("nobody stopped it")
+	}
+}
+
+func TestEveryRestoreStopsAtTheReserve(t *testing.T) {
+	disk := t.TempDir()
+	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=40m"); err != nil {
+		t.Skipf("cannot mount a tmpfs here: %v", err)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
+	data := filepath.Join(disk, "mysql")
+	must(t, os.Mkdir(data, 0o750))
+	for name, run := range map[string]func(*Restore, context.Context, func(Progress)) (Restored, error){
+		"restore": (*Restore).Run, "trial": (*Restore).Try, "rescue": (*Restore).Rescue,
+	} {
+		r := &Restore{Server: mysqlctl.Config{DataDir: data}, From: endless{}}
+		if name == "rescue" {
+			r.Opened = func(Restored) error { return nil }
+		}
+		_, err := run(r, t.Context(), func(Progress) {})
+		if left, _ := filepath.Glob(data + ".*"); coded.Word(err) != "HA-NO-SPACE" || !errors.Is(err, ErrStopped) || len(left) > 0 {
+			t.Errorf("%s left %v: %v", name, left, err)
+		}
+	}
+}

@@ -1,0 +1,235 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+	"time"
+
+	"ha/backup/archive"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/xtra"
+)
+
+// CodeLate says that a backup holds what was to be left out.
+const CodeLate = "HA-TOO-LATE"
+
+// Until is where a replay ends.
+type Until = mysqlctl.Until
+
+// PhaseReplay is the phase of a restore whose progress is in transactions.
+const PhaseReplay = "replay"
+
+// ParseUntil reads where a replay of logs is to end: a time with its zone, or a GTID;
+// "" is with the last transaction. Errors are of usage.
+func ParseUntil(text, logs string) (mysqlctl.Until, error) {
+	if text == "" {
+		return mysqlctl.Until{}, nil
+	}
+	if logs == "" {
+		return mysqlctl.Until{}, coded.Usage("--until needs binary logs, and the configuration has no [archive]").WithHint("name the directory with the binary logs: --binlogs DIR")
+	}
+	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
+		return mysqlctl.Until{Time: at}, nil
+	}
+	if set, err := gtid.Parse(text); err == nil && set.Count() == 1 {
+		return mysqlctl.Until{GTID: set}, nil
+	}
+	return mysqlctl.Until{}, coded.Usage("--until: %q is neither a time nor one transaction", text).
+		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
+}
+
+// logs finds the binary logs that are to be replayed over what have says, in their order,
+// and their size.
+func (r *Restore) logs(have gtid.Set) (names []string, size int64, err error) {
+	if r.Logs == "" || r.Archive != nil {
+		return nil, 0, nil
+	}
+	return r.logsIn(r.Logs, have)
+}
+
+func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, 0, coded.Usage("binary logs: %w", err)
+	}
+	base := ""
+	numbers := make(map[string]uint64)
+	for _, e := range entries {
+		plain := strings.TrimSuffix(e.Name(), mysqlctl.PackedSuffix)
+		ext := filepath.Ext(plain)
+		stem := strings.TrimSuffix(plain, ext)
+		number, err := strconv.ParseUint(strings.TrimPrefix(ext, "."), 10, 64)
+		if err != nil || stem == "relay-bin" || strings.HasPrefix(stem, ".") { // of a tail that was cut off
+			continue
+		}
+		info, err := os.Stat(filepath.Join(dir, e.Name())) // a link will do
+		if err != nil {
+			return nil, 0, coded.Failed("binary logs: %w", err)
+		}
+		if !info.Mode().IsRegular() {
+			continue
+		}
+		if base != "" && stem != base {
+			return nil, 0, coded.Usage("%s has binary logs of two names, %s and %s", dir, base, stem).WithHint("give a directory with those of one server")
+		}
+		name := filepath.Join(dir, e.Name())
+		if plain != e.Name() {
+			if _, err := os.Stat(filepath.Join(dir, plain)); err == nil {
+				continue // an archive is about to remove one of them
+			}
+		}
+		base, names, numbers[name] = stem, append(names, name), number
+	}
+	if len(names) == 0 {
+		return nil, 0, coded.Usage("%s has no binary logs", dir).WithHint("name the directory with files like binlog.000001")
+	}
+	// By name binlog.1000000 is before binlog.999999.
+	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(numbers[a], numbers[b]) })
+	first := firstNeeded(len(names), have, r.Until, func(i int) (mysqlctl.LogHead, error) { return headOf(names[i]) })
+	names = names[first:]
+	for _, name := range names {
+		bytes, err := mysqlctl.LogSize(name)
+		if err != nil {
+			return nil, 0, coded.Failed("binary logs: %s: %w", filepath.Base(name), err)
+		}
+		size += bytes
+	}
+	return names, size, nil
+}
+
+// firstNeeded is the index of the first log that has more than have, or anything of until
+// or later: an archive may have many that do not.
+func firstNeeded(logs int, have gtid.Set, until mysqlctl.Until, head func(i int) (mysqlctl.LogHead, error)) int {
+	i := sort.Search(logs, func(i int) bool {
+		h, err := head(i)
+		late := !until.Time.IsZero() && !h.First.Before(until.Time)
+		return err != nil || h.First.IsZero() || late || !have.Contains(h.Before)
+	})
+	return max(i-1, 0)
+}
+
+// bring gives the logs that are to be replayed, in files that stay as long as they are read.
+func (r *Restore) bring(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
+	if r.Archive != nil {
+		return r.fetchLogs(ctx, have, progress)
+	}
+	for try := 1; ; try++ {
+		names, _, err := r.logs(have)
+		if err == nil {
+			err = r.keepPlain(names)
+		}
+		if !errors.Is(err, fs.ErrNotExist) || try == bringTries {
+			return names, err
+		}
+	}
+}
+
+// bringTries is how often logs are looked for that were compressed meanwhile.
+const bringTries = 5
+
+// keepPlain has copies stand for the last two files of an archive: an agent that goes on with
+// it compresses and removes them. Those of a server are read where they are.
+func (r *Restore) keepPlain(names []string) error {
+	packed := func(name string) bool { return strings.HasSuffix(name, mysqlctl.PackedSuffix) }
+	if !r.temporary() && !slices.ContainsFunc(names, packed) {
+		return nil
+	}
+	dir := filepath.Join(r.dir(), "logs")
+	for i, name := range names {
+		if packed(name) || i < len(names)-2 {
+			continue
+		}
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		names[i] = filepath.Join(dir, filepath.Base(name))
+		if err := xtra.Copy(name, names[i], os.O_TRUNC, 0o600); err != nil {
+			return coded.Failed("copy logs: %w", err)
+		}
+	}
+	return nil
+}
+
+// fetchLogs brings the logs that follow on have to this host, up to the one in which the
+// replay ends.
+func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
+	dir := filepath.Join(r.dir(), "logs")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return nil, coded.Failed("make the directory of the logs: %w", err)
+	}
+	names, err := r.Archive.Names(ctx)
+	if err != nil {
+		return nil, err
+	}
+	head := func(i int) (mysqlctl.LogHead, error) { return archive.Head(ctx, r.Archive, names[i]) }
+	first := firstNeeded(len(names), have, r.Until, head)
+	at := Progress{Phase: "fetch logs"}
+	for _, name := range names[first:] {
+		progress(at)
+		if err := r.Archive.Fetch(ctx, name, dir); err != nil {
+			return nil, coded.Failed("fetch logs: %w", err)
+		}
+		if h, err := headOf(filepath.Join(dir, name)); err == nil && !r.Until.Time.IsZero() && !h.First.Before(r.Until.Time) {
+			break
+		}
+	}
+	logs, size, err := r.logsIn(dir, have)
+	if err != nil {
+		return nil, err
+	}
+	return logs, needRoom(dir, 2*size, restoreRoomHint) // the server writes binary logs of what it replays
+}
+
+func headOf(name string) (mysqlctl.LogHead, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return mysqlctl.LogHead{}, err
+	}
+	defer f.Close()
+	return mysqlctl.ReadLogHead(f, strings.HasSuffix(name, mysqlctl.PackedSuffix))
+}
+
+// prepare lays what is to be replayed beside the data, or says why it is not.
+func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
+	found, err := md.PrepareReplay(ctx, m.Executed, logs, r.Until)
+	switch {
+	case errors.Is(err, mysqlctl.ErrLogGap):
+		return found, coded.Refused("HA-LOG-GAP", "%w", err).WithHint("add the logs that hold them, or take a newer backup")
+	case errors.Is(err, mysqlctl.ErrPast):
+		return found, tooLate(err)
+	case errors.Is(err, mysqlctl.ErrUnreadable) && slices.ContainsFunc(logs, mysqlctl.EncryptedLog):
+		return found, coded.Refused("HA-BAD-LOG", "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
+	case errors.Is(err, mysqlctl.ErrUnreadable):
+		return found, coded.Refused("HA-BAD-LOG", "%w", err).WithHint("take another server's logs, or end before it: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")
+	case err != nil:
+		return found, coded.Failed("read logs: %w", err)
+	}
+	return found, r.checkReached(m, found)
+}
+
+// tooLate refuses a backup that holds what was to be left out.
+func tooLate(err error) error {
+	return coded.Refused(CodeLate, "the backup is later than --until: %w", err).WithHint("take an older one: `ha backup list`")
+}
+
+// replay has the server on the copy apply what was laid beside its data.
+func (r *Restore) replay(ctx context.Context, md *mysqlctl.Server, m *Restored, progress func(Progress)) error {
+	all := m.Set.Minus(m.Executed).Count()
+	err := md.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
+		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})
+	})
+	if err != nil && ctx.Err() == nil {
+		return coded.Failed("%w", err).WithHint("where the transaction that it names cannot be applied, end before it: --until GTID")
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/xtra"
+)
+
+// rescuePoll is how often it is checked whether the server of a rescue still runs.
+const rescuePoll = 200 * time.Millisecond
+
+// Rescue restores the backup beside the node's data, which it does not touch, and keeps it open:
+// read-only, with the event scheduler off, on a socket of its own. Opened is called then. The
+// copy is removed when ctx ends or its server is shut down, and neither is an error.
+func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored, error) {
+	r.Member = true
+	out, need, err := r.plan(ctx)
+	if err != nil {
+		return out, err
+	}
+	err = mysqlctl.MakeOpenDir(filepath.Dir(r.place().Real()))
+	if err == nil {
+		_, err = r.place().Above()
+	}
+	if err == nil {
+		err = os.MkdirAll(r.dir(), 0o750)
+	}
+	if err != nil {
+		return out, coded.Failed("make %s: %w", r.dir(), err)
+	}
+	release, err := xtra.LockDir(r.dir())
+	if errors.Is(err, xtra.ErrLocked) {
+		return out, coded.Busy("another rescue is open in %s", r.dir()).WithHint("end it first")
+	}
+	if err != nil {
+		return out, coded.Failed("%w", err)
+	}
+	defer release()
+	if err := r.clear(); err != nil {
+		return out, err
+	}
+	if err := needRoom(r.dir(), need, restoreRoomHint); err != nil {
+		return out, errors.Join(err, os.RemoveAll(r.dir()))
+	}
+	err = r.beside(ctx, &out, progress)
+	if out.Socket != "" && ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		err = nil
+	}
+	return out, err
+}
+
+// keepOpen returns when ctx ends or the server does.
+func (r *Restore) keepOpen(ctx context.Context, md *mysqlctl.Server, m *Restored) error {
+	m.Socket = PrivateSocket(r.Server.Socket, r.suffix())
+	if err := r.Opened(*m); err != nil {
+		return err
+	}
+	for md.Alive() {
+		if err := wait.For(ctx, rescuePoll); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+// What cannot be restored leaves the place as it was, and nothing beside it.
+func TestRestoreLeavesNothing(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for name, c := range map[string]struct {
+		backup string
+		there  string // a file in the data directory
+		dir    bool   // which is there
+		ctx    context.Context
+		code   int
+		want   string
+	}{
+		"data are there":      {backup: "1", there: "ibdata1", dir: true, code: coded.ExitRefused, want: "not empty"},
+		"file missing":        {backup: "broken", code: coded.ExitRefused, want: "ibdata1 differs: it is missing"},
+		"file missing, empty": {backup: "broken", dir: true, code: coded.ExitRefused, want: "is damaged"},
+		"no backup":           {backup: "1/data", code: coded.ExitRefused, want: "manifest.json"},
+		"does not open":       {backup: "1", dir: true, code: coded.ExitFailed, want: "open the copy"},
+		"ended":               {backup: "1", ctx: ended, code: coded.ExitFailed, want: "canceled"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			host := t.TempDir()
+			r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(host, "mysql"), Socket: filepath.Join(host, "s"), PidFile: filepath.Join(host, "p")},
+				Backup: filepath.Join(lay(t, "1", "broken"), c.backup), StartTimeout: time.Minute}
+			var want []string
+			if c.dir {
+				want = append(want, "mysql")
+				if err := os.Mkdir(r.Server.DataDir, 0o750); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if c.there != "" {
+				if err := os.WriteFile(filepath.Join(r.Server.DataDir, c.there), nil, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			ctx := c.ctx
+			if ctx == nil {
+				ctx = t.Context()
+			}
+			_, err := r.Run(ctx, func(Progress) {})
+			if err == nil || !strings.Contains(err.Error(), c.want) || coded.ExitCode(err) != c.code {
+				t.Errorf("exit %d: %v", coded.ExitCode(err), err)
+			}
+			entries, _ := os.ReadDir(host)
+			var left []string
+			for _, e := range entries {
+				left = append(left, e.Name())
+			}
+			if strings.Join(left, " ") != strings.Join(want, " ") {
+				t.Errorf("left %q, want %q", left, want)
+			}
+			if inside, _ := os.ReadDir(r.Server.DataDir); c.there == "" && len(inside) > 0 || c.there != "" && len(inside) != 1 {
+				t.Errorf("in the data directory: %v", inside)
+			}
+		})
+	}
+}
+
+// Two restores to one place do not meet.
+func TestRestoreOnce(t *testing.T) {
+	r := Restore{Server: mysqlctl.Config{DataDir: filepath.Join(t.TempDir(), "mysql")}, Backup: filepath.Join(lay(t, "1"), "1")}
+	if err := os.MkdirAll(filepath.Join(r.dir(), "of an interrupted one"), 0o750); err != nil {
+		t.Fatal(err)
+	}
+	release, err := r.begin(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if left, _ := os.ReadDir(r.dir()); len(left) > 0 {
+		t.Errorf("left is %v", left)
+	}
+	if _, err := r.begin(0); coded.ExitCode(err) != coded.ExitBusy {
+		t.Errorf("%v", err)
+	}
+	release()
+}
+
+// Logs are replayed in the order of their numbers, and those of one server only.
+func TestRestoreLogs(t *testing.T) {
+	for name, c := range map[string]struct {
+		files []string
+		want  string // base names; or what the error says
+	}{
+		"order":       {[]string{"db.1-bin.999999", "db.1-bin.1000000", "db.1-bin.index", "relay-bin.000001", "notes", ".ha_cut.db.1-bin.999999.15432"}, "db.1-bin.999999 db.1-bin.1000000"},
+		"two servers": {[]string{"a.000001", "b.000001"}, "two names"},
+		"none":        {[]string{"relay-bin.000001", "binlog.index"}, "no binary logs"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := Restore{Logs: t.TempDir()}
+			for _, f := range c.files {
+				if err := os.WriteFile(filepath.Join(r.Logs, f), []byte("1234"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			names, size, err := r.logs(gtid.Set{})
+			if err != nil {
+				if coded.ExitCode(err) != coded.ExitUsage || !strings.Contains(err.Error(), c.want) {
+					t.Error(err)
+				}
+				return
+			}
+			for i := range names {
+				names[i] = filepath.Base(names[i])
+			}
+			if strings.Join(names, " ") != c.want || size != int64(4*len(names)) {
+				t.Errorf("%q, %d bytes", names, size)
+			}
+		})
+	}
+}
+
+// An archive goes on while its logs are replayed: what was found stays.
+func TestLogsStay(t *testing.T) {
+	dir := t.TempDir()
+	text, err := os.ReadFile("../mysqlctl/testdata/crashed.binlog")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pack := func(name string) {
+		t.Helper()
+		if err := errors.Join(mysqlctl.PackLog(filepath.Join(dir, name)), os.Remove(filepath.Join(dir, name))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"binlog.000001", "binlog.000002", "binlog.000003"} {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pack("binlog.000001")
+	r := Restore{Server: mysqlctl.Config{DataDir: filepath.Join(t.TempDir(), "data")}, Logs: dir}
+	names, err := r.bring(t.Context(), gtid.Set{}, nil)
+	if err != nil || len(names) != 3 {
+		t.Fatalf("%v, %v", names, err)
+	}
+	pack("binlog.000002")
+	pack("binlog.000003")
+	for _, name := range names {
+		if _, err := headOf(name); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestShelfOf(t *testing.T) {
+	for path, want := range map[string]string{"/backup/1": "/backup", "/backup/1/": "/backup", "1": ".", "s3://bucket/mysql/1": "s3://bucket/mysql"} {
+		if got := shelfOf(path); got != want {
+			t.Errorf("%s is in %s", path, got)
+		}
+	}
+}
+
+func TestParseUntil(t *testing.T) {
+	const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
+	for text, ok := range map[string]bool{"": true, "2026-01-31T12:00:00.5+01:00": true, uuid + ":7": true, uuid + ":tag:7": true,
+		"2026-01-31T12:00:00": false, "2026-01-31 12:00:00": false, uuid + ":7-8": false, uuid: false, "yesterday": false} {
+		_, err := ParseUntil(text, "logs")
+		if (err == nil) != ok || err != nil && coded.ExitCode(err) != coded.ExitUsage {
+			t.Errorf("%q: %v", text, err)
+		}
+		if _, err := ParseUntil(text, ""); (err == nil) != (text == "") {
+			t.Errorf("%q without logs: %v", text, err)
+		}
+	}
+}

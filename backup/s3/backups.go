@@ -1,0 +1,348 @@
+package s3
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/backup"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/xtra"
+)
+
+// ours is what a backup in a store is called. Others are not looked at.
+var ours = regexp.MustCompile(`^\d{8}T\d{6}Z-[^/]+$`)
+
+// Backups lists those of the store, the oldest first.
+func (s *Store) Backups(ctx context.Context) ([]backup.Kept, error) {
+	all, err := s.list(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]map[string]object{}
+	for _, o := range all {
+		name, rest, _ := strings.Cut(o.name, "/")
+		if !ours.MatchString(name) {
+			continue
+		}
+		if found[name] == nil {
+			found[name] = map[string]object{}
+		}
+		found[name][rest] = o
+	}
+	out := make([]backup.Kept, 0, len(found))
+	for name, files := range found {
+		k, err := s.kept(ctx, name, files)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, k)
+	}
+	slices.SortFunc(out, func(a, b backup.Kept) int { return strings.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+// kept describes one by its objects.
+func (s *Store) kept(ctx context.Context, name string, files map[string]object) (backup.Kept, error) {
+	k := backup.Kept{Backup: xtra.Backup{Name: name, State: xtra.BackupPartial}, Where: s.where(name)}
+	manifest, ok := files[xtra.ManifestFile]
+	if !ok {
+		k.Why = "it is being copied, or that was interrupted"
+		for _, o := range files {
+			if o.at.After(k.At) {
+				k.At = o.at
+			}
+		}
+		return k, nil
+	}
+	m, err := s.manifest(ctx, name)
+	switch {
+	case ctx.Err() != nil:
+		return k, ctx.Err()
+	case errors.Is(err, errManifest):
+		k.State, k.Why = xtra.BackupBroken, err.Error()
+		return k, nil
+	case err != nil:
+		return k, err
+	}
+	k.Manifest, k.State, k.At = m, xtra.BackupWhole, m.Ended
+	if manifest.at.After(k.At) {
+		k.At = manifest.at
+	}
+	for _, f := range m.Files {
+		if o, ok := files[path.Join(xtra.BackupData, f.Path)]; !ok || o.size != f.Size {
+			k.State, k.Why = xtra.BackupBroken, fmt.Sprintf("%s %s: it has %d bytes, not %d", f.Path, xtra.ErrDiffers, o.size, f.Size)
+			return k, nil
+		}
+	}
+	if _, ok := files[backup.TrialFile]; ok {
+		text, err := s.read(ctx, path.Join(name, backup.TrialFile))
+		if err != nil {
+			return k, err
+		}
+		k.Judge(text)
+	}
+	return k, nil
+}
+
+func (s *Store) read(ctx context.Context, name string) ([]byte, error) {
+	in, err := s.get(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	text, err := io.ReadAll(in)
+	return text, s.failed("read", err)
+}
+
+// errManifest says that a manifest was read, and is none.
+var errManifest = errors.New("its manifest is damaged")
+
+// manifest reads one by way of a file: that is where its sum is looked at.
+func (s *Store) manifest(ctx context.Context, name string) (m xtra.Manifest, err error) {
+	text, err := s.read(ctx, path.Join(name, xtra.ManifestFile))
+	if err != nil {
+		return m, err
+	}
+	dir, err := os.MkdirTemp("", "ha-manifest-*")
+	if err != nil {
+		return m, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if err := os.WriteFile(filepath.Join(dir, xtra.ManifestFile), text, 0o600); err != nil {
+		return m, err
+	}
+	if m, err = xtra.ReadManifest(dir); err != nil {
+		return m, fmt.Errorf("%w: %w", errManifest, err)
+	}
+	return m, nil
+}
+
+// Remove removes a backup, its manifest first: half of one must not look whole.
+func (s *Store) Remove(ctx context.Context, name string) error {
+	if err := s.remove(ctx, path.Join(name, xtra.ManifestFile)); err != nil {
+		return err
+	}
+	all, err := s.list(ctx, name+"/")
+	if err != nil {
+		return err
+	}
+	for _, o := range all {
+		if err := s.remove(ctx, o.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leftAfter is how long nothing has come to a copy that nobody makes any more.
+const leftAfter = 48 * time.Hour
+
+// Tidy removes what interrupted copies of a cluster's backups left.
+func (s *Store) Tidy(ctx context.Context, cluster string) error {
+	all, err := s.Backups(ctx)
+	if err != nil {
+		return err
+	}
+	for _, b := range all {
+		if b.State == xtra.BackupPartial && strings.Contains(b.Name, "-"+cluster) && time.Since(b.At) > leftAfter {
+			if err := s.Remove(ctx, b.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Mark notes how the trial of a backup went.
+func (s *Store) Mark(ctx context.Context, name string, t backup.Trial) error {
+	text, err := json.Marshal(t)
+	if err != nil {
+		return err
+	}
+	return s.put(ctx, path.Join(name, backup.TrialFile), bytes.NewReader(text), int64(len(text)), nil)
+}
+
+// Copy brings a backup from its directory into the store. What an interrupted copy has
+// brought stays, and is compared with the manifest.
+func (s *Store) Copy(ctx context.Context, dir string) error {
+	m, err := xtra.ReadManifest(dir)
+	if err != nil {
+		return coded.Failed("copy %s: %w", dir, err)
+	}
+	there, err := s.list(ctx, m.Name+"/"+xtra.BackupData+"/")
+	if err != nil {
+		return err
+	}
+	for _, f := range m.Files {
+		name := path.Join(m.Name, xtra.BackupData, f.Path)
+		if slices.ContainsFunc(there, func(o object) bool { return o.name == name && o.size == f.Size }) {
+			sum, err := s.note(ctx, name, sumKey)
+			if err != nil {
+				return err
+			}
+			if sum == f.SHA256 {
+				continue
+			}
+		}
+		if err := s.copyFile(ctx, filepath.Join(dir, xtra.BackupData, filepath.FromSlash(f.Path)), name, f); err != nil {
+			return coded.Failed("copy %s: %w", dir, err)
+		}
+	}
+	return s.finish(ctx, dir, m.Name)
+}
+
+// copyFile copies one and compares it on the way.
+func (s *Store) copyFile(ctx context.Context, from, name string, want xtra.File) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	sum := sha256.New()
+	if err := s.put(ctx, name, io.TeeReader(in, sum), want.Size, map[string]string{sumKey: want.SHA256}); err != nil {
+		return err
+	}
+	if got := hex.EncodeToString(sum.Sum(nil)); got != want.SHA256 {
+		return errors.Join(fmt.Errorf("%s %w: its SHA-256 is %s, not %s", want.Path, xtra.ErrDiffers, got, want.SHA256), s.remove(ctx, name))
+	}
+	return nil
+}
+
+// finish writes the manifest, as it is in dir.
+func (s *Store) finish(ctx context.Context, dir, name string) error {
+	text, err := os.ReadFile(filepath.Join(dir, xtra.ManifestFile))
+	if err != nil {
+		return err
+	}
+	return s.put(ctx, path.Join(name, xtra.ManifestFile), bytes.NewReader(text), int64(len(text)), nil)
+}
+
+// Receive puts the files of a stream into a backup that Finish completes.
+func (s *Store) Receive(ctx context.Context, name string, in io.Reader, note func(kind string, text []byte) error, progress func(n int64)) (xtra.Tree, []byte, error) {
+	return xtra.ReceiveTo(in, note, func(file string, size int64, r io.Reader) error {
+		err := s.put(ctx, path.Join(name, xtra.BackupData, file), r, size, nil)
+		if err == nil {
+			progress(size)
+		}
+		return err
+	})
+}
+
+// Finish makes what was received a backup.
+func (s *Store) Finish(ctx context.Context, m xtra.Manifest) (err error) {
+	dir, err := os.MkdirTemp("", "ha-manifest-*")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if err := xtra.WriteManifest(dir, m); err != nil {
+		return err
+	}
+	return s.finish(ctx, dir, m.Name)
+}
+
+// Source is one backup of the store, for a restore.
+func (s *Store) Source(name string) backup.Source { return source{s, name} }
+
+type source struct {
+	*Store
+	name string
+}
+
+func (s source) Manifest(ctx context.Context) (xtra.Manifest, error) {
+	m, err := s.manifest(ctx, s.name)
+	if errors.Is(err, errManifest) {
+		return m, fmt.Errorf("%w: %w", xtra.ErrIncomplete, err)
+	}
+	return m, err
+}
+
+// CopyTo writes the data into a directory, and compares them with the manifest on the way.
+func (s source) CopyTo(ctx context.Context, dir string, progress func(n int64)) error {
+	m, err := s.Manifest(ctx)
+	if err != nil {
+		return err
+	}
+	for _, d := range m.Dirs {
+		if err := os.Mkdir(filepath.Join(dir, filepath.FromSlash(d)), 0o750); err != nil {
+			return err
+		}
+	}
+	return s.compare(ctx, m, func(file string) string { return filepath.Join(dir, filepath.FromSlash(file)) }, progress)
+}
+
+// Verify reads all of a backup, compares it with its manifest and keeps nothing.
+func (s *Store) Verify(ctx context.Context, name string) error {
+	b := source{s, name}
+	m, err := b.Manifest(ctx)
+	if err != nil {
+		return err
+	}
+	return b.compare(ctx, m, func(string) string { return os.DevNull }, func(int64) {})
+}
+
+// compare reads each file into the one that to names, and compares it on the way.
+func (s source) compare(ctx context.Context, m xtra.Manifest, to func(file string) string, progress func(n int64)) error {
+	got := xtra.Tree{Dirs: m.Dirs}
+	for _, f := range m.Files {
+		sum, err := s.fetch(ctx, path.Join(s.name, xtra.BackupData, f.Path), to(f.Path), progress)
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.Path, err)
+		}
+		got.Files = append(got.Files, xtra.File{Path: f.Path, Size: f.Size, SHA256: sum})
+	}
+	return xtra.SameTree(got, m.Tree)
+}
+
+// fetch reads one object into a file, again from its begin where the network breaks.
+func (s *Store) fetch(ctx context.Context, name, to string, progress func(n int64)) (sum string, err error) {
+	for pause, try := time.Second, 1; ; pause, try = 2*pause, try+1 {
+		var done int64
+		if sum, err = s.fetchOnce(ctx, name, to, func(n int64) { done += n; progress(n) }); err == nil || try == tries || ctx.Err() != nil {
+			return sum, err
+		}
+		progress(-done)
+		_ = wait.For(ctx, pause)
+	}
+}
+
+func (s *Store) fetchOnce(ctx context.Context, name, to string, progress func(n int64)) (string, error) {
+	ctx, alive := whileMoving(ctx)
+	defer alive.stop()
+	in, err := s.get(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	defer in.Close()
+	out, err := os.OpenFile(to, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.New()
+	_, err = io.Copy(io.MultiWriter(&xtra.Paced{File: out}, sum, counter(progress)), alive.reader(in))
+	if err = errors.Join(s.failed("read", alive.because(err)), out.Close()); err != nil {
+		return "", err
+	}
+	return hex.EncodeToString(sum.Sum(nil)), nil
+}
+
+type counter func(n int64)
+
+func (c counter) Write(p []byte) (int, error) {
+	c(int64(len(p)))
+	return len(p), nil
+}

@@ -1,0 +1,281 @@
+package s3
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"ha/backup/archive"
+	"ha/internal/schedule"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+// Logs are those of one archive in the store. Each archive has a directory there, named
+// with its id: another one may have files of the same names.
+type Logs struct {
+	store *Store
+	id    string
+}
+
+// Logs gives the archive with this id.
+func (s *Store) Logs(id string) *Logs { return &Logs{s, id} }
+
+// String is where they are.
+func (l *Logs) String() string { return l.store.where(l.key("")) }
+
+func (l *Logs) key(name string) string { return path.Join(logsDir, l.id, name) }
+
+// Archives are those that the store has, the one that was written to last first.
+func (s *Store) Archives(ctx context.Context) ([]*Logs, error) {
+	all, err := s.list(ctx, logsDir+"/")
+	if err != nil {
+		return nil, err
+	}
+	last := map[string]time.Time{}
+	for _, o := range all {
+		if id := path.Base(path.Dir(o.name)); o.at.After(last[id]) {
+			last[id] = o.at
+		}
+	}
+	var out []*Logs
+	for id := range last {
+		out = append(out, s.Logs(id))
+	}
+	slices.SortFunc(out, func(a, b *Logs) int { return last[b.id].Compare(last[a.id]) })
+	return out, nil
+}
+
+func (l *Logs) files(ctx context.Context) ([]object, error) {
+	all, err := l.store.list(ctx, l.key("")+"/")
+	for i := range all {
+		all[i].name = path.Base(all[i].name)
+	}
+	return all, err
+}
+
+// Names gives each file once: the compressed one, which is whole.
+func (l *Logs) Names(ctx context.Context) ([]string, error) {
+	all, err := l.files(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	for _, o := range all {
+		packed := func(p object) bool { return p.name == o.name+mysqlctl.PackedSuffix }
+		if !slices.ContainsFunc(all, packed) {
+			out = append(out, o.name)
+		}
+	}
+	slices.SortFunc(out, archive.Compare)
+	return out, nil
+}
+
+// Open reads a file as far as it is wanted.
+func (l *Logs) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	return l.store.get(ctx, l.key(name))
+}
+
+// Remove removes a file.
+func (l *Logs) Remove(ctx context.Context, name string) error {
+	return l.store.remove(ctx, l.key(name))
+}
+
+// End says when the last transaction was committed; it does not read what there is.
+func (l *Logs) End(ctx context.Context, name string) (set gtid.Set, at time.Time, err error) {
+	text, err := l.store.note(ctx, l.key(name), endKey)
+	if err != nil {
+		return set, at, err
+	}
+	if at, err = time.Parse(time.RFC3339Nano, text); err == nil {
+		return set, at, nil
+	}
+	h, err := archive.Head(ctx, l, name)
+	return set, h.First, err
+}
+
+func (l *Logs) completeKey() string { return path.Join(completeDir, l.id+".json") }
+
+// Complete returns the record that was copied last.
+func (l *Logs) Complete(ctx context.Context) (c archive.Complete, err error) {
+	in, err := l.store.get(ctx, l.completeKey())
+	if err != nil {
+		return c, err
+	}
+	defer in.Close()
+	err = json.NewDecoder(in).Decode(&c)
+	return c, err
+}
+
+// copyComplete copies that record, if the directory has one.
+func (l *Logs) copyComplete(ctx context.Context, dir archive.Dir) error {
+	c, _ := dir.Complete(ctx) // the logs are of use without it
+	if c.Until.IsZero() {
+		return nil
+	}
+	text, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	return l.store.put(ctx, l.completeKey(), bytes.NewReader(text), int64(len(text)), nil)
+}
+
+func (l *Logs) unloggedKey() string { return path.Join(completeDir, l.id+".unlogged.json") }
+
+// Unlogged returns the spans that were copied last.
+func (l *Logs) Unlogged(ctx context.Context) (spans []archive.Span, err error) {
+	in, err := l.store.get(ctx, l.unloggedKey())
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	if err = json.NewDecoder(in).Decode(&spans); minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil, nil
+	}
+	return spans, l.store.failed("read", err)
+}
+
+// copyUnlogged copies those spans, if the directory has any that the store lacks.
+func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
+	spans, err := dir.Unlogged(ctx)
+	if err != nil || len(spans) == 0 {
+		return err
+	}
+	if there, _ := l.Unlogged(ctx); len(there) == len(spans) && there[len(there)-1].To.Equal(spans[len(spans)-1].To) {
+		return nil
+	}
+	text, err := json.Marshal(spans)
+	if err != nil {
+		return err
+	}
+	return l.store.put(ctx, l.unloggedKey(), bytes.NewReader(text), int64(len(text)), nil)
+}
+
+// Prune removes the files that no backup needs, and whole archives, but for own, to which
+// nothing was written since old: they reach no moment after it.
+func (s *Store) Prune(ctx context.Context, backups []schedule.Copy, old time.Time, own string) error {
+	all, err := s.Archives(ctx)
+	if err != nil {
+		return err
+	}
+	for _, l := range all {
+		files, err := l.files(ctx)
+		if err != nil {
+			return err
+		}
+		if l.id != own && !slices.ContainsFunc(files, func(o object) bool { return o.at.After(old) }) {
+			_ = l.store.remove(ctx, l.completeKey()) // there may be none
+			_ = l.store.remove(ctx, l.unloggedKey())
+			for _, o := range files {
+				if err := l.Remove(ctx, o.name); err != nil {
+					return err
+				}
+			}
+			continue
+		}
+		if _, err := archive.Prune(ctx, l, backups); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Fetch reads a file into a directory.
+func (l *Logs) Fetch(ctx context.Context, name, dir string) error {
+	_, err := l.store.fetch(ctx, l.key(name), filepath.Join(dir, name), func(int64) {})
+	return err
+}
+
+// CopyFrom brings the files of an archive's directory that the store lacks, the oldest
+// first. The last one, which is written to, is brought anew if tail says so.
+func (l *Logs) CopyFrom(ctx context.Context, dir archive.Dir, tail bool) error {
+	// The record of loads goes first, but the logs are of use without it.
+	return errors.Join(l.copyUnlogged(ctx, dir), l.copyLogs(ctx, dir, tail))
+}
+
+func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
+	names, err := dir.Names(ctx)
+	if err != nil {
+		return err
+	}
+	there, err := l.files(ctx)
+	if err != nil {
+		return err
+	}
+	size := func(name string) int64 {
+		i := slices.IndexFunc(there, func(o object) bool { return o.name == name })
+		if i < 0 {
+			return -1
+		}
+		return there[i].size
+	}
+	gone := func(name string) bool { // it was there, and no backup there needs it
+		return len(there) > 0 && !slices.ContainsFunc(there, func(o object) bool { return archive.Compare(o.name, name) <= 0 })
+	}
+	for i, name := range names {
+		plain, packed := strings.CutSuffix(name, mysqlctl.PackedSuffix)
+		if gone(name) {
+			continue
+		}
+		if !packed && (i < len(names)-1 || !tail) { // it is about to be compressed; what follows on it waits
+			break
+		}
+		var end time.Time
+		if packed && size(name) < 0 && i < len(names)-1 { // nothing was committed until the next file begins
+			if h, err := archive.Head(ctx, dir, names[i+1]); err == nil && !h.First.IsZero() {
+				end = h.First.Add(-time.Microsecond)
+			}
+		}
+		if err := l.copyFile(ctx, string(dir), name, size(name), end); err != nil {
+			return fmt.Errorf("copy %s: %w", filepath.Join(string(dir), name), err)
+		}
+		if packed && size(plain) >= 0 {
+			if err := l.Remove(ctx, plain); err != nil {
+				return err
+			}
+		}
+	}
+	if !tail {
+		return nil
+	}
+	return l.copyComplete(ctx, dir)
+}
+
+// copyFile copies one if it has another size there. end is when it ends, if that is known.
+func (l *Logs) copyFile(ctx context.Context, dir, name string, there int64, end time.Time) error {
+	from := filepath.Join(dir, name)
+	in, err := os.Open(from)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // it has been compressed since
+	}
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	info, err := in.Stat()
+	if err != nil || info.Size() == there {
+		return err
+	}
+	if !strings.HasSuffix(name, mysqlctl.PackedSuffix) {
+		if _, at, err := mysqlctl.ReadLogEnd(from); err == nil {
+			end = at
+		}
+	}
+	notes := map[string]string{}
+	if !end.IsZero() {
+		notes[endKey] = end.UTC().Format(time.RFC3339Nano)
+	}
+	return l.store.put(ctx, l.key(name), io.NewSectionReader(in, 0, info.Size()), info.Size(), notes)
+}

@@ -1,0 +1,21 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+// A store that says nothing is no person who interrupts.
+func TestStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, alive := whileMoving(t.Context())
+		defer alive.stop()
+		<-ctx.Done()
+		if err := alive.because(ctx.Err()); errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "nothing moved") {
+			t.Errorf("%v", err)
+		}
+	})
+}

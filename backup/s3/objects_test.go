@@ -1,0 +1,260 @@
+package s3_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/backup"
+	"ha/backup/archive"
+	"ha/backup/s3"
+	"ha/backup/s3/s3test"
+	"ha/coded"
+	"ha/internal/schedule"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/xtra"
+)
+
+const cluster = "1a2b"
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// laid makes a backup of files with the sizes and names that mysqld gives them.
+func laid(t *testing.T, dir string, at time.Time) (string, xtra.Manifest) {
+	t.Helper()
+	m := xtra.Manifest{Name: xtra.BackupName(at, cluster), Cluster: cluster, Began: at, Copied: at, Ended: at,
+		Executed: gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-7")}
+	m.Dirs = []string{"#innodb_redo", "app", "empty"}
+	path := filepath.Join(dir, m.Name)
+	random := rand.NewChaCha8([32]byte{1})
+	for _, d := range m.Dirs {
+		must(t, os.MkdirAll(filepath.Join(path, xtra.BackupData, d), 0o750))
+	}
+	for _, f := range []xtra.File{{Path: "#innodb_redo/#ib_redo10", Size: 70_000}, {Path: "app/t@002d1.ibd", Size: 20 << 20}, {Path: "app/größe.ibd", Size: 0}, {Path: "ibdata1", Size: 5}} {
+		text := make([]byte, f.Size)
+		_, _ = random.Read(text)
+		sum := sha256.Sum256(text)
+		f.SHA256 = hex.EncodeToString(sum[:])
+		must(t, os.WriteFile(filepath.Join(path, xtra.BackupData, f.Path), text, 0o600))
+		m.Files, m.Bytes = append(m.Files, f), m.Bytes+f.Size
+	}
+	must(t, xtra.WriteManifest(path, m))
+	return path, m
+}
+
+// states are how the backups of a store are.
+func states(t *testing.T, s *s3.Store) string {
+	t.Helper()
+	all, err := s.Backups(t.Context())
+	must(t, err)
+	var out []string
+	for _, b := range all {
+		out = append(out, string(b.State))
+	}
+	return strings.Join(out, " ")
+}
+
+// A real server keeps backups and logs; what is half there is not taken for whole.
+func TestStore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a server: not with -short")
+	}
+	c := s3test.Start(t, "127.0.142.1")
+	s, err := s3.Open(c)
+	must(t, err)
+	dir := t.TempDir()
+	path, m := laid(t, dir, time.Now().UTC())
+
+	t.Run("damaged on the way", func(t *testing.T) {
+		name := filepath.Join(path, xtra.BackupData, "ibdata1")
+		good, err := os.ReadFile(name)
+		must(t, err)
+		must(t, os.WriteFile(name, []byte("wrong"), 0o600))
+		if err := s.Copy(t.Context(), path); !errors.Is(err, xtra.ErrDiffers) {
+			t.Errorf("%v", err)
+		}
+		if got := states(t, s); got != "partial" {
+			t.Errorf("the store has %q", got)
+		}
+		must(t, s.Tidy(t.Context(), cluster))
+		if got := states(t, s); got != "partial" {
+			t.Errorf("a copy that may go on is removed: %q", got)
+		}
+		must(t, os.WriteFile(name, good, 0o600))
+	})
+	t.Run("interrupted", func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := s.Copy(ctx, path); !errors.Is(err, context.Canceled) {
+			t.Errorf("%v", err)
+		}
+		must(t, s.Copy(t.Context(), path))
+		if got := states(t, s); got != "whole" {
+			t.Errorf("the store has %q", got)
+		}
+	})
+	t.Run("restored", func(t *testing.T) {
+		all, err := s.Backups(t.Context())
+		must(t, err)
+		if b := all[0]; b.Where != "s3://backups/mysql/"+m.Name || !b.Executed.Equal(m.Executed) || len(backup.Own(all, cluster)) != 1 {
+			t.Errorf("%+v", b)
+		}
+		to := t.TempDir()
+		var bytes int64
+		must(t, s.Source(m.Name).CopyTo(t.Context(), to, func(n int64) { bytes += n }))
+		if bytes != m.Bytes {
+			t.Errorf("%d bytes of %d came", bytes, m.Bytes)
+		}
+		must(t, s.Verify(t.Context(), m.Name))
+		must(t, os.Rename(to, filepath.Join(dir, "data")))
+		text, err := os.ReadFile(filepath.Join(path, xtra.ManifestFile))
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(dir, xtra.ManifestFile), text, 0o600))
+		if _, err := xtra.VerifyBackup(t.Context(), dir, nil); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Run("kept", func(t *testing.T) {
+		must(t, s.Mark(t.Context(), m.Name, backup.Trial{At: time.Now(), Damage: "it does not open"}))
+		if got := states(t, s); got != "broken" {
+			t.Errorf("the store has %q", got)
+		}
+		must(t, s.Mark(t.Context(), m.Name, backup.Trial{At: time.Now()}))
+		later, _ := laid(t, dir, time.Now().UTC().Add(time.Minute))
+		must(t, s.Copy(t.Context(), later))
+		removed, left, err := backup.Prune(t.Context(), s, cluster, time.Now().Add(time.Hour), time.Minute)
+		if err != nil || len(removed) != 1 || removed[0].Name != m.Name || len(left) != 1 {
+			t.Errorf("removed %v, left %v; %v", removed, left, err)
+		}
+		if got := states(t, s); got != "whole" {
+			t.Errorf("the store has %q", got)
+		}
+	})
+	t.Run("logs", func(t *testing.T) { logs(t, s) })
+	t.Run("refused", func(t *testing.T) {
+		other := c
+		other.Place = "nowhere/mysql"
+		s, err := s3.Open(other)
+		must(t, err)
+		var own *coded.Error
+		if _, err := s.Backups(t.Context()); !errors.As(err, &own) || !strings.Contains(own.Hint, "make the bucket") {
+			t.Errorf("%v", err)
+		}
+	})
+}
+
+func logs(t *testing.T, s *s3.Store) {
+	dir := archive.Dir(t.TempDir())
+	text, err := os.ReadFile("../../mysqlctl/testdata/crashed.binlog")
+	must(t, err)
+	for _, name := range []string{"binlog.000001", "binlog.000002", "binlog.000003"} {
+		must(t, os.WriteFile(filepath.Join(string(dir), name), text, 0o600))
+	}
+	must(t, mysqlctl.PackLog(filepath.Join(string(dir), "binlog.000001")))
+	must(t, os.Remove(filepath.Join(string(dir), "binlog.000001")))
+	id, err := dir.ID()
+	must(t, err)
+	l := s.Logs(id)
+	has := func(want string) {
+		t.Helper()
+		names, err := l.Names(t.Context())
+		if got := strings.Join(names, " "); err != nil || got != want {
+			t.Errorf("there are %q, not %q; %v", got, want, err)
+		}
+	}
+	must(t, l.CopyFrom(t.Context(), dir, false))
+	has("binlog.000001.zst")
+	must(t, l.CopyFrom(t.Context(), dir, true))
+	has("binlog.000001.zst") // the next one is about to be compressed, and there is to be no gap
+	must(t, mysqlctl.PackLog(filepath.Join(string(dir), "binlog.000002")))
+	must(t, os.Remove(filepath.Join(string(dir), "binlog.000002")))
+	must(t, os.WriteFile(filepath.Join(string(dir), "complete.json"), []byte(`{"until": "2026-01-31T12:00:00Z"}`), 0o600))
+	must(t, l.CopyFrom(t.Context(), dir, true))
+	has("binlog.000001.zst binlog.000002.zst binlog.000003")
+	if c, err := l.Complete(t.Context()); err != nil || c.Until.Day() != 31 {
+		t.Errorf("complete until %s; %v", c.Until, err)
+	}
+	for loads, record := range []string{"[]", `[{"from": "2026-01-31T11:00:00Z", "to": "2026-01-31T11:01:00Z"}]`} {
+		must(t, os.WriteFile(filepath.Join(string(dir), "unlogged.json"), []byte(record), 0o600))
+		must(t, l.CopyFrom(t.Context(), dir, false))
+		if spans, err := l.Unlogged(t.Context()); err != nil || len(spans) != loads {
+			t.Errorf("loads %v, want %d; %v", spans, loads, err)
+		}
+	}
+
+	want, err := archive.Head(t.Context(), dir, "binlog.000001.zst")
+	must(t, err)
+	if got, err := archive.Head(t.Context(), l, "binlog.000001.zst"); err != nil || !got.First.Equal(want.First) || !got.Before.Equal(want.Before) {
+		t.Errorf("%+v, not %+v; %v", got, want, err)
+	}
+	_, wantEnd, err := dir.End(t.Context(), "binlog.000003")
+	must(t, err)
+	if _, end, err := l.End(t.Context(), "binlog.000003"); err != nil || !end.Equal(wantEnd) || end.IsZero() {
+		t.Errorf("the end is %s, not %s; %v", end, wantEnd, err)
+	}
+	to := t.TempDir()
+	must(t, l.Fetch(t.Context(), "binlog.000003", to))
+	if got, err := os.ReadFile(filepath.Join(to, "binlog.000003")); err != nil || !bytes.Equal(got, text) {
+		t.Errorf("%d bytes of %d came; %v", len(got), len(text), err)
+	}
+	all, err := s.Archives(t.Context())
+	if err != nil || len(all) != 1 {
+		t.Errorf("%d archives; %v", len(all), err)
+	}
+	everything := []schedule.Copy{{Set: want.Before}}
+	must(t, s.Prune(t.Context(), everything, time.Now().Add(-time.Hour), id))
+	has("binlog.000002.zst binlog.000003")
+	must(t, l.CopyFrom(t.Context(), dir, true))
+	has("binlog.000002.zst binlog.000003") // what was deleted is not brought back
+	must(t, s.Prune(t.Context(), everything, time.Now().Add(time.Hour), "another"))
+	has("")
+}
+
+// Credentials come from a file or the environment, and from no server.
+func TestCredentials(t *testing.T) {
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY", "MINIO_ROOT_USER", "MINIO_ACCESS_KEY", "AWS_SHARED_CREDENTIALS_FILE"} {
+		t.Setenv(name, "")
+	}
+	t.Setenv("HOME", t.TempDir())
+	open := func(file string) (*s3.Store, error) {
+		s, err := s3.Open(s3.Config{Place: "backups", Endpoint: "http://127.0.142.1:8333", CredentialsFile: file})
+		must(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // nothing is asked
+		_, err = s.Backups(ctx)
+		return s, err
+	}
+	if _, err := open(""); coded.ExitCode(err) != coded.ExitUsage || !strings.Contains(err.Error(), "the environment has no credentials") {
+		t.Errorf("%v", err)
+	}
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	if s, err := open(""); !errors.Is(err, context.Canceled) || s.String() != "s3://backups" {
+		t.Errorf("%v, %v", s, err)
+	}
+	file := filepath.Join(t.TempDir(), "none")
+	s, err := open(file)
+	if coded.ExitCode(err) != coded.ExitUsage || !strings.Contains(err.Error(), file) {
+		t.Errorf("the environment is asked where a file is named: %v", err)
+	}
+	must(t, os.WriteFile(file, []byte("[default]\naws_access_key_id = key\naws_secret_access_key = secret\n"), 0o600))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := s.Backups(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("a file that has come since is not read: %v", err)
+	}
+}

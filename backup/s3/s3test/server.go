@@ -1,0 +1,102 @@
+// Package s3test starts a real server that speaks S3, SeaweedFS, for tests.
+package s3test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"ha/backup/s3"
+)
+
+const (
+	user, password = "ha-test", "only for tests on this host"
+	bucket         = "backups"
+	port           = "8333"
+	upWithin       = 90 * time.Second
+)
+
+// Start runs a server on a loopback address of its own until the test ends, with an empty
+// bucket. A test is skipped where there is no weed.
+func Start(t testing.TB, ip string) s3.Config {
+	t.Helper()
+	program := find(t)
+	dir := t.TempDir()
+	write := func(name, text string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	identities := write("s3.json", fmt.Sprintf(`{"identities": [{"name": "ha", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Admin", "Read", "Write", "List", "Tagging"]}]}`, user, password))
+	log, err := os.Create(filepath.Join(dir, "weed.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	cmd := exec.Command(program, "server", "-dir="+dir, "-ip="+ip, "-ip.bind="+ip, "-s3", "-s3.config="+identities, "-s3.port="+port,
+		"-s3.port.iceberg=0", "-s3.localSocket="+dir+"/s3.sock", "-filer.localSocket="+dir+"/filer.sock",
+		"-master.telemetry=false", "-master.volumeSizeLimitMB=256", "-volume.max=20")
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir, "PATH=" + os.Getenv("PATH")}, log, log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		<-ended
+		if t.Failed() {
+			text, _ := os.ReadFile(log.Name())
+			t.Logf("weed:\n%s", text[max(0, len(text)-3000):])
+		}
+	})
+	awaitBucket(t, net.JoinHostPort(ip, port), ended)
+	return s3.Config{Place: bucket + "/mysql", Endpoint: "http://" + net.JoinHostPort(ip, port), Region: "us-east-1",
+		CredentialsFile: write("credentials", fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", user, password))}
+}
+
+func find(t testing.TB) string {
+	t.Helper()
+	if path, err := exec.LookPath("weed"); err == nil {
+		return path
+	}
+	path := filepath.Join(os.Getenv("HA_DEPS_DIR"), "seaweedfs", "bin", "weed")
+	if _, err := os.Stat(path); os.Getenv("HA_DEPS_DIR") == "" || err != nil {
+		t.Skip("needs SeaweedFS: `make deps-tests` gets it, or put weed on PATH")
+	}
+	return path
+}
+
+func awaitBucket(t testing.TB, addr string, ended chan error) {
+	t.Helper()
+	client, err := minio.New(addr, &minio.Options{Creds: credentials.NewStaticV4(user, password, ""), Region: "us-east-1", MaxRetries: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), upWithin)
+	defer cancel()
+	for {
+		err := client.MakeBucket(ctx, bucket, minio.MakeBucketOptions{})
+		if err == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			t.Fatalf("weed is not up within %s: %v", upWithin, err)
+		case err := <-ended:
+			ended <- err
+			t.Fatalf("weed has ended: %v", err)
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}

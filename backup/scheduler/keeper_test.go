@@ -1,0 +1,239 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ha/backup"
+	"ha/coded"
+	"ha/internal/schedule"
+	"ha/mysqlctl/gtid"
+	"ha/xtra"
+)
+
+// month is a keeper in a bubble of time, with backups that hold nothing.
+type month struct {
+	*testing.T
+	*Keeper
+	dir string
+	// mu has what follows: the test looks at it between two calls of pass.
+	mu      sync.Mutex
+	asked   int // for a backup
+	fails   error
+	tried   []string
+	damage  error    // what the next trial finds
+	more    gtid.Set // that backups hold
+	loaded  time.Time
+	noDonor error
+}
+
+func (m *month) take(context.Context) (xtra.Manifest, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.asked++
+	if m.fails != nil {
+		return xtra.Manifest{}, m.fails
+	}
+	now := time.Now()
+	b := xtra.Manifest{Name: xtra.BackupName(now, "c"), Cluster: "c", Began: now, Ended: now, Executed: gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-7").Union(m.more)}
+	path := filepath.Join(m.dir, b.Name)
+	err := os.MkdirAll(filepath.Join(path, xtra.BackupData), 0o750)
+	if err == nil {
+		err = xtra.WriteManifest(path, b)
+	}
+	return b, errors.Join(err, os.Chtimes(filepath.Join(path, xtra.ManifestFile), now, now))
+}
+
+func (m *month) try(_ context.Context, b backup.Kept) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.tried = append(m.tried, b.Name)
+	err := m.damage
+	m.damage = nil
+	return err
+}
+
+func (m *month) pass(d time.Duration) {
+	m.order()
+	time.Sleep(d)
+	synctest.Wait()
+	m.order()
+}
+
+// order puts what the test does before what the keeper does next, and after what it has done.
+func (m *month) order() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_ = m.asked
+}
+
+func (m *month) says(words ...string) {
+	m.Helper()
+	var text []string
+	for _, p := range m.Problems() {
+		text = append(text, p.Code+" "+p.Text)
+	}
+	if len(text) != len(words) {
+		m.Fatalf("%s: the problems are %q, not %q", time.Now(), text, words)
+	}
+	for i, word := range words {
+		if !strings.Contains(text[i], word) {
+			m.Errorf("%s: %q has no %q", time.Now(), text[i], word)
+		}
+	}
+}
+
+// What is wrong with the archive keeps no backup from being taken.
+func TestKeeperWithoutArchive(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir}
+		m.begin("@daily", filepath.Join(dir, "none"))
+		m.pass(time.Minute)
+		m.says("not deleted: ")
+		if m.asked != 1 {
+			t.Errorf("%d backups", m.asked)
+		}
+		if err := os.Mkdir(filepath.Join(dir, "none"), 0o750); err != nil {
+			t.Fatal(err)
+		}
+		m.pass(time.Hour)
+		m.says()
+	})
+}
+
+// begin runs a keeper until the test ends.
+func (m *month) begin(schedules, archive string) {
+	m.Helper()
+	plan, err := schedule.ParsePlan(schedules)
+	if err != nil {
+		m.Fatal(err)
+	}
+	m.Keeper = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive, Cluster: func() string { return "c" },
+		Last: func() time.Time { return time.Time{} }, Took: func(context.Context, time.Time) {}, Take: m.take, Try: m.try,
+		Turn: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
+		Donor:    func(context.Context) error { m.mu.Lock(); defer m.mu.Unlock(); return m.noDonor },
+		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded }})
+	go m.Keeper.Run(m.Context())
+}
+
+// A request that was given up is an error, though nobody has ended the agent.
+func TestKeeperSaysWhatWasGivenUp(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir, fails: fmt.Errorf("nothing came from n2 (%w)", context.Canceled)}
+		m.begin("@daily", "")
+		m.pass(time.Hour)
+		m.says("nothing came from n2")
+		if m.asked < 2 || m.asked > 10 {
+			t.Errorf("it was tried %d times in an hour", m.asked)
+		}
+	})
+}
+
+// What was noted by a clock that was wrong holds up nothing.
+func TestKeeperAfterAWrongClock(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: dir}
+		b, err := m.take(t.Context())
+		if err == nil {
+			err = backup.Dir(dir).Mark(t.Context(), b.Name, backup.Trial{At: time.Now().Add(900 * schedule.Day)})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.begin("@daily", "")
+		m.pass(time.Minute)
+		if len(m.tried) != 1 {
+			t.Errorf("tried are %v", m.tried)
+		}
+		m.setLast(time.Now())
+		if strings.Contains(m.last.String(), "m=") {
+			t.Errorf("%s goes by the time since the host was started", m.last)
+		}
+	})
+}
+
+// A month of backups, in which the disk is away for days, the donors refuse and a backup is
+// damaged.
+func TestKeeper(t *testing.T) {
+	root := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		m := &month{T: t, dir: filepath.Join(root, "backups")}
+		m.begin("0 3 * * *", "")
+		m.pass(time.Minute)
+		m.says("there is no directory " + m.dir)
+		if _, err := os.Stat(m.dir); err == nil {
+			t.Error("it was made")
+		}
+		if err := os.Mkdir(m.dir, 0o750); err != nil {
+			t.Fatal(err)
+		}
+		m.pass(time.Minute)
+		m.says()
+		if m.asked != 1 || len(m.tried) != 1 {
+			t.Errorf("the first backup: %d, %d tried", m.asked, len(m.tried))
+		}
+		m.pass(10 * schedule.Day)
+		m.says()
+		all, err := os.ReadDir(m.dir)
+		if err != nil || m.asked != 11 || len(all) != 6 || len(m.tried) != 2 {
+			t.Errorf("%d backups were taken, %d are kept, %d were tried; %v", m.asked, len(all), len(m.tried), err)
+		}
+
+		away := m.dir + ".away"
+		if err := os.Rename(m.dir, away); err != nil {
+			t.Fatal(err)
+		}
+		m.pass(3 * schedule.Day)
+		m.says("mount its disk", "HA-BACKUP-OLD")
+		if err := os.Rename(away, m.dir); err != nil {
+			t.Fatal(err)
+		}
+		m.pass(time.Minute)
+		m.says()
+		if m.asked != 12 {
+			t.Errorf("three missed ones are made up for by %d", m.asked-11)
+		}
+
+		m.pass(schedule.Day)
+		before := m.asked
+		m.fails = coded.Refused("HA-NO-SPACE", "n2 is full").WithHint("make room")
+		m.pass(schedule.Day)
+		m.says("n2 is full; make room")
+		if n := m.asked - before; n < 10 || n > 60 {
+			t.Errorf("it was tried %d times in a day", n)
+		}
+		m.fails = nil
+		m.pass(time.Hour)
+		m.says()
+
+		m.damage = coded.Refused(backup.CodeDamaged, "a bit flipped")
+		for tried := len(m.tried); len(m.tried) == tried; {
+			m.pass(10 * time.Second)
+		}
+		m.says("HA-BACKUP-UNVERIFIED")
+		m.pass(time.Hour)
+		m.says()
+		kept, err := backup.List(m.dir)
+		broken := 0
+		for _, b := range kept {
+			if b.State == "broken" {
+				broken++
+			}
+		}
+		if err != nil || broken != 1 || m.tried[len(m.tried)-1] == m.tried[len(m.tried)-2] {
+			t.Errorf("%d are known as broken, tried were %v; %v", broken, m.tried, err)
+		}
+	})
+}

@@ -1,0 +1,110 @@
+package scheduler
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"ha/backup"
+	"ha/backup/archive"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+)
+
+// needs decides when a backup is taken outside the schedule: whenever the existing ones cannot
+// restore the present. Each reason gets one backup at once, and another every tryPause if that did
+// not help. It is for Run alone.
+type needs struct {
+	// enough are the backups as they were listed when nothing was lacking; nil: list them again.
+	enough []backup.Kept
+	served map[string]time.Time // when the last backup was taken for a reason
+
+	// The archive's first log, and what it follows on. It is read again when it is another file.
+	firstPath string
+	firstFile os.FileInfo
+	begin     gtid.Set
+}
+
+// find returns the reasons for another backup. It leaves errors to those who report the archive
+// and the backups' place.
+func (n *needs) find(ctx context.Context, cfg *Config, shelf backup.Shelf) []string {
+	begin, unlogged := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged()
+	if n.enough != nil && len(lacks(n.enough, cfg.Cluster(), begin, unlogged)) == 0 {
+		return nil
+	}
+	all, err := shelf.Backups(ctx)
+	if err != nil {
+		return nil
+	}
+	reasons := lacks(all, cfg.Cluster(), begin, unlogged)
+	if n.enough = nil; len(reasons) == 0 {
+		n.enough = all
+	}
+	maps.DeleteFunc(n.served, func(reason string, _ time.Time) bool { return !slices.Contains(reasons, reason) })
+	return reasons
+}
+
+// urgent says that a backup has to be taken now for one of the reasons.
+func (n *needs) urgent(reasons []string) bool {
+	return slices.ContainsFunc(reasons, func(reason string) bool { return time.Since(n.served[reason]) >= tryPause })
+}
+
+// taken notes a backup that was taken while the reasons held.
+func (n *needs) taken(reasons []string) {
+	n.enough, n.served = nil, map[string]time.Time{}
+	for _, reason := range reasons {
+		n.served[reason] = time.Now()
+	}
+}
+
+// archiveBegin returns what the archive's first log follows on; nil if that is not known.
+func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
+	if dir == "" {
+		return nil
+	}
+	if now, err := os.Stat(n.firstPath); err == nil && os.SameFile(now, n.firstFile) && now.Size() >= n.firstFile.Size() {
+		return &n.begin
+	}
+	names, err := archive.Dir(dir).Names(ctx)
+	if err != nil || len(names) == 0 {
+		return nil
+	}
+	path := filepath.Join(dir, names[0])
+	file, err := os.Stat(path)
+	if err != nil {
+		return nil
+	}
+	head, err := archive.Head(ctx, archive.Dir(dir), names[0])
+	if err != nil {
+		return nil
+	}
+	n.firstPath, n.firstFile, n.begin = path, file, head.Before
+	return &n.begin
+}
+
+// lacks says why the backups cannot restore the present.
+func lacks(all []backup.Kept, cluster string, begin *gtid.Set, unlogged time.Time) (reasons []string) {
+	own := backup.Own(all, cluster)
+	noneSince := func(t time.Time) bool {
+		return !slices.ContainsFunc(own, func(b backup.Kept) bool { return !b.Began.Before(t) })
+	}
+	for _, b := range slices.Backward(all) {
+		if b.Cluster == cluster && b.Trial != nil && b.Trial.Damage != "" && noneSince(b.Began) {
+			reasons = append(reasons, "the last backup, "+b.Name+", is damaged")
+			break
+		}
+	}
+	if len(own) == 0 { // the first one is due anyway
+		return reasons
+	}
+	if len(backup.Find(own, begin, mysqlctl.Until{})) == 0 { // on a new host, or after the archive was moved away
+		reasons = append(reasons, "the archive begins after the last backup, so no later moment can be restored until there is a new one")
+	}
+	if noneSince(unlogged) {
+		reasons = append(reasons, "data bypassed the binary log at "+unlogged.UTC().Format(time.RFC3339)+", so no later moment can be restored until there is a new backup")
+	}
+	return reasons
+}

@@ -1,0 +1,123 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"ha/backup"
+	"ha/backup/archive"
+	"ha/internal/schedule"
+	"ha/internal/wait"
+)
+
+const (
+	// logsEvery is how often new files of the archive are copied to the store, and
+	// tailEvery the one that is written to.
+	logsEvery = 30 * time.Second
+	tailEvery = 5 * time.Minute
+)
+
+// copyAll copies the backups that the store lacks, the newest first, and deletes there what
+// no moment needs.
+func (k *Keeper) copyAll(ctx context.Context) error {
+	store, cluster := k.cfg.Store, k.cfg.Cluster()
+	there, err := store.Backups(ctx)
+	if err == nil && k.cfg.Dir != "" {
+		var here []backup.Kept
+		if here, err = k.shelf.Backups(ctx); err != nil {
+			return err
+		}
+		for _, b := range slices.Backward(lacking(backup.Own(here, cluster), backup.Own(there, cluster), time.Now(), k.cfg.Keep)) {
+			began := time.Now()
+			if err := store.Copy(ctx, b.Where); err != nil {
+				return err
+			}
+			k.cfg.Log.Info("backup copied", "name", b.Name, "to", store.String(), "took", time.Since(began).Round(time.Millisecond))
+		}
+	}
+	if err == nil {
+		err = store.Tidy(ctx, cluster)
+	}
+	if err != nil || k.cfg.Keep == 0 {
+		return err
+	}
+	now := time.Now()
+	_, left, err := backup.Prune(ctx, store, cluster, now, k.cfg.Keep)
+	if err != nil || len(left) == 0 {
+		return err
+	}
+	own := ""
+	if k.cfg.Archive != "" {
+		if own, err = archive.Dir(k.cfg.Archive).ID(); err != nil {
+			return err
+		}
+	}
+	return store.Prune(ctx, left, now.Add(-k.cfg.Keep), own)
+}
+
+// lacking are the backups from here that the store needs, and has not. With those of other
+// nodes it may need fewer: what it would delete again is not copied.
+func lacking(here, there []backup.Kept, now time.Time, keep time.Duration) []backup.Kept {
+	var old []schedule.Copy
+	if keep > 0 {
+		old = schedule.Old(backup.Copies(slices.Concat(there, here)), now, keep)
+	}
+	return slices.DeleteFunc(slices.Clone(here), func(b backup.Kept) bool {
+		return slices.ContainsFunc(there, func(t backup.Kept) bool { return t.Name == b.Name }) ||
+			slices.ContainsFunc(old, func(c schedule.Copy) bool { return c.Name == b.Name })
+	})
+}
+
+// copyLogs copies the archive until ctx ends.
+func (k *Keeper) copyLogs(ctx context.Context) {
+	var tail time.Time
+	for ; ctx.Err() == nil; _ = wait.Idle(ctx, logsEvery) {
+		if !k.logs.ready() {
+			continue
+		}
+		withTail := time.Since(tail) >= tailEvery
+		id, err := archive.Dir(k.cfg.Archive).ID()
+		if err == nil {
+			err = k.cfg.Store.Logs(id).CopyFrom(ctx, archive.Dir(k.cfg.Archive), withTail)
+		}
+		if err == nil && withTail {
+			tail = time.Now()
+		}
+		k.logs.done(ctx, err, k.cfg.Log, "binary logs not copied")
+	}
+}
+
+// errNotCopied ends the deletion of logs that the store does not have yet.
+var errNotCopied = errors.New("not copied yet")
+
+// copiedLogs are the archive's, of which only those go that are in the store, or were.
+type copiedLogs struct {
+	archive.Dir
+	there []string
+}
+
+func (l copiedLogs) Remove(ctx context.Context, name string) error {
+	if len(l.there) == 0 || !slices.Contains(l.there, name) && archive.Compare(name, l.there[0]) >= 0 { // the first may be there in part
+		return errNotCopied
+	}
+	return l.Dir.Remove(ctx, name)
+}
+
+// spareLogs is the archive as far as its files may be deleted.
+func (k *Keeper) spareLogs(ctx context.Context) archive.Logs {
+	dir := archive.Dir(k.cfg.Archive)
+	if k.cfg.Store == nil {
+		return dir
+	}
+	id, err := dir.ID()
+	if err != nil {
+		return copiedLogs{dir, nil}
+	}
+	there, err := k.cfg.Store.Logs(id).Names(ctx)
+	if err != nil { // its task says that
+		there = nil
+	}
+	return copiedLogs{dir, there}
+}

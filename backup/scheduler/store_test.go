@@ -1,0 +1,55 @@
+package scheduler
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"ha/backup"
+	"ha/backup/archive"
+	"ha/internal/schedule"
+	"ha/mysqlctl/gtid"
+	"ha/xtra"
+)
+
+// A log goes when the store has all of it, or once had.
+func TestOnlyCopiedLogsGo(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		there []string
+		goes  bool
+	}{
+		{"binlog.000005.zst", nil, false},
+		{"binlog.000005.zst", []string{"binlog.000005"}, false}, // as far as it was written then
+		{"binlog.000005.zst", []string{"binlog.000004.zst"}, false},
+		{"binlog.000005.zst", []string{"binlog.000004.zst", "binlog.000005.zst"}, true},
+		{"binlog.000005.zst", []string{"binlog.000006.zst"}, true},
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, tt.name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := copiedLogs{archive.Dir(dir), tt.there}.Remove(t.Context(), tt.name)
+		if tt.goes != (err == nil) || err != nil && !errors.Is(err, errNotCopied) {
+			t.Errorf("the store has %v: %v", tt.there, err)
+		}
+	}
+}
+
+// What the store would delete again is not copied to it.
+func TestLacking(t *testing.T) {
+	now := time.Now()
+	kept := func(name, holds string, days int) backup.Kept {
+		at := now.Add(-time.Duration(days) * schedule.Day)
+		return backup.Kept{Backup: xtra.Backup{Name: name, State: xtra.BackupWhole, Manifest: xtra.Manifest{Executed: gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:" + holds)}}, At: at}
+	}
+	here := []backup.Kept{kept("1", "1-10", 9), kept("3", "1-30", 5), kept("5", "1-50", 1)}
+	there := []backup.Kept{kept("2", "1-20", 8), kept("3", "1-30", 5)}
+	for keep, want := range map[time.Duration]int{0: 2, 7 * schedule.Day: 1} {
+		if got := lacking(here, there, now, keep); len(got) != want || got[want-1].Name != "5" {
+			t.Errorf("with %s: %v", keep, got)
+		}
+	}
+}

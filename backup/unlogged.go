@@ -1,0 +1,92 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ha/backup/archive"
+	"ha/coded"
+	"ha/xtra"
+)
+
+// Data that were loaded with sql_log_bin=0 are in no archive. From the start of such a load until
+// the next backup, no moment can be reproduced.
+
+// Without leaves out the moments that the loads make unreachable with these backups.
+func (r Reach) Without(loads []archive.Span, all []Kept) Reach {
+	loads = slices.SortedFunc(slices.Values(loads), func(a, b archive.Span) int { return a.From.Compare(b.From) })
+	for _, load := range loads {
+		if r.From.IsZero() || load.From.After(r.To) {
+			break
+		}
+		next := firstAfter(load, all)
+		last := len(r.Except) - 1
+		switch ends := !next.IsZero() && !next.After(r.To); {
+		case !ends && load.From.Before(r.From):
+			return Reach{}
+		case !ends && last >= 0 && load.From.Before(r.Except[last].To):
+			r.To, r.Except = r.Except[last].From, r.Except[:last]
+			return r
+		case !ends:
+			r.To = load.From
+			return r
+		case load.From.Before(r.From):
+			r.From = later(r.From, next)
+		case last >= 0 && load.From.Before(r.Except[last].To):
+			r.Except[last].To = later(r.Except[last].To, next)
+		default:
+			r.Except = append(r.Except, archive.Span{From: load.From, To: next})
+		}
+	}
+	return r
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// firstAfter is the first moment that a backup with the data of a load reaches; zero if there is none.
+func firstAfter(load archive.Span, all []Kept) (first time.Time) {
+	for _, k := range all {
+		if at := k.reachesFrom(); k.State == xtra.BackupWhole && !k.Began.Before(load.To) && (first.IsZero() || at.Before(first)) {
+			first = at
+		}
+	}
+	return first
+}
+
+// checkUnlogged finds the first load that the backup lacks, and refuses a time after its start.
+func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
+	if r.Logs == "" && r.Archive == nil {
+		return nil
+	}
+	loads, err := r.archive().Unlogged(ctx)
+	if err != nil {
+		return coded.Failed("read the archive's record of loads without the binary log: %w", err).
+			WithHint("if unlogged.json in the archive is damaged, move it away to restore without this check")
+	}
+	i := slices.IndexFunc(loads, func(load archive.Span) bool { return m.Began.Before(load.To) })
+	switch {
+	case i < 0:
+	case r.Until.Time.IsZero():
+		m.Unlogged = &loads[i]
+	case r.Until.Time.After(loads[i].From):
+		return coded.Refused(CodeNotReached, "that moment cannot be restored from this backup: %s", DescribeLoad(loads[i])).
+			WithHint("choose a time up to %s, or a backup that was begun after the load and a time after it (`ha backup list`). "+
+				"To restore without those data, give --until a GTID or omit it (keep --binlogs with a named backup)", stamp(loads[i].From))
+	}
+	return nil
+}
+
+// DescribeLoad says what a restore lacks because of a load.
+func DescribeLoad(load archive.Span) string {
+	return fmt.Sprintf("between %s and %s the primary was changed without the binary log (by a dump with sql_log_bin=0, or a reset), "+
+		"and neither the backup nor the archive has that change", stamp(load.From), stamp(load.To))
+}
+
+func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }

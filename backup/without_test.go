@@ -1,0 +1,64 @@
+package backup
+
+import (
+	"log/slog"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/coded"
+	"ha/mysqlctl/mysqltest"
+	"ha/xtra"
+)
+
+// A backup that would lack rows is none, unless somebody has said that it may. It says then
+// what it lacks, and a member that comes back from it has its data compared.
+func TestBackupWithoutRows(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, 5*time.Minute)
+	if err := n.OpenWrites(ctx); err != nil {
+		t.Fatal(err)
+	}
+	d := &Donor{Server: n.Config, Node: "n1", Cluster: func() string { return "c" }, StartTimeout: time.Minute, Log: slog.New(slog.DiscardHandler)}
+	served := httptest.NewTLSServer(d)
+	t.Cleanup(served.Close)
+	dir := t.TempDir()
+	take := func(req api.BackupRequest) (xtra.Manifest, error) {
+		return Fetch(ctx, served.Client(), strings.TrimPrefix(served.URL, "https://"), dir, req, func(Progress) {})
+	}
+	n.Exec("CREATE TABLE app.mem (id INT) ENGINE=MEMORY", "INSERT INTO app.mem VALUES (1)", "CREATE TABLE app.empty (id INT) ENGINE=MyISAM")
+	if m, err := take(api.BackupRequest{}); err != nil || m.Without != nil {
+		t.Errorf("nothing would be missing: %v, %v", m.Without, err)
+	}
+	n.Exec("CREATE TABLE app.log (id INT) ENGINE=MyISAM", "INSERT INTO app.log VALUES (1)")
+	if _, err := take(api.BackupRequest{}); coded.ExitCode(err) != coded.ExitRefused || !strings.Contains(err.Error(), "app.log (MyISAM)") {
+		t.Errorf("rows would be missing: %v", err)
+	}
+	m, err := take(api.BackupRequest{WithoutRows: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"app.log (MyISAM)"}; !slices.Equal(m.Without, want) {
+		t.Errorf("it is without %q, want %q", m.Without, want)
+	}
+	if left, _ := os.ReadDir(dir); len(left) != 2 {
+		t.Errorf("%d backups, want 2", len(left))
+	}
+
+	for member, want := range map[bool]bool{true: true, false: false} {
+		c := mysqltest.Config(t, t.TempDir())
+		r := &Restore{Server: c, StartTimeout: time.Minute, Backup: filepath.Join(dir, m.Name), Member: member, Log: d.Log}
+		if _, err := r.Run(ctx, func(Progress) {}); err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(filepath.Join(c.DataDir, xtra.UnverifiedFile))
+		if got := strings.Contains(string(text), "app.log"); got != want {
+			t.Errorf("a member's %v: to be compared %v: %q, %v", member, got, text, err)
+		}
+	}
+}

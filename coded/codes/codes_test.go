@@ -1,0 +1,82 @@
+package codes
+
+import (
+	"flag"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write docs/OPERATIONS.md anew where it differs")
+
+// page has the tables behind this line, up to its end.
+const (
+	page  = "../../docs/OPERATIONS.md"
+	begin = "<!-- The tables below are made from coded/codes: go test ./coded/codes -rewrite -->\n"
+)
+
+func TestOperationsPage(t *testing.T) {
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	above, _, found := strings.Cut(string(text), begin)
+	if !found {
+		t.Fatalf("%s has no line %q", page, begin)
+	}
+	want := above + begin + Tables()
+	if want == string(text) {
+		return
+	}
+	if !*rewrite {
+		t.Fatalf("%s is out of date: go test ./coded/codes -rewrite", page)
+	}
+	if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Each code that the product has is explained once, and no other.
+func TestAllCodesAreExplained(t *testing.T) {
+	var known []string
+	for _, g := range Groups {
+		for _, c := range g.Codes {
+			if slices.Contains(known, c.Word) {
+				t.Errorf("%s is there twice", c.Word)
+			}
+			if c.Means == "" || strings.Contains(c.Means+c.Do, "|") {
+				t.Errorf("%s: %q", c.Word, c.Means)
+			}
+			known = append(known, c.Word)
+		}
+	}
+	word := regexp.MustCompile(`"(HA-[A-Z0-9-]+)"`)
+	used := map[string]bool{}
+	for _, dir := range []string{"agent", "api", "backup", "commands", "config", "doctor", "gossip", "internal", "mysqlctl", "raftfsm", "raftnode", "status", "verify", "vip", "wire", "xtra"} {
+		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "codes/groups.go") {
+				return err
+			}
+			text, err := os.ReadFile(path)
+			for _, m := range word.FindAllStringSubmatch(string(text), -1) {
+				used[m[1]] = true
+				if !slices.Contains(known, m[1]) {
+					t.Errorf("%s: %s is not explained in coded/codes", path, m[1])
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, w := range known {
+		if !used[w] {
+			t.Errorf("%s is explained, and nothing says it", w)
+		}
+	}
+}

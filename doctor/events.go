@@ -1,0 +1,29 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"ha/config"
+	"ha/mysqlctl"
+)
+
+// idleEvents says that enabled events would not run on this server as the primary. MySQL does not
+// replicate event_scheduler, so a switchover may stop them.
+func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
+	byRole := slices.ContainsFunc(h.Config.MySQL.PrimaryVariables.List(), func(v mysqlctl.Variable) bool { return v.Name == "event_scheduler" })
+	if byRole || h.Config.Role == config.RoleFollower {
+		return nil
+	}
+	v, err := s.Globals(ctx, "event_scheduler")
+	if err != nil || v["event_scheduler"] == "ON" {
+		return nil
+	}
+	events, _ := s.EventStates(ctx) // Hazards reads events too, and reports the error
+	events = slices.DeleteFunc(events, func(e mysqlctl.EventState) bool { return !e.Enabled })
+	if len(events) == 0 {
+		return nil
+	}
+	return []finding{{code: "HA-SCHEDULER", text: fmt.Sprintf("event_scheduler is %s: enabled events, such as %s, do not run while this server is the primary", v["event_scheduler"], events[0])}}
+}

@@ -1,0 +1,59 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ha/commands/writer"
+	"ha/mysqlctl"
+)
+
+// usualSockets are where packages have mysqld make its socket.
+var usualSockets = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock", "/tmp/mysql.sock"}
+
+// LogInAs has Ask use a person's account, also on a mysqld that no agent has started: that
+// may have its socket elsewhere.
+func (h *Host) LogInAs(account mysqlctl.Account) {
+	h.Mysqld.Account = account
+	pid, ours := h.mysqld()
+	if pid == 0 || ours {
+		return
+	}
+	for arg := range strings.SplitSeq(h.read(fmt.Sprintf("/proc/%d/cmdline", pid)), "\x00") {
+		if path, ok := strings.CutPrefix(arg, "--socket="); ok {
+			h.Mysqld.Socket = path
+			return
+		}
+	}
+	for _, path := range append([]string{h.Config.MySQL.Socket}, usualSockets...) {
+		// Beside its socket mysqld writes who it is.
+		if owner, err := os.ReadFile(path + ".lock"); err == nil && strings.TrimSpace(string(owner)) == fmt.Sprint(pid) {
+			h.Mysqld.Socket = path
+			return
+		}
+	}
+}
+
+// Client reads the account in a person's my.cnf; root without a password where it has none.
+func Client(file string) mysqlctl.Account {
+	account := mysqlctl.Account{User: "root"}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return account
+	}
+	o := writer.Options(string(text), "[client]")
+	account.User, account.Password = cmp.Or(o["user"], account.User), o["password"]
+	return account
+}
+
+// ClientFile is a person's my.cnf.
+func ClientFile() string {
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(home, ".my.cnf")
+}

@@ -1,0 +1,63 @@
+package doctor
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"ha/internal/size"
+	"ha/mysqlctl"
+)
+
+// fewFiles is too few for a server with many tables and connections.
+const fewFiles = 8000
+
+// process looks at what mysqld may use of this host, and what it has got.
+func (h *Host) process() (out []finding) {
+	pid, _ := h.mysqld()
+	files := h.openFiles(pid)
+	if files < fewFiles {
+		out = append(out, finding{code: "HA-LIMITS", text: fmt.Sprintf("mysqld could open %d files", files), do: "raise it: LimitNOFILE in the unit, as in ha.service, or ulimit -n"})
+	}
+	if !mysqlctl.KernelCanHangUp() {
+		out = append(out, finding{code: "HA-SLOW-DISCONNECT", text: "the kernel lacks pidfd_getfd (Linux 5.6): a primary that is replaced needs a KILL for each client, and those that are left after a second stay connected"})
+	}
+	if pid == 0 {
+		return out
+	}
+	status := fmt.Sprintf("/proc/%d/status", pid)
+	swapped, held := h.kilobytes(status, "VmSwap:"), h.kilobytes(status, "VmRSS:")
+	if swapped > 256<<20 && swapped > (swapped+held)/10 {
+		out = append(out, finding{code: "HA-SWAPPED", text: fmt.Sprintf("%s of mysqld's memory are in swap, and %s are not: it may stand for seconds, as if it hung", size.Text(swapped), size.Text(held))})
+	}
+	return out
+}
+
+// openFiles is the limit of mysqld, or of one that would be started from here.
+func (h *Host) openFiles(pid int) uint64 {
+	for line := range strings.Lines(h.read(fmt.Sprintf("/proc/%d/limits", pid))) {
+		if rest, ok := strings.CutPrefix(line, "Max open files"); ok && pid != 0 {
+			if soft, err := strconv.ParseUint(strings.Fields(rest + " ?")[0], 10, 64); err == nil {
+				return soft
+			}
+		}
+	}
+	var l unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &l); err != nil {
+		return fewFiles
+	}
+	return l.Max
+}
+
+// kilobytes reads a line like "VmSwap: 12 kB", in bytes; 0 if there is none.
+func (h *Host) kilobytes(file, key string) int64 {
+	for line := range strings.Lines(h.read(file)) {
+		if rest, ok := strings.CutPrefix(line, key); ok {
+			n, _ := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
+			return n << 10
+		}
+	}
+	return 0
+}

@@ -1,0 +1,82 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"ha/api"
+	"ha/internal/size"
+	"ha/mysqlctl"
+)
+
+// askBound is what all questions to a mysqld may take: one with 100,000 tables needs 10 s.
+const askBound = time.Minute
+
+// Ask looks at the mysqld that runs, with the account in h.Mysqld. The error says what could
+// not be looked at.
+func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
+	ctx, cancel := context.WithTimeout(ctx, askBound)
+	defer cancel()
+	s, err := mysqlctl.Visit(ctx, h.Mysqld)
+	if err != nil {
+		return nil, fmt.Errorf("log in to mysqld as %s: %w", h.Mysqld.Account.User, err)
+	}
+	defer s.Close()
+	st, err := s.VisitChecks(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("ask mysqld how it is: %w", err)
+	}
+	_, ours := h.mysqld()
+	var found []finding
+	for _, p := range st.Problems {
+		if !ours && mysqlctl.RightAtStart(p.Code) { // its next start is by an agent
+			continue
+		}
+		if p.Code == "HA-SYNC-RELAY" && !st.ReplicaAckWanted {
+			continue // a receiver that does not acknowledge is made lazy
+		}
+		f := finding{code: p.Code, text: p.Text}
+		if ours && mysqlctl.Settable(p.Code) {
+			f.fix = func(ctx context.Context) (string, error) { return s.SetRight(ctx, p.Code) }
+		}
+		found = append(found, f)
+	}
+	if st.NoClone && ours {
+		found = append(found, finding{code: "HA-NO-CLONE", text: "the clone plugin is not active: this node can give no copy by CLONE, and get none"})
+	}
+	found = append(found, h.clearCopies(ctx, s)...)
+	found = append(found, h.idleEvents(ctx, s)...)
+	hazards, err := s.Hazards(ctx)
+	for _, p := range hazards {
+		found = append(found, finding{code: p.Code, text: p.Text})
+	}
+	return told(ctx, h.Config.Name, append(found, h.uses(ctx, s)...), fix), err
+}
+
+// uses compares what mysqld is told to use with what the host has.
+func (h *Host) uses(ctx context.Context, s *mysqlctl.Server) []finding {
+	v, err := s.Globals(ctx, "innodb_buffer_pool_size", "log_error", "general_log", "general_log_file", "slow_query_log", "slow_query_log_file")
+	if err != nil {
+		return nil // Hazards has said why
+	}
+	logs := []string{v["log_error"]}
+	for _, name := range []string{"general_log", "slow_query_log"} {
+		if v[name] == "1" {
+			logs = append(logs, v[name+"_file"])
+		}
+	}
+	for i, name := range logs {
+		if !filepath.IsAbs(name) {
+			logs[i] = filepath.Join(h.Config.MySQL.DataDir, name)
+		}
+	}
+	out := h.longLogs(logs...)
+	pool, _ := strconv.ParseInt(v["innodb_buffer_pool_size"], 10, 64)
+	if all := h.kilobytes("/proc/meminfo", "MemTotal:"); all > 0 && pool > all/10*9 {
+		out = append(out, finding{code: "HA-BUFFER-POOL", text: fmt.Sprintf("innodb_buffer_pool_size is %s, and this host has %s of memory: when the pool is full the kernel kills mysqld", size.Text(pool), size.Text(all))})
+	}
+	return out
+}

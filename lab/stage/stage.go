@@ -1,0 +1,216 @@
+// Package stage sets up a sandbox for a benchmark and takes it away again.
+package stage
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/api"
+	"ha/commands/sandbox"
+	"ha/internal/wait"
+	"ha/lab/load"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// Stage is a sandbox of its own, in a directory of its own.
+type Stage struct {
+	*sandbox.Sandbox
+	Dir     string
+	Servers []load.Server
+}
+
+// Up builds ha (unless binary names one) and brings up three nodes at base.
+func Up(ctx context.Context, binary, base string) (*Stage, error) {
+	return UpWith(ctx, binary, sandbox.Options{Base: base, Witnesses: -1})
+}
+
+// UpWith brings up another kind of sandbox.
+func UpWith(ctx context.Context, binary string, o sandbox.Options) (*Stage, error) {
+	dir, err := os.MkdirTemp("", "ha-bench-")
+	if err != nil {
+		return nil, err
+	}
+	st := &Stage{Dir: dir}
+	if binary == "" {
+		binary = filepath.Join(dir, "ha")
+		if err := Build(ctx, binary, "ha"); err != nil {
+			st.Down()
+			return nil, err
+		}
+	}
+	uctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	o.Dir, o.Binary, o.Mysqld = filepath.Join(dir, "sandbox"), binary, mysqld()
+	st.Sandbox, _, err = sandbox.Up(uctx, o)
+	if err != nil {
+		st.Down()
+		return nil, fmt.Errorf("sandbox up: %w", err)
+	}
+	for _, n := range st.Nodes {
+		if dsn, err := st.DSN(n.Name); err == nil {
+			st.Servers = append(st.Servers, load.Server{Name: n.Name, DSN: dsn})
+		}
+	}
+	return st, nil
+}
+
+// mysqld is the one that `make deps` got, if nobody says otherwise.
+func mysqld() string {
+	if os.Getenv("HA_MYSQLD") != "" {
+		return ""
+	}
+	if path, err := filepath.Abs(".deps/mysql/bin/mysqld"); err == nil {
+		if _, err := os.Stat(path); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+// Down ends all of it and removes the files, whatever state it is in.
+func (st *Stage) Down() {
+	if st.Sandbox != nil {
+		if err := st.Sandbox.Down(context.Background(), true, nil); err != nil {
+			fmt.Fprintln(os.Stderr, "sandbox down:", err)
+			return // the files may say why
+		}
+	}
+	os.RemoveAll(st.Dir)
+}
+
+func (st *Stage) client() (*api.Client, error) {
+	cluster, err := st.Cluster()
+	if err != nil {
+		return nil, err
+	}
+	return cluster.Client()
+}
+
+// Set changes the policy.
+func (st *Stage) Set(ctx context.Context, settings ...string) error {
+	client, err := st.client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	return client.Post(ctx, api.PathPolicy, api.SetPolicy{Set: settings}, new(api.Policy))
+}
+
+// StopCompressing turns compress_log off and waits until all servers have taken that up: a client
+// that connects earlier keeps compressing.
+func (st *Stage) StopCompressing(ctx context.Context) error {
+	if err := st.Set(ctx, "compress_log=false"); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for _, s := range st.Servers {
+		if err := st.awaitUncompressed(ctx, s.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (st *Stage) awaitUncompressed(ctx context.Context, node string) error {
+	db, err := st.Root(node)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	for {
+		var on bool
+		err := db.QueryRowContext(ctx, "SELECT @@global.binlog_transaction_compression").Scan(&on)
+		if err == nil && !on {
+			return nil
+		}
+		if ended := wait.For(ctx, 100*time.Millisecond); ended != nil {
+			return fmt.Errorf("%s still compresses its binary log: %w", node, errors.Join(err, ended))
+		}
+	}
+}
+
+// AcksBy has the replicas' mysqlds acknowledge, or the agents beside them, and waits until they do.
+func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
+	if err := st.Set(ctx, "acks_by="+string(by)); err != nil {
+		return err
+	}
+	want := 0
+	if by == raftfsm.AcksByAgent {
+		want = len(st.Nodes) - 1
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return st.AwaitAcksBy(ctx, want)
+}
+
+// AwaitAcksBy waits until so many agents acknowledge in the place of their mysqlds.
+func (st *Stage) AwaitAcksBy(ctx context.Context, want int) error {
+	name, err := st.Primary(ctx)
+	if err != nil {
+		return err
+	}
+	primary, err := st.Root(name)
+	if err != nil {
+		return err
+	}
+	defer primary.Close()
+	for {
+		var n int
+		err := primary.QueryRowContext(ctx, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = ?", mysqlctl.AcksFor).Scan(&n)
+		if err == nil && n == want {
+			return nil
+		}
+		if ended := wait.For(ctx, 100*time.Millisecond); ended != nil {
+			return fmt.Errorf("%d agents acknowledge, and %d are to: %w", n, want, errors.Join(err, ended))
+		}
+	}
+}
+
+// Primary is the name of the primary.
+func (st *Stage) Primary(ctx context.Context) (string, error) {
+	s, err := st.Status(ctx)
+	if err == nil && s.Primary == "" {
+		err = fmt.Errorf("there is no primary: %s", s.Health)
+	}
+	return s.Primary, err
+}
+
+// Root connects to a node's server as a person who may do everything.
+func (st *Stage) Root(node string) (*sql.DB, error) {
+	return sql.Open("mysql", "root@unix("+filepath.Join(st.NodeDir(node), "mysqld.sock")+")/app?timeout=5s")
+}
+
+// Percentile of durations, by nearest rank.
+func Percentile(d []time.Duration, p int) time.Duration {
+	if len(d) == 0 {
+		return 0
+	}
+	s := slices.Sorted(slices.Values(d))
+	return s[min(len(s)-1, (len(s)*p+99)/100-1)]
+}
+
+// Explain prints what the agents logged between from and to, with times since at.
+func (st *Stage) Explain(at, from, to time.Time) {
+	var lines []string
+	for _, n := range st.Nodes {
+		text, _ := os.ReadFile(st.AgentLog(n.Name))
+		for line := range strings.Lines(string(text)) {
+			stamp, rest, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")
+			if t, err := time.Parse(time.RFC3339, stamp); err == nil && t.After(from) && t.Before(to) {
+				lines = append(lines, fmt.Sprintf("    %6d ms %s %s", t.Sub(at).Milliseconds(), n.Name, rest))
+			}
+		}
+	}
+	slices.Sort(lines)
+	fmt.Print(strings.Join(lines, ""))
+}

@@ -1,5 +1,0 @@
-//go:build race
-
-package raftfsmtest
-
-const raceEnabled = true

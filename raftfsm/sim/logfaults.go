@@ -1,0 +1,191 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// Faults of the logs that witnesses and agents acknowledge from.
+
+// stallAfter is how many milliseconds pass before an agent notices that its log's disk hangs.
+const stallAfter = 2000
+
+// logFault carries out an entry of a schedule: unmount, mount, damage, stall, unstall, unserve or serve.
+func (m *Mysqld) logFault(word string) {
+	w := m.w
+	switch word {
+	case "unmount": // the volume of its data is gone, and its agent lives on
+		if m.keeps == nil {
+			w.KillMysqld(m.node)
+			m.unmounted = true
+		}
+	case "mount":
+		m.unmounted = false
+	case "damage": // its host loses power, and its log the last transactions
+		m.damage()
+	case "stall":
+		if m.stalledAt == 0 {
+			m.stalledAt = w.now
+		}
+	case "unstall":
+		m.stalledAt = 0
+	case "unserve", "serve": // its log server speaks a protocol version that replicas do not
+		m.unserved = word == "unserve" && m.keeps != nil
+	}
+}
+
+func (m *Mysqld) damage() {
+	w := m.w
+	unnoticed := w.Mutant("damaged-log-counts")
+	switch {
+	case m.keeps != nil && unnoticed:
+		w.KillHost(m.node)
+		m.truncate(max(len(m.binlog)-3, 0))
+	case m.keeps != nil:
+		w.KillHost(m.node)
+		m.beginAnew()
+	case m.ownLog != nil && !m.ownLog.has.IsEmpty() && w.machine.State.Primary != m.node:
+		m.ownLog.has, m.ownLog.lost = gtid.Set{}, !unnoticed
+		w.KillHost(m.node)
+	}
+}
+
+// lostLog says that the node may lack what its agent has acknowledged, and knows that.
+func (m *Mysqld) lostLog() bool { return m.ownLog != nil && m.ownLog.lost }
+
+// recoverLog ends that when the node has all that its source has, or is the primary.
+func (m *Mysqld) recoverLog() {
+	if m.lostLog() && (!m.sro || m.link != nil && m.position().Contains(m.linkTo.executed)) {
+		m.ownLog.lost = false
+	}
+}
+
+// stalled says that writes to the log do not return.
+func (m *Mysqld) stalled() bool { return m.stalledAt != 0 }
+
+// witnessStalls says that a witness takes in nothing, as it cannot sync it.
+func (m *Mysqld) witnessStalls() bool {
+	return m.keeps != nil && m.stalled() && !m.w.Mutant("stalled-log-acknowledges")
+}
+
+// stallNoticed says that the agent knows it.
+func (m *Mysqld) stallNoticed() bool { return m.stalled() && m.w.now-m.stalledAt > stallAfter }
+
+// fillLogFaults adds to a report what the agent knows of them.
+func (m *Mysqld) fillLogFaults(r *raftfsm.Report) {
+	if m.lostLog() {
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: raftfsm.ProblemLogLost})
+	}
+	if m.keeps != nil && m.stallNoticed() && r.Replica != nil {
+		r.Replica.IORunning, r.Replica.Ack = false, false
+	}
+}
+
+// receiveAlone is an agent that goes on acknowledging when its mysqld is gone. Only a mutant does.
+func (m *Mysqld) receiveAlone() {
+	src := m.w.mysqld(m.channel)
+	if !m.w.Mutant("receiver-outlives-mysqld") || m.ownLog == nil || !m.unmounted || !m.flag || !m.io || !m.agentWorks() ||
+		src == nil || !src.usable() || !src.accounts[m.node] || !m.w.linked(m.node, src.node) {
+		return
+	}
+	if m.link == nil {
+		m.link, m.linkTo = &dump{run: src.run, replica: m, uuid: m.uuid, ack: true}, src
+		src.dumps = append(src.dumps, m.link)
+	}
+	for _, t := range src.binlog[min(m.link.next, len(src.binlog)):] {
+		if !m.position().Contains(t.set) {
+			m.relay, m.received = append(m.relay, t), m.received.Union(t.set)
+		}
+	}
+	m.link.next = len(src.binlog)
+	m.syncOwn(m.link)
+}
+
+// onlyAcker has all replicas but one receive nothing for a while. It returns when they go on.
+func (g *generator) onlyAcker(from int64, who string) (until int64) {
+	for i := range g.members - 1 {
+		if o := fmt.Sprintf("R%d", i); o != who {
+			g.at(from, "lag %s", o)
+		}
+	}
+	until = from + g.span(300, 900)
+	for _, id := range g.s.Nodes {
+		g.at(until, "catchup %s", id)
+	}
+	return until
+}
+
+// startAll brings every host back.
+func (g *generator) startAll(t int64) {
+	for _, id := range slices.Concat(g.s.Nodes, g.s.Witness) {
+		g.at(t, "slow %s 0", id)
+		g.at(t, "start %s", id)
+	}
+}
+
+// logHolder is the witness if it keeps the log, or else a replica.
+func (g *generator) logHolder() string {
+	if g.s.Keeps {
+		return "w"
+	}
+	return g.replica()
+}
+
+// unmounted: a replica's mysqld cannot start, and later the others fall behind for a moment.
+func (g *generator) unmounted() {
+	who := g.replica()
+	g.at(g.t, "unmount %s", who)
+	for t := g.t + 2000; t < g.t+7000; t += 1000 {
+		g.onlyAcker(t, who)
+		g.burst(t+5, 3)
+	}
+	for _, id := range g.s.Nodes {
+		g.at(g.t+8000, "mount %s", id)
+	}
+}
+
+// damaged: the only log with the last rows is damaged, and the primary dies.
+func (g *generator) damaged() {
+	who := g.logHolder()
+	g.at(g.t, "slow %s 400", who)
+	g.onlyAcker(g.t, who)
+	g.burst(g.t+5, 4)
+	off := g.t + g.span(40, 200)
+	g.at(off, "damage %s", who)
+	g.at(off, "kill host P")
+	g.at(off+g.span(50, 1000), "start %s", who)
+	g.startAll(off + g.span(4000, 9000))
+}
+
+// unserved: the witness alone has the last rows, and for a while no replica can read them from it.
+func (g *generator) unserved() {
+	g.at(g.t, "unserve w")
+	dead := g.onlyAcker(g.t, "w") - 5
+	g.burst(g.t+5, 3)
+	g.at(dead, "kill host P")
+	g.t = dead + g.span(2000, 10000)
+	g.at(g.t, "serve w")
+	g.startAll(g.t + g.span(0, 3000))
+}
+
+// stalled: the disk of a log hangs. Rows come before or after that is noticed, and then power fails.
+func (g *generator) stalled() {
+	who := g.logHolder()
+	g.at(g.t, "stall %s", who)
+	g.at(g.t, "slow %s 400", who)
+	t := g.t + g.span(0, 3000)
+	off := g.onlyAcker(t, who) - 5
+	g.burst(t+5, 4)
+	if g.chance(60) {
+		g.at(off, "kill host %s", who)
+		g.at(off, "kill host P")
+		g.at(off+g.span(50, 1000), "start %s", who)
+	}
+	for _, id := range slices.Concat(g.s.Nodes, g.s.Witness) {
+		g.at(off+1000, "unstall %s", id)
+	}
+	g.startAll(off + g.span(4000, 9000))
+}

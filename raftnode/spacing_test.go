@@ -1,0 +1,46 @@
+package raftnode
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ha/internal/wait"
+)
+
+func TestSpacing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const apart = 200 * time.Millisecond
+		time.Sleep(wait.Next())
+		s, stop := newSpacing(apart), make(chan struct{})
+		took := func(what string, want time.Duration) {
+			t.Helper()
+			began := time.Now()
+			if !s.rest("a", stop) {
+				t.Errorf("%s: given up", what)
+			}
+			if took := time.Since(began); took != want {
+				t.Errorf("%s: after %s, want %s", what, took, want)
+			}
+		}
+		took("the first", 0)
+		took("the next", apart)
+		time.Sleep(apart / 4)
+		took("one that comes later", apart*3/4)
+		time.Sleep(2 * apart)
+		took("one that is late", 0)
+
+		answered := s.ask()
+		took("one while somebody asks", 0)
+		answered()
+		took("one after that", apart)
+
+		time.AfterFunc(apart/2, func() { defer s.ask()() })
+		took("one that waits when somebody asks", apart/2)
+
+		time.AfterFunc(apart/4, func() { close(stop) })
+		if s.rest("a", stop) {
+			t.Error("one at the end is sent")
+		}
+	})
+}

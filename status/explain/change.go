@@ -1,0 +1,164 @@
+package explain
+
+import (
+	"slices"
+	"strings"
+
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+// Change is how an epoch came to have its primary.
+type Change struct {
+	Epoch   uint64 `json:"epoch"`             // that began with it
+	Primary string `json:"primary,omitempty"` // empty: nobody was promoted yet
+	Before  string `json:"before,omitempty"`  // the primary until then; empty: there was none, or it is not known
+	Why     string `json:"why,omitempty"`     // the epoch before was closed
+	SeenBy  string `json:"seen_by,omitempty"` // who noticed that, in words
+	Asked   bool   `json:"asked,omitempty"`   // somebody asked for it
+	// Pending: it is under way.
+	Pending bool  `json:"pending,omitempty"`
+	Settled int64 `json:"settled,omitempty"` // when the primary took writes, Unix milliseconds; 0: not yet, or not known
+	// OutageMS is for how long nobody took writes; 0: not known.
+	OutageMS int64 `json:"outage_ms,omitempty"`
+	Loss     bool  `json:"loss,omitempty"` // acknowledged rows may have been lost
+	// Ackers acknowledged in the epoch before. Need of them had to answer, or its primary.
+	Ackers []string `json:"ackers,omitempty"`
+	Need   int      `json:"need,omitempty"`
+	// Seen is what the coordinator saw, Chosen why it took this one. Older agents do not tell.
+	Seen   *Seen           `json:"seen,omitempty"`
+	Chosen string          `json:"chosen,omitempty"`
+	Events []raftfsm.Event `json:"events"`
+}
+
+// last is the epoch that began with the last change, also while that is under way.
+func last(s *raftfsm.State) uint64 {
+	if s.Phase == raftfsm.PhaseRevoke {
+		return s.Epoch + 1
+	}
+	return s.Epoch
+}
+
+// changeTo tells how an epoch began, as far as the state remembers it.
+func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
+	c := &Change{Epoch: epoch, Events: during(s.Events, epoch)}
+	known := len(c.Events) > 0
+	for _, r := range s.History {
+		switch r.Epoch {
+		case epoch:
+			known, c.Primary = true, s.Name(r.Primary)
+		case epoch - 1:
+			c.Before, c.Why, c.Loss = s.Name(r.Primary), r.Why, r.Lossy
+		}
+	}
+	switch {
+	case epoch == 0 || epoch > last(s):
+		return nil, coded.Usage("there was no epoch %d yet", epoch).WithHint("The last one is %d; `ha events` shows them.", last(s))
+	case !known:
+		return nil, coded.Failed("nobody remembers how epoch %d began", epoch).WithHint("The last 300 events are kept: `ha events -n 300`.")
+	}
+	for _, e := range c.Events {
+		c.take(e)
+	}
+	c.before(s.Events)
+	c.SeenBy, c.Asked = seenBy(c.Why, c.Before), asked(c.Why)
+	c.Pending = epoch == last(s) && s.Phase != raftfsm.PhaseSettled
+	for _, seen := range read(s.Page(Page).Text) {
+		if seen.Epoch == epoch {
+			c.Seen = &seen
+		}
+	}
+	switch {
+	case c.Asked && strings.HasSuffix(c.Why, " "+c.Primary):
+		c.Chosen = "it was asked for"
+	case c.Seen != nil:
+		c.Chosen = c.Seen.best(c.Primary)
+	}
+	return c, nil
+}
+
+func (c *Change) take(e raftfsm.Event) {
+	switch e.Kind {
+	case raftfsm.CmdRevoke:
+		if _, why, ok := strings.Cut(e.Text, ": "); ok {
+			c.Why = why
+		}
+	case raftfsm.CmdPromote:
+		c.Primary, c.Loss = e.PrimaryTold(), e.Loses() != ""
+	case raftfsm.CmdSettle:
+		c.Primary, c.Settled, c.OutageMS = e.PrimaryTold(), e.At, e.Outage
+	}
+}
+
+// during gives the events of a change: from the request for it, if there was one, or from the
+// closing of the epoch before, until the new primary was settled or given up.
+func during(events []raftfsm.Event, epoch uint64) []raftfsm.Event {
+	from := -1
+	for i, e := range events {
+		if e.Kind == raftfsm.CmdRevoke && e.Epoch+1 == epoch {
+			from = i // a switchover may have been given up before
+		}
+	}
+	if from < 0 {
+		return []raftfsm.Event{}
+	}
+	to := len(events)
+	for i, e := range events[from+1:] {
+		if e.Kind == raftfsm.CmdSettle {
+			to = from + i + 2
+			break
+		}
+		if e.Kind == raftfsm.CmdRevoke || e.Kind == raftfsm.CmdResume {
+			to = from + i + 1
+			break
+		}
+	}
+	for i := from - 1; i >= 0; i-- {
+		e := events[i]
+		if e.Kind == raftfsm.CmdRequest && !e.EndsRequest() {
+			from = i
+		}
+		if e.Kind == raftfsm.CmdRequest || e.Kind == raftfsm.CmdResume || e.Kind == raftfsm.CmdSettle || e.Kind == raftfsm.CmdRevoke {
+			break
+		}
+	}
+	return slices.Clone(events[from:to])
+}
+
+// before takes from the events until the closing who the primary was and who acknowledged.
+func (c *Change) before(events []raftfsm.Event) {
+	closing := slices.IndexFunc(c.Events, func(e raftfsm.Event) bool { return e.Kind == raftfsm.CmdRevoke })
+	if closing < 0 {
+		return
+	}
+	for _, e := range events {
+		if e.Index >= c.Events[closing].Index {
+			return
+		}
+		if name := e.PrimaryTold(); name != "" {
+			c.Before = name
+		}
+		if k, of, ok := e.AcksTold(); ok {
+			if c.Ackers, c.Need = of, 0; k > 0 {
+				c.Need = len(of) - k + 1
+			}
+		}
+	}
+}
+
+func asked(why string) bool {
+	return strings.HasPrefix(why, "switchover to ") || why == "a failover was asked for"
+}
+
+// seenBy says who noticed what is wrong with a primary.
+func seenBy(why, primary string) string {
+	switch {
+	case strings.HasPrefix(why, "mysqld of "), strings.HasPrefix(why, "the disk of "), strings.Contains(why, "its agent fenced it"):
+		return "the agent of " + primary
+	case strings.HasSuffix(why, "by its replicas neither"):
+		return "the coordinator and the replicas"
+	case strings.HasPrefix(why, "nothing was heard of "), strings.Contains(why, "was lost while"):
+		return "the coordinator"
+	}
+	return ""
+}

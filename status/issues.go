@@ -1,0 +1,531 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ha/api"
+	"ha/coded/codes"
+	"ha/raftfsm"
+)
+
+// Code words of what status finds. They are stable: scripts know them.
+const (
+	IssueNoQuorum       = "HA-NO-QUORUM"
+	IssueNoPrimary      = "HA-NO-PRIMARY"
+	IssueChanging       = "HA-CHANGING"        // an epoch is being closed or opened
+	IssueNodeDown       = "HA-NODE-DOWN"       // nothing is heard of agent or mysqld
+	IssueAgentDown      = "HA-AGENT-DOWN"      // mysqld lives, its agent is silent
+	IssueMysqldDown     = "HA-MYSQLD-DOWN"     //
+	IssueMysqldHung     = "HA-MYSQLD-HUNG"     // runs and does not answer
+	IssueMysqldStarting = "HA-MYSQLD-STARTING" //
+	IssueNotReplicating = "HA-NOT-REPLICATING" //
+	IssueNotAcking      = "HA-NOT-ACKING"      // replicates, but its acks do not count
+	IssueAcksShort      = "HA-ACKS-SHORT"      // fewer ackers attached than the policy wants
+	IssueAsync          = "HA-ASYNC"           // commits wait for nobody
+	IssueStrayAcker     = raftfsm.CodeStray    // acknowledges, and is not in the ack set
+	IssueWaiting        = "HA-WRITES-WAIT"     // commits wait for acks
+	IssueErrant         = "HA-ERRANT"          // transactions that the primary lacks
+	IssueWritable       = "HA-WRITABLE"        // a server that may not serve is writable
+	IssueLag            = "HA-LAG"
+	IssueRebuild        = "HA-REBUILD"
+	IssueOldData        = "HA-OLD-DATA"
+	IssuePaused         = "HA-PAUSED"
+	IssueNoWitness      = "HA-NO-WITNESS"
+	IssueSingle         = "HA-SINGLE" // one data node: nothing to fail over to
+	IssueJoining        = "HA-JOINING"
+	IssueLeaving        = "HA-LEAVING"
+	IssueRequest        = "HA-REQUEST"      // a switchover or failover is under way
+	IssueVIPNobody      = "HA-VIP-NOBODY"   // a virtual IP that no node holds
+	IssueVIPConfig      = "HA-VIP-CONFIG"   // a node is not configured with it
+	IssueNoSuccessor    = "HA-NO-SUCCESSOR" // nobody could take over within seconds
+	IssueStands         = "HA-STANDS"       // it has a backlog, and applies nothing
+	IssueNotFilled      = "HA-NOT-FILLED"   // it has no data, and gets none
+	IssueVIPNotServed   = "HA-VIP-NOT-SERVED"
+	IssueCannotClose    = "HA-CANNOT-CLOSE"     // no failover: those that answer do not know every acknowledged row
+	IssueNoFailover     = "HA-NO-FAILOVER"      // the loss of the primary's host would not be survived
+	IssueBlocked        = "HA-FAILOVER-BLOCKED" // the epoch is closed, and nobody can be promoted
+)
+
+// waitShown is how long commits wait before status speaks of it.
+const waitShown = time.Second
+
+// issue adds one that is about the cluster as a whole or, with a name, a node. Without a
+// next it is what the code's own page advises.
+func (b *statusBuilder) issue(sev api.Severity, code, node, next, format string, args ...any) {
+	if next == "" {
+		next = codes.Do(code, node)
+	}
+	b.st.Issues = append(b.st.Issues, api.Issue{
+		Code: code, Severity: sev, Node: node, Text: fmt.Sprintf(format, args...), Next: b.advice(code, node, next),
+	})
+}
+
+func (b *statusBuilder) clusterIssues() {
+	s := &b.State
+	if !b.Quorum {
+		b.noQuorum()
+	}
+	if s.Policy.Paused {
+		b.issue(api.Info, IssuePaused, "", "",
+			"automatic failover is paused")
+	}
+	if r := s.Request; r != nil {
+		to := ""
+		if r.Target != "" {
+			to = " to " + b.name(r.Target)
+		}
+		b.issue(api.Info, IssueRequest, "", "", "a %s%s is under way%s", r.Kind, to, Colon(b.Doing))
+	}
+	data, voters := s.DataMembers(), 0
+	for _, r := range b.Raft {
+		if r.Voter {
+			voters++
+		}
+	}
+	switch {
+	case len(data) == 1 && len(s.Members) == 1:
+		b.issue(api.Info, IssueSingle, "", "start agents on other hosts with --join "+b.members[0].Address,
+			"one node only: there is nothing to fail over to")
+	case len(data) == 2 && len(s.Members) == 2:
+		b.issue(api.Info, IssueNoWitness, "", "start a witness on a third host: ha agent --witness --join "+b.members[0].Address,
+			"two nodes cannot outvote each other: if either dies, nobody may take over")
+	case len(data) == 1:
+		b.issue(api.Info, IssueSingle, "", "start an agent with a mysqld on another host",
+			"one data node only: there is nothing to fail over to")
+	}
+	for _, m := range b.members {
+		if voters > 0 && b.raftRole(m.ID) == "nonvoter" && voters%2 == 0 && voters < s.Policy.MaxVoters {
+			b.issue(api.Info, IssueJoining, m.Name, "", "%s is catching up and has no vote yet", m.Name)
+		}
+	}
+}
+
+func (b *statusBuilder) noQuorum() {
+	var voters, silent []string
+	for _, r := range b.Raft {
+		if !r.Voter {
+			continue
+		}
+		voters = append(voters, b.name(r.ID))
+		if !b.up(r.ID) {
+			silent = append(silent, b.name(r.ID))
+		}
+	}
+	slices.Sort(silent)
+	need := len(voters)/2 + 1
+	up := len(voters) - len(silent)
+	switch {
+	case len(voters) == 0:
+		b.issue(api.Critical, IssueNoQuorum, "", "start the other agents; `ha agent` without --join founds a cluster",
+			"no cluster is formed yet")
+	case up >= need:
+		b.issue(api.Critical, IssueNoQuorum, "", "wait a second; if it stays, see the agents' logs and the network between the hosts",
+			"%d of %d voting agents answer, and no coordinator is elected", up, len(voters))
+	default:
+		b.issue(api.Critical, IssueNoQuorum, "", "start the agent on "+either(silent, need-up),
+			"%d of %d voting agents answer and %d are needed: nothing can be decided; silent: %s",
+			up, len(voters), need, strings.Join(silent, " "))
+	}
+}
+
+func (b *statusBuilder) primaryIssues() {
+	s := &b.State
+	why := s.Why
+	if why != "" {
+		why = ": " + why
+	}
+	switch {
+	case !b.Quorum:
+	case b.outside != nil:
+		b.outsideIssues()
+		return
+	case s.Phase == raftfsm.PhaseNone && s.Primary == "":
+		b.issue(api.Critical, IssueNoPrimary, "", "wait; if it stays, see the log of the agent that founded the cluster",
+			"no primary was chosen yet")
+	case s.Phase == raftfsm.PhaseRevoke && !b.serving:
+		next := "wait: a new primary is being chosen"
+		missing := b.unsealed()
+		if missing != "" {
+			next = missing
+		} else if b.Doing != "" && s.Request == nil {
+			why += "; " + b.Doing
+		}
+		b.issue(api.Critical, IssueNoPrimary, "", next, "epoch %d is being closed%s", s.Epoch, why)
+		b.blockedIssue(missing)
+	case s.Phase == raftfsm.PhasePromote && !b.serving:
+		next := "wait: it is being opened"
+		if !b.up(s.Primary) {
+			next = "start the agent on " + b.primary.Name
+		}
+		b.issue(api.Critical, IssueNoPrimary, "", next, "%s is the primary of epoch %d and not writable yet",
+			b.primary.Name, s.Epoch)
+	case !b.serving:
+		next := "wait: a failover follows"
+		missing := b.unsealed()
+		if missing != "" {
+			next = missing
+		} else if r := b.report; r != nil && r.Mysqld == raftfsm.MysqldRunning && r.ReadOnly && !r.SuperReadOnly {
+			next = "SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: no failover follows from read_only"
+		} else if s.Policy.Paused {
+			next = "ha resume, ha failover, or start " + b.primary.Name
+		}
+		b.issue(api.Critical, IssueNoPrimary, "", next, "%s is the primary and takes no writes", b.primary.Name)
+		b.blockedIssue(missing)
+	case s.Phase != raftfsm.PhaseSettled:
+		b.issue(api.Warning, IssueChanging, "", "", "epoch %d is in phase %s%s", s.Epoch, s.Phase, why)
+	}
+	if b.serving {
+		b.ackIssues()
+	}
+}
+
+// unsealed names the hosts that would do to close the epoch, if too few of them
+// are there (R1).
+func (b *statusBuilder) unsealed() string {
+	s := &b.State
+	if s.Primary == "" || b.up(s.Primary) {
+		return ""
+	}
+	var silent []string
+	for _, a := range s.Ackers {
+		if !b.up(a.Node) {
+			silent = append(silent, b.name(a.Node))
+		}
+	}
+	slices.Sort(silent)
+	missing := raftfsm.Need(s.Ackers, s.K) - (len(s.Ackers) - len(silent))
+	switch {
+	case missing <= 0:
+		return ""
+	case missing > len(silent):
+		return "start " + b.primary.Name + ": only it has every acknowledged row"
+	}
+	return fmt.Sprintf("start %s, or %s", b.primary.Name, either(silent, missing))
+}
+
+// blockedIssue says why there is no failover. missing names the silent hosts that would do.
+func (b *statusBuilder) blockedIssue(missing string) {
+	switch {
+	case missing != "":
+	case b.impasse == nil:
+		return
+	case b.impasse.Closed:
+		b.issue(api.Critical, IssueBlocked, "", b.impasseAdvice(), "nobody can take over from %s: %s", b.primary.Name, b.impasse.Why)
+		return
+	default:
+		b.issue(api.Critical, IssueCannotClose, "", b.impasseAdvice(), "%s", b.impasse.Why)
+		return
+	}
+	s := &b.State
+	why := "its commits waited for no replica"
+	if s.K > 0 {
+		up := 0
+		for _, a := range s.Ackers {
+			if b.up(a.Node) {
+				up++
+			}
+		}
+		why = fmt.Sprintf("%d of its %d ackers have to be closed, and %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
+	}
+	b.issue(api.Critical, IssueCannotClose, "", missing,
+		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` says what giving it up would lose)", s.Epoch, b.primary.Name, why)
+}
+
+func (b *statusBuilder) attachedAckers() (n int) {
+	for _, a := range b.State.Ackers {
+		if b.attached(a.Node) {
+			n++
+		}
+	}
+	return n
+}
+
+func (b *statusBuilder) ackIssues() {
+	s := &b.State
+	want := s.KPolicy()
+	if b.report == nil { // the primary's agent is silent: nothing is known
+		b.degraded = true
+		return
+	}
+	attached := b.attachedAckers()
+	if attached < want {
+		b.degraded = true
+	}
+	switch {
+	case s.K == 0 && want > 0:
+		b.degraded = true
+		b.issue(api.Critical, IssueAsync, "", "",
+			"commits wait for no replica: if %s dies now, rows may be lost, so no failover starts automatically", b.primary.Name)
+	case s.K == 0 && len(s.DataMembers()) > 1:
+		b.issue(api.Info, IssueAsync, "", "",
+			"commits wait for no replica, by policy")
+	case attached < s.K:
+		next := ""
+		if s.Policy.Availability == raftfsm.Strict {
+			next = "bring the replicas back: see their issues. If their hosts are gone for good, or they have to be rebuilt: `ha config set availability=available` until a new one acknowledges"
+		}
+		b.issue(api.Critical, IssueAcksShort, "", next,
+			"%d of %d wanted replicas acknowledge: writes wait", attached, want)
+	case attached < want || s.K < want:
+		b.degraded = true
+		b.issue(api.Warning, IssueAcksShort, "", "",
+			"%d of %d wanted replicas acknowledge, and each commit waits for %d", attached, want, s.K)
+	}
+	for _, uuid := range s.Strays(b.report) {
+		// A member whose mysqld runs has only just left the ack set, or its own report tells of it.
+		i := slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.ServerUUID == uuid })
+		if s.K == 0 || i >= 0 && (!b.up(s.Members[i].ID) || b.Reports[s.Members[i].ID].Report.Mysqld == raftfsm.MysqldRunning) {
+			continue
+		}
+		b.degraded = true
+		if i >= 0 {
+			name := s.Members[i].Name
+			b.issue(api.Critical, IssueStrayAcker, name, "its account is being locked; if this stays, restart the agent on "+name,
+				"the agent of %s acknowledges commits of %s and is not in the ack set: a row that it alone has would be lost in a failover", name, b.primary.Name)
+			continue
+		}
+		b.issue(api.Critical, IssueStrayAcker, b.primary.Name, "",
+			"server %s acknowledges commits of %s and is no member: its connection is ended again and again, for a row that it alone has would be lost in a failover", uuid, b.primary.Name)
+	}
+	if b.report.Waiting > 0 && b.report.WaitingFor >= waitShown {
+		b.degraded = true
+		b.issue(api.Critical, IssueWaiting, b.primary.Name, "",
+			"%s on %s for acknowledgements, the oldest for %s",
+			Plural(b.report.Waiting, "commit waits", "commits wait"), b.primary.Name, seconds(b.report.WaitingFor))
+	}
+}
+
+// maintenance says that a person has a node, and since when for too long.
+func (b *statusBuilder) maintenance(m raftfsm.Member) {
+	until := time.UnixMilli(m.MaintainedUntil)
+	switch {
+	case m.MaintainedUntil == 0:
+		b.issue(api.Info, raftfsm.CodeMaintenance, m.Name, "", "%s is under maintenance %s", m.Name, m.Maintenance)
+	case b.Now.Before(until):
+		b.issue(api.Info, raftfsm.CodeMaintenance, m.Name, "", "%s is under maintenance until %s %s", m.Name, until.Format(time.DateTime), m.Maintenance)
+	default:
+		b.issue(api.Warning, raftfsm.CodeMaintenance, m.Name, "", "%s is still under maintenance, which was to end at %s, %s", m.Name, until.Format(time.DateTime), m.Maintenance)
+	}
+}
+
+func (b *statusBuilder) memberIssues(m raftfsm.Member) {
+	seen := b.Reports[m.ID]
+	if m.Leaving {
+		next := "wait: it is forgotten once nothing rests on it"
+		if !b.up(m.ID) && !m.Witness {
+			next = "start its agent; if its host is gone for good: ha remove " + m.Name + " --gone"
+		}
+		b.issue(api.Info, IssueLeaving, m.Name, next, "%s is to leave the cluster", m.Name)
+	}
+	if m.Maintained() {
+		if b.maintenance(m); m.ID != b.State.Primary {
+			return
+		}
+	}
+	if !b.up(m.ID) {
+		b.silentIssue(m, seen)
+		return
+	}
+	r := seen.Report
+	b.problemIssues(m, r)
+	if m.Witness {
+		return
+	}
+	b.copyIssues(m, r)
+	if lease, ok := b.State.Rebuild(m.ID); ok || r.Rebuild != nil && !r.Rebuild.Done && r.Rebuild.Err == "" {
+		b.rebuildIssue(m, lease, r.Rebuild)
+		return
+	}
+	log := "see mysqld's error log on " + m.Name
+	if why := startError(r); why != "" {
+		b.degraded = true
+		b.issue(api.Warning, IssueMysqldDown, m.Name, startAdvice(why, m.Name), "mysqld of %s does not start: %s", m.Name, why)
+		return
+	}
+	switch r.Mysqld {
+	case raftfsm.MysqldDown, raftfsm.MysqldNone:
+		b.degraded = true
+		next := "wait: its agent starts it again; if it stays down, " + log + ", or copy its data again: ha rebuild --node " + m.Name + " --from best"
+		if raftfsm.Says(r, raftfsm.ProblemKeptDown) {
+			next = codes.Do(raftfsm.ProblemKeptDown, m.Name)
+		}
+		b.issue(api.Warning, IssueMysqldDown, m.Name, next,
+			"mysqld of %s is down%s", m.Name, Colon(r.MysqldErr))
+		return
+	case raftfsm.MysqldStarting:
+		b.degraded = true
+		b.issue(api.Info, IssueMysqldStarting, m.Name, "", "mysqld of %s %s", m.Name, startsFor(r.HungFor))
+		return
+	case raftfsm.MysqldHung:
+		b.degraded = true
+		b.issue(api.Critical, IssueMysqldHung, m.Name, "",
+			"mysqld of %s runs and has not answered for %s%s", m.Name, seconds(r.HungFor), Colon(r.MysqldErr))
+		return
+	}
+	if m.ID != b.State.Primary {
+		b.defectIssue(m, r)
+		b.replicaIssues(m, r)
+	}
+}
+
+// silentIssue is about a node whose agent does not report.
+func (b *statusBuilder) silentIssue(m raftfsm.Member, seen Seen) {
+	b.degraded = true
+	silent := "does not answer"
+	if seen.Report != nil {
+		silent = "has been silent for " + seconds(seen.Age)
+	}
+	sev := api.Warning
+	if m.ID == b.State.Primary {
+		sev = api.Critical
+	}
+	start := "start it: systemctl start ha on " + m.Name
+	switch {
+	case m.Witness:
+		b.issue(sev, IssueAgentDown, m.Name, start, "the witness %s %s", m.Name, silent)
+	case b.alive(m):
+		b.issue(sev, IssueAgentDown, m.Name, start, "the agent of %s %s; its mysqld still runs", m.Name, silent)
+	case b.lastPrimary() == m.ID:
+		b.issue(sev, IssueNodeDown, m.Name, "see whether the host runs, then "+start,
+			"%s %s. It was the primary: if its mysqld still runs, clients that connect to it directly hang in their commits", m.Name, silent)
+	default:
+		b.issue(sev, IssueNodeDown, m.Name, "see whether the host runs, then "+start,
+			"%s %s, agent and mysqld", m.Name, silent)
+	}
+}
+
+// lastPrimary is the primary of the epoch before, unless it is known to have become read-only.
+func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
+	h := b.State.History
+	if len(h) < 2 || h[len(h)-2].Primary == b.State.Primary {
+		return ""
+	}
+	id := h[len(h)-2].Primary
+	if r := b.Reports[id].Report; r != nil && (r.SuperReadOnly || r.Mysqld == raftfsm.MysqldDown) {
+		return ""
+	}
+	return id
+}
+
+func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
+	if !r.ReadOnly && !r.SuperReadOnly {
+		b.degraded = true
+		b.issue(api.Critical, IssueWritable, m.Name, "",
+			"%s is not the primary and its mysqld is writable", m.Name)
+	}
+	if b.report != nil && b.serving {
+		if errant := raftfsm.Difference(&b.State, b.View, m.ID); !errant.IsEmpty() {
+			b.degraded = true
+			next := ""
+			if !b.State.Policy.RebuildDiverged {
+				next = "see what is in them, then copy its data again: ha rebuild --node " + m.Name + " --from best"
+			}
+			b.issue(api.Warning, IssueErrant, m.Name, next,
+				"%s has %s that %s lacks: %s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant)
+		}
+	}
+	rep, log := r.Replica, "see mysqld's error log on "+m.Name
+	switch no := raftfsm.NotFilled(&b.State, b.View, m.ID); {
+	case no.Code != "":
+		b.degraded = true
+		b.issue(api.Warning, IssueNotFilled, m.Name, fillAdvice(no.Code, m.Name, b.primary.Name),
+			"%s has no data and gets none: the binary logs of %s do not hold all that there is, and no copy can be made: %s", m.Name, b.primary.Name, no.Text)
+	case rep == nil || rep.SQLError == "" && !b.serving:
+		// Without a primary there is nothing to replicate from.
+		if b.serving {
+			b.notReplicating(m, "wait: the coordinator points it at "+b.primary.Name, "it has no source")
+		}
+	case rep.SQLError != "":
+		next := applyAdvice(rep.SQLError, m.Name)
+		if b.impasse != nil && strings.Contains(next, "ha rebuild") {
+			next = "repair the rows or tables that the error names on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"
+		} else if p := b.State.Policy; b.serving && p.RebuildDiverged && p.RebuildBroken > 0 {
+			next += "; if it stands for " + p.RebuildBroken.String() + " its data are copied again from a healthy node (rebuild_broken)"
+		}
+		b.notReplicating(m, next, "it cannot apply: "+rep.SQLError)
+	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
+		b.notReplicating(m, "wait: the coordinator points it at "+b.primary.Name, "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
+	case !rep.IORunning && rep.IOWanted && rep.IOError == "": // it begins anew whenever it is told to acknowledge
+		b.issue(api.Info, IssueNotAcking, m.Name, "wait: it is connecting", "%s is connecting to %s", m.Name, b.primary.Name)
+	case !rep.IORunning:
+		b.notReplicating(m, receiveAdvice(strconv.Itoa(rep.IOErrno)+" "+rep.IOError, m.Name, b.primary.Name), "it does not receive"+Colon(rep.IOError))
+	case !rep.SQLRunning:
+		b.notReplicating(m, log, "its applier is stopped")
+	default:
+		b.ackerIssues(m, rep)
+	}
+}
+
+func (b *statusBuilder) notReplicating(m raftfsm.Member, next, why string) {
+	b.degraded = true
+	b.issue(api.Warning, IssueNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
+}
+
+// ackerIssues are about a replica that replicates.
+func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport) {
+	limit := b.State.Policy.MaxAckerLag
+	if limit == 0 {
+		limit = raftfsm.DefaultPolicy().MaxAckerLag
+	}
+	late := m.Follower && raftfsm.Says(b.Reports[m.ID].Report, raftfsm.ProblemDelay)
+	switch apply := b.Reports[m.ID].Applying; {
+	case late: // on purpose
+	case apply.Standing >= raftfsm.StandsAfter:
+		b.issue(api.Warning, IssueStands, m.Name, "",
+			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.Standing), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
+	case rep.Lag > limit:
+		b.issue(api.Warning, IssueLag, m.Name, "", "%s applies %s late%s", m.Name, seconds(rep.Lag), Colon(apply.Backlogged()))
+	}
+	_, acker := b.State.Acker(m.ID)
+	switch {
+	case b.report == nil || b.State.KPolicy() == 0 || m.Follower:
+	case !acker:
+		next := ""
+		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {
+			next = "see " + no.Code + ": " + no.Text
+		} else if raftfsm.Avoided(&b.State, b.View, m.ID, raftfsm.UseAck) {
+			next = "see its other issues: it acknowledges only while the fit replicas are too few"
+		}
+		b.issue(api.Info, IssueNotAcking, m.Name, next, "%s replicates and is not in the ack set", m.Name)
+	case !b.attached(m.ID):
+		b.issue(api.Info, IssueNotAcking, m.Name, "wait: it is connecting", "%s is in the ack set and does not acknowledge now", m.Name)
+	}
+}
+
+// either names n of the nodes: "n1", "n1 or n2", "2 of n1 n2 n3".
+func either(names []string, n int) string {
+	switch {
+	case n >= len(names):
+		return strings.Join(names, " and ")
+	case n == 1:
+		return strings.Join(names, " or ")
+	}
+	return strconv.Itoa(n) + " of " + strings.Join(names, " ")
+}
+
+func seconds(d time.Duration) string {
+	if d < 10*time.Second {
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	}
+	return d.Round(time.Second).String()
+}
+
+// Plural writes a number with what is counted.
+func Plural(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return strconv.Itoa(n) + " " + many
+}
+
+// Colon writes a reason behind what it explains; none: nothing.
+func Colon(s string) string {
+	if s == "" {
+		return ""
+	}
+	return ": " + s
+}

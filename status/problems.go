@@ -1,0 +1,83 @@
+package status
+
+import (
+	"cmp"
+
+	"ha/api"
+	"ha/raftfsm"
+	"ha/raftnode"
+)
+
+// IssueUnnamed stands in for a problem that an agent reported without a code.
+const IssueUnnamed = "HA-PROBLEM"
+
+// problemKind says what a problem that an agent reports means for the cluster. The zero value is a
+// warning that leaves the health alone. Problems that make a node unfit need no entry: they
+// degrade the cluster by leaving it without an acker or a successor.
+type problemKind struct {
+	severity api.Severity
+	// degrades is true if the cluster is not ok while any node has the problem.
+	degrades bool
+	// stopsClients is true if clients may be unable to write while the primary has it.
+	stopsClients bool
+	// losesRows is true if commits may reach no replica while the primary has it.
+	losesRows bool
+	// followersMay is true for settings that followers have on purpose.
+	followersMay bool
+}
+
+var problemKinds = map[string]problemKind{
+	"HA-DISK-FULL":          {degrades: true, stopsClients: true},
+	"HA-READ-ONLY-FS":       {degrades: true, stopsClients: true},
+	"HA-DISK-STALL":         {degrades: true, stopsClients: true},
+	raftfsm.ProblemDiskWait: {degrades: true, stopsClients: true},
+	raftfsm.ProblemDataGone: {degrades: true, stopsClients: true},
+	raftnode.CodeDisk:       {degrades: true},
+	"HA-AGENT-REFUSED":      {degrades: true},
+	"HA-TWO-CLUSTERS":       {degrades: true, severity: api.Critical},
+	IssueSourceClosed:       {degrades: true},
+
+	"HA-OFFLINE-MODE":   {stopsClients: true},
+	"HA-REFUSES-WRITES": {stopsClients: true},
+	IssueVIPNotServed:   {stopsClients: true},
+	"HA-VIP-DUPLICATE":  {stopsClients: true},
+
+	raftfsm.ProblemBinlogFilter: {losesRows: true},
+
+	raftfsm.ProblemDelay:  {followersMay: true},
+	raftfsm.ProblemFilter: {followersMay: true},
+	"HA-SYNC-BINLOG":      {followersMay: true},
+	"HA-FLUSH-LOG":        {followersMay: true},
+}
+
+// ProblemSeverity returns the severity with which the status shows a reported problem.
+func ProblemSeverity(code string) api.Severity {
+	return cmp.Or(problemKinds[code].severity, api.Warning)
+}
+
+// problemIssues shows what a node's agent reports.
+func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
+	for _, p := range r.Problems {
+		kind := problemKinds[p.Code]
+		if p.Code == "" && p.Text == "" || m.Follower && kind.followersMay { // older agents report empty problems
+			continue
+		}
+		if kind.degrades || m.ID == b.State.Primary && (kind.stopsClients || kind.losesRows && len(b.State.DataMembers()) > 1) {
+			b.degraded = true
+		}
+		b.issue(ProblemSeverity(p.Code), cmp.Or(p.Code, IssueUnnamed), m.Name, "", "%s: %s", m.Name, cmp.Or(p.Text, "its agent reports "+p.Code))
+	}
+}
+
+// defectIssue shows what the coordinator has found wrong with a member's data, and its own agent
+// cannot know.
+func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
+	no := raftfsm.Defect(&b.State, b.View, m.ID)
+	if no.Code == "" || raftfsm.Says(r, no.Code) {
+		return
+	}
+	if b.State.Outdated(m.ID) {
+		b.degraded = true
+	}
+	b.issue(api.Warning, no.Code, m.Name, "", "%s", no.Text)
+}

@@ -1,0 +1,24 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"ha/api"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// Tables that are empty since a restart are told of, with what becomes of them; the cluster
+// is no worse for it.
+func TestStatusOfEmptiedTables(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.Reports["a2"].Report.Problems = []raftfsm.Problem{{Code: mysqlctl.CodeNotRefilled, Text: "a restart emptied app.m"}}
+	})
+	if len(st.Issues) != 1 || st.Health != api.HealthOK {
+		t.Fatalf("%s: %+v", st.Health, st.Issues)
+	}
+	if i := st.Issues[0]; i.Code != "HA-NOT-REFILLED" || i.Node != "n2" || !strings.Contains(i.Next, "mysqld of n2") {
+		t.Errorf("%+v", i)
+	}
+}

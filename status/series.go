@@ -1,0 +1,65 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ha/api"
+	"ha/raftfsm"
+)
+
+// IssueSeries says that MySQL is upgraded, and how far that is.
+const IssueSeries = "HA-MIXED-MYSQL"
+
+// seriesIssue names the servers that are of an older series than others, and what comes next:
+// the replicas one after the other, then the role, then the former primary.
+func (b *statusBuilder) seriesIssue() {
+	runs := map[string][]string{} // names by version
+	var versions []string
+	for _, m := range b.State.DataMembers() {
+		if r := b.Reports[m.ID].Report; r != nil && r.Version != "" {
+			if runs[r.Version] == nil {
+				versions = append(versions, r.Version)
+			}
+			runs[r.Version] = append(runs[r.Version], m.Name)
+		}
+	}
+	slices.SortFunc(versions, func(v, w string) int {
+		if c := raftfsm.CompareVersions(v, w); c != 0 {
+			return c
+		}
+		return strings.Compare(v, w)
+	})
+	if len(versions) < 2 || raftfsm.CompareVersions(versions[0], versions[len(versions)-1]) == 0 {
+		return
+	}
+	newest := versions[len(versions)-1]
+	var says, older []string
+	primaryIsOlder := false
+	for _, v := range versions {
+		slices.Sort(runs[v])
+		says = append(says, fmt.Sprintf("%s on %s", v, strings.Join(runs[v], ", ")))
+		if raftfsm.CompareVersions(v, newest) == 0 {
+			continue
+		}
+		for _, name := range runs[v] {
+			if name == b.primary.Name {
+				primaryIsOlder = true
+			} else {
+				older = append(older, name)
+			}
+		}
+	}
+	severity, next := api.Info, ""
+	switch {
+	case !primaryIsOlder:
+		severity = api.Warning
+		next = "upgrade " + strings.Join(older, ", ") + " now: a server does not understand all that a newer one sends it"
+	case len(older) > 0:
+		next = fmt.Sprintf("upgrade %s, one after the other; %s is the last", strings.Join(older, ", "), b.primary.Name)
+	default:
+		next = "ha switchover, then upgrade " + b.primary.Name
+	}
+	b.issue(severity, IssueSeries, "", next, "MySQL runs in several series: %s", strings.Join(says, "; "))
+}

@@ -1,0 +1,279 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ha/api"
+	"ha/raftfsm"
+	"ha/raftnode"
+)
+
+// atOnce is the time, in seconds, below which a takeover counts as immediate.
+const atOnce = 1
+
+// VerdictOf returns the verdict of a status. Coordinators of older releases send none; it is then
+// derived from the rest of their status.
+func VerdictOf(s *raftfsm.State, st api.Status) *api.Verdict {
+	if st.Verdict != nil {
+		return st.Verdict
+	}
+	return forecast{s: s, st: &st}.verdict()
+}
+
+// forecast draws the conclusions from a status.
+type forecast struct {
+	s  *raftfsm.State
+	st *api.Status
+	// cannotSeal says, by name, why an acker that answers would not help to close the epoch.
+	cannotSeal map[string]string
+	// lastResort names the members that a failover takes only if nobody is fit.
+	lastResort []string
+}
+
+func (b *statusBuilder) forecast() forecast {
+	f := forecast{s: &b.State, st: &b.st, cannotSeal: map[string]string{}}
+	for _, a := range b.State.Ackers {
+		f.cannotSeal[b.name(a.Node)] = raftfsm.CannotSeal(&b.State, b.View, a)
+	}
+	for _, m := range b.members {
+		if m.ID != b.State.Primary && raftfsm.LastResort(&b.State, b.View, m.ID) {
+			f.lastResort = append(f.lastResort, m.Name)
+		}
+	}
+	return f
+}
+
+func (f forecast) verdict() *api.Verdict {
+	v := &api.Verdict{Blocked: f.find(func(i api.Issue) bool { return i.Code == IssueCannotClose || i.Code == IssueBlocked }) != nil}
+	v.Writes, v.Cause = f.writes()
+	if f.st.Primary == "" || f.st.Health == api.HealthNoPrimary {
+		return v
+	}
+	mysqld, host := f.mysqldDies(), f.hostDies()
+	v.MysqldDies, v.HostDies = &mysqld, &host
+	v.Summary = "if the host of " + f.st.Primary + " is lost, "
+	switch {
+	case len(host.LastResort) > 0:
+		v.Summary += strings.Join(host.LastResort, " or ") + " takes over as a last resort: " + host.Not
+	case host.Not != "":
+		v.Summary += "nobody takes over: " + host.Not
+	default:
+		v.Summary += strings.Join(host.Next, " or ") + " takes over within " + Span(host.After)
+	}
+	return v
+}
+
+func (f forecast) find(match func(api.Issue) bool) *api.Issue {
+	i := slices.IndexFunc(f.st.Issues, match)
+	if i < 0 {
+		return nil
+	}
+	found := f.st.Issues[i]
+	return &found
+}
+
+// writes says whether clients can write, and which issue is in their way.
+func (f forecast) writes() (api.Writes, *api.Issue) {
+	st := f.st
+	switch {
+	case st.Follows != nil:
+		if closed := f.find(func(i api.Issue) bool { return i.Code == IssueSourceClosed }); closed != nil {
+			return api.WritesNo, closed
+		}
+		return api.WritesElsewhere, nil
+	case st.Health == api.HealthNoQuorum:
+		return f.writesWithoutQuorum(), nil
+	case st.Health == api.HealthNoPrimary:
+		return api.WritesNo, nil
+	}
+	for _, code := range []string{IssueWaiting, IssueAcksShort} {
+		if waits := f.find(func(i api.Issue) bool { return i.Code == code && i.Severity == api.Critical }); waits != nil {
+			return api.WritesWait, waits
+		}
+	}
+	if cause := f.find(func(i api.Issue) bool { return i.Node == st.Primary && problemKinds[i.Code].stopsClients }); cause != nil {
+		return api.WritesDoubtful, cause
+	}
+	for _, v := range st.VIPs {
+		if v.Role == "primary" && v.Holder == "" {
+			return api.WritesDoubtful, &api.Issue{Code: IssueVIPNobody, Severity: api.Warning, Text: "nobody holds the virtual IP " + v.Address}
+		}
+	}
+	return api.WritesYes, nil
+}
+
+// writesWithoutQuorum allows for the silent agents having a majority, and a primary, of their own.
+func (f forecast) writesWithoutQuorum() api.Writes {
+	silent := false
+	for _, n := range f.st.Nodes {
+		switch {
+		case n.Agent != "up":
+			silent = true
+		case n.Name != f.st.Primary:
+		case n.Mysqld == raftfsm.MysqldRunning && !n.ReadOnly:
+			return api.WritesEnding
+		default:
+			return api.WritesNo
+		}
+	}
+	if silent && f.st.Cluster != "" {
+		return api.WritesUnknown
+	}
+	return api.WritesNo
+}
+
+// mysqldDies assumes that the primary's agent survives, so that its binary log can close the epoch.
+func (f forecast) mysqldDies() api.Outlook {
+	if no := f.noFailover(); no.Not != "" {
+		return no
+	}
+	next := f.successors()
+	return api.Outlook{Next: next.Next, After: next.After, Restart: f.s.K == 0 || len(next.Next) == 0}
+}
+
+// hostDies assumes that the primary neither votes nor says what it has.
+func (f forecast) hostDies() api.Outlook {
+	next := f.successors()
+	for _, no := range []api.Outlook{f.noFailover(), f.noOtherData(), f.noQuorum(), f.noClosing(), next} {
+		if no.Not != "" {
+			return no
+		}
+	}
+	next.After += f.s.Policy.DeadAfter.Seconds()
+	return next
+}
+
+// noFailover says why no failover would start, whatever fails.
+func (f forecast) noFailover() api.Outlook {
+	switch {
+	case f.st.Health == api.HealthNoQuorum:
+		return api.Outlook{Not: "too few agents answer to decide anything", Do: "start the silent agents"}
+	case f.s.Policy.Paused:
+		return api.Outlook{Not: "automatic failover is paused", Do: "ha resume"}
+	}
+	return api.Outlook{}
+}
+
+func (f forecast) noOtherData() api.Outlook {
+	if len(f.s.DataMembers()) < 2 {
+		return api.Outlook{Not: "there is no other node with data", Do: "start an agent with a mysqld on another host"}
+	}
+	return api.Outlook{}
+}
+
+// noQuorum says why the other voters would have no majority.
+func (f forecast) noQuorum() api.Outlook {
+	voters, left := 0, 0
+	var cures []string
+	for _, n := range f.st.Nodes {
+		if n.Raft != "leader" && n.Raft != "voter" {
+			continue
+		}
+		voters++
+		switch {
+		case n.Name == f.st.Primary:
+		case n.Agent != "up":
+			cures = append(cures, "start the agent on "+n.Name)
+		case f.find(func(i api.Issue) bool { return i.Code == raftnode.CodeDisk && i.Node == n.Name }) != nil:
+			cures = append(cures, "make room for the Raft store of "+n.Name)
+		default:
+			left++
+		}
+	}
+	if left > voters/2 {
+		return api.Outlook{}
+	}
+	do := strings.Join(cures, ", or ")
+	switch {
+	case do != "":
+	case len(f.st.Nodes) < 3:
+		do = "start a witness on one more host: ha agent --witness --join ADDRESS"
+	case f.s.Policy.MaxVoters < 3:
+		do = "ha config set max_voters=3"
+	default:
+		do = "see that all agents run: they get their votes when they have caught up"
+	}
+	return api.Outlook{Not: fmt.Sprintf("%d of %d voting agents would be left, and %d are needed", left, voters, voters/2+1), Do: do}
+}
+
+// noClosing says why the ackers could not close the epoch (R1).
+func (f forecast) noClosing() api.Outlook {
+	if f.s.K == 0 {
+		return api.Outlook{Not: "commits wait for no replica, so acknowledged rows could be lost",
+			Do: "bring the replicas back; if `ha config show` says acks=0: ha config set acks=half"}
+	}
+	answer := 0
+	var absent []string
+	for _, n := range f.st.Nodes {
+		switch {
+		case !n.Acker || n.Name == f.st.Primary:
+		case n.Agent != "up":
+			absent = append(absent, n.Name+" is silent")
+		case f.cannotSeal[n.Name] != "":
+			absent = append(absent, n.Name+" "+f.cannotSeal[n.Name])
+		default:
+			answer++
+		}
+	}
+	need := raftfsm.Need(f.s.Ackers, f.s.K)
+	if answer >= need {
+		return api.Outlook{}
+	}
+	return api.Outlook{Not: fmt.Sprintf("%d of the ackers (%s) would have to answer, and %d do", need, strings.Join(f.st.AckSet, ", "), answer),
+		Do: "bring the ackers back" + Colon(strings.Join(absent, "; "))}
+}
+
+// successors returns the nodes one of which would be chosen. Which of them will have received the
+// most is not known in advance.
+func (f forecast) successors() api.Outlook {
+	type candidate struct {
+		name     string
+		after    float64
+		priority int
+	}
+	var able []candidate
+	for _, n := range f.st.Nodes {
+		if n.TakeoverSeconds == nil || n.TakeoverNot != "" {
+			continue
+		}
+		m, _ := f.s.Member(raftfsm.NodeID(n.ID))
+		c := candidate{n.Name, *n.TakeoverSeconds, m.Priority}
+		if c.after < atOnce {
+			c.after = 0
+		}
+		able = append(able, c)
+	}
+	if len(able) == 0 && len(f.lastResort) > 0 {
+		return api.Outlook{Not: "no other node is fit to take over", Do: "see why for each node", LastResort: f.lastResort}
+	}
+	if len(able) == 0 {
+		return api.Outlook{Not: "no other node could take over", Do: "see why for each node"}
+	}
+	order := func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(b.priority, a.priority))
+	}
+	first := slices.MinFunc(able, order)
+	out := api.Outlook{After: first.after}
+	for _, c := range able {
+		if order(c, first) == 0 {
+			out.Next = append(out.Next, c.name)
+		}
+	}
+	return out
+}
+
+// Span formats seconds briefly.
+func Span(seconds float64) string {
+	switch {
+	case seconds < 10:
+		return fmt.Sprintf("%.1f s", seconds)
+	case seconds < 100:
+		return fmt.Sprintf("%.0f s", seconds)
+	case seconds < 100*60:
+		return fmt.Sprintf("%.0f min", seconds/60)
+	}
+	return fmt.Sprintf("%.0f h", seconds/3600)
+}

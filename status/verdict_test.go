@@ -1,0 +1,219 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+func issueOf(st api.Status, code string) api.Issue {
+	if i := slices.IndexFunc(st.Issues, func(i api.Issue) bool { return i.Code == code }); i >= 0 {
+		return st.Issues[i]
+	}
+	return api.Issue{}
+}
+
+// The status is ok only if the loss of the primary's host would be survived, or was never promised.
+func TestOKMeansSurvival(t *testing.T) {
+	maintainedAndDown := func(in *Input) {
+		in.State.Members[2].Maintenance, in.State.Ackers = "by root", in.State.Ackers[:1]
+		silence(in, "a3", time.Minute)
+	}
+	oneVoter := func(in *Input) { in.Leader, in.Raft[1].Voter, in.Raft[2].Voter = "a1", false, false }
+	for _, c := range []struct {
+		name    string
+		change  func(*Input)
+		health  api.Health
+		issue   string
+		summary string
+	}{
+		{"healthy", nil, api.HealthOK, "", "n2 or n3 takes over within 1.5 s"},
+		{"a host is down", func(in *Input) { silence(in, "a3", time.Minute) }, api.HealthDegraded, IssueAgentDown, "nobody takes over: 1 of 3 voting agents"},
+		{"a host under maintenance is down", maintainedAndDown, api.HealthDegraded, IssueNoFailover, "nobody takes over: 1 of 3 voting agents"},
+		{"a pause hides nothing", func(in *Input) { maintainedAndDown(in); in.State.Policy.Paused = true }, api.HealthDegraded, IssueNoFailover, "paused"},
+		{"the others have no votes yet", oneVoter, api.HealthDegraded, IssueNoFailover, "0 of 1 voting agents"},
+		{"an acker has lost its log", func(in *Input) {
+			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemLogLost, Text: "x"}}
+		}, api.HealthDegraded, IssueNoFailover, "2 of the ackers (n2, n3) would have to answer, and 1 do"},
+		{"semi-sync was switched off", func(in *Input) { in.Reports["a1"].Report.SourceOn = false }, api.HealthDegraded, IssueNoFailover, ""},
+		{"no replica has verified data", func(in *Input) {
+			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
+				in.Reports[id].Report.Problems = []raftfsm.Problem{{Code: raftfsm.CodeUnverified, Text: "x"}}
+			}
+		}, api.HealthDegraded, IssueNoSuccessor, "no other node could take over"},
+		{"the replicas lack a table", func(in *Input) { in.State.Gaps = []raftfsm.Gap{{Node: "a2"}, {Node: "a3"}} },
+			api.HealthDegraded, IssueNoSuccessor, "n2 or n3 takes over as a last resort"},
+		{"the replicas lack rows", func(in *Input) { in.State.Gaps = []raftfsm.Gap{{Node: "a2", Rows: true}, {Node: "a3", Rows: true}} },
+			api.HealthDegraded, IssueNoSuccessor, "nobody takes over"},
+		{"a replica is from before a reset", func(in *Input) {
+			in.State.Break = &raftfsm.Break{Code: raftfsm.CodeReset, Text: "x", Outdated: in.State.Ackers[1:]}
+		}, api.HealthDegraded, raftfsm.CodeReset, "n2 takes over"},
+		{"clients are kept out", func(in *Input) {
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: "HA-OFFLINE-MODE", Text: "x"}}
+		}, api.HealthDegraded, "HA-OFFLINE-MODE", ""},
+		{"the primary refuses writes", func(in *Input) {
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: "HA-REFUSES-WRITES", Text: "x"}}
+		}, api.HealthDegraded, "HA-REFUSES-WRITES", ""},
+		{"some schemas are in no binary log", func(in *Input) {
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemBinlogFilter, Text: "x"}}
+		}, api.HealthDegraded, raftfsm.ProblemBinlogFilter, ""},
+
+		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, IssuePaused, "nobody takes over: automatic failover is paused"},
+		{"acks=0", func(in *Input) { in.State.Policy.Acks, in.State.K = 0, 0 }, api.HealthOK, IssueAsync, "nobody takes over: commits wait for no replica"},
+		{"max_voters=1", func(in *Input) { oneVoter(in); in.State.Policy.MaxVoters = 1 }, api.HealthOK, "", "nobody takes over"},
+	} {
+		st := statusOf(c.change)
+		if st.Health != c.health || issueOf(st, c.issue).Code != c.issue || !strings.Contains(st.Verdict.Summary, c.summary) {
+			t.Errorf("%s: %s, %q, %+v", c.name, st.Health, st.Verdict.Summary, st.Issues)
+		}
+	}
+}
+
+// failingOver is a cluster whose primary's host is lost. Both replicas are sealed, and only n2 has
+// received the last transaction.
+func failingOver(change func(in *Input, n2 *raftfsm.NodeView)) api.Status {
+	return statusOf(func(in *Input) {
+		in.State.Phase = raftfsm.PhaseRevoke
+		silence(in, "a1", time.Minute)
+		in.Reports["a2"].Report.Received = gtid.MustParse(uuid1 + ":11")
+		in.View = viewOf(in.Reports)
+		for _, id := range []raftfsm.NodeID{"a2", "a3"} {
+			n := in.View.Node(id)
+			n.Report.Replica.IORunning = false
+			n.Orders = []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpSeal, Token: raftfsm.Token{Epoch: 4}},
+				Answer: &raftfsm.Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed, Received: n.Report.Received}}}
+		}
+		in.View.Node("a2").Backlog = 1
+		change(in, in.View.Node("a2"))
+	})
+}
+
+func TestWaitIsAdvisedOnlyWithProgress(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		change  func(*Input, *raftfsm.NodeView)
+		next    string
+		blocked bool
+	}{
+		{"it applies", func(in *Input, _ *raftfsm.NodeView) { in.View.PhaseAge = time.Hour }, "wait", false},
+		{"its applier stands", func(in *Input, n *raftfsm.NodeView) { in.View.PhaseAge, n.Standing = time.Minute, time.Minute }, "see SHOW PROCESSLIST on n2", false},
+		{"nothing moves", func(in *Input, n *raftfsm.NodeView) { in.View.PhaseAge, n.Backlog = time.Minute, 0 }, "see the issues of the nodes", false},
+		{"its applier has an error", func(_ *Input, n *raftfsm.NodeView) {
+			n.Report.Replica.SQLRunning, n.Report.Replica.SQLError = false, "1062 Duplicate entry"
+		}, "remove the cause of the error on n2", true},
+		{"it may not be promoted, and cannot pass its log on", func(in *Input, n *raftfsm.NodeView) {
+			in.State.Members[1].NoPromote = true
+			n.Report.Replica.SQLRunning, n.Report.Replica.SQLError = false, "1062 Duplicate entry"
+		}, "bring back n1", true},
+		{"it has a filter", func(_ *Input, n *raftfsm.NodeView) {
+			n.Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemFilter, Text: "x"}}
+		}, "bring back n1", true},
+		{"it cannot be sealed", func(_ *Input, n *raftfsm.NodeView) {
+			n.Orders[0].Answer, n.Orders[0].Failed = &raftfsm.Answer{Err: "mysqld does not start"}, 5
+		}, "bring back n1 or n2", true},
+		{"failover is paused, and would be blocked", func(in *Input, n *raftfsm.NodeView) {
+			in.State.Phase, n.Report.Replica.SQLError = raftfsm.PhaseSettled, "1062 Duplicate entry"
+		}, "remove the cause of the error on n2", true},
+	} {
+		st := failingOver(c.change)
+		next := issueOf(st, IssueNoPrimary).Next
+		if !strings.HasPrefix(next, c.next) || st.Verdict.Blocked != c.blocked || c.blocked && !strings.Contains(next, "going on with n3") {
+			t.Errorf("%s: %+v, %+v", c.name, st.Verdict, st.Issues)
+		}
+		if cure := issueOf(st, IssueNotReplicating).Next; strings.Contains(cure, "ha rebuild") {
+			t.Errorf("%s: the only copy of a transaction is to be replaced: %s", c.name, cure)
+		}
+		if closed := issueOf(st, IssueCannotClose).Code == ""; closed && st.Nodes[2].TakeoverSeconds != nil {
+			t.Errorf("%s: n3 lacks a transaction and is offered", c.name)
+		}
+	}
+}
+
+func TestWaitForAReplica(t *testing.T) {
+	detached := func(d time.Duration) func(*Input) {
+		return func(in *Input) {
+			in.Reports["a1"].Report.Attached = []string{uuid2}
+			in.View = viewOf(in.Reports)
+			in.View.Node("a3").Detached = d
+		}
+	}
+	for _, c := range []struct {
+		name       string
+		change     func(*Input)
+		code, next string
+	}{
+		{"it connects", detached(time.Second), IssueNotAcking, "wait"},
+		{"it does not get in", detached(time.Minute), IssueNotAcking, "see the log of the agent on n3"},
+		{"it is unfit to acknowledge", func(in *Input) {
+			in.State.Ackers = in.State.Ackers[:1]
+			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-SYNC-BINLOG", Text: "x"}}
+		}, IssueNotAcking, "see HA-SYNC-BINLOG"},
+		{"it cannot be pointed at the primary", func(in *Input) {
+			in.Reports["a3"].Report.Replica = nil
+			in.View = viewOf(in.Reports)
+			in.View.Node("a3").Orders = []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpFollow, Token: raftfsm.Token{Epoch: 4}}, Answer: &raftfsm.Answer{Err: "x"}, Failed: 9}}
+		}, IssueNotReplicating, `see the log of the agent on n3: the order "follow" has failed 9 times`},
+		{"the primary was made read_only", func(in *Input) { in.Reports["a1"].Report.ReadOnly = true }, IssueNoPrimary, "SET GLOBAL read_only=OFF"},
+	} {
+		if st := statusOf(c.change); !strings.HasPrefix(issueOf(st, c.code).Next, c.next) {
+			t.Errorf("%s: %+v", c.name, st.Issues)
+		}
+	}
+}
+
+func TestEveryIssueHasACodeAndAText(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.Reports["a2"].Report.Problems = []raftfsm.Problem{{}, {Text: "no code"}, {Code: "HA-HTTP"}}
+	})
+	if len(st.Issues) != 2 || issueOf(st, IssueUnnamed).Text != "n2: no code" || issueOf(st, "HA-HTTP").Text != "n2: its agent reports HA-HTTP" {
+		t.Errorf("%+v", st.Issues)
+	}
+}
+
+// After an import and a restart of the primary no replica can connect.
+func TestNoCopyIsPromisedWhileCommitsWait(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.State.Policy.Availability, in.State.Phase = raftfsm.Strict, raftfsm.PhasePromote
+		in.State.Break = &raftfsm.Break{Code: raftfsm.CodeUnlogged, Text: "x", Outdated: in.State.Ackers}
+		in.Reports["a1"].Report.Attached = nil
+		for _, id := range []raftfsm.NodeID{"a2", "a3"} {
+			r := in.Reports[id].Report.Replica
+			r.IORunning, r.IOErrno, r.IOError = false, 13114, "the source has purged required binary logs"
+		}
+	})
+	for _, code := range []string{IssueAcksShort, IssueNotReplicating, raftfsm.CodeUnlogged} {
+		if i := issueOf(st, code); !strings.Contains(i.Next, "availability=available") {
+			t.Errorf("%s: %+v", code, i)
+		}
+	}
+}
+
+// Without its agent, the mysqld of a replaced primary stays writable.
+func TestSilentFormerPrimaryMayStillRun(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		st := statusOf(func(in *Input) {
+			in.State.History = []raftfsm.EpochRecord{{Primary: "a3"}, {Primary: "a1"}}
+			in.Reports["a1"].Report.Dumps = nil
+			in.Reports["a3"].Report.SuperReadOnly = fenced
+			silence(in, "a3", time.Minute)
+		})
+		if text := issueOf(st, IssueNodeDown).Text; text == "" || strings.Contains(text, "hang in their commits") == fenced {
+			t.Errorf("fenced %v: %q", fenced, text)
+		}
+	}
+}
+
+func TestNoWaitForARebuildThatWillNotBegin(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.State.Policy.RebuildDiverged = false
+		in.State.Break = &raftfsm.Break{Code: raftfsm.CodeReset, Text: "x", Outdated: in.State.Ackers[1:]}
+	})
+	if next := issueOf(st, raftfsm.CodeReset).Next; !strings.HasPrefix(next, "run `ha rebuild --node n3") {
+		t.Errorf("next: %s", next)
+	}
+}

@@ -1,0 +1,96 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/api"
+	"ha/mysqlctl"
+)
+
+// outlineBound is how long each server has to list its schemas.
+const outlineBound = 5 * time.Second
+
+// ErrLate says that a replica did not answer in time, usually because it is far behind.
+var ErrLate = errors.New("it did not list its tables in time")
+
+// Outline compares the names of a replica's tables with the primary's. It reads no table, and is
+// cheap enough to be repeated. lacks names the schemas that the replica lacks or has with other
+// tables, extra those that only the replica has. Both are empty if nothing was found.
+func Outline(ctx context.Context, primary string, own *mysqlctl.Server, other Remote) (lacks, extra string, err error) {
+	first, err := outline(ctx, own, other)
+	if err != nil || len(first) == 0 {
+		return "", "", err
+	}
+	if err := rest(ctx, time.Second); err != nil { // a table may have been made in that moment
+		return "", "", err
+	}
+	again, err := outline(ctx, own, other)
+	var missing, more []string
+	for _, schema := range slices.Sorted(maps.Keys(again)) {
+		switch d := again[schema]; {
+		case d != first[schema]:
+		case d.other == "":
+			missing = append(missing, fmt.Sprintf("schema %s is on %s and not on %s", schema, primary, other.Name))
+		case d.own == "":
+			more = append(more, fmt.Sprintf("schema %s is on %s and not on the primary %s", schema, other.Name, primary))
+		default:
+			missing = append(missing, fmt.Sprintf("schema %s has other tables on %s than on %s", schema, other.Name, primary))
+		}
+	}
+	return strings.Join(missing, "; "), strings.Join(more, "; "), err
+}
+
+// schemaSums are the sums of one schema's table names on two servers; empty: it is not there.
+type schemaSums struct{ own, other string }
+
+// outline returns the schemas that differ. It leaves out those that changed on the primary meanwhile.
+func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[string]schemaSums, error) {
+	before, ask, err := ownSchemas(ctx, own)
+	if err != nil {
+		return nil, err
+	}
+	limited, cancel := context.WithTimeout(ctx, outlineBound)
+	defer cancel()
+	theirs, err := other.Ask(limited, ask, func() {})
+	if err != nil && limited.Err() != nil {
+		return nil, fmt.Errorf("%s: %w", other.Name, ErrLate)
+	}
+	if err != nil || maps.Equal(before, theirs.Definitions) {
+		return nil, err
+	}
+	after, _, err := ownSchemas(ctx, own)
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]schemaSums{}
+	for _, schemas := range []map[string]string{before, theirs.Definitions} {
+		for schema := range schemas {
+			if sums := (schemaSums{before[schema], theirs.Definitions[schema]}); sums.own != sums.other && sums.own == after[schema] {
+				found[schema] = sums
+			}
+		}
+	}
+	return found, nil
+}
+
+// ownSchemas lists the primary's schemas, and makes the question for a replica that has applied as much.
+func ownSchemas(ctx context.Context, own *mysqlctl.Server) (schemas map[string]string, ask api.AskData, err error) {
+	ctx, cancel := context.WithTimeout(ctx, outlineBound)
+	defer cancel()
+	r, err := own.Reader(ctx)
+	if err != nil {
+		return nil, ask, err
+	}
+	defer r.Close()
+	if schemas, err = r.Schemas(ctx); err == nil {
+		ask.Schema = "*"
+		ask.Await, err = r.Executed(ctx)
+	}
+	return schemas, ask, err
+}

@@ -1,0 +1,165 @@
+package verify
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/mysqlctl"
+	"ha/mysqlctl/mysqltest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// everyType has a column of each kind, and values that are written in more than one way.
+const everyType = `CREATE TABLE app.types (id VARCHAR(40) COLLATE utf8mb4_0900_ai_ci, sub DECIMAL(10,3) NOT NULL, at DATETIME(6) NOT NULL, f FLOAT, d DOUBLE, n NUMERIC(30,10), b BIT(9), e ENUM('x','', 'y'), s SET('p','q'),
+ j JSON, l LONGBLOB, c CHAR(9) CHARACTER SET latin1, u VARCHAR(3000) CHARACTER SET utf16, ts TIMESTAMP(3) NULL, t TIME(2), y YEAR, g GEOMETRY, v VECTOR(3), half INT AS (b / 2) VIRTUAL, kept INT AS (b + 1) STORED, hidden INT INVISIBLE,
+ PRIMARY KEY (id, sub, at))`
+
+// What is equal is equal, whatever the types, engines and keys, while clients write; what
+// is not is named. One pair of servers for all of it.
+func TestCompare(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 8*time.Minute)
+	p.Exec(everyType,
+		`INSERT INTO app.types (id, sub, at, f, d, n, b, e, s, j, l, c, u, ts, t, y, g, v, hidden) VALUES
+ ('a', 1.5, '2020-02-29 23:59:59.000001', 1.1, 0.1, 1.10, b'101', '', 'q,p', '{"b": 1.0, "a": [null, "ü"]}', 0xFF00, 'ä ', 'ß', '2021-01-01', '-12:00:00.5', 1999, ST_GeomFromText('POINT(1 2)'), STRING_TO_VECTOR('[1,2,3]'), 7),
+ ('', -1, '1000-01-01', -0.0, 1e-300, NULL, NULL, NULL, '', 'null', '', '', '', NULL, NULL, NULL, NULL, NULL, NULL), ('B''\\', 0, '9999-12-31', NULL, NULL, 0, b'0', 'x', 'p', '[]', NULL, NULL, NULL, NULL, '838:59:59', 0, NULL, NULL, 1)`,
+		"CREATE TABLE app.nokey (a INT, b TEXT)", "INSERT INTO app.nokey VALUES (1, 'x'), (1, 'x'), (NULL, NULL), (2, NULL)",
+		"CREATE TABLE app.`odd``name` (a INT NOT NULL, KEY (a)) ENGINE=MyISAM", "INSERT INTO app.`odd``name` VALUES (1), (1), (2)",
+		"CREATE TABLE app.mem (a INT) ENGINE=MEMORY", "INSERT INTO app.mem VALUES (1)",
+		"CREATE TABLE app.hot (id INT PRIMARY KEY, n BIGINT)", "INSERT INTO app.hot VALUES (1, 0), (2, 0)",
+		"CREATE TABLE app.hotter (n BIGINT)", "INSERT INTO app.hotter VALUES (0)",
+		"CREATE VIEW app.seen AS SELECT id FROM app.t", "CREATE EVENT app.later ON SCHEDULE AT '2030-01-01' DO DO 1",
+		"CREATE PROCEDURE app.say(IN x INT) SELECT x", "CREATE TRIGGER app.tr BEFORE INSERT ON app.nokey FOR EACH ROW SET NEW.a = NEW.a")
+	for i := range 30 {
+		p.Exec(fmt.Sprintf("INSERT INTO app.t (v) SELECT CONCAT(%d, UUID()) FROM information_schema.COLLATIONS LIMIT 100", i))
+	}
+
+	served := httptest.NewUnstartedServer(Data(func(context.Context) (*mysqlctl.Server, func(), error) { return r.Server, func() {}, nil }))
+	served.StartTLS()
+	t.Cleanup(served.Close)
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // the test's own server
+	var reference Reference = p.Server
+	compare := func(tables ...string) api.VerifyResult {
+		t.Helper()
+		c := Comparer{Primary: "p", Own: reference, Others: []Remote{{Name: "r", Addr: strings.TrimPrefix(served.URL, "https://"), Client: client}},
+			Tables: tables, Share: 1, Tell: func(api.VerifyNote) {}}
+		result, err := c.Run(ctx)
+		must(t, err)
+		return result
+	}
+
+	// Writers on one row, on a table without a key, and on many rows.
+	writing, stop := context.WithCancel(ctx)
+	var writers sync.WaitGroup
+	for _, statement := range []string{"UPDATE app.hot SET n = n + 1 WHERE id = 1", "UPDATE app.hotter SET n = n + 1", "INSERT INTO app.t (v) VALUES (UUID())", "UPDATE app.t SET v = UUID() ORDER BY RAND() LIMIT 1"} {
+		writers.Go(func() {
+			for writing.Err() == nil {
+				if _, err := p.App.ExecContext(ctx, statement); err != nil && mysqltest.ErrorNumber(err) != 1213 {
+					t.Errorf("%s: %v", statement, err)
+					return
+				}
+				time.Sleep(time.Millisecond)
+			}
+		})
+	}
+	got := compare()
+	stop()
+	writers.Wait()
+	if len(got.Differences) > 0 || got.Tables != 6 || got.Rows < 3000 {
+		t.Errorf("while clients write: %+v", got)
+	}
+	t.Logf("not compared: %+v", got.Open)
+
+	mysqltest.CaughtUp(t, p, r)
+	r.Exec("SET GLOBAL super_read_only = OFF")
+	conn, err := r.Root.Conn(ctx)
+	must(t, err)
+	for _, statement := range []string{"SET sql_log_bin = 0", "UPDATE app.t SET v = 'other' WHERE id = 777", "DELETE FROM app.nokey WHERE a = 1 LIMIT 1", "UPDATE app.types SET f = 1.1000001 WHERE id = 'a'",
+		"DROP VIEW app.seen", "DELETE FROM app.`odd``name` WHERE a = 2", "ALTER TABLE app.hot ADD extra INT"} {
+		_, err := conn.ExecContext(ctx, statement)
+		must(t, err)
+	}
+	must(t, conn.Close())
+	loaded, err := p.Root.Conn(ctx)
+	must(t, err)
+	for _, statement := range []string{"SET sql_log_bin = 0", "CREATE DATABASE dump", "CREATE TABLE dump.d (id INT)", "SET sql_log_bin = 1"} {
+		_, err := loaded.ExecContext(ctx, statement)
+		must(t, err)
+	}
+	must(t, loaded.Close())
+	got = compare()
+	var said strings.Builder
+	for _, d := range got.Differences {
+		fmt.Fprintf(&said, "%s: %s %s (%s) %s\n", d.Node, d.Schema, d.Object, d.Range, d.Text)
+	}
+	for _, want := range []string{"r: app table t (id > ", "r: app table nokey () 3 rows, and 4 on the primary", "r: app table types (", "r: app view seen () it is missing",
+		"r: app table odd`name (", "r: app table hot () it is defined otherwise", "r: dump schema () it is missing, with 1 object"} {
+		if strings.Count(said.String(), want) != 1 {
+			t.Errorf("%q is not said once", want)
+		}
+	}
+	if len(got.Differences) != 7 || len(got.Open) > 0 {
+		t.Errorf("%s%+v", said.String(), got.Open)
+	}
+	if got := compare("app.hott*"); len(got.Differences) > 0 || got.Tables != 1 {
+		t.Errorf("one table: %+v", got)
+	}
+
+	// An outside source as the reference, with settings that hide differences.
+	p.Exec("CREATE DATABASE hid", "CREATE USER admin IDENTIFIED BY 'admin'", "CREATE ROLE comparer", "CREATE USER job@localhost",
+		"GRANT "+strings.Join(mysqlctl.ComparePrivileges, ", ")+" ON *.* TO comparer", "GRANT comparer TO admin", "SET DEFAULT ROLE ALL TO admin",
+		"CREATE TABLE hid.dumped (id INT PRIMARY KEY, v CHAR(3)) COLLATE utf8mb4_bin")
+	session := func(n *mysqltest.Node, statements ...string) {
+		t.Helper()
+		conn, err := n.Root.Conn(ctx)
+		must(t, err)
+		defer conn.Close()
+		for _, statement := range statements {
+			_, err := conn.ExecContext(ctx, statement)
+			must(t, err)
+		}
+	}
+	session(p, "SET sql_log_bin = 1, sql_generate_invisible_primary_key = 1", "CREATE TABLE hid.gipk (v INT)", "INSERT INTO hid.gipk VALUES (1), (2)")
+	mysqltest.CaughtUp(t, p, r)
+	session(r, "SET sql_log_bin = 0", "UPDATE hid.gipk SET my_row_id = 9 WHERE v = 2", "GRANT DELETE ON hid.* TO job@localhost", "CREATE USER monitor@localhost",
+		"ALTER TABLE hid.dumped MODIFY v CHAR(3) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin")
+	for _, n := range nodes {
+		n.Exec("SET GLOBAL show_gipk_in_create_table_and_information_schema = OFF, GLOBAL sql_select_limit = 1, GLOBAL max_execution_time = 1")
+	}
+	p.Exec("SET GLOBAL time_zone = '+05:00', GLOBAL sql_quote_show_create = OFF")
+	source := p.Source()
+	source.User, source.Password = "admin", "admin"
+	outside, err := mysqlctl.ConnectForeign(ctx, source)
+	must(t, err)
+	defer outside.Close()
+	if missing, err := outside.MissingPrivileges(ctx, "SELECT", "LOCK TABLES", "DROP"); err != nil || fmt.Sprint(missing) != "[DROP]" {
+		t.Errorf("missing privileges: %v, %v", missing, err)
+	}
+	reference = outside
+	var more []string
+	for _, d := range compare().Differences {
+		if d.Schema != "app" && d.Schema != "dump" {
+			more = append(more, d.Object)
+		} else if !strings.Contains(said.String(), d.Object) {
+			t.Errorf("only with an outside source: %s", d)
+		}
+	}
+	if got := strings.Join(more, "; "); got != "local account 'job'@'localhost'; table gipk" {
+		t.Errorf("hidden differences: %s", got)
+	}
+}
