@@ -10,19 +10,20 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
 )
 
-// maxScript is how much of a script is looked into.
+// maxScript is the number of bytes of a script that are inspected.
 const maxScript = 256 << 10
 
-// text is what a hook would run, as far as it can be read: its arguments, and the
-// scripts that it runs. What it only reads or writes, a log say, is none of them: the
-// address may come to stand there.
+// text returns the arguments of a hook and the contents of the scripts that it runs. It leaves out
+// files that the hook only reads or writes, because a log may well contain the address.
 func (h Hook) text() string {
 	text := strings.Join(h, " ")
 	for _, word := range h.programs() {
 		path, err := exec.LookPath(word)
-		if err != nil { // sh reads what it may not run
+		if err != nil { // an interpreter can run a file that is not executable
 			path = word
 		}
 		text += "\n" + script(path)
@@ -30,15 +31,14 @@ func (h Hook) text() string {
 	return text
 }
 
-// programs are the words of a hook that name what is run.
+// programs returns the programs and scripts that a hook runs.
 func (h Hook) programs() (out []string) {
 	commands := [][]string{h}
-	if len(h) > 2 && interprets(h[0]) && h[1] == "-c" {
-		for _, command := range between.Split(h[2], -1) {
-			commands = append(commands, strings.Fields(command))
+	for i := 0; i < len(commands); i++ {
+		words := commands[i]
+		if at := slices.IndexFunc(words, interprets); at >= 0 && at+2 < len(words) && words[at+1] == "-c" {
+			commands = append(commands, shellCommands(words[at+2])...)
 		}
-	}
-	for _, words := range commands {
 		for _, w := range words {
 			if w = bare(w); strings.HasPrefix(w, "-") || strings.Contains(w, "=") || slices.Contains(prefixes, w) {
 				continue
@@ -54,18 +54,45 @@ func (h Hook) programs() (out []string) {
 	return out
 }
 
-// prefixes are words of a shell that stand before the one that names a program.
+// shellCommands returns the words of each simple command in source.
+func shellCommands(source string) (commands [][]string) {
+	file, err := syntax.NewParser().Parse(strings.NewReader(source), "")
+	if err != nil { // another language
+		return splitCommands(source)
+	}
+	syntax.Walk(file, func(node syntax.Node) bool {
+		if call, ok := node.(*syntax.CallExpr); ok {
+			var words []string
+			for _, arg := range call.Args {
+				words = append(words, bare(source[arg.Pos().Offset():arg.End().Offset()]))
+			}
+			commands = append(commands, words)
+		}
+		return true
+	})
+	return commands
+}
+
+// splitCommands splits text of any language at whatever may separate two commands.
+func splitCommands(text string) (commands [][]string) {
+	for _, command := range separator.Split(continued.ReplaceAllString(text, " "), -1) {
+		commands = append(commands, strings.Fields(command))
+	}
+	return commands
+}
+
+// prefixes are the words that may precede a program's name.
 var prefixes = []string{"sudo", "exec", "env", "nohup", "command", "time", "if", "then", "else", "elif", "while", "until", "do", "!", ""}
 
-// interprets says that a program runs the script that its next argument names.
+// interprets reports whether program is an interpreter, which runs the script named after it.
 func interprets(program string) bool {
 	name := strings.TrimRight(filepath.Base(program), "0123456789.")
 	return slices.Contains([]string{"sh", "bash", "dash", "ksh", "zsh", "python", "perl"}, name)
 }
 
-// script is the text of a file without lines of comment; empty if it is no text.
+// script returns the contents of a file without its comment lines, or "" if it is not a text file.
 func script(path string) string {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe would keep us here
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // opening a pipe would block
 		return ""
 	}
 	f, err := os.Open(filepath.Clean(path))
@@ -83,19 +110,18 @@ func script(path string) string {
 var (
 	comment   = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
 	continued = regexp.MustCompile(`\\\r?\n`)
-	between   = regexp.MustCompile("[;&|(\n`]+")
+	separator = regexp.MustCompile("[;&|(\n`]+")
 	vipName   = regexp.MustCompile(`\bHA_VIP\b`)
 )
 
-// managesVIP gives the command of a text that puts the addresses of $HA_VIP on or
-// off or announces them, or what may be them: whatever it does so with an address
-// that does not stand there, in a text that has $HA_VIP. Empty: there is none.
+// managesVIP returns the first command that may add, remove or announce the addresses in $HA_VIP,
+// or "". In a text that uses $HA_VIP, that is any such command without a literal address.
+// The text mixes arguments and scripts in any language, so a shell parser cannot read it.
 func managesVIP(text string) string {
 	if !vipName.MatchString(text) {
 		return ""
 	}
-	for _, command := range between.Split(continued.ReplaceAllString(text, " "), -1) {
-		words := strings.Fields(command)
+	for _, words := range splitCommands(text) {
 		for i, w := range words {
 			if changesAddress(filepath.Base(bare(w)), words[i+1:]) && !slices.ContainsFunc(words, literal) {
 				return strings.Join(words[i:], " ")
@@ -105,8 +131,7 @@ func managesVIP(text string) string {
 	return ""
 }
 
-// changesAddress says that a program with these arguments puts an address on an
-// interface or off, or tells the network that it is there.
+// changesAddress reports whether a command adds, removes or announces an address.
 func changesAddress(program string, args []string) bool {
 	switch program {
 	case "ip":
@@ -127,13 +152,13 @@ func changesAddress(program string, args []string) bool {
 	return false
 }
 
-// begins says that a word is a keyword of ip, which may be shortened.
+// begins reports whether word is a keyword of ip or an abbreviation of it.
 func begins(keyword, word string) bool { return word != "" && strings.HasPrefix(keyword, word) }
 
-// bare is a word without what shells and other languages put around it.
+// bare strips quotes, brackets and the like from both ends of a word.
 func bare(word string) string { return strings.Trim(word, "\"'()[]{},$") }
 
-// literal says that a word is an address, and no mask.
+// literal reports whether word is an IP address other than a netmask.
 func literal(word string) bool {
 	host, _, _ := strings.Cut(bare(word), "/")
 	_, err := netip.ParseAddr(host)

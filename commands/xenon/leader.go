@@ -76,14 +76,14 @@ func (t *translation) script(key string) []step {
 	return steps(e.value)
 }
 
-// hook is what is left of a line when ha manages the addresses; why says that nothing can be.
+// hook returns the command line without its address management, or the reason why that is impossible.
 func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
 	if !slices.ContainsFunc(all, func(s step) bool { return s.kind == works }) {
 		return "", ""
 	}
 	text = line
 	if slices.ContainsFunc(all, step.ofAddress) {
-		if slices.ContainsFunc(all, func(s step) bool { return s.part }) {
+		if slices.ContainsFunc(all, func(s step) bool { return s.nested }) {
 			return "", "it manages an address within a script"
 		}
 		text = without(all)
@@ -105,11 +105,11 @@ func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
 
 func (s step) ofAddress() bool { return s.kind == puts || s.kind == manages }
 
-// without is a line without the commands that manage an address.
+// without returns the line without the commands that manage an address.
 func without(all []step) (text string) {
 	gone, useful := false, false
 	for _, s := range all {
-		if s.ofAddress() || gone && s.join == "||" { // that is for its failure
+		if s.ofAddress() || gone && s.join == "||" { // drop its error handler too
 			gone = true
 			continue
 		}

@@ -6,127 +6,164 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
 )
 
-// step is one command of a line for a shell.
+// step is one command or pipeline of a shell command line.
 type step struct {
-	join  string   // what stands before it: && || ; &
-	text  string   // as it was written
-	words []string // with the variables that the line sets
+	join  string   // the operator before it: && || ; & or a newline
+	text  string   // as written
+	words []string // unquoted, with the variables that the line sets expanded
 	kind  kind
-	addr  netip.Addr // that it puts on an interface
+	addr  netip.Addr // the address that it adds to an interface
 	dev   string
-	// part of an if, a loop or the like: the line cannot be taken apart.
-	part bool
+	// nested is set in an if, a loop or the like, where a command cannot safely be removed.
+	nested bool
 }
 
-// kind is what a command does, as far as that matters here.
+// kind is the effect of a command.
 type kind int
 
 const (
-	works   kind = iota // something of its own
-	puts                // an address on an interface
-	manages             // takes an address off, or announces one
-	assigns             // a variable of the line
-	nothing             // worth a hook
+	works   kind = iota // does something that belongs in a hook
+	puts                // adds an address to an interface
+	manages             // removes or announces an address
+	assigns             // sets a shell variable
+	nothing             // does nothing that is worth a hook
 )
 
-// steps takes a line apart.
+// shellLine collects the steps of a command line.
+type shellLine struct {
+	source string
+	vars   map[string]string
+	steps  []step
+}
+
+// steps splits a command line into its commands. A line that bash cannot parse is a single step.
 func steps(line string) []step {
-	vars := map[string]string{}
-	var out []step
-	for _, s := range split(line) {
-		for _, w := range strings.Fields(expand(s.text, vars)) {
-			if w = strings.Trim(w, "\"'(){}`"); w != "" {
-				s.words = append(s.words, w)
-			}
-		}
-		s.part = grouped(s.text)
-		for len(s.words) > 0 && slices.Contains(keywords, s.words[0]) {
-			s.words, s.part = s.words[1:], true
-		}
-		s.kind = s.judge()
-		if s.kind == assigns {
-			for _, w := range s.words {
-				if name, value, ok := strings.Cut(w, "="); ok {
-					vars[name] = value
-				}
-			}
-		}
-		out = append(out, s)
+	file, err := syntax.NewParser().Parse(strings.NewReader(line), "")
+	if err != nil {
+		return []step{{text: line, kind: works, nested: true}}
 	}
-	return out
-}
-
-// split cuts a line where a command ends, but not within quotation marks.
-func split(line string) (out []step) {
-	var quote byte
-	join, from := "", 0
-	end := func(at int, next string) {
-		if text := strings.TrimSpace(line[from:at]); text != "" {
-			if next == "&" { // it stays in the background
-				text += " &"
-			}
-			out = append(out, step{join: join, text: text})
-			join = next
-		}
-		from = at + len(next)
-	}
-	for i := 0; i < len(line); i++ {
-		c := line[i]
+	l, join := shellLine{source: line, vars: map[string]string{}}, ""
+	for _, stmt := range file.Stmts {
+		l.add(stmt, join, false)
+		join = "\n"
 		switch {
-		case c == '\\' && quote != '\'':
-			i++
-		case quote != 0:
-			if c == quote {
-				quote = 0
-			}
-		case c == '\'' || c == '"':
-			quote = c
-		case strings.HasPrefix(line[i:], "&&") || strings.HasPrefix(line[i:], "||"):
-			end(i, line[i:i+2])
-			i++
-		case c == ';' || c == '\n':
-			end(i, line[i:i+1])
-		case c == '&' && (i == 0 || line[i-1] != '>') && !strings.HasPrefix(line[i+1:], ">"): // not 2>&1
-			end(i, "&")
+		case stmt.Background && len(l.steps) > 0:
+			join = "&"
+			l.steps[len(l.steps)-1].text += " &"
+		case stmt.Semicolon.IsValid():
+			join = ";"
 		}
 	}
-	end(len(line), "")
-	return out
+	return l.steps
 }
 
-var variable = regexp.MustCompile(`\$(\w+|\{\w+\})`)
-
-func expand(text string, vars map[string]string) string {
-	return variable.ReplaceAllStringFunc(text, func(v string) string {
-		if value, ok := vars[strings.Trim(v, "${}")]; ok {
-			return value
+// add appends the steps of a statement.
+func (l *shellLine) add(stmt *syntax.Stmt, join string, nested bool) {
+	if list, ok := stmt.Cmd.(*syntax.BinaryCmd); ok && (list.Op == syntax.AndStmt || list.Op == syntax.OrStmt) {
+		l.add(list.X, join, nested)
+		l.add(list.Y, list.Op.String(), nested)
+		return
+	}
+	end := stmt.End()
+	if stmt.Semicolon.IsValid() {
+		end = stmt.Semicolon
+	}
+	s := step{join: join, text: strings.TrimSpace(l.source[stmt.Pos().Offset():end.Offset()]), nested: nested || stmt.Negated}
+	opaque := false // it has an effect that its words do not show
+	var bodies []syntax.Node
+	syntax.Walk(stmt, func(node syntax.Node) bool {
+		switch n := node.(type) {
+		case *syntax.ForClause, *syntax.CaseClause, *syntax.FuncDecl:
+			opaque, bodies = true, append(bodies, n)
+			return false
+		case *syntax.IfClause, *syntax.WhileClause, *syntax.Block, *syntax.Subshell:
+			bodies = append(bodies, n)
+			return false
+		case *syntax.TestClause, *syntax.ArithmCmd, *syntax.LetClause:
+			opaque = true
+		case *syntax.Redirect:
+			s.nested = s.nested || n.Hdoc != nil
+		case *syntax.Assign:
+			if n.Name != nil && n.Value != nil {
+				s.words = append(s.words, n.Name.Value+"="+l.expand(n.Value.Parts))
+				opaque = opaque || substitutes(n)
+			}
+			return false
+		case *syntax.Word:
+			s.words = append(s.words, strings.Fields(l.expand(n.Parts))...)
+			return false
 		}
-		return v
+		return true
 	})
+	s.nested = s.nested || len(bodies) > 0 || substitutes(stmt)
+	if s.kind = s.classify(); opaque && !s.ofAddress() {
+		s.kind = works
+	}
+	for _, w := range s.words {
+		if name, value, ok := strings.Cut(w, "="); ok && s.kind == assigns {
+			l.vars[name] = value
+		}
+	}
+	l.steps = append(l.steps, s)
+	for _, body := range bodies {
+		syntax.Walk(body, func(node syntax.Node) bool {
+			inner, ok := node.(*syntax.Stmt)
+			if ok {
+				l.add(inner, ";", true)
+			}
+			return !ok
+		})
+	}
+}
+
+// expand removes the quotes from a word and replaces the variables that the line has set.
+func (l *shellLine) expand(parts []syntax.WordPart) (word string) {
+	for _, part := range parts {
+		text := l.source[part.Pos().Offset():part.End().Offset()]
+		switch p := part.(type) {
+		case *syntax.Lit:
+			text = p.Value
+		case *syntax.SglQuoted:
+			text = p.Value
+		case *syntax.DblQuoted:
+			text = l.expand(p.Parts)
+		case *syntax.ParamExp:
+			if value, ok := l.vars[strings.Trim(text, "${}")]; ok {
+				text = value
+			}
+		}
+		word += text
+	}
+	return word
+}
+
+// substitutes reports whether node contains a command or process substitution.
+func substitutes(node syntax.Node) (found bool) {
+	syntax.Walk(node, func(n syntax.Node) bool {
+		switch n.(type) {
+		case *syntax.CmdSubst, *syntax.ProcSubst:
+			found = true
+		}
+		return !found
+	})
+	return found
 }
 
 var (
 	setsVariable = regexp.MustCompile(`^\w+=`)
-	literally    = regexp.MustCompile(`'[^']*'`)
-	inQuotes     = regexp.MustCompile(`"[^"]*"`)
-	// before are words that may stand before a program's name, besides their options.
-	before   = regexp.MustCompile(`^(sudo|exec|env|nohup|command|time|timeout|export|-.*|\d+s?|\w+=.*)$`)
-	keywords = []string{"if", "then", "elif", "else", "fi", "for", "while", "until", "do", "done", "case", "esac", "function", "!"}
-	idle     = []string{"true", ":", "sleep", "exit", "echo", "nop", "date"}
+	// prefix matches the words that may precede a program's name, and their options.
+	prefix = regexp.MustCompile(`^(sudo|exec|env|nohup|command|time|timeout|-.*|\d+s?|\w+=.*)$`)
+	idle   = []string{"true", ":", "sleep", "exit", "echo", "nop", "date"}
 )
 
-// grouped says that a command has brackets that mean something, or a text of several lines.
-func grouped(text string) bool {
-	text = variable.ReplaceAllString(literally.ReplaceAllString(text, ""), "")
-	return strings.Contains(text, "$(") || strings.ContainsAny(text, "`") || strings.ContainsAny(inQuotes.ReplaceAllString(text, ""), "(){}") || strings.Contains(text, "<<")
-}
-
-// judge says what a command does.
-func (s *step) judge() kind {
+// classify returns the effect of a command.
+func (s *step) classify() kind {
 	words := s.words
-	for len(words) > 0 && before.MatchString(words[0]) {
+	for len(words) > 0 && prefix.MatchString(words[0]) {
 		words = words[1:]
 	}
 	if len(words) == 0 {
@@ -148,7 +185,7 @@ func (s *step) judge() kind {
 	return works
 }
 
-// ip takes its words as short as that program does: ip a a.
+// ip classifies a call of ip, which accepts abbreviations such as "ip a a".
 func (s *step) ip(args []string) kind {
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
 		args = args[1:]
@@ -187,7 +224,7 @@ func (s *step) ifconfig(args []string) kind {
 	return works
 }
 
-// firstAddress is the first word that is one, with or without the length of its network.
+// firstAddress returns the first word that is an IP address, with or without a prefix length.
 func firstAddress(words []string) netip.Addr {
 	for _, w := range words {
 		w, _, _ = strings.Cut(w, "/")
