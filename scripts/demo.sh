@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# demo.sh shows the main job on real servers: three agents become a cluster, an
-# application writes, the primary's mysqld is killed with SIGKILL, and the
-# application goes on without one lost row. Ends 0 only if no row was lost.
-# Called by `make demo`, which gets what is missing and builds ha first.
+# demo.sh shows a failover on real servers. Three agents form a cluster, an application writes, the
+# primary's mysqld is killed, and the application continues. It exits with 0 only if no row was lost.
+# Run it with `make demo`, which installs the dependencies and builds ha first.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export HA_MYSQLD=${HA_MYSQLD:-$PWD/.deps/mysql/bin/mysqld}
@@ -13,7 +12,7 @@ writer=
 
 say() { printf '\n== %s\n' "$*"; }
 
-# Whatever ends the demonstration, nothing of it stays.
+# Removes the sandbox, however the script ends.
 finish() {
 	local status=$?
 	trap - EXIT INT TERM
@@ -22,10 +21,10 @@ finish() {
 	fi
 	if [[ -x $dir/ha && -e $sandbox/sandbox.json ]]; then
 		if ((status)); then
-			say "it failed; what the agents said last"
+			say "the demo failed; the agents' logs end with"
 			tail -n 20 "$sandbox"/n*/agent.log
 		fi
-		say "taking the sandbox down"
+		say "removing the sandbox"
 		"$dir/ha" sandbox down --purge --dir "$sandbox" || status=1
 	fi
 	rm -rf "$dir"
@@ -38,11 +37,11 @@ cp ha "$dir/ha" || exit
 go build -o "$dir/writer" ./bench/writer || exit
 ha=$dir/ha
 
-say "three agents and three mysqlds find each other (ha sandbox up)"
-# A network of its own: a sandbox that somebody runs is not disturbed.
+say "starting three agents and three MySQL servers (ha sandbox up)"
+# Use separate addresses, so that another running sandbox is not disturbed.
 "$ha" sandbox up --dir "$sandbox" --base-address "${HA_DEMO_BASE:-127.0.90.0}" || exit
 
-say "an application writes a row each millisecond, to whichever server takes it"
+say "an application writes one row per millisecond to whichever server is writable"
 "$dir/writer" --dir "$sandbox" &
 writer=$!
 sleep 4
@@ -51,26 +50,26 @@ primary=$("$ha" sandbox status --dir "$sandbox" -o json | sed -n 's/^  "primary"
 
 say "ha sandbox kill $primary mysqld (SIGKILL to the primary)"
 "$ha" sandbox kill "$primary" mysqld --dir "$sandbox" || exit
-say "ha status, at once"
+say "ha status, immediately"
 "$ha" sandbox status --dir "$sandbox"
 sleep 1
 say "ha status, a second later"
 "$ha" sandbox status --dir "$sandbox"
 
 say "waiting until $primary is back as a replica"
-well=
+healthy=
 for ((i = 0; i < 120; i++)); do
 	if "$ha" sandbox status --dir "$sandbox" >/dev/null 2>&1; then
-		well=1
+		healthy=1
 		break
 	fi
 	sleep 0.5
 done
 "$ha" sandbox status --dir "$sandbox"
-[[ -n $well ]] || exit 1
+[[ -n $healthy ]] || exit 1
 sleep 2
 
-say "the application stops and looks for each acknowledged row on each server"
+say "the application stops and checks that every server has every acknowledged row"
 kill -INT "$writer"
 wait "$writer"
 status=$?

@@ -1,28 +1,18 @@
 #!/usr/bin/env bash
-# deps.sh gets what the build and the tests need and this machine lacks:
+# deps.sh installs whatever the tests need and this machine lacks. It returns immediately if nothing
+# has changed since its last run.
 #
-#   tools    ordinary Debian packages (ip, iptables, ps, gcc, ...)
-#   mysql    MySQL >= 9.7 in a prefix of the project's own, see
-#            docs/adr/0001-mysql-from-sid-into-prefix.md
-#   modules  the Go modules of the root and of tools/
+#   deps.sh               Debian packages (ip, iptables, ps, gcc, ...), the Go modules, and MySQL 9.7
+#                         or newer in a private prefix (docs/adr/0001-mysql-from-sid-into-prefix.md)
+#   deps.sh tests         HAProxy, Prometheus, Chromium, and SeaweedFS if conda-forge is available
+#   deps.sh mariadb       MariaDB and mariadb-backup; their tests are skipped without them
+#   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
+#   deps.sh debian        a root directory of Debian unstable with mysql-server, for the
+#                         installation test (needs root)
 #
-# It is cached: when a stamp says that nothing has changed, it returns at once.
-#
-# "deps.sh tests" gets what stands around a cluster in tests: this release's HAProxy, Prometheus and
-# Chromium, and SeaweedFS where conda-forge can be had.
-# "deps.sh mariadb" gets MariaDB and mariadb-backup, for the tests of that engine
-# only; without them these say that they were skipped.
-#
-# "deps.sh mysql 8.0" and "deps.sh mysql 8.4" get a server of an older series from
-# conda-forge, with the micromamba, mamba or conda that is on PATH.
-#
-# "deps.sh debian" makes a root directory of Debian's unstable suite with its package
-# mysql-server, for the test of the installation. It needs root.
-#
-#   HA_DEPS_DIR       where to keep things (default: .deps in the repository);
-#                     clones that share it download once
-#   HA_MYSQLD         a mysqld of your own; then none is downloaded
-#   HA_DEPS_OPTIONAL  1: what cannot be had is a warning, not a failure
+#   HA_DEPS_DIR       where to install (default: .deps in the repository); clones can share it
+#   HA_MYSQLD         the path of your own mysqld; MySQL is then not downloaded
+#   HA_DEPS_OPTIONAL  set to 1 to make a missing dependency a warning instead of an error
 set -euo pipefail
 umask 022 # a test runs mysqld as another user
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -33,7 +23,7 @@ mkdir -p "$deps"
 deps=$(realpath "$deps")
 prefix=$deps/mysql
 want_mysql=9.7
-# Raise this when the contents of the prefix change: it is built anew.
+# Increase this when the contents of the prefix change, so that it is rebuilt.
 prefix_layout=1
 missing=()
 
@@ -43,7 +33,7 @@ lack() { # what, advice
 	printf 'deps: MISSING %s\n' "$1: $2" >&2
 }
 
-# --- ordinary tools ---------------------------------------------------------
+# --- System tools -----------------------------------------------------------
 
 # Prints the Debian packages whose command or file is absent.
 absent_packages() {
@@ -79,7 +69,7 @@ install_packages() {
 		return
 	fi
 	if ((EUID != 0)); then
-		lack "${absent[*]}" "type: sudo ${install[*]}"
+		lack "${absent[*]}" "run: sudo ${install[*]}"
 		return
 	fi
 	say "installing ${absent[*]}"
@@ -89,16 +79,15 @@ install_packages() {
 		apt-get "${quiet[@]}" update >>"$log" 2>&1 || true
 		if ! apt-get "${quiet[@]}" "${install[@]:1}" >>"$log" 2>&1; then
 			tail -n 20 "$log" >&2
-			lack "${absent[*]}" "apt-get failed (log: $log); type: ${install[*]}"
+			lack "${absent[*]}" "apt-get failed (log: $log); run: ${install[*]}"
 		fi
 	fi
 }
 
 # --- MySQL ------------------------------------------------------------------
 
-# Writes an apt source for suite sid into directory $1 and prints its path. It is
-# this machine's own Debian source with another suite: mirror, keys and options
-# stay whatever the machine's owner chose.
+# Writes an apt source for the suite sid into directory $1 and prints its path. It copies this
+# machine's Debian source and changes only the suite, so the mirror, keys and options stay the same.
 sid_source() {
 	local dir=$1 codename file
 	# shellcheck source=/dev/null
@@ -218,7 +207,7 @@ write_wrapper() {
 try_mysql() {
 	local root=$1 dir pid="" user=() plugin status=1
 	((EUID != 0)) || user=(--user=root)
-	# A short path: a socket's name may have 107 bytes at most.
+	# Keep the path short: a socket's path is limited to 107 bytes.
 	dir=$(mktemp -d /tmp/ha-deps.XXXXXX)
 	local log=$dir/log
 	local client=("$root/bin/mysql" --no-defaults -uroot -S "$dir/s" -N -B)
@@ -263,7 +252,7 @@ get_mysql() {
 	amd64) triple=x86_64-linux-gnu loader=ld-linux-x86-64.so.2 ;;
 	arm64) triple=aarch64-linux-gnu loader=ld-linux-aarch64.so.1 ;;
 	*)
-		lack mysql "no recipe for architecture $arch; set HA_MYSQLD to a mysqld >= $want_mysql"
+		lack mysql "unsupported architecture $arch; set HA_MYSQLD to a mysqld >= $want_mysql"
 		return
 		;;
 	esac
@@ -275,9 +264,8 @@ get_mysql() {
 		lack mysql "no Debian source in this machine's apt configuration; set HA_MYSQLD to a mysqld >= $want_mysql"
 		return
 	fi
-	# Given with -c it is read after the machine's own files, whose proxy and
-	# authentication settings stay in force. The status file is empty: apt thinks
-	# that nothing is installed and takes the C library and all else from sid.
+	# apt reads this file (-c) after the machine's own, so proxy and authentication settings still
+	# apply. The empty status file makes apt download every dependency from sid, including the C library.
 	cat >"$work/etc/apt.conf" <<-EOF
 		Dir::State "$work/state";
 		Dir::State::lists "$work/state/lists";
@@ -317,7 +305,7 @@ get_mysql() {
 	for deb in "$work"/cache/archives/*.deb; do
 		dpkg -x "$deb" "$root"
 	done
-	# What mysqld never reads: documents, translations, perl.
+	# Remove what mysqld does not need: documentation, translations and Perl.
 	rm -rf "$root"/usr/share/{doc,man,locale,lintian,perl,perl5,gdb,gcc,info,bash-completion} \
 		"$root"/usr/share/perl* "$root/usr/lib/$triple"/perl* "$root/usr/lib/$triple"/libperl* \
 		"$root"/usr/bin/{*perl*,pod*,cpan*} "$root/usr/lib/$triple/gconv"
@@ -342,7 +330,7 @@ get_mysql() {
 		lack mysql "the mirror has MySQL $version, and $want_mysql or newer is needed"
 		return
 	fi
-	say "trying MySQL $version: start, semi-sync, clone, stop"
+	say "testing MySQL $version: start, semi-sync, clone, stop"
 	if ! try_mysql "$root"; then
 		lack mysql "MySQL $version was downloaded but does not work here (see above)"
 		return
@@ -354,12 +342,11 @@ get_mysql() {
 	rm -rf "$work"
 }
 
-# --- Programs that tests start, beside the machine's own ----------------------
+# --- Other programs that the tests start --------------------------------------
 
-# Unpacks packages of this machine's release below $deps/NAME: installed they would be
-# started as a service. What they need and this machine lacks goes along; the rest, the C
-# library first, is the machine's. The last program tells the version.
-unpack() { # NAME, MB, packages, programs below usr, option that tells the version
+# Unpacks packages of this machine's Debian release into $deps/NAME, because installing them would
+# start a service. Missing dependencies are unpacked with them. The last program reports the version.
+unpack() { # NAME, MB, packages, programs below usr, option that prints the version
 	local root=$deps/$1 work=$deps/work-$1 log=$deps/$1.log tool deb name packages programs
 	read -ra packages <<<"$3"
 	read -ra programs <<<"$4"
@@ -372,7 +359,7 @@ unpack() { # NAME, MB, packages, programs below usr, option that tells the versi
 	case $triple in
 	amd64) triple=x86_64-linux-gnu ;;
 	arm64) triple=aarch64-linux-gnu ;;
-	*) lack "$1" "no recipe for architecture $triple"; return ;;
+	*) lack "$1" "unsupported architecture $triple"; return ;;
 	esac
 	rm -rf "$work" "$root"
 	mkdir -p "$work/archives/partial" "$work/root/bin"
@@ -406,7 +393,7 @@ unpack() { # NAME, MB, packages, programs below usr, option that tells the versi
 	done
 	local version
 	if ! version=$("$work/root/bin/$name" "$5" 2>&1); then
-		lack "$1" "what was downloaded does not start here: $version"
+		lack "$1" "the downloaded program does not start: $version"
 		return
 	fi
 	sed -n '1s/.* based on //p;1s/^HAProxy version/HAProxy/p;1s/^promtool, version/Prometheus/p' <<<"$version" >"$work/root/.version"
@@ -423,7 +410,7 @@ get_haproxy() { unpack haproxy 3 haproxy sbin/haproxy -v; }
 
 get_prometheus() { unpack prometheus 20 prometheus "bin/prometheus bin/promtool" --version; }
 
-# The agents' page is opened in it. Who has it not and is not root can test the rest.
+# Chromium is used to test the agents' web page. Installing it needs root; the other tests run without it.
 get_chromium() {
 	if command -v chromium >/dev/null; then return; fi
 	if ((EUID)) || ! command -v apt-get >/dev/null; then
@@ -447,7 +434,7 @@ conda() {
 	return 127
 }
 
-# A store that speaks S3, for the tests of backups.
+# SeaweedFS is the S3-compatible store for the backup tests.
 get_seaweedfs() {
 	local root=$deps/seaweedfs
 	[[ ! -x $root/bin/weed ]] || return 0
@@ -458,17 +445,17 @@ get_seaweedfs() {
 	fi
 }
 
-# --- Older series of MySQL, if asked for -------------------------------------
+# --- Older MySQL series, on request -------------------------------------------
 
-# The versions that are tested: the last of each series that conda-forge has.
+# The tested versions: the newest of each series on conda-forge.
 declare -A pinned=([8.0]=8.0.33 [8.4]=8.4.2)
 
-# Gets the server and the clients of a series into $deps/mysql-SERIES. Where it is made it
-# stays: conda writes the path into the programs.
+# Installs the server and clients of a series into $deps/mysql-SERIES. The directory cannot be moved
+# afterwards, because conda writes its path into the programs.
 get_series() {
 	local series=$1 version=${pinned[$1]:-} root=$deps/mysql-$1 log=$deps/mysql-$1.log
 	if [[ -z $version ]]; then
-		lack "mysql $series" "there are MYSQL=8.0 and MYSQL=8.4; for another one set HA_MYSQLD to its mysqld"
+		lack "mysql $series" "use MYSQL=8.0 or MYSQL=8.4; for another series, set HA_MYSQLD to its mysqld"
 		return
 	fi
 	[[ $(cat "$root/.version" 2>/dev/null) != "$version" ]] || return 0
@@ -486,10 +473,10 @@ get_series() {
 	echo "$version" >"$root/.version"
 }
 
-# --- A fresh Debian, if asked for ---------------------------------------------
+# --- A fresh Debian, on request -----------------------------------------------
 
-# Makes $deps/debian/root with debootstrap: what a newcomer's host has after
-# "apt install mysql-server". No service is started in it.
+# Creates $deps/debian/root with debootstrap. It equals a fresh host after "apt install mysql-server",
+# but no service is started.
 get_debian() {
 	local dir=$deps/debian log=$deps/debian.log source mirror keyring http_proxy=""
 	[[ ! -e $dir/version ]] || return 0
@@ -511,9 +498,9 @@ get_debian() {
 	mirror=$(grep -oE -m 1 '(https?|file|copy):/[^ ]+' "$source" | head -n 1)
 	keyring=$(grep -oiE -m 1 'signed-by[:=] */[^] ]+' "$source" | sed 's/^[^/]*//')
 	eval "$(apt-config shell http_proxy Acquire::http::Proxy)"
-	say "making a Debian with mysql-server (about 350 MB to download) in $dir/root"
-	# What is mounted and started meanwhile ends with the namespaces. The package looks whether
-	# port 3306 is free, so it is installed where no server of this machine can be seen.
+	say "creating a Debian root with mysql-server (about 350 MB to download) in $dir/root"
+	# The namespaces ensure that no mount or process outlives this step. The package checks that port
+	# 3306 is free, so it is installed in its own network namespace.
 	if ! http_proxy=$http_proxy unshare --mount --pid --fork --kill-child bash -e -s -- "$dir/root" "$mirror" "$keyring" >"$log" 2>&1 <<-'EOF'; then
 		root=$1 mirror=$2 keyring=$3
 		export DEBIAN_FRONTEND=noninteractive LC_ALL=C
@@ -549,7 +536,7 @@ get_modules() {
 	done
 }
 
-# --- all together -----------------------------------------------------------
+# --- Main -------------------------------------------------------------------
 
 files=(scripts/deps.sh go.mod go.sum)
 [[ ! -e tools/go.mod ]] || files+=(tools/go.mod tools/go.sum)
@@ -600,7 +587,7 @@ fi
 
 up_to_date && exit 0
 exec 9>"$deps/.lock"
-flock 9 # another make may be at it
+flock 9 # another make may be installing
 up_to_date && exit 0
 
 get_tools
@@ -608,7 +595,7 @@ get_mysql
 get_modules
 
 if ((${#missing[@]})); then
-	say "could not get: ${missing[*]}" >&2
+	say "could not install: ${missing[*]}" >&2
 	[[ ${HA_DEPS_OPTIONAL:-} == 1 ]] || exit 1
 	exit 0
 fi

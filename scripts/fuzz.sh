@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# fuzz.sh runs every fuzz target for the time given (default 20s). A crasher is
-# kept by go test under the package's testdata/fuzz: commit it with its fix.
+# fuzz.sh [TIME] runs every fuzz target for TIME (default: 20s). go test saves a failing input in
+# the package's testdata/fuzz; commit it with the fix.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 time=${1:-20s}

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# packages.sh [DIR] writes the packages of this commit into DIR (artifacts/packages): a .deb, a
-# .rpm and a tarball, with their checksums. One commit gives the same files, byte for byte.
-# packages.sh --version says which version they would have.
+# packages.sh [DIR] writes a .deb, a .rpm, a tarball and their checksums to DIR (default:
+# artifacts/packages). The build is reproducible: the same commit gives the same bytes.
+# packages.sh --version prints the version that the packages would have.
 #
-#   VERSION            of the binary (default: the git tag, with the commits since then)
+#   VERSION            the binary's version (default: the output of git describe)
 #   GOARCH             amd64 or arm64 (default: this machine's)
-#   SOURCE_DATE_EPOCH  the time of all files (default: that of the commit)
+#   SOURCE_DATE_EPOCH  the timestamp of all files (default: the commit's)
 set -euo pipefail
 umask 022
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -16,12 +16,12 @@ SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || 
 GOARCH=${GOARCH:-$(go env GOHOSTARCH)}
 export VERSION SOURCE_DATE_EPOCH GOARCH LC_ALL=C TZ=UTC
 
-# A version that dpkg and rpm sort as people do: 1.2.0~rc1 < 1.2.0 < 1.2.0+5.g58fbfe8 < 1.2.1.
+# Prints a version that dpkg and rpm sort correctly: 1.2.0~rc1 < 1.2.0 < 1.2.0+5.g58fbfe8 < 1.2.1.
 package_version() {
 	if [[ $VERSION =~ ^v?([0-9]+(\.[0-9]+)*)(-([A-Za-z][A-Za-z0-9.]*))?(-([0-9]+)-(g[0-9a-f]+))?(-dirty)?$ ]]; then
 		local m=("${BASH_REMATCH[@]}")
 		echo "${m[1]}${m[4]:+~${m[4]}}${m[6]:++${m[6]}.${m[7]}}${m[8]:++dirty}"
-	else # no tag yet: older than the first release, the later commit is the newer one
+	else # no tag yet: sort before the first release, and by commit time
 		echo "0~$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${VERSION//-/.}"
 	fi
 }
@@ -45,11 +45,11 @@ if [[ $GOARCH != "$(go env GOHOSTARCH)" ]]; then
 	GOARCH="" scripts/build.sh "$native"
 fi
 
-# What the program says of itself.
+# The binary generates its own manual pages and shell completions.
 "$native" man "$files/man"
 for shell in bash zsh fish; do "$native" completion "$shell" >"$files/completion/ha.$shell"; done
 tool() { GOARCH="" go tool -n -modfile=tools/packages/go.mod "$1"; }
-# docs/CONFIG.md as a manual page, which has no links and no room for tables.
+# Convert the configuration reference to a manual page, without links and tables.
 {
 	printf '%% ha.toml 5\n# NAME\nha.toml - the configuration of an agent of ha\n\n'
 	sed -z 's/\[\([^]]*\)\]([^)]*)/\1/g; s/^# Configuration/# DESCRIPTION/' docs/CONFIG.md | awk '
@@ -70,7 +70,7 @@ cp -r README.md CHANGELOG.md NOTICE docs "$files/"
 cp -r deploy/{systemd,prometheus,grafana} "$files/deploy/"
 cp deploy/packages/ha.toml.example "$files/"
 
-# What packages have otherwise.
+# Files that only the .deb and the .rpm contain, or that differ there.
 cp -r "$files/man" deploy/packages/{mysqld.conf,postinstall.sh,preremove.sh,postremove.sh} "$packaged/"
 gzip -9n "$packaged"/man/*
 for unit in deploy/systemd/*.service; do
@@ -79,7 +79,7 @@ done
 chmod -R u=rwX,go=rX "$work"
 find "$work" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 
-# Nothing else there is touched.
+# Replace earlier packages, and leave other files in the directory alone.
 mkdir -p "$out"
 rm -f "$out"/ha[_-]*.{deb,rpm,tar.gz}
 nfpm=$(tool nfpm)

@@ -1,37 +1,64 @@
 #!/usr/bin/env bash
 # Usage: test.sh [--background STAGE,...] STAGE...
 #
-# test.sh runs the stages in that order, prints what each took, and stops at the first that
-# fails. Called by make, which sees to the dependencies.
+# Compiles the module, runs the stages in order and lists the failures at the end. Only a compile
+# error stops it early. It is called by make, which installs the dependencies first.
 #
-#   check         gofmt, go vet, golangci-lint
-#   pages         the pages that are generated from the code; race and pure include it
-#   virtual       the tests in virtual time: raftfsm, the simulator, whole agents (TestBubble...)
-#   virtual_race  the same, shorter, with the race detector
-#   race          the other tests that need no mysqld (go test -short), with the race detector
-#   pure          those of them in packages that are not worth the race detector
-#   real          the tests that start mysqld; they skip themselves with -short
-#   chaos         two minutes of faults by chance, of one seed (root)
+# Stages without a server:
+#   compile        only compile the code and its tests
+#   check          gofmt, go vet, golangci-lint
+#   pages          check that the generated pages are current (short and unit include this)
+#   short          go test -short on every package, except the tests in virtual time
+#   unit           the same, without the packages that real runs
+#   virtual_quick  the tests in virtual time: the simulator (100 seeds) and TestBubble...
+#   virtual        the same with 1,000 seeds
+#   virtual_all    the same, with more random cluster formations
+#   race           short with the race detector, on the agent and Raft
+#   race_all       the same on most packages
+#   bubble_race    TestBubble... with the race detector
+#   sim_race       the simulator with the race detector
 #
-# Background stages run beside the others, and get only the processor time that those leave. So
-# they must not depend on the clock: that holds for check, virtual and virtual_race.
+# Stages with real servers:
+#   real           every package outside lab/ that has such tests, three processes at a time
+#   slow           the tests that real leaves out
+#   smoke          one end-to-end test
+#   clusters       a fixed selection of end-to-end tests, and lab/series
+#   older          takeover on MySQL 8.0 and 8.4
+#   lab            the packages in lab/, except lab/e2e
+#   e2e            all of lab/e2e
+#   worlds         one sample of server settings
+#   chaos          two minutes of random faults with a fixed seed (needs root)
+#
+# Background stages get only the CPU time that the others leave, so they must not depend on the
+# real clock. That is true of check, virtual*, bubble_race and sim_race.
+#
+# suites.txt lists the packages and tests that are selected by name. If HA_TEST_FAILURES names a
+# file, the failures are appended to it as well.
 set -uo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export HA_MYSQLD=${HA_MYSQLD:-$PWD/.deps/mysql/bin/mysqld}
-# As in the binaries that tests build, so that each package is compiled once.
+cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
+export HA_DEPS_DIR=${HA_DEPS_DIR:-$PWD/.deps}
+export HA_MYSQLD=${HA_MYSQLD:-$HA_DEPS_DIR/mysql/bin/mysqld}
+# The tests build their binaries without cgo. With the same setting, each package is compiled once.
 export CGO_ENABLED=0
 
-# What tests write is in a directory of this run (its path is short: sockets are below it), and
-# what they start has its name in the environment. So what is left, as after Ctrl-C, is found.
+# The tests that run whole agents in virtual time.
+bubbles=^TestBubble
+# The check stage runs go vet.
+go_test=(go test -vet=off -timeout 40m)
+
+# --- Cleaning up --------------------------------------------------------------
+
+# Creates the temporary directory of this run; its path is short because it holds sockets. Every
+# process of the run has that path in its environment, so clean_up finds it even after Ctrl-C.
 begin_run() {
 	RUN=$(mktemp -d "${TMPDIR:-/tmp}/ha.XXXX") || exit 1
-	chmod 1777 "$RUN" # as /tmp: servers run as other users too
+	chmod 1777 "$RUN" # some servers run as another user
 	export TMPDIR=$RUN HA_TEST_RUN=$RUN
-	trap sweep EXIT
+	trap clean_up EXIT
 	trap 'exit 130' INT TERM HUP
 }
 
-left() {
+leftover_pids() {
 	local file pid
 	for file in /proc/[0-9]*/environ; do
 		pid=${file//[^0-9]/}
@@ -39,32 +66,28 @@ left() {
 	done
 }
 
-sweep() {
+clean_up() {
 	local pids
-	trap '' INT TERM HUP USR1
+	trap '' INT TERM HUP
 	stop_background
-	pids=$(left)
+	pids=$(leftover_pids)
 	if [[ -n $pids ]]; then
-		echo "== ended what the tests left: $(ps -o comm= -p "${pids//$'\n'/,}" 2>/dev/null | sort | uniq -c | xargs)"
+		echo "== killing leftover processes: $(ps -o comm= -p "${pids//$'\n'/,}" 2>/dev/null | sort | uniq -c | xargs)"
 		kill -9 $pids 2>/dev/null
 	fi
 	rm -rf --one-file-system "$RUN"
 }
 
-# The process, and the process group, of the background stages.
+# --- Background stages --------------------------------------------------------
+
+# The process ID, and process group ID, of the background stages.
 background=
 
-# Starts stages in a session of their own: where Linux shares the processors among sessions first
-# (autogroup), a low priority would not yield to agents and servers, which have their own.
+# Starts stages in a new session. Linux may divide CPU time among sessions first (autogroup), and
+# a low priority inside our session would then not yield to agents and servers, which have their own.
 start_background() {
-	trap background_failed USR1
 	setsid scripts/test.sh --idle "$@" </dev/null &
 	background=$!
-}
-
-background_failed() {
-	echo "== FAILED in the background: see above"
-	exit 1
 }
 
 stop_background() {
@@ -75,172 +98,232 @@ stop_background() {
 	} 2>/dev/null
 }
 
-# Gives this session the lowest priority, as far as the system lets it.
+# Gives this session the lowest priority that the system allows.
 become_idle() {
 	echo 19 >/proc/self/autogroup
 	chrt --idle --pid 0 $$ || renice -n 19 -p $$ >/dev/null
 } 2>/dev/null
 
-# Prints the packages below some directories that have a test file that matches a pattern.
-packages_with() {
-	grep -rlE --include='*_test.go' "$@" | xargs -r dirname | sort -u | sed 's|^|./|'
+# --- Selecting packages and tests ---------------------------------------------
+
+# Prints the packages that match the patterns and have tests, as ./DIR.
+packages() {
+	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "$@" | sed 's|^ha|.|'
 }
 
-# Those with goroutines.
-raced=(./mysqlctl/gtid/... ./gossip/... ./vip/... ./agent/...)
-# Tests of whole agents in virtual time.
-bubbles=^TestBubble
-# Packages with real servers that run two at a time: their servers take free ports, and their tests
-# allow seconds. All others have bounds of a second or less, or whole clusters, and run alone.
-paired=(./agent ./agent/{archive,backup,engine,integrity,metrics,purge,sysvar,verify,witness} ./mysqlctl/gtid)
-
-stage_check() {
-	local bad
-	bad=$(find . -path ./.deps -prune -o -name '*.go' -not -path '*/testdata/*' -print0 | xargs -0 -r gofmt -l) || return
-	if [[ -n $bad ]]; then
-		printf 'not gofmt-ed:\n%s\n' "$bad"
-		return 1
-	fi
-	go vet ./... || return
-	# Its cache goes by content and remembers paths: shared between two clones it
-	# reports files of the other. Its lock is one for the whole machine.
-	GOLANGCI_LINT_CACHE=$PWD/.cache/golangci-lint \
-		go tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners --timeout 1h ./...
+# Prints the packages of the given sets in suites.txt.
+packages_of() {
+	packages $(awk -v sets=" $* " 'NF && index(sets, " " $1 " ") { print $2 }' scripts/suites.txt)
 }
 
-stage_pages() {
-	go test ./commands ./coded/codes ./agent/metrics ./scripts
+# Prints the arguments of go test for each line of a set in suites.txt.
+jobs_of() {
+	local set package tests
+	while read -r set package tests; do
+		if [[ $set == "$1" ]]; then echo "$package${tests:+ -run ^(${tests// /|})\$}"; fi
+	done <scripts/suites.txt
 }
 
-# The arguments are flags of go test.
-stage_virtual() {
-	local packages
-	mapfile -t packages < <(packages_with "^func ${bubbles#^}" agent gossip lab mysqlctl vip)
-	go test "$@" -short -timeout 1h ./raftfsm/... || return
-	go test "$@" -timeout 1h -run "$bubbles" "${packages[@]}"
-}
-
-stage_virtual_race() {
-	CGO_ENABLED=1 stage_virtual -race
-}
-
-stage_race() {
-	CGO_ENABLED=1 go test -race -short -timeout 30m -skip "$bubbles" "${raced[@]}"
-}
-
-stage_pure() {
-	local packages
-	mapfile -t packages < <(go list ./... | grep -vxFf <(go list ./raftfsm/... "${raced[@]}"))
-	go test -short -timeout 20m "${packages[@]}"
-}
-
-# Runs the tests of a package in two processes: half of the time they wait for their servers.
-in_two() {
-	local names i first second status
-	mapfile -t names < <(go test -list '^Test' "$1" | grep '^Test')
-	for i in "${!names[@]}"; do
-		if ((i % 2)); then first+="|${names[i]}"; else second+="|${names[i]}"; fi
+# Prints the packages that have a test file that matches a pattern.
+packages_matching() {
+	local package
+	for package in $(packages ./...); do
+		if grep -qE "$1" "$package"/*_test.go; then echo "$package"; fi
 	done
-	go test -count=1 -timeout 40m -run "^(${first#|})\$" "$1" &
-	go test -count=1 -timeout 40m -run "^(${second#|})\$" "$1"
-	status=$?
-	wait $! && return $status
 }
 
-# of_today prints a pattern for one in so many tests of a package, others each day.
-of_today() {
-	local every=$1 names i pattern
-	mapfile -t names < <(go test -list '^Test' "$2" | grep '^Test')
-	for ((i = $(date +%s) / 86400 % every; i < ${#names[@]}; i += every)); do pattern+="|${names[i]}"; done
-	echo "^(${pattern#|})\$"
+# Prints the packages in which -short skips something: their tests call testing.Short, directly or
+# through a helper package such as mysqltest. These are the packages that start servers.
+server_packages() {
+	local helpers
+	helpers=$(go list -f '{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}' ./... | xargs -d '\n' grep -lsF 'testing.Short()' |
+		xargs -d '\n' dirname | xargs -d '\n' go list)
+	{
+		packages_matching 'testing\.Short\(\)'
+		go list -test -f '{{.ImportPath}} {{join .Deps " "}} ' ./... | grep -Ff <(printf ' %s \n' $helpers) |
+			sed -n 's|^ha\([^ ]*\)\.test .*|.\1|p'
+	} | sort -u
 }
 
-stage_real() {
-	local packages sample series older
+# Prints the packages of the real stage.
+real_packages() { server_packages | grep -vE '^\./lab(/|$)' | except $(packages_of simulator); }
+
+# Copies its input without the lines that equal one of the arguments.
+except() { grep -vxFf <(printf '%s\n' "$@"); }
+
+# Prints the arguments of go test for each package on its input, for the real stage. A package with
+# many files of server tests is split into several jobs. Those come last, to keep all processes busy
+# until the end.
+real_jobs() {
+	local package skip parts
+	while read -r package; do
+		skip=$bubbles$(awk -v p="$package" '$1 == "slow" && $2 == p { for (i = 3; i <= NF; i++) printf "|^%s$", $i }' scripts/suites.txt)
+		parts=$(($(grep -l 'mysqltest\.' "$package"/*_test.go | wc -l) / 5))
+		if ((parts < 2)); then
+			echo "0 $package -skip $skip"
+			continue
+		fi
+		grep -ohE '^func (Test|Fuzz|Example)\w*' "$package"/*_test.go | awk -v parts="$parts" -v job="1 $package -skip $skip" '
+			{ names[NR % parts] = names[NR % parts] "|" $2 }
+			END { for (i in names) print job " -run ^(" substr(names[i], 2) ")$" }'
+	done | sort -s -k 1,1 | cut -d ' ' -f 2-
+}
+
+# run_jobs N [ARGUMENT...] runs go test once for each line of its input, N at a time.
+# Results on real servers are never taken from the cache.
+run_jobs() {
 	if [[ ! -x $HA_MYSQLD ]]; then
 		echo "no mysqld at $HA_MYSQLD: run make deps, or set HA_MYSQLD"
 		return 1
 	fi
-	if ((EUID)); then echo "== NOT TESTED, as it needs root: virtual IPs, hosts and networks that break (./vip, ./lab)"; fi
-	mapfile -t packages < <(packages_with 'mysqltest\.|HA_MYSQLD|HA_DEPS_DIR|"ha/lab"|lab/stage' agent lab |
-		grep -vxFf <(printf '%s\n' ./lab/e2e "${paired[@]}"))
-	if [[ ! -x ${HA_DEPS_DIR:-.deps}/mariadb/bin/mariadb-backup ]]; then
-		echo "== NOT TESTED: copies by a real mariadb-backup (./agent/engine); make deps-mariadb gets it"
+	sed "s|\$|${2:+ ${*:2}}|" | xargs -r -L 1 -P "$1" "${go_test[@]}" -count=1
+}
+
+# --- Stages -------------------------------------------------------------------
+
+# -export compiles the packages and their tests without linking them.
+stage_compile() { go list -export -test ./... >/dev/null; }
+
+stage_check() {
+	local unformatted status=0
+	unformatted=$(find . -path ./.deps -prune -o -name '*.go' -not -path '*/testdata/*' -print0 | xargs -0 -r gofmt -l) || status=1
+	if [[ -n $unformatted ]]; then
+		printf 'these files need make fmt:\n%s\n' "$unformatted"
+		status=1
 	fi
+	go vet ./... || status=1
+	# The linter's cache stores paths, so a cache shared between two clones reports files of the
+	# wrong one. Its lock would cover the whole machine.
+	GOLANGCI_LINT_CACHE=$PWD/.cache/golangci-lint \
+		go tool -modfile=tools/go.mod golangci-lint run --allow-parallel-runners --timeout 1h ./... || status=1
+	return $status
+}
+
+stage_pages() {
+	"${go_test[@]}" -short $(packages_matching 'flag\.Bool\("rewrite"' | except $(packages_of simulator))
+}
+
+# Runs the tests without a server in the packages on its input. The arguments are flags of go test.
+# These tests mostly wait for timers, so more packages run at a time than two cores would suggest.
+run_short() { "${go_test[@]}" -short -skip "$bubbles" "$@" $(except $(packages_of simulator)); }
+
+stage_short() { packages ./... | run_short -p 4; }
+stage_unit() { packages ./... | except $(real_packages) | run_short -p 4; }
+stage_race() { packages_of race | CGO_ENABLED=1 run_short -race -p 3; }
+stage_race_all() { packages_of race race_more | CGO_ENABLED=1 run_short -race; }
+
+run_simulator() { "${go_test[@]}" $(packages_of simulator) "$@"; }
+run_bubbles() { "${go_test[@]}" -run "$bubbles" "$@" $(packages_matching "^func ${bubbles#^}"); }
+
+# run_virtual FLAG [SIMULATOR_FLAG...] passes FLAG to the tests of whole agents.
+run_virtual() {
+	local status=0
+	run_simulator "${@:2}" || status=1
+	run_bubbles "$1" && return $status
+}
+
+stage_virtual_quick() { run_virtual -short -args -sim.runs=100; }
+stage_virtual() { run_virtual -short; }
+stage_virtual_all() { run_virtual -short=false; }
+stage_bubble_race() { CGO_ENABLED=1 run_bubbles -race; }
+stage_sim_race() { CGO_ENABLED=1 run_simulator -race; }
+
+stage_real() {
+	local all alone status=0
+	if ((EUID)); then echo "== NOT TESTED without root: virtual IPs, and faults of hosts and networks"; fi
+	if [[ ! -x $HA_DEPS_DIR/mariadb/bin/mariadb-backup ]]; then
+		echo "== NOT TESTED: rebuilds with a real mariadb-backup; make deps-mariadb installs it"
+	fi
+	echo "== NOT TESTED: the real xtrabackup; the tests use a substitute"
+	all=$(real_packages)
+	alone=$(packages_of alone)
+	# The servers listen on free ports, and the tests spend about half of their time waiting for them.
+	except $alone <<<"$all" | real_jobs | run_jobs 3 || status=1
+	grep -xF "$alone" <<<"$all" | real_jobs | run_jobs 1 && return $status
+}
+
+stage_slow() { jobs_of slow | run_jobs 1; }
+stage_smoke() { jobs_of smoke | run_jobs 1; }
+stage_e2e() { jobs_of e2e | run_jobs 1 -timeout 2h; }
+stage_worlds() { jobs_of worlds | run_jobs 1 -args -sample; }
+stage_lab() { server_packages | grep -E '^\./lab(/|$)' | except $(packages_of e2e) | run_jobs 1; }
+
+stage_clusters() {
+	local status=0
+	jobs_of ci_paired | run_jobs 2 || status=1
+	jobs_of ci_alone | run_jobs 1 && return $status
+}
+
+stage_older() {
+	local series mysqld status=0
 	for series in 8.0 8.4; do
-		if [[ ! -x ${HA_DEPS_DIR:-.deps}/mysql-$series/bin/mysqld ]]; then
-			echo "== NOT TESTED: MySQL $series (./lab/series); make deps-mysql MYSQL=$series gets it"
+		mysqld=$HA_DEPS_DIR/mysql-$series/bin/mysqld
+		if [[ -x $mysqld ]]; then
+			echo "== MySQL $series"
+			jobs_of older | HA_MYSQLD=$mysqld run_jobs 1 || status=1
+		else
+			echo "== NOT TESTED: MySQL $series; make deps-mysql MYSQL=$series installs it"
 		fi
 	done
-	echo "== NOT TESTED: xtrabackup itself, which cannot be installed here; a stand-in takes its place"
-	sample=$(of_today 6 ./lab/e2e)
-	# -count=1: what servers did yesterday is no proof for today.
-	in_two ./mysqlctl || return
-	go test -count=1 -p 2 -timeout 40m -skip "$bubbles" "${paired[@]}" || return
-	go test -count=1 -p 1 -timeout 40m -skip "$bubbles" "${packages[@]}" || return
-	# ./lab/series has failover, switchover, rebuild and backup on these series.
-	for series in 8.0 8.4; do
-		older=${HA_DEPS_DIR:-$PWD/.deps}/mysql-$series/bin/mysqld
-		if [[ -x $older && $older != "$HA_MYSQLD" ]]; then
-			echo "== takeover on MySQL $series"
-			HA_MYSQLD=$older go test -count=1 -timeout 10m -run '^TestTakeover$' ./lab/takeover || return
-		fi
-	done
-	echo "== a sixth of ./lab/e2e, another one each day (make e2e plays all): $sample"
-	go test -count=1 -timeout 40m -run "$sample" ./lab/e2e || return
-	# A sample, another one each day, of the servers that make worlds tries.
-	go test ./lab/worlds -count=1 -timeout 10m -run '^TestWorlds$' -args -sample
+	return $status
 }
 
 stage_chaos() {
-	# A binary of its own in our process group: Ctrl-C reaches it, and so does the
-	# signal of timeout, and it takes its hosts away.
+	# Unlike with go run, the program itself receives Ctrl-C and the signal of timeout, and can
+	# remove its hosts.
 	go build -o artifacts/chaos ./lab/chaos || return
 	timeout --foreground -k 30 600 artifacts/chaos -minutes 2 -layout '3 data' -seed 1
 }
 
-now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
-seconds() { printf '%d.%d s' $(($1 / 1000)) $(($1 % 1000 / 100)); }
+# --- Running the stages -------------------------------------------------------
 
+# Runs stages, and records each one that fails together with its failed tests and packages.
 run_stages() {
-	local stage from status
+	local stage began log
 	for stage; do
-		from=$(now_ms)
-		"stage_$stage"
-		status=$?
-		echo "== stage $stage: $(seconds $(($(now_ms) - from)))"
-		if ((status)); then
-			echo "== FAILED in stage $stage"
-			return 1
+		began=$SECONDS log=$HA_TEST_RUN/$stage.log
+		if ! "stage_$stage" 2>&1 | tee -i "$log"; then
+			{
+				echo "stage $stage"
+				grep -aE '^(--- FAIL|FAIL[[:space:]]|panic: )' "$log" | sed 's/^/    /'
+			} >>"$HA_TEST_RUN/failures"
 		fi
+		echo "== stage $stage: $((SECONDS - began)) s"
 	done
 }
 
-# This is the process that start_background starts. After a failure its parent ends as soon as the
-# command that it is running has ended.
+# This is the process that start_background starts.
 if [[ ${1:-} == --idle ]]; then
 	become_idle
-	run_stages "${@:2}" && touch "$HA_TEST_RUN/background-passed" && exit
-	kill -USR1 "$PPID"
-	exit 1
+	run_stages "${@:2}"
+	exit 0
 fi
 
-beside=()
+background_stages=()
 if [[ ${1:-} == --background ]]; then
-	IFS=, read -ra beside <<<"${2:?--background needs stages}"
+	IFS=, read -ra background_stages <<<"${2:?--background needs a list of stages}"
 	shift 2
 fi
-for stage in "${beside[@]}" "$@"; do
+for stage in "${background_stages[@]}" "$@"; do
 	if ! declare -F "stage_$stage" >/dev/null; then
-		echo "test.sh: no stage $stage (check, pages, virtual, virtual_race, race, pure, real, chaos)" >&2
+		echo "test.sh: unknown stage $stage; the stages are: $(compgen -A function stage_ | sed 's/^stage_//' | xargs)" >&2
 		exit 2
 	fi
 done
 
-began=$(now_ms)
 begin_run
-if ((${#beside[@]})); then start_background "${beside[@]}"; fi
-run_stages "$@" || exit 1
-wait
-if [[ -n $background && ! -e $RUN/background-passed ]]; then background_failed; fi
-echo "== all passed ($(echo "${beside[@]}" "$@")): $(seconds $(($(now_ms) - began)))"
+if ! stage_compile; then
+	echo "== FAILED: the code does not compile"
+	exit 1
+fi
+if ((${#background_stages[@]})); then start_background "${background_stages[@]}"; fi
+run_stages "$@"
+if [[ -n $background ]] && ! wait "$background"; then
+	echo "the background stages were interrupted" >>"$RUN/failures"
+fi
+if [[ -s $RUN/failures ]]; then
+	echo "== FAILED after $SECONDS s:"
+	tee -a "${HA_TEST_FAILURES:-/dev/null}" <"$RUN/failures"
+	exit 1
+fi
+echo "== all passed ($(echo "${background_stages[@]}" "$@")): $SECONDS s"
