@@ -251,7 +251,7 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 // one's: an agent that forgot the orders it obeyed would obey old ones again.
 func openStored(dir string, fresh bool) error {
 	if _, err := os.Stat(filepath.Join(dir, node.TokenFile)); !fresh && errors.Is(err, fs.ErrNotExist) {
-		return coded.Refused("HA-TORN", "%s has a node id but no token file: part of it was lost", dir).
+		return coded.Refused(coded.CodeTorn, "%s has a node id but no token file: part of it was lost", dir).
 			WithHint("move all but mysqld's data out of it and start the agent with --join: it comes back as a new node under its old name")
 	}
 	t, err := node.OpenTokens(dir)

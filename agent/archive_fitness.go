@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	codeArchiveUnfit = "HA-ARCHIVE-UNFIT"
 	// archiveResetFile, in the archive, names the last reset of GTIDs before its first log.
 	archiveResetFile = "archive-reset"
 	// archiveCheckEvery is how often fitness is checked while events come.
@@ -75,10 +74,10 @@ func (f fitSource) continues(ctx context.Context, have gtid.Set) error {
 
 func (f fitSource) check(needsReport bool) error {
 	switch no := f.fitness(raftfsm.UseArchive); {
-	case no.Code == raftfsm.CodeSilent && needsReport: // without a code: the server has a status of its own
+	case no.Code == coded.CodeSilent && needsReport: // without a code: the server has a status of its own
 		return errors.New(no.Text)
-	case no.Code != "" && no.Code != raftfsm.CodeSilent:
-		return coded.Coded(codeArchiveUnfit, "the archive %s is not written: %s", f.dir, no.Text)
+	case no.Code != "" && no.Code != coded.CodeSilent:
+		return coded.Coded(coded.CodeArchiveUnfit, "the archive %s is not written: %s", f.dir, no.Text)
 	}
 	if b := f.state().Break; b != nil && b.Reset != "" {
 		return beganAfterReset(f.dir, b.Reset)
@@ -99,13 +98,13 @@ func beganAfterReset(dir, reset string) error {
 		logs, err = logstore.Files(dir)
 	}
 	if err == nil && len(logs) > 0 {
-		return coded.Coded(archive.CodeDiverged, "the archive %s holds logs from before the GTIDs were reset: move them away, and take a new backup", dir)
+		return coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds logs from before the GTIDs were reset: move them away, and take a new backup", dir)
 	}
 	if err == nil {
 		err = os.WriteFile(path, []byte(reset), 0o600)
 	}
 	if err != nil {
-		return coded.Coded(archive.CodeFailed, "%w", err)
+		return coded.Coded(coded.CodeArchiveFailed, "%w", err)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"ha/backup/archive"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -25,7 +24,7 @@ func TestArchiveDoesNotSpanAReset(t *testing.T) {
 	if err := beganAfterReset(dir, "first"); err != nil {
 		t.Errorf("an archive that began after the reset: %v", err)
 	}
-	if err := beganAfterReset(dir, "second"); coded.Word(err) != archive.CodeDiverged {
+	if err := beganAfterReset(dir, "second"); coded.Word(err) != coded.CodeArchiveDiverged {
 		t.Errorf("an archive from before the reset: %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"ha/agent/node"
 	"ha/api"
 	"ha/backup/archive"
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -76,7 +77,7 @@ func fitnessBesidePrimary(state func() raftfsm.State, own func() raftfsm.Report,
 			view.Nodes = append(view.Nodes, raftfsm.NodeView{ID: s.Primary, Report: &known})
 		}
 		no := raftfsm.Fitness(&s, &view, r.Node, use)
-		if m, ok := s.Member(s.Primary); ok && no.Code == raftfsm.ProblemBinlogFilter {
+		if m, ok := s.Member(s.Primary); ok && no.Code == coded.CodeBinlogFilter {
 			if p := ask(m); p != nil {
 				known.Problems = p.Problems
 				return raftfsm.Fitness(&s, &view, r.Node, use)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/backup/archive"
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -27,7 +28,7 @@ func TestAwaitArchived(t *testing.T) {
 	}{
 		"it has them": {archive.Status{Has: all}, archive.Status{Has: all}, 0},
 		"soon":        {archive.Status{Has: some}, archive.Status{Has: all}, late},
-		"it stands":   {archive.Status{Has: some, Code: archive.CodeFailed}, archive.Status{Has: all}, 0},
+		"it stands":   {archive.Status{Has: some, Code: coded.CodeArchiveFailed}, archive.Status{Has: all}, 0},
 		"never":       {archive.Status{Has: some}, archive.Status{Has: some}, 3 * late},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -51,7 +52,7 @@ func TestAwaitArchived(t *testing.T) {
 
 func TestArchiveAcceptsTheBinlogFilterOfThePrimary(t *testing.T) {
 	s := raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
-	filter := []raftfsm.Problem{{Code: raftfsm.ProblemBinlogFilter, Text: "binlog-ignore-db=test"}}
+	filter := []raftfsm.Problem{{Code: coded.CodeBinlogFilter, Text: "binlog-ignore-db=test"}}
 	var primary *raftfsm.Report
 	fitness := fitnessBesidePrimary(func() raftfsm.State { return s },
 		func() raftfsm.Report {
@@ -63,7 +64,7 @@ func TestArchiveAcceptsTheBinlogFilterOfThePrimary(t *testing.T) {
 		primary *raftfsm.Report
 		code    string
 	}{
-		{"the primary has no filter", &raftfsm.Report{}, raftfsm.ProblemBinlogFilter},
+		{"the primary has no filter", &raftfsm.Report{}, coded.CodeBinlogFilter},
 		{"it has the same", &raftfsm.Report{Problems: filter}, ""},
 		{"it no longer answers", nil, ""},
 	} {

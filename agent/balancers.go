@@ -81,7 +81,7 @@ func (a *Agent) serveAt(ctx context.Context, key, addr string, do func(context.C
 // webProblem says why nobody is answered at an address that is configured.
 func (a *Agent) webProblem() (out []raftfsm.Problem) {
 	a.webProblems.Range(func(_, text any) bool {
-		out = append(out, raftfsm.Problem{Code: "HA-HTTP", Text: "balancers and monitoring get no answer: " + text.(string)})
+		out = append(out, raftfsm.Problem{Code: coded.CodeHTTP, Text: "balancers and monitoring get no answer: " + text.(string)})
 		return true
 	})
 	return out

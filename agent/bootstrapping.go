@@ -62,7 +62,7 @@ func (a *Agent) bootstrap(ctx context.Context) error {
 			return r.err
 		}
 		if r.member != "" && restored(a.cfg.MySQL.DataDir) {
-			return coded.Refused(codeClusterLives, "the data were restored for a new cluster, and the agent at %s belongs to a running one", r.member).
+			return coded.Refused(coded.CodeClusterLives, "the data were restored for a new cluster, and the agent at %s belongs to a running one", r.member).
 				WithHint("to found the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; to join the running one, restore without --found")
 		}
 		if r.member != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 )
 
 // expecting adds three hosts with the same join list and bootstrap_expect.
@@ -106,7 +107,7 @@ func TestBubbleTwoClustersMeet(t *testing.T) {
 			}
 			b.within(formBound, h.name+" reports the conflict", func() (bool, string) {
 				st := h.status(b.t.Context())
-				critical := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == codeTwoClusters && i.Severity == api.Critical })
+				critical := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeTwoClusters && i.Severity == api.Critical })
 				return critical && st.Health != api.HealthOK, fmt.Sprint(st.Health, st.Issues)
 			})
 		}

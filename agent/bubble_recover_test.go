@@ -74,7 +74,7 @@ func TestBubbleRecover(t *testing.T) {
 				back := b.now()
 				time.Sleep(10 * time.Second)
 				for _, h := range lost {
-					if coded.Word(h.err) != raftnode.CodeGivenUp || !errors.Is(h.err, raftnode.ErrGivenUp) {
+					if coded.Word(h.err) != coded.CodeLeftBehind || !errors.Is(h.err, raftnode.ErrGivenUp) {
 						t.Errorf("%s ended: %v", h.name, h.err)
 					}
 					if h.db != nil && h.writable() {
@@ -138,7 +138,7 @@ func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 		if err != nil {
 			b.t.Fatal(err)
 		}
-		if plan.Code == codeNewerLog {
+		if plan.Code == coded.CodeNewerLog {
 			i = slices.IndexFunc(b.hosts, func(o *bubbleHost) bool { return strings.HasPrefix(plan.Text, o.name+" ") })
 			continue
 		}
@@ -150,7 +150,7 @@ func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 			b.t.Fatalf("plan of %s: %+v", h.name, plan)
 		}
 		b.t.Logf("on %s: %s; %s", h.name, strings.Join(plan.Plan, "; "), strings.Join(plan.Loss, "; "))
-		if some, err := h.recover(b.t.Context(), api.AskRecover{Lost: names[1:]}); err != nil || some.Code != codeUnnamed || some.Begun {
+		if some, err := h.recover(b.t.Context(), api.AskRecover{Lost: names[1:]}); err != nil || some.Code != coded.CodeUnnamed || some.Begun {
 			b.t.Fatalf("with a host unconfirmed: %+v, %v", some, err)
 		}
 		done, err := h.recover(b.t.Context(), api.AskRecover{Lost: names})
@@ -203,15 +203,15 @@ func TestBubbleRecoverRefused(t *testing.T) {
 			}
 		}
 		n1, n2, n3 := b.hosts[0], b.hosts[1], b.hosts[2]
-		refused(n1, codeQuorum, "coordinates")
-		refused(n1, codeQuorum, "coordinates", "n2", "n3")
+		refused(n1, coded.CodeQuorum, "coordinates")
+		refused(n1, coded.CodeQuorum, "coordinates", "n2", "n3")
 
 		// n3 is cut off from n1 only, and n2 is lost: n1 takes n3 for lost, too.
 		n2.kill()
 		n2.db.crash()
 		n2.join()
 		time.Sleep(5 * time.Second)
-		refused(n1, codeQuorum, "coordinates", "n2")
+		refused(n1, coded.CodeQuorum, "coordinates", "n2")
 
 		// Its agent is dead and its port open all the same: a frozen process, say.
 		n3.kill()
@@ -222,7 +222,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		refused(n1, codeNotLost, "n3", "n2", "n3")
+		refused(n1, coded.CodeNotLost, "n3", "n2", "n3")
 		_, _ = l.Close(), packets.Close()
 		p.Kill()
 
@@ -259,7 +259,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 			h.db.crash()
 			h.join()
 		}
-		if r, err := last.recover(b.t.Context(), api.AskRecover{DryRun: true}); err != nil || r.Code != codeNothing {
+		if r, err := last.recover(b.t.Context(), api.AskRecover{DryRun: true}); err != nil || r.Code != coded.CodeNothingLeft {
 			b.t.Errorf("a witness alone: %+v, %v", r, err)
 		}
 	})

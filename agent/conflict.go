@@ -5,12 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"ha/coded"
 	"ha/gossip"
 	"ha/raftfsm"
 )
-
-// codeTwoClusters is the problem that agents with this cluster's secret belong to another cluster.
-const codeTwoClusters = "HA-TWO-CLUSTERS"
 
 // conflictProblems names the other clusters that gossip has met. Gossip is symmetric, so their
 // agents report this cluster in turn.
@@ -28,5 +26,5 @@ func (a *Agent) conflictProblems() []raftfsm.Problem {
 		hosts = append(hosts, fmt.Sprintf("%s at %s (cluster %s)", p.Name, p.Addr, p.Cluster))
 	}
 	slices.Sort(hosts)
-	return []raftfsm.Problem{{Code: codeTwoClusters, Text: "it has met agents of another cluster, which may take writes too: " + strings.Join(hosts, ", ")}}
+	return []raftfsm.Problem{{Code: coded.CodeTwoClusters, Text: "it has met agents of another cluster, which may take writes too: " + strings.Join(hosts, ", ")}}
 }

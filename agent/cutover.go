@@ -32,8 +32,6 @@ const (
 	cutoverLook = 5 * time.Millisecond
 )
 
-const codeNotReady = "HA-NOT-READY" // the cluster cannot take over from its source now
-
 // cutoverTell is how soon a question is answered while it is being done.
 const cutoverTell = time.Second
 
@@ -114,7 +112,7 @@ func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, job *cutoverJob
 	o := s.Outside
 	switch {
 	case o == nil:
-		return api.Cutover{}, coded.Refused(codeNoReplica, "this cluster follows no outside source").WithHint("`ha status` says what it does")
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster follows no outside source").WithHint("`ha status` says what it does")
 	case o.Receiver != a.id:
 		return api.Cutover{}, coded.Busy("%s receives from %s now", s.Name(o.Receiver), o.Address()).WithHint("try again")
 	}
@@ -128,7 +126,7 @@ func (a *Agent) cutover(ctx context.Context, ask api.AskCutover, job *cutoverJob
 		defer cancel()
 		var err error
 		if f, err = connectOutside(connect, o, ask.User, ask.Password); err != nil {
-			return done, coded.Refused(codeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is off for good: ha cutover --source-is-off")
+			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is off for good: ha cutover --source-is-off")
 		}
 		defer f.Close()
 	}
@@ -222,7 +220,7 @@ func (a *Agent) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.O
 	if opened := f.OpenWrites(ctx); opened != nil {
 		return coded.Failed("%w; it may be closed: %w", why, opened).WithHint("%s", openByHand(o.Address()))
 	}
-	return coded.Refused(codeNotReady, "%w", why).WithHint("%s takes writes again: %s", o.Address(), next)
+	return coded.Refused(coded.CodeNotReady, "%w", why).WithHint("%s takes writes again: %s", o.Address(), next)
 }
 
 // openByHand is what to do about a source that stays closed.
@@ -248,15 +246,15 @@ func (a *Agent) mayCutOver(s *raftfsm.State, off bool) error {
 	c, unfit := r.Replica, a.ownFitness(raftfsm.UseCutover)
 	switch {
 	case r.Mysqld != raftfsm.MysqldRunning || c == nil || c.SQLError != "" || !c.SQLRunning:
-		return coded.Refused(codeNotReady, "%s does not apply what it receives", a.cfg.Name).WithHint("`ha status` says why")
+		return coded.Refused(coded.CodeNotReady, "%s does not apply what it receives", a.cfg.Name).WithHint("`ha status` says why")
 	case !c.IORunning && !off:
-		return coded.Refused(codeNotReady, "%s does not receive: %s", a.cfg.Name, c.IOError).WithHint("`ha status` says what to do; if the source is gone for good: ha cutover --source-is-off")
-	case unfit.Code == raftfsm.CodeMaintenance:
+		return coded.Refused(coded.CodeNotReady, "%s does not receive: %s", a.cfg.Name, c.IOError).WithHint("`ha status` says what to do; if the source is gone for good: ha cutover --source-is-off")
+	case unfit.Code == coded.CodeMaintenance:
 		return coded.Refused(unfit.Code, "%s receives, and is under maintenance", a.cfg.Name).WithHint("ha maintenance %s off", a.cfg.Name)
 	case unfit.Code != "":
-		return coded.Refused(codeNotReady, "%s receives, and may not become the primary (%s): %s", a.cfg.Name, unfit.Code, unfit.Text).WithHint("fix that, or let another node receive: `ha status`")
+		return coded.Refused(coded.CodeNotReady, "%s receives, and may not become the primary (%s): %s", a.cfg.Name, unfit.Code, unfit.Text).WithHint("fix that, or let another node receive: `ha status`")
 	case c.Lag > cutoverLag && !off:
-		return coded.Refused(codeNotReady, "%s applies %s late, and writers would wait as long", a.cfg.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
+		return coded.Refused(coded.CodeNotReady, "%s applies %s late, and writers would wait as long", a.cfg.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
 	case len(s.Rebuilds) > 0:
 		return coded.Busy("data are being copied").WithHint("wait until that is done: ha rebuild status")
 	}
@@ -279,7 +277,7 @@ func (a *Agent) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.St
 		return coded.Failed("read what the source has: %w", err)
 	}
 	if !own.IsEmpty() {
-		return coded.Refused(raftfsm.CodeErrant, "%s has transactions that its source lacks: %s", a.cfg.Name, own).
+		return coded.Refused(coded.CodeErrant, "%s has transactions that its source lacks: %s", a.cfg.Name, own).
 			WithHint("somebody has written there, or the source has lost its last rows: compare the two. Or let another node receive: ha mysqld stop %s", a.cfg.Name)
 	}
 	return noOthersReplica(ctx, f, s)
@@ -313,7 +311,7 @@ func noOthersReplica(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State)
 	}
 	for _, from := range sources {
 		if !slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool { return net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort)) == from }) {
-			return coded.Refused(codeNotReady, "the source replicates from %s itself, which would go on taking writes", from).
+			return coded.Refused(coded.CodeNotReady, "the source replicates from %s itself, which would go on taking writes", from).
 				WithHint("have this cluster follow that server, or end that replication: STOP REPLICA; RESET REPLICA ALL")
 		}
 	}
@@ -336,13 +334,13 @@ func (a *Agent) lastArrives(ctx context.Context, f *mysqlctl.Foreign, limit time
 // cutOverAlone goes on with what has arrived, as a person says that the source is off.
 func (a *Agent) cutOverAlone(ctx context.Context, o raftfsm.Outside, done api.Cutover) (api.Cutover, error) {
 	if _, takes := lookAtWrites(ctx, o, false); takes {
-		return done, coded.Refused(codeNotReady, "%s is not off: it answers, and takes writes", done.Source).WithHint("leave out --source-is-off: it is closed then, and loses nothing")
+		return done, coded.Refused(coded.CodeNotReady, "%s is not off: it answers, and takes writes", done.Source).WithHint("leave out --source-is-off: it is closed then, and loses nothing")
 	}
 	began := time.Now()
 	md := a.trust.Load().md
 	executed, err := md.Drain(ctx)
 	if err != nil {
-		return done, coded.Refused(codeNotReady, "%s does not apply what it has received: %w", a.cfg.Name, err).WithHint("`ha status` says why")
+		return done, coded.Refused(coded.CodeNotReady, "%s does not apply what it has received: %w", a.cfg.Name, err).WithHint("`ha status` says why")
 	}
 	addNote(&done, "never start "+done.Source+" as it was: it would take writes that the cluster does not see")
 	return a.recordCutover(ctx, done, executed, began, true)
@@ -357,7 +355,7 @@ func (a *Agent) recordCutover(ctx context.Context, done api.Cutover, last gtid.S
 		if err == nil {
 			break
 		}
-		if e := (*coded.Error)(nil); off && errors.As(err, &e) && e.Word == raftfsm.CodeBehind {
+		if e := (*coded.Error)(nil); off && errors.As(err, &e) && e.Word == coded.CodeBehind {
 			return done, err
 		}
 		if time.Now().After(until) || wait.For(ctx, seedPause) != nil {

@@ -17,12 +17,6 @@ import (
 	"ha/verify"
 )
 
-// Codes for a takeover or cutover that would not preserve what the user has.
-const (
-	codeDataDiffer   = "HA-DATA-DIFFER"
-	codeSettingsLost = "HA-SETTINGS-LOST"
-)
-
 const (
 	// ackerWait is how long a cutover waits for replicas that are about to acknowledge.
 	ackerWait = 30 * time.Second
@@ -80,7 +74,7 @@ func addNote(done *api.Cutover, text string) { done.Note = strings.TrimSpace(don
 func (c *cutoverCheck) data(ctx context.Context, s *raftfsm.State) error {
 	const skip = "to cut over without a comparison: --skip-verify"
 	if err := mayCompare(ctx, c.outside, c.address); err != nil {
-		return coded.Refused(codeNotReady, "%w", err).WithHint("grant them, or give another --user; %s", skip)
+		return coded.Refused(coded.CodeNotReady, "%w", err).WithHint("grant them, or give another --user; %s", skip)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -104,12 +98,12 @@ func (c *cutoverCheck) data(ctx context.Context, s *raftfsm.State) error {
 	}
 	switch {
 	case err != nil:
-		return coded.Refused(codeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).WithHint("nothing has changed: try again; %s", skip)
+		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).WithHint("nothing has changed: try again; %s", skip)
 	case len(result.Differences) > 0:
-		return coded.Refused(codeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, someOf(result.Differences)).
+		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, someOf(result.Differences)).
 			WithHint("%s still takes the writes: keep its data. Repair the replica or set it up again from there; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
 	case len(result.Open) > 0:
-		return coded.Refused(codeNotReady, "some rows could not be compared: %s", someOf(result.Open)).WithHint("try again when fewer clients write; %s", skip)
+		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", someOf(result.Open)).WithHint("try again when fewer clients write; %s", skip)
 	}
 	c.plan = append(c.plan, fmt.Sprintf("%s was compared with %s: accounts, definitions and %d rows in %d tables are equal", me.Name, c.address, first.Rows, first.Tables))
 	return nil
@@ -152,7 +146,7 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 		}
 	}
 	if len(running) > 0 {
-		return coded.Refused(codeSettingsLost, "events that are disabled on %s are enabled on %s, and would run: %s", c.address, c.a.cfg.Name, someOf(running)).
+		return coded.Refused(coded.CodeSettingsLost, "events that are disabled on %s are enabled on %s, and would run: %s", c.address, c.a.cfg.Name, someOf(running)).
 			WithHint("run ALTER EVENT ... DISABLE for them on %s, with the binary log on: that reaches all replicas", c.address)
 	}
 	if len(unknown) > 0 {
@@ -181,7 +175,7 @@ func (c *cutoverCheck) reverse(ctx context.Context) error {
 			return coded.Failed("read the account's privileges on %s: %w", c.address, err)
 		}
 		if len(missing) > 0 {
-			return coded.Refused(codeSettingsLost, "the account may not enable the cluster's events on %s", c.address).WithHint("grant it EVENT ON *.*, or give another --user")
+			return coded.Refused(coded.CodeSettingsLost, "the account may not enable the cluster's events on %s", c.address).WithHint("grant it EVENT ON *.*, or give another --user")
 		}
 	}
 	own, outside, err := c.profiles(ctx)
@@ -208,7 +202,7 @@ func (c *cutoverCheck) profiles(ctx context.Context) (own, outside mysqlctl.Prof
 func (c *cutoverCheck) handOver(now, next mysqlctl.Profile, name string, enabledEvents bool) error {
 	lost, changed := now.HandOver(next, enabledEvents, c.discard)
 	if len(lost) > 0 {
-		return coded.Refused(codeSettingsLost, "giving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).
+		return coded.Refused(coded.CodeSettingsLost, "giving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).
 			WithHint("nothing has changed: configure both servers alike and try again, or accept the loss: --discard %s", strings.Join(slices.Sorted(maps.Keys(lost)), " --discard "))
 	}
 	if len(changed) > 0 {
@@ -244,7 +238,7 @@ func (c *cutoverCheck) ackers(ctx context.Context, dryRun bool) (string, error) 
 		}
 		switch {
 		case !enough && len(others) > 0 && s.Policy.Availability == raftfsm.Strict && c.outside != nil:
-			return "", coded.Refused(codeNotReady, "%s cannot acknowledge yet, and availability is strict", strings.Join(others, ", ")).WithHint("`ha status` says why")
+			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge yet, and availability is strict", strings.Join(others, ", ")).WithHint("`ha status` says why")
 		case len(ready) > 0:
 			return "commits are acknowledged by " + strings.Join(ready, ", "), nil
 		}

@@ -420,9 +420,9 @@ func TestAckProblemsAreReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	for file, code := range map[string][2]string{
-		"unlogged.go":        {"raftfsm.CodeUnverified", raftfsm.CodeUnverified},
-		"witness/witness.go": {"raftfsm.ProblemWitnessFull", raftfsm.ProblemWitnessFull},
-		"acks/lost.go":       {"raftfsm.ProblemLogLost", raftfsm.ProblemLogLost},
+		"unlogged.go":        {"coded.CodeUnverified", coded.CodeUnverified},
+		"witness/witness.go": {"coded.CodeWitnessFull", coded.CodeWitnessFull},
+		"acks/lost.go":       {"coded.CodeLogLost", coded.CodeLogLost},
 	} {
 		own, err := os.ReadFile(file)
 		if err != nil {

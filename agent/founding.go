@@ -33,16 +33,6 @@ const (
 	vipPatience = 8 * time.Second
 )
 
-// Words for why no cluster is founded.
-const (
-	codeClusterLives  = "HA-CLUSTER-LIVES"  // there is one that knows this node
-	codeVIPAnswers    = "HA-VIP-ANSWERS"    // another host has the virtual IP
-	codeMysqldRunning = "HA-MYSQLD-RUNNING" // on the data that are to be taken over
-	codeIsReplica     = "HA-IS-REPLICA"     // the data are another server's replica's
-	codeNoReplica     = "HA-NO-REPLICA"     // they are not, and are to be
-	codeNoGTIDs       = "HA-NO-GTIDS"       // its source has none
-)
-
 // foundUnlessKnown founds a cluster, unless this host finds that it belongs to one.
 func (a *Agent) foundUnlessKnown(ctx context.Context) error {
 	if joined, err := a.lookFirst(ctx); joined || err != nil {
@@ -89,7 +79,7 @@ func (a *Agent) lookFirst(ctx context.Context) (joined bool, err error) {
 	case err != nil:
 		return false, err
 	case addr != "" && (a.toldToFound() || id != "" && p.Cluster != "" && id != p.Cluster):
-		return false, coded.Refused(codeClusterLives, "cluster %s lives and has this host as a member: %s at %s says so", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
+		return false, coded.Refused(coded.CodeClusterLives, "cluster %s lives and has this host as a member: %s at %s says so", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
 			WithHint("to take this host back into it start the agent with --join %s; to have it found another one, remove it there (ha remove NODE --gone)", addr)
 	case addr != "":
 		a.log.Info("this host is a member of a cluster that lives: joining that instead of founding one", "cluster", p.Cluster, "seed", addr)
@@ -97,7 +87,7 @@ func (a *Agent) lookFirst(ctx context.Context) (joined bool, err error) {
 	case named:
 		return false, nil // refused for that
 	case a.raft.HasState(): // an agent of an earlier release took part in elections without its memory
-		return false, coded.Refused("HA-TORN", "%s knows of a group, and of nothing that was decided there", a.cfg.DataDir).
+		return false, coded.Refused(coded.CodeTorn, "%s knows of a group, and of nothing that was decided there", a.cfg.DataDir).
 			WithHint("start the agent with --join; or, to found a cluster, move node-id, token and raft.db out of there")
 	}
 	return false, a.vipIsFree(ctx)
@@ -147,7 +137,7 @@ func (a *Agent) vipIsFree(ctx context.Context) error {
 	case err != nil:
 		return coded.Failed("ask who has the virtual IP: %w", err)
 	case len(claims) > 0:
-		return coded.Refused(codeVIPAnswers, "another host has the virtual IP %s: there is a cluster already, or the address is somebody else's", claims[0]).
+		return coded.Refused(coded.CodeVIPAnswers, "another host has the virtual IP %s: there is a cluster already, or the address is somebody else's", claims[0]).
 			WithHint("to join its cluster start the agent with --join and the address of one of its agents; to found another one choose another virtual IP")
 	}
 	return nil
@@ -157,11 +147,11 @@ func (a *Agent) vipIsFree(ctx context.Context) error {
 func (a *Agent) mayFoundOn(ctx context.Context) error {
 	c := a.cfg.MySQL
 	if pid, running := lockedBy(filepath.Join(c.DataDir, "ibdata1")); running {
-		return coded.Refused(codeMysqldRunning, "a mysqld (process %d) runs on %s", pid, c.DataDir).
+		return coded.Refused(coded.CodeMysqldRunning, "a mysqld (process %d) runs on %s", pid, c.DataDir).
 			WithHint("the agent starts mysqld itself: stop this one, see to it that nothing starts it again (systemctl disable mysql), and start the agent again")
 	}
 	if host, err := netip.ParseAddr(c.Host); err == nil && serves(listening("/proc/net/tcp", "/proc/net/tcp6")[c.Port], host) {
-		return coded.Refused(codeMysqldRunning, "something listens on port %d of %s already, another mysqld most likely", c.Port, c.Host).
+		return coded.Refused(coded.CodeMysqldRunning, "something listens on port %d of %s already, another mysqld most likely", c.Port, c.Host).
 			WithHint("stop it, or give this one another port (mysql.port)")
 	}
 	return a.lookAtSource(ctx)
@@ -200,14 +190,14 @@ func (a *Agent) lookAtSource(ctx context.Context) error {
 	case replicates && a.cfg.Follow:
 		waits, err := sourceWaits(ctx, src)
 		if err != nil {
-			return coded.Refused(codeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
+			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
 		}
 		a.outside = &raftfsm.Outside{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: a.id}
 	case replicates:
-		return coded.Refused(codeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would take writes that its source does not know of", c.DataDir, r.SourceHost, r.SourcePort).
+		return coded.Refused(coded.CodeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would take writes that its source does not know of", c.DataDir, r.SourceHost, r.SourcePort).
 			WithHint("to take over its source as well start the agent with --follow (docs/TAKEOVER.md); if it is to leave its source for good: start it by hand, STOP REPLICA; RESET REPLICA ALL; stop it, and start the agent again")
 	case a.cfg.Follow:
-		return coded.Refused(codeNoReplica, "the server on %s replicates from nobody whom a cluster could follow", c.DataDir).
+		return coded.Refused(coded.CodeNoReplica, "the server on %s replicates from nobody whom a cluster could follow", c.DataDir).
 			WithHint("start the agent with --follow on a replica, or with --found on a server that is to be the primary")
 	}
 	return nil

@@ -28,7 +28,7 @@ func TestBubbleRestoredHostJoinsNoCluster(t *testing.T) {
 		if !isOver(h.done) {
 			t.Fatalf("it runs, in cluster %q", h.cluster())
 		}
-		if coded.Word(h.err) != codeClusterLives {
+		if coded.Word(h.err) != coded.CodeClusterLives {
 			t.Errorf("it ended with %v", h.err)
 		}
 	})
@@ -37,7 +37,7 @@ func TestBubbleRestoredHostJoinsNoCluster(t *testing.T) {
 func TestTakeoverWithBootstrapExpectNeedsACluster(t *testing.T) {
 	t.Parallel()
 	c := config.Config{Secret: "secret of this test", Join: []string{"127.0.0.1:1"}, BootstrapExpect: 2}
-	if err := (&Takeover{cfg: &c}).lookForCluster(t.Context()); coded.Word(err) != codeNotReady {
+	if err := (&Takeover{cfg: &c}).lookForCluster(t.Context()); coded.Word(err) != coded.CodeNotReady {
 		t.Errorf("got %v", err)
 	}
 }

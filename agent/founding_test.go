@@ -37,13 +37,13 @@ func TestMayTakeOver(t *testing.T) {
 		}
 	}
 	start()
-	refused(t, try(), coded.ExitRefused, codeMysqldRunning, c.DataDir, "systemctl disable")
+	refused(t, try(), coded.ExitRefused, coded.CodeMysqldRunning, c.DataDir, "systemctl disable")
 	a.cfg.MySQL.DataDir = t.TempDir() // beside it
-	refused(t, try(), coded.ExitRefused, codeMysqldRunning, "listens on port", "mysql.port")
+	refused(t, try(), coded.ExitRefused, coded.CodeMysqldRunning, "listens on port", "mysql.port")
 	a.cfg.MySQL.DataDir = c.DataDir
 	n.Exec("CHANGE REPLICATION SOURCE TO SOURCE_HOST='192.0.2.7', SOURCE_PORT=3307, SOURCE_USER='x', SOURCE_PASSWORD='y'")
 	stop()
-	refused(t, try(), coded.ExitRefused, codeIsReplica, "192.0.2.7:3307", "RESET REPLICA ALL")
+	refused(t, try(), coded.ExitRefused, coded.CodeIsReplica, "192.0.2.7:3307", "RESET REPLICA ALL")
 	start()
 	n.Exec("RESET REPLICA ALL")
 	stop()

@@ -26,7 +26,7 @@ func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, job *cutoverJo
 		o = s.Outside
 	}
 	if o == nil {
-		return api.Cutover{}, coded.Refused(codeNoReplica, "this cluster has followed no other server").WithHint("only a cluster that was taken over can be handed back")
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has followed no other server").WithHint("only a cluster that was taken over can be handed back")
 	}
 	if now := s.Received(); now.Primary != a.id || now.Phase != raftfsm.PhaseSettled {
 		return api.Cutover{}, coded.Busy("%s is not the settled primary now", a.cfg.Name).WithHint("try again when `ha status` shows one")
@@ -38,7 +38,7 @@ func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, job *cutoverJo
 	}}
 	f, err := connectOutside(ctx, o, ask.User, ask.Password)
 	if err != nil {
-		return done, coded.Refused(codeNotReady, "%w", err).WithHint("start that server and give an account that may do all there")
+		return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("start that server and give an account that may do all there")
 	}
 	defer f.Close()
 	if err := f.Take(ctx); err != nil {
@@ -98,7 +98,7 @@ func (a *Agent) handBack(ctx context.Context, ask api.AskCutover, job *cutoverJo
 func (a *Agent) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.Outside, ask api.AskCutover) error {
 	if !ask.DryRun { // nobody writes there while it gets what it has missed
 		if _, err := f.CloseWrites(ctx); err != nil {
-			return coded.Refused(codeNotReady, "%s was not made read-only: %w", o.Address(), err)
+			return coded.Refused(coded.CodeNotReady, "%s was not made read-only: %w", o.Address(), err)
 		}
 	}
 	has, err := f.Executed(ctx)
@@ -115,7 +115,7 @@ func (a *Agent) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.Ou
 		if !ask.DryRun {
 			hint += "; that server is read-only until then"
 		}
-		return coded.Refused(raftfsm.CodeErrant, "%s has transactions that this cluster lacks: %s", o.Address(), more).WithHint("%s", hint)
+		return coded.Refused(coded.CodeErrant, "%s has transactions that this cluster lacks: %s", o.Address(), more).WithHint("%s", hint)
 	}
 	if ask.DryRun {
 		return nil

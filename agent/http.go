@@ -112,7 +112,7 @@ func (a *Agent) execute(ctx context.Context, o raftfsm.Order) (raftfsm.Answer, e
 	}
 	n := a.node.Load()
 	if n == nil {
-		return raftfsm.Answer{Token: o.Token, Op: o.Op, Code: raftfsm.CodeBusy, Err: "the agent is starting"}, nil
+		return raftfsm.Answer{Token: o.Token, Op: o.Op, Code: coded.CodeBusy, Err: "the agent is starting"}, nil
 	}
 	return (*n).Execute(ctx, o), nil
 }

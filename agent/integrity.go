@@ -13,6 +13,7 @@ import (
 	"ha/agent/integrity"
 	"ha/agent/node"
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 	"ha/verify"
 )
@@ -69,11 +70,11 @@ func integrityProblems(s *raftfsm.State, self raftfsm.NodeID, w *integrity.Watch
 		out = append(out, raftfsm.Problem{Code: b.Code, Text: b.Text + ": no other member has its data"})
 	}
 	if found := w.Differences(); len(found) > 0 {
-		out = append(out, raftfsm.Problem{Code: raftfsm.CodeUnlogged, Text: strings.Join(found, "; ") + ". The cause is a write without the binary log (sql_log_bin=0). " +
+		out = append(out, raftfsm.Problem{Code: coded.CodeUnlogged, Text: strings.Join(found, "; ") + ". The cause is a write without the binary log (sql_log_bin=0). " +
 			"Repeat it with the log, or rebuild the others from the node that has it (ha rebuild --node NODE --from NODE). `ha verify --data` names what differs, and clears this if nothing does"})
 	}
 	if i.Loading != "" {
-		out = append(out, raftfsm.Problem{Code: raftfsm.CodeLoading, Text: "it is not copied while data may be loading without the binary log: " + i.Loading})
+		out = append(out, raftfsm.Problem{Code: coded.CodeLoading, Text: "it is not copied while data may be loading without the binary log: " + i.Loading})
 	}
 	return out
 }

@@ -28,9 +28,6 @@ const (
 	nobodyText = 10 * time.Second // then it is said that nobody has founded
 )
 
-// codeOtherCluster is the code for an agent that is pointed at a cluster that is not its own.
-const codeOtherCluster = "HA-OTHER-CLUSTER"
-
 func random(n int) string {
 	b := make([]byte, n)
 	_, _ = rand.Read(b) // never fails: crypto/rand aborts the program instead
@@ -93,11 +90,11 @@ func restored(dir string) bool {
 // found begins a new cluster with this node as its only member.
 func (a *Agent) found(ctx context.Context) error {
 	if id, named := clusterOfData(a.cfg.MySQL.DataDir); named {
-		return coded.Refused("HA-NOT-EMPTY", "%s holds the data of cluster %s, and this agent's data dir is new: it does not found another cluster on them", a.cfg.MySQL.DataDir, orUnknown(id)).
+		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data dir is new: it does not found another cluster on them", a.cfg.MySQL.DataDir, orUnknown(id)).
 			WithHint("start it with --join and the address of an agent of that cluster")
 	}
 	if s := foreignSchemas(a.cfg.MySQL.DataDir); len(s) > 0 && !a.cfg.Found && !restored(a.cfg.MySQL.DataDir) {
-		return coded.Refused("HA-NOT-EMPTY", "%s holds schemas (%s) that did not come from ha", a.cfg.MySQL.DataDir, strings.Join(s, ", ")).
+		return coded.Refused(coded.CodeNotEmpty, "%s holds schemas (%s) that did not come from ha", a.cfg.MySQL.DataDir, strings.Join(s, ", ")).
 			WithHint("to found a cluster on these data say so with --found; to join one give --join")
 	}
 	if !a.raft.HasState() {
@@ -204,7 +201,7 @@ func (a *Agent) askToJoin(ctx context.Context, seed string, req api.JoinRequest)
 		return false, err
 	case r.Refused:
 		e := coded.Refused(r.Code, "%s", r.Err)
-		if r.Code == "HA-NAME-TAKEN" {
+		if r.Code == coded.CodeNameTaken {
 			e = e.WithHint("give this node another name")
 		}
 		return true, e
@@ -218,7 +215,7 @@ func (a *Agent) askToJoin(ctx context.Context, seed string, req api.JoinRequest)
 }
 
 func wrongSecret(seed string) error {
-	return coded.Refused("HA-WRONG-SECRET", "%s has another cluster secret than this agent", seed).
+	return coded.Refused(coded.CodeWrongSecret, "%s has another cluster secret than this agent", seed).
 		WithHint("give all agents of a cluster the same secret (secret_file)")
 }
 
@@ -306,7 +303,7 @@ func (a *Agent) checkSeeds(ctx context.Context) error {
 			case p.Cluster == s.Cluster || slices.ContainsFunc(s.Members, member):
 				ours = true
 			default:
-				other = coded.Refused(codeOtherCluster, "%s belongs to cluster %s, and this agent's data dir %s to %s", seed, p.Cluster, a.cfg.DataDir, s.Cluster).
+				other = coded.Refused(coded.CodeOtherCluster, "%s belongs to cluster %s, and this agent's data dir %s to %s", seed, p.Cluster, a.cfg.DataDir, s.Cluster).
 					WithHint("point --join at its own cluster, or start it with a new data dir")
 			}
 		}
@@ -328,7 +325,7 @@ func (a *Agent) describeSelf(ctx context.Context) (told bool, err error) {
 	}
 	for _, addr := range a.peers() {
 		done, err := a.askToJoin(ctx, addr, req)
-		if e := new(coded.Error); errors.As(err, &e) && e.Word == codeOtherCluster {
+		if e := new(coded.Error); errors.As(err, &e) && e.Word == coded.CodeOtherCluster {
 			continue // checkSeeds decides whether that is a mistake of this host
 		}
 		if done {

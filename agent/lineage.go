@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/coordinator"
 	"ha/agent/node"
 	"ha/api"
 	"ha/coded"
@@ -115,7 +114,7 @@ func (a *Agent) estranged(id raftfsm.NodeID) error {
 	if !l.Gave(string(id)) {
 		return nil
 	}
-	return coded.Refused(raftnode.CodeGivenUp, "the cluster was recovered without %s (recovery %s)", id, l).WithHint("%s", removedHint)
+	return coded.Refused(coded.CodeLeftBehind, "the cluster was recovered without %s (recovery %s)", id, l).WithHint("%s", removedHint)
 }
 
 // unlessEstranged keeps out agents that were given up: they may coordinate the old group, and give orders.
@@ -127,7 +126,7 @@ func (a *Agent) unlessEstranged(h http.Handler) http.Handler {
 		case err == nil, r.URL.Path == api.PathSurvivor, r.URL.Path == api.PathPing:
 			h.ServeHTTP(w, r)
 		case r.URL.Path == api.PathJoin:
-			reply(w, api.JoinReply{Refused: true, Code: coordinator.CodeRemoved, Err: err.Error()}, nil)
+			reply(w, api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: err.Error()}, nil)
 		default:
 			reply(w, nil, err)
 		}
@@ -139,7 +138,7 @@ func (a *Agent) endGivenUp(reason error) {
 	if !errors.Is(reason, raftnode.ErrGivenUp) {
 		return
 	}
-	a.log.Error("this node was given up while it was away: it ends", "code", raftnode.CodeGivenUp, "next", removedHint)
+	a.log.Error("this node was given up while it was away: it ends", "code", coded.CodeLeftBehind, "next", removedHint)
 	n := a.node.Load()
 	if n == nil {
 		return
@@ -151,9 +150,6 @@ func (a *Agent) endGivenUp(reason error) {
 	}
 }
 
-// codeLostBack is the word for a given-up host that runs all the same.
-const codeLostBack = "HA-LOST-BACK"
-
 // lineageProblems names hosts that were given up and are back. One of this release ends by itself.
 func (a *Agent) lineageProblems() []raftfsm.Problem {
 	l, g := a.raft.Lineage(), a.gossip.Load()
@@ -163,7 +159,7 @@ func (a *Agent) lineageProblems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	for _, p := range g.Peers() {
 		if p.Alive && l.Gave(p.ID) && time.Since(p.Since) > lostBackAfter {
-			out = append(out, raftfsm.Problem{Code: codeLostBack, Text: p.Name + " was given up as lost and its old agent runs: with others it could make a second primary"})
+			out = append(out, raftfsm.Problem{Code: coded.CodeLostBack, Text: p.Name + " was given up as lost and its old agent runs: with others it could make a second primary"})
 		}
 	}
 	return out

@@ -13,9 +13,6 @@ import (
 	"ha/raftnode"
 )
 
-// CodeNotMounted is the stable word for a directory whose disk is not there.
-const CodeNotMounted = "HA-NOT-MOUNTED"
-
 // Where Linux says what should be mounted, and what is to the thread that asks.
 const (
 	fstab      = "/etc/fstab"
@@ -42,7 +39,7 @@ func checkMounted(path string) error {
 			continue
 		}
 		e := coded.Failed("%s is empty, and no disk is mounted on %s, where one belongs: nothing new is made there", path, dir)
-		e.Word = CodeNotMounted
+		e.Word = coded.CodeNotMounted
 		why := fstab + " names it: correct that line"
 		if marked {
 			why = "remove " + mark

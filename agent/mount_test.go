@@ -35,7 +35,7 @@ func ownMounts(t *testing.T, f func()) {
 
 func notMounted(err error) bool {
 	var e *coded.Error
-	return errors.As(err, &e) && e.Word == CodeNotMounted && strings.Contains(e.Hint, "mount ")
+	return errors.As(err, &e) && e.Word == coded.CodeNotMounted && strings.Contains(e.Hint, "mount ")
 }
 
 // A disk that was there once, or that /etc/fstab names, and is not mounted is not an

@@ -183,7 +183,7 @@ func (j *mysqldJob) stop(ctx context.Context, side nodeSide, n stopsMysqld, ask 
 		err := a.handOver(hctx, side)
 		cancel()
 		if err != nil {
-			return duties, coded.Refused("HA-NO-SUCCESSOR", "%s is the primary, and no other node could take over: %w", a.cfg.Name, err)
+			return duties, coded.Refused(coded.CodeNoSuccessor, "%s is the primary, and no other node could take over: %w", a.cfg.Name, err)
 		}
 		if _, err := j.awaitAckers(ctx, ask.Do); err != nil { // they connect to the new primary
 			return duties, err

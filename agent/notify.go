@@ -7,14 +7,13 @@ import (
 
 	"ha/agent/notify"
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 const (
 	// notifyPage is where agents keep for each other what people were told.
 	notifyPage   = "notify"
-	codeNotify   = "HA-NOTIFY" // people cannot be told
 	notifyFile   = "notify.json"
 	notifyShared = "notify-cluster.json"
 )
@@ -48,7 +47,7 @@ func (a *Agent) lookForAll(ctx context.Context, another bool) (notify.Sight, boo
 		return notify.Sight{}, false
 	}
 	s := a.fsm.State()
-	issues := slices.DeleteFunc(st.Issues, func(i api.Issue) bool { return i.Code == codeNotify && !another })
+	issues := slices.DeleteFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeNotify && !another })
 	return notify.Sight{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
 }
 
@@ -60,10 +59,10 @@ func (a *Agent) lookAlone(ctx context.Context) (notify.Sight, bool) {
 	switch by := notify.ReadBook(s.Page(notifyPage).Text).By; {
 	case a.isRemoved() || s.Cluster == "":
 	case leader == "":
-		out.Issues = slices.DeleteFunc(a.status(ctx).Issues, func(i api.Issue) bool { return i.Code != status.IssueNoQuorum })
+		out.Issues = slices.DeleteFunc(a.status(ctx).Issues, func(i api.Issue) bool { return i.Code != coded.CodeNoQuorum })
 	case leader != string(a.id) && leader != by && s.At(pageLevel()):
 		name := s.Name(raftfsm.NodeID(leader))
-		out.Issues = []api.Issue{{Code: codeNotify, Severity: api.Warning, Node: name, Text: name + " coordinates and tells nobody what is wrong",
+		out.Issues = []api.Issue{{Code: coded.CodeNotify, Severity: api.Warning, Node: name, Text: name + " coordinates and tells nobody what is wrong",
 			Next: "give every host the same [notify], and see the log of the agent on " + name}}
 	}
 	return out, true
@@ -73,7 +72,7 @@ func (a *Agent) lookAlone(ctx context.Context) (notify.Sight, bool) {
 func (a *Agent) notifyProblems() (out []raftfsm.Problem) {
 	if t := a.people.Load(); t != nil {
 		for _, text := range t.Trouble() {
-			out = append(out, raftfsm.Problem{Code: codeNotify, Text: "people are not told: " + text})
+			out = append(out, raftfsm.Problem{Code: coded.CodeNotify, Text: "people are not told: " + text})
 		}
 	}
 	return out

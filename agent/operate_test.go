@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/coordinator"
 	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
@@ -38,7 +37,7 @@ func TestOperateThroughAnyAgent(t *testing.T) {
 			t.Errorf("%s: %+v %v", addr, e, err)
 		}
 		var b api.Begun
-		refused(t, client.Post(ctx, api.PathSwitchover, api.Ask{}, &b), coded.ExitBusy, raftfsm.CodeNotSettled)
+		refused(t, client.Post(ctx, api.PathSwitchover, api.Ask{}, &b), coded.ExitBusy, coded.CodeNotSettled)
 		refused(t, client.Post(ctx, api.PathRemove, api.Ask{Node: "n7"}, &b), coded.ExitUsage, "")
 	}
 
@@ -62,7 +61,7 @@ func TestOperateThroughAnyAgent(t *testing.T) {
 			var st api.Status
 			client.Addrs = []string{last.cfg.Listen}
 			_, err := client.Get(ctx, api.PathStatus, &st)
-			return err == nil && slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coordinator.CodeRemoved }), fmt.Sprint(st, err)
+			return err == nil && slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeRemoved }), fmt.Sprint(st, err)
 		})
 	}
 	wantRemoved("while it runs")

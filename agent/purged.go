@@ -4,6 +4,7 @@ import (
 	"ha/agent/node"
 	"ha/agent/purge"
 	"ha/backup/archive"
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -41,7 +42,7 @@ func holdersOf(s raftfsm.State, self raftfsm.NodeID, own *archive.Archive) []pur
 func (a *Agent) purgeProblems() []raftfsm.Problem {
 	if p := a.purger.Load(); p != nil {
 		if text := p.Problem(); text != "" {
-			return []raftfsm.Problem{{Code: purge.CodeKept, Text: text}}
+			return []raftfsm.Problem{{Code: coded.CodeBinlogsKept, Text: text}}
 		}
 	}
 	return nil

@@ -20,22 +20,22 @@ import (
 // raftError is why Raft does not start or cannot go on, for a person.
 func raftError(err error) error {
 	if errors.Is(err, raftnode.ErrDisk) {
-		e := coded.Failed("%w; mysqld is left as it is", err).WithHint("%s", codes.Do(raftnode.CodeDisk, ""))
-		e.Word = raftnode.CodeDisk
+		e := coded.Failed("%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDisk, ""))
+		e.Word = coded.CodeRaftDisk
 		return e
 	}
 	if errors.Is(err, raftnode.ErrOldStore) {
-		return coded.Refused(raftnode.CodeOldStore, "%w: with it this node could elect a coordinator that lacks what was committed", err).
+		return coded.Refused(coded.CodeOldStore, "%w: with it this node could elect a coordinator that lacks what was committed", err).
 			WithHint("move all but mysqld's data out of the agent's data_dir and start it with --join: it comes back as a new node under its old name")
 	}
 	if errors.Is(err, raftnode.ErrDamaged) {
-		return coded.Refused(raftnode.CodeDamaged, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(raftnode.CodeDamaged, ""))
+		return coded.Refused(coded.CodeRaftDamaged, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDamaged, ""))
 	}
 	if errors.Is(err, raftnode.ErrGivenUp) {
 		return givenUpError(err)
 	}
 	if errors.Is(err, state.ErrTooNew) {
-		return coded.Refused("HA-OLD-RELEASE", "%w; mysqld is left as it is", err).
+		return coded.Refused(coded.CodeOldRelease, "%w; mysqld is left as it is", err).
 			WithHint("install the release that the other agents have, and start this one again")
 	}
 	return coded.Failed("Raft: %w", err)
@@ -68,7 +68,7 @@ func ownDirError(what string, err error) error {
 // raftProblems goes into this node's reports.
 func (a *Agent) raftProblems() []raftfsm.Problem {
 	if err := a.raft.DiskFull(); err != nil {
-		return []raftfsm.Problem{{Code: raftnode.CodeDisk, Text: fmt.Sprintf("its Raft store finds no room: it counts for nothing in the group's majority (%v)", err)}}
+		return []raftfsm.Problem{{Code: coded.CodeRaftDisk, Text: fmt.Sprintf("its Raft store finds no room: it counts for nothing in the group's majority (%v)", err)}}
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func TestRaftDiskFull(t *testing.T) {
 	}
 	filler.Close()
 	issue := func(st api.Status) int {
-		return slices.IndexFunc(st.Issues, func(i api.Issue) bool { return i.Code == raftnode.CodeDisk && i.Node == "w1" })
+		return slices.IndexFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeRaftDisk && i.Node == "w1" })
 	}
 	eventually(t, 10*time.Second, "another leads and w1 is named", func() (bool, string) {
 		st, err := agents[1].Status(t.Context())
@@ -96,7 +96,7 @@ func TestRaftDiskReadOnly(t *testing.T) {
 	clear := func(err error) {
 		t.Helper()
 		var e *coded.Error
-		if !errors.As(err, &e) || e.Code != coded.ExitFailed || e.Word != raftnode.CodeDisk || e.Hint == "" || !strings.Contains(e.Error(), "mysqld") {
+		if !errors.As(err, &e) || e.Code != coded.ExitFailed || e.Word != coded.CodeRaftDisk || e.Hint == "" || !strings.Contains(e.Error(), "mysqld") {
 			t.Errorf("ended with %v", err)
 		}
 	}
@@ -138,7 +138,7 @@ func TestOldStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		refused(t, mustStart(t, cfg).ended(t), coded.ExitRefused, raftnode.CodeOldStore, cfg.RuntimeDir, "--join")
+		refused(t, mustStart(t, cfg).ended(t), coded.ExitRefused, coded.CodeOldStore, cfg.RuntimeDir, "--join")
 	}
 	if err := os.RemoveAll(cfg.DataDir); err != nil {
 		t.Fatal(err)

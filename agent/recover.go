@@ -142,7 +142,7 @@ func (a *Agent) giveUp(ctx context.Context, r *remains) *coded.Error {
 
 func recovering(by string) *coded.Error {
 	e := coded.Busy("%s is recovering the cluster", by).WithHint("wait for `ha status`, or try again in %s", raftnode.PromiseLasts)
-	e.Word = raftfsm.CodeInProgress
+	e.Word = coded.CodeInProgress
 	return e
 }
 
@@ -203,6 +203,6 @@ func (a *Agent) afterGivenUp(err error) error {
 
 // givenUpError is [raftnode.ErrGivenUp] for a person.
 func givenUpError(err error) error {
-	return coded.Refused(raftnode.CodeGivenUp, "%w: with others that were, it could make a second primary", err).
+	return coded.Refused(coded.CodeLeftBehind, "%w: with others that were, it could make a second primary", err).
 		WithHint("%s", removedHint)
 }

@@ -22,15 +22,6 @@ import (
 	"ha/status"
 )
 
-// Codes of `ha recover`.
-const (
-	codeQuorum   = "HA-QUORUM"    // a majority answers: there is nothing to recover
-	codeNotLost  = "HA-NOT-LOST"  // a host that would be given up answers
-	codeNewerLog = "HA-NEWER-LOG" // another survivor knows more
-	codeUnnamed  = "HA-UNNAMED"   // not all lost hosts were confirmed
-	codeNothing  = "HA-NOTHING-LEFT"
-)
-
 // remains are what is left of a cluster, as one survivor finds it.
 type remains struct {
 	a       *Agent
@@ -237,33 +228,33 @@ func (r *remains) refused() *coded.Error {
 	case r.state.Cluster == "":
 		return coded.Usage("%s belongs to no cluster yet", r.a.cfg.Name).WithHint("start its agent with --join and the address of another agent")
 	case r.a.isRemoved():
-		return coded.Refused(coordinator.CodeRemoved, "%s was removed from the cluster", r.a.cfg.Name).WithHint("%s", removedHint)
+		return coded.Refused(coded.CodeRemoved, "%s was removed from the cluster", r.a.cfg.Name).WithHint("%s", removedHint)
 	case len(r.older) > 0:
-		return coded.Refused("HA-OLD-RELEASE", "the agents of %s are of an earlier release, which cannot be recovered", strings.Join(r.older, ", ")).
+		return coded.Refused(coded.CodeOldRelease, "the agents of %s are of an earlier release, which cannot be recovered", strings.Join(r.older, ", ")).
 			WithHint("install the release of this host there and restart those agents; their mysqlds run on")
 	}
 	for _, s := range r.up {
 		if s.Leader == s.Node { // what others heard may be over
-			return coded.Refused(codeQuorum, "%s coordinates: nothing is to be recovered", s.Name).
+			return coded.Refused(coded.CodeQuorum, "%s coordinates: nothing is to be recovered", s.Name).
 				WithHint("`ha status` says what is wrong; a host that is gone for good is removed with `ha remove NODE --gone`")
 		}
 	}
 	if 2*up > voters {
-		return coded.Refused(codeQuorum, "%d of %d voting agents answer: they elect a coordinator by themselves", up, voters).
+		return coded.Refused(coded.CodeQuorum, "%d of %d voting agents answer: they elect a coordinator by themselves", up, voters).
 			WithHint("wait some seconds, then see `ha status`")
 	}
 	for _, m := range r.lost {
 		if what := r.reached[m.ID]; what != "" {
-			return coded.Refused(codeNotLost, "%s is not lost: %s", m.Name, what).
+			return coded.Refused(coded.CodeNotLost, "%s is not lost: %s", m.Name, what).
 				WithHint("start its agent: with it there may be a majority again. If it is to be given up, switch its host off first")
 		}
 	}
 	if !slices.ContainsFunc(r.survivors(), func(m raftfsm.Member) bool { return !m.Witness }) {
-		return coded.Refused(codeNothing, "no host with data is left").
+		return coded.Refused(coded.CodeNothingLeft, "no host with data is left").
 			WithHint("start one of the lost hosts if that can be done; else make a new cluster from a backup: ha restore")
 	}
 	if best := slices.MaxFunc(r.up, func(a, b api.Survivor) int { return beyond(a.Stored, b.Stored) }); best.Stored.Beyond(r.here.Stored) {
-		return coded.Refused(codeNewerLog, "%s knows more of what the cluster decided than %s", best.Name, r.a.cfg.Name).
+		return coded.Refused(coded.CodeNewerLog, "%s knows more of what the cluster decided than %s", best.Name, r.a.cfg.Name).
 			WithHint("run `ha recover` on %s", best.Name)
 	}
 	return nil
@@ -288,7 +279,7 @@ func (r *remains) named(lost []string) *coded.Error {
 			return own
 		}
 		if !slices.ContainsFunc(r.lost, func(l raftfsm.Member) bool { return l.ID == m.ID }) {
-			return coded.Refused(codeNotLost, "%s is not lost: its agent answers", m.Name).WithHint("`ha recover --dry-run` lists the lost hosts")
+			return coded.Refused(coded.CodeNotLost, "%s is not lost: its agent answers", m.Name).WithHint("`ha recover --dry-run` lists the lost hosts")
 		}
 	}
 	var missing []raftfsm.Member
@@ -298,7 +289,7 @@ func (r *remains) named(lost []string) *coded.Error {
 		}
 	}
 	if len(missing) > 0 {
-		return coded.Refused(codeUnnamed, "not confirmed as lost: %s", r.names(missing)).
+		return coded.Refused(coded.CodeUnnamed, "not confirmed as lost: %s", r.names(missing)).
 			WithHint("make sure that each is off and stays off, then name them all: --lost NODE for each")
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"ha/agent/coordinator"
 	"ha/api"
 	"ha/coded"
 )
@@ -43,7 +42,7 @@ func (a *Agent) watchRemoval(ctx context.Context) {
 
 func (a *Agent) noteRemoved() {
 	if !a.removed.Swap(true) {
-		a.log.Warn("this node was removed from the cluster: its mysqld stays read-only", "code", coordinator.CodeRemoved, "next", removedHint)
+		a.log.Warn("this node was removed from the cluster: its mysqld stays read-only", "code", coded.CodeRemoved, "next", removedHint)
 	}
 }
 
@@ -58,7 +57,7 @@ func (a *Agent) askRemoved(ctx context.Context) {
 // isRemovedError says that a join was refused for that.
 func isRemovedError(err error) bool {
 	var e *coded.Error
-	return errors.As(err, &e) && e.Word == coordinator.CodeRemoved
+	return errors.As(err, &e) && e.Word == coded.CodeRemoved
 }
 
 // removedIssue is shown by the agent of a removed node.
@@ -70,7 +69,7 @@ func (a *Agent) removedIssue(ctx context.Context, st api.Status) api.Status {
 		a.askRemoved(ctx)
 	}
 	if a.isRemoved() {
-		st.Issues = slices.Insert(st.Issues, 0, api.Issue{Code: coordinator.CodeRemoved, Severity: api.Warning, Node: a.cfg.Name,
+		st.Issues = slices.Insert(st.Issues, 0, api.Issue{Code: coded.CodeRemoved, Severity: api.Warning, Node: a.cfg.Name,
 			Text: a.cfg.Name + ", whose agent answers, was removed from this cluster: its mysqld stays read-only", Next: removedHint})
 	}
 	return st

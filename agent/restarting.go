@@ -30,9 +30,6 @@ const (
 	restartPoll = 300 * time.Millisecond
 )
 
-// codeMysqldConfig is the code for a restart that mysqld would not survive.
-const codeMysqldConfig = "HA-MYSQLD-CONFIG"
-
 // restartView asks every member's agent for its report and whether it is stopping its mysqld.
 func (a *Agent) restartView(ctx context.Context) restart.Cluster {
 	ctx, cancel := context.WithTimeout(ctx, askBound)
@@ -71,7 +68,7 @@ func (j *mysqldJob) validate(ctx context.Context, side nodeSide) error {
 	defer cancel()
 	err := server.ValidateConfig(ctx)
 	if errors.Is(err, mysqlctl.ErrInvalidConfig) {
-		return coded.Refused(codeMysqldConfig, "%s is not restarted: %w", j.a.cfg.Name, err).WithHint("%s", codes.Do(codeMysqldConfig, j.a.cfg.Name))
+		return coded.Refused(coded.CodeMysqldConfig, "%s is not restarted: %w", j.a.cfg.Name, err).WithHint("%s", codes.Do(coded.CodeMysqldConfig, j.a.cfg.Name))
 	}
 	if err != nil {
 		j.warn("mysqld's configuration could not be checked: " + err.Error())

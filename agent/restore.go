@@ -47,7 +47,7 @@ func Restore(ctx context.Context, cfg config.Config, r backup.Restore, progress 
 func checkFresh(cfg *config.Config, r *backup.Restore) error {
 	switch _, err := os.Stat(filepath.Join(cfg.DataDir, raftnode.IDFile)); {
 	case err == nil:
-		return coded.Refused("HA-NOT-EMPTY", "%s is the data dir of an agent that belongs to a cluster", cfg.DataDir).
+		return coded.Refused(coded.CodeNotEmpty, "%s is the data dir of an agent that belongs to a cluster", cfg.DataDir).
 			WithHint("stop that agent and move what is in there away (node-id, token, raft.db ...); to only read the backup, use --rescue")
 	case !errors.Is(err, fs.ErrNotExist):
 		return coded.Failed("look for a node id: %w", err)

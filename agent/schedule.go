@@ -32,7 +32,7 @@ func (a *Agent) keepBackups(ctx context.Context) {
 	}
 	store, err := StoreOf(&a.cfg.Backup)
 	if err != nil {
-		a.noStore.Store(&raftfsm.Problem{Code: scheduler.CodeFailed, Text: err.Error()})
+		a.noStore.Store(&raftfsm.Problem{Code: coded.CodeBackupFailed, Text: err.Error()})
 		a.log.Warn("no store for backups", "err", err)
 		if a.cfg.Backup.To == "" {
 			return
@@ -162,7 +162,7 @@ func (a *Agent) tryBackup(ctx context.Context, b backup.Kept) error {
 		_, err = backup.Verify(ctx, b.Where, func(backup.Progress) {})
 	}
 	if errors.Is(err, xtra.ErrDiffers) || errors.Is(err, xtra.ErrIncomplete) {
-		return coded.Refused(backup.CodeDamaged, "%w", err)
+		return coded.Refused(coded.CodeBadBackup, "%w", err)
 	}
 	return err
 }

@@ -20,9 +20,6 @@ import (
 	"ha/wire"
 )
 
-// codeSecretHalf is the stable word for a change of the secret that was begun and not ended.
-const codeSecretHalf = "HA-SECRET-HALF"
-
 // secretPatience is how long such a change may take before the status speaks of it.
 const secretPatience = 15 * time.Second
 
@@ -48,12 +45,12 @@ func (s *secrets) step(_ context.Context, ask api.SecretStep) (api.SecretState, 
 	defer s.steps.Unlock()
 	path, name := s.a.cfg.SecretPath, s.a.cfg.Name
 	if path == "" {
-		return api.SecretState{}, coded.Refused("HA-SECRET-FILE", "%s has its secret in its configuration, or none: there is no file to put another one", name).
+		return api.SecretState{}, coded.Refused(coded.CodeSecretFile, "%s has its secret in its configuration, or none: there is no file to put another one", name).
 			WithHint("put the secret into a file of its own, name that with secret_file, and restart the agent")
 	}
 	if ask.Do == api.SecretLook {
 		if err := replaceable(path); err != nil {
-			return api.SecretState{}, coded.Refused("HA-SECRET-FILE", "%s cannot replace %s: %w", name, path, err).
+			return api.SecretState{}, coded.Refused(coded.CodeSecretFile, "%s cannot replace %s: %w", name, path, err).
 				WithHint("put the secret into a file in a directory that the agent may write to")
 		}
 		return s.state(), nil
@@ -63,7 +60,7 @@ func (s *secrets) step(_ context.Context, ask api.SecretStep) (api.SecretState, 
 	}
 	next, ok := afterStep(s.now, ask.Do, ask.Secret)
 	if !ok {
-		return api.SecretState{}, coded.Refused("HA-SECRET-STEP", "%s is at another step of changing the secret: somebody else changes it as well", name).
+		return api.SecretState{}, coded.Refused(coded.CodeSecretStep, "%s is at another step of changing the secret: somebody else changes it as well", name).
 			WithHint("repeat `ha secret rotate`: it goes on where it was left")
 	}
 	if next != s.now {
@@ -125,7 +122,7 @@ func (s *secrets) problems() []raftfsm.Problem {
 	if s.now.Next == "" && s.now.Last == "" || time.Since(s.since) < secretPatience {
 		return nil
 	}
-	return []raftfsm.Problem{{Code: codeSecretHalf, Text: "a change of the cluster's secret was begun and not ended, and two secrets are good: repeat `ha secret rotate`"}}
+	return []raftfsm.Problem{{Code: coded.CodeSecretHalf, Text: "a change of the cluster's secret was begun and not ended, and two secrets are good: repeat `ha secret rotate`"}}
 }
 
 // replaceable says why a file could not be replaced by rename.

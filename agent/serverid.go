@@ -30,7 +30,7 @@ func (a *Agent) ownServerID(ctx context.Context, md node.Mysqld) error {
 		a.wantsID.Store(id)
 		defer a.wantsID.Store(0)
 		if other := a.whoHasID(ctx, id); other != "" {
-			return coded.Refused("HA-SERVER-ID", "the mysqld of %s has server_id %d as well, and replicas with the same one throw each other out", other, id).
+			return coded.Refused(coded.CodeServerID, "the mysqld of %s has server_id %d as well, and replicas with the same one throw each other out", other, id).
 				WithHint("give this one another in my.cnf, or none: ha makes one up then. mysql.server_id in the agent's configuration goes before it")
 		}
 	}

@@ -83,9 +83,9 @@ func PlanTakeover(ctx context.Context, c *config.Config, login string, discard [
 		if t := interrupted(c); t != nil {
 			return t, nil
 		}
-		return nil, coded.Refused("HA-MYSQLD-DOWN", "no mysqld runs on %s", c.MySQL.DataDir).WithHint("there is nothing to hand over: start the agent")
+		return nil, coded.Refused(coded.CodeMysqldDown, "no mysqld runs on %s", c.MySQL.DataDir).WithHint("there is nothing to hand over: start the agent")
 	case ours:
-		return nil, coded.Refused("HA-ALREADY", "an agent has started the mysqld on %s", c.MySQL.DataDir).WithHint("ha status")
+		return nil, coded.Refused(coded.CodeAlready, "an agent has started the mysqld on %s", c.MySQL.DataDir).WithHint("ha status")
 	}
 	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit}}
 	if err := t.lookForCluster(ctx); err != nil {
@@ -136,7 +136,7 @@ func (t *Takeover) askSource(ctx context.Context) error {
 	case err != nil && len(t.cfg.Join) > 0: // the cluster follows it, or somebody else by now
 		return nil
 	case err != nil:
-		return coded.Refused(codeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
+		return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
 	}
 	defer f.Close()
 	acks, replicas, err := f.Waits(ctx)
@@ -174,12 +174,12 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 			t.Begin = BeginJoin
 		}
 	case writable && join:
-		return coded.Refused("HA-IS-PRIMARY", "this mysqld takes writes, and is to join a cluster").
+		return coded.Refused(coded.CodeIsPrimary, "this mysqld takes writes, and is to join a cluster").
 			WithHint("run `ha cutover` on that cluster first: it closes this server when its last row has arrived")
 	case join:
 		t.Role, t.Begin, t.Writers = "closed: the cluster goes on from its last row", BeginJoin, "notice nothing"
 	case replicas > 0:
-		return coded.Refused("HA-IS-PRIMARY", "this mysqld has %d replicas, and writers would wait for its restart", replicas).
+		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and writers would wait for its restart", replicas).
 			WithHint("begin with a replica, on its host: ha takeover; this one comes last (docs/TAKEOVER.md)")
 	default:
 		t.Role, t.Begin, t.Writers = "alone", BeginFound, "wait until mysqld has ended and started again"
@@ -247,10 +247,10 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 func TakeBack(ctx context.Context, c *config.Config, login string, dryRun bool) (next string, err error) {
 	b, err := readBefore(c)
 	if err != nil {
-		return "", coded.Refused(codeNotReady, "how mysqld was run before is not known: %w", err).WithHint("`ha takeover` notes it; start mysqld as you did before")
+		return "", coded.Refused(coded.CodeNotReady, "how mysqld was run before is not known: %w", err).WithHint("`ha takeover` notes it; start mysqld as you did before")
 	}
 	if pingLocal(ctx, c) == nil {
-		return "", coded.Refused(codeNotReady, "the agent runs, and would start mysqld again").WithHint("stop it first: systemctl disable --now ha")
+		return "", coded.Refused(coded.CodeNotReady, "the agent runs, and would start mysqld again").WithHint("stop it first: systemctl disable --now ha")
 	}
 	if b.Source == nil {
 		if err := staysClosed(ctx, c); err != nil {
@@ -260,7 +260,7 @@ func TakeBack(ctx context.Context, c *config.Config, login string, dryRun bool) 
 	h := hostOf(c, "")
 	pid, _, ours := h.Old()
 	if pid == 0 && b.Source != nil && !b.Back {
-		return "", coded.Refused(codeNotReady, "mysqld does not run, and would go on replicating from this cluster").
+		return "", coded.Refused(coded.CodeNotReady, "mysqld does not run, and would go on replicating from this cluster").
 			WithHint("start the agent, wait until mysqld runs, stop the agent, and run this again")
 	}
 	in, err := readInheritance(c)
@@ -326,7 +326,7 @@ func staysClosed(ctx context.Context, c *config.Config) error {
 		return coded.Failed("see whether mysqld would be read-only: %w", err)
 	}
 	if !closed {
-		return coded.Refused("HA-CLUSTER-LIVES", "the cluster lives (%s answers), and this mysqld would take writes beside it", name).
+		return coded.Refused(coded.CodeClusterLives, "the cluster lives (%s answers), and this mysqld would take writes beside it", name).
 			WithHint("put super_read_only=ON below [mysqld] into its my.cnf, and run this again; or stop the agents of the others first")
 	}
 	return nil
@@ -427,7 +427,7 @@ func TakenOver(ctx context.Context, c *config.Config) (doing string, well bool) 
 
 func noGTIDs(err error) error {
 	if errors.Is(err, mysqlctl.ErrNoGTIDs) {
-		return coded.Refused(codeNoGTIDs, "%w: only with them another replica can take over", err).
+		return coded.Refused(coded.CodeNoGTIDs, "%w: only with them another replica can take over", err).
 			WithHint("switch gtid_mode to ON on all servers, step by step while they run (OFF_PERMISSIVE, ON_PERMISSIVE, ON), and try again")
 	}
 	return coded.Failed("read where this replica replicates from: %w", err)

@@ -33,7 +33,7 @@ func (t *Takeover) lookForCluster(ctx context.Context) (err error) {
 	if t.lacksCluster, err = lacksCluster(ctx, t.cfg); err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
 		return err
 	}
-	return coded.Refused(codeNotReady, "no host in join belongs to a cluster that has a coordinator, and mysqld would stay down until one is founded").
+	return coded.Refused(coded.CodeNotReady, "no host in join belongs to a cluster that has a coordinator, and mysqld would stay down until one is founded").
 		WithHint("nothing has changed: take the first server over without join and bootstrap_expect, and add them afterwards")
 }
 

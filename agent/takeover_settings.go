@@ -63,7 +63,7 @@ func (t *Takeover) lookAtSettings(ctx context.Context, s *mysqlctl.Server, disca
 		return coded.Failed("read the settings of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration, and --login")
 	}
 	if len(in.Lost) > 0 {
-		return coded.Refused(codeSettingsLost, "a restart by the agent would lose: %s", someOf(in.Lost)).
+		return coded.Refused(coded.CodeSettingsLost, "a restart by the agent would lose: %s", someOf(in.Lost)).
 			WithHint("nothing has changed: do that and try again, or accept the loss: ha takeover --discard %s", in.Lost[0].Name)
 	}
 	if in.BindAddress == t.cfg.MySQL.Host {
@@ -85,7 +85,7 @@ func validateStart(ctx context.Context, run mysqlctl.Config) error {
 	}
 	switch {
 	case errors.Is(err, mysqlctl.ErrInvalidConfig):
-		return coded.Refused(codeNotReady, "mysqld would not start again: %w", err).
+		return coded.Refused(coded.CodeNotReady, "mysqld would not start again: %w", err).
 			WithHint("nothing has changed: correct my.cnf or mysql.options; to leave out an option of the running server: --discard NAME")
 	case err != nil:
 		return coded.Failed("validate the options of mysqld: %w", err)

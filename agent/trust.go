@@ -17,13 +17,6 @@ import (
 	"ha/raftfsm"
 )
 
-// Stable words for a source that a replica does not know, or does not follow.
-const (
-	codeNoTLS      = raftfsm.ProblemNoTLS
-	codeUnverified = "HA-SOURCE-UNVERIFIED"
-	codeRefused    = "HA-SOURCE-REFUSED"
-)
-
 // levelTrust is from when on replicas verify their sources: an older agent that leads a channel
 // elsewhere leaves the word on how to know the former source in it.
 const levelTrust = 2
@@ -217,7 +210,7 @@ func (t *trust) of(ctx context.Context, s *raftfsm.State, host string, port int)
 		case errors.As(err, &answered):
 			k.why = answered.Error()
 		default: // whoever answers there for its mysqld may be anybody
-			return how, "", coded.Refused(codeUnverified, "the agent of %s does not answer, and nobody else says by what its mysqld is known: %w", m.Name, err).
+			return how, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and nobody else says by what its mysqld is known: %w", m.Name, err).
 				WithHint("start it")
 		}
 	}
@@ -244,12 +237,12 @@ func (k known) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust,
 	case policy == raftfsm.TLSAny:
 		return mysqlctl.Trust{Plain: k.off}, "", nil
 	case k.off:
-		return how, "", coded.Refused(codeNoTLS, "the mysqld of %s has no TLS", name).
+		return how, "", coded.Refused(coded.CodeNoTLS, "the mysqld of %s has no TLS", name).
 			WithHint("%s", noTLSHint)
 	case k.why == "":
 		return k.Trust, "", nil
 	case policy == raftfsm.TLSVerified:
-		return how, "", coded.Refused(codeUnverified, "%s cannot be verified: %s", name, k.why).
+		return how, "", coded.Refused(coded.CodeSourceUnverified, "%s cannot be verified: %s", name, k.why).
 			WithHint("mend that, or have it followed all the same: ha config set source_tls=%s", raftfsm.TLSAuto)
 	}
 	return how, k.why, nil
@@ -271,7 +264,7 @@ func (t *trust) look(ctx context.Context, server certified, s *raftfsm.State) []
 		}
 	}
 	if bare && !whoever {
-		return []raftfsm.Problem{{Code: codeNoTLS, Text: "its mysqld has no TLS, so that no replica follows it as the primary: " + noTLSHint}}
+		return []raftfsm.Problem{{Code: coded.CodeNoTLS, Text: "its mysqld has no TLS, so that no replica follows it as the primary: " + noTLSHint}}
 	}
 	if p.ID == t.a.id {
 		return nil
@@ -279,8 +272,8 @@ func (t *trust) look(ctx context.Context, server certified, s *raftfsm.State) []
 	how, why, err := t.of(ctx, s, p.MySQLHost, p.MySQLPort)
 	if e := (*coded.Error)(nil); errors.As(err, &e) {
 		code := e.Word
-		if code == codeNoTLS { // that one is the source's
-			code = codeUnverified
+		if code == coded.CodeNoTLS { // that one is the source's
+			code = coded.CodeSourceUnverified
 		}
 		return []raftfsm.Problem{{Code: code, Text: "it begins no connection to its source: " + e.Error() + ": " + e.Hint}}
 	}
@@ -298,12 +291,12 @@ func (t *trust) look(ctx context.Context, server certified, s *raftfsm.State) []
 	switch {
 	case whoever:
 	case c.Refuses():
-		return []raftfsm.Problem{{Code: codeRefused, Text: fmt.Sprintf("it refuses who answers for %s at %s:%d, as that shows another certificate than %s has (%s): see who has that address; if it is %s: ha config set source_tls=%s",
+		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("it refuses who answers for %s at %s:%d, as that shows another certificate than %s has (%s): see who has that address; if it is %s: ha config set source_tls=%s",
 			p.Name, p.MySQLHost, p.MySQLPort, p.Name, tlsReason(c.Error.Text), p.Name, raftfsm.TLSAny)}}
 	case why != "":
-		return []raftfsm.Problem{{Code: codeUnverified, Text: "it cannot tell whether its source is " + p.Name + ": " + why}}
+		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "it cannot tell whether its source is " + p.Name + ": " + why}}
 	case !c.Verifies && !c.Connecting:
-		return []raftfsm.Problem{{Code: codeUnverified, Text: "its channel does not verify its source yet: it does from the next change of the primary on, or after `ha mysqld restart " + t.a.cfg.Name + "`"}}
+		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "its channel does not verify its source yet: it does from the next change of the primary on, or after `ha mysqld restart " + t.a.cfg.Name + "`"}}
 	}
 	return nil
 }

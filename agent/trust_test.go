@@ -22,10 +22,10 @@ func TestJudge(t *testing.T) {
 	}{
 		{"", good, ca, "", ""},
 		{"", over, any, "expired", ""},
-		{"", bare, any, "", codeNoTLS},
+		{"", bare, any, "", coded.CodeNoTLS},
 		{raftfsm.TLSVerified, good, ca, "", ""},
-		{raftfsm.TLSVerified, over, any, "", codeUnverified},
-		{raftfsm.TLSVerified, bare, any, "", codeNoTLS},
+		{raftfsm.TLSVerified, over, any, "", coded.CodeSourceUnverified},
+		{raftfsm.TLSVerified, bare, any, "", coded.CodeNoTLS},
 		{raftfsm.TLSAny, good, any, "", ""},
 		{raftfsm.TLSAny, over, any, "", ""},
 		{raftfsm.TLSAny, bare, mysqlctl.Trust{Plain: true}, "", ""},

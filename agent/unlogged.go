@@ -10,9 +10,9 @@ import (
 
 	"ha/agent/node"
 	"ha/api"
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/status"
 	"ha/verify"
 	"ha/xtra"
 )
@@ -45,10 +45,10 @@ func (a *Agent) hookData(c *node.Config) {
 		}
 		out = append(out, a.webProblem()...)
 		if a.sourceClosed.Load() {
-			out = append(out, raftfsm.Problem{Code: status.IssueSourceClosed, Text: "the source that it receives from is read-only, and so is the cluster: nobody takes writes"})
+			out = append(out, raftfsm.Problem{Code: coded.CodeSourceClosed, Text: "the source that it receives from is read-only, and so is the cluster: nobody takes writes"})
 		}
 		if text, err := os.ReadFile(filepath.Join(a.cfg.MySQL.DataDir, ownDataFile)); err == nil {
-			out = append(out, raftfsm.Problem{Code: raftfsm.CodeUnverified, Text: "its data are not proven to be the primary's, and it does not acknowledge: " + string(text)})
+			out = append(out, raftfsm.Problem{Code: coded.CodeUnverified, Text: "its data are not proven to be the primary's, and it does not acknowledge: " + string(text)})
 		}
 		return out
 	}

@@ -116,7 +116,7 @@ func (a *Agent) compareData(ctx context.Context, d *dataReader, q api.AskVerify,
 			defer f.Close()
 			c.Primary, c.Own = o.Address(), f
 		case q.User != "":
-			return api.VerifyResult{}, coded.Refused(codeNotReady, "%w", err).WithHint(accountHint)
+			return api.VerifyResult{}, coded.Refused(coded.CodeNotReady, "%w", err).WithHint(accountHint)
 		default: // the nodes can still be compared with each other
 			open = append(open, api.Difference{Node: a.cfg.Name, Object: "the source", Text: err.Error() + ": " + accountHint})
 		}
@@ -142,7 +142,7 @@ func (a *Agent) compareData(ctx context.Context, d *dataReader, q api.AskVerify,
 		}
 	}
 	if len(c.Others) == 0 && open != nil {
-		return api.VerifyResult{}, coded.Refused(codeNotReady, "%s", open[0].Text)
+		return api.VerifyResult{}, coded.Refused(coded.CodeNotReady, "%s", open[0].Text)
 	}
 	if len(c.Others) == 0 {
 		return api.VerifyResult{}, coded.Usage("there is no other data node to compare %s with", a.cfg.Name)

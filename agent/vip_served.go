@@ -13,13 +13,13 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/status"
 )
 
 // codeNotServed: connections to the virtual IP are refused.
-const codeNotServed = status.IssueVIPNotServed
+const codeNotServed = coded.CodeVIPNotServed
 
 // servedEvery is how often it is looked whether mysqld listens on the virtual IPs.
 const servedEvery = 10 * time.Second

@@ -215,7 +215,7 @@ func unreachable(failures []Failure) error {
 	}
 	tried := strings.Join(lines, "\n")
 	if wrong {
-		return coded.Refused("HA-WRONG-SECRET", "the cluster does not accept the secret:\n%s%w", tried, hidden{wire.ErrWrongSecret}).
+		return coded.Refused(coded.CodeWrongSecret, "the cluster does not accept the secret:\n%s%w", tried, hidden{wire.ErrWrongSecret}).
 			WithHint("Use the configuration of that cluster: --config, or HA_CONFIG (secret_file must name a copy of its secret).")
 	}
 	return coded.Unreachable("no agent answers:\n%s", tried).

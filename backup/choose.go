@@ -73,10 +73,10 @@ func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member
 		switch no := raftfsm.Fitness(s, v, m.ID, raftfsm.UseBackup); no.Code {
 		case "":
 			return m, "it was asked for", nil
-		case raftfsm.CodeDonorBusy, raftfsm.CodeRebuilding, raftfsm.CodeLoading:
+		case coded.CodeDonorBusy, coded.CodeRebuilding, coded.CodeLoading:
 			return m, "", coded.Busy("%s cannot give a backup now: %s", m.Name, no.Text).WithHint("wait for the end of that, or take another with --from")
 		default:
-			return m, "", coded.Refused("HA-NO-DONOR", "%s cannot give a backup: %s", m.Name, no.Text).WithHint("take another with --from, or --from best")
+			return m, "", coded.Refused(coded.CodeNoDonor, "%s cannot give a backup: %s", m.Name, no.Text).WithHint("take another with --from, or --from best")
 		}
 	}
 	slices.Sort(names)
@@ -109,7 +109,7 @@ func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, erro
 		m := slices.MinFunc(replicas, func(a, b raftfsm.Member) int { return cmp.Or(cmp.Compare(lag(a), lag(b)), cmp.Compare(a.Name, b.Name)) })
 		return m, fmt.Sprintf("the replica with the least lag (%.1f s)", lag(m).Seconds()), nil
 	case len(others) == 0:
-		return raftfsm.Member{}, "", coded.Refused("HA-NO-DONOR", "no node can give a backup: %s", because).WithHint("`ha status` says what is wrong with them")
+		return raftfsm.Member{}, "", coded.Refused(coded.CodeNoDonor, "no node can give a backup: %s", because).WithHint("`ha status` says what is wrong with them")
 	case others[0].ID == s.Primary:
 		return others[0], "no replica can give one (" + because + "): it is the primary", nil
 	}

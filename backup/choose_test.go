@@ -35,10 +35,10 @@ func TestChoose(t *testing.T) {
 		"busy, by name":       {"n2", "cannot give a backup now", rebuild},
 		"diverged":            {Best, "n3", diverge},
 		"diverged, by name":   {"n2", "HA-NO-DONOR", diverge},
-		"filtered follower":   {Best, "n1", says(raftfsm.ProblemFilter)},
-		"filtered, by name":   {"n2", "HA-NO-DONOR", says(raftfsm.ProblemFilter)},
-		"delayed":             {Best, "n1", says(raftfsm.ProblemDelay)},
-		"delayed, by name":    {"n2", "n2", says(raftfsm.ProblemDelay)},
+		"filtered follower":   {Best, "n1", says(coded.CodeFilter)},
+		"filtered, by name":   {"n2", "HA-NO-DONOR", says(coded.CodeFilter)},
+		"delayed":             {Best, "n1", says(coded.CodeDelay)},
+		"delayed, by name":    {"n2", "n2", says(coded.CodeDelay)},
 		"does not replicate":  {Best, "n3", func(_ *raftfsm.State, _, n2, _ *raftfsm.Report) { n2.Replica.SQLRunning = false }},
 		"nobody": {Best, "HA-NO-DONOR", func(_ *raftfsm.State, n1, n2, n3 *raftfsm.Report) {
 			n1.Mysqld, n2.Mysqld, n3.Mysqld = raftfsm.MysqldDown, raftfsm.MysqldDown, raftfsm.MysqldDown

@@ -83,7 +83,7 @@ func TestEncryptedServer(t *testing.T) {
 	}
 
 	fresh := Restore{Server: withKeyring(t, filepath.Join(t.TempDir(), "empty")), StartTimeout: time.Minute, Backup: path}
-	if _, err := fresh.Run(ctx, quiet); coded.Word(err) != CodeKeyring {
+	if _, err := fresh.Run(ctx, quiet); coded.Word(err) != coded.CodeKeyring {
 		t.Errorf("a restore without the key: %v", err)
 	}
 

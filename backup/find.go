@@ -14,9 +14,6 @@ import (
 	"ha/xtra"
 )
 
-// CodeNone says that there is no backup of that moment.
-const CodeNone = "HA-NO-BACKUP"
-
 // moment is of when the data are, at the latest.
 func (k *Kept) moment() time.Time { return cmp.Or(k.Copied, k.Ended) }
 
@@ -125,7 +122,7 @@ func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until mysqlctl.
 	}
 	whole := Find(all, nil, mysqlctl.Until{})
 	if len(whole) == 0 {
-		return nil, coded.Refused(CodeNone, "%s has no whole backup", shelf)
+		return nil, coded.Refused(coded.CodeNoBackup, "%s has no whole backup", shelf)
 	}
 	if logs == nil {
 		return whole, nil
@@ -153,11 +150,11 @@ func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until mysqlctl.
 		r = r.Without(loads, all)
 	}
 	if err != nil || r.From.IsZero() {
-		return nil, coded.Refused(CodeNone, "no backup in %s has binary logs that follow on it", shelf).WithHint("%s", hint)
+		return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s has binary logs that follow on it", shelf).WithHint("%s", hint)
 	}
 	if early := Find(all, nil, until); len(early) > 0 {
-		return nil, coded.Refused(CodeNone, "%s is early enough, but the binary logs begin after it: %s can be restored", early[0].Where, r).
+		return nil, coded.Refused(coded.CodeNoBackup, "%s is early enough, but the binary logs begin after it: %s can be restored", early[0].Where, r).
 			WithHint("name the logs that follow on it with --binlogs, or restore it without logs: `ha restore %s`", early[0].Where)
 	}
-	return nil, coded.Refused(CodeNone, "no backup in %s is early enough: %s can be restored", shelf, r).WithHint("%s", hint)
+	return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is early enough: %s can be restored", shelf, r).WithHint("%s", hint)
 }

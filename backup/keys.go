@@ -14,9 +14,6 @@ import (
 	"ha/mysqlctl"
 )
 
-// CodeKeyring says that the keyring lacks keys that a backup is encrypted with.
-const CodeKeyring = "HA-KEYRING"
-
 // firstKey matches the first master key that a server creates, and captures the server's UUID.
 var firstKey = regexp.MustCompile(`^INNODBKey-(.{36})-1$`)
 
@@ -60,7 +57,7 @@ func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string
 	defer live.Close()
 	have, err := live.KeyringKeys(ctx)
 	if missing := without(keys, have); err == nil && len(missing) > 0 {
-		return nil, coded.Refused(CodeKeyring, "the copy is encrypted with %s, which the keyring of %s lacks", NamesOf(missing), d.Node).
+		return nil, coded.Refused(coded.CodeKeyring, "the copy is encrypted with %s, which the keyring of %s lacks", NamesOf(missing), d.Node).
 			WithHint("restart its mysqld if the encryption settings in my.cnf have changed, and try again")
 	}
 	return keys, err
@@ -90,6 +87,6 @@ func (r *Restore) checkKeys(ctx context.Context, md *mysqlctl.Server, m *Restore
 }
 
 func missingKeys(m *Restored, keys []string) error {
-	return coded.Refused(CodeKeyring, "the backup is encrypted, and this host's keyring does not supply %s", NamesOf(keys)).
+	return coded.Refused(coded.CodeKeyring, "the backup is encrypted, and this host's keyring does not supply %s", NamesOf(keys)).
 		WithHint("load a keyring in mysqld's configuration, and copy or migrate the keys of %s into it", m.Donor)
 }

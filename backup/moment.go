@@ -11,9 +11,6 @@ import (
 	"ha/mysqlctl"
 )
 
-// CodeNotReached says that the backup and the binary logs cannot reproduce --until.
-const CodeNotReached = "HA-NOT-REACHED"
-
 // logsEnd is what is known of the end of the logs before they are replayed.
 type logsEnd struct {
 	// last is when the last transaction was committed; zero if that is not known.
@@ -78,7 +75,7 @@ func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 	switch {
 	case found.Reached:
 	case !r.Until.GTID.IsEmpty():
-		return coded.Refused(CodeNotReached, "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` prints what is in them")
+		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` prints what is in them")
 	case !r.end.idle.Until.IsZero() && found.Set.Contains(r.end.idle.Set):
 	case r.end.complete.Before(r.Until.Time):
 		return r.short(m, found.Last)
@@ -90,7 +87,7 @@ func (r *Restore) short(m *Restored, last time.Time) error {
 	if last.Before(m.Moment) {
 		last = m.Moment
 	}
-	return coded.Refused(CodeNotReached, "the backup and the binary logs in %s reach only %s, which is %s before --until",
+	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs in %s reach only %s, which is %s before --until",
 		r.Logs, last.UTC().Format(time.RFC3339Nano), r.Until.Time.Sub(last).Round(time.Millisecond)).
 		WithHint("name logs that reach further with --binlogs; or, if nothing was written after that or you accept the loss, omit --until (keep --binlogs with a named backup)")
 }

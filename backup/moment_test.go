@@ -35,7 +35,7 @@ func TestLogsThatEndEarly(t *testing.T) {
 		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
 			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: last.Add(89 * time.Second)}}
 		_, err := r.Run(t.Context(), func(Progress) {})
-		if coded.Word(err) != CodeNotReached || !strings.Contains(err.Error(), last.UTC().Format(time.RFC3339Nano)+", which is 1m29s before") {
+		if coded.Word(err) != coded.CodeNotReached || !strings.Contains(err.Error(), last.UTC().Format(time.RFC3339Nano)+", which is 1m29s before") {
 			t.Errorf("packed %v: %v", packed, err)
 		}
 	}
@@ -63,7 +63,7 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
 			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: until}}
 		_, err = r.Run(t.Context(), func(Progress) {})
-		if opened := strings.Contains(err.Error(), "open the copy"); opened != tc.reached || !opened && coded.Word(err) != CodeNotReached {
+		if opened := strings.Contains(err.Error(), "open the copy"); opened != tc.reached || !opened && coded.Word(err) != coded.CodeNotReached {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -78,7 +78,7 @@ func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
 	shelved(t, dir, "old", "1", 0, func(m *xtra.Manifest) { m.Copied = last.Add(-time.Hour) })
 	shelved(t, dir, "new", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Minute) })
 	_, err = FindIn(t.Context(), Dir(dir), archive.Dir(logs), Until{Time: last.Add(-30 * time.Minute)})
-	if coded.Word(err) != CodeNone || !strings.Contains(err.Error(), "old is early enough, but the binary logs begin after it") {
+	if coded.Word(err) != coded.CodeNoBackup || !strings.Contains(err.Error(), "old is early enough, but the binary logs begin after it") {
 		t.Error(err)
 	}
 }

@@ -20,9 +20,6 @@ import (
 	"ha/xtra"
 )
 
-// CodeLate says that a backup holds what was to be left out.
-const CodeLate = "HA-TOO-LATE"
-
 // Until is where a replay ends.
 type Until = mysqlctl.Until
 
@@ -204,13 +201,13 @@ func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored,
 	found, err := md.PrepareReplay(ctx, m.Executed, logs, r.Until)
 	switch {
 	case errors.Is(err, mysqlctl.ErrLogGap):
-		return found, coded.Refused("HA-LOG-GAP", "%w", err).WithHint("add the logs that hold them, or take a newer backup")
+		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the logs that hold them, or take a newer backup")
 	case errors.Is(err, mysqlctl.ErrPast):
 		return found, tooLate(err)
 	case errors.Is(err, mysqlctl.ErrUnreadable) && slices.ContainsFunc(logs, mysqlctl.EncryptedLog):
-		return found, coded.Refused("HA-BAD-LOG", "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
+		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
 	case errors.Is(err, mysqlctl.ErrUnreadable):
-		return found, coded.Refused("HA-BAD-LOG", "%w", err).WithHint("take another server's logs, or end before it: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")
+		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("take another server's logs, or end before it: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")
 	case err != nil:
 		return found, coded.Failed("read logs: %w", err)
 	}
@@ -219,7 +216,7 @@ func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored,
 
 // tooLate refuses a backup that holds what was to be left out.
 func tooLate(err error) error {
-	return coded.Refused(CodeLate, "the backup is later than --until: %w", err).WithHint("take an older one: `ha backup list`")
+	return coded.Refused(coded.CodeTooLate, "the backup is later than --until: %w", err).WithHint("take an older one: `ha backup list`")
 }
 
 // replay has the server on the copy apply what was laid beside its data.

@@ -21,9 +21,6 @@ import (
 	"ha/xtra"
 )
 
-// CodeDamaged says that a backup is not what it was.
-const CodeDamaged = "HA-BAD-BACKUP"
-
 const restoreRoomHint = "make room there, or restore on another host"
 
 // RestoredFile stands in data that Restore has put in place for a new cluster, and
@@ -202,7 +199,7 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 		return nil, coded.Failed("lock %s: %w", r.dir(), err)
 	}
 	if err := r.place().TakeBack(); err != nil {
-		return nil, errors.Join(coded.Refused("HA-PLACE", "%w", err), f.Close())
+		return nil, errors.Join(coded.Refused(coded.CodePlace, "%w", err), f.Close())
 	}
 	if err := r.empty(); err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -234,7 +231,7 @@ func (r *Restore) check() error {
 		}
 	}
 	if err := r.place().Check(); err != nil {
-		return coded.Refused("HA-PLACE", "%w", err).WithHint("let mysql.data_dir be a directory that the agent may write, or a disk of its own")
+		return coded.Refused(coded.CodePlace, "%w", err).WithHint("let mysql.data_dir be a directory that the agent may write, or a disk of its own")
 	}
 	return nil
 }
@@ -249,7 +246,7 @@ func (r *Restore) empty() error {
 	if len(names) == 0 {
 		return nil
 	}
-	return coded.Refused("HA-NOT-EMPTY", "%s is not empty (%s ...): a backup is restored to an empty directory only", dir, names[0]).
+	return coded.Refused(coded.CodeNotEmpty, "%s is not empty (%s ...): a backup is restored to an empty directory only", dir, names[0]).
 		WithHint("stop the agent and mysqld that use it, and move it away: %s", r.place().Away())
 }
 
@@ -401,7 +398,7 @@ func unusable(path string, err error) error {
 		return err
 	}
 	if errors.Is(err, xtra.ErrDiffers) || errors.Is(err, xtra.ErrIncomplete) {
-		return coded.Refused(CodeDamaged, "%s is damaged: %w", path, err).WithHint("take another one: `ha backup list %s`", shelfOf(path))
+		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %w", path, err).WithHint("take another one: `ha backup list %s`", shelfOf(path))
 	}
 	return coded.Failed("copy %s: %w", path, err)
 }

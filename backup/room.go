@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"ha/coded"
-	"ha/raftfsm"
 	"ha/xtra"
 )
 
@@ -29,7 +28,7 @@ func watchRoom(ctx context.Context, dir, hint string, write func(context.Context
 
 func noSpace(err error, hint string) error {
 	if errors.Is(err, xtra.ErrNoRoom) {
-		return coded.Refused(raftfsm.CodeNoSpace, "%w", err).WithHint("%s", hint)
+		return coded.Refused(coded.CodeNoSpace, "%w", err).WithHint("%s", hint)
 	}
 	return err
 }

@@ -76,7 +76,7 @@ func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
 	case r.Until.Time.IsZero():
 		m.Unlogged = &loads[i]
 	case r.Until.Time.After(loads[i].From):
-		return coded.Refused(CodeNotReached, "that moment cannot be restored from this backup: %s", DescribeLoad(loads[i])).
+		return coded.Refused(coded.CodeNotReached, "that moment cannot be restored from this backup: %s", DescribeLoad(loads[i])).
 			WithHint("choose a time up to %s, or a backup that was begun after the load and a time after it (`ha backup list`). "+
 				"To restore without those data, give --until a GTID or omit it (keep --binlogs with a named backup)", stamp(loads[i].From))
 	}

@@ -7,7 +7,6 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl"
-	"ha/raftfsm"
 )
 
 // tablesNamed is how many tables an error names; the manifest has all.
@@ -24,7 +23,7 @@ func (d *Donor) leavesOut(ctx context.Context, live *mysqlctl.Server, allowed bo
 	if allowed || len(tables) == 0 {
 		return tables, nil
 	}
-	return nil, coded.Refused(raftfsm.CodeNotCloned, "a backup of %s would have these tables without their rows, as CLONE copies InnoDB only: %s", d.Node, NamesOf(tables)).
+	return nil, coded.Refused(coded.CodeNotCloned, "a backup of %s would have these tables without their rows, as CLONE copies InnoDB only: %s", d.Node, NamesOf(tables)).
 		WithHint("turn them into InnoDB (ALTER TABLE … ENGINE=InnoDB), or dump them apart and take it --without-rows")
 }
 

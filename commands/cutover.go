@@ -87,7 +87,7 @@ func cutOver(c *cli.Context) error {
 		case st.Follows != nil:
 			name = st.Follows.Receiver
 		case !ask.Back:
-			return coded.Refused("HA-NO-REPLICA", "ha cutover: this cluster follows no other server").WithHint("`ha status` says what it does; to change its primary: ha switchover")
+			return coded.Refused(coded.CodeNoReplica, "ha cutover: this cluster follows no other server").WithHint("`ha status` says what it does; to change its primary: ha switchover")
 		}
 		i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
 		if i < 0 {

@@ -157,7 +157,7 @@ func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, err
 	}
 	for _, m := range self.State.Members {
 		if m.Name == st.Primary && m.NoPromote {
-			return api.Begun{}, st, coded.Refused("HA-NO-PROMOTE", "ha drill: %s is configured not to be promoted: the role would not come back", m.Name).
+			return api.Begun{}, st, coded.Refused(coded.CodeNoPromote, "ha drill: %s is configured not to be promoted: the role would not come back", m.Name).
 				WithHint("`ha switchover` moves it for good.")
 		}
 	}
@@ -182,11 +182,11 @@ func fitForDrill(st api.Status) error {
 	}
 	for _, i := range st.Issues {
 		switch i.Code {
-		case status.IssuePaused:
+		case coded.CodePaused:
 			return refuse(i.Code, "%s: if anything went wrong, nobody would take over", i.Text)
-		case status.IssueSeries:
+		case coded.CodeMixedMySQL:
 			return refuse(i.Code, "the role might not come back: %s", i.Text)
-		case status.IssueFollows, status.IssueSingle:
+		case coded.CodeFollows, coded.CodeSingle:
 			return refuse(i.Code, "%s", i.Text)
 		}
 	}
@@ -235,7 +235,7 @@ func (d *drill) run(ctx context.Context, from, to string) error {
 	var last error // why it could not go back
 	for {
 		err := d.awaitFit(ctx, from, to)
-		moved := coded.Word(err) == drillMoved // that of a change may only say that it did not succeed
+		moved := coded.Word(err) == coded.CodeOtherPrimary // that of a change may only say that it did not succeed
 		if err == nil {
 			err = d.change(ctx, to, from)
 		}
@@ -252,9 +252,6 @@ func (d *drill) run(ctx context.Context, from, to string) error {
 		_ = wait.For(ctx, drillPause)
 	}
 }
-
-// drillMoved is the word of the error that ends a drill: somebody else has moved the role.
-const drillMoved = "HA-OTHER-PRIMARY"
 
 // awaitFit waits until the role can go back.
 func (d *drill) awaitFit(ctx context.Context, from, to string) error {
@@ -282,7 +279,7 @@ func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 
 func movedTo(primary string) error {
 	e := coded.Failed("%s became the primary meanwhile", primary).WithHint("`ha explain` says why.")
-	e.Word = drillMoved
+	e.Word = coded.CodeOtherPrimary
 	return e
 }
 

@@ -172,7 +172,7 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 			r.Text = recoveredText(&st)
 			return nil
 		case !r.Closes && !c.Bool("allow-data-loss"):
-			r.Exit, r.Code = coded.ExitNoPrimary, "HA-CANNOT-CLOSE"
+			r.Exit, r.Code = coded.ExitNoPrimary, coded.CodeCannotClose
 			r.Text = "recovered: " + st.Coordinator + " coordinates, but nobody takes writes: acknowledged rows may be on the lost hosts only"
 			r.Next = "`ha failover --allow-data-loss` gives them up and makes the best node that answers the primary"
 			return nil

@@ -35,6 +35,6 @@ func removable(c *cli.Context) error {
 	if _, err := client.Get(ctx, api.PathSelf, &self); err != nil || self.State.Primary != self.Node {
 		return nil //nolint:nilerr // an agent that does not run keeps no role
 	}
-	return coded.Refused("HA-IS-PRIMARY", "the primary is on this host, and loses its role without an agent: clients would wait").
+	return coded.Refused(coded.CodeIsPrimary, "the primary is on this host, and loses its role without an agent: clients would wait").
 		WithHint("first give the role to another node: ha switchover. If clients may wait: systemctl stop ha")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"ha/api"
-	"ha/status"
+	"ha/coded"
 )
 
 // renderStatus draws a status as a person reads it: how is it, who is who, what
@@ -201,7 +201,7 @@ func takeovers(st api.Status) string {
 			all = append(all, fmt.Sprintf("%s in %s (%d transactions to apply)", n.Name, span(*n.TakeoverSeconds), *n.Missing))
 		}
 	}
-	stuck := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == status.IssueCannotClose })
+	stuck := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeCannotClose })
 	switch {
 	case len(all) == 0 || stuck || st.Follows != nil || st.Health == api.HealthNoQuorum:
 		return ""

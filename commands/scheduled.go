@@ -214,7 +214,7 @@ func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found 
 		found = slices.DeleteFunc(found, func(f choice) bool { return f.Name != name })
 	}
 	if len(found) == 0 {
-		return r, nil, cmp.Or(err, error(coded.Refused(backup.CodeNone, "%s is no whole backup, or none from which that can be restored", r.Backup)))
+		return r, nil, cmp.Or(err, error(coded.Refused(coded.CodeNoBackup, "%s is no whole backup, or none from which that can be restored", r.Backup)))
 	}
 	return r, found, nil
 }
@@ -247,7 +247,7 @@ func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []
 	for _, f := range found {
 		f.into(r)
 		talk.line("restoring " + f.Where)
-		if m, err = agent.Restore(c.Context, cfg, *r, meter(talk)); coded.Word(err) != backup.CodeLate {
+		if m, err = agent.Restore(c.Context, cfg, *r, meter(talk)); coded.Word(err) != coded.CodeTooLate {
 			break
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"ha/agent/acks"
 	"ha/api"
+	"ha/coded"
 	"ha/coded/codes"
 	"ha/raftfsm"
 )
@@ -13,11 +14,10 @@ import (
 // Advise recommends cluster settings for a host whose disk takes syncTime for a sync.
 // A syncTime of 0 means that it has not been measured yet.
 func Advise(s *raftfsm.State, syncTime time.Duration) []api.Finding {
-	const code = "HA-SLOW-SYNC"
 	byMysqld := s.Policy.AcksBy != raftfsm.AcksByAgent && s.Policy.AcksBy != raftfsm.AcksByAuto
 	if !byMysqld || len(s.Members) < 2 || s.Policy.Acks == 0 || syncTime < acks.SlowSync {
 		return nil
 	}
 	text := fmt.Sprintf("a sync takes %s on this host: commits are faster if the agents acknowledge them", syncTime.Round(10*time.Microsecond))
-	return []api.Finding{{Code: code, Text: text, Do: codes.Do(code, "")}}
+	return []api.Finding{{Code: coded.CodeSlowSync, Text: text, Do: codes.Do(coded.CodeSlowSync, "")}}
 }

@@ -42,13 +42,13 @@ func (h *Host) place(ctx context.Context) (out []finding) {
 	dir := h.Config.MySQL.DataDir
 	p := xtra.Place{DataDir: dir}
 	if err := p.Check(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		out = append(out, finding{code: "HA-PLACE", text: err.Error(), do: "let mysql.data_dir be a directory, or a disk, that the agent may write, with no other disk among the data: until then they cannot be replaced by a copy, nor restored"})
+		out = append(out, finding{code: coded.CodePlace, text: err.Error(), do: "let mysql.data_dir be a directory, or a disk, that the agent may write, with no other disk among the data: until then they cannot be replaced by a copy, nor restored"})
 	}
 	if option, err := mysqlctl.Outside(ctx, h.Mysqld); err == nil && option != "" {
-		out = append(out, finding{code: "HA-PLACE", text: "files of the data are elsewhere (" + option + ")", do: "move them into " + dir + ": until then the data cannot be replaced by a copy"})
+		out = append(out, finding{code: coded.CodePlace, text: "files of the data are elsewhere (" + option + ")", do: "move them into " + dir + ": until then the data cannot be replaced by a copy"})
 	}
 	if space, err := p.Space(); err == nil && !space.Fits(p.DataSize()) {
-		out = append(out, finding{code: "HA-NO-SPACE", text: fmt.Sprintf("the data take %s and %s are free, of which ha leaves %s", size.Text(p.DataSize()), size.Text(space.Free), size.Text(space.Reserve)), do: "make room for a second copy of the data: a rebuild needs it"})
+		out = append(out, finding{code: coded.CodeNoSpace, text: fmt.Sprintf("the data take %s and %s are free, of which ha leaves %s", size.Text(p.DataSize()), size.Text(space.Free), size.Text(space.Reserve)), do: "make room for a second copy of the data: a rebuild needs it"})
 	}
 	return out
 }
@@ -67,17 +67,17 @@ func (h *Host) disks() (out []finding) {
 		}
 		switch {
 		case strings.HasPrefix(m.kind, "nfs"), slices.Contains([]string{"cifs", "smb3", "fuse.sshfs"}, m.kind):
-			say("HA-NETWORK-DISK", "they are on a network file system ("+m.kind+"): when the network is gone mysqld hangs, and so does whoever looks at it")
+			say(coded.CodeNetworkDisk, "they are on a network file system ("+m.kind+"): when the network is gone mysqld hangs, and so does whoever looks at it")
 		case m.kind == "tmpfs", m.kind == "ramfs":
-			say("HA-MEMORY-DISK", "they are in memory ("+m.kind+"): a power loss, or a boot, takes all of them")
+			say(coded.CodeMemoryDisk, "they are in memory ("+m.kind+"): a power loss, or a boot, takes all of them")
 		}
 		if m.readOnly {
-			say("HA-READ-ONLY-FS", m.on+" is mounted read-only")
+			say(coded.CodeReadOnlyFS, m.on+" is mounted read-only")
 			continue
 		}
 		var st unix.Statfs_t
 		if err := unix.Statfs(d.dir, &st); err == nil && st.Files > 0 && st.Ffree < fewInodes { // some have no such limit, and say 0
-			say("HA-INODES", fmt.Sprintf("%s has room for %d more files", m.on, st.Ffree))
+			say(coded.CodeInodes, fmt.Sprintf("%s has room for %d more files", m.on, st.Ffree))
 		}
 	}
 	return out
@@ -116,7 +116,7 @@ func hasWord(list, word string) bool { return slices.Contains(strings.Split(list
 func (h *Host) longLogs(files ...string) (out []finding) {
 	for _, name := range files {
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Size() > longLog && !h.rotated(name) {
-			out = append(out, finding{code: "HA-LONG-LOG", text: fmt.Sprintf("%s has %s, and nobody rotates it", name, size.Text(info.Size()))})
+			out = append(out, finding{code: coded.CodeLongLog, text: fmt.Sprintf("%s has %s, and nobody rotates it", name, size.Text(info.Size()))})
 		}
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ha/api"
+	"ha/coded"
 	"ha/coded/codes"
 	"ha/config"
 	"ha/mysqlctl"
@@ -72,7 +73,7 @@ func (h *Host) doubts() (out []finding) {
 		return nil
 	}
 	for _, d := range config.Doubts(h.File) {
-		out = append(out, finding{code: "HA-CONFIG", text: h.File + ": " + d.Where + ": " + d.Text, do: d.Do})
+		out = append(out, finding{code: coded.CodeConfig, text: h.File + ": " + d.Where + ": " + d.Text, do: d.Do})
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ha/coded"
 	"ha/mysqlctl"
 )
 
@@ -30,5 +31,5 @@ func (h *Host) clearCopies(ctx context.Context, s *mysqlctl.Server) []finding {
 	if len(places) == 0 {
 		return nil
 	}
-	return []finding{{code: "HA-CLEAR-COPY", text: "binlog_encryption is ON, but MySQL decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in ")}}
+	return []finding{{code: coded.CodeClearCopy, text: "binlog_encryption is ON, but MySQL decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in ")}}
 }

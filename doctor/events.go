@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ha/coded"
 	"ha/config"
 	"ha/mysqlctl"
 )
@@ -25,5 +26,5 @@ func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
 	if len(events) == 0 {
 		return nil
 	}
-	return []finding{{code: "HA-SCHEDULER", text: fmt.Sprintf("event_scheduler is %s: enabled events, such as %s, do not run while this server is the primary", v["event_scheduler"], events[0])}}
+	return []finding{{code: coded.CodeScheduler, text: fmt.Sprintf("event_scheduler is %s: enabled events, such as %s, do not run while this server is the primary", v["event_scheduler"], events[0])}}
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/coded"
 	"ha/mysqlctl"
 )
 
@@ -34,7 +35,7 @@ func (h *Host) units() (out []finding) {
 		if !slices.Contains([]string{"mysql", "mysqld", "mariadb"}, unit) { // an instance (mysqld@x) has data of its own
 			continue
 		}
-		f := finding{code: "HA-MYSQL-UNIT", text: unit + ".service starts a mysqld of its own at each boot", do: "systemctl disable --now " + unit}
+		f := finding{code: coded.CodeMySQLUnit, text: unit + ".service starts a mysqld of its own at each boot", do: "systemctl disable --now " + unit}
 		if _, ours := h.mysqld(); !ours {
 			f.do = "ha takeover, which disables it"
 		}
@@ -66,7 +67,7 @@ func (h *Host) managers() (out []finding) {
 		text, _ := os.ReadFile(name)
 		if comm := strings.TrimSpace(string(text)); slices.Contains(known, comm) {
 			pid := filepath.Base(filepath.Dir(name))
-			out = append(out, finding{code: "HA-OTHER-MANAGER", text: comm + " runs here (process " + pid + ")",
+			out = append(out, finding{code: coded.CodeOtherManager, text: comm + " runs here (process " + pid + ")",
 				do: "if it manages this MySQL or its address, stop and disable it first: two managers undo each other's work"})
 		}
 	}
@@ -95,7 +96,7 @@ func (h *Host) running() []finding {
 	if unit := h.unitOf(pid); unit != "" {
 		who += ", started by " + unit
 	}
-	return []finding{{code: "HA-MYSQLD-RUNNING", text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), which no agent has started", do: do}}
+	return []finding{{code: coded.CodeMysqldRunning, text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), which no agent has started", do: do}}
 }
 
 // unitOf gives the service that a process belongs to.
@@ -123,7 +124,7 @@ func (h *Host) appArmor() []finding {
 	if socket := h.Mysqld.Socket; socket != "" && !strings.HasPrefix(socket, dir) {
 		more += " " + real(filepath.Dir(socket)) + "/** rwk,"
 	}
-	return []finding{{code: "HA-APPARMOR", text: "AppArmor keeps mysqld out of " + dir + ", or out of the copies beside it",
+	return []finding{{code: coded.CodeAppArmor, text: "AppArmor keeps mysqld out of " + dir + ", or out of the copies beside it",
 		do: "add `" + more + "` to " + local + ", then: apparmor_parser -r " + profile + " (or: ha doctor --fix)",
 		fix: func(ctx context.Context) (string, error) {
 			if err := appendLine(h.path(local), more+" # copies and sockets of ha"); err != nil {
@@ -159,11 +160,11 @@ func (h *Host) overrides(ctx context.Context) (out []finding) {
 	c := &h.Config.MySQL
 	pairs, err := mysqlctl.New(h.Mysqld, nil).Overridden(ctx)
 	if err != nil {
-		return []finding{{code: "HA-OPTION", text: "the options of mysqld cannot be read: " + err.Error(), do: "correct " + c.DefaultsFile}}
+		return []finding{{code: coded.CodeOption, text: "the options of mysqld cannot be read: " + err.Error(), do: "correct " + c.DefaultsFile}}
 	}
 	for _, p := range pairs {
 		if !strings.HasPrefix(p[0], "server_id=") || c.ServerID != 0 {
-			out = append(out, finding{code: "HA-OPTION", text: "configured is " + p[0] + ", and ha starts mysqld with " + p[1], do: "nothing, if that is fine: docs/DEFAULTS.md says why"})
+			out = append(out, finding{code: coded.CodeOption, text: "configured is " + p[0] + ", and ha starts mysqld with " + p[1], do: "nothing, if that is fine: docs/DEFAULTS.md says why"})
 		}
 	}
 	return out
@@ -176,5 +177,5 @@ func (h *Host) clock() []finding {
 	if _, err := unix.Adjtimex(&t); err != nil || t.Status&unsynchronised == 0 {
 		return nil
 	}
-	return []finding{{code: "HA-CLOCK", text: "this host's clock is not synchronised", do: "start chrony or systemd-timesyncd: the times of events, and of restores to a moment, rest on it"}}
+	return []finding{{code: coded.CodeClock, text: "this host's clock is not synchronised", do: "start chrony or systemd-timesyncd: the times of events, and of restores to a moment, rest on it"}}
 }

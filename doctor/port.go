@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ha/coded"
 )
 
 // ports finds the agent's and MySQL's ports taken by somebody else. Each is opened for a
@@ -23,10 +25,10 @@ func (h *Host) ports() (out []finding) {
 			_ = l.Close()
 		case errors.Is(err, unix.EADDRINUSE):
 			_, port, _ := net.SplitHostPort(addr)
-			out = append(out, finding{code: "HA-PORT", text: whose + " port, " + addr + " (" + network + "), is taken by another program",
+			out = append(out, finding{code: coded.CodePort, text: whose + " port, " + addr + " (" + network + "), is taken by another program",
 				do: "stop that program (ss -lntup 'sport = :" + port + "' names it), or choose another port"})
 		case errors.Is(err, unix.EADDRNOTAVAIL):
-			out = append(out, finding{code: "HA-ADDRESS", text: whose + " address, " + addr + ", is none of this host's"})
+			out = append(out, finding{code: coded.CodeAddress, text: whose + " address, " + addr + ", is none of this host's"})
 		}
 	}
 	tcp := func(addr, whose string) {
@@ -34,7 +36,7 @@ func (h *Host) ports() (out []finding) {
 	}
 	if !h.Agent {
 		tcp(h.Config.Listen, "the agent's")
-		if len(out) == 0 || out[0].code != "HA-ADDRESS" { // once is enough
+		if len(out) == 0 || out[0].code != coded.CodeAddress { // once is enough
 			look("UDP", h.Config.Listen, "the agent's", func() (interface{ Close() error }, error) { return net.ListenPacket("udp", h.Config.Listen) })
 		}
 	}
@@ -53,7 +55,7 @@ func (h *Host) address() []finding {
 	if a, err := netip.ParseAddr(host); err != nil || !a.Is6() || a.Is4In6() {
 		return nil
 	}
-	return []finding{{code: "HA-IPV6-DONOR", text: "mysql.host is an IPv6 address, " + host + ", which MySQL's CLONE does not take: no other host can be filled from here with it"}}
+	return []finding{{code: coded.CodeIPv6Donor, text: "mysql.host is an IPv6 address, " + host + ", which MySQL's CLONE does not take: no other host can be filled from here with it"}}
 }
 
 // mayRead says that it can be told whether mysqld has this file open.

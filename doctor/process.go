@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/coded"
 	"ha/internal/size"
 	"ha/mysqlctl"
 )
@@ -19,10 +20,10 @@ func (h *Host) process() (out []finding) {
 	pid, _ := h.mysqld()
 	files := h.openFiles(pid)
 	if files < fewFiles {
-		out = append(out, finding{code: "HA-LIMITS", text: fmt.Sprintf("mysqld could open %d files", files), do: "raise it: LimitNOFILE in the unit, as in ha.service, or ulimit -n"})
+		out = append(out, finding{code: coded.CodeLimits, text: fmt.Sprintf("mysqld could open %d files", files), do: "raise it: LimitNOFILE in the unit, as in ha.service, or ulimit -n"})
 	}
 	if !mysqlctl.KernelCanHangUp() {
-		out = append(out, finding{code: "HA-SLOW-DISCONNECT", text: "the kernel lacks pidfd_getfd (Linux 5.6): a primary that is replaced needs a KILL for each client, and those that are left after a second stay connected"})
+		out = append(out, finding{code: coded.CodeSlowDisconnect, text: "the kernel lacks pidfd_getfd (Linux 5.6): a primary that is replaced needs a KILL for each client, and those that are left after a second stay connected"})
 	}
 	if pid == 0 {
 		return out
@@ -30,7 +31,7 @@ func (h *Host) process() (out []finding) {
 	status := fmt.Sprintf("/proc/%d/status", pid)
 	swapped, held := h.kilobytes(status, "VmSwap:"), h.kilobytes(status, "VmRSS:")
 	if swapped > 256<<20 && swapped > (swapped+held)/10 {
-		out = append(out, finding{code: "HA-SWAPPED", text: fmt.Sprintf("%s of mysqld's memory are in swap, and %s are not: it may stand for seconds, as if it hung", size.Text(swapped), size.Text(held))})
+		out = append(out, finding{code: coded.CodeSwapped, text: fmt.Sprintf("%s of mysqld's memory are in swap, and %s are not: it may stand for seconds, as if it hung", size.Text(swapped), size.Text(held))})
 	}
 	return out
 }

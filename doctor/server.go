@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/internal/size"
 	"ha/mysqlctl"
 )
@@ -35,7 +36,7 @@ func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
 		if !ours && mysqlctl.RightAtStart(p.Code) { // its next start is by an agent
 			continue
 		}
-		if p.Code == "HA-SYNC-RELAY" && !st.ReplicaAckWanted {
+		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {
 			continue // a receiver that does not acknowledge is made lazy
 		}
 		f := finding{code: p.Code, text: p.Text}
@@ -45,7 +46,7 @@ func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
 		found = append(found, f)
 	}
 	if st.NoClone && ours {
-		found = append(found, finding{code: "HA-NO-CLONE", text: "the clone plugin is not active: this node can give no copy by CLONE, and get none"})
+		found = append(found, finding{code: coded.CodeNoClone, text: "the clone plugin is not active: this node can give no copy by CLONE, and get none"})
 	}
 	found = append(found, h.clearCopies(ctx, s)...)
 	found = append(found, h.idleEvents(ctx, s)...)
@@ -76,7 +77,7 @@ func (h *Host) uses(ctx context.Context, s *mysqlctl.Server) []finding {
 	out := h.longLogs(logs...)
 	pool, _ := strconv.ParseInt(v["innodb_buffer_pool_size"], 10, 64)
 	if all := h.kilobytes("/proc/meminfo", "MemTotal:"); all > 0 && pool > all/10*9 {
-		out = append(out, finding{code: "HA-BUFFER-POOL", text: fmt.Sprintf("innodb_buffer_pool_size is %s, and this host has %s of memory: when the pool is full the kernel kills mysqld", size.Text(pool), size.Text(all))})
+		out = append(out, finding{code: coded.CodeBufferPool, text: fmt.Sprintf("innodb_buffer_pool_size is %s, and this host has %s of memory: when the pool is full the kernel kills mysqld", size.Text(pool), size.Text(all))})
 	}
 	return out
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"ha/coded"
 )
 
 // needs are what a unit that starts an agent has to say, as systemd's defaults hurt. The
@@ -28,16 +30,16 @@ func (h *Host) unitFile() (out []finding) {
 	}
 	for _, n := range needs {
 		if !slices.Contains(n.values, set[n.key]) {
-			out = append(out, finding{code: "HA-UNIT", text: file + " lacks " + n.key + "=" + n.values[0] + ": " + n.why,
+			out = append(out, finding{code: coded.CodeUnit, text: file + " lacks " + n.key + "=" + n.values[0] + ": " + n.why,
 				do: "take deploy/systemd/ha.service, or add that line under [Service], then: systemctl daemon-reload"})
 		}
 	}
 	if set["RuntimeDirectory"] != "" && !slices.Contains([]string{"yes", "restart"}, set["RuntimeDirectoryPreserve"]) {
-		out = append(out, finding{code: "HA-UNIT", text: file + " lacks RuntimeDirectoryPreserve=yes: with each restart of the agent its lease is gone, and the primary's role with it",
+		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks RuntimeDirectoryPreserve=yes: with each restart of the agent its lease is gone, and the primary's role with it",
 			do: "add that line under [Service], then: systemctl daemon-reload"})
 	}
 	if len(h.wanted("ha.service")) > 0 && len(h.wanted("ha-step-down.service")) == 0 {
-		out = append(out, finding{code: "HA-NO-STEP-DOWN", text: "ha-step-down.service is not enabled: when this host is shut down as the primary, systemd ends mysqld before another one has taken over"})
+		out = append(out, finding{code: coded.CodeNoStepDown, text: "ha-step-down.service is not enabled: when this host is shut down as the primary, systemd ends mysqld before another one has taken over"})
 	}
 	return out
 }

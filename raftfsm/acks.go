@@ -3,6 +3,8 @@ package raftfsm
 import (
 	"slices"
 	"time"
+
+	"ha/coded"
 )
 
 // entryBehind is how many transactions a node may lack that enters the ack set.
@@ -82,14 +84,10 @@ func (d *decider) mayEnter(p *NodeView, m Member) bool {
 // node's acknowledgement is worth nothing: what it acknowledges it may lose in a
 // power loss or a restart, or never hold.
 var AckProblems = []string{
-	"HA-SYNC-BINLOG", "HA-FLUSH-LOG", "HA-DOUBLEWRITE", "HA-SYNC-RELAY", "HA-RELAY-RECOVERY",
-	"HA-GTID-OFF", "HA-BINLOG-OFF", "HA-CHANNELS", "HA-DELAY", "HA-FILTER", "HA-AUTO-POSITION", "HA-NO-SEMISYNC",
-	CodeUnverified, ProblemWitnessFull, ProblemLogLost,
+	coded.CodeSyncBinlog, coded.CodeFlushLog, coded.CodeDoublewrite, coded.CodeSyncRelay, coded.CodeRelayRecovery,
+	coded.CodeGTIDOff, coded.CodeBinlogOff, coded.CodeChannels, coded.CodeDelay, coded.CodeFilter, coded.CodeAutoPosition, coded.CodeNoSemisync,
+	coded.CodeUnverified, coded.CodeWitnessFull, coded.CodeLogLost,
 }
-
-// ProblemLogLost says that an agent cannot read the log of what it has acknowledged, and that its node may
-// lack some of it.
-const ProblemLogLost = "HA-LOG-LOST"
 
 // removeAcker begins to remove an acker that is detached, whose applier stands
 // or lags, but never so that fewer than k attached ones remain.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -16,7 +17,7 @@ func TestLogsOfAnotherMember(t *testing.T) {
 	}{
 		"b has the logs":              {func(*State, *Report, *Report) {}, "b"},
 		"b has purged them, too":      {func(_ *State, b, _ *Report) { b.Purged = gtid.MustParse(uuidA + ":1-60") }, ""},
-		"b leaves out rows":           {func(_ *State, b, _ *Report) { b.Problems = []Problem{{Code: ProblemFilter}} }, ""},
+		"b leaves out rows":           {func(_ *State, b, _ *Report) { b.Problems = []Problem{{Code: coded.CodeFilter}} }, ""},
 		"b does not follow":           {func(_ *State, b, _ *Report) { b.Replica.IORunning = false }, ""},
 		"c is locked out there":       {func(_ *State, b, _ *Report) { b.Locked = []string{Member{ID: "c"}.ReplicationUser()} }, ""},
 		"c has what is needed by now": {func(_ *State, _, c *Report) { c.Executed = gtid.MustParse(uuidA + ":1-70"); *c.Replica = fromB(c) }, "a"},

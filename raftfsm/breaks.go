@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"slices"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -34,7 +35,7 @@ type Integrity struct {
 // Break is a change of the primary that replication cannot pass on.
 type Break struct {
 	ID   string `json:"id"`
-	Code string `json:"code"` // CodeReset or CodeUnlogged
+	Code string `json:"code"` // coded.CodeGTIDReset or coded.CodeUnlogged
 	Text string `json:"text"` // what happened, and on which node
 
 	// The other fields are set in the state only.
@@ -91,13 +92,13 @@ func (s *State) setBreak(index uint64, c Command) string {
 	if s.Break != nil {
 		b.Reset, b.Lost = s.Break.Reset, s.Break.Lost && len(s.Break.Outdated) > 0
 	}
-	if b.Code == CodeReset {
+	if b.Code == coded.CodeGTIDReset {
 		b.Reset, s.Floor = b.ID, c.Floor
 		s.forgetCheckpoint(s.Primary)
 	}
 	for _, m := range s.LogMembers() {
 		// A witness has no tables: only numbers that are issued twice spoil its log.
-		if m.ID != s.Primary && (!m.Witness || b.Code == CodeReset || s.Outdated(m.ID)) {
+		if m.ID != s.Primary && (!m.Witness || b.Code == coded.CodeGTIDReset || s.Outdated(m.ID)) {
 			b.Outdated = append(b.Outdated, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
 		}
 	}
@@ -158,7 +159,7 @@ func (d *decider) breakAgainst(id NodeID) *Break {
 		return d.s.Break
 	}
 	b := d.unrecordedBreak()
-	if m, _ := d.s.Member(id); b == nil || m.Witness && b.Code != CodeReset {
+	if m, _ := d.s.Member(id); b == nil || m.Witness && b.Code != coded.CodeGTIDReset {
 		return nil
 	}
 	return b
@@ -190,7 +191,7 @@ func (d *decider) recordBreak() bool {
 		return false
 	}
 	var floor gtid.Set
-	if b.Code == CodeReset {
+	if b.Code == coded.CodeGTIDReset {
 		floor = p.Executed
 	}
 	d.commit(Command{Kind: CmdBreak, Break: &Break{ID: b.ID, Code: b.Code, Text: b.Text, Loading: i.Loading != ""}, Floor: floor})

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -46,15 +47,15 @@ func (p *breakPlay) settle() {
 }
 
 func TestNoRebuildDuringALoad(t *testing.T) {
-	p := newBreak(t, CodeUnlogged)
+	p := newBreak(t, coded.CodeUnlogged)
 	s := &p.m.State
 	if p.settle(); !s.Outdated("b") || !s.Outdated("c") || s.Outdated("a") || len(s.Rebuilds) > 0 {
 		t.Fatalf("during the load: %+v, rebuilds %+v", s.Break, s.Rebuilds)
 	}
-	if _, _, no := PlanRebuild(s, &p.v, RebuildRequest{Recipient: "b", From: "a"}); no.Code != CodeLoading {
+	if _, _, no := PlanRebuild(s, &p.v, RebuildRequest{Recipient: "b", From: "a"}); no.Code != coded.CodeLoading {
 		t.Errorf("a rebuild during the load: %+v", no)
 	}
-	if _, no := PlanFailover(s, &p.v, "", false); no.Code != CodeUnlogged {
+	if _, no := PlanFailover(s, &p.v, "", false); no.Code != coded.CodeUnlogged {
 		t.Errorf("a failover during the load: %+v", no)
 	}
 	p.v.Nodes[0].Report.Integrity = &Integrity{}
@@ -69,7 +70,7 @@ func TestNoRebuildDuringALoad(t *testing.T) {
 }
 
 func TestCopyFromBeforeABreakStaysOutdated(t *testing.T) {
-	p := newBreak(t, CodeUnlogged)
+	p := newBreak(t, coded.CodeUnlogged)
 	p.apply(Command{Kind: CmdRebuild, Rebuild: &Rebuild{Recipient: "b", Donor: "a"}})
 	p.apply(Decide(p.m.State, p.v).Commit[0])
 	if p.apply(Command{Kind: CmdRebuildEnd, Node: "b"}); !p.m.State.Outdated("b") {
@@ -78,7 +79,7 @@ func TestCopyFromBeforeABreakStaysOutdated(t *testing.T) {
 }
 
 func TestResetReplacesWhatWasRecorded(t *testing.T) {
-	p := newBreak(t, CodeReset)
+	p := newBreak(t, coded.CodeGTIDReset)
 	a, s := p.v.Nodes[0].Report, &p.m.State
 	s.Floor, s.Checkpoints = a.Executed, []Checkpoint{{Node: "a", Set: a.Executed}}
 	a.Executed = gtid.MustParse(uuidA + ":1-3")
@@ -89,7 +90,7 @@ func TestResetReplacesWhatWasRecorded(t *testing.T) {
 
 // The replicas have every GTID of the lost primary, and not its rows.
 func TestOutdatedMemberIsPromotedOnlyWithALoss(t *testing.T) {
-	p := newBreak(t, CodeUnlogged)
+	p := newBreak(t, coded.CodeUnlogged)
 	s := &p.m.State
 	p.apply(Decide(*s, p.v).Commit[0])
 	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}, {Node: "c", ServerUUID: uuidC}}, 1
@@ -115,7 +116,7 @@ func TestOutdatedMemberIsPromotedOnlyWithALoss(t *testing.T) {
 
 // The files of a dead mysqld do not show what SET gtid_purged has added.
 func TestPrimaryThatCrashesAfterAnImportIsStarted(t *testing.T) {
-	p := newBreak(t, CodeUnlogged)
+	p := newBreak(t, coded.CodeUnlogged)
 	s, a := &p.m.State, p.v.Nodes[0].Report
 	p.apply(Decide(*s, p.v).Commit[0])
 	inFiles := a.Executed

@@ -100,12 +100,6 @@ func (d *decider) sealedSoFar() []sealed {
 	return f
 }
 
-// ProblemNotRefilled says of a replica that tables which a restart emptied are empty still.
-const ProblemNotRefilled = "HA-NOT-REFILLED"
-
-// ProblemNoTLS says that no replica would follow this server.
-const ProblemNoTLS = "HA-NO-TLS"
-
 // secondChoice says that any other candidate is better: this one has a defect, or is delayed
 // on purpose and has yet to apply what is required.
 func (d *decider) secondChoice(c sealed, required requirement) bool {

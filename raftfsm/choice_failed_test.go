@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -20,7 +21,7 @@ func TestWhoCouldNotBePromotedComesLast(t *testing.T) {
 			v.Nodes[i+1].Report = &Report{Node: m.ID, Executed: all, Mysqld: MysqldRunning}
 			f = append(f, sealed{m: m, a: &Answer{OK: true, Running: true, Executed: all}, age: time.Second})
 		}
-		v.Node("b").Orders = []OrderView{{Order: Order{To: "b", Op: OpPromote, Token: Token{Epoch: s.Epoch}}, Answer: &Answer{Op: OpPromote, Code: CodeFailed}, Failed: failed}}
+		v.Node("b").Orders = []OrderView{{Order: Order{To: "b", Op: OpPromote, Token: Token{Epoch: s.Epoch}}, Answer: &Answer{Op: OpPromote, Code: coded.CodeFailed}, Failed: failed}}
 		d := &decider{s: &s, v: &v}
 		if got := d.candidates(f, requirement{all}, false); len(got) != 2 || got[0].m.ID != want {
 			t.Errorf("after %d failures: %+v comes first, want %s", failed, got, want)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -52,10 +53,10 @@ func TestTheBetterOfTwoCandidates(t *testing.T) {
 		"the logs of c reach further back":  {Report{Purged: old}, Report{}, all, "c"},
 		"a lacks what b has purged":         {Report{Purged: all}, Report{}, old, "c"},
 		"both have purged what a lacks":     {Report{Purged: all}, Report{Purged: all}, old, "b"},
-		"b is delayed":                      {Report{Executed: old, Received: gtid.MustParse(uuidA + ":1-10"), Problems: []Problem{{Code: ProblemDelay}}}, Report{}, all, "c"},
-		"b lacks rows of MEMORY tables":     {Report{Problems: []Problem{{Code: ProblemNotRefilled}}}, Report{}, all, "c"},
+		"b is delayed":                      {Report{Executed: old, Received: gtid.MustParse(uuidA + ":1-10"), Problems: []Problem{{Code: coded.CodeDelay}}}, Report{}, all, "c"},
+		"b lacks rows of MEMORY tables":     {Report{Problems: []Problem{{Code: coded.CodeNotRefilled}}}, Report{}, all, "c"},
 		"b may have skipped rows":           {Report{Problems: []Problem{{Code: "HA-SKIP-ERRORS"}}}, Report{}, all, "c"},
-		"b is delayed, and has all applied": {Report{Problems: []Problem{{Code: ProblemDelay}}}, Report{}, all, "b"},
+		"b is delayed, and has all applied": {Report{Problems: []Problem{{Code: coded.CodeDelay}}}, Report{}, all, "b"},
 	} {
 		s, v := raised(t)
 		s.Members = append(s.Members[:0:0], Member{ID: "a", Name: "a"}, Member{ID: "b", Name: "b"}, Member{ID: "c", Name: "c"})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -206,7 +207,7 @@ func TestFailoverToAnEmptyMemberIsAskedForByName(t *testing.T) {
 		change func(r *Report)
 		want   string // code
 	}{
-		{"empty", "", true, func(*Report) {}, CodeNoCandidate},
+		{"empty", "", true, func(*Report) {}, coded.CodeNoCandidate},
 		{"named", "b", true, func(*Report) {}, ""},
 		{"nothing is given up", "", false, func(*Report) {}, ""},
 		{"holds rows", "", true, func(r *Report) { r.Executed = set }, ""},
@@ -228,7 +229,7 @@ func TestFailoverToAnEmptyMemberIsAskedForByName(t *testing.T) {
 func TestFailoverWhileOneIsOpened(t *testing.T) {
 	s, v := raised(t)
 	s.Phase = PhasePromote
-	if _, no := PlanFailover(&s, &v, "", false); no.Code != CodeNotSettled {
+	if _, no := PlanFailover(&s, &v, "", false); no.Code != coded.CodeNotSettled {
 		t.Errorf("refused with %q", no.Code)
 	}
 }

@@ -3,6 +3,8 @@ package raftfsm
 import (
 	"slices"
 	"strings"
+
+	"ha/coded"
 )
 
 // replays says that an empty member gets all that there is by replaying the binary logs
@@ -10,7 +12,7 @@ import (
 // GTIDs are the same.
 func replays(p *Report) bool {
 	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.No != "" }) &&
-		!slices.ContainsFunc(p.Problems, func(p Problem) bool { return p.Code == ProblemBinlogFilter })
+		!slices.ContainsFunc(p.Problems, func(p Problem) bool { return p.Code == coded.CodeBinlogFilter })
 }
 
 // replayable says that the primary's binary logs hold all data, and have had no break.
@@ -62,7 +64,7 @@ func NotFilled(s *State, v *View, id NodeID) Refusal {
 		return Refusal{}
 	}
 	cands, _ := d.unaskedDonors(m)
-	if slices.ContainsFunc(cands, func(c donor) bool { return c.no.Code == "" || c.no.Code == CodeDonorBusy }) {
+	if slices.ContainsFunc(cands, func(c donor) bool { return c.no.Code == "" || c.no.Code == coded.CodeDonorBusy }) {
 		return Refusal{}
 	}
 	for _, c := range cands {
@@ -109,7 +111,7 @@ func (d *decider) fill(p, n *NodeView, m Member) bool {
 	cands, copying := d.unaskedDonors(m)
 	rest, paused := d.pause(m)
 	fit := len(cands) > 0 && cands[0].no.Code == ""
-	busy := slices.ContainsFunc(cands, func(c donor) bool { return c.no.Code == CodeDonorBusy })
+	busy := slices.ContainsFunc(cands, func(c donor) bool { return c.no.Code == coded.CodeDonorBusy })
 	switch {
 	case rest > 0 && copied:
 		d.why("%s is empty, and does not replay, as some data are in no binary log: %s", m.Name, paused)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"ha/coded"
 )
 
 // Use is something that the cluster does with a member's data.
@@ -58,11 +60,11 @@ func (d *decider) fitness(id NodeID, use Use) Refusal {
 	m, ok := d.s.Member(id)
 	switch {
 	case !ok:
-		return Refusal{CodeNotDataNode, string(id) + " is no member"}
+		return Refusal{coded.CodeNoData, string(id) + " is no member"}
 	case m.Witness && use == UsePromote:
-		return m.refusal(CodeNotDataNode, "is a witness and has no mysqld")
+		return m.refusal(coded.CodeNoData, "is a witness and has no mysqld")
 	case m.Witness && (use != UseAck || !m.KeepsLog):
-		return m.refusal(CodeNotDataNode, "is a witness and has no data")
+		return m.refusal(coded.CodeNoData, "is a witness and has no data")
 	}
 	switch use {
 	case UseAck:
@@ -96,11 +98,11 @@ func (d *decider) sound(m Member, use Use) Refusal {
 	n := d.v.Node(m.ID)
 	// The archive has to get the last logs of data that are about to be replaced.
 	if _, leased := d.s.Rebuild(m.ID); leased && use != UseArchive {
-		return m.refusal(CodeRebuilding, "is being rebuilt")
+		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	}
 	// Maintenance stops orders, not reading.
 	if n.Report == nil || n.Age > d.s.Policy.DeadAfter || n.Report.Mysqld != MysqldRunning {
-		return m.refusal(CodeSilent, "does not answer: look at its agent and its mysqld")
+		return m.refusal(coded.CodeSilent, "does not answer: look at its agent and its mysqld")
 	}
 	if no, g := d.defect(m.ID, use); g >= lastResort {
 		return no
@@ -120,7 +122,7 @@ func (d *decider) undiverged(m Member) Refusal {
 		errant = d.errantOf(p, n.Report).Minus(d.unread(p, n))
 	}
 	if !errant.IsEmpty() {
-		return m.refusal(CodeErrant, "holds transactions that the primary lacks: "+errant.String())
+		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
 	}
 	return Refusal{}
 }
@@ -129,15 +131,15 @@ func (d *decider) fitToAcknowledge(m Member) Refusal {
 	_, requested := d.s.RebuildRequest(m.ID)
 	switch {
 	case m.ID == d.s.Primary:
-		return m.refusal(CodeIsPrimary, "is the primary")
+		return m.refusal(coded.CodeIsPrimary, "is the primary")
 	case m.Maintained():
-		return m.refusal(CodeMaintenance, "is under maintenance")
+		return m.refusal(coded.CodeMaintenance, "is under maintenance")
 	case m.Leaving:
-		return m.refusal(CodeLeaving, "is to be forgotten")
+		return m.refusal(coded.CodeLeaving, "is to be forgotten")
 	case m.Follower:
-		return m.refusal(CodeNoPromote, "is a follower")
+		return m.refusal(coded.CodeNoPromote, "is a follower")
 	case requested:
-		return m.refusal(CodeRebuilding, "is being rebuilt")
+		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	}
 	if no := d.sound(m, UseAck); no.Code != "" {
 		return no
@@ -149,15 +151,15 @@ func (d *decider) fitToAcknowledge(m Member) Refusal {
 func (d *decider) fitToLead(m Member, use Use) Refusal {
 	switch {
 	case m.Maintained():
-		return m.refusal(CodeMaintenance, "is under maintenance")
+		return m.refusal(coded.CodeMaintenance, "is under maintenance")
 	case m.NoPromote || m.Leaving:
-		return m.refusal(CodeNoPromote, "is not to be promoted")
+		return m.refusal(coded.CodeNoPromote, "is not to be promoted")
 	}
 	if no := d.sound(m, use); no.Code != "" {
 		return no
 	}
-	if Says(d.v.Node(m.ID).Report, ProblemNoTLS) && use == UsePromote {
-		return m.refusal(ProblemNoTLS, "has no TLS, and nobody would follow it")
+	if Says(d.v.Node(m.ID).Report, coded.CodeNoTLS) && use == UsePromote {
+		return m.refusal(coded.CodeNoTLS, "has no TLS, and nobody would follow it")
 	}
 	return d.undiverged(m)
 }
@@ -168,13 +170,13 @@ func (d *decider) fitToPromote(m Member) Refusal {
 	}
 	n := d.v.Node(m.ID)
 	if o := d.olderOf(m.ID, memberIDs(d.s.DataMembers())); o != "" {
-		return m.refusal(CodeNewer, "runs MySQL "+n.Report.Version+", and "+d.name(o)+" with "+d.v.Node(o).Report.Version+" could not follow it")
+		return m.refusal(coded.CodeNewer, "runs MySQL "+n.Report.Version+", and "+d.name(o)+" with "+d.v.Node(o).Report.Version+" could not follow it")
 	}
 	if m.ID == d.s.Primary || !d.running(d.v.Node(d.s.Primary)) {
 		return Refusal{}
 	}
 	if c := n.Report.Replica; c == nil || !c.SQLRunning || (!c.IORunning || c.SourceUUID != d.s.PrimaryUUID) && !d.connects(n) {
-		return m.refusal(CodeNotFollowing, "does not replicate from the primary")
+		return m.refusal(coded.CodeNotFollowing, "does not replicate from the primary")
 	}
 	return Refusal{}
 }
@@ -183,13 +185,13 @@ func (d *decider) fitToPromote(m Member) Refusal {
 func (d *decider) fitToCopy(m Member, use Use) Refusal {
 	n := d.v.Node(m.ID)
 	if n.Report != nil && n.Report.Rebuild.underWay() && use == UseBackup {
-		return m.refusal(CodeRebuilding, "is being rebuilt")
+		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	}
 	if no := d.sound(m, use); no.Code != "" {
 		return no
 	}
 	if d.donates(m.ID) {
-		return m.refusal(CodeDonorBusy, "is being copied from already, and a server gives one copy at a time")
+		return m.refusal(coded.CodeDonorBusy, "is being copied from already, and a server gives one copy at a time")
 	}
 	return d.undiverged(m)
 }
@@ -198,34 +200,34 @@ func (d *decider) fitToDonate(m Member) Refusal {
 	n, p := d.v.Node(m.ID), d.v.Node(d.s.Primary)
 	_, requested := d.s.RebuildRequest(m.ID)
 	if _, leased := d.s.Rebuild(m.ID); requested || leased {
-		return m.refusal(CodeRebuilding, "is being rebuilt itself")
+		return m.refusal(coded.CodeRebuilding, "is being rebuilt itself")
 	}
 	no := d.fitToCopy(m, UseDonate)
 	if slices.Contains(lackingProblems, no.Code) {
-		no.Code = CodeUnverified // the code that `ha rebuild` documents
+		no.Code = coded.CodeUnverified // the code that `ha rebuild` documents
 	}
 	switch {
 	case no.Code != "":
 		return no
 	case !d.running(n):
-		return m.refusal(CodeSilent, "does not answer: look at its agent and its mysqld")
+		return m.refusal(coded.CodeSilent, "does not answer: look at its agent and its mysqld")
 	case n.Report.Giving:
-		return m.refusal(CodeDonorBusy, "is giving a backup, and a server gives one copy at a time")
+		return m.refusal(coded.CodeDonorBusy, "is giving a backup, and a server gives one copy at a time")
 	case m.ID == d.s.Primary || p.Report == nil:
 		return Refusal{}
 	}
 	// Transactions that change no row count here too: a copy has no binary log to show that.
 	if errant := d.notAtPrimary(p, n.Report.Executed); !errant.IsEmpty() {
-		return m.refusal(CodeErrant, "holds transactions that the primary lacks: "+errant.String())
+		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
 	}
 	lacks := d.s.Floor.Minus(n.Report.Executed)
 	switch c := n.Report.Replica; {
 	case c == nil || !c.IORunning || !c.SQLRunning || c.SourceUUID != d.s.PrimaryUUID:
-		return m.refusal(CodeNotFollowing, "does not replicate from the primary")
+		return m.refusal(coded.CodeNotFollowing, "does not replicate from the primary")
 	case c.Lag > d.s.Policy.MaxAckerLag:
-		return m.refusal(CodeBehind, fmt.Sprintf("applies %s late", c.Lag.Round(time.Second)))
+		return m.refusal(coded.CodeBehind, fmt.Sprintf("applies %s late", c.Lag.Round(time.Second)))
 	case !lacks.IsEmpty():
-		return m.refusal(CodeBehind, "has not applied all that the primary began with: "+lacks.String())
+		return m.refusal(coded.CodeBehind, "has not applied all that the primary began with: "+lacks.String())
 	}
 	return Refusal{}
 }
@@ -234,13 +236,13 @@ func (d *decider) fitToDonate(m Member) Refusal {
 func (d *decider) fitToLose(m Member) Refusal {
 	switch {
 	case m.ID == d.s.Primary:
-		return m.refusal(CodeIsPrimary, "is the primary")
+		return m.refusal(coded.CodeIsPrimary, "is the primary")
 	case d.v.Node(m.ID).Report == nil:
-		return m.refusal(CodeSilent, "does not answer: start its agent, which makes the copy")
+		return m.refusal(coded.CodeSilent, "does not answer: start its agent, which makes the copy")
 	case d.v.Node(d.s.Primary).Report == nil:
-		return m.refusal(CodeSilent, "cannot be compared with the primary, which does not answer")
+		return m.refusal(coded.CodeSilent, "cannot be compared with the primary, which does not answer")
 	case d.s.Outdated(m.ID) && d.s.Break.Lost:
-		return m.refusal(CodeNeeded, "holds data that were given up in a failover: it is not rebuilt without a person, and its data are kept beside the copy")
+		return m.refusal(coded.CodeNeeded, "holds data that were given up in a failover: it is not rebuilt without a person, and its data are kept beside the copy")
 	}
 	return Refusal{}
 }
@@ -251,9 +253,9 @@ func (d *decider) fitToReplace(m Member) Refusal {
 	}
 	switch r := d.v.Node(m.ID).Report; {
 	case r.ClusterOnDisk != d.s.Cluster && !r.Position().IsEmpty():
-		return m.refusal(CodeUnverified, "holds data that did not come from this cluster: they are not replaced without a person")
+		return m.refusal(coded.CodeUnverified, "holds data that did not come from this cluster: they are not replaced without a person")
 	case d.lossyEnd(d.notAtPrimary(d.v.Node(d.s.Primary), r.Position())):
-		return m.refusal(CodeNeeded, "may hold the last copy of acknowledged rows: it is not rebuilt without a person")
+		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: it is not rebuilt without a person")
 	}
 	return Refusal{}
 }
@@ -270,21 +272,21 @@ func (d *decider) fitToOverwrite(m Member) Refusal {
 	errant := d.notAtPrimary(p, holds)
 	switch {
 	case r.Mysqld != MysqldRunning && (d.lossyReign(m.ServerUUID) || d.lossEver()): // what is known of it may be from before its last rows
-		return m.refusal(CodeNeeded, "may hold the last copy of acknowledged rows: its data are not removed before there is a copy")
+		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: its data are not removed before there is a copy")
 	case !errant.IsEmpty():
-		return m.refusal(CodeErrant, "holds transactions that nobody else has ("+errant.String()+"): they are kept beside a copy, and lost if they are removed first")
-	case Says(r, CodeUnverified):
-		return m.refusal(CodeUnverified, "has data that are not proven to be the primary's: they are kept beside a copy, and lost if they are removed first")
+		return m.refusal(coded.CodeErrant, "holds transactions that nobody else has ("+errant.String()+"): they are kept beside a copy, and lost if they are removed first")
+	case Says(r, coded.CodeUnverified):
+		return m.refusal(coded.CodeUnverified, "has data that are not proven to be the primary's: they are kept beside a copy, and lost if they are removed first")
 	case d.unlogged() && !d.s.Outdated(m.ID):
-		return m.refusal(CodeUnlogged, "may have the only copy of tables that are on some nodes only (the status names them): its data are kept beside a copy, and lost if they are removed first")
+		return m.refusal(coded.CodeUnlogged, "may have the only copy of tables that are on some nodes only (the status names them): its data are kept beside a copy, and lost if they are removed first")
 	}
 	for _, o := range d.s.DataMembers() {
 		if o.ID != m.ID && o.ID != d.s.Primary && d.fitness(o.ID, UseDonate).Code == "" {
 			return Refusal{}
 		}
 	}
-	if Says(r, ProblemFilter) || d.s.Outdated(m.ID) || r.Mysqld != MysqldRunning || d.fitness(m.ID, UsePromote).Code == CodeNotFollowing {
+	if Says(r, coded.CodeFilter) || d.s.Outdated(m.ID) || r.Mysqld != MysqldRunning || d.fitness(m.ID, UsePromote).Code == coded.CodeNotFollowing {
 		return Refusal{} // it is not a good copy
 	}
-	return m.refusal(CodeNeeded, "has the only good copy beside the primary's: it is not removed before there is another one")
+	return m.refusal(coded.CodeNeeded, "has the only good copy beside the primary's: it is not removed before there is another one")
 }

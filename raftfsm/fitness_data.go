@@ -1,32 +1,16 @@
 package raftfsm
 
-import "slices"
+import (
+	"slices"
 
-// Codes of defects in a member's data.
-const (
-	// CodeUnverified means that a member's data have not been found equal to the primary's yet.
-	CodeUnverified = "HA-UNVERIFIED"
-	// CodeUnlogged means that some data are on some nodes only, and in no binary log.
-	CodeUnlogged = "HA-UNLOGGED"
-	// CodeReset means that the primary's GTIDs were reset, so that it issues numbers a second time.
-	CodeReset = "HA-GTID-RESET"
-	// CodeShrunk means that a member lacks transactions that it has reported before.
-	CodeShrunk = "HA-GTID-SHRUNK"
-	// CodeLoading means that data are being loaded into the primary without the binary log.
-	CodeLoading = "HA-LOADING"
-	// ProblemTablespace means that a server could not open some tablespaces.
-	ProblemTablespace = "HA-TABLESPACE"
-	// ProblemDataGone means that the files of a running server were removed.
-	ProblemDataGone = "HA-DATA-REMOVED"
-	// ProblemBinlogFilter means that a server keeps some schemas out of its binary log.
-	ProblemBinlogFilter = "HA-BINLOG-FILTER"
+	"ha/coded"
 )
 
 // SkippingProblems are the settings with which a replica records GTIDs without applying all their changes.
-var SkippingProblems = []string{ProblemFilter, "HA-SKIP-ERRORS", "HA-EXEC-MODE"}
+var SkippingProblems = []string{coded.CodeFilter, coded.CodeSkipErrors, coded.CodeExecMode}
 
 // lackingProblems are the problems with which a replica may lack rows that its GTIDs promise.
-var lackingProblems = append([]string{CodeUnverified}, SkippingProblems...)
+var lackingProblems = append([]string{coded.CodeUnverified}, SkippingProblems...)
 
 // grade is how much a defect speaks against a use.
 type grade int
@@ -65,21 +49,21 @@ var (
 
 // replicaProblems grades the problems that a replica reports. [AckProblems] come on top.
 var replicaProblems = map[string]grades{
-	CodeUnverified:      incomplete,
-	ProblemFilter:       incomplete,
-	"HA-SKIP-ERRORS":    doubtful,
-	"HA-EXEC-MODE":      doubtful,
-	ProblemDelay:        {UseCutover: unfit, UseBackup: avoid},
-	ProblemNotRefilled:  {UsePromote: avoid},
-	ProblemNoTLS:        {UsePromote: avoid},
-	"HA-OFFLINE-MODE":   cannotServe,
-	"HA-REFUSES-WRITES": cannotServe,
-	ProblemDataGone:     incomplete,
-	"HA-GTID-OFF":       cannotServe,
-	"HA-BINLOG-OFF":     cannotServe,
-	"HA-NO-SEMISYNC":    cannotServe,
-	"HA-BINLOG-FORMAT":  {UsePromote: avoid, UseCutover: avoid},
-	"HA-BINLOG-ERROR":   {UsePromote: avoid, UseCutover: avoid},
+	coded.CodeUnverified:    incomplete,
+	coded.CodeFilter:        incomplete,
+	coded.CodeSkipErrors:    doubtful,
+	coded.CodeExecMode:      doubtful,
+	coded.CodeDelay:         {UseCutover: unfit, UseBackup: avoid},
+	coded.CodeNotRefilled:   {UsePromote: avoid},
+	coded.CodeNoTLS:         {UsePromote: avoid},
+	coded.CodeOfflineMode:   cannotServe,
+	coded.CodeRefusesWrites: cannotServe,
+	coded.CodeDataRemoved:   incomplete,
+	coded.CodeGTIDOff:       cannotServe,
+	coded.CodeBinlogOff:     cannotServe,
+	coded.CodeNoSemisync:    cannotServe,
+	coded.CodeBinlogFormat:  {UsePromote: avoid, UseCutover: avoid},
+	coded.CodeBinlogError:   {UsePromote: avoid, UseCutover: avoid},
 }
 
 // defect returns the worst that is known against a member's data for a use. It does not ask
@@ -109,7 +93,7 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	}
 	if reference {
 		if why := d.loading(); why != "" {
-			found(loading[use], CodeLoading, "is loading data without the binary log ("+why+"): wait until that has ended")
+			found(loading[use], coded.CodeLoading, "is loading data without the binary log ("+why+"): wait until that has ended")
 		}
 		return worst, g
 	}
@@ -127,24 +111,24 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		}
 	}
 	if lost := lostLogins(p, r); lost != "" {
-		found(locksOut[use], ProblemLoginPlugin, "would lock clients out: "+lost)
+		found(locksOut[use], coded.CodeLoginPlugin, "would lock clients out: "+lost)
 	}
 	other := p
 	if id == d.s.Primary { // a receiver, of whose source nothing is known
 		other = nil
 	}
-	if text := ownProblem(other, r, ProblemTablespace); text != "" {
-		found(lacksUnlogged[use], ProblemTablespace, "is not suited: "+text)
+	if text := ownProblem(other, r, coded.CodeTablespace); text != "" {
+		found(lacksUnlogged[use], coded.CodeTablespace, "is not suited: "+text)
 	}
-	if filter := ownProblem(p, r, ProblemBinlogFilter); filter != "" {
-		found(logsLess[use], ProblemBinlogFilter, "would not pass on all rows: "+filter)
+	if filter := ownProblem(p, r, coded.CodeBinlogFilter); filter != "" {
+		found(logsLess[use], coded.CodeBinlogFilter, "would not pass on all rows: "+filter)
 	}
-	if id != d.s.Primary && Says(p, ProblemBinlogFilter) {
-		found(partial[use], ProblemBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
+	if id != d.s.Primary && Says(p, coded.CodeBinlogFilter) {
+		found(partial[use], coded.CodeBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
 	}
 	if m, _ := d.s.Member(id); shrunk[use] > g && r != nil && r.Mysqld == MysqldRunning && r.ServerUUID == m.ServerUUID {
 		if lost := d.s.Checkpoint(id).Minus(r.Position()); !lost.IsEmpty() {
-			found(shrunk[use], CodeShrunk, "has lost transactions that it had executed: "+lost.String())
+			found(shrunk[use], coded.CodeGTIDShrunk, "has lost transactions that it had executed: "+lost.String())
 		}
 	}
 	return worst, g
@@ -165,7 +149,7 @@ func ownProblem(primary, replica *Report, code string) string {
 
 func problemText(p Problem) string {
 	switch {
-	case p.Code == ProblemFilter:
+	case p.Code == coded.CodeFilter:
 		return "leaves out rows that it is sent: " + p.Text
 	case slices.Contains(lackingProblems, p.Code):
 		return "may lack rows: " + p.Text

@@ -1,8 +1,6 @@
 package raftfsm
 
-// ProblemLoginPlugin means that accounts cannot log in to a server because their authentication
-// plugin is not active there. Servers with the same accounts and plugins report the same text.
-const ProblemLoginPlugin = "HA-LOGIN-PLUGIN"
+import "ha/coded"
 
 // locksOut is for a replica that would refuse accounts that the primary lets in.
 var locksOut = grades{UsePromote: lastResort}
@@ -13,5 +11,5 @@ func lostLogins(primary, replica *Report) string {
 	if primary == nil || primary.Level < levelBreaks {
 		return ""
 	}
-	return ownProblem(primary, replica, ProblemLoginPlugin)
+	return ownProblem(primary, replica, coded.CodeLoginPlugin)
 }

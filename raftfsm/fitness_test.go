@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -42,45 +43,47 @@ func TestFitness(t *testing.T) {
 	}{
 		{"healthy", "b", func(*State, *Report, *Report) {}, "- - - - - - - -"},
 		{"the primary", "a", func(*State, *Report, *Report) {}, "IS-PRIMARY - - - - - IS-PRIMARY IS-PRIMARY"},
-		{"filtered", "b", says(ProblemFilter), "FILTER FILTER FILTER UNVERIFIED FILTER FILTER - -"},
-		{"a filtered primary", "a", func(_ *State, a, _ *Report) { a.Problems = []Problem{{Code: ProblemFilter}} },
+		{"filtered", "b", says(coded.CodeFilter), "FILTER FILTER FILTER UNVERIFIED FILTER FILTER - -"},
+		{"a filtered primary", "a", func(_ *State, a, _ *Report) { a.Problems = []Problem{{Code: coded.CodeFilter}} },
 			"IS-PRIMARY - - - - - IS-PRIMARY IS-PRIMARY"},
 		{"a filtered receiver", "b", func(s *State, _, b *Report) {
-			s.Outside, b.Problems = &Outside{Receiver: "b"}, []Problem{{Code: ProblemFilter}}
+			s.Outside, b.Problems = &Outside{Receiver: "b"}, []Problem{{Code: coded.CodeFilter}}
 		}, "IS-PRIMARY FILTER FILTER UNVERIFIED FILTER FILTER IS-PRIMARY IS-PRIMARY"},
 		{"skips errors", "b", says("HA-SKIP-ERRORS"), "- - - UNVERIFIED SKIP-ERRORS SKIP-ERRORS - -"},
 		{"idempotent", "b", says("HA-EXEC-MODE"), "- - - UNVERIFIED EXEC-MODE EXEC-MODE - -"},
-		{"delayed", "b", says(ProblemDelay), "DELAY - DELAY - - - - -"},
-		{"unverified", "b", says(CodeUnverified), "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
+		{"delayed", "b", says(coded.CodeDelay), "DELAY - DELAY - - - - -"},
+		{"unverified", "b", says(coded.CodeUnverified), "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
 		{"not durable", "b", says("HA-SYNC-BINLOG"), "SYNC-BINLOG - - - - - - -"},
 		{"keeps clients out", "b", says("HA-OFFLINE-MODE"), "- OFFLINE-MODE OFFLINE-MODE - - - - -"},
 		{"refuses writes", "b", says("HA-REFUSES-WRITES"), "- REFUSES-WRITES REFUSES-WRITES - - - - -"},
 		{"without semi-sync", "b", says("HA-NO-SEMISYNC"), "NO-SEMISYNC NO-SEMISYNC NO-SEMISYNC - - - - -"},
-		{"cannot open a tablespace", "b", func(_ *State, _, b *Report) { b.Problems = []Problem{{Code: ProblemTablespace, Text: "x"}} },
+		{"cannot open a tablespace", "b", func(_ *State, _, b *Report) { b.Problems = []Problem{{Code: coded.CodeTablespace, Text: "x"}} },
 			"- TABLESPACE TABLESPACE TABLESPACE TABLESPACE - - -"},
 		{"nor can the primary", "b", func(_ *State, a, b *Report) {
-			a.Problems = []Problem{{Code: ProblemTablespace, Text: "x"}}
+			a.Problems = []Problem{{Code: coded.CodeTablespace, Text: "x"}}
 			b.Problems = a.Problems
 		}, "- - - - - - - -"},
-		{"its files were removed", "b", says(ProblemDataGone), "DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED - -"},
-		{"without TLS", "b", says(ProblemNoTLS), "- NO-TLS - - - - - -"},
+		{"its files were removed", "b", says(coded.CodeDataRemoved), "DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED DATA-REMOVED - -"},
+		{"without TLS", "b", says(coded.CodeNoTLS), "- NO-TLS - - - - - -"},
 		{"errant", "b", func(_ *State, _, b *Report) { b.Executed = b.Executed.Union(gtid.MustParse(uuidB + ":1")) },
 			"ERRANT ERRANT ERRANT ERRANT ERRANT - - ERRANT"},
 		{"its set shrank", "b", func(s *State, a, b *Report) {
 			s.Checkpoints, b.Executed = []Checkpoint{{Node: "b", Set: a.Executed}}, gtid.MustParse(uuidA+":1-50")
 		}, "- GTID-SHRUNK GTID-SHRUNK GTID-SHRUNK GTID-SHRUNK - - -"},
-		{"numbers issued twice", "b", broken(CodeReset, false), "GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET - -"},
-		{"a reset that is not recorded yet", "b", func(_ *State, a, _ *Report) { a.Integrity = &Integrity{Break: &Break{ID: "1", Code: CodeReset}} },
+		{"numbers issued twice", "b", broken(coded.CodeGTIDReset, false), "GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET - -"},
+		{"a reset that is not recorded yet", "b", func(_ *State, a, _ *Report) {
+			a.Integrity = &Integrity{Break: &Break{ID: "1", Code: coded.CodeGTIDReset}}
+		},
 			"GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET GTID-RESET - NEEDED"},
-		{"missed an import", "b", broken(CodeUnlogged, false), "UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED - -"},
-		{"holds an import that was given up", "b", broken(CodeUnlogged, true), "UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED NEEDED NEEDED"},
+		{"missed an import", "b", broken(coded.CodeUnlogged, false), "UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED - -"},
+		{"holds an import that was given up", "b", broken(coded.CodeUnlogged, true), "UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED UNLOGGED NEEDED NEEDED"},
 		{"a primary that is loading", "a", func(_ *State, a, _ *Report) { a.Integrity = &Integrity{Loading: "session 7"} },
 			"IS-PRIMARY - - LOADING LOADING - IS-PRIMARY IS-PRIMARY"},
 		{"lacks a schema", "b", func(_ *State, a, _ *Report) { a.Integrity = &Integrity{Gaps: []Gap{{Node: "b"}}} },
 			"- UNLOGGED UNLOGGED UNLOGGED UNLOGGED - - -"},
-		{"its primary filters its log", "b", func(_ *State, a, _ *Report) { a.Problems = []Problem{{Code: ProblemBinlogFilter}} },
+		{"its primary filters its log", "b", func(_ *State, a, _ *Report) { a.Problems = []Problem{{Code: coded.CodeBinlogFilter}} },
 			"- - - BINLOG-FILTER BINLOG-FILTER - - NEEDED"},
-		{"it filters its own log", "b", func(_ *State, _, b *Report) { b.Problems = []Problem{{Code: ProblemBinlogFilter, Text: "x"}} },
+		{"it filters its own log", "b", func(_ *State, _, b *Report) { b.Problems = []Problem{{Code: coded.CodeBinlogFilter, Text: "x"}} },
 			"- BINLOG-FILTER - - - BINLOG-FILTER - -"},
 		{"data of another cluster", "b", func(_ *State, _, b *Report) { b.ClusterOnDisk = "other" }, "- - - - - - UNVERIFIED -"},
 		{"down", "b", func(_ *State, _, b *Report) { b.Mysqld = MysqldDown }, "SILENT SILENT SILENT SILENT SILENT SILENT - -"},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -311,7 +312,7 @@ func (d *decider) copyObstacle(m Member) (NodeID, obstacle) {
 		return "", obstacle{text: ": " + paused}
 	case d.gives(m.ID):
 		return "", obstacle{text: " and is being copied from"}
-	case len(cands) > 0 && cands[0].no.Code != "" && cands[0].no.Code != CodeDonorBusy && len(d.s.Rebuilds) == 0:
+	case len(cands) > 0 && cands[0].no.Code != "" && cands[0].no.Code != coded.CodeDonorBusy && len(d.s.Rebuilds) == 0:
 		return "", obstacle{noDonor, cands[0].no.Text}
 	case len(cands) == 0 || cands[0].no.Code != "" || len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
 		return "", obstacle{text: noDonor}

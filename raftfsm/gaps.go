@@ -1,6 +1,10 @@
 package raftfsm
 
-import "slices"
+import (
+	"slices"
+
+	"ha/coded"
+)
 
 // Writes with sql_log_bin=0 leave no trace in the GTID sets. The primary's agent finds the members
 // that lack them, and the coordinator records its findings: they matter most when that agent is gone.
@@ -79,9 +83,9 @@ func (d *decider) describeGap(g Gap) (code, text string) {
 	rebuild := "ha rebuild --node " + d.name(g.Node) + " --from " + d.name(d.s.Primary)
 	switch {
 	case g.Ahead:
-		return CodeUnlogged, "may have rows that the primary lacks: " + g.Text + ". Copy those that are needed to the primary, then run: " + rebuild
+		return coded.CodeUnlogged, "may have rows that the primary lacks: " + g.Text + ". Copy those that are needed to the primary, then run: " + rebuild
 	case g.Compared:
-		return CodeUnverified, "does not have the primary's data: " + g.Text + ". Repair it and run `ha verify --data` again, or copy it with: " + rebuild
+		return coded.CodeUnverified, "does not have the primary's data: " + g.Text + ". Repair it and run `ha verify --data` again, or copy it with: " + rebuild
 	}
-	return CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild
+	return coded.CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ha/coded"
 )
 
 // gapsRecorded is a cluster of three whose primary has found these gaps, and whose host is lost then.
@@ -38,7 +40,7 @@ func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
 	}
 	c := p.v.Node("c").Report
 	for _, i := range []*Integrity{nil, {}} {
-		if c.Integrity = i; Fitness(s, &p.v, "b", UseBackup).Code != CodeUnlogged {
+		if c.Integrity = i; Fitness(s, &p.v, "b", UseBackup).Code != coded.CodeUnlogged {
 			t.Errorf("b may supply a backup while the new primary reports %+v", i)
 		}
 	}
@@ -55,7 +57,7 @@ func TestPromotionWithoutTheRowsPutsOthersInDoubt(t *testing.T) {
 	}
 	p.apply(Command{Kind: CmdRequest, Request: &Request{Kind: RequestFailover, AllowLoss: true}})
 	p.apply(Decide(*s, p.v).Commit[0])
-	if no := Defect(s, &p.v, "a"); no.Code != CodeUnlogged || !strings.Contains(no.Text, "rows that the primary lacks") {
+	if no := Defect(s, &p.v, "a"); no.Code != coded.CodeUnlogged || !strings.Contains(no.Text, "rows that the primary lacks") {
 		t.Errorf("the former primary: %+v", no)
 	}
 	if no := Defect(s, &p.v, s.Primary); no.Code != "" {

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -20,7 +21,7 @@ func (d *decider) handOver() (sealed *Answer, done bool) {
 		switch {
 		case carriedOut(last) != nil:
 			return last.Answer, false
-		case last.Answer != nil && last.Answer.Code != CodeUnreachable && last.Answer.Code != CodeStaleToken:
+		case last.Answer != nil && last.Answer.Code != coded.CodeUnreachable && last.Answer.Code != coded.CodeStaleToken:
 			d.commit(Command{Kind: CmdResume, Epoch: d.s.Epoch, Why: last.Answer.Err})
 			return nil, true
 		case last.Answer != nil || !last.Flight:
@@ -71,7 +72,7 @@ func (d *decider) awaited() gtid.Set {
 }
 
 // late says that a primary could not be opened as it did not get what it had to execute first.
-func late(o *OrderView) bool { return o.Answer != nil && o.Answer.Code == CodeBehind }
+func late(o *OrderView) bool { return o.Answer != nil && o.Answer.Code == coded.CodeBehind }
 
 // servedFor is how long ackers that are attached to a new primary already are relied on alone.
 const servedFor = 200 * time.Millisecond

@@ -1,11 +1,10 @@
 package raftfsm
 
+import "ha/coded"
+
 // A node under maintenance is a person's: its mysqld is neither started nor stopped, told
 // nothing and copied to from nowhere, until that person ends it. It leaves the ack set first; from
 // then on the coordinator treats it as one that is silent.
-
-// CodeMaintenance says that a person works on it.
-const CodeMaintenance = "HA-MAINTENANCE"
 
 // Maintained says that a person works on the node.
 func (m Member) Maintained() bool { return m.Maintenance != "" }
@@ -52,13 +51,13 @@ func RefuseMaintenance(s *State, m Member) Refusal {
 	}
 	switch {
 	case m.Witness:
-		return Refusal{CodeNotDataNode, m.Name + " is a witness and has no mysqld"}
+		return Refusal{coded.CodeNoData, m.Name + " is a witness and has no mysqld"}
 	case others == 0:
-		return Refusal{CodeNeeded, m.Name + " is the last node with a mysqld that is not under maintenance"}
+		return Refusal{coded.CodeNeeded, m.Name + " is the last node with a mysqld that is not under maintenance"}
 	case m.ID == s.Primary:
-		return Refusal{CodeIsPrimary, m.Name + " is the primary"}
+		return Refusal{coded.CodeIsPrimary, m.Name + " is the primary"}
 	case copied || wanted:
-		return Refusal{CodeRebuilding, m.Name + " is being rebuilt"}
+		return Refusal{coded.CodeRebuilding, m.Name + " is being rebuilt"}
 	}
 	return Refusal{}
 }

@@ -3,6 +3,8 @@ package raftfsm
 import (
 	"testing"
 	"time"
+
+	"ha/coded"
 )
 
 func boardState() State {
@@ -133,7 +135,7 @@ func TestBoardOrders(t *testing.T) {
 	if ov := look(); ov.Flight || ov.Failed != 1 {
 		t.Errorf("its deadline is over: flight %v failed %d, want lost once", ov.Flight, ov.Failed)
 	}
-	b.Answered(o, Answer{Code: CodeFailed})
+	b.Answered(o, Answer{Code: coded.CodeFailed})
 	again := o
 	again.Token.Step = 2
 	b.Sent(again)
@@ -164,7 +166,7 @@ func TestBoardLostAnswer(t *testing.T) {
 	b.Sent(follow)
 	b.Sent(exclude)
 	b.Tick(time.Second)
-	b.Answered(exclude, Answer{Code: CodeBusy}) // it waited for the other one
+	b.Answered(exclude, Answer{Code: coded.CodeBusy}) // it waited for the other one
 	flies(true)
 	b.Sent(exclude)
 	b.Answered(exclude, Answer{OK: true})

@@ -4,14 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
-)
 
-// Codes of reasons that pass, for which a copy fails; CodeDonorBusy and CodeNoSpace are
-// such too. They are told by MySQL's error numbers (mysqlctl/copy_cause.go).
-const (
-	CodeDenied  = "HA-DENIED"  // the donor does not know the recipient's account, or its password
-	CodeLocked  = "HA-LOCKED"  // it has it locked
-	CodeExpired = "HA-EXPIRED" // the account's password has expired there
+	"ha/coded"
 )
 
 // levelCodes brought the reasons into the state.
@@ -20,7 +14,7 @@ const levelCodes = 2
 // passes says that a copy fails for something that others see to, and that it costs
 // nothing to try again.
 func passes(code string) bool {
-	return slices.Contains([]string{CodeDenied, CodeLocked, CodeExpired, CodeDonorBusy}, code)
+	return slices.Contains([]string{coded.CodeDenied, coded.CodeLocked, coded.CodeExpired, coded.CodeDonorBusy}, code)
 }
 
 // copyPauses are made after the first failed copy in a row, the second and so on; after
@@ -51,7 +45,7 @@ func (d *decider) pause(m Member) (rest time.Duration, why string) {
 	switch {
 	case passes(m.FailedCode):
 		long = min(long, passingPause)
-	case m.FailedCode == CodeNoSpace && n.Report != nil && n.Report.DiskFree > n.FreeThen+copySpare:
+	case m.FailedCode == coded.CodeNoSpace && n.Report != nil && n.Report.DiskFree > n.FreeThen+copySpare:
 		long = 0 // somebody has made room
 	}
 	if rest = long - n.FailedAge; rest <= 0 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -25,9 +26,9 @@ func TestPauseBetweenCopies(t *testing.T) {
 		"a while ago":            {1, "", Rebuilt{}, 2 * time.Second, 0, 0},
 		"three times":            {3, "", Rebuilt{}, 20 * time.Second, 0, 40 * time.Second},
 		"again and again":        {50, "", Rebuilt{}, time.Hour, 0, 5 * time.Hour},
-		"for a reason of others": {50, CodeLocked, Rebuilt{}, 10 * time.Second, 0, 50 * time.Second},
-		"without room":           {5, CodeNoSpace, Rebuilt{}, 0, 0, 20 * time.Minute},
-		"there is room now":      {5, CodeNoSpace, Rebuilt{}, 0, copySpare + 1, 0},
+		"for a reason of others": {50, coded.CodeLocked, Rebuilt{}, 10 * time.Second, 0, 50 * time.Second},
+		"without room":           {5, coded.CodeNoSpace, Rebuilt{}, 0, 0, 20 * time.Minute},
+		"there is room now":      {5, coded.CodeNoSpace, Rebuilt{}, 0, copySpare + 1, 0},
 		"canceled":               {3, "", Rebuilt{Canceled: true}, 1000 * time.Hour, 0, never},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -119,7 +120,7 @@ func TestCannotBeServed(t *testing.T) {
 
 // What a person asked for outlives copies that fail for reasons that pass.
 func TestRequestOutlivesReasonsThatPass(t *testing.T) {
-	for code, lasts := range map[string]bool{CodeLocked: true, CodeDonorBusy: true, CodeNoSpace: false, "": false} {
+	for code, lasts := range map[string]bool{coded.CodeLocked: true, coded.CodeDonorBusy: true, coded.CodeNoSpace: false, "": false} {
 		s, _ := replicated(t)
 		s.Level = levelCodes
 		if no := s.requestRebuild(100, Command{RebuildRequest: &RebuildRequest{Recipient: "c"}}); no != "" {

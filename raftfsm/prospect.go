@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -210,9 +211,9 @@ func CannotSeal(s *State, v *View, a Acker) string {
 		return ""
 	case leased:
 		return "is being rebuilt"
-	case Says(r, ProblemKeptDown):
+	case Says(r, coded.CodeKeptDown):
 		return "has its mysqld stopped"
-	case Says(r, ProblemLogLost):
+	case Says(r, coded.CodeLogLost):
 		return "has lost the log of what it acknowledged"
 	case r.Mysqld == MysqldRunning && r.ServerUUID != a.ServerUUID:
 		return "has other data than it acknowledged with"

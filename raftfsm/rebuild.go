@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/internal/size"
 	"ha/mysqlctl/gtid"
 )
@@ -15,16 +16,6 @@ import (
 // CopyReady is the phase of a copy that is verified and waits for the order to be
 // put in place (RebuildReport.Phase).
 const CopyReady = "ready"
-
-// Codes of refused rebuilds.
-const (
-	CodeDonorBusy = "HA-DONOR-BUSY" // it is being copied from, or too many copies are made
-	CodeNoSpace   = "HA-NO-SPACE"   // the copy does not fit
-	CodeVersion   = "HA-VERSION"    // the versions of donor and recipient do not go together
-	CodeLeaving   = "HA-LEAVING"    // it is to be forgotten
-	CodeNoEngine  = "HA-NO-ENGINE"  // a host lacks the tool, or the tool does not know the server
-	CodePlace     = "HA-PLACE"      // no copy can be put in the place of the data
-)
 
 // copySpare is the least room that a copy needs beyond its size, in bytes. A fast one is
 // stopped at up to twice the recipient's reserve.
@@ -46,7 +37,7 @@ func PlanRebuild(s *State, v *View, w RebuildRequest) (RebuildRequest, []DonorCh
 	}
 	w.Engine = EngineClone
 	plan, lines, no := planRebuild(s, v, w)
-	if no.Code != CodeVersion && no.Code != CodeNoEngine && no.Code != CodeNoCandidate && no.Code != CodeNotCloned {
+	if no.Code != coded.CodeVersion && no.Code != coded.CodeNoEngine && no.Code != coded.CodeNoCandidate && no.Code != coded.CodeNotCloned {
 		return plan, lines, no
 	}
 	for _, e := range Engines[1:] {
@@ -55,7 +46,7 @@ func PlanRebuild(s *State, v *View, w RebuildRequest) (RebuildRequest, []DonorCh
 		if why.Code == "" {
 			return other, otherLines, why
 		}
-		if no.Code != CodeNoCandidate { // it is CLONE that is to blame
+		if no.Code != coded.CodeNoCandidate { // it is CLONE that is to blame
 			no.Text += "; " + why.Text
 		}
 	}
@@ -82,13 +73,13 @@ func planRebuild(s *State, v *View, w RebuildRequest) (RebuildRequest, []DonorCh
 	}
 	switch {
 	case len(cands) == 0:
-		return w, lines, Refusal{CodeNoCandidate, "there is no other member with a mysqld to copy from"}
+		return w, lines, Refusal{coded.CodeNoCandidate, "there is no other member with a mysqld to copy from"}
 	case cands[0].no.Code != "" && w.From != "":
 		return w, lines, cands[0].no
 	case cands[0].no.Code != "":
 		return w, lines, worst(cands)
 	case len(s.Rebuilds) >= s.Policy.rebuildCap():
-		return w, lines, Refusal{CodeDonorBusy, fmt.Sprintf("%s under way, which is all that the policy allows (max_rebuilds)", plural(len(s.Rebuilds)))}
+		return w, lines, Refusal{coded.CodeDonorBusy, fmt.Sprintf("%s under way, which is all that the policy allows (max_rebuilds)", plural(len(s.Rebuilds)))}
 	}
 	return w, lines, Refusal{}
 }
@@ -100,7 +91,7 @@ func worst(cands []donor) Refusal {
 	var why []string
 	for _, c := range cands {
 		if c.no.Code != no.Code {
-			no.Code = CodeNoCandidate
+			no.Code = coded.CodeNoCandidate
 		}
 		why = append(why, c.no.Text)
 	}
@@ -118,35 +109,35 @@ func (d *decider) mayBeRebuilt(w RebuildRequest) Refusal {
 	no := func(code, text string) Refusal { return Refusal{code, m.Name + " " + text} }
 	switch {
 	case !ok:
-		return Refusal{CodeNotDataNode, string(w.Recipient) + " is no member"}
+		return Refusal{coded.CodeNoData, string(w.Recipient) + " is no member"}
 	case m.Witness:
-		return no(CodeNotDataNode, "is a witness and has no data")
+		return no(coded.CodeNoData, "is a witness and has no data")
 	case m.ID == d.s.Primary:
-		return no(CodeIsPrimary, "is the primary")
+		return no(coded.CodeIsPrimary, "is the primary")
 	case m.Leaving:
-		return no(CodeLeaving, "is to be forgotten")
+		return no(coded.CodeLeaving, "is to be forgotten")
 	case m.Maintained():
-		return no(CodeMaintenance, "is under maintenance")
+		return no(coded.CodeMaintenance, "is under maintenance")
 	case w.Engine != "" && !slices.Contains(Engines, w.Engine):
-		return Refusal{CodeNoEngine, "there is no engine " + string(w.Engine)}
+		return Refusal{coded.CodeNoEngine, "there is no engine " + string(w.Engine)}
 	case requested || leased:
-		return no(CodeRebuilding, "is being rebuilt already")
+		return no(coded.CodeRebuilding, "is being rebuilt already")
 	case d.s.Phase != PhaseSettled:
-		return Refusal{CodeNotSettled, "there is no settled primary; its rows are what a copy is measured by"}
+		return Refusal{coded.CodeNotSettled, "there is no settled primary; its rows are what a copy is measured by"}
 	case d.s.Request != nil:
-		return Refusal{CodeInProgress, "a " + string(d.s.Request.Kind) + " is under way"}
+		return Refusal{coded.CodeInProgress, "a " + string(d.s.Request.Kind) + " is under way"}
 	case d.s.Intent != nil:
-		return Refusal{CodeInProgress, "the ack set is being changed; try again in a second"}
+		return Refusal{coded.CodeInProgress, "the ack set is being changed; try again in a second"}
 	case !d.fresh(p) || p.Report.Mysqld != MysqldRunning:
-		return Refusal{CodeSilent, "the primary " + d.name(d.s.Primary) + " does not answer"}
+		return Refusal{coded.CodeSilent, "the primary " + d.name(d.s.Primary) + " does not answer"}
 	case !d.fresh(n):
-		return no(CodeSilent, "does not answer: start its agent, which makes the copy")
+		return no(coded.CodeSilent, "does not answer: start its agent, which makes the copy")
 	case n.Report.Mysqld == MysqldHung:
-		return no(CodeSilent, "has a mysqld that hangs, and nobody knows what it acknowledges when it goes on: kill it first")
+		return no(coded.CodeSilent, "has a mysqld that hangs, and nobody knows what it acknowledges when it goes on: kill it first")
 	case d.gives(m.ID):
-		return no(CodeDonorBusy, "is being copied from: wait for the end of that")
+		return no(coded.CodeDonorBusy, "is being copied from: wait for the end of that")
 	case acker && d.attachedBut(m.ID) < d.s.K:
-		return no(CodeNeeded, "is needed: without it commits would wait for acknowledgements that nobody gives")
+		return no(coded.CodeNeeded, "is needed: without it commits would wait for acknowledgements that nobody gives")
 	}
 	if no := unfitPlace(m, n.Report, w.Engine); no.Code != "" {
 		return no
@@ -245,7 +236,7 @@ func (d *decider) donorUnsuited(rec, m Member, w RebuildRequest) Refusal {
 		return no
 	}
 	if why != "" {
-		return Refusal{CodeVersion, fmt.Sprintf("%s runs MySQL %s and %s %s: %s", m.Name, from.Version, rec.Name, to.Version, why)}
+		return Refusal{coded.CodeVersion, fmt.Sprintf("%s runs MySQL %s and %s %s: %s", m.Name, from.Version, rec.Name, to.Version, why)}
 	}
 	room := to.DiskFree
 	if w.InPlace {
@@ -256,7 +247,7 @@ func (d *decider) donorUnsuited(rec, m Member, w RebuildRequest) Refusal {
 		if !w.InPlace {
 			text += ", or have its old data removed first"
 		}
-		return Refusal{CodeNoSpace, text}
+		return Refusal{coded.CodeNoSpace, text}
 	}
 	return Refusal{}
 }
@@ -264,7 +255,7 @@ func (d *decider) donorUnsuited(rec, m Member, w RebuildRequest) Refusal {
 // unfitPlace says why a recipient cannot take a copy by an engine.
 func unfitPlace(m Member, r *Report, e Engine) Refusal {
 	if r.NoCopy != "" {
-		return Refusal{CodePlace, "no copy can be put in the place of the data of " + m.Name + ": " + r.NoCopy}
+		return Refusal{coded.CodePlace, "no copy can be put in the place of the data of " + m.Name + ": " + r.NoCopy}
 	}
 	return lacks(m, r, e)
 }
@@ -284,7 +275,7 @@ func lacks(m Member, r *Report, e Engine) Refusal {
 	if why == "" {
 		return Refusal{}
 	}
-	return Refusal{CodeNoEngine, fmt.Sprintf("%s cannot copy with %s: %s", m.Name, e, why)}
+	return Refusal{coded.CodeNoEngine, fmt.Sprintf("%s cannot copy with %s: %s", m.Name, e, why)}
 }
 
 // notCloneable says why CLONE does not go from one version to the other. A
@@ -353,7 +344,7 @@ func (d *decider) requested(n *NodeView, m Member) bool {
 		return false // removeAcker lets it leave as soon as it may
 	}
 	if w.InPlace && (m.RebuildsFailed == 0 || n.Report.Mysqld == MysqldRunning) { // else they are gone already
-		if no := d.fitness(m.ID, UseOverwrite); no.Code == CodeErrant {
+		if no := d.fitness(m.ID, UseOverwrite); no.Code == coded.CodeErrant {
 			d.endRebuild(m.ID, no.Text)
 			return true
 		} else if no.Code != "" {
@@ -491,7 +482,7 @@ func (d *decider) failedRebuild(recipient NodeID, why, code string) {
 // failedOrder ends a lease that the recipient's agent will not carry out.
 func (d *decider) failedOrder(lease Rebuild, n *NodeView, op Op) {
 	o := n.last(op)
-	if o != nil && o.Order.Lease == lease.Index && o.Order.Token.Epoch == d.s.Epoch && o.Answer != nil && o.Answer.Code == CodeFailed {
+	if o != nil && o.Order.Lease == lease.Index && o.Order.Token.Epoch == d.s.Epoch && o.Answer != nil && o.Answer.Code == coded.CodeFailed {
 		d.endRebuild(lease.Recipient, o.Answer.Err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -93,7 +94,7 @@ func TestDonorOfTheLastAttempt(t *testing.T) {
 			w.Failed = "b"
 		}
 		cands := d.donors(m, w)
-		if cands[0].m.ID != want || !slices.ContainsFunc(cands, func(c donor) bool { return c.m.ID == "d" && c.no.Code == CodeNotFollowing }) {
+		if cands[0].m.ID != want || !slices.ContainsFunc(cands, func(c donor) bool { return c.m.ID == "d" && c.no.Code == coded.CodeNotFollowing }) {
 			t.Errorf("after %d failures: %+v", failed, cands)
 		}
 	}
@@ -107,7 +108,7 @@ func TestDonorThatGivesABackup(t *testing.T) {
 	if _, cands, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); no.Code != "" || cands[0].Node != "a" {
 		t.Errorf("best: %+v, %+v", no, cands)
 	}
-	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c", From: "b"}); no.Code != CodeDonorBusy {
+	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c", From: "b"}); no.Code != coded.CodeDonorBusy {
 		t.Errorf("by name: %+v", no)
 	}
 	d := &decider{s: &s, v: &v}
@@ -121,7 +122,7 @@ func TestDonorThatGivesABackup(t *testing.T) {
 func TestRecipientThatGivesABackup(t *testing.T) {
 	s, v := replicated(t)
 	v.Nodes[2].Report.Giving = true
-	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); no.Code != CodeDonorBusy {
+	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); no.Code != coded.CodeDonorBusy {
 		t.Errorf("%+v", no)
 	}
 	d := &decider{s: &s, v: &v}
@@ -142,7 +143,7 @@ func TestRecipientThatGivesABackup(t *testing.T) {
 // whichever phase the node is by now.
 func TestASwapThatFailedEndsTheLease(t *testing.T) {
 	for _, phase := range []string{CopyReady, "swap"} {
-		for code, ends := range map[string]bool{CodeFailed: true, CodeBusy: false} {
+		for code, ends := range map[string]bool{coded.CodeFailed: true, coded.CodeBusy: false} {
 			s, v := replicated(t)
 			lease := Rebuild{Recipient: "c", Donor: "b", Index: 9}
 			s.Rebuilds = []Rebuild{lease}
@@ -216,7 +217,7 @@ func TestDonorThatMayLackRows(t *testing.T) {
 			t.Fatalf("%+v", no)
 		}
 		v.Nodes[1].Report.Problems = []Problem{{Code: code}}
-		if no := d.fitness(b.ID, UseDonate); no.Code != CodeUnverified {
+		if no := d.fitness(b.ID, UseDonate); no.Code != coded.CodeUnverified {
 			t.Errorf("with %s: %+v", code, no)
 		}
 	}
@@ -265,15 +266,15 @@ func TestEngineOfARebuild(t *testing.T) {
 	}{
 		"on all":                   {tool, can, can, can, "b", "", "", ""},
 		"only the primary has":     {tool, can, can, missing, "a", "", "", ""},
-		"not on the recipient":     {tool, missing, can, can, "", CodeNoEngine, "c cannot copy with xtrabackup: xbstream is not installed", ""},
-		"only there":               {tool, can, missing, missing, "", CodeNoEngine, "b cannot copy with xtrabackup: xbstream is not installed; a cannot", ""},
-		"an agent that is old":     {tool, none, can, can, "", CodeNoEngine, "c cannot copy with xtrabackup: its agent has not said", ""},
+		"not on the recipient":     {tool, missing, can, can, "", coded.CodeNoEngine, "c cannot copy with xtrabackup: xbstream is not installed", ""},
+		"only there":               {tool, can, missing, missing, "", coded.CodeNoEngine, "b cannot copy with xtrabackup: xbstream is not installed; a cannot", ""},
+		"an agent that is old":     {tool, none, can, can, "", coded.CodeNoEngine, "c cannot copy with xtrabackup: its agent has not said", ""},
 		"CLONE":                    {EngineClone, none, none, none, "b", "", "", ""},
-		"no such":                  {"tar", can, can, can, "", CodeNoEngine, "there is no engine tar", ""},
-		"by CLONE, another series": {EngineClone, can, can, can, "", CodeVersion, "CLONE needs the same series", "8.4.3"},
-		"no plugin":                {EngineClone, []EngineReport{{Engine: EngineClone, No: "no plugin"}}, can, can, "", CodeNoEngine, "c cannot copy with clone: no plugin", ""},
+		"no such":                  {"tar", can, can, can, "", coded.CodeNoEngine, "there is no engine tar", ""},
+		"by CLONE, another series": {EngineClone, can, can, can, "", coded.CodeVersion, "CLONE needs the same series", "8.4.3"},
+		"no plugin":                {EngineClone, []EngineReport{{Engine: EngineClone, No: "no plugin"}}, can, can, "", coded.CodeNoEngine, "c cannot copy with clone: no plugin", ""},
 		"one without a plugin":     {EngineClone, can, can, []EngineReport{{Engine: EngineClone, No: "no plugin"}}, "a", "", "", ""},
-		"another series":           {tool, can, can, can, "", CodeVersion, "of another series cannot be prepared", "8.4.3"},
+		"another series":           {tool, can, can, can, "", coded.CodeVersion, "of another series cannot be prepared", "8.4.3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := replicated(t)
@@ -318,7 +319,7 @@ func TestEngineIsChosen(t *testing.T) {
 		"CLONE":                      {func(_ *State, v *View) { all(v) }, EngineClone, "b", "", nil},
 		"CLONE without tools":        {func(*State, *View) {}, EngineClone, "b", "", nil},
 		"the tool, to a newer patch": {func(_ *State, v *View) { all(v); old(v, "8.0.30", "8.0.30", "8.0.36") }, EngineXtraBackup, "b", "", nil},
-		"not to an older one":        {func(_ *State, v *View) { all(v); old(v, "8.0.30", "8.0.30", "8.0.28") }, "", "", CodeVersion, []string{"before 8.0.37 CLONE", "data of a newer one", "c cannot copy with mariadb-backup"}},
+		"not to an older one":        {func(_ *State, v *View) { all(v); old(v, "8.0.30", "8.0.30", "8.0.28") }, "", "", coded.CodeVersion, []string{"before 8.0.37 CLONE", "data of a newer one", "c cannot copy with mariadb-backup"}},
 		"CLONE from another":         {func(_ *State, v *View) { all(v); old(v, "8.0.36", "8.0.30", "8.0.36") }, EngineClone, "a", "", nil},
 		"the tool, without a plugin": {func(_ *State, v *View) {
 			all(v)
@@ -326,17 +327,17 @@ func TestEngineIsChosen(t *testing.T) {
 		}, EngineXtraBackup, "b", "", nil},
 		"no plugin, no tool": {func(_ *State, v *View) {
 			v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, No: "no plugin"}}
-		}, "", "", CodeNoEngine, []string{"c cannot copy with clone: no plugin", "c cannot copy with xtrabackup"}},
-		"a mount point":                {func(_ *State, v *View) { all(v); v.Nodes[2].Report.NoCopy = "a mount point" }, "", "", CodePlace, []string{"data of c: a mount point"}},
+		}, "", "", coded.CodeNoEngine, []string{"c cannot copy with clone: no plugin", "c cannot copy with xtrabackup"}},
+		"a mount point":                {func(_ *State, v *View) { all(v); v.Nodes[2].Report.NoCopy = "a mount point" }, "", "", coded.CodePlace, []string{"data of c: a mount point"}},
 		"older, where servers can":     {func(_ *State, v *View) { all(v); old(v, "8.0.40", "8.0.40", "8.0.39") }, EngineClone, "b", "", nil},
-		"no tool":                      {func(_ *State, v *View) { old(v, "8.0.30", "8.0.30", "8.0.36") }, "", "", CodeVersion, []string{"CLONE needs equal", "c cannot copy with xtrabackup: its agent"}},
-		"another series":               {func(_ *State, v *View) { all(v); old(v, "8.4.6", "8.4.6") }, "", "", CodeVersion, []string{"CLONE needs the same series", "cannot be prepared"}},
+		"no tool":                      {func(_ *State, v *View) { old(v, "8.0.30", "8.0.30", "8.0.36") }, "", "", coded.CodeVersion, []string{"CLONE needs equal", "c cannot copy with xtrabackup: its agent"}},
+		"another series":               {func(_ *State, v *View) { all(v); old(v, "8.4.6", "8.4.6") }, "", "", coded.CodeVersion, []string{"CLONE needs the same series", "cannot be prepared"}},
 		"one is late, the other older": {func(_ *State, v *View) { all(v); old(v, "8.0.30", "8.0.36", "8.0.36"); v.Nodes[1].Report.Replica = nil }, EngineXtraBackup, "a", "", nil},
-		"no engine helps":              {func(_ *State, v *View) { all(v); v.Nodes[2].Report.DiskFree = 1 << 20 }, "", "", CodeNoSpace, []string{"make room"}},
+		"no engine helps":              {func(_ *State, v *View) { all(v); v.Nodes[2].Report.DiskFree = 1 << 20 }, "", "", coded.CodeNoSpace, []string{"make room"}},
 		"mixed, and no engine helps": {func(_ *State, v *View) {
 			old(v, "8.0.30", "8.0.30", "8.0.36")
 			v.Nodes[1].Report.Replica = nil
-		}, "", "", CodeNoCandidate, []string{"CLONE needs equal", "b does not replicate"}},
+		}, "", "", coded.CodeNoCandidate, []string{"CLONE needs equal", "b does not replicate"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := replicated(t)
@@ -418,14 +419,14 @@ func TestInPlaceKeepsASurplus(t *testing.T) {
 		code   string
 	}{
 		"broken":                  {func(_ *State, v *View) { down(v) }, ""},
-		"errant":                  {func(_ *State, v *View) { v.Nodes[2].Report.Executed = own }, CodeErrant},
-		"noted, and down":         {func(s *State, v *View) { down(v); note(s, own) }, CodeErrant},
+		"errant":                  {func(_ *State, v *View) { v.Nodes[2].Report.Executed = own }, coded.CodeErrant},
+		"noted, and down":         {func(s *State, v *View) { down(v); note(s, own) }, coded.CodeErrant},
 		"the primary's own":       {func(s *State, v *View) { down(v); note(s, gtid.MustParse(uuidA+":1-200")) }, ""},
-		"lossy reign, and down":   {func(s *State, v *View) { down(v); reigned(s, true) }, CodeNeeded},
+		"lossy reign, and down":   {func(s *State, v *View) { down(v); reigned(s, true) }, coded.CodeNeeded},
 		"a reign that was closed": {func(s *State, v *View) { down(v); reigned(s, false) }, ""},
 		// Of an acker that applied no more, when a loss was accepted without it: its relay
 		// log has the last copy.
-		"received, not applied": {func(_ *State, v *View) { v.Nodes[2].Report.Received = lost }, CodeErrant},
+		"received, not applied": {func(_ *State, v *View) { v.Nodes[2].Report.Received = lost }, coded.CodeErrant},
 		"received from the primary": {func(_ *State, v *View) {
 			v.Nodes[2].Report.Received = gtid.MustParse(uuidA + ":1-200")
 			v.Nodes[2].Report.Replica = nil // not following
@@ -433,10 +434,10 @@ func TestInPlaceKeepsASurplus(t *testing.T) {
 		"a loss since it was noted, and down": {func(s *State, v *View) {
 			down(v)
 			s.History = append([]EpochRecord{{Epoch: s.Epoch - 1, UUID: uuidD, Lossy: true}}, s.History...)
-		}, CodeNeeded},
-		"not proven to be the primary's":     {func(_ *State, v *View) { v.Nodes[2].Report.Problems = []Problem{{Code: CodeUnverified}} }, CodeUnverified},
-		"tables on some nodes only":          {func(_ *State, v *View) { v.Nodes[0].Report.Problems = []Problem{{Code: CodeUnlogged}} }, CodeUnlogged},
-		"a loss that is forgotten, and down": {func(s *State, v *View) { down(v); s.LossForgotten = true }, CodeNeeded},
+		}, coded.CodeNeeded},
+		"not proven to be the primary's":     {func(_ *State, v *View) { v.Nodes[2].Report.Problems = []Problem{{Code: coded.CodeUnverified}} }, coded.CodeUnverified},
+		"tables on some nodes only":          {func(_ *State, v *View) { v.Nodes[0].Report.Problems = []Problem{{Code: coded.CodeUnlogged}} }, coded.CodeUnlogged},
+		"a loss that is forgotten, and down": {func(s *State, v *View) { down(v); s.LossForgotten = true }, coded.CodeNeeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := replicated(t)

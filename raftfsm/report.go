@@ -42,7 +42,7 @@ const (
 	// without replication first; a former primary that is down is not started.
 	//
 	// Gentle, to a primary that is to be switched over: where that does not
-	// return soon the server goes on as before and the answer is CodeBlocked;
+	// return soon the server goes on as before and the answer is coded.CodeBlocked;
 	// EndBlockers ends the sessions in the way first. With Await a replica seals
 	// when it has executed that set, or after a second. Keep and UUID are the floor and
 	// the primary of the epoch: of what else the node wrote itself it answers what is Void.
@@ -189,18 +189,6 @@ type Answer struct {
 
 // Position is all that the node holds: received ∪ executed.
 func (a *Answer) Position() gtid.Set { return a.Executed.Union(a.Received) }
-
-// Codes of refused orders.
-const (
-	CodeStaleToken = "HA-STALE-TOKEN" // the token is not greater than the stored one
-	CodeBusy       = "HA-BUSY"        // another order is being carried out
-	CodeNoGrant    = "HA-NO-GRANT"    // no lease could be had for the epoch (R8)
-	CodeStray      = "HA-STRAY-ACKER" // an acker outside the ack set is attached
-	CodeBlocked    = "HA-BLOCKED"     // it did not become read-only in time and goes on as before
-	CodeFailed     = "HA-FAILED"      // the server did not do it; Err says why
-	// CodeUnreachable is set by the coordinator: no answer came.
-	CodeUnreachable = "HA-UNREACHABLE"
-)
 
 // MysqldState is how an agent finds its mysqld.
 type MysqldState string

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ha/coded"
 )
 
 // RequestKind is what a person may ask of the group.
@@ -48,25 +50,6 @@ type Refusal struct {
 	Text string `json:"text"`
 }
 
-// Codes of refused requests.
-const (
-	CodeAlready      = "HA-ALREADY"       // it is so already
-	CodeNotSettled   = "HA-NOT-SETTLED"   // no settled primary to start from
-	CodeInProgress   = "HA-IN-PROGRESS"   // another request or change is under way
-	CodeNotDataNode  = "HA-NO-DATA"       // a witness, or no member
-	CodeIsPrimary    = "HA-IS-PRIMARY"    // not possible with the primary
-	CodeSilent       = "HA-SILENT"        // its agent or mysqld does not answer
-	CodeNoPromote    = "HA-NO-PROMOTE"    // it is configured not to be promoted, or leaves
-	CodeRebuilding   = "HA-REBUILDING"    // its data are being copied anew
-	CodeErrant       = "HA-ERRANT"        // it holds transactions that the primary lacks
-	CodeNotFollowing = "HA-NOT-FOLLOWING" // it does not replicate from the primary
-	CodeBehind       = "HA-BEHIND"        // it lags too far
-	CodeNewer        = "HA-NEWER"         // its version is newer than one that would have to follow it
-	CodeNoCandidate  = "HA-NO-CANDIDATE"  // nobody could take over
-	CodeCannotClose  = "HA-CANNOT-CLOSE"  // the epoch could not be closed
-	CodeNeeded       = "HA-NEEDED"        // it is the last but one, or holds what nobody else has
-)
-
 // switchoverBehind is how many transactions the target of a switchover may lack
 // when it is begun.
 const switchoverBehind = 10 * entryBehind
@@ -77,15 +60,15 @@ func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
 	d := &decider{s: s, v: v}
 	switch {
 	case s.Phase != PhaseSettled:
-		return Request{}, Refusal{CodeNotSettled, "there is no settled primary to take over from"}
+		return Request{}, Refusal{coded.CodeNotSettled, "there is no settled primary to take over from"}
 	case to == s.Primary:
-		return Request{}, Refusal{CodeAlready, s.Name(to) + " is the primary already"}
+		return Request{}, Refusal{coded.CodeAlready, s.Name(to) + " is the primary already"}
 	case s.Request != nil:
-		return Request{}, Refusal{CodeInProgress, "a " + string(s.Request.Kind) + " is under way"}
+		return Request{}, Refusal{coded.CodeInProgress, "a " + string(s.Request.Kind) + " is under way"}
 	case s.Intent != nil:
-		return Request{}, Refusal{CodeInProgress, "the ack set is being changed; try again in a second"}
+		return Request{}, Refusal{coded.CodeInProgress, "the ack set is being changed; try again in a second"}
 	case !d.fresh(v.Node(s.Primary)) || v.Node(s.Primary).Report.Mysqld != MysqldRunning:
-		return Request{}, Refusal{CodeSilent, "the primary " + s.Name(s.Primary) + " does not answer"}
+		return Request{}, Refusal{coded.CodeSilent, "the primary " + s.Name(s.Primary) + " does not answer"}
 	}
 	if to == "" {
 		var why Refusal
@@ -106,28 +89,28 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 	_, leased := s.Rebuild(to)
 	switch {
 	case s.Primary == "" && !(s.cutsOver() && allowLoss):
-		return Request{}, Refusal{CodeNotSettled, "the cluster has no primary of its own"}
+		return Request{}, Refusal{coded.CodeNotSettled, "the cluster has no primary of its own"}
 	case to != "" && (!member || m.Witness):
-		return Request{}, Refusal{CodeNotDataNode, string(to) + " is no member with a mysqld"}
+		return Request{}, Refusal{coded.CodeNoData, string(to) + " is no member with a mysqld"}
 	case to == s.Primary && to != "":
-		return Request{}, Refusal{CodeIsPrimary, s.Name(to) + " is the primary whose epoch would be closed"}
+		return Request{}, Refusal{coded.CodeIsPrimary, s.Name(to) + " is the primary whose epoch would be closed"}
 	case leased:
-		return Request{}, Refusal{CodeRebuilding, m.Name + " is being rebuilt"}
+		return Request{}, Refusal{coded.CodeRebuilding, m.Name + " is being rebuilt"}
 	case s.Phase == PhasePromote && (!allowLoss || d.fresh(v.Node(s.Primary)) && v.PhaseAge < restartPatience):
-		return Request{}, Refusal{CodeNotSettled, s.Name(s.Primary) + " is just becoming the primary"}
+		return Request{}, Refusal{coded.CodeNotSettled, s.Name(s.Primary) + " is just becoming the primary"}
 	case s.Request != nil && !(allowLoss && s.Phase == PhaseRevoke):
-		return Request{}, Refusal{CodeInProgress, "a " + string(s.Request.Kind) + " is under way"}
+		return Request{}, Refusal{coded.CodeInProgress, "a " + string(s.Request.Kind) + " is under way"}
 	case !allowLoss && !d.closable() && !d.fresh(v.Node(s.Primary)):
-		return Request{}, Refusal{CodeCannotClose, "epoch " + fmt.Sprint(s.Epoch) + " cannot be closed: acknowledged rows may be on hosts that do not answer; start " +
+		return Request{}, Refusal{coded.CodeCannotClose, "epoch " + fmt.Sprint(s.Epoch) + " cannot be closed: acknowledged rows may be on hosts that do not answer; start " +
 			d.wouldClose(d.liveAckers()) + ", or accept their loss"}
 	case !slices.ContainsFunc(s.DataMembers(), func(m Member) bool { return m.ID != s.Primary && d.fresh(v.Node(m.ID)) }):
-		return Request{}, Refusal{CodeNoCandidate, "no other member with a mysqld answers"}
+		return Request{}, Refusal{coded.CodeNoCandidate, "no other member with a mysqld answers"}
 	}
 	if no := d.noFitSuccessor(to); no.Code != "" && !allowLoss {
 		return Request{}, no
 	}
 	if empty := d.emptyOnes(); to == "" && allowLoss && len(empty) > 0 {
-		return Request{}, Refusal{CodeNoCandidate, "of the other members that answer none holds any rows (" + names(s, empty) + "): to begin anew with nothing, name one"}
+		return Request{}, Refusal{coded.CodeNoCandidate, "of the other members that answer none holds any rows (" + names(s, empty) + "): to begin anew with nothing, name one"}
 	}
 	return Request{Kind: RequestFailover, Target: to, AllowLoss: allowLoss}, Refusal{}
 }
@@ -171,10 +154,10 @@ func (d *decider) cannotTakeOver(id NodeID) Refusal {
 	}
 	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
 	if r.Replica == nil {
-		return Refusal{CodeNotFollowing, d.name(id) + " does not replicate from the primary"}
+		return Refusal{coded.CodeNotFollowing, d.name(id) + " does not replicate from the primary"}
 	}
 	if lacks := p.Executed.Minus(r.Executed).Count(); r.Replica.Lag > d.s.Policy.MaxAckerLag || lacks > switchoverBehind {
-		return Refusal{CodeBehind, fmt.Sprintf("%s lacks %d transactions", d.name(id), lacks)}
+		return Refusal{coded.CodeBehind, fmt.Sprintf("%s lacks %d transactions", d.name(id), lacks)}
 	}
 	return Refusal{}
 }
@@ -203,7 +186,7 @@ func (d *decider) best() (NodeID, Refusal) {
 		fit = append(fit, m)
 	}
 	if len(fit) == 0 {
-		return "", Refusal{CodeNoCandidate, "nobody can take over: " + cmp.Or(strings.Join(why, "; "), "there is no other member with a mysqld")}
+		return "", Refusal{coded.CodeNoCandidate, "nobody can take over: " + cmp.Or(strings.Join(why, "; "), "there is no other member with a mysqld")}
 	}
 	p, _ := d.s.Member(d.s.Primary)
 	behind := func(m Member) uint64 {
@@ -351,7 +334,7 @@ func (d *decider) isChained(id NodeID) bool {
 func (d *decider) giveUp(p *NodeView) string {
 	r := d.s.Request
 	unheard := d.v.Leading <= d.s.Policy.DeadAfter // a new coordinator does not know yet
-	if no := d.cannotTakeOver(r.Target); no.Code != "" && no.Code != CodeBehind && !(no.Code == CodeSilent && unheard) {
+	if no := d.cannotTakeOver(r.Target); no.Code != "" && no.Code != coded.CodeBehind && !(no.Code == coded.CodeSilent && unheard) {
 		return no.Text
 	}
 	for _, id := range r.Chain { // nobody can tell it any more to acknowledge to the target

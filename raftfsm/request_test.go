@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -17,11 +18,11 @@ func TestReceiverThatBeginsAnew(t *testing.T) {
 	}{
 		"receives":              {func(*ReplicaReport) {}, nil, ""},
 		"connects":              {func(r *ReplicaReport) { r.IORunning = false }, nil, ""},
-		"cannot connect":        {func(r *ReplicaReport) { r.IORunning, r.IOError = false, "no" }, nil, CodeNotFollowing},
-		"is off":                {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, nil, CodeNotFollowing},
+		"cannot connect":        {func(r *ReplicaReport) { r.IORunning, r.IOError = false, "no" }, nil, coded.CodeNotFollowing},
+		"is off":                {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, nil, coded.CodeNotFollowing},
 		"is being started anew": {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, &OrderView{Flight: true, Age: time.Minute}, ""},
-		"was, and is off":       {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, &OrderView{Age: time.Minute}, CodeNotFollowing},
-		"goes to another one":   {func(r *ReplicaReport) { r.IORunning, r.SourceHost = false, "elsewhere" }, nil, CodeNotFollowing},
+		"was, and is off":       {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, &OrderView{Age: time.Minute}, coded.CodeNotFollowing},
+		"goes to another one":   {func(r *ReplicaReport) { r.IORunning, r.SourceHost = false, "elsewhere" }, nil, coded.CodeNotFollowing},
 	} {
 		s, v := raised(t)
 		rows := gtid.MustParse(uuidA + ":1-9")

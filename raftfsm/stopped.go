@@ -2,16 +2,9 @@ package raftfsm
 
 import (
 	"slices"
+
+	"ha/coded"
 )
-
-// ProblemLetGo says of a primary that is down: somebody stopped its mysqld, and that
-// answered OK to commits that no acker has, as too few were attached by then. MySQL does
-// so. What is at the end of its binary log is acknowledged.
-const ProblemLetGo = "HA-LET-GO"
-
-// ProblemLeft says of a replica that somebody stopped its mysqld while its source went on,
-// and that it has not been connected since.
-const ProblemLeft = "HA-LEFT-FIRST"
 
 // gone is the reason for which the reign of a server is closed that is down.
 func (d *decider) gone(r *Report, how string) string {
@@ -22,7 +15,7 @@ func (d *decider) gone(r *Report, how string) string {
 	return why
 }
 
-func saysLetGo(r *Report) bool { return Says(r, ProblemLetGo) }
+func saysLetGo(r *Report) bool { return Says(r, coded.CodeLetGo) }
 
 // Says tells whether a node reports a problem.
 func Says(r *Report, code string) bool {
@@ -39,7 +32,7 @@ func (d *decider) letGo() bool {
 	}
 	left := 0
 	for _, a := range d.s.Ackers {
-		if Says(d.v.Node(a.Node).Report, ProblemLeft) {
+		if Says(d.v.Node(a.Node).Report, coded.CodeLeftFirst) {
 			left++
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -27,7 +28,7 @@ func ackersDoNotKnow(t *testing.T, level int) {
 	m.must(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRaise, K: 1}})
 	m.must(Command{Kind: CmdAcks, Ackers: []Acker{ackB}, K: 1})
 	shared, all := gtid.MustParse(uuidA+":1-10"), gtid.MustParse(uuidA+":1-15")
-	down := &Report{Node: "a", Token: Token{Epoch: 1}, Mysqld: MysqldDown, Problems: []Problem{{Code: ProblemLetGo}}}
+	down := &Report{Node: "a", Token: Token{Epoch: 1}, Mysqld: MysqldDown, Problems: []Problem{{Code: coded.CodeLetGo}}}
 	v := View{Self: "c", Leading: time.Hour, PhaseAge: time.Hour, Nodes: []NodeView{
 		{ID: "a", Seen: 5, Report: down},
 		{ID: "b", Seen: 6, Report: &Report{Node: "b", Mysqld: MysqldRunning, ServerUUID: uuidB, SuperReadOnly: true, Executed: shared}},

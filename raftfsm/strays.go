@@ -1,6 +1,10 @@
 package raftfsm
 
-import "slices"
+import (
+	"slices"
+
+	"ha/coded"
+)
 
 // Whatever acknowledges outside the ack set releases commits that a failover does not look for.
 // Three parties prevent that: the agent ends its own receiver (Dismissed), the primary reports who
@@ -76,7 +80,7 @@ func (d *decider) mayReceiveAlone(n *NodeView) bool {
 		return false
 	}
 	o := n.under(OpExclude, d.s) // it fails without a mysqld, but only after the receiver has ended
-	return o == nil || o.Answer == nil || !o.Answer.OK && o.Answer.Code != CodeFailed
+	return o == nil || o.Answer == nil || !o.Answer.OK && o.Answer.Code != coded.CodeFailed
 }
 
 // mayBeTold says that the order to acknowledge, given to the member before it left

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"ha/coded"
 )
 
 // The account of a member outside the ack set stays locked for as long as its agent may
@@ -26,8 +28,8 @@ func TestAgentWithoutMysqldStaysLockedOut(t *testing.T) {
 		"its receiver ends with mysqld": {func(*State, *View) {}, []Op{OpAccounts}},
 		"the primary sees it attached":  {attached, []Op{OpLockOut, OpExclude}},
 		"an older agent":                {func(_ *State, v *View) { v.Nodes[2].Report.Level = 2 }, []Op{OpExclude}},
-		"an older one that was told":    {excluded(CodeFailed), []Op{OpAccounts}},
-		"an older one that was busy":    {excluded(CodeBusy), []Op{OpExclude}},
+		"an older one that was told":    {excluded(coded.CodeFailed), []Op{OpAccounts}},
+		"an older one that was busy":    {excluded(coded.CodeBusy), []Op{OpExclude}},
 	} {
 		s, v := raised(t)
 		s.Policy.AcksBy, s.Level = AcksByAgent, LevelToday

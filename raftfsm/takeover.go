@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ha/coded"
 )
 
 // TakeOver says in what time a member could succeed the primary, or why it could not. Whether it is
@@ -18,33 +20,33 @@ func TakeOver(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	}
 	unfit := d.fitness(id, UsePromote)
 	switch {
-	case unfit.Code == CodeSilent && (n.Report == nil || n.Age > s.Policy.DeadAfter):
-		return no(CodeSilent, "is silent")
-	case unfit.Code == CodeSilent:
-		return no(CodeSilent, "its mysqld is %s", n.Report.Mysqld)
-	case unfit.Code != "" && unfit.Code != CodeNotFollowing:
+	case unfit.Code == coded.CodeSilent && (n.Report == nil || n.Age > s.Policy.DeadAfter):
+		return no(coded.CodeSilent, "is silent")
+	case unfit.Code == coded.CodeSilent:
+		return no(coded.CodeSilent, "its mysqld is %s", n.Report.Mysqld)
+	case unfit.Code != "" && unfit.Code != coded.CodeNotFollowing:
 		return no(unfit.Code, "%s", strings.TrimPrefix(unfit.Text, s.Name(id)+" "))
 	}
 	c := n.Report.Replica
 	switch {
 	case c != nil && c.SQLError != "":
-		return no(CodeBehind, "cannot apply")
+		return no(coded.CodeBehind, "cannot apply")
 	case d.running(p) && s.Phase != PhaseRevoke:
 		switch unreceived := p.Report.Executed.Minus(n.Report.Position()).Count(); {
 		case c == nil || !c.IORunning || c.SourceUUID != s.PrimaryUUID || unreceived > 0 && c.Silence > StandsAfter:
-			return no(CodeNotFollowing, "does not receive")
+			return no(coded.CodeNotFollowing, "does not receive")
 		case unfit.Code != "":
 			return no(unfit.Code, "does not apply")
 		case unreceived > switchoverBehind:
-			return no(CodeBehind, "has not received %d transactions", unreceived)
+			return no(coded.CodeBehind, "has not received %d transactions", unreceived)
 		}
 	default:
 		if lacks := d.lacksAcknowledged(id); !lacks.IsEmpty() {
-			return no(CodeBehind, "lacks transactions that may have been acknowledged: %s", lacks)
+			return no(coded.CodeBehind, "lacks transactions that may have been acknowledged: %s", lacks)
 		}
 	}
 	if n.Backlog > 0 && delayed(n.Report) {
-		return no(CodeBehind, "is delayed on purpose and has to apply %s", n.Backlogged())
+		return no(coded.CodeBehind, "is delayed on purpose and has to apply %s", n.Backlogged())
 	}
 	return n.Drain(), Refusal{}
 }
@@ -99,13 +101,4 @@ func (d *decider) olderOf(id NodeID, others []NodeID) NodeID {
 	return ""
 }
 
-// ProblemFilter says that a replica does not apply all that it receives.
-const ProblemFilter = "HA-FILTER"
-
-// ProblemKeptDown says that mysqld is down as a person wants it to be.
-const ProblemKeptDown = "HA-KEPT-DOWN"
-
-// ProblemDelay says that a replica applies late because somebody wants it to.
-const ProblemDelay = "HA-DELAY"
-
-func delayed(r *Report) bool { return Says(r, ProblemDelay) }
+func delayed(r *Report) bool { return Says(r, coded.CodeDelay) }

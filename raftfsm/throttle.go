@@ -1,9 +1,5 @@
 package raftfsm
 
-// ProblemThrottled says that an agent holds its acknowledgements back, so that writers do not
-// outrun its replica.
-const ProblemThrottled = "HA-THROTTLED"
-
 // FewBehind transactions to apply are no backlog.
 const FewBehind = 50
 

@@ -3,6 +3,8 @@ package raftfsm
 import (
 	"slices"
 	"time"
+
+	"ha/coded"
 )
 
 // coolDown is how long a primary that lives is still left alone after the last
@@ -54,11 +56,7 @@ func (d *decider) trigger(p *NodeView) (why string, dead bool) {
 
 // DiskProblems are the codes of the problems for which a primary is replaced once
 // they have lasted, if another member does not have them.
-var DiskProblems = []string{"HA-DISK-FULL", "HA-READ-ONLY-FS", "HA-DISK-STALL", ProblemDiskWait}
-
-// ProblemDiskWait says that the disk was full and is not any more, and mysqld waits on. Ending it
-// is the cure, so that nobody else is needed for that.
-const ProblemDiskWait = "HA-DISK-WAIT"
+var DiskProblems = []string{coded.CodeDiskFull, coded.CodeReadOnlyFS, coded.CodeDiskStall, coded.CodeDiskWait}
 
 func diskProblem(r *Report) (Problem, bool) {
 	if r == nil {
@@ -75,7 +73,7 @@ func diskProblem(r *Report) (Problem, bool) {
 // diskTrigger: the primary's disk has been full, read-only or stalled for too long.
 func (d *decider) diskTrigger(r *Report) string {
 	problem, sick := diskProblem(r)
-	curable := problem.Code == ProblemDiskWait
+	curable := problem.Code == coded.CodeDiskWait
 	if !sick || problem.For < d.s.Policy.HungAfter || !curable && !d.closable() {
 		return ""
 	}

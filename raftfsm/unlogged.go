@@ -2,10 +2,9 @@ package raftfsm
 
 import (
 	"fmt"
-)
 
-// CodeNotCloned says that a copy would lack the rows of some tables.
-const CodeNotCloned = "HA-NOT-CLONED"
+	"ha/coded"
+)
 
 // notClonedCure is what a person can do about that.
 const notClonedCure = ". Turn them into InnoDB (ALTER TABLE … ENGINE=InnoDB), or copy with a tool"
@@ -14,7 +13,7 @@ const notClonedCure = ". Turn them into InnoDB (ALTER TABLE … ENGINE=InnoDB), 
 func leavesBehind(m Member, r *Report) Refusal {
 	for _, e := range r.Engines {
 		if e.Engine == EngineClone && e.Leaves != "" {
-			return Refusal{CodeNotCloned, fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.Leaves) + notClonedCure}
+			return Refusal{coded.CodeNotCloned, fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.Leaves) + notClonedCure}
 		}
 	}
 	return Refusal{}
@@ -23,5 +22,5 @@ func leavesBehind(m Member, r *Report) Refusal {
 // unlogged says that the primary has seen tables that are on some nodes only.
 func (d *decider) unlogged() bool {
 	r := d.v.Node(d.s.Primary).Report
-	return Says(r, CodeUnlogged)
+	return Says(r, coded.CodeUnlogged)
 }

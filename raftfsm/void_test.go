@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -44,7 +45,7 @@ func TestWhatChangesNoRow(t *testing.T) {
 			void(v.Nodes[1].Report)
 		}, false, false, true},
 		"its log cannot be read, three times": {func(_ *State, v *View) {
-			v.Nodes[1].Orders = []OrderView{{Order: Order{To: "b", Op: OpExamine}, Answer: &Answer{Code: CodeFailed}, Failed: examineTries}}
+			v.Nodes[1].Orders = []OrderView{{Order: Order{To: "b", Op: OpExamine}, Answer: &Answer{Code: coded.CodeFailed}, Failed: examineTries}}
 		}, false, false, true},
 		"another server's, which its log knows as nothing": {func(_ *State, v *View) {
 			r, others := v.Nodes[1].Report, gtid.MustParse(uuidC+":7")

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"slices"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -40,7 +41,7 @@ func (d *decider) keepLog(m Member) {
 	a, acker := d.s.Acker(m.ID)
 	acker = acker && a.ServerUUID == n.Report.ServerUUID
 	strange := !acker && d.s.Phase == PhaseSettled && d.needsCopy(d.v.Node(d.s.Primary), n)
-	full := !acker && Says(n.Report, ProblemWitnessFull) // it begins a new log when it attaches
+	full := !acker && Says(n.Report, coded.CodeWitnessFull) // it begins a new log when it attaches
 	if d.follows(n.Report, acker) && !strange && !full {
 		return
 	}
@@ -51,15 +52,11 @@ func (d *decider) keepLog(m Member) {
 	d.keep(o)
 }
 
-// ProblemWitnessFull says that the log of a witness has grown to its limit, as a host that lacks
-// it is away. It leaves the ack set, and begins a new one.
-const ProblemWitnessFull = "HA-WITNESS-FULL"
-
 // full says that a witness has to begin a new log though its acknowledgements are needed: where the
 // policy wants availability, k is lowered for that moment.
 func (d *decider) full(p *NodeView, a Acker) bool {
 	n := d.v.Node(a.Node)
-	return d.s.Policy.Availability != Strict && d.leased(p) && d.fresh(n) && Says(n.Report, ProblemWitnessFull)
+	return d.s.Policy.Availability != Strict && d.leased(p) && d.fresh(n) && Says(n.Report, coded.CodeWitnessFull)
 }
 
 // completes gives the witness or replica that holds what a sealed member lacks of the epoch's log; nil:
@@ -116,7 +113,7 @@ func (d *decider) passesOn(w, x sealed, f []sealed) bool {
 	r := d.v.Node(w.m.ID).Report
 	stands := r.Replica != nil && r.Replica.SQLError != "" && !r.Executed.Contains(d.kept(w))
 	return w.a.Running && !stands && !w.m.Maintained() && d.fitness(w.m.ID, UseArchive).Code == "" &&
-		!Says(r, ProblemNoTLS) && !slices.Contains(r.Locked, x.m.ReplicationUser())
+		!Says(r, coded.CodeNoTLS) && !slices.Contains(r.Locked, x.m.ReplicationUser())
 }
 
 // kept is what a sealed member holds of this reign.

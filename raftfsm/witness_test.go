@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -23,7 +24,7 @@ func TestWhoPassesOnTheLastRows(t *testing.T) {
 		"maintenance":      {func(_ *State, b *sealed, _ *Report) { b.m.Maintenance = "disk" }, nil},
 		"errant":           {func(_ *State, b *sealed, _ *Report) { b.a.Executed = all.Union(gtid.MustParse(uuidC + ":1")) }, nil},
 		"purged":           {func(_ *State, _ *sealed, r *Report) { r.Purged = all }, nil},
-		"filtered":         {func(_ *State, _ *sealed, r *Report) { r.Problems = []Problem{{Code: ProblemFilter}} }, nil},
+		"filtered":         {func(_ *State, _ *sealed, r *Report) { r.Problems = []Problem{{Code: coded.CodeFilter}} }, nil},
 		"mysqld is down":   {func(_ *State, _ *sealed, r *Report) { r.Mysqld = MysqldDown }, nil},
 		"an applier error": {func(_ *State, _ *sealed, r *Report) { r.Executed, r.Replica.SQLError = old, "1032" }, nil},
 	} {

@@ -17,11 +17,9 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 	"golang.org/x/sys/unix"
 
+	"ha/coded"
 	"ha/xtra"
 )
-
-// CodeDisk is the stable word for a Raft store that cannot be written.
-const CodeDisk = "HA-RAFT-DISK"
 
 // ErrDisk says that the Raft store cannot be written, for another reason than that its disk is full: what
 // memory holds need not be what the disk holds any more, and only a new process finds out.
@@ -136,9 +134,9 @@ func (d *disk) setFull(err error) {
 	d.mu.Unlock()
 	switch {
 	case was == nil && err != nil:
-		d.log.Warn("the disk of the Raft store is full: this node does not lead, and does not vote once it cannot store", "code", CodeDisk, "dir", d.dir, "err", err)
+		d.log.Warn("the disk of the Raft store is full: this node does not lead, and does not vote once it cannot store", "code", coded.CodeRaftDisk, "dir", d.dir, "err", err)
 	case was != nil && err == nil:
-		d.log.Info("the disk of the Raft store has room again", "code", CodeDisk, "dir", d.dir)
+		d.log.Info("the disk of the Raft store has room again", "code", coded.CodeRaftDisk, "dir", d.dir)
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
+
+	"ha/coded"
 )
 
 // smallDisk gives a node a file system of its own, 512 KB.
@@ -127,9 +129,9 @@ func TestFullFollower(t *testing.T) {
 	log := ""
 	within(t, 5*time.Second, "it is told that there is room", func() bool { // after it is so
 		log += g.log.take()
-		return strings.Count(log, CodeDisk) >= 2
+		return strings.Count(log, coded.CodeRaftDisk) >= 2
 	})
-	if got := strings.Count(log, CodeDisk); got != 2 {
+	if got := strings.Count(log, coded.CodeRaftDisk); got != 2 {
 		t.Errorf("said %d times:\n%s", got, log)
 	}
 }

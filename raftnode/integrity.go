@@ -14,9 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CodeDamaged is the code for a Raft store that cannot be read.
-const CodeDamaged = "HA-RAFT-DAMAGED"
-
 // ErrDamaged means that the content of the Raft store is corrupt.
 var ErrDamaged = errors.New("the Raft store is damaged")
 

@@ -14,11 +14,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"ha/coded"
 	"ha/xtra"
 )
-
-// CodeGivenUp is the stable word for a node whose group goes on without it.
-const CodeGivenUp = "HA-LEFT-BEHIND"
 
 // ErrGivenUp says that a person took this node for lost: its group was formed anew without it. With the
 // others that were given up it might find a majority of the old group, and a primary of its own.
@@ -164,7 +162,7 @@ func (a *ancestry) bars(id string) error {
 // refusal is what a node hears that was given up. Raft's transport brings its text.
 type refusal struct{ by Lineage }
 
-const refusalFormat = CodeGivenUp + " %s: the group was recovered without this node"
+const refusalFormat = coded.CodeLeftBehind + " %s: the group was recovered without this node"
 
 func (r refusal) Error() string { return fmt.Sprintf(refusalFormat, r.by) }
 
@@ -173,7 +171,7 @@ func refusedBy(err error) (l Lineage, ok bool) {
 	if err == nil {
 		return l, false
 	}
-	text, ok := strings.CutPrefix(err.Error(), CodeGivenUp+" ")
+	text, ok := strings.CutPrefix(err.Error(), coded.CodeLeftBehind+" ")
 	if !ok {
 		return l, false
 	}

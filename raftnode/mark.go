@@ -16,9 +16,6 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// CodeOldStore is the stable word for a store that was put back from a copy.
-const CodeOldStore = "HA-OLD-STORE"
-
 // ErrOldStore says that the store is older than what this node is known to have stored: it was put back
 // from a copy. A node that goes on with it has forgotten entries that were committed because it held
 // them, and votes that it gave.

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -145,11 +146,11 @@ func applyAdvice(err, node string) string {
 // fillRemedies are for an empty member that can be given no copy, by the code of the reason.
 // It is filled by itself once that is gone.
 var fillRemedies = map[string]string{
-	raftfsm.CodeNotCloned: "turn these tables into InnoDB (ALTER TABLE … ENGINE=InnoDB on SOURCE), or install xtrabackup on SOURCE and NODE",
-	raftfsm.CodeNoEngine:  "load the plugin that it names, or install xtrabackup on SOURCE and NODE",
-	raftfsm.CodeVersion:   "install the version of MySQL on NODE that SOURCE has",
-	raftfsm.CodeNoSpace:   "make room on the file system of mysql.data_dir on NODE",
-	raftfsm.CodePlace:     "give mysqld of NODE a data directory that can be renamed and that holds all its files",
+	coded.CodeNotCloned: "turn these tables into InnoDB (ALTER TABLE … ENGINE=InnoDB on SOURCE), or install xtrabackup on SOURCE and NODE",
+	coded.CodeNoEngine:  "load the plugin that it names, or install xtrabackup on SOURCE and NODE",
+	coded.CodeVersion:   "install the version of MySQL on NODE that SOURCE has",
+	coded.CodeNoSpace:   "make room on the file system of mysql.data_dir on NODE",
+	coded.CodePlace:     "give mysqld of NODE a data directory that can be renamed and that holds all its files",
 }
 
 // fillAdvice is what to do about an empty member that can be given no copy.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -35,7 +36,7 @@ func TestStartErrors(t *testing.T) {
 				t.Fatalf("%s, %s: %+v", tt.err, state, st)
 			}
 			i := st.Issues[0]
-			if i.Code != IssueMysqldDown || i.Node != "n3" || !strings.Contains(i.Text, tt.text) || !strings.Contains(i.Next, tt.next) {
+			if i.Code != coded.CodeMysqldDown || i.Node != "n3" || !strings.Contains(i.Text, tt.text) || !strings.Contains(i.Next, tt.next) {
 				t.Errorf("%s, %s: %+v", tt.err, state, i)
 			}
 		}
@@ -81,7 +82,7 @@ func TestReplicationAdvice(t *testing.T) {
 			r.IOError, r.SQLError = tt.io, tt.sql
 			r.IORunning, r.SQLRunning = tt.io == "", tt.sql == ""
 		})
-		if len(st.Issues) != 1 || st.Issues[0].Code != IssueNotReplicating || !strings.Contains(st.Issues[0].Next, tt.next) {
+		if len(st.Issues) != 1 || st.Issues[0].Code != coded.CodeNotReplicating || !strings.Contains(st.Issues[0].Next, tt.next) {
 			t.Errorf("%s%s: %+v, want %q", tt.io, tt.sql, st.Issues, tt.next)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ha/api"
+	"ha/coded"
 	"ha/internal/size"
 	"ha/raftfsm"
 )
@@ -16,13 +17,13 @@ func (b *statusBuilder) rebuildIssue(m raftfsm.Member, lease raftfsm.Rebuild, r 
 	}
 	text += Colon(lease.Why)
 	if r != nil && r.Err != "" {
-		b.issue(api.Warning, IssueRebuild, m.Name, "wait: it is tried again; if it fails again, see the log of its agent", "%s; it failed: %s", text, r.Err)
+		b.issue(api.Warning, coded.CodeRebuild, m.Name, "wait: it is tried again; if it fails again, see the log of its agent", "%s; it failed: %s", text, r.Err)
 		return
 	}
 	if r != nil && !r.Done {
 		text += " (" + rebuildProgress(r) + ")"
 	}
-	b.issue(api.Info, IssueRebuild, m.Name, "", "%s", text)
+	b.issue(api.Info, coded.CodeRebuild, m.Name, "", "%s", text)
 }
 
 func rebuildProgress(r *raftfsm.RebuildReport) string {
@@ -36,22 +37,22 @@ func rebuildProgress(r *raftfsm.RebuildReport) string {
 func (b *statusBuilder) copyIssues(m raftfsm.Member, r *raftfsm.Report) {
 	if w, ok := b.State.RebuildRequest(m.ID); ok {
 		if _, leased := b.State.Rebuild(m.ID); !leased {
-			b.issue(api.Info, IssueRebuild, m.Name, "", "%s is waiting to be rebuilt%s%s", m.Name, by(w.By), Colon(w.Err))
+			b.issue(api.Info, coded.CodeRebuild, m.Name, "", "%s is waiting to be rebuilt%s%s", m.Name, by(w.By), Colon(w.Err))
 		}
 	}
 	_, requested := b.State.RebuildRequest(m.ID)
 	_, leased := b.State.Rebuild(m.ID)
 	if _, acker := b.State.Acker(m.ID); !requested && !leased && !acker {
 		if why := raftfsm.CopyPause(&b.State, b.View, m.ID); why != "" {
-			b.issue(api.Warning, IssueRebuild, m.Name, "see the log of its agent, or begin at once: ha rebuild --node "+m.Name+" --from best", "%s is not copied again: %s", m.Name, why)
+			b.issue(api.Warning, coded.CodeRebuild, m.Name, "see the log of its agent, or begin at once: ha rebuild --node "+m.Name+" --from best", "%s is not copied again: %s", m.Name, why)
 		}
 	}
 	if r.OldWhy != "" {
-		b.issue(api.Info, IssueOldData, m.Name, "",
+		b.issue(api.Info, coded.CodeOldData, m.Name, "",
 			"old data of %s are kept: %s", m.Name, r.OldWhy)
 	}
 	if r.OldData > 0 && r.DiskFree > 0 && r.DiskFree < max(r.OldData, r.DataSize/4) {
-		b.issue(api.Warning, IssueOldData, m.Name, "",
+		b.issue(api.Warning, coded.CodeOldData, m.Name, "",
 			"old data beside those of %s take %s, and %s are free", m.Name, size.Text(r.OldData), size.Text(r.DiskFree))
 	}
 }

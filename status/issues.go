@@ -8,46 +8,9 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/coded/codes"
 	"ha/raftfsm"
-)
-
-// Code words of what status finds. They are stable: scripts know them.
-const (
-	IssueNoQuorum       = "HA-NO-QUORUM"
-	IssueNoPrimary      = "HA-NO-PRIMARY"
-	IssueChanging       = "HA-CHANGING"        // an epoch is being closed or opened
-	IssueNodeDown       = "HA-NODE-DOWN"       // nothing is heard of agent or mysqld
-	IssueAgentDown      = "HA-AGENT-DOWN"      // mysqld lives, its agent is silent
-	IssueMysqldDown     = "HA-MYSQLD-DOWN"     //
-	IssueMysqldHung     = "HA-MYSQLD-HUNG"     // runs and does not answer
-	IssueMysqldStarting = "HA-MYSQLD-STARTING" //
-	IssueNotReplicating = "HA-NOT-REPLICATING" //
-	IssueNotAcking      = "HA-NOT-ACKING"      // replicates, but its acks do not count
-	IssueAcksShort      = "HA-ACKS-SHORT"      // fewer ackers attached than the policy wants
-	IssueAsync          = "HA-ASYNC"           // commits wait for nobody
-	IssueStrayAcker     = raftfsm.CodeStray    // acknowledges, and is not in the ack set
-	IssueWaiting        = "HA-WRITES-WAIT"     // commits wait for acks
-	IssueErrant         = "HA-ERRANT"          // transactions that the primary lacks
-	IssueWritable       = "HA-WRITABLE"        // a server that may not serve is writable
-	IssueLag            = "HA-LAG"
-	IssueRebuild        = "HA-REBUILD"
-	IssueOldData        = "HA-OLD-DATA"
-	IssuePaused         = "HA-PAUSED"
-	IssueNoWitness      = "HA-NO-WITNESS"
-	IssueSingle         = "HA-SINGLE" // one data node: nothing to fail over to
-	IssueJoining        = "HA-JOINING"
-	IssueLeaving        = "HA-LEAVING"
-	IssueRequest        = "HA-REQUEST"      // a switchover or failover is under way
-	IssueVIPNobody      = "HA-VIP-NOBODY"   // a virtual IP that no node holds
-	IssueVIPConfig      = "HA-VIP-CONFIG"   // a node is not configured with it
-	IssueNoSuccessor    = "HA-NO-SUCCESSOR" // nobody could take over within seconds
-	IssueStands         = "HA-STANDS"       // it has a backlog, and applies nothing
-	IssueNotFilled      = "HA-NOT-FILLED"   // it has no data, and gets none
-	IssueVIPNotServed   = "HA-VIP-NOT-SERVED"
-	IssueCannotClose    = "HA-CANNOT-CLOSE"     // no failover: those that answer do not know every acknowledged row
-	IssueNoFailover     = "HA-NO-FAILOVER"      // the loss of the primary's host would not be survived
-	IssueBlocked        = "HA-FAILOVER-BLOCKED" // the epoch is closed, and nobody can be promoted
 )
 
 // waitShown is how long commits wait before status speaks of it.
@@ -70,7 +33,7 @@ func (b *statusBuilder) clusterIssues() {
 		b.noQuorum()
 	}
 	if s.Policy.Paused {
-		b.issue(api.Info, IssuePaused, "", "",
+		b.issue(api.Info, coded.CodePaused, "", "",
 			"automatic failover is paused")
 	}
 	if r := s.Request; r != nil {
@@ -78,7 +41,7 @@ func (b *statusBuilder) clusterIssues() {
 		if r.Target != "" {
 			to = " to " + b.name(r.Target)
 		}
-		b.issue(api.Info, IssueRequest, "", "", "a %s%s is under way%s", r.Kind, to, Colon(b.Doing))
+		b.issue(api.Info, coded.CodeRequest, "", "", "a %s%s is under way%s", r.Kind, to, Colon(b.Doing))
 	}
 	data, voters := s.DataMembers(), 0
 	for _, r := range b.Raft {
@@ -88,18 +51,18 @@ func (b *statusBuilder) clusterIssues() {
 	}
 	switch {
 	case len(data) == 1 && len(s.Members) == 1:
-		b.issue(api.Info, IssueSingle, "", "start agents on other hosts with --join "+b.members[0].Address,
+		b.issue(api.Info, coded.CodeSingle, "", "start agents on other hosts with --join "+b.members[0].Address,
 			"one node only: there is nothing to fail over to")
 	case len(data) == 2 && len(s.Members) == 2:
-		b.issue(api.Info, IssueNoWitness, "", "start a witness on a third host: ha agent --witness --join "+b.members[0].Address,
+		b.issue(api.Info, coded.CodeNoWitness, "", "start a witness on a third host: ha agent --witness --join "+b.members[0].Address,
 			"two nodes cannot outvote each other: if either dies, nobody may take over")
 	case len(data) == 1:
-		b.issue(api.Info, IssueSingle, "", "start an agent with a mysqld on another host",
+		b.issue(api.Info, coded.CodeSingle, "", "start an agent with a mysqld on another host",
 			"one data node only: there is nothing to fail over to")
 	}
 	for _, m := range b.members {
 		if voters > 0 && b.raftRole(m.ID) == "nonvoter" && voters%2 == 0 && voters < s.Policy.MaxVoters {
-			b.issue(api.Info, IssueJoining, m.Name, "", "%s is catching up and has no vote yet", m.Name)
+			b.issue(api.Info, coded.CodeJoining, m.Name, "", "%s is catching up and has no vote yet", m.Name)
 		}
 	}
 }
@@ -120,13 +83,13 @@ func (b *statusBuilder) noQuorum() {
 	up := len(voters) - len(silent)
 	switch {
 	case len(voters) == 0:
-		b.issue(api.Critical, IssueNoQuorum, "", "start the other agents; `ha agent` without --join founds a cluster",
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the other agents; `ha agent` without --join founds a cluster",
 			"no cluster is formed yet")
 	case up >= need:
-		b.issue(api.Critical, IssueNoQuorum, "", "wait a second; if it stays, see the agents' logs and the network between the hosts",
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "wait a second; if it stays, see the agents' logs and the network between the hosts",
 			"%d of %d voting agents answer, and no coordinator is elected", up, len(voters))
 	default:
-		b.issue(api.Critical, IssueNoQuorum, "", "start the agent on "+either(silent, need-up),
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the agent on "+either(silent, need-up),
 			"%d of %d voting agents answer and %d are needed: nothing can be decided; silent: %s",
 			up, len(voters), need, strings.Join(silent, " "))
 	}
@@ -144,7 +107,7 @@ func (b *statusBuilder) primaryIssues() {
 		b.outsideIssues()
 		return
 	case s.Phase == raftfsm.PhaseNone && s.Primary == "":
-		b.issue(api.Critical, IssueNoPrimary, "", "wait; if it stays, see the log of the agent that founded the cluster",
+		b.issue(api.Critical, coded.CodeNoPrimary, "", "wait; if it stays, see the log of the agent that founded the cluster",
 			"no primary was chosen yet")
 	case s.Phase == raftfsm.PhaseRevoke && !b.serving:
 		next := "wait: a new primary is being chosen"
@@ -154,14 +117,14 @@ func (b *statusBuilder) primaryIssues() {
 		} else if b.Doing != "" && s.Request == nil {
 			why += "; " + b.Doing
 		}
-		b.issue(api.Critical, IssueNoPrimary, "", next, "epoch %d is being closed%s", s.Epoch, why)
+		b.issue(api.Critical, coded.CodeNoPrimary, "", next, "epoch %d is being closed%s", s.Epoch, why)
 		b.blockedIssue(missing)
 	case s.Phase == raftfsm.PhasePromote && !b.serving:
 		next := "wait: it is being opened"
 		if !b.up(s.Primary) {
 			next = "start the agent on " + b.primary.Name
 		}
-		b.issue(api.Critical, IssueNoPrimary, "", next, "%s is the primary of epoch %d and not writable yet",
+		b.issue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary of epoch %d and not writable yet",
 			b.primary.Name, s.Epoch)
 	case !b.serving:
 		next := "wait: a failover follows"
@@ -173,10 +136,10 @@ func (b *statusBuilder) primaryIssues() {
 		} else if s.Policy.Paused {
 			next = "ha resume, ha failover, or start " + b.primary.Name
 		}
-		b.issue(api.Critical, IssueNoPrimary, "", next, "%s is the primary and takes no writes", b.primary.Name)
+		b.issue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary and takes no writes", b.primary.Name)
 		b.blockedIssue(missing)
 	case s.Phase != raftfsm.PhaseSettled:
-		b.issue(api.Warning, IssueChanging, "", "", "epoch %d is in phase %s%s", s.Epoch, s.Phase, why)
+		b.issue(api.Warning, coded.CodeChanging, "", "", "epoch %d is in phase %s%s", s.Epoch, s.Phase, why)
 	}
 	if b.serving {
 		b.ackIssues()
@@ -214,10 +177,10 @@ func (b *statusBuilder) blockedIssue(missing string) {
 	case b.impasse == nil:
 		return
 	case b.impasse.Closed:
-		b.issue(api.Critical, IssueBlocked, "", b.impasseAdvice(), "nobody can take over from %s: %s", b.primary.Name, b.impasse.Why)
+		b.issue(api.Critical, coded.CodeFailoverBlocked, "", b.impasseAdvice(), "nobody can take over from %s: %s", b.primary.Name, b.impasse.Why)
 		return
 	default:
-		b.issue(api.Critical, IssueCannotClose, "", b.impasseAdvice(), "%s", b.impasse.Why)
+		b.issue(api.Critical, coded.CodeCannotClose, "", b.impasseAdvice(), "%s", b.impasse.Why)
 		return
 	}
 	s := &b.State
@@ -231,7 +194,7 @@ func (b *statusBuilder) blockedIssue(missing string) {
 		}
 		why = fmt.Sprintf("%d of its %d ackers have to be closed, and %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
 	}
-	b.issue(api.Critical, IssueCannotClose, "", missing,
+	b.issue(api.Critical, coded.CodeCannotClose, "", missing,
 		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` says what giving it up would lose)", s.Epoch, b.primary.Name, why)
 }
 
@@ -258,21 +221,21 @@ func (b *statusBuilder) ackIssues() {
 	switch {
 	case s.K == 0 && want > 0:
 		b.degraded = true
-		b.issue(api.Critical, IssueAsync, "", "",
+		b.issue(api.Critical, coded.CodeAsync, "", "",
 			"commits wait for no replica: if %s dies now, rows may be lost, so no failover starts automatically", b.primary.Name)
 	case s.K == 0 && len(s.DataMembers()) > 1:
-		b.issue(api.Info, IssueAsync, "", "",
+		b.issue(api.Info, coded.CodeAsync, "", "",
 			"commits wait for no replica, by policy")
 	case attached < s.K:
 		next := ""
 		if s.Policy.Availability == raftfsm.Strict {
 			next = "bring the replicas back: see their issues. If their hosts are gone for good, or they have to be rebuilt: `ha config set availability=available` until a new one acknowledges"
 		}
-		b.issue(api.Critical, IssueAcksShort, "", next,
+		b.issue(api.Critical, coded.CodeAcksShort, "", next,
 			"%d of %d wanted replicas acknowledge: writes wait", attached, want)
 	case attached < want || s.K < want:
 		b.degraded = true
-		b.issue(api.Warning, IssueAcksShort, "", "",
+		b.issue(api.Warning, coded.CodeAcksShort, "", "",
 			"%d of %d wanted replicas acknowledge, and each commit waits for %d", attached, want, s.K)
 	}
 	for _, uuid := range s.Strays(b.report) {
@@ -284,16 +247,16 @@ func (b *statusBuilder) ackIssues() {
 		b.degraded = true
 		if i >= 0 {
 			name := s.Members[i].Name
-			b.issue(api.Critical, IssueStrayAcker, name, "its account is being locked; if this stays, restart the agent on "+name,
+			b.issue(api.Critical, coded.CodeStrayAcker, name, "its account is being locked; if this stays, restart the agent on "+name,
 				"the agent of %s acknowledges commits of %s and is not in the ack set: a row that it alone has would be lost in a failover", name, b.primary.Name)
 			continue
 		}
-		b.issue(api.Critical, IssueStrayAcker, b.primary.Name, "",
+		b.issue(api.Critical, coded.CodeStrayAcker, b.primary.Name, "",
 			"server %s acknowledges commits of %s and is no member: its connection is ended again and again, for a row that it alone has would be lost in a failover", uuid, b.primary.Name)
 	}
 	if b.report.Waiting > 0 && b.report.WaitingFor >= waitShown {
 		b.degraded = true
-		b.issue(api.Critical, IssueWaiting, b.primary.Name, "",
+		b.issue(api.Critical, coded.CodeWritesWait, b.primary.Name, "",
 			"%s on %s for acknowledgements, the oldest for %s",
 			Plural(b.report.Waiting, "commit waits", "commits wait"), b.primary.Name, seconds(b.report.WaitingFor))
 	}
@@ -304,11 +267,11 @@ func (b *statusBuilder) maintenance(m raftfsm.Member) {
 	until := time.UnixMilli(m.MaintainedUntil)
 	switch {
 	case m.MaintainedUntil == 0:
-		b.issue(api.Info, raftfsm.CodeMaintenance, m.Name, "", "%s is under maintenance %s", m.Name, m.Maintenance)
+		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance %s", m.Name, m.Maintenance)
 	case b.Now.Before(until):
-		b.issue(api.Info, raftfsm.CodeMaintenance, m.Name, "", "%s is under maintenance until %s %s", m.Name, until.Format(time.DateTime), m.Maintenance)
+		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance until %s %s", m.Name, until.Format(time.DateTime), m.Maintenance)
 	default:
-		b.issue(api.Warning, raftfsm.CodeMaintenance, m.Name, "", "%s is still under maintenance, which was to end at %s, %s", m.Name, until.Format(time.DateTime), m.Maintenance)
+		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "", "%s is still under maintenance, which was to end at %s, %s", m.Name, until.Format(time.DateTime), m.Maintenance)
 	}
 }
 
@@ -319,7 +282,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		if !b.up(m.ID) && !m.Witness {
 			next = "start its agent; if its host is gone for good: ha remove " + m.Name + " --gone"
 		}
-		b.issue(api.Info, IssueLeaving, m.Name, next, "%s is to leave the cluster", m.Name)
+		b.issue(api.Info, coded.CodeLeaving, m.Name, next, "%s is to leave the cluster", m.Name)
 	}
 	if m.Maintained() {
 		if b.maintenance(m); m.ID != b.State.Primary {
@@ -343,26 +306,26 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	log := "see mysqld's error log on " + m.Name
 	if why := startError(r); why != "" {
 		b.degraded = true
-		b.issue(api.Warning, IssueMysqldDown, m.Name, startAdvice(why, m.Name), "mysqld of %s does not start: %s", m.Name, why)
+		b.issue(api.Warning, coded.CodeMysqldDown, m.Name, startAdvice(why, m.Name), "mysqld of %s does not start: %s", m.Name, why)
 		return
 	}
 	switch r.Mysqld {
 	case raftfsm.MysqldDown, raftfsm.MysqldNone:
 		b.degraded = true
 		next := "wait: its agent starts it again; if it stays down, " + log + ", or copy its data again: ha rebuild --node " + m.Name + " --from best"
-		if raftfsm.Says(r, raftfsm.ProblemKeptDown) {
-			next = codes.Do(raftfsm.ProblemKeptDown, m.Name)
+		if raftfsm.Says(r, coded.CodeKeptDown) {
+			next = codes.Do(coded.CodeKeptDown, m.Name)
 		}
-		b.issue(api.Warning, IssueMysqldDown, m.Name, next,
+		b.issue(api.Warning, coded.CodeMysqldDown, m.Name, next,
 			"mysqld of %s is down%s", m.Name, Colon(r.MysqldErr))
 		return
 	case raftfsm.MysqldStarting:
 		b.degraded = true
-		b.issue(api.Info, IssueMysqldStarting, m.Name, "", "mysqld of %s %s", m.Name, startsFor(r.HungFor))
+		b.issue(api.Info, coded.CodeMysqldStarting, m.Name, "", "mysqld of %s %s", m.Name, startsFor(r.HungFor))
 		return
 	case raftfsm.MysqldHung:
 		b.degraded = true
-		b.issue(api.Critical, IssueMysqldHung, m.Name, "",
+		b.issue(api.Critical, coded.CodeMysqldHung, m.Name, "",
 			"mysqld of %s runs and has not answered for %s%s", m.Name, seconds(r.HungFor), Colon(r.MysqldErr))
 		return
 	}
@@ -386,14 +349,14 @@ func (b *statusBuilder) silentIssue(m raftfsm.Member, seen Seen) {
 	start := "start it: systemctl start ha on " + m.Name
 	switch {
 	case m.Witness:
-		b.issue(sev, IssueAgentDown, m.Name, start, "the witness %s %s", m.Name, silent)
+		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the witness %s %s", m.Name, silent)
 	case b.alive(m):
-		b.issue(sev, IssueAgentDown, m.Name, start, "the agent of %s %s; its mysqld still runs", m.Name, silent)
+		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the agent of %s %s; its mysqld still runs", m.Name, silent)
 	case b.lastPrimary() == m.ID:
-		b.issue(sev, IssueNodeDown, m.Name, "see whether the host runs, then "+start,
+		b.issue(sev, coded.CodeNodeDown, m.Name, "see whether the host runs, then "+start,
 			"%s %s. It was the primary: if its mysqld still runs, clients that connect to it directly hang in their commits", m.Name, silent)
 	default:
-		b.issue(sev, IssueNodeDown, m.Name, "see whether the host runs, then "+start,
+		b.issue(sev, coded.CodeNodeDown, m.Name, "see whether the host runs, then "+start,
 			"%s %s, agent and mysqld", m.Name, silent)
 	}
 }
@@ -414,7 +377,7 @@ func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
 func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	if !r.ReadOnly && !r.SuperReadOnly {
 		b.degraded = true
-		b.issue(api.Critical, IssueWritable, m.Name, "",
+		b.issue(api.Critical, coded.CodeWritable, m.Name, "",
 			"%s is not the primary and its mysqld is writable", m.Name)
 	}
 	if b.report != nil && b.serving {
@@ -424,7 +387,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 			if !b.State.Policy.RebuildDiverged {
 				next = "see what is in them, then copy its data again: ha rebuild --node " + m.Name + " --from best"
 			}
-			b.issue(api.Warning, IssueErrant, m.Name, next,
+			b.issue(api.Warning, coded.CodeErrant, m.Name, next,
 				"%s has %s that %s lacks: %s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant)
 		}
 	}
@@ -432,7 +395,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	switch no := raftfsm.NotFilled(&b.State, b.View, m.ID); {
 	case no.Code != "":
 		b.degraded = true
-		b.issue(api.Warning, IssueNotFilled, m.Name, fillAdvice(no.Code, m.Name, b.primary.Name),
+		b.issue(api.Warning, coded.CodeNotFilled, m.Name, fillAdvice(no.Code, m.Name, b.primary.Name),
 			"%s has no data and gets none: the binary logs of %s do not hold all that there is, and no copy can be made: %s", m.Name, b.primary.Name, no.Text)
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.
@@ -450,7 +413,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
 		b.notReplicating(m, "wait: the coordinator points it at "+b.primary.Name, "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
 	case !rep.IORunning && rep.IOWanted && rep.IOError == "": // it begins anew whenever it is told to acknowledge
-		b.issue(api.Info, IssueNotAcking, m.Name, "wait: it is connecting", "%s is connecting to %s", m.Name, b.primary.Name)
+		b.issue(api.Info, coded.CodeNotAcking, m.Name, "wait: it is connecting", "%s is connecting to %s", m.Name, b.primary.Name)
 	case !rep.IORunning:
 		b.notReplicating(m, receiveAdvice(strconv.Itoa(rep.IOErrno)+" "+rep.IOError, m.Name, b.primary.Name), "it does not receive"+Colon(rep.IOError))
 	case !rep.SQLRunning:
@@ -462,7 +425,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 
 func (b *statusBuilder) notReplicating(m raftfsm.Member, next, why string) {
 	b.degraded = true
-	b.issue(api.Warning, IssueNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
+	b.issue(api.Warning, coded.CodeNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
 }
 
 // ackerIssues are about a replica that replicates.
@@ -471,14 +434,14 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	if limit == 0 {
 		limit = raftfsm.DefaultPolicy().MaxAckerLag
 	}
-	late := m.Follower && raftfsm.Says(b.Reports[m.ID].Report, raftfsm.ProblemDelay)
+	late := m.Follower && raftfsm.Says(b.Reports[m.ID].Report, coded.CodeDelay)
 	switch apply := b.Reports[m.ID].Applying; {
 	case late: // on purpose
 	case apply.Standing >= raftfsm.StandsAfter:
-		b.issue(api.Warning, IssueStands, m.Name, "",
+		b.issue(api.Warning, coded.CodeStands, m.Name, "",
 			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.Standing), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
 	case rep.Lag > limit:
-		b.issue(api.Warning, IssueLag, m.Name, "", "%s applies %s late%s", m.Name, seconds(rep.Lag), Colon(apply.Backlogged()))
+		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s applies %s late%s", m.Name, seconds(rep.Lag), Colon(apply.Backlogged()))
 	}
 	_, acker := b.State.Acker(m.ID)
 	switch {
@@ -490,9 +453,9 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 		} else if raftfsm.Avoided(&b.State, b.View, m.ID, raftfsm.UseAck) {
 			next = "see its other issues: it acknowledges only while the fit replicas are too few"
 		}
-		b.issue(api.Info, IssueNotAcking, m.Name, next, "%s replicates and is not in the ack set", m.Name)
+		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates and is not in the ack set", m.Name)
 	case !b.attached(m.ID):
-		b.issue(api.Info, IssueNotAcking, m.Name, "wait: it is connecting", "%s is in the ack set and does not acknowledge now", m.Name)
+		b.issue(api.Info, coded.CodeNotAcking, m.Name, "wait: it is connecting", "%s is in the ack set and does not acknowledge now", m.Name)
 	}
 }
 

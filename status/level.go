@@ -4,11 +4,9 @@ import (
 	"strings"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 )
-
-// IssueMixed says that agents of an older release keep back what is new.
-const IssueMixed = "HA-MIXED-RELEASES"
 
 // levelIssues names the agents that do not understand what this one does.
 func (b *statusBuilder) levelIssues() {
@@ -26,10 +24,10 @@ func (b *statusBuilder) levelIssues() {
 	}
 	switch {
 	case len(behind) > 0:
-		b.issue(api.Info, IssueMixed, "", "install the release of the others there; until then an upgrade can be taken back",
+		b.issue(api.Info, coded.CodeMixedReleases, "", "install the release of the others there; until then an upgrade can be taken back",
 			"the agents of %s are of an older release: what is new is not used", strings.Join(behind, ", "))
 	case len(silent) > 0:
-		b.issue(api.Info, IssueMixed, "", "start the agents there, or, if a host is gone for good: ha remove NODE --gone",
+		b.issue(api.Info, coded.CodeMixedReleases, "", "start the agents there, or, if a host is gone for good: ha remove NODE --gone",
 			"the release of %s is not known: what is new is not used", strings.Join(silent, ", "))
 	}
 }

@@ -4,15 +4,8 @@ import (
 	"cmp"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
-)
-
-// The codes of a cluster that follows an outside source.
-const (
-	IssueFollows     = "HA-FOLLOWS"      // it takes no writes before `ha cutover`
-	IssueNotReceived = "HA-NOT-RECEIVED" // nothing comes from the source
-	// IssueSourceClosed: neither the source nor the cluster takes writes.
-	IssueSourceClosed = "HA-SOURCE-CLOSED"
 )
 
 // receives tells whether what an outside source writes arrives and is applied.
@@ -42,9 +35,9 @@ func (b *statusBuilder) follows() *api.Follows {
 
 func (b *statusBuilder) outsideIssues() {
 	f := b.st.Follows
-	b.issue(api.Info, IssueFollows, "", "when it has caught up: ha cutover",
+	b.issue(api.Info, coded.CodeFollows, "", "when it has caught up: ha cutover",
 		"all nodes are read-only and follow %s, which takes the writes", f.Address)
 	if f.LagSeconds == nil {
-		b.issue(api.Critical, IssueNotReceived, f.Receiver, "see whether the source runs and "+f.Receiver+" reaches it", "%s does not receive from %s: %s", f.Receiver, f.Address, f.Why)
+		b.issue(api.Critical, coded.CodeNotReceived, f.Receiver, "see whether the source runs and "+f.Receiver+" reaches it", "%s does not receive from %s: %s", f.Receiver, f.Address, f.Why)
 	}
 }

@@ -4,12 +4,9 @@ import (
 	"cmp"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
-	"ha/raftnode"
 )
-
-// IssueUnnamed stands in for a problem that an agent reported without a code.
-const IssueUnnamed = "HA-PROBLEM"
 
 // problemKind says what a problem that an agent reports means for the cluster. The zero value is a
 // warning that leaves the health alone. Problems that make a node unfit need no entry: they
@@ -27,27 +24,27 @@ type problemKind struct {
 }
 
 var problemKinds = map[string]problemKind{
-	"HA-DISK-FULL":          {degrades: true, stopsClients: true},
-	"HA-READ-ONLY-FS":       {degrades: true, stopsClients: true},
-	"HA-DISK-STALL":         {degrades: true, stopsClients: true},
-	raftfsm.ProblemDiskWait: {degrades: true, stopsClients: true},
-	raftfsm.ProblemDataGone: {degrades: true, stopsClients: true},
-	raftnode.CodeDisk:       {degrades: true},
-	"HA-AGENT-REFUSED":      {degrades: true},
-	"HA-TWO-CLUSTERS":       {degrades: true, severity: api.Critical},
-	IssueSourceClosed:       {degrades: true},
+	coded.CodeDiskFull:     {degrades: true, stopsClients: true},
+	coded.CodeReadOnlyFS:   {degrades: true, stopsClients: true},
+	coded.CodeDiskStall:    {degrades: true, stopsClients: true},
+	coded.CodeDiskWait:     {degrades: true, stopsClients: true},
+	coded.CodeDataRemoved:  {degrades: true, stopsClients: true},
+	coded.CodeRaftDisk:     {degrades: true},
+	coded.CodeAgentRefused: {degrades: true},
+	coded.CodeTwoClusters:  {degrades: true, severity: api.Critical},
+	coded.CodeSourceClosed: {degrades: true},
 
-	"HA-OFFLINE-MODE":   {stopsClients: true},
-	"HA-REFUSES-WRITES": {stopsClients: true},
-	IssueVIPNotServed:   {stopsClients: true},
-	"HA-VIP-DUPLICATE":  {stopsClients: true},
+	coded.CodeOfflineMode:   {stopsClients: true},
+	coded.CodeRefusesWrites: {stopsClients: true},
+	coded.CodeVIPNotServed:  {stopsClients: true},
+	coded.CodeVIPDuplicate:  {stopsClients: true},
 
-	raftfsm.ProblemBinlogFilter: {losesRows: true},
+	coded.CodeBinlogFilter: {losesRows: true},
 
-	raftfsm.ProblemDelay:  {followersMay: true},
-	raftfsm.ProblemFilter: {followersMay: true},
-	"HA-SYNC-BINLOG":      {followersMay: true},
-	"HA-FLUSH-LOG":        {followersMay: true},
+	coded.CodeDelay:      {followersMay: true},
+	coded.CodeFilter:     {followersMay: true},
+	coded.CodeSyncBinlog: {followersMay: true},
+	coded.CodeFlushLog:   {followersMay: true},
 }
 
 // ProblemSeverity returns the severity with which the status shows a reported problem.
@@ -65,7 +62,7 @@ func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 		if kind.degrades || m.ID == b.State.Primary && (kind.stopsClients || kind.losesRows && len(b.State.DataMembers()) > 1) {
 			b.degraded = true
 		}
-		b.issue(ProblemSeverity(p.Code), cmp.Or(p.Code, IssueUnnamed), m.Name, "", "%s: %s", m.Name, cmp.Or(p.Text, "its agent reports "+p.Code))
+		b.issue(ProblemSeverity(p.Code), cmp.Or(p.Code, coded.CodeProblem), m.Name, "", "%s: %s", m.Name, cmp.Or(p.Text, "its agent reports "+p.Code))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -34,7 +35,7 @@ func (b *statusBuilder) advice(code, node, next string) string {
 	instead := ""
 	if member {
 		instead = b.nodeStalled(code, m)
-	} else if code == IssueNoPrimary || code == IssueChanging || code == IssueRequest {
+	} else if code == coded.CodeNoPrimary || code == coded.CodeChanging || code == coded.CodeRequest {
 		instead = b.changeStalled()
 	}
 	if instead != "" {
@@ -45,7 +46,7 @@ func (b *statusBuilder) advice(code, node, next string) string {
 
 // promisesCopy says that the cure of an issue is a rebuild of its node.
 func promisesCopy(code, next string) bool {
-	return code == IssueErrant || code == raftfsm.CodeReset || code == raftfsm.CodeUnlogged || code == IssueNotReplicating && strings.Contains(next, "ha rebuild")
+	return code == coded.CodeErrant || code == coded.CodeGTIDReset || code == coded.CodeUnlogged || code == coded.CodeNotReplicating && strings.Contains(next, "ha rebuild")
 }
 
 // changeStalled returns what to do if the change of the primary makes no progress.
@@ -98,12 +99,12 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 		return "start the agent on " + m.Name
 	}
 	switch code {
-	case IssueMysqldStarting:
+	case coded.CodeMysqldStarting:
 		if n.Report.HungFor >= startPatience {
 			return "see mysqld's error log on " + m.Name + ": it shows how far the start has come"
 		}
 		return ""
-	case IssueJoining, IssueLeaving, IssueNotAcking, IssueNotReplicating, IssueErrant, IssueRebuild, raftfsm.CodeReset:
+	case coded.CodeJoining, coded.CodeLeaving, coded.CodeNotAcking, coded.CodeNotReplicating, coded.CodeErrant, coded.CodeRebuild, coded.CodeGTIDReset:
 	default:
 		return "" // the coordinator has no part in it
 	}
@@ -114,9 +115,9 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 		return withoutQuorum
 	case failing != "":
 		return "see the log of the agent on " + m.Name + ": " + failing
-	case (code == IssueErrant || code == IssueRebuild || code == raftfsm.CodeReset) && !copying && strings.HasPrefix(b.Doing, m.Name+" "):
+	case (code == coded.CodeErrant || code == coded.CodeRebuild || code == coded.CodeGTIDReset) && !copying && strings.HasPrefix(b.Doing, m.Name+" "):
 		return "see why no copy has begun: " + b.Doing
-	case code != IssueNotAcking:
+	case code != coded.CodeNotAcking:
 	case acker && n.Detached >= attachPatience:
 		return "see the log of the agent on " + m.Name + ", and whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)
 	case !acker && n.Standing >= raftfsm.StandsAfter:

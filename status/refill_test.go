@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ha/api"
-	"ha/mysqlctl"
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -13,7 +13,7 @@ import (
 // is no worse for it.
 func TestStatusOfEmptiedTables(t *testing.T) {
 	st := statusOf(func(in *Input) {
-		in.Reports["a2"].Report.Problems = []raftfsm.Problem{{Code: mysqlctl.CodeNotRefilled, Text: "a restart emptied app.m"}}
+		in.Reports["a2"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeNotRefilled, Text: "a restart emptied app.m"}}
 	})
 	if len(st.Issues) != 1 || st.Health != api.HealthOK {
 		t.Fatalf("%s: %+v", st.Health, st.Issues)

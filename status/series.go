@@ -6,11 +6,9 @@ import (
 	"strings"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 )
-
-// IssueSeries says that MySQL is upgraded, and how far that is.
-const IssueSeries = "HA-MIXED-MYSQL"
 
 // seriesIssue names the servers that are of an older series than others, and what comes next:
 // the replicas one after the other, then the role, then the former primary.
@@ -61,5 +59,5 @@ func (b *statusBuilder) seriesIssue() {
 	default:
 		next = "ha switchover, then upgrade " + b.primary.Name
 	}
-	b.issue(severity, IssueSeries, "", next, "MySQL runs in several series: %s", strings.Join(says, "; "))
+	b.issue(severity, coded.CodeMixedMySQL, "", next, "MySQL runs in several series: %s", strings.Join(says, "; "))
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"testing"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -22,7 +23,7 @@ func TestStatusOfAnUpgradeOfMySQL(t *testing.T) {
 		})
 		var got string
 		for _, i := range st.Issues {
-			if i.Code == IssueSeries {
+			if i.Code == coded.CodeMixedMySQL {
 				got = i.Next
 			}
 		}

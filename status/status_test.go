@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -79,17 +80,17 @@ func TestStatus(t *testing.T) {
 		issues []string // code words, in order
 	}{
 		{"healthy", nil, api.HealthOK, nil},
-		{"never founded", func(in *Input) { *in = Input{Self: "a1"} }, api.HealthNoQuorum, []string{IssueNoQuorum}},
+		{"never founded", func(in *Input) { *in = Input{Self: "a1"} }, api.HealthNoQuorum, []string{coded.CodeNoQuorum}},
 		{"majority silent", func(in *Input) {
 			in.Quorum, in.Leader = false, ""
 			delete(in.Reports, "a1")
 			delete(in.Reports, "a3")
-		}, api.HealthNoQuorum, []string{IssueNoQuorum, IssueAgentDown, IssueNodeDown}},
-		{"between two leaders", func(in *Input) { in.Quorum, in.Leader = false, "" }, api.HealthNoQuorum, []string{IssueNoQuorum}},
+		}, api.HealthNoQuorum, []string{coded.CodeNoQuorum, coded.CodeAgentDown, coded.CodeNodeDown}},
+		{"between two leaders", func(in *Input) { in.Quorum, in.Leader = false, "" }, api.HealthNoQuorum, []string{coded.CodeNoQuorum}},
 		{"no quorum wins over degraded", func(in *Input) {
 			in.Quorum = false
 			in.Reports["a3"].Report.Mysqld = raftfsm.MysqldDown
-		}, api.HealthNoQuorum, []string{IssueNoQuorum, IssueMysqldDown}},
+		}, api.HealthNoQuorum, []string{coded.CodeNoQuorum, coded.CodeMysqldDown}},
 
 		{"no epoch yet", func(in *Input) {
 			in.State.Phase, in.State.Primary, in.State.PrimaryUUID, in.State.Ackers, in.State.K = raftfsm.PhaseNone, "", "", nil, 0
@@ -97,92 +98,92 @@ func TestStatus(t *testing.T) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
 				in.Reports[id].Report.Replica = nil
 			}
-		}, api.HealthNoPrimary, []string{IssueNoPrimary}},
+		}, api.HealthNoPrimary, []string{coded.CodeNoPrimary}},
 		{"primary's mysqld died", func(in *Input) {
 			in.Reports["a1"].Report.Mysqld, in.Reports["a1"].Report.MysqldErr = raftfsm.MysqldDown, "signal: killed"
-		}, api.HealthNoPrimary, []string{IssueNoPrimary, IssueMysqldDown}},
+		}, api.HealthNoPrimary, []string{coded.CodeNoPrimary, coded.CodeMysqldDown}},
 		{"epoch being closed", func(in *Input) {
 			in.State.Phase, in.State.Why = raftfsm.PhaseRevoke, "mysqld of n1 is gone"
 			in.Reports["a1"].Report.Mysqld = raftfsm.MysqldDown
-		}, api.HealthNoPrimary, []string{IssueNoPrimary, IssueMysqldDown}},
+		}, api.HealthNoPrimary, []string{coded.CodeNoPrimary, coded.CodeMysqldDown}},
 		{"epoch opened, not writable", func(in *Input) {
 			in.State.Phase = raftfsm.PhasePromote
 			in.Reports["a1"].Report.SuperReadOnly = true
-		}, api.HealthNoPrimary, []string{IssueNoPrimary}},
+		}, api.HealthNoPrimary, []string{coded.CodeNoPrimary}},
 		{"epoch opened, writable under an older lease", func(in *Input) {
 			in.State.Phase = raftfsm.PhasePromote
 			in.Reports["a1"].Report.LeaseEpoch = 3
-		}, api.HealthNoPrimary, []string{IssueNoPrimary}},
-		{"epoch opened, writable with its lease", func(in *Input) { in.State.Phase = raftfsm.PhasePromote }, api.HealthDegraded, []string{IssueChanging}},
-		{"primary with another server_uuid", func(in *Input) { in.Reports["a1"].Report.ServerUUID = uuid3 }, api.HealthNoPrimary, []string{IssueNoPrimary}},
-		{"primary's host lost", lost, api.HealthNoPrimary, []string{IssueNoPrimary, IssueNodeDown}},
+		}, api.HealthNoPrimary, []string{coded.CodeNoPrimary}},
+		{"epoch opened, writable with its lease", func(in *Input) { in.State.Phase = raftfsm.PhasePromote }, api.HealthDegraded, []string{coded.CodeChanging}},
+		{"primary with another server_uuid", func(in *Input) { in.Reports["a1"].Report.ServerUUID = uuid3 }, api.HealthNoPrimary, []string{coded.CodeNoPrimary}},
+		{"primary's host lost", lost, api.HealthNoPrimary, []string{coded.CodeNoPrimary, coded.CodeNodeDown}},
 		{"a switchover under way", func(in *Input) {
 			in.State.Request = &raftfsm.Request{Kind: raftfsm.RequestSwitchover, Target: "a2", Index: 9}
-		}, api.HealthOK, []string{IssueRequest}},
-		{"a node that is to leave", func(in *Input) { in.State.Members[2].Leaving = true }, api.HealthOK, []string{IssueLeaving}},
+		}, api.HealthOK, []string{coded.CodeRequest}},
+		{"a node that is to leave", func(in *Input) { in.State.Members[2].Leaving = true }, api.HealthOK, []string{coded.CodeLeaving}},
 		{"host lost, nobody can take over", func(in *Input) { lost(in); silence(in, "a3", time.Minute) }, api.HealthNoPrimary,
-			[]string{IssueNoPrimary, IssueCannotClose, IssueNodeDown, IssueNodeDown}},
+			[]string{coded.CodeNoPrimary, coded.CodeCannotClose, coded.CodeNodeDown, coded.CodeNodeDown}},
 		{"paused and lost", func(in *Input) { lost(in); in.State.Policy.Paused = true }, api.HealthNoPrimary,
-			[]string{IssueNoPrimary, IssueNodeDown, IssuePaused}},
+			[]string{coded.CodeNoPrimary, coded.CodeNodeDown, coded.CodePaused}},
 
-		{"primary's agent killed", func(in *Input) { silence(in, "a1", 2*time.Second) }, api.HealthDegraded, []string{IssueAgentDown}},
+		{"primary's agent killed", func(in *Input) { silence(in, "a1", 2*time.Second) }, api.HealthDegraded, []string{coded.CodeAgentDown}},
 		{"primary's agent silent beyond its lease", func(in *Input) { silence(in, "a1", 6*time.Second) }, api.HealthNoPrimary,
-			[]string{IssueNoPrimary, IssueAgentDown}},
-		{"replica's agent killed", func(in *Input) { silence(in, "a3", 2*time.Second) }, api.HealthDegraded, []string{IssueAgentDown}},
+			[]string{coded.CodeNoPrimary, coded.CodeAgentDown}},
+		{"replica's agent killed", func(in *Input) { silence(in, "a3", 2*time.Second) }, api.HealthDegraded, []string{coded.CodeAgentDown}},
 		{"replica's host lost", func(in *Input) {
 			silence(in, "a3", time.Minute)
 			in.Reports["a1"].Report.Attached, in.Reports["a1"].Report.Dumps = []string{uuid2}, []string{uuid2}
-		}, api.HealthDegraded, []string{IssueNodeDown}},
-		{"replica's mysqld down", func(in *Input) { in.Reports["a3"].Report.Mysqld = raftfsm.MysqldDown }, api.HealthDegraded, []string{IssueMysqldDown}},
-		{"replica's mysqld starting", func(in *Input) { in.Reports["a3"].Report.Mysqld = raftfsm.MysqldStarting }, api.HealthDegraded, []string{IssueMysqldStarting}},
-		{"replica's mysqld hung", func(in *Input) { in.Reports["a3"].Report.Mysqld = raftfsm.MysqldHung }, api.HealthDegraded, []string{IssueMysqldHung}},
+		}, api.HealthDegraded, []string{coded.CodeNodeDown}},
+		{"replica's mysqld down", func(in *Input) { in.Reports["a3"].Report.Mysqld = raftfsm.MysqldDown }, api.HealthDegraded, []string{coded.CodeMysqldDown}},
+		{"replica's mysqld starting", func(in *Input) { in.Reports["a3"].Report.Mysqld = raftfsm.MysqldStarting }, api.HealthDegraded, []string{coded.CodeMysqldStarting}},
+		{"replica's mysqld hung", func(in *Input) { in.Reports["a3"].Report.Mysqld = raftfsm.MysqldHung }, api.HealthDegraded, []string{coded.CodeMysqldHung}},
 		{"replica cannot connect", func(in *Input) {
 			r := in.Reports["a3"].Report.Replica
 			r.IORunning, r.IOError = false, "error 2003"
-		}, api.HealthDegraded, []string{IssueNotReplicating}},
+		}, api.HealthDegraded, []string{coded.CodeNotReplicating}},
 		{"replica cannot apply", func(in *Input) {
 			r := in.Reports["a3"].Report.Replica
 			r.SQLRunning, r.SQLError = false, "error 1062"
-		}, api.HealthDegraded, []string{IssueNotReplicating}},
-		{"replica without a source", func(in *Input) { in.Reports["a3"].Report.Replica = nil }, api.HealthDegraded, []string{IssueNotReplicating}},
-		{"replica follows another", func(in *Input) { in.Reports["a3"].Report.Replica.SourceUUID = uuid2 }, api.HealthDegraded, []string{IssueNotReplicating}},
+		}, api.HealthDegraded, []string{coded.CodeNotReplicating}},
+		{"replica without a source", func(in *Input) { in.Reports["a3"].Report.Replica = nil }, api.HealthDegraded, []string{coded.CodeNotReplicating}},
+		{"replica follows another", func(in *Input) { in.Reports["a3"].Report.Replica.SourceUUID = uuid2 }, api.HealthDegraded, []string{coded.CodeNotReplicating}},
 		{"replica writable", func(in *Input) {
 			in.Reports["a3"].Report.ReadOnly, in.Reports["a3"].Report.SuperReadOnly = false, false
-		}, api.HealthDegraded, []string{IssueWritable}},
+		}, api.HealthDegraded, []string{coded.CodeWritable}},
 		{"replica errant", func(in *Input) {
 			in.Reports["a3"].Report.Executed = gtid.MustParse(uuid1 + ":1-10," + uuid3 + ":1-2")
-		}, api.HealthDegraded, []string{IssueErrant}},
+		}, api.HealthDegraded, []string{coded.CodeErrant}},
 		{"replica ahead of the primary's report", func(in *Input) {
 			in.Reports["a3"].Report.Executed = gtid.MustParse(uuid1 + ":1-12")
 		}, api.HealthOK, nil},
-		{"replica lags", func(in *Input) { in.Reports["a3"].Report.Replica.Lag = time.Minute }, api.HealthOK, []string{IssueLag}},
+		{"replica lags", func(in *Input) { in.Reports["a3"].Report.Replica.Lag = time.Minute }, api.HealthOK, []string{coded.CodeLag}},
 		{"replicas far behind", func(in *Input) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
 				seen := in.Reports[id]
 				seen.Applying = raftfsm.Applying{Missing: 19000, Backlog: 19000, Rate: 100}
 				in.Reports[id] = seen
 			}
-		}, api.HealthDegraded, []string{IssueNoSuccessor}},
+		}, api.HealthDegraded, []string{coded.CodeNoSuccessor}},
 		{"one applier stands, the other one could take over", func(in *Input) {
 			seen := in.Reports["a3"]
 			seen.Applying = raftfsm.Applying{Missing: 19000, Backlog: 19000, Standing: time.Minute}
 			in.Reports["a3"] = seen
-		}, api.HealthOK, []string{IssueStands}},
+		}, api.HealthOK, []string{coded.CodeStands}},
 		{"both appliers stand", func(in *Input) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
 				seen := in.Reports[id]
 				seen.Applying = raftfsm.Applying{Missing: 1, Backlog: 1, Standing: time.Minute}
 				in.Reports[id] = seen
 			}
-		}, api.HealthDegraded, []string{IssueNoSuccessor, IssueStands, IssueStands}},
+		}, api.HealthDegraded, []string{coded.CodeNoSuccessor, coded.CodeStands, coded.CodeStands}},
 		{"both delayed on purpose, with something to apply", func(in *Input) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
 				seen := in.Reports[id]
 				seen.Applying = raftfsm.Applying{Missing: 1, Backlog: 1, Standing: time.Second}
-				seen.Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemDelay, Text: "delayed"}}
+				seen.Report.Problems = []raftfsm.Problem{{Code: coded.CodeDelay, Text: "delayed"}}
 				in.Reports[id] = seen
 			}
-		}, api.HealthDegraded, []string{IssueNoSuccessor, raftfsm.ProblemDelay, raftfsm.ProblemDelay}},
+		}, api.HealthDegraded, []string{coded.CodeNoSuccessor, coded.CodeDelay, coded.CodeDelay}},
 		{"nobody is meant to take over", func(in *Input) {
 			in.State.Members[1].NoPromote, in.State.Members[2].NoPromote = true, true
 		}, api.HealthOK, nil},
@@ -190,37 +191,37 @@ func TestStatus(t *testing.T) {
 			for _, seen := range in.Reports {
 				seen.Report.VIPs = []raftfsm.VIPReport{{Addr: "10.0.0.100", Interface: "eth0"}}
 			}
-		}, api.HealthDegraded, []string{IssueVIPNobody}},
+		}, api.HealthDegraded, []string{coded.CodeVIPNobody}},
 		{"replica not in the ack set", func(in *Input) {
 			in.State.Ackers = in.State.Ackers[:1]
-		}, api.HealthOK, []string{IssueNotAcking}},
-		{"old data kept", func(in *Input) { in.Reports["a3"].Report.OldWhy = "what they hold could not be read" }, api.HealthOK, []string{IssueOldData}},
-		{"old data on a full disk", func(in *Input) { in.Reports["a3"].Report.OldData, in.Reports["a3"].Report.DiskFree = 1<<20, 1 }, api.HealthOK, []string{IssueOldData}},
+		}, api.HealthOK, []string{coded.CodeNotAcking}},
+		{"old data kept", func(in *Input) { in.Reports["a3"].Report.OldWhy = "what they hold could not be read" }, api.HealthOK, []string{coded.CodeOldData}},
+		{"old data on a full disk", func(in *Input) { in.Reports["a3"].Report.OldData, in.Reports["a3"].Report.DiskFree = 1<<20, 1 }, api.HealthOK, []string{coded.CodeOldData}},
 		{"replica rebuilt", func(in *Input) {
 			in.State.Ackers = in.State.Ackers[:1]
 			in.State.Rebuilds = []raftfsm.Rebuild{{Recipient: "a3", Donor: "a2", Why: "errant"}}
 			in.Reports["a3"].Report.Rebuild = &raftfsm.RebuildReport{Phase: "copy", Bytes: 1 << 20, Total: 4 << 20}
-		}, api.HealthDegraded, []string{IssueRebuild}},
+		}, api.HealthDegraded, []string{coded.CodeRebuild}},
 
 		{"no acker attached, k lowered", func(in *Input) {
 			in.State.K, in.Reports["a1"].Report.Attached = 0, nil
-		}, api.HealthDegraded, []string{IssueAsync, IssueNotAcking, IssueNotAcking}},
+		}, api.HealthDegraded, []string{coded.CodeAsync, coded.CodeNotAcking, coded.CodeNotAcking}},
 		{"no acker attached, k kept", func(in *Input) {
 			r := in.Reports["a1"].Report
 			r.Attached, r.Waiting, r.WaitingFor = nil, 3, 2*time.Second
-		}, api.HealthDegraded, []string{IssueAcksShort, IssueWaiting, IssueNotAcking, IssueNotAcking}},
+		}, api.HealthDegraded, []string{coded.CodeAcksShort, coded.CodeWritesWait, coded.CodeNotAcking, coded.CodeNotAcking}},
 		{"one of two wanted acks", func(in *Input) {
 			in.State.Policy.Acks, in.Reports["a1"].Report.Attached = 2, []string{uuid2}
-		}, api.HealthDegraded, []string{IssueAcksShort, IssueNotAcking}},
+		}, api.HealthDegraded, []string{coded.CodeAcksShort, coded.CodeNotAcking}},
 		{"a stranger acknowledges", func(in *Input) {
 			r := in.Reports["a1"].Report
 			r.Attached = append(r.Attached, "5eebe0f2-0000-0000-0000-000000000009")
-		}, api.HealthDegraded, []string{IssueStrayAcker}},
+		}, api.HealthDegraded, []string{coded.CodeStrayAcker}},
 		{"async by policy", func(in *Input) {
 			in.State.Policy.Acks, in.State.K = 0, 0
-		}, api.HealthOK, []string{IssueAsync}},
+		}, api.HealthOK, []string{coded.CodeAsync}},
 
-		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, []string{IssuePaused}},
+		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, []string{coded.CodePaused}},
 		{"a problem reported", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-DISK", Text: "the disk is full"}}
 		}, api.HealthOK, []string{"HA-DISK"}},
@@ -236,7 +237,7 @@ func TestStatus(t *testing.T) {
 		{"two nodes", func(in *Input) {
 			in.State.Members, in.State.Ackers = in.State.Members[:2], in.State.Ackers[:1]
 			in.Raft, in.Reports["a1"].Report.Attached = in.Raft[:2], []string{uuid2}
-		}, api.HealthOK, []string{IssueNoWitness}},
+		}, api.HealthOK, []string{coded.CodeNoWitness}},
 		{"two nodes and a witness", func(in *Input) {
 			w := &in.State.Members[2]
 			w.Witness, w.ServerUUID, w.MySQLHost = true, "", ""
@@ -246,10 +247,10 @@ func TestStatus(t *testing.T) {
 		{"witness down", func(in *Input) {
 			in.State.Members[2].Witness, in.State.Ackers = true, in.State.Ackers[:1]
 			delete(in.Reports, "a3")
-		}, api.HealthDegraded, []string{IssueAgentDown}},
+		}, api.HealthDegraded, []string{coded.CodeAgentDown}},
 		{"one node", func(in *Input) {
 			in.State.Members, in.State.Ackers, in.State.K, in.Raft = in.State.Members[:1], nil, 0, in.Raft[:1]
-		}, api.HealthOK, []string{IssueSingle}},
+		}, api.HealthOK, []string{coded.CodeSingle}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -313,10 +314,10 @@ func TestStatusNamesWhoWouldDo(t *testing.T) {
 				delete(in.Reports, id)
 			}
 		})
-		if i := st.Issues[0]; i.Code != IssueNoPrimary || i.Next != tt.next {
+		if i := st.Issues[0]; i.Code != coded.CodeNoPrimary || i.Next != tt.next {
 			t.Errorf("silent %v: %+v, want next %q", tt.silent, i, tt.next)
 		}
-		told := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == IssueCannotClose && i.Next == tt.next })
+		told := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeCannotClose && i.Next == tt.next })
 		if told != strings.HasPrefix(tt.next, "start") {
 			t.Errorf("silent %v: %+v", tt.silent, st.Issues)
 		}
@@ -352,7 +353,7 @@ func TestProblemsHaveAdvice(t *testing.T) {
 func TestStatusOfAnAddressThatNobodyServes(t *testing.T) {
 	for id, want := range map[raftfsm.NodeID]api.Health{"a1": api.HealthDegraded, "a2": api.HealthOK} {
 		st := statusOf(func(in *Input) {
-			in.Reports[id].Report.Problems = []raftfsm.Problem{{Code: IssueVIPNotServed, Text: "x"}}
+			in.Reports[id].Report.Problems = []raftfsm.Problem{{Code: coded.CodeVIPNotServed, Text: "x"}}
 		})
 		if st.Health != want {
 			t.Errorf("on %s: %s, want %s", id, st.Health, want)
@@ -366,7 +367,7 @@ func TestStatusOfMixedReleases(t *testing.T) {
 	reports := map[raftfsm.NodeID]Seen{"a": {Report: &raftfsm.Report{Level: raftfsm.LevelToday}}, "b": {Report: &raftfsm.Report{}}}
 	said := func() string {
 		for _, i := range Build(Input{State: state, Reports: reports}).Issues {
-			if i.Code == IssueMixed {
+			if i.Code == coded.CodeMixedReleases {
 				return i.Text
 			}
 		}
@@ -425,11 +426,11 @@ func TestStatusOfAMemberThatIsNotFilled(t *testing.T) {
 			next := ""
 			for _, i := range st.Issues {
 				codes = append(codes, i.Code)
-				if i.Code == IssueNotFilled {
+				if i.Code == coded.CodeNotFilled {
 					next = i.Next
 				}
 			}
-			if next != tc.next || slices.Contains(codes, IssueNotReplicating) != (tc.next == "") || st.Health != api.HealthDegraded {
+			if next != tc.next || slices.Contains(codes, coded.CodeNotReplicating) != (tc.next == "") || st.Health != api.HealthDegraded {
 				t.Errorf("%s, next %q, want %q: %+v", st.Health, next, tc.next, st.Issues)
 			}
 		})
@@ -444,7 +445,7 @@ func TestReplicaThatConnects(t *testing.T) {
 			c.IORunning, c.IOWanted, c.IOError = false, true, err
 		}
 	}
-	if st := statusOf(connecting("")); st.Health != api.HealthOK || !slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == IssueNotAcking && i.Node == "n2" }) {
+	if st := statusOf(connecting("")); st.Health != api.HealthOK || !slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeNotAcking && i.Node == "n2" }) {
 		t.Errorf("%s: %+v", st.Health, st.Issues)
 	}
 	if st := statusOf(connecting("2003 Can't connect")); st.Health != api.HealthDegraded {

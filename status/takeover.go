@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -60,7 +61,7 @@ func (b *statusBuilder) successorIssue() {
 		return
 	}
 	b.degraded = true
-	b.issue(api.Warning, IssueNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails meanwhile, start it again",
+	b.issue(api.Warning, coded.CodeNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails meanwhile, start it again",
 		"nobody could take over from %s within seconds: %s", b.primary.Name, strings.Join(not, "; "))
 }
 
@@ -98,6 +99,6 @@ func (b *statusBuilder) survivalIssue() {
 	}
 	if no.Not != "" {
 		b.degraded = true
-		b.issue(api.Warning, IssueNoFailover, "", no.Do, "the cluster would not survive the loss of the host of %s: %s", b.primary.Name, no.Not)
+		b.issue(api.Warning, coded.CodeNoFailover, "", no.Do, "the cluster would not survive the loss of the host of %s: %s", b.primary.Name, no.Not)
 	}
 }

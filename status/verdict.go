@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
-	"ha/raftnode"
 )
 
 // atOnce is the time, in seconds, below which a takeover counts as immediate.
@@ -47,7 +47,7 @@ func (b *statusBuilder) forecast() forecast {
 }
 
 func (f forecast) verdict() *api.Verdict {
-	v := &api.Verdict{Blocked: f.find(func(i api.Issue) bool { return i.Code == IssueCannotClose || i.Code == IssueBlocked }) != nil}
+	v := &api.Verdict{Blocked: f.find(func(i api.Issue) bool { return i.Code == coded.CodeCannotClose || i.Code == coded.CodeFailoverBlocked }) != nil}
 	v.Writes, v.Cause = f.writes()
 	if f.st.Primary == "" || f.st.Health == api.HealthNoPrimary {
 		return v
@@ -80,7 +80,7 @@ func (f forecast) writes() (api.Writes, *api.Issue) {
 	st := f.st
 	switch {
 	case st.Follows != nil:
-		if closed := f.find(func(i api.Issue) bool { return i.Code == IssueSourceClosed }); closed != nil {
+		if closed := f.find(func(i api.Issue) bool { return i.Code == coded.CodeSourceClosed }); closed != nil {
 			return api.WritesNo, closed
 		}
 		return api.WritesElsewhere, nil
@@ -89,7 +89,7 @@ func (f forecast) writes() (api.Writes, *api.Issue) {
 	case st.Health == api.HealthNoPrimary:
 		return api.WritesNo, nil
 	}
-	for _, code := range []string{IssueWaiting, IssueAcksShort} {
+	for _, code := range []string{coded.CodeWritesWait, coded.CodeAcksShort} {
 		if waits := f.find(func(i api.Issue) bool { return i.Code == code && i.Severity == api.Critical }); waits != nil {
 			return api.WritesWait, waits
 		}
@@ -99,7 +99,7 @@ func (f forecast) writes() (api.Writes, *api.Issue) {
 	}
 	for _, v := range st.VIPs {
 		if v.Role == "primary" && v.Holder == "" {
-			return api.WritesDoubtful, &api.Issue{Code: IssueVIPNobody, Severity: api.Warning, Text: "nobody holds the virtual IP " + v.Address}
+			return api.WritesDoubtful, &api.Issue{Code: coded.CodeVIPNobody, Severity: api.Warning, Text: "nobody holds the virtual IP " + v.Address}
 		}
 	}
 	return api.WritesYes, nil
@@ -177,7 +177,7 @@ func (f forecast) noQuorum() api.Outlook {
 		case n.Name == f.st.Primary:
 		case n.Agent != "up":
 			cures = append(cures, "start the agent on "+n.Name)
-		case f.find(func(i api.Issue) bool { return i.Code == raftnode.CodeDisk && i.Node == n.Name }) != nil:
+		case f.find(func(i api.Issue) bool { return i.Code == coded.CodeRaftDisk && i.Node == n.Name }) != nil:
 			cures = append(cures, "make room for the Raft store of "+n.Name)
 		default:
 			left++

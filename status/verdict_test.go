@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -33,26 +34,26 @@ func TestOKMeansSurvival(t *testing.T) {
 		summary string
 	}{
 		{"healthy", nil, api.HealthOK, "", "n2 or n3 takes over within 1.5 s"},
-		{"a host is down", func(in *Input) { silence(in, "a3", time.Minute) }, api.HealthDegraded, IssueAgentDown, "nobody takes over: 1 of 3 voting agents"},
-		{"a host under maintenance is down", maintainedAndDown, api.HealthDegraded, IssueNoFailover, "nobody takes over: 1 of 3 voting agents"},
-		{"a pause hides nothing", func(in *Input) { maintainedAndDown(in); in.State.Policy.Paused = true }, api.HealthDegraded, IssueNoFailover, "paused"},
-		{"the others have no votes yet", oneVoter, api.HealthDegraded, IssueNoFailover, "0 of 1 voting agents"},
+		{"a host is down", func(in *Input) { silence(in, "a3", time.Minute) }, api.HealthDegraded, coded.CodeAgentDown, "nobody takes over: 1 of 3 voting agents"},
+		{"a host under maintenance is down", maintainedAndDown, api.HealthDegraded, coded.CodeNoFailover, "nobody takes over: 1 of 3 voting agents"},
+		{"a pause hides nothing", func(in *Input) { maintainedAndDown(in); in.State.Policy.Paused = true }, api.HealthDegraded, coded.CodeNoFailover, "paused"},
+		{"the others have no votes yet", oneVoter, api.HealthDegraded, coded.CodeNoFailover, "0 of 1 voting agents"},
 		{"an acker has lost its log", func(in *Input) {
-			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemLogLost, Text: "x"}}
-		}, api.HealthDegraded, IssueNoFailover, "2 of the ackers (n2, n3) would have to answer, and 1 do"},
-		{"semi-sync was switched off", func(in *Input) { in.Reports["a1"].Report.SourceOn = false }, api.HealthDegraded, IssueNoFailover, ""},
+			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeLogLost, Text: "x"}}
+		}, api.HealthDegraded, coded.CodeNoFailover, "2 of the ackers (n2, n3) would have to answer, and 1 do"},
+		{"semi-sync was switched off", func(in *Input) { in.Reports["a1"].Report.SourceOn = false }, api.HealthDegraded, coded.CodeNoFailover, ""},
 		{"no replica has verified data", func(in *Input) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
-				in.Reports[id].Report.Problems = []raftfsm.Problem{{Code: raftfsm.CodeUnverified, Text: "x"}}
+				in.Reports[id].Report.Problems = []raftfsm.Problem{{Code: coded.CodeUnverified, Text: "x"}}
 			}
-		}, api.HealthDegraded, IssueNoSuccessor, "no other node could take over"},
+		}, api.HealthDegraded, coded.CodeNoSuccessor, "no other node could take over"},
 		{"the replicas lack a table", func(in *Input) { in.State.Gaps = []raftfsm.Gap{{Node: "a2"}, {Node: "a3"}} },
-			api.HealthDegraded, IssueNoSuccessor, "n2 or n3 takes over as a last resort"},
+			api.HealthDegraded, coded.CodeNoSuccessor, "n2 or n3 takes over as a last resort"},
 		{"the replicas lack rows", func(in *Input) { in.State.Gaps = []raftfsm.Gap{{Node: "a2", Rows: true}, {Node: "a3", Rows: true}} },
-			api.HealthDegraded, IssueNoSuccessor, "nobody takes over"},
+			api.HealthDegraded, coded.CodeNoSuccessor, "nobody takes over"},
 		{"a replica is from before a reset", func(in *Input) {
-			in.State.Break = &raftfsm.Break{Code: raftfsm.CodeReset, Text: "x", Outdated: in.State.Ackers[1:]}
-		}, api.HealthDegraded, raftfsm.CodeReset, "n2 takes over"},
+			in.State.Break = &raftfsm.Break{Code: coded.CodeGTIDReset, Text: "x", Outdated: in.State.Ackers[1:]}
+		}, api.HealthDegraded, coded.CodeGTIDReset, "n2 takes over"},
 		{"clients are kept out", func(in *Input) {
 			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: "HA-OFFLINE-MODE", Text: "x"}}
 		}, api.HealthDegraded, "HA-OFFLINE-MODE", ""},
@@ -60,11 +61,11 @@ func TestOKMeansSurvival(t *testing.T) {
 			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: "HA-REFUSES-WRITES", Text: "x"}}
 		}, api.HealthDegraded, "HA-REFUSES-WRITES", ""},
 		{"some schemas are in no binary log", func(in *Input) {
-			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemBinlogFilter, Text: "x"}}
-		}, api.HealthDegraded, raftfsm.ProblemBinlogFilter, ""},
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeBinlogFilter, Text: "x"}}
+		}, api.HealthDegraded, coded.CodeBinlogFilter, ""},
 
-		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, IssuePaused, "nobody takes over: automatic failover is paused"},
-		{"acks=0", func(in *Input) { in.State.Policy.Acks, in.State.K = 0, 0 }, api.HealthOK, IssueAsync, "nobody takes over: commits wait for no replica"},
+		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, coded.CodePaused, "nobody takes over: automatic failover is paused"},
+		{"acks=0", func(in *Input) { in.State.Policy.Acks, in.State.K = 0, 0 }, api.HealthOK, coded.CodeAsync, "nobody takes over: commits wait for no replica"},
 		{"max_voters=1", func(in *Input) { oneVoter(in); in.State.Policy.MaxVoters = 1 }, api.HealthOK, "", "nobody takes over"},
 	} {
 		st := statusOf(c.change)
@@ -111,7 +112,7 @@ func TestWaitIsAdvisedOnlyWithProgress(t *testing.T) {
 			n.Report.Replica.SQLRunning, n.Report.Replica.SQLError = false, "1062 Duplicate entry"
 		}, "bring back n1", true},
 		{"it has a filter", func(_ *Input, n *raftfsm.NodeView) {
-			n.Report.Problems = []raftfsm.Problem{{Code: raftfsm.ProblemFilter, Text: "x"}}
+			n.Report.Problems = []raftfsm.Problem{{Code: coded.CodeFilter, Text: "x"}}
 		}, "bring back n1", true},
 		{"it cannot be sealed", func(_ *Input, n *raftfsm.NodeView) {
 			n.Orders[0].Answer, n.Orders[0].Failed = &raftfsm.Answer{Err: "mysqld does not start"}, 5
@@ -121,14 +122,14 @@ func TestWaitIsAdvisedOnlyWithProgress(t *testing.T) {
 		}, "remove the cause of the error on n2", true},
 	} {
 		st := failingOver(c.change)
-		next := issueOf(st, IssueNoPrimary).Next
+		next := issueOf(st, coded.CodeNoPrimary).Next
 		if !strings.HasPrefix(next, c.next) || st.Verdict.Blocked != c.blocked || c.blocked && !strings.Contains(next, "going on with n3") {
 			t.Errorf("%s: %+v, %+v", c.name, st.Verdict, st.Issues)
 		}
-		if cure := issueOf(st, IssueNotReplicating).Next; strings.Contains(cure, "ha rebuild") {
+		if cure := issueOf(st, coded.CodeNotReplicating).Next; strings.Contains(cure, "ha rebuild") {
 			t.Errorf("%s: the only copy of a transaction is to be replaced: %s", c.name, cure)
 		}
-		if closed := issueOf(st, IssueCannotClose).Code == ""; closed && st.Nodes[2].TakeoverSeconds != nil {
+		if closed := issueOf(st, coded.CodeCannotClose).Code == ""; closed && st.Nodes[2].TakeoverSeconds != nil {
 			t.Errorf("%s: n3 lacks a transaction and is offered", c.name)
 		}
 	}
@@ -147,18 +148,18 @@ func TestWaitForAReplica(t *testing.T) {
 		change     func(*Input)
 		code, next string
 	}{
-		{"it connects", detached(time.Second), IssueNotAcking, "wait"},
-		{"it does not get in", detached(time.Minute), IssueNotAcking, "see the log of the agent on n3"},
+		{"it connects", detached(time.Second), coded.CodeNotAcking, "wait"},
+		{"it does not get in", detached(time.Minute), coded.CodeNotAcking, "see the log of the agent on n3"},
 		{"it is unfit to acknowledge", func(in *Input) {
 			in.State.Ackers = in.State.Ackers[:1]
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-SYNC-BINLOG", Text: "x"}}
-		}, IssueNotAcking, "see HA-SYNC-BINLOG"},
+		}, coded.CodeNotAcking, "see HA-SYNC-BINLOG"},
 		{"it cannot be pointed at the primary", func(in *Input) {
 			in.Reports["a3"].Report.Replica = nil
 			in.View = viewOf(in.Reports)
 			in.View.Node("a3").Orders = []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpFollow, Token: raftfsm.Token{Epoch: 4}}, Answer: &raftfsm.Answer{Err: "x"}, Failed: 9}}
-		}, IssueNotReplicating, `see the log of the agent on n3: the order "follow" has failed 9 times`},
-		{"the primary was made read_only", func(in *Input) { in.Reports["a1"].Report.ReadOnly = true }, IssueNoPrimary, "SET GLOBAL read_only=OFF"},
+		}, coded.CodeNotReplicating, `see the log of the agent on n3: the order "follow" has failed 9 times`},
+		{"the primary was made read_only", func(in *Input) { in.Reports["a1"].Report.ReadOnly = true }, coded.CodeNoPrimary, "SET GLOBAL read_only=OFF"},
 	} {
 		if st := statusOf(c.change); !strings.HasPrefix(issueOf(st, c.code).Next, c.next) {
 			t.Errorf("%s: %+v", c.name, st.Issues)
@@ -170,7 +171,7 @@ func TestEveryIssueHasACodeAndAText(t *testing.T) {
 	st := statusOf(func(in *Input) {
 		in.Reports["a2"].Report.Problems = []raftfsm.Problem{{}, {Text: "no code"}, {Code: "HA-HTTP"}}
 	})
-	if len(st.Issues) != 2 || issueOf(st, IssueUnnamed).Text != "n2: no code" || issueOf(st, "HA-HTTP").Text != "n2: its agent reports HA-HTTP" {
+	if len(st.Issues) != 2 || issueOf(st, coded.CodeProblem).Text != "n2: no code" || issueOf(st, "HA-HTTP").Text != "n2: its agent reports HA-HTTP" {
 		t.Errorf("%+v", st.Issues)
 	}
 }
@@ -179,14 +180,14 @@ func TestEveryIssueHasACodeAndAText(t *testing.T) {
 func TestNoCopyIsPromisedWhileCommitsWait(t *testing.T) {
 	st := statusOf(func(in *Input) {
 		in.State.Policy.Availability, in.State.Phase = raftfsm.Strict, raftfsm.PhasePromote
-		in.State.Break = &raftfsm.Break{Code: raftfsm.CodeUnlogged, Text: "x", Outdated: in.State.Ackers}
+		in.State.Break = &raftfsm.Break{Code: coded.CodeUnlogged, Text: "x", Outdated: in.State.Ackers}
 		in.Reports["a1"].Report.Attached = nil
 		for _, id := range []raftfsm.NodeID{"a2", "a3"} {
 			r := in.Reports[id].Report.Replica
 			r.IORunning, r.IOErrno, r.IOError = false, 13114, "the source has purged required binary logs"
 		}
 	})
-	for _, code := range []string{IssueAcksShort, IssueNotReplicating, raftfsm.CodeUnlogged} {
+	for _, code := range []string{coded.CodeAcksShort, coded.CodeNotReplicating, coded.CodeUnlogged} {
 		if i := issueOf(st, code); !strings.Contains(i.Next, "availability=available") {
 			t.Errorf("%s: %+v", code, i)
 		}
@@ -202,7 +203,7 @@ func TestSilentFormerPrimaryMayStillRun(t *testing.T) {
 			in.Reports["a3"].Report.SuperReadOnly = fenced
 			silence(in, "a3", time.Minute)
 		})
-		if text := issueOf(st, IssueNodeDown).Text; text == "" || strings.Contains(text, "hang in their commits") == fenced {
+		if text := issueOf(st, coded.CodeNodeDown).Text; text == "" || strings.Contains(text, "hang in their commits") == fenced {
 			t.Errorf("fenced %v: %q", fenced, text)
 		}
 	}
@@ -211,9 +212,9 @@ func TestSilentFormerPrimaryMayStillRun(t *testing.T) {
 func TestNoWaitForARebuildThatWillNotBegin(t *testing.T) {
 	st := statusOf(func(in *Input) {
 		in.State.Policy.RebuildDiverged = false
-		in.State.Break = &raftfsm.Break{Code: raftfsm.CodeReset, Text: "x", Outdated: in.State.Ackers[1:]}
+		in.State.Break = &raftfsm.Break{Code: coded.CodeGTIDReset, Text: "x", Outdated: in.State.Ackers[1:]}
 	})
-	if next := issueOf(st, raftfsm.CodeReset).Next; !strings.HasPrefix(next, "run `ha rebuild --node n3") {
+	if next := issueOf(st, coded.CodeGTIDReset).Next; !strings.HasPrefix(next, "run `ha rebuild --node n3") {
 		t.Errorf("next: %s", next)
 	}
 }

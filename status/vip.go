@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 	"ha/vip"
 )
@@ -66,11 +67,11 @@ func (b *statusBuilder) vipIssues() {
 		case v.Holder != "" || !b.serving || b.report == nil || b.outside != nil: // until the cutover clients use the source's
 		case v.Role == string(vip.Primary):
 			b.degraded = true
-			b.issue(api.Warning, IssueVIPNobody, "", "wait a second; if it stays, see the log of the agent on "+b.primary.Name,
+			b.issue(api.Warning, coded.CodeVIPNobody, "", "wait a second; if it stays, see the log of the agent on "+b.primary.Name,
 				"nobody holds the virtual IP %s", v.Address)
 		default:
 			b.degraded = b.degraded || len(b.State.DataMembers()) > 1 // one data node has no readers
-			b.issue(api.Warning, IssueVIPNobody, "", "bring a replica back: see their issues",
+			b.issue(api.Warning, coded.CodeVIPNobody, "", "bring a replica back: see their issues",
 				"nobody holds the virtual IP %s: no replica is fit to be read from", v.Address)
 		}
 		for _, m := range b.members {
@@ -81,7 +82,7 @@ func (b *statusBuilder) vipIssues() {
 				return r.Addr == v.Address && r.Reader == (v.Role == string(vip.Reader))
 			})
 			if !has {
-				b.issue(api.Warning, IssueVIPConfig, m.Name, "",
+				b.issue(api.Warning, coded.CodeVIPConfig, m.Name, "",
 					"%s is not configured with the virtual IP %s (%s)", m.Name, v.Address, v.Role)
 			}
 		}

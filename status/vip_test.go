@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -25,7 +26,7 @@ func TestStatusVIPs(t *testing.T) {
 		issues          []string
 	}{
 		{"well", all, "n1", "n2", nil},
-		{"nobody", func(in *Input) { all(in); with(in, "a1", false, false); with(in, "a2", false, false) }, "", "", []string{IssueVIPNobody, IssueVIPNobody}},
+		{"nobody", func(in *Input) { all(in); with(in, "a1", false, false); with(in, "a2", false, false) }, "", "", []string{coded.CodeVIPNobody, coded.CodeVIPNobody}},
 		{"two say so", func(in *Input) { all(in); with(in, "a3", true, false) }, "n1", "n2", nil},
 		{"the reader is silent and another took over", func(in *Input) {
 			all(in)
@@ -33,8 +34,8 @@ func TestStatusVIPs(t *testing.T) {
 			silence(in, "a2", 3*time.Second)
 		}, "n1", "n3", nil},
 		{"the reader is silent", func(in *Input) { all(in); silence(in, "a2", 3*time.Second) }, "n1", "n2", nil},
-		{"for longer than its lease", func(in *Input) { all(in); silence(in, "a2", 6*time.Second) }, "n1", "", []string{IssueVIPNobody}},
-		{"not configured", func(in *Input) { all(in); in.Reports["a3"].Report.VIPs = nil }, "n1", "n2", []string{IssueVIPConfig, IssueVIPConfig}},
+		{"for longer than its lease", func(in *Input) { all(in); silence(in, "a2", 6*time.Second) }, "n1", "", []string{coded.CodeVIPNobody}},
+		{"not configured", func(in *Input) { all(in); in.Reports["a3"].Report.VIPs = nil }, "n1", "n2", []string{coded.CodeVIPConfig, coded.CodeVIPConfig}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			st := statusOf(c.change)
@@ -43,7 +44,7 @@ func TestStatusVIPs(t *testing.T) {
 			}
 			var codes []string
 			for _, i := range st.Issues {
-				if i.Code == IssueVIPNobody || i.Code == IssueVIPConfig {
+				if i.Code == coded.CodeVIPNobody || i.Code == coded.CodeVIPConfig {
 					codes = append(codes, i.Code)
 				}
 			}

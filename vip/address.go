@@ -47,35 +47,20 @@ func ParseAddr(s string) (netip.Addr, error) {
 	return a, nil
 }
 
-// Codes of what is wrong with an address. They are stable: scripts know them.
-const (
-	// CodeCapability: this process may not change addresses or send frames.
-	CodeCapability = "HA-VIP-CAPABILITY"
-	// CodeInterface: there is no link that the address can be on.
-	CodeInterface = "HA-VIP-INTERFACE"
-	// CodeInUse: the address is on this host and ha did not put it there, so it
-	// would stay when the lease is over.
-	CodeInUse = "HA-VIP-IN-USE"
-	// CodeDuplicate: a host that is no member answers for the address.
-	CodeDuplicate = "HA-VIP-DUPLICATE"
-	// CodeFailed: the kernel does not take the address; it is tried again.
-	CodeFailed = "HA-VIP-FAILED"
-)
-
 // problem is why an address cannot be held on this host. An interface may be there later in a
 // host's start, so that only an address that would stay is refused for good.
 func problem(code, hint, format string, args ...any) *coded.Error {
 	e := coded.Coded(code, format, args...)
-	if e.Hint = hint; code == CodeInUse {
+	if e.Hint = hint; code == coded.CodeVIPInUse {
 		e.Code = coded.ExitRefused
 	}
 	return e
 }
 
-// codeOf is the stable word of an error, CodeFailed if it has none.
+// codeOf is the stable word of an error, coded.CodeVIPFailed if it has none.
 func codeOf(err error) string {
 	if word := coded.Word(err); word != "" {
 		return word
 	}
-	return CodeFailed
+	return coded.CodeVIPFailed
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"ha/coded"
 )
 
 // link is where an address goes.
@@ -31,11 +33,11 @@ const answerWithin = time.Second
 func openKernel() (*kernel, error) {
 	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
-		return nil, problem(CodeFailed, "", "open netlink socket: %w", err)
+		return nil, problem(coded.CodeVIPFailed, "", "open netlink socket: %w", err)
 	}
 	if err := h.SetSocketTimeout(answerWithin); err != nil {
 		h.Close()
-		return nil, problem(CodeFailed, "", "netlink socket: %w", err)
+		return nil, problem(coded.CodeVIPFailed, "", "netlink socket: %w", err)
 	}
 	return &kernel{h}, nil
 }
@@ -49,7 +51,7 @@ const capabilityHint = "run the agent as root, or give it AmbientCapabilities=CA
 func (k *kernel) mayChange() error {
 	err := k.h.AddrDel(nil, &netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4zero.To4(), Mask: net.CIDRMask(32, 32)}, LinkIndex: 1})
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
-		return problem(CodeCapability, capabilityHint, "this process may not change addresses (CAP_NET_ADMIN): %w", err)
+		return problem(coded.CodeVIPCapability, capabilityHint, "this process may not change addresses (CAP_NET_ADMIN): %w", err)
 	}
 	return nil
 }
@@ -59,7 +61,7 @@ func (k *kernel) linkFor(a Address) (link, error) {
 	if a.Interface != "" {
 		l, err := k.h.LinkByName(a.Interface)
 		if err != nil {
-			return link{}, problem(CodeInterface, "see `ip link`, and correct interface", "%s: there is no interface %s: %w", a.Addr, a.Interface, err)
+			return link{}, problem(coded.CodeVIPInterface, "see `ip link`, and correct interface", "%s: there is no interface %s: %w", a.Addr, a.Interface, err)
 		}
 		return usable(a, l)
 	}
@@ -69,7 +71,7 @@ func (k *kernel) linkFor(a Address) (link, error) {
 	}
 	l, err := k.h.LinkByIndex(index)
 	if err != nil {
-		return link{}, problem(CodeInterface, "name the interface", "%s: interface %d: %w", a.Addr, index, err)
+		return link{}, problem(coded.CodeVIPInterface, "name the interface", "%s: interface %d: %w", a.Addr, index, err)
 	}
 	return usable(a, l)
 }
@@ -77,11 +79,11 @@ func (k *kernel) linkFor(a Address) (link, error) {
 func usable(a Address, l netlink.Link) (link, error) {
 	at := l.Attrs()
 	if at.Flags&net.FlagLoopback != 0 || len(at.HardwareAddr) != len(everybody) {
-		return link{}, problem(CodeInterface, "name an Ethernet interface", "%s cannot be on %s: an address is announced there by Ethernet frames", a.Addr, at.Name)
+		return link{}, problem(coded.CodeVIPInterface, "name an Ethernet interface", "%s cannot be on %s: an address is announced there by Ethernet frames", a.Addr, at.Name)
 	}
 	if a.Addr.Is6() {
 		if off, hint := noIPv6(at.Name); off {
-			return link{}, problem(CodeInterface, hint, "%s cannot be on %s: IPv6 is switched off there", a.Addr, at.Name)
+			return link{}, problem(coded.CodeVIPInterface, hint, "%s cannot be on %s: IPv6 is switched off there", a.Addr, at.Name)
 		}
 	}
 	return link{at.Index, at.Name, at.HardwareAddr}, nil
@@ -126,7 +128,7 @@ func (k *kernel) indexFor(addr netip.Addr) (int, error) {
 	}
 	routes, err := k.h.RouteList(nil, family)
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return 0, problem(CodeFailed, "", "read routes: %w", err)
+		return 0, problem(coded.CodeVIPFailed, "", "read routes: %w", err)
 	}
 	for _, r := range routes {
 		if r.Gw == nil && len(r.MultiPath) == 0 && r.LinkIndex != 0 && r.Dst != nil {
@@ -134,7 +136,7 @@ func (k *kernel) indexFor(addr netip.Addr) (int, error) {
 		}
 	}
 	if best < 0 {
-		return 0, problem(CodeInterface, "name the interface", "%s: no interface has a network that holds it, or a route to it without a gateway", addr)
+		return 0, problem(coded.CodeVIPInterface, "name the interface", "%s: no interface has a network that holds it, or a route to it without a gateway", addr)
 	}
 	return index, nil
 }
@@ -176,7 +178,7 @@ func (k *kernel) addresses() ([]netlink.Addr, error) {
 		list, err = k.h.AddrList(nil, netlink.FAMILY_ALL) // changed while it was read
 	}
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return nil, problem(CodeFailed, "", "read addresses: %w", err)
+		return nil, problem(coded.CodeVIPFailed, "", "read addresses: %w", err)
 	}
 	return list, nil
 }

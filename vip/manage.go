@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/coded"
 )
 
 const (
@@ -54,10 +56,10 @@ func (a *address) attach(k *kernel) error {
 	}
 	s, err := openSocket(l.index, a.Addr)
 	if errors.Is(err, unix.EPERM) {
-		return problem(CodeCapability, capabilityHint, "this process may not send frames (CAP_NET_RAW): %w", err)
+		return problem(coded.CodeVIPCapability, capabilityHint, "this process may not send frames (CAP_NET_RAW): %w", err)
 	}
 	if err != nil {
-		return problem(CodeInterface, "", "%s on %s: %w", a.Addr, l.name, err)
+		return problem(coded.CodeVIPInterface, "", "%s on %s: %w", a.Addr, l.name, err)
 	}
 	if a.socket != nil {
 		a.socket.close()
@@ -70,9 +72,9 @@ func (a *address) status() Status {
 	s := Status{Addr: a.Addr, Role: a.Role, Interface: a.link.name, Held: a.on}
 	switch {
 	case a.stranger != nil && a.refused:
-		s.Code, s.Problem = CodeDuplicate, fmt.Sprintf("%s has the address %s and is no member: it is not held here", a.stranger, a.Addr)
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s has the address %s and is no member: it is not held here", a.stranger, a.Addr)
 	case a.stranger != nil:
-		s.Code, s.Problem = CodeDuplicate, fmt.Sprintf("%s answers for the address %s and is no member", a.stranger, a.Addr)
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s answers for the address %s and is no member", a.stranger, a.Addr)
 	case a.failed != nil:
 		s.Code, s.Problem = codeOf(a.failed), fmt.Sprintf("%s on %s: %s", a.Addr, a.link.name, a.failed)
 	}

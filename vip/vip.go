@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/coded"
 )
 
 const (
@@ -133,7 +135,7 @@ func (m *Manager) open() error {
 			case ours(e, c.Addr):
 				a.on = e.LinkIndex == a.link.index
 			default:
-				return problem(CodeInUse, "choose another address, or take this one off (`ip address del`): ha puts it on where it belongs",
+				return problem(coded.CodeVIPInUse, "choose another address, or take this one off (`ip address del`): ha puts it on where it belongs",
 					"%s is on this host already, and not for the length of a lease: it would stay when this host may not serve", c.Addr)
 			}
 		}

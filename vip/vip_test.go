@@ -143,7 +143,7 @@ func TestLinkMadeAnew(t *testing.T) {
 	l, err := h.here.LinkByName(cable)
 	must(t, err)
 	must(t, h.here.LinkDel(l))
-	within(t, 3*time.Second, "said", func() bool { return m.Status()[0].Code == CodeInterface && !m.Status()[0].Held })
+	within(t, 3*time.Second, "said", func() bool { return m.Status()[0].Code == coded.CodeVIPInterface && !m.Status()[0].Held })
 	must(t, h.here.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: cable}, PeerName: "peer1"}))
 	within(t, 3*time.Second, "put back", func() bool {
 		return len(find(t, h.here, vip4)) == 1 && m.Status()[0].Held && m.Status()[0].Problem == ""
@@ -242,7 +242,7 @@ func TestDuplicate(t *testing.T) {
 				t.Errorf("asked who has them: %v, %v", claims, err)
 			}
 			renew(t, m, Primary, 2*time.Second)
-			code := CodeDuplicate
+			code := coded.CodeVIPDuplicate
 			if c.member {
 				code = ""
 			}
@@ -400,7 +400,7 @@ func TestForgedClaim(t *testing.T) {
 		t.Errorf("contradicted %v times in 2 s, want once each", answers)
 	}
 	for _, s := range m.Status() {
-		if !s.Held || s.Code != CodeDuplicate {
+		if !s.Held || s.Code != coded.CodeVIPDuplicate {
 			t.Errorf("%+v", s)
 		}
 	}
@@ -446,15 +446,15 @@ func TestOpenRefuses(t *testing.T) {
 		{"10.9.0.100", "", cable},
 		{"fd00:9::100", "", cable},
 		{"10.9.0.100", cable, cable},
-		{"192.0.2.7", "", cable},                 // by its route
-		{"172.16.0.1", cable, cable},             // by name: whoever says so knows
-		{"198.51.100.1", "", CodeInterface},      // behind a gateway
-		{"172.16.0.1", "", CodeInterface},        // nowhere
-		{"10.9.0.100", "eth9", CodeInterface},    // no such link
-		{"10.9.0.100", "lo", CodeInterface},      // no Ethernet
-		{"10.9.0.1", cable, CodeInUse},           // the host's own
-		{"fd00:9::1", "", CodeInUse},             //
-		{"2001:db8::100", "eth9", CodeInterface}, //
+		{"192.0.2.7", "", cable},                          // by its route
+		{"172.16.0.1", cable, cable},                      // by name: whoever says so knows
+		{"198.51.100.1", "", coded.CodeVIPInterface},      // behind a gateway
+		{"172.16.0.1", "", coded.CodeVIPInterface},        // nowhere
+		{"10.9.0.100", "eth9", coded.CodeVIPInterface},    // no such link
+		{"10.9.0.100", "lo", coded.CodeVIPInterface},      // no Ethernet
+		{"10.9.0.1", cable, coded.CodeVIPInUse},           // the host's own
+		{"fd00:9::1", "", coded.CodeVIPInUse},             //
+		{"2001:db8::100", "eth9", coded.CodeVIPInterface}, //
 	} {
 		m, err := Open(Config{Addresses: []Address{{Addr: netip.MustParseAddr(c.addr), Interface: c.dev, Role: Primary}}})
 		got := ""
@@ -481,7 +481,7 @@ func TestOpenWithoutIPv6(t *testing.T) {
 		for _, addr := range []netip.Addr{vip4, vip6} {
 			m, err := Open(Config{Addresses: []Address{{Addr: addr, Interface: cable, Role: Primary}}})
 			var e *coded.Error
-			if refused := errors.As(err, &e) && e.Word == CodeInterface && e.Hint != ""; refused != (off && addr.Is6()) || err != nil && !refused {
+			if refused := errors.As(err, &e) && e.Word == coded.CodeVIPInterface && e.Hint != ""; refused != (off && addr.Is6()) || err != nil && !refused {
 				t.Errorf("IPv6 off: %v, %s: %v", off, addr, err)
 			}
 			if err == nil {
@@ -503,7 +503,7 @@ func TestOpenWithoutCapabilities(t *testing.T) {
 			must(t, unix.Capset(&hdr, &data[0]))
 			_, err := Open(Config{Addresses: []Address{{Addr: vip4, Role: Primary}}})
 			var e *coded.Error
-			if !errors.As(err, &e) || e.Word != CodeCapability {
+			if !errors.As(err, &e) || e.Word != coded.CodeVIPCapability {
 				t.Errorf("%v", err)
 			}
 		})

@@ -18,6 +18,7 @@ import (
 
 	"ha/agent/node"
 	"ha/agent/witness"
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -167,7 +168,7 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 			st.Replica.IOState = "Yes"
 		}
 	}
-	st.Problems = slices.DeleteFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == "HA-SYNC-RELAY" })
+	st.Problems = slices.DeleteFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == coded.CodeSyncRelay })
 	return st, nil
 }
 

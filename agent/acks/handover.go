@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 )
@@ -30,9 +31,6 @@ const (
 	retryFirst = 5 * time.Second
 	retryMost  = time.Minute
 )
-
-// codeAgentFailed says that mysqld acknowledges although the policy wants the agent to.
-const codeAgentFailed = "HA-AGENT-ACKS"
 
 var errNotWanted = errors.New("the cluster wants it so")
 
@@ -221,7 +219,7 @@ func (s *Server) tellObstacle(st *mysqlctl.Status) {
 		why = s.failures.last()
 	}
 	if why != nil {
-		st.Problems = append(st.Problems, mysqlctl.Problem{Code: codeAgentFailed, Text: "mysqld acknowledges in the place of its agent: " + why.Error()})
+		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeAgentAcks, Text: "mysqld acknowledges in the place of its agent: " + why.Error()})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -32,7 +33,7 @@ func TestReceiverEnds(t *testing.T) {
 			_ = r.Follow(t.Context(), r.a.Source(), true) // it may fail to connect at first
 		}
 		st, err := r.Status(t.Context())
-		return err == nil && r.by() == "mysqld" && slices.ContainsFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == codeAgentFailed })
+		return err == nil && r.by() == "mysqld" && slices.ContainsFunc(st.Problems, func(p mysqlctl.Problem) bool { return p.Code == coded.CodeAgentAcks })
 	})
 	limit(0)
 	r.failures.reset()

@@ -5,18 +5,17 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl"
-	"ha/raftfsm"
 )
 
 // lostFile exists from when the log was found damaged until the node has everything again.
 // Until then it may lack rows that its agent acknowledged, and must not tell its position.
 const lostFile = "lost"
 
-var errLost = coded.Refused(raftfsm.ProblemLogLost, "what the agent has acknowledged cannot be read")
+var errLost = coded.Refused(coded.CodeLogLost, "what the agent has acknowledged cannot be read")
 
 func (s *Server) tellLost(st *mysqlctl.Status) {
 	if s.lost.present() {
-		st.Problems = append(st.Problems, mysqlctl.Problem{Code: raftfsm.ProblemLogLost, Text: "what its agent has acknowledged cannot be read, and is received again"})
+		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeLogLost, Text: "what its agent has acknowledged cannot be read, and is received again"})
 	}
 }
 

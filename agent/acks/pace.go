@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -86,7 +87,7 @@ func (p *pace) tell(st *mysqlctl.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.pause >= shownPause {
-		st.Problems = append(st.Problems, mysqlctl.Problem{Code: raftfsm.ProblemThrottled, Text: fmt.Sprintf(
+		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeThrottled, Text: fmt.Sprintf(
 			"acknowledgements are held back by %s so that a takeover stays within max_takeover: it applies %.0f transactions a second, and %d wait",
 			p.pause.Round(time.Millisecond), p.meter.Rate, p.meter.Backlog)})
 	}

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
-	"ha/raftfsm"
 )
 
 // An applier that is level now and then, as few write, is not taken for a slow one.
@@ -85,7 +85,7 @@ func TestPaceOfALongStatement(t *testing.T) {
 	said := func() bool {
 		var st mysqlctl.Status
 		p.tell(&st)
-		return len(st.Problems) == 1 && st.Problems[0].Code == raftfsm.ProblemThrottled
+		return len(st.Problems) == 1 && st.Problems[0].Code == coded.CodeThrottled
 	}
 	for range 20 {
 		look(100, 200)

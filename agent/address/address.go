@@ -9,11 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
-
-// CodeNotMoved says that clients that use the address do not reach this primary.
-const CodeNotMoved = "HA-ADDRESS-NOT-MOVED"
 
 // Address is one that commands move.
 type Address struct {
@@ -118,7 +116,7 @@ func (m *Mover) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	for _, k := range m.keepers {
 		if text := k.problem(); text != "" {
-			out = append(out, raftfsm.Problem{Code: CodeNotMoved, Text: text})
+			out = append(out, raftfsm.Problem{Code: coded.CodeAddressNotMoved, Text: text})
 		}
 	}
 	return out

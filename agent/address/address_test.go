@@ -175,7 +175,7 @@ func TestRequired(t *testing.T) {
 	wait := b.take(1)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := wait(ctx); coded.Word(err) != CodeNotMoved {
+	if err := wait(ctx); coded.Word(err) != coded.CodeAddressNotMoved {
 		t.Errorf("%v", err)
 	}
 	again := b.take(1) // the order comes once more
@@ -192,14 +192,14 @@ func TestRequired(t *testing.T) {
 func TestFails(t *testing.T) {
 	b := begin(t, t.TempDir(), Address{Command: sh(say + "; echo no route; [ -e $DIR/go ]"), Required: true, Retries: 1})
 	err := b.take(7)(t.Context())
-	if coded.Word(err) != CodeNotMoved || !strings.Contains(err.Error(), "no route") || b.log() != "promote a0 7, promote a0 7" {
+	if coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "no route") || b.log() != "promote a0 7, promote a0 7" {
 		t.Errorf("%v, %s", err, b.log())
 	}
-	if p := b.Problems(); len(p) != 1 || p[0].Code != CodeNotMoved || !strings.Contains(p[0].Text, "address a0 was not moved here: exit status 1: no route") {
+	if p := b.Problems(); len(p) != 1 || p[0].Code != coded.CodeAddressNotMoved || !strings.Contains(p[0].Text, "address a0 was not moved here: exit status 1: no route") {
 		t.Errorf("%+v", p)
 	}
 	began := time.Now()
-	if err := b.take(7)(t.Context()); coded.Word(err) != CodeNotMoved || time.Since(began) > laterFirst/2 {
+	if err := b.take(7)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || time.Since(began) > laterFirst/2 {
 		t.Errorf("again: %v after %s", err, time.Since(began))
 	}
 	if err := os.WriteFile(b.mark("go"), nil, 0o600); err != nil {
@@ -227,7 +227,7 @@ func TestCheck(t *testing.T) {
 	b.stop()
 
 	b = begin(t, t.TempDir(), Address{Command: sh("true"), Check: sh("echo elsewhere; false"), Required: true, Timeout: 300 * time.Millisecond})
-	if err := b.take(1)(t.Context()); coded.Word(err) != CodeNotMoved || !strings.Contains(err.Error(), "the check says that it does not lead here") || !strings.Contains(err.Error(), "elsewhere") {
+	if err := b.take(1)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "the check says that it does not lead here") || !strings.Contains(err.Error(), "elsewhere") {
 		t.Errorf("%v", err)
 	}
 }

@@ -108,12 +108,12 @@ func (k *keeper) await(ctx context.Context, before int) error {
 		case here:
 			return nil
 		case rounds > before:
-			return coded.Refused(CodeNotMoved, "%s", text)
+			return coded.Refused(coded.CodeAddressNotMoved, "%s", text)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return coded.Refused(CodeNotMoved, "address %s does not lead here yet, and is required: %w", k.Name, context.Cause(ctx))
+			return coded.Refused(coded.CodeAddressNotMoved, "address %s does not lead here yet, and is required: %w", k.Name, context.Cause(ctx))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
 	"ha/raftnode/state"
@@ -378,7 +379,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 		began := c.Now()
 		a, err := c.Order(octx, o)
 		if err != nil {
-			a = raftfsm.Answer{Token: o.Token, Op: o.Op, Code: raftfsm.CodeUnreachable, Err: err.Error()}
+			a = raftfsm.Answer{Token: o.Token, Op: o.Op, Code: coded.CodeUnreachable, Err: err.Error()}
 		}
 		took := c.Now().Sub(began)
 		c.reached("answered " + string(o.Op))
@@ -536,10 +537,10 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 	case s.Cluster == "":
 		return api.JoinReply{Err: "the cluster is being founded"}
 	case req.Cluster != "" && req.Cluster != s.Cluster:
-		return api.JoinReply{Refused: true, Code: "HA-OTHER-CLUSTER",
+		return api.JoinReply{Refused: true, Code: coded.CodeOtherCluster,
 			Err: "this node belongs to cluster " + req.Cluster + ", not to " + s.Cluster}
 	case max(req.Level, 1) < s.Level:
-		return api.JoinReply{Refused: true, Code: "HA-OLD-RELEASE",
+		return api.JoinReply{Refused: true, Code: coded.CodeOldRelease,
 			Err: "the cluster uses what this agent's release does not know yet: install the one that the others have"}
 	}
 	ok := api.JoinReply{OK: true, Cluster: s.Cluster, AgentPassword: s.AgentPassword}
@@ -561,7 +562,7 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 		}
 		if m.Address != old.Address {
 			if twin := c.Twin(ctx, old, m.Address); twin != "" {
-				return api.JoinReply{Refused: true, Code: "HA-SAME-ID", Err: "the agent at " + twin + " has the same node id: one of the two has a copy of the other's data_dir"}
+				return api.JoinReply{Refused: true, Code: coded.CodeSameID, Err: "the agent at " + twin + " has the same node id: one of the two has a copy of the other's data_dir"}
 			}
 		}
 	}
@@ -598,7 +599,7 @@ func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raft
 	_, acker := s.Acker(old.ID)
 	switch {
 	case c.Answers(ctx, old):
-		return api.JoinReply{Refused: true, Code: "HA-NAME-TAKEN",
+		return api.JoinReply{Refused: true, Code: coded.CodeNameTaken,
 			Err: "a live node at " + old.Address + " is called " + old.Name}, false
 	case n.Report != nil && n.Age <= s.Policy.DeadAfter:
 		return api.JoinReply{Err: old.Name + " at " + old.Address + " was alive a moment ago"}, false

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -18,7 +19,7 @@ func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun,
 			return nil, raftfsm.Refusal{}, nil
 		}
 		if m, ok := raftfsm.HasMore(s, v, in.Node, in.Floor); in.Off && ok {
-			return nil, raftfsm.Refusal{Code: raftfsm.CodeBehind, Text: m.Name + " has received rows that " + b.Name + " lacks: it will be the one that goes on, within seconds"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeBehind, Text: m.Name + " has received rows that " + b.Name + " lacks: it will be the one that goes on, within seconds"}, nil
 		}
 		cmd := raftfsm.PlanCutover(s, v, in.Node, in.Floor)
 		return &cmd, raftfsm.Refusal{}, nil
@@ -39,11 +40,11 @@ func (c *Coordinator) HandBack(ctx context.Context, in api.CutoverAt) (api.Begun
 			b.Already = true
 			return nil, raftfsm.Refusal{}, nil
 		case in.Confirm:
-			return nil, raftfsm.Refusal{Code: raftfsm.CodeNotSettled, Text: "the cluster follows its source through " + s.Name(in.Node) + " no longer"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "the cluster follows its source through " + s.Name(in.Node) + " no longer"}, nil
 		case s.Former == nil || s.Primary != in.Node:
-			return nil, raftfsm.Refusal{Code: raftfsm.CodeNotSettled, Text: "it is not the primary of a cluster that was taken over"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "it is not the primary of a cluster that was taken over"}, nil
 		case s.Phase != raftfsm.PhaseSettled || s.Request != nil || s.Intent != nil:
-			return nil, raftfsm.Refusal{Code: raftfsm.CodeInProgress, Text: "another change is under way"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another change is under way"}, nil
 		}
 		return &raftfsm.Command{Kind: raftfsm.CmdHandBack}, raftfsm.Refusal{}, nil
 	})

@@ -1,12 +1,12 @@
 package coordinator
 
 import (
+	"ha/coded"
 	"ha/raftfsm"
-	"ha/raftnode"
 )
 
 func hasFullRaftDisk(r *raftfsm.Report) bool {
-	return raftfsm.Says(r, raftnode.CodeDisk)
+	return raftfsm.Says(r, coded.CodeRaftDisk)
 }
 
 // OtherVoter is a living voter to hand coordination to, off the primary's host if

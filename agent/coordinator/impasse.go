@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 	"ha/status"
 )
@@ -21,9 +22,9 @@ func planImpasse(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request, b *api.Be
 		}
 		return raftfsm.Refusal{}
 	}
-	code := raftfsm.CodeCannotClose
+	code := coded.CodeCannotClose
 	if im.Closed {
-		code = raftfsm.CodeNoCandidate
+		code = coded.CodeNoCandidate
 	}
 	switch {
 	case im.Heir == "":

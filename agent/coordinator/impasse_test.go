@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -29,7 +30,7 @@ func TestFailoverPastAStuckApplier(t *testing.T) {
 
 	var b api.Begun
 	r := raftfsm.Request{Kind: raftfsm.RequestFailover}
-	if no := planImpasse(&s, &v, r, &b); no.Code != raftfsm.CodeNoCandidate || !strings.Contains(no.Text, "n2 cannot apply") {
+	if no := planImpasse(&s, &v, r, &b); no.Code != coded.CodeNoCandidate || !strings.Contains(no.Text, "n2 cannot apply") {
 		t.Errorf("without --allow-data-loss: %+v", no)
 	}
 	if d := raftfsm.Decide(s, v); len(d.Commit) > 0 {

@@ -27,7 +27,7 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 			return &cmd, raftfsm.Refusal{}, nil
 		}
 		if no := raftfsm.RefuseMaintenance(s, m); no.Code != "" {
-			if no.Code == raftfsm.CodeIsPrimary && s.Phase == raftfsm.PhaseRevoke {
+			if no.Code == coded.CodeIsPrimary && s.Phase == raftfsm.PhaseRevoke {
 				return nil, raftfsm.Refusal{}, beingReplaced(m)
 			}
 			return nil, no, nil
@@ -51,6 +51,6 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 // beingReplaced refuses a request about the last primary while it has no successor, and no
 // switchover is possible.
 func beingReplaced(m raftfsm.Member) error {
-	return coded.Refused(raftfsm.CodeIsPrimary, "%s was the last primary, and has no successor yet", m.Name).
+	return coded.Refused(coded.CodeIsPrimary, "%s was the last primary, and has no successor yet", m.Name).
 		WithHint("try again when there is a new primary; `ha status` says what the failover waits for")
 }

@@ -27,7 +27,7 @@ func TestLastPrimaryWithoutASuccessor(t *testing.T) {
 		_, maintain := c.Maintain(t.Context(), api.AskMaintenance{Node: "a", On: true})
 		_, remove := c.Remove(t.Context(), api.Ask{Node: "a"})
 		for _, err := range []error{maintain, remove} {
-			wantCode(t, err, coded.ExitRefused, raftfsm.CodeIsPrimary)
+			wantCode(t, err, coded.ExitRefused, coded.CodeIsPrimary)
 			if !strings.Contains(err.Error(), "has no successor yet") {
 				t.Error(err)
 			}

@@ -9,12 +9,6 @@ import (
 	"ha/raftfsm"
 )
 
-// codes of outcomes.
-const (
-	codeGivenUp      = "HA-GIVEN-UP"      // a switchover was not prepared in time, or not any more
-	codeOtherPrimary = "HA-OTHER-PRIMARY" // another node than the wanted one was promoted
-)
-
 // Outcome says what became of the request recorded at index: the first primary
 // that settled after it, or why it was given up. Target is the wanted primary;
 // empty: any but the one before.
@@ -46,12 +40,12 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		}
 		switch e.Kind {
 		case raftfsm.CmdResume:
-			return end(coded.ExitBusy, raftfsm.CodeBlocked, e.Text, "nothing has changed; end the sessions that hold it up, or have them ended: ha switchover --end-blockers")
+			return end(coded.ExitBusy, coded.CodeBlocked, e.Text, "nothing has changed; end the sessions that hold it up, or have them ended: ha switchover --end-blockers")
 		case raftfsm.CmdRequest:
 			if !e.EndsRequest() {
 				continue // another one in its place: a loss was accepted, say
 			}
-			return end(coded.ExitFailed, codeGivenUp, e.Text, "nothing has changed; `ha status` says how the nodes are")
+			return end(coded.ExitFailed, coded.CodeGivenUp, e.Text, "nothing has changed; `ha status` says how the nodes are")
 		case raftfsm.CmdPromote:
 			lost = e.Loses()
 		case raftfsm.CmdSettle:
@@ -74,7 +68,7 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 			if target != "" {
 				want = s.Name(target)
 			}
-			return end(coded.ExitFailed, codeOtherPrimary, text+", and not "+want, "`ha events` tells what happened; `ha switchover --to NODE` moves it again")
+			return end(coded.ExitFailed, coded.CodeOtherPrimary, text+", and not "+want, "`ha events` tells what happened; `ha switchover --to NODE` moves it again")
 		}
 	}
 	return o
@@ -94,7 +88,7 @@ func Removal(s *raftfsm.State, index uint64, id raftfsm.NodeID, doing string) ap
 	case !ok:
 		o.Done, o.OK, o.Doing, o.Text = true, true, "", "it was forgotten"
 	case !m.Leaving:
-		o.Done, o.Doing, o.Exit, o.Code = true, "", coded.ExitFailed, codeGivenUp
+		o.Done, o.Doing, o.Exit, o.Code = true, "", coded.ExitFailed, coded.CodeGivenUp
 		o.Text = m.Name + " is not to leave any more"
 	}
 	return o

@@ -25,32 +25,32 @@ func TestRebuildRefused(t *testing.T) {
 		word    string
 		text    string
 	}{
-		"the primary":        {all, nil, api.AskRebuild{Node: "a"}, coded.ExitRefused, raftfsm.CodeIsPrimary, "a is the primary"},
-		"a witness":          {all, nil, api.AskRebuild{Node: "w"}, coded.ExitRefused, raftfsm.CodeNotDataNode, "no data"},
-		"the last acker":     {only, nil, api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeNeeded, "commits would wait"},
-		"from a diverged":    {all, errantRow, api.AskRebuild{Node: "b", From: "c"}, coded.ExitRefused, raftfsm.CodeErrant, "that the primary lacks: " + uuidOf("c") + ":1"},
-		"in place, diverged": {all, errantRow, api.AskRebuild{Node: "c", Copying: raftfsm.Copying{InPlace: true}}, coded.ExitRefused, raftfsm.CodeErrant, "lost if they are removed first"},
+		"the primary":        {all, nil, api.AskRebuild{Node: "a"}, coded.ExitRefused, coded.CodeIsPrimary, "a is the primary"},
+		"a witness":          {all, nil, api.AskRebuild{Node: "w"}, coded.ExitRefused, coded.CodeNoData, "no data"},
+		"the last acker":     {only, nil, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNeeded, "commits would wait"},
+		"from a diverged":    {all, errantRow, api.AskRebuild{Node: "b", From: "c"}, coded.ExitRefused, coded.CodeErrant, "that the primary lacks: " + uuidOf("c") + ":1"},
+		"in place, diverged": {all, errantRow, api.AskRebuild{Node: "c", Copying: raftfsm.Copying{InPlace: true}}, coded.ExitRefused, coded.CodeErrant, "lost if they are removed first"},
 		"the only good copy": {only, func(r map[raftfsm.NodeID]*raftfsm.Report) { r["b"].Replica.AckWanted = false },
-			api.AskRebuild{Node: "b", Copying: raftfsm.Copying{InPlace: true}}, coded.ExitRefused, raftfsm.CodeNeeded, "b"},
+			api.AskRebuild{Node: "b", Copying: raftfsm.Copying{InPlace: true}}, coded.ExitRefused, coded.CodeNeeded, "b"},
 		"no space": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
 			for _, one := range r {
 				one.DataSize, one.DiskFree = big, big/2
 			}
-		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeNoSpace, "make room, or have its old data removed first"},
+		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNoSpace, "make room, or have its old data removed first"},
 		"a full disk": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
 			r["a"].DataSize, r["c"].DataSize, r["b"].DiskFree = big, big, 1
 		},
-			api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeNoSpace, "b has 1 bytes free"},
+			api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNoSpace, "b has 1 bytes free"},
 		"another series": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) { r["b"].Version = "8.4.6" },
-			api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeVersion, "CLONE needs the same series"},
+			api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeVersion, "CLONE needs the same series"},
 		"no place": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) { r["b"].NoCopy = "a mount point" },
-			api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodePlace, "a mount point"},
+			api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodePlace, "a mount point"},
 		"no plugin": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
 			r["b"].Engines = []raftfsm.EngineReport{{Engine: raftfsm.EngineClone, No: "no plugin"}}
-		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeNoEngine, "b cannot copy with clone: no plugin"},
+		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNoEngine, "b cannot copy with clone: no plugin"},
 		"none is fit": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
 			r["a"].Version, r["c"].Executed = "8.4.6", gtid.Set{}
-		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, raftfsm.CodeNoCandidate, "c has lost transactions that it had executed"},
+		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNoCandidate, "c has lost transactions that it had executed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {

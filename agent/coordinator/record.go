@@ -83,14 +83,14 @@ func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v 
 // reports.
 func overInAMoment(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 	switch no.Code {
-	case raftfsm.CodeInProgress:
+	case coded.CodeInProgress:
 		return s.Request == nil
-	case raftfsm.CodeCannotClose, raftfsm.CodeNeeded:
+	case coded.CodeCannotClose, coded.CodeNeeded:
 		return v.Leading <= s.Policy.DeadAfter
-	case raftfsm.CodeNotFollowing, raftfsm.CodeBehind, raftfsm.CodeNoCandidate, // of a primary that has just taken over
-		raftfsm.CodeSilent: // the former one answers no look while its applier starts
+	case coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, // of a primary that has just taken over
+		coded.CodeSilent: // the former one answers no look while its applier starts
 		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= reignBegins
-	case raftfsm.CodeNotSettled:
+	case coded.CodeNotSettled:
 		return s.Phase == raftfsm.PhasePromote
 	}
 	return false
@@ -100,7 +100,7 @@ func overInAMoment(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 func refusal(no raftfsm.Refusal) error {
 	e := coded.Refused(no.Code, "%s", no.Text)
 	switch no.Code {
-	case raftfsm.CodeInProgress, raftfsm.CodeNotSettled, raftfsm.CodeDonorBusy, raftfsm.CodeRebuilding:
+	case coded.CodeInProgress, coded.CodeNotSettled, coded.CodeDonorBusy, coded.CodeRebuilding:
 		e.Code = coded.ExitBusy
 	}
 	if advice := codes.Do(no.Code, ""); advice != "" {

@@ -4,13 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
 // What a former primary is for its first seconds as a replica refuses nothing at once; later it does.
 func TestRefusalsOfANewReign(t *testing.T) {
 	s := raftfsm.State{Policy: raftfsm.DefaultPolicy()}
-	for _, code := range []string{raftfsm.CodeNotFollowing, raftfsm.CodeBehind, raftfsm.CodeNoCandidate, raftfsm.CodeSilent} {
+	for _, code := range []string{coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, coded.CodeSilent} {
 		for age, want := range map[time.Duration]bool{3 * time.Second: true, time.Minute: false} {
 			v := raftfsm.View{Leading: time.Hour, PhaseAge: age}
 			if got := overInAMoment(&s, &v, raftfsm.Refusal{Code: code}); got != want {

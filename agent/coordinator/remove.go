@@ -59,7 +59,7 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 // needed says why a node cannot be removed.
 func (c *Coordinator) needed(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, silent bool) (raftfsm.Refusal, error) {
 	needed := func(format string, args ...any) (raftfsm.Refusal, error) {
-		return raftfsm.Refusal{Code: raftfsm.CodeNeeded, Text: fmt.Sprintf(format, args...)}, nil
+		return raftfsm.Refusal{Code: coded.CodeNeeded, Text: fmt.Sprintf(format, args...)}, nil
 	}
 	switch {
 	case len(s.DataMembers()) == 1 && !m.Witness:
@@ -67,19 +67,19 @@ func (c *Coordinator) needed(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member
 	case m.ID == s.Primary && s.Phase == raftfsm.PhaseRevoke:
 		return raftfsm.Refusal{}, beingReplaced(m)
 	case m.ID == s.Primary:
-		return raftfsm.Refusal{}, coded.Refused(raftfsm.CodeIsPrimary, "%s is the primary", m.Name).
+		return raftfsm.Refusal{}, coded.Refused(coded.CodeIsPrimary, "%s is the primary", m.Name).
 			WithHint("make another one the primary first: ha switchover, then ha remove %s", m.Name)
 	case silent && m.HoldsLog() && v.Leading <= s.Policy.DeadAfter:
-		return raftfsm.Refusal{Code: raftfsm.CodeSilent, Text: "nothing is known of " + m.Name + " yet"}, nil
+		return raftfsm.Refusal{Code: coded.CodeSilent, Text: "nothing is known of " + m.Name + " yet"}, nil
 	case silent && m.HoldsLog():
-		return raftfsm.Refusal{}, coded.Refused(raftfsm.CodeSilent, "%s does not answer: nobody knows whether its mysqld runs and acknowledges", m.Name).
+		return raftfsm.Refusal{}, coded.Refused(coded.CodeSilent, "%s does not answer: nobody knows whether its mysqld runs and acknowledges", m.Name).
 			WithHint("start its agent and remove it then; if its host is gone for good: ha remove %s --gone", m.Name)
 	}
 	// Raft changes its members by a majority of those that remain.
 	var voters, up []string
 	for _, r := range c.Servers() {
 		if _, member := s.Member(r.ID); !member {
-			return raftfsm.Refusal{Code: raftfsm.CodeInProgress, Text: "another node is being taken out of the Raft group"}, nil
+			return raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another node is being taken out of the Raft group"}, nil
 		}
 		if !r.Voter || r.ID == m.ID {
 			continue
@@ -115,7 +115,7 @@ func (c *Coordinator) stillSeen(s *raftfsm.State, v *raftfsm.View, m raftfsm.Mem
 	for _, o := range s.DataMembers() {
 		r := v.Node(o.ID).Report
 		if m.ServerUUID != "" && r != nil && v.Node(o.ID).Age <= s.Policy.DeadAfter && slices.Contains(r.Dumps, m.ServerUUID) {
-			return coded.Refused(raftfsm.CodeNeeded, "mysqld of %s is not gone: it replicates from %s", m.Name, o.Name).
+			return coded.Refused(coded.CodeNeeded, "mysqld of %s is not gone: it replicates from %s", m.Name, o.Name).
 				WithHint("stop it, or start its agent and remove %s without --gone", m.Name)
 		}
 	}
@@ -137,10 +137,7 @@ func (c *Coordinator) standAside(ctx context.Context) {
 	}
 }
 
-// CodeRemoved is the word for a node that was removed while its agent lives.
-const CodeRemoved = "HA-REMOVED"
-
 // refuseRemoved answers a node that believes to be a member and is none.
 func refuseRemoved(name string) api.JoinReply {
-	return api.JoinReply{Refused: true, Code: CodeRemoved, Err: name + " was removed from the cluster"}
+	return api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: name + " was removed from the cluster"}
 }

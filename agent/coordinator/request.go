@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 	"ha/status"
 )
@@ -43,7 +44,7 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 			r, no = raftfsm.PlanFailover(s, v, to.ID, in.AllowLoss)
 		}
 		switch {
-		case no.Code == raftfsm.CodeAlready:
+		case no.Code == coded.CodeAlready:
 			b.Already, b.Text, b.Plan = true, no.Text, []string{}
 			return nil, raftfsm.Refusal{}, nil
 		case no.Code != "":

@@ -296,7 +296,7 @@ func TestSwitchoverRefused(t *testing.T) {
 			return err
 		}
 		wantCode(t, ask(api.Ask{Node: "bb"}), coded.ExitUsage, "")
-		wantCode(t, ask(api.Ask{Node: "w"}), coded.ExitRefused, raftfsm.CodeNotDataNode)
+		wantCode(t, ask(api.Ask{Node: "w"}), coded.ExitRefused, coded.CodeNoData)
 		time.Sleep(reignBegins)
 		policy := raftfsm.DefaultPolicy()
 		policy.RebuildDiverged = false
@@ -306,9 +306,9 @@ func TestSwitchoverRefused(t *testing.T) {
 		srv.reports["a"].Executed = srv.reports["a"].Executed.Union(gtid.MustParse(uuidOf("a") + ":1-20000")) // c has none of them
 		srv.mu.Unlock()
 		time.Sleep(time.Second)
-		wantCode(t, ask(api.Ask{Node: "b"}), coded.ExitRefused, raftfsm.CodeErrant)
-		wantCode(t, ask(api.Ask{Node: "c"}), coded.ExitRefused, raftfsm.CodeBehind)
-		wantCode(t, ask(api.Ask{}), coded.ExitRefused, raftfsm.CodeNoCandidate)
+		wantCode(t, ask(api.Ask{Node: "b"}), coded.ExitRefused, coded.CodeErrant)
+		wantCode(t, ask(api.Ask{Node: "c"}), coded.ExitRefused, coded.CodeBehind)
+		wantCode(t, ask(api.Ask{}), coded.ExitRefused, coded.CodeNoCandidate)
 		srv.g.mu.Lock()
 		srv.g.verify = errors.New("deposed")
 		srv.g.mu.Unlock()
@@ -320,14 +320,14 @@ func TestSwitchoverRefused(t *testing.T) {
 func TestSwitchoverBlocked(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		srv.mu.Lock()
-		srv.refuse[raftfsm.OpSeal] = raftfsm.Answer{Code: raftfsm.CodeBlocked, Err: "session 7 of app"}
+		srv.refuse[raftfsm.OpSeal] = raftfsm.Answer{Code: coded.CodeBlocked, Err: "session 7 of app"}
 		srv.mu.Unlock()
 		b, err := c.Switchover(t.Context(), api.Ask{Node: "b", Timeout: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
 		o := end(t, c, b)
-		if o.OK || o.Exit != coded.ExitBusy || o.Code != raftfsm.CodeBlocked || !strings.Contains(o.Text, "session 7 of app") || !strings.Contains(o.Next, "--end-blockers") {
+		if o.OK || o.Exit != coded.ExitBusy || o.Code != coded.CodeBlocked || !strings.Contains(o.Text, "session 7 of app") || !strings.Contains(o.Next, "--end-blockers") {
 			t.Errorf("%+v", o)
 		}
 		if s := c.FSM.State(); s.Primary != "a" || s.Epoch != 1 || s.Phase != raftfsm.PhaseSettled {
@@ -345,7 +345,7 @@ func TestSwitchoverNotPrepared(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if o := end(t, c, b); o.OK || o.Exit != coded.ExitFailed || o.Code != codeGivenUp {
+		if o := end(t, c, b); o.OK || o.Exit != coded.ExitFailed || o.Code != coded.CodeGivenUp {
 			t.Errorf("%+v", o)
 		}
 	}, "a", "b", "c")
@@ -361,7 +361,7 @@ func TestFailoverByHand(t *testing.T) {
 		srv.mu.Unlock()
 		time.Sleep(3 * time.Second)
 		_, err := c.Failover(t.Context(), api.Ask{})
-		wantCode(t, err, coded.ExitRefused, raftfsm.CodeCannotClose)
+		wantCode(t, err, coded.ExitRefused, coded.CodeCannotClose)
 		if !strings.Contains(err.Error(), "start a or b, or accept") {
 			t.Errorf("names not those that are missing: %v", err)
 		}
@@ -387,7 +387,7 @@ func TestFailoverByHand(t *testing.T) {
 			t.Errorf("of a living primary: %+v", o)
 		}
 		_, err = c.Failover(t.Context(), api.Ask{Node: "c"})
-		wantCode(t, err, coded.ExitRefused, raftfsm.CodeIsPrimary)
+		wantCode(t, err, coded.ExitRefused, coded.CodeIsPrimary)
 	}, "a", "b", "c")
 }
 
@@ -433,7 +433,7 @@ func TestRemove(t *testing.T) {
 	}
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		_, err := c.Remove(t.Context(), api.Ask{Node: "a"})
-		wantCode(t, err, coded.ExitRefused, raftfsm.CodeIsPrimary)
+		wantCode(t, err, coded.ExitRefused, coded.CodeIsPrimary)
 		b, err := c.Remove(t.Context(), api.Ask{Node: "b"})
 		if err != nil || !removed(t, c, b) {
 			t.Fatalf("%+v %v %q", b, err, srv.g.all())
@@ -446,7 +446,7 @@ func TestRemove(t *testing.T) {
 			t.Errorf("the last but one: %+v %v", b, err)
 		}
 		_, err = c.Remove(t.Context(), api.Ask{Node: "a"})
-		wantCode(t, err, coded.ExitRefused, raftfsm.CodeNeeded)
+		wantCode(t, err, coded.ExitRefused, coded.CodeNeeded)
 	}, "a", "b", "c", "w")
 }
 
@@ -457,7 +457,7 @@ func TestRemoveSilent(t *testing.T) {
 		srv.set(srv.silent, "b", true)
 		time.Sleep(10 * time.Second)
 		_, err := c.Remove(t.Context(), api.Ask{Node: "b"})
-		wantCode(t, err, coded.ExitRefused, raftfsm.CodeSilent)
+		wantCode(t, err, coded.ExitRefused, coded.CodeSilent)
 		var b api.Begun
 		for range 100 {
 			if b, err = c.Remove(t.Context(), api.Ask{Node: "b", Gone: true}); err != nil || b.Already {
@@ -498,7 +498,7 @@ func TestRemoveKeepsQuorum(t *testing.T) {
 		srv.set(srv.silent, "b", true)
 		time.Sleep(3 * time.Second)
 		_, err := c.Remove(t.Context(), api.Ask{Node: "w"})
-		wantCode(t, err, coded.ExitRefused, raftfsm.CodeNeeded)
+		wantCode(t, err, coded.ExitRefused, coded.CodeNeeded)
 	}, "a", "b", "w")
 }
 
@@ -524,7 +524,7 @@ func TestJoinAndLeaving(t *testing.T) {
 		if m, ok := srv.state().Member("w"); !ok || !m.Leaving || m.Zone != "z2" {
 			t.Errorf("%+v", m)
 		}
-		if r := c.Join(t.Context(), api.JoinRequest{Member: raftfsm.Member{ID: "x", Name: "x"}, Cluster: "c1", Was: true}); !r.Refused || r.Code != CodeRemoved {
+		if r := c.Join(t.Context(), api.JoinRequest{Member: raftfsm.Member{ID: "x", Name: "x"}, Cluster: "c1", Was: true}); !r.Refused || r.Code != coded.CodeRemoved {
 			t.Errorf("%+v", r)
 		}
 	}, "a", "b", "w")
@@ -544,7 +544,7 @@ func TestOutcomeOfAnOldRequest(t *testing.T) {
 	s.Members = []raftfsm.Member{{ID: "b", Name: "b"}, {ID: "c", Name: "c"}}
 	s.History = []raftfsm.EpochRecord{{Epoch: 2, Primary: "c"}}
 	s.Events = append(s.Events, raftfsm.Event{Index: 10, Kind: raftfsm.CmdPromote, Epoch: 2}, raftfsm.Event{Index: 11, Kind: raftfsm.CmdSettle, Epoch: 2})
-	if o := Outcome(&s, 9, "b", ""); !o.Done || o.OK || o.Code != codeOtherPrimary || !strings.Contains(o.Text, "and not b") {
+	if o := Outcome(&s, 9, "b", ""); !o.Done || o.OK || o.Code != coded.CodeOtherPrimary || !strings.Contains(o.Text, "and not b") {
 		t.Errorf("another one: %+v", o)
 	}
 }

@@ -121,7 +121,7 @@ func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) 
 		return e, "", coded.Failed("version of %s's server: %w", d.Node, err)
 	}
 	if why := e.Check(ctx, version); why != "" {
-		return e, "", coded.Refused("HA-NO-ENGINE", "%s cannot give a copy: %s", d.Node, why).
+		return e, "", coded.Refused(coded.CodeNoEngine, "%s cannot give a copy: %s", d.Node, why).
 			WithHint("install what is missing there, or take another donor with --from")
 	}
 	return e, version, nil

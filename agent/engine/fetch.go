@@ -47,7 +47,7 @@ func (e Engine) fetch(ctx context.Context, client *http.Client, addr, dir string
 		return Copy{}, err
 	}
 	if why := e.Check(ctx, end.Server); why != "" {
-		return Copy{}, coded.Refused("HA-NO-ENGINE", "the copy cannot be prepared here: %s", why)
+		return Copy{}, coded.Refused(coded.CodeNoEngine, "the copy cannot be prepared here: %s", why)
 	}
 	progress(api.BackupProgress{Phase: api.PhaseVerifying}) // the donor has done its part
 	if err := e.prepare(ctx, dir); err != nil {

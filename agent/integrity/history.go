@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -50,7 +51,7 @@ func (w *Watcher) look(ctx context.Context, exact bool) {
 
 // advance reads the server's position, and notes what has happened since the last one.
 func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Report, exact bool) error {
-	if raftfsm.Says(r, "HA-BINLOG-OFF") { // everything that it applies goes into gtid_purged
+	if raftfsm.Says(r, coded.CodeBinlogOff) { // everything that it applies goes into gtid_purged
 		return errors.New("the server does not log what it applies")
 	}
 	l := w.findings()
@@ -102,7 +103,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	}
 	if found != nil {
 		found.ID, found.Text = rand.Text(), found.Text+" on "+s.Name(w.cfg.Self)
-		if l.Break != nil && l.Break.Code == raftfsm.CodeReset { // an import often follows a reset, and does not undo it
+		if l.Break != nil && l.Break.Code == coded.CodeGTIDReset { // an import often follows a reset, and does not undo it
 			found.Code, found.Text = l.Break.Code, l.Break.Text
 		}
 		w.cfg.Log.Warn("the server's GTIDs no longer describe its data", "code", found.Code, "why", found.Text)
@@ -124,7 +125,7 @@ func findBreak(last, now position, fate mysqlctl.BinlogFate, purging bool, r *ra
 	// Busy clients may have taken the set past its former end already: the files tell then.
 	replaced := fate == mysqlctl.BinlogReplaced || fate == mysqlctl.BinlogRemoved && !now.Purged.Contains(last.Executed)
 	if !last.Executed.IsEmpty() && (replaced || !now.Executed.Contains(last.Executed)) {
-		return &raftfsm.Break{Code: raftfsm.CodeReset, Text: "the binary logs and GTIDs were reset"}
+		return &raftfsm.Break{Code: coded.CodeGTIDReset, Text: "the binary logs and GTIDs were reset"}
 	}
 	added := now.Purged.Minus(last.Executed)
 	if purging { // transactions may have come and been purged since the last look
@@ -135,7 +136,7 @@ func findBreak(last, now position, fate mysqlctl.BinlogFate, purging bool, r *ra
 	if added.IsEmpty() {
 		return nil
 	}
-	return &raftfsm.Break{Code: raftfsm.CodeUnlogged, Text: "a dump, or another SET gtid_purged, added " + brief(added) + " without a binary log"}
+	return &raftfsm.Break{Code: coded.CodeUnlogged, Text: "a dump, or another SET gtid_purged, added " + brief(added) + " without a binary log"}
 }
 
 func brief(set gtid.Set) string {

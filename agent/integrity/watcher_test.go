@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
@@ -113,7 +114,7 @@ func TestWatcher(t *testing.T) {
 	count := r.MustStatus().Executed.Count()
 	r.Exec(reset)
 	r.write(int(count) + 50)
-	r.found(raftfsm.CodeReset)
+	r.found(coded.CodeGTIDReset)
 
 	t.Log("rotations and purges, also of transactions that no look has seen, are no break")
 	r.begin("a")
@@ -144,12 +145,12 @@ func TestWatcher(t *testing.T) {
 	count = r.MustStatus().Executed.Count()
 	r.Exec(reset)
 	r.write(int(count) + 1)
-	r.found(raftfsm.CodeReset)
+	r.found(coded.CodeGTIDReset)
 
 	t.Log("an import lasts as long as its session, also across a restart of the agent")
 	r.begin("a")
 	end := r.session(dumpHead...)
-	r.found(raftfsm.CodeUnlogged)
+	r.found(coded.CodeUnlogged)
 	file := r.cfg.File + ".kept"
 	if err := writeLedger(file, r.w.findings()); err != nil {
 		t.Fatal(err)
@@ -158,12 +159,12 @@ func TestWatcher(t *testing.T) {
 	restarted.File = file
 	r.w = New(restarted)
 	r.w.lastLoader = time.Time{}
-	if r.found(raftfsm.CodeUnlogged); !strings.Contains(r.w.Integrity().Loading, "of root@") {
+	if r.found(coded.CodeUnlogged); !strings.Contains(r.w.Integrity().Loading, "of root@") {
 		t.Errorf("during the load: %+v", r.w.Integrity())
 	}
 	end()
 	r.w.lastLoader, r.state.Break = time.Time{}, r.w.Integrity().Break
-	if r.found(raftfsm.CodeUnlogged); r.w.Integrity().Loading != "" {
+	if r.found(coded.CodeUnlogged); r.w.Integrity().Loading != "" {
 		t.Errorf("after the load: %+v", r.w.Integrity())
 	}
 	r.found("")
@@ -191,12 +192,12 @@ func TestWatcher(t *testing.T) {
 		t.Errorf("after a reset: %q", r.distrusted)
 	}
 	r.begin("b")
-	r.problems = []raftfsm.Problem{{Code: raftfsm.ProblemFilter}}
+	r.problems = []raftfsm.Problem{{Code: coded.CodeFilter}}
 	r.found("")
 	r.write(1)
 	r.found("")
 	r.problems = nil
-	if r.found(""); !strings.Contains(r.distrusted, raftfsm.ProblemFilter) {
+	if r.found(""); !strings.Contains(r.distrusted, coded.CodeFilter) {
 		t.Errorf("after a filter: %q", r.distrusted)
 	}
 }

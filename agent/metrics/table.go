@@ -6,6 +6,7 @@ import (
 
 	"ha/agent/web"
 	"ha/api"
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -72,7 +73,7 @@ var Groups = []Group{
 		{"ha_commits_waiting", Gauge, "Commits that wait for acknowledgements", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.Waiting)) })},
 		{"ha_commits_waiting_seconds", Gauge, "For how long commits have waited while none was acknowledged", own, running(func(r *raftfsm.Report, put func(float64)) { put(r.WaitingFor.Seconds()) })},
 		{"ha_commits_unacknowledged_total", Counter, "Commits that mysqld answered without an acknowledgement, since its start", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.NoTx)) })},
-		{"ha_acks_throttled", Gauge, "Whether the agent holds acknowledgements back, so that its replica can take over within max_takeover", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(raftfsm.Says(r, raftfsm.ProblemThrottled))) })},
+		{"ha_acks_throttled", Gauge, "Whether the agent holds acknowledgements back, so that its replica can take over within max_takeover", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(raftfsm.Says(r, coded.CodeThrottled))) })},
 		{"ha_replication_up", Gauge, "Whether a replica receives and applies", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(r.Replica.IORunning && r.Replica.SQLRunning)) })},
 		{"ha_replication_lag_seconds", Gauge, "How late a replica applies, by MySQL's time stamps. /replica?lag= compares with it", own, replica(func(r *raftfsm.Report, put func(float64)) { put(r.Replica.Lag.Seconds()) })},
 		{"ha_replication_backlog_transactions", Gauge, "Transactions that a replica has received and not applied", own, replica(func(r *raftfsm.Report, put func(float64)) {

@@ -9,17 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
-)
-
-// Problems that are reported and waited out.
-const (
-	// CodeRefused is the problem that mysqld refuses the agent.
-	CodeRefused = "HA-AGENT-REFUSED"
-	// CodeErrorLog is the problem that the agent would not see a shutdown of mysqld.
-	CodeErrorLog = "HA-ERROR-LOG"
 )
 
 const (
@@ -124,7 +117,7 @@ func checkServer(ctx context.Context, md checkable) (problems []raftfsm.Problem)
 		problems = append(problems, raftfsm.Problem{Code: p.Code, Text: p.Text})
 	}
 	if err := md.KeepErrorLog(ctx); errors.Is(err, mysqlctl.ErrErrorLog) {
-		problems = append(problems, raftfsm.Problem{Code: CodeErrorLog, Text: err.Error()})
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeErrorLog, Text: err.Error()})
 	}
 	return problems
 }
@@ -147,13 +140,13 @@ func (n *Node) controlProblems(refusal error) (problems []raftfsm.Problem) {
 	}
 	switch {
 	case mysqlctl.AccountRefused(refusal):
-		problems = append(problems, raftfsm.Problem{Code: CodeRefused, Text: fmt.Sprintf(
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: fmt.Sprintf(
 			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); %s restores it", refusal, filepath.Join(n.cfg.DataDir, repairFile))})
 	case refusal != nil:
-		problems = append(problems, raftfsm.Problem{Code: CodeRefused, Text: "mysqld runs and refuses the agent: " + refusal.Error()})
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: "mysqld runs and refuses the agent: " + refusal.Error()})
 	}
 	if n.fence.unfinished.Load() && refusal == nil {
-		problems = append(problems, raftfsm.Problem{Code: mysqlctl.CodeStatementStuck,
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeStatementStuck,
 			Text: "the agent's SET GLOBAL super_read_only has not finished: it waits for a rollback or a long transaction"})
 	}
 	n.checks.mu.Lock()

@@ -81,7 +81,7 @@ func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) er
 
 func notSent(missing gtid.Set, r *mysqlctl.ReplicaStatus) error {
 	if r != nil && r.IOError.Number != 0 {
-		return coded.Refused(raftfsm.CodeFailed, "the log does not send %s: %s", missing, r.IOError.Text)
+		return coded.Refused(coded.CodeFailed, "the log does not send %s: %s", missing, r.IOError.Text)
 	}
-	return coded.Refused(raftfsm.CodeFailed, "the log does not send %s", missing)
+	return coded.Refused(coded.CodeFailed, "the log does not send %s", missing)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -73,15 +74,15 @@ func diskProblem(err error) *raftfsm.Problem {
 	code := ""
 	switch {
 	case errors.Is(err, mysqlctl.ErrDiskFull):
-		code = "HA-DISK-FULL"
+		code = coded.CodeDiskFull
 	case errors.Is(err, mysqlctl.ErrDiskReadOnly):
-		code = "HA-READ-ONLY-FS"
+		code = coded.CodeReadOnlyFS
 	case errors.Is(err, mysqlctl.ErrDiskHung):
-		code = "HA-DISK-STALL"
+		code = coded.CodeDiskStall
 	case errors.Is(err, mysqlctl.ErrDiskWait):
-		code = raftfsm.ProblemDiskWait
+		code = coded.CodeDiskWait
 	case errors.Is(err, mysqlctl.ErrDataRemoved):
-		code = raftfsm.ProblemDataGone
+		code = coded.CodeDataRemoved
 	default:
 		return nil
 	}

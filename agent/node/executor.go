@@ -67,7 +67,7 @@ func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
 		a.OK = true
 		n.log.Info("order carried out", "op", o.Op, "token", o.Token, "took", time.Since(began).Round(time.Millisecond))
 	} else {
-		a.Code, a.Err = raftfsm.CodeFailed, err.Error()
+		a.Code, a.Err = coded.CodeFailed, err.Error()
 		if word := coded.Word(err); word != "" {
 			a.Code = word
 		}
@@ -100,13 +100,13 @@ func (n *Node) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 	limit, known := limits[o.Op]
 	switch {
 	case o.To != n.cfg.ID:
-		return coded.Refused(raftfsm.CodeFailed, "the order is for %s, this is %s", o.To, n.cfg.ID)
+		return coded.Refused(coded.CodeFailed, "the order is for %s, this is %s", o.To, n.cfg.ID)
 	case !known:
-		return coded.Refused(raftfsm.CodeFailed, "operation %q is not known to this agent", o.Op)
+		return coded.Refused(coded.CodeFailed, "operation %q is not known to this agent", o.Op)
 	case n.md == nil && n.cfg.Keeper == nil:
-		return coded.Refused(raftfsm.CodeFailed, "a witness has no mysqld")
+		return coded.Refused(coded.CodeFailed, "a witness has no mysqld")
 	case run == nil:
-		return coded.Refused(raftfsm.CodeBusy, "the agent is starting or stopping")
+		return coded.Refused(coded.CodeBusy, "the agent is starting or stopping")
 	}
 	if mayStart[o.Op] {
 		limit += n.cfg.StartTimeout
@@ -129,7 +129,7 @@ func (n *Node) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 	}
 	n.cfg.Step("done " + string(o.Op))
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
-		return coded.Refused(raftfsm.CodeStaleToken, "%w: %w", errSuperseded, err)
+		return coded.Refused(coded.CodeStaleToken, "%w: %w", errSuperseded, err)
 	}
 	return err
 }
@@ -146,7 +146,7 @@ func (n *Node) admit(ctx context.Context, o raftfsm.Order) (context.Context, fun
 		return nil, nil, err
 	case verdict == Stale:
 		e.mu.Unlock()
-		return nil, nil, coded.Refused(raftfsm.CodeStaleToken, "token %s: %s was given already", o.Token, n.tokens.Now().Token)
+		return nil, nil, coded.Refused(coded.CodeStaleToken, "token %s: %s was given already", o.Token, n.tokens.Now().Token)
 	case e.token != o.Token:
 		e.cancel(errSuperseded)
 		e.token = o.Token
@@ -184,9 +184,9 @@ func (n *Node) takeTurn(ctx context.Context) error {
 			return nil
 		case <-ctx.Done():
 			if errors.Is(context.Cause(ctx), errSuperseded) {
-				return coded.Refused(raftfsm.CodeStaleToken, "%w", errSuperseded)
+				return coded.Refused(coded.CodeStaleToken, "%w", errSuperseded)
 			}
-			return coded.Refused(raftfsm.CodeBusy, "another order is being carried out")
+			return coded.Refused(coded.CodeBusy, "another order is being carried out")
 		}
 	}
 }

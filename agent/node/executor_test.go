@@ -30,7 +30,7 @@ func TestStaleOrdersDoNothing(t *testing.T) {
 			{Token: tok(2, 20, 2), Op: raftfsm.OpPromote},
 			{Token: tok(2, 20, 2), Op: raftfsm.OpFollow, Source: source("n3"), Ack: true},
 		} {
-			if a := b.order(o); a.OK || a.Code != raftfsm.CodeStaleToken {
+			if a := b.order(o); a.OK || a.Code != coded.CodeStaleToken {
 				t.Errorf("%s %s: %+v", o.Op, o.Token, a)
 			}
 		}
@@ -63,7 +63,7 @@ func TestSealSupersedesHangingFollow(t *testing.T) {
 		if !a.Running || !a.Executed.Equal(b.md.executed) || a.ServerUUID != ownUUID {
 			t.Errorf("%+v", a)
 		}
-		if a := <-old; a.OK || a.Code != raftfsm.CodeStaleToken {
+		if a := <-old; a.OK || a.Code != coded.CodeStaleToken {
 			t.Errorf("the older order: %+v", a)
 		}
 		if got := b.md.effects(); got != "KillOwnSessions Follow-ended SealReplica" {
@@ -86,7 +86,7 @@ func TestOnlyTheNewestOrderWaits(t *testing.T) {
 		synctest.Wait()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpSeal})
 		for range 2 {
-			if a := <-answers; a.OK || a.Code != raftfsm.CodeStaleToken {
+			if a := <-answers; a.OK || a.Code != coded.CodeStaleToken {
 				t.Errorf("%+v", a)
 			}
 		}
@@ -189,7 +189,7 @@ func TestNoGrantNoOpening(t *testing.T) {
 				b.up()
 				b.co.set(change)
 				a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1})
-				if a.OK || a.Code != raftfsm.CodeNoGrant {
+				if a.OK || a.Code != coded.CodeNoGrant {
 					t.Errorf("%+v", a)
 				}
 				time.Sleep(3 * time.Second)
@@ -246,7 +246,7 @@ func TestPromoteAsksAfresh(t *testing.T) {
 			t.Fatal("no lease")
 		}
 		b.co.set(func(c *coordinator) { c.err = errTest })
-		if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote}); a.Code != raftfsm.CodeNoGrant {
+		if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote}); a.Code != coded.CodeNoGrant {
 			t.Errorf("%+v", a)
 		}
 	})
@@ -271,7 +271,7 @@ func TestSealSupersedesPromotion(t *testing.T) {
 				if !a.Running {
 					t.Errorf("%+v", a)
 				}
-				if a := <-answer; a.OK || a.Code != raftfsm.CodeStaleToken {
+				if a := <-answer; a.OK || a.Code != coded.CodeStaleToken {
 					t.Errorf("promotion: %+v", a)
 				}
 				time.Sleep(3 * time.Second)
@@ -305,7 +305,7 @@ func TestLeaseEndsWhileOpening(t *testing.T) {
 			f.after["OpenWrites"] = func(*fakeMysqld) { b.clock.jump.Add(int64(time.Minute)) }
 		})
 		a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1})
-		if a.OK || a.Code != raftfsm.CodeNoGrant || b.open() {
+		if a.OK || a.Code != coded.CodeNoGrant || b.open() {
 			t.Errorf("%+v, %s", a, b.md.effects())
 		}
 	})
@@ -316,7 +316,7 @@ func TestLeaseEndsBeforeOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		err := b.n.openWrites(b.t.Context(), 2)
-		if coded.Word(err) != raftfsm.CodeNoGrant || b.open() || b.md.did("OpenWrites") {
+		if coded.Word(err) != coded.CodeNoGrant || b.open() || b.md.did("OpenWrites") {
 			t.Errorf("%v, %s", err, b.md.effects())
 		}
 	})
@@ -498,12 +498,12 @@ func TestBarrierWithStrays(t *testing.T) {
 		attach := func(f *fakeMysqld) { f.attached = []string{otherUUID, stray} }
 		b.md.set(func(f *fakeMysqld) { attach(f); f.after["KillDump"] = attach })
 		o.Token.Step++
-		if a := b.order(o); a.OK || a.Code != raftfsm.CodeStray {
+		if a := b.order(o); a.OK || a.Code != coded.CodeStrayAcker {
 			t.Errorf("%+v", a)
 		}
 		b.md.set(func(f *fakeMysqld) { f.attached = []string{otherUUID}; f.after["Barrier"] = attach })
 		o.Token.Step++
-		if a := b.order(o); a.OK || a.Code != raftfsm.CodeStray {
+		if a := b.order(o); a.OK || a.Code != coded.CodeStrayAcker {
 			t.Errorf("attached during the barrier: %+v", a)
 		}
 	})
@@ -521,7 +521,7 @@ func TestSetAcks(t *testing.T) {
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		b.within(7*time.Second, "fenced", func() bool { return !b.open() })
 		b.md.forget()
-		if a := b.order(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpSetAcks}); a.Code != raftfsm.CodeNoGrant {
+		if a := b.order(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpSetAcks}); a.Code != coded.CodeNoGrant {
 			t.Errorf("without a lease: %+v", a)
 		}
 		if a := b.order(raftfsm.Order{Token: tok(2, 13, 1), Op: raftfsm.OpSetAcks}); a.OK {
@@ -550,7 +550,7 @@ func TestSmallOrders(t *testing.T) {
 			b.order(raftfsm.Order{Token: tok(9, 9, 9), Op: "dance"}),
 			b.order(raftfsm.Order{Token: tok(1, 14, 1), Op: raftfsm.OpFollow}),
 		} {
-			if a.OK || a.Code != raftfsm.CodeFailed {
+			if a.OK || a.Code != coded.CodeFailed {
 				t.Errorf("%+v", a)
 			}
 		}
@@ -568,7 +568,7 @@ func TestOrderBeforeRun(t *testing.T) {
 		}
 		defer n.Close()
 		a := n.Execute(b.t.Context(), raftfsm.Order{To: "n1", Token: tok(1, 1, 1), Op: raftfsm.OpSeal})
-		if a.OK || a.Code != raftfsm.CodeBusy || n.Stored().Token != (raftfsm.Token{}) {
+		if a.OK || a.Code != coded.CodeBusy || n.Stored().Token != (raftfsm.Token{}) {
 			t.Errorf("%+v", a)
 		}
 	})

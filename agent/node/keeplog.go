@@ -43,10 +43,10 @@ func (n *Node) onLog(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) er
 		return nil
 	case raftfsm.OpFollow:
 		if o.Source == nil {
-			return coded.Refused(raftfsm.CodeFailed, "the order names no source")
+			return coded.Refused(coded.CodeFailed, "the order names no source")
 		}
 		if _, uuid := l.Position(); o.Ack && uuid != o.UUID {
-			return coded.Refused(raftfsm.CodeFailed, "the log is %s, and that of %s may acknowledge", uuid, o.UUID)
+			return coded.Refused(coded.CodeFailed, "the log is %s, and that of %s may acknowledge", uuid, o.UUID)
 		}
 		if err := l.Seal(); err != nil {
 			return err
@@ -74,7 +74,7 @@ func (n *Node) onLog(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) er
 		}
 		return l.Seal() // the next order has it follow again
 	}
-	return coded.Refused(raftfsm.CodeFailed, "a witness has no mysqld")
+	return coded.Refused(coded.CodeFailed, "a witness has no mysqld")
 }
 
 // lasts asks whether an epoch is still the last one. An order that was long under way must not take
@@ -84,10 +84,10 @@ func (n *Node) lasts(ctx context.Context, epoch uint64) error {
 	r.GrantOnly = true
 	g, err := n.send(ctx, r, at)
 	if err != nil {
-		return coded.Refused(raftfsm.CodeNoGrant, "ask whether epoch %d lasts: %w", epoch, err)
+		return coded.Refused(coded.CodeNoGrant, "ask whether epoch %d lasts: %w", epoch, err)
 	}
 	if g.Epoch != epoch {
-		return coded.Refused(raftfsm.CodeNoGrant, "the order is of epoch %d, and there is epoch %d", epoch, g.Epoch)
+		return coded.Refused(coded.CodeNoGrant, "the order is of epoch %d, and there is epoch %d", epoch, g.Epoch)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -179,9 +180,9 @@ func (n *Node) keptProblem() (raftfsm.Problem, bool) {
 	ended := n.sup.ended
 	n.sup.mu.Unlock()
 	if by == "" && ended {
-		return raftfsm.Problem{Code: raftfsm.ProblemKeptDown, Text: "mysqld was ended for a shutdown of this host, and stays down until `ha mysqld start` or until the agent is restarted"}, true
+		return raftfsm.Problem{Code: coded.CodeKeptDown, Text: "mysqld was ended for a shutdown of this host, and stays down until `ha mysqld start` or until the agent is restarted"}, true
 	}
-	return raftfsm.Problem{Code: raftfsm.ProblemKeptDown, Text: "mysqld was stopped by " + by + " and stays down until `ha mysqld start`"}, by != ""
+	return raftfsm.Problem{Code: coded.CodeKeptDown, Text: "mysqld was stopped by " + by + " and stays down until `ha mysqld start`"}, by != ""
 }
 
 // writeDurably makes a small file that survives a loss of power.

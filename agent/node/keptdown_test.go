@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -32,7 +33,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 			if a := b.order(raftfsm.Order{Token: tok(1, 1, uint64(time.Now().Unix())), Op: raftfsm.OpStart}); a.OK || b.md.did("Start") {
 				t.Errorf("%+v, %s", a, b.md.effects())
 			}
-			if r := b.co.last(); r.Mysqld != raftfsm.MysqldDown || !problem(r, raftfsm.ProblemKeptDown) {
+			if r := b.co.last(); r.Mysqld != raftfsm.MysqldDown || !problem(r, coded.CodeKeptDown) {
 				t.Errorf("reported %s %+v", r.Mysqld, r.Problems)
 			}
 			b.end()
@@ -49,7 +50,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.run() })
 		b.within(10*time.Second, "found", b.n.isUp)
 		time.Sleep(2 * keptEvery)
-		if problem(b.co.last(), raftfsm.ProblemKeptDown) {
+		if problem(b.co.last(), coded.CodeKeptDown) {
 			t.Error("it runs, and is said to be kept down")
 		}
 	})

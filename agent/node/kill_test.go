@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -364,7 +365,7 @@ func TestRefusalIsNoHang(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				r := b.co.last()
-				if r.Mysqld != tc.want || problem(r, CodeRefused) == tc.after || !b.open() {
+				if r.Mysqld != tc.want || problem(r, coded.CodeAgentRefused) == tc.after || !b.open() {
 					t.Errorf("reported %s %+v; did %s", r.Mysqld, r.Problems, b.md.effects())
 				}
 				b.md.set(func(f *fakeMysqld) { clear(f.fail); clear(f.hang) })

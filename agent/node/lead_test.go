@@ -93,7 +93,7 @@ func TestLeadAgainAfterADeclinedSwitchover(t *testing.T) {
 		b.within(5*time.Second, "it has a lease again", func() bool { return b.n.lease.held() == 1 })
 		b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true }) // read-only, and then it does not go on
 		a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
-		if a.Code != raftfsm.CodeBlocked || !b.open() || l.all(b) != "here1 away here1" {
+		if a.Code != coded.CodeBlocked || !b.open() || l.all(b) != "here1 away here1" {
 			t.Errorf("%+v, open %v, %s", a, b.open(), l.all(b))
 		}
 	})
@@ -137,7 +137,7 @@ func TestLeadNeedsTheLease(t *testing.T) {
 		l.on(b)
 		b.up()
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 3, Primary: "n2"} })
-		if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1}); a.Code != raftfsm.CodeNoGrant || l.all(b) != "" {
+		if a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1}); a.Code != coded.CodeNoGrant || l.all(b) != "" {
 			t.Errorf("%+v, %s", a, l.all(b))
 		}
 	})

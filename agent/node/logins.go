@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -20,7 +21,7 @@ func loginProblems(ctx context.Context, md Mysqld) (problems []raftfsm.Problem, 
 	}
 	found, err := checker.LockedOutAccounts(ctx)
 	for _, l := range found {
-		problems = append(problems, raftfsm.Problem{Code: raftfsm.ProblemLoginPlugin, Text: l.String()})
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeLoginPlugin, Text: l.String()})
 	}
 	return problems, err
 }

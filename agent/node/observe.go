@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -77,7 +78,7 @@ func (o *observer) forget() {
 	o.accounts, o.locked, o.logins, o.cluster = nil, nil, nil, ""
 	o.ackedAt, o.noTx = 0, -1
 	o.stood = ""
-	if o.disk != nil && o.disk.Code == raftfsm.ProblemDiskWait { // that was the other mysqld
+	if o.disk != nil && o.disk.Code == coded.CodeDiskWait { // that was the other mysqld
 		o.disk = nil
 	}
 }
@@ -557,7 +558,7 @@ func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	r.SourceOn, r.WaitFor, r.NoTx = st.Source.Enforced(), st.Source.WaitForCount, uint64(max(st.Source.NoTx, 0))
 	r.Waiting, r.WaitingFor = st.Waiting, st.WaitingFor
 	for _, p := range st.Problems {
-		if p.Code == "HA-SYNC-RELAY" && !st.ReplicaAckWanted {
+		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {
 			continue // a receiver that does not acknowledge may be lazy; mysqlctl makes it so
 		}
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: p.Code, Text: p.Text})

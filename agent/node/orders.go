@@ -77,7 +77,7 @@ func (n *Node) carryOut(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 	case raftfsm.OpEndRebuild:
 		return n.endRebuild(ctx, o)
 	}
-	return coded.Refused(raftfsm.CodeFailed, "operation %q is not known to this agent", o.Op)
+	return coded.Refused(coded.CodeFailed, "operation %q is not known to this agent", o.Op)
 }
 
 // noteTime is what the primary of a switchover has to note its events once more.
@@ -138,7 +138,7 @@ func (n *Node) endBlockers(ctx context.Context) (stop func()) {
 // order had come (R8).
 func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if !n.isUp() {
-		return coded.Refused(raftfsm.CodeFailed, "mysqld is not running")
+		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
 	// All at once: clients wait.
 	group, all := errgroup.WithContext(ctx)
@@ -202,11 +202,11 @@ func (n *Node) requestGrant(ctx context.Context, epoch uint64) error {
 	g, err := n.send(ctx, r, at)
 	switch {
 	case err != nil:
-		return coded.Refused(raftfsm.CodeNoGrant, "ask for a lease: %w", err)
+		return coded.Refused(coded.CodeNoGrant, "ask for a lease: %w", err)
 	case g.Primary != n.cfg.ID || g.Epoch != epoch || g.Lease <= 0:
-		return coded.Refused(raftfsm.CodeNoGrant, "no lease for epoch %d: the coordinator answered epoch %d, primary %q, lease %s", epoch, g.Epoch, g.Primary, g.Lease)
+		return coded.Refused(coded.CodeNoGrant, "no lease for epoch %d: the coordinator answered epoch %d, primary %q, lease %s", epoch, g.Epoch, g.Primary, g.Lease)
 	case n.lease.held() != epoch:
-		return coded.Refused(raftfsm.CodeNoGrant, "the lease for epoch %d was over when it came", epoch)
+		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d was over when it came", epoch)
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (n *Node) openWrites(ctx context.Context, epoch uint64) error {
 		return context.Cause(ctx)
 	}
 	if n.lease.held() != epoch { // what came before took too long, or this agent was stopped
-		return coded.Refused(raftfsm.CodeNoGrant, "the lease for epoch %d was over before the server was opened", epoch)
+		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d was over before the server was opened", epoch)
 	}
 	n.fence.arm()
 	n.lead(epoch) // a fence may have led clients away; whatever fails from here on does so again
@@ -227,7 +227,7 @@ func (n *Node) openWrites(ctx context.Context, epoch uint64) error {
 		err = context.Cause(ctx)
 	}
 	if err == nil && n.lease.held() != epoch { // this agent was stopped in between
-		err = coded.Refused(raftfsm.CodeNoGrant, "the lease for epoch %d ended while the server was being opened", epoch)
+		err = coded.Refused(coded.CodeNoGrant, "the lease for epoch %d ended while the server was being opened", epoch)
 	}
 	if err != nil {
 		n.fence.arm() // a fence that came before the statement has disarmed it
@@ -250,7 +250,7 @@ func (n *Node) barrier(ctx context.Context, o raftfsm.Order) error {
 	for _, uuid := range strays {
 		n.log.Warn("ending the connection of a replica that acknowledges and is not in the ack set", "server_uuid", uuid)
 		if err := n.md.KillDump(ctx, uuid, ""); err != nil {
-			return coded.Refused(raftfsm.CodeStray, "%s is attached and cannot be ended: %w", uuid, err)
+			return coded.Refused(coded.CodeStrayAcker, "%s is attached and cannot be ended: %w", uuid, err)
 		}
 	}
 	if len(strays) > 0 {
@@ -283,9 +283,9 @@ func (n *Node) noStrays(ctx context.Context, allowed []string) error {
 	case err != nil:
 		return err
 	case len(strays) > 0:
-		return coded.Refused(raftfsm.CodeStray, "attached and not in the ack set: %v", strays)
+		return coded.Refused(coded.CodeStrayAcker, "attached and not in the ack set: %v", strays)
 	case st.Source.Enabled && !st.Source.On:
-		return coded.Refused(raftfsm.CodeFailed, "semi-sync is off, though it is enabled: the server let commits go by itself")
+		return coded.Refused(coded.CodeFailed, "semi-sync is off, though it is enabled: the server let commits go by itself")
 	}
 	return nil
 }
@@ -299,11 +299,11 @@ func strays(st *mysqlctl.Status, allowed []string) []string {
 // follow makes the node a replica of the source.
 func (n *Node) follow(ctx context.Context, o raftfsm.Order) error {
 	if o.Source == nil {
-		return coded.Refused(raftfsm.CodeFailed, "the order names no source")
+		return coded.Refused(coded.CodeFailed, "the order names no source")
 	}
 	if n.tokens.Now().Role == RolePrimary && !n.isUp() {
 		// To start it would make its last rows its own, which may be cut off before (R9).
-		return coded.Refused(raftfsm.CodeFailed, "mysqld of a former primary is down: it is started by an order of its own")
+		return coded.Refused(coded.CodeFailed, "mysqld of a former primary is down: it is started by an order of its own")
 	}
 	if err := n.ensureUp(ctx); err != nil {
 		return err
@@ -340,7 +340,7 @@ func (n *Node) checkAckerData(o raftfsm.Order) error {
 		return err
 	}
 	if uuid != "" && uuid != o.UUID {
-		return coded.Refused(raftfsm.CodeFailed, "the data are of server_uuid %s, and those of %s may acknowledge", uuid, o.UUID)
+		return coded.Refused(coded.CodeFailed, "the data are of server_uuid %s, and those of %s may acknowledge", uuid, o.UUID)
 	}
 	return nil
 }
@@ -372,7 +372,7 @@ func (n *Node) depose(ctx context.Context) error {
 // only on a primary that reigns for sure.
 func (n *Node) setAcks(ctx context.Context, o raftfsm.Order) error {
 	if s := n.tokens.Now(); s.Role != RolePrimary || s.Reign != o.Token.Epoch {
-		return coded.Refused(raftfsm.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
+		return coded.Refused(coded.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
 	}
 	if n.lease.held() != o.Token.Epoch {
 		if err := n.requestGrant(ctx, o.Token.Epoch); err != nil {

@@ -125,9 +125,9 @@ func (r *rebuilder) stop(ctx context.Context) error {
 func (n *Node) beginRebuild(o raftfsm.Order) error {
 	switch {
 	case o.Source == nil || o.Lease == 0:
-		return coded.Refused(raftfsm.CodeFailed, "the order names no donor or no lease")
+		return coded.Refused(coded.CodeFailed, "the order names no donor or no lease")
 	case o.Engine.Streams() && n.cfg.Stream == nil:
-		return coded.Refused(raftfsm.CodeFailed, "engine %q is not known to this agent", o.Engine)
+		return coded.Refused(coded.CodeFailed, "engine %q is not known to this agent", o.Engine)
 	}
 	if now := n.copy.report(); now != nil && now.Index == o.Lease {
 		return nil // its report says how it goes, or went
@@ -138,7 +138,7 @@ func (n *Node) beginRebuild(o raftfsm.Order) error {
 	}
 	run := n.running()
 	if run == nil {
-		return coded.Refused(raftfsm.CodeBusy, "the agent is stopping")
+		return coded.Refused(coded.CodeBusy, "the agent is stopping")
 	}
 	copying, cancel := context.WithCancelCause(run)
 	done := make(chan struct{})
@@ -169,10 +169,10 @@ func (n *Node) endRebuild(ctx context.Context, o raftfsm.Order) error {
 // epoch of the order or a later one, or its server is open.
 func (n *Node) mayReplace(epoch uint64) error {
 	if s := n.tokens.Now(); s.Role == RolePrimary && s.Reign >= epoch {
-		return coded.Refused(raftfsm.CodeFailed, "the primary of epoch %d is not rebuilt", s.Reign)
+		return coded.Refused(coded.CodeFailed, "the primary of epoch %d is not rebuilt", s.Reign)
 	}
 	if n.fence.armed() != 0 {
-		return coded.Refused(raftfsm.CodeFailed, "a writable server is not rebuilt")
+		return coded.Refused(coded.CodeFailed, "a writable server is not rebuilt")
 	}
 	return nil
 }
@@ -216,9 +216,9 @@ func passing(err error) string {
 		err  error
 		code string
 	}{
-		{mysqlctl.ErrDenied, raftfsm.CodeDenied}, {mysqlctl.ErrLocked, raftfsm.CodeLocked}, {mysqlctl.ErrExpired, raftfsm.CodeExpired},
-		{mysqlctl.ErrTaken, raftfsm.CodeDonorBusy},
-		{mysqlctl.ErrDiskFull, raftfsm.CodeNoSpace}, {syscall.ENOSPC, raftfsm.CodeNoSpace},
+		{mysqlctl.ErrDenied, coded.CodeDenied}, {mysqlctl.ErrLocked, coded.CodeLocked}, {mysqlctl.ErrExpired, coded.CodeExpired},
+		{mysqlctl.ErrTaken, coded.CodeDonorBusy},
+		{mysqlctl.ErrDiskFull, coded.CodeNoSpace}, {syscall.ENOSPC, coded.CodeNoSpace},
 	} {
 		if errors.Is(err, r.err) {
 			return r.code

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -35,7 +36,7 @@ func (b *bench) ended(lease uint64) raftfsm.RebuildReport {
 		r := b.co.last().Rebuild
 		if r != nil && r.Index == lease && r.Phase == raftfsm.CopyReady && r.Err == "" {
 			a := b.order(raftfsm.Order{Token: b.next(), Op: raftfsm.OpSwap, Lease: lease})
-			if a.Code == raftfsm.CodeFailed {
+			if a.Code == coded.CodeFailed {
 				b.mustOrder(raftfsm.Order{Token: b.next(), Op: raftfsm.OpEndRebuild, Lease: lease})
 			}
 		}
@@ -86,7 +87,7 @@ func TestACopyThatCannotBePutInPlace(t *testing.T) {
 		if err := os.Mkdir(filepath.Join(b.md.dir, "ha.replaced"), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if a := b.order(raftfsm.Order{Token: b.next(), Op: raftfsm.OpSwap, Lease: 19}); a.Code != raftfsm.CodeFailed {
+		if a := b.order(raftfsm.Order{Token: b.next(), Op: raftfsm.OpSwap, Lease: 19}); a.Code != coded.CodeFailed {
 			t.Errorf("%+v", a)
 		}
 		b.within(time.Minute, "the copy has ended", func() bool {

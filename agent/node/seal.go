@@ -209,10 +209,10 @@ func (n *Node) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 // and says who is in the way.
 func (n *Node) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if !n.isUp() {
-		return coded.Refused(raftfsm.CodeFailed, "mysqld is not running")
+		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
 	if o.Token == n.exec.declined { // it comes late once more: the switchover was given up
-		return coded.Refused(raftfsm.CodeBlocked, "it was declined already")
+		return coded.Refused(coded.CodeBlocked, "it was declined already")
 	}
 	gen := n.fence.armed()
 	err := n.fenceWithin(ctx, gentleTimeout)
@@ -239,7 +239,7 @@ func (n *Node) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answe
 		return errors.Join(err, back)
 	}
 	n.exec.declined = o.Token
-	return coded.Refused(raftfsm.CodeBlocked, "it does not become read-only within %s: %s", gentleTimeout, cmp.Or(inTheWay, err.Error()))
+	return coded.Refused(coded.CodeBlocked, "it does not become read-only within %s: %s", gentleTimeout, cmp.Or(inTheWay, err.Error()))
 }
 
 func (n *Node) fenceWithin(ctx context.Context, d time.Duration) error {
@@ -259,7 +259,7 @@ func (n *Node) goOn(ctx context.Context) error {
 	}
 	s := n.tokens.Now()
 	if s.Role != RolePrimary || n.lease.held() != s.Reign {
-		return coded.Refused(raftfsm.CodeNoGrant, "it stays read-only: its lease is over")
+		return coded.Refused(coded.CodeNoGrant, "it stays read-only: its lease is over")
 	}
 	return n.openWrites(ctx, s.Reign)
 }

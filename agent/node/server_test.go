@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -259,7 +260,7 @@ func TestRealSupersede(t *testing.T) {
 	if took := time.Since(began); took > time.Second {
 		t.Errorf("the barrier waited %s", took)
 	}
-	if got := <-lockOut; got.OK || got.Code != raftfsm.CodeStaleToken {
+	if got := <-lockOut; got.OK || got.Code != coded.CodeStaleToken {
 		t.Errorf("%+v", got)
 	}
 	if a.Value(hangs) != "0" || a.Value("SELECT account_locked FROM mysql.user WHERE User = ?", mysqltest.ReplUser) != "N" {

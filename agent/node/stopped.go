@@ -7,11 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
-
-// CodeStopped is the problem that somebody has stopped mysqld.
-const CodeStopped = "HA-STOPPED"
 
 const (
 	// toldFor is how long reports tell of it.
@@ -108,12 +106,12 @@ func (n *Node) problems(others func() []raftfsm.Problem) []raftfsm.Problem {
 	defer n.stopped.mu.Unlock()
 	n.stopped.left = n.stopped.left && (n.stopped.ends || !receives)
 	if ago := n.clock.Boottime() - n.stopped.at; !isKept && n.stopped.by != "" && ago < toldFor {
-		out = append(out, raftfsm.Problem{Code: CodeStopped, Text: "somebody stopped mysqld " + ago.Round(time.Second).String() + " ago (" + n.stopped.by + ")"})
+		out = append(out, raftfsm.Problem{Code: coded.CodeStopped, Text: "somebody stopped mysqld " + ago.Round(time.Second).String() + " ago (" + n.stopped.by + ")"})
 	}
 	s := n.tokens.Now()
 	if s.Role != RolePrimary {
 		if n.stopped.left {
-			out = append(out, raftfsm.Problem{Code: raftfsm.ProblemLeft, Text: "mysqld was stopped while it replicated, and is not connected yet"})
+			out = append(out, raftfsm.Problem{Code: coded.CodeLeftFirst, Text: "mysqld was stopped while it replicated, and is not connected yet"})
 		}
 		return out
 	}
@@ -121,7 +119,7 @@ func (n *Node) problems(others func() []raftfsm.Problem) []raftfsm.Problem {
 		n.stopped.reign, n.stopped.letGo = s.Reign, w.LetGo()
 	}
 	if n.stopped.reign == s.Reign && n.stopped.letGo { // also when it has been started again
-		out = append(out, raftfsm.Problem{Code: raftfsm.ProblemLetGo, Text: "when it was stopped mysqld answered commits that no replica had acknowledged"})
+		out = append(out, raftfsm.Problem{Code: coded.CodeLetGo, Text: "when it was stopped mysqld answered commits that no replica had acknowledged"})
 	}
 	return out
 }

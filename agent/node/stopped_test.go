@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -46,7 +47,7 @@ func TestStoppedPrimaryIsKilled(t *testing.T) {
 		if b.md.did("Kill") || !b.md.Alive() {
 			t.Errorf("a server that is no primary: %s", b.md.effects())
 		}
-		if r := b.co.last(); !problem(r, CodeStopped) || problem(r, raftfsm.ProblemLetGo) {
+		if r := b.co.last(); !problem(r, coded.CodeStopped) || problem(r, coded.CodeLetGo) {
 			t.Errorf("reported %+v", r.Problems)
 		}
 		b.md.crash()
@@ -64,22 +65,22 @@ func TestStoppedPrimaryIsKilled(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		r := b.co.last()
-		if r.Mysqld != raftfsm.MysqldDown || !problem(r, CodeStopped) || !problem(r, raftfsm.ProblemLetGo) {
+		if r.Mysqld != raftfsm.MysqldDown || !problem(r, coded.CodeStopped) || !problem(r, coded.CodeLetGo) {
 			t.Errorf("reported %s %+v", r.Mysqld, r.Problems)
 		}
 		// Started as a candidate it still says what its reign ended with.
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpPrepare})
 		time.Sleep(time.Second)
-		if !problem(b.co.last(), raftfsm.ProblemLetGo) {
+		if !problem(b.co.last(), coded.CodeLetGo) {
 			t.Error("forgotten once it is up")
 		}
 		b.lead(2)
 		time.Sleep(time.Second)
-		if problem(b.co.last(), raftfsm.ProblemLetGo) {
+		if problem(b.co.last(), coded.CodeLetGo) {
 			t.Error("told of the next reign")
 		}
 		time.Sleep(toldFor)
-		if r := b.co.last(); problem(r, CodeStopped) {
+		if r := b.co.last(); problem(r, coded.CodeStopped) {
 			t.Errorf("told for ever: %+v", r.Problems)
 		}
 	})

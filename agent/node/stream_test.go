@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -97,7 +98,7 @@ func TestRebuildByAToolThatIsNotKnown(t *testing.T) {
 		b.up()
 		o := rebuild(1, 19)
 		o.Engine = raftfsm.EngineXtraBackup
-		if a := b.order(o); a.OK || a.Code != raftfsm.CodeFailed {
+		if a := b.order(o); a.OK || a.Code != coded.CodeFailed {
 			t.Errorf("%+v", a)
 		}
 	})

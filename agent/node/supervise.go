@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -348,7 +349,7 @@ func (n *Node) tryStart(ctx context.Context) error {
 	if !n.copy.active() || n.place.Interrupted() {
 		swapped, err := n.place.Recover()
 		if errors.Is(err, xtra.ErrAway) {
-			return fmt.Errorf("HA-NOT-MOUNTED: nothing is started: %w", err)
+			return fmt.Errorf("%s: nothing is started: %w", coded.CodeNotMounted, err)
 		}
 		if err != nil {
 			return fmt.Errorf("nothing is started before the data are in order: %w", err)

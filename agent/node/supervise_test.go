@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -263,7 +264,7 @@ func TestOrderInterruptsWaitForStart(t *testing.T) {
 		if took := time.Since(began); took > 10*time.Millisecond {
 			t.Errorf("after %s: %+v", took, a)
 		}
-		if a := <-answer; a.OK || a.Code != raftfsm.CodeStaleToken {
+		if a := <-answer; a.OK || a.Code != coded.CodeStaleToken {
 			t.Errorf("%+v", a)
 		}
 	})
@@ -440,7 +441,7 @@ func TestReplicaThatWaitsForRoomIsLeftRunning(t *testing.T) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.fail["ProbeDisk"] = mysqlctl.ErrDiskWait })
 		time.Sleep(time.Minute)
-		if b.md.did("Kill") || !problem(b.co.last(), raftfsm.ProblemDiskWait) {
+		if b.md.did("Kill") || !problem(b.co.last(), coded.CodeDiskWait) {
 			t.Errorf("did %s, reported %+v", b.md.effects(), b.co.last().Problems)
 		}
 	})
@@ -451,7 +452,7 @@ func TestTheNextMysqldDoesNotWaitForRoom(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		waits := func(r raftfsm.Report) bool {
-			return slices.ContainsFunc(r.Problems, func(p raftfsm.Problem) bool { return p.Code == raftfsm.ProblemDiskWait })
+			return slices.ContainsFunc(r.Problems, func(p raftfsm.Problem) bool { return p.Code == coded.CodeDiskWait })
 		}
 		b.md.set(func(f *fakeMysqld) { f.fail["ProbeDisk"] = mysqlctl.ErrDiskWait })
 		b.within(3*time.Second, "it waits", func() bool { return waits(b.co.last()) })

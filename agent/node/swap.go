@@ -36,11 +36,11 @@ func (n *Node) swap(ctx context.Context, o raftfsm.Order) error {
 	now, floor, unlogged := n.copy.report(), n.copy.mustHold(), n.copy.besideUnlogged()
 	switch {
 	case now == nil || now.Index != o.Lease:
-		return coded.Refused(raftfsm.CodeBusy, "there is no copy under lease %d yet", o.Lease)
+		return coded.Refused(coded.CodeBusy, "there is no copy under lease %d yet", o.Lease)
 	case now.Done || now.Phase == phaseStart:
 		return nil
 	case now.Err != "" || now.Phase != raftfsm.CopyReady:
-		return coded.Refused(raftfsm.CodeBusy, "the copy is not ready: %s", now.Phase)
+		return coded.Refused(coded.CodeBusy, "the copy is not ready: %s", now.Phase)
 	}
 	if err := n.holdForCopy(ctx); err != nil {
 		return err
@@ -87,7 +87,7 @@ func (n *Node) mayCopyOver(ctx context.Context, o raftfsm.Order) error {
 	if n.isUp() {
 		st, err := n.status(ctx, lookTimeout)
 		if err == nil && !st.SuperReadOnly {
-			return coded.Refused(raftfsm.CodeFailed, "a writable server is not rebuilt")
+			return coded.Refused(coded.CodeFailed, "a writable server is not rebuilt")
 		}
 	}
 	return n.mayReplace(o.Token.Epoch)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -19,9 +20,9 @@ func TestSealGently(t *testing.T) {
 		want   string
 	}{
 		"idle":            {func(*fakeMysqld) {}, false, "", "Fence SealReplica KillClients"},
-		"commits wait":    {func(f *fakeMysqld) { f.waiting = 1 }, false, raftfsm.CodeBlocked, "Fence-ended"},
+		"commits wait":    {func(f *fakeMysqld) { f.waiting = 1 }, false, coded.CodeBlocked, "Fence-ended"},
 		"blockers end":    {func(f *fakeMysqld) { f.waiting = 1; f.after["KillClients"] = func(f *fakeMysqld) { f.waiting = 0 } }, true, "", "Fence-ended KillClients Fence SealReplica KillClients"},
-		"blockers do not": {func(f *fakeMysqld) { f.waiting = 1 }, true, raftfsm.CodeBlocked, "Fence-ended KillClients Fence-ended"},
+		"blockers do not": {func(f *fakeMysqld) { f.waiting = 1 }, true, coded.CodeBlocked, "Fence-ended KillClients Fence-ended"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
@@ -60,7 +61,7 @@ func TestBlockedSetIsNotReportedAsReadOnly(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.blocked = true })
 		time.AfterFunc(gentleTimeout/2, b.n.Trigger)
 		seal := raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true}
-		if a := b.order(seal); a.Code != raftfsm.CodeBlocked {
+		if a := b.order(seal); a.Code != coded.CodeBlocked {
 			t.Fatalf("%+v", a)
 		}
 		all, _ := b.co.all()
@@ -86,7 +87,7 @@ func TestDeclinedSwitchoverOpensAgain(t *testing.T) {
 		b.lead(1)
 		b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true }) // read-only, and then it does not go on
 		a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
-		if a.Code != raftfsm.CodeBlocked || !b.open() {
+		if a.Code != coded.CodeBlocked || !b.open() {
 			t.Errorf("%+v, open %v", a, b.open())
 		}
 		b.co.set(func(c *coordinator) { c.err = errors.New("silent") })
@@ -101,11 +102,11 @@ func TestDeclinedSealIsDeclinedAgain(t *testing.T) {
 		b.lead(1)
 		b.md.set(func(f *fakeMysqld) { f.waiting = 1 })
 		seal := raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true}
-		if a := b.order(seal); a.Code != raftfsm.CodeBlocked {
+		if a := b.order(seal); a.Code != coded.CodeBlocked {
 			t.Fatalf("%+v", a)
 		}
 		b.md.set(func(f *fakeMysqld) { f.waiting = 0 })
-		if a := b.order(seal); a.Code != raftfsm.CodeBlocked || !b.open() {
+		if a := b.order(seal); a.Code != coded.CodeBlocked || !b.open() {
 			t.Errorf("the same again: %+v, open %v", a, b.open())
 		}
 		seal.Token = tok(1, 12, 1)

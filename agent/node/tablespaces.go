@@ -4,11 +4,9 @@ import (
 	"context"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
-
-// CodeTablespace is the problem that mysqld runs without some of its tablespaces.
-const CodeTablespace = raftfsm.ProblemTablespace
 
 // tablespacesAgain is the pause after a check that has failed, or has confirmed a problem.
 const tablespacesAgain = 30 * time.Second
@@ -48,5 +46,5 @@ func (c *tablespaceCheck) problems(ctx context.Context, md Mysqld, now time.Dura
 	if !c.confirmed {
 		return nil
 	}
-	return []raftfsm.Problem{{Code: CodeTablespace, Text: "mysqld cannot open " + c.last + ": a file is missing or damaged, or the keyring lacks its key"}}
+	return []raftfsm.Problem{{Code: coded.CodeTablespace, Text: "mysqld cannot open " + c.last + ": a file is missing or damaged, or the keyring lacks its key"}}
 }

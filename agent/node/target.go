@@ -76,7 +76,7 @@ func (n *Node) catchUp(ctx context.Context, last gtid.Set) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
-		return coded.Refused(raftfsm.CodeBehind, "it has not executed the last rows within %s: %v", awaitTimeout, err)
+		return coded.Refused(coded.CodeBehind, "it has not executed the last rows within %s: %v", awaitTimeout, err)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -101,7 +102,7 @@ func TestTargetWithoutTheLastRows(t *testing.T) {
 		b.up()
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: b.n.cfg.ID, Lease: 5 * time.Second} })
 		a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1, Await: upTo(12)})
-		if a.Code != raftfsm.CodeBehind || b.open() {
+		if a.Code != coded.CodeBehind || b.open() {
 			t.Errorf("%+v, open %v", a, b.open())
 		}
 	})

@@ -95,14 +95,14 @@ func (n *Node) sealVoid(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 // server would take them, too.
 func (n *Node) fillGaps(ctx context.Context, o raftfsm.Order) error {
 	if s := n.tokens.Now(); s.Role != RolePrimary || s.Reign != o.Token.Epoch || n.lease.held() != o.Token.Epoch {
-		return coded.Refused(raftfsm.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
+		return coded.Refused(coded.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
 	}
 	st, err := n.status(ctx, lookTimeout)
 	if err != nil {
 		return err
 	}
 	if st.SuperReadOnly || st.ReadOnly {
-		return coded.Refused(raftfsm.CodeFailed, "it is read-only")
+		return coded.Refused(coded.CodeFailed, "it is read-only")
 	}
 	return n.md.FillGaps(ctx, o.Await.Minus(st.Executed))
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -37,7 +38,7 @@ func TestExamine(t *testing.T) {
 		go func() { old <- b.order(examine(late)) }()
 		time.Sleep(time.Second)
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 99), Op: raftfsm.OpFollow, Source: source("n2")})
-		if a := <-old; a.OK || a.Code != raftfsm.CodeStaleToken {
+		if a := <-old; a.OK || a.Code != coded.CodeStaleToken {
 			t.Errorf("%+v", a)
 		}
 		reported("it was ended", void.Union(row), void)

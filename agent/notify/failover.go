@@ -6,14 +6,9 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/coded"
 	"ha/coded/codes"
 	"ha/raftfsm"
-)
-
-// Codes that only messages have.
-const (
-	CodeFailover   = "HA-FAILOVER"
-	CodeSwitchover = "HA-SWITCHOVER"
 )
 
 // tellChanges puts into the book how the primary was changed since it was looked last. What is older
@@ -47,9 +42,9 @@ func change(s *raftfsm.State, at int) (Message, bool) {
 	if h.closed == nil {
 		return Message{}, false
 	}
-	m := Message{Event: Failover, Code: CodeFailover, Severity: api.Warning, Former: h.former, Outage: e.Outage, Since: time.UnixMilli(e.At).UTC()}
+	m := Message{Event: Failover, Code: coded.CodeFailover, Severity: api.Warning, Former: h.former, Outage: e.Outage, Since: time.UnixMilli(e.At).UTC()}
 	if h.asked {
-		m.Event, m.Code, m.Severity = Switchover, CodeSwitchover, api.Info
+		m.Event, m.Code, m.Severity = Switchover, coded.CodeSwitchover, api.Info
 	}
 	m.Primary = primaryOf(s, e)
 	m.Node, m.Next = m.Primary, codes.Do(m.Code, m.Primary)

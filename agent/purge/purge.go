@@ -17,9 +17,6 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// CodeKept is the code word of logs that are kept though their time is over.
-const CodeKept = "HA-BINLOGS-KEPT"
-
 const (
 	// Every is how often the logs are looked at.
 	Every   = 10 * time.Second

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -63,11 +64,11 @@ func (c Cluster) replicates(id raftfsm.NodeID) bool {
 // returning reports whether a member that does not acknowledge now is expected to do so without help.
 func (c Cluster) returning(id raftfsm.NodeID) bool {
 	r := c.Reports[id]
-	if r == nil || raftfsm.Says(r, raftfsm.ProblemKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
+	if r == nil || raftfsm.Says(r, coded.CodeKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
 		return false
 	}
 	no := c.fitToAcknowledge(id)
-	return no.Code == "" || no.Code == raftfsm.CodeSilent && r.Mysqld != raftfsm.MysqldHung
+	return no.Code == "" || no.Code == coded.CodeSilent && r.Mysqld != raftfsm.MysqldHung
 }
 
 // Verdict says whether a mysqld can be stopped now. The zero value means that it can.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -51,8 +52,8 @@ func TestMayStop(t *testing.T) {
 		{"other is about to stop", "b", func(c *Cluster) { c.Stopping["c"] = true }, "c", true},
 		{"other is shutting down slowly", "b", func(c *Cluster) { c.Stopping["c"], c.detach("c").Mysqld = true, raftfsm.MysqldHung }, "c", true},
 		{"primary is about to stop", "b", func(c *Cluster) { c.Stopping["a"] = true }, "a", true},
-		{"other is kept down", "b", problem(raftfsm.ProblemKeptDown), "", true},
-		{"other has a filter", "b", problem(raftfsm.ProblemFilter), "", true},
+		{"other is kept down", "b", problem(coded.CodeKeptDown), "", true},
+		{"other has a filter", "b", problem(coded.CodeFilter), "", true},
 		{"other's host is down", "b", func(c *Cluster) { c.detach("c"); delete(c.Reports, "c") }, "", true},
 		{"it does not acknowledge itself", "b", func(c *Cluster) { c.detach("b"); c.detach("c") }, "", false},
 		{"no primary", "b", func(c *Cluster) { delete(c.Reports, "a") }, "", false},
@@ -108,7 +109,7 @@ func TestMissingAfterStart(t *testing.T) {
 		{"commits do not wait", "commits do not wait for b yet", func(c *Cluster) { c.State.K = 0 }},
 		{"the primary is down too", "", func(c *Cluster) { c.detach("b").Replica = nil; delete(c.Reports, "a") }},
 		{"its applier has failed", "", func(c *Cluster) { c.detach("b").Replica = &raftfsm.ReplicaReport{SQLError: "1062"} }},
-		{"it has a filter", "", func(c *Cluster) { c.detach("b").Problems = []raftfsm.Problem{{Code: raftfsm.ProblemFilter}} }},
+		{"it has a filter", "", func(c *Cluster) { c.detach("b").Problems = []raftfsm.Problem{{Code: coded.CodeFilter}} }},
 		{"acks=0", "", func(c *Cluster) { c.detach("b"); c.State.Policy.Acks = 0 }},
 	} {
 		c := healthy("a", "b", "c")

@@ -12,13 +12,11 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
-
-// CodeNotSet says that mysqld does not know a variable, or does not take its value.
-const CodeNotSet = "HA-VARIABLE"
 
 const (
 	lookEvery = time.Second // whether there is another mysqld
@@ -133,7 +131,7 @@ func (k *Keeper) keep(ctx context.Context, now *pass) {
 			return // mysqld is starting, or ends
 		}
 		if err != nil {
-			bad = append(bad, raftfsm.Problem{Code: CodeNotSet, Text: fmt.Sprintf("%s is not set to %v: %s", v.Name, v.Value, err)})
+			bad = append(bad, raftfsm.Problem{Code: coded.CodeVariable, Text: fmt.Sprintf("%s is not set to %v: %s", v.Name, v.Value, err)})
 		}
 	}
 	now.at = time.Now()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
@@ -46,7 +47,7 @@ func TestKeep(t *testing.T) {
 	}
 	mysqltest.Eventually(t, 5*time.Second, "told of two", func() bool { return len(k.Problems()) == 2 })
 	for i, want := range []string{"innodb_read_only is not set to true: it cannot be changed while mysqld runs", "max_connections_ever is not set to 1: Error 1193"} {
-		if p := k.Problems()[i]; p.Code != CodeNotSet || !strings.HasPrefix(p.Text, want) {
+		if p := k.Problems()[i]; p.Code != coded.CodeVariable || !strings.HasPrefix(p.Text, want) {
 			t.Errorf("%+v, want %s", p, want)
 		}
 	}

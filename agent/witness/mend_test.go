@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/coded"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -38,7 +39,7 @@ func TestFullDisk(t *testing.T) {
 	away := func() bool {
 		var said raftfsm.Report
 		r.log.Fill(&said)
-		return raftfsm.Says(&said, codeFailed) && !said.Replica.IORunning
+		return raftfsm.Says(&said, coded.CodeWitnessFailed) && !said.Replica.IORunning
 	}
 	mysqltest.Eventually(t, 10*time.Second, "the witness says that it cannot write", away)
 	for end := time.Now().Add(3 * connectPause); time.Now().Before(end); time.Sleep(time.Millisecond) {

@@ -19,7 +19,6 @@ import (
 	"ha/internal/cores"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
-	"ha/raftfsm"
 )
 
 const (
@@ -186,7 +185,7 @@ func (l *Log) follows(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid 
 	l.mu.Unlock()
 	if !have.IsEmpty() && (!have.Contains(purged) || full && !ack) {
 		if ack {
-			return have, "", coded.Refused(raftfsm.CodeFailed, "the source has purged what comes next in the log of the witness")
+			return have, "", coded.Refused(coded.CodeFailed, "the source has purged what comes next in the log of the witness")
 		}
 		l.cfg.Log.Warn("the log of the witness begins anew", "full", full, "ends", have, "source_begins_behind", purged)
 		gone := executed

@@ -11,7 +11,6 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
-	"ha/raftfsm"
 )
 
 const (
@@ -31,7 +30,7 @@ func (l *Log) Verified(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-time.After(verifiedBound):
 	}
-	return coded.Refused(raftfsm.CodeBusy, "the agent is still verifying its log in %s", l.cfg.Dir)
+	return coded.Refused(coded.CodeBusy, "the agent is still verifying its log in %s", l.cfg.Dir)
 }
 
 // keepVerifying reads the whole log after the start, and then from time to time.

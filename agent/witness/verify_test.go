@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
@@ -104,7 +105,7 @@ func TestStalledDisk(t *testing.T) {
 	waiting := a.InsertWaiting("not acknowledged")
 	mysqltest.Eventually(t, 2*stallAfter, "the log is unfit", func() bool { return errors.Is(r.log.Unfit(), errStalled) })
 	var said raftfsm.Report
-	if r.log.Fill(&said); !raftfsm.Says(&said, codeFailed) || said.Replica.IORunning {
+	if r.log.Fill(&said); !raftfsm.Says(&said, coded.CodeWitnessFailed) || said.Replica.IORunning {
 		t.Errorf("it reports %+v, %+v", said.Problems, said.Replica)
 	}
 	r.log.Stop()

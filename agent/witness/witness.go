@@ -37,9 +37,6 @@ const (
 	renewBound = 10 * time.Second
 )
 
-// codeFailed says that the log cannot be written.
-const codeFailed = "HA-WITNESS-FAILED"
-
 // Config is what a log is made from.
 type Config struct {
 	Dir  string
@@ -212,7 +209,7 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 	run := l.run
 	if run == nil {
 		l.mu.Unlock()
-		return coded.Refused(raftfsm.CodeBusy, "the agent is starting or stopping")
+		return coded.Refused(coded.CodeBusy, "the agent is starting or stopping")
 	}
 	receiving, cancel := context.WithCancel(run)
 	to, ended := &target{from, ack, l.seen.uuid}, make(chan struct{})
@@ -319,10 +316,10 @@ func (l *Log) Fill(r *raftfsm.Report) {
 	r.Mysqld, r.ServerUUID, r.ReadOnly, r.SuperReadOnly = raftfsm.MysqldRunning, s.uuid, true, true
 	r.Executed, r.Received, r.Purged = s.has, s.has, s.purged
 	if s.broken != "" {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: codeFailed, Text: "the log of the witness cannot be written: " + s.broken})
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFailed, Text: "the log of the witness cannot be written: " + s.broken})
 	}
 	if l.full() {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: raftfsm.ProblemWitnessFull, Text: fmt.Sprintf("the log of the witness has %d MB, and keep_log allows %d MB: a host that lacks it is away", s.size>>20, l.cfg.Limit>>20)})
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFull, Text: fmt.Sprintf("the log of the witness has %d MB, and keep_log allows %d MB: a host that lacks it is away", s.size>>20, l.cfg.Limit>>20)})
 	}
 	if l.to == nil {
 		return

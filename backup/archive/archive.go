@@ -20,13 +20,6 @@ import (
 	"ha/xtra"
 )
 
-// Code words of what keeps an archive from going on. They are stable: scripts know them.
-const (
-	CodeGap      = "HA-ARCHIVE-GAP"      // the server's logs begin behind the archive's end
-	CodeDiverged = "HA-ARCHIVE-DIVERGED" // it holds what the cluster has not
-	CodeFailed   = "HA-ARCHIVE-FAILED"   // it cannot be written or read
-)
-
 const (
 	fileSize   = 64 << 20    // of a file, before the next is begun and it is compressed
 	syncEvery  = time.Second // what is archived is durable that often
@@ -101,7 +94,7 @@ func failed(err error) error {
 	if err == nil {
 		return nil
 	}
-	return coded.Coded(CodeFailed, "%w", err)
+	return coded.Coded(coded.CodeArchiveFailed, "%w", err)
 }
 
 // Run archives until ctx ends. What goes wrong is tried again, with pauses, and said in
@@ -195,10 +188,10 @@ func (a *Archive) follows(ctx context.Context) (gtid.Set, error) {
 	lacks := have.Minus(executed)
 	safe, settled, _ := a.cfg.Safe()
 	if lost := lacks.Minus(safe); settled && !lost.IsEmpty() {
-		return have, coded.Coded(CodeDiverged, "the archive %s holds %s, which the cluster has not", a.cfg.Dir, lost)
+		return have, coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds %s, which the cluster has not", a.cfg.Dir, lost)
 	}
 	if gap := purged.Minus(have); !gap.IsEmpty() {
-		return have, coded.Coded(CodeGap, "%s are not in the archive %s, and no longer in the server's binary logs", gap, a.cfg.Dir)
+		return have, coded.Coded(coded.CodeArchiveGap, "%s are not in the archive %s, and no longer in the server's binary logs", gap, a.cfg.Dir)
 	}
 	if lacks.IsEmpty() {
 		return have, nil

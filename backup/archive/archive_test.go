@@ -61,7 +61,7 @@ func newRig(t *testing.T) *rig {
 	r.ctx, r.changed, r.stop = mysqltest.Ctx(t, 3*time.Minute), make(chan struct{}), func() {}
 	t.Cleanup(func() { r.stop() })
 	r.run()
-	r.problem(CodeFailed) // there is no such directory
+	r.problem(coded.CodeArchiveFailed) // there is no such directory
 	r.stop()
 	if err := os.Mkdir(r.dir, 0o750); err != nil {
 		t.Fatal(err)
@@ -284,7 +284,7 @@ func TestArchiveStands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := other.archive(r.ctx); coded.Word(err) != CodeFailed {
+	if err := other.archive(r.ctx); coded.Word(err) != coded.CodeArchiveFailed {
 		t.Errorf("two agents with one archive: %v", err)
 	}
 	release()
@@ -295,7 +295,7 @@ func TestArchiveStands(t *testing.T) {
 	r.Exec("PURGE BINARY LOGS TO '" + filepath.Base(logs[len(logs)-1]) + "'")
 	r.commit(r.executed())
 	r.run()
-	r.problem(CodeGap)
+	r.problem(coded.CodeArchiveGap)
 	if has := r.a.Status().Has; !has.Equal(have) {
 		t.Errorf("it has %s, and says %s", have, has)
 	}
@@ -306,7 +306,7 @@ func TestArchiveStands(t *testing.T) {
 	r.insert(1)
 	r.commit(r.executed())
 	r.run()
-	r.problem(CodeDiverged)
+	r.problem(coded.CodeArchiveDiverged)
 	r.commit(have) // it has only to catch up
 	r.problem("")
 	r.stop()

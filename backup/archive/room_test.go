@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/coded"
 	"ha/xtra"
 )
 
@@ -27,7 +28,7 @@ func TestArchiveStopsAtTheReserve(t *testing.T) {
 	}
 	r.commit(r.executed())
 	r.run()
-	r.problem(CodeFailed)
+	r.problem(coded.CodeArchiveFailed)
 	if s, err := xtra.SpaceOf(r.dir); err != nil || s.Free < s.Reserve*9/10 {
 		t.Errorf("it stopped at %+v, %v", s, err)
 	}

@@ -24,13 +24,6 @@ import (
 	"ha/xtra"
 )
 
-// Code words of what is wrong with the backups. They are stable: scripts know them.
-const (
-	CodeFailed     = "HA-BACKUP-FAILED"
-	CodeOld        = "HA-BACKUP-OLD"
-	CodeUnverified = "HA-BACKUP-UNVERIFIED"
-)
-
 const (
 	lookEvery  = 10 * time.Second
 	firstPause = 30 * time.Second // before what failed is tried again
@@ -353,9 +346,9 @@ func (k *Keeper) tryOne(ctx context.Context) error {
 	}
 	began := time.Now()
 	err = k.cfg.Try(ctx, newest)
-	damaged := coded.Word(err) == backup.CodeDamaged
+	damaged := coded.Word(err) == coded.CodeBadBackup
 	if ctx.Err() != nil || err != nil && !damaged {
-		if coded.Word(err) != raftfsm.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a refusal up front costs nothing
+		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a refusal up front costs nothing
 			k.nextTry = time.Now().Add(tryPause)
 		}
 		return err
@@ -377,27 +370,27 @@ func (k *Keeper) Problems() []raftfsm.Problem {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.missing != "" {
-		out = append(out, raftfsm.Problem{Code: CodeFailed, Text: k.missing})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: k.missing})
 	} else if text := cmp.Or(k.noDonor, k.take.text()); text != "" {
-		out = append(out, raftfsm.Problem{Code: CodeFailed, Text: "no backup could be taken: " + text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "no backup could be taken: " + text})
 	}
 	if text := k.prunes.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: CodeFailed, Text: "old backups or binary logs are not deleted: " + text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "old backups or binary logs are not deleted: " + text})
 	}
 	if text := k.copy.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: CodeFailed, Text: "backups are not copied: " + text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "backups are not copied: " + text})
 	}
 	if text := k.logs.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: CodeFailed, Text: "binary logs are not copied: " + text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "binary logs are not copied: " + text})
 	}
 	if text := k.old(time.Now()); text != "" {
-		out = append(out, raftfsm.Problem{Code: CodeOld, Text: text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupOld, Text: text})
 	}
 	for _, reason := range k.reasons {
-		out = append(out, raftfsm.Problem{Code: CodeOld, Text: reason})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupOld, Text: reason})
 	}
 	if text := k.try.text(); text != "" {
-		out = append(out, raftfsm.Problem{Code: CodeUnverified, Text: text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeBackupUnverified, Text: text})
 	}
 	return out
 }

@@ -218,7 +218,7 @@ func TestKeeper(t *testing.T) {
 		m.pass(time.Hour)
 		m.says()
 
-		m.damage = coded.Refused(backup.CodeDamaged, "a bit flipped")
+		m.damage = coded.Refused(coded.CodeBadBackup, "a bit flipped")
 		for tried := len(m.tried); len(m.tried) == tried; {
 			m.pass(10 * time.Second)
 		}

@@ -54,18 +54,27 @@ func TestAllCodesAreExplained(t *testing.T) {
 			known = append(known, c.Word)
 		}
 	}
-	word := regexp.MustCompile(`"(HA-[A-Z0-9-]+)"`)
+	defined := definedCodes(t)
+	for name, code := range defined {
+		if !slices.Contains(known, code) {
+			t.Errorf("coded.%s is not explained in coded/codes", name)
+		}
+	}
+	literal, constant := regexp.MustCompile(`"(HA-[A-Z0-9-]+)"`), regexp.MustCompile(`\bcoded\.(Code\w+)`)
 	used := map[string]bool{}
 	for _, dir := range []string{"agent", "api", "backup", "commands", "config", "doctor", "gossip", "internal", "mysqlctl", "raftfsm", "raftnode", "status", "verify", "vip", "wire", "xtra"} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "codes/groups.go") {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
 			text, err := os.ReadFile(path)
-			for _, m := range word.FindAllStringSubmatch(string(text), -1) {
+			for _, m := range constant.FindAllStringSubmatch(string(text), -1) {
+				used[defined[m[1]]] = true
+			}
+			for _, m := range literal.FindAllStringSubmatch(string(text), -1) {
 				used[m[1]] = true
-				if !slices.Contains(known, m[1]) {
-					t.Errorf("%s: %s is not explained in coded/codes", path, m[1])
+				if dir != "mysqlctl" || !slices.Contains(known, m[1]) { // mysqlctl still has literals
+					t.Errorf("%s: %s must be a constant of package coded", path, m[1])
 				}
 			}
 			return err
@@ -76,7 +85,24 @@ func TestAllCodesAreExplained(t *testing.T) {
 	}
 	for _, w := range known {
 		if !used[w] {
-			t.Errorf("%s is explained, and nothing says it", w)
+			t.Errorf("%s is explained but not used", w)
 		}
 	}
+}
+
+// definedCodes returns the values of the constants in package coded by name.
+func definedCodes(t *testing.T) map[string]string {
+	t.Helper()
+	text, err := os.ReadFile("../constants.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defined := map[string]string{}
+	for _, m := range regexp.MustCompile(`(Code\w+) += "(HA-[A-Z0-9-]+)"`).FindAllStringSubmatch(string(text), -1) {
+		if !strings.EqualFold(m[1], "Code"+strings.ReplaceAll(m[2][len("HA-"):], "-", "")) {
+			t.Errorf("coded.%s is not named after its value %s", m[1], m[2])
+		}
+		defined[m[1]] = m[2]
+	}
+	return defined
 }

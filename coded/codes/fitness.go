@@ -1,14 +1,16 @@
 package codes
 
+import "ha/coded"
+
 var fitnessCodes = []Code{
-	{"HA-ARCHIVE-UNFIT", "The node's binary log may lack changes, for example because of a replication filter, so it is not archived.",
+	{coded.CodeArchiveUnfit, "The node's binary log may lack changes, for example because of a replication filter, so it is not archived.",
 		"Fix what the text names, or keep the archive on another node."},
-	{"HA-DATA-REMOVED", "mysqld runs, but its files were deleted or their volume was unmounted. What it has is lost when it stops.",
+	{coded.CodeDataRemoved, "mysqld runs, but its files were deleted or their volume was unmounted. What it has is lost when it stops.",
 		"On the primary, run `ha switchover` first. Then mount the volume and restart mysqld, or run `ha rebuild --node NODE --from best`."},
-	{"HA-GTID-RESET", "The primary's binary logs and GTIDs were reset. It issues numbers a second time, and replicas skip those transactions.",
+	{coded.CodeGTIDReset, "The primary's binary logs and GTIDs were reset. It issues numbers a second time, and replicas skip those transactions.",
 		"Wait: the other members are rebuilt from the primary, and none can take over before that. Then take a new backup and begin a new archive ([FITNESS.md](FITNESS.md#after-a-reset-of-the-primarys-gtids))."},
-	{"HA-GTID-SHRUNK", "A replica lacks transactions that it had executed before: its disk lost writes, or its GTIDs were reset.",
+	{coded.CodeGTIDShrunk, "A replica lacks transactions that it had executed before: its disk lost writes, or its GTIDs were reset.",
 		"Wait while it receives them again. If it does not: `ha rebuild --node NODE --from best`."},
-	{"HA-LOADING", "A session on the primary writes without the binary log, as the import of a dump does. A copy made now would be incomplete.",
+	{coded.CodeLoading, "A session on the primary writes without the binary log, as the import of a dump does. A copy made now would be incomplete.",
 		"Wait for the end of the load, or end the session that the text names ([FITNESS.md](FITNESS.md#import-a-dump))."},
 }

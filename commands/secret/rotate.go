@@ -143,7 +143,7 @@ func (r *Rotation) look(ctx context.Context, agents []Agent, own wire.Secrets) (
 	c, begun := begunChange(own, states)
 	switch {
 	case len(behind) > 0 && !begun:
-		return nil, c, coded.Refused("HA-WRONG-SECRET", "%s at %s has another secret than this host", behind[0].Name, behind[0].Addr).
+		return nil, c, coded.Refused(coded.CodeWrongSecret, "%s at %s has another secret than this host", behind[0].Name, behind[0].Addr).
 			WithHint("copy the secret file of an agent's host here, or call it there")
 	case !begun:
 		return states, change{own.Uses, wire.NewSecret()}, nil
@@ -211,7 +211,7 @@ func (r *Rotation) ask(ctx context.Context, shown wire.Secrets, a Agent, step ap
 	case own != nil:
 		return state, own
 	case resp.StatusCode == http.StatusNotFound:
-		return state, coded.Refused("HA-OLD-AGENT", "the agent of %s is of a release that cannot change its secret", a.Name).
+		return state, coded.Refused(coded.CodeOldAgent, "the agent of %s is of a release that cannot change its secret", a.Name).
 			WithHint("Upgrade all agents first. Nothing has changed.")
 	case resp.StatusCode != http.StatusOK:
 		return state, coded.Failed("%s: %s", a.Name, resp.Status)

@@ -46,7 +46,7 @@ func TestMaintenance(t *testing.T) {
 	if n := seen(); n.Mysqld != raftfsm.MysqldDown {
 		t.Errorf("a failover has started it: %+v", n)
 	}
-	if !slices.ContainsFunc(after.Issues, func(i api.Issue) bool { return i.Code == raftfsm.CodeMaintenance && i.Node == node }) {
+	if !slices.ContainsFunc(after.Issues, func(i api.Issue) bool { return i.Code == coded.CodeMaintenance && i.Node == node }) {
 		t.Errorf("status does not say who has it: %+v", after.Issues)
 	}
 

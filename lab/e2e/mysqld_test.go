@@ -12,11 +12,9 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
-	"ha/agent/node"
 	"ha/api"
 	"ha/coded"
 	"ha/commands/sandbox"
-	"ha/raftfsm"
 )
 
 // shutDown says it to each of them, all at once: SHUTDOWN, as `mysqladmin shutdown` does, or RESTART.
@@ -65,7 +63,7 @@ func TestMysqldStopped(t *testing.T) {
 	if events := e.ha("events"); strings.Contains(events, "hangs") {
 		t.Errorf("it is taken for a hang:\n%s", events)
 	}
-	if !slices.ContainsFunc(e.status().Issues, func(i api.Issue) bool { return i.Code == node.CodeStopped && i.Node == before.Primary }) {
+	if !slices.ContainsFunc(e.status().Issues, func(i api.Issue) bool { return i.Code == coded.CodeStopped && i.Node == before.Primary }) {
 		t.Errorf("status does not say that somebody stopped it: %+v", e.status().Issues)
 	}
 
@@ -113,7 +111,7 @@ func TestMysqldCommand(t *testing.T) {
 	if len(e.PIDs(name, sandbox.KillMysqld)) > 0 {
 		t.Errorf("the next agent has started it; %s", filepath.Join(e.NodeDir(name), "agent.log"))
 	}
-	if !slices.ContainsFunc(e.status().Issues, func(i api.Issue) bool { return i.Code == raftfsm.ProblemKeptDown && i.Node == name }) {
+	if !slices.ContainsFunc(e.status().Issues, func(i api.Issue) bool { return i.Code == coded.CodeKeptDown && i.Node == name }) {
 		t.Errorf("status does not say why it is down: %+v", e.status().Issues)
 	}
 	for _, tc := range []struct {

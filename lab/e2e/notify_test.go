@@ -14,6 +14,7 @@ import (
 
 	"ha/agent/notify"
 	"ha/api"
+	"ha/coded"
 	"ha/commands/sandbox"
 )
 
@@ -117,7 +118,7 @@ func TestNotify(t *testing.T) {
 	at := time.Now()
 	e.kill(before.Primary, sandbox.KillMysqld)
 	first := e.takenOver(before.Primary, at, 20*time.Second)
-	m := in.await(notify.Failover, notify.CodeFailover, first.Server)
+	m := in.await(notify.Failover, coded.CodeFailover, first.Server)
 	t.Logf("told %s after the failover: %s", time.Since(first.At).Round(time.Millisecond), m.Text)
 	if m.Former != before.Primary || m.Primary != first.Server || m.Outage <= 0 {
 		t.Errorf("%+v", m)

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/api"
+	"ha/coded"
 	"ha/commands/sandbox"
 	"ha/lab/load"
-	"ha/raftnode"
 )
 
 // The disk of the Raft store beside the primary is full: the primary stays, also
@@ -51,7 +51,7 @@ func TestRaftDiskFullBesideThePrimary(t *testing.T) {
 	}
 	named := func() (api.Status, bool) {
 		st := e.status()
-		return st, slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == raftnode.CodeDisk && i.Node == before.Primary })
+		return st, slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeRaftDisk && i.Node == before.Primary })
 	}
 	e.eventually(5*time.Second, "status says so", func() (bool, string) {
 		st, ok := named()

@@ -17,7 +17,6 @@ import (
 	"ha/commands/sandbox"
 	"ha/lab/load"
 	"ha/lab/stage"
-	"ha/raftnode"
 )
 
 // Most hosts are lost at once under load, and one that is left recovers the cluster. Writes go on, and every
@@ -204,7 +203,7 @@ func (e *e2e) comeBack(lost []string) {
 		for n, cmd := range ended {
 			_ = cmd.Wait()
 			text, _ := os.ReadFile(e.AgentLog(n))
-			if code := cmd.ProcessState.ExitCode(); code != coded.ExitRefused || !strings.Contains(string(text), raftnode.CodeGivenUp) {
+			if code := cmd.ProcessState.ExitCode(); code != coded.ExitRefused || !strings.Contains(string(text), coded.CodeLeftBehind) {
 				e.Errorf("the agent of %s ended with exit code %d, start %d", n, code, try+1)
 			}
 			if pids := e.PIDs(n, "mysqld"); len(pids) > 0 {

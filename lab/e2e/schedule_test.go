@@ -14,7 +14,6 @@ import (
 	"ha/backup/archive"
 	"ha/backup/s3"
 	"ha/backup/s3/s3test"
-	"ha/backup/scheduler"
 	"ha/coded"
 	"ha/commands/sandbox"
 )
@@ -85,7 +84,7 @@ func TestSchedule(t *testing.T) {
 		return slices.ContainsFunc(all, func(b backup.Entry) bool { return !b.Verified.IsZero() }), fmt.Sprintf("%+v", all)
 	})
 	for _, i := range e.status().Issues {
-		if i.Code == scheduler.CodeFailed || i.Code == scheduler.CodeUnverified {
+		if i.Code == coded.CodeBackupFailed || i.Code == coded.CodeBackupUnverified {
 			t.Errorf("the status complains: %+v", i)
 		}
 	}

@@ -12,10 +12,10 @@ import (
 
 	"ha/api"
 	"ha/api/locate"
+	"ha/coded"
 	"ha/commands/sandbox"
 	"ha/lab/stage"
 	"ha/lab/truth"
-	"ha/status"
 	"ha/wire"
 )
 
@@ -117,9 +117,9 @@ func TestStatusIsTrue(t *testing.T) {
 	e.ha("maintenance", others[0], "on")
 	e.healthy()
 	e.kill(others[0], sandbox.KillAgent)
-	e.eventually(20*time.Second, status.IssueNoFailover, func() (bool, string) {
+	e.eventually(20*time.Second, coded.CodeNoFailover, func() (bool, string) {
 		now := e.status()
-		named := slices.ContainsFunc(now.Issues, func(i api.Issue) bool { return i.Code == status.IssueNoFailover })
+		named := slices.ContainsFunc(now.Issues, func(i api.Issue) bool { return i.Code == coded.CodeNoFailover })
 		return now.Health == api.HealthDegraded && named && now.Verdict.HostDies.Not != "", string(now.Health)
 	})
 	caught("a majority of the voters", "enough ackers")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -303,17 +304,17 @@ func (a *Agent) execute(o raftfsm.Order, reply func(raftfsm.Answer)) {
 		reply(ans)
 	}
 	if a.md == nil {
-		refuse(raftfsm.CodeFailed, "a witness has no mysqld")
+		refuse(coded.CodeFailed, "a witness has no mysqld")
 		return
 	}
 	switch c := o.Token.Compare(a.token); {
 	case c < 0, c == 0 && !reflect.DeepEqual(o, *a.last):
 		if !a.w.Mutant("epoch-only-token") || o.Token.Epoch < a.token.Epoch {
-			refuse(raftfsm.CodeStaleToken, "stale")
+			refuse(coded.CodeStaleToken, "stale")
 			return
 		}
 	case c == 0 && a.cur != nil:
-		refuse(raftfsm.CodeBusy, "busy")
+		refuse(coded.CodeBusy, "busy")
 		return
 	}
 	if o.Token.Compare(a.token) >= 0 {
@@ -324,7 +325,7 @@ func (a *Agent) execute(o raftfsm.Order, reply func(raftfsm.Answer)) {
 		a.role, a.reign = rolePrimary, o.Token.Epoch
 	}
 	if a.cur != nil {
-		a.cur.fail(raftfsm.CodeStaleToken, "a newer order has come")
+		a.cur.fail(coded.CodeStaleToken, "a newer order has come")
 		a.endSet()
 	}
 	t := &task{a: a, order: o, ans: ans, reply: reply, until: a.w.now + 10000}
@@ -382,7 +383,7 @@ func (t *task) wait(bound int64, cond func() bool, then, late func()) {
 	poll()
 }
 
-func (t *task) failed(why string) func() { return func() { t.fail(raftfsm.CodeFailed, why) } }
+func (t *task) failed(why string) func() { return func() { t.fail(coded.CodeFailed, why) } }
 
 func (t *task) ensureUp(then func()) {
 	m := t.a.md
@@ -400,7 +401,7 @@ func (t *task) carryOut() {
 	}
 	alive := func(then func()) {
 		if !m.usable() {
-			t.fail(raftfsm.CodeFailed, "mysqld is not running")
+			t.fail(coded.CodeFailed, "mysqld is not running")
 			return
 		}
 		then()
@@ -415,7 +416,7 @@ func (t *task) carryOut() {
 				t.position(true)
 				if m.broken {
 					t.ans.ApplierError = "1062"
-					t.fail(raftfsm.CodeFailed, "applier: 1062")
+					t.fail(coded.CodeFailed, "applier: 1062")
 					return
 				}
 				t.ok()
@@ -431,7 +432,7 @@ func (t *task) carryOut() {
 		alive(func() {
 			if a.role != rolePrimary || a.reign != o.Token.Epoch || a.leaseHeld() != o.Token.Epoch {
 				if !a.w.Mutant("epoch-only-token") {
-					t.fail(raftfsm.CodeFailed, "not the leased primary")
+					t.fail(coded.CodeFailed, "not the leased primary")
 					return
 				}
 			}
@@ -463,7 +464,7 @@ func (t *task) carryOut() {
 		alive(func() {
 			t.wait(10000, func() bool { return !m.usable() || m.executed.Contains(o.Await) }, func() {
 				if !m.usable() {
-					t.fail(raftfsm.CodeFailed, "mysqld died")
+					t.fail(coded.CodeFailed, "mysqld died")
 					return
 				}
 				t.ok()
@@ -477,7 +478,7 @@ func (t *task) carryOut() {
 	case raftfsm.OpFillGaps:
 		alive(func() {
 			if a.role != rolePrimary || a.reign != o.Token.Epoch || a.leaseHeld() != o.Token.Epoch || m.sro || m.setting != nil {
-				t.fail(raftfsm.CodeFailed, "not the leased primary")
+				t.fail(coded.CodeFailed, "not the leased primary")
 				return
 			}
 			for _, key := range o.Await.Minus(m.loggedS.Union(m.executed)).Each(1000) {
@@ -519,7 +520,7 @@ func (t *task) level(then func()) {
 	}
 	t.wait(1000, func() bool { return !m.usable() || m.executed.Contains(t.order.Await) }, func() {
 		if !m.usable() {
-			t.fail(raftfsm.CodeFailed, "mysqld died")
+			t.fail(coded.CodeFailed, "mysqld died")
 			return
 		}
 		if !m.io {
@@ -528,7 +529,7 @@ func (t *task) level(then func()) {
 		}
 		m.stopIO()
 		t.later(then)
-	}, func() { t.fail(raftfsm.CodeBehind, "it lacks the last rows") })
+	}, func() { t.fail(coded.CodeBehind, "it lacks the last rows") })
 }
 
 func (t *task) promote() {
@@ -536,7 +537,7 @@ func (t *task) promote() {
 	m.setAcks(o.K)
 	open := func() {
 		if !m.usable() || a.leaseHeld() != o.Token.Epoch && !a.w.Mutant("no-grant") {
-			t.fail(raftfsm.CodeNoGrant, "no lease")
+			t.fail(coded.CodeNoGrant, "no lease")
 			return
 		}
 		a.armed, a.served = true, true
@@ -555,7 +556,7 @@ func (t *task) promote() {
 			return
 		}
 		if !ok || g.Primary != a.id || g.Epoch != o.Token.Epoch || g.Lease <= 0 {
-			t.fail(raftfsm.CodeNoGrant, "no lease")
+			t.fail(coded.CodeNoGrant, "no lease")
 			return
 		}
 		t.later(open)
@@ -565,7 +566,7 @@ func (t *task) promote() {
 
 func (t *task) failIf(why string) {
 	if !t.dead && t.order.Op == raftfsm.OpPromote {
-		t.fail(raftfsm.CodeFailed, why)
+		t.fail(coded.CodeFailed, why)
 	}
 }
 
@@ -588,7 +589,7 @@ func (t *task) position(running bool) {
 // which holds more in its binary log than its engine has synced.
 func (t *task) positionOfLiving() {
 	if !t.a.md.usable() {
-		t.fail(raftfsm.CodeFailed, "mysqld died")
+		t.fail(coded.CodeFailed, "mysqld died")
 		return
 	}
 	t.position(true)
@@ -640,7 +641,7 @@ func (t *task) sealPrimary() {
 		needed := !m.up || !t.order.Former || a.role == rolePrimary || m.commitsWait()
 		a.endSet()
 		if !needed || !a.killMysqld(notFenced) {
-			t.fail(raftfsm.CodeFailed, "not read-only")
+			t.fail(coded.CodeFailed, "not read-only")
 			return
 		}
 		a.armed = false
@@ -659,7 +660,7 @@ func (t *task) stopReceiver() {
 	t.insist(stops, t.sealReplica, func() {
 		a.w.checkNeeded(a, t.order)
 		if !a.killMysqld(notSealed) {
-			t.fail(raftfsm.CodeFailed, "its receiver does not stop")
+			t.fail(coded.CodeFailed, "its receiver does not stop")
 			return
 		}
 		t.sealReplica()
@@ -671,17 +672,17 @@ func (t *task) sealGently() {
 	a, m := t.a, t.a.md
 	returned := false
 	if !m.usable() {
-		t.fail(raftfsm.CodeFailed, "mysqld does not answer")
+		t.fail(coded.CodeFailed, "mysqld does not answer")
 		return
 	}
 	if t.order.Token == a.declined {
-		t.fail(raftfsm.CodeBlocked, "declined already")
+		t.fail(coded.CodeBlocked, "declined already")
 		return
 	}
 	m.setReadOnly(func(ok bool) { returned = ok })
 	t.wait(300, func() bool { return returned || !m.usable() }, func() {
 		if !m.usable() || !returned {
-			t.fail(raftfsm.CodeFailed, "mysqld died")
+			t.fail(coded.CodeFailed, "mysqld died")
 			return
 		}
 		a.armed = false
@@ -690,7 +691,7 @@ func (t *task) sealGently() {
 	}, func() {
 		a.endSet()
 		a.declined = t.order.Token
-		t.fail(raftfsm.CodeBlocked, "commits wait")
+		t.fail(coded.CodeBlocked, "commits wait")
 	})
 }
 
@@ -698,7 +699,7 @@ func (t *task) sealReplica() {
 	a, m := t.a, t.a.md
 	t.ensureUp(func() {
 		if m.lostLog() {
-			t.fail(raftfsm.ProblemLogLost, "what the agent has acknowledged cannot be read")
+			t.fail(coded.CodeLogLost, "what the agent has acknowledged cannot be read")
 			return
 		}
 		if a.w.Mutant("position-before-seal") {
@@ -750,7 +751,7 @@ func (t *task) depose(then func()) {
 		if a.mustKillToFence() && a.killMysqld(notFenced) {
 			a.armed = false
 		}
-		t.fail(raftfsm.CodeFailed, "not read-only")
+		t.fail(coded.CodeFailed, "not read-only")
 	})
 }
 
@@ -776,10 +777,10 @@ func (t *task) barrier() {
 	t.later(func() {
 		switch {
 		case !m.usable() || m.sro || m.setting != nil:
-			t.fail(raftfsm.CodeFailed, "1290: read-only")
+			t.fail(coded.CodeFailed, "1290: read-only")
 			return
 		case len(t.strays()) > 0:
-			t.fail(raftfsm.CodeStray, "stray")
+			t.fail(coded.CodeStrayAcker, "stray")
 			return
 		}
 		if !m.cluster {
@@ -795,11 +796,11 @@ func (t *task) barrier() {
 				answered = true
 				switch {
 				case !ok:
-					t.fail(raftfsm.CodeFailed, "mysqld died")
+					t.fail(coded.CodeFailed, "mysqld died")
 				case !logged && !t.a.w.Mutant("barrier-unproven"):
-					t.fail(raftfsm.CodeFailed, "the barrier is in no binary log")
+					t.fail(coded.CodeFailed, "the barrier is in no binary log")
 				case len(t.strays()) > 0:
-					t.fail(raftfsm.CodeStray, "stray")
+					t.fail(coded.CodeStrayAcker, "stray")
 				default:
 					t.ok()
 				}
@@ -818,11 +819,11 @@ func (t *task) follow() {
 	a, m, o := t.a, t.a.md, t.order
 	go1 := func() {
 		if !m.usable() {
-			t.fail(raftfsm.CodeFailed, "mysqld died")
+			t.fail(coded.CodeFailed, "mysqld died")
 			return
 		}
 		if o.Ack && o.UUID != "" && o.UUID != m.uuid {
-			t.fail(raftfsm.CodeFailed, "the data are others than those that may acknowledge")
+			t.fail(coded.CodeFailed, "the data are others than those that may acknowledge")
 			return
 		}
 		if m.sourceOn {
@@ -846,7 +847,7 @@ func (t *task) follow() {
 		}
 		t.later(func() {
 			if !m.usable() {
-				t.fail(raftfsm.CodeFailed, "mysqld died")
+				t.fail(coded.CodeFailed, "mysqld died")
 				return
 			}
 			m.stopIO()
@@ -877,7 +878,7 @@ func (t *task) accounts() {
 			if _, there := m.accounts[id]; there && !t.order.Everywhere {
 				m.accounts[id] = true
 			} else if m.sro || m.setting != nil || !m.usable() {
-				t.fail(raftfsm.CodeFailed, "1290: read-only")
+				t.fail(coded.CodeFailed, "1290: read-only")
 				return
 			} else if t.order.Everywhere {
 				m.commit("unlock "+string(id), nil)

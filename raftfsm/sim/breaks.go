@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -75,7 +76,7 @@ func (m *Mysqld) loadRow(b *bypass) {
 
 // importDump sets gtid_purged, and then writes rows without the binary log for d milliseconds.
 func (m *Mysqld) importDump(d int64) {
-	b := m.beginBypass(raftfsm.CodeUnlogged)
+	b := m.beginBypass(coded.CodeUnlogged)
 	if b == nil {
 		return
 	}
@@ -93,7 +94,7 @@ func (m *Mysqld) importDump(d int64) {
 
 // resetGTIDs is RESET BINARY LOGS AND GTIDS: the rows stay, and their numbers are issued again.
 func (m *Mysqld) resetGTIDs() {
-	b := m.beginBypass(raftfsm.CodeReset)
+	b := m.beginBypass(coded.CodeGTIDReset)
 	if b == nil {
 		return
 	}
@@ -148,8 +149,8 @@ func (a *Agent) noticeBreaks() bool {
 	x.unseen = nil
 	for _, b := range unseen {
 		code := b.code
-		if x.found != nil && x.found.Code == raftfsm.CodeReset {
-			code = raftfsm.CodeReset
+		if x.found != nil && x.found.Code == coded.CodeGTIDReset {
+			code = coded.CodeGTIDReset
 		}
 		x.found = &raftfsm.Break{ID: b.id, Code: code, Text: fmt.Sprintf("break %s on %s", b.id, a.id)}
 		x.loading, x.lastLoader = true, a.w.now
@@ -266,7 +267,7 @@ func (w *World) checkDonor(r *raftfsm.Rebuild) {
 // GTIDs is outside the promises.
 func (w *World) adopt(p *Mysqld) {
 	w.bypasses = slices.DeleteFunc(w.bypasses, func(b *bypass) bool {
-		if p.lacksRowsOf(b) && b.promised && b.code != raftfsm.CodeReset {
+		if p.lacksRowsOf(b) && b.promised && b.code != coded.CodeGTIDReset {
 			w.givenUp = append(w.givenUp, b.rows...)
 		}
 		return p.lacksRowsOf(b)

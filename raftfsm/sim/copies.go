@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -45,8 +46,8 @@ func (t *task) rebuild() {
 			return
 		}
 		if open, known := d.accounts[a.id]; !open {
-			if r.Err, r.Code = "access denied", raftfsm.CodeDenied; known {
-				r.Err, r.Code = "account locked", raftfsm.CodeLocked
+			if r.Err, r.Code = "access denied", coded.CodeDenied; known {
+				r.Err, r.Code = "account locked", coded.CodeLocked
 			}
 			return
 		}
@@ -63,13 +64,13 @@ func (t *task) swap() {
 	r := a.rebuild
 	switch {
 	case r == nil || r.Index != o.Lease || r.Err != "" || !r.Done && a.image == nil:
-		t.fail(raftfsm.CodeFailed, "there is no copy")
+		t.fail(coded.CodeFailed, "there is no copy")
 		return
 	case r.Done:
 		t.ok()
 		return
 	case a.role == rolePrimary && a.reign >= o.Token.Epoch, a.armed, m.up && !m.sro:
-		t.fail(raftfsm.CodeFailed, "the primary is not rebuilt")
+		t.fail(coded.CodeFailed, "the primary is not rebuilt")
 		return
 	}
 	a.swapIn(a.image.node)

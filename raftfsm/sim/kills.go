@@ -1,6 +1,9 @@
 package sim
 
-import "ha/raftfsm"
+import (
+	"ha/coded"
+	"ha/raftfsm"
+)
 
 // The agent's kills, as listed in docs/SAFETY.md. A schedule is too short for those after a timeout.
 const (
@@ -73,7 +76,7 @@ func (t *task) insist(sealed func() bool, then, kill func()) {
 			then()
 		case m.up && over() && (m.hung || !m.commitsWait()):
 			a.endSet()
-			t.fail(raftfsm.CodeFailed, "not sealed, and the next epoch has begun")
+			t.fail(coded.CodeFailed, "not sealed, and the next epoch has begun")
 		default:
 			kill()
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -77,7 +78,7 @@ func (m *Mysqld) stallNoticed() bool { return m.stalled() && m.w.now-m.stalledAt
 // fillLogFaults adds to a report what the agent knows of them.
 func (m *Mysqld) fillLogFaults(r *raftfsm.Report) {
 	if m.lostLog() {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: raftfsm.ProblemLogLost})
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeLogLost})
 	}
 	if m.keeps != nil && m.stallNoticed() && r.Replica != nil {
 		r.Replica.IORunning, r.Replica.Ack = false, false

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -665,10 +666,10 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	read := m.read
 	r.Examined, r.Void = &read, m.void
 	if m.keeps != nil && m.keeps.full {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: raftfsm.ProblemWitnessFull})
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFull})
 	}
 	if m.unverified {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: raftfsm.CodeUnverified})
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeUnverified})
 	}
 	r.SourceOn, r.WaitFor = m.sourceOn, m.k
 	r.Waiting = len(m.waiters)

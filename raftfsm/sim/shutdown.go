@@ -1,6 +1,9 @@
 package sim
 
-import "ha/raftfsm"
+import (
+	"ha/coded"
+	"ha/raftfsm"
+)
 
 // stopMysqld is SHUTDOWN or SIGTERM by somebody. A replica stops receiving, and ends. A
 // primary that has too few ackers by then answers OK to all that waits, unless its agent
@@ -58,9 +61,9 @@ func (a *Agent) stopProblems() []raftfsm.Problem {
 	switch {
 	case a.w.Mutant("stopped-in-silence"):
 	case a.role == rolePrimary && a.letGo == a.reign && a.letGo != 0:
-		return []raftfsm.Problem{{Code: raftfsm.ProblemLetGo}}
+		return []raftfsm.Problem{{Code: coded.CodeLetGo}}
 	case a.role != rolePrimary && a.left:
-		return []raftfsm.Problem{{Code: raftfsm.ProblemLeft}}
+		return []raftfsm.Problem{{Code: coded.CodeLeftFirst}}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -71,7 +72,7 @@ func (t *task) putAside(floor gtid.Set, primary string, then func()) {
 		switch {
 		case t.dead:
 		case !ok || g.Epoch != t.order.Token.Epoch:
-			t.fail(raftfsm.CodeNoGrant, "nobody says that this epoch lasts")
+			t.fail(coded.CodeNoGrant, "nobody says that this epoch lasts")
 		default:
 			m.hide(m.ofReign(floor, primary))
 			then()
@@ -79,7 +80,7 @@ func (t *task) putAside(floor gtid.Set, primary string, then func()) {
 	})
 	t.a.w.after(2000, func() {
 		if !t.dead {
-			t.fail(raftfsm.CodeNoGrant, "no answer to the report")
+			t.fail(coded.CodeNoGrant, "no answer to the report")
 		}
 	})
 }
@@ -218,7 +219,7 @@ func (t *task) onLog() {
 	a, m, o := t.a, t.a.md, t.order
 	if m.stallNoticed() {
 		m.stopIO()
-		t.fail(raftfsm.CodeFailed, "its disk does not answer")
+		t.fail(coded.CodeFailed, "its disk does not answer")
 		return
 	}
 	switch o.Op {
@@ -232,7 +233,7 @@ func (t *task) onLog() {
 		})
 	case raftfsm.OpFollow:
 		if o.Ack && o.UUID != m.uuid {
-			t.fail(raftfsm.CodeFailed, "the log is another one than that which may acknowledge")
+			t.fail(coded.CodeFailed, "the log is another one than that which may acknowledge")
 			return
 		}
 		m.stopIO()
@@ -253,7 +254,7 @@ func (t *task) onLog() {
 		m.startIO()
 		t.ok()
 	default:
-		t.fail(raftfsm.CodeFailed, "a witness has no mysqld")
+		t.fail(coded.CodeFailed, "a witness has no mysqld")
 	}
 }
 
@@ -272,7 +273,7 @@ func (t *task) complete(then func()) {
 		t.wait(5000, func() bool { return !m.usable() || m.position().Contains(o.Await) || !m.io }, func() {
 			m.stopIO()
 			if !m.usable() || !m.position().Contains(o.Await) {
-				t.fail(raftfsm.CodeFailed, "not completed: "+m.ioErr)
+				t.fail(coded.CodeFailed, "not completed: "+m.ioErr)
 				return
 			}
 			then()
@@ -282,7 +283,7 @@ func (t *task) complete(then func()) {
 				then()
 				return
 			}
-			t.fail(raftfsm.CodeFailed, "not completed in time: "+m.ioErr)
+			t.fail(coded.CodeFailed, "not completed in time: "+m.ioErr)
 		})
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/raftfsm"
 )
 
@@ -646,7 +647,7 @@ func (w *World) send(c *coord, o raftfsm.Order) {
 	deliver := func() { w.deliver(c, o) }
 	w.after(raftfsm.OrderBound(o.Op).Milliseconds(), func() { // an answer that was lost
 		if !c.gone(w) {
-			c.tick(w).Answered(o, raftfsm.Answer{Token: o.Token, Op: o.Op, Code: raftfsm.CodeUnreachable, Err: "no answer"})
+			c.tick(w).Answered(o, raftfsm.Answer{Token: o.Token, Op: o.Op, Code: coded.CodeUnreachable, Err: "no answer"})
 		}
 	})
 	if i := slices.IndexFunc(w.holds, func(h hold) bool { return h.op == o.Op && h.to == o.To }); i >= 0 {
@@ -691,7 +692,7 @@ func (w *World) deliver(c *coord, o raftfsm.Order) {
 		return
 	}
 	if a == nil || !a.up {
-		answer(raftfsm.Answer{Token: o.Token, Op: o.Op, Code: raftfsm.CodeUnreachable, Err: "connection refused"})
+		answer(raftfsm.Answer{Token: o.Token, Op: o.Op, Code: coded.CodeUnreachable, Err: "connection refused"})
 		return
 	}
 	a.execute(o, answer)

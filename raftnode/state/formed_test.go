@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -74,7 +75,7 @@ func TestFormedAfterAnUnknownEpoch(t *testing.T) {
 	if s.Epoch != 7 || len(s.History) != 2 || !s.History[1].Async {
 		t.Errorf("state %+v", s)
 	}
-	if _, no := raftfsm.PlanFailover(&s, &v, "", false); no.Code != raftfsm.CodeCannotClose {
+	if _, no := raftfsm.PlanFailover(&s, &v, "", false); no.Code != coded.CodeCannotClose {
 		t.Errorf("a failover without a loss: %+v", no)
 	}
 	if _, no := raftfsm.PlanFailover(&s, &v, "", true); no.Code != "" {

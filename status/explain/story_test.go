@@ -144,7 +144,7 @@ func TestUnfitReplicaIsNoRival(t *testing.T) {
 	p.promoted("mysqld of n1 is gone", "b", 1, "c")
 	sealed := []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpSeal, Token: raftfsm.Token{Epoch: 1}},
 		Answer: &raftfsm.Answer{OK: true, Running: true, Executed: p.State.Floor}}}
-	differs := &raftfsm.Report{Problems: []raftfsm.Problem{{Code: raftfsm.CodeUnverified, Text: "shop.o differs"}}}
+	differs := &raftfsm.Report{Problems: []raftfsm.Problem{{Code: coded.CodeUnverified, Text: "shop.o differs"}}}
 	seen := See(&p.State, &raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Orders: sealed}, {ID: "c", Orders: sealed, Report: differs}}})
 	if got := seen.best("n2"); got != "no other that answered was fit for it" {
 		t.Errorf("why n2: %s", got)
