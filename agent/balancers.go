@@ -35,8 +35,7 @@ func (a *Agent) serveOutsiders(ctx context.Context) error {
 	withVerdict := func(ctx context.Context) (api.Status, error) { // the page needs one, also from an older coordinator
 		st, err := a.Status(ctx)
 		state := a.fsm.State()
-		st.Verdict = status.VerdictOf(&state, st)
-		return st, err
+		return status.Complete(&state, st), err
 	}
 	var handOvers handOverWatch
 	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: a.looker(&handOvers), Status: withVerdict, Log: a.log, Metrics: a.metrics.Handler(a.log),

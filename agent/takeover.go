@@ -48,7 +48,8 @@ type Takeover struct {
 	inherited mysqlctl.Inheritance
 	pid       int
 	cfg       *config.Config
-	needed    bool // its source waits for its acknowledgements
+	source    string // host:port that it replicates from
+	needed    bool   // its source waits for its acknowledgements
 
 	lacksCluster bool
 }
@@ -165,7 +166,8 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 	writable := !st.ReadOnly && !st.SuperReadOnly
 	switch {
 	case t.before.Source != nil:
-		t.Role = fmt.Sprintf("a replica of %s:%d", t.before.Source.Host, t.before.Source.Port)
+		t.source = fmt.Sprintf("%s:%d", t.before.Source.Host, t.before.Source.Port)
+		t.Role = "a replica of " + t.source
 		t.Begin, t.Writers = BeginFollow, "notice nothing"
 		if t.needed {
 			t.Writers = "wait until it is back, or until semi-sync on " + t.before.Source.Host + " times out: no other replica acknowledges there"
@@ -212,7 +214,7 @@ func (t *Takeover) describe(ctx context.Context) error {
 	t.Plan = append(append(t.Plan, next), t.keptSteps()...)
 	t.Plan = append(t.Plan, map[string]string{
 		BeginFound:  "a cluster is founded with it as the primary",
-		BeginFollow: "a cluster is founded that follows " + strings.TrimPrefix(t.Role, "a replica of "),
+		BeginFollow: "a cluster is founded that follows " + t.source,
 		BeginJoin:   "it joins the cluster and follows it; its data are compared, not copied",
 	}[t.Begin])
 	t.Back = wayBack

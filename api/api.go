@@ -101,6 +101,10 @@ type NodeStatus struct {
 	Attached     bool                `json:"attached"`          // acknowledging now
 	Doing        string              `json:"doing,omitempty"`   // rebuild progress and the like
 	Leaving      bool                `json:"leaving,omitempty"` // it is to be forgotten
+	// DonorOf names the node that is being rebuilt from this one.
+	DonorOf string `json:"donor_of,omitempty"`
+	// RebuildPercent is the progress of its own rebuild, if that is known.
+	RebuildPercent *int64 `json:"rebuild_percent,omitempty"`
 	// Maintenance says who works on its mysqld by hand, and what for.
 	Maintenance string `json:"maintenance,omitempty"`
 	// TakeoverSeconds is about how long it would take to become the primary; null: it

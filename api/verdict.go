@@ -14,6 +14,10 @@ type Verdict struct {
 	Summary string `json:"summary,omitempty"`
 	// Blocked is true if there is no primary, and none will be chosen without an operator.
 	Blocked bool `json:"blocked,omitempty"`
+	// NeedsAction is true if there is no primary, and the advice of HA-NO-PRIMARY is not to wait.
+	NeedsAction bool `json:"needs_action,omitempty"`
+	// Reason says why the primary is being replaced, while its epoch is being closed.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Writes says whether clients can write.

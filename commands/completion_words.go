@@ -6,6 +6,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
+	"ha/backup"
 	"ha/coded/codes"
 )
 
@@ -157,19 +159,27 @@ func valuesOf(f cli.Flag, live *cluster) []word {
 	if !ok {
 		return nil
 	}
-	usage := doc.GetUsage()
-	if _, rest, quoted := strings.Cut(usage, "`"); quoted {
-		name, rest, _ := strings.Cut(rest, "`")
-		out := called(name, live)
-		if name == "NODE" && strings.Contains(rest, "or best") {
-			out = append(out, word{"best", "let ha choose"})
-		}
-		if len(out) > 0 {
-			return out
-		}
-		_, usage, _ = strings.Cut(rest, ": ")
+	var out []word
+	if _, rest, quoted := strings.Cut(doc.GetUsage(), "`"); quoted {
+		placeholder, _, _ := strings.Cut(rest, "`")
+		out = called(placeholder, live)
 	}
-	return listed(usage)
+	var values []string
+	if o, ok := f.(formatFlag); ok {
+		values = o.formats
+	}
+	switch f.Names()[0] {
+	case "from":
+		out = append(out, word{backup.Best, "let ha choose"})
+	case "log-level":
+		values = []string{"debug", "info", "warn", "error"}
+	case "engine":
+		values = api.Engines()
+	}
+	for _, v := range values {
+		out = append(out, word{text: v})
+	}
+	return out
 }
 
 // called gives the words for a placeholder of the help.
@@ -192,23 +202,6 @@ func called(name string, live *cluster) []word {
 	var out []word
 	for w := range strings.SplitSeq(name, "|") {
 		out = append(out, word{text: w})
-	}
-	return out
-}
-
-// listed reads "debug, info, warn or error (default: info)": each is one word.
-func listed(text string) []word {
-	text, _, _ = strings.Cut(text, ";")
-	text, _, _ = strings.Cut(text, " (")
-	var out []word
-	for w := range strings.SplitSeq(strings.ReplaceAll(text, " or ", ", "), ", ") {
-		if w == "" || strings.ContainsAny(w, " :") {
-			return nil
-		}
-		out = append(out, word{text: w})
-	}
-	if len(out) < 2 {
-		return nil
 	}
 	return out
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"ha/api"
 	"ha/coded"
+	"ha/raftfsm"
 )
 
 const (
@@ -130,10 +132,16 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		case err != nil:
 			talk.say("no agent answers; it goes on meanwhile")
 		}
-		for _, e := range out.Events {
+		answer := -1 // the event that ended the request, which the caller prints
+		if out.Done && o.path != api.PathRemove {
+			answer = slices.IndexFunc(out.Events, func(e raftfsm.Event) bool {
+				return e.Kind == raftfsm.CmdSettle || e.Kind == raftfsm.CmdResume || e.EndsRequest()
+			})
+		}
+		for i, e := range out.Events {
 			if e.Index > told {
 				told = e.Index
-				if !out.Done || !strings.HasPrefix(out.Text, e.Text) { // else it is the answer
+				if i != answer {
 					talk.line(e.Text)
 				}
 			}

@@ -16,12 +16,18 @@ import (
 	"ha/config"
 )
 
+// formatFlag is a flag that knows its values, for completion.
+type formatFlag struct {
+	*cli.StringFlag
+	formats []string
+}
+
 // outputFlag is -o with its formats; the first is the default.
 func outputFlag(formats ...string) cli.Flag {
-	return &cli.StringFlag{
+	return formatFlag{formats: formats, StringFlag: &cli.StringFlag{
 		Name: "output", Aliases: []string{"o"}, Value: formats[0],
 		Usage: "`FORMAT` of the answer: " + strings.Join(formats, ", "),
-	}
+	}}
 }
 
 func output(c *cli.Context, formats ...string) (string, error) {

@@ -44,7 +44,7 @@ func (l *copyLines) show(st api.RebuildStatus) {
 		return
 	}
 	l.phase, l.at = st.Phase, time.Now()
-	l.talk.say(copyText(st))
+	l.talk.say(st.Name + ": " + copyText(st))
 }
 
 // copyBar is a bar with bytes, rate and the time that is left.
@@ -117,7 +117,7 @@ func copyPhase(st api.RebuildStatus) string {
 }
 
 func copyText(st api.RebuildStatus) string {
-	text := st.Name + ": " + copyPhase(st)
+	text := copyPhase(st)
 	if st.Phase == api.PhaseCopying && st.Total > 0 {
 		text += fmt.Sprintf(": %s of %s (%d %%)", size.Text(st.Bytes), size.Text(st.Total), min(100, st.Bytes*100/st.Total))
 		if st.Rate > 0 {
@@ -149,7 +149,7 @@ func renderRebuilds(all api.Rebuilds) string {
 	}
 	var rows []table.Row
 	for _, st := range all.Rebuilds {
-		text := strings.TrimPrefix(copyText(st), st.Name+": ")
+		text := copyText(st)
 		if st.Done {
 			text = copyEnded(st)
 		}

@@ -190,15 +190,17 @@ func outlook(o explain.Outlook, primary string, soon func(seconds float64) strin
 }
 
 // atLatest is how soon something would be done at the latest: a silent host may be given up earlier.
-func atLatest(seconds float64) string { return strings.Replace(inTime(seconds), "after", "within", 1) }
+func atLatest(seconds float64) string { return timePhrase("within", seconds) }
 
 // inTime is how soon something would be done.
-func inTime(seconds float64) string {
+func inTime(seconds float64) string { return timePhrase("after", seconds) }
+
+func timePhrase(preposition string, seconds float64) string {
 	switch {
 	case seconds < 1:
 		return "at once"
 	case seconds < 10:
-		return fmt.Sprintf("after %.1f s", seconds)
+		return fmt.Sprintf("%s %.1f s", preposition, seconds)
 	}
-	return "after " + span(seconds)
+	return preposition + " " + span(seconds)
 }

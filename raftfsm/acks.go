@@ -217,7 +217,7 @@ func (d *decider) continueIntent(p *NodeView) bool {
 	switch i := d.s.Intent; i.Kind {
 	case IntentRemove:
 		rest := without(d.s.Ackers, i.Node)
-		d.why("%s leaves the ack set", d.name(i.Node))
+		d.whyAbout(i.Node, "leaves the ack set")
 		if d.acknowledgingBut(i.Node) < d.waitedFor(p) {
 			d.commit(Command{Kind: CmdIntent}) // given up: its acknowledgements are needed
 			return true

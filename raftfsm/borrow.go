@@ -15,7 +15,7 @@ func (d *decider) borrow(p, n *NodeView, m Member) bool {
 	}
 	for _, o := range d.s.DataMembers() {
 		if d.lends(p, n, m, o) {
-			d.why("%s gets from %s what the binary logs of %s do not hold any more", m.Name, o.Name, d.name(d.s.Primary))
+			d.whyAbout(m.ID, "gets from %s what the binary logs of %s do not hold any more", o.Name, d.name(d.s.Primary))
 			d.keep(Order{To: m.ID, Op: OpFollow, Source: d.sourceAt(o, m)})
 			return true
 		}
@@ -48,7 +48,7 @@ func (d *decider) borrows(p, n *NodeView, m Member) bool {
 		d.diverged(m, "it lacks what the primary has purged, and "+o.Name+" cannot send it")
 		return true
 	}
-	d.why("%s gets from %s what the binary logs of %s do not hold any more", m.Name, o.Name, d.name(d.s.Primary))
+	d.whyAbout(m.ID, "gets from %s what the binary logs of %s do not hold any more", o.Name, d.name(d.s.Primary))
 	return c.IOWanted && c.SQLRunning && !c.AckWanted
 }
 

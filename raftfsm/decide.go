@@ -66,7 +66,15 @@ type decider struct {
 
 func (d *decider) name(id NodeID) string { return d.s.Name(id) }
 
-func (d *decider) why(format string, args ...any) { d.out.Why = fmt.Sprintf(format, args...) }
+func (d *decider) why(format string, args ...any) {
+	d.out.Why, d.out.Subject, d.out.NeedsOperator = fmt.Sprintf(format, args...), "", false
+}
+
+// whyAbout explains what one member does or waits for. The text follows the member's name.
+func (d *decider) whyAbout(id NodeID, format string, args ...any) {
+	d.why("%s %s", d.name(id), fmt.Sprintf(format, args...))
+	d.out.Subject = id
+}
 
 func (d *decider) recheck(after time.Duration) {
 	if after > 0 && (d.out.Recheck == 0 || after < d.out.Recheck) {

@@ -322,7 +322,7 @@ func TestDiskTrigger(t *testing.T) {
 			v.Nodes[0].Report.Problems = []Problem{{Code: tc.code, For: s.Policy.HungAfter}}
 			tc.change(&s, &v)
 			d := &decider{s: &s, v: &v}
-			if why, dead := d.trigger(&v.Nodes[0]); (why != "") != tc.want || dead || tc.want && !strings.Contains(why, tc.code) {
+			if why, dead := d.trigger(&v.Nodes[0]); (why.text != "") != tc.want || dead || tc.want && !strings.Contains(why.text, tc.code) {
 				t.Errorf("%q, dead %v", why, dead)
 			}
 		})

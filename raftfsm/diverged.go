@@ -12,7 +12,7 @@ const rebuiltPatience = 30 * time.Second
 func (d *decider) returning(p *NodeView, diverged NodeID) bool {
 	for _, m := range d.s.DataMembers() {
 		if m.ID != d.s.Primary && m.ID != diverged && !m.aside() && d.comesBack(p, m) {
-			d.why("%s has diverged, and goes on acknowledging until %s does", d.name(diverged), m.Name)
+			d.whyAbout(diverged, "has diverged, and goes on acknowledging until %s does", m.Name)
 			return true
 		}
 	}

@@ -2,7 +2,6 @@ package raftfsm
 
 import (
 	"slices"
-	"strings"
 
 	"ha/coded"
 )
@@ -68,8 +67,12 @@ func NotFilled(s *State, v *View, id NodeID) Refusal {
 		return Refusal{}
 	}
 	for _, c := range cands {
-		if c.m.ID == s.Primary {
-			return Refusal{c.no.Code, strings.TrimSuffix(c.no.Text, notClonedCure)}
+		switch {
+		case c.m.ID != s.Primary:
+		case c.no.Code == coded.CodeNotCloned: // the status gives its own advice
+			return leavesBehind(c.m, p.Report)
+		default:
+			return Refusal{Code: c.no.Code, Text: c.no.Text}
 		}
 	}
 	return Refusal{}
@@ -114,22 +117,22 @@ func (d *decider) fill(p, n *NodeView, m Member) bool {
 	busy := slices.ContainsFunc(cands, func(c donor) bool { return c.no.Code == coded.CodeDonorBusy })
 	switch {
 	case rest > 0 && copied:
-		d.why("%s is empty, and does not replay, as some data are in no binary log: %s", m.Name, paused)
+		d.whyAbout(m.ID, "is empty, and does not replay, as some data are in no binary log: %s", paused)
 	case rest > 0:
-		d.why("%s is empty: %s", m.Name, paused)
+		d.whyAbout(m.ID, "is empty: %s", paused)
 	case !fit && !busy && !copied:
 		return false
 	case !fit && !busy:
-		d.why("%s is empty and is not filled: %s", m.Name, worst(cands).Text)
+		d.whyAbout(m.ID, "is empty and is not filled: %s", worst(cands).Text)
 	case d.gives(m.ID): // of what it had
-		d.why("%s is empty and is being copied from", m.Name)
+		d.whyAbout(m.ID, "is empty and is being copied from")
 	case busy && (!fit || cands[0].m.ID == d.s.Primary), len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
-		d.why("%s is empty and waits for a donor", m.Name)
+		d.whyAbout(m.ID, "is empty and waits for a donor")
 	case !d.harmless(m.ID): // it gets no account before
-		d.why("%s is empty and may acknowledge", m.Name)
+		d.whyAbout(m.ID, "is empty and may acknowledge")
 		d.keep(Order{To: m.ID, Op: OpExclude})
 	case !slices.Contains(p.Report.Accounts, m.ReplicationUser()):
-		d.why("%s is empty and waits for its account", m.Name)
+		d.whyAbout(m.ID, "is empty and waits for its account")
 	default:
 		d.commit(Command{Kind: CmdRebuild, Rebuild: &Rebuild{Recipient: m.ID, Donor: cands[0].m.ID, Why: "it is empty", Copying: copying}})
 	}

@@ -27,6 +27,24 @@ type Event struct {
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
 	// Steps are what that time went into.
 	Steps []Step `json:"steps,omitempty" level:"2"`
+
+	// Events recorded below level 3 have the remaining facts only in their text: read them
+	// with [Event.Decoded].
+
+	// Name is that of the new primary, of the target of a switchover that closes an epoch, or of
+	// the member that joined or was removed. It stays known after the member has left.
+	Name string `json:"name,omitempty" level:"3"`
+	// Cause and Reason say why an epoch is closed, for programs and for people.
+	Cause  Cause  `json:"cause,omitempty" level:"3"`
+	Reason string `json:"reason,omitempty" level:"3"`
+	// Acks is the ack set after a promotion or a change of that set.
+	Acks *AckSet `json:"acks,omitempty" level:"3"`
+}
+
+// AckSet says that commits wait for K of the named members. It has no names if K is 0.
+type AckSet struct {
+	K     int      `json:"k"`
+	Names []string `json:"names,omitempty"` // sorted
 }
 
 // Step is one on the way to a new primary.
@@ -59,6 +77,9 @@ func (s *State) remember(index uint64, before *State, c Command) {
 	if s.At(levelFacts) {
 		e.facts(s, c)
 	}
+	if s.At(levelTyped) {
+		e.details(s, before, c)
+	}
 	s.Events = append(s.Events, e)
 	if n := len(s.Events) - maxEvents; n > 0 {
 		s.Events = slices.Clone(s.Events[n:])
@@ -83,55 +104,74 @@ func (e *Event) facts(s *State, c Command) {
 	}
 }
 
-// Asks says that the event is a request for that, as s knows it; an empty target is any.
-// What was recorded before level 2 says so by its text only.
-func (e Event) Asks(s *State, kind RequestKind, target NodeID) bool {
-	if e.Outcome != "" {
-		return e.Request == kind && (target == "" || e.Node == target)
+// details fills in the fields of level 3.
+func (e *Event) details(s, before *State, c Command) {
+	switch c.Kind {
+	case CmdMember:
+		e.Name = c.Member.Name
+	case CmdRemoveMember:
+		e.Name = before.Name(c.Node)
+	case CmdRevoke:
+		e.Name, e.Cause, e.Reason = s.switchoverTarget(), c.Cause, c.Why
+	case CmdPromote:
+		e.Name, e.Acks = s.Name(s.Primary), s.ackSet()
+	case CmdSettle:
+		e.Name = s.Name(s.Primary)
+	case CmdAcks:
+		e.Acks = s.ackSet()
 	}
-	text := s.requestText(Request{Kind: kind, Target: target})
-	return e.Kind == CmdRequest && (e.Text == text || strings.HasPrefix(e.Text, text+", ") || target == "" && strings.HasPrefix(e.Text, text+" "))
 }
 
-// EndsRequest says that what was asked for was given up.
-func (e Event) EndsRequest() bool {
-	return e.Outcome == GivenUp || e.Outcome == "" && e.Kind == CmdRequest && strings.Contains(e.Text, givenUp)
+// switchoverTarget returns the name of the member for which a switchover closes the epoch, if one does.
+func (s *State) switchoverTarget() string {
+	if s.Cause != CauseSwitchover || s.Request == nil || s.Request.Kind != RequestSwitchover {
+		return ""
+	}
+	return s.Name(s.Request.Target)
 }
 
-// Loses says what may be lost by a promotion; empty: nothing.
+func (s *State) ackSet() *AckSet {
+	set := &AckSet{K: s.K}
+	if s.K > 0 {
+		for _, a := range s.Ackers {
+			set.Names = append(set.Names, s.Name(a.Node))
+		}
+		slices.Sort(set.Names)
+	}
+	return set
+}
+
+// Asks reports whether the event is a request of that kind. An empty target matches any.
+func (e Event) Asks(s *State, kind RequestKind, target NodeID) bool {
+	e = e.Decoded()
+	return e.Outcome == Asked && e.Request == kind && (target == "" || e.Node == target || e.Node == "" && e.Name == s.Name(target))
+}
+
+// EndsRequest reports whether a request was given up.
+func (e Event) EndsRequest() bool { return e.Decoded().Outcome == GivenUp }
+
+// Loses describes what may be lost by a promotion. It is empty if nothing may be.
 func (e Event) Loses() string {
-	if e.Kind == CmdPromote && (e.Loss || strings.HasSuffix(e.Text, "; "+mayLose)) {
-		return mayLose
+	if e.Kind == CmdPromote && e.Decoded().Loss {
+		return textMayLose
 	}
 	return ""
 }
 
-const mayLose = "the epoch before it was not closed: acknowledged rows may be lost"
-
-const givenUp = " given up"
-
-func (s *State) requestText(r Request) string {
-	text := string(r.Kind) + " asked for"
-	if r.Target != "" {
-		text += " to " + s.Name(r.Target)
-	}
-	return text
-}
-
+// tell returns the text of the event for a command, or "" if the command is not worth one.
 func (s *State) tell(before *State, c Command) string {
 	because := ""
 	if c.Why != "" {
 		because = ": " + c.Why
 	}
+	if text := s.fixedEventText(before, c, because); text != "" {
+		return text
+	}
 	switch c.Kind {
 	case CmdFound:
 		return "cluster " + s.Cluster + " founded"
 	case CmdMember:
-		old, known := before.Member(c.Member.ID)
-		switch {
-		case !known:
-			return c.Member.Name + joined
-		case c.Member.Leaving && !old.Leaving:
+		if old, _ := before.Member(c.Member.ID); c.Member.Leaving && !old.Leaving {
 			return c.Member.Name + " is to leave"
 		}
 		return "" // what it says of itself
@@ -140,33 +180,10 @@ func (s *State) tell(before *State, c Command) string {
 			return "the maintenance of " + s.Name(c.Node) + " has ended"
 		}
 		return s.Name(c.Node) + " is under maintenance: " + c.Why
-	case CmdRemoveMember:
-		return before.Name(c.Node) + forgotten + because
 	case CmdPolicy:
 		return "policy: " + strings.Join(policyChanges(before.Policy, s.Policy), ", ")
-	case CmdRevoke:
-		return fmt.Sprintf("closing epoch %d%s", s.Epoch, because)
-	case CmdPromote:
-		text := fmt.Sprintf("promoting %s for epoch %d, %s", s.Name(s.Primary), s.Epoch, s.acksText())
-		if c.Lossy {
-			text += "; " + mayLose
-		}
-		return text
-	case CmdSettle:
-		return fmt.Sprintf("%s is the primary of epoch %d", s.Name(s.Primary), s.Epoch)
-	case CmdRequest:
-		if c.Request == nil {
-			return string(before.Request.Kind) + givenUp + because
-		}
-		text := s.requestText(*c.Request)
-		if c.Request.AllowLoss {
-			text += ", a loss of rows accepted"
-		}
-		return text
 	case CmdResume:
 		return "switchover given up, " + s.Name(s.Primary) + " goes on" + because
-	case CmdAcks:
-		return s.acksText() + because
 	case CmdRebuild, CmdRebuildEnd, CmdRebuildRequest, CmdCancel:
 		return s.copyEvent(c, because)
 	case CmdBreak:
@@ -197,24 +214,6 @@ func (s *State) note(c Command) string {
 
 func (s *State) noteText(c Command) string { return s.Name(c.Node) + ": " + c.Why }
 
-// acksText says who acknowledges.
-func (s *State) acksText() string {
-	if s.K == 0 {
-		return "no acknowledgements (async)"
-	}
-	var ids []NodeID
-	for _, a := range s.Ackers {
-		ids = append(ids, a.Node)
-	}
-	if s.K > 1 && s.At(levelPlural) {
-		return plural(s.K) + " acknowledgements of " + names(s, ids)
-	}
-	return plural(s.K) + " acknowledgement of " + names(s, ids)
-}
-
-// levelPlural is the level from which events say "2 acknowledgements". Older agents parse the singular.
-const levelPlural = 3
-
 func policyChanges(a, b Policy) []string {
 	var out []string
 	for _, f := range PolicyFields {
@@ -233,21 +232,12 @@ func (s *State) LastEvent() uint64 {
 	return 0
 }
 
-// Forgot says that the last that happened to a member of that name was that it was
-// forgotten. There is none any more that could be asked for its name: the text has it.
+// Forgot reports whether the last event about a member of that name was its removal.
 func (s *State) Forgot(name string) bool {
 	for _, e := range slices.Backward(s.Events) {
-		switch {
-		case e.Kind == CmdRemoveMember && (e.Text == name+forgotten || strings.HasPrefix(e.Text, name+forgotten+":")):
-			return true
-		case e.Kind == CmdMember && e.Text == name+joined:
-			return false
+		if (e.Kind == CmdMember || e.Kind == CmdRemoveMember) && e.Decoded().Name == name {
+			return e.Kind == CmdRemoveMember
 		}
 	}
 	return false
 }
-
-const (
-	joined    = " joined"
-	forgotten = " was forgotten"
-)

@@ -60,7 +60,7 @@ func (d *decider) fitness(id NodeID, use Use) Refusal {
 	m, ok := d.s.Member(id)
 	switch {
 	case !ok:
-		return Refusal{coded.CodeNoData, string(id) + " is no member"}
+		return Refusal{Code: coded.CodeNoData, Text: string(id) + " is no member"}
 	case m.Witness && use == UsePromote:
 		return m.refusal(coded.CodeNoData, "is a witness and has no mysqld")
 	case m.Witness && (use != UseAck || !m.KeepsLog):
@@ -87,7 +87,9 @@ func (d *decider) fitness(id NodeID, use Use) Refusal {
 	panic("no fitness rule for the use " + string(use))
 }
 
-func (m Member) refusal(code, text string) Refusal { return Refusal{code, m.Name + " " + text} }
+func (m Member) refusal(code, text string) Refusal {
+	return Refusal{Code: code, Text: m.Name + " " + text, Predicate: text}
+}
 
 // running says that a node reports, and that its mysqld answers.
 func (d *decider) running(n *NodeView) bool { return d.fresh(n) && n.Report.Mysqld == MysqldRunning }

@@ -71,7 +71,7 @@ var replicaProblems = map[string]grades{
 func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	found := func(h grade, code, text string) {
 		if h > g {
-			worst, g = Refusal{code, d.name(id) + " " + text}, h
+			worst, g = Refusal{Code: code, Text: d.name(id) + " " + text, Predicate: text}, h
 		}
 	}
 	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
@@ -102,7 +102,7 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	}
 	if gap, ok := d.gapOf(id); ok {
 		h := lacksUnlogged[use]
-		if gap.Rows {
+		if gap.AffectsRows() {
 			h = lacksRows[use]
 		}
 		if h > g {

@@ -3,7 +3,6 @@ package raftfsm
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"ha/coded"
 	"ha/mysqlctl/gtid"
@@ -52,7 +51,7 @@ func (d *decider) replica(p *NodeView, m Member) {
 			return
 		}
 		if c := r.Replica; c != nil && c.Damaged && !acker && d.notAtPrimary(p, r.Received).IsEmpty() {
-			d.why("%s cannot read what it has received, and receives it again", m.Name)
+			d.whyAbout(m.ID, "cannot read what it has received, and receives it again")
 			d.keep(Order{To: m.ID, Op: OpFollow, Source: d.source(m), Discard: true})
 			return
 		}
@@ -126,14 +125,14 @@ func (d *decider) follows(r *Report, acker bool) bool {
 
 func (d *decider) follow(p, n *NodeView, m Member, acker bool) {
 	if d.mustNotReplay(p, n) {
-		d.why("%s has no data, and does not replay, as some are in no binary log", m.Name)
+		d.whyAbout(m.ID, "has no data, and does not replay, as some are in no binary log")
 		return
 	}
 	// What is received, not applied, not the primary's own and not at the
 	// primary is proven unacknowledged, but after a loss.
 	switch surplus := d.notAtPrimary(p, n.Report.Received); {
 	case d.lossyEnd(surplus): // once applied it is seen, and kept, as what is errant is
-		d.why("%s has received rows that %s lacks and that may have been acknowledged: it applies them", m.Name, d.name(d.s.Primary))
+		d.whyAbout(m.ID, "has received rows that %s lacks and that may have been acknowledged: it applies them", d.name(d.s.Primary))
 		d.keep(Order{To: m.ID, Op: OpPrepare})
 	case acker && surplus.IsEmpty():
 		d.keep(d.acknowledge(m, d.source(m)))
@@ -190,14 +189,13 @@ func (d *decider) provenErrant(p, n *NodeView) gtid.Set {
 	return gtid.Set{}
 }
 
-// refusedWith are the numbers under which a receiver reports that its source sends it away
-// for good. The words behind them are in the source's language.
-var refusedWith = []int{1236, 13114}
-
 // refused says that the source does not serve this replica.
 func (r *Report) refused() bool {
-	return r.Mysqld == MysqldRunning && r.Replica != nil && !r.Replica.IORunning && slices.Contains(refusedWith, r.Replica.IOErrno)
+	return r.Mysqld == MysqldRunning && r.Replica != nil && !r.Replica.IORunning && r.Replica.ioClass() == ClassRefused
 }
+
+// WhyPurged is the reason for rebuilding a replica whose missing transactions were purged.
+const WhyPurged = "it lacks what the primary has purged"
 
 // cannotBeServed says why the primary's binary logs will never bring the node up
 // to date: a receiver that is sent away for that is each time. The primary has to have
@@ -214,7 +212,7 @@ func (d *decider) cannotBeServed(p, n *NodeView) string {
 	}
 	switch {
 	case !r.Position().Contains(p.Report.Purged):
-		return "it lacks what the primary has purged"
+		return WhyPurged
 	case !d.primaryHas(p).Contains(r.Position().Only(d.s.PrimaryUUID)):
 		return "it holds transactions of the primary that the primary lacks"
 	}
@@ -252,10 +250,11 @@ func (d *decider) rebuildAnew(m Member, lease Rebuild) bool {
 	}
 	if _, acker := d.s.Acker(m.ID); acker {
 		if d.lossyEnd(d.notAtPrimary(d.v.Node(d.s.Primary), d.v.Node(m.ID).Report.Position())) {
-			d.why("%s %s, may hold the last copy of acknowledged rows, and is in the ack set: it is not rebuilt without a person", m.Name, what)
+			d.whyAbout(m.ID, "%s, may hold the last copy of acknowledged rows, and is in the ack set: it is not rebuilt without a person", what)
+			d.out.NeedsOperator = true
 			return false
 		}
-		d.why("%s %s and is in the ack set", m.Name, what)
+		d.whyAbout(m.ID, "%s and is in the ack set", what)
 		return false // it leaves first
 	}
 	if _, requested := d.s.RebuildRequest(m.ID); requested {
@@ -264,10 +263,12 @@ func (d *decider) rebuildAnew(m Member, lease Rebuild) bool {
 	donor, no := d.copyRefused(m, what)
 	switch {
 	case no != "":
-		d.why("%s", no)
+		d.whyAbout(m.ID, "%s", no)
+		code := d.fitness(m.ID, UseReplace).Code
+		d.out.NeedsOperator = code == coded.CodeNeeded || code == coded.CodeUnverified
 		return false
 	case !d.harmless(m.ID): // nobody counts the acknowledgements of a server that is being replaced
-		d.why("%s %s and may acknowledge", m.Name, what)
+		d.whyAbout(m.ID, "%s and may acknowledge", what)
 		d.keep(Order{To: m.ID, Op: OpExclude})
 	default:
 		_, lease.Copying = d.unaskedDonors(m)
@@ -278,13 +279,13 @@ func (d *decider) rebuildAnew(m Member, lease Rebuild) bool {
 }
 
 // copyRefused says why a member that has diverged or does not apply is not copied anew
-// without a person; empty: it would be, from the donor.
+// without a person; empty: it would be, from the donor. The text follows the member's name.
 func (d *decider) copyRefused(m Member, what string) (donor NodeID, no string) {
 	donor, o := d.copyObstacle(m)
 	if o.text == "" {
 		return donor, ""
 	}
-	return "", m.Name + " " + what + o.text
+	return "", what + o.text
 }
 
 // obstacle is what keeps an automatic rebuild from beginning.
@@ -301,7 +302,7 @@ func (d *decider) copyObstacle(m Member) (NodeID, obstacle) {
 	const noDonor = " and no donor is free"
 	switch {
 	case keep.Code != "":
-		return "", obstacle{" and" + strings.TrimPrefix(keep.Text, m.Name), keep.Text}
+		return "", obstacle{" and " + keep.Predicate, keep.Text}
 	case !d.s.Policy.RebuildDiverged:
 		return "", obstacle{"; the policy leaves rebuilding to you", "rebuild_diverged is false"}
 	case d.loading() != "":

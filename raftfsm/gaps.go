@@ -11,20 +11,28 @@ import (
 
 // Gap says how a member differs from the primary although it has the primary's GTIDs.
 type Gap struct {
-	Node NodeID `json:"node"`
-	Text string `json:"text"`
-	// Rows says that only a comparison of all rows, or a rebuild, ends the doubt. Other gaps are
-	// missing tables.
-	Rows bool `json:"rows,omitempty"`
-	// Compared says that `ha verify --data` has found the difference, whose cause is not known.
-	Compared bool `json:"compared,omitempty"`
-	// Ahead says that it is the primary that lacked the rows when it was promoted.
-	Ahead bool `json:"ahead,omitempty"`
+	Node NodeID  `json:"node"`
+	Text string  `json:"text"`
+	Kind GapKind `json:"kind,omitempty"`
 }
+
+// GapKind says what is known of a gap.
+type GapKind string
+
+// The kinds of gaps.
+const (
+	GapTables   GapKind = ""         // the member lacks tables
+	GapDump     GapKind = "dump"     // it may lack rows of a dump that was loaded on the primary
+	GapCompared GapKind = "compared" // `ha verify --data` has found different rows, of unknown cause
+	GapAhead    GapKind = "ahead"    // the primary lacked rows when it was promoted
+)
+
+// AffectsRows reports whether only a comparison of all rows, or a rebuild, can close the gap.
+func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 
 // noteGaps records what the primary has found.
 func (s *State) noteGaps(c Command) {
-	ofDump := func(g Gap) bool { return g.Rows && !g.Compared && !g.Ahead }
+	ofDump := func(g Gap) bool { return g.Kind == GapDump }
 	if slices.ContainsFunc(c.Gaps, ofDump) && !slices.ContainsFunc(s.Gaps, ofDump) {
 		s.UnloggedAt = c.At
 	}
@@ -41,14 +49,14 @@ func (s *State) setGaps(gaps []Gap) {
 // member may differ from it.
 func (s *State) passGapsOn() {
 	own := func(g Gap) bool { return g.Node == s.Primary }
-	if !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return own(g) && g.Rows }) {
+	if !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return own(g) && g.AffectsRows() }) {
 		s.setGaps(slices.DeleteFunc(s.Gaps, own))
 		return
 	}
 	s.Gaps = nil
 	for _, m := range s.DataMembers() {
 		if m.ID != s.Primary && !m.Follower {
-			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Rows: true, Ahead: true,
+			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Kind: GapAhead,
 				Text: s.Name(s.Primary) + " was promoted although it lacked rows, and " + m.Name + " has not been compared with it yet"})
 		}
 	}
@@ -81,10 +89,10 @@ func (d *decider) gapOf(id NodeID) (Gap, bool) {
 // describeGap returns a code, and the rest of a sentence that begins with the member's name.
 func (d *decider) describeGap(g Gap) (code, text string) {
 	rebuild := "ha rebuild --node " + d.name(g.Node) + " --from " + d.name(d.s.Primary)
-	switch {
-	case g.Ahead:
+	switch g.Kind {
+	case GapAhead:
 		return coded.CodeUnlogged, "may have rows that the primary lacks: " + g.Text + ". Copy those that are needed to the primary, then run: " + rebuild
-	case g.Compared:
+	case GapCompared:
 		return coded.CodeUnverified, "does not have the primary's data: " + g.Text + ". Repair it and run `ha verify --data` again, or copy it with: " + rebuild
 	}
 	return coded.CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild

@@ -33,7 +33,7 @@ func gapsRecorded(t *testing.T, gaps ...Gap) *breakPlay {
 }
 
 func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
-	p := gapsRecorded(t, Gap{Node: "b", Text: "a dump", Rows: true})
+	p := gapsRecorded(t, Gap{Node: "b", Text: "a dump", Kind: GapDump})
 	s := &p.m.State
 	if p.apply(Decide(*s, p.v).Commit[0]); s.Primary != "c" {
 		t.Fatalf("%s was promoted, and c has the rows", s.Primary)
@@ -50,7 +50,7 @@ func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
 }
 
 func TestPromotionWithoutTheRowsPutsOthersInDoubt(t *testing.T) {
-	p := gapsRecorded(t, Gap{Node: "b", Rows: true}, Gap{Node: "c", Rows: true})
+	p := gapsRecorded(t, Gap{Node: "b", Kind: GapDump}, Gap{Node: "c", Kind: GapDump})
 	s := &p.m.State
 	if d := Decide(*s, p.v); len(d.Commit) > 0 {
 		t.Fatalf("without a person: %+v", d.Commit)
@@ -100,9 +100,9 @@ func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
 		needed bool
 	}{
 		"c is fit":         {func(*State, *NodeView) {}, false},
-		"c lacks rows too": {func(s *State, _ *NodeView) { s.Gaps = append(s.Gaps, Gap{Node: "c", Rows: true}) }, true},
+		"c lacks rows too": {func(s *State, _ *NodeView) { s.Gaps = append(s.Gaps, Gap{Node: "c", Kind: GapDump}) }, true},
 		"c lacks rows too, and acks is 0": {func(s *State, _ *NodeView) {
-			s.Gaps, s.K, s.Policy.Acks = append(s.Gaps, Gap{Node: "c", Rows: true}), 0, 0
+			s.Gaps, s.K, s.Policy.Acks = append(s.Gaps, Gap{Node: "c", Kind: GapDump}), 0, 0
 		}, true},
 		"c is detached":          {func(s *State, c *NodeView) { c.Detached = s.Policy.AcksShort }, true},
 		"c has no agent":         {func(_ *State, c *NodeView) { c.Age = time.Hour }, true},
@@ -110,7 +110,7 @@ func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := healthyThree(t)
-			s.Ackers, s.K, s.Gaps = []Acker{b, c}, 1, []Gap{{Node: "b", Rows: true}}
+			s.Ackers, s.K, s.Gaps = []Acker{b, c}, 1, []Gap{{Node: "b", Kind: GapDump}}
 			tc.change(&s, v.Node("c"))
 			d, p := &decider{s: &s, v: &v}, v.Node("a")
 			if leaves := d.shouldLeave(p, b); leaves == tc.needed {

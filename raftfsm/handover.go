@@ -36,7 +36,7 @@ func (d *decider) handOver() (sealed *Answer, done bool) {
 	if d.s.handsBack() {
 		to = d.s.Former.Address()
 	}
-	d.why("%s is being made read-only to hand over to %s", d.name(d.s.Primary), to)
+	d.whyAbout(d.s.Primary, "is being made read-only to hand over to %s", to)
 	d.recheck(retryStep)
 	return nil, true
 }

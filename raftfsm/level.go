@@ -34,6 +34,9 @@ const (
 	levelPages = 2
 	// levelPassOn is from when on a candidate can receive the end of the log from a replica.
 	levelPassOn = 3
+	// levelTyped is from when on events, epoch records and reports have a field for every fact
+	// that programs use.
+	levelTyped = 3
 	// LevelKeepsLog is from when on a witness can keep the log.
 	LevelKeepsLog = 2
 	// LevelFollower is from when on members can be followers.
@@ -65,7 +68,7 @@ func (c Command) Needs() int {
 	if c.Kind == CmdLevel || c.Kind == CmdFound {
 		return levelFirst // who is there understands it
 	}
-	return max(levelFirst, kindLevels[c.Kind], needs(reflect.ValueOf(c)))
+	return max(levelFirst, kindLevels[c.Kind], c.Cause.level(), needs(reflect.ValueOf(c)))
 }
 
 // needs is the highest level of the fields that are set.

@@ -237,6 +237,7 @@ func (s *State) promote(index uint64, c Command) string {
 	}
 	if n := len(s.History); n > 0 {
 		s.History[n-1].Why, s.History[n-1].Cause, s.History[n-1].Lossy = s.Why, s.Cause, c.Lossy
+		s.History[n-1].Target = s.switchoverTarget()
 	}
 	s.History = append(s.History, EpochRecord{Epoch: c.Epoch, Primary: c.Primary, UUID: c.PrimaryUUID, Async: c.K == 0})
 	if n := len(s.History) - maxHistory; n > 0 {

@@ -51,13 +51,13 @@ func RefuseMaintenance(s *State, m Member) Refusal {
 	}
 	switch {
 	case m.Witness:
-		return Refusal{coded.CodeNoData, m.Name + " is a witness and has no mysqld"}
+		return Refusal{Code: coded.CodeNoData, Text: m.Name + " is a witness and has no mysqld"}
 	case others == 0:
-		return Refusal{coded.CodeNeeded, m.Name + " is the last node with a mysqld that is not under maintenance"}
+		return Refusal{Code: coded.CodeNeeded, Text: m.Name + " is the last node with a mysqld that is not under maintenance"}
 	case m.ID == s.Primary:
-		return Refusal{coded.CodeIsPrimary, m.Name + " is the primary"}
+		return Refusal{Code: coded.CodeIsPrimary, Text: m.Name + " is the primary"}
 	case copied || wanted:
-		return Refusal{coded.CodeRebuilding, m.Name + " is being rebuilt"}
+		return Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
 	}
 	return Refusal{}
 }

@@ -8,8 +8,8 @@ import (
 // repointed to it in parallel, and its first barrier settles the reign.
 func (d *decider) open() {
 	p := d.v.Node(d.s.Primary)
-	if why := d.promotedDied(p); why != "" {
-		d.revoke(p, why)
+	if why := d.promotedDied(p); why.text != "" {
+		d.revoke(why)
 		return
 	}
 	opened := carriedOut(d.give(Order{To: d.s.Primary, Op: OpPromote, K: d.s.K, Await: d.awaited()})) != nil
@@ -42,27 +42,27 @@ func (d *decider) open() {
 
 // promotedDied says why a committed target has to be closed like a primary
 // before it ever opened.
-func (d *decider) promotedDied(p *NodeView) string {
+func (d *decider) promotedDied(p *NodeView) reason {
 	name := d.name(d.s.Primary)
 	o := p.last(OpPromote)
 	mine := o != nil && o.Order.Token.Epoch == d.s.Epoch
 	opened := mine && carriedOut(o) != nil && p.Seen > o.Seen && o.Age >= 2*retryStep
 	switch {
 	case p.Age > d.s.Policy.DeadAfter && d.v.PhaseAge > d.s.Policy.DeadAfter:
-		return name + " was lost while it was being promoted"
+		return lostInPromotion(name)
 	case p.Report != nil && p.Report.Token.Epoch == d.s.Epoch && p.Report.Mysqld == MysqldDown:
-		return d.gone(p.Report, " died while it was being promoted")
+		return mysqldDied(name, true, saysLetGo(p.Report))
 	case d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch && d.hangs(p):
-		return mysqldGone + name + " hangs while it is being promoted"
+		return mysqldHangs(name, true)
 	case opened && d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.SuperReadOnly:
-		return name + " is read-only: its agent fenced it"
+		return fenced(name)
 	case mine && !o.Flight && (o.Failed >= maxPromoteFailures || late(o)):
-		return name + " could not be promoted" + lastError(o)
+		return reason{CausePromotionFailed, name + " could not be promoted" + lastError(o)}
 	}
 	if d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch {
 		return d.diskTrigger(p.Report)
 	}
-	return ""
+	return reason{}
 }
 
 // hangs says that the node's mysqld has not answered for too long.

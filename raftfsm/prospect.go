@@ -198,8 +198,7 @@ func (d *decider) lacksAcknowledged(id NodeID) gtid.Set {
 // IncompleteSuccessor says what the data lack of the member that a failover with an accepted loss
 // would promote; empty if it, or any member where none is wanted, has complete data.
 func IncompleteSuccessor(s *State, v *View, wanted NodeID) string {
-	text, _, _ := strings.Cut((&decider{s: s, v: v}).noFitSuccessor(wanted).Text, "; --allow-data-loss")
-	return text
+	return (&decider{s: s, v: v}).noFitSuccessor(wanted).Text
 }
 
 // CannotSeal says why an acker whose agent answers would not help to close the epoch; empty if it would.

@@ -73,13 +73,13 @@ func planRebuild(s *State, v *View, w RebuildRequest) (RebuildRequest, []DonorCh
 	}
 	switch {
 	case len(cands) == 0:
-		return w, lines, Refusal{coded.CodeNoCandidate, "there is no other member with a mysqld to copy from"}
+		return w, lines, Refusal{Code: coded.CodeNoCandidate, Text: "there is no other member with a mysqld to copy from"}
 	case cands[0].no.Code != "" && w.From != "":
 		return w, lines, cands[0].no
 	case cands[0].no.Code != "":
 		return w, lines, worst(cands)
 	case len(s.Rebuilds) >= s.Policy.rebuildCap():
-		return w, lines, Refusal{coded.CodeDonorBusy, fmt.Sprintf("%s under way, which is all that the policy allows (max_rebuilds)", plural(len(s.Rebuilds)))}
+		return w, lines, Refusal{Code: coded.CodeDonorBusy, Text: fmt.Sprintf("%s under way, which is all that the policy allows (max_rebuilds)", plural(len(s.Rebuilds)))}
 	}
 	return w, lines, Refusal{}
 }
@@ -106,10 +106,10 @@ func (d *decider) mayBeRebuilt(w RebuildRequest) Refusal {
 	_, requested := d.s.RebuildRequest(w.Recipient)
 	_, leased := d.s.Rebuild(w.Recipient)
 	_, acker := d.s.Acker(w.Recipient)
-	no := func(code, text string) Refusal { return Refusal{code, m.Name + " " + text} }
+	no := func(code, text string) Refusal { return Refusal{Code: code, Text: m.Name + " " + text} }
 	switch {
 	case !ok:
-		return Refusal{coded.CodeNoData, string(w.Recipient) + " is no member"}
+		return Refusal{Code: coded.CodeNoData, Text: string(w.Recipient) + " is no member"}
 	case m.Witness:
 		return no(coded.CodeNoData, "is a witness and has no data")
 	case m.ID == d.s.Primary:
@@ -119,17 +119,17 @@ func (d *decider) mayBeRebuilt(w RebuildRequest) Refusal {
 	case m.Maintained():
 		return no(coded.CodeMaintenance, "is under maintenance")
 	case w.Engine != "" && !slices.Contains(Engines, w.Engine):
-		return Refusal{coded.CodeNoEngine, "there is no engine " + string(w.Engine)}
+		return Refusal{Code: coded.CodeNoEngine, Text: "there is no engine " + string(w.Engine)}
 	case requested || leased:
 		return no(coded.CodeRebuilding, "is being rebuilt already")
 	case d.s.Phase != PhaseSettled:
-		return Refusal{coded.CodeNotSettled, "there is no settled primary; its rows are what a copy is measured by"}
+		return Refusal{Code: coded.CodeNotSettled, Text: "there is no settled primary; its rows are what a copy is measured by"}
 	case d.s.Request != nil:
-		return Refusal{coded.CodeInProgress, "a " + string(d.s.Request.Kind) + " is under way"}
+		return Refusal{Code: coded.CodeInProgress, Text: "a " + string(d.s.Request.Kind) + " is under way"}
 	case d.s.Intent != nil:
-		return Refusal{coded.CodeInProgress, "the ack set is being changed; try again in a second"}
+		return Refusal{Code: coded.CodeInProgress, Text: "the ack set is being changed; try again in a second"}
 	case !d.fresh(p) || p.Report.Mysqld != MysqldRunning:
-		return Refusal{coded.CodeSilent, "the primary " + d.name(d.s.Primary) + " does not answer"}
+		return Refusal{Code: coded.CodeSilent, Text: "the primary " + d.name(d.s.Primary) + " does not answer"}
 	case !d.fresh(n):
 		return no(coded.CodeSilent, "does not answer: start its agent, which makes the copy")
 	case n.Report.Mysqld == MysqldHung:
@@ -233,10 +233,11 @@ func (d *decider) donorUnsuited(rec, m Member, w RebuildRequest) Refusal {
 	if w.Engine.Streams() {
 		why = notStreamable(from.Version, to.Version)
 	} else if no := leavesBehind(m, from); no.Code != "" {
+		no.Text += notClonedCure
 		return no
 	}
 	if why != "" {
-		return Refusal{coded.CodeVersion, fmt.Sprintf("%s runs MySQL %s and %s %s: %s", m.Name, from.Version, rec.Name, to.Version, why)}
+		return Refusal{Code: coded.CodeVersion, Text: fmt.Sprintf("%s runs MySQL %s and %s %s: %s", m.Name, from.Version, rec.Name, to.Version, why)}
 	}
 	room := to.DiskFree
 	if w.InPlace {
@@ -247,7 +248,7 @@ func (d *decider) donorUnsuited(rec, m Member, w RebuildRequest) Refusal {
 		if !w.InPlace {
 			text += ", or have its old data removed first"
 		}
-		return Refusal{coded.CodeNoSpace, text}
+		return Refusal{Code: coded.CodeNoSpace, Text: text}
 	}
 	return Refusal{}
 }
@@ -255,7 +256,7 @@ func (d *decider) donorUnsuited(rec, m Member, w RebuildRequest) Refusal {
 // unfitPlace says why a recipient cannot take a copy by an engine.
 func unfitPlace(m Member, r *Report, e Engine) Refusal {
 	if r.NoCopy != "" {
-		return Refusal{coded.CodePlace, "no copy can be put in the place of the data of " + m.Name + ": " + r.NoCopy}
+		return Refusal{Code: coded.CodePlace, Text: "no copy can be put in the place of the data of " + m.Name + ": " + r.NoCopy}
 	}
 	return lacks(m, r, e)
 }
@@ -275,7 +276,7 @@ func lacks(m Member, r *Report, e Engine) Refusal {
 	if why == "" {
 		return Refusal{}
 	}
-	return Refusal{coded.CodeNoEngine, fmt.Sprintf("%s cannot copy with %s: %s", m.Name, e, why)}
+	return Refusal{Code: coded.CodeNoEngine, Text: fmt.Sprintf("%s cannot copy with %s: %s", m.Name, e, why)}
 }
 
 // notCloneable says why CLONE does not go from one version to the other. A
@@ -340,7 +341,7 @@ func (d *decider) requested(n *NodeView, m Member) bool {
 			d.endRebuild(m.ID, "it is needed: nobody else could acknowledge commits meanwhile")
 			return true
 		}
-		d.why("%s is waiting to be rebuilt and is needed in the ack set yet", m.Name)
+		d.whyAbout(m.ID, "is waiting to be rebuilt and is needed in the ack set yet")
 		return false // removeAcker lets it leave as soon as it may
 	}
 	if w.InPlace && (m.RebuildsFailed == 0 || n.Report.Mysqld == MysqldRunning) { // else they are gone already
@@ -348,27 +349,27 @@ func (d *decider) requested(n *NodeView, m Member) bool {
 			d.endRebuild(m.ID, no.Text)
 			return true
 		} else if no.Code != "" {
-			d.why("%s is waiting to be rebuilt: %s", m.Name, no.Text)
+			d.whyAbout(m.ID, "is waiting to be rebuilt: %s", no.Text)
 			return false
 		}
 	}
 	if rest, why := d.pause(m); rest > 0 {
-		d.why("%s is waiting to be rebuilt: %s", m.Name, why)
+		d.whyAbout(m.ID, "is waiting to be rebuilt: %s", why)
 		return w.InPlace // it has no data to start on
 	}
 	cands := d.donors(m, w)
 	switch {
 	case len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
-		d.why("%s is waiting to be rebuilt; it waits for the end of another rebuild", m.Name)
+		d.whyAbout(m.ID, "is waiting to be rebuilt; it waits for the end of another rebuild")
 	case d.gives(m.ID):
-		d.why("%s is waiting to be rebuilt and is being copied from", m.Name)
+		d.whyAbout(m.ID, "is waiting to be rebuilt and is being copied from")
 	case len(cands) == 0 || cands[0].no.Code != "":
-		d.why("%s is waiting to be rebuilt: nobody can be copied from", m.Name)
+		d.whyAbout(m.ID, "is waiting to be rebuilt: nobody can be copied from")
 		if len(cands) > 0 {
-			d.why("%s is waiting to be rebuilt: %s", m.Name, worst(cands).Text)
+			d.whyAbout(m.ID, "is waiting to be rebuilt: %s", worst(cands).Text)
 		}
 	case !d.harmless(m.ID): // nobody asks who acknowledges while its data are replaced
-		d.why("%s is waiting to be rebuilt and may acknowledge", m.Name)
+		d.whyAbout(m.ID, "is waiting to be rebuilt and may acknowledge")
 		d.keep(Order{To: m.ID, Op: OpExclude})
 		return true
 	default:
@@ -432,7 +433,7 @@ func (d *decider) rebuild(lease Rebuild, n *NodeView, m Member) {
 		}
 		return
 	}
-	d.why("%s is being rebuilt from %s", m.Name, d.name(lease.Donor))
+	d.whyAbout(m.ID, "is being rebuilt from %s", d.name(lease.Donor))
 	if b := d.s.Break; b != nil && lease.Index < b.Index && n.Report.Rebuild.underWay() && n.Report.Rebuild.Phase == CopyRunning {
 		d.endRebuild(lease.Recipient, "the copy would be incomplete: "+b.Text)
 		return
@@ -446,12 +447,12 @@ func (d *decider) rebuild(lease Rebuild, n *NodeView, m Member) {
 			d.endRebuild(lease.Recipient, "")
 		case rb.Phase == CopyReady: // by order only: a copy whose lease has ended is put in place of nothing
 			gap, _ := d.gapOf(m.ID)
-			d.keep(Order{To: m.ID, Op: OpSwap, Lease: lease.Index, KeepOld: d.s.Policy.RebuildKeepOld || gap.Ahead})
+			d.keep(Order{To: m.ID, Op: OpSwap, Lease: lease.Index, KeepOld: d.s.Policy.RebuildKeepOld || gap.Kind == GapAhead})
 			d.failedOrder(lease, n, OpSwap)
 		case rb.Phase == CopyRunning && lost != "":
 			d.endRebuild(lease.Recipient, lost)
 		default:
-			d.why("%s is being rebuilt from %s: %s", m.Name, d.name(lease.Donor), rb.Phase)
+			d.whyAbout(m.ID, "is being rebuilt from %s: %s", d.name(lease.Donor), rb.Phase)
 			d.failedOrder(lease, n, OpSwap)
 		}
 		return

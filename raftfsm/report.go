@@ -215,6 +215,9 @@ type Report struct {
 	Level        int         `json:"level,omitempty"` // the highest that it understands (level.go); 0 is 1
 	Mysqld       MysqldState `json:"mysqld"`
 	MysqldErr    string      `json:"mysqld_err,omitempty"` // why it is down or hung
+	// StartError is set while mysqld is down or starting after a failed start. Read it with
+	// [Report.DecodedStartError].
+	StartError *StartError `json:"start_error,omitempty"`
 	// HungFor is for how long mysqld has not answered, or has been starting.
 	HungFor time.Duration `json:"hung_for,omitempty"`
 	// ClusterOnDisk is the cluster id that the data name, if any.
@@ -329,11 +332,17 @@ type ReplicaReport struct {
 	IOWanted   bool   `json:"io_wanted"`      // the thread is on, connected or not
 	SQLRunning bool   `json:"sql_running"`
 	IOError    string `json:"io_error,omitempty"`
-	// IOErrno is MySQL's number of that error. What is decided goes by it: the words are
-	// in the language of some server.
+	// IOErrno is the server's number of that error. Coordinators of older releases decide by it.
 	IOErrno int `json:"io_errno,omitempty"`
+	// IOClass is ClassRefused, ClassLoginDenied or ClassOther. Decisions rest on it, so it follows
+	// from the error's number alone: the text may be in any language.
+	IOClass ErrorClass `json:"io_class,omitempty"`
+	// IODetail is a finer class that also follows from the text. It only selects advice.
+	IODetail ErrorClass `json:"io_detail,omitempty"`
 	// SQLError is why the applier stands, or stood until a moment ago.
 	SQLError string `json:"sql_error,omitempty"`
+	// SQLClass is the class of SQLError. Older agents send no classes: see [ReplicaReport.Decoded].
+	SQLClass ErrorClass `json:"sql_class,omitempty"`
 	// Damaged: its applier stands as the relay log cannot be read.
 	Damaged bool `json:"damaged,omitempty"`
 	// Silence is how long nothing came from the source, heartbeats included.

@@ -48,6 +48,9 @@ type Request struct {
 type Refusal struct {
 	Code string `json:"code"`
 	Text string `json:"text"`
+	// Predicate is Text without the name of the member that it begins with. Only [Fitness] and
+	// the functions built on it set it.
+	Predicate string `json:"-"`
 }
 
 // switchoverBehind is how many transactions the target of a switchover may lack
@@ -60,15 +63,15 @@ func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
 	d := &decider{s: s, v: v}
 	switch {
 	case s.Phase != PhaseSettled:
-		return Request{}, Refusal{coded.CodeNotSettled, "there is no settled primary to take over from"}
+		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "there is no settled primary to take over from"}
 	case to == s.Primary:
-		return Request{}, Refusal{coded.CodeAlready, s.Name(to) + " is the primary already"}
+		return Request{}, Refusal{Code: coded.CodeAlready, Text: s.Name(to) + " is the primary already"}
 	case s.Request != nil:
-		return Request{}, Refusal{coded.CodeInProgress, "a " + string(s.Request.Kind) + " is under way"}
+		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "a " + string(s.Request.Kind) + " is under way"}
 	case s.Intent != nil:
-		return Request{}, Refusal{coded.CodeInProgress, "the ack set is being changed; try again in a second"}
+		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "the ack set is being changed; try again in a second"}
 	case !d.fresh(v.Node(s.Primary)) || v.Node(s.Primary).Report.Mysqld != MysqldRunning:
-		return Request{}, Refusal{coded.CodeSilent, "the primary " + s.Name(s.Primary) + " does not answer"}
+		return Request{}, Refusal{Code: coded.CodeSilent, Text: "the primary " + s.Name(s.Primary) + " does not answer"}
 	}
 	if to == "" {
 		var why Refusal
@@ -89,28 +92,28 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 	_, leased := s.Rebuild(to)
 	switch {
 	case s.Primary == "" && !(s.cutsOver() && allowLoss):
-		return Request{}, Refusal{coded.CodeNotSettled, "the cluster has no primary of its own"}
+		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "the cluster has no primary of its own"}
 	case to != "" && (!member || m.Witness):
-		return Request{}, Refusal{coded.CodeNoData, string(to) + " is no member with a mysqld"}
+		return Request{}, Refusal{Code: coded.CodeNoData, Text: string(to) + " is no member with a mysqld"}
 	case to == s.Primary && to != "":
-		return Request{}, Refusal{coded.CodeIsPrimary, s.Name(to) + " is the primary whose epoch would be closed"}
+		return Request{}, Refusal{Code: coded.CodeIsPrimary, Text: s.Name(to) + " is the primary whose epoch would be closed"}
 	case leased:
-		return Request{}, Refusal{coded.CodeRebuilding, m.Name + " is being rebuilt"}
+		return Request{}, Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
 	case s.Phase == PhasePromote && (!allowLoss || d.fresh(v.Node(s.Primary)) && v.PhaseAge < restartPatience):
-		return Request{}, Refusal{coded.CodeNotSettled, s.Name(s.Primary) + " is just becoming the primary"}
+		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: s.Name(s.Primary) + " is just becoming the primary"}
 	case s.Request != nil && !(allowLoss && s.Phase == PhaseRevoke):
-		return Request{}, Refusal{coded.CodeInProgress, "a " + string(s.Request.Kind) + " is under way"}
+		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "a " + string(s.Request.Kind) + " is under way"}
 	case !allowLoss && !d.closable() && !d.fresh(v.Node(s.Primary)):
-		return Request{}, Refusal{coded.CodeCannotClose, "epoch " + fmt.Sprint(s.Epoch) + " cannot be closed: acknowledged rows may be on hosts that do not answer; start " +
+		return Request{}, Refusal{Code: coded.CodeCannotClose, Text: "epoch " + fmt.Sprint(s.Epoch) + " cannot be closed: acknowledged rows may be on hosts that do not answer; start " +
 			d.wouldClose(d.liveAckers()) + ", or accept their loss"}
 	case !slices.ContainsFunc(s.DataMembers(), func(m Member) bool { return m.ID != s.Primary && d.fresh(v.Node(m.ID)) }):
-		return Request{}, Refusal{coded.CodeNoCandidate, "no other member with a mysqld answers"}
+		return Request{}, Refusal{Code: coded.CodeNoCandidate, Text: "no other member with a mysqld answers"}
 	}
 	if no := d.noFitSuccessor(to); no.Code != "" && !allowLoss {
-		return Request{}, no
+		return Request{}, Refusal{Code: no.Code, Text: no.Text + "; --allow-data-loss promotes it all the same"}
 	}
 	if empty := d.emptyOnes(); to == "" && allowLoss && len(empty) > 0 {
-		return Request{}, Refusal{coded.CodeNoCandidate, "of the other members that answer none holds any rows (" + names(s, empty) + "): to begin anew with nothing, name one"}
+		return Request{}, Refusal{Code: coded.CodeNoCandidate, Text: "of the other members that answer none holds any rows (" + names(s, empty) + "): to begin anew with nothing, name one"}
 	}
 	return Request{Kind: RequestFailover, Target: to, AllowLoss: allowLoss}, Refusal{}
 }
@@ -126,7 +129,7 @@ func (d *decider) noFitSuccessor(to NodeID) (no Refusal) {
 		if g < unfit {
 			return Refusal{}
 		}
-		no = Refusal{defect.Code, defect.Text + "; --allow-data-loss promotes it all the same"}
+		no = defect
 	}
 	return no
 }
@@ -154,10 +157,10 @@ func (d *decider) cannotTakeOver(id NodeID) Refusal {
 	}
 	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
 	if r.Replica == nil {
-		return Refusal{coded.CodeNotFollowing, d.name(id) + " does not replicate from the primary"}
+		return Refusal{Code: coded.CodeNotFollowing, Text: d.name(id) + " does not replicate from the primary"}
 	}
 	if lacks := p.Executed.Minus(r.Executed).Count(); r.Replica.Lag > d.s.Policy.MaxAckerLag || lacks > switchoverBehind {
-		return Refusal{coded.CodeBehind, fmt.Sprintf("%s lacks %d transactions", d.name(id), lacks)}
+		return Refusal{Code: coded.CodeBehind, Text: fmt.Sprintf("%s lacks %d transactions", d.name(id), lacks)}
 	}
 	return Refusal{}
 }
@@ -186,7 +189,7 @@ func (d *decider) best() (NodeID, Refusal) {
 		fit = append(fit, m)
 	}
 	if len(fit) == 0 {
-		return "", Refusal{coded.CodeNoCandidate, "nobody can take over: " + cmp.Or(strings.Join(why, "; "), "there is no other member with a mysqld")}
+		return "", Refusal{Code: coded.CodeNoCandidate, Text: "nobody can take over: " + cmp.Or(strings.Join(why, "; "), "there is no other member with a mysqld")}
 	}
 	p, _ := d.s.Member(d.s.Primary)
 	behind := func(m Member) uint64 {
@@ -287,7 +290,7 @@ func (d *decider) request(p *NodeView) bool {
 	case r == nil:
 		return false
 	case r.Kind == RequestFailover:
-		d.commit(Command{Kind: CmdRevoke, Epoch: d.s.Epoch, Why: "a failover was asked for"})
+		d.revoke(failoverRequested)
 		return true
 	}
 	to, _ := d.s.Member(r.Target)
@@ -314,7 +317,7 @@ func (d *decider) request(p *NodeView) bool {
 	d.recheck(50 * time.Millisecond)
 	if ready {
 		d.out.Do = nil
-		d.commit(Command{Kind: CmdRevoke, Epoch: d.s.Epoch, Why: "switchover to " + to.Name})
+		d.revoke(switchoverTo(to.Name))
 	}
 	return true
 }

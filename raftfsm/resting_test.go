@@ -140,7 +140,7 @@ func TestHeartbeatIsNoReport(t *testing.T) {
 			{ID: "a", Seen: 1, Age: 10 * time.Millisecond, Said: said,
 				Report: &Report{Mysqld: MysqldRunning, LeaseEpoch: s.Epoch, Executed: gtid.MustParse(ofPrimary + ":1-8")}},
 			{ID: "b", Seen: 2, CheckpointAge: 500 * time.Millisecond, Refused: 500 * time.Millisecond,
-				Report: &Report{Mysqld: MysqldRunning, ServerUUID: "ub", Executed: has, Replica: &ReplicaReport{IOErrno: refusedWith[0]}}},
+				Report: &Report{Mysqld: MysqldRunning, ServerUUID: "ub", Executed: has, Replica: &ReplicaReport{IOClass: ClassRefused}}},
 		}}
 		d, p, n := &decider{s: &s, v: &v}, v.Node("a"), v.Node("b")
 		if errant := d.provenErrant(p, n); errant.IsEmpty() == recent {

@@ -66,7 +66,7 @@ func (d *decider) closeEpoch() {
 	}
 	for _, c := range cands {
 		if wait := d.crashLoop(c.m.ID) - d.v.PhaseAge; wait > 0 {
-			d.why("%s dies again and again; it is started in %s", c.m.Name, wait)
+			d.whyAbout(c.m.ID, "dies again and again; it is started in %s", wait)
 			d.recheck(wait)
 			return
 		}
@@ -328,7 +328,7 @@ func (d *decider) crashLoop(id NodeID) time.Duration {
 		if i == len(d.s.History)-1 { // the one that is being closed
 			r.Cause, r.Why = d.s.Cause, d.s.Why
 		}
-		if r.Primary != id || !crashed(r.Cause, r.Why) {
+		if r.Primary != id || !DecodeCause(r.Cause, r.Why).crash() {
 			break
 		}
 		n++

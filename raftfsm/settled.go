@@ -13,15 +13,15 @@ func (d *decider) settled() {
 		d.request(p)
 		return
 	}
-	if why, dead := d.trigger(p); why != "" {
+	if why, dead := d.trigger(p); why.text != "" {
 		switch wait := d.coolDown(); {
 		case d.s.Policy.Paused:
-			d.why("paused; would fail over: %s", why)
+			d.why("paused; would fail over: %s", why.text)
 		case !dead && wait > 0:
-			d.why("%s; it took over only a moment ago, waiting for %s", why, wait.Truncate(time.Second)+time.Second)
+			d.why("%s; it took over only a moment ago, waiting for %s", why.text, wait.Truncate(time.Second)+time.Second)
 			d.recheck(wait)
 		default:
-			d.revoke(p, why)
+			d.revoke(why)
 		}
 		return
 	}
@@ -79,7 +79,7 @@ func (d *decider) forget() bool {
 			continue
 		}
 		if m.HoldsLog() && !d.harmless(m.ID) {
-			d.why("%s is to leave, but nobody knows whether its server acknowledges: start its agent", m.Name)
+			d.whyAbout(m.ID, "is to leave, but nobody knows whether its server acknowledges: start its agent")
 			continue
 		}
 		d.commit(Command{Kind: CmdRemoveMember, Node: m.ID})
@@ -190,10 +190,6 @@ func (d *decider) recordFact(p *NodeView) bool {
 	return true
 }
 
-// noLogin are MySQL's numbers for an account that is there and lets nobody in: it has
-// another password, or that has expired. A locked one is another matter (locks.go).
-var noLogin = []int{1045, 1862, 1820}
-
 // loginAgain is how long a receiver has to try again with an account that was mended.
 const loginAgain = 3 * time.Second
 
@@ -215,7 +211,7 @@ func (d *decider) accounts(p *NodeView) {
 		account := Account{User: m.ReplicationUser(), Password: m.ReplicationPassword}
 		if n := d.v.Node(m.ID); d.fresh(n) && n.Report.Replica != nil {
 			r := n.Report.Replica
-			denied[account.User] = !mended && r.IOWanted && !r.IORunning && slices.Contains(noLogin, r.IOErrno)
+			denied[account.User] = !mended && r.IOWanted && !r.IORunning && r.ioClass() == ClassLoginDenied
 		}
 		if n := d.v.Node(m.ID); m.ID != d.s.Primary && d.fresh(n) && d.mayBeTold(n) && d.follows(n.Report, false) {
 			d.keep(Order{To: m.ID, Op: OpExclude}) // it is as it should be: only a token is to reach it

@@ -120,6 +120,8 @@ type EpochRecord struct {
 	Lossy   bool   `json:"lossy,omitempty"` // it ended by an operator who allowed loss
 	Why     string `json:"why,omitempty"`   // why it was ended
 	Cause   Cause  `json:"cause,omitempty" level:"2"`
+	// Target is the name of the member that a switchover ended it for.
+	Target string `json:"target,omitempty" level:"3"`
 }
 
 // Checkpoint is a lower bound of what a node once held. It is never a position:

@@ -6,15 +6,6 @@ import (
 	"ha/coded"
 )
 
-// gone is the reason for which the reign of a server is closed that is down.
-func (d *decider) gone(r *Report, how string) string {
-	why := mysqldGone + d.name(r.Node) + how
-	if saysLetGo(r) {
-		why += answeredAll
-	}
-	return why
-}
-
 func saysLetGo(r *Report) bool { return Says(r, coded.CodeLetGo) }
 
 // Says tells whether a node reports a problem.
@@ -27,7 +18,7 @@ func Says(r *Report, code string) bool {
 // stopped before it that it may have been stopped after them, when it answers all.
 func (d *decider) letGo() bool {
 	r := d.v.Node(d.s.Primary).Report
-	if answered(d.s.Cause, d.s.Why) || r != nil && r.Token.Epoch == d.s.Epoch && saysLetGo(r) {
+	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && saysLetGo(r) {
 		return true
 	}
 	left := 0

@@ -35,7 +35,7 @@ func ackersDoNotKnow(t *testing.T, level int) {
 		{ID: "c", Age: time.Hour},
 	}}
 	d := Decide(m.State, v)
-	if len(d.Commit) != 1 || d.Commit[0].Kind != CmdRevoke || !answered(d.Commit[0].Cause, d.Commit[0].Why) || level == levelCodes != (d.Commit[0].Cause == causeAnswered) {
+	if len(d.Commit) != 1 || d.Commit[0].Kind != CmdRevoke || DecodeCause(d.Commit[0].Cause, d.Commit[0].Why) != CauseAnswered || level == levelCodes != (d.Commit[0].Cause == CauseAnswered) {
 		t.Fatalf("%+v", d)
 	}
 	m.must(d.Commit[0])

@@ -1,9 +1,9 @@
 package raftfsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ha/coded"
@@ -16,7 +16,7 @@ func TakeOver(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	d := &decider{s: s, v: v}
 	n, p := v.Node(id), v.Node(s.Primary)
 	no := func(code, format string, args ...any) (time.Duration, Refusal) {
-		return 0, Refusal{code, fmt.Sprintf(format, args...)}
+		return 0, Refusal{Code: code, Text: fmt.Sprintf(format, args...)}
 	}
 	unfit := d.fitness(id, UsePromote)
 	switch {
@@ -25,7 +25,7 @@ func TakeOver(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	case unfit.Code == coded.CodeSilent:
 		return no(coded.CodeSilent, "its mysqld is %s", n.Report.Mysqld)
 	case unfit.Code != "" && unfit.Code != coded.CodeNotFollowing:
-		return no(unfit.Code, "%s", strings.TrimPrefix(unfit.Text, s.Name(id)+" "))
+		return no(unfit.Code, "%s", cmp.Or(unfit.Predicate, unfit.Text))
 	}
 	c := n.Report.Replica
 	switch {

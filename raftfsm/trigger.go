@@ -18,40 +18,38 @@ func (d *decider) coolDown() time.Duration {
 
 // trigger says why the primary has to be replaced; empty: not. dead
 // says that it does nothing for clients any more, nor will.
-func (d *decider) trigger(p *NodeView) (why string, dead bool) {
+func (d *decider) trigger(p *NodeView) (why reason, dead bool) {
 	name := d.name(d.s.Primary)
 	r := p.Report
-	const neither = ", by its replicas neither"
-	silent := "nothing was heard of " + name
 	if d.lost(p) {
-		return silent + neither, p.Age > 2*d.s.Policy.DeadAfter
+		return unreachable(name), p.Age > 2*d.s.Policy.DeadAfter
 	}
 	if r != nil && d.fresh(p) {
 		switch {
 		case r.Mysqld == MysqldDown && r.Token.Epoch == d.s.Epoch:
-			return d.gone(r, " is gone"), true
+			return mysqldDied(name, false, saysLetGo(r)), true
 		case d.hangs(p):
-			return mysqldGone + name + " hangs", false
+			return mysqldHangs(name, false), false
 		case r.Mysqld == MysqldRunning && r.SuperReadOnly && r.Token.Epoch == d.s.Epoch && d.v.PhaseAge > d.s.Policy.DeadAfter:
-			return name + " is read-only: its agent fenced it", true
+			return fenced(name), true
 		}
 		return d.diskTrigger(r), false
 	}
 	if p.Age <= d.s.Policy.DeadAfter {
-		return "", false
+		return reason{}, false
 	}
 	switch hears := d.hears(d.s.Policy.DeadAfter); {
 	case !d.closable():
-		d.why("%s, and its epoch cannot be closed: start %s", silent, d.wouldClose(d.liveAckers()))
-		return "", false
+		d.why("nothing was heard of %s, and its epoch cannot be closed: start %s", name, d.wouldClose(d.liveAckers()))
+		return reason{}, false
 	case !hears: // none of its commits is acknowledged: for long it might as well be dead
-		return silent + neither, p.Age > 2*d.s.Policy.DeadAfter
+		return unreachable(name), p.Age > 2*d.s.Policy.DeadAfter
 	case p.Age > d.s.Policy.Lease+FenceSlack:
-		return silent + " for longer than its lease", true // it is fenced, or has no agent
+		return leaseExpired(name), true // it is fenced, or has no agent
 	}
-	d.why("%s, but its replicas hear it: its agent is lost", silent)
+	d.why("nothing was heard of %s, but its replicas hear it: its agent is lost", name)
 	d.recheck(retryStep)
-	return "", false
+	return reason{}, false
 }
 
 // DiskProblems are the codes of the problems for which a primary is replaced once
@@ -71,17 +69,17 @@ func diskProblem(r *Report) (Problem, bool) {
 }
 
 // diskTrigger: the primary's disk has been full, read-only or stalled for too long.
-func (d *decider) diskTrigger(r *Report) string {
+func (d *decider) diskTrigger(r *Report) reason {
 	problem, sick := diskProblem(r)
 	curable := problem.Code == coded.CodeDiskWait
 	if !sick || problem.For < d.s.Policy.HungAfter || !curable && !d.closable() {
-		return ""
+		return reason{}
 	}
 	if curable || d.anotherIsWell() {
-		return "the disk of " + d.name(d.s.Primary) + " is not well (" + problem.Code + ")"
+		return diskFailed(d.name(d.s.Primary), problem.Code)
 	}
 	d.why("the disk of %s is not well (%s), and nobody else could take over", d.name(d.s.Primary), problem.Code)
-	return ""
+	return reason{}
 }
 
 // anotherIsWell says that there is a member that could take over and whose disk is well.

@@ -13,7 +13,7 @@ const notClonedCure = ". Turn them into InnoDB (ALTER TABLE … ENGINE=InnoDB), 
 func leavesBehind(m Member, r *Report) Refusal {
 	for _, e := range r.Engines {
 		if e.Engine == EngineClone && e.Leaves != "" {
-			return Refusal{coded.CodeNotCloned, fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.Leaves) + notClonedCure}
+			return Refusal{Code: coded.CodeNotCloned, Text: fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.Leaves)}
 		}
 	}
 	return Refusal{}

@@ -16,6 +16,8 @@ type View struct {
 	// RequestAge is how long it has known the present request.
 	RequestAge time.Duration
 	Nodes      []NodeView // by id
+	// Subject is that of the last [Decision]. The status uses it; decisions do not.
+	Subject NodeID
 }
 
 // NodeView is what is seen of one node.
@@ -107,6 +109,10 @@ type Decision struct {
 	Recheck time.Duration
 	// Why is for people: what is waited for or done, and why.
 	Why string
+	// Subject is the member that Why is about, if it is about one.
+	Subject NodeID
+	// NeedsOperator is true if Subject has to be rebuilt and only an operator may start that.
+	NeedsOperator bool
 }
 
 // last gives the last order of this operation.

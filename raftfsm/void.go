@@ -81,7 +81,7 @@ func (d *decider) examine(p, n *NodeView) bool {
 	if unread.IsEmpty() {
 		return false
 	}
-	d.why("%s looks in its binary log for what it wrote by itself: %s", d.name(n.ID), unread)
+	d.whyAbout(n.ID, "looks in its binary log for what it wrote by itself: %s", unread)
 	d.keep(Order{To: n.ID, Op: OpExamine, Await: unread})
 	return true
 }

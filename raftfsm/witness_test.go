@@ -19,7 +19,7 @@ func TestWhoPassesOnTheLastRows(t *testing.T) {
 		"leaving":          {func(_ *State, b *sealed, _ *Report) { b.m.NoPromote, b.m.Leaving = false, true }, []NodeID{"c"}},
 		"not applied yet":  {func(_ *State, b *sealed, _ *Report) { b.a.Executed = old }, []NodeID{"b", "c"}},
 		"a candidate":      {func(_ *State, b *sealed, _ *Report) { b.m.NoPromote = false }, nil},
-		"its rows differ":  {func(s *State, _ *sealed, _ *Report) { s.Gaps = []Gap{{Node: "b", Rows: true}} }, nil},
+		"its rows differ":  {func(s *State, _ *sealed, _ *Report) { s.Gaps = []Gap{{Node: "b", Kind: GapDump}} }, nil},
 		"an older level":   {func(s *State, _ *sealed, _ *Report) { s.Level = 2 }, nil},
 		"maintenance":      {func(_ *State, b *sealed, _ *Report) { b.m.Maintenance = "disk" }, nil},
 		"errant":           {func(_ *State, b *sealed, _ *Report) { b.a.Executed = all.Union(gtid.MustParse(uuidC + ":1")) }, nil},

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"ha/coded"
+	"ha/raftfsm"
 	"ha/xtra"
 )
 
@@ -162,9 +163,7 @@ func (a *ancestry) bars(id string) error {
 // refusal is what a node hears that was given up. Raft's transport brings its text.
 type refusal struct{ by Lineage }
 
-const refusalFormat = coded.CodeLeftBehind + " %s: the group was recovered without this node"
-
-func (r refusal) Error() string { return fmt.Sprintf(refusalFormat, r.by) }
+func (r refusal) Error() string { return fmt.Sprintf(raftfsm.LeftBehindFormat, r.by) }
 
 // refusedBy finds the lineage in an error that another node has answered with.
 func refusedBy(err error) (l Lineage, ok bool) {

@@ -53,8 +53,8 @@ func TestNoStartError(t *testing.T) {
 		{Mysqld: raftfsm.MysqldRunning},
 		{Mysqld: raftfsm.MysqldHung, MysqldErr: "start mysqld: x"},
 	} {
-		if why := startError(&r); why != "" {
-			t.Errorf("%s %q: %q", r.Mysqld, r.MysqldErr, why)
+		if why := r.DecodedStartError(); why != nil {
+			t.Errorf("%s %q: %+v", r.Mysqld, r.MysqldErr, why)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package status
 
 import (
-	"fmt"
-
 	"ha/api"
 	"ha/coded"
 	"ha/internal/size"
@@ -17,7 +15,7 @@ func (b *statusBuilder) rebuildIssue(m raftfsm.Member, lease raftfsm.Rebuild, r 
 	}
 	text += Colon(lease.Why)
 	if r != nil && r.Err != "" {
-		b.issue(api.Warning, coded.CodeRebuild, m.Name, "wait: it is tried again; if it fails again, see the log of its agent", "%s; it failed: %s", text, r.Err)
+		b.advisedIssue(api.Warning, coded.CodeRebuild, m.Name, waitAdvice("wait: it is tried again; if it fails again, see the log of its agent"), "%s; it failed: %s", text, r.Err)
 		return
 	}
 	if r != nil && !r.Done {
@@ -27,10 +25,19 @@ func (b *statusBuilder) rebuildIssue(m raftfsm.Member, lease raftfsm.Rebuild, r 
 }
 
 func rebuildProgress(r *raftfsm.RebuildReport) string {
-	if r.Total > 0 {
-		return fmt.Sprintf("%s %d %% of %s", r.Phase, min(100, r.Bytes*100/r.Total), size.Text(r.Total))
+	if percent := rebuildPercent(r); percent != nil {
+		return raftfsm.ProgressText(r.Phase, *percent, size.Text(r.Total))
 	}
 	return r.Phase
+}
+
+// rebuildPercent returns nil while the size of the data is unknown.
+func rebuildPercent(r *raftfsm.RebuildReport) *int64 {
+	if r.Total <= 0 {
+		return nil
+	}
+	percent := min(100, r.Bytes*100/r.Total)
+	return &percent
 }
 
 // copyIssues are about rebuilds that are wanted, were given up, or left too much.

@@ -19,12 +19,19 @@ const waitShown = time.Second
 // issue adds one that is about the cluster as a whole or, with a name, a node. Without a
 // next it is what the code's own page advises.
 func (b *statusBuilder) issue(sev api.Severity, code, node, next, format string, args ...any) {
-	if next == "" {
-		next = codes.Do(code, node)
+	b.advisedIssue(sev, code, node, advice{text: next}, format, args...)
+}
+
+// advisedIssue is issue for advice that is to wait or to rebuild.
+func (b *statusBuilder) advisedIssue(sev api.Severity, code, node string, next advice, format string, args ...any) {
+	if next.text == "" {
+		next = advice{text: codes.Do(code, node), wait: slices.Contains(transientCodes, code)}
 	}
-	b.st.Issues = append(b.st.Issues, api.Issue{
-		Code: code, Severity: sev, Node: node, Text: fmt.Sprintf(format, args...), Next: b.advice(code, node, next),
-	})
+	next = b.review(code, node, next)
+	if code == coded.CodeNoPrimary {
+		b.needsAction = !next.wait
+	}
+	b.st.Issues = append(b.st.Issues, api.Issue{Code: code, Severity: sev, Node: node, Text: fmt.Sprintf(format, args...), Next: next.text})
 }
 
 func (b *statusBuilder) clusterIssues() {
@@ -107,36 +114,36 @@ func (b *statusBuilder) primaryIssues() {
 		b.outsideIssues()
 		return
 	case s.Phase == raftfsm.PhaseNone && s.Primary == "":
-		b.issue(api.Critical, coded.CodeNoPrimary, "", "wait; if it stays, see the log of the agent that founded the cluster",
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", waitAdvice("wait; if it stays, see the log of the agent that founded the cluster"),
 			"no primary was chosen yet")
 	case s.Phase == raftfsm.PhaseRevoke && !b.serving:
-		next := "wait: a new primary is being chosen"
+		next := waitAdvice("wait: a new primary is being chosen")
 		missing := b.unsealed()
 		if missing != "" {
-			next = missing
+			next = advice{text: missing}
 		} else if b.Doing != "" && s.Request == nil {
 			why += "; " + b.Doing
 		}
-		b.issue(api.Critical, coded.CodeNoPrimary, "", next, "epoch %d is being closed%s", s.Epoch, why)
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s", raftfsm.ClosingText(s.Epoch, why))
 		b.blockedIssue(missing)
 	case s.Phase == raftfsm.PhasePromote && !b.serving:
-		next := "wait: it is being opened"
+		next := waitAdvice("wait: it is being opened")
 		if !b.up(s.Primary) {
-			next = "start the agent on " + b.primary.Name
+			next = advice{text: "start the agent on " + b.primary.Name}
 		}
-		b.issue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary of epoch %d and not writable yet",
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary of epoch %d and not writable yet",
 			b.primary.Name, s.Epoch)
 	case !b.serving:
-		next := "wait: a failover follows"
+		next := waitAdvice("wait: a failover follows")
 		missing := b.unsealed()
 		if missing != "" {
-			next = missing
+			next = advice{text: missing}
 		} else if r := b.report; r != nil && r.Mysqld == raftfsm.MysqldRunning && r.ReadOnly && !r.SuperReadOnly {
-			next = "SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: no failover follows from read_only"
+			next = advice{text: "SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: no failover follows from read_only"}
 		} else if s.Policy.Paused {
-			next = "ha resume, ha failover, or start " + b.primary.Name
+			next = advice{text: "ha resume, ha failover, or start " + b.primary.Name}
 		}
-		b.issue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary and takes no writes", b.primary.Name)
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary and takes no writes", b.primary.Name)
 		b.blockedIssue(missing)
 	case s.Phase != raftfsm.PhaseSettled:
 		b.issue(api.Warning, coded.CodeChanging, "", "", "epoch %d is in phase %s%s", s.Epoch, s.Phase, why)
@@ -278,11 +285,11 @@ func (b *statusBuilder) maintenance(m raftfsm.Member) {
 func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	seen := b.Reports[m.ID]
 	if m.Leaving {
-		next := "wait: it is forgotten once nothing rests on it"
+		next := waitAdvice("wait: it is forgotten once nothing rests on it")
 		if !b.up(m.ID) && !m.Witness {
-			next = "start its agent; if its host is gone for good: ha remove " + m.Name + " --gone"
+			next = advice{text: "start its agent; if its host is gone for good: ha remove " + m.Name + " --gone"}
 		}
-		b.issue(api.Info, coded.CodeLeaving, m.Name, next, "%s is to leave the cluster", m.Name)
+		b.advisedIssue(api.Info, coded.CodeLeaving, m.Name, next, "%s is to leave the cluster", m.Name)
 	}
 	if m.Maintained() {
 		if b.maintenance(m); m.ID != b.State.Primary {
@@ -304,9 +311,9 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	}
 	log := "see mysqld's error log on " + m.Name
-	if why := startError(r); why != "" {
+	if e := r.DecodedStartError(); e != nil {
 		b.degraded = true
-		b.issue(api.Warning, coded.CodeMysqldDown, m.Name, startAdvice(why, m.Name), "mysqld of %s does not start: %s", m.Name, why)
+		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, b.adviceFor(startAdvice, e.Class, m.Name, e.Subject), "mysqld of %s does not start: %s", m.Name, e.Text)
 		return
 	}
 	switch r.Mysqld {
@@ -400,32 +407,32 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.
 		if b.serving {
-			b.notReplicating(m, "wait: the coordinator points it at "+b.primary.Name, "it has no source")
+			b.notReplicating(m, waitAdvice("wait: the coordinator points it at "+b.primary.Name), "it has no source")
 		}
 	case rep.SQLError != "":
-		next := applyAdvice(rep.SQLError, m.Name)
-		if b.impasse != nil && strings.Contains(next, "ha rebuild") {
-			next = "repair the rows or tables that the error names on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"
+		next := b.adviceFor(applyAdvice, rep.Decoded().SQLClass, m.Name, "")
+		if b.impasse != nil && next.rebuild {
+			next = advice{text: "repair the rows or tables that the error names on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"}
 		} else if p := b.State.Policy; b.serving && p.RebuildDiverged && p.RebuildBroken > 0 {
-			next += "; if it stands for " + p.RebuildBroken.String() + " its data are copied again from a healthy node (rebuild_broken)"
+			next.text += "; if it stands for " + p.RebuildBroken.String() + " its data are copied again from a healthy node (rebuild_broken)"
 		}
 		b.notReplicating(m, next, "it cannot apply: "+rep.SQLError)
 	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
-		b.notReplicating(m, "wait: the coordinator points it at "+b.primary.Name, "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
+		b.notReplicating(m, waitAdvice("wait: the coordinator points it at "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
 	case !rep.IORunning && rep.IOWanted && rep.IOError == "": // it begins anew whenever it is told to acknowledge
-		b.issue(api.Info, coded.CodeNotAcking, m.Name, "wait: it is connecting", "%s is connecting to %s", m.Name, b.primary.Name)
+		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is connecting to %s", m.Name, b.primary.Name)
 	case !rep.IORunning:
-		b.notReplicating(m, receiveAdvice(strconv.Itoa(rep.IOErrno)+" "+rep.IOError, m.Name, b.primary.Name), "it does not receive"+Colon(rep.IOError))
+		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive"+Colon(rep.IOError))
 	case !rep.SQLRunning:
-		b.notReplicating(m, log, "its applier is stopped")
+		b.notReplicating(m, advice{text: log}, "its applier is stopped")
 	default:
 		b.ackerIssues(m, rep)
 	}
 }
 
-func (b *statusBuilder) notReplicating(m raftfsm.Member, next, why string) {
+func (b *statusBuilder) notReplicating(m raftfsm.Member, next advice, why string) {
 	b.degraded = true
-	b.issue(api.Warning, coded.CodeNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
+	b.advisedIssue(api.Warning, coded.CodeNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
 }
 
 // ackerIssues are about a replica that replicates.
@@ -455,7 +462,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 		}
 		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates and is not in the ack set", m.Name)
 	case !b.attached(m.ID):
-		b.issue(api.Info, coded.CodeNotAcking, m.Name, "wait: it is connecting", "%s is in the ack set and does not acknowledge now", m.Name)
+		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is in the ack set and does not acknowledge now", m.Name)
 	}
 }
 

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"strings"
 	"time"
 
 	"ha/coded"
@@ -17,19 +16,35 @@ const (
 	startPatience = time.Minute
 )
 
-// advice returns the next step for an issue. Every issue passes through here: advice to wait is
+// advice is the next step for an issue.
+type advice struct {
+	text    string
+	wait    bool // it is to wait
+	rebuild bool // it announces or recommends a rebuild of the node
+}
+
+func waitAdvice(text string) advice { return advice{text: text, wait: true} }
+
+// transientCodes are the issues that the cluster resolves by itself, so that their default advice
+// is to wait.
+var transientCodes = []string{
+	coded.CodeNoPrimary, coded.CodeChanging, coded.CodeRequest, coded.CodeJoining, coded.CodeLeaving,
+	coded.CodeMysqldStarting, coded.CodeNotAcking, coded.CodeErrant, coded.CodeRebuild, coded.CodeGTIDReset,
+}
+
+// review returns the next step for an issue. Every issue passes through here: advice to wait is
 // replaced if what would be waited for makes no progress.
-func (b *statusBuilder) advice(code, node, next string) string {
+func (b *statusBuilder) review(code, node string, next advice) advice {
 	m, member := b.State.MemberByName(node)
-	if member && promisesCopy(code, next) {
+	if member && curedByRebuild(code, next) {
 		switch why, commitsWait := raftfsm.NotRebuilt(&b.State, b.View, m.ID); {
 		case commitsWait:
-			return "no rebuild begins while " + why + ": `ha config set availability=available` until " + m.Name + " is rebuilt, then set it back"
+			return advice{text: "no rebuild begins while " + why + ": `ha config set availability=available` until " + m.Name + " is rebuilt, then set it back"}
 		case why != "":
-			return "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild begins by itself: " + why
+			return advice{text: "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild begins by itself: " + why}
 		}
 	}
-	if !strings.HasPrefix(next, "wait") {
+	if !next.wait {
 		return next
 	}
 	instead := ""
@@ -39,14 +54,14 @@ func (b *statusBuilder) advice(code, node, next string) string {
 		instead = b.changeStalled()
 	}
 	if instead != "" {
-		return instead
+		return advice{text: instead}
 	}
 	return next
 }
 
-// promisesCopy says that the cure of an issue is a rebuild of its node.
-func promisesCopy(code, next string) bool {
-	return code == coded.CodeErrant || code == coded.CodeGTIDReset || code == coded.CodeUnlogged || code == coded.CodeNotReplicating && strings.Contains(next, "ha rebuild")
+// curedByRebuild reports whether the cure of an issue is a rebuild of its node.
+func curedByRebuild(code string, next advice) bool {
+	return code == coded.CodeErrant || code == coded.CodeGTIDReset || code == coded.CodeUnlogged || code == coded.CodeNotReplicating && next.rebuild
 }
 
 // changeStalled returns what to do if the change of the primary makes no progress.
@@ -70,7 +85,7 @@ func (b *statusBuilder) changeStalled() string {
 		case applies && n.Standing >= raftfsm.StandsAfter:
 			standing = "see SHOW PROCESSLIST on " + m.Name + ": it has applied nothing for " + seconds(n.Standing) +
 				". End a session that blocks its applier; let a large transaction finish"
-		case applies, n.Report.Mysqld == raftfsm.MysqldStarting && startError(n.Report) == "":
+		case applies, n.Report.Mysqld == raftfsm.MysqldStarting && n.Report.DecodedStartError() == nil:
 			return ""
 		}
 	}
@@ -115,7 +130,7 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 		return withoutQuorum
 	case failing != "":
 		return "see the log of the agent on " + m.Name + ": " + failing
-	case (code == coded.CodeErrant || code == coded.CodeRebuild || code == coded.CodeGTIDReset) && !copying && strings.HasPrefix(b.Doing, m.Name+" "):
+	case (code == coded.CodeErrant || code == coded.CodeRebuild || code == coded.CodeGTIDReset) && !copying && b.View.Subject == m.ID:
 		return "see why no copy has begun: " + b.Doing
 	case code != coded.CodeNotAcking:
 	case acker && n.Detached >= attachPatience:

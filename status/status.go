@@ -83,6 +83,8 @@ type statusBuilder struct {
 	outside  *raftfsm.Outside // the source that the cluster follows: primary is who receives from it
 	impasse  *raftfsm.Impasse // why the failover is blocked; nil if it is not
 	degraded bool
+	// needsAction is true if there is no primary and the advice is not to wait.
+	needsAction bool
 }
 
 func newStatusBuilder(in Input) *statusBuilder {
@@ -277,11 +279,12 @@ func (b *statusBuilder) fromReport(n *api.NodeStatus, m raftfsm.Member, r *raftf
 		n.Archived = &r.Archived
 	}
 	if r.Rebuild != nil && !r.Rebuild.Done && r.Rebuild.Err == "" {
-		n.Doing = rebuildProgress(r.Rebuild)
+		n.Doing, n.RebuildPercent = rebuildProgress(r.Rebuild), rebuildPercent(r.Rebuild)
 	}
 	for _, lease := range b.State.Rebuilds {
 		if lease.Donor == m.ID {
-			n.Doing = "is being copied to " + b.name(lease.Recipient)
+			n.DonorOf = b.name(lease.Recipient)
+			n.Doing = raftfsm.DonorText(n.DonorOf)
 		}
 	}
 }
@@ -349,6 +352,10 @@ func (b *statusBuilder) finish() api.Status {
 		return cmp.Compare(rank[x.Severity], rank[y.Severity])
 	})
 	b.st.Verdict = b.forecast().verdict()
+	b.st.Verdict.NeedsAction = b.needsAction
+	if b.st.Health == api.HealthNoPrimary && b.State.Phase == raftfsm.PhaseRevoke {
+		b.st.Verdict.Reason = b.State.Why
+	}
 	return b.st
 }
 

@@ -14,13 +14,21 @@ import (
 // atOnce is the time, in seconds, below which a takeover counts as immediate.
 const atOnce = 1
 
-// VerdictOf returns the verdict of a status. Coordinators of older releases send none; it is then
-// derived from the rest of their status.
-func VerdictOf(s *raftfsm.State, st api.Status) *api.Verdict {
+// Complete adds to the status of an older coordinator the verdict and the fields that it does not send.
+func Complete(s *raftfsm.State, st api.Status) api.Status {
 	if st.Verdict != nil {
-		return st.Verdict
+		return st
 	}
-	return forecast{s: s, st: &st}.verdict()
+	f := forecast{s: s, st: &st}
+	st.Verdict = f.verdict()
+	if i := f.find(func(i api.Issue) bool { return i.Code == coded.CodeNoPrimary }); i != nil {
+		st.Verdict.Reason, st.Verdict.NeedsAction = raftfsm.DecodeNoPrimary(i.Text, i.Next)
+	}
+	st.Nodes = slices.Clone(st.Nodes)
+	for i, n := range st.Nodes {
+		st.Nodes[i].DonorOf, st.Nodes[i].RebuildPercent = raftfsm.DecodeDoing(n.Doing)
+	}
+	return st
 }
 
 // forecast draws the conclusions from a status.

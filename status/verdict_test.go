@@ -49,7 +49,9 @@ func TestOKMeansSurvival(t *testing.T) {
 		}, api.HealthDegraded, coded.CodeNoSuccessor, "no other node could take over"},
 		{"the replicas lack a table", func(in *Input) { in.State.Gaps = []raftfsm.Gap{{Node: "a2"}, {Node: "a3"}} },
 			api.HealthDegraded, coded.CodeNoSuccessor, "n2 or n3 takes over as a last resort"},
-		{"the replicas lack rows", func(in *Input) { in.State.Gaps = []raftfsm.Gap{{Node: "a2", Rows: true}, {Node: "a3", Rows: true}} },
+		{"the replicas lack rows", func(in *Input) {
+			in.State.Gaps = []raftfsm.Gap{{Node: "a2", Kind: raftfsm.GapDump}, {Node: "a3", Kind: raftfsm.GapDump}}
+		},
 			api.HealthDegraded, coded.CodeNoSuccessor, "nobody takes over"},
 		{"a replica is from before a reset", func(in *Input) {
 			in.State.Break = &raftfsm.Break{Code: coded.CodeGTIDReset, Text: "x", Outdated: in.State.Ackers[1:]}

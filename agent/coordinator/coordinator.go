@@ -72,6 +72,7 @@ type Coordinator struct {
 	seen    *raftfsm.Observations // nil while this node does not lead
 	began   time.Time             // zero of their clock
 	doing   string
+	subject raftfsm.NodeID // the member that doing is about
 	reign   reign
 	proven  time.Time // when leadership was last proven
 	renewed time.Time // when the primary's lease last was
@@ -94,7 +95,7 @@ func (c *Coordinator) Lead(ctx context.Context) {
 	first := c.FSM.State()
 	c.mu.Lock()
 	c.began = c.Now()
-	c.seen, c.proven, c.doing, c.reign = raftfsm.NewObservations(c.Self, 0), c.began, "", reign{}
+	c.seen, c.proven, c.doing, c.subject, c.reign = raftfsm.NewObservations(c.Self, 0), c.began, "", "", reign{}
 	c.reign.of(first.Primary, c.began)
 	c.mu.Unlock()
 	c.Log.Info("coordinating")
@@ -165,7 +166,7 @@ func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration)
 		return false, tickEvery
 	}
 	d := raftfsm.Decide(s, v)
-	c.say(s, d.Why)
+	c.say(s, d.Why, d.Subject)
 	if len(d.Commit) > 0 {
 		return c.commit(ctx, d.Commit), commitPause
 	}
@@ -320,10 +321,10 @@ func ackNames(s *raftfsm.State) []string {
 }
 
 // say keeps what the coordinator is doing for status.
-func (c *Coordinator) say(s raftfsm.State, why string) {
+func (c *Coordinator) say(s raftfsm.State, why string, subject raftfsm.NodeID) {
 	c.mu.Lock()
 	changed := why != c.doing
-	c.doing = why
+	c.doing, c.subject = why, subject
 	c.mu.Unlock()
 	if changed && why != "" {
 		c.Log.Debug("waiting", "epoch", s.Epoch, "phase", s.Phase, "why", why)
@@ -525,6 +526,7 @@ func (c *Coordinator) Status() (s raftfsm.State, v raftfsm.View, doing string, l
 	s, v, leading = c.Look()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	v.Subject = c.subject
 	return s, v, c.doing, leading
 }
 

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"fmt"
 	"slices"
 
 	"ha/api"
@@ -57,7 +56,7 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 				}
 			}
 			o.Primary = s.Name(now)
-			text := fmt.Sprintf("%s is the primary of epoch %d", o.Primary, o.Epoch)
+			text := raftfsm.SettledText(o.Primary, o.Epoch)
 			if lost != "" {
 				text += "; " + lost
 			}

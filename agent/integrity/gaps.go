@@ -164,10 +164,10 @@ func (w *Watcher) takeOverGaps(s *raftfsm.State) (taken bool) {
 				continue
 			}
 			w.taken, taken = append(w.taken, g.Node), true
-			if _, compared := w.tables[g.Node]; !g.Rows && !compared {
+			if _, compared := w.tables[g.Node]; !g.AffectsRows() && !compared {
 				w.tables[g.Node] = tableDiff{lacks: g.Text}
 			}
-			if g.Rows && !slices.ContainsFunc(l.Suspects, func(x suspect) bool { return x.Node == g.Node }) {
+			if g.AffectsRows() && !slices.ContainsFunc(l.Suspects, func(x suspect) bool { return x.Node == g.Node }) {
 				l.Suspects = append(slices.Clip(l.Suspects), suspect{Gap: g})
 			}
 		}
@@ -211,7 +211,7 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	var all []suspect
 	for _, m := range s.DataMembers() {
 		if m.ID != w.cfg.Self && !m.Follower && !s.Outdated(m.ID) {
-			all = append(all, suspect{Gap: raftfsm.Gap{Node: m.ID, Rows: true,
+			all = append(all, suspect{Gap: raftfsm.Gap{Node: m.ID, Kind: raftfsm.GapDump,
 				Text: "a dump was loaded on " + s.Name(w.cfg.Self) + ", and " + m.Name + " has not been compared with it yet"}})
 		}
 	}
@@ -245,7 +245,7 @@ func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string
 	case difference == "" && !c.loading && w.Integrity().Loading == "" && !w.loadedSince(c.loads):
 		w.dropSuspects(func(x suspect) bool { return x.Node == id })
 	case difference != "" && !known:
-		x := suspect{Gap: raftfsm.Gap{Node: id, Rows: true, Compared: true, Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + ", at first in " + difference}}
+		x := suspect{Gap: raftfsm.Gap{Node: id, Kind: raftfsm.GapCompared, Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + ", at first in " + difference}}
 		w.update(func(l *ledger) { l.Suspects = append(slices.Clip(l.Suspects), x) })
 	}
 	w.cfg.Notify()
@@ -256,7 +256,7 @@ func (w *Watcher) keepComparingRows(ctx context.Context) {
 	for pause := tablesAgain; wait.Idle(ctx, pause) == nil; {
 		pause = tablesAgain
 		for _, x := range w.findings().Suspects {
-			if !x.Compared {
+			if x.Kind != raftfsm.GapCompared {
 				pause = max(pause, w.compareRows(ctx, x))
 			}
 		}

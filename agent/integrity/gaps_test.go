@@ -24,7 +24,7 @@ func TestNewPrimaryContinuesWithRecordedGaps(t *testing.T) {
 	}
 	expect("while the log is replayed")
 
-	tables, rows := raftfsm.Gap{Node: "a", Text: "schema shop"}, raftfsm.Gap{Node: "c", Text: "a dump", Rows: true}
+	tables, rows := raftfsm.Gap{Node: "a", Text: "schema shop"}, raftfsm.Gap{Node: "c", Text: "a dump", Kind: raftfsm.GapDump}
 	s.Gaps = []raftfsm.Gap{tables, rows}
 	expect("with recorded gaps", tables, rows)
 

@@ -106,8 +106,11 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.tables)) {
 		if text := w.tables[id].lacks; text != "" {
-			suspected := slices.ContainsFunc(w.ledger.Suspects, func(x suspect) bool { return x.Node == id })
-			out.Gaps = append(out.Gaps, raftfsm.Gap{Node: id, Text: text, Rows: suspected})
+			gap := raftfsm.Gap{Node: id, Text: text}
+			if slices.ContainsFunc(w.ledger.Suspects, func(x suspect) bool { return x.Node == id }) {
+				gap.Kind = raftfsm.GapDump
+			}
+			out.Gaps = append(out.Gaps, gap)
 		}
 	}
 	for _, s := range w.ledger.Suspects {
@@ -122,7 +125,7 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 func (w *Watcher) Differences() []string {
 	var out []string
 	for _, gap := range w.Integrity().Gaps {
-		if !gap.Compared {
+		if gap.Kind != raftfsm.GapCompared {
 			out = append(out, gap.Text)
 		}
 	}

@@ -1,8 +1,12 @@
 package node
 
-import "errors"
+import (
+	"errors"
 
-var errExited = errors.New("mysqld exited")
+	"ha/raftfsm"
+)
+
+var errExited = errors.New(raftfsm.MysqldExitedText)
 
 // mortal is a mysqld whose death is seen before its process has ended.
 type mortal interface {

@@ -483,7 +483,7 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 		stateErr = o.err
 	}
 	if stateErr != nil && r.Mysqld != raftfsm.MysqldRunning {
-		r.MysqldErr = stateErr.Error()
+		reportError(&r, stateErr)
 	}
 	if o.seen {
 		fill(&r, &o.status)
@@ -507,6 +507,7 @@ func (n *Node) report() (raftfsm.Report, time.Duration) {
 	if n.cfg.Keeper != nil {
 		n.cfg.Keeper.Fill(&r)
 	}
+	classifyErrors(&r)
 	if o.disk != nil {
 		problem := *o.disk
 		problem.For = now - max(o.diskAt, o.resumed)

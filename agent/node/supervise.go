@@ -142,11 +142,29 @@ func (n *Node) takeCharge(ctx context.Context) {
 	}
 }
 
+// startError marks a failure to initialize or start mysqld.
+type startError struct{ error }
+
+func (e startError) Unwrap() error { return e.error }
+
+// reportError records in a report why mysqld is not running. While mysqld is starting, any error
+// but its exit is that of the previous attempt.
+func reportError(r *raftfsm.Report, err error) {
+	r.MysqldErr = err.Error()
+	failed := errors.As(err, new(startError))
+	if failed {
+		r.MysqldErr = raftfsm.StartFailedText(err)
+	}
+	if r.Mysqld == raftfsm.MysqldDown && failed || r.Mysqld == raftfsm.MysqldStarting && !errors.Is(err, errExited) {
+		r.StartError = &raftfsm.StartError{Text: raftfsm.ShortStartError(r.MysqldErr)}
+	}
+}
+
 // strangerError is about a mysqld that was there before its agent, with its process id.
 type strangerError int
 
 func (e strangerError) Error() string {
-	return fmt.Sprintf("start mysqld: one that somebody else has started runs on its data already (process %d): stop it, and keep the init system from starting it (systemctl disable --now mysql)", int(e))
+	return fmt.Sprintf("one that somebody else has started runs on its data already (process %d): stop it, and keep the init system from starting it (systemctl disable --now mysql)", int(e))
 }
 
 // adopt connects to a mysqld that runs already, if there is one.
@@ -155,7 +173,7 @@ func (n *Node) adopt(ctx context.Context) {
 	defer cancel()
 	found, err := n.md.Adopt(ctx)
 	if found && mysqlctl.Denied(err) && n.tokens.Now().Role == RoleNone {
-		err = strangerError(n.md.PID())
+		err = startError{strangerError(n.md.PID())}
 	}
 	if found && err == nil {
 		n.lookInside()
@@ -370,7 +388,7 @@ func (n *Node) tryStart(ctx context.Context) error {
 			return errors.New("the data of a former primary are gone")
 		}
 		if err := n.md.Initialize(ctx); err != nil {
-			return err
+			return startError{err}
 		}
 		n.log.Info("data directory initialised", "dir", n.cfg.MysqlDir)
 	}
@@ -383,6 +401,8 @@ func (n *Node) tryStart(ctx context.Context) error {
 	err = n.md.Start(ctx)
 	if errors.Is(err, mysqlctl.ErrRunning) { // started by somebody else meanwhile
 		_, err = n.md.Adopt(ctx)
+	} else if err != nil {
+		return startError{err}
 	}
 	if err == nil && uuid == "" {
 		// The data are a copy: a channel in them is the donor's, its relay logs

@@ -148,7 +148,8 @@ func TestRestartBacksOff(t *testing.T) {
 		if starts < 20 || starts > 26 { // 1+2+4+8+16, then each 30 s
 			t.Errorf("%d starts in ten minutes", starts)
 		}
-		if r := b.co.last(); r.Mysqld != raftfsm.MysqldDown || r.MysqldErr != errTest.Error() {
+		if r := b.co.last(); r.Mysqld != raftfsm.MysqldDown || r.MysqldErr != "start mysqld: "+errTest.Error() ||
+			r.StartError == nil || *r.StartError != (raftfsm.StartError{Text: errTest.Error(), Class: raftfsm.ClassOther}) {
 			t.Errorf("reported %s %q", r.Mysqld, r.MysqldErr)
 		}
 		if a := b.order(raftfsm.Order{Token: tok(1, 1, 1), Op: raftfsm.OpStart}); a.OK || !strings.Contains(a.Err, errTest.Error()) {

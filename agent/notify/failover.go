@@ -2,7 +2,6 @@ package notify
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"ha/api"
@@ -46,7 +45,7 @@ func change(s *raftfsm.State, at int) (Message, bool) {
 	if h.asked {
 		m.Event, m.Code, m.Severity = Switchover, coded.CodeSwitchover, api.Info
 	}
-	m.Primary = primaryOf(s, e)
+	m.Primary = e.Decoded().Name
 	m.Node, m.Next = m.Primary, codes.Do(m.Code, m.Primary)
 	switch m.Former {
 	case m.Primary:
@@ -59,7 +58,7 @@ func change(s *raftfsm.State, at int) (Message, bool) {
 	if e.Outage > 0 {
 		m.What += "; nobody took writes for " + lasted(time.Duration(e.Outage)*time.Millisecond)
 	}
-	if _, why, ok := strings.Cut(h.closed.Text, ": "); ok {
+	if why := h.closed.Decoded().Reason; why != "" {
 		m.What += "; " + why
 	}
 	if h.loss != "" {
@@ -81,7 +80,7 @@ func before(s *raftfsm.State, at int) (h history) {
 	for i := at - 1; i >= 0; i-- {
 		switch o := &s.Events[i]; {
 		case o.Kind == raftfsm.CmdSettle:
-			h.former = primaryOf(s, o)
+			h.former = o.Decoded().Name
 			return h
 		case o.Kind == raftfsm.CmdRevoke:
 			h.closed = o
@@ -94,14 +93,4 @@ func before(s *raftfsm.State, at int) (h history) {
 		}
 	}
 	return h
-}
-
-// primaryOf names the primary that an event speaks of. Those of the first release have it in their
-// text only.
-func primaryOf(s *raftfsm.State, e *raftfsm.Event) string {
-	if e.Node != "" {
-		return s.Name(e.Node)
-	}
-	name, _, _ := strings.Cut(e.Text, " is the primary of ")
-	return name
 }

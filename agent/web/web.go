@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -95,7 +96,14 @@ func (s *Server) Handler() http.Handler {
 	}
 	mux.HandleFunc("/health", s.health(func(n Node, _ time.Duration) bool { return n.Well() }))
 	mux.Handle("GET /v1/status", small(s.known(s.tellStatus)))
-	mux.Handle("GET /v1/events", small(s.known(func(http.Header, *http.Request) (any, error) { return s.cfg.Events(), nil })))
+	mux.Handle("GET /v1/events", small(s.known(func(http.Header, *http.Request) (any, error) {
+		all := s.cfg.Events()
+		all.Events = slices.Clone(all.Events)
+		for i, e := range all.Events {
+			all.Events[i] = e.Decoded() // the page reads fields only
+		}
+		return all, nil
+	})))
 	mux.HandleFunc("GET /metrics", s.trusted(s.cfg.Metrics.ServeHTTP))
 	mux.Handle("GET /{$}", small(s.trusted(pageFile("index.html"))))
 	for _, name := range pageParts {

@@ -91,7 +91,7 @@ func judged(st api.Status) api.Status {
 		s.Members = append(s.Members, raftfsm.Member{ID: raftfsm.NodeID(n.ID), Witness: n.Role == "witness"})
 	}
 	st.Verdict = nil
-	st.Verdict = status.VerdictOf(&s, st)
+	st = status.Complete(&s, st)
 	return st
 }
 

@@ -244,6 +244,7 @@ func TestHostileNames(t *testing.T) {
 	st.Issues = []api.Issue{{Code: name, Severity: api.Severity(name), Node: name, Text: name + ": " + name, Next: "run `" + name + "` or <script>window.hurt=2</script>"}}
 	st.Nodes[0].Name, st.Nodes[0].MySQL, st.Nodes[0].Version, st.Nodes[0].Role = name, name, name, "primary"
 	st.Nodes[1].Name, st.Nodes[1].Doing, st.Nodes[1].TakeoverNot, st.Nodes[1].Maintenance = name+"2", "is being copied to "+name, name, name
+	st.Nodes[1].DonorOf = name
 	st.VIPs[0].Address, st.VIPs[0].Holder, st.VIPs[0].Interface = name, name, name
 	events = append(events, raftfsm.Event{Index: 99, Epoch: 4, At: time.Now().UnixMilli(), Kind: raftfsm.CmdSettle, Text: name + " is the primary of epoch 4"})
 	p := open(t, serve(t, judged(st), events).url(), 360, 780, "light")

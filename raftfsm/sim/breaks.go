@@ -229,7 +229,7 @@ func (w *World) checkBypasses(before *raftfsm.State, c raftfsm.Command) {
 	case raftfsm.CmdRequest:
 		w.askedAfter = len(w.bypasses)
 	case raftfsm.CmdRevoke:
-		if r := s.Request; r != nil && r.Kind == raftfsm.RequestSwitchover && c.Why == "switchover to "+s.Name(r.Target) {
+		if r := s.Request; r != nil && r.Kind == raftfsm.RequestSwitchover && raftfsm.DecodeCause(c.Cause, c.Why) == raftfsm.CauseSwitchover {
 			for _, b := range w.bypasses[:min(w.askedAfter, len(w.bypasses))] {
 				b.promised = true
 			}
@@ -256,7 +256,7 @@ func (w *World) checkDonor(r *raftfsm.Rebuild) {
 		w.checkComplete(r.Donor, "donates")
 	}
 	for _, b := range w.bypasses {
-		caused := r.Why == "it lacks what the primary has purged" && w.mysqld(r.Recipient).position().Union(b.set).Contains(w.mysqld(b.node).purged)
+		caused := r.Why == raftfsm.WhyPurged && w.mysqld(r.Recipient).position().Union(b.set).Contains(w.mysqld(b.node).purged)
 		if w.loading(b) && (b.promised || caused) {
 			w.violate("S5: %s is rebuilt in the middle of the load of break %s", r.Recipient, b.id)
 		}

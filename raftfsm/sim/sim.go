@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ha/raftfsm"
@@ -191,8 +190,7 @@ func (w *World) person() {
 		return
 	}
 	for _, m := range st.DataMembers() {
-		named := strings.HasPrefix(w.lastWhy, m.Name+" ") && strings.Contains(w.lastWhy, "without a person")
-		if m.ID == st.Primary || !named && m.ID != w.needsPerson() {
+		if m.ID == st.Primary || m.ID != w.manual && m.ID != w.needsPerson() {
 			continue
 		}
 		if _, acker := st.Acker(m.ID); acker {

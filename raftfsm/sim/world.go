@@ -86,8 +86,9 @@ type World struct {
 
 	trace   func(string) // nil: not wanted
 	lastWhy string
-	acks    int   // what the policy asked for before a person wanted none; 0: nobody did
-	bad     error // first violation
+	manual  raftfsm.NodeID // the member that the last decision leaves to an operator
+	acks    int            // what the policy asked for before a person wanted none; 0: nobody did
+	bad     error          // first violation
 	// follower is a member that only serves; empty: none.
 	follower raftfsm.NodeID
 	// noPromote is a member that acknowledges and is never promoted; empty: none.
@@ -361,7 +362,7 @@ func (w *World) Lead(id raftfsm.NodeID) {
 	w.term++
 	w.index++ // Raft's own entry
 	c := &coord{id: id, term: w.term, board: raftfsm.NewObservations(id, ms(w.now)), run: w.agents[id].run}
-	w.leader, w.lastWhy = c, ""
+	w.leader, w.lastWhy, w.manual = c, "", ""
 	w.spread()
 	w.say("coordinator %s", id)
 	w.as(w.agentOf(id), func() {
@@ -557,7 +558,10 @@ func (w *World) decide(c *coord) {
 		w.violate("a decision has both commands and orders")
 	}
 	if c.state == nil && d.Why != w.lastWhy {
-		w.lastWhy = d.Why
+		w.lastWhy, w.manual = d.Why, ""
+		if d.NeedsOperator {
+			w.manual = d.Subject
+		}
 		if d.Why != "" {
 			w.say("  (%s)", d.Why)
 		}

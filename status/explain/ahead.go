@@ -45,7 +45,7 @@ func ahead(s *raftfsm.State, st api.Status, now time.Time) Ahead {
 		}
 		a.Nodes = append(a.Nodes, Candidate{Name: n.Name, After: n.TakeoverSeconds, Not: n.TakeoverNot})
 	}
-	verdict := status.VerdictOf(s, st)
+	verdict := status.Complete(s, st).Verdict
 	if verdict.MysqldDies == nil || verdict.HostDies == nil {
 		a.Primary, a.Elsewhere = "", verdict.Writes == api.WritesElsewhere
 		for _, i := range st.Issues {

@@ -2,7 +2,6 @@ package explain
 
 import (
 	"slices"
-	"strings"
 
 	"ha/coded"
 	"ha/raftfsm"
@@ -43,12 +42,16 @@ func last(s *raftfsm.State) uint64 {
 func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	c := &Change{Epoch: epoch, Events: during(s.Events, epoch)}
 	known := len(c.Events) > 0
+	var cause raftfsm.Cause
+	var target string // of a switchover
 	for _, r := range s.History {
 		switch r.Epoch {
 		case epoch:
 			known, c.Primary = true, s.Name(r.Primary)
 		case epoch - 1:
 			c.Before, c.Why, c.Loss = s.Name(r.Primary), r.Why, r.Lossy
+			r = r.Decoded()
+			cause, target = r.Cause, r.Target
 		}
 	}
 	switch {
@@ -58,10 +61,17 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 		return nil, coded.Failed("nobody remembers how epoch %d began", epoch).WithHint("The last 300 events are kept: `ha events -n 300`.")
 	}
 	for _, e := range c.Events {
-		c.take(e)
+		switch e = e.Decoded(); {
+		case e.Kind == raftfsm.CmdRevoke && e.Reason != "":
+			c.Why, cause, target = e.Reason, e.Cause, e.Name
+		case e.Kind == raftfsm.CmdPromote:
+			c.Primary, c.Loss = e.Name, e.Loss
+		case e.Kind == raftfsm.CmdSettle:
+			c.Primary, c.Settled, c.OutageMS = e.Name, e.At, e.Outage
+		}
 	}
 	c.before(s.Events)
-	c.SeenBy, c.Asked = seenBy(c.Why, c.Before), asked(c.Why)
+	c.SeenBy, c.Asked = seenBy(cause, c.Before), cause == raftfsm.CauseSwitchover || cause == raftfsm.CauseFailover
 	c.Pending = epoch == last(s) && s.Phase != raftfsm.PhaseSettled
 	for _, seen := range read(s.Page(Page).Text) {
 		if seen.Epoch == epoch {
@@ -69,25 +79,12 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 		}
 	}
 	switch {
-	case c.Asked && strings.HasSuffix(c.Why, " "+c.Primary):
+	case target != "" && target == c.Primary:
 		c.Chosen = "it was asked for"
 	case c.Seen != nil:
 		c.Chosen = c.Seen.best(c.Primary)
 	}
 	return c, nil
-}
-
-func (c *Change) take(e raftfsm.Event) {
-	switch e.Kind {
-	case raftfsm.CmdRevoke:
-		if _, why, ok := strings.Cut(e.Text, ": "); ok {
-			c.Why = why
-		}
-	case raftfsm.CmdPromote:
-		c.Primary, c.Loss = e.PrimaryTold(), e.Loses() != ""
-	case raftfsm.CmdSettle:
-		c.Primary, c.Settled, c.OutageMS = e.PrimaryTold(), e.At, e.Outage
-	}
 }
 
 // during gives the events of a change: from the request for it, if there was one, or from the
@@ -135,29 +132,25 @@ func (c *Change) before(events []raftfsm.Event) {
 		if e.Index >= c.Events[closing].Index {
 			return
 		}
-		if name := e.PrimaryTold(); name != "" {
-			c.Before = name
+		if e = e.Decoded(); e.Kind == raftfsm.CmdPromote || e.Kind == raftfsm.CmdSettle {
+			c.Before = e.Name
 		}
-		if k, of, ok := e.AcksTold(); ok {
-			if c.Ackers, c.Need = of, 0; k > 0 {
-				c.Need = len(of) - k + 1
+		if a := e.Acks; a != nil {
+			if c.Ackers, c.Need = a.Names, 0; a.K > 0 {
+				c.Need = len(a.Names) - a.K + 1
 			}
 		}
 	}
 }
 
-func asked(why string) bool {
-	return strings.HasPrefix(why, "switchover to ") || why == "a failover was asked for"
-}
-
 // seenBy says who noticed what is wrong with a primary.
-func seenBy(why, primary string) string {
-	switch {
-	case strings.HasPrefix(why, "mysqld of "), strings.HasPrefix(why, "the disk of "), strings.Contains(why, "its agent fenced it"):
+func seenBy(cause raftfsm.Cause, primary string) string {
+	switch cause {
+	case raftfsm.CauseCrash, raftfsm.CauseAnswered, raftfsm.CauseDisk, raftfsm.CauseFenced:
 		return "the agent of " + primary
-	case strings.HasSuffix(why, "by its replicas neither"):
+	case raftfsm.CauseUnreachable:
 		return "the coordinator and the replicas"
-	case strings.HasPrefix(why, "nothing was heard of "), strings.Contains(why, "was lost while"):
+	case raftfsm.CauseAgentLost:
 		return "the coordinator"
 	}
 	return ""

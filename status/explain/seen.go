@@ -77,7 +77,7 @@ func barred(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) string {
 		return "it is configured not to be promoted"
 	}
 	if no := raftfsm.PromotionDefect(s, v, m.ID); no.Code != "" {
-		return "it" + strings.TrimPrefix(no.Text, m.Name)
+		return "it " + no.Predicate
 	}
 	return ""
 }

@@ -57,8 +57,8 @@ function replacing(st, events, now) {
   if (st.verdict.blocked) return ["no server can take over by itself", none && "to do: " + none.next];
   const begun = events.findLast(e => e.kind === "revoke" && e.epoch === (st.phase === "promote" ? st.epoch - 1 : st.epoch));
   if (st.phase !== "revoke" && st.phase !== "promote") return none ? [brief(none), none.next] : [];
-  const why = begun ? reason(begun) : / is being closed: ([^;]+)/.exec(none?.text)?.[1]; // this agent may not have the event yet
-  const next = none && !none.next.startsWith("wait") ? "to do: " + none.next : st.phase === "promote" ? st.primary + " is taking over" : "a new primary is being chosen";
+  const why = begun ? begun.reason : st.verdict.reason; // this agent may not have the event yet
+  const next = none && st.verdict.needs_action ? "to do: " + none.next : st.phase === "promote" ? st.primary + " is taking over" : "a new primary is being chosen";
   return [why, next, begun && now - begun.at >= 2000 && `it has taken ${ago(now - begun.at)} so far`];
 }
 
@@ -75,11 +75,6 @@ function brief(issue) {
   const whose = issue.node && issue.text.startsWith(issue.node + ": ") ? issue.node.length + 2 : 0;
   const end = issue.text.indexOf(": ", whose);
   return end < 0 ? issue.text : issue.text.slice(0, end);
-}
-
-function reason(event) {
-  const colon = event.text.indexOf(": ");
-  return colon < 0 ? "" : event.text.slice(colon + 2);
 }
 
 // capital has a text begin with a capital letter, unless that changes a name.
@@ -156,16 +151,16 @@ export function facts(n) {
 
 // underway is all that goes on: a text, a detail and how far it is in percent, if that is known.
 export function underway(st) {
-  const out = [], given = "is being copied to ";
+  const out = [];
   if (st.request) out.push({ key: "request", text: `A ${st.request.kind}${st.request.target ? " to " + st.request.target : ""} was asked for`, detail: st.doing });
   else if (st.doing) out.push({ key: "doing", text: st.phase === "revoke" || st.phase === "promote" ? "The primary is being replaced" : "The coordinator is at work", detail: st.doing });
   for (const n of st.nodes) {
-    if (!n.doing || n.doing.startsWith(given)) continue;
-    const donor = st.nodes.find(d => d.doing === given + n.name), done = /(\d+) %/.exec(n.doing);
-    out.push({ key: "copy " + n.name, to: n.name, text: `${n.name} gets a copy of the data` + (donor ? " from " + donor.name : ""), detail: n.doing, percent: done && +done[1] });
+    if (!n.doing || n.donor_of) continue;
+    const donor = st.nodes.find(d => d.donor_of === n.name);
+    out.push({ key: "copy " + n.name, to: n.name, text: `${n.name} gets a copy of the data` + (donor ? " from " + donor.name : ""), detail: n.doing, percent: n.rebuild_percent ?? null });
   }
-  for (const n of st.nodes.filter(n => n.doing?.startsWith(given))) {
-    const to = n.doing.slice(given.length);
+  for (const n of st.nodes.filter(n => n.donor_of)) {
+    const to = n.donor_of;
     if (!out.some(o => o.key === "copy " + to)) out.push({ key: "copy " + to, to, text: `${to} gets a copy of the data from ${n.name}`, detail: "" });
   }
   return out;
@@ -176,10 +171,10 @@ export function changes(events, st) {
   const out = [];
   let from = "", why = "", loss = false;
   for (const e of events) {
-    if (e.kind === "revoke") why = reason(e);
-    if (e.kind === "promote") loss = e.loss || e.text.endsWith("acknowledged rows may be lost");
+    if (e.kind === "revoke") why = e.reason || "";
+    if (e.kind === "promote") loss = !!e.loss;
     if (e.kind !== "settle") continue;
-    const name = / is the primary of epoch \d+$/.test(e.text) ? e.text.replace(/ is the primary of epoch \d+$/, "") : st.nodes.find(n => n.id === e.node)?.name || e.text;
+    const name = e.name || st.nodes.find(n => n.id === e.node)?.name || e.text;
     out.unshift({ key: e.index, at: e.at, name, from, why, loss, outage: e.outage_ms });
     [from, why, loss] = [name, "", false];
   }
