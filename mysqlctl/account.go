@@ -3,14 +3,14 @@ package mysqlctl
 import (
 	"context"
 	"crypto/tls"
-	"database/sql"
-	"errors"
 	"fmt"
 	"io"
 	"log"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/flavor"
 )
 
 // EnsureReplicationAccount makes the account 'user'@'%' that a replica, or a clone,
@@ -20,17 +20,11 @@ import (
 // acknowledgements like any commit, and while it waits nobody can log in. ErrReadOnly
 // where the server is read-only and something is missing.
 func (s *Server) EnsureReplicationAccount(ctx context.Context, user, password string) error {
-	s.mu.Lock()
-	d := s.info.dialect
-	s.mu.Unlock()
-	privileges := []string{"REPLICATION SLAVE"}
-	grants := []string{"REPLICATION SLAVE ON *.*"}
-	if d.hasDynamicPrivileges() {
-		// init_connect, which may do what this account must not, is not run for a
-		// CONNECTION_ADMIN: where it fails nobody could replicate.
-		privileges = append(privileges, "BACKUP_ADMIN", "CONNECTION_ADMIN")
-		grants = append(grants, "BACKUP_ADMIN, CONNECTION_ADMIN ON *.*")
+	fl, err := s.flavor()
+	if err != nil {
+		return err
 	}
+	privileges, grants := fl.ReplicationPrivileges()
 	made, err := s.ensureUser(ctx, user, password, true)
 	if err != nil {
 		return err
@@ -38,7 +32,7 @@ func (s *Server) EnsureReplicationAccount(ctx context.Context, user, password st
 	if !made {
 		var have int
 		err := s.readOne(ctx, []any{&have}, "SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES WHERE GRANTEE = ? AND PRIVILEGE_TYPE IN ('"+
-			strings.Join(privileges, "', '")+"')", quote(user)+"@'%'")
+			strings.Join(privileges, "', '")+"')", flavor.Quote(user)+"@'%'")
 		if err != nil || have == len(privileges) {
 			return err
 		}
@@ -59,7 +53,7 @@ func (s *Server) EnsureAccount(ctx context.Context, user, password string, grant
 
 func (s *Server) grant(ctx context.Context, user string, grants []string) error {
 	for _, g := range grants {
-		if err := s.commit(ctx, "GRANT "+g+" TO "+quote(user)+"@'%'"); err != nil {
+		if err := s.commit(ctx, "GRANT "+g+" TO "+flavor.Quote(user)+"@'%'"); err != nil {
 			return fmt.Errorf("grant %s to %s: %w", g, user, readOnly(err))
 		}
 	}
@@ -69,64 +63,35 @@ func (s *Server) grant(ctx context.Context, user string, grants []string) error 
 // ensureUser makes the account, or gives it the password if that does not fit. ours: it
 // needs TLS, where the server has it, and is to be free of limits.
 func (s *Server) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return false, err
 	}
-	exists, _, err := s.account(ctx, user)
+	exists, _, err := fl.Account(ctx, s.read, user)
 	if err != nil {
 		return false, err
 	}
-	statement := "ALTER USER "
-	if !exists {
-		statement = "CREATE USER IF NOT EXISTS " // a replica may have it
-	} else {
-		right := true
-		if ours {
-			if err := s.readOne(ctx, []any{&right}, "SELECT COALESCE("+d.freed()+", 0) FROM mysql.user WHERE User = ? AND Host = '%'", user); err != nil {
-				return false, err
-			}
-		}
-		if right {
-			if ok, err := s.login(ctx, user, password); err != nil || ok {
-				return false, err
-			}
-		}
-	}
-	statement += quote(user) + "@'%' " + d.identified(password)
-	if ours {
-		tls, err := s.hasTLS(ctx)
-		if err != nil {
+	right := exists
+	if exists && ours {
+		if right, err = fl.Unlimited(ctx, s.read, user); err != nil {
 			return false, err
 		}
-		if tls {
-			statement += " REQUIRE SSL"
-		}
-		statement += " " + d.limits()
 	}
-	if err := s.commit(ctx, statement); err != nil {
+	if right {
+		if ok, err := s.login(ctx, user, password); err != nil || ok {
+			return false, err
+		}
+	}
+	o := flavor.AccountOptions{Create: !exists, Unlimited: ours}
+	if ours {
+		if o.RequireTLS, err = fl.HasTLS(ctx, s.read); err != nil {
+			return false, err
+		}
+	}
+	if err := s.commit(ctx, fl.SetPassword(hashedLogin(fl, user, password), o)); err != nil {
 		return false, fmt.Errorf("account %s: %w", user, readOnly(err))
 	}
 	return !exists, nil
-}
-
-// account reads whether 'user'@'%' exists, and is locked.
-func (s *Server) account(ctx context.Context, user string) (exists, locked bool, err error) {
-	var flag string
-	err = s.readOne(ctx, []any{&flag}, "SELECT account_locked FROM mysql.user WHERE User = ? AND Host = '%'", user)
-	if errors.Is(err, sql.ErrNoRows) {
-		return false, false, nil
-	}
-	return err == nil, flag == "Y", err
-}
-
-func (s *Server) hasTLS(ctx context.Context) (bool, error) {
-	var notAfter string
-	err := s.readOne(ctx, []any{&notAfter}, "SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Ssl_server_not_after'")
-	if errors.Is(err, sql.ErrNoRows) {
-		return false, nil
-	}
-	return notAfter != "", err
 }
 
 // login reports whether the password fits. A locked account answers only to the
@@ -146,9 +111,9 @@ func (s *Server) login(ctx context.Context, user, password string) (bool, error)
 	switch {
 	case err == nil:
 		return true, c.Close()
-	case isError(err, errLocked, errUserLimit, errUserConnections):
+	case flavor.Is(err, flavor.AccountLocked, flavor.UserLimit):
 		return true, nil
-	case isError(err, errAccessDenied, errExpired):
+	case flavor.Is(err, flavor.AccessDenied, flavor.PasswordExpired):
 		return false, nil
 	}
 	return false, fmt.Errorf("try the password of %s: %w", user, orDeadline(ctx, err))
@@ -159,7 +124,11 @@ func (s *Server) login(ctx context.Context, user, password string) (bool, error)
 // wait. Nothing to do if it is so already; otherwise ErrReadOnly on a read-only
 // server, where MySQL has no way to do it: unlock after OpenWrites.
 func (s *Server) LockAccount(ctx context.Context, user string, locked bool) error {
-	exists, is, err := s.account(ctx, user)
+	fl, err := s.flavor()
+	if err != nil {
+		return err
+	}
+	exists, is, err := fl.Account(ctx, s.read, user)
 	switch {
 	case err != nil:
 		return err
@@ -168,13 +137,13 @@ func (s *Server) LockAccount(ctx context.Context, user string, locked bool) erro
 	case !exists, is == locked:
 		return nil // nobody logs in as who is not there
 	}
-	word := "UNLOCK"
+	word := "unlock"
 	if locked {
-		word = "LOCK"
+		word = "lock"
 	}
-	err = s.exec(ctx, "SET SESSION sql_log_bin = 0; ALTER USER "+quote(user)+"@'%' ACCOUNT "+word+"; SET SESSION sql_log_bin = 1")
+	err = s.exec(ctx, "SET SESSION sql_log_bin = 0; "+fl.SetLocked(user, locked)+"; SET SESSION sql_log_bin = 1")
 	if err != nil {
-		return fmt.Errorf("account %s %s: %w", user, strings.ToLower(word), readOnly(err))
+		return fmt.Errorf("account %s %s: %w", user, word, readOnly(err))
 	}
 	return nil
 }

@@ -4,36 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 )
 
 // replicaAccount are the statements that make the account with which a replica follows this
 // server, whether or not it is there.
 func (s *Server) replicaAccount(ctx context.Context, user, password string) ([]string, error) {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return nil, err
 	}
-	who := quote(user) + "@'%'"
-	grants := "REPLICATION SLAVE"
-	if d.hasDynamicPrivileges() {
-		grants += ", BACKUP_ADMIN, CONNECTION_ADMIN"
-	}
-	tls, err := s.hasTLS(ctx)
+	tls, err := fl.HasTLS(ctx, s.read)
 	if err != nil {
 		return nil, err
 	}
-	require := " REQUIRE NONE "
-	if tls {
-		require = " REQUIRE SSL "
-	}
-	return []string{
-		"CREATE USER IF NOT EXISTS " + who + " " + d.identified(password),
-		"ALTER USER " + who + " " + d.identified(password) + require + d.limits() + " ACCOUNT UNLOCK",
-		"GRANT " + grants + " ON *.* TO " + who,
-	}, nil
+	return fl.ReplicationAccount(hashedLogin(fl, user, password), tls), nil
 }
 
 // LogReplicationAccount writes a replica's account into the binary log also where it is right
@@ -65,17 +50,19 @@ func (s *Server) EnsureAccountHere(ctx context.Context, user, password string) e
 	if err != nil {
 		return err
 	}
-	long := 0
-	err = s.readOne(ctx, []any{&long}, "SELECT COUNT(*) FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> '' AND APPLYING_TRANSACTION_START_APPLY_TIMESTAMP < NOW(6) - INTERVAL 1 SECOND")
-	if err == nil && long > 0 {
+	fl, err := s.flavor()
+	if err != nil {
+		return err
+	}
+	long, err := fl.ApplyingLong(ctx, s.read)
+	if err == nil && long {
 		err = errLongApply
 	}
 	if err == nil {
-		all := slices.Concat([]string{"SET SESSION sql_log_bin = 0", "SET GLOBAL super_read_only = OFF"}, statements, []string{"SET SESSION sql_log_bin = 1"})
-		err = s.exec(ctx, strings.Join(all, "; "))
+		err = s.exec(ctx, fl.WriteLocally(statements))
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeAgain)
 		defer cancel()
-		err = errors.Join(err, s.exec(closing, "SET GLOBAL super_read_only = ON"))
+		err = errors.Join(err, s.exec(closing, fl.Fence()))
 	}
 	if err != nil {
 		return fmt.Errorf("account %s on this server alone: %w", user, err)

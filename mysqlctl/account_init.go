@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // initFile is beside the socket: where mysqld can read, and the disk is not full.
@@ -17,7 +19,7 @@ func initFileOf(socket string) string { return socket + ".init" }
 // repair the agent's own account, without a GTID. Behind them come those of the init_file
 // that the server is configured with, as mysqld takes one file only, and the rows of
 // MEMORY tables.
-func (s *Server) writeInitFile(ctx context.Context, d dialect, fill *Refill) (string, error) {
+func (s *Server) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
 	theirs, err := s.configuredInitFile(ctx)
 	if err != nil {
 		return "", err
@@ -32,7 +34,8 @@ func (s *Server) writeInitFile(ctx context.Context, d dialect, fill *Refill) (st
 	if err := s.giveAway(file); err != nil {
 		return "", err
 	}
-	_, err = f.WriteString(strings.Join(accountStatements(d, s.cfg.Account), ";\n") + ";\n" + s.inheritedStatements() + theirs + refillStatements(fill))
+	statements := append([]string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0"}, accountStatements(fl, s.cfg.Account)...)
+	_, err = f.WriteString(strings.Join(statements, ";\n") + ";\n" + s.inheritedStatements() + theirs + refillStatements(fill))
 	return file, err
 }
 
@@ -54,7 +57,7 @@ func (s *Server) configuredInitFile(ctx context.Context) (string, error) {
 		s.log.Warn("the server's init_file is left out", "err", err)
 		return "", nil
 	}
-	return inheritStatement() + ";\n" + ended(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
+	return flavor.SessionDefaults() + ";\n" + ended(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
 }
 
 // ended puts an end to the last statement of an init_file: mysqld takes it without, where
@@ -63,33 +66,7 @@ func ended(text string) string {
 	return text + "\nDELIMITER " + statementEnd + "\n" + statementEnd + "\nDELIMITER ;\n"
 }
 
-// accountStatements make the agent's own account, one per line. They name what
-// the agent does; a person's root may do more.
-func accountStatements(d dialect, acc Account) []string {
-	who := quote(acc.User) + "@'localhost'"
-	identified := d.identified(acc.Password)
-	statements := []string{
-		sessionStatement(true),
-		"SET SESSION sql_log_bin = 0",
-		"CREATE USER IF NOT EXISTS " + who + " " + identified,
-		"ALTER USER " + who + " " + identified + " REQUIRE NONE " + d.limits() + " ACCOUNT UNLOCK",
-	}
-	static := "SELECT, SHOW VIEW, TRIGGER, SUPER, PROCESS, RELOAD, SHUTDOWN, LOCK TABLES, CREATE USER, REPLICATION CLIENT, REPLICATION SLAVE, EVENT"
-	if d.hasDynamicPrivileges() {
-		statements = append(statements,
-			"GRANT BACKUP_ADMIN, CLONE_ADMIN, REPLICATION_SLAVE_ADMIN, SYSTEM_VARIABLES_ADMIN, SESSION_VARIABLES_ADMIN, "+
-				"CONNECTION_ADMIN, SERVICE_CONNECTION_ADMIN, SYSTEM_USER, BINLOG_ADMIN, "+d.definerPrivileges()+" ON *.* TO "+who+" WITH GRANT OPTION")
-	}
-	if d.atLeast(8, 0, 27) { // authentication_policy may ask for a second factor
-		statements = append(statements, "GRANT AUTHENTICATION_POLICY_ADMIN ON *.* TO "+who)
-	}
-	statements = append(statements,
-		"GRANT "+static+" ON *.* TO "+who+" WITH GRANT OPTION",
-		"GRANT SELECT ON performance_schema.* TO "+who,
-		"GRANT SELECT ON mysql.* TO "+who,
-		"GRANT ALL ON ha.* TO "+who)
-	for _, extra := range acc.Extra {
-		statements = append(statements, "GRANT "+extra+" TO "+who+" WITH GRANT OPTION")
-	}
-	return statements
+// accountStatements returns the statements that create or repair the agent's account.
+func accountStatements(fl flavor.Flavor, acc Account) []string {
+	return fl.AgentAccount(hashedLogin(fl, acc.User, acc.Password), acc.Extra)
 }

@@ -2,40 +2,47 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
+
+	"ha/mysqlctl/flavor"
 )
 
 // ReplicationUserPrefix begins the name of each member's replication account.
-const ReplicationUserPrefix = "ha_r_"
+const ReplicationUserPrefix = flavor.ReplicationUserPrefix
 
-// isReplicationAccount selects those accounts in mysql.user.
-const isReplicationAccount = "INSTR(User, '" + ReplicationUserPrefix + "') = 1 AND Host = '%'"
-
-// LockedAccounts returns the accounts 'ha_r_...'@'%' that are locked here. A lock is
+// LockedAccounts returns the replication accounts that are locked here. A lock is
 // made outside the binary log, on the primary of its day, and stays on that server
 // when it is a replica. Sorted, never nil without an error.
 func (s *Server) LockedAccounts(ctx context.Context) ([]string, error) {
-	users := []string{}
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		users = users[:0]
-		for rows.Next() {
-			var user string
-			if err := rows.Scan(&user); err != nil {
-				return err
-			}
-			users = append(users, user)
-		}
-		return nil
-	}, `SELECT User FROM mysql.user WHERE `+isReplicationAccount+` AND account_locked = 'Y' ORDER BY User`)
-	return users, err
+	return s.replicationAccounts(ctx, flavor.LockedAccounts)
+}
+
+// ReplicationAccounts returns, sorted, the replication accounts that can be used: unlocked, free of
+// the server's limits, and with all privileges. Creating one takes several commits and may be
+// interrupted between them.
+func (s *Server) ReplicationAccounts(ctx context.Context) ([]string, error) {
+	return s.replicationAccounts(ctx, flavor.UsableAccounts)
+}
+
+// replicationAccounts never returns nil without an error.
+func (s *Server) replicationAccounts(ctx context.Context, filter flavor.AccountFilter) ([]string, error) {
+	fl, err := s.flavor()
+	if err != nil {
+		return nil, err
+	}
+	users, err := fl.ReplicationAccounts(ctx, s.read, filter)
+	return append([]string{}, users...), err
 }
 
 // UnlockEverywhere unlocks 'user'@'%' on the writable primary and, through the binary
 // log, on all that replicate from it: a read-only server has no other way. It waits for
 // acknowledgements like any commit. ErrReadOnly where the server cannot write.
 func (s *Server) UnlockEverywhere(ctx context.Context, user string) error {
-	if err := s.commit(ctx, "ALTER USER "+quote(user)+"@'%' ACCOUNT UNLOCK"); err != nil {
+	fl, err := s.flavor()
+	if err != nil {
+		return err
+	}
+	if err := s.commit(ctx, fl.SetLocked(user, false)); err != nil {
 		return fmt.Errorf("unlock account %s everywhere: %w", user, readOnly(err))
 	}
 	return nil

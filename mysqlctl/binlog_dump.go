@@ -9,6 +9,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/replication"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -48,14 +49,11 @@ func (b *Begun) String() string {
 // History returns what the server has executed, and what of that is in its binary
 // logs no longer.
 func (s *Server) History(ctx context.Context) (executed, purged gtid.Set, err error) {
-	var texts [2]string
-	if err = s.readOne(ctx, []any{&texts[0], &texts[1]}, "SELECT @@global.gtid_executed, @@global.gtid_purged"); err != nil {
+	fl, err := s.flavor()
+	if err != nil {
 		return executed, purged, fmt.Errorf("history: %w", err)
 	}
-	if executed, err = gtid.Parse(texts[0]); err == nil {
-		purged, err = gtid.Parse(texts[1])
-	}
-	return executed, purged, err
+	return fl.History(ctx, s.read)
 }
 
 // Dump has the server send its binary logs without the transactions of have, as to a
@@ -68,7 +66,7 @@ func (s *Server) Dump(ctx context.Context, have gtid.Set, each func(Sent) error)
 	defer cancel() // ends the connection
 	c, err := client.ConnectWithDialer(inner, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", Dial(dumpSilence))
 	if err == nil {
-		_, err = c.Execute(sessionStatement(true))
+		_, err = c.Execute(flavor.SessionSetup(true))
 	}
 	var stream *Stream
 	if err == nil {

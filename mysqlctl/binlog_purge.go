@@ -2,7 +2,6 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,14 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
-)
-
-// The variables that say when a server purges its binary logs by itself.
-const (
-	autoPurge     = "binlog_expire_logs_auto_purge"
-	expireSeconds = "binlog_expire_logs_seconds"
-	expireDays    = "expire_logs_days" // in old versions
 )
 
 // Binlog is one file of the server's binary log.
@@ -80,27 +73,18 @@ func (s *Server) BinlogRoom() (size, free int64, err error) {
 // BinlogBefore returns what is in the binary logs before this one, and was before them.
 // The server is asked, as the file may be encrypted.
 func (s *Server) BinlogBefore(ctx context.Context, name string) (gtid.Set, error) {
-	text, found := "", false
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		for rows.Next() {
-			var kind, info string
-			var skip any
-			if err := rows.Scan(&skip, &skip, &kind, &skip, &skip, &info); err != nil {
-				return err
-			}
-			if kind == "Previous_gtids" {
-				text, found = info, true
-			}
-		}
-		return nil
-	}, "SHOW BINLOG EVENTS IN "+quote(name)+" LIMIT 2")
+	fl, err := s.flavor()
+	if err != nil {
+		return gtid.Set{}, err
+	}
+	set, found, err := fl.PreviousGTIDs(ctx, s.read, name)
 	if err == nil && !found {
 		err = fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
 	}
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("binary log %s: %w", name, err)
 	}
-	return gtid.Parse(text)
+	return set, nil
 }
 
 // TakePurging sees to it that the server purges no binary logs by itself, and returns
@@ -108,35 +92,28 @@ func (s *Server) BinlogBefore(ctx context.Context, name string) (gtid.Set, error
 // ErrBusy: an earlier statement hangs in the server, as a PURGE does on a full disk,
 // where no KILL ends it; more would pile up.
 func (s *Server) TakePurging(ctx context.Context) (after time.Duration, err error) {
-	s.mu.Lock()
-	info := s.info
-	s.mu.Unlock()
-	sets, err := s.readSets(ctx, info.selectVariables()+`;
-SELECT 'hangs' AS kind, t.PROCESSLIST_INFO AS statement FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = `+quote(s.cfg.Account.User)+`
- AND (t.PROCESSLIST_INFO LIKE 'SHOW BINLOG EVENTS%' OR t.PROCESSLIST_INFO LIKE 'PURGE BINARY LOGS%')`)
+	fl, err := s.flavor()
 	if err != nil {
+		return 0, err
+	}
+	r, err := fl.Retention(ctx, s.read, s.cfg.Account.User)
+	switch autoPurge := fl.Name(flavor.BinlogAutoPurge); {
+	case err != nil:
 		return 0, fmt.Errorf("retention of binary logs: %w", err)
-	}
-	if hangs := sets["hangs"]; len(hangs) > 0 {
-		return 0, fmt.Errorf("%w: %s", ErrBusy, hangs[0]["statement"])
-	}
-	have := make(map[string]string)
-	info.addVariables(have, sets["variable"])
-	if have[autoPurge] == "" {
+	case r.Stuck != "":
+		return 0, fmt.Errorf("%w: %s", ErrBusy, r.Stuck)
+	case !r.Switchable:
 		return 0, fmt.Errorf("%w: %s", ErrUnsupported, autoPurge)
-	}
-	if isOn(have[autoPurge]) {
+	case r.AutoPurge:
 		if err := s.exec(ctx, "SET GLOBAL "+autoPurge+" = OFF"); err != nil {
 			return 0, fmt.Errorf("%s: %w", autoPurge, err)
 		}
 	}
-	// Where the days are set the seconds are 0.
-	seconds := max(number(have[expireSeconds]), 24*3600*number(have[expireDays]))
-	return time.Duration(seconds) * time.Second, nil
+	return r.After, nil
 }
 
 // PurgeTo removes the binary logs before this one, but for the first that a replica is
 // reading and those after it. What happens late harms nobody.
 func (s *Server) PurgeTo(ctx context.Context, name string) error {
-	return s.exec(ctx, "PURGE BINARY LOGS TO "+quote(name))
+	return s.exec(ctx, "PURGE BINARY LOGS TO "+flavor.Quote(name))
 }

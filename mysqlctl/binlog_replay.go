@@ -212,14 +212,11 @@ func copyLog(ctx context.Context, from, to string, have, before gtid.Set, until 
 // applied, or the applier has had none in work for as long as stall: one alone may
 // take hours.
 func (s *Server) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
-	// What this host's own replicas leave out is wanted here.
-	err = s.exec(ctx, "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (), REPLICATE_IGNORE_DB = (), REPLICATE_DO_TABLE = (), REPLICATE_IGNORE_TABLE = (), "+
-		"REPLICATE_WILD_DO_TABLE = (), REPLICATE_WILD_IGNORE_TABLE = (), REPLICATE_REWRITE_DB = ()")
-	for _, statement := range d.replay("relay-bin.000001") {
+	for _, statement := range fl.Replay("relay-bin.000001") {
 		if err == nil {
 			err = s.exec(ctx, statement)
 		}
@@ -233,12 +230,12 @@ func (s *Server) Replay(ctx context.Context, want gtid.Set, stall time.Duration,
 		if err != nil {
 			return fmt.Errorf("replay: %w", err)
 		}
-		working, err := s.ids(ctx, "SELECT WORKER_ID FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> ''")
+		working, err := fl.Applying(ctx, s.read)
 		if err != nil {
 			return fmt.Errorf("replay: %w", err)
 		}
 		progress(want.Minus(st.Executed).Count())
-		if !st.Executed.Equal(last) || len(working) > 0 {
+		if !st.Executed.Equal(last) || working {
 			last, moved = st.Executed, time.Now()
 		}
 		if time.Since(moved) > stall {
@@ -257,7 +254,7 @@ func (s *Server) Replay(ctx context.Context, want gtid.Set, stall time.Duration,
 	if err := s.StopApplier(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
-	return s.execWhole(ctx, d.resetReplicaAll())
+	return s.execWhole(ctx, fl.ResetReplica())
 }
 
 // reason says why an applier stands.

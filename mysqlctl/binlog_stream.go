@@ -12,6 +12,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/mysql"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -56,7 +57,7 @@ type Subscription struct {
 func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 	uuid := "UUID()"
 	if s.UUID != "" {
-		uuid = quote(s.UUID)
+		uuid = flavor.Quote(s.UUID)
 	}
 	settings := []string{
 		fmt.Sprintf("SET @source_heartbeat_period = %d, @master_heartbeat_period = %[1]d", s.Beat.Nanoseconds()),
@@ -65,7 +66,7 @@ func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 		"SET @slave_uuid = @replica_uuid",
 	}
 	if s.AcksFor != "" {
-		settings = append(settings, "SET @"+AcksFor+" = "+quote(s.AcksFor))
+		settings = append(settings, "SET @"+AcksFor+" = "+flavor.Quote(s.AcksFor))
 	}
 	if s.Acks {
 		settings = append(settings, "SET @rpl_semi_sync_replica = 1, @rpl_semi_sync_slave = 1")

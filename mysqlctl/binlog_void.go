@@ -190,14 +190,15 @@ const maxGaps = 100
 // that is read-only takes them as well. What it has already stays as it is. Each waits for
 // acknowledgements like any commit.
 func (s *Server) FillGaps(ctx context.Context, set gtid.Set) error {
-	var all strings.Builder
-	for _, one := range set.Each(maxGaps) {
-		all.WriteString("SET gtid_next = " + quote(one) + "; BEGIN; COMMIT; ")
-	}
-	if all.Len() == 0 {
+	gaps := set.Each(maxGaps)
+	if len(gaps) == 0 {
 		return nil
 	}
-	if err := s.commit(ctx, all.String()+"SET gtid_next = 'AUTOMATIC'"); err != nil {
+	fl, err := s.flavor()
+	if err == nil {
+		err = fl.CommitEmpty(ctx, s.commit, gaps)
+	}
+	if err != nil {
 		return fmt.Errorf("fill gaps: %w", err)
 	}
 	return nil

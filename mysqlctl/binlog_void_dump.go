@@ -10,6 +10,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/replication"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -45,7 +46,7 @@ func (s *Server) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set, err
 	defer cancel() // ends the connection
 	c, err := client.ConnectWithDialer(ctx, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", Dial(dumpSilence))
 	if err == nil {
-		_, err = c.Execute(sessionStatement(true))
+		_, err = c.Execute(flavor.SessionSetup(true))
 	}
 	var stream *Stream
 	if err == nil {

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/flavor"
 )
 
 const (
@@ -59,6 +61,7 @@ type pool struct {
 	db      *sql.DB
 	bare    *sql.DB // without a schema
 	slots   chan struct{}
+	flavor  flavor.Flavor // set before the pool is shared
 
 	mu       sync.Mutex
 	free     []*session
@@ -70,7 +73,7 @@ type pool struct {
 func newPool(proc *process, socket string, acc Account) (*pool, error) {
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr = "unix", socket
-	cfg.DBName = home
+	cfg.DBName = flavor.HomeSchema
 	cfg.User, cfg.Passwd = acc.User, acc.Password
 	cfg.Timeout = connectTimeout
 	cfg.MultiStatements = true
@@ -251,6 +254,25 @@ func (s *Server) connected() (*pool, error) {
 	return s.pool, nil
 }
 
+// flavor returns the flavor of the running server.
+func (s *Server) flavor() (flavor.Flavor, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pool == nil {
+		return nil, ErrNotRunning
+	}
+	return s.info.Flavor, nil
+}
+
+// flavorWith returns the flavor of the running server, or ErrUnsupported if it lacks a plugin.
+func (s *Server) flavorWith(loaded flavor.Feature, plugin string) (flavor.Flavor, error) {
+	fl, err := s.flavor()
+	if err == nil && !fl.Has(loaded) {
+		return nil, fmt.Errorf("%w: the %s plugin is not loaded", ErrUnsupported, plugin)
+	}
+	return fl, err
+}
+
 // read runs a statement that changes nothing and hands its rows to scan. A lost
 // connection is tried once more, as reading twice does no harm.
 func (s *Server) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
@@ -263,7 +285,7 @@ func (s *Server) read(ctx context.Context, scan func(*sql.Rows) error, query str
 		if err != nil {
 			return err
 		}
-		err = readOn(ctx, c, scan, query, args...)
+		err = c.read(ctx, scan, query, args...)
 		p.put(c, err == nil || ctx.Err() == nil && reusable(err))
 		if err == nil || try > 0 || ctx.Err() != nil || !lostConnection(err) {
 			return err
@@ -271,7 +293,8 @@ func (s *Server) read(ctx context.Context, scan func(*sql.Rows) error, query str
 	}
 }
 
-func readOn(ctx context.Context, c *session, scan func(*sql.Rows) error, query string, args ...any) error {
+// read runs a query on this session. It is a [flavor.Querier].
+func (c *session) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
 	rows, err := c.conn.QueryContext(ctx, query, args...)
 	if err != nil {
 		return orDeadline(ctx, err)
@@ -285,12 +308,7 @@ func readOn(ctx context.Context, c *session, scan func(*sql.Rows) error, query s
 
 // readOne reads the first row into dest; sql.ErrNoRows if there is none.
 func (s *Server) readOne(ctx context.Context, dest []any, query string, args ...any) error {
-	return s.read(ctx, func(rows *sql.Rows) error {
-		if !rows.Next() {
-			return errors.Join(rows.Err(), sql.ErrNoRows)
-		}
-		return rows.Scan(dest...)
-	}, query, args...)
+	return flavor.Querier(s.read).One(ctx, dest, query, args...)
 }
 
 // reusable says that a session is in order after a statement failed with err. It is kept then: the
@@ -312,36 +330,8 @@ func orDeadline(ctx context.Context, err error) error {
 	return err
 }
 
-// Server error numbers that mean something here.
-const (
-	errNoSuchThread = 1094
-	errReadOnly     = 1290
-	errAccessDenied = 1045
-	errSourceInit   = 1201 // the connection metadata of a channel cannot be read
-	errApplierInit  = 1872 // nor those of its applier
-	errLocked       = 3118
-	errLockWait     = 1205
-	errExpired      = 1862 // the account's password
-	// A session more than an account may have: by max_user_connections, by its own limit.
-	errUserConnections = 1203
-	errUserLimit       = 1226
-)
-
 // Denied says that the server does not let the agent's account in.
-func Denied(err error) bool { return isError(err, errAccessDenied) }
-
-func isError(err error, numbers ...uint16) bool {
-	var my *mysql.MySQLError
-	if !errors.As(err, &my) {
-		return false
-	}
-	for _, n := range numbers {
-		if my.Number == n {
-			return true
-		}
-	}
-	return false
-}
+func Denied(err error) bool { return flavor.Is(err, flavor.AccessDenied) }
 
 // sleep waits for d; false if ctx ended first.
 func sleep(ctx context.Context, d time.Duration) bool {

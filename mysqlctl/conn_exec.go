@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 const (
@@ -15,14 +17,11 @@ const (
 	upkeepTime  = 100 * time.Millisecond
 )
 
-// countSession is 1 while the session with that id exists.
-const countSession = "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_ID = ?"
-
 // exec runs a statement whose late effect would do harm. It returns when the
 // statement has: or, past the deadline of ctx, when the statement was KILLed and
 // its session is gone from the server. If that cannot be seen: ErrAbandoned.
 func (s *Server) exec(ctx context.Context, query string, args ...any) error {
-	if err := s.awaitPending(ctx, effectOf(query).undoneBy()); err != nil {
+	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
 	}
 	p, err := s.connected()
@@ -47,8 +46,8 @@ const wholeTime = 5 * time.Second
 // the server cannot open any more (errors 1201, 1872), or none, where none can be made before
 // the server is started again (error 1794). One that switches the source off is not ended
 // by a KILL: it would seem to be abandoned.
-func (s *Server) execWhole(ctx context.Context, query string) error {
-	if err := s.awaitPending(ctx, effectOf(query).undoneBy()); err != nil {
+func (s *Server) execWhole(ctx context.Context, query string, args ...any) error {
+	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
@@ -56,7 +55,7 @@ func (s *Server) execWhole(ctx context.Context, query string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wholeTime)
 	defer cancel()
-	return s.exec(ctx, query)
+	return s.exec(ctx, query, args...)
 }
 
 func (s *Server) execOn(ctx context.Context, c *session, grace time.Duration, query string, args ...any) (keep bool, err error) {
@@ -67,7 +66,7 @@ func (s *Server) execOn(ctx context.Context, c *session, grace time.Duration, qu
 	stop := context.AfterFunc(ctx, func() {
 		defer cancel()
 		switch {
-		case effectOf(query)&startsThread == 0:
+		case flavor.EffectOf(query)&flavor.StartsThread == 0:
 			gone <- s.endSession(c, grace)
 		case sleep(returned, grace):
 			gone <- fmt.Errorf("session %d is left to finish", c.id)
@@ -197,19 +196,20 @@ func (s *Server) killSession(id uint64, grace time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(grace, KillGrace))
 	defer cancel()
 	for first := true; ; first = false {
-		left := 1
-		err := s.emergency.do(ctx, func(c *session) error {
+		exists := true
+		err := s.emergency.do(ctx, func(c *session) (err error) {
 			if first {
-				if _, err := c.conn.ExecContext(ctx, fmt.Sprintf("KILL %d", id)); err != nil && !isError(err, errNoSuchThread) {
+				if _, err := c.conn.ExecContext(ctx, c.pool.flavor.Kill(id)); err != nil && !flavor.Is(err, flavor.NoSuchSession) {
 					return err
 				}
 			}
 			if grace == 0 {
 				return nil
 			}
-			return c.conn.QueryRowContext(ctx, countSession, id).Scan(&left)
+			exists, err = c.pool.flavor.SessionExists(ctx, c.read, id)
+			return err
 		})
-		if err != nil || grace == 0 || left == 0 {
+		if err != nil || grace == 0 || !exists {
 			return err
 		}
 		if !sleep(ctx, killPoll) {

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/flavor"
 )
 
 // killBatch is how many sessions one statement ends. More of our sessions would not be
@@ -29,11 +31,11 @@ func (p *pool) kill(ctx context.Context, ids []uint64) error {
 		batch := left[:min(killBatch, len(left))]
 		var all []string
 		for _, id := range batch {
-			all = append(all, "KILL "+strconv.FormatUint(id, 10))
+			all = append(all, p.flavor.Kill(id))
 		}
 		_, err = c.conn.ExecContext(ctx, strings.Join(all, ";"))
 		done := len(batch)
-		if isError(err, errNoSuchThread) { // the server has not looked at the rest of the statement
+		if flavor.Is(err, flavor.NoSuchSession) { // the server has not looked at the rest of the statement
 			done, err = unknown(err, batch)+1, nil
 		}
 		if err != nil {
@@ -47,7 +49,7 @@ func (p *pool) kill(ctx context.Context, ids []uint64) error {
 
 var digits = regexp.MustCompile(`\d+`)
 
-// unknown is the place of the session that an error 1094 names, in whatever language; the
+// unknown is the place of the session that a NoSuchSession error names, in whatever language; the
 // first if it names none.
 func unknown(err error, ids []uint64) int {
 	var my *mysql.MySQLError

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 // Some statements ignore KILL: STOP REPLICA waits for a long transaction, and anything may wait for a
@@ -22,63 +24,11 @@ const (
 // CodeStatementStuck is the problem that a statement of the agent does not finish.
 const CodeStatementStuck = "HA-STATEMENT-STUCK"
 
-// effect is a set of things that a statement changes.
-type effect uint8
-
-const (
-	opensWrites effect = 1 << iota
-	closesWrites
-	startsReceiver
-	// startsThread marks statements that must not be KILLed: mysqld can deadlock then, if its threads are
-	// being listed at that moment.
-	startsThread
-	changesChannel
-	changesSource
-	changesAccount
-)
-
-// effectsByText says what a statement changes. It goes by the text because that is all that is known
-// of the statements that an earlier agent left behind.
-var effectsByText = []struct {
-	text   []string
-	effect effect
-}{
-	{[]string{"super_read_only = OFF"}, opensWrites},
-	{[]string{"super_read_only = ON"}, closesWrites},
-	{[]string{"START REPLICA IO_THREAD", "START SLAVE IO_THREAD"}, startsReceiver},
-	{[]string{"START REPLICA", "START SLAVE"}, startsThread | changesChannel},
-	{[]string{"STOP REPLICA", "STOP SLAVE", "RESET REPLICA", "RESET SLAVE", "CHANGE REPLICATION", "CHANGE MASTER",
-		"GLOBAL rpl_semi_sync_replica_", "GLOBAL rpl_semi_sync_slave_", "GLOBAL sync_relay_log"}, changesChannel},
-	{[]string{"GLOBAL rpl_semi_sync_source_", "GLOBAL rpl_semi_sync_master_"}, changesSource},
-	{[]string{"ALTER USER"}, changesAccount},
-}
-
-func effectOf(query string) (e effect) {
-	for _, row := range effectsByText {
-		if slices.ContainsFunc(row.text, func(text string) bool { return strings.Contains(query, text) }) {
-			e |= row.effect
-		}
-	}
-	return e
-}
-
-// undoneBy gives the effects that would undo e if they came after it.
-func (e effect) undoneBy() effect {
-	by := e &^ (opensWrites | closesWrites)
-	if e&opensWrites != 0 {
-		by |= closesWrites
-	}
-	if e&closesWrites != 0 {
-		by |= opensWrites
-	}
-	return by
-}
-
 // pendingStatement is an abandoned statement whose session may still exist.
 type pendingStatement struct {
 	proc    *process
 	session uint64
-	effect  effect
+	effect  flavor.Effect
 	summary string // its first words: the rest may hold a password
 	since   time.Time
 }
@@ -90,7 +40,7 @@ type pendingStatements struct {
 
 // add remembers a statement, unless it does no harm when it is late.
 func (p *pendingStatements) add(proc *process, session uint64, query string) {
-	e := effectOf(query)
+	e := flavor.EffectOf(query)
 	if e == 0 {
 		return
 	}
@@ -101,7 +51,7 @@ func (p *pendingStatements) add(proc *process, session uint64, query string) {
 }
 
 // with returns the statements that have one of the effects, and forgets those of servers that have ended.
-func (p *pendingStatements) with(e effect) []pendingStatement {
+func (p *pendingStatements) with(e flavor.Effect) []pendingStatement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.list = slices.DeleteFunc(p.list, func(st pendingStatement) bool { return !st.proc.alive() })
@@ -116,26 +66,30 @@ func (p *pendingStatements) remove(gone pendingStatement) {
 
 // stillRuns checks whether the session of a statement exists, and forgets the statement if not.
 func (s *Server) stillRuns(ctx context.Context, st pendingStatement) (bool, error) {
-	var count int
-	if err := s.readOne(ctx, []any{&count}, countSession, st.session); err != nil {
+	fl, err := s.flavor()
+	if err != nil {
 		return true, err
 	}
-	if count == 0 {
+	exists, err := fl.SessionExists(ctx, s.read, st.session)
+	if err != nil {
+		return true, err
+	}
+	if !exists {
 		s.pending.remove(st)
 	}
-	return count > 0, nil
+	return exists, nil
 }
 
 // awaitPending waits until no abandoned statement with one of the effects is left. It returns
 // ErrPending if ctx ends first.
-func (s *Server) awaitPending(ctx context.Context, e effect) error {
+func (s *Server) awaitPending(ctx context.Context, e flavor.Effect) error {
 	for _, st := range s.pending.with(e) {
 		for first := true; ; first = false {
 			runs, err := s.stillRuns(ctx, st)
 			if !runs {
 				break
 			}
-			if err == nil && first && st.effect&startsThread == 0 { // a frozen server did not get the first KILL
+			if err == nil && first && st.effect&flavor.StartsThread == 0 { // a frozen server did not get the first KILL
 				_ = s.killSession(st.session, 0)
 			}
 			if err == nil && !sleep(ctx, pendingPoll) {
@@ -150,12 +104,12 @@ func (s *Server) awaitPending(ctx context.Context, e effect) error {
 }
 
 // HasAbandoned reports whether an abandoned statement may still be running. It asks the server nothing.
-func (s *Server) HasAbandoned() bool { return len(s.pending.with(^effect(0))) > 0 }
+func (s *Server) HasAbandoned() bool { return len(s.pending.with(^flavor.Effect(0))) > 0 }
 
 // StuckStatements reports the abandoned statements that have been running for a while.
 func (s *Server) StuckStatements(ctx context.Context) []Problem {
 	var found []Problem
-	for _, st := range s.pending.with(^effect(0)) {
+	for _, st := range s.pending.with(^flavor.Effect(0)) {
 		if runs, _ := s.stillRuns(ctx, st); runs && time.Since(st.since) >= pendingReported {
 			found = append(found, Problem{CodeStatementStuck, fmt.Sprintf(
 				"the agent's %s (session %d) has not finished: it waits for a long transaction, a lock or the disk", st.summary, st.session)})

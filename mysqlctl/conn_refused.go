@@ -5,16 +5,10 @@ import (
 	"errors"
 	"io/fs"
 	"net"
-	"slices"
 	"strings"
 	"syscall"
-)
 
-// Errors of a server that has run out of something.
-const (
-	errConnections = 1040
-	errResources   = 1041
-	errNoThread    = 1135
+	"ha/mysqlctl/flavor"
 )
 
 // Refused reports that mysqld has answered with an error, or that the agent cannot use its socket.
@@ -30,13 +24,13 @@ func Refused(err error) bool {
 // AccountRefused reports that mysqld refuses the agent's account itself: it was dropped or locked, its
 // password was changed or has expired, or it lacks a privilege.
 func AccountRefused(err error) bool {
-	const errSchemaDenied, errTableDenied, errPrivilege, errNoPlugin, errMustChange, errBlocked = 1044, 1142, 1227, 1524, 1820, 3955
-	return isError(err, errAccessDenied, errLocked, errExpired, errSchemaDenied, errTableDenied, errPrivilege, errNoPlugin, errMustChange, errBlocked)
+	return flavor.Is(err, flavor.AccessDenied, flavor.AccountLocked, flavor.AccountUnusable, flavor.PasswordExpired,
+		flavor.PasswordMustChange, flavor.PrivilegeMissing, flavor.TableDenied)
 }
 
 // exhausted reports that the server has no room for another session.
 func exhausted(err error) bool {
-	return isError(err, errConnections, errResources, errNoThread, errUserConnections, errUserLimit)
+	return flavor.Is(err, flavor.TooManyConnections, flavor.OutOfResources, flavor.UserLimit)
 }
 
 // lockedOut reports that a statement failed with err because the agent's account is refused.
@@ -50,12 +44,11 @@ func (s *Server) lockedOut(ctx context.Context, err error) bool {
 // RepairScript returns the statements with which an administrator restores the agent's account. They
 // go into the binary log, so on the primary they repair all members. They hold the password.
 func (s *Server) RepairScript(ctx context.Context) (string, error) {
-	d, err := s.installed(ctx)
+	fl, err := s.installed(ctx)
 	if err != nil {
 		return "", err
 	}
-	statements := slices.DeleteFunc(accountStatements(d, s.cfg.Account), func(text string) bool { return strings.HasPrefix(text, "SET SESSION") })
-	return strings.Join(statements, ";\n") + ";\n", nil
+	return strings.Join(accountStatements(fl, s.cfg.Account), ";\n") + ";\n", nil
 }
 
 // TryLogin opens and closes one session. The sessions that are open keep working when the account is

@@ -5,92 +5,11 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
-	"strings"
 
 	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/flavor"
 )
-
-// A session begins with the server's global values, which are those of my.cnf: with
-// autocommit=0 a barrier would never be committed, and with sql_select_limit=1 the server
-// would seem to have one replica. So each session of ours begins with a statement that
-// sets all that can change what its statements do. What is not here cannot, or cannot be
-// inherited: TestSessionVariables goes through all that a server has.
-
-// setting is a session variable and the value that our statements are written for.
-type setting struct {
-	name, value string
-	since       int  // the first version that has it, as in a version comment; 0: 5.7
-	agent       bool // it is for sessions of the agent's account only, or needs its privileges
-}
-
-var settings = []setting{
-	{name: "autocommit", value: "1"},
-	{name: "completion_type", value: "0"}, // else a COMMIT may end the session
-	// Barriers must not lock gaps. It can be written to a binary log of rows only.
-	{name: "binlog_format", value: "'ROW'", agent: true},
-	{name: "transaction_isolation", value: "'READ-COMMITTED'"},
-	{name: "transaction_read_only", value: "0"},
-	{name: "sql_mode", value: "'ANSI_QUOTES'"},
-	{name: "character_set_client", value: "utf8mb4"}, // what the client says of itself may be skipped
-	{name: "character_set_results", value: "utf8mb4"},
-	{name: "collation_connection", value: "utf8mb4_general_ci"},
-	{name: "time_zone", value: "'+00:00'"},
-	{name: "lc_messages", value: "'en_US'"},
-	{name: "terminology_use_previous", value: "'NONE'", since: 80026}, // else threads have other names
-
-	// Whoever waits has a deadline of its own. A connection that is open must stay open:
-	// there may be no other later.
-	{name: "wait_timeout", value: "31536000"},
-	{name: "net_read_timeout", value: "60"},
-	{name: "net_write_timeout", value: "60"},
-	{name: "lock_wait_timeout", value: "31536000"},
-	{name: "innodb_lock_wait_timeout", value: "1", agent: true},
-	{name: "max_execution_time", value: "0"},
-
-	// Tables of ours.
-	{name: "default_storage_engine", value: "'InnoDB'"},
-	{name: "explicit_defaults_for_timestamp", value: "1", since: 80000, agent: true},
-	{name: "sql_require_primary_key", value: "0", since: 80013, agent: true},
-	{name: "sql_generate_invisible_primary_key", value: "0", since: 80030, agent: true},
-
-	// What keeps people from large or wrong statements. Results are to be whole, in their
-	// order, and made in memory: the disk may be full.
-	{name: "sql_safe_updates", value: "0"},
-	{name: "max_join_size", value: "18446744073709551615"},
-	{name: "sql_big_selects", value: "1"}, // after max_join_size, which changes it
-	{name: "sql_select_limit", value: "18446744073709551615"},
-	{name: "max_sort_length", value: "1024"},
-	{name: "group_concat_max_len", value: "1048576"},
-	{name: "big_tables", value: "0"},
-	{name: "tmp_table_size", value: "16777216"},
-	{name: "max_heap_table_size", value: "16777216"},
-	{name: "parser_max_mem_size", value: "18446744073709551615", since: 80000, agent: true},
-}
-
-// sessionStatement sets them all. A server skips what is of a later version than its own.
-func sessionStatement(agent bool) string {
-	return assign(agent, func(s setting) string { return s.value })
-}
-
-// inheritStatement gives a session back what it had from the server.
-func inheritStatement() string { return assign(true, func(setting) string { return "DEFAULT" }) }
-
-func assign(agent bool, value func(setting) string) string {
-	var b strings.Builder
-	b.WriteString("SET SESSION ")
-	for i, s := range settings {
-		switch {
-		case s.agent && !agent:
-		case s.since > 0:
-			fmt.Fprintf(&b, " /*!%d , SESSION %s = %s */", s.since, s.name, value(s))
-		case i == 0:
-			b.WriteString(s.name + " = " + value(s))
-		default:
-			b.WriteString(", SESSION " + s.name + " = " + value(s))
-		}
-	}
-	return b.String()
-}
 
 // connector gives connections that begin with a statement.
 type connector struct {
@@ -117,7 +36,7 @@ func sessions(cfg *mysql.Config, agent bool) (driver.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	return connector{c, sessionStatement(agent)}, nil
+	return connector{c, flavor.SessionSetup(agent)}, nil
 }
 
 // OpenDB is sql.Open of go-sql-driver for an ordinary account, with sessions that inherit

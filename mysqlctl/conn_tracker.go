@@ -9,6 +9,8 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/flavor"
 )
 
 // tracker is a session that is told the GTID of what it commits, which go-sql-driver
@@ -17,9 +19,6 @@ type tracker struct {
 	conn *client.Conn
 	id   uint64
 }
-
-// tracking has the server tell GTIDs, and nothing else.
-const tracking = ", SESSION session_track_gtids = OWN_GTID, SESSION session_track_system_variables = '', SESSION session_track_schema = 0, SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
 
 // commit runs one statement.
 func (t *tracker) commit(statement string) (gtid string, err error) {
@@ -56,12 +55,12 @@ func (p *pool) openTracker(ctx context.Context) (*tracker, error) {
 		}
 		return c, err
 	}
-	c, err := client.ConnectWithDialer(ctx, "unix", p.socket, p.account.User, p.account.Password, home, dial,
+	c, err := client.ConnectWithDialer(ctx, "unix", p.socket, p.account.User, p.account.Password, flavor.HomeSchema, dial,
 		func(c *client.Conn) error { return c.SetCapability(gomysql.CLIENT_SESSION_TRACK) })
 	if err != nil {
 		return nil, orDeadline(ctx, driverError(err))
 	}
-	_, err = c.Execute(sessionStatement(true) + tracking)
+	_, err = c.Execute(p.flavor.TrackingSetup())
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}

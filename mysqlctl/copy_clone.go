@@ -2,9 +2,10 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 const (
@@ -33,19 +34,8 @@ func allowClonePackets(ctx context.Context, p *pool) error {
 	return err
 }
 
-// CloneProgress is how far a clone has come. Bytes are those of all stages.
-type CloneProgress struct {
-	Stage    string `json:"stage"` // DROP DATA, FILE COPY, PAGE COPY, REDO COPY, FILE SYNC, RESTART, RECOVERY
-	State    string `json:"state"` // In Progress, Completed, Failed, Not Started
-	Estimate int64  `json:"estimate"`
-	Done     int64  `json:"done"`
-	Network  int64  `json:"network"`
-	Speed    int64  `json:"speed"` // bytes per second now
-	// Work is the processor time of the threads that copy, in steps of [workStep] or more. It grows
-	// while they make files, or sync them, one after the other: no bytes come then. While they
-	// wait for the donor it stands still, but for one step that they had nearly done.
-	Work time.Duration `json:"-"`
-}
+// CloneProgress is how far a clone has come.
+type CloneProgress = flavor.CloneProgress
 
 // Clone copies the data of src into dataDir, a directory that does not exist yet
 // and whose parent mysqld may write to. This server only drives it: it goes on, and
@@ -58,49 +48,51 @@ type CloneProgress struct {
 // takes up to 3 s more with a dead donor; a frozen donor holds it (ErrAbandoned), and
 // with it every later clone on this server.
 func (s *Server) Clone(ctx context.Context, src Source, dataDir string, limit int64, progress func(CloneProgress)) error {
-	s.mu.Lock()
-	has := s.info.hasClone
-	s.mu.Unlock()
 	p, err := s.connected()
 	if err != nil {
 		return err
 	}
-	if !has {
-		return fmt.Errorf("%w: the clone plugin is not loaded", ErrUnsupported)
+	fl, err := s.flavorWith(flavor.CloneLoaded, "clone")
+	if err != nil {
+		return err
 	}
-	donor := fmt.Sprintf("%s:%d", src.Host, src.Port)
-	// Tuning by itself it would try out how many threads are fastest.
-	tune := "ON"
-	if limit > 0 {
-		tune = "OFF"
-	}
-	mib := (limit + 1<<20 - 1) >> 20
-	if err := s.exec(ctx, fmt.Sprintf("SET GLOBAL clone_valid_donor_list = %s, GLOBAL clone_max_data_bandwidth = %d, GLOBAL clone_autotune_concurrency = %s",
-		quote(donor), mib, tune)); err != nil {
+	setup, clone := fl.CloneRemote(src, dataDir, limit)
+	if err := s.exec(ctx, setup); err != nil {
 		return fmt.Errorf("clone: %w", err)
 	}
 	c, err := p.get(ctx)
 	if err != nil {
 		return err
 	}
-	require := "REQUIRE SSL"
-	if src.NoTLS {
-		require = "REQUIRE NO SSL"
-	}
 	begun, end := s.onceItFlows(ctx)
 	defer end()
 	progress = s.withWork(ctx, c.id, progress)
 	done := make(chan error, 1)
 	go func() {
-		keep, err := s.execOn(begun, c, cloneGrace, fmt.Sprintf("CLONE INSTANCE FROM %s@%s:%d IDENTIFIED BY %s DATA DIRECTORY = %s %s",
-			quote(src.User), quote(src.Host), src.Port, quote(src.Password), quote(dataDir), require))
+		keep, err := s.execOn(begun, c, cloneGrace, clone)
 		p.put(c, keep)
 		done <- err
 	}()
 	if err := s.watchClone(ctx, done, progress); err != nil {
-		return fmt.Errorf("clone from %s: %w", donor, orDeadline(ctx, refused(err)))
+		if cause := cloneFailures[fl.ClassifyClone(err)]; cause != nil {
+			err = fmt.Errorf("%w: %w", cause, err)
+		}
+		return fmt.Errorf("clone from %s:%d: %w", src.Host, src.Port, orDeadline(ctx, err))
 	}
 	return nil
+}
+
+// cloneFailures are the causes of a failed clone that may go away.
+var cloneFailures = map[flavor.Class]error{
+	flavor.AccessDenied:       ErrDenied,
+	flavor.PrivilegeMissing:   ErrDenied,
+	flavor.AccountLocked:      ErrLocked,
+	flavor.PasswordExpired:    ErrExpired,
+	flavor.PasswordMustChange: ErrExpired,
+	flavor.TooManyConnections: ErrTaken,
+	flavor.UserLimit:          ErrTaken,
+	flavor.CloneBusy:          ErrTaken,
+	flavor.DiskFull:           ErrDiskFull,
 }
 
 // onceItFlows ends when ctx does, but not before the clone that runs under it has got data.
@@ -156,23 +148,9 @@ func (s *Server) watchClone(ctx context.Context, done <-chan error, progress fun
 }
 
 func (s *Server) cloneProgress(ctx context.Context) (CloneProgress, error) {
-	var at CloneProgress
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		at = CloneProgress{}
-		for rows.Next() {
-			var stage, state string
-			var estimate, done, network, speed int64
-			if err := rows.Scan(&stage, &state, &estimate, &done, &network, &speed); err != nil {
-				return err
-			}
-			at.Estimate += estimate
-			at.Done += done
-			at.Network += network
-			if state != "Not Started" {
-				at.Stage, at.State, at.Speed = stage, state, speed
-			}
-		}
-		return nil
-	}, "SELECT STAGE, STATE, ESTIMATE, DATA, NETWORK, DATA_SPEED FROM performance_schema.clone_progress ORDER BY BEGIN_TIME IS NULL, BEGIN_TIME")
-	return at, err
+	fl, err := s.flavor()
+	if err != nil {
+		return CloneProgress{}, err
+	}
+	return fl.CloneProgress(ctx, s.read)
 }

@@ -2,9 +2,10 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // CloneLocal copies this server's own data into dataDir on its own disk: a
@@ -16,9 +17,9 @@ import (
 // A server makes one clone at a time. MySQL has no throttle for it.
 func (s *Server) CloneLocal(ctx context.Context, dataDir string, progress func(CloneProgress)) error {
 	s.mu.Lock()
-	has := s.info.hasClone
+	fl := s.info.Flavor
 	s.mu.Unlock()
-	if !has {
+	if fl == nil || !fl.Has(flavor.CloneLoaded) {
 		return fmt.Errorf("%w: the clone plugin is not loaded", ErrUnsupported)
 	}
 	p, err := s.connected()
@@ -32,7 +33,7 @@ func (s *Server) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	progress = s.withWork(ctx, c.id, progress)
 	done := make(chan error, 1)
 	go func() {
-		keep, err := s.execOn(ctx, c, cloneGrace, "CLONE LOCAL DATA DIRECTORY = "+quote(dataDir))
+		keep, err := s.execOn(ctx, c, cloneGrace, fl.CloneLocal(dataDir))
 		p.put(c, keep)
 		done <- err
 	}()
@@ -65,27 +66,19 @@ func (s *Server) CopyOptions(ctx context.Context) ([]string, error) {
 // schema ha and the accounts of its replicas. It writes no GTID. It opens the server
 // for a moment, and so is for one that nobody else can reach.
 func (s *Server) ForgetCluster(ctx context.Context) error {
-	var users []string
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		users = nil
-		for rows.Next() {
-			var user string
-			if err := rows.Scan(&user); err != nil {
-				return err
-			}
-			users = append(users, user)
-		}
-		return nil
-	}, `SELECT User FROM mysql.user WHERE `+isReplicationAccount)
+	fl, err := s.flavor()
+	if err != nil {
+		return err
+	}
+	users, err := fl.ReplicationAccounts(ctx, s.read, flavor.AllAccounts)
 	if err != nil {
 		return fmt.Errorf("forget cluster: %w", err)
 	}
-	statements := []string{"SET SESSION sql_log_bin = 0", "SET GLOBAL super_read_only = 0", "DROP DATABASE IF EXISTS ha"}
+	statements := []string{"DROP DATABASE IF EXISTS ha"}
 	for _, user := range users {
-		statements = append(statements, "DROP USER IF EXISTS "+quote(user)+"@'%'")
+		statements = append(statements, "DROP USER IF EXISTS "+flavor.Quote(user)+"@'%'")
 	}
-	statements = append(statements, "SET GLOBAL super_read_only = 1", "SET SESSION sql_log_bin = 1")
-	if err := s.exec(ctx, strings.Join(statements, "; ")); err != nil {
+	if err := s.exec(ctx, fl.WriteOffline(statements)); err != nil {
 		return fmt.Errorf("forget cluster: %w", err)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -20,6 +21,8 @@ import (
 type Reader struct {
 	conn     *sql.Conn
 	close    func()
+	flavor   flavor.Flavor
+	sql      flavor.Comparison
 	version  string
 	complete bool // see ShowAll
 }
@@ -35,7 +38,7 @@ func (s *Server) Reader(ctx context.Context) (*Reader, error) {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = s.killSession(c.id, 0) })
-	r := &Reader{conn: c.conn, close: func() { stop(); p.put(c, false) }}
+	r := &Reader{conn: c.conn, flavor: p.flavor, close: func() { stop(); p.put(c, false) }}
 	// A mysqld that an older agent has started hides tables from it, and says nothing.
 	var may int
 	if err = r.begin(ctx); err == nil {
@@ -70,7 +73,7 @@ func (f *Foreign) Reader(ctx context.Context) (*Reader, error) {
 		defer cancel()
 		_, _ = db.ExecContext(ctx, fmt.Sprintf("KILL %d", id)) // it may have ended
 	})
-	r := &Reader{conn: conn, close: func() {
+	r := &Reader{conn: conn, flavor: f.flavor, close: func() {
 		_ = conn.Close()
 		if !stop() {
 			<-killed
@@ -83,12 +86,13 @@ func (f *Foreign) Reader(ctx context.Context) (*Reader, error) {
 	return r, nil
 }
 
-// begin adds to the settings that all our sessions have (conn_session.go).
+// begin adds to the settings that all our sessions have ([flavor.SessionSetup]).
 func (r *Reader) begin(ctx context.Context) error {
-	if err := r.exec(ctx, "SET SESSION transaction_isolation = 'REPEATABLE-READ', innodb_lock_wait_timeout = 1, lock_wait_timeout = 1"); err != nil {
+	r.sql = r.flavor.Comparison()
+	if err := r.exec(ctx, r.sql.Begin); err != nil {
 		return err
 	}
-	return r.rows(ctx, func(v []string) { r.version = versionPattern.FindString(v[0]) }, "SELECT VERSION()")
+	return r.rows(ctx, func(v []string) { r.version = flavor.VersionNumber(v[0]) }, "SELECT VERSION()")
 }
 
 // ShowAll makes the session see what the server's settings hide, such as generated invisible
@@ -96,8 +100,7 @@ func (r *Reader) begin(ctx context.Context) error {
 // releases read without it, so both sides of a comparison have to agree on it.
 func (r *Reader) ShowAll(ctx context.Context) error {
 	r.complete = true
-	return r.exec(ctx, "SET SESSION sql_quote_show_create = 1, show_create_table_verbosity = 0"+
-		" /*!80018 , show_create_table_skip_secondary_engine = 0 */ /*!80030 , show_gipk_in_create_table_and_information_schema = 1 */")
+	return r.exec(ctx, r.sql.ShowAll)
 }
 
 // Version is the server's version, like 8.4.2.
@@ -151,8 +154,7 @@ func (t Table) from() string {
 func (r *Reader) Tables(ctx context.Context, schema string) ([]Table, error) {
 	var tables []Table
 	err := r.rows(ctx, func(v []string) { tables = append(tables, Table{Schema: schema, Name: v[0], Engine: v[1]}) },
-		`SELECT TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_TYPE = 'BASE TABLE'
- AND ENGINE NOT IN ('MEMORY', 'BLACKHOLE', 'FEDERATED', 'MRG_MYISAM', 'PERFORMANCE_SCHEMA') ORDER BY TABLE_NAME`, schema)
+		r.sql.Tables, schema)
 	return tables, err
 }
 
@@ -187,9 +189,7 @@ func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 		default:
 			open = false
 		}
-	}, `SELECT INDEX_NAME, COLUMN_NAME, SEQ_IN_INDEX, SUB_PART IS NULL AND NULLABLE = '' FROM information_schema.STATISTICS
- WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND INDEX_TYPE = 'BTREE' AND IS_VISIBLE = 'YES'
- ORDER BY INDEX_NAME <> 'PRIMARY', NON_UNIQUE, INDEX_NAME, SEQ_IN_INDEX`, t.Schema, t.Name)
+	}, r.sql.Indexes, t.Schema, t.Name)
 	return t, err
 }
 
@@ -236,7 +236,7 @@ func (c Column) literal(value string) (string, error) {
 		}
 		return value, nil
 	}
-	return quote(value), nil
+	return flavor.Quote(value), nil
 }
 
 // digest is what a column adds to the sum of its row: plain ASCII, whatever the type.
@@ -368,16 +368,12 @@ func (r *Reader) Hold(ctx context.Context, t Table, g Range) error {
 	if err := r.exec(ctx, "START TRANSACTION"); err != nil {
 		return err
 	}
-	return r.rows(ctx, func([]string) {}, "SELECT COUNT(*)"+t.from()+where+" FOR SHARE")
+	return r.rows(ctx, func([]string) {}, "SELECT COUNT(*)"+t.from()+where+r.sql.ShareLock)
 }
 
 // Executed is what the server has executed.
 func (r *Reader) Executed(ctx context.Context) (gtid.Set, error) {
-	text := ""
-	if err := r.rows(ctx, func(v []string) { text = v[0] }, "SELECT @@global.gtid_executed"); err != nil {
-		return gtid.Set{}, err
-	}
-	return gtid.Parse(text)
+	return r.flavor.Executed(ctx, (&session{conn: r.conn}).read)
 }
 
 // BoundText is a bound as people read it.

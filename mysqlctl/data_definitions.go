@@ -10,10 +10,9 @@ import (
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
-)
 
-// systemSchemas are each server's own; ha's changes all the time.
-const systemSchemas = "('mysql', 'sys', 'performance_schema', 'information_schema', 'ha')"
+	"ha/mysqlctl/flavor"
+)
 
 // Schemas lists the schemas that people made, each with how many tables it has and a sum of
 // their names. It opens no table.
@@ -21,7 +20,7 @@ func (r *Reader) Schemas(ctx context.Context) (map[string]string, error) {
 	all := make(map[string]string)
 	err := r.rows(ctx, func(v []string) { all[v[0]] = v[1] + " " + v[2] },
 		`SELECT s.SCHEMA_NAME, COUNT(t.TABLE_NAME), COALESCE(SUM(CRC32(t.TABLE_NAME)), 0) FROM information_schema.SCHEMATA s
- LEFT JOIN information_schema.TABLES t ON t.TABLE_SCHEMA = s.SCHEMA_NAME WHERE s.SCHEMA_NAME NOT IN `+systemSchemas+" GROUP BY s.SCHEMA_NAME")
+ LEFT JOIN information_schema.TABLES t ON t.TABLE_SCHEMA = s.SCHEMA_NAME WHERE s.SCHEMA_NAME NOT IN `+flavor.SystemSchemas+" GROUP BY s.SCHEMA_NAME")
 	return all, err
 }
 
@@ -55,8 +54,7 @@ func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]str
 		}
 	}
 	var made [][2]string
-	err := r.rows(ctx, func(v []string) { made = append(made, [2]string{v[0], v[1]}) }, `SELECT 'table', TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_TYPE = 'BASE TABLE' AND ENGINE <> 'MEMORY'
- UNION ALL SELECT LOWER(ROUTINE_TYPE), ROUTINE_NAME FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = ?`, schema, schema)
+	err := r.rows(ctx, func(v []string) { made = append(made, [2]string{v[0], v[1]}) }, r.sql.Objects, schema, schema)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +67,7 @@ func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]str
 		}, "SHOW CREATE "+strings.ToUpper(m[0])+" "+name(schema)+"."+name(m[1]))
 		var my *mysql.MySQLError
 		switch {
-		case isError(err, errNoTable, errNoRoutine):
+		case flavor.Is(err, flavor.NoSuchTable, flavor.NoSuchRoutine):
 			continue // dropped just now
 		case errors.As(err, &my): // it is damaged, perhaps on each node
 			statement = my.Error()
@@ -128,49 +126,15 @@ func (r *Reader) normalize(ctx context.Context, schema string, text map[string]s
 	return nil
 }
 
-// Error numbers of what is not there.
-const (
-	errNoTable   = 1146
-	errNoRoutine = 1305
-)
-
 // name quotes an identifier.
 func name(s string) string { return "`" + strings.ReplaceAll(s, "`", "``") + "`" }
 
 // rows hands each row of a query to f; NULL is "\x00".
 func (r *Reader) rows(ctx context.Context, f func([]string), query string, args ...any) error {
-	return readOn(ctx, &session{conn: r.conn}, func(rows *sql.Rows) error { return scanText(rows, f) }, query, args...)
+	return (&session{conn: r.conn}).read(ctx, func(rows *sql.Rows) error { return flavor.ScanText(rows, f) }, query, args...)
 }
 
 // textRows returns all rows of a query; NULL is "\x00".
-func (s *Server) textRows(ctx context.Context, query string) (all [][]string, err error) {
-	err = s.read(ctx, func(rows *sql.Rows) error {
-		all = nil // it may be a second attempt
-		return scanText(rows, func(v []string) { all = append(all, v) })
-	}, query)
-	return all, err
-}
-
-func scanText(rows *sql.Rows, f func([]string)) error {
-	columns, err := rows.Columns()
-	if err != nil {
-		return err
-	}
-	values, dest := make([]sql.NullString, len(columns)), make([]any, len(columns))
-	for i := range values {
-		dest[i] = &values[i]
-	}
-	for rows.Next() {
-		if err := rows.Scan(dest...); err != nil {
-			return err
-		}
-		v := make([]string, len(values))
-		for i := range values {
-			if v[i] = values[i].String; !values[i].Valid {
-				v[i] = "\x00"
-			}
-		}
-		f(v)
-	}
-	return rows.Err()
+func (s *Server) textRows(ctx context.Context, query string) ([][]string, error) {
+	return flavor.Querier(s.read).Text(ctx, query)
 }

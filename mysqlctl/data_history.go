@@ -36,8 +36,10 @@ func (s *Server) untouched(ctx context.Context) bool {
 	}) {
 		return false
 	}
-	others := 1
-	err = s.readOne(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.user WHERE NOT (Host = 'localhost' AND (User IN ('mysql.sys', 'mysql.session', 'mysql.infoschema', `+
-		quote(s.cfg.Account.User)+`) OR User = 'root' AND authentication_string = '')) AND NOT (`+isReplicationAccount+`)`)
-	return err == nil && others == 0
+	fl, err := s.flavor()
+	if err != nil {
+		return false
+	}
+	others, err := fl.HasUserAccounts(ctx, s.read, s.cfg.Account.User)
+	return err == nil && !others
 }

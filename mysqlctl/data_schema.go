@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+
+	"ha/mysqlctl/flavor"
 )
 
 // ClusterID returns the cluster that the data belong to, "" if none.
@@ -75,7 +77,7 @@ func (s *Server) EnsureSchema(ctx context.Context, clusterID string) error {
 
 // readOnly marks an error that came because the server is read-only.
 func readOnly(err error) error {
-	if isError(err, errReadOnly) {
+	if flavor.Is(err, flavor.ServerReadOnly) {
 		return fmt.Errorf("%w: %w", ErrReadOnly, err)
 	}
 	return err

@@ -1,12 +1,19 @@
 package mysqlctl
 
-import "context"
+import (
+	"context"
+	"database/sql"
+	"regexp"
+	"strings"
+
+	"ha/mysqlctl/flavor"
+)
 
 // SetVariables are the names of all session variables that our sessions set.
 func SetVariables() []string {
 	var names []string
-	for _, s := range settings {
-		names = append(names, s.name)
+	for _, m := range regexp.MustCompile(`SESSION (\w+) = `).FindAllStringSubmatch(flavor.SessionSetup(true), -1) {
+		names = append(names, m[1])
 	}
 	return names
 }
@@ -18,6 +25,11 @@ func (s *Server) SetGlobal(ctx context.Context, assignment string) error {
 
 // Heard are the columns by which a look tells how long ago something came from the source.
 func (s *Server) Heard() string {
-	d, _ := s.dialect()
-	return d.heard()
+	var columns string
+	_, _ = s.info.Flavor.Summary(context.Background(), func(_ context.Context, _ func(*sql.Rows) error, query string, _ ...any) error {
+		_, columns, _ = strings.Cut(query, " AS state, ")
+		columns, _, _ = strings.Cut(columns, "\n")
+		return nil
+	})
+	return columns
 }

@@ -15,17 +15,16 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
 // Foreign is a server that ha does not manage, by a person's account.
 type Foreign struct {
-	src  Source
-	conn *sql.Conn
-	db   *sql.DB
-	d    dialect
-
-	version string
+	src    Source
+	conn   *sql.Conn
+	db     *sql.DB
+	flavor flavor.Flavor
 }
 
 // ErrCutover is that another session of ours works on that server.
@@ -53,8 +52,9 @@ func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 	f := &Foreign{src: src, db: sql.OpenDB(connector)}
 	f.db.SetMaxIdleConns(-1) // closing a session must release its locks
 	if f.conn, err = f.db.Conn(ctx); err == nil {
-		if err = f.conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&f.version); err == nil {
-			f.d, err = dialectOf(f.version)
+		var version string
+		if err = f.conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version); err == nil {
+			f.flavor, err = flavor.ForVersion(version)
 		}
 	}
 	if err == nil {
@@ -74,6 +74,15 @@ func (f *Foreign) Close() error {
 	return f.db.Close()
 }
 
+func (f *Foreign) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
+	return (&session{conn: f.conn}).read(ctx, scan, query, args...)
+}
+
+func (f *Foreign) exec(ctx context.Context, statement string, args ...any) error {
+	_, err := f.conn.ExecContext(ctx, statement, args...)
+	return err
+}
+
 // Take keeps others of ours from opening or closing it, for as long as this session lasts.
 func (f *Foreign) Take(ctx context.Context) error {
 	var got sql.NullInt64
@@ -88,66 +97,30 @@ func (f *Foreign) Take(ctx context.Context) error {
 
 // Sources are those that it replicates from itself, as host:port.
 func (f *Foreign) Sources(ctx context.Context) ([]string, error) {
-	rows, err := f.conn.QueryContext(ctx, "SELECT HOST, PORT FROM performance_schema.replication_connection_configuration c JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) WHERE s.SERVICE_STATE <> 'OFF' AND HOST <> ''")
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var out []string
-	for rows.Next() {
-		var host, port string
-		if err := rows.Scan(&host, &port); err != nil {
-			return nil, err
-		}
-		out = append(out, net.JoinHostPort(host, port))
-	}
-	return out, rows.Err()
+	return f.flavor.ActiveSources(ctx, f.read)
 }
 
 // Closed says that it takes no writes.
 func (f *Foreign) Closed(ctx context.Context) (closed bool, err error) {
-	err = f.conn.QueryRowContext(ctx, "SELECT @@GLOBAL.read_only OR @@GLOBAL.super_read_only").Scan(&closed)
-	return closed, err
+	return f.flavor.IsReadOnly(ctx, f.read)
 }
 
 // Executed is all that it has committed.
 func (f *Foreign) Executed(ctx context.Context) (gtid.Set, error) {
-	var text string
-	if err := f.conn.QueryRowContext(ctx, "SELECT @@GLOBAL.gtid_executed").Scan(&text); err != nil {
-		return gtid.Set{}, err
-	}
-	return gtid.Parse(text)
+	return f.flavor.Committed(ctx, f.read)
 }
 
 // Waits says for how many acknowledgements its commits wait, and how many replicas give
 // some, under the old names or the new; 0: for none.
 func (f *Foreign) Waits(ctx context.Context) (acks, replicas int, err error) {
-	for _, word := range []string{"master", "source"} {
-		replica := map[string]string{"master": "slave", "source": "replica"}[word]
-		var a, r int
-		err := f.conn.QueryRowContext(ctx, "SELECT COALESCE(SUM(v.VARIABLE_VALUE), 0), COALESCE((SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = ?), 0) "+
-			"FROM performance_schema.global_variables e JOIN performance_schema.global_variables v ON v.VARIABLE_NAME = ? WHERE e.VARIABLE_NAME = ? AND e.VARIABLE_VALUE = 'ON'",
-			"Rpl_semi_sync_"+word+"_clients", "rpl_semi_sync_"+word+"_wait_for_"+replica+"_count", "rpl_semi_sync_"+word+"_enabled").Scan(&a, &r)
-		if err != nil {
-			return 0, 0, err
-		}
-		if a > 0 {
-			return a, r, nil
-		}
-	}
-	return 0, 0, nil
+	return f.flavor.RequiredAcks(ctx, f.read)
 }
 
 // CloseWrites makes it read-only for everybody, also after a restart where the version can
 // keep that (durable). Whoever commits has done so before it returns. After an error it
 // may be closed, or half so: OpenWrites takes that back.
 func (f *Foreign) CloseWrites(ctx context.Context) (durable bool, err error) {
-	durable = f.d.atLeast(8, 0, 0)
-	how := "SET GLOBAL super_read_only = ON"
-	if durable {
-		how = "SET PERSIST super_read_only = ON"
-	}
-	if _, err = f.conn.ExecContext(ctx, how); isError(err, errLockWait) {
+	if durable, err = f.flavor.MakeReadOnly(ctx, f.exec); flavor.Is(err, flavor.LockTimeout) {
 		err = fmt.Errorf("%w: see SHOW PROCESSLIST for a long statement or LOCK TABLES", ErrHeldOpen)
 	}
 	return durable, err
@@ -158,9 +131,8 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), openAgain)
 	defer cancel()
 	for {
-		err := f.open(ctx)
-		var answer *mysql.MySQLError
-		if err == nil || errors.As(err, &answer) {
+		err := f.flavor.MakeWritable(ctx, f.exec)
+		if err == nil || Answered(err) {
 			return err
 		}
 		if !sleep(ctx, 200*time.Millisecond) {
@@ -176,40 +148,17 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 // openAgain is how long it is tried to open a server again.
 const openAgain = 15 * time.Second
 
-func (f *Foreign) open(ctx context.Context) error {
-	if f.d.atLeast(8, 0, 0) {
-		if _, err := f.conn.ExecContext(ctx, "RESET PERSIST IF EXISTS super_read_only"); err != nil {
-			return err
-		}
-	}
-	for _, name := range []string{"super_read_only", "read_only"} {
-		if _, err := f.conn.ExecContext(ctx, "SET GLOBAL "+name+" = OFF"); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // FollowFor makes it a replica of src for the time that it is to catch up. It acknowledges
 // nothing: nobody counts that.
 func (f *Foreign) FollowFor(ctx context.Context, src Source) error {
 	if err := f.Leave(ctx); err != nil {
 		return err
 	}
-	for _, name := range []string{"rpl_semi_sync_slave_enabled", "rpl_semi_sync_replica_enabled"} {
-		var there int
-		if err := f.conn.QueryRowContext(ctx, "SELECT COUNT(*) FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name).Scan(&there); err != nil {
-			return err
-		}
-		if there > 0 {
-			if _, err := f.conn.ExecContext(ctx, "SET GLOBAL "+name+" = OFF"); err != nil {
-				return err
-			}
-		}
+	if err := f.flavor.DisableAcks(ctx, f.read, f.exec); err != nil {
+		return err
 	}
-	change := f.d.changeSource(append(src.receiverOptions(), option{"AUTO_POSITION", "1"})...)
-	for _, statement := range []string{change, "START " + f.d.replicaWord()} {
-		if _, err := f.conn.ExecContext(ctx, statement); err != nil {
+	for _, statement := range []string{f.flavor.CreateChannel(src, nil), f.flavor.StartReplica(flavor.BothThreads)} {
+		if err := f.exec(ctx, statement); err != nil {
 			return err
 		}
 	}
@@ -218,8 +167,8 @@ func (f *Foreign) FollowFor(ctx context.Context, src Source) error {
 
 // Leave makes it a replica of nobody.
 func (f *Foreign) Leave(ctx context.Context) error {
-	for _, statement := range []string{"STOP " + f.d.replicaWord(), f.d.resetReplicaAll()} {
-		if _, err := f.conn.ExecContext(ctx, statement); err != nil {
+	for _, statement := range []string{f.flavor.StopReplica(flavor.BothThreads), f.flavor.ResetReplica()} {
+		if err := f.exec(ctx, statement); err != nil {
 			return err
 		}
 	}
@@ -250,12 +199,5 @@ func (f *Foreign) Await(ctx context.Context, set gtid.Set) error {
 func (f *Foreign) replicationError(ctx context.Context) (why string, stands bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	var applier string
-	_ = f.conn.QueryRowContext(ctx, "SELECT CONCAT(LAST_ERROR_NUMBER, ' ', LAST_ERROR_MESSAGE) FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0 LIMIT 1").Scan(&applier)
-	if applier != "" {
-		return applier, true
-	}
-	var state string
-	_ = f.conn.QueryRowContext(ctx, "SELECT SERVICE_STATE, CONCAT(LAST_ERROR_NUMBER, ' ', LAST_ERROR_MESSAGE) FROM performance_schema.replication_connection_status LIMIT 1").Scan(&state, &why)
-	return why, state == "OFF"
+	return f.flavor.ReplicationError(ctx, f.read)
 }

@@ -2,11 +2,12 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // ComparePrivileges are the global privileges without which a server hides objects from a
@@ -14,10 +15,7 @@ import (
 var ComparePrivileges = []string{"SELECT", "SHOW VIEW", "TRIGGER", "EVENT", "LOCK TABLES"}
 
 func (f *Foreign) textRows(ctx context.Context, query string) (all [][]string, err error) {
-	err = readOn(ctx, &session{conn: f.conn}, func(rows *sql.Rows) error {
-		return scanText(rows, func(v []string) { all = append(all, v) })
-	}, query)
-	return all, err
+	return flavor.Querier(f.read).Text(ctx, query)
 }
 
 func (f *Foreign) commitAs(ctx context.Context, charset, collation, statement string) error {
@@ -72,36 +70,42 @@ var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "characte
 	"autocommit", "init_connect", "auto_increment_increment", "max_connections", "max_allowed_packet", "sql_generate_invisible_primary_key"}
 
 // Profile reads it from this server.
-func (s *Server) Profile(ctx context.Context) (Profile, error) { return readProfile(ctx, s) }
+func (s *Server) Profile(ctx context.Context) (Profile, error) {
+	fl, err := s.flavor()
+	if err != nil {
+		return Profile{}, err
+	}
+	return readProfile(ctx, fl, s.read)
+}
 
 // Profile reads it from that server.
-func (f *Foreign) Profile(ctx context.Context) (Profile, error) { return readProfile(ctx, f) }
+func (f *Foreign) Profile(ctx context.Context) (Profile, error) {
+	return readProfile(ctx, f.flavor, f.read)
+}
 
-const errTableAccess = 1142
-
-func readProfile(ctx context.Context, h eventHost) (Profile, error) {
+func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profile, error) {
 	p := Profile{Variables: make(map[string]string), Logins: make(map[string]string)}
 	names := slices.Concat(protections, behaviours, []string{"event_scheduler", "lower_case_table_names"})
-	rows, err := h.textRows(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('"+strings.Join(names, "', '")+"')")
+	rows, err := q.Text(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('"+strings.Join(names, "', '")+"')")
 	if err != nil {
 		return p, err
 	}
 	for _, v := range rows {
 		p.Variables[v[0]] = v[1]
 	}
-	if rows, err = h.textRows(ctx, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_TYPE = 'AUTHENTICATION' AND PLUGIN_STATUS = 'ACTIVE'"); err != nil {
+	if rows, err = q.Text(ctx, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_TYPE = 'AUTHENTICATION' AND PLUGIN_STATUS = 'ACTIVE'"); err != nil {
 		return p, err
 	}
 	for _, v := range rows {
 		p.Logins[v[0]] = ""
 	}
-	rows, err = h.textRows(ctx, "SELECT plugin, MIN(CONCAT(User, '@', Host)) FROM mysql.user WHERE account_locked = 'N' AND User NOT IN ('root', 'debian-sys-maint') GROUP BY plugin")
-	if err != nil && !isError(err, errTableAccess) { // a small account cannot check this
+	users, err := fl.PluginUsers(ctx, q)
+	if err != nil && !flavor.Is(err, flavor.TableDenied) { // a small account cannot check this
 		return p, err
 	}
-	for _, v := range rows {
-		if _, active := p.Logins[v[0]]; active {
-			p.Logins[v[0]] = v[1]
+	for plugin, account := range users {
+		if _, active := p.Logins[plugin]; active {
+			p.Logins[plugin] = account
 		}
 	}
 	return p, nil

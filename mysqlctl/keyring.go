@@ -2,7 +2,6 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,17 +30,11 @@ var defaultKeyrings = []string{"/var/lib/mysql-keyring/keyring", "/usr/local/mys
 
 // KeyringKeys lists the ids of the keys in the server's keyring.
 func (s *Server) KeyringKeys(ctx context.Context) (ids []string, err error) {
-	err = s.read(ctx, func(rows *sql.Rows) error {
-		for ids = nil; rows.Next(); {
-			var id string
-			if err := rows.Scan(&id); err != nil {
-				return err
-			}
-			ids = append(ids, id)
-		}
-		return rows.Err()
-	}, "SELECT KEY_ID FROM performance_schema.keyring_keys")
-	return ids, err
+	fl, err := s.flavor()
+	if err != nil {
+		return nil, err
+	}
+	return fl.KeyringKeys(ctx, s.read)
 }
 
 // Keyring gives a temporary server the keys of the live one. The zero value gives it nothing.
@@ -264,6 +257,9 @@ func (s *Server) defaultPluginDir(ctx context.Context, basedir string) string {
 // ReceivingAgents counts the agents that receive this server's binary log, which they store
 // without its encryption.
 func (s *Server) ReceivingAgents(ctx context.Context) (n int, err error) {
-	err = s.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = '"+AcksFor+"'")
-	return n, err
+	fl, err := s.flavor()
+	if err != nil {
+		return 0, err
+	}
+	return fl.ReceivingAgents(ctx, s.read)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -94,7 +95,7 @@ func refillStatements(r *Refill) string {
 	}
 	var b strings.Builder
 	b.WriteString("DELIMITER " + statementEnd + "\n")
-	for _, statement := range []string{sessionStatement(true), "SET SESSION sql_log_bin = 0, max_heap_table_size = DEFAULT, foreign_key_checks = 0, sql_mode = " + quote(refillMode)} {
+	for _, statement := range []string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0, max_heap_table_size = DEFAULT, foreign_key_checks = 0, sql_mode = " + flavor.Quote(refillMode)} {
 		b.WriteString(statement + statementEnd + "\n")
 	}
 	for _, t := range r.Tables {
@@ -196,7 +197,7 @@ func (s *Server) SayEmptied(ctx context.Context) error {
 		return nil
 	}
 	for _, t := range n.Tables {
-		if err := s.commit(ctx, "SELECT 1 FROM "+t.quoted()+" LIMIT 0"); err != nil && !isError(err, errNoTable) {
+		if err := s.commit(ctx, "SELECT 1 FROM "+t.quoted()+" LIMIT 0"); err != nil && !flavor.Is(err, flavor.NoSuchTable) {
 			return fmt.Errorf("open %s: %w", t.quoted(), err)
 		}
 	}
@@ -206,43 +207,41 @@ func (s *Server) SayEmptied(ctx context.Context) error {
 // startApplier starts the applier. It leaves out the MEMORY tables that have no rows, or
 // newer ones: then it stops where these were read, and is to be started once more.
 func (s *Server) startApplier(ctx context.Context) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
-	if err := s.removeLoadFile(ctx, d); err != nil {
+	if err := s.removeLoadFile(ctx, fl); err != nil {
 		return err
 	}
 	n, ok := s.refilled()
 	if !ok {
-		return s.exec(ctx, d.startApplier())
+		return s.exec(ctx, fl.StartReplica(flavor.ApplierThread))
 	}
 	pos, err := s.Position(ctx)
 	if err != nil {
 		return err
 	}
-	const filter = "CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (%s) FOR CHANNEL ''"
 	if n.Why == "" && pos.Executed.Contains(n.At) {
-		if err := s.exec(ctx, fmt.Sprintf(filter, "")); err != nil {
+		if err := s.exec(ctx, fl.IgnoreTables(nil)); err != nil {
 			return fmt.Errorf("apply MEMORY tables again: %w", err)
 		}
 		if err := s.forgetRefill(); err != nil {
 			return err
 		}
-		return s.exec(ctx, d.startApplier())
+		return s.exec(ctx, fl.StartReplica(flavor.ApplierThread))
 	}
 	var quoted []string
 	for _, t := range n.Tables {
 		quoted = append(quoted, t.quoted())
 	}
-	if err := s.exec(ctx, fmt.Sprintf(filter, strings.Join(quoted, ", "))); err != nil {
+	if err := s.exec(ctx, fl.IgnoreTables(quoted)); err != nil {
 		return fmt.Errorf("leave out MEMORY tables: %w", err)
 	}
-	until := ""
 	if n.Why == "" {
-		until = " UNTIL SQL_AFTER_GTIDS = " + quote(n.At.String())
+		return s.exec(ctx, fl.StartApplierUntil(n.At))
 	}
-	return s.exec(ctx, d.startApplier()+until)
+	return s.exec(ctx, fl.StartReplica(flavor.ApplierThread))
 }
 
 // passBound is how long passRefill waits.
@@ -257,10 +256,10 @@ func (s *Server) passRefill(ctx context.Context) error {
 			return nil
 		}
 		a, err := s.applier(ctx)
-		if err != nil || a.err.Number != 0 {
+		if err != nil || a.Error.Number != 0 {
 			return err
 		}
-		if a.running == 0 {
+		if a.Running == 0 {
 			return s.startApplier(ctx)
 		}
 		if !sleep(ctx, drainSlice/10) {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 const (
@@ -92,7 +94,7 @@ func (s *Server) memoryRows(ctx context.Context, also []MemoryTable) (Refill, er
 func (r *Reader) memoryTables(ctx context.Context) ([]MemoryTable, error) {
 	var tables []MemoryTable
 	err := r.rows(ctx, func(v []string) { tables = append(tables, MemoryTable{Schema: v[0], Name: v[1]}) },
-		"SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA NOT IN "+systemSchemas+" ORDER BY TABLE_SCHEMA, TABLE_NAME")
+		"SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA NOT IN "+flavor.SystemSchemas+" ORDER BY TABLE_SCHEMA, TABLE_NAME")
 	return tables, err
 }
 
@@ -190,13 +192,13 @@ func (c Column) written() string {
 
 func (r *Reader) triggers(ctx context.Context, t *MemoryTable) error {
 	return r.rows(ctx, func(v []string) {
-		set := "SET SESSION sql_mode = " + quote(v[5])
+		set := "SET SESSION sql_mode = " + flavor.Quote(v[5])
 		if !strings.ContainsFunc(v[4], func(r rune) bool { return r > 127 }) {
 			set += ", character_set_client = " + v[6] + ", collation_connection = " + v[7]
 		}
 		t.Statements = append(t.Statements, set,
 			"CREATE DEFINER = "+scheduledEvent{definer: v[0]}.definerClause()+" TRIGGER "+name(v[1])+" "+v[2]+" "+v[3]+" ON "+t.quoted()+" FOR EACH ROW "+v[4],
-			"SET SESSION character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci, sql_mode = "+quote(refillMode))
+			"SET SESSION character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci, sql_mode = "+flavor.Quote(refillMode))
 	}, `SELECT DEFINER, TRIGGER_NAME, ACTION_TIMING, EVENT_MANIPULATION, ACTION_STATEMENT, SQL_MODE, CHARACTER_SET_CLIENT, COLLATION_CONNECTION
  FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = ? AND EVENT_OBJECT_TABLE = ? ORDER BY EVENT_MANIPULATION, ACTION_TIMING, ACTION_ORDER`, t.Schema, t.Name)
 }

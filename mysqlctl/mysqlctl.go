@@ -16,7 +16,7 @@
 //   - Nothing here releases a commit that waits for an acknowledgement unless
 //     its comment says so: ConfigureSource is the only one that may.
 //
-// Statements come from a table by server version (dialect.go): the tests run on
+// Whatever depends on the server's flavor or version is in package flavor. The tests run on
 // MySQL 9.7, 8.4 and 8.0; 5.7 has unit tests only.
 package mysqlctl
 
@@ -31,7 +31,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/flavor"
 )
 
 // Errors to be told apart with errors.Is. Server errors are *mysql.MySQLError of
@@ -98,7 +98,7 @@ var (
 	// ErrDiskHung: a write to the file system of the data does not return.
 	ErrDiskHung = errors.New("disk does not answer")
 	// ErrUnsupported: this server version cannot do it.
-	ErrUnsupported = errors.New("not supported by this server version")
+	ErrUnsupported = flavor.ErrUnsupported
 )
 
 // KillGrace is how long after its deadline a changing method may return: the time
@@ -156,7 +156,7 @@ type Server struct {
 	mu   sync.Mutex
 	proc *process // the current or last process; nil before the first
 	pool *pool    // connections to it; nil while there is no process
-	info serverInfo
+	info flavor.Info
 	// unmade are databases whose CREATE was cut off the binary log before the next Start.
 	unmade []string
 
@@ -165,9 +165,8 @@ type Server struct {
 	pending   pendingStatements
 	upkept    atomic.Int64 // when, in Unix nanoseconds
 	barriers  barriers
-	receiving receiving
+	progress  progress
 	glance    glance
-	arriving  arriving
 	attaching attaching
 	filters   filters
 	began     atomic.Bool // the server was untouched when it was started
@@ -175,18 +174,6 @@ type Server struct {
 	refill    atomic.Pointer[Refill]      // for the next Start
 	placed    atomic.Pointer[ownSettings] // of the mysqld that runs
 	handed    atomic.Pointer[ownSettings] // of data that were removed to make room for a copy
-}
-
-// serverInfo is what does not change while a mysqld runs.
-type serverInfo struct {
-	dialect  dialect
-	uuid     string
-	version  string
-	source   bool // semi-sync source plugin is loaded
-	replica  bool // semi-sync replica plugin is loaded
-	hasClone bool
-	// variables are those that Status looks at; true for a boolean.
-	variables map[string]bool
 }
 
 // New returns a Server for cfg. It does nothing else: see Adopt and Start.
@@ -246,34 +233,13 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// Position is how far a server is: what it has received and what it has executed.
-type Position struct {
-	Executed   gtid.Set `json:"executed"`
-	Received   gtid.Set `json:"received"`
-	ServerUUID string   `json:"server_uuid"`
-}
+// Position is what a server has received and what it has executed.
+type Position = flavor.Position
 
-// All returns everything that the server holds: executed and received.
-func (p Position) All() gtid.Set { return p.Executed.Union(p.Received) }
+// Source is where a replica or a clone gets its data.
+type Source = flavor.Source
 
-// Source is where a replica, or a clone, gets its data.
-type Source struct {
-	Host     string
-	Port     int
-	User     string
-	Password string
-	// NoTLS is for sources without TLS. The password then goes RSA-encrypted
-	// with a key that nobody vouches for.
-	NoTLS bool
-	// Heartbeat is how often an idle source says that it lives; 0 means 250 ms.
-	Heartbeat time.Duration
-	// Also are further options that a person's channel had, for [Server.Rejoin].
-	Also map[string]string
-}
-
-func (src Source) heartbeat() time.Duration {
-	if src.Heartbeat > 0 {
-		return src.Heartbeat
-	}
-	return 250 * time.Millisecond
+// AtLeast reports whether a server's version is the given MySQL version or a later one.
+func AtLeast(version string, major, minor, patch int) bool {
+	return flavor.AtLeast(version, major, minor, patch)
 }

@@ -2,12 +2,13 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // Adopt finds a mysqld that runs on this data directory, started by whomever, and
@@ -103,13 +104,14 @@ func (s *Server) connect(ctx context.Context) error {
 		return err
 	}
 	info, err := readInfo(ctx, p)
-	if err == nil && info.hasClone {
+	if err == nil && info.Flavor.Has(flavor.CloneLoaded) {
 		err = allowClonePackets(ctx, p)
 	}
 	if err != nil {
 		p.close()
 		return err
 	}
+	p.flavor = info.Flavor
 	s.mu.Lock()
 	old := s.pool
 	s.pool, s.info = p, info
@@ -131,35 +133,13 @@ func (s *Server) connect(ctx context.Context) error {
 	return err
 }
 
-func readInfo(ctx context.Context, p *pool) (serverInfo, error) {
-	var info serverInfo
+func readInfo(ctx context.Context, p *pool) (flavor.Info, error) {
 	c, err := p.get(ctx)
 	if err != nil {
-		return info, err
+		return flavor.Info{}, err
 	}
 	defer p.put(c, true)
-	err = c.conn.QueryRowContext(ctx, "SELECT @@version, @@server_uuid").Scan(&info.version, &info.uuid)
-	if err != nil {
-		return info, err
-	}
-	if info.dialect, err = dialectOf(info.version); err != nil {
-		return info, err
-	}
-	if info.variables, err = readVariables(ctx, c); err != nil {
-		return info, err
-	}
-	return info, readOn(ctx, c, func(rows *sql.Rows) error {
-		for rows.Next() {
-			var name string
-			if err := rows.Scan(&name); err != nil {
-				return err
-			}
-			info.source = info.source || strings.HasPrefix(name, "rpl_semi_sync_"+info.dialect.source)
-			info.replica = info.replica || strings.HasPrefix(name, "rpl_semi_sync_"+info.dialect.replica)
-			info.hasClone = info.hasClone || name == "clone"
-		}
-		return nil
-	}, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL")
+	return flavor.Inspect(ctx, c.read, checkedNames)
 }
 
 // process is the mysqld of the last Start or Adopt; nil: there was none.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 const (
@@ -23,13 +25,14 @@ var ErrErrorLog = errors.New("the agent would not see a shutdown in mysqld's err
 // KeepErrorLog makes mysqld write what [Server.AwaitStop] and [Server.LetGo] look for: it adds the
 // file sink to log_error_services, and raises log_error_verbosity to warnings. Other sinks stay.
 func (s *Server) KeepErrorLog(ctx context.Context) error {
-	d, err := s.dialect()
-	if err != nil || !d.atLeast(8, 0, 0) {
+	fl, err := s.flavor()
+	if err != nil || !fl.Has(flavor.ErrorLogComponents) {
 		return err
 	}
+	verbosityName, sinksName := fl.Name(flavor.ErrorLogVerbosity), fl.Name(flavor.ErrorLogSinks)
 	var path, services string
 	var verbosity int
-	if err := s.readOne(ctx, []any{&path, &services, &verbosity}, "SELECT @@global.log_error, @@global.log_error_services, @@global.log_error_verbosity"); err != nil {
+	if err := s.readOne(ctx, []any{&path, &services, &verbosity}, "SELECT @@global.log_error, @@global."+sinksName+", @@global."+verbosityName); err != nil {
 		return err
 	}
 	if theirs, err := os.Stat(path); err == nil {
@@ -38,7 +41,7 @@ func (s *Server) KeepErrorLog(ctx context.Context) error {
 		}
 	}
 	if verbosity < warningsVerbosity {
-		if err := s.exec(ctx, "SET GLOBAL log_error_verbosity = ?", warningsVerbosity); err != nil {
+		if err := s.exec(ctx, "SET GLOBAL "+verbosityName+" = ?", warningsVerbosity); err != nil {
 			return fmt.Errorf("%w: raise log_error_verbosity: %w", ErrErrorLog, err)
 		}
 		s.log.Warn("log_error_verbosity raised: the agent reads warnings in mysqld's error log", "was", verbosity, "is", warningsVerbosity)
@@ -51,7 +54,7 @@ func (s *Server) KeepErrorLog(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", ErrErrorLog, err)
 	}
 	with := strings.Join(append(names, fileSink), "; ")
-	if err := s.exec(ctx, "SET GLOBAL log_error_services = ?", with); err != nil {
+	if err := s.exec(ctx, "SET GLOBAL "+sinksName+" = ?", with); err != nil {
 		return fmt.Errorf("%w: add %s to log_error_services: %w", ErrErrorLog, fileSink, err)
 	}
 	s.log.Warn("log_error_services extended: the agent reads mysqld's error log", "was", services, "is", with)

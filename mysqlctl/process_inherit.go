@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"ha/mysqlctl/flavor"
 )
 
 // Inheritance is what a running server has beyond the configuration that ha would start it with.
@@ -168,32 +170,27 @@ func afterProgram(args []string) []string {
 
 // addVariables keeps the variables that were changed with SET GLOBAL.
 func (in *Inheritance) addVariables(ctx context.Context, s *Server, own []string, running map[string]string) error {
-	if running["performance_schema"] != "ON" || !AtLeast(running["version"], 8, 0, 0) {
+	if running["performance_schema"] != "ON" || !s.info.Flavor.Has(flavor.VariableSources) {
 		in.Changes = append(in.Changes, "variables set with SET GLOBAL cannot be detected without performance_schema, and are not kept")
 		return nil
 	}
 	// SET SESSION marks a variable as DYNAMIC too, so the values decide.
-	changed, err := s.textRows(ctx, "SELECT VARIABLE_NAME FROM performance_schema.variables_info WHERE VARIABLE_SOURCE = 'DYNAMIC' ORDER BY 1")
+	changed, persisted, err := s.info.Flavor.ChangedVariables(ctx, s.read)
 	if err != nil {
 		return err
 	}
-	rows, err := s.textRows(ctx, "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.persisted_variables")
-	if err != nil {
-		return err
-	}
-	persisted := pairs(rows)
 	asOption := func(name string) string {
 		return cmp.Or(map[string]string{"time_zone": "default_time_zone"}[name], name)
 	}
 	configured := options(slices.Concat(own, inheritedArgs(in.Options)))
 	var names, given []string
-	for _, v := range changed {
-		if _, global := running[v[0]]; !global || !inheritable(v[0]) || KeptVariable(v[0]) != "" {
+	for _, name := range changed {
+		if _, global := running[name]; !global || !inheritable(name) || KeptVariable(name) != "" {
 			continue
 		}
-		names = append(names, v[0])
-		if value, named := configured[asOption(v[0])]; named && !IsSecretOption(v[0]+"="+value) {
-			given = append(given, strings.TrimSuffix("--loose-"+asOption(v[0])+"="+value, "="))
+		names = append(names, name)
+		if value, named := configured[asOption(name)]; named && !IsSecretOption(name+"="+value) {
+			given = append(given, strings.TrimSuffix("--loose-"+asOption(name)+"="+value, "="))
 		}
 	}
 	atStart, err := startValues(ctx, s.cfg.Mysqld, given)
@@ -263,8 +260,8 @@ func (in *Inheritance) addRest(ctx context.Context, s *Server, running map[strin
 	if err != nil {
 		return err
 	}
-	if now := s.info.dialect; now.major != installed.major || now.minor != installed.minor {
-		in.lose("version", fmt.Sprintf("it is MySQL %d.%d, and %s would convert its data to %d.%d for good", now.major, now.minor, s.cfg.Mysqld, installed.major, installed.minor), "set mysql.mysqld")
+	if now, next := s.info.Flavor.Series(), installed.Series(); now != next {
+		in.lose("version", fmt.Sprintf("it is MySQL %s, and %s would convert its data to %s for good", now, s.cfg.Mysqld, next), "set mysql.mysqld")
 	}
 	if port := running["port"]; running["skip_networking"] != "ON" && port != fmt.Sprint(s.cfg.Port) {
 		in.lose("port", fmt.Sprintf("it listens on port %s, and would on %d", port, s.cfg.Port), "set mysql.port")
@@ -272,22 +269,18 @@ func (in *Inheritance) addRest(ctx context.Context, s *Server, running map[strin
 	if i := slices.IndexFunc(env, func(e string) bool { return strings.HasPrefix(e, "TZ=") }); i >= 0 && running["time_zone"] == "SYSTEM" && env[i] != "TZ="+os.Getenv("TZ") {
 		in.lose("time_zone", "it comes from "+env[i]+" in the environment of mysqld", "SET PERSIST time_zone")
 	}
-	if running["performance_schema"] != "ON" || !AtLeast(running["version"], 8, 0, 0) {
+	if running["performance_schema"] != "ON" || !s.info.Flavor.Has(flavor.VariableSources) {
 		return nil
 	}
-	var x, filters, memory int
-	err = s.readOne(ctx, []any{&x, &filters, &memory}, `SELECT
- (SELECT COUNT(*) FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Mysqlx_connections_accepted' AND VARIABLE_VALUE <> '0'),
- (SELECT COUNT(*) FROM performance_schema.replication_applier_filters WHERE CONFIGURED_BY LIKE 'CHANGE%' AND FILTER_RULE <> ''),
- (SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_SCHEMA NOT IN `+systemSchemas+")")
-	if x > 0 {
+	volatile, err := s.info.Flavor.VolatileState(ctx, s.read)
+	if volatile.XProtocol > 0 {
 		in.lose("mysqlx", "clients have used the X Protocol, which ha switches off", "move them to the classic protocol")
 	}
-	if filters > 0 {
+	if volatile.Filters > 0 {
 		in.lose("replication_filters", "CHANGE REPLICATION FILTER does not survive a restart", "put the filters into my.cnf and restart mysqld")
 	}
-	if memory > 0 {
-		in.Changes = append(in.Changes, fmt.Sprintf("the restart empties its MEMORY tables (%d)", memory))
+	if volatile.MemoryTables > 0 {
+		in.Changes = append(in.Changes, fmt.Sprintf("the restart empties its MEMORY tables (%d)", volatile.MemoryTables))
 	}
 	return err
 }

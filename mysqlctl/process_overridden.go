@@ -79,7 +79,7 @@ type Otherwise struct {
 
 // Started tells it of this one.
 func (s *Server) Started(ctx context.Context) (Started, error) {
-	d, err := s.installed(ctx)
+	fl, err := s.installed(ctx)
 	if err != nil {
 		return Started{}, err
 	}
@@ -91,7 +91,7 @@ func (s *Server) Started(ctx context.Context) (Started, error) {
 	if err != nil {
 		return Started{}, err
 	}
-	st := Started{Args: s.startArgs(d, s.initFile(), w)}
+	st := Started{Args: s.startArgs(fl, s.initFile(), w)}
 	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID())); err == nil && s.PID() != 0 {
 		all := strings.Split(strings.TrimRight(string(line), "\x00"), "\x00")
 		first := slices.IndexFunc(all, func(arg string) bool { return strings.HasPrefix(arg, "--defaults-file=") || arg == "--no-defaults" })
@@ -109,7 +109,7 @@ func (s *Server) Started(ctx context.Context) (Started, error) {
 
 // Overridden returns them in pairs: as it is configured, and as mysqld would be started.
 func (s *Server) Overridden(ctx context.Context) ([][2]string, error) {
-	d, err := s.installed(ctx)
+	fl, err := s.installed(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (s *Server) Overridden(ctx context.Context) ([][2]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return overridden(s.asPlaced(theirs), s.startArgs(d, "", w)), nil
+	return overridden(s.asPlaced(theirs), s.startArgs(fl, "", w)), nil
 }
 
 // asPlaced has the options about logs in the form that ha gives them.

@@ -3,6 +3,8 @@ package mysqlctl
 import (
 	"slices"
 	"testing"
+
+	"ha/mysqlctl/flavor"
 )
 
 func TestOverridden(t *testing.T) {
@@ -16,11 +18,11 @@ func TestOverridden(t *testing.T) {
 // Each option that ha sets behind a person's has a reason that can be told.
 func TestEachOptionHasItsReason(t *testing.T) {
 	for _, version := range []string{"5.7.44", "8.0.36", "8.4.3", "9.7.4"} {
-		d, err := dialectOf(version)
+		fl, err := flavor.ForVersion(version)
 		if err != nil {
 			t.Fatal(err)
 		}
-		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Host: "h", Port: 1, User: "u", Options: []string{"--theirs"}}, nil).startArgs(d, "/init", ownSettings{})
+		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Host: "h", Port: 1, User: "u", Options: []string{"--theirs"}}, nil).startArgs(fl, "/init", ownSettings{})
 		for name := range options(args[slices.Index(args, "--theirs")+1:]) {
 			if why(name) == "" && name != "init_file" && name != "plugin_load_add" {
 				t.Errorf("%s: no reason for %s", version, name)

@@ -82,7 +82,7 @@ func (s *Server) Start(ctx context.Context) error {
 	if ok, err := s.Initialized(); err != nil || !ok {
 		return errors.Join(err, fmt.Errorf("%w: %s holds no server", ErrNotRunning, s.cfg.DataDir))
 	}
-	d, err := s.installed(ctx)
+	fl, err := s.installed(ctx)
 	if err != nil {
 		return err
 	}
@@ -101,27 +101,17 @@ func (s *Server) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	initFile, err := s.writeInitFile(ctx, d, fill)
+	initFile, err := s.writeInitFile(ctx, fl, fill)
 	if err != nil {
 		return err
 	}
 	if err := s.noteRefill(fill); err != nil {
 		return err
 	}
-	s.removeStaleLock()
-	logEnd := fileSize(s.cfg.LogFile)
-	if !s.cfg.Visit {
-		if err := adoptPersisted(s.cfg.DataDir); err != nil {
-			s.log.Warn("the variables that were persisted before the rebuild are not restored", "err", err)
-		}
-		s.ownPersisted()
-		s.persistReadOnly(s.cfg.DataDir)
-	}
-	args := s.startArgs(d, initFile, w)
+	runRepairs(s.repairsBeforeStart(fl, w))
+	args := s.startArgs(fl, initFile, w)
 	s.sayOverridden(theirs, args)
-	if d.standsAtTornEvent() && !s.cfg.Visit {
-		s.mendRelayLog(w.Relay.Index)
-	}
+	logEnd := fileSize(s.cfg.LogFile)
 	proc, err := s.spawn(args)
 	if err != nil {
 		_ = os.Remove(initFile)
@@ -131,13 +121,10 @@ func (s *Server) Start(ctx context.Context) error {
 	if err := s.becomeReady(ctx, proc); err != nil {
 		return fmt.Errorf("start mysqld: %w: %s", err, lastErrorsSince(s.cfg.LogFile, logEnd))
 	}
-	s.removeUnmade(ctx)
+	runRepairs(s.repairsAfterStart(ctx, fill))
 	// Before anybody can write: what a client makes later is in the log.
 	s.began.Store(s.untouched(ctx))
-	if err := s.checkRefill(ctx, fill); err != nil {
-		s.log.Warn("what became of MEMORY tables is not noted: they are left out", "err", err)
-	}
-	s.log.Info("mysqld started", "pid", proc.pid, "server_uuid", s.info.uuid, "version", s.info.version)
+	s.log.Info("mysqld started", "pid", proc.pid, "server_uuid", s.info.UUID, "version", s.info.Version)
 	return nil
 }
 

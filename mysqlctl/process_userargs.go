@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // Inherited is a setting that a server had when it was taken over, and that neither my.cnf nor
@@ -122,27 +124,14 @@ func (s *Server) userOptions() (own []string, inherited []Inherited) {
 }
 
 // userArgs is the part of the command line that follows from the user's configuration.
-func (s *Server) userArgs(d dialect) []string {
+func (s *Server) userArgs(fl flavor.Flavor) []string {
 	own, inherited := s.userOptions()
 	args := slices.Concat(s.cfg.Options, inheritedArgs(inherited))
 	all := options(slices.Concat(own, args))
 	if _, named := all["report_host"]; !named && s.cfg.ReportHost != "" && s.cfg.Host != "" {
 		args = append(args, "--report-host="+s.cfg.ReportHost) // for SHOW REPLICAS
 	}
-	if len(d.withoutOld()) == 0 {
-		return args
-	}
-	// mysqld knows the options of the former semi-sync plugins only while these are loaded.
-	// withoutOld keeps them disabled.
-	for _, side := range []string{"master", "slave"} {
-		for name := range all {
-			if strings.HasPrefix(name, "rpl_semi_sync_"+side+"_") {
-				args = append(args, fmt.Sprintf("--plugin-load-add=rpl_semi_sync_%[1]s=semisync_%[1]s.so", side))
-				break
-			}
-		}
-	}
-	return args
+	return append(args, fl.PluginOptions(all)...)
 }
 
 // userInitArgs begins the command line of --initialize. That loads no plugins and rejects their

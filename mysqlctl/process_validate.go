@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // ErrInvalidConfig means that mysqld would not start with its present options.
@@ -21,12 +23,12 @@ var unknownOption = regexp.MustCompile(`unknown (?:variable|option) '(?:--)?([^=
 // The server must be running: validation loads neither components nor installed plugins, so only the
 // running server can tell their options from misspelt ones.
 func (s *Server) ValidateConfig(ctx context.Context) error {
-	d, err := s.installed(ctx)
+	fl, err := s.installed(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
 	}
-	if !d.atLeast(8, 0, 16) {
-		return nil // it has no --validate-config
+	if !fl.Has(flavor.ValidateConfig) {
+		return nil
 	}
 	theirs, err := configured(ctx, s.cfg)
 	if err != nil {
@@ -36,7 +38,7 @@ func (s *Server) ValidateConfig(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	args := s.startArgs(d, os.DevNull, w)
+	args := s.startArgs(fl, os.DevNull, w)
 	var piped []string
 	for range len(theirs) + 1 { // mysqld stops at the first unknown option
 		out, err := mysqldCommand(ctx, s.cfg.Mysqld, append(args, "--validate-config"), piped).CombinedOutput()
@@ -70,19 +72,23 @@ func (s *Server) ValidateConfig(ctx context.Context) error {
 // isExtensionOption reports whether an option belongs to a component or an installed plugin of the
 // running server.
 func (s *Server) isExtensionOption(ctx context.Context, name string) (bool, error) {
-	var variables int
-	if err := s.readOne(ctx, []any{&variables}, "SELECT COUNT(*) FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name); err != nil {
+	fl, err := s.flavor()
+	if err != nil {
 		return false, err
 	}
-	known := variables > 0 && strings.Contains(name, ".") // the variables of components have a dot
-	err := s.read(ctx, func(rows *sql.Rows) error {
+	isVariable, err := fl.HasVariable(ctx, s.read, name)
+	if err != nil {
+		return false, err
+	}
+	known := isVariable && strings.Contains(name, ".") // the variables of components have a dot
+	err = s.read(ctx, func(rows *sql.Rows) error {
 		for rows.Next() {
 			var plugin, status string
 			if err := rows.Scan(&plugin, &status); err != nil {
 				return err
 			}
 			// A disabled plugin accepts its options but registers no variables.
-			known = known || name == plugin || strings.HasPrefix(name, plugin+"_") && (variables > 0 || status != "ACTIVE")
+			known = known || name == plugin || strings.HasPrefix(name, plugin+"_") && (isVariable || status != "ACTIVE")
 		}
 		return nil
 	}, "SELECT LOWER(PLUGIN_NAME), PLUGIN_STATUS FROM information_schema.PLUGINS WHERE PLUGIN_LIBRARY IS NOT NULL")

@@ -3,8 +3,6 @@ package mysqlctl
 import (
 	"bytes"
 	"context"
-	"database/sql"
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -103,25 +101,19 @@ func (s *Server) withWork(ctx context.Context, session uint64, progress func(Clo
 
 // workOf is the processor time of a session's thread, and of those that it has begun.
 func (s *Server) workOf(ctx context.Context, session uint64) (time.Duration, error) {
+	fl, err := s.flavor()
+	if err != nil {
+		return 0, err
+	}
 	var sum time.Duration
 	pid := s.PID()
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		sum = 0
-		for rows.Next() {
-			var thread int
-			if err := rows.Scan(&thread); err != nil {
-				return err
-			}
-			text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/schedstat", pid, thread))
-			if errors.Is(err, os.ErrNotExist) { // ended, or a kernel without it
-				continue
-			}
-			ran, _, _ := strings.Cut(string(text), " ")
-			ns, _ := strconv.ParseInt(ran, 10, 64)
-			sum += time.Duration(ns)
-		}
-		return nil
-	}, `SELECT t.THREAD_OS_ID FROM performance_schema.threads t JOIN performance_schema.threads c
- ON c.THREAD_ID IN (t.THREAD_ID, t.PARENT_THREAD_ID) WHERE c.PROCESSLIST_ID = ? AND t.THREAD_OS_ID IS NOT NULL`, session)
+	threads, err := fl.OSThreads(ctx, s.read, session)
+	for _, thread := range threads {
+		// A thread that has ended, or a kernel without schedstat, counts as 0.
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/schedstat", pid, thread))
+		ran, _, _ := strings.Cut(string(text), " ")
+		ns, _ := strconv.ParseInt(ran, 10, 64)
+		sum += time.Duration(ns)
+	}
 	return sum, err
 }

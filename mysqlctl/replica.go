@@ -2,7 +2,6 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -26,107 +26,46 @@ const stopPatience = 40 * time.Millisecond
 // Position reads what the server has received and executed, in this order. It is
 // a final position only where nothing can be added: see SealReplica and Fence.
 func (s *Server) Position(ctx context.Context) (Position, error) {
-	pos, _, err := s.position(ctx)
+	fl, err := s.flavor()
+	if err != nil {
+		return Position{}, err
+	}
+	pos, _, err := fl.Position(ctx, s.read)
 	return pos, err
-}
-
-// position counts the receivers that run, too.
-func (s *Server) position(ctx context.Context) (pos Position, running int, err error) {
-	err = s.read(ctx, func(rows *sql.Rows) error {
-		pos, running = Position{}, 0
-		for {
-			for rows.Next() {
-				var kind, text string
-				if err := rows.Scan(&kind, &text); err != nil {
-					return err
-				}
-				if kind == "uuid" {
-					pos.ServerUUID = text
-					continue
-				}
-				set, err := gtid.Parse(text)
-				if err != nil {
-					return err
-				}
-				if kind == "executed" {
-					pos.Executed = set
-					continue
-				}
-				pos.Received = pos.Received.Union(set)
-				if kind != "OFF" {
-					running++
-				}
-			}
-			if !rows.NextResultSet() {
-				return rows.Err()
-			}
-		}
-	}, `SELECT SERVICE_STATE, RECEIVED_TRANSACTION_SET FROM performance_schema.replication_connection_status; SELECT 'executed', @@global.gtid_executed UNION ALL SELECT 'uuid', @@global.server_uuid`)
-	return pos, running, err
 }
 
 // SealReplica stops the receiver of every channel, sees that it is stopped, and
 // then reads the position. Nothing is acknowledged after it returned: the position
 // is final. The applier goes on. Takes 5 ms. ErrNotSealed if a receiver still runs.
 func (s *Server) SealReplica(ctx context.Context) (Position, error) {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return Position{}, err
 	}
-	if err := s.awaitPending(ctx, startsReceiver); err != nil {
+	if err := s.awaitPending(ctx, flavor.StartsReceiver); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
-	if len(s.pending.with(changesChannel)) > 0 { // STOP would wait for that, even with nothing to stop
-		if pos, running, err := s.position(ctx); err != nil || running == 0 {
+	if len(s.pending.with(flavor.ChangesChannel)) > 0 { // STOP would wait for that, even with nothing to stop
+		if pos, running, err := fl.Position(ctx, s.read); err != nil || running == 0 {
 			return pos, err
 		}
 	}
-	if err := s.exec(ctx, d.stopReceiver()); err != nil {
+	if err := s.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
-	pos, running, err := s.position(ctx)
+	pos, running, err := fl.Position(ctx, s.read)
 	if err == nil && running > 0 {
 		return Position{}, fmt.Errorf("%w: %d receivers run", ErrNotSealed, running)
 	}
 	return pos, err
 }
 
-// applier is the state of the applier threads of all channels.
-type applier struct {
-	Position
-	channels int
-	running  int
-	err      ReplicaError
-}
-
-func (a applier) drained() bool { return a.Executed.Contains(a.Received) }
-
-func (s *Server) applier(ctx context.Context) (applier, error) {
-	var a applier
-	d, err := s.dialect()
+func (s *Server) applier(ctx context.Context) (flavor.ApplierStatus, error) {
+	fl, err := s.flavor()
 	if err != nil {
-		return a, err
+		return flavor.ApplierStatus{}, err
 	}
-	sets, err := s.readSets(ctx, d.showReplica()+`; SELECT 'now' AS kind, @@global.gtid_executed AS executed`)
-	if err != nil {
-		return a, err
-	}
-	a.channels = len(sets["replica"])
-	for _, c := range sets["replica"] {
-		received, err := gtid.Parse(c["Retrieved_Gtid_Set"])
-		if err != nil {
-			return a, err
-		}
-		a.Received = a.Received.Union(received)
-		if isOn(strings.ToUpper(c["Replica_SQL_Running"])) {
-			a.running++
-		}
-		if n := number(c["Last_SQL_Errno"]); n != 0 {
-			a.err = ReplicaError{int(n), c["Last_SQL_Error"]}
-		}
-	}
-	a.Executed, err = gtid.Parse(sets["now"][0]["executed"])
-	return a, err
+	return fl.ApplierStatus(ctx, s.read)
 }
 
 // Drain waits until everything that was received when it began is executed, and
@@ -134,6 +73,10 @@ func (s *Server) applier(ctx context.Context) (applier, error) {
 // A transaction that was received in part does not hold it up. ErrApplier if the
 // applier stands on an error. 1 ms where there is nothing to drain.
 func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
+	fl, err := s.flavor()
+	if err != nil {
+		return gtid.Set{}, err
+	}
 	first, err := s.Position(ctx)
 	if err != nil {
 		return gtid.Set{}, err
@@ -149,11 +92,11 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 			return gtid.Set{}, err
 		case a.Executed.Contains(first.Received):
 			return a.Executed, nil
-		case a.channels == 0:
+		case a.Channels == 0:
 			return a.Executed, fmt.Errorf("%w: no channel", ErrApplier)
-		case a.running < a.channels && a.err.Number != 0 && started: // an earlier error may be gone
-			return a.Executed, fmt.Errorf("%w: %d %s", ErrApplier, a.err.Number, a.err.Text)
-		case a.running < a.channels:
+		case a.Running < a.Channels && a.Error.Number != 0 && started: // an earlier error may be gone
+			return a.Executed, fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
+		case a.Running < a.Channels:
 			if err := s.noLongerSource(ctx); err != nil {
 				return a.Executed, fmt.Errorf("start applier: %w", err)
 			}
@@ -162,9 +105,7 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 			}
 			started = true
 		}
-		var result int
-		err = s.readOne(ctx, []any{&result}, "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)", first.Received.String(), drainSlice.Seconds())
-		if err != nil {
+		if err := fl.WaitExecuted(ctx, s.read, first.Received, drainSlice); err != nil {
 			return a.Executed, fmt.Errorf("drain: %w", err)
 		}
 		if time.Since(checked) > time.Second {
@@ -189,33 +130,27 @@ func (s *Server) noLongerSource(ctx context.Context) error {
 	return s.ConfigureSource(ctx, 0)
 }
 
-// retryable: the applier was KILLed (StopApplier did that), or could not create a file
-// (see removeLoadFile): it stands on no transaction.
-func retryable(e ReplicaError) bool {
-	return e.Number == 1317 || e.Number == 1927 || e.Number == 3546 || e.Number == 1
-}
-
 // StopApplier stops the applier without a wait for the rest of a transaction that
 // was received in part: STOP REPLICA waits a minute for it. So the threads that have
 // such a transaction open are KILLed, which rolls it back; it is applied anew when it
 // is complete. The receiver has to be stopped.
 func (s *Server) StopApplier(ctx context.Context) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
-	if err := s.awaitPending(ctx, changesChannel); err != nil {
+	if err := s.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return fmt.Errorf("stop applier: %w", err)
 	}
 	a, err := s.applier(ctx)
 	if err != nil {
 		return err
 	}
-	if a.running == 0 {
+	if a.Running == 0 {
 		return nil
 	}
 	stopped := make(chan error, 1)
-	go func() { stopped <- s.exec(ctx, d.stopApplier()) }()
+	go func() { stopped <- s.exec(ctx, fl.StopReplica(flavor.ApplierThread)) }()
 	began := time.Now()
 	patience := time.NewTimer(stopPatience)
 	defer patience.Stop()
@@ -229,7 +164,7 @@ func (s *Server) StopApplier(ctx context.Context) error {
 		case <-patience.C:
 			// Not only what performance_schema calls half received: after a restart it
 			// does not know that any more.
-			if err := s.killApplier(ctx); err != nil && ctx.Err() == nil {
+			if err := s.killApplier(ctx, fl); err != nil && ctx.Err() == nil {
 				s.log.Warn("applier threads not ended", "err", err)
 			}
 			patience.Reset(max(stopPatience, time.Since(began)/4)) // a long statement may take hours
@@ -239,32 +174,12 @@ func (s *Server) StopApplier(ctx context.Context) error {
 
 // killApplier KILLs the coordinator, and the workers that apply what is not received
 // completely. The others end by themselves, at the end of their transactions.
-func (s *Server) killApplier(ctx context.Context) error {
+func (s *Server) killApplier(ctx context.Context, fl flavor.Flavor) error {
 	pos, err := s.Position(ctx)
 	if err != nil {
 		return err
 	}
-	all := pos.All()
-	var ids []uint64
-	// STRAIGHT_JOIN makes the server scan the workers. If it looks one up by THREAD_ID while
-	// the applier stops, 8.0 and 8.4 read freed memory and crash.
-	err = s.read(ctx, func(rows *sql.Rows) error {
-		ids = nil
-		for rows.Next() {
-			var text string
-			var id uint64
-			if err := rows.Scan(&text, &id); err != nil {
-				return err
-			}
-			// What does not parse is the coordinator, which has none.
-			if set, err := gtid.Parse(text); err != nil || !all.Contains(set) {
-				ids = append(ids, id)
-			}
-		}
-		return nil
-	}, `SELECT w.APPLYING_TRANSACTION, t.PROCESSLIST_ID FROM performance_schema.replication_applier_status_by_worker w
- STRAIGHT_JOIN performance_schema.threads t ON t.THREAD_ID = w.THREAD_ID WHERE w.APPLYING_TRANSACTION <> ''
-UNION ALL SELECT 'coordinator', t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.NAME IN ('thread/sql/replica_sql', 'thread/sql/slave_sql')`)
+	ids, err := fl.ApplierSessions(ctx, s.read, pos.All())
 	if err != nil {
 		return err
 	}
@@ -280,7 +195,7 @@ UNION ALL SELECT 'coordinator', t.PROCESSLIST_ID FROM performance_schema.threads
 // housekeeping after writes are open. 30 ms. Refused (ErrApplier) while something
 // received is not executed: it would be lost.
 func (s *Server) ResetReplica(ctx context.Context) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
@@ -288,16 +203,16 @@ func (s *Server) ResetReplica(ctx context.Context) error {
 		return err
 	}
 	a, err := s.applier(ctx)
-	if err != nil || a.channels == 0 {
+	if err != nil || a.Channels == 0 {
 		return err
 	}
-	if !a.drained() {
+	if !a.Drained() {
 		return fmt.Errorf("%w: %s is received and not executed", ErrApplier, a.Received.Minus(a.Executed))
 	}
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.execWhole(ctx, d.resetReplicaAll()); err != nil {
+	if err := s.execWhole(ctx, fl.ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
 	}
 	return s.forgetRefill() // a primary's tables are as they are
@@ -309,11 +224,11 @@ func (s *Server) ResetReplica(ctx context.Context) error {
 // it then. A receiver that is stopped stays so. Nothing to do if one runs that is so already.
 // Off holds for one that cannot connect too: it was started with the flag off.
 func (s *Server) SetReplicaAck(ctx context.Context, on bool) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
-	if err := s.awaitPending(ctx, changesChannel); err != nil {
+	if err := s.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
 	st, err := s.Status(ctx)
@@ -325,7 +240,7 @@ func (s *Server) SetReplicaAck(ctx context.Context, on bool) error {
 		return nil
 	}
 	if runs {
-		if err := s.exec(ctx, d.stopReceiver()); err != nil {
+		if err := s.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
 			return fmt.Errorf("stop receiver: %w", err)
 		}
 	}
@@ -335,7 +250,7 @@ func (s *Server) SetReplicaAck(ctx context.Context, on bool) error {
 	if !runs {
 		return nil
 	}
-	if err := s.exec(ctx, d.startReceiver()); err != nil {
+	if err := s.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
 		return fmt.Errorf("start receiver: %w", err)
 	}
 	err = s.awaitReceiver(ctx, on)
@@ -353,10 +268,11 @@ const lazyRelaySync = 10000
 // setAckFlag sets the flag; the receiver is stopped. What it acknowledges from
 // then on is on disk, with all that it received before.
 func (s *Server) setAckFlag(ctx context.Context, on bool) error {
-	s.mu.Lock()
-	info := s.info
-	s.mu.Unlock()
-	if !info.replica {
+	fl, err := s.flavor()
+	if err != nil {
+		return err
+	}
+	if !fl.Has(flavor.SemiSyncReplicaLoaded) {
 		if on {
 			return fmt.Errorf("%w: the semi-sync replica plugin is not loaded", ErrUnsupported)
 		}
@@ -371,7 +287,7 @@ func (s *Server) setAckFlag(ctx context.Context, on bool) error {
 	} else if err := s.exec(ctx, "SET GLOBAL sync_relay_log = "+strconv.Itoa(lazyRelaySync)); err != nil {
 		return err
 	}
-	return s.exec(ctx, "SET GLOBAL "+info.dialect.semiReplica()+" = "+value)
+	return s.exec(ctx, "SET GLOBAL "+fl.Name(flavor.SemiSyncReplicaEnabled)+" = "+value)
 }
 
 // syncRelayLogs makes the receiver sync each event from now on, and what it has
@@ -414,49 +330,28 @@ const receiverPoll = 2 * time.Millisecond
 // It asks for no more than that: Status costs the server ten times as much, and more
 // than one of them waits here while clients wait for a new primary.
 func (s *Server) awaitReceiver(ctx context.Context, ack bool) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
 	last := errors.New("no channel")
 	for {
-		state, acks, met := "", false, ReplicaError{}
-		err := s.read(ctx, func(rows *sql.Rows) error {
-			for state = ""; rows.Next() && state == ""; {
-				var status sql.NullString
-				if err := rows.Scan(&state, &met.Number, &met.Text, &status); err != nil {
-					return err
-				}
-				acks = isOn(status.String)
-			}
-			return rows.Err()
-		}, `SELECT SERVICE_STATE, LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE,
- IF(SERVICE_STATE = 'ON', (SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_`+d.replica+`_status'), NULL)
- FROM performance_schema.replication_connection_status`)
+		r, err := fl.Receiver(ctx, s.read)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return err
-		case err != nil, state == "":
-		case state == "ON" && acks == ack:
+		case err != nil, r.State == "":
+		case r.State == "ON" && r.Acks == ack:
 			return nil
-		case state == "ON":
+		case r.State == "ON":
 			last = ErrNotAcking
-		case met.Number != 0:
-			return fmt.Errorf("%w: %d %s", ErrNotConnected, met.Number, met.Text)
+		case r.Error.Number != 0:
+			return fmt.Errorf("%w: %d %s", ErrNotConnected, r.Error.Number, r.Error.Text)
 		default:
-			last = fmt.Errorf("%w: %s", ErrNotConnected, strings.ToLower(state))
+			last = fmt.Errorf("%w: %s", ErrNotConnected, strings.ToLower(r.State))
 		}
 		if !sleep(ctx, receiverPoll) {
 			return errors.Join(last, ctx.Err())
 		}
 	}
-}
-
-func (s *Server) dialect() (dialect, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.pool == nil {
-		return dialect{}, ErrNotRunning
-	}
-	return s.info.dialect, nil
 }

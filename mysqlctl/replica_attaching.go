@@ -6,9 +6,10 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 // netTimeout is after how many seconds without a word from its source a receiver connects anew.
@@ -34,19 +35,10 @@ type attaching struct {
 	told   int       // that; -1: it is none of ours
 }
 
-// watch corrects what is said of a receiver by what this Server sees, and gives one that gets nothing more time.
-// channels are the rows of SHOW REPLICA STATUS.
-func (s *Server) watch(ctx context.Context, r *ReplicaStatus, channels []row) {
-	if r == nil {
-		return
-	}
+// adjustNetTimeout gives a receiver more time if its source is connected but sends nothing.
+func (s *Server) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, r *ReplicaStatus) {
 	now := time.Now()
-	s.arriving.see(r, strings.HasPrefix(channels[0]["Replica_IO_State"], "Queueing"), now, received)
-	d, err := s.dialect()
-	if err != nil {
-		return
-	}
-	name := "@@global." + d.flag("replica_net_timeout", "slave_net_timeout")
+	name := "@@global." + fl.Name(flavor.ReplicaNetTimeout)
 	if !s.attaching.isKnown() {
 		var has int
 		if err := s.readOne(ctx, []any{&has}, "SELECT "+name); err != nil {

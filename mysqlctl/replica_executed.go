@@ -11,6 +11,10 @@ import (
 // set that it does not know of yet. It writes no GTID of its own and may be read-only.
 // To add what is there is no error.
 func (s *Server) AddExecuted(ctx context.Context, set gtid.Set) error {
+	fl, err := s.flavor()
+	if err != nil {
+		return err
+	}
 	st, err := s.Status(ctx)
 	if err != nil {
 		return err
@@ -19,7 +23,7 @@ func (s *Server) AddExecuted(ctx context.Context, set gtid.Set) error {
 	if missing.IsEmpty() {
 		return nil
 	}
-	if err := s.exec(ctx, "SET GLOBAL gtid_purged = "+quote("+"+missing.String())); err != nil {
+	if err := fl.AddExecuted(ctx, s.exec, missing); err != nil {
 		return fmt.Errorf("add %s to what was executed: %w", missing, err)
 	}
 	return nil

@@ -44,42 +44,20 @@ func (s *Server) filterProblems(st *Status) []Problem {
 func (s *Server) readFilters(of *pool) {
 	ctx, cancel := context.WithTimeout(context.Background(), filterBound)
 	defer cancel()
-	s.mu.Lock()
-	d := s.info.dialect
-	s.mu.Unlock()
-	// It waits for the log, where no KILL ends it: on a full disk the applier holds that.
-	hung, err := s.ids(ctx, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO LIKE ?",
-		s.cfg.Account.User, d.showBinlog()+"%")
-	if err != nil || len(hung) > 0 {
-		s.log.Debug("filters not known", "hang", hung, "err", err)
-		return
-	}
-	query := d.showBinlog()
-	if d.atLeast(8, 0, 0) {
-		query += "; SELECT 'filter' AS kind, FILTER_NAME AS name, FILTER_RULE AS rule FROM performance_schema.replication_applier_global_filters"
-	}
-	sets, err := s.readSets(ctx, query)
+	f, err := of.flavor.Filters(ctx, s.read, s.cfg.Account.User)
 	if err != nil {
 		s.log.Debug("filters not known", "err", err)
 		return
 	}
 	var found []Problem
-	for _, r := range sets["replica"] {
-		for column, option := range map[string]string{"Binlog_Do_DB": "binlog-do-db", "Binlog_Ignore_DB": "binlog-ignore-db"} {
-			if schemas := r[column]; schemas != "" && (column == "Binlog_Do_DB" || namesData(schemas)) {
-				found = append(found, Problem{"HA-BINLOG-FILTER", fmt.Sprintf("%s=%s keeps changes out of the binary log: their commits wait for nobody, and the rows are on this host only. "+
-					"Take it out of its configuration, restart mysqld, and copy the others again from this one (ha rebuild --node NODE --from THIS)", option, schemas)})
-			}
+	for option, schemas := range map[string]string{"binlog-do-db": f.BinlogDoDB, "binlog-ignore-db": f.BinlogIgnoreDB} {
+		if schemas != "" && (option == "binlog-do-db" || namesData(schemas)) {
+			found = append(found, Problem{"HA-BINLOG-FILTER", fmt.Sprintf("%s=%s keeps changes out of the binary log: their commits wait for nobody, and the rows are on this host only. "+
+				"Take it out of its configuration, restart mysqld, and copy the others again from this one (ha rebuild --node NODE --from THIS)", option, schemas)})
 		}
 	}
-	var rules []string
-	for _, r := range sets["filter"] {
-		if r["rule"] != "" {
-			rules = append(rules, strings.ToLower(strings.ReplaceAll(r["name"], "_", "-"))+"="+r["rule"])
-		}
-	}
-	if len(rules) > 0 {
-		found = append(found, Problem{"HA-FILTER", strings.Join(rules, ", ") + " leaves out data when this server is a replica: take it out of its configuration, and restart mysqld"})
+	if len(f.Applier) > 0 {
+		found = append(found, Problem{"HA-FILTER", strings.Join(f.Applier, ", ") + " leaves out data when this server is a replica: take it out of its configuration, and restart mysqld"})
 	}
 	slices.SortFunc(found, func(a, b Problem) int { return strings.Compare(a.Text, b.Text) })
 	s.filters.mu.Lock()

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 // Follow makes the server a replica of src: read-only, semi-sync source off, one
@@ -32,19 +32,23 @@ func (s *Server) Follow(ctx context.Context, src Source, ack bool) error {
 	if err := s.Fence(ctx); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
-	if err := s.awaitPending(ctx, changesChannel|changesSource); err != nil {
+	if err := s.awaitPending(ctx, flavor.ChangesChannel|flavor.ChangesSource); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
 	st, err := s.Status(ctx)
 	if err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
+	fl, err := s.flavor()
+	if err != nil {
+		return fmt.Errorf("follow: %w", err)
+	}
 	// Replication's own threads heed it: with it they cannot write down where they are.
-	if err := s.exec(ctx, "SET GLOBAL transaction_read_only = OFF"); err != nil {
+	if err := s.exec(ctx, "SET GLOBAL "+fl.Name(flavor.TransactionReadOnly)+" = OFF"); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
 	known := true
-	if st.Replica != nil && st.Replica.follows(src) { // else it is told anyway
+	if st.Replica != nil && follows(st.Replica, src) { // else it is told anyway
 		if known, err = s.verifies(ctx); err != nil {
 			return fmt.Errorf("follow: %w", err)
 		}
@@ -61,12 +65,12 @@ func (s *Server) Follow(ctx context.Context, src Source, ack bool) error {
 		}
 	case !r.AutoPos:
 		err = fmt.Errorf("%w: the channel has no auto-positioning: reset it first", ErrApplier)
-	case r.follows(src) && known:
+	case follows(r, src) && known:
 		err = s.followOn(ctx, st, ack)
 	default:
 		err = s.repoint(ctx, src, ack)
 	}
-	if !ack && isError(err, errSourceInit, errApplierInit) { // what was received counts for nobody
+	if !ack && flavor.Is(err, flavor.ChannelUnreadable) { // what was received counts for nobody
 		st.Replica = nil
 		if err = s.DiscardReceived(ctx); err == nil {
 			err = s.followFirst(ctx, src, ack)
@@ -87,11 +91,11 @@ func (s *Server) delay(ctx context.Context, st *Status) error {
 	if s.cfg.Delay == 0 || st.Replica != nil && st.Replica.Delay == s.cfg.Delay {
 		return nil
 	}
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
-	for _, statement := range []string{d.stopApplier(), d.changeSource(option{"DELAY", strconv.Itoa(int(s.cfg.Delay.Seconds()))})} {
+	for _, statement := range []string{fl.StopReplica(flavor.ApplierThread), fl.SetDelay(s.cfg.Delay)} {
 		if err := s.execWhole(ctx, statement); err != nil {
 			return err
 		}
@@ -167,51 +171,37 @@ func (s *Server) startApplying(ctx context.Context, st Status) error {
 
 // follows reports whether the channel leads to src. The password cannot be read
 // back: a receiver that is denied access is set up again.
-func (r *ReplicaStatus) follows(src Source) bool {
-	denied := r.IOState != "Yes" && r.IOError.Number == errAccessDenied
+func follows(r *ReplicaStatus, src Source) bool {
+	denied := r.IOState != "Yes" && r.IOError.Class() == flavor.AccessDenied
 	return r.SourceHost == src.Host && r.SourcePort == src.Port && r.User == src.User && !denied
 }
 
-// receiverOptions are those that may be changed while the applier runs.
-func (src Source) receiverOptions() []option {
-	tls := "1"
-	if src.NoTLS {
-		tls = "0"
+// changeSource points the channel at src, with the verification that ctx asks for.
+func (s *Server) changeSource(ctx context.Context, statement func(Source, *flavor.TLS) string, src Source) error {
+	var verify *flavor.TLS
+	if t, ok := trustOf(ctx); ok {
+		if err := s.Keep(t); err != nil {
+			return err
+		}
+		settings := t.settings()
+		verify = &settings
 	}
-	return []option{
-		{"HOST", quote(src.Host)}, {"PORT", strconv.Itoa(src.Port)},
-		{"USER", quote(src.User)}, {"PASSWORD", quote(src.Password)},
-		{"SSL", tls}, {"GET_PUBLIC_KEY", "1"},
-		{"HEARTBEAT_PERIOD", strconv.FormatFloat(src.heartbeat().Seconds(), 'f', 3, 64)},
-		{"CONNECT_RETRY", "1"}, {"RETRY_COUNT", strconv.Itoa(math.MaxInt32)},
-	}
-}
-
-// changeSource leads the channel to a source, and says by what to know it.
-func (s *Server) changeSource(ctx context.Context, d dialect, options []option) error {
-	verifying, err := s.verifying(ctx)
-	if err != nil {
-		return err
-	}
-	if len(verifying) > 0 { // they have a word on SSL of their own
-		options = slices.DeleteFunc(options, func(o option) bool { return o.name == "SSL" })
-	}
-	return s.execWhole(ctx, d.changeSource(append(options, verifying...)...))
+	return s.execWhole(ctx, statement(src, verify))
 }
 
 // followFirst sets up a channel where there is none.
 func (s *Server) followFirst(ctx context.Context, src Source, ack bool) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
-	if err := s.changeSource(ctx, d, append(src.receiverOptions(), option{"AUTO_POSITION", "1"})); err != nil {
+	if err := s.changeSource(ctx, fl.CreateChannel, src); err != nil {
 		return err
 	}
 	if err := s.setAckFlag(ctx, ack); err != nil {
 		return err
 	}
-	if err := s.exec(ctx, d.startReceiver()); err != nil {
+	if err := s.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
 		return err
 	}
 	return s.awaitReceiver(ctx, ack)
@@ -219,7 +209,7 @@ func (s *Server) followFirst(ctx context.Context, src Source, ack bool) error {
 
 // followOn starts what is stopped of a channel that is right.
 func (s *Server) followOn(ctx context.Context, st Status, ack bool) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
@@ -227,7 +217,7 @@ func (s *Server) followOn(ctx context.Context, st Status, ack bool) error {
 		return err
 	}
 	if st.Replica.IOState == "No" {
-		if err := s.exec(ctx, d.startReceiver()); err != nil {
+		if err := s.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
 			return err
 		}
 		return s.awaitReceiver(ctx, ack)
@@ -237,7 +227,7 @@ func (s *Server) followOn(ctx context.Context, st Status, ack bool) error {
 
 // repoint leads an existing channel to another source.
 func (s *Server) repoint(ctx context.Context, src Source, ack bool) error {
-	d, err := s.dialect()
+	fl, err := s.flavor()
 	if err != nil {
 		return err
 	}
@@ -251,7 +241,7 @@ func (s *Server) repoint(ctx context.Context, src Source, ack bool) error {
 	if err := s.setAckFlag(ctx, ack); err != nil {
 		return err
 	}
-	if err := s.changeSource(ctx, d, src.receiverOptions()); err != nil {
+	if err := s.changeSource(ctx, fl.RepointChannel, src); err != nil {
 		return err
 	}
 	after, err := s.Position(ctx)
@@ -262,7 +252,7 @@ func (s *Server) repoint(ctx context.Context, src Source, ack bool) error {
 		// The applier died within the last millisecond. It must not acknowledge.
 		return errors.Join(fmt.Errorf("%w: %s", ErrReceivedLost, lost), s.setAckFlag(ctx, false))
 	}
-	if err := s.exec(ctx, d.startReceiver()); err != nil {
+	if err := s.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
 		return err
 	}
 	return s.awaitReceiver(ctx, ack)
@@ -272,18 +262,18 @@ func (s *Server) repoint(ctx context.Context, src Source, ack bool) error {
 // is received only: the applier runs, or has executed all.
 func (s *Server) keepReceived(ctx context.Context) error {
 	a, err := s.applier(ctx)
-	if err != nil || a.running > 0 || a.drained() {
+	if err != nil || a.Running > 0 || a.Drained() {
 		return err
 	}
-	if a.err.Number != 0 && !retryable(a.err) {
-		return fmt.Errorf("%w: %d %s", ErrApplier, a.err.Number, a.err.Text)
+	if a.Error.Number != 0 && a.Error.Class() != flavor.ApplierInterrupted { // see StopApplier and removeLoadFile
+		return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
 	}
 	if err := s.startApplier(ctx); err != nil {
 		return err
 	}
 	a, err = s.applier(ctx)
-	if err != nil || a.running > 0 || a.drained() {
+	if err != nil || a.Running > 0 || a.Drained() {
 		return err
 	}
-	return fmt.Errorf("%w: %d %s", ErrApplier, a.err.Number, a.err.Text)
+	return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
 }

@@ -4,18 +4,18 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
+
+	"ha/mysqlctl/flavor"
 )
 
 // removeLoadFile removes what an applier left that was ended while it started: an applier
 // tries the directory for its files with one of this name, and applies nothing where there is
 // one already (seen in 9.7.4: "Can't create/write to file", error 17).
-func (s *Server) removeLoadFile(ctx context.Context, d dialect) error {
-	var dir, uuid string
-	if err := s.readOne(ctx, []any{&dir, &uuid}, "SELECT @@GLOBAL."+d.replica+"_load_tmpdir, @@GLOBAL.server_uuid"); err != nil {
+func (s *Server) removeLoadFile(ctx context.Context, fl flavor.Flavor) error {
+	file, err := fl.LoadFile(ctx, s.read)
+	if err != nil {
 		return err
 	}
-	file := filepath.Join(dir, "SQL_LOAD-"+uuid)
 	switch err := os.Remove(file); {
 	case err == nil:
 		s.log.Info("removed what an applier left in its own way", "file", file)

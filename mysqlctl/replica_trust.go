@@ -6,7 +6,6 @@ import (
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
-	"database/sql"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -18,6 +17,8 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/flavor"
 )
 
 // Certificates are what a running server proves with who it is. It tells others, by a way
@@ -195,21 +196,9 @@ func (s *Server) Kept(source string) Trust {
 	return t
 }
 
-// verifying gives the options of a channel by which it knows its source; none where nothing
-// is said of it.
-func (s *Server) verifying(ctx context.Context) ([]option, error) {
-	t, ok := trustOf(ctx)
-	if !ok {
-		return nil, nil
-	}
-	ssl, named := "1", "0"
-	if t.Plain {
-		ssl = "0"
-	}
-	if t.Named {
-		named = "1"
-	}
-	return []option{{"SSL", ssl}, {"SSL_CA", quote(t.file())}, {"SSL_VERIFY_SERVER_CERT", named}}, s.Keep(t)
+// settings returns the TLS settings of a channel that verifies its source by t.
+func (t Trust) settings() flavor.TLS {
+	return flavor.TLS{Enabled: !t.Plain, CAFile: t.file(), VerifyName: t.Named}
 }
 
 // Channel is how a replica's channel goes about its source.
@@ -219,33 +208,27 @@ type Channel struct {
 	Connecting bool // it tries to
 	Verifies   bool
 	Error      ReplicaError // why it does not connect
-	ssl, named bool
-	ca         string
+	tls        flavor.TLS
 }
 
-// errTLS is the error of a client that does not come to terms on TLS, or does not know the server.
-const errTLS = 2026
-
 // Refuses says that the channel does not take who answers for its source.
-func (c Channel) Refuses() bool { return c.Connecting && c.Verifies && c.Error.Number == errTLS }
+func (c Channel) Refuses() bool {
+	return c.Connecting && c.Verifies && c.Error.Class() == flavor.TLSFailed
+}
 
 // Fits says whether the channel knows its source by that.
 func (c Channel) Fits(t Trust) bool {
-	return c.ssl != t.Plain && c.ca == t.file() && c.named == t.Named
+	return c.tls == t.settings()
 }
 
 // Channel reads it; no Host: there is none.
 func (s *Server) Channel(ctx context.Context) (Channel, error) {
-	var c Channel
-	var ssl, named, state string
-	err := s.readOne(ctx, []any{&c.Host, &c.Port, &ssl, &c.ca, &named, &state, &c.Error.Number, &c.Error.Text}, `SELECT c.HOST, c.PORT, c.SSL_ALLOWED, c.SSL_CA_FILE, c.SSL_VERIFY_SERVER_CERTIFICATE, s.SERVICE_STATE, s.LAST_ERROR_NUMBER, s.LAST_ERROR_MESSAGE
- FROM performance_schema.replication_connection_configuration c JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) WHERE CHANNEL_NAME = ''`)
-	if errors.Is(err, sql.ErrNoRows) {
-		return Channel{}, nil
+	fl, err := s.flavor()
+	if err != nil {
+		return Channel{}, err
 	}
-	c.ssl, c.named, c.Connecting = ssl == "YES", named == "YES", state == "CONNECTING"
-	c.Verifies = c.ssl && c.ca != ""
-	return c, err
+	c, err := fl.Channel(ctx, s.read)
+	return Channel{Host: c.Host, Port: c.Port, Connecting: c.Connecting, Verifies: c.TLS.Enabled && c.TLS.CAFile != "", Error: c.Error, tls: c.TLS}, err
 }
 
 // verifies says whether the channel knows its source as it should.
@@ -261,35 +244,30 @@ func (s *Server) verifies(ctx context.Context) (bool, error) {
 // KnowDonor sets by what the donor of the next clone is known. A clone_ssl_ca of somebody else's stays
 // where there is nothing to know it by.
 func (s *Server) KnowDonor(ctx context.Context, t Trust) error {
-	if t.CA != "" {
-		return errors.Join(s.Keep(t), s.exec(ctx, "SET GLOBAL clone_ssl_ca = "+quote(filepath.Join(s.cfg.DataDir, t.file()))))
-	}
-	var now string
-	if err := s.readOne(ctx, []any{&now}, "SELECT COALESCE(@@clone_ssl_ca, '')"); err != nil || !strings.Contains(now, caPrefix) {
+	fl, err := s.flavor()
+	if err != nil {
 		return err
 	}
-	return s.exec(ctx, "SET GLOBAL clone_ssl_ca = DEFAULT")
+	variable := fl.Name(flavor.CloneDonorCA)
+	if t.CA != "" {
+		return errors.Join(s.Keep(t), s.exec(ctx, "SET GLOBAL "+variable+" = "+flavor.Quote(filepath.Join(s.cfg.DataDir, t.file()))))
+	}
+	var now string
+	if err := s.readOne(ctx, []any{&now}, "SELECT COALESCE(@@"+variable+", '')"); err != nil || !strings.Contains(now, caPrefix) {
+		return err
+	}
+	return s.exec(ctx, "SET GLOBAL "+variable+" = DEFAULT")
 }
 
 // RequireTLS has the accounts of replicas and copies need TLS, or do without. It writes nothing where that is so.
 func (s *Server) RequireTLS(ctx context.Context, on bool) error {
-	want, others := "NONE", "<> ''"
+	want, others := "NONE", flavor.AccountsWithTLS
 	if on {
-		want, others = "SSL", "= ''"
+		want, others = "SSL", flavor.AccountsWithoutTLS
 	}
-	var users []string
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		for users = nil; rows.Next(); {
-			var user string
-			if err := rows.Scan(&user); err != nil {
-				return err
-			}
-			users = append(users, user)
-		}
-		return rows.Err()
-	}, `SELECT User FROM mysql.user WHERE `+isReplicationAccount+` AND ssl_type `+others)
+	users, err := s.replicationAccounts(ctx, others)
 	for _, user := range users {
-		err = errors.Join(err, s.commit(ctx, "ALTER USER "+quote(user)+"@'%' REQUIRE "+want))
+		err = errors.Join(err, s.commit(ctx, "ALTER USER "+flavor.Quote(user)+"@'%' REQUIRE "+want))
 	}
 	return err
 }

@@ -51,7 +51,7 @@ func TestAttachTimeouts(t *testing.T) {
 
 // Bytes that come are a word from the source, and what has come may take its time to be written.
 func TestBytesOfALargeEvent(t *testing.T) {
-	var a arriving
+	var a largeEvent
 	now, bytes, silence, writing := time.Unix(1000, 0), uint64(5000), time.Duration(0), false
 	look := func(gtid string, more uint64) time.Duration {
 		now, bytes, silence = now.Add(200*time.Millisecond), bytes+more, silence+200*time.Millisecond

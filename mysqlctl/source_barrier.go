@@ -2,12 +2,12 @@ package mysqlctl
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
+
+	"ha/mysqlctl/flavor"
 )
 
 const (
@@ -66,7 +66,7 @@ func (s *Server) Barrier(ctx context.Context, epoch, index uint64) error {
 	}()
 	reminding, stop := context.WithCancel(ctx)
 	defer stop()
-	go s.remind(reminding, epoch, index)
+	go s.remind(reminding, p.flavor, epoch, index)
 	select {
 	case r := <-done:
 		stop()
@@ -75,7 +75,7 @@ func (s *Server) Barrier(ctx context.Context, epoch, index uint64) error {
 		}
 		after, err := s.evidence(ctx, r.gtid)
 		if err == nil {
-			err = before.proves(after, r.gtid)
+			err = proves(before, after, r.gtid)
 		}
 		if err != nil {
 			return fmt.Errorf("barrier: %w", err)
@@ -89,15 +89,16 @@ func (s *Server) Barrier(ctx context.Context, epoch, index uint64) error {
 // remind commits another row when a replica has connected while a barrier waits. A replica that
 // received the barrier before it began to acknowledge never acknowledges it, and all clients may
 // be waiting behind it. The acknowledgement of any later row releases them.
-func (s *Server) remind(ctx context.Context, epoch, index uint64) {
+func (s *Server) remind(ctx context.Context, fl flavor.Flavor, epoch, index uint64) {
 	var seen, reminded uint64 // ids of the newest dump thread
 	for began := time.Now(); sleep(ctx, remindEvery); {
 		if seen > reminded { // it has had time to acknowledge by itself
 			reminded = seen
 			go s.reminder(ctx, epoch, index)
 		}
-		_ = s.readOne(ctx, []any{&seen}, `SELECT COALESCE(MAX(PROCESSLIST_ID), 0) FROM performance_schema.threads
- WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND PROCESSLIST_TIME <= ?`, int(time.Since(began).Seconds())+1)
+		if id, err := fl.NewestDump(ctx, s.read, time.Since(began)); err == nil {
+			seen = id
+		}
 	}
 }
 
@@ -119,59 +120,30 @@ func (s *Server) barrier(c *tracker, epoch, index uint64) (gtid string, err erro
 		row := s.barriers.next.Add(1) % barrierRows
 		gtid, err = c.commit(fmt.Sprintf("REPLACE INTO ha.barrier (id, epoch, token, ts) VALUES (%d, %d, %d, NOW(6))", row, epoch, index))
 		// A barrier of an earlier agent may still wait with its row locked.
-		if !isError(err, errLockWait) || try == barrierRows {
+		if !flavor.Is(err, flavor.LockTimeout) || try == barrierRows {
 			return gtid, err
 		}
 	}
 }
 
-// evidence is what the server says of a commit and of how it waits for acknowledgements.
-type evidence struct {
-	executed bool
-	enabled  bool  // it is told to wait
-	on       bool  // it does
-	offs     int64 // how often it has stopped waiting
-	count    int   // of acknowledgements
-}
-
-// evidence reads it. Each variable is read alone: see home.
-func (s *Server) evidence(ctx context.Context, gtid string) (evidence, error) {
-	s.mu.Lock()
-	info := s.info
-	s.mu.Unlock()
-	e, d := evidence{}, info.dialect
-	if !info.source {
-		return e, s.readOne(ctx, []any{&e.executed}, "SELECT GTID_SUBSET(?, @@global.gtid_executed)", gtid)
+func (s *Server) evidence(ctx context.Context, gtid string) (flavor.CommitEvidence, error) {
+	fl, err := s.flavor()
+	if err != nil {
+		return flavor.CommitEvidence{}, err
 	}
-	status := "rpl_semi_sync_" + d.source + "_status"
-	err := s.read(ctx, func(rows *sql.Rows) error {
-		for rows.Next() {
-			var name, value string
-			if err := rows.Scan(&e.executed, &e.enabled, &e.count, &name, &value); err != nil {
-				return err
-			}
-			if strings.EqualFold(name, status) {
-				e.on = isOn(value)
-			} else {
-				e.offs = number(value)
-			}
-		}
-		return nil
-	}, "SELECT GTID_SUBSET(?, @@global.gtid_executed), @@global."+d.semiSource()+", @@global."+d.waitCount()+
-		", VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN ('"+status+"', 'rpl_semi_sync_"+d.source+"_no_times')", gtid)
-	return e, err
+	return fl.CommitEvidence(ctx, s.read, gtid)
 }
 
 // proves compares what the server says before and after a commit with that GTID.
-func (e evidence) proves(after evidence, gtid string) error {
+func proves(before, after flavor.CommitEvidence, gtid string) error {
 	switch {
 	case gtid == "":
 		return fmt.Errorf("%w: the row is not in the binary log: see binlog_do_db, binlog_ignore_db and sql_log_bin", ErrUnproven)
-	case !after.executed:
+	case !after.Executed:
 		return fmt.Errorf("%w: %s is not executed", ErrUnproven, gtid)
-	case !e.enabled && !after.enabled:
+	case !before.Enabled && !after.Enabled:
 		return nil // nobody is to acknowledge
-	case !e.enabled || !after.enabled || !e.on || !after.on || e.offs != after.offs || e.count != after.count:
+	case !before.Enabled || !after.Enabled || !before.On || !after.On || before.Fallbacks != after.Fallbacks || before.Acks != after.Acks:
 		return fmt.Errorf("%w: the server did not wait for acknowledgements all the time", ErrUnproven)
 	}
 	return nil

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ha/mysqlctl/flavor"
 )
 
 // Scheduled events run on the primary only. MySQL gives every replicated event the status
@@ -31,8 +33,6 @@ const replicaSideStatuses = "('REPLICA_SIDE_DISABLED', 'SLAVESIDE_DISABLED')"
 
 // expectedEventsFile in the data directory holds the states given to ExpectEvents.
 const expectedEventsFile = "ha.events"
-
-const errNoSuchEvent = 1539
 
 // EventState says whether a scheduled event should run on the primary.
 type EventState struct {
@@ -114,7 +114,7 @@ func listEvents(ctx context.Context, h eventHost, condition string) ([]scheduled
 // setEvent enables or disables an event and keeps its definer and character set. It does
 // nothing if the event has changed since it was listed.
 func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) error {
-	now, err := listEvents(ctx, h, "EVENT_SCHEMA = "+quote(e.db)+" AND EVENT_NAME = "+quote(e.name))
+	now, err := listEvents(ctx, h, "EVENT_SCHEMA = "+flavor.Quote(e.db)+" AND EVENT_NAME = "+flavor.Quote(e.name))
 	unchanged := func(n scheduledEvent) bool {
 		return n.eventName == e.eventName && n.status == e.status && n.altered == e.altered
 	}
@@ -128,13 +128,13 @@ func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) e
 		statement += " DISABLE"
 	}
 	if !strings.HasPrefix(e.charset, "utf8") && strings.ContainsFunc(statement, func(r rune) bool { return r > 127 }) {
-		encoded, err := h.textRows(ctx, "SELECT CAST(CONVERT("+quote(statement)+" USING "+e.charset+") AS BINARY)")
+		encoded, err := h.textRows(ctx, "SELECT CAST(CONVERT("+flavor.Quote(statement)+" USING "+e.charset+") AS BINARY)")
 		if err != nil {
 			return err
 		}
 		statement = encoded[0][0]
 	}
-	if err := h.commitAs(ctx, e.charset, e.collation, statement); err != nil && !isError(err, errNoSuchEvent) {
+	if err := h.commitAs(ctx, e.charset, e.collation, statement); err != nil && !flavor.Is(err, flavor.NoSuchEvent) {
 		return fmt.Errorf("event %s.%s: %w", e.db, e.name, readOnly(err))
 	}
 	return nil

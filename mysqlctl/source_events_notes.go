@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"ha/mysqlctl/flavor"
 )
 
 // The primary records the state of its events in two replicated tables. ha.event_state has the
@@ -106,8 +108,10 @@ func (s *Server) NoteEvents(ctx context.Context) error {
 // update returns the statements that bring the notes up to date. The notes of events that wait
 // for RestoreEvents stay as they are.
 func (n eventNotes) update(events []scheduledEvent) (statements []string) {
-	values := func(e eventName) string { return quote(e.db) + ", " + quote(e.name) }
-	where := func(e eventName) string { return " WHERE db = " + quote(e.db) + " AND name = " + quote(e.name) }
+	values := func(e eventName) string { return flavor.Quote(e.db) + ", " + flavor.Quote(e.name) }
+	where := func(e eventName) string {
+		return " WHERE db = " + flavor.Quote(e.db) + " AND name = " + flavor.Quote(e.name)
+	}
 	// Creating ha.event_state changes what the notes of an earlier release mean, so it waits
 	// until every event can be noted there.
 	waiting := n.legacy && slices.ContainsFunc(events, func(e scheduledEvent) bool { return e.replicaSide() || !e.settled })

@@ -9,10 +9,7 @@ func (s *Server) KillReadLocks(ctx context.Context) ([]uint64, error) {
 	if err != nil {
 		return nil, err
 	}
-	ids, err := s.ids(ctx, `SELECT DISTINCT t.PROCESSLIST_ID
- FROM performance_schema.metadata_locks m JOIN performance_schema.threads t ON t.THREAD_ID = m.OWNER_THREAD_ID
- WHERE (m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'SHARED' OR m.OBJECT_TYPE = 'TABLE' AND m.LOCK_TYPE = 'SHARED_READ_ONLY')
- AND `+isClient+` AND t.PROCESSLIST_USER <> ?`, s.cfg.Account.User)
+	ids, err := p.flavor.ReadLockHolders(ctx, s.read, s.cfg.Account.User)
 	if err == nil {
 		err = p.kill(ctx, ids)
 	}

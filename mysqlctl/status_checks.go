@@ -36,20 +36,20 @@ var checks = []check{
 	{"HA-WAIT-NO-REPLICA", "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting when replicas leave"},
 }
 
-// checkedNames is the list of variables for an SQL IN.
-var checkedNames = func() string {
-	names := []string{"'read_only'", "'super_read_only'", "'" + autoPurge + "'", "'" + expireSeconds + "'", "'" + expireDays + "'", "'replica_parallel_workers'", "'slave_parallel_workers'", "'default_storage_engine'"}
+// checkedNames are the variables that problems looks at.
+var checkedNames = func() []string {
+	names := []string{"replica_parallel_workers", "slave_parallel_workers", "default_storage_engine"}
 	for _, c := range checks {
-		names = append(names, "'"+c.name+"'")
+		names = append(names, c.name)
 		if c.old != "" {
-			names = append(names, "'"+c.old+"'")
+			names = append(names, c.old)
 		}
 	}
-	return strings.Join(names, ", ")
+	return names
 }()
 
 // problems compares the variables with what the promises need.
-func problems(info serverInfo, globals map[string]string, r *ReplicaStatus) []Problem {
+func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Problem {
 	var found []Problem
 	for _, c := range checks {
 		value, ok := globals[c.name]
@@ -70,7 +70,7 @@ func problems(info serverInfo, globals map[string]string, r *ReplicaStatus) []Pr
 			found = append(found, Problem{c.code, fmt.Sprintf("%s is %s, not %s: %s", c.name, value, c.want[0], c.why)})
 		}
 	}
-	if !info.source || !info.replica {
+	if !semiSync {
 		found = append(found, Problem{"HA-NO-SEMISYNC", "a semi-sync plugin is not loaded: commits cannot wait for acknowledgements"})
 	}
 	if r == nil {

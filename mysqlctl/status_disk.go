@@ -100,26 +100,22 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 // them that says so. A server that cannot be asked, or is older than 8.0.22 and keeps no
 // log that can be, is taken for well.
 func (s *Server) waitsForRoom(ctx context.Context) error {
-	var waiting, acks, silent int
-	var longest int64 // ps
-	err := s.readOne(ctx, []any{&waiting, &acks, &longest, &silent}, `SELECT COUNT(*), COALESCE(SUM(t.PROCESSLIST_STATE LIKE 'Waiting for semi-sync%'), 0), COALESCE(MAX(e.TIMER_WAIT), 0),
- (SELECT COUNT(*) FROM performance_schema.replication_connection_status WHERE SERVICE_STATE = 'ON' AND
-  GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP) < NOW(6) - INTERVAL 2 SECOND)
- FROM performance_schema.threads t LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = t.THREAD_ID AND e.NESTING_EVENT_ID IS NULL
- WHERE t.PROCESSLIST_STATE IN `+waitingStates+` AND `+commits)
-	held, what := time.Duration(longest/1000), "commits have been"
+	fl, err := s.flavor()
+	if err != nil {
+		return nil //nolint:nilerr // see above
+	}
+	stalls, err := fl.Stalls(ctx, s.read)
+	held, what := stalls.Longest, "commits have been"
 	switch {
 	case err != nil:
 		return nil //nolint:nilerr // see above
-	case waiting > 0 && acks == 0 && held >= heldUpFor:
-	case silent > 0:
+	case stalls.Commits > 0 && stalls.AwaitingAck == 0 && held >= heldUpFor:
+	case stalls.SilentReceivers > 0:
 		held, what = fullRetry, "its receiver is"
 	default:
 		return nil
 	}
-	var met int
-	err = s.readOne(ctx, []any{&met}, `SELECT COUNT(*) FROM performance_schema.error_log WHERE ERROR_CODE = 'MY-000035' AND LOGGED >= NOW(6) - INTERVAL ? MICROSECOND`, (held + heldUpSlack).Microseconds())
-	if err != nil || met == 0 {
+	if full, err := fl.DiskWasFull(ctx, s.read, held+heldUpSlack); err != nil || !full {
 		return nil //nolint:nilerr // see above
 	}
 	return fmt.Errorf("%w: %s held up", ErrDiskWait, what)

@@ -3,10 +3,10 @@ package mysqlctl
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -27,19 +27,12 @@ const (
 type glance struct {
 	mu      sync.Mutex
 	status  Status
-	at      time.Time // when all of status was read; zero: not since something changed
-	signs   signs     // as they were before that, or at the last glance
-	flows   bool      // transactions came between the last two glances
-	stirred time.Time // when something but transactions last changed
+	at      time.Time      // when all of status was read; zero: not since something changed
+	signs   flavor.Summary // as they were before that, or at the last glance
+	flows   bool           // transactions came between the last two glances
+	stirred time.Time      // when something but transactions last changed
 
 	replicas []DumpThread // as last read, by whomever
-}
-
-// signs are what a glance reads.
-type signs struct {
-	state              string
-	executed, received string
-	heard              row // for [receiving]
 }
 
 // stir says that something is changing which the signs may not show.
@@ -78,11 +71,15 @@ func (s *Server) glanceAt(ctx context.Context) (Status, error) {
 	if restless {
 		return s.readStatus(ctx)
 	}
-	now, err := s.signs(ctx)
+	fl, err := s.flavor()
+	if err != nil {
+		return Status{}, err
+	}
+	now, err := fl.Summary(ctx, s.read)
 	if err != nil {
 		return s.readStatus(ctx) // which says what is wrong
 	}
-	if st, ok := g.with(now, s.receiving.again); ok {
+	if st, ok := g.with(now, s.progress.again); ok {
 		return st, nil
 	}
 	began := time.Now()
@@ -99,22 +96,22 @@ func (s *Server) glanceAt(ctx context.Context) (Status, error) {
 }
 
 // with gives the last status with what a glance has seen since, and whether that is all that there is to say.
-func (g *glance) with(now signs, again func(row) time.Duration) (Status, bool) {
+func (g *glance) with(now flavor.Summary, again func(flavor.Arrival) time.Duration) (Status, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if now.state != g.signs.state {
-		if g.signs.state != "" {
+	if now.State != g.signs.State {
+		if g.signs.State != "" {
 			g.stirred = time.Now()
 		}
 		return Status{}, false
 	}
-	flowed, flows := g.flows, now.executed != g.signs.executed || now.received != g.signs.received
+	flowed, flows := g.flows, now.Executed != g.signs.Executed || now.Received != g.signs.Received
 	g.signs, g.flows = now, flows
 	st, lasts := g.status, glanceLasts
 	if flows {
 		var errs [2]error
-		st.Executed, errs[0] = gtid.Parse(now.executed)
-		st.Received, errs[1] = gtid.Parse(now.received)
+		st.Executed, errs[0] = gtid.Parse(now.Executed)
+		st.Received, errs[1] = gtid.Parse(now.Received)
 		if errs != [2]error{} {
 			return st, false
 		}
@@ -123,7 +120,7 @@ func (g *glance) with(now signs, again func(row) time.Duration) (Status, bool) {
 	}
 	if st.Replica != nil {
 		c := *st.Replica
-		c.HeartbeatAge = again(now.heard)
+		c.HeartbeatAge = again(now.Arrival)
 		if lasts = replicaLasts; c.HeartbeatAge > soundless {
 			return st, false
 		}
@@ -131,34 +128,4 @@ func (g *glance) with(now signs, again func(row) time.Duration) (Status, bool) {
 	}
 	// Commits that wait are in none of the signs: they may be what stops others from coming.
 	return st, time.Since(g.at) <= lasts && (flows || !flowed && st.Waiting == 0)
-}
-
-// signs reads them.
-func (s *Server) signs(ctx context.Context) (signs, error) {
-	s.mu.Lock()
-	info := s.info
-	s.mu.Unlock()
-	state := "@@global.read_only, @@global.super_read_only"
-	for _, name := range []string{info.dialect.semiSource(), info.dialect.waitCount(), info.dialect.semiSourceVar("timeout"), info.dialect.semiReplica()} {
-		if _, has := info.variables[name]; has {
-			state += ", @@global." + name
-		}
-	}
-	// One statement: each has an answer of its own, for which this process would be woken.
-	sets, err := s.readSets(ctx, `SELECT 'sign' AS kind, @@global.gtid_executed AS executed, c.RECEIVED_TRANSACTION_SET AS received,
- CONCAT_WS(' ', `+state+`, c.SERVICE_STATE, a.SERVICE_STATE, c.LAST_ERROR_NUMBER, c.SOURCE_UUID) AS state, `+info.dialect.heard()+`
- FROM (SELECT 1) server LEFT JOIN (performance_schema.replication_connection_status c
- JOIN performance_schema.replication_applier_status a USING (CHANNEL_NAME)) ON TRUE`)
-	if err != nil {
-		return signs{}, err
-	}
-	var now signs
-	var received []string
-	for _, r := range sets["sign"] {
-		now.executed, now.heard = r["executed"], r
-		now.state += r["state"] + "\n"
-		received = append(received, r["received"])
-	}
-	now.received = strings.Join(slices.DeleteFunc(received, func(set string) bool { return set == "" }), ",")
-	return now, nil
 }

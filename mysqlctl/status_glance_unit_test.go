@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -11,7 +12,7 @@ import (
 // changes, everything has to be read.
 func TestGlanceWith(t *testing.T) {
 	const uuid = "00000000-0000-0000-0000-00000000000a"
-	g := glance{status: Status{Waiting: 2, WaitingFor: time.Second}, at: time.Now(), signs: signs{state: "open", executed: uuid + ":1"}}
+	g := glance{status: Status{Waiting: 2, WaitingFor: time.Second}, at: time.Now(), signs: flavor.Summary{State: "open", Executed: uuid + ":1"}}
 	for _, c := range []struct {
 		what, state, executed string
 		enough                bool
@@ -21,7 +22,7 @@ func TestGlanceWith(t *testing.T) {
 		{"none any more", "open", uuid + ":1-3", false},
 		{"another state", "read-only", uuid + ":1-4", false},
 	} {
-		st, enough := g.with(signs{state: c.state, executed: c.executed}, nil)
+		st, enough := g.with(flavor.Summary{State: c.state, Executed: c.executed}, nil)
 		if enough != c.enough {
 			t.Errorf("%s: a glance is enough: %v", c.what, enough)
 		}
@@ -33,7 +34,7 @@ func TestGlanceWith(t *testing.T) {
 
 // A glance never tells of other replicas than were seen last: an acker that is back would seem to be gone.
 func TestGlanceAfterAReplicaCame(t *testing.T) {
-	same := signs{state: "open"}
+	same := flavor.Summary{State: "open"}
 	g := glance{at: time.Now(), signs: same}
 	g.sawReplicas(nil)
 	if _, enough := g.with(same, nil); !enough {

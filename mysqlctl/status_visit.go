@@ -27,6 +27,7 @@ func Visit(ctx context.Context, cfg Config) (*Server, error) {
 		p.close()
 		return nil, orDeadline(ctx, err)
 	}
+	p.flavor = info.Flavor
 	s.pool, s.info = p, info
 	s.upkept.Store(math.MaxInt64) // a visitor needs no connections for bad times
 	return s, nil

@@ -12,82 +12,29 @@ import (
 	"strings"
 	"testing"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
-func TestDialects(t *testing.T) {
-	change := func(d dialect) string {
-		return d.changeSource(option{"HOST", "'h'"}, option{"PORT", "1"}, option{"GET_PUBLIC_KEY", "1"}, option{"PASSWORD", ""}, option{"AUTO_POSITION", "1"})
-	}
-	for _, c := range []struct {
-		version, start, change, show, binlog, reset, enabled, count, wait, plugins, updates string
-	}{
-		{"5.7.44-log", "START SLAVE IO_THREAD", "CHANGE MASTER TO MASTER_HOST='h', MASTER_PORT=1, MASTER_AUTO_POSITION=1", "SHOW SLAVE STATUS",
-			"SHOW MASTER STATUS", "RESET MASTER", "rpl_semi_sync_master_enabled", "rpl_semi_sync_master_wait_for_slave_count", "rpl_semi_sync_master_wait_no_slave",
-			"rpl_semi_sync_master=semisync_master.so;rpl_semi_sync_slave=semisync_slave.so", "--log-slave-updates=ON"},
-		{"8.0.21", "START SLAVE IO_THREAD", "CHANGE MASTER TO MASTER_HOST='h', MASTER_PORT=1, GET_MASTER_PUBLIC_KEY=1, MASTER_AUTO_POSITION=1", "SHOW SLAVE STATUS",
-			"SHOW MASTER STATUS", "RESET MASTER", "rpl_semi_sync_master_enabled", "rpl_semi_sync_master_wait_for_slave_count", "rpl_semi_sync_master_wait_no_slave",
-			"rpl_semi_sync_master=semisync_master.so;rpl_semi_sync_slave=semisync_slave.so;clone=mysql_clone.so", "--log-slave-updates=ON"},
-		{"8.0.22", "START REPLICA IO_THREAD", "CHANGE MASTER TO MASTER_HOST='h', MASTER_PORT=1, GET_MASTER_PUBLIC_KEY=1, MASTER_AUTO_POSITION=1", "SHOW REPLICA STATUS",
-			"SHOW MASTER STATUS", "RESET MASTER", "rpl_semi_sync_master_enabled", "rpl_semi_sync_master_wait_for_slave_count", "rpl_semi_sync_master_wait_no_slave",
-			"rpl_semi_sync_master=semisync_master.so;rpl_semi_sync_slave=semisync_slave.so;clone=mysql_clone.so", "--log-slave-updates=ON"},
-		{"8.0.36", "START REPLICA IO_THREAD", "CHANGE REPLICATION SOURCE TO SOURCE_HOST='h', SOURCE_PORT=1, GET_SOURCE_PUBLIC_KEY=1, SOURCE_AUTO_POSITION=1", "SHOW REPLICA STATUS",
-			"SHOW MASTER STATUS", "RESET MASTER", "rpl_semi_sync_source_enabled", "rpl_semi_sync_source_wait_for_replica_count", "rpl_semi_sync_source_wait_no_replica",
-			"rpl_semi_sync_source=semisync_source.so;rpl_semi_sync_replica=semisync_replica.so;clone=mysql_clone.so", "--log-replica-updates=ON"},
-		{"8.4.2", "START REPLICA IO_THREAD", "CHANGE REPLICATION SOURCE TO SOURCE_HOST='h', SOURCE_PORT=1, GET_SOURCE_PUBLIC_KEY=1, SOURCE_AUTO_POSITION=1", "SHOW REPLICA STATUS",
-			"SHOW BINARY LOG STATUS", "RESET BINARY LOGS AND GTIDS", "rpl_semi_sync_source_enabled", "rpl_semi_sync_source_wait_for_replica_count", "rpl_semi_sync_source_wait_no_replica",
-			"rpl_semi_sync_source=semisync_source.so;rpl_semi_sync_replica=semisync_replica.so;clone=mysql_clone.so", "--log-replica-updates=ON"},
-		{"9.7.4-2 for Linux on x86_64 ((Debian))", "START REPLICA IO_THREAD", "CHANGE REPLICATION SOURCE TO SOURCE_HOST='h', SOURCE_PORT=1, GET_SOURCE_PUBLIC_KEY=1, SOURCE_AUTO_POSITION=1", "SHOW REPLICA STATUS",
-			"SHOW BINARY LOG STATUS", "RESET BINARY LOGS AND GTIDS", "rpl_semi_sync_source_enabled", "rpl_semi_sync_source_wait_for_replica_count", "rpl_semi_sync_source_wait_no_replica",
-			"rpl_semi_sync_source=semisync_source.so;rpl_semi_sync_replica=semisync_replica.so;clone=mysql_clone.so", "--log-replica-updates=ON"},
-	} {
-		d, err := dialectOf(c.version)
+func TestStartArgsOrder(t *testing.T) {
+	for _, version := range []string{"5.7.44-log", "8.0.21", "8.0.22", "8.0.36", "8.4.2", "9.7.4-2"} {
+		fl, err := flavor.ForVersion(version)
 		if err != nil {
 			t.Fatal(err)
 		}
-		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Options: []string{"--super-read-only=OFF", "--max-relay-log-size=0"}}, nil).startArgs(d, "/init", ownSettings{})
+		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Options: []string{"--super-read-only=OFF", "--max-relay-log-size=0"}}, nil).startArgs(fl, "/init", ownSettings{})
 		if args[0] != "--defaults-file=/my.cnf" || slices.Index(args, "--super-read-only=ON") < slices.Index(args, "--super-read-only=OFF") {
-			t.Errorf("%s: the order of %q", c.version, args)
+			t.Errorf("%s: the order of %q", version, args)
 		}
-		// What only tunes a server is for who has no my.cnf.
-		bare := New(Config{DataDir: "/none"}, nil).startArgs(d, "/init", ownSettings{})
-		for tuned, want := range map[string]bool{"--loose-innodb-log-writer-threads=ON": true, "--replica-parallel-workers=16": d.atLeast(8, 0, 27)} {
-			if slices.Contains(args, tuned) || slices.Contains(bare, tuned) != want {
-				t.Errorf("%s: %s: %q, without a my.cnf %q", c.version, tuned, args, bare)
+		// Tuning options apply only without a my.cnf.
+		bare := New(Config{DataDir: "/none"}, nil).startArgs(fl, "/init", ownSettings{})
+		for _, tuned := range fl.TuningOptions() {
+			if slices.Contains(args, tuned) || !slices.Contains(bare, tuned) {
+				t.Errorf("%s: %s: %q, without a my.cnf %q", version, tuned, args, bare)
 			}
 		}
 		if ours := slices.Index(args, "--max-relay-log-size=33554432"); ours < 0 || slices.Index(args, "--max-relay-log-size=0") < ours {
-			t.Errorf("%s: who may choose the size of relay logs cannot: %q", c.version, args)
-		}
-		for _, arg := range []string{c.updates, "--loose-binlog-expire-logs-auto-purge=OFF"} {
-			if !slices.Contains(args, arg) {
-				t.Errorf("%s: %s is not in %q", c.version, arg, args)
-			}
-		}
-		if both := slices.Contains(args, "--loose-rpl-semi-sync-master=OFF"); both != (d.atLeast(8, 0, 26) && !d.atLeast(9, 0, 0)) {
-			t.Errorf("%s: plugins of the former names are left out: %v", c.version, both)
-		}
-		if replay := strings.Join(d.replay("relay-bin.000001"), "; "); strings.Contains(replay, "parallel_workers = 0") == d.atLeast(8, 4, 0) ||
-			!strings.Contains(replay, "_AUTO_POSITION=0, RELAY_LOG_FILE = 'relay-bin.000001'") || !strings.HasSuffix(replay, d.startApplier()) {
-			t.Errorf("%s: %s", c.version, replay)
-		}
-		if own := slices.Contains(args, "--replicate-same-server-id=ON"); own != d.atLeast(8, 0, 0) {
-			t.Errorf("%s: rows of its own server_id: %v", c.version, own)
-		}
-		for _, pair := range [][2]string{{d.startReceiver(), c.start}, {change(d), c.change}, {d.showReplica(), c.show}, {d.showBinlog(), c.binlog}, {d.resetBinlogs(), c.reset},
-			{d.semiSource(), c.enabled}, {d.waitCount(), c.count}, {d.waitNoReplica(), c.wait}, {strings.Join(d.plugins(), ";"), c.plugins}} {
-			if pair[0] != pair[1] {
-				t.Errorf("%s: %q, want %q", c.version, pair[0], pair[1])
-			}
-		}
-		statements := strings.Join(accountStatements(d, Account{User: "ha_agent", Password: "x"}), "\n")
-		if dynamic := strings.Contains(statements, "BACKUP_ADMIN"); dynamic != d.hasDynamicPrivileges() {
-			t.Errorf("%s: BACKUP_ADMIN %v in %s", c.version, dynamic, statements)
-		}
-	}
-	for _, version := range []string{"", "10.11.19-MariaDB", "5.6.51"} {
-		if _, err := dialectOf(version); !errors.Is(err, ErrUnsupported) {
-			t.Errorf("%q: %v", version, err)
+			t.Errorf("%s: the user cannot override the size of relay logs: %q", version, args)
 		}
 	}
 }
@@ -194,14 +141,6 @@ func TestLastErrors(t *testing.T) {
 	}
 	if got := lastErrors(strings.NewReader("ld.so: no such file\n\n")); got != "ld.so: no such file" {
 		t.Error(got)
-	}
-}
-
-func TestQuote(t *testing.T) {
-	for in, want := range map[string]string{`a`: `'a'`, `it's`: `'it''s'`, `a\b`: `'a\\b'`, "two\nlines": `'two\nlines'`, "": "''"} {
-		if got := quote(in); got != want {
-			t.Errorf("%q: %s, want %s", in, got, want)
-		}
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/go-sql-driver/mysql"
+	"ha/mysqlctl/flavor"
 )
 
 // Variable is a system variable with the value that it is to have: a string, a number (int64,
@@ -51,19 +51,12 @@ var kept = map[string]string{
 // KeptVariable says what rests on a variable that is not the user's to change; "" if it is.
 func KeptVariable(name string) string { return cmp.Or(kept[name], why(name)) }
 
-// Errors of the server about variables.
-const (
-	errWrongType   = 1232 // a string where a number belongs
-	errNotVariable = 1238 // it is fixed when mysqld starts
-)
-
 // ErrFixed says that a variable cannot be changed while mysqld runs.
 var ErrFixed = errors.New("it cannot be changed while mysqld runs: name it in mysql.options or in your my.cnf")
 
 // Answered says that an error is what the server answered, not that it could not be asked.
 func Answered(err error) bool {
-	var my *mysql.MySQLError
-	return errors.As(err, &my)
+	return flavor.Classify(err) != flavor.NoError
 }
 
 // SetVariable sets a variable of the running server, until that ends, and returns the value
@@ -83,7 +76,7 @@ func (s *Server) SetVariable(ctx context.Context, v Variable) (string, error) {
 			break
 		}
 		err = s.exec(ctx, set+"?", value)
-		if n, ok := asNumber(value); ok && isError(err, errWrongType) {
+		if n, ok := asNumber(value); ok && flavor.Is(err, flavor.WrongValueType) {
 			err = s.exec(ctx, set+n)
 		}
 	case int64:
@@ -93,7 +86,7 @@ func (s *Server) SetVariable(ctx context.Context, v Variable) (string, error) {
 	default:
 		err = fmt.Errorf("%v is no value for a variable", value)
 	}
-	if isError(err, errNotVariable) {
+	if flavor.Is(err, flavor.StaticVariable) {
 		err = fmt.Errorf("%w (%w)", ErrFixed, err)
 	}
 	if err != nil {

@@ -27,11 +27,11 @@ var versionWords = map[string]string{"d.showReplica()": "SHOW REPLICA STATUS", "
 // statementEnd separates the statements of one round trip.
 var statementEnd = regexp.MustCompile(`;\s+`)
 
-// ownQueries returns the queries in the source of mysqlctl that read the server's state, so
+// ownQueries returns the queries in the source of mysqlctl/flavor that read the server's state, so
 // that a new one is covered without being listed. Parameters are replaced by 0.
 func ownQueries(t *testing.T) []string {
 	t.Helper()
-	paths, err := filepath.Glob("../../mysqlctl/*.go")
+	paths, err := filepath.Glob("../../mysqlctl/flavor/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func ownQueries(t *testing.T) []string {
 	}
 	// Imports are not resolved: only the values of the package's own constants are needed.
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
-	_, _ = (&types.Config{Error: func(error) {}}).Check("mysqlctl", fset, files, info)
+	_, _ = (&types.Config{Error: func(error) {}}).Check("flavor", fset, files, info)
 
 	var queries []string
 	for _, file := range files {

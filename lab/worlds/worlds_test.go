@@ -97,7 +97,7 @@ func TestWorlds(t *testing.T) {
 // gone are guards that are taken away, each by other text in its place: then the world
 // of the setting has to fail, and the setting to be named.
 var gone = []struct{ file, guard, without, setting string }{
-	{"mysqlctl/conn_session.go", `{name: "autocommit", value: "1"}`, `{name: "autocommit", value: "DEFAULT"}`, "autocommit=0"},
+	{"mysqlctl/flavor/session_setup.go", `{name: "autocommit", value: "1"}`, `{name: "autocommit", value: "DEFAULT"}`, "autocommit=0"},
 }
 
 // A failure is no luck: where ha lacks one of its guards the worlds say so.

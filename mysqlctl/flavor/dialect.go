@@ -1,0 +1,139 @@
+package flavor
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// dialect is the vocabulary of one MySQL version. MySQL renamed things in steps: statements
+// (START REPLICA) in 8.0.22, CHANGE REPLICATION SOURCE in 8.0.23, variables and plugins in 8.0.26,
+// and binary log statements in 8.2. Version 8.4 removed the old names.
+type dialect struct {
+	major, minor, patch int
+	source, replica     string // in names of variables and plugins: source or master, replica or slave
+
+	// The remaining fields are set for a running server only: see Inspect.
+	sourcePlugin, replicaPlugin, clonePlugin bool
+	variables                                map[string]bool // the watched ones; true for a boolean
+}
+
+var versionPattern = regexp.MustCompile(`(\d+)\.(\d+)\.(\d+)`)
+
+// VersionNumber returns the number in a server's version, such as 8.4.2.
+func VersionNumber(version string) string { return versionPattern.FindString(version) }
+
+// dialectOf returns the words for a version like "9.7.4-2" or "8.0.36-log".
+func dialectOf(version string) (dialect, error) {
+	m := versionPattern.FindStringSubmatch(version)
+	if m == nil || strings.Contains(strings.ToLower(version), "mariadb") {
+		return dialect{}, fmt.Errorf("%w: %q", ErrUnsupported, version)
+	}
+	var d dialect
+	d.major, _ = strconv.Atoi(m[1])
+	d.minor, _ = strconv.Atoi(m[2])
+	d.patch, _ = strconv.Atoi(m[3])
+	if !d.atLeast(5, 7, 0) {
+		return dialect{}, fmt.Errorf("%w: %q is older than 5.7", ErrUnsupported, version)
+	}
+	d.source, d.replica = "source", "replica"
+	if !d.atLeast(8, 0, 26) {
+		d.source, d.replica = "master", "slave"
+	}
+	return d, nil
+}
+
+func (d dialect) atLeast(major, minor, patch int) bool {
+	if d.major != major {
+		return d.major > major
+	}
+	if d.minor != minor {
+		return d.minor > minor
+	}
+	return d.patch >= patch
+}
+
+// AtLeast reports whether version is a MySQL version no older than the given one. It is for tests:
+// product code asks [Server.Has].
+func AtLeast(version string, major, minor, patch int) bool {
+	d, err := dialectOf(version)
+	return err == nil && d.atLeast(major, minor, patch)
+}
+
+// replicaWord is the word in statements: START REPLICA or START SLAVE.
+func (d dialect) replicaWord() string {
+	if d.atLeast(8, 0, 22) {
+		return "REPLICA"
+	}
+	return "SLAVE"
+}
+
+func (d dialect) start(t Threads) string { return "START " + d.replicaWord() + threadWords[t] }
+
+var threadWords = map[Threads]string{ReceiverThread: " IO_THREAD", ApplierThread: " SQL_THREAD"}
+
+func (d dialect) showReplica() string           { return "SHOW " + d.replicaWord() + " STATUS" }
+func (d dialect) semiSource() string            { return d.semiSourceVar("enabled") }
+func (d dialect) semiSourceVar(n string) string { return "rpl_semi_sync_" + d.source + "_" + n }
+func (d dialect) semiReplica() string           { return "rpl_semi_sync_" + d.replica + "_enabled" }
+func (d dialect) waitNoReplica() string         { return d.semiSourceVar("wait_no_" + d.replica) }
+
+// waitCount is the variable that says how many acknowledgements a commit needs.
+func (d dialect) waitCount() string {
+	return d.semiSourceVar("wait_for_" + d.replica + "_count")
+}
+
+// showBinlog is the statement that shows the end of the binary log. It blocks behind a rotation
+// that waits for commits.
+func (d dialect) showBinlog() string {
+	if d.atLeast(8, 2, 0) {
+		return "SHOW BINARY LOG STATUS"
+	}
+	return "SHOW MASTER STATUS"
+}
+
+// option is one assignment of CHANGE REPLICATION SOURCE. Its name lacks the prefix SOURCE_ or
+// MASTER_. An option with an empty value is left out.
+type option struct{ name, value string }
+
+// changeSource builds CHANGE REPLICATION SOURCE TO.
+func (d dialect) changeSource(options ...option) string {
+	statement, word := "CHANGE REPLICATION SOURCE TO ", "SOURCE"
+	if !d.atLeast(8, 0, 23) {
+		statement, word = "CHANGE MASTER TO ", "MASTER"
+	}
+	var set []string
+	for _, o := range options {
+		switch {
+		case o.value == "" || o.name == "GET_PUBLIC_KEY" && !d.atLeast(8, 0, 4):
+		case o.name == "GET_PUBLIC_KEY":
+			set = append(set, "GET_"+word+"_PUBLIC_KEY="+o.value)
+		default:
+			set = append(set, word+"_"+o.name+"="+o.value)
+		}
+	}
+	return statement + strings.Join(set, ", ")
+}
+
+// plugins returns one value of --plugin-load-add for each plugin. They are separate because mysqld
+// skips the rest of such an option if my.cnf already loads one of its plugins.
+func (d dialect) plugins() []string {
+	var names []string
+	for _, side := range []string{d.source, d.replica} {
+		names = append(names, fmt.Sprintf("rpl_semi_sync_%[1]s=semisync_%[1]s.so", side))
+	}
+	if d.hasClone() {
+		names = append(names, "clone=mysql_clone.so")
+	}
+	return names
+}
+
+// hasOldPlugins reports whether the version ships the semi-sync plugins under both their old and
+// their new names. If both are loaded, neither works.
+func (d dialect) hasOldPlugins() bool { return d.source != "master" && !d.atLeast(9, 0, 0) }
+
+func (d dialect) hasClone() bool { return d.atLeast(8, 0, 17) }
+
+// hasQueueTimes reports whether performance_schema shows when transactions arrived.
+func (d dialect) hasQueueTimes() bool { return d.atLeast(8, 0, 1) }

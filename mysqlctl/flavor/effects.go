@@ -1,0 +1,59 @@
+package flavor
+
+import (
+	"slices"
+	"strings"
+)
+
+// Effect is a set of things that a statement changes.
+type Effect uint8
+
+// The effects of statements.
+const (
+	OpensWrites Effect = 1 << iota
+	ClosesWrites
+	StartsReceiver
+	// StartsThread marks statements that must not be killed: mysqld can deadlock if its threads are
+	// being listed at that moment.
+	StartsThread
+	ChangesChannel
+	ChangesSource
+	ChangesAccount
+)
+
+var effectsByText = []struct {
+	text   []string
+	effect Effect
+}{
+	{[]string{"super_read_only = OFF"}, OpensWrites},
+	{[]string{"super_read_only = ON"}, ClosesWrites},
+	{[]string{"START REPLICA IO_THREAD", "START SLAVE IO_THREAD"}, StartsReceiver},
+	{[]string{"START REPLICA", "START SLAVE"}, StartsThread | ChangesChannel},
+	{[]string{"STOP REPLICA", "STOP SLAVE", "RESET REPLICA", "RESET SLAVE", "CHANGE REPLICATION", "CHANGE MASTER",
+		"GLOBAL rpl_semi_sync_replica_", "GLOBAL rpl_semi_sync_slave_", "GLOBAL sync_relay_log"}, ChangesChannel},
+	{[]string{"GLOBAL rpl_semi_sync_source_", "GLOBAL rpl_semi_sync_master_"}, ChangesSource},
+	{[]string{"ALTER USER"}, ChangesAccount},
+}
+
+// EffectOf returns what a statement changes. It goes by the text because nothing else is known about
+// the statements that an earlier agent left behind.
+func EffectOf(query string) (e Effect) {
+	for _, row := range effectsByText {
+		if slices.ContainsFunc(row.text, func(text string) bool { return strings.Contains(query, text) }) {
+			e |= row.effect
+		}
+	}
+	return e
+}
+
+// UndoneBy returns the effects that would undo e if they came after it.
+func (e Effect) UndoneBy() Effect {
+	by := e &^ (OpensWrites | ClosesWrites)
+	if e&OpensWrites != 0 {
+		by |= ClosesWrites
+	}
+	if e&ClosesWrites != 0 {
+		by |= OpensWrites
+	}
+	return by
+}

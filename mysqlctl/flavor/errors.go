@@ -1,0 +1,115 @@
+package flavor
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// Class is the meaning of a server error, whatever number a flavor gives it.
+type Class int
+
+// The classes of errors.
+const (
+	NoError    Class = iota // the server sent no error, though the connection may have failed
+	OtherError              // the server sent an error that needs no special handling
+
+	AccessDenied       // unknown account or wrong password
+	AccountLocked      // locked with ALTER USER
+	AccountUnusable    // no access to the schema, no authentication plugin, or too many failed logins
+	PasswordExpired    // the login is refused
+	PasswordMustChange // the login works, but nothing else does
+	PrivilegeMissing   // a global privilege
+	TableDenied        // a privilege on a table
+
+	TooManyConnections // max_connections is reached
+	UserLimit          // a limit of the account, or max_user_connections, is reached
+	OutOfResources     // no memory or thread for another session
+	DiskFull
+	CloneBusy // the server makes one clone at a time
+
+	ServerReadOnly
+	LockTimeout
+	NoSuchSession
+	NoSuchTable
+	NoSuchRoutine
+	NoSuchEvent
+
+	UnknownVariable
+	WrongValueType // such as a string for a numeric variable
+	StaticVariable // it cannot be changed while the server runs
+
+	ChannelUnreadable  // the connection or applier metadata of a channel cannot be loaded
+	RelayLogDamaged    // as after a power loss
+	ApplierInterrupted // killed, or unable to create a file: no transaction is at fault
+	TLSFailed          // the handshake or the verification of the source failed
+)
+
+// classes maps MySQL's error numbers to their classes. Errors are recognized by number because
+// lc_messages translates their text.
+var classes = map[int]Class{
+	1045: AccessDenied,
+	3118: AccountLocked,
+	1044: AccountUnusable, 1524: AccountUnusable, 3955: AccountUnusable,
+	1862: PasswordExpired,
+	1820: PasswordMustChange,
+	1227: PrivilegeMissing,
+	1142: TableDenied,
+
+	1040: TooManyConnections,
+	1203: UserLimit, 1226: UserLimit,
+	1041: OutOfResources, 1135: OutOfResources,
+	1021: DiskFull, 1114: DiskFull,
+	3634: CloneBusy,
+
+	1290: ServerReadOnly,
+	1205: LockTimeout,
+	1094: NoSuchSession,
+	1146: NoSuchTable,
+	1305: NoSuchRoutine,
+	1539: NoSuchEvent,
+
+	1193: UnknownVariable,
+	1232: WrongValueType,
+	1238: StaticVariable,
+
+	1201: ChannelUnreadable, 1872: ChannelUnreadable,
+	1594: RelayLogDamaged, 13117: RelayLogDamaged, 13121: RelayLogDamaged,
+	1: ApplierInterrupted, 1317: ApplierInterrupted, 1927: ApplierInterrupted, 3546: ApplierInterrupted,
+	2026: TLSFailed,
+}
+
+// ClassifyNumber returns the class of an error number as it appears in the replica status, where 0
+// means no error.
+func ClassifyNumber(number int) Class {
+	if number == 0 {
+		return NoError
+	}
+	return cmp.Or(classes[number], OtherError)
+}
+
+// Classify returns the class of the server error in err's chain, or NoError if there is none.
+func Classify(err error) Class {
+	var my *mysql.MySQLError
+	if !errors.As(err, &my) {
+		return NoError
+	}
+	return cmp.Or(classes[int(my.Number)], OtherError)
+}
+
+// Is reports whether err is a server error of one of the classes.
+func Is(err error, classes ...Class) bool { return slices.Contains(classes, Classify(err)) }
+
+// ReplicaError is the last error of a replication thread. Number 0 means none.
+type ReplicaError struct {
+	Number int    `json:"number"`
+	Text   string `json:"text,omitempty"`
+}
+
+// Class returns the class of the error.
+func (e ReplicaError) Class() Class { return ClassifyNumber(e.Number) }
+
+// Damaged reports whether the relay log is unreadable, as after a power loss before it was synced.
+func (e ReplicaError) Damaged() bool { return e.Class() == RelayLogDamaged }

@@ -1,0 +1,200 @@
+package flavor
+
+import (
+	"context"
+	"database/sql"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// userConnections is more than the agents ever open. A limit of 0 would mean max_user_connections.
+const userConnections = 100000
+
+// isReplicationAccount selects the members' replication accounts in mysql.user.
+const isReplicationAccount = "INSTR(User, '" + ReplicationUserPrefix + "') = 1 AND Host = '%'"
+
+type mysqlAccounts struct{ dialect }
+
+func (d mysqlAccounts) AuthPlugin() string {
+	if d.atLeast(8, 0, 4) {
+		return CachingSHA2Password
+	}
+	return NativePassword
+}
+
+// identified returns the clause that sets an account's password.
+func (d mysqlAccounts) identified(l Login) string {
+	literal := Quote(l.Hash)
+	if d.atLeast(8, 0, 17) { // the hash contains control characters
+		literal = "0x" + hex.EncodeToString([]byte(l.Hash))
+	}
+	return "IDENTIFIED WITH " + Quote(d.AuthPlugin()) + " AS " + literal
+}
+
+// limits returns the clauses that exempt an account from the server's limits.
+func (d mysqlAccounts) limits() string {
+	clauses := fmt.Sprintf("WITH MAX_QUERIES_PER_HOUR 0 MAX_UPDATES_PER_HOUR 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_USER_CONNECTIONS %d PASSWORD EXPIRE NEVER", userConnections)
+	if d.atLeast(8, 0, 19) {
+		clauses += " FAILED_LOGIN_ATTEMPTS 0 PASSWORD_LOCK_TIME 0"
+	}
+	return clauses
+}
+
+// unlimited returns the condition that a row of mysql.user meets after identified and limits.
+func (d mysqlAccounts) unlimited() string {
+	return fmt.Sprintf("(plugin = %s AND max_user_connections = %d AND password_lifetime = 0 AND password_expired = 'N')", Quote(d.AuthPlugin()), userConnections)
+}
+
+// hasDynamicPrivileges reports whether BACKUP_ADMIN and the like exist. Before, SUPER covered them.
+func (d mysqlAccounts) hasDynamicPrivileges() bool { return d.atLeast(8, 0, 17) }
+
+// definerPrivileges are needed to keep another account as a definer, even one that does not exist.
+func (d mysqlAccounts) definerPrivileges() string {
+	if d.atLeast(8, 2, 0) {
+		return "SET_ANY_DEFINER, ALLOW_NONEXISTENT_DEFINER"
+	}
+	return "SET_USER_ID"
+}
+
+func (d mysqlAccounts) AgentAccount(l Login, extra []string) []string {
+	who := Quote(l.User) + "@'localhost'"
+	statements := []string{
+		"CREATE USER IF NOT EXISTS " + who + " " + d.identified(l),
+		"ALTER USER " + who + " " + d.identified(l) + " REQUIRE NONE " + d.limits() + " ACCOUNT UNLOCK",
+	}
+	static := "SELECT, SHOW VIEW, TRIGGER, SUPER, PROCESS, RELOAD, SHUTDOWN, LOCK TABLES, CREATE USER, REPLICATION CLIENT, REPLICATION SLAVE, EVENT"
+	if d.hasDynamicPrivileges() {
+		statements = append(statements,
+			"GRANT BACKUP_ADMIN, CLONE_ADMIN, REPLICATION_SLAVE_ADMIN, SYSTEM_VARIABLES_ADMIN, SESSION_VARIABLES_ADMIN, "+
+				"CONNECTION_ADMIN, SERVICE_CONNECTION_ADMIN, SYSTEM_USER, BINLOG_ADMIN, "+d.definerPrivileges()+" ON *.* TO "+who+" WITH GRANT OPTION")
+	}
+	if d.atLeast(8, 0, 27) { // authentication_policy may ask for a second factor
+		statements = append(statements, "GRANT AUTHENTICATION_POLICY_ADMIN ON *.* TO "+who)
+	}
+	statements = append(statements,
+		"GRANT "+static+" ON *.* TO "+who+" WITH GRANT OPTION",
+		"GRANT SELECT ON performance_schema.* TO "+who,
+		"GRANT SELECT ON mysql.* TO "+who,
+		"GRANT ALL ON ha.* TO "+who)
+	for _, grant := range extra {
+		statements = append(statements, "GRANT "+grant+" TO "+who+" WITH GRANT OPTION")
+	}
+	return statements
+}
+
+func (d mysqlAccounts) ReplicationAccount(l Login, requireTLS bool) []string {
+	who := Quote(l.User) + "@'%'"
+	privileges, _ := d.ReplicationPrivileges()
+	require := " REQUIRE NONE "
+	if requireTLS {
+		require = " REQUIRE SSL "
+	}
+	return []string{
+		"CREATE USER IF NOT EXISTS " + who + " " + d.identified(l),
+		"ALTER USER " + who + " " + d.identified(l) + require + d.limits() + " ACCOUNT UNLOCK",
+		"GRANT " + strings.Join(privileges, ", ") + " ON *.* TO " + who,
+	}
+}
+
+func (d mysqlAccounts) ReplicationPrivileges() (privileges, grants []string) {
+	privileges, grants = []string{"REPLICATION SLAVE"}, []string{"REPLICATION SLAVE ON *.*"}
+	if d.hasDynamicPrivileges() {
+		// CONNECTION_ADMIN skips init_connect, which may need privileges that this account lacks. If it
+		// failed, nobody could replicate.
+		privileges = append(privileges, "BACKUP_ADMIN", "CONNECTION_ADMIN")
+		grants = append(grants, "BACKUP_ADMIN, CONNECTION_ADMIN ON *.*")
+	}
+	return privileges, grants
+}
+
+func (d mysqlAccounts) SetPassword(l Login, o AccountOptions) string {
+	statement := "ALTER USER "
+	if o.Create {
+		statement = "CREATE USER IF NOT EXISTS " // a replica may already have it
+	}
+	statement += Quote(l.User) + "@'%' " + d.identified(l)
+	if o.RequireTLS {
+		statement += " REQUIRE SSL"
+	}
+	if o.Unlimited {
+		statement += " " + d.limits()
+	}
+	return statement
+}
+
+func (mysqlAccounts) SetLocked(user string, locked bool) string {
+	word := "UNLOCK"
+	if locked {
+		word = "LOCK"
+	}
+	return "ALTER USER " + Quote(user) + "@'%' ACCOUNT " + word
+}
+
+func (mysqlAccounts) Account(ctx context.Context, q Querier, user string) (exists, locked bool, err error) {
+	var flag string
+	err = q.One(ctx, []any{&flag}, "SELECT account_locked FROM mysql.user WHERE User = ? AND Host = '%'", user)
+	if errors.Is(err, sql.ErrNoRows) {
+		return false, false, nil
+	}
+	return err == nil, flag == "Y", err
+}
+
+func (d mysqlAccounts) Unlimited(ctx context.Context, q Querier, user string) (is bool, err error) {
+	err = q.One(ctx, []any{&is}, "SELECT COALESCE("+d.unlimited()+", 0) FROM mysql.user WHERE User = ? AND Host = '%'", user)
+	return is, err
+}
+
+func (d mysqlAccounts) ReplicationAccounts(ctx context.Context, q Querier, filter AccountFilter) ([]string, error) {
+	query := `SELECT User FROM mysql.user WHERE ` + isReplicationAccount
+	switch filter {
+	case LockedAccounts:
+		query += ` AND account_locked = 'Y' ORDER BY User`
+	case UsableAccounts:
+		whole := "Repl_slave_priv = 'Y'"
+		if d.hasDynamicPrivileges() {
+			whole += " AND 2 = (SELECT COUNT(*) FROM mysql.global_grants g WHERE g.USER = u.User AND g.HOST = u.Host AND g.PRIV IN ('BACKUP_ADMIN', 'CONNECTION_ADMIN'))"
+		}
+		query = `SELECT User FROM mysql.user u WHERE ` + isReplicationAccount + ` AND account_locked = 'N' AND ` + d.unlimited() + ` AND ` + whole + ` ORDER BY User`
+	case AccountsWithTLS:
+		query += ` AND ssl_type <> ''`
+	case AccountsWithoutTLS:
+		query += ` AND ssl_type = ''`
+	}
+	return Column[string](ctx, q, query)
+}
+
+func (mysqlAccounts) HasUserAccounts(ctx context.Context, q Querier, agent string) (bool, error) {
+	var others int
+	err := q.One(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.user WHERE NOT (Host = 'localhost' AND (User IN ('mysql.sys', 'mysql.session', 'mysql.infoschema', `+
+		Quote(agent)+`) OR User = 'root' AND authentication_string = '')) AND NOT (`+isReplicationAccount+`)`)
+	return others > 0, err
+}
+
+func (mysqlAccounts) LockedOutAccounts(ctx context.Context, q Querier) ([]LockedOut, error) {
+	return collect(ctx, q, func(rows *sql.Rows, l *LockedOut) error {
+		return rows.Scan(&l.Plugin, &l.Accounts, &l.Example)
+	}, `SELECT plugin, COUNT(*), MIN(CONCAT(User, '@', Host)) FROM mysql.user
+WHERE account_locked = 'N' AND plugin <> '' AND CAST(LOWER(plugin) AS BINARY) NOT IN
+(SELECT CAST(LOWER(PLUGIN_NAME) AS BINARY) FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE')
+GROUP BY plugin ORDER BY plugin`)
+}
+
+func (mysqlAccounts) PluginUsers(ctx context.Context, q Querier) (map[string]string, error) {
+	rows, err := q.Text(ctx, "SELECT plugin, MIN(CONCAT(User, '@', Host)) FROM mysql.user WHERE account_locked = 'N' AND User NOT IN ('root', 'debian-sys-maint') GROUP BY plugin")
+	users := make(map[string]string)
+	for _, v := range rows {
+		users[v[0]] = v[1]
+	}
+	return users, err
+}
+
+func (mysqlAccounts) HasTLS(ctx context.Context, q Querier) (bool, error) {
+	var notAfter string
+	err := q.One(ctx, []any{&notAfter}, "SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Ssl_server_not_after'")
+	if errors.Is(err, sql.ErrNoRows) {
+		return false, nil
+	}
+	return notAfter != "", err
+}

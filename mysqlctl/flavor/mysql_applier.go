@@ -1,0 +1,140 @@
+package flavor
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+type mysqlApplier struct{ dialect }
+
+func (d mysqlApplier) ApplierStatus(ctx context.Context, q Querier) (ApplierStatus, error) {
+	sets, err := q.Sets(ctx, d.showReplica()+`; SELECT 'now' AS kind, @@global.gtid_executed AS executed`)
+	if err != nil {
+		return ApplierStatus{}, err
+	}
+	a := ApplierStatus{Channels: len(sets["replica"])}
+	if a.Received, err = retrieved(sets["replica"]); err != nil {
+		return a, err
+	}
+	for _, c := range sets["replica"] {
+		if isOn(strings.ToUpper(c["Replica_SQL_Running"])) {
+			a.Running++
+		}
+		if n := number(c["Last_SQL_Errno"]); n != 0 {
+			a.Error = ReplicaError{int(n), c["Last_SQL_Error"]}
+		}
+	}
+	a.Executed, err = gtid.Parse(sets["now"][0]["executed"])
+	return a, err
+}
+
+// atTransaction matches the start of a worker's error, which only gives the position.
+var atTransaction = regexp.MustCompile(`^Worker \d+ failed executing transaction '[^']*' at (?:source|master) log [^;]*?end_log_pos \d+; `)
+
+// columnOf matches an error about a column that cannot be converted. Older versions count columns
+// from 0. Newer ones count from 1 and say so.
+var columnOf = regexp.MustCompile(`^Column (\d+)( \(counting [^)]* 1\))? of table '([^'.]+)\.([^']+)'`)
+
+func (mysqlApplier) WorkerError(ctx context.Context, q Querier, e ReplicaError) ReplicaError {
+	found := e
+	err := q(ctx, func(rows *sql.Rows) error {
+		found = e
+		for rows.Next() {
+			if err := rows.Scan(&found.Number, &found.Text); err != nil {
+				return err
+			}
+		}
+		return rows.Err()
+	}, `SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE FROM performance_schema.replication_applier_status_by_worker
+ WHERE LAST_ERROR_NUMBER <> 0 AND LAST_ERROR_MESSAGE <> '' ORDER BY LAST_ERROR_TIMESTAMP DESC LIMIT 1`)
+	if err != nil {
+		return e
+	}
+	found.Text = atTransaction.ReplaceAllString(found.Text, "")
+	if m := columnOf.FindStringSubmatch(found.Text); m != nil {
+		place, _ := strconv.Atoi(m[1])
+		if m[2] == "" {
+			place++
+		}
+		var name string
+		err := q.One(ctx, []any{&name}, "SELECT COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND ORDINAL_POSITION = ?", m[3], m[4], place)
+		if err == nil {
+			found.Text = strings.Replace(found.Text, m[0], fmt.Sprintf("Column %s of table '%s.%s'", name, m[3], m[4]), 1)
+		}
+	}
+	return found
+}
+
+func (mysqlApplier) Applying(ctx context.Context, q Querier) (bool, error) {
+	workers, err := q.ids(ctx, "SELECT WORKER_ID FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> ''")
+	return len(workers) > 0, err
+}
+
+func (mysqlApplier) ApplyingLong(ctx context.Context, q Querier) (bool, error) {
+	var n int
+	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> '' AND APPLYING_TRANSACTION_START_APPLY_TIMESTAMP < NOW(6) - INTERVAL 1 SECOND")
+	return n > 0, err
+}
+
+func (mysqlApplier) ApplierSessions(ctx context.Context, q Querier, complete gtid.Set) (ids []uint64, err error) {
+	// STRAIGHT_JOIN makes the server scan the workers. If it looks one up by THREAD_ID while
+	// the applier stops, 8.0 and 8.4 read freed memory and crash.
+	err = q(ctx, func(rows *sql.Rows) error {
+		ids = nil
+		for rows.Next() {
+			var text string
+			var id uint64
+			if err := rows.Scan(&text, &id); err != nil {
+				return err
+			}
+			// The coordinator's row has no GTID and does not parse.
+			if set, err := gtid.Parse(text); err != nil || !complete.Contains(set) {
+				ids = append(ids, id)
+			}
+		}
+		return nil
+	}, `SELECT w.APPLYING_TRANSACTION, t.PROCESSLIST_ID FROM performance_schema.replication_applier_status_by_worker w
+ STRAIGHT_JOIN performance_schema.threads t ON t.THREAD_ID = w.THREAD_ID WHERE w.APPLYING_TRANSACTION <> ''
+UNION ALL SELECT 'coordinator', t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.NAME IN ('thread/sql/replica_sql', 'thread/sql/slave_sql')`)
+	return ids, err
+}
+
+func (d mysqlApplier) LoadFile(ctx context.Context, q Querier) (string, error) {
+	var dir, uuid string
+	err := q.One(ctx, []any{&dir, &uuid}, "SELECT @@GLOBAL."+d.replica+"_load_tmpdir, @@GLOBAL.server_uuid")
+	return filepath.Join(dir, "SQL_LOAD-"+uuid), err
+}
+
+func (d mysqlApplier) SetDelay(delay time.Duration) string {
+	return d.changeSource(option{"DELAY", strconv.Itoa(int(delay.Seconds()))})
+}
+
+func (mysqlApplier) IgnoreTables(tables []string) string {
+	return fmt.Sprintf("CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (%s) FOR CHANNEL ''", strings.Join(tables, ", "))
+}
+
+func (d mysqlApplier) StartApplierUntil(set gtid.Set) string {
+	return d.start(ApplierThread) + " UNTIL SQL_AFTER_GTIDS = " + Quote(set.String())
+}
+
+func (d mysqlApplier) Replay(first string) []string {
+	statements := []string{
+		"CHANGE REPLICATION FILTER REPLICATE_DO_DB = (), REPLICATE_IGNORE_DB = (), REPLICATE_DO_TABLE = (), REPLICATE_IGNORE_TABLE = (), " +
+			"REPLICATE_WILD_DO_TABLE = (), REPLICATE_WILD_IGNORE_TABLE = (), REPLICATE_REWRITE_DB = ()",
+		"SET GLOBAL " + d.replica + "_exec_mode = STRICT",
+	}
+	if !d.atLeast(8, 4, 0) { // a parallel applier rejects the logical timestamps of the second log
+		statements = append(statements, "SET GLOBAL "+d.replica+"_parallel_workers = 0")
+	}
+	return append(statements,
+		d.changeSource(option{"HOST", "'none'"}, option{"AUTO_POSITION", "0"})+", RELAY_LOG_FILE = "+Quote(first)+", RELAY_LOG_POS = 4",
+		d.start(ApplierThread))
+}

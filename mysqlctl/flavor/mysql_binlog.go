@@ -1,0 +1,82 @@
+package flavor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+// Variables of the binary log.
+const (
+	autoPurge     = "binlog_expire_logs_auto_purge" // since 8.0.29
+	expireSeconds = "binlog_expire_logs_seconds"
+	expireDays    = "expire_logs_days" // in old versions
+	compression   = "binlog_transaction_compression"
+)
+
+type mysqlBinlog struct{ dialect }
+
+func (mysqlBinlog) PreviousGTIDs(ctx context.Context, q Querier, file string) (gtid.Set, bool, error) {
+	const eventType, info = 2, 5 // columns
+	events, err := q.Text(ctx, "SHOW BINLOG EVENTS IN "+Quote(file)+" LIMIT 2")
+	i := slices.IndexFunc(events, func(e []string) bool { return e[eventType] == "Previous_gtids" })
+	if err != nil || i < 0 {
+		return gtid.Set{}, false, err
+	}
+	set, err := gtid.Parse(events[i][info])
+	return set, true, err
+}
+
+func (d mysqlBinlog) Retention(ctx context.Context, q Querier, user string) (Retention, error) {
+	sets, err := q.Sets(ctx, d.selectVariables()+`;
+SELECT 'hangs' AS kind, t.PROCESSLIST_INFO AS statement FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = `+Quote(user)+`
+ AND (t.PROCESSLIST_INFO LIKE 'SHOW BINLOG EVENTS%' OR t.PROCESSLIST_INFO LIKE 'PURGE BINARY LOGS%')`)
+	if err != nil {
+		return Retention{}, err
+	}
+	have := d.globals(sets)
+	seconds := max(number(have[expireSeconds]), 24*3600*number(have[expireDays])) // one of them is 0
+	r := Retention{After: time.Duration(seconds) * time.Second, Switchable: have[autoPurge] != "", AutoPurge: isOn(have[autoPurge])}
+	if hangs := sets["hangs"]; len(hangs) > 0 {
+		r.Stuck = hangs[0]["statement"]
+	}
+	return r, nil
+}
+
+func (d mysqlBinlog) Compression(ctx context.Context, q Querier, user string) (c Compression, err error) {
+	var setBy string
+	err = q.One(ctx, []any{&setBy, &c.On, &c.MaxPacket}, "SELECT IF(i.VARIABLE_SOURCE = 'COMPILED' AND i.SET_USER IS NULL, ?, COALESCE(i.SET_USER, '')), g.VARIABLE_VALUE = 'ON', @@global."+d.replica+"_max_allowed_packet"+
+		" FROM performance_schema.variables_info i JOIN performance_schema.global_variables g USING (VARIABLE_NAME) WHERE VARIABLE_NAME = ?", user, compression)
+	c.UserSet = setBy != user
+	return c, err
+}
+
+func (d mysqlBinlog) Filters(ctx context.Context, q Querier, user string) (Filters, error) {
+	var f Filters
+	hung, err := q.ids(ctx, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO LIKE ?",
+		user, d.showBinlog()+"%")
+	if err != nil {
+		return f, err
+	}
+	if len(hung) > 0 {
+		return f, fmt.Errorf("sessions %v still run %s", hung, d.showBinlog())
+	}
+	query := d.showBinlog()
+	if d.atLeast(8, 0, 0) {
+		query += "; SELECT 'filter' AS kind, FILTER_NAME AS name, FILTER_RULE AS rule FROM performance_schema.replication_applier_global_filters"
+	}
+	sets, err := q.Sets(ctx, query)
+	for _, r := range sets["replica"] { // the row of the SHOW statement
+		f.BinlogDoDB, f.BinlogIgnoreDB = r["Binlog_Do_DB"], r["Binlog_Ignore_DB"]
+	}
+	for _, r := range sets["filter"] {
+		if r["rule"] != "" {
+			f.Applier = append(f.Applier, strings.ToLower(strings.ReplaceAll(r["name"], "_", "-"))+"="+r["rule"])
+		}
+	}
+	return f, err
+}

@@ -1,0 +1,87 @@
+package flavor
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"syscall"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+type mysqlCloning struct{}
+
+func (mysqlCloning) CloneRemote(src Source, dataDir string, limit int64) (setup, clone string) {
+	tune := "ON"
+	if limit > 0 { // autotuning would search for the fastest number of threads
+		tune = "OFF"
+	}
+	mib := (limit + 1<<20 - 1) >> 20
+	setup = fmt.Sprintf("SET GLOBAL clone_valid_donor_list = %s, GLOBAL clone_max_data_bandwidth = %d, GLOBAL clone_autotune_concurrency = %s",
+		Quote(fmt.Sprintf("%s:%d", src.Host, src.Port)), mib, tune)
+	require := "REQUIRE SSL"
+	if src.NoTLS {
+		require = "REQUIRE NO SSL"
+	}
+	return setup, fmt.Sprintf("CLONE INSTANCE FROM %s@%s:%d IDENTIFIED BY %s DATA DIRECTORY = %s %s",
+		Quote(src.User), Quote(src.Host), src.Port, Quote(src.Password), Quote(dataDir), require)
+}
+
+func (mysqlCloning) CloneLocal(dataDir string) string {
+	return "CLONE LOCAL DATA DIRECTORY = " + Quote(dataDir)
+}
+
+func (mysqlCloning) CloneProgress(ctx context.Context, q Querier) (CloneProgress, error) {
+	var at CloneProgress
+	err := q(ctx, func(rows *sql.Rows) error {
+		at = CloneProgress{}
+		for rows.Next() {
+			var stage, state string
+			var estimate, done, network, speed int64
+			if err := rows.Scan(&stage, &state, &estimate, &done, &network, &speed); err != nil {
+				return err
+			}
+			at.Estimate += estimate
+			at.Done += done
+			at.Network += network
+			if state != "Not Started" {
+				at.Stage, at.State, at.Speed = stage, state, speed
+			}
+		}
+		return nil
+	}, "SELECT STAGE, STATE, ESTIMATE, DATA, NETWORK, DATA_SPEED FROM performance_schema.clone_progress ORDER BY BEGIN_TIME IS NULL, BEGIN_TIME")
+	return at, err
+}
+
+// errCloneDonor is the error in which CLONE passes on an error of the donor.
+const errCloneDonor = 3862
+
+var (
+	// donorNumber matches the donor's error number in the text of errCloneDonor.
+	donorNumber = regexp.MustCompile(`\b\d{4,5}\b`)
+	// systemNumber matches the operating system's error number in a message about a file.
+	systemNumber = regexp.MustCompile(`(?i)\berr(?:no|code): ?(\d+)\b`)
+)
+
+func (mysqlCloning) ClassifyClone(err error) Class {
+	var my *mysql.MySQLError
+	if !errors.As(err, &my) {
+		return NoError
+	}
+	if m := systemNumber.FindStringSubmatch(my.Message); m != nil && m[1] == strconv.Itoa(int(syscall.ENOSPC)) {
+		return DiskFull
+	}
+	n := int(my.Number)
+	if n == errCloneDonor {
+		n, _ = strconv.Atoi(donorNumber.FindString(my.Message))
+	}
+	return cmp.Or(classes[n], OtherError)
+}
+
+func (mysqlCloning) KeyringKeys(ctx context.Context, q Querier) ([]string, error) {
+	return Column[string](ctx, q, "SELECT KEY_ID FROM performance_schema.keyring_keys")
+}

@@ -1,0 +1,217 @@
+package flavor
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+type mysqlDiagnostics struct{ dialect }
+
+// firstNames reads up to MaxNames+1 values of a query. The server gets a timeout too, because the
+// driver only closes its connection.
+func firstNames(ctx context.Context, q Querier, query string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, DiagnosticTimeout)
+	defer cancel()
+	query = strings.Replace(query, "SELECT ", fmt.Sprintf("SELECT /*+ MAX_EXECUTION_TIME(%d) */ ", DiagnosticTimeout.Milliseconds()), 1)
+	return collect(ctx, q, func(rows *sql.Rows, name *string) error {
+		var value sql.NullString
+		err := rows.Scan(&value)
+		*name = value.String
+		return err
+	}, fmt.Sprintf("%s LIMIT %d", query, MaxNames+1))
+}
+
+// userSchemas is the condition for a schema to hold user data.
+const userSchemas = "NOT IN " + SystemSchemas
+
+// noDefiner is the condition for a definer to match no account. 'app'@'%' matches 'app'@'10.0.0.5',
+// and an account with a netmask is taken to match any host.
+const noDefiner = `NOT EXISTS (SELECT 1 FROM mysql.user u WHERE u.User = LEFT(DEFINER, CHAR_LENGTH(DEFINER) - LOCATE('@', REVERSE(DEFINER)))
+ AND (SUBSTRING_INDEX(DEFINER, '@', -1) LIKE u.Host OR u.Host LIKE '%/%'))`
+
+type hazard struct{ query, explanation string }
+
+// hazards are those that do not depend on the version. They read no table statistics, because that
+// would open every table.
+var hazards = map[Hazard]hazard{
+	TablesWithoutKey: {`SELECT CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) FROM information_schema.TABLES t
+ WHERE t.TABLE_TYPE = 'BASE TABLE' AND t.ENGINE = 'InnoDB' AND t.TABLE_SCHEMA ` + userSchemas + ` AND NOT EXISTS (SELECT 1 FROM information_schema.STATISTICS s
+ WHERE s.TABLE_SCHEMA = t.TABLE_SCHEMA AND s.TABLE_NAME = t.TABLE_NAME AND s.NON_UNIQUE = 0 AND s.NULLABLE <> 'YES')`,
+		"no primary key: a replica reads the whole table for each row that changes"},
+	NonTransactionalTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, ' (', ENGINE, ')') FROM information_schema.TABLES
+ WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA ` + userSchemas + ` AND ENGINE IN ('MyISAM', 'ARCHIVE', 'CSV', 'MRG_MYISAM')`,
+		"not in InnoDB: a crash may damage them, and no transaction covers them"},
+	MemoryTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES
+ WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA ` + userSchemas + ` AND ENGINE = 'MEMORY'`,
+		"MEMORY tables: when the primary's mysqld ends their rows may be gone"},
+	MissingDefiners: {`SELECT CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME, ' (', DEFINER, ')') FROM information_schema.EVENTS
+ WHERE STATUS <> 'DISABLED' AND ` + noDefiner + `
+ UNION ALL SELECT CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME, ' (', DEFINER, ')') FROM information_schema.TRIGGERS
+ WHERE TRIGGER_SCHEMA <> 'sys' AND ` + noDefiner + `
+ UNION ALL SELECT CONCAT(LOWER(ROUTINE_TYPE), ' ', ROUTINE_SCHEMA, '.', ROUTINE_NAME, ' (', DEFINER, ')') FROM information_schema.ROUTINES
+ WHERE ROUTINE_SCHEMA <> 'sys' AND SECURITY_TYPE = 'DEFINER' AND ` + noDefiner + `
+ UNION ALL SELECT CONCAT('view ', TABLE_SCHEMA, '.', TABLE_NAME, ' (', DEFINER, ')') FROM information_schema.VIEWS
+ WHERE TABLE_SCHEMA <> 'sys' AND SECURITY_TYPE = 'DEFINER' AND ` + noDefiner,
+		"defined by accounts that do not exist: each use fails"},
+	OtherManager: {`SELECT CONCAT(MEMBER_HOST, ':', MEMBER_PORT) FROM performance_schema.replication_group_members
+ WHERE MEMBER_ID <> '' AND MEMBER_STATE <> 'OFFLINE'`,
+		"members of a replication group, which has a primary of its own choice: STOP GROUP_REPLICATION, and take the plugin out of the configuration"},
+	LoginsWithoutTLS: {`SELECT DISTINCT CONCAT(t.PROCESSLIST_USER, '@', t.PROCESSLIST_HOST) FROM performance_schema.threads t
+ JOIN performance_schema.session_connect_attrs a ON a.PROCESSLIST_ID = t.PROCESSLIST_ID AND a.ATTR_NAME = '_client_name'
+ WHERE t.CONNECTION_TYPE = 'TCP/IP' AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND a.ATTR_VALUE IN ('libmysql', 'MySQL Connector/J', 'MariaDB Connector/J', 'Node-MySQL-2')
+ AND t.PROCESSLIST_USER IN (SELECT User FROM mysql.user WHERE plugin = 'caching_sha2_password')
+ AND t.PROCESSLIST_USER NOT IN (SELECT User FROM mysql.user WHERE plugin <> 'caching_sha2_password')`,
+		"logged in without TLS: that works while this server remembers the password (caching_sha2_password), and a new primary does not, unless the client may ask for the server's key"},
+}
+
+func (d mysqlDiagnostics) FindHazard(ctx context.Context, q Querier, kind Hazard) ([]string, string, error) {
+	h := hazards[kind]
+	switch {
+	case kind == TablesWithoutKey && !d.atLeast(8, 0, 0): // it would read the statistics again for each table
+		return nil, "", nil
+	case kind == DeprecatedLogins && d.atLeast(8, 0, 4): // before, there is no plugin to change to
+		h = d.nativeLogins()
+	case kind == DeprecatedSemiSync && d.source == "source":
+		h = d.oldSemiSync()
+	case h.query == "":
+		return nil, "", nil
+	}
+	names, err := firstNames(ctx, q, h.query)
+	return names, h.explanation, err
+}
+
+// nativeLogins finds the accounts that use mysql_native_password.
+func (d mysqlDiagnostics) nativeLogins() hazard {
+	text := "MySQL 8.4 disables it by default and MySQL 9 does not have it, so they cannot log in after an upgrade"
+	switch {
+	case d.atLeast(9, 0, 0):
+		text = "this version does not have it, and they cannot log in"
+	case d.atLeast(8, 4, 0):
+		text = "on MySQL 8.4 they can log in only with mysql_native_password=ON, and on MySQL 9 not at all"
+	}
+	return hazard{"SELECT CONCAT(User, '@', Host) FROM mysql.user WHERE plugin = 'mysql_native_password' AND account_locked = 'N'", "use mysql_native_password: " + text}
+}
+
+// oldSemiSync finds the semi-sync plugins under their names from before 8.0.26.
+func (d mysqlDiagnostics) oldSemiSync() hazard {
+	text := "installed under the former names: those of today do not work beside them, and ha starts mysqld without them"
+	if d.atLeast(9, 0, 0) {
+		text = "installed, and gone from this version: each start of mysqld logs an error"
+	}
+	return hazard{`SELECT name FROM mysql.plugin WHERE name IN ('rpl_semi_sync_master', 'rpl_semi_sync_slave')
+ UNION SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_NAME IN ('rpl_semi_sync_master', 'rpl_semi_sync_slave')`, text}
+}
+
+func (mysqlDiagnostics) OutsideReaders(ctx context.Context, q Querier) ([]string, error) {
+	return firstNames(ctx, q, `SELECT DISTINCT CONCAT(PROCESSLIST_USER, '@', PROCESSLIST_HOST) FROM performance_schema.threads
+ WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND INSTR(PROCESSLIST_USER, '`+ReplicationUserPrefix+`') <> 1`)
+}
+
+// unloadedTablespaces are in the data dictionary, and InnoDB has not loaded them. With
+// innodb_validate_tablespace_paths=OFF that is true of every table that was not used yet.
+const unloadedTablespaces = `SELECT TABLESPACE_NAME FROM information_schema.FILES WHERE ENGINE = 'InnoDB' AND FILE_TYPE IS NULL
+ /*!80021 AND @@global.innodb_validate_tablespace_paths */`
+
+func (d mysqlDiagnostics) UnreadableTablespaces(ctx context.Context, q Querier) ([]string, error) {
+	if !d.atLeast(8, 0, 14) {
+		return nil, nil
+	}
+	if names, err := firstNames(ctx, q, unloadedTablespaces); err != nil || len(names) == 0 {
+		return nil, err
+	}
+	return firstNames(ctx, q, unloadedTablespaces+` AND CAST(TABLESPACE_NAME AS BINARY) NOT IN
+ (SELECT CAST(NAME AS BINARY) FROM information_schema.INNODB_TABLESPACES WHERE STATE = 'discarded') ORDER BY 1`)
+}
+
+func (mysqlDiagnostics) CertificateExpiry(ctx context.Context, q Querier) (time.Time, error) {
+	values, err := firstNames(ctx, q, "SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Ssl_server_not_after' AND VARIABLE_VALUE <> ''")
+	if err != nil || len(values) == 0 {
+		return time.Time{}, err
+	}
+	return time.Parse("Jan _2 15:04:05 2006 MST", values[0])
+}
+
+// ackingReplicas lists the servers that are attached with semi-sync. SHOW REPLICAS has only one of two
+// replicas that share a server_id.
+const ackingReplicas = `SELECT 'acking' AS kind, u.VARIABLE_VALUE AS uuid FROM performance_schema.threads t
+ JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID AND u.VARIABLE_NAME IN ('replica_uuid', 'slave_uuid')
+ JOIN performance_schema.user_variables_by_thread a ON a.THREAD_ID = t.THREAD_ID AND a.VARIABLE_NAME IN ('rpl_semi_sync_replica', 'rpl_semi_sync_slave')
+ WHERE t.PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND a.VARIABLE_VALUE = '1'
+ AND NOT EXISTS (SELECT 1 FROM performance_schema.user_variables_by_thread f WHERE f.THREAD_ID = t.THREAD_ID AND f.VARIABLE_NAME = '` + AcksFor + `')`
+
+func (d mysqlDiagnostics) ServerIDs(ctx context.Context, q Querier) (ServerIDs, error) {
+	attached := "SHOW REPLICAS"
+	if !d.atLeast(8, 0, 22) {
+		attached = "SHOW SLAVE HOSTS"
+	}
+	sets, err := q.Sets(ctx, "SELECT 'own' AS kind, @@global.server_id AS id; "+d.showReplica()+"; "+ackingReplicas+"; "+attached)
+	if err != nil || len(sets["own"]) != 1 {
+		return ServerIDs{}, err
+	}
+	ids, listed := ServerIDs{Own: sets["own"][0]["id"]}, map[string]bool{}
+	for _, r := range sets["replica"] { // the rows of both SHOW statements
+		id, who := r["Source_Server_Id"], "its source "+r["Source_Host"]
+		if uuid := r["Replica_UUID"]; uuid != "" {
+			id, who = cmp.Or(r["Server_Id"], r["Server_id"]), "its replica "+uuid
+			listed[strings.ToLower(uuid)] = true
+		}
+		if id == ids.Own {
+			ids.SharedWith = who
+			return ids, nil
+		}
+	}
+	if i := slices.IndexFunc(sets["acking"], func(r Row) bool { return !listed[strings.ToLower(r["uuid"])] }); i >= 0 {
+		ids.Unlisted = sets["acking"][i]["uuid"]
+	}
+	return ids, nil
+}
+
+// accountQueries return a user, a host, and something that defines that account.
+var accountQueries = []string{
+	`SELECT User, Host, IF(Host IN ` + LocalHosts + `, '', CONCAT(plugin, ' ', HEX(COALESCE(authentication_string, '')))), account_locked,
+ ssl_type, ssl_cipher, x509_issuer, x509_subject, max_questions, max_updates, max_connections, max_user_connections,
+ Select_priv, Insert_priv, Update_priv, Delete_priv, Create_priv, Drop_priv, Reload_priv, Shutdown_priv, Process_priv, File_priv, Grant_priv,
+ References_priv, Index_priv, Alter_priv, Show_db_priv, Super_priv, Create_tmp_table_priv, Lock_tables_priv, Execute_priv, Repl_slave_priv,
+ Repl_client_priv, Create_view_priv, Show_view_priv, Create_routine_priv, Alter_routine_priv, Create_user_priv, Event_priv, Trigger_priv,
+ Create_tablespace_priv /*!80016 , User_attributes->'$.Restrictions' */ FROM mysql.user`,
+	"SELECT User, Host, 'schema', d.* FROM mysql.db d",
+	"SELECT User, Host, 'table', Db, Table_name, Table_priv FROM mysql.tables_priv",
+	"SELECT User, Host, 'column', Db, Table_name, Column_name, Column_priv FROM mysql.columns_priv",
+	"SELECT User, Host, 'routine', Db, Routine_name, Routine_type, Proc_priv FROM mysql.procs_priv",
+	"SELECT User, Host, 'proxy', Proxied_user, Proxied_host, With_grant FROM mysql.proxies_priv",
+}
+
+var roleQueries = []string{
+	"SELECT TO_USER, TO_HOST, 'role', FROM_USER, FROM_HOST, WITH_ADMIN_OPTION FROM mysql.role_edges",
+	"SELECT USER, HOST, 'default role', DEFAULT_ROLE_USER, DEFAULT_ROLE_HOST FROM mysql.default_roles",
+}
+
+// dynamicPrivileges leaves out administrators: what GRANT ALL gives depends on the loaded plugins.
+const dynamicPrivileges = `SELECT g.USER, g.HOST, g.PRIV, g.WITH_GRANT_OPTION FROM mysql.global_grants g
+ JOIN mysql.user u ON u.User = g.USER AND u.Host = g.HOST WHERE u.Super_priv = 'N'`
+
+func (d mysqlDiagnostics) Comparison() Comparison {
+	c := Comparison{
+		Begin: "SET SESSION transaction_isolation = 'REPEATABLE-READ', innodb_lock_wait_timeout = 1, lock_wait_timeout = 1",
+		ShowAll: "SET SESSION sql_quote_show_create = 1, show_create_table_verbosity = 0" +
+			" /*!80018 , show_create_table_skip_secondary_engine = 0 */ /*!80030 , show_gipk_in_create_table_and_information_schema = 1 */",
+		ShareLock: " FOR SHARE",
+		Tables: `SELECT TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_TYPE = 'BASE TABLE'
+ AND ENGINE NOT IN ('MEMORY', 'BLACKHOLE', 'FEDERATED', 'MRG_MYISAM', 'PERFORMANCE_SCHEMA') ORDER BY TABLE_NAME`,
+		Objects: `SELECT 'table', TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_TYPE = 'BASE TABLE' AND ENGINE <> 'MEMORY'
+ UNION ALL SELECT LOWER(ROUTINE_TYPE), ROUTINE_NAME FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = ?`,
+		Indexes: `SELECT INDEX_NAME, COLUMN_NAME, SEQ_IN_INDEX, SUB_PART IS NULL AND NULLABLE = '' FROM information_schema.STATISTICS
+ WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND INDEX_TYPE = 'BTREE' AND IS_VISIBLE = 'YES'
+ ORDER BY INDEX_NAME <> 'PRIMARY', NON_UNIQUE, INDEX_NAME, SEQ_IN_INDEX`,
+		Accounts: accountQueries,
+	}
+	if d.atLeast(8, 0, 0) {
+		c.Accounts, c.DynamicPrivileges = slices.Concat(accountQueries, roleQueries), dynamicPrivileges
+	}
+	return c
+}

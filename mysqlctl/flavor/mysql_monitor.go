@@ -1,0 +1,220 @@
+package flavor
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+type mysqlMonitor struct{ dialect }
+
+// statusQuery reads the received set before the executed one, so that a transaction that is applied
+// meanwhile is in both. It avoids SHOW BINARY LOG STATUS and performance_schema.log_status, which
+// block behind waiting commits.
+func (d mysqlMonitor) statusQuery() string {
+	queueing := "''"
+	if d.hasQueueTimes() {
+		queueing = "QUEUEING_TRANSACTION"
+	}
+	return d.showReplica() + `;
+SELECT 'receiver' AS kind, CHANNEL_NAME AS channel, ` + queueing + ` AS queueing, ` + d.heard() + `
+ FROM performance_schema.replication_connection_status;
+SELECT 'thread' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_USER AS "user", t.PROCESSLIST_HOST AS host,
+ t.PROCESSLIST_STATE AS state, t.PROCESSLIST_TIME AS seconds, e.TIMER_WAIT AS picoseconds, u.VARIABLE_NAME AS name, u.VARIABLE_VALUE AS value
+ FROM performance_schema.threads t
+ LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = t.THREAD_ID AND e.NESTING_EVENT_ID IS NULL
+ LEFT JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID AND t.PROCESSLIST_STATE NOT IN ` + waitingStates + `
+ WHERE t.PROCESSLIST_COMMAND LIKE 'Binlog Dump%' OR t.PROCESSLIST_STATE IN ` + waitingStates + ` AND ` + commits + `;
+SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM performance_schema.global_status WHERE VARIABLE_NAME LIKE 'Rpl_semi_sync%' OR VARIABLE_NAME = 'Uptime';
+` + d.selectVariables() + `;
+SELECT 'now' AS kind, @@global.gtid_purged AS purged, @@global.gtid_executed AS executed`
+}
+
+func (d mysqlMonitor) Status(ctx context.Context, q Querier) (Status, error) {
+	sets, err := q.Sets(ctx, d.statusQuery())
+	globals := d.globals(sets)
+	// The query names the variables of the semi-sync plugins that were loaded at the time of Inspect.
+	_, source := globals[d.semiSourceVar("status")]
+	ack, replica := globals["rpl_semi_sync_"+d.replica+"_status"]
+	st := Status{PluginsChanged: Is(err, UnknownVariable) || source && !d.sourcePlugin || replica && !d.replicaPlugin}
+	if err != nil {
+		return st, err
+	}
+	st.Variables = globals
+	st.ReadOnly, st.SuperReadOnly = isOn(globals["read_only"]), isOn(globals["super_read_only"])
+	st.Uptime = time.Duration(number(globals["uptime"])) * time.Second
+	for _, now := range sets["now"] {
+		if st.Executed, err = gtid.Parse(now["executed"]); err != nil {
+			return st, err
+		}
+		if st.Purged, err = gtid.Parse(now["purged"]); err != nil {
+			return st, err
+		}
+	}
+	if st.Received, err = retrieved(sets["replica"]); err != nil {
+		return st, err
+	}
+	st.addChannel(sets["replica"], sets["receiver"])
+	st.ReplicaAck, st.ReplicaAckWanted = isOn(ack), isOn(globals[d.semiReplica()])
+	st.Source = d.sourceStatus(globals)
+	st.addThreads(sets["thread"])
+	return st, nil
+}
+
+// retrieved returns what all channels have received, from the rows of SHOW REPLICA STATUS.
+func retrieved(channels []Row) (all gtid.Set, err error) {
+	for _, c := range channels {
+		set, err := gtid.Parse(c["Retrieved_Gtid_Set"])
+		if err != nil {
+			return all, err
+		}
+		all = all.Union(set)
+	}
+	return all, nil
+}
+
+// addChannel adds the state of the first channel, if there is one.
+func (st *Status) addChannel(channels, receivers []Row) {
+	if len(channels) == 0 {
+		return
+	}
+	c := channels[0]
+	r := &ReplicaStatus{
+		SourceHost: c["Source_Host"], SourcePort: int(number(c["Source_Port"])), SourceUUID: c["Source_UUID"],
+		User: c["Source_User"], IOState: c["Replica_IO_Running"], SQLState: c["Replica_SQL_Running"],
+		IOError:  ReplicaError{int(number(c["Last_IO_Errno"])), c["Last_IO_Error"]},
+		SQLError: ReplicaError{int(number(c["Last_SQL_Errno"])), c["Last_SQL_Error"]},
+		Lag:      -1,
+		Delay:    time.Duration(number(c["SQL_Delay"])) * time.Second,
+		Channels: len(channels), AutoPos: c["Auto_Position"] == "1",
+	}
+	for name, value := range c {
+		r.Filtered = r.Filtered || strings.HasPrefix(name, "Replicate_") && name != "Replicate_Ignore_Server_Ids" && name != "Replicate_Ignore_Table" && value != ""
+	}
+	// The receiver acknowledges the events of a source that it ignores. Other IDs do no harm.
+	ignored := strings.Split(strings.ReplaceAll(c["Replicate_Ignore_Server_Ids"], " ", ""), ",")
+	r.Filtered = r.Filtered || c["Source_Server_Id"] != "" && slices.Contains(ignored, c["Source_Server_Id"])
+	if c["Seconds_Behind_Source"] != "" {
+		r.Lag = time.Duration(number(c["Seconds_Behind_Source"])) * time.Second
+	}
+	var heard Row
+	for _, rc := range receivers {
+		if rc["channel"] == c["Channel_Name"] {
+			r.QueueingGTID, heard = rc["queueing"], rc
+		}
+	}
+	st.Replica, st.IgnoresTables = r, c["Replicate_Ignore_Table"] != ""
+	st.Progress = Progress{
+		Arrival: arrivalOf(heard),
+		Place:   strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"]}, " "),
+		Writing: strings.HasPrefix(c["Replica_IO_State"], "Queueing"),
+	}
+}
+
+// addThreads adds the waiting commits and the dump threads. A dump thread has one row for each of
+// its user variables.
+func (st *Status) addThreads(rows []Row) {
+	dumps := make(map[string]int)
+	agents := make(map[int]string)
+	for _, r := range rows {
+		if isWaitingState(r["state"]) {
+			st.Waiting++
+			wait := time.Duration(number(r["seconds"])) * time.Second
+			if ps := number(r["picoseconds"]); ps > 0 {
+				wait = time.Duration(ps / 1000)
+			}
+			st.WaitingFor = max(st.WaitingFor, wait)
+			continue
+		}
+		i, ok := dumps[r["id"]]
+		if !ok {
+			i = len(st.DumpThreads)
+			dumps[r["id"]] = i
+			st.DumpThreads = append(st.DumpThreads, DumpThread{User: r["user"], Host: r["host"]})
+		}
+		switch r["name"] {
+		case "replica_uuid", "slave_uuid":
+			st.DumpThreads[i].ReplicaUUID = strings.ToLower(r["value"])
+		case "rpl_semi_sync_replica", "rpl_semi_sync_slave":
+			st.DumpThreads[i].SemiSync = r["value"] != "" && r["value"] != "0"
+		case AcksFor:
+			agents[i] = strings.ToLower(r["value"])
+		}
+	}
+	for i, uuid := range agents {
+		st.DumpThreads[i].ReplicaUUID = uuid
+	}
+}
+
+// heard returns the columns for arrivalOf. It uses SYSDATE because NOW is the start of the statement,
+// and a busy source has sent more since then.
+func (d dialect) heard() string {
+	arrived, whole := "LAST_HEARTBEAT_TIMESTAMP", "0"
+	if d.hasQueueTimes() {
+		arrived = "GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP)"
+		whole = "QUEUEING_TRANSACTION = ''"
+	}
+	return "COUNT_RECEIVED_HEARTBEATS AS beats, " + whole + " AS whole, IF(" + arrived + " = 0, NULL, TIMESTAMPDIFF(MICROSECOND, " + arrived + ", SYSDATE(6))) AS age"
+}
+
+// maxFutureArrival is how far in the future an arrival may lie: with sysdate-is-now, SYSDATE is the
+// start of the statement too. Anything beyond means that the clock was set back.
+const maxFutureArrival = time.Second
+
+func arrivalOf(heard Row) Arrival {
+	a := Arrival{Heartbeats: heard["beats"], Age: -1, Complete: heard["whole"] == "1"}
+	if age := time.Duration(number(heard["age"])) * time.Microsecond; heard["age"] != "" && age > -maxFutureArrival {
+		a.Age = max(age, 0)
+	}
+	return a
+}
+
+// Summary uses a single statement, because the result of each one would wake this process.
+func (d mysqlMonitor) Summary(ctx context.Context, q Querier) (Summary, error) {
+	state := "@@global.read_only, @@global.super_read_only"
+	for _, name := range []string{d.semiSource(), d.waitCount(), d.semiSourceVar("timeout"), d.semiReplica()} {
+		if _, has := d.variables[name]; has {
+			state += ", @@global." + name
+		}
+	}
+	sets, err := q.Sets(ctx, `SELECT 'sign' AS kind, @@global.gtid_executed AS executed, c.RECEIVED_TRANSACTION_SET AS received,
+ CONCAT_WS(' ', `+state+`, c.SERVICE_STATE, a.SERVICE_STATE, c.LAST_ERROR_NUMBER, c.SOURCE_UUID) AS state, `+d.heard()+`
+ FROM (SELECT 1) server LEFT JOIN (performance_schema.replication_connection_status c
+ JOIN performance_schema.replication_applier_status a USING (CHANNEL_NAME)) ON TRUE`)
+	if err != nil {
+		return Summary{}, err
+	}
+	var now Summary
+	var received []string
+	for _, r := range sets["sign"] {
+		now.Executed, now.Arrival = r["executed"], arrivalOf(r)
+		now.State += r["state"] + "\n"
+		if r["received"] != "" {
+			received = append(received, r["received"])
+		}
+	}
+	now.Received = strings.Join(received, ",")
+	return now, nil
+}
+
+func (mysqlMonitor) Stalls(ctx context.Context, q Querier) (Stalls, error) {
+	var s Stalls
+	var picoseconds int64
+	err := q.One(ctx, []any{&s.Commits, &s.AwaitingAck, &picoseconds, &s.SilentReceivers}, `SELECT COUNT(*), COALESCE(SUM(t.PROCESSLIST_STATE LIKE 'Waiting for semi-sync%'), 0), COALESCE(MAX(e.TIMER_WAIT), 0),
+ (SELECT COUNT(*) FROM performance_schema.replication_connection_status WHERE SERVICE_STATE = 'ON' AND
+  GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP) < NOW(6) - INTERVAL 2 SECOND)
+ FROM performance_schema.threads t LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = t.THREAD_ID AND e.NESTING_EVENT_ID IS NULL
+ WHERE t.PROCESSLIST_STATE IN `+waitingStates+` AND `+commits)
+	s.Longest = time.Duration(picoseconds / 1000)
+	return s, err
+}
+
+// DiskWasFull fails before 8.0.22, which added the table.
+func (mysqlMonitor) DiskWasFull(ctx context.Context, q Querier, within time.Duration) (bool, error) {
+	var n int
+	err := q.One(ctx, []any{&n}, `SELECT COUNT(*) FROM performance_schema.error_log WHERE ERROR_CODE = 'MY-000035' AND LOGGED >= NOW(6) - INTERVAL ? MICROSECOND`, within.Microseconds())
+	return n > 0, err
+}

@@ -1,0 +1,72 @@
+package flavor
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+	"strings"
+	"time"
+)
+
+type mysqlReadOnly struct{}
+
+const fenceStatement = "SET GLOBAL super_read_only = ON"
+
+func (mysqlReadOnly) Fence() string { return fenceStatement }
+
+func (mysqlReadOnly) OpenWrites() string {
+	return "SET GLOBAL super_read_only = OFF, GLOBAL read_only = OFF"
+}
+
+func (mysqlReadOnly) FenceQueued(ctx context.Context, q Querier, user string) (bool, error) {
+	ids, err := q.ids(ctx, `SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_INFO = ?
+ AND PROCESSLIST_STATE IN ('Waiting for global read lock', 'Waiting for commit lock')`, user, fenceStatement)
+	return len(ids) > 0, err
+}
+
+// Blockers looks for holders of the global lock or the commit lock, which SET GLOBAL super_read_only
+// takes in that order.
+func (mysqlReadOnly) Blockers(ctx context.Context, q Querier, user string) ([]Blocker, error) {
+	return collect(ctx, q, func(rows *sql.Rows, b *Blocker) error {
+		var state string
+		var seconds, picoseconds int64
+		var idle bool
+		if err := rows.Scan(&b.ID, &b.User, &state, &seconds, &picoseconds, &b.Statement, &idle); err != nil {
+			return err
+		}
+		b.For = max(time.Duration(seconds)*time.Second, time.Duration(picoseconds/1000))
+		switch {
+		case isWaitingState(state):
+			b.What = BlockerCommit
+		case idle: // only LOCK TABLES holds the lock between statements
+			b.What = BlockerTableLock
+		default:
+			b.What = BlockerStatement
+		}
+		return nil
+	}, `SELECT t.PROCESSLIST_ID, CONCAT(t.PROCESSLIST_USER, '@', COALESCE(t.PROCESSLIST_HOST, '')), COALESCE(t.PROCESSLIST_STATE, ''), COALESCE(t.PROCESSLIST_TIME, 0),
+ COALESCE(MAX(IF(e.END_EVENT_ID IS NULL, e.TIMER_WAIT, 0)), 0), LEFT(COALESCE(MAX(e.DIGEST_TEXT), ''), ?), t.PROCESSLIST_COMMAND = 'Sleep'
+ FROM performance_schema.metadata_locks m JOIN performance_schema.threads t ON t.THREAD_ID = m.OWNER_THREAD_ID
+ LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = t.THREAD_ID AND e.NESTING_EVENT_ID IS NULL
+ WHERE m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'INTENTION_EXCLUSIVE' AND m.LOCK_STATUS = 'GRANTED'
+ AND `+commits+` AND t.PROCESSLIST_USER <> ?
+ GROUP BY t.PROCESSLIST_ID, t.PROCESSLIST_USER, t.PROCESSLIST_HOST, t.PROCESSLIST_STATE, t.PROCESSLIST_COMMAND, t.PROCESSLIST_TIME ORDER BY t.PROCESSLIST_TIME DESC, t.PROCESSLIST_ID`,
+		maxStatement, user)
+}
+
+func (mysqlReadOnly) ReadLockHolders(ctx context.Context, q Querier, user string) ([]uint64, error) {
+	return q.ids(ctx, `SELECT DISTINCT t.PROCESSLIST_ID
+ FROM performance_schema.metadata_locks m JOIN performance_schema.threads t ON t.THREAD_ID = m.OWNER_THREAD_ID
+ WHERE (m.OBJECT_TYPE IN ('GLOBAL', 'COMMIT') AND m.LOCK_TYPE = 'SHARED' OR m.OBJECT_TYPE = 'TABLE' AND m.LOCK_TYPE = 'SHARED_READ_ONLY')
+ AND `+isClient+` AND t.PROCESSLIST_USER <> ?`, user)
+}
+
+func (mysqlReadOnly) WriteLocally(statements []string) string {
+	return strings.Join(slices.Concat([]string{"SET SESSION sql_log_bin = 0", "SET GLOBAL super_read_only = OFF"}, statements,
+		[]string{"SET SESSION sql_log_bin = 1"}), "; ")
+}
+
+func (mysqlReadOnly) WriteOffline(statements []string) string {
+	return strings.Join(slices.Concat([]string{"SET SESSION sql_log_bin = 0", "SET GLOBAL super_read_only = 0"}, statements,
+		[]string{"SET GLOBAL super_read_only = 1", "SET SESSION sql_log_bin = 1"}), "; ")
+}

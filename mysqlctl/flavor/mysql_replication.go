@@ -1,0 +1,135 @@
+package flavor
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+)
+
+type mysqlReplication struct{ dialect }
+
+func (d mysqlReplication) StartReplica(t Threads) string { return d.start(t) }
+
+func (d mysqlReplication) StopReplica(t Threads) string {
+	return "STOP " + d.replicaWord() + threadWords[t]
+}
+
+func (d mysqlReplication) ResetReplica() string { return "RESET " + d.replicaWord() + " ALL" }
+
+func (d mysqlReplication) CreateChannel(src Source, verify *TLS) string {
+	return d.changeSource(withTLS(append(receiverOptions(src), option{"AUTO_POSITION", "1"}), verify)...)
+}
+
+func (d mysqlReplication) RepointChannel(src Source, verify *TLS) string {
+	return d.changeSource(withTLS(receiverOptions(src), verify)...)
+}
+
+// receiverOptions returns the options that may be changed while the applier runs.
+func receiverOptions(src Source) []option {
+	return []option{
+		{"HOST", Quote(src.Host)}, {"PORT", strconv.Itoa(src.Port)},
+		{"USER", Quote(src.User)}, {"PASSWORD", Quote(src.Password)},
+		{"SSL", bit(!src.NoTLS)}, {"GET_PUBLIC_KEY", "1"},
+		{"HEARTBEAT_PERIOD", strconv.FormatFloat(src.heartbeat().Seconds(), 'f', 3, 64)},
+		{"CONNECT_RETRY", "1"}, {"RETRY_COUNT", strconv.Itoa(math.MaxInt32)},
+	}
+}
+
+func withTLS(options []option, t *TLS) []option {
+	if t == nil {
+		return options
+	}
+	return override(options, []option{{"SSL", bit(t.Enabled)}, {"SSL_CA", Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", bit(t.VerifyName)}})
+}
+
+// override appends more to options, and removes the earlier options of the same names.
+func override(options, more []option) []option {
+	return append(slices.DeleteFunc(options, func(o option) bool {
+		return slices.ContainsFunc(more, func(p option) bool { return p.name == o.name })
+	}), more...)
+}
+
+func bit(on bool) string {
+	if on {
+		return "1"
+	}
+	return "0"
+}
+
+// alsoKept are the options in Source.Also, with their columns in mysql.slave_master_info.
+var alsoKept = []struct {
+	column, name string
+	number       bool
+}{
+	{"Ssl_ca", "SSL_CA", false}, {"Ssl_capath", "SSL_CAPATH", false}, {"Ssl_cert", "SSL_CERT", false}, {"Ssl_key", "SSL_KEY", false},
+	{"Ssl_cipher", "SSL_CIPHER", false}, {"Ssl_crl", "SSL_CRL", false}, {"Ssl_crlpath", "SSL_CRLPATH", false}, {"Tls_version", "TLS_VERSION", false},
+	{"Ssl_verify_server_cert", "SSL_VERIFY_SERVER_CERT", true},
+	{"Heartbeat", "HEARTBEAT_PERIOD", true}, {"Connect_retry", "CONNECT_RETRY", true}, {"Retry_count", "RETRY_COUNT", true},
+}
+
+func (mysqlReplication) SavedSource(ctx context.Context, q Querier) (src Source, autoPosition bool, err error) {
+	var tls bool
+	err = q.One(ctx, []any{&src.Host, &src.Port, &src.User, &src.Password, &tls, &autoPosition},
+		"SELECT Host, Port, User_name, User_password, Enabled_ssl, Enabled_auto_position FROM mysql.slave_master_info WHERE Channel_name = ''")
+	if err != nil {
+		return src, false, fmt.Errorf("read where this replica replicates from: %w", err)
+	}
+	src.NoTLS = !tls
+	src.Also = map[string]string{}
+	for _, o := range alsoKept {
+		var value sql.NullString
+		if err := q.One(ctx, []any{&value}, "SELECT "+o.column+" FROM mysql.slave_master_info WHERE Channel_name = ''"); err != nil {
+			return src, false, fmt.Errorf("read how this replica replicates: %w", err)
+		}
+		if value.String != "" {
+			src.Also[o.name] = value.String
+		}
+	}
+	return src, autoPosition, nil
+}
+
+func (d mysqlReplication) RestoreChannel(src Source) string {
+	saved := []option{{"AUTO_POSITION", "1"}}
+	for _, o := range alsoKept {
+		value, kept := src.Also[o.name]
+		switch {
+		case src.Also == nil: // saved by an older agent
+		case !o.number:
+			saved = append(saved, option{o.name, Quote(value)})
+		case kept:
+			saved = append(saved, option{o.name, value})
+		}
+	}
+	return d.changeSource(override(receiverOptions(src), saved)...)
+}
+
+func (mysqlReplication) Channel(ctx context.Context, q Querier) (Channel, error) {
+	var c Channel
+	var ssl, named, state string
+	err := q.One(ctx, []any{&c.Host, &c.Port, &ssl, &c.TLS.CAFile, &named, &state, &c.Error.Number, &c.Error.Text}, `SELECT c.HOST, c.PORT, c.SSL_ALLOWED, c.SSL_CA_FILE, c.SSL_VERIFY_SERVER_CERTIFICATE, s.SERVICE_STATE, s.LAST_ERROR_NUMBER, s.LAST_ERROR_MESSAGE
+ FROM performance_schema.replication_connection_configuration c JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) WHERE CHANNEL_NAME = ''`)
+	if errors.Is(err, sql.ErrNoRows) {
+		return Channel{}, nil
+	}
+	c.TLS.Enabled, c.TLS.VerifyName, c.Connecting = ssl == "YES", named == "YES", state == "CONNECTING"
+	return c, err
+}
+
+func (d mysqlReplication) Receiver(ctx context.Context, q Querier) (Receiver, error) {
+	all, err := collect(ctx, q, func(rows *sql.Rows, r *Receiver) error {
+		var status sql.NullString
+		err := rows.Scan(&r.State, &r.Error.Number, &r.Error.Text, &status)
+		r.Acks = isOn(status.String)
+		return err
+	}, `SELECT SERVICE_STATE, LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE,
+ IF(SERVICE_STATE = 'ON', (SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_`+d.replica+`_status'), NULL)
+ FROM performance_schema.replication_connection_status`)
+	if len(all) == 0 {
+		return Receiver{}, err
+	}
+	return all[0], err
+}

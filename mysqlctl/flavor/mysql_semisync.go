@@ -1,0 +1,124 @@
+package flavor
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+	"time"
+)
+
+const (
+	// ackTimeout is how many milliseconds a commit waits before MySQL falls back to asynchronous
+	// replication: 49,710 days, the largest value that it accepts.
+	ackTimeout = "4294967295000"
+	// poisonCount is more acknowledgements than there can ever be replicas.
+	poisonCount = 100
+)
+
+type mysqlSemiSync struct{ dialect }
+
+func (d mysqlSemiSync) SourceStatus(ctx context.Context, q Querier) (SourceStatus, error) {
+	sets, err := q.Sets(ctx, d.selectVariables()+`;
+SELECT 'global' AS kind, VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_`+d.source+"_status'")
+	return d.sourceStatus(d.globals(sets)), err
+}
+
+func (d dialect) sourceStatus(globals map[string]string) SourceStatus {
+	name := "rpl_semi_sync_" + d.source + "_"
+	return SourceStatus{
+		Plugin:       d.sourcePlugin,
+		Enabled:      isOn(globals[name+"enabled"]),
+		On:           isOn(globals[name+"status"]),
+		WaitForCount: int(number(globals[d.waitCount()])),
+		Clients:      int(number(globals[name+"clients"])),
+		NoTx:         number(globals[name+"no_tx"]),
+		YesTx:        number(globals[name+"yes_tx"]),
+		WaitSessions: int(number(globals[name+"wait_sessions"])),
+		Lenient: d.sourcePlugin && (globals[name+"timeout"] != ackTimeout ||
+			!isOn(globals[d.waitNoReplica()]) || !strings.EqualFold(globals[name+"wait_point"], "AFTER_SYNC")),
+	}
+}
+
+func (d mysqlSemiSync) RequireAcks(ctx context.Context, q Querier, exec Execer, k int) error {
+	sets, err := q.Sets(ctx, d.selectVariables())
+	if err != nil {
+		return err
+	}
+	have := d.globals(sets)
+	var set []string
+	want := func(name, value string) {
+		if !strings.EqualFold(have[name], value) {
+			literal := value
+			if name == d.semiSourceVar("wait_point") {
+				literal = Quote(value)
+			}
+			set = append(set, "GLOBAL "+name+" = "+literal)
+		}
+	}
+	if k <= 0 {
+		want(d.semiSource(), "OFF")
+	} else {
+		want(d.semiSourceVar("wait_point"), "AFTER_SYNC")
+		want(d.semiSourceVar("timeout"), ackTimeout)
+		want(d.waitNoReplica(), "ON")
+		want(d.waitCount(), fmt.Sprint(k))
+		want(d.semiSource(), "ON") // last, so that the other settings apply from the start
+	}
+	if len(set) == 0 {
+		return nil
+	}
+	return exec(ctx, "SET "+strings.Join(set, ", "))
+}
+
+func (d mysqlSemiSync) Poison(ctx context.Context, _ Querier, exec Execer) error {
+	return exec(ctx, fmt.Sprintf("SET GLOBAL %s = %d", d.waitCount(), poisonCount))
+}
+
+func (mysqlSemiSync) TrackingSetup() string {
+	return SessionSetup(true) + ", SESSION session_track_gtids = OWN_GTID, SESSION session_track_system_variables = '', SESSION session_track_schema = 0, SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
+}
+
+// CommitEvidence reads the system variables one by one: see [HomeSchema].
+func (d mysqlSemiSync) CommitEvidence(ctx context.Context, q Querier, gtid string) (CommitEvidence, error) {
+	var e CommitEvidence
+	if !d.sourcePlugin {
+		err := q.One(ctx, []any{&e.Executed}, "SELECT GTID_SUBSET(?, @@global.gtid_executed)", gtid)
+		return e, err
+	}
+	status := "rpl_semi_sync_" + d.source + "_status"
+	err := q(ctx, func(rows *sql.Rows) error {
+		for rows.Next() {
+			var name, value string
+			if err := rows.Scan(&e.Executed, &e.Enabled, &e.Acks, &name, &value); err != nil {
+				return err
+			}
+			if strings.EqualFold(name, status) {
+				e.On = isOn(value)
+			} else {
+				e.Fallbacks = number(value)
+			}
+		}
+		return nil
+	}, "SELECT GTID_SUBSET(?, @@global.gtid_executed), @@global."+d.semiSource()+", @@global."+d.waitCount()+
+		", VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN ('"+status+"', 'rpl_semi_sync_"+d.source+"_no_times')", gtid)
+	return e, err
+}
+
+func (mysqlSemiSync) NewestDump(ctx context.Context, q Querier, within time.Duration) (id uint64, err error) {
+	err = q.One(ctx, []any{&id}, `SELECT COALESCE(MAX(PROCESSLIST_ID), 0) FROM performance_schema.threads
+ WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND PROCESSLIST_TIME <= ?`, int(within.Seconds())+1)
+	return id, err
+}
+
+func (mysqlSemiSync) DumpSessions(ctx context.Context, q Querier, replicaUUID, account string) ([]uint64, error) {
+	return q.ids(ctx, `SELECT t.PROCESSLIST_ID FROM performance_schema.threads t
+ JOIN performance_schema.user_variables_by_thread u ON u.THREAD_ID = t.THREAD_ID
+ WHERE u.VARIABLE_NAME IN ('replica_uuid', 'slave_uuid', '`+AcksFor+`') AND u.VARIABLE_VALUE = ? AND t.PROCESSLIST_COMMAND <> 'Sleep'
+ UNION SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = ? AND PROCESSLIST_USER <> ''`, replicaUUID, account)
+}
+
+func (mysqlSemiSync) ReceivingAgents(ctx context.Context, q Querier) (n int, err error) {
+	err = q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = '"+AcksFor+"'")
+	return n, err
+}

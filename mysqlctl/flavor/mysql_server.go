@@ -1,0 +1,156 @@
+package flavor
+
+import (
+	"context"
+	"fmt"
+	"strings"
+)
+
+type mysqlServer struct{ dialect }
+
+func (d mysqlServer) Has(f Feature) bool {
+	switch f {
+	case Clone:
+		return d.hasClone()
+	case CloneLoaded:
+		return d.clonePlugin
+	case SemiSyncSourceLoaded:
+		return d.sourcePlugin
+	case SemiSyncReplicaLoaded:
+		return d.replicaPlugin
+	case Persist, VariableSources, ErrorLogComponents:
+		return d.atLeast(8, 0, 0)
+	case ValidateConfig:
+		return d.atLeast(8, 0, 16)
+	case BinlogCompression:
+		return d.atLeast(8, 0, 20)
+	case SkipsTornRelayEvent:
+		return d.atLeast(8, 4, 0)
+	}
+	return false
+}
+
+func (d mysqlServer) Series() string { return fmt.Sprintf("%d.%d", d.major, d.minor) }
+
+func (d mysqlServer) Name(v Variable) string {
+	switch v {
+	case ReplicaNetTimeout:
+		return d.replica + "_net_timeout"
+	case ReplicaMaxPacket:
+		return d.replica + "_max_allowed_packet"
+	case SemiSyncReplicaEnabled:
+		return d.semiReplica()
+	case TransactionReadOnly:
+		return "transaction_read_only"
+	case BinlogAutoPurge:
+		return autoPurge
+	case BinlogCompressionEnabled:
+		return compression
+	case ErrorLogVerbosity:
+		return "log_error_verbosity"
+	case ErrorLogSinks:
+		return "log_error_services"
+	case CloneDonorCA:
+		return "clone_ssl_ca"
+	}
+	return ""
+}
+
+func (mysqlServer) HasVariable(ctx context.Context, q Querier, name string) (bool, error) {
+	var n int
+	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name)
+	return n > 0, err
+}
+
+func (mysqlServer) ChangedVariables(ctx context.Context, q Querier) ([]string, map[string]string, error) {
+	changed, err := Column[string](ctx, q, "SELECT VARIABLE_NAME FROM performance_schema.variables_info WHERE VARIABLE_SOURCE = 'DYNAMIC' ORDER BY 1")
+	if err != nil {
+		return nil, nil, err
+	}
+	rows, err := q.Text(ctx, "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.persisted_variables")
+	persisted := make(map[string]string, len(rows))
+	for _, v := range rows {
+		persisted[v[0]] = v[1]
+	}
+	return changed, persisted, err
+}
+
+func (mysqlServer) VolatileState(ctx context.Context, q Querier) (v VolatileState, err error) {
+	err = q.One(ctx, []any{&v.XProtocol, &v.Filters, &v.MemoryTables}, `SELECT
+ (SELECT COUNT(*) FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Mysqlx_connections_accepted' AND VARIABLE_VALUE <> '0'),
+ (SELECT COUNT(*) FROM performance_schema.replication_applier_filters WHERE CONFIGURED_BY LIKE 'CHANGE%' AND FILTER_RULE <> ''),
+ (SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_SCHEMA NOT IN `+SystemSchemas+")")
+	return v, err
+}
+
+func (d mysqlServer) TuningOptions() []string {
+	// With fewer than 32 processors, MySQL 9 lets commits write the redo log themselves. Now and then
+	// none of them is woken up, and all wait for 100 ms.
+	args := []string{"--event-scheduler=OFF", "--loose-innodb-log-writer-threads=ON"}
+	if d.atLeast(8, 0, 27) { // a parallel applier preserves the commit order by default
+		// While all workers wait for the disk, the applier spins looking for a free one. With the
+		// default of 4 that took most of a processor.
+		args = append(args, "--replica-parallel-workers=16")
+	}
+	return args
+}
+
+// PluginOptions loads the old semi-sync plugins if their options are configured: mysqld knows those
+// options only then. RequiredOptions keeps the plugins disabled.
+func (d mysqlServer) PluginOptions(configured map[string]string) (args []string) {
+	if !d.hasOldPlugins() {
+		return nil
+	}
+	for _, side := range []string{"master", "slave"} {
+		for name := range configured {
+			if strings.HasPrefix(name, "rpl_semi_sync_"+side+"_") {
+				args = append(args, fmt.Sprintf("--plugin-load-add=rpl_semi_sync_%[1]s=semisync_%[1]s.so", side))
+				break
+			}
+		}
+	}
+	return args
+}
+
+func (d mysqlServer) RequiredOptions(s Startup) []string {
+	args := []string{
+		"--super-read-only=ON", "--transaction-read-only=OFF",
+		"--skip-" + d.replica + "-start",
+		"--gtid-mode=ON", "--enforce-gtid-consistency=ON",
+	}
+	args = append(args, s.Logs...)
+	args = append(args,
+		"--log-"+d.replica+"-updates=ON",
+		"--loose-binlog-format=ROW",
+		"--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1",
+		"--loose-binlog-expire-logs-auto-purge=OFF", // the agent purges binary logs itself
+		"--relay-log-recovery=OFF", "--sync-relay-log=1",
+		"--"+d.replica+"-net-timeout=4",
+		"--performance-schema=ON",
+		"--loose-mysqlx=OFF",
+		"--loose-"+d.semiSource()+"=OFF", "--loose-"+d.semiReplica()+"=OFF",
+		"--loose-"+d.semiSourceVar("timeout")+"="+ackTimeout,
+		"--loose-"+d.semiSourceVar("wait_point")+"=AFTER_SYNC",
+		"--loose-"+d.waitNoReplica()+"=ON",
+		"--init-file="+s.InitFile,
+	)
+	for _, plugin := range d.plugins() {
+		args = append(args, "--plugin-load-add="+plugin)
+	}
+	if d.hasOldPlugins() { // mysqld loads them if they were installed with INSTALL PLUGIN
+		args = append(args, "--loose-rpl-semi-sync-master=OFF", "--loose-rpl-semi-sync-slave=OFF")
+	}
+	args = append(args, s.Listen...)
+	if !d.atLeast(8, 0, 0) {
+		// Metadata files are not crash-safe. The directory .ha holds copies if the data directory is a
+		// mount point.
+		return append(args, "--master-info-repository=TABLE", "--relay-log-info-repository=TABLE", "--ignore-db-dir=.ha")
+	}
+	// A server that has lost its last transactions fetches them from the others. They carry its own
+	// server_id, so by default the receiver would skip them. 5.7 refuses this with log_slave_updates.
+	args = append(args, "--replicate-same-server-id=ON")
+	if s.SkipPersisted {
+		args = append(args, "--persisted-globals-load=OFF")
+	}
+	return args
+}

@@ -1,0 +1,113 @@
+package flavor
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// isClient selects the threads of connections. Other threads pass through the same states: appliers
+// do so all the time, and InnoDB's clone_gtid_thread keeps showing a state that it left long ago.
+const isClient = "t.TYPE = 'FOREGROUND' AND t.NAME LIKE '%one_connection'"
+
+// commits selects all threads that commit for a user, including scheduled events.
+const commits = "(" + isClient + " OR t.NAME LIKE '%/event_worker')"
+
+// waitingStates are the states of a commit that is in the binary log but not acknowledged. The head
+// of the commit queue waits for the ACK, and those behind it for the handler commit.
+const waitingStates = "('Waiting for semi-sync ACK from replica', 'Waiting for semi-sync ACK from slave', 'waiting for handler commit')"
+
+func isWaitingState(state string) bool {
+	return state != "" && strings.Contains(waitingStates, "'"+state+"'")
+}
+
+type mysqlSessions struct{}
+
+func (mysqlSessions) Kill(id uint64) string { return "KILL " + strconv.FormatUint(id, 10) }
+
+func (mysqlSessions) SessionExists(ctx context.Context, q Querier, id uint64) (bool, error) {
+	var n int
+	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_ID = ?", id)
+	return n > 0, err
+}
+
+func (mysqlSessions) WaitingCommits(ctx context.Context, q Querier) ([]uint64, error) {
+	return q.ids(ctx, "SELECT t.PROCESSLIST_ID FROM performance_schema.threads t WHERE t.PROCESSLIST_STATE IN "+waitingStates+" AND "+commits)
+}
+
+// Clients uses one query, because a client could go from busy to idle between two.
+func (mysqlSessions) Clients(ctx context.Context, q Querier, user string) (busy, idle []uint64, err error) {
+	err = q(ctx, func(rows *sql.Rows) error {
+		busy, idle = nil, nil
+		for rows.Next() {
+			var id uint64
+			var sleeps bool
+			if err := rows.Scan(&id, &sleeps); err != nil {
+				return err
+			}
+			if sleeps {
+				idle = append(idle, id)
+			} else {
+				busy = append(busy, id)
+			}
+		}
+		return nil
+	}, `SELECT t.PROCESSLIST_ID, t.PROCESSLIST_COMMAND = 'Sleep' FROM performance_schema.threads t WHERE `+commits+`
+ AND t.PROCESSLIST_USER IS NOT NULL AND t.PROCESSLIST_USER <> ?
+ AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND t.PROCESSLIST_COMMAND <> 'clone'
+ AND UPPER(LEFT(COALESCE(t.PROCESSLIST_INFO, ''), 11)) NOT IN ('START REPLI', 'START SLAVE')`, user)
+	return busy, idle, err
+}
+
+func (mysqlSessions) Statements(ctx context.Context, q Querier, user string) (map[uint64]string, error) {
+	sets, err := q.Sets(ctx, "SELECT 'own' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_INFO AS info FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = "+
+		Quote(user)+" AND "+isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates)
+	statements := make(map[uint64]string)
+	for _, r := range sets["own"] {
+		statements[uint64(number(r["id"]))] = r["info"]
+	}
+	return statements, err
+}
+
+func (mysqlSessions) OSThreads(ctx context.Context, q Querier, session uint64) ([]int, error) {
+	return Column[int](ctx, q, `SELECT t.THREAD_OS_ID FROM performance_schema.threads t JOIN performance_schema.threads c
+ ON c.THREAD_ID IN (t.THREAD_ID, t.PARENT_THREAD_ID) WHERE c.PROCESSLIST_ID = ? AND t.THREAD_OS_ID IS NOT NULL`, session)
+}
+
+// loaderIdle is after how many idle seconds a session is no longer taken for a load in progress.
+const loaderIdle = "300"
+
+func (mysqlSessions) UnloggedSessions(ctx context.Context, q Querier, user string) ([]string, error) {
+	sets, err := q.Sets(ctx, `SELECT 'session' AS kind, THREAD_ID AS thread, PROCESSLIST_ID AS id, PROCESSLIST_USER AS "user", PROCESSLIST_HOST AS host
+ FROM performance_schema.threads WHERE NAME = 'thread/sql/one_connection' AND PROCESSLIST_USER <> `+Quote(user)+`
+ AND (PROCESSLIST_COMMAND IN ('Query', 'Execute', 'Prepare', 'Init DB') OR PROCESSLIST_COMMAND = 'Sleep' AND PROCESSLIST_TIME < `+loaderIdle+`)`)
+	if err != nil || len(sets["session"]) == 0 {
+		return nil, err
+	}
+	var threads []string
+	who := map[string]string{}
+	for _, r := range sets["session"] {
+		threads = append(threads, r["thread"])
+		who[r["thread"]] = fmt.Sprintf("session %s of %s@%s", r["id"], r["user"], r["host"])
+	}
+	sets, err = q.Sets(ctx, `SELECT 'off' AS kind, THREAD_ID AS thread FROM performance_schema.variables_by_thread
+ WHERE THREAD_ID IN (`+strings.Join(threads, ", ")+`) AND VARIABLE_NAME = 'sql_log_bin' AND VARIABLE_VALUE = 'OFF'`)
+	var found []string
+	for _, r := range sets["off"] {
+		found = append(found, who[r["thread"]])
+	}
+	return found, err
+}
+
+// DumpLoads counts the statements with which a dump saves and restores sql_log_bin. A load that failed
+// at its SET sql_log_bin or SET GTID_PURGED has changed nothing, and does not count.
+func (mysqlSessions) DumpLoads(ctx context.Context, q Querier) (int64, error) {
+	const dumpSaves, dumpRestores = "SET @_ = @@SESSION . _SQL_LOG_BIN%", "SET @@SESSION . _SQL_LOG_BIN_ = @%"
+	var n int64
+	err := q.One(ctx, []any{&n}, `SELECT COALESCE(SUM(IF(DIGEST_TEXT LIKE '`+dumpSaves+`' OR DIGEST_TEXT LIKE '`+dumpRestores+`', COUNT_STAR, -CAST(SUM_ERRORS AS SIGNED))), 0)
+ FROM performance_schema.events_statements_summary_by_digest
+ WHERE DIGEST_TEXT LIKE '`+dumpSaves+`' OR DIGEST_TEXT LIKE 'SET @@SESSION . _SQL_LOG_BIN_ = %' OR DIGEST_TEXT LIKE 'SET @@GLOBAL . _GTID_PURGED%'`)
+	return n, err
+}

@@ -1,0 +1,158 @@
+package flavor
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Querier runs a query that changes nothing and passes its rows to scan. It may call scan a second
+// time if it retries on a new connection.
+type Querier func(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error
+
+// Execer runs a statement that changes something.
+type Execer func(ctx context.Context, statement string, args ...any) error
+
+// One reads the first row into dest. It returns sql.ErrNoRows if there is none.
+func (q Querier) One(ctx context.Context, dest []any, query string, args ...any) error {
+	return q(ctx, func(rows *sql.Rows) error {
+		if !rows.Next() {
+			return errors.Join(rows.Err(), sql.ErrNoRows)
+		}
+		return rows.Scan(dest...)
+	}, query, args...)
+}
+
+// collect returns one value for each row of a query.
+func collect[T any](ctx context.Context, q Querier, scan func(*sql.Rows, *T) error, query string, args ...any) ([]T, error) {
+	var all []T
+	err := q(ctx, func(rows *sql.Rows) error {
+		for all = nil; rows.Next(); {
+			var v T
+			if err := scan(rows, &v); err != nil {
+				return err
+			}
+			all = append(all, v)
+		}
+		return nil
+	}, query, args...)
+	return all, err
+}
+
+// Column returns the values of a query that has one column.
+func Column[T any](ctx context.Context, q Querier, query string, args ...any) ([]T, error) {
+	return collect(ctx, q, func(rows *sql.Rows, v *T) error { return rows.Scan(v) }, query, args...)
+}
+
+// ids reads a column of connection IDs and drops duplicates.
+func (q Querier) ids(ctx context.Context, query string, args ...any) ([]uint64, error) {
+	ids, err := Column[uint64](ctx, q, query, args...)
+	seen := make(map[uint64]bool, len(ids))
+	return slices.DeleteFunc(ids, func(id uint64) bool {
+		duplicate := seen[id]
+		seen[id] = true
+		return duplicate
+	}), err
+}
+
+// Text returns all rows of a query as strings. NULL is "\x00".
+func (q Querier) Text(ctx context.Context, query string) (all [][]string, err error) {
+	err = q(ctx, func(rows *sql.Rows) error {
+		all = nil
+		return ScanText(rows, func(v []string) { all = append(all, v) })
+	}, query)
+	return all, err
+}
+
+// ScanText calls f with each row as strings. NULL is "\x00".
+func ScanText(rows *sql.Rows, f func([]string)) error {
+	columns, err := rows.Columns()
+	if err != nil {
+		return err
+	}
+	values, dest := make([]sql.NullString, len(columns)), make([]any, len(columns))
+	for i := range values {
+		dest[i] = &values[i]
+	}
+	for rows.Next() {
+		if err := rows.Scan(dest...); err != nil {
+			return err
+		}
+		v := make([]string, len(values))
+		for i := range values {
+			if v[i] = values[i].String; !values[i].Valid {
+				v[i] = "\x00"
+			}
+		}
+		f(v)
+	}
+	return rows.Err()
+}
+
+// Row is one row by column name. NULL is "".
+type Row map[string]string
+
+// Sets runs several statements in one round trip and groups their rows by the column "kind". SHOW
+// statements have no such column: their rows are under "replica", with the modern column names.
+func (q Querier) Sets(ctx context.Context, query string) (map[string][]Row, error) {
+	var sets map[string][]Row
+	err := q(ctx, func(rows *sql.Rows) error {
+		sets = make(map[string][]Row)
+		for {
+			columns, err := rows.Columns()
+			if err != nil {
+				return err
+			}
+			for i, name := range columns {
+				columns[i] = modernWords.Replace(name)
+			}
+			values := make([]sql.NullString, len(columns))
+			dest := make([]any, len(columns))
+			for i := range values {
+				dest[i] = &values[i]
+			}
+			for rows.Next() {
+				if err := rows.Scan(dest...); err != nil {
+					return err
+				}
+				r := make(Row, len(columns))
+				for i, name := range columns {
+					r[name] = values[i].String
+				}
+				kind := r["kind"]
+				if kind == "" {
+					kind = "replica"
+				}
+				sets[kind] = append(sets[kind], r)
+			}
+			if !rows.NextResultSet() {
+				return rows.Err()
+			}
+		}
+	}, query)
+	return sets, err
+}
+
+// modernWords turns a column of SHOW SLAVE STATUS into that of SHOW REPLICA STATUS.
+var modernWords = strings.NewReplacer("Master", "Source", "Slave", "Replica")
+
+func isOn(value string) bool { return value == "ON" || value == "1" || value == "YES" }
+
+// number parses an integer. It returns 0 for anything that is not a number.
+func number(value string) int64 {
+	n, err := strconv.ParseInt(value, 10, 64)
+	if err != nil {
+		f, _ := strconv.ParseFloat(value, 64)
+		return int64(f)
+	}
+	return n
+}
+
+// Quote returns a string literal. The agent's sessions do not use NO_BACKSLASH_ESCAPES.
+func Quote(s string) string {
+	r := strings.NewReplacer(`\`, `\\`, `'`, `''`, "\x00", `\0`, "\n", `\n`, "\r", `\r`, "\x1a", `\Z`)
+	return "'" + r.Replace(s) + "'"
+}

@@ -1,0 +1,84 @@
+package flavor
+
+import (
+	"context"
+	"time"
+)
+
+// Replication controls the replication channel and its receiver.
+type Replication interface {
+	// StartReplica returns the statement that starts replication threads.
+	StartReplica(Threads) string
+	// StopReplica returns the statement that stops replication threads.
+	StopReplica(Threads) string
+	// ResetReplica returns the statement that removes all channels and their relay logs.
+	ResetReplica() string
+	// CreateChannel returns the statement that sets up a channel with GTID auto-positioning. If verify
+	// is nil, any source that has TLS is accepted.
+	CreateChannel(src Source, verify *TLS) string
+	// RepointChannel returns the statement that changes the source and leaves the applier's options alone.
+	RepointChannel(src Source, verify *TLS) string
+	// SavedSource returns the source, account and options of the default channel.
+	SavedSource(ctx context.Context, q Querier) (src Source, autoPosition bool, err error)
+	// RestoreChannel returns the statement that sets up a channel as SavedSource found it, but always
+	// with auto-positioning.
+	RestoreChannel(src Source) string
+	// Channel returns the connection settings of the default channel. Host is "" if there is none.
+	Channel(ctx context.Context, q Querier) (Channel, error)
+	// Receiver returns the state of the first receiver, at a tenth of the cost of a Status.
+	Receiver(ctx context.Context, q Querier) (Receiver, error)
+}
+
+// Threads selects replication threads.
+type Threads int
+
+// The replication threads.
+const (
+	BothThreads Threads = iota
+	ReceiverThread
+	ApplierThread
+)
+
+// Source is where a replica or a clone gets its data.
+type Source struct {
+	Host     string
+	Port     int
+	User     string
+	Password string
+	// NoTLS is for sources without TLS. The password is then encrypted with an unverified RSA key.
+	NoTLS bool
+	// Heartbeat is the heartbeat period of an idle source. 0 means 250 ms.
+	Heartbeat time.Duration
+	// Also has further options of a channel that an operator set up: see [Replication.SavedSource].
+	Also map[string]string
+}
+
+func (src Source) heartbeat() time.Duration {
+	if src.Heartbeat > 0 {
+		return src.Heartbeat
+	}
+	return 250 * time.Millisecond
+}
+
+// TLS is how a channel verifies its source.
+type TLS struct {
+	Enabled    bool
+	CAFile     string // "" accepts any certificate
+	VerifyName bool   // the certificate must name the source's address
+}
+
+// Channel is how a replica connects to its source.
+type Channel struct {
+	Host       string
+	Port       int
+	TLS        TLS
+	Connecting bool
+	Error      ReplicaError
+}
+
+// Receiver is the state of a receiver thread.
+type Receiver struct {
+	State string // ON, OFF or CONNECTING; "" without a channel
+	Acks  bool
+	Error ReplicaError
+}

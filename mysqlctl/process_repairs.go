@@ -1,0 +1,52 @@
+package mysqlctl
+
+import (
+	"context"
+
+	"ha/mysqlctl/flavor"
+)
+
+// repair is one step that fixes what a crash, a rebuild or an operator has left behind. A repair logs
+// its own failure and never keeps the server from starting.
+type repair struct {
+	applies bool
+	run     func()
+}
+
+func runRepairs(steps []repair) {
+	for _, step := range steps {
+		if step.applies {
+			step.run()
+		}
+	}
+}
+
+// repairsBeforeStart returns, in order, the steps that run before the command line is built.
+func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
+	mayEdit := !s.cfg.Visit
+	return []repair{
+		{true, s.removeStaleLock},
+		{mayEdit, s.restoreCarriedPersisted}, // first, because the next two steps edit that file
+		{mayEdit, s.ownPersisted},
+		{mayEdit, func() { s.persistReadOnly(s.cfg.DataDir) }},
+		{mayEdit && !fl.Has(flavor.SkipsTornRelayEvent), func() { s.mendRelayLog(w.Relay.Index) }},
+	}
+}
+
+// repairsAfterStart returns, in order, the steps that run once the server answers.
+func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
+	return []repair{
+		{true, func() { s.removeUnmade(ctx) }},
+		{fill != nil, func() {
+			if err := s.checkRefill(ctx, fill); err != nil {
+				s.log.Warn("cannot record whether MEMORY tables were refilled: they are not replicated", "err", err)
+			}
+		}},
+	}
+}
+
+func (s *Server) restoreCarriedPersisted() {
+	if err := adoptPersisted(s.cfg.DataDir); err != nil {
+		s.log.Warn("the variables that were persisted before the rebuild are not restored", "err", err)
+	}
+}

@@ -1,0 +1,118 @@
+package mysqlctl
+
+import (
+	"net"
+	"sync"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"ha/mysqlctl/flavor"
+)
+
+const (
+	// arrivingAfter is how long nothing else is seen of an event until the kernel is asked about its bytes.
+	arrivingAfter = 300 * time.Millisecond
+	// slowestDisk is how many bytes a replica's disk takes in a second at least. An event that has come is written and
+	// synced at once, and nothing is seen of that either.
+	slowestDisk = 20 << 20
+)
+
+// progress tracks when anything last came from the source. The server only reports that for heartbeats
+// and for the start and end of a transaction. Progress within a transaction shows in the receiver's
+// position, and progress within a single event only in the kernel's byte count for the connection.
+type progress struct {
+	mu         sync.Mutex
+	place      string    // the receiver's position at the last Status
+	read       time.Time // when that was; zero if never
+	heartbeats string
+	moved      time.Time // when the position or the heartbeat count was last seen to change; zero if never
+	event      largeEvent
+}
+
+// update sets r.HeartbeatAge from a full status.
+func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	// The last Status may be seconds old. If a transaction has ended since, the server knows when.
+	explained := seen.Complete && seen.Age >= 0 && seen.Age <= now.Sub(p.read)
+	r.HeartbeatAge = p.age(seen.Arrival, seen.Place != p.place && !explained, now)
+	p.place, p.read = seen.Place, now
+	p.event.see(r, seen.Writing, now, received)
+}
+
+// again returns the time since anything came, assuming the position of the last Status.
+func (p *progress) again(a flavor.Arrival) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.age(a, false, time.Now())
+}
+
+// age returns the smaller of the age that the server reports and the one that was observed. It is
+// negative if neither is known.
+func (p *progress) age(a flavor.Arrival, advanced bool, now time.Time) time.Duration {
+	if !p.read.IsZero() && (advanced || a.Heartbeats != p.heartbeats) {
+		p.moved = now
+	}
+	p.heartbeats = a.Heartbeats
+	if observed := now.Sub(p.moved); !p.moved.IsZero() && (a.Age < 0 || observed < a.Age) {
+		return observed
+	}
+	return a.Age
+}
+
+// largeEvent follows an event that is still arriving. mysqld shows nothing of an event until it has
+// received and synced all of it, and a compressed transaction of any size is one event.
+type largeEvent struct {
+	gtid  string
+	bytes uint64    // the connection's byte count at the last check
+	came  uint64    // how much it has grown since the first check
+	at    time.Time // when it last grew
+}
+
+// see lowers r.HeartbeatAge while bytes arrive. writing means that the receiver has the whole event.
+func (a *largeEvent) see(r *ReplicaStatus, writing bool, now time.Time, received func(host string, port int) uint64) {
+	if r.QueueingGTID == "" || r.IOState != "Yes" || r.HeartbeatAge < arrivingAfter {
+		a.gtid = ""
+		return
+	}
+	bytes := received(r.SourceHost, r.SourcePort)
+	if a.gtid != r.QueueingGTID {
+		a.gtid, a.bytes, a.came, a.at = r.QueueingGTID, bytes, 0, now.Add(-r.HeartbeatAge)
+		return
+	}
+	if bytes > a.bytes {
+		a.came += bytes - a.bytes
+		a.at = now
+	}
+	a.bytes = bytes
+	age := now.Sub(a.at)
+	if writing && age < time.Duration(float64(a.came)/slowestDisk*float64(time.Second)) {
+		age = 0
+	}
+	r.HeartbeatAge = min(r.HeartbeatAge, age)
+}
+
+// received is how many bytes have come on this host's connections to a port of another one; 0: not known.
+func received(host string, port int) uint64 {
+	ip := net.ParseIP(host)
+	var sum uint64
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+		if ip != nil && (ip.To4() != nil) != (family == unix.AF_INET) {
+			continue
+		}
+		all, err := netlink.SocketDiagTCPInfo(family)
+		if err != nil {
+			continue
+		}
+		for _, s := range all {
+			id := s.InetDiagMsg
+			if s.TCPInfo != nil && id != nil && int(id.ID.DestinationPort) == port && (ip == nil || ip.Equal(id.ID.Destination)) {
+				sum += s.TCPInfo.Bytes_received
+			}
+		}
+	}
+	return sum
+}

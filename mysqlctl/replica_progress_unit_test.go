@@ -1,0 +1,33 @@
+package mysqlctl
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ha/mysqlctl/flavor"
+)
+
+// A receiver that has moved has done so now, unless the server says when.
+func TestHeardWhereItMoved(t *testing.T) {
+	for what, c := range map[string]struct {
+		heard flavor.Arrival
+		want  time.Duration
+	}{
+		"a transaction has ended":        {flavor.Arrival{Age: 700 * time.Millisecond, Complete: true}, 700 * time.Millisecond},
+		"pieces of a long one come":      {flavor.Arrival{Age: 700 * time.Millisecond}, 0},
+		"it has attached to a source":    {flavor.Arrival{Age: 9 * time.Second, Complete: true}, 0},
+		"a heartbeat has come with them": {flavor.Arrival{Age: 700 * time.Millisecond, Complete: true, Heartbeats: "1"}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var p progress
+			var r ReplicaStatus
+			p.update(&r, flavor.Progress{Place: "here", Arrival: flavor.Arrival{Age: -1}})
+			time.Sleep(2 * time.Second)
+			p.update(&r, flavor.Progress{Place: "there", Arrival: c.heard})
+			if got := r.HeartbeatAge; got != c.want {
+				t.Errorf("%s: %s, want %s", what, got, c.want)
+			}
+		})
+	}
+}
