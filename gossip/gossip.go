@@ -1,6 +1,6 @@
-// Package gossip knows which agents exist, what they say of themselves and which seem alive. It wraps
-// memberlist. All of it is a hint: a peer that it calls dead may be cut off from us only, and nothing
-// that matters may be decided by it.
+// Package gossip wraps memberlist to track which agents exist, their metadata, and which seem alive.
+// All of it is only a hint: a peer reported dead may be unreachable from this host alone, so no
+// important decision may depend on it.
 package gossip
 
 import (
@@ -19,31 +19,30 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Config is what [Start] needs. All fields are required unless they say otherwise.
+// Config is what [Start] needs. All fields are required unless noted.
 type Config struct {
-	// Meta is what this agent says of itself; Meta.ID is its name among its peers, unique for all time.
+	// Meta is this agent's metadata. Meta.ID is its name among peers, and is never reused.
 	Meta Meta
 	// Advertise is the address, TCP and UDP, by which peers reach this agent. It is never guessed: a
 	// guess could be a virtual IP.
 	Advertise netip.AddrPort
 	// Packets sends and receives the UDP packets. It stays open after [Gossip.Stop].
 	Packets net.PacketConn
-	// Streams brings the connections that peers open; closed by [Gossip.Stop].
+	// Streams accepts connections from peers. [Gossip.Stop] closes it.
 	Streams net.Listener
 	// Dial opens a stream to a peer (host:port).
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Key encrypts packets and streams (AES-256: 32 bytes). A peer with another key is not heard, unless
-	// that follows it here.
+	// Key encrypts packets and streams (AES-256, 32 bytes). Further keys may be appended; they are
+	// used only to decrypt. Peers with any other key are ignored.
 	Key []byte
 	// Seeds returns addresses (host:port) of agents that should be peers: configured seeds, members of
-	// the Raft group. It is asked once a second and those that are missing are joined; this alone heals
-	// a partition, memberlist by itself does not. May be nil.
+	// the Raft group. It is called once a second, and missing seeds are joined. Only this heals
+	// a partition; memberlist does not. May be nil.
 	Seeds func() []string
-	// Logger receives what happens: peers that come and go as info, trouble as warnings. May be nil:
-	// nothing is logged.
+	// Logger receives peer changes as info and problems as warnings. May be nil.
 	Logger *slog.Logger
 
-	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error) // DNS, but in tests
+	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error) // replaces DNS in tests
 }
 
 const keySize = 32
@@ -51,7 +50,7 @@ const keySize = 32
 // label keeps other programs' memberlist traffic out.
 const label = "ha"
 
-// streamTimeout bounds each exchange over a stream.
+// streamTimeout is the timeout of each exchange over a stream.
 const streamTimeout = 2 * time.Second
 
 // memberlistConfig is tuned so that a dead peer is noticed within about 4 s; the defaults take 6. No
@@ -71,7 +70,7 @@ func (c Config) memberlistConfig() *memberlist.Config {
 	mc.AwarenessMaxMultiplier = 2
 	mc.GossipInterval = 500 * time.Millisecond
 	mc.PushPullInterval = 30 * time.Second
-	mc.DeadNodeReclaimTime = time.Second // a host may come back under another address
+	mc.DeadNodeReclaimTime = time.Second // a host may return with another address
 	mc.EnableCompression = false         // the messages are small
 	mc.Logger = log.New(&logWriter{to: c.Logger}, "", 0)
 	return mc
@@ -93,10 +92,10 @@ type Gossip struct {
 
 	update sync.Mutex // one SetMeta at a time
 
-	mu     sync.Mutex
-	meta   Meta
-	peers  map[string]*peer // by ID
-	rivals map[netip.AddrPort]time.Time
+	mu         sync.Mutex
+	meta       Meta
+	peers      map[string]*peer // by ID
+	duplicates map[netip.AddrPort]time.Time
 }
 
 // Start begins to listen and to join the seeds. It does not wait for them.
@@ -110,22 +109,22 @@ func Start(cfg Config) (*Gossip, error) {
 	if err := cfg.Meta.Validate(); err != nil {
 		return nil, err
 	}
-	keys, err := split(cfg.Key)
+	keys, err := splitKeys(cfg.Key)
 	if err != nil {
 		return nil, err
 	}
 	if !cfg.Advertise.IsValid() || cfg.Advertise.Addr().IsUnspecified() || cfg.Advertise.Port() == 0 {
-		return nil, fmt.Errorf("gossip: %s is no address that peers could reach", cfg.Advertise)
+		return nil, fmt.Errorf("gossip: %s is not an address that peers can reach", cfg.Advertise)
 	}
 	cfg.Advertise = unmap(cfg.Advertise)
 
 	g := &Gossip{
-		cfg:      cfg,
-		events:   make(chan struct{}, 1),
-		conflict: make(chan string, 1),
-		meta:     cfg.Meta,
-		peers:    map[string]*peer{},
-		rivals:   map[netip.AddrPort]time.Time{},
+		cfg:        cfg,
+		events:     make(chan struct{}, 1),
+		conflict:   make(chan string, 1),
+		meta:       cfg.Meta,
+		peers:      map[string]*peer{},
+		duplicates: map[netip.AddrPort]time.Time{},
 	}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.tr = startTransport(g.ctx, cfg)
@@ -151,17 +150,17 @@ func Start(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// split gives the keys in key: the one that is used, then those that are understood.
-func split(key []byte) ([][]byte, error) {
+// splitKeys splits concatenated keys. The first encrypts; the others only decrypt.
+func splitKeys(key []byte) ([][]byte, error) {
 	if len(key) == 0 || len(key)%keySize != 0 {
 		return nil, fmt.Errorf("gossip key: %d bytes instead of %d", len(key), keySize)
 	}
 	return slices.Collect(slices.Chunk(key, keySize)), nil
 }
 
-// UseKey changes what [Config] says of the key.
+// UseKey replaces [Config].Key.
 func (g *Gossip) UseKey(key []byte) error {
-	keys, err := split(key)
+	keys, err := splitKeys(key)
 	if err != nil {
 		return err
 	}
@@ -179,8 +178,8 @@ func (g *Gossip) UseKey(key []byte) error {
 	return err
 }
 
-// SetMeta changes what this agent says of itself; ID must stay. An invalid Meta changes nothing. Peers
-// hear of it within half a second.
+// SetMeta changes this agent's metadata, except its ID. An invalid Meta changes nothing. Peers
+// receive the change within half a second.
 func (g *Gossip) SetMeta(m Meta) error {
 	if err := m.Validate(); err != nil {
 		return err
@@ -195,14 +194,13 @@ func (g *Gossip) SetMeta(m Meta) error {
 	g.meta = m
 	g.mu.Unlock()
 	if !same && g.ctx.Err() == nil {
-		_ = g.list.UpdateNode(time.Millisecond) // the error is that it has not gone out yet
-		g.changed()                             // another cluster id makes other peers foreign
+		_ = g.list.UpdateNode(time.Millisecond) // an error only means that the update is not sent yet
+		g.changed()                             // a new cluster id changes which peers are foreign
 	}
 	return nil
 }
 
-// Stop stops without a word: to its peers the agent looks dead until it starts again. It may be called more
-// than once.
+// Stop stops without notifying peers, which see the agent as dead. It may be called more than once.
 func (g *Gossip) Stop() error {
 	var err error
 	g.stopOnce.Do(func() {

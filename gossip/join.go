@@ -15,9 +15,9 @@ import (
 
 const (
 	rejoinInterval = time.Second
-	// An address that answered but is not a peer's (a second interface of one, or of ourselves), or that
-	// need not answer, is not asked again for this long.
-	satisfied = 30 * time.Second
+	// skipFor is how long a redundant address is not contacted: a second interface of a peer or of
+	// this host, or another address of a seed that is reachable.
+	skipFor = 30 * time.Second
 )
 
 // Join contacts the agents at addrs (host:port, all addresses of a name) at once. It returns nil if one
@@ -44,7 +44,7 @@ func (g *Gossip) Join(ctx context.Context, addrs ...string) error {
 }
 
 // contact exchanges state with all targets at the same time and returns their errors in the same order.
-// It waits for them, but not beyond ctx.
+// It stops waiting when ctx ends.
 func (g *Gossip) contact(ctx context.Context, targets []netip.AddrPort) []error {
 	type result struct {
 		i   int
@@ -89,7 +89,7 @@ func (g *Gossip) resolve(ctx context.Context, hostport string) ([]netip.AddrPort
 	}
 	ips, err := g.cfg.lookup(ctx, "ip", host)
 	if err != nil {
-		return nil, err // names the host
+		return nil, err // already includes the host
 	}
 	addrs := make([]netip.AddrPort, 0, len(ips))
 	for _, ip := range ips {
@@ -100,7 +100,7 @@ func (g *Gossip) resolve(ctx context.Context, hostport string) ([]netip.AddrPort
 
 // rejoin joins the seeds that are missing, now and every second.
 func (g *Gossip) rejoin() {
-	r := rejoiner{g: g, found: map[string][]netip.AddrPort{}, quiet: map[netip.AddrPort]time.Time{}, failing: map[string]bool{}}
+	r := rejoiner{g: g, resolved: map[string][]netip.AddrPort{}, skipped: map[netip.AddrPort]time.Time{}, failing: map[string]bool{}}
 	tick := time.NewTicker(rejoinInterval)
 	defer tick.Stop()
 	for {
@@ -113,19 +113,19 @@ func (g *Gossip) rejoin() {
 	}
 }
 
-// rejoiner is the memory of the rejoin loop. In a healthy cluster a pass looks at it and does nothing.
+// rejoiner is the state of the rejoin loop. In a healthy cluster a pass sends nothing.
 type rejoiner struct {
-	g       *Gossip
-	found   map[string][]netip.AddrPort  // what a seed's name resolved to
-	quiet   map[netip.AddrPort]time.Time // see satisfied
-	failing map[string]bool              // seeds of which it is known that they cannot be joined
+	g        *Gossip
+	resolved map[string][]netip.AddrPort  // what a seed's name resolved to
+	skipped  map[netip.AddrPort]time.Time // see skipFor
+	failing  map[string]bool              // seeds whose last join failed
 }
 
 func (r *rejoiner) pass() {
 	alive := r.g.aliveAddrs()
-	if due := r.g.rivalsDue(); len(due) > 0 {
-		// Is the rival there? And if it is our former self, peers that took us for a rival of that one
-		// have to be told again that we are here.
+	if due := r.g.duplicatesDue(); len(due) > 0 {
+		// Check whether the duplicate still exists. If it was this agent's old address, peers that
+		// rejected this agent as a duplicate must learn of it again.
 		r.g.contact(r.g.ctx, slices.AppendSeq(due, maps.Keys(alive)))
 	}
 	if r.g.cfg.Seeds == nil {
@@ -133,13 +133,13 @@ func (r *rejoiner) pass() {
 	}
 	var missing []string
 	for _, seed := range r.g.cfg.Seeds() {
-		if len(r.found[seed]) == 0 || len(r.missing(seed, alive)) > 0 {
+		if len(r.resolved[seed]) == 0 || len(r.missing(seed, alive)) > 0 {
 			missing = append(missing, seed)
 		} else {
 			delete(r.failing, seed)
 		}
 	}
-	var mu sync.Mutex // of r, from here on
+	var mu sync.Mutex // guards r from here on
 	var wg sync.WaitGroup
 	for _, seed := range missing {
 		wg.Go(func() { r.join(seed, alive, &mu) })
@@ -147,13 +147,13 @@ func (r *rejoiner) pass() {
 	wg.Wait()
 }
 
-// missing returns the addresses of a seed that are neither alive nor satisfied.
+// missing returns the addresses of a seed that are neither alive nor skipped.
 func (r *rejoiner) missing(seed string, alive map[netip.AddrPort]bool) []netip.AddrPort {
 	var list []netip.AddrPort
-	for _, a := range r.found[seed] {
+	for _, a := range r.resolved[seed] {
 		if alive[a] {
-			delete(r.quiet, a)
-		} else if time.Since(r.quiet[a]) > satisfied {
+			delete(r.skipped, a)
+		} else if time.Since(r.skipped[a]) > skipFor {
 			list = append(list, a)
 		}
 	}
@@ -166,7 +166,7 @@ func (r *rejoiner) join(seed string, alive map[netip.AddrPort]bool, mu *sync.Mut
 	addrs, err := r.g.resolve(ctx, seed)
 	mu.Lock()
 	if err == nil {
-		r.found[seed] = addrs
+		r.resolved[seed] = addrs
 	}
 	targets := r.missing(seed, alive)
 	mu.Unlock()
@@ -174,20 +174,20 @@ func (r *rejoiner) join(seed string, alive map[netip.AddrPort]bool, mu *sync.Mut
 	errs := r.g.contact(ctx, targets)
 	mu.Lock()
 	defer mu.Unlock()
-	// A name of which one address is alive, or ours, is fine: "localhost" has two and one answers.
-	// Gossip tells of whoever is behind the others, so they are asked seldom.
-	ok := slices.ContainsFunc(r.found[seed], func(a netip.AddrPort) bool { return alive[a] }) ||
+	// One live or local address per name is enough: "localhost" has two, and one answers.
+	// Gossip finds any agents at the other addresses, so those are contacted rarely.
+	ok := slices.ContainsFunc(r.resolved[seed], func(a netip.AddrPort) bool { return alive[a] }) ||
 		slices.Contains(errs, nil)
 	if ok {
 		for _, target := range targets {
-			r.quiet[target] = time.Now()
+			r.skipped[target] = time.Now()
 		}
 	}
-	r.note(seed, ok, errors.Join(append(errs, err)...))
+	r.logChange(seed, ok, errors.Join(append(errs, err)...))
 }
 
-// note logs that a seed begins or ceases to fail.
-func (r *rejoiner) note(seed string, ok bool, err error) {
+// logChange logs when a seed starts or stops failing.
+func (r *rejoiner) logChange(seed string, ok bool, err error) {
 	switch {
 	case ok && r.failing[seed]:
 		delete(r.failing, seed)
@@ -198,7 +198,7 @@ func (r *rejoiner) note(seed string, ok bool, err error) {
 	}
 }
 
-// aliveAddrs returns the addresses of all that are alive, foreign or not, and our own.
+// aliveAddrs returns the addresses of this agent and all live peers, including foreign ones.
 func (g *Gossip) aliveAddrs() map[netip.AddrPort]bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// logWriter gives memberlist's lines ("[WARN] memberlist: …") to slog. What it says while peers come
-// and go is debug: we report that ourselves. Other trouble is a warning, each kind at most once a
-// minute: a stranger could write as many as he likes.
+// logWriter adapts memberlist's log lines ("[WARN] memberlist: …") to slog. Lines about peers joining
+// and leaving become debug, because this package logs those itself. Each other kind of warning is
+// logged at most once a minute, because any host can trigger them.
 type logWriter struct {
 	to   *slog.Logger
 	mu   sync.Mutex
 	last map[string]time.Time
 }
 
-// ordinary are the beginnings of warnings that say no more than that a peer does not answer.
-var ordinary = []string{
+// routineWarnings are prefixes of warnings that only mean that a peer does not respond.
+var routineWarnings = []string{
 	"Refuting a",
 	"Failed to send",
 	"Failed fallback TCP ping",
@@ -36,7 +36,7 @@ func (w *logWriter) Write(p []byte) (int, error) {
 			level = slog.LevelWarn
 		}
 	}
-	for _, o := range ordinary {
+	for _, o := range routineWarnings {
 		if strings.HasPrefix(msg, o) {
 			level = slog.LevelDebug
 		}
@@ -49,7 +49,7 @@ func (w *logWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// kind is what lines of one sort have in common: their first three words.
+// kind returns the first three words of msg, which group similar lines.
 func kind(msg string) string {
 	words := strings.Fields(msg)
 	return strings.Join(words[:min(3, len(words))], " ")

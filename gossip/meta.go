@@ -8,25 +8,24 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Meta is what an agent says of itself. Encoded it must fit in 512 bytes.
+// Meta is the metadata that an agent publishes. Its encoding must fit in 512 bytes.
 type Meta struct {
 	ID      string `json:"i"`           // node id: random, kept with the Raft log
-	Name    string `json:"n,omitempty"` // for people
+	Name    string `json:"n,omitempty"` // display name
 	Addr    string `json:"a,omitempty"` // host:port of the agent's one port
 	Cluster string `json:"c,omitempty"` // cluster id; empty until the agent belongs to one
 	Version string `json:"v,omitempty"` // of the program
 	Witness bool   `json:"w,omitempty"` // has no MySQL server
-	// Lineage is the last recovery of the cluster that it has heard of; empty: there was none.
+	// Lineage is the newest recovery generation that the agent has seen; empty if there is none.
 	Lineage string `json:"r,omitempty"`
-	// MACs are the link-layer addresses that it announces virtual IPs with, with
-	// spaces between them.
+	// MACs are the space-separated link-layer addresses that the agent announces virtual IPs with.
 	MACs string `json:"m,omitempty"`
 }
 
-// ErrMeta says that a Meta cannot be sent.
+// ErrMeta means that a Meta cannot be sent.
 var ErrMeta = errors.New("gossip meta")
 
-// Validate reports what makes m impossible to send, as [ErrMeta]: no ID, or more than 512 bytes.
+// Validate returns [ErrMeta] if m has no ID or exceeds 512 bytes.
 func (m Meta) Validate() error {
 	_, err := m.encode()
 	return err

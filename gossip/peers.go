@@ -15,7 +15,7 @@ type Peer struct {
 	Meta
 	// Alive is false if the peer does not answer, or has left.
 	Alive bool
-	// Since is when Alive took its value, on our clock.
+	// Since is when Alive last changed, by the local clock.
 	Since time.Time
 }
 
@@ -32,8 +32,8 @@ type peer struct {
 // that name another cluster are in [Gossip.Foreign].
 func (g *Gossip) Peers() []Peer { return g.listed(false) }
 
-// Foreign returns peers with our secret that say they belong to another cluster, sorted by ID. While we
-// belong to none ourselves, nobody is foreign.
+// Foreign returns the peers that share the secret but belong to another cluster, sorted by ID. It is
+// empty while this agent belongs to no cluster.
 func (g *Gossip) Foreign() []Peer { return g.listed(true) }
 
 func (g *Gossip) listed(foreign bool) []Peer {
@@ -53,7 +53,7 @@ func (g *Gossip) listed(foreign bool) []Peer {
 	return list
 }
 
-// foreign needs g.mu.
+// foreign reports whether m belongs to another cluster. The caller holds g.mu.
 func (g *Gossip) foreign(m Meta) bool {
 	return m.Cluster != "" && g.meta.Cluster != "" && m.Cluster != g.meta.Cluster
 }
@@ -64,15 +64,15 @@ func (g *Gossip) Events() <-chan struct{} { return g.events }
 func (g *Gossip) changed() {
 	select {
 	case g.events <- struct{}{}:
-	default: // one is waiting to be read
+	default: // a signal is already pending
 	}
 }
 
-// Conflict brings a description when another live agent uses our node ID: a copied data directory.
+// Conflict delivers a message when another live agent uses this node ID, as after copying a data directory.
 func (g *Gossip) Conflict() <-chan string { return g.conflict }
 
-// saw takes what memberlist says of a peer.
-func (g *Gossip) saw(n *memberlist.Node, alive bool) {
+// updatePeer records a memberlist event for a peer.
+func (g *Gossip) updatePeer(n *memberlist.Node, alive bool) {
 	if n.Name == g.cfg.Meta.ID {
 		return
 	}
@@ -97,7 +97,7 @@ func (g *Gossip) saw(n *memberlist.Node, alive bool) {
 	g.changed()
 }
 
-// report logs that a peer has come, gone, or belongs to others.
+// report logs that a peer joined, left, or belongs to another cluster.
 func (g *Gossip) report(old, p *peer, foreign bool) {
 	log := g.cfg.Logger.With("node", p.ID, "name", p.Name, "addr", p.at)
 	came := p.Alive && (old == nil || !old.Alive)
@@ -112,20 +112,20 @@ func (g *Gossip) report(old, p *peer, foreign bool) {
 	}
 }
 
-// rivalCheck is how long after the first sight a rival must still be there. A host that has just changed
-// its address meets the memory of its former self, which passes.
-const rivalCheck = 2 * time.Second
+// duplicateGrace is how long a duplicate ID must persist to count as a conflict. A host that has just
+// changed its address briefly sees its old address as a duplicate.
+const duplicateGrace = 2 * time.Second
 
-// sawRival takes that somebody at another address uses our ID.
-func (g *Gossip) sawRival(n *memberlist.Node) {
+// recordDuplicate records that an agent at another address uses this agent's ID.
+func (g *Gossip) recordDuplicate(n *memberlist.Node) {
 	at, now := nodeAddr(n), time.Now()
 	g.mu.Lock()
-	first, known := g.rivals[at]
+	first, known := g.duplicates[at]
 	if !known {
-		g.rivals[at] = now
+		g.duplicates[at] = now
 	}
 	g.mu.Unlock()
-	if !known || now.Sub(first) < rivalCheck {
+	if !known || now.Sub(first) < duplicateGrace {
 		return
 	}
 	select {
@@ -134,16 +134,16 @@ func (g *Gossip) sawRival(n *memberlist.Node) {
 	}
 }
 
-// rivalsDue returns the rivals to look at again, and forgets those that did not show up any more.
-func (g *Gossip) rivalsDue() []netip.AddrPort {
+// duplicatesDue returns the duplicates to check again, and forgets expired ones.
+func (g *Gossip) duplicatesDue() []netip.AddrPort {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var due []netip.AddrPort
-	for at, first := range g.rivals {
+	for at, first := range g.duplicates {
 		switch age := time.Since(first); {
-		case age > 5*rivalCheck:
-			delete(g.rivals, at)
-		case age > rivalCheck:
+		case age > 5*duplicateGrace:
+			delete(g.duplicates, at)
+		case age > duplicateGrace:
 			due = append(due, at)
 		}
 	}
@@ -155,7 +155,7 @@ func nodeAddr(n *memberlist.Node) netip.AddrPort {
 	return netip.AddrPortFrom(ip.Unmap(), n.Port)
 }
 
-// delegate is what memberlist calls, some of it with its locks held: nothing here calls back.
+// delegate receives memberlist's callbacks. Some run under its locks, so none may call memberlist.
 type delegate struct{ g *Gossip }
 
 func (d delegate) NodeMeta(int) []byte {
@@ -165,13 +165,13 @@ func (d delegate) NodeMeta(int) []byte {
 	return b
 }
 
-func (d delegate) NotifyJoin(n *memberlist.Node)   { d.g.saw(n, true) }
-func (d delegate) NotifyUpdate(n *memberlist.Node) { d.g.saw(n, true) }
-func (d delegate) NotifyLeave(n *memberlist.Node)  { d.g.saw(n, false) }
+func (d delegate) NotifyJoin(n *memberlist.Node)   { d.g.updatePeer(n, true) }
+func (d delegate) NotifyUpdate(n *memberlist.Node) { d.g.updatePeer(n, true) }
+func (d delegate) NotifyLeave(n *memberlist.Node)  { d.g.updatePeer(n, false) }
 
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	if existing.Name == d.g.cfg.Meta.ID {
-		d.g.sawRival(other)
+		d.g.recordDuplicate(other)
 	}
 }
 

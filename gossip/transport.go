@@ -49,7 +49,7 @@ func (t *transport) readPackets() {
 		switch {
 		case t.stopped() || errors.Is(err, net.ErrClosed):
 			return
-		case err != nil: // the kernel tells of an earlier packet that was refused
+		case err != nil: // the kernel reports that an earlier packet was refused
 			t.pause()
 		default:
 			t.pass(&memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: from, Timestamp: now})

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Apply has the group commit cmd and returns its index and what the FSM answered. Errors are
-// [ErrNotLeader] and [ErrOutcomeUnknown]; the context's deadline bounds the wait.
+// Apply commits cmd and returns its index and the FSM's response. It waits until ctx ends.
+// Errors are [ErrNotLeader] and [ErrOutcomeUnknown].
 func (n *Node) Apply(ctx context.Context, cmd []byte) (index uint64, resp any, err error) {
 	f, err := await(ctx, n.stop, func() raft.ApplyFuture { return n.raft.Apply(cmd, enqueueTimeout(ctx)) })
 	n.watchTransfer(err)
@@ -20,7 +20,7 @@ func (n *Node) Apply(ctx context.Context, cmd []byte) (index uint64, resp any, e
 		return f.Index(), f.Response(), nil
 	case errors.Is(err, ErrNotLeader), errors.Is(err, ErrOutcomeUnknown):
 		return 0, nil, err
-	default: // the store did not take it, but may have written it
+	default: // the store returned an error, but may have written the entry
 		return 0, nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
 }
@@ -33,14 +33,14 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return err
 }
 
-// VerifyLeader asks a majority whether this node still leads. [ErrNotLeader] says that it does not,
-// [ErrOutcomeUnknown] that they did not answer in time.
+// VerifyLeader confirms with a majority that this node is still the leader. It returns
+// [ErrNotLeader] if it is not, and [ErrOutcomeUnknown] on a timeout.
 func (n *Node) VerifyLeader(ctx context.Context) error {
-	defer n.peers.beats.ask()()
+	defer n.peers.beats.bypass()()
 	return n.Leads(ctx)
 }
 
-// Leads is a [Node.VerifyLeader] that nobody waits for: it goes with the next heartbeats.
+// Leads is like [Node.VerifyLeader], but waits for the next regular heartbeats.
 func (n *Node) Leads(ctx context.Context) error {
 	_, err := await(ctx, n.stop, n.raft.VerifyLeader)
 	if errors.Is(err, raft.ErrLeadershipLost) {
@@ -49,8 +49,7 @@ func (n *Node) Leads(ctx context.Context) error {
 	return err
 }
 
-// enqueueTimeout is how long Raft may take to begin, for calls that want it as a duration. Zero would
-// mean for ever.
+// enqueueTimeout converts the deadline of ctx to a Raft enqueue timeout. Zero means no timeout.
 func enqueueTimeout(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -59,9 +58,8 @@ func enqueueTimeout(ctx context.Context) time.Duration {
 	return max(time.Until(deadline), time.Millisecond)
 }
 
-// await starts something in Raft and waits for it, but not beyond ctx: Raft's own waits have no end, and
-// even starting can block when its main loop stands still. What has been started is given up when
-// stopped is closed.
+// await starts a Raft operation and waits until it completes, ctx ends or stopped is closed.
+// Raft's futures have no timeout, and even start can block if Raft's main loop is stuck.
 func await[F raft.Future](ctx context.Context, stopped chan struct{}, start func() F) (F, error) {
 	type result struct {
 		f   F
@@ -70,7 +68,7 @@ func await[F raft.Future](ctx context.Context, stopped chan struct{}, start func
 	done := make(chan result, 1)
 	go func() {
 		f := start()
-		endWith(f, stopped)
+		cancelOn(f, stopped)
 		done <- result{f, f.Error()}
 	}()
 	select {
@@ -82,10 +80,10 @@ func await[F raft.Future](ctx context.Context, stopped chan struct{}, start func
 	}
 }
 
-// endWith has the future's Error return once stopped is closed. Raft that shuts down forgets the futures
-// that are in its queues (hashicorp/raft issue 498); what it has against that, a channel in each future,
-// it sets in few of them, and nothing but reflection reaches it from here.
-func endWith(f raft.Future, stopped chan struct{}) {
+// cancelOn makes f.Error return once stopped is closed. On shutdown Raft abandons its queued
+// futures (hashicorp/raft#498). It sets ShutdownCh in only a few of them, and that field can be
+// reached only by reflection.
+func cancelOn(f raft.Future, stopped chan struct{}) {
 	v := reflect.Indirect(reflect.ValueOf(f))
 	if v.Kind() != reflect.Struct {
 		return

@@ -1,6 +1,5 @@
-// Package raftnode runs one member of the Raft group: hashicorp/raft with its store, its transport over
-// the agent's port and the watchdogs that it lacks. It decides nothing: who is added, promoted or
-// removed is the caller's affair.
+// Package raftnode runs one member of the Raft group: hashicorp/raft with a store, a transport over
+// the agent's port, and watchdogs. The caller decides which members to add, promote or remove.
 package raftnode
 
 import (
@@ -15,30 +14,29 @@ import (
 )
 
 var (
-	// ErrNotLeader says that this node does not lead: nothing was written. See [Node.Leader].
+	// ErrNotLeader means that this node is not the leader and nothing was written. See [Node.Leader].
 	ErrNotLeader = errors.New("not the Raft leader")
-	// ErrOutcomeUnknown says that the group may or may not take the command in the end: leadership was
-	// lost or is being handed over, or the time was up. Look at the state before trying again.
+	// ErrOutcomeUnknown means that the command may or may not commit: leadership was lost or is
+	// being transferred, or the call timed out. Check the state before retrying.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
-	// ErrLocked says that another process has the store open.
+	// ErrLocked means that another process has the store open.
 	ErrLocked = errors.New("the Raft store is in use by another process")
-	// ErrTorn says that parts of the Raft directory are missing.
+	// ErrTorn means that parts of the Raft directory are missing.
 	ErrTorn = errors.New("the Raft directory is incomplete")
 )
 
-// Timing holds Raft's clocks. A zero field takes the default. They are made for hosts that need 300 ms for a
-// question and its answer, and for a lost packet on top of a busy processor: a leader that steps down
-// for nothing costs more than one that is replaced half a second later, as what clients wait for is seldom a
-// new leader (the coordinator is not on the primary's host).
+// Timing holds Raft's timeouts. A zero field takes the default. The defaults tolerate a 300 ms round
+// trip, and a lost packet on a busy CPU. A needless step-down costs more than electing a leader half
+// a second later: the coordinator is not on the primary's host, so clients seldom wait for an election.
 type Timing struct {
-	Heartbeat time.Duration // a follower that hears nothing for 1–2 times this stands for election; 600 ms
+	Heartbeat time.Duration // a follower starts an election after 1–2 times this without contact; 600 ms
 	Election  time.Duration // a candidate that did not win tries again after 1–2 times this; 600 ms, ≥ Heartbeat
 	Lease     time.Duration // a leader that reaches no majority for this long steps down; 600 ms, ≤ Heartbeat
 	Commit    time.Duration // followers learn of a commit within 1–2 times this; 400 ms: agents act on orders, not on their copy
-	RPC       time.Duration // a peer that does not answer for this long is dialled anew; 1 s
+	RPC       time.Duration // an unresponsive peer is redialled after this; 1 s
 	DiskCheck time.Duration // a leader probes its disk about this often; 600 ms
-	DiskMute  time.Duration // a leader whose probe takes longer says no more, so that another one is elected; 2 s
-	DiskBound time.Duration // a probe that takes longer is fatal; 5 s: a disk that others keep busy stalls for 2 s now and then
+	DiskMute  time.Duration // a leader whose probe takes longer stops sending, to force an election; 2 s
+	DiskBound time.Duration // a probe that takes longer is fatal; 5 s, because a busy shared disk can stall for 2 s
 }
 
 func (t Timing) withDefaults() Timing {
@@ -54,9 +52,9 @@ func (t Timing) withDefaults() Timing {
 	}
 }
 
-// Config is what [Open] needs. All fields are required unless they say otherwise.
+// Config is what [Open] needs. All fields are required unless noted.
 type Config struct {
-	// Dir holds raft.db and the snapshots, with the node id beside them ([LoadOrCreateID]).
+	// Dir holds raft.db, the snapshots and the node id ([LoadOrCreateID]).
 	Dir string
 	// ID is the node id from Dir.
 	ID string
@@ -64,33 +62,30 @@ type Config struct {
 	Addr string
 	// FSM is the replicated state. [Open] may call Apply and Restore on it.
 	FSM raft.FSM
-	// Listener brings the connections that peers open; closed by [Node.Shutdown].
+	// Listener accepts connections from peers. [Node.Shutdown] closes it.
 	Listener net.Listener
 	// Dial opens a connection to a peer (host:port).
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Resolve gives the present address of a node; where it knows none, or is nil, the address in the
-	// group's configuration is used.
+	// Resolve returns a node's current address. If it is nil or does not know the node, the address
+	// in the Raft configuration is used.
 	Resolve func(id string) (addr string, ok bool)
-	// Fatal is called, at most once and on a goroutine of its own, when this process must end because
-	// its node would block the group: its disk hangs while it leads, its store cannot be written
-	// ([ErrDisk]), or Raft is stuck. May be nil.
+	// Fatal is called at most once, in its own goroutine, when the process must exit because this
+	// node would block the group: the leader's disk hangs, the store cannot be written
 	Fatal func(reason error)
-	// Marks are files outside of Dir, best on other file systems, in which the node keeps how far its
-	// store has come. [Open] refuses a store of which they know more: [ErrOldStore].
+	// Marks are files outside Dir, ideally on other file systems, that record the store's position.
+	// [Open] returns [ErrOldStore] if a mark is ahead of the store.
 	Marks []MarkFile
-	// Logger receives what Raft says: warnings at most once a minute each, the rest as debug. May be
-	// nil: nothing is logged.
+	// Logger receives Raft's log: each warning at most once a minute, the rest as debug. May be nil.
 	Logger *slog.Logger
-	// Timing changes Raft's clocks; the zero value is right.
+	// Timing overrides the default timeouts.
 	Timing Timing
-	// ProbeDisk writes to the disk of Dir and returns when it is down there. Nil is right but for
-	// tests: write and fdatasync a scratch file.
+	// ProbeDisk, for tests, replaces the disk probe: a write and fdatasync of a scratch file in Dir.
 	ProbeDisk func() error
 }
 
 const (
-	// State is small and commands are few: a snapshot every 1024 entries, and as many kept for
-	// followers that lag.
+	// The state is small and commands are few: snapshot every 1024 entries, and retain as many for
+	// lagging followers.
 	snapshotThreshold = 1024
 	trailingLogs      = 1024
 	snapshotsKept     = 2

@@ -21,54 +21,53 @@ import (
 	"ha/xtra"
 )
 
-// ErrDisk says that the Raft store cannot be written, for another reason than that its disk is full: what
-// memory holds need not be what the disk holds any more, and only a new process finds out.
+// ErrDisk means that a write to the Raft store failed for a reason other than a full disk. Memory
+// and disk may now differ, so the process must restart.
 var ErrDisk = errors.New("the Raft store cannot be written")
 
-// errFull is why a node does not vote.
+// errFull is the reason for refusing to vote.
 var errFull = errors.New("the disk of the Raft store is full")
 
-// errHangs is why a leader says nothing.
+// errHangs is the reason why a muted leader sends nothing.
 var errHangs = errors.New("the disk of the Raft store hangs")
 
 const (
-	lowRoom  = 1 << 20  // with less than this free it is tried whether there is any
-	someRoom = 64 << 10 // what is tried: more than a command takes
+	lowSpace      = 1 << 20  // below this much free space, test with a real write
+	testWriteSize = 64 << 10 // size of the test write: larger than a command
 )
 
-// keyTerm and the other two are what Raft writes when terms change.
+// The keys that Raft writes when the term changes.
 const (
 	keyTerm     = "CurrentTerm"
 	keyVoteTerm = "LastVoteTerm"
 	keyVoteCand = "LastVoteCand"
 )
 
-// disk is the store as Raft writes it. It takes note of what cannot be written, which Raft itself does
-// not: a follower that can store nothing goes on answering heartbeats and voting, and a leader that
-// cannot stands for election again at once.
+// disk wraps the Raft store to handle write errors, which Raft ignores: a follower that cannot write
+// keeps answering heartbeats and voting, and a leader that cannot write runs for election again.
 //
-//   - The disk is full. The node stays, neither leads nor votes once an entry found no room, and says so
-//     ([Node.DiskFull]); it goes on by itself when there is room. To refuse its vote costs nothing: only
-//     nodes that can store make commits, and those can elect as well.
-//   - Anything else ends the process.
+//   - On a full disk the node keeps running and reports [Node.DiskFull]. Once an entry has failed, it
+//     neither leads nor votes until there is free space. Withholding the vote costs nothing: a commit
+//     needs a majority that can write, and that majority can also elect.
+//   - Any other error is fatal.
 type disk struct {
 	*raftboltdb.BoltStore
-	dir       string
-	log       *slog.Logger
-	fatal     func(error)
-	beforeCut func(last uint64) (cut func()) // entries after last are about to be taken back; nil: nobody minds
-	replaced  func() bool                    // see IsMonotonic
+	dir            string
+	log            *slog.Logger
+	fatal          func(error)
+	beforeTruncate func(last uint64) (cut func()) // called before the entries after last are deleted; may be nil
+	replaced       func() bool                    // see IsMonotonic
 
 	mu    sync.Mutex
-	full  error // there is no room; nil: there is
-	stuck bool  // and an entry was turned away since
+	full  error // non-nil while the disk is full
+	stuck bool  // an entry has failed since the disk filled up
 }
 
 // StoreLog and StoreLogs append entries.
 func (d *disk) StoreLog(entry *raft.Log) error { return d.StoreLogs([]*raft.Log{entry}) }
 
 func (d *disk) StoreLogs(entries []*raft.Log) error {
-	err := d.noted(d.BoltStore.StoreLogs(entries))
+	err := d.checkWrite(d.BoltStore.StoreLogs(entries))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stuck = err != nil
@@ -77,14 +76,14 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 
 // DeleteRange removes old entries after a snapshot, or new ones that another leader does not have.
 func (d *disk) DeleteRange(first, last uint64) error {
-	if end, err := d.LastIndex(); err == nil && first > 0 && last >= end && d.beforeCut != nil {
-		defer d.beforeCut(first - 1)()
+	if end, err := d.LastIndex(); err == nil && first > 0 && last >= end && d.beforeTruncate != nil {
+		defer d.beforeTruncate(first - 1)()
 	}
-	return d.noted(d.BoltStore.DeleteRange(first, last))
+	return d.checkWrite(d.BoltStore.DeleteRange(first, last))
 }
 
-// Set keeps a term or a vote. On a file system that writes in place these find room on a full disk too:
-// bbolt uses pages again that the last transaction has freed.
+// Set stores a term or a vote. On a file system that writes in place this works even on a full
+// disk, because bbolt reuses the pages that the last transaction freed.
 func (d *disk) Set(key, value []byte) error {
 	if k := string(key); (k == keyVoteTerm || k == keyVoteCand) && d.isStuck() {
 		return errFull
@@ -92,10 +91,10 @@ func (d *disk) Set(key, value []byte) error {
 	if old, err := d.Get(key); err == nil && bytes.Equal(old, value) {
 		return nil // Raft writes its term at each start, also on a full disk
 	}
-	err := d.noted(d.BoltStore.Set(key, value))
+	err := d.checkWrite(d.BoltStore.Set(key, value))
 	if err != nil && string(key) == keyTerm {
-		// Raft would panic. Its goroutine ends here instead, and the process by the owner's hand.
-		if !errors.Is(err, bolterrors.ErrDatabaseNotOpen) { // else it is being ended already
+		// Raft would panic. End its goroutine instead, and let Config.Fatal stop the process.
+		if !errors.Is(err, bolterrors.ErrDatabaseNotOpen) { // otherwise the node is already stopping
 			d.fatal(diskError(d.dir, err))
 		}
 		runtime.Goexit()
@@ -108,8 +107,8 @@ func (d *disk) SetUint64(key []byte, value uint64) error {
 	return d.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
-// noted takes note of what became of a write.
-func (d *disk) noted(err error) error {
+// checkWrite handles the result of a write and returns err.
+func (d *disk) checkWrite(err error) error {
 	switch {
 	case err == nil, errors.Is(err, bolterrors.ErrDatabaseNotOpen): // the node is being stopped
 	case isFull(err):
@@ -134,7 +133,7 @@ func (d *disk) setFull(err error) {
 	d.mu.Unlock()
 	switch {
 	case was == nil && err != nil:
-		d.log.Warn("the disk of the Raft store is full: this node does not lead, and does not vote once it cannot store", "code", coded.CodeRaftDisk, "dir", d.dir, "err", err)
+		d.log.Warn("the disk of the Raft store is full: this node will not lead, and stops voting when a write fails", "code", coded.CodeRaftDisk, "dir", d.dir, "err", err)
 	case was != nil && err == nil:
 		d.log.Info("the disk of the Raft store has room again", "code", coded.CodeRaftDisk, "dir", d.dir)
 	}
@@ -152,9 +151,9 @@ func (d *disk) isStuck() bool {
 	return d.stuck && d.full != nil
 }
 
-// look finds out whether there is room; the error says that the file system takes no writes at all. It
-// costs a system call while there is.
-func (d *disk) look() error {
+// checkSpace updates whether the disk is full. It returns an error if the file system accepts no
+// writes at all. With enough free space it costs one system call.
+func (d *disk) checkSpace() error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(d.dir, &st); err != nil {
 		return os.NewSyscallError("statfs", err)
@@ -162,10 +161,10 @@ func (d *disk) look() error {
 	if st.Flags&unix.ST_RDONLY != 0 {
 		return &fs.PathError{Op: "write", Path: d.dir, Err: syscall.EROFS}
 	}
-	if st.Bavail*uint64(st.Bsize) >= lowRoom && d.isFull() == nil { //nolint:gosec // sizes are not negative
+	if st.Bavail*uint64(st.Bsize) >= lowSpace && d.isFull() == nil { //nolint:gosec // sizes are not negative
 		return nil
 	}
-	err := xtra.TryRoom(d.dir, someRoom)
+	err := xtra.TryRoom(d.dir, testWriteSize)
 	if err != nil && !isFull(err) {
 		return err
 	}
@@ -173,6 +172,6 @@ func (d *disk) look() error {
 	return nil
 }
 
-// DiskFull says why nothing more can be stored here, nil if it can: then this node should not lead, and
-// does not count as a healthy voter. Entries may still find room in what the store has free.
+// DiskFull returns an error while the store's disk is full. The node should not lead then, and is
+// not a healthy voter. Entries may still fit in the store's free pages.
 func (n *Node) DiskFull() error { return n.store.disk.isFull() }

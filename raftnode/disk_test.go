@@ -213,7 +213,7 @@ func TestReadOnlyDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := &disk{dir: dir}
-	if err := d.look(); !errors.Is(err, syscall.EROFS) {
+	if err := d.checkSpace(); !errors.Is(err, syscall.EROFS) {
 		t.Errorf("look: %v", err)
 	}
 	cfg := Config{Dir: dir, ID: "c", Addr: "host-c", FSM: &journal{}, Listener: g.net.listen("host-c"), Dial: g.net.dialer("host-c")}

@@ -271,7 +271,7 @@ func (g *group) crash(id string) {
 	g.t.Helper()
 	n := g.nodes[id]
 	n.store.mu.Lock()
-	n.store.noted = ^uint64(0) // noteCommit has nothing to add
+	n.store.committed = ^uint64(0) // noteCommit has nothing to add
 	n.store.mu.Unlock()
 	n.marks.mu.Lock()
 	n.marks.files = nil

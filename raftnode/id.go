@@ -13,11 +13,11 @@ import (
 	"ha/xtra"
 )
 
-// IDFile holds the node id, beside the Raft store.
+// IDFile is the file in the Raft directory that holds the node id.
 const IDFile = "node-id"
 
-// LoadOrCreateID returns the node id kept in dir, beside the Raft store; fresh tells that it is new. An
-// id without a store is replaced: a node that lost its memory must not vote again under the old id. A
+// LoadOrCreateID returns the node id stored in dir; fresh reports whether it was just created. An
+// id without a store is replaced: a node that lost its log must not vote again under the old id. A
 // store without an id, or snapshots without a store, are [ErrTorn].
 func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -29,7 +29,7 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 	}
 	id = strings.TrimSpace(string(b))
 	hasStore := exists(filepath.Join(dir, boltFile))
-	hasSnaps, err := filled(filepath.Join(dir, snapshotDir))
+	hasSnaps, err := hasEntries(filepath.Join(dir, snapshotDir))
 	switch {
 	case err != nil:
 		return "", false, fmt.Errorf("snapshots: %w", err)
@@ -47,7 +47,7 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 	return id, true, nil
 }
 
-// newID returns 16 hex digits: enough that two never meet, few enough to read out.
+// newID returns 16 hex digits: enough to avoid collisions, few enough to read aloud.
 func newID() string {
 	b := make([]byte, 8)
 	rand.Read(b) // never fails: it ends the process instead
@@ -59,7 +59,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func filled(dir string) (bool, error) {
+func hasEntries(dir string) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

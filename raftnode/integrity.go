@@ -31,7 +31,7 @@ func checkFile(path string) error {
 	}
 	defer f.Close()
 	if unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil {
-		return nil // another process is writing it, which opening it reports
+		return nil // another process holds the lock; opening the store reports that
 	}
 	defer unix.Flock(int(f.Fd()), unix.LOCK_UN) //nolint:errcheck // Close releases it too, unless a child process has just inherited it
 	data, err := io.ReadAll(f)

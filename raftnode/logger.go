@@ -13,14 +13,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// logger gives Raft's messages to slog. Raft talks a lot: what it calls info is debug here, and a
-// warning that repeats (a peer that is down gives several a second) comes once a minute.
+// logger adapts Raft's verbose log to slog. Info becomes debug, and a repeated warning (a peer
+// that is down causes several a second) is logged once a minute.
 type logger struct {
 	to    *slog.Logger
 	args  []any
 	name  string
-	limit slog.Level // nothing is logged above it
-	seen  *repeats   // shared with all that With and Named make
+	limit slog.Level // the highest level used
+	seen  *repeats   // shared with loggers derived by With and Named
 }
 
 func newLogger(to *slog.Logger) hclog.Logger {
@@ -32,8 +32,8 @@ func newQuietLogger(to *slog.Logger) hclog.Logger {
 	return &logger{to: to, limit: slog.LevelDebug, seen: &repeats{}}
 }
 
-// ordinary are warnings of a healthy start.
-var ordinary = []string{
+// routineWarnings occur during a normal start and are logged as debug.
+var routineWarnings = []string{
 	"no known peers, aborting election",
 	"not part of stable configuration, aborting election",
 	"heartbeat timeout reached, not part of a stable configuration or a non-voter, not triggering a leader election",
@@ -42,7 +42,7 @@ var ordinary = []string{
 
 func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	lvl := slog.LevelDebug
-	if level >= hclog.Warn && !slices.Contains(ordinary, msg) {
+	if level >= hclog.Warn && !slices.Contains(routineWarnings, msg) {
 		lvl = slog.LevelWarn
 	}
 	lvl = min(lvl, l.limit)
@@ -55,14 +55,14 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 			args[i] = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
 		}
 	}
-	if lvl >= slog.LevelWarn && !l.seen.first(msg+about(args), time.Now()) {
+	if lvl >= slog.LevelWarn && !l.seen.first(msg+peerOf(args), time.Now()) {
 		return
 	}
 	l.to.Log(context.Background(), lvl, "raft", append([]any{"text", msg}, args...)...)
 }
 
-// about returns whom a message is about.
-func about(args []any) string {
+// peerOf returns the peer named in a message's arguments.
+func peerOf(args []any) string {
 	for i := 0; i+1 < len(args); i += 2 {
 		switch args[i] {
 		case "peer", "server-id", "target", "from", "candidate":
@@ -72,7 +72,7 @@ func about(args []any) string {
 	return ""
 }
 
-// repeats remembers what was said in the last minute.
+// repeats tracks the messages logged in the last minute.
 type repeats struct {
 	mu   sync.Mutex
 	last map[string]time.Time

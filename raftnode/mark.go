@@ -16,35 +16,34 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// ErrOldStore says that the store is older than what this node is known to have stored: it was put back
-// from a copy. A node that goes on with it has forgotten entries that were committed because it held
-// them, and votes that it gave.
+// ErrOldStore means that the store is behind this node's marks, so it was restored from a copy.
+// Running on it would forget votes, and entries whose commit depended on this node.
 var ErrOldStore = errors.New("the Raft store is an old copy")
 
-// MarkFile keeps, outside of the Raft store, how far the store had come.
+// MarkFile is a file outside the Raft store that records the store's position.
 type MarkFile struct {
 	Path string
-	// Ready, if not nil, says whether the file may be written now.
+	// Ready, if not nil, reports whether the file may be written now.
 	Ready func() bool
 }
 
 const (
-	markSize  = 128 // written in one piece
-	markEvery = time.Second
-	markStays = 10 * time.Second       // a file may be gone after that, with its directory
-	putWait   = 200 * time.Millisecond // mysqld's disk may hang, and Raft goes on
-	readWait  = 2 * time.Second
+	markSize    = 128 // written with a single call
+	markEvery   = time.Second
+	markRecheck = 10 * time.Second       // recheck interval: a file may vanish with its directory
+	putWait     = 200 * time.Millisecond // mysqld's disk may hang, which must not block Raft
+	readWait    = 2 * time.Second
 )
 
-// mark is how far a node's store has come: its term, and its last entry. Both only ever grow, but for the
-// moment in which entries that a new leader does not have are replaced.
+// mark is the position of a node's store: its term and last entry. Both only grow, except briefly
+// while a new leader overwrites conflicting entries.
 type mark struct {
 	id          string
 	term        uint64
 	index, last uint64 // the last entry and its term
 }
 
-// ahead tells whether m knows of more than the store holds.
+// ahead reports whether m is ahead of the store's position.
 func (m mark) ahead(store mark) bool {
 	return m.term > store.term || cmp.Or(cmp.Compare(m.last, store.last), cmp.Compare(m.index, store.index)) > 0
 }
@@ -55,14 +54,14 @@ func (m mark) String() string {
 
 const markFormat = "ha raft mark 1 %s %d %d %d"
 
-// encode gives what is written: a line that people can read, padded, with a checksum.
+// encode returns a readable, padded line with a checksum.
 func (m mark) encode() []byte {
 	s := fmt.Sprintf(markFormat, m.id, m.term, m.index, m.last)
 	s = fmt.Sprintf("%s %08x", s, crc32.ChecksumIEEE([]byte(s)))
 	return fmt.Appendf(nil, "%-*s\n", markSize-1, s)
 }
 
-// decodeMark fails on what is not whole.
+// decodeMark parses a mark. It rejects an incomplete or corrupt one.
 func decodeMark(b []byte) (m mark, ok bool) {
 	s := strings.TrimRight(string(b), " \n")
 	i := strings.LastIndexByte(s, ' ')
@@ -73,9 +72,9 @@ func decodeMark(b []byte) (m mark, ok bool) {
 	return m, err == nil
 }
 
-// check refuses a store of which a mark of the same node knows more. A mark of another node came with a
-// copy of the directory that it is in; a torn one says nothing.
-func (s *store) check(cfg Config) error {
+// checkMarks returns [ErrOldStore] if one of this node's marks is ahead of the store. It ignores
+// corrupt marks, and marks of other nodes, which arrive with a cloned directory.
+func (s *store) checkMarks(cfg Config) error {
 	have, err := s.mark(cfg.ID)
 	if err != nil {
 		return err
@@ -86,13 +85,13 @@ func (s *store) check(cfg Config) error {
 			cfg.Logger.Warn("a mark of the Raft store cannot be read", "path", f.Path, "err", err)
 		}
 		if m, ok := decodeMark(b); ok && m.id == cfg.ID && m.ahead(have) {
-			return fmt.Errorf("%w: it ends at %v, and %s says that this node had stored %v", ErrOldStore, have, f.Path, m)
+			return fmt.Errorf("%w: it ends at %v, and %s records that this node had stored %v", ErrOldStore, have, f.Path, m)
 		}
 	}
 	return nil
 }
 
-// readMark does not wait for a disk that hangs: mysqld's need not be Raft's.
+// readMark reads with a timeout: the mark may be on mysqld's disk, which can hang on its own.
 func readMark(path string) ([]byte, error) {
 	type result struct {
 		b   []byte
@@ -111,7 +110,7 @@ func readMark(path string) ([]byte, error) {
 	}
 }
 
-// mark is how far the store has come.
+// mark returns the store's current position.
 func (s *store) mark(id string) (mark, error) {
 	m := mark{id: id}
 	var err error
@@ -137,15 +136,15 @@ func (s *store) termOf(index uint64) (uint64, error) {
 	return entry.Term, err
 }
 
-// marks keeps the files.
+// marks maintains the mark files.
 type marks struct {
 	store *store
 	id    string
 	files []*markFile
 
-	mu   sync.Mutex // no mark of an entry is written while that entry is being taken back
+	mu   sync.Mutex // prevents writing a mark for an entry that is being deleted
 	last mark
-	at   time.Time // when that was last seen to
+	at   time.Time // when all files were last confirmed to hold last
 }
 
 type markFile struct {
@@ -161,14 +160,14 @@ func newMarks(s *store, cfg Config) *marks {
 	return m
 }
 
-// keepMarks looks once a second whether the store has come further.
-func (n *Node) keepMarks() {
-	for n.rest(markEvery) {
-		n.marks.keep(n.raft.CurrentTerm(), n.raft.LastIndex())
+// runMarks updates the marks once a second.
+func (n *Node) runMarks() {
+	for n.sleep(markEvery) {
+		n.marks.update(n.raft.CurrentTerm(), n.raft.LastIndex())
 	}
 }
 
-func (m *marks) keep(term, index uint64) {
+func (m *marks) update(term, index uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.files) == 0 {
@@ -181,21 +180,20 @@ func (m *marks) keep(term, index uint64) {
 		}
 		m.last, m.at = now, time.Time{}
 	}
-	if m.last.term > 0 && time.Since(m.at) >= markStays && m.put(m.last) {
+	if m.last.term > 0 && time.Since(m.at) >= markRecheck && m.put(m.last) {
 		m.at = time.Now()
 	}
 }
 
-// beforeCut takes the marks back to the last entry that stays, and keeps them there until cut is called:
-// should the process end between the cut and the entries that follow, the store is in order and must be
-// taken.
-func (m *marks) beforeCut(last uint64) (cut func()) {
+// beforeTruncate rewinds the marks to the last remaining entry and holds them there until done is
+// called. After a crash between the truncation and the next append, the store must still be accepted.
+func (m *marks) beforeTruncate(last uint64) (done func()) {
 	m.mu.Lock()
 	now, err := m.store.mark(m.id)
 	if err == nil && last < now.index {
 		now.index, now.last = last, 0
 		if now.last, err = m.store.termOf(last); err != nil {
-			now.index = 0 // it is in a snapshot, or there is none
+			now.index = 0 // the entry is in a snapshot, or the log is empty
 		}
 		m.put(now)
 		m.last = mark{}
@@ -203,8 +201,7 @@ func (m *marks) beforeCut(last uint64) (cut func()) {
 	return m.mu.Unlock
 }
 
-// put writes a mark where it is not there yet, and says whether it is in all places. It does not wait
-// for a disk that hangs.
+// put writes a mark to every file that lacks it, and reports whether all had it within putWait.
 func (m *marks) put(now mark) bool {
 	there := make(chan bool, len(m.files))
 	for _, f := range m.files {
@@ -222,12 +219,12 @@ func (m *marks) put(now mark) bool {
 	return all
 }
 
-// put writes in place and without fsync: a mark has to outlive this process and a copy of the Raft
-// directory, not the machine. The file is opened by name each time, as its directory may be another one
-// than it was (a rebuild swaps it) and hold another node's mark or none.
+// put writes in place and without fsync: a mark must survive a restart of the process and a restore
+// of the Raft directory, not a crash of the host. It reopens the file each time, because a rebuild
+// swaps the directory, which may then hold another node's mark or none.
 func (f *markFile) put(text []byte) bool {
 	if !f.mu.TryLock() {
-		return false // another one hangs
+		return false // an earlier write is hanging
 	}
 	defer f.mu.Unlock()
 	if f.Ready != nil && !f.Ready() {

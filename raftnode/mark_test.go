@@ -206,7 +206,7 @@ func TestMarksAreWrittenRarely(t *testing.T) {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(markStays + markEvery)
+		time.Sleep(markRecheck + markEvery)
 		if m := read(); m.index != g.nodes["a"].LastIndex() {
 			t.Errorf("after its directory was swapped: %v", m)
 		}
@@ -235,7 +235,7 @@ func TestMarkBeforeACut(t *testing.T) {
 		if err != nil || have.index != last-2 {
 			t.Fatalf("%v, %v", have, err)
 		}
-		if err := a.store.check(a.cfg); err != nil {
+		if err := a.store.checkMarks(a.cfg); err != nil {
 			t.Error(err)
 		}
 	})

@@ -33,8 +33,8 @@ func (n *Node) AddNonvoter(ctx context.Context, id, addr string) error {
 	return err
 }
 
-// Promote gives a member its vote. It counts at once, so the member should have caught up before; one that
-// has not even heard that it is a member, and so would not vote, is refused after a second.
+// Promote makes a member a voter. The vote counts at once, so the member should have caught up. A
+// member that has not received its own membership would not vote, and is refused after a second.
 func (n *Node) Promote(ctx context.Context, id, addr string) error {
 	if err := n.peers.awaitEntry(ctx, raft.ServerID(id), n.raft.LastIndex()); err != nil {
 		return err
@@ -53,7 +53,7 @@ func (n *Node) Demote(ctx context.Context, id string) error {
 	return err
 }
 
-// Remove takes a member out of the group. It is not told: it must ask others for the configuration.
+// Remove removes a member. The member is not notified: it must ask others for the configuration.
 func (n *Node) Remove(ctx context.Context, id string) error {
 	_, err := await(ctx, n.stop, func() raft.IndexFuture {
 		return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout(ctx))
@@ -68,7 +68,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id, addr string) error {
 	if !n.IsLeader() {
 		return ErrNotLeader
 	}
-	if err := n.peers.answers(raft.ServerID(id)); err != nil {
+	if err := n.peers.checkResponsive(raft.ServerID(id)); err != nil {
 		return err
 	}
 	_, err := await(ctx, n.stop, func() raft.Future {

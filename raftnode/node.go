@@ -17,15 +17,15 @@ import (
 type Node struct {
 	cfg        Config
 	raft       *raft.Raft
-	peers      *patient
+	peers      *transport
 	store      *store
 	marks      *marks
-	line       *ancestry
+	generation *generationStore
 	promise    promise
 	leadership chan bool
-	muted      atomic.Bool               // the disk hangs: no word as a leader
-	led        atomic.Pointer[time.Time] // it has led until then
-	mistakes   mistakes
+	muted      atomic.Bool               // the disk hangs, so send nothing as leader
+	led        atomic.Pointer[time.Time] // when this node last lost leadership
+	mismatches mismatches
 
 	fatalOnce sync.Once
 	stuck     stuckTransfer
@@ -36,10 +36,10 @@ type Node struct {
 	wg        sync.WaitGroup
 }
 
-// Open starts the node on what its directory holds. It never bootstraps: with an empty directory the
-// node waits until a leader adds it, which it has to [Node.Expect]. When Open returns, the FSM has seen all entries that this node's
-// disk knows to be committed: all of them after a [Node.Shutdown], all but those of the last second
-// after a crash. A store in use gives [ErrLocked] within a second.
+// Open starts the node from its directory. It never bootstraps: with an empty directory the node
+// waits for a leader to add it, after [Node.Expect]. When Open returns, the FSM has applied every entry
+// that the store records as committed: all after a [Node.Shutdown], all but the last second's after
+// a crash. If the store is in use, Open returns [ErrLocked] within a second.
 func Open(cfg Config) (*Node, error) {
 	cfg = cfg.withDefaults()
 	st, err := openStore(cfg)
@@ -55,15 +55,15 @@ func Open(cfg Config) (*Node, error) {
 }
 
 func open(cfg Config, st *store) (*Node, error) {
-	if err := st.check(cfg); err != nil {
+	if err := st.checkMarks(cfg); err != nil {
 		return nil, err
 	}
-	line, err := openAncestry(cfg.Dir, cfg.ID)
+	line, err := openGenerationStore(cfg.Dir, cfg.ID)
 	if err != nil {
 		return nil, err
 	}
-	if err := st.form(cfg, line); err != nil {
-		return nil, fmt.Errorf("form the Raft group anew: %w", err)
+	if err := st.finishRecovery(cfg, line); err != nil {
+		return nil, fmt.Errorf("recover the Raft group: %w", err)
 	}
 	fsm, err := replay(st, cfg.FSM)
 	if err != nil {
@@ -82,17 +82,17 @@ func open(cfg Config, st *store) (*Node, error) {
 		cfg:        cfg,
 		store:      st,
 		marks:      newMarks(st, cfg),
-		line:       line,
+		generation: line,
 		leadership: make(chan bool, 1),
 		notify:     make(chan bool, 8),
 		started:    make(chan struct{}),
 		stop:       make(chan struct{}),
 		stuck:      stuckTransfer{bound: 2 * cfg.Timing.Election},
-		mistakes:   newMistakes(),
+		mismatches: newMismatches(),
 	}
 	st.disk.fatal = n.fatal
 	if len(cfg.Marks) > 0 {
-		st.disk.beforeCut = n.marks.beforeCut
+		st.disk.beforeTruncate = n.marks.beforeTruncate
 	}
 	n.peers = newTransport(n)
 	rc := cfg.raftConfig()
@@ -101,24 +101,24 @@ func open(cfg Config, st *store) (*Node, error) {
 		n.peers.Close()
 		return nil, fmt.Errorf("start Raft: %w", err)
 	}
-	if n.raft.LastIndex() > 0 { // it has been in a group
+	if n.raft.LastIndex() > 0 { // the node has been in a group
 		n.Expect()
 	}
 	close(n.started)
-	n.wg.Go(n.drain)
-	n.wg.Go(n.noteCommits)
+	n.wg.Go(n.watchLeadership)
+	n.wg.Go(n.runCommitSaver)
 	n.wg.Go(n.watchDisk)
-	n.wg.Go(n.keepMarks)
+	n.wg.Go(n.runMarks)
 	return n, nil
 }
 
-// HasState tells whether the node has a log, a term or a snapshot: whether it ever belonged to a group.
+// HasState reports whether the node has a log, term or snapshot, that is, was ever in a group.
 func (n *Node) HasState() bool {
 	return n.raft.CurrentTerm() > 0 || n.raft.LastIndex() > 0
 }
 
-// Bootstrap makes a group with this node as its only voter. Only a founder may do it; on a node with
-// state it is an error.
+// Bootstrap creates a group with this node as its only voter. Only the host chosen to bootstrap may
+// call it. It fails on a node that has state.
 func (n *Node) Bootstrap() error {
 	return n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter,
@@ -128,15 +128,15 @@ func (n *Node) Bootstrap() error {
 }
 
 // Shutdown stops the node and closes its listener and store. If ctx is done first, the store stays
-// open: the disk hangs, and only the end of the process helps.
+// open: the disk hangs, and the process must exit.
 func (n *Node) Shutdown(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() {
 		err := n.raft.Shutdown().Error() // waits, and closes the transport
 		n.stopOnce.Do(func() { close(n.stop) })
 		n.wg.Wait()
-		n.store.noteCommit(n.raft.CommitIndex())
-		n.marks.keep(n.raft.CurrentTerm(), n.raft.LastIndex())
+		n.store.saveCommit(n.raft.CommitIndex())
+		n.marks.update(n.raft.CurrentTerm(), n.raft.LastIndex())
 		done <- errors.Join(err, n.store.close())
 	}()
 	select {
@@ -147,8 +147,8 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	}
 }
 
-// drain does nothing but empty Raft's channel: Raft stands still while it is full.
-func (n *Node) drain() {
+// watchLeadership drains Raft's NotifyCh, because Raft blocks while that channel is full.
+func (n *Node) watchLeadership() {
 	leading := false
 	for {
 		select {
@@ -158,18 +158,18 @@ func (n *Node) drain() {
 				n.led.Store(&until)
 			}
 			leading = now
-			n.tell(leading)
+			n.publishLeadership(leading)
 		case <-n.stop:
 			if leading {
-				n.tell(false)
+				n.publishLeadership(false)
 			}
 			return
 		}
 	}
 }
 
-// tell replaces what the reader of Leadership has not read yet.
-func (n *Node) tell(leading bool) {
+// publishLeadership sends to the Leadership channel, replacing an unread value.
+func (n *Node) publishLeadership(leading bool) {
 	for {
 		select {
 		case n.leadership <- leading:
@@ -183,16 +183,16 @@ func (n *Node) tell(leading bool) {
 	}
 }
 
-// noteCommits keeps the commit index on disk: Raft itself forgets it. It writes at most once a second and
-// nothing while the group is idle.
-func (n *Node) noteCommits() {
-	for n.rest(time.Second) {
-		n.store.noteCommit(n.raft.CommitIndex())
+// runCommitSaver persists the commit index, which Raft does not. It writes at most once a second,
+// and never while the group is idle.
+func (n *Node) runCommitSaver() {
+	for n.sleep(time.Second) {
+		n.store.saveCommit(n.raft.CommitIndex())
 	}
 }
 
-// rest waits for about d; false: this node ends.
-func (n *Node) rest(d time.Duration) bool {
+// sleep waits for about d. It returns false if the node stops first.
+func (n *Node) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(wait.About(d)):
 		return true
@@ -201,7 +201,7 @@ func (n *Node) rest(d time.Duration) bool {
 	}
 }
 
-// Leadership brings the latest change: true when this node has become leader, false when it no longer
+// Leadership delivers the latest change: true when this node has become leader, false when it no longer
 // is. Changes that were not read in time are replaced, so true may follow true: a new term.
 func (n *Node) Leadership() <-chan bool { return n.leadership }
 
@@ -211,10 +211,10 @@ func (n *Node) Leader() (id, addr string) {
 	return string(i), string(a)
 }
 
-// OnAnswer has f called whenever another node answers a heartbeat of this one, as it does five times a second.
+// OnAnswer registers f to be called for each heartbeat response, five times a second per peer.
 func (n *Node) OnAnswer(f func(id string)) { n.peers.alive.Store(&f) }
 
-// IsLeader tells whether this node believes that it leads; see [Node.VerifyLeader].
+// IsLeader reports whether this node believes that it is the leader; see [Node.VerifyLeader].
 func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
 
 // Term returns the current Raft term.
@@ -224,14 +224,14 @@ func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 func (n *Node) LastIndex() uint64 { return n.raft.LastIndex() }
 
 // CommitIndex returns the index up to which this node knows entries to be committed. It starts at 0 and
-// moves when a leader is heard.
+// advances on contact with a leader.
 func (n *Node) CommitIndex() uint64 { return n.raft.CommitIndex() }
 
-// AppliedIndex returns the index up to which Raft has handed entries to the FSM, which may still be at
-// work on the last of them. After [Open] the FSM has seen more than this says until a leader is heard.
+// AppliedIndex returns the last index that Raft has passed to the FSM, which may still be applying
+// it. After [Open] the FSM is ahead of this index until a leader makes contact.
 func (n *Node) AppliedIndex() uint64 { return n.raft.AppliedIndex() }
 
-// LastContact returns how long ago the leader was last heard: 0 on the leader, negative if never.
+// LastContact returns the time since the leader's last contact: 0 on the leader, negative if never.
 func (n *Node) LastContact() time.Duration {
 	if n.IsLeader() {
 		return 0

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// PromiseLasts is how long a node lets nobody else form the group anew.
+// PromiseLasts is how long a promise blocks recoveries by other nodes.
 const PromiseLasts = 10 * time.Second
 
-// promise keeps two nodes from forming the group anew at once.
+// promise prevents two nodes from recovering the group at the same time.
 type promise struct {
 	mu    sync.Mutex
 	by    string
 	until time.Time
 }
 
-// Promise lets the node with this id, which may be this one, form the group anew, and nobody else for a while.
-// busy is who has that promise already.
+// Promise reserves the recovery for the node with this id, which may be this node, for
+// [PromiseLasts]. If another node holds the promise, it returns that node's id.
 func (n *Node) Promise(id string) (busy string) {
 	p := &n.promise
 	p.mu.Lock()
@@ -28,7 +28,7 @@ func (n *Node) Promise(id string) (busy string) {
 	return ""
 }
 
-// promised says that this node's own promise lasts: then those that others gave it later do, too.
+// promised reports whether this node's promise to itself is valid. If so, the later ones from peers are too.
 func (n *Node) promised() bool {
 	p := &n.promise
 	p.mu.Lock()
@@ -36,7 +36,7 @@ func (n *Node) promised() bool {
 	return p.by == n.cfg.ID && time.Now().Before(p.until)
 }
 
-// Unpromise ends a promise of which nothing came.
+// Unpromise releases an unused promise.
 func (n *Node) Unpromise(id string) {
 	p := &n.promise
 	p.mu.Lock()

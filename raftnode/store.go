@@ -32,10 +32,10 @@ type store struct {
 	disk    *disk
 	log     raft.LogStore
 	snaps   raft.SnapshotStore
-	scratch *scratchFile // nil if the probe is the caller's
+	scratch *scratchFile // nil if Config.ProbeDisk is set
 
-	mu    sync.Mutex
-	noted uint64 // what is on disk under keyCommitted
+	mu        sync.Mutex
+	committed uint64 // what is on disk under keyCommitted
 }
 
 func openStore(cfg Config) (*store, error) {
@@ -75,10 +75,10 @@ func openStore(cfg Config) (*store, error) {
 	return st, nil
 }
 
-// openError is [ErrDisk] where the disk is to blame.
+// openError wraps err in [ErrDisk] if the disk caused it.
 func openError(dir string, err error) error {
-	for _, sick := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS} {
-		if errors.Is(err, sick) {
+	for _, errno := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS} {
+		if errors.Is(err, errno) {
 			return diskError(dir, err)
 		}
 	}
@@ -96,20 +96,20 @@ func (s *store) init(cfg Config) error {
 	}
 	s.snaps = privateSnapshots{SnapshotStore: snaps, dir: filepath.Join(cfg.Dir, snapshotDir)}
 	s.disk.replaced = s.replaced
-	s.noted, err = s.disk.GetUint64(keyCommitted)
+	s.committed, err = s.disk.GetUint64(keyCommitted)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return nil
 	}
 	return err
 }
 
-// noteCommit remembers that entries up to index are committed. It may be behind, never ahead: a
-// committed entry stays one. An error costs nothing but a younger state after a restart.
-func (s *store) noteCommit(index uint64) {
+// saveCommit records that entries up to index are committed. The record may lag but is never
+// ahead. A failed write only means that the node restarts with an older state.
+func (s *store) saveCommit(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if index > s.noted && s.disk.SetUint64(keyCommitted, index) == nil {
-		s.noted = index
+	if index > s.committed && s.disk.SetUint64(keyCommitted, index) == nil {
+		s.committed = index
 	}
 }
 
@@ -120,11 +120,11 @@ func (s *store) close() error {
 	return s.disk.Close()
 }
 
-// replay brings fsm to the newest state that is known to be committed: the last snapshot and the noted
-// entries after it. Raft by itself would start from the snapshot and wait for a leader, so that a node
-// whose peers are all down would know nothing. (Its own cure, RestoreCommittedLogs in v1.8.0, forgets
-// the members whose configuration entry it replays: such a group never elects a leader again.)
-func replay(s *store, fsm raft.FSM) (*replayedFSM, error) { return replayUpTo(s, fsm, s.noted) }
+// replay restores the last snapshot and applies the entries recorded as committed. Raft alone would
+// stop at the snapshot and wait for a leader, so a node whose peers are all down would have stale
+// state. Raft's RestoreCommittedLogs (v1.8.0) is unusable: it forgets the members whose configuration
+// entry it replays, and the group never elects a leader again.
+func replay(s *store, fsm raft.FSM) (*replayedFSM, error) { return replayUpTo(s, fsm, s.committed) }
 
 func replayUpTo(s *store, fsm raft.FSM, upTo uint64) (*replayedFSM, error) {
 	r := &replayedFSM{FSM: fsm}
@@ -149,7 +149,7 @@ func replayUpTo(s *store, fsm raft.FSM, upTo uint64) (*replayedFSM, error) {
 	return r, nil
 }
 
-// restoreLatest gives fsm the newest snapshot and returns its index, 0 if there is none.
+// restoreLatest restores the newest snapshot and returns its index, or 0 if there is none.
 func restoreLatest(snaps raft.SnapshotStore, fsm raft.FSM) (uint64, error) {
 	list, err := snaps.List()
 	if err != nil || len(list) == 0 {
@@ -180,7 +180,7 @@ type replayedFSM struct {
 func (f *replayedFSM) Apply(l *raft.Log) any {
 	f.seen = l.Index
 	if l.Index <= f.upTo {
-		return nil // from an earlier life: nobody waits for the answer
+		return nil // already replayed; no caller waits for the result
 	}
 	return f.FSM.Apply(l)
 }
@@ -193,7 +193,7 @@ func (f *replayedFSM) Snapshot() (raft.FSMSnapshot, error) {
 	return f.FSM.Snapshot()
 }
 
-// Restore replaces the state by the leader's: from here on Raft knows best.
+// Restore installs the leader's snapshot, which supersedes the replayed entries.
 func (f *replayedFSM) Restore(r io.ReadCloser) error {
 	f.upTo = 0
 	return f.FSM.Restore(r)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,40 +18,38 @@ import (
 // for votes.
 const poolSize = 3
 
-func newTransport(n *Node) *patient {
+func newTransport(n *Node) *transport {
 	ctx, cancel := context.WithCancel(context.Background())
 	tc := &raft.NetworkTransportConfig{
-		Stream:          &streamLayer{Listener: n.cfg.Listener, addr: n.cfg.Addr, dial: n.cfg.Dial, strangers: n.mistakes.strangers, ctx: ctx, cancel: cancel},
+		Stream:          &streamLayer{Listener: n.cfg.Listener, addr: n.cfg.Addr, dial: n.cfg.Dial, replaced: n.mismatches.replaced, ctx: ctx, cancel: cancel},
 		MaxPool:         poolSize,
 		Timeout:         n.cfg.Timing.RPC,
 		MaxRPCsInFlight: 1,                            // pipelining can wedge a follower for ever (hashicorp/raft#612)
-		Logger:          newQuietLogger(n.cfg.Logger), // Raft reports what matters, once more
+		Logger:          newQuietLogger(n.cfg.Logger), // Raft logs the important errors itself
 	}
-	p := &patient{NetworkTransport: raft.NewNetworkTransportWithConfig(tc), n: n, ctx: ctx, asked: make(chan raft.RPC), beats: newSpacing(n.cfg.Timing.Heartbeat / 3), lost: map[raft.ServerID]bool{}, has: map[raft.ServerID]held{}}
-	go p.sift()
+	p := &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(tc), n: n, ctx: ctx, incoming: make(chan raft.RPC), beats: newHeartbeatLimiter(n.cfg.Timing.Heartbeat / 3), lost: map[raft.ServerID]bool{}, matched: map[raft.ServerID]matchIndex{}}
+	go p.filterRPCs()
 	return p
 }
 
 // streamLayer is how Raft dials and listens.
 type streamLayer struct {
 	net.Listener
-	addr      string
-	dial      func(ctx context.Context, addr string) (net.Conn, error)
-	strangers chan<- Stranger
-	ctx       context.Context
-	cancel    context.CancelFunc
+	addr     string
+	dial     func(ctx context.Context, addr string) (net.Conn, error)
+	replaced chan<- Stranger
+	ctx      context.Context
+	cancel   context.CancelFunc
 }
 
-// Addr returns the address that peers use, not the one that is bound (which may be 0.0.0.0): Raft tells
-// it to them.
+// Addr returns the address that Raft advertises to peers, not the bound one (which may be 0.0.0.0).
 func (s *streamLayer) Addr() net.Addr { return address(s.addr) }
 
-// Dial connects to a node, and to nobody else at its address: another one's word must not
-// count as its own.
+// Dial connects to a node and verifies its id, so that another node at its address cannot answer for it.
 func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	id, addr, _ := strings.Cut(string(to), idMark)
+	id, addr, _ := strings.Cut(string(to), idSeparator)
 	conn, err := s.dial(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -57,8 +57,8 @@ func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	if err := wire.CheckNode(conn, id); err != nil {
 		conn.Close()
 		select {
-		case s.strangers <- Stranger{id, addr}:
-		default: // nobody reads them
+		case s.replaced <- Stranger{id, addr}:
+		default: // the channel is full
 		}
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
@@ -75,17 +75,35 @@ type address string
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-// idMark stands between id and address where Raft's transport keeps an address: so
-// it keeps connections by id as well, and dialling knows who is meant.
-const idMark = "@"
+// idSeparator joins id and address in the targets passed to Raft's transport. Connections are then
+// pooled by id too, and Dial knows which id to expect.
+const idSeparator = "@"
 
-// meant gives a peer's id and its address at the time of dialling, so that a host may
-// move. Raft itself sends what is for an id to an address, whoever is there.
-func (p *patient) meant(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
+// target returns a peer's id and current address, so that a host may change its address. Raft
+// alone would send to the configured address, whichever node is there.
+func (p *transport) target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	if p.n.cfg.Resolve != nil {
 		if now, ok := p.n.cfg.Resolve(string(id)); ok {
 			addr = raft.ServerAddress(now)
 		}
 	}
-	return raft.ServerAddress(string(id) + idMark + string(addr))
+	return raft.ServerAddress(string(id) + idSeparator + string(addr))
+}
+
+// transport wraps Raft's transport to filter RPCs and to retry at a fixed interval. Raft backs off
+// for up to 10 s, during which a returning voter gets heartbeats but no entries. If another voter
+// failed then, a leader with a majority could not commit.
+//
+// Raft sees the retries as one slow call. They stop when leadership or the peer's membership ends.
+type transport struct {
+	*raft.NetworkTransport
+	n        *Node
+	ctx      context.Context // cancelled on close
+	incoming chan raft.RPC   // accepted RPCs, for Raft
+	beats    *heartbeatLimiter
+	alive    atomic.Pointer[func(id string)] // see [Node.OnAnswer]
+
+	mu      sync.Mutex
+	lost    map[raft.ServerID]bool // peers that do not respond or cannot write
+	matched map[raft.ServerID]matchIndex
 }

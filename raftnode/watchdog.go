@@ -13,29 +13,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fatal tells the owner of the process that it must end.
+// fatal calls Config.Fatal, once.
 func (n *Node) fatal(reason error) {
 	n.fatalOnce.Do(func() { go n.cfg.Fatal(reason) })
 }
 
-// watchDisk looks whether there is room, and probes the disk while this node leads. A leader whose disk
-// hangs goes on sending heartbeats and leads for ever, and nothing is committed any more
-// (hashicorp/raft#503). Such a one is muted, so that another one is elected before the primary's lease
-// ends, and if that lasts, and Raft stands still here and believes that it leads, the process has to end.
+// watchDisk checks free space, and probes the disk while this node leads. A leader whose disk hangs
+// keeps sending heartbeats but commits nothing (hashicorp/raft#503). It is muted, so that another
+// leader is elected before the primary's lease expires. If the hang persists, the process must exit,
+// because Raft is stuck here and still believes that it leads.
 func (n *Node) watchDisk() {
-	for n.rest(n.cfg.Timing.DiskCheck) {
-		if !n.tryDisk() {
+	for n.sleep(n.cfg.Timing.DiskCheck) {
+		if !n.checkDisk() {
 			return
 		}
 	}
 }
 
-// tryDisk looks once; false: this is over.
-func (n *Node) tryDisk() bool {
+// checkDisk runs one check. It returns false if the watchdog should stop.
+func (n *Node) checkDisk() bool {
 	leads := n.IsLeader()
 	done := make(chan error, 1)
 	go func() { // a hanging call cannot be interrupted
-		err := n.store.disk.look()
+		err := n.store.disk.checkSpace()
 		if err == nil && leads {
 			err = n.cfg.ProbeDisk()
 		}
@@ -54,7 +54,7 @@ func (n *Node) tryDisk() bool {
 			if err == nil {
 				return true
 			}
-			if isFull(err) { // it does not hang, and the store uses its pages again
+			if isFull(err) { // full, not hung: the store can still reuse its pages
 				n.store.disk.setFull(err)
 				return true
 			}
@@ -65,7 +65,7 @@ func (n *Node) tryDisk() bool {
 				n.fatal(fmt.Errorf("the disk of %s did not write for %v", n.cfg.Dir, n.cfg.Timing.DiskBound))
 				return false
 			}
-			bound.Reset(n.cfg.Timing.DiskBound) // it may come to lead
+			bound.Reset(n.cfg.Timing.DiskBound) // this node may become leader later
 		case <-n.stop:
 			return false
 		}
@@ -87,7 +87,7 @@ func openScratch(dir string) (*scratchFile, error) {
 	return &scratchFile{f: f}, nil
 }
 
-// probe writes in place, so that there is something to sync but no space to find.
+// probe overwrites in place, so that it has data to sync but allocates no space.
 func (s *scratchFile) probe() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,15 +109,15 @@ func (s *scratchFile) close() {
 	}
 }
 
-// stuckTransfer notices that Raft believes for too long that it is handing leadership over: the flag can
-// stay set for ever, and then a leader takes no command (hashicorp/raft#696).
+// stuckTransfer detects a leadership transfer that never ends. Raft's flag can stay set forever,
+// and the leader then rejects every command (hashicorp/raft#696).
 type stuckTransfer struct {
 	bound time.Duration
 	mu    sync.Mutex
 	since time.Time
 }
 
-// observe takes the outcome of a call and reports whether the bound is passed.
+// observe records the result of a call and reports whether the transfer has timed out.
 func (s *stuckTransfer) observe(err error, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

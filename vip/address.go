@@ -8,7 +8,7 @@ import (
 	"ha/coded"
 )
 
-// Role says whose address it is.
+// Role determines which server holds an address.
 type Role string
 
 // The roles.
@@ -20,17 +20,16 @@ const (
 // Address is one virtual IP.
 type Address struct {
 	Addr netip.Addr
-	// Interface is the name of the link that it goes on. Empty: the link whose
-	// network holds the address, else the one of the route to it.
+	// Interface is the link to use. If empty, it is the link whose network contains
+	// the address, or else the link with a route to it.
 	Interface string
 	Role      Role
 }
 
-// ParseAddr reads an address as a configuration has it. The error says what to
-// write instead.
+// ParseAddr parses a configured address. Its errors suggest a correction.
 func ParseAddr(s string) (netip.Addr, error) {
 	if bare, _, cut := strings.Cut(s, "/"); cut {
-		return netip.Addr{}, fmt.Errorf("%q has a prefix length: write %q, it always is the address alone", s, bare)
+		return netip.Addr{}, fmt.Errorf("%q has a prefix length: write %q instead", s, bare)
 	}
 	a, err := netip.ParseAddr(s)
 	if err != nil {
@@ -38,17 +37,17 @@ func ParseAddr(s string) (netip.Addr, error) {
 	}
 	switch {
 	case a.Zone() != "":
-		return a, fmt.Errorf("%q has a zone: name the interface by itself", s)
+		return a, fmt.Errorf("%q has a zone: set the interface separately", s)
 	case a.Is4In6():
-		return a, fmt.Errorf("%q is an IPv4 address in IPv6 clothes: write %s", s, a.Unmap())
+		return a, fmt.Errorf("%q is an IPv4-mapped IPv6 address: write %s", s, a.Unmap())
 	case a.IsUnspecified(), a.IsLoopback(), a.IsMulticast(), a.IsLinkLocalUnicast(), a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return a, fmt.Errorf("%s is no address that clients on other hosts can connect to", s)
+		return a, fmt.Errorf("%s is not an address that clients on other hosts can connect to", s)
 	}
 	return a, nil
 }
 
-// problem is why an address cannot be held on this host. An interface may be there later in a
-// host's start, so that only an address that would stay is refused for good.
+// problem returns an error for an address that cannot be held on this host. Only an address
+// already in use is a permanent refusal: a missing interface may appear later during boot.
 func problem(code, hint, format string, args ...any) *coded.Error {
 	e := coded.Coded(code, format, args...)
 	if e.Hint = hint; code == coded.CodeVIPInUse {
@@ -57,10 +56,10 @@ func problem(code, hint, format string, args ...any) *coded.Error {
 	return e
 }
 
-// codeOf is the stable word of an error, coded.CodeVIPFailed if it has none.
+// codeOf returns the error code of err, or coded.CodeVIPFailed if it has none.
 func codeOf(err error) string {
-	if word := coded.Word(err); word != "" {
-		return word
+	if code := coded.Word(err); code != "" {
+		return code
 	}
 	return coded.CodeVIPFailed
 }

@@ -10,28 +10,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A client whose server is gone without a word, with its host, waits until it has something to send, and
-// for ever if it waits for an answer. So who takes an address over sends something to those that were
-// connected: they answer, and are told that their connection is no more.
+// If a server's host vanishes, its clients notice only when they next send, and never if they are
+// waiting for a reply. So the new holder of an address sends a segment to each former client. The
+// client responds, and gets a reset.
 
 const (
-	// clientsMost are remembered: 10,000 segments are on their way in 30 ms.
-	clientsMost = 10000
-	// wakeFor is how long that is tried, as frames get lost. Linux answers it once in 500 ms.
+	// maxClients limits the clients remembered: sending 10,000 segments takes 30 ms.
+	maxClients = 10000
+	// wakeFor is how long to resend, because frames get lost. Linux responds once per 500 ms.
 	wakeFor = 1200 * time.Millisecond
 	tcpACK  = 0x10
 )
 
-// Clients says who is connected: ports, sorted, by address.
+// Clients maps client addresses to their sorted ports.
 type Clients map[netip.Addr][]uint16
 
-// connected is who was connected to a port of an address when another host had it.
+// connected holds the clients of a port while another host has the address.
 type connected struct {
 	port    uint16
 	clients Clients
 }
 
-// ClientsOf lists who is connected to a port of an address of this host.
+// ClientsOf returns the clients connected to a local address and port.
 func ClientsOf(addr netip.Addr, port uint16) (Clients, error) {
 	fd, err := openDiag()
 	if err != nil {
@@ -40,12 +40,12 @@ func ClientsOf(addr netip.Addr, port uint16) (Clients, error) {
 	defer unix.Close(fd)
 	out, n := make(Clients), 0
 	for _, family := range familiesOf(addr) {
-		ids, err := sessions(fd, family, diagAny, func(at netip.AddrPort) bool { return at == netip.AddrPortFrom(addr, port) }, time.Now().Add(endMost))
+		ids, err := listConnections(fd, family, diagAny, func(at netip.AddrPort) bool { return at == netip.AddrPortFrom(addr, port) }, time.Now().Add(resetTimeout))
 		if err != nil {
 			return nil, err
 		}
 		for _, id := range ids { // ports, then addresses
-			if n == clientsMost {
+			if n == maxClients {
 				break
 			}
 			client := addressIn(family, id[4+16:])
@@ -59,16 +59,16 @@ func ClientsOf(addr netip.Addr, port uint16) (Clients, error) {
 	return out, nil
 }
 
-// Remember takes who is connected to a managed address that another host has.
+// Remember stores the clients of a managed address that another host holds.
 func (m *Manager) Remember(addr netip.Addr, port uint16, clients Clients) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if slices.ContainsFunc(m.told, func(s Status) bool { return s.Addr == addr }) {
+	if slices.ContainsFunc(m.statuses, func(s Status) bool { return s.Addr == addr }) {
 		m.connected[addr] = connected{port, clients}
 	}
 }
 
-// wakeClients has those hear of it that were connected when another host had the address.
+// wakeClients resets the connections of the previous holder's clients.
 func (m *Manager) wakeClients(a *address, now time.Duration) {
 	m.mu.Lock()
 	c := m.connected[a.Addr]
@@ -84,7 +84,7 @@ func (m *Manager) wakeClients(a *address, now time.Duration) {
 	}
 }
 
-// wake sends each a segment that fits no connection.
+// wake sends each client a segment that does not fit its connection.
 func wake(from netip.Addr, c connected) error {
 	family := unix.AF_INET
 	if from.Is6() {
@@ -95,7 +95,7 @@ func wake(from netip.Addr, c connected) error {
 		return os.NewSyscallError("open raw socket", err)
 	}
 	defer unix.Close(fd)
-	nothing := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K} // else it hears all that comes
+	nothing := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K} // otherwise the socket receives all TCP traffic
 	if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &nothing}); err != nil {
 		return os.NewSyscallError("raw socket", err)
 	}
@@ -120,7 +120,7 @@ func sockaddr(a netip.Addr) unix.Sockaddr {
 	return &unix.SockaddrInet6{Addr: a.As16()}
 }
 
-// segment is an acknowledgement of nothing.
+// segment builds an empty TCP ACK with zero sequence numbers.
 func segment(from, to netip.Addr, port, client uint16) []byte {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 20), port)
 	b = binary.BigEndian.AppendUint16(b, client)

@@ -1,15 +1,15 @@
-// Package vip puts virtual IP addresses on this host for as long as a lease lasts,
-// announces them and takes them off.
+// Package vip adds virtual IP addresses to this host for the duration of a lease,
+// announces them and removes them.
 //
-// An address is given to the kernel with the rest of the lease, rounded down to
-// whole seconds, as its lifetime: the kernel itself drops it when nobody renews it,
-// also where the agent is dead or frozen (S4). It is deprecated from the start, so
-// that it never becomes the source of this host's own connections, and a /32 or
-// /128, so that it never goes with another address of its network.
+// An address's kernel lifetime is the rest of the lease, rounded down to whole seconds.
+// The kernel therefore drops it unless it is renewed, even if the agent is dead or
+// frozen (S4). The address is deprecated from the start, so that it is never the source
+// of outgoing connections. It is a /32 or /128, so that it is never removed together
+// with another address of its network.
 //
-// TCP connections to it are ended when it is taken off, which is a moment before the
-// kernel would do it: their clients would wait for ever.
+// The address is removed just before the kernel would drop it, and its TCP connections
+// are reset first. Otherwise their clients would wait forever.
 //
-// Whose lease it is and when it is over is decided elsewhere: see [Manager.Hold]
-// and [Manager.Drop]. CAP_NET_ADMIN and CAP_NET_RAW are all that is needed.
+// The caller decides who holds the lease and for how long: see [Manager.Hold] and
+// [Manager.Drop]. The package needs only CAP_NET_ADMIN and CAP_NET_RAW.
 package vip

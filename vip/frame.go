@@ -18,39 +18,39 @@ const (
 
 	ipv6Len       = 40           // of the IPv6 header
 	hopLimit      = etherLen + 7 // offset in a frame
-	fromLink      = 255          // the hop limit of what no router has passed on (RFC 4861, 7.1.2)
+	fromLink      = 255          // the hop limit of a packet that no router forwarded (RFC 4861, 7.1.2)
 	nextICMPv6    = 58
 	solicitation  = 135
 	advertisement = 136
 	naType        = etherLen + ipv6Len     // offset in a frame
 	naTarget      = etherLen + ipv6Len + 8 // offset in a frame
-	override      = 0x20                   // flag: replace what you know
+	override      = 0x20                   // flag: replace the cached entry
 	targetLink    = 2                      // option: link-layer address of the target
 )
 
 var (
-	everybody = net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
-	nobody    = net.HardwareAddr{0, 0, 0, 0, 0, 0}
-	allNodes  = netip.MustParseAddr("ff02::1")
+	broadcastMAC = net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+	zeroMAC      = net.HardwareAddr{0, 0, 0, 0, 0, 0}
+	allNodes     = netip.MustParseAddr("ff02::1")
 )
 
-// announcement are the frames that tell the network that addr is at mac. Of the two
-// forms of a gratuitous ARP some listeners take only one.
+// announcement returns the frames that announce addr at mac. It includes both forms of
+// gratuitous ARP, because some receivers accept only one.
 func announcement(mac net.HardwareAddr, addr netip.Addr) [][]byte {
 	if addr.Is4() {
 		return [][]byte{
-			arp(arpRequest, mac, addr, nobody, addr),
-			arp(arpReply, mac, addr, everybody, addr),
+			arp(arpRequest, mac, addr, zeroMAC, addr),
+			arp(arpReply, mac, addr, broadcastMAC, addr),
 		}
 	}
 	option := append([]byte{targetLink, 1}, mac...)
 	return [][]byte{icmp6(mac, addr, allNodes, advertisement, override, addr, option)}
 }
 
-// question asks who has addr, without claiming it.
-func question(mac net.HardwareAddr, addr netip.Addr) []byte {
+// probeFrame returns a frame that asks who has addr, without claiming it.
+func probeFrame(mac net.HardwareAddr, addr netip.Addr) []byte {
 	if addr.Is4() {
-		return arp(arpRequest, mac, netip.IPv4Unspecified(), nobody, addr)
+		return arp(arpRequest, mac, netip.IPv4Unspecified(), zeroMAC, addr)
 	}
 	group := allNodes.As16() // the solicited-node multicast address
 	a := addr.As16()
@@ -59,7 +59,7 @@ func question(mac net.HardwareAddr, addr netip.Addr) []byte {
 	return icmp6(mac, netip.IPv6Unspecified(), netip.AddrFrom16(group), solicitation, 0, addr, nil)
 }
 
-// claimant is the link-layer address in a frame that says addr is there.
+// claimant returns the link-layer address for which a frame claims addr.
 func claimant(frame []byte, addr netip.Addr) (net.HardwareAddr, bool) {
 	if addr.Is4() {
 		if len(frame) < etherLen+28 || [4]byte(frame[arpSenderIP:]) != addr.As4() {
@@ -82,16 +82,16 @@ func ether(to, from net.HardwareAddr, kind uint16) []byte {
 	return binary.BigEndian.AppendUint16(b, kind)
 }
 
-// arp is always sent to everybody.
+// arp builds a broadcast ARP frame.
 func arp(op uint16, from net.HardwareAddr, sender netip.Addr, to net.HardwareAddr, target netip.Addr) []byte {
-	b := ether(everybody, from, etherARP)
+	b := ether(broadcastMAC, from, etherARP)
 	b = append(b, 0, 1, 8, 0, 6, 4) // Ethernet, IPv4, lengths of their addresses
 	b = binary.BigEndian.AppendUint16(b, op)
 	b = append(append(b, from...), sender.AsSlice()...)
 	return append(append(b, to...), target.AsSlice()...)
 }
 
-// icmp6 is a neighbour message to a multicast address.
+// icmp6 builds a multicast neighbour discovery frame.
 func icmp6(mac net.HardwareAddr, from, to netip.Addr, kind, flags byte, target netip.Addr, option []byte) []byte {
 	group := to.As16()
 	b := ether(net.HardwareAddr{0x33, 0x33, group[12], group[13], group[14], group[15]}, mac, etherIPv6)
@@ -105,7 +105,7 @@ func icmp6(mac net.HardwareAddr, from, to netip.Addr, kind, flags byte, target n
 	return append(b, body...)
 }
 
-// checksum is that of ICMPv6 and TCP, over a pseudo header and the message.
+// checksum computes the ICMPv6 or TCP checksum over the pseudo header and body.
 func checksum(from, to netip.Addr, protocol byte, body []byte) uint16 {
 	pseudo := append(from.AsSlice(), to.AsSlice()...)
 	pseudo = binary.BigEndian.AppendUint32(pseudo, uint32(len(body)))

@@ -17,7 +17,7 @@ import (
 	"ha/coded"
 )
 
-// link is where an address goes.
+// link is the network interface of an address.
 type link struct {
 	index int
 	name  string
@@ -27,15 +27,15 @@ type link struct {
 // kernel is an open netlink socket, to this process's network namespace.
 type kernel struct{ h *netlink.Handle }
 
-// answerWithin bounds the wait for the kernel's answer.
-const answerWithin = time.Second
+// netlinkTimeout is the timeout of a netlink request.
+const netlinkTimeout = time.Second
 
 func openKernel() (*kernel, error) {
 	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
 		return nil, problem(coded.CodeVIPFailed, "", "open netlink socket: %w", err)
 	}
-	if err := h.SetSocketTimeout(answerWithin); err != nil {
+	if err := h.SetSocketTimeout(netlinkTimeout); err != nil {
 		h.Close()
 		return nil, problem(coded.CodeVIPFailed, "", "netlink socket: %w", err)
 	}
@@ -46,9 +46,9 @@ func (k *kernel) close() { k.h.Close() }
 
 const capabilityHint = "run the agent as root, or give it AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW"
 
-// mayChange tries whether this process may change addresses, by taking off one that
-// no host has: rights come first in the kernel, then the question whether it is there.
-func (k *kernel) mayChange() error {
+// checkPermission tests whether this process may change addresses, by deleting one that
+// cannot exist. The kernel checks permissions before it looks for the address.
+func (k *kernel) checkPermission() error {
 	err := k.h.AddrDel(nil, &netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4zero.To4(), Mask: net.CIDRMask(32, 32)}, LinkIndex: 1})
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
 		return problem(coded.CodeVIPCapability, capabilityHint, "this process may not change addresses (CAP_NET_ADMIN): %w", err)
@@ -56,7 +56,7 @@ func (k *kernel) mayChange() error {
 	return nil
 }
 
-// linkFor finds the link that an address goes on.
+// linkFor returns the link for an address.
 func (k *kernel) linkFor(a Address) (link, error) {
 	if a.Interface != "" {
 		l, err := k.h.LinkByName(a.Interface)
@@ -78,8 +78,8 @@ func (k *kernel) linkFor(a Address) (link, error) {
 
 func usable(a Address, l netlink.Link) (link, error) {
 	at := l.Attrs()
-	if at.Flags&net.FlagLoopback != 0 || len(at.HardwareAddr) != len(everybody) {
-		return link{}, problem(coded.CodeVIPInterface, "name an Ethernet interface", "%s cannot be on %s: an address is announced there by Ethernet frames", a.Addr, at.Name)
+	if at.Flags&net.FlagLoopback != 0 || len(at.HardwareAddr) != len(broadcastMAC) {
+		return link{}, problem(coded.CodeVIPInterface, "name an Ethernet interface", "%s cannot be on %s: announcing an address requires Ethernet", a.Addr, at.Name)
 	}
 	if a.Addr.Is6() {
 		if off, hint := noIPv6(at.Name); off {
@@ -89,21 +89,20 @@ func usable(a Address, l netlink.Link) (link, error) {
 	return link{at.Index, at.Name, at.HardwareAddr}, nil
 }
 
-// noIPv6 says that a link takes no IPv6 address, and what to do.
+// noIPv6 reports whether IPv6 is disabled on a link, and returns a hint.
 func noIPv6(name string) (off bool, hint string) {
 	const sysctls = "/proc/sys/net"
 	text, err := os.ReadFile(filepath.Join(sysctls, "ipv6/conf", name, "disable_ipv6"))
 	if err != nil {
-		_, err := os.Stat(sysctls) // else nothing can be said
+		_, err := os.Stat(sysctls) // without /proc/sys/net the state is unknown
 		_, none := os.Stat(filepath.Join(sysctls, "ipv6"))
-		return err == nil && os.IsNotExist(none), "boot without ipv6.disable=1, or take the address away"
+		return err == nil && os.IsNotExist(none), "boot without ipv6.disable=1, or remove the address from the configuration"
 	}
-	return strings.TrimSpace(string(text)) == "1", "sysctl net/ipv6/conf/" + name + "/disable_ipv6=0, or take the address away"
+	return strings.TrimSpace(string(text)) == "1", "sysctl net/ipv6/conf/" + name + "/disable_ipv6=0, or remove the address from the configuration"
 }
 
-// indexFor chooses the link whose network holds the address, the smallest network
-// first, else the one of the narrowest route to it that needs no gateway: behind a
-// gateway nobody would hear the announcement.
+// indexFor returns the link with the smallest network that contains addr, or else the link
+// with the most specific direct route to it. Announcements do not cross a gateway.
 func (k *kernel) indexFor(addr netip.Addr) (int, error) {
 	best, index := -1, 0
 	consider := func(n *net.IPNet, link int) {
@@ -153,7 +152,7 @@ func prefix(n *net.IPNet) (netip.Prefix, bool) {
 	return netip.PrefixFrom(a, ones), true
 }
 
-// mac is the link-layer address that a link has now, or the one it had.
+// mac returns a link's current link-layer address, or the last known one on error.
 func (k *kernel) mac(l link) net.HardwareAddr {
 	now, err := k.h.LinkByIndex(l.index)
 	if err != nil || len(now.Attrs().HardwareAddr) != len(l.mac) {
@@ -162,7 +161,7 @@ func (k *kernel) mac(l link) net.HardwareAddr {
 	return now.Attrs().HardwareAddr
 }
 
-// isOwn says that a link-layer address belongs to a link of this host.
+// isOwn reports whether a link-layer address belongs to a link of this host.
 func (k *kernel) isOwn(mac net.HardwareAddr) bool {
 	links, err := k.h.LinkList()
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -171,11 +170,11 @@ func (k *kernel) isOwn(mac net.HardwareAddr) bool {
 	return slices.ContainsFunc(links, func(l netlink.Link) bool { return bytes.Equal(l.Attrs().HardwareAddr, mac) })
 }
 
-// addresses lists all that are on this host.
+// addresses returns all addresses of this host.
 func (k *kernel) addresses() ([]netlink.Addr, error) {
 	list, err := k.h.AddrList(nil, netlink.FAMILY_ALL)
 	for tries := 0; errors.Is(err, netlink.ErrDumpInterrupted) && tries < 3; tries++ {
-		list, err = k.h.AddrList(nil, netlink.FAMILY_ALL) // changed while it was read
+		list, err = k.h.AddrList(nil, netlink.FAMILY_ALL) // the list changed during the dump
 	}
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return nil, problem(coded.CodeVIPFailed, "", "read addresses: %w", err)
@@ -183,7 +182,7 @@ func (k *kernel) addresses() ([]netlink.Addr, error) {
 	return list, nil
 }
 
-// entry is the address as we put it on; seconds is its lifetime.
+// entry returns the netlink entry for a virtual IP with a lifetime in seconds.
 func entry(a netip.Addr, seconds int) *netlink.Addr {
 	e := &netlink.Addr{
 		IPNet:    &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())},
@@ -202,7 +201,7 @@ func (k *kernel) put(l link, a netip.Addr, seconds int) error {
 	return k.h.AddrReplace(nil, e)
 }
 
-// remove takes an entry of addresses off; it may be gone already.
+// remove deletes an address. A missing address is not an error.
 func (k *kernel) remove(e netlink.Addr) error {
 	err := k.h.AddrDel(nil, &e)
 	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENODEV) {
@@ -211,13 +210,14 @@ func (k *kernel) remove(e netlink.Addr) error {
 	return err
 }
 
-// isAddr says that an entry is of that address; ours, that it is as we put it on.
+// isAddr reports whether e has the address a.
 func isAddr(e netlink.Addr, a netip.Addr) bool {
 	p, ok := prefix(e.IPNet)
 	return ok && p.Addr() == a
 }
 
-func ours(e netlink.Addr, a netip.Addr) bool {
+// isManaged reports whether e is the address a in the form that this package adds.
+func isManaged(e netlink.Addr, a netip.Addr) bool {
 	const forever = 1<<32 - 1
 	p, ok := prefix(e.IPNet)
 	return ok && p.Addr() == a && p.IsSingleIP() && e.PreferedLft == 0 && e.ValidLft < forever

@@ -13,39 +13,39 @@ import (
 )
 
 const (
-	// lookEvery is how often it is looked at what is on this host.
-	lookEvery = time.Second
-	// handover is how long after the end of a lease its holder may have the address
-	// still: the kernel's unit and its delay (S4).
+	// reconcileEvery is how often the host's addresses are checked.
+	reconcileEvery = time.Second
+	// handover is how long an address can outlive its lease: the kernel's
+	// granularity plus its delay (S4).
 	handover = 1500 * time.Millisecond
-	// endEarly is how long before the kernel drops an address that is not renewed it
-	// is taken off here, with the connections to it.
-	endEarly = 200 * time.Millisecond
+	// removeEarly is how long before its kernel expiry an address is removed and its
+	// connections are reset.
+	removeEarly = 200 * time.Millisecond
 )
 
 // address is one managed address.
 type address struct {
 	Address
-	link   link
-	socket *socket
-	order  order
-	said   Status
+	link      link
+	socket    *socket
+	order     order
+	published Status
 
-	on        bool
-	expires   time.Duration // the kernel drops it then; 0: unknown
-	since     time.Duration // this host has the role
-	contested time.Duration // until then an earlier holder may have it as well
-	speakAt   time.Duration // the next announcement and question
-	failed    error         // why it could not be put on
+	on         bool
+	expires    time.Duration // when the kernel drops the address; 0 if unknown
+	since      time.Duration // when this host got the role
+	contested  time.Duration // until then a previous holder may also have the address
+	announceAt time.Duration // the next announcement and probe
+	failed     error         // why the address could not be added
 
-	granted  time.Duration // the last lease came
-	claimed  time.Duration // somebody else has claimed it, and was not contradicted; 0: nobody
-	defended time.Duration // the last claim was contradicted; 0: none yet
+	granted  time.Duration // when the last lease arrived
+	claimed  time.Duration // when another host made a claim that is still unanswered; 0 if none
+	defended time.Duration // when the address was last defended; 0 if never
 
-	stranger   net.HardwareAddr // who is no member and has claimed it
-	strangerAt time.Duration    // last
-	refused    bool             // it is off for a stranger, or until it is known that there is none
-	asking     time.Duration    // that is known then; 0: it is not asked
+	conflict   net.HardwareAddr // the non-member that claims the address
+	conflictAt time.Duration    // its latest claim
+	refused    bool             // not added, because of a conflict or an unfinished initial probe
+	probeUntil time.Duration    // when the initial probe ends; 0 if none is running
 }
 
 // attach finds the link and opens the socket on it.
@@ -71,102 +71,102 @@ func (a *address) attach(k *kernel) error {
 func (a *address) status() Status {
 	s := Status{Addr: a.Addr, Role: a.Role, Interface: a.link.name, Held: a.on}
 	switch {
-	case a.stranger != nil && a.refused:
-		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s has the address %s and is no member: it is not held here", a.stranger, a.Addr)
-	case a.stranger != nil:
-		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s answers for the address %s and is no member", a.stranger, a.Addr)
+	case a.conflict != nil && a.refused:
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s has the address %s and is not a member: the address is not held here", a.conflict, a.Addr)
+	case a.conflict != nil:
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("%s answers for the address %s and is not a member", a.conflict, a.Addr)
 	case a.failed != nil:
 		s.Code, s.Problem = codeOf(a.failed), fmt.Sprintf("%s on %s: %s", a.Addr, a.link.name, a.failed)
 	}
 	return s
 }
 
-func (m *Manager) over(a *address) bool { return m.cfg.Boottime() >= a.order.until }
+func (m *Manager) leaseExpired(a *address) bool { return m.cfg.Boottime() >= a.order.until }
 
-// begin holds an address that was not, or that an earlier run of the agent held.
+// begin starts holding an address, which an earlier run of the agent may have added.
 func (m *Manager) begin(a *address) {
 	if !a.on && m.cfg.First != nil && m.cfg.First() {
-		a.refused, a.speakAt = true, 0
-		a.asking = m.cfg.Boottime() + askFirst
+		a.refused, a.announceAt = true, 0
+		a.probeUntil = m.cfg.Boottime() + initialProbeFor
 		return
 	}
-	m.putOn(a)
-	m.starts(a)
+	m.addOrRenew(a)
+	m.markAcquired(a)
 }
 
-// starts notes that this host has the role from now on.
-func (m *Manager) starts(a *address) {
+// markAcquired records that this host has just got the role.
+func (m *Manager) markAcquired(a *address) {
 	now := m.cfg.Boottime()
-	a.since, a.speakAt, a.contested = now, now, a.order.until+handover
+	a.since, a.announceAt, a.contested = now, now, a.order.until+handover
 }
 
-// putOn puts the address on or renews it.
-func (m *Manager) putOn(a *address) {
+// addOrRenew adds the address or renews its lifetime.
+func (m *Manager) addOrRenew(a *address) {
 	now := m.cfg.Boottime()
 	left := a.order.until - now
-	if left < shortest {
-		return // it goes by itself, or with the end of the lease
+	if left < minLifetime {
+		return // the address expires by itself, or is removed when the lease ends
 	}
 	err := m.kernel.put(a.link, a.Addr, int(left/time.Second))
-	if errors.Is(err, unix.ENODEV) { // the link was made anew
+	if errors.Is(err, unix.ENODEV) { // the link was recreated
 		if err = a.attach(m.kernel); err == nil {
-			a.speakAt = 0 // it may have another MAC
+			a.announceAt = 0 // it may have another MAC
 			err = m.kernel.put(a.link, a.Addr, int(left/time.Second))
 		}
 	}
 	if err != nil && (a.failed == nil || a.failed.Error() != err.Error()) {
-		m.log.Error("virtual IP not put on", "vip", a.Addr, "interface", a.link.name, "err", err)
+		m.log.Error("cannot add the virtual IP", "vip", a.Addr, "interface", a.link.name, "err", err)
 	}
 	if a.failed = err; err != nil {
 		return
 	}
-	a.expires = now + left.Truncate(shortest)
+	a.expires = now + left.Truncate(minLifetime)
 	if !a.on {
 		a.on = true
-		m.log.Info("virtual IP put on", "vip", a.Addr, "interface", a.link.name, "left", left.Round(time.Millisecond))
+		m.log.Info("virtual IP added", "vip", a.Addr, "interface", a.link.name, "left", left.Round(time.Millisecond))
 	}
-	// This process may have been stopped in between, for longer than the lease.
-	if m.over(a) {
-		m.takeOff(a)
+	// The process may have been paused past the end of the lease.
+	if m.leaseExpired(a) {
+		m.release(a)
 	}
 }
 
-// ending says that the kernel is about to drop the address.
-func (m *Manager) ending(a *address) bool {
-	return a.on && a.expires > 0 && m.cfg.Boottime() >= a.expires-endEarly
+// expiring reports whether the kernel is about to drop the address.
+func (m *Manager) expiring(a *address) bool {
+	return a.on && a.expires > 0 && m.cfg.Boottime() >= a.expires-removeEarly
 }
 
-// takeOff ends the connections to the address and takes it off. Where that fails the next look tries again.
-func (m *Manager) takeOff(a *address) {
+// release resets the address's connections and removes it. After a failure the next pass retries.
+func (m *Manager) release(a *address) {
 	if !a.on {
 		return
 	}
-	ended, err := endSessions(a.Addr)
-	if err != nil { // a kernel without it, say
-		m.log.Debug("connections to the virtual IP not ended", "vip", a.Addr, "err", err)
+	ended, err := resetConnections(a.Addr)
+	if err != nil { // for example, the kernel lacks SOCK_DESTROY
+		m.log.Debug("cannot reset the connections to the virtual IP", "vip", a.Addr, "err", err)
 	}
 	e := *entry(a.Addr, 0)
 	e.LinkIndex = a.link.index
 	if err := m.kernel.remove(e); err != nil {
-		m.log.Error("virtual IP not taken off: it goes when its lifetime is over", "vip", a.Addr, "interface", a.link.name, "err", err)
+		m.log.Error("cannot remove the virtual IP: it will expire with its lifetime", "vip", a.Addr, "interface", a.link.name, "err", err)
 		return
 	}
 	a.on, a.expires = false, 0
-	m.log.Info("virtual IP taken off", "vip", a.Addr, "interface", a.link.name, "connections", ended)
+	m.log.Info("virtual IP removed", "vip", a.Addr, "interface", a.link.name, "connections", ended)
 }
 
-// reconcile makes what is on this host what is wanted, whoever changed it.
+// reconcile makes the host's addresses match the orders, undoing external changes.
 func (m *Manager) reconcile() {
 	list, err := m.kernel.addresses()
 	if err != nil {
-		m.log.Warn("virtual IPs not looked at", "err", err)
+		m.log.Warn("cannot check the virtual IPs", "err", err)
 		return
 	}
 	for _, a := range m.addresses {
 		if mac := m.kernel.mac(a.link); !bytes.Equal(mac, a.link.mac) { // a bond that failed over
-			a.link.mac, a.speakAt = mac, 0
+			a.link.mac, a.announceAt = mac, 0
 			if a.order.want == hold {
-				m.say(a)
+				m.sendAnnouncement(a)
 			}
 		}
 		was := a.on
@@ -174,24 +174,24 @@ func (m *Manager) reconcile() {
 		for _, e := range list {
 			switch {
 			case !isAddr(e, a.Addr):
-			case e.LinkIndex == a.link.index && ours(e, a.Addr):
+			case e.LinkIndex == a.link.index && isManaged(e, a.Addr):
 				a.on = true
 			case a.order.want == unknown:
 			default: // it would outlive the lease
-				m.log.Warn("virtual IP was put on by somebody else: taking it off", "vip", a.Addr, "as", e.IPNet)
+				m.log.Warn("virtual IP was added outside of ha: removing it", "vip", a.Addr, "as", e.IPNet)
 				if err := m.kernel.remove(e); err != nil {
-					m.log.Error("not taken off", "vip", a.Addr, "err", err)
+					m.log.Error("cannot remove the virtual IP", "vip", a.Addr, "err", err)
 				}
 			}
 		}
 		switch {
 		case a.on && (a.order.want == drop || a.refused):
-			m.takeOff(a) // of an earlier run
-		case !a.on && a.order.want == hold && !a.refused && !m.over(a):
+			m.release(a) // left by an earlier run
+		case !a.on && a.order.want == hold && !a.refused && !m.leaseExpired(a):
 			if was {
-				m.log.Warn("virtual IP was gone: putting it back", "vip", a.Addr)
+				m.log.Warn("virtual IP disappeared: adding it again", "vip", a.Addr)
 			}
-			m.putOn(a)
+			m.addOrRenew(a)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func TestFrames(t *testing.T) {
 				t.Errorf("%s: the filter does not tell it from %s", addr, wrong)
 			}
 		}
-		q := question(testMAC, addr)
+		q := probeFrame(testMAC, addr)
 		if _, ok := claimant(q, addr); ok || run(claims(addr), q) != 0 {
 			t.Errorf("%s: a question claims the address", addr)
 		}
@@ -75,7 +75,7 @@ func TestFrames(t *testing.T) {
 	if got := checksum(v6, allNodes, nextICMPv6, f[etherLen+ipv6Len:]); got != 0 {
 		t.Errorf("checksum of an advertisement is off by %#x", got)
 	}
-	if to := net.HardwareAddr(question(testMAC, v6)[:6]); to.String() != "33:33:ff:12:34:56" {
+	if to := net.HardwareAddr(probeFrame(testMAC, v6)[:6]); to.String() != "33:33:ff:12:34:56" {
 		t.Errorf("a solicitation goes to %s", to)
 	}
 }

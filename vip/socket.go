@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socket sends frames on one link and hears those that claim one address there. The
-// kernel filters the rest out: an idle agent is not woken by other hosts' traffic.
+// socket sends frames on one link and receives those that claim one address. The
+// kernel filters out the rest, so that other traffic does not wake an idle agent.
 type socket struct{ fd int }
 
 func openSocket(index int, addr netip.Addr) (*socket, error) {
-	// Protocol 0 hears nothing until it is bound, so that nothing comes unfiltered.
+	// Protocol 0 receives nothing until the bind, so no frame bypasses the filter.
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("open packet socket", err)
@@ -46,7 +46,7 @@ func (s *socket) send(frame []byte) error {
 	return nil
 }
 
-// claimants are the link-layer addresses that have claimed addr since the last
+// claimants returns the link-layer addresses that have claimed addr since the last
 // call. It does not wait.
 func (s *socket) claimants(addr netip.Addr) []net.HardwareAddr {
 	var out []net.HardwareAddr
@@ -63,8 +63,8 @@ func (s *socket) claimants(addr netip.Addr) []net.HardwareAddr {
 	return out
 }
 
-// claims is the BPF program that lets pass what says that addr is somewhere: ARP
-// whose sender it is, or neighbour advertisements for it that no router has passed on.
+// claims returns a BPF program that accepts only claims to addr: ARP frames with addr as
+// the sender, or neighbour advertisements for it that no router forwarded.
 func claims(addr netip.Addr) []unix.SockFilter {
 	const loadByte, loadWord = unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, unix.BPF_LD | unix.BPF_W | unix.BPF_ABS
 	var program []unix.SockFilter
@@ -89,8 +89,7 @@ func claims(addr netip.Addr) []unix.SockFilter {
 	return append(program, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: 128}, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K})
 }
 
-// bigEndian is a number as the network has it, in a field that the kernel reads as
-// it lies in memory.
+// bigEndian converts n to network byte order, like htons.
 func bigEndian(n uint16) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, n))
 }

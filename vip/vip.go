@@ -17,56 +17,55 @@ import (
 )
 
 const (
-	// dropWait is what [Manager.Drop] waits for the address to be off: 0.1 ms is
-	// usual, and a fence must not wait longer for a kernel that is busy.
+	// dropWait is how long [Manager.Drop] waits for the removal. That usually takes
+	// 0.1 ms, and a busy kernel must not delay a fence.
 	dropWait = 5 * time.Millisecond
-	// shortest is the shortest lifetime that the kernel takes, and its unit.
-	shortest = time.Second
-	// yieldMost is how long a successor may take.
-	yieldMost = time.Second
+	// minLifetime is the kernel's minimum address lifetime, and its unit.
+	minLifetime = time.Second
+	// yieldTimeout is how long [Manager.Yield] waits for a successor.
+	yieldTimeout = time.Second
 )
 
-// Config is what a [Manager] is made from.
+// Config configures a [Manager].
 type Config struct {
 	Addresses []Address
-	// Member says whether a link-layer address belongs to a member of the cluster;
-	// nil: nobody's does. A member may still answer for an address whose lifetime
-	// is not over; anybody else must not have it.
+	// Member reports whether a link-layer address belongs to a cluster member; nil
+	// means never. Only a member may still answer for an address that has not expired.
 	Member func(mac net.HardwareAddr) bool
-	// First, if set, says that no other member can have had the addresses: who answers
-	// for them then is a stranger and keeps them. Else a successor takes them at once.
+	// First, if set, reports that no other member can have held the addresses. A host that
+	// answers for one then keeps it. Otherwise the addresses are taken at once.
 	First func() bool
-	// Changed, if set, is called after an address came to this host or left it, and
-	// when it was given up to or taken back from a stranger. It must return at once.
+	// Changed, if set, is called after an address is added or removed, and when a
+	// conflict begins or ends. It must not block.
 	Changed func(Status)
 	// Boottime is the clock that leases are measured by; nil: CLOCK_BOOTTIME.
 	Boottime func() time.Duration
 	Log      *slog.Logger // nil: nothing is logged
 
-	defend time.Duration // for tests: defendEvery
+	defend time.Duration // overrides defendEvery in tests
 }
 
-// Status is how it is with one address on this host.
+// Status is the state of one address on this host.
 type Status struct {
 	Addr      netip.Addr
 	Role      Role
-	Interface string // that it goes on
-	Held      bool   // it is on this host
-	// Code and Problem say what is wrong with it, if anything is.
+	Interface string // the link used
+	Held      bool   // the address is on this host
+	// Code and Problem describe the current problem, if any.
 	Code, Problem string
 }
 
-// want is what is wanted of the addresses of one role.
+// want is the desired state of a role's addresses.
 type want int
 
 const (
 	unknown want = iota // leave what an earlier run of the agent put there
 	hold
-	yield // drop, as soon as another member says that it has it
+	yield // drop as soon as another member announces the address
 	drop
 )
 
-// order is the last word on the addresses of one role.
+// order is the latest instruction for a role's addresses.
 type order struct {
 	want  want
 	until time.Duration // end of the lease, on the boottime clock
@@ -74,7 +73,7 @@ type order struct {
 }
 
 // Manager holds the addresses of one host. Hold, Drop and Status may be called from
-// any goroutine; all else is done by [Manager.Run], in one.
+// any goroutine; all other work happens in [Manager.Run].
 type Manager struct {
 	cfg       Config
 	log       *slog.Logger
@@ -82,18 +81,17 @@ type Manager struct {
 	addresses []*address // touched by Open and Run only
 	wake      chan struct{}
 
-	mu      sync.Mutex
-	orders  map[Role]order
-	waiters []chan struct{} // closed when a pass that began later was made
-	told    []Status
-	macs    []net.HardwareAddr // of the links, each once; what is in it is not changed
+	mu       sync.Mutex
+	orders   map[Role]order
+	waiters  []chan struct{} // closed after the next pass has applied the orders
+	statuses []Status
+	macs     []net.HardwareAddr // distinct MACs of the links; never modified in place
 
 	connected map[netip.Addr]connected
 }
 
-// Open finds the interfaces and opens the sockets for them. Whatever keeps the
-// addresses from being held on this host is found here, before anything depends on
-// it: the error is an [Error] then. It changes nothing.
+// Open finds the interfaces and opens their sockets, without changing anything. It
+// detects early whatever would prevent holding the addresses, and returns a [coded.Error].
 func Open(cfg Config) (*Manager, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -111,12 +109,12 @@ func Open(cfg Config) (*Manager, error) {
 		m.Close()
 		return nil, err
 	}
-	m.tell()
+	m.publish()
 	return m, nil
 }
 
 func (m *Manager) open() error {
-	if err := m.kernel.mayChange(); err != nil {
+	if err := m.kernel.checkPermission(); err != nil {
 		return err
 	}
 	list, err := m.kernel.addresses()
@@ -132,11 +130,11 @@ func (m *Manager) open() error {
 		for _, e := range list {
 			switch {
 			case !isAddr(e, c.Addr):
-			case ours(e, c.Addr):
+			case isManaged(e, c.Addr):
 				a.on = e.LinkIndex == a.link.index
 			default:
-				return problem(coded.CodeVIPInUse, "choose another address, or take this one off (`ip address del`): ha puts it on where it belongs",
-					"%s is on this host already, and not for the length of a lease: it would stay when this host may not serve", c.Addr)
+				return problem(coded.CodeVIPInUse, "choose another address, or remove this one (`ip address del`): ha adds it on the right host",
+					"%s is on this host already and is not managed by ha: it would remain when this host must not serve", c.Addr)
 			}
 		}
 	}
@@ -144,7 +142,7 @@ func (m *Manager) open() error {
 }
 
 // Close closes the sockets. Run must have returned. Addresses stay until their
-// lifetime is over: an agent that is started again meanwhile goes on with them.
+// lifetime ends, so that a restarted agent can take them over.
 func (m *Manager) Close() {
 	for _, a := range m.addresses {
 		a.socket.close()
@@ -152,33 +150,32 @@ func (m *Manager) Close() {
 	m.kernel.close()
 }
 
-// MACs are the link-layer addresses that this host's addresses are announced with.
+// MACs returns the link-layer addresses that this host's addresses are announced with.
 func (m *Manager) MACs() []net.HardwareAddr {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return append([]net.HardwareAddr(nil), m.macs...)
 }
 
-// Hold says that this host has the role until that time on the boottime clock: not
-// for how long, as this process may be stopped while it says so. It returns at once;
-// the addresses are put on, or renewed, a moment later.
+// Hold gives this host the role until a time on the boottime clock. The time is absolute
+// because the process may be paused during the call. Hold returns at once; the addresses
+// are added or renewed a moment later.
 func (m *Manager) Hold(role Role, until time.Duration) {
 	m.mu.Lock()
 	m.orders[role] = order{hold, until, true}
 	m.mu.Unlock()
-	m.stir()
+	m.wakeUp()
 }
 
-// Drop says that this host has not, or no longer, the role. It waits until its
-// addresses are off, but no longer than a few milliseconds: whoever calls it has
-// more urgent things to do, and they go by themselves in the end.
+// Drop takes the role from this host. It waits at most a few milliseconds for the removal:
+// the caller has more urgent work, and the addresses expire anyway.
 func (m *Manager) Drop(role Role) {
 	done := make(chan struct{})
 	m.mu.Lock()
 	m.orders[role] = order{want: drop}
 	m.waiters = append(m.waiters, done)
 	m.mu.Unlock()
-	m.stir()
+	m.wakeUp()
 	t := time.NewTimer(dropWait)
 	defer t.Stop()
 	select {
@@ -187,40 +184,38 @@ func (m *Manager) Drop(role Role) {
 	}
 }
 
-// Yield says that nobody is served here any more, and another member may be about
-// to be the one who does. The addresses stay until that one announces them, for a
-// second and for the rest of the lease at most: meanwhile clients are refused, where
-// without an address their first packet would be lost and sent again after a second
-// only. Nothing is announced. It returns at once.
+// Yield gives up the role when another member may be about to take it. The addresses stay,
+// unannounced, until that member announces them, for at most a second and never past the
+// lease. Clients are refused meanwhile; without the address their SYN would be lost and
+// resent only after a second. Yield returns at once.
 func (m *Manager) Yield(role Role) {
 	m.mu.Lock()
 	if o := m.orders[role]; o.want == hold {
-		m.orders[role] = order{want: yield, until: min(o.until, m.cfg.Boottime()+yieldMost)}
+		m.orders[role] = order{want: yield, until: min(o.until, m.cfg.Boottime()+yieldTimeout)}
 	}
 	m.mu.Unlock()
-	m.stir()
+	m.wakeUp()
 }
 
-func (m *Manager) stir() {
+func (m *Manager) wakeUp() {
 	select {
 	case m.wake <- struct{}{}:
 	default:
 	}
 }
 
-// Status tells how it is with each address, in the order of the configuration.
+// Status returns the state of each address, in configuration order.
 func (m *Manager) Status() []Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return append([]Status(nil), m.told...)
+	return append([]Status(nil), m.statuses...)
 }
 
-// Run keeps the addresses as they are wanted until ctx ends. It leaves them then:
-// see [Manager.Close].
+// Run maintains the addresses until ctx ends, and then leaves them in place: see [Manager.Close].
 func (m *Manager) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var looked time.Duration
+	var reconciled time.Duration
 	for {
 		select {
 		case <-ctx.Done():
@@ -228,19 +223,19 @@ func (m *Manager) Run(ctx context.Context) error {
 		case <-m.wake:
 		case <-timer.C:
 		}
-		m.obey()
-		if now := m.cfg.Boottime(); looked == 0 || now-looked >= lookEvery {
-			looked = now
+		m.applyOrders()
+		if now := m.cfg.Boottime(); reconciled == 0 || now-reconciled >= reconcileEvery {
+			reconciled = now
 			m.reconcile()
 		}
 		next := m.announce()
-		m.tell()
-		timer.Reset(min(next, lookEvery))
+		m.publish()
+		timer.Reset(min(next, reconcileEvery))
 	}
 }
 
-// obey does what was ordered last, before anything that may take longer.
-func (m *Manager) obey() {
+// applyOrders applies the latest orders. It runs before the slower steps of a pass.
+func (m *Manager) applyOrders() {
 	m.mu.Lock()
 	orders := make(map[Role]order)
 	for role, o := range m.orders {
@@ -258,18 +253,18 @@ func (m *Manager) obey() {
 		}
 		switch {
 		case a.order.want == drop:
-			a.stranger, a.refused, a.asking, a.claimed = nil, false, 0, 0
-			m.takeOff(a)
-		case (a.order.want == hold || a.order.want == yield) && m.over(a):
-			m.takeOff(a)
+			a.conflict, a.refused, a.probeUntil, a.claimed = nil, false, 0, 0
+			m.release(a)
+		case (a.order.want == hold || a.order.want == yield) && m.leaseExpired(a):
+			m.release(a)
 		case a.order.want == hold && before != hold:
 			m.begin(a)
 		case a.order.want == hold && a.order.fresh && !a.refused:
-			m.putOn(a)
-		case m.ending(a) && a.order.want == hold && a.order.until-m.cfg.Boottime() >= shortest && !a.refused:
-			m.putOn(a) // what was cut off for being no whole second has become one
-		case m.ending(a) && a.order.want != unknown:
-			m.takeOff(a)
+			m.addOrRenew(a)
+		case m.expiring(a) && a.order.want == hold && a.order.until-m.cfg.Boottime() >= minLifetime && !a.refused:
+			m.addOrRenew(a) // the fraction lost by rounding down now allows another whole second
+		case m.expiring(a) && a.order.want != unknown:
+			m.release(a)
 		}
 	}
 	for _, w := range waiters {
@@ -277,34 +272,34 @@ func (m *Manager) obey() {
 	}
 }
 
-// tell publishes how it is, and calls Changed where that is news.
-func (m *Manager) tell() {
-	var told, news []Status
+// publish updates the status and calls Changed for each change.
+func (m *Manager) publish() {
+	var statuses, changed []Status
 	var macs []net.HardwareAddr
 	for _, a := range m.addresses {
 		if !slices.ContainsFunc(macs, func(mac net.HardwareAddr) bool { return bytes.Equal(mac, a.link.mac) }) {
 			macs = append(macs, a.link.mac)
 		}
 		s := a.status()
-		told = append(told, s)
-		if a.said != s {
-			if a.said.Addr.IsValid() {
-				news = append(news, s)
+		statuses = append(statuses, s)
+		if a.published != s {
+			if a.published.Addr.IsValid() {
+				changed = append(changed, s)
 			}
-			a.said = s
+			a.published = s
 		}
 	}
 	m.mu.Lock()
-	m.told, m.macs = told, macs
+	m.statuses, m.macs = statuses, macs
 	m.mu.Unlock()
-	for _, s := range news {
+	for _, s := range changed {
 		if m.cfg.Changed != nil {
 			m.cfg.Changed(s)
 		}
 	}
 }
 
-// boottime counts the time in which a machine is suspended: leases do.
+// boottime reads a clock that, like leases, keeps running during suspend.
 func boottime() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {

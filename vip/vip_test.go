@@ -99,7 +99,7 @@ func TestReconcile(t *testing.T) {
 	if s := m.Status(); !s[0].Held || s[1].Held {
 		t.Errorf("what an earlier run left is not seen: %+v", s)
 	}
-	m.stir()
+	m.wakeUp()
 	if len(find(t, h.here, vip4)) != 1 {
 		t.Error("taken off before it was known whether this host has the role")
 	}
@@ -120,7 +120,7 @@ func TestReconcile(t *testing.T) {
 	add(t, h.here, cable, "10.9.0.100/24") // for ever: it would outlive the lease
 	within(t, 3*time.Second, "the one by hand taken off", func() bool {
 		e := find(t, h.here, vip4)
-		return len(e) == 1 && ours(e[0], vip4)
+		return len(e) == 1 && isManaged(e[0], vip4)
 	})
 
 	h.mislead(t, vip4)
@@ -298,12 +298,12 @@ func TestYield(t *testing.T) {
 			}
 		}
 	}
-	within(t, yieldMost, "gone where no successor comes", gone)
+	within(t, yieldTimeout, "gone where no successor comes", gone)
 
 	hold()
 	m.Yield(Primary)
 	m.Hold(Primary, boottime()+lease) // it is primary again
-	for began := time.Now(); time.Since(began) < yieldMost+200*time.Millisecond; {
+	for began := time.Now(); time.Since(began) < yieldTimeout+200*time.Millisecond; {
 		if !held() {
 			t.Fatal("gone, and this host has the role")
 		}
@@ -335,10 +335,10 @@ func TestClaimIsAnswered(t *testing.T) {
 			if len(s.claimants(vip)) > 0 {
 				heard = time.Now()
 			}
-			return time.Since(heard) > 2*announceOften
+			return time.Since(heard) > 2*announceContested
 		})
 		must(t, s.send(announcement(oldMAC, vip)[0]))
-		took := within(t, 2*lookEvery, "announced", func() bool {
+		took := within(t, 2*reconcileEvery, "announced", func() bool {
 			said := s.claimants(vip)
 			return len(said) > 0 && said[0].String() == h.mac(t)
 		})
@@ -380,7 +380,7 @@ func TestForgedClaim(t *testing.T) {
 				calm = time.Now()
 			}
 		}
-		return time.Since(calm) > 2*announceOften
+		return time.Since(calm) > 2*announceContested
 	})
 	// Again and again for 2 s: one answer to all of it.
 	answers := map[netip.Addr]int{}
@@ -418,7 +418,7 @@ func TestForgedClaim(t *testing.T) {
 		s.claimants(vip)
 		must(t, s.send(announcement(oldMAC, vip)[0]))
 	}
-	time.Sleep(2 * lookEvery)
+	time.Sleep(2 * reconcileEvery)
 	for vip, s := range ears {
 		if len(s.claimants(vip)) > 0 {
 			t.Errorf("%s: contradicted what may be a newer epoch", vip)
@@ -426,7 +426,7 @@ func TestForgedClaim(t *testing.T) {
 	}
 	m.Hold(Primary, boottime()+30*time.Second) // it is not
 	for vip, s := range ears {
-		within(t, 2*lookEvery, "contradicted", func() bool { return len(s.claimants(vip)) > 0 })
+		within(t, 2*reconcileEvery, "contradicted", func() bool { return len(s.claimants(vip)) > 0 })
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// acceptor is a net.Listener of connections that somebody else has accepted.
+// acceptor is a net.Listener for connections that the Server has already accepted.
 type acceptor struct {
 	addr  net.Addr
-	owns  bool // Close closes what was accepted, too
+	owns  bool // Close also closes the accepted connections
 	queue chan net.Conn
 	done  chan struct{}
 
@@ -18,7 +18,7 @@ type acceptor struct {
 	conns map[*ownedConn]struct{} // accepted and still open, if owns
 }
 
-// ownedConn is a connection that its acceptor closes if nobody else has.
+// ownedConn is a connection that is closed together with its acceptor.
 type ownedConn struct {
 	net.Conn
 	by *acceptor
@@ -90,7 +90,7 @@ func (a *acceptor) closed() bool {
 	}
 }
 
-// offer waits until c is accepted; false means that it was not and is still the caller's.
+// offer waits until c is accepted. If it returns false, the caller still owns c.
 func (a *acceptor) offer(ctx context.Context, c net.Conn) bool {
 	select {
 	case a.queue <- c:
@@ -108,7 +108,7 @@ type throttle struct {
 	last map[string]time.Time
 }
 
-const throttleKinds = 1024 // bounds the memory that strangers can make us use
+const throttleKinds = 1024 // limits the memory that unauthenticated hosts can consume
 
 func (t *throttle) allow(kind string) bool {
 	t.mu.Lock()

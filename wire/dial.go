@@ -12,16 +12,15 @@ import (
 	"time"
 )
 
-// ErrWrongSecret says that the two ends of a connection have different cluster secrets.
+// ErrWrongSecret means that the two ends of a connection have different cluster secrets.
 var ErrWrongSecret = errors.New("the other side has another cluster secret")
 
-// Dial connects to an agent at addr (host:port) and agrees on proto ([ProtoRaft], [ProtoGossip]) before
-// it returns. The context bounds both, not the life of the connection. If the other end has another
-// secret the error is [ErrWrongSecret].
+// Dial connects to the agent at addr (host:port) and negotiates proto ([ProtoRaft], [ProtoGossip]).
+// ctx applies only to connecting. If the peer has a different secret, the error is [ErrWrongSecret].
 func Dial(ctx context.Context, addr, proto string, id *Identity) (net.Conn, error) {
 	raw, err := id.network().Dial(ctx, addr)
 	if err != nil {
-		return nil, err // names the address already
+		return nil, err // already includes the address
 	}
 	conn := tls.Client(raw, id.ClientTLS(proto))
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -53,15 +52,14 @@ func HTTPClient(id *Identity) *http.Client {
 	return &http.Client{Transport: t}
 }
 
-// StreamClient returns a client like [HTTPClient] that speaks HTTP/1.1: each request that runs has a
-// connection to itself, as long copies need.
+// StreamClient is like [HTTPClient] but uses HTTP/1.1, so that each long transfer has its own connection.
 func StreamClient(id *Identity) *http.Client {
 	var p http.Protocols
 	p.SetHTTP1(true)
 	return &http.Client{Transport: transport(p, id, "http/1.1")}
 }
 
-// dialTimeout bounds an HTTP client's connecting; what was begun may serve a later request.
+// dialTimeout limits an HTTP client's dial, which can outlive its request and serve a later one.
 const dialTimeout = 3 * time.Second
 
 func transport(p http.Protocols, id *Identity, proto string) *http.Transport {
@@ -74,7 +72,7 @@ func transport(p http.Protocols, id *Identity, proto string) *http.Transport {
 			if err != nil {
 				return nil, err
 			}
-			conn := tls.Client(raw, id.ClientTLS(proto)) // with today's certificate
+			conn := tls.Client(raw, id.ClientTLS(proto)) // with the current certificate
 			hctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 			defer cancel()
 			if err := conn.HandshakeContext(hctx); err != nil {
@@ -89,9 +87,9 @@ func transport(p http.Protocols, id *Identity, proto string) *http.Transport {
 	}
 }
 
-// ClassifyDialError returns err, wrapped in [ErrWrongSecret] if it says that one side did not accept
-// the other's certificate: ours was refused (a TLS alert, which in TLS 1.3 may come as late as the
-// first read), or theirs is from another CA. Nil stays nil.
+// ClassifyDialError wraps err in [ErrWrongSecret] if either side rejected the other's certificate:
+// the peer sent a TLS alert (in TLS 1.3 as late as the first read), or its certificate is from
+// another CA. Other errors and nil are returned unchanged.
 func ClassifyDialError(err error) error {
 	if err == nil || errors.Is(err, ErrWrongSecret) || !certificateRefused(err) {
 		return err

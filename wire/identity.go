@@ -13,21 +13,21 @@ import (
 	"time"
 )
 
-// serverName is in every leaf and asked for by every client. Addresses change and names lie; that a
-// leaf was signed with the cluster's key is what counts.
+// serverName is the name in every leaf certificate, and the one that clients verify. Addresses and
+// host names are unreliable; only the cluster CA's signature matters.
 const serverName = "ha"
 
-// Certificates are valid for all time: a host whose clock is wrong must still reach its cluster, and
-// taking a certificate back means a new secret anyway.
+// Certificates never expire: a host with a wrong clock must still reach its cluster, and revoking a
+// certificate requires a new secret anyway.
 var (
 	validFrom = time.Unix(0, 0).UTC()
 	validTo   = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 )
 
-// Identity is a process's own certificate, issued to itself at start by the cluster CA that the secret
-// gives. Its key exists in memory only.
+// Identity is a process's certificate, self-issued at startup with the cluster CA derived from the
+// secret. Its key exists only in memory.
 type Identity struct {
-	// Network carries what this identity sends and receives; nil: the host's own.
+	// Network carries this identity's traffic; nil means the host's network.
 	Network Network
 
 	name string
@@ -35,7 +35,7 @@ type Identity struct {
 	mu   sync.Mutex
 	leaf tls.Certificate
 	pool *x509.CertPool
-	cas  []*x509.Certificate // what is in the pool; the first signed the leaf
+	cas  []*x509.Certificate // the CAs in pool; the first signed the leaf
 }
 
 // NewIdentity issues a leaf with name as its common name: the node id of an agent, "client" for a
@@ -45,15 +45,15 @@ func NewIdentity(k Keys, name string) (*Identity, error) {
 	return i, i.Use(k)
 }
 
-// Use issues a new leaf with other keys. Connections that are open stay.
+// Use issues a new leaf from k. Open connections are not affected.
 func (i *Identity) Use(k Keys) error {
 	ca, err := caCertificate(k)
 	if err != nil {
 		return fmt.Errorf("cluster CA: %w", err)
 	}
 	cas := []*x509.Certificate{ca}
-	if k.also != nil {
-		other, err := caCertificate(*k.also)
+	if k.secondary != nil {
+		other, err := caCertificate(*k.secondary)
 		if err != nil {
 			return fmt.Errorf("cluster CA: %w", err)
 		}
@@ -89,15 +89,15 @@ func (i *Identity) Use(k Keys) error {
 	return nil
 }
 
-func (i *Identity) now() (tls.Certificate, *x509.CertPool) {
+func (i *Identity) current() (tls.Certificate, *x509.CertPool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.leaf, i.pool
 }
 
-// believes says whether the other end of a connection would be let in today, and whether by the secret
-// that this end shows as well.
-func (i *Identity) believes(cs *tls.ConnectionState) (yes, same bool) {
+// trusts reports whether a connection's peer is still trusted, and whether it authenticated with
+// the secret that this side presents.
+func (i *Identity) trusts(cs *tls.ConnectionState) (trusted, same bool) {
 	if cs == nil || len(cs.VerifiedChains) == 0 {
 		return false, false
 	}
@@ -108,7 +108,7 @@ func (i *Identity) believes(cs *tls.ConnectionState) (yes, same bool) {
 	return n >= 0, n == 0
 }
 
-// caCertificate makes the cluster's CA certificate. It comes out the same on every host (Ed25519 signs
+// caCertificate creates the cluster's CA certificate. It is identical on every host (Ed25519 signs
 // deterministically), though only its key matters.
 func caCertificate(k Keys) (*x509.Certificate, error) {
 	tmpl := &x509.Certificate{
@@ -141,7 +141,7 @@ func (i *Identity) Name() string { return i.name }
 // ServerTLS returns a configuration for a listener that speaks protos (ALPN names): TLS 1.3 only, the
 // client must show a leaf of the same cluster.
 func (i *Identity) ServerTLS(protos ...string) *tls.Config {
-	leaf, pool := i.now()
+	leaf, pool := i.current()
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{leaf},
@@ -155,7 +155,7 @@ func (i *Identity) ServerTLS(protos ...string) *tls.Config {
 // ClientTLS returns a configuration for a connection that speaks proto: TLS 1.3 only, the server must
 // show a leaf of the same cluster, whatever its address.
 func (i *Identity) ClientTLS(proto string) *tls.Config {
-	leaf, pool := i.now()
+	leaf, pool := i.current()
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{leaf},

@@ -1,6 +1,6 @@
-// Package wire is the one port of an agent: TLS 1.3 over TCP with ALPN choosing the protocol, and UDP
-// on the same number. Everything that proves membership comes from the cluster secret: who holds the
-// secret is trusted, who does not gets no further than the handshake.
+// Package wire implements an agent's single port: TLS 1.3 over TCP, with ALPN selecting the protocol,
+// and UDP on the same number. All credentials derive from the cluster secret: its holders are trusted,
+// and everyone else fails the handshake.
 package wire
 
 import (
@@ -11,32 +11,30 @@ import (
 	"encoding/base64"
 )
 
-// noSecret stands in for an empty secret. Everybody can read it here, so a cluster without a secret is
-// open to everyone who reaches its port: the caller lets it bind loopback addresses only.
+// noSecret replaces an empty secret. It is public, so a cluster without a secret is open to anyone
+// who can reach its port. The caller must restrict it to loopback addresses.
 const noSecret = "ha: a cluster without a secret is for loopback addresses only"
 
-// Keys are what a cluster's secret is turned into. The parts are independent: knowing one does not
-// give the secret or the other.
+// Keys are derived from a cluster's secret. Knowing one key reveals neither the secret nor the other key.
 type Keys struct {
-	gossip []byte
-	ca     ed25519.PrivateKey
-	also   *Keys // of the other secret, while the cluster's is changed
+	gossip    []byte
+	ca        ed25519.PrivateKey
+	secondary *Keys // keys of the secondary secret, during a rotation
 }
 
 // DeriveKeys derives the keys by HKDF-SHA256; the same secret gives the same keys on every host. An
 // empty secret gives well-known keys, good for loopback addresses only; the caller must enforce that.
 //
-// Anyone who connects is shown a certificate signed with a derived key and can try guesses against it
-// offline, and HKDF does not slow him down: secrets should come from [NewSecret], not from a person.
+// Anyone who connects sees a certificate signed with a derived key and can test guesses offline.
+// HKDF does not slow that down, so secrets should come from [NewSecret].
 //
-// While the secret is changed it holds two (see [Secrets]): then others are shown the first, and believed
-// with either.
+// During a rotation, secret holds two values (see [Secrets]): the first is presented, both are trusted.
 func DeriveKeys(secret string) Keys {
 	s := ReadSecrets(secret)
 	k := deriveKeys(s.Uses)
 	if other := s.Next + s.Last; other != "" {
 		also := deriveKeys(other)
-		k.also = &also
+		k.secondary = &also
 	}
 	return k
 }
@@ -59,12 +57,11 @@ func derive(secret, purpose string, n int) []byte {
 	return key
 }
 
-// GossipKey returns the 32-byte key (AES-256) of the gossip packets; while the secret is changed that of
-// the other follows it.
+// GossipKey returns the 32-byte gossip key (AES-256), followed during a rotation by the secondary key.
 func (k Keys) GossipKey() []byte {
 	key := append([]byte(nil), k.gossip...)
-	if k.also != nil {
-		key = append(key, k.also.gossip...)
+	if k.secondary != nil {
+		key = append(key, k.secondary.gossip...)
 	}
 	return key
 }

@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// Network carries the connections and packets of an [Identity]: its host's own, but in tests.
+// Network carries the connections and packets of an [Identity]. Tests replace the host's network.
 type Network interface {
 	// Listen binds addr (host:port) for TCP and UDP.
 	Listen(ctx context.Context, addr string) (net.Listener, net.PacketConn, error)
-	// Dial opens a TCP connection; the context bounds that, not the connection's life.
+	// Dial opens a TCP connection. ctx applies only to connecting.
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// hostNetwork is the kernel's.
+// hostNetwork is the host's real network.
 type hostNetwork struct{}
 
 // Dead peers are noticed by TCP within about 10 s, by HTTP/2 within about 3 s.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 4 * time.Second, Interval: 2 * time.Second, Count: 3}
 
 const (
-	portTries = 20              // for a port of the kernel's choice that is free for TCP but not for UDP
-	portWait  = 2 * time.Second // for the former agent's: the kernel closes the sockets of a process that was killed after all else
+	portTries = 20              // a port that the kernel chose for TCP may be taken for UDP
+	portWait  = 2 * time.Second // a killed agent may still hold the port: the kernel closes its sockets last
 	portRetry = 20 * time.Millisecond
 )
 
@@ -64,7 +64,7 @@ func listen(ctx context.Context, addr string) (net.Listener, net.PacketConn, err
 	return tcp, udp, nil
 }
 
-// Dial connects.
+// Dial opens a TCP connection with keepalives.
 func (hostNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive}
 	return d.DialContext(ctx, "tcp", addr)

@@ -7,12 +7,11 @@ import (
 	"net"
 )
 
-// ErrOtherNode says that another node than the one that was meant answers at its address.
+// ErrOtherNode means that a different node answers at the intended node's address.
 var ErrOtherNode = errors.New("another node answers at its address")
 
-// CheckNode tells whether the node that was meant is at the other end of a connection that [Dial] has
-// opened: [ErrOtherNode] if it is not. A host whose disks were emptied is another node, at the address
-// of the one that it was. Of connections without TLS, which only tests have, nothing is known.
+// CheckNode returns [ErrOtherNode] unless the peer of a connection from [Dial] is the given node. A
+// wiped host is a new node at the old address. Connections without TLS, used only in tests, pass.
 func CheckNode(conn net.Conn, node string) error {
 	c, ok := conn.(*tls.Conn)
 	if !ok {

@@ -2,21 +2,20 @@ package wire
 
 import "strings"
 
-// Secrets is what a secret file says while the cluster's secret is changed. Only the first line, the
-// secret itself, is there otherwise.
+// Secrets is the content of a secret file. Next and Last are set only during a rotation.
 type Secrets struct {
-	Uses string // others are shown that we have it
-	Next string // what will be used, and is accepted already
-	Last string // what was used, and is still accepted
+	Uses string // the secret presented to peers
+	Next string // the upcoming secret, already accepted
+	Last string // the previous secret, still accepted
 }
 
-// These lines stand between two secrets. None that was ever made has one in it.
+// These lines separate two secrets. No generated secret contains them.
 const (
 	nextLine = "\n# ha secret rotate: the next one\n"
 	lastLine = "\n# ha secret rotate: the last one\n"
 )
 
-// ReadSecrets takes the text of a file apart.
+// ReadSecrets parses a secret file.
 func ReadSecrets(text string) Secrets {
 	if uses, next, ok := strings.Cut(text, nextLine); ok {
 		return Secrets{Uses: uses, Next: strings.TrimSpace(next)}
@@ -25,7 +24,7 @@ func ReadSecrets(text string) Secrets {
 	return Secrets{Uses: uses, Last: strings.TrimSpace(last)}
 }
 
-// String is the text of the file.
+// String returns the content of the secret file.
 func (s Secrets) String() string {
 	switch {
 	case s.Next != "":

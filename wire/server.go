@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// ALPN names beside HTTP's own "h2" and "http/1.1". The number is the version of what is spoken: an
-// agent that no longer understands the old one is refused in the handshake.
+// ALPN names in addition to HTTP's "h2" and "http/1.1". The number is the protocol version, so
+// incompatible agents fail the handshake.
 const (
 	ProtoRaft   = "ha-raft/1"
 	ProtoGossip = "ha-gossip/1"
@@ -29,25 +29,25 @@ const (
 // Server is an agent's port, TCP and UDP. It does the TLS handshakes itself, hands connections that
 // speak Raft or gossip to their listeners and the rest to an HTTP server.
 type Server struct {
-	tcp       net.Listener
-	udp       net.PacketConn
-	id        *Identity
-	log       *slog.Logger
-	rejects   throttle
-	strangers Crowd
-	api       *acceptor
-	ctx       context.Context // ends handshakes
-	stop      context.CancelFunc
-	wg        sync.WaitGroup // the accept loop and the handshakes
+	tcp        net.Listener
+	udp        net.PacketConn
+	id         *Identity
+	log        *slog.Logger
+	rejects    throttle
+	handshakes Crowd
+	api        *acceptor
+	ctx        context.Context // ends handshakes
+	stop       context.CancelFunc
+	wg         sync.WaitGroup // the accept loop and the handshakes
 
 	mu   sync.Mutex
 	http *http.Server
 	subs map[string]*acceptor // by ALPN name
-	idle map[net.Conn]bool    // HTTP connections; true: no request runs on it
+	idle map[net.Conn]bool    // HTTP connections; true if no request is running
 }
 
 // Listen binds addr (host:port; port 0 lets the kernel choose) for TCP and UDP and starts to accept.
-// The context bounds the binding only. Handshakes that fail are logged as warnings, at most one a
+// ctx applies only to binding. Failed handshakes are logged as warnings, at most one a
 // minute for each remote host. A port that is taken gives an error that names addr and is
 // syscall.EADDRINUSE.
 func Listen(ctx context.Context, addr string, id *Identity, log *slog.Logger) (*Server, error) {
@@ -90,14 +90,14 @@ func (s *Server) listener(proto string) net.Listener {
 }
 
 // Serve answers API requests with h until the server is closed, then returns nil. [PeerName] of r.TLS
-// tells a handler who asks. Connections that come before Serve wait for it for up to 3 s.
+// identifies the client. Connections that arrive before Serve is called wait for up to 3 s.
 func (s *Server) Serve(h http.Handler) error {
 	var p http.Protocols
 	p.SetHTTP1(true)
 	p.SetHTTP2(true)
 	srv := &http.Server{
-		Handler:           s.believed(h),
-		ConnState:         s.note,
+		Handler:           s.requireTrusted(h),
+		ConnState:         s.trackConn,
 		Protocols:         &p,
 		ReadHeaderTimeout: readHeaderTimeout,
 		IdleTimeout:       2 * time.Minute,
@@ -117,8 +117,7 @@ func (s *Server) Serve(h http.Handler) error {
 	return nil
 }
 
-// Shutdown closes the port and lets the API requests that run end until ctx is done; then it closes
-// all that is left, like [Server.Close].
+// Shutdown closes the port, waits for running API requests until ctx is done, then calls [Server.Close].
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.tcp.Close()
 	s.mu.Lock()
@@ -156,7 +155,7 @@ func (s *Server) accept() {
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
-		case err != nil: // out of file descriptors, most likely: others may give some back
+		case err != nil: // probably out of file descriptors, which may be temporary
 			s.log.Warn("accept", "err", err)
 			select {
 			case <-time.After(100 * time.Millisecond):
@@ -164,19 +163,19 @@ func (s *Server) accept() {
 				return
 			}
 		default:
-			s.strangers.Enter(conn)
+			s.handshakes.Enter(conn)
 			s.wg.Go(func() { s.handshake(conn) })
 		}
 	}
 }
 
-// handshake finds out who is there and passes the connection on.
+// handshake authenticates a connection and passes it to its protocol's listener.
 func (s *Server) handshake(raw net.Conn) {
 	ctx, cancel := context.WithTimeout(s.ctx, handshakeTimeout)
 	defer cancel()
 	conn := tls.Server(raw, s.id.ServerTLS("h2", "http/1.1", ProtoRaft, ProtoGossip))
 	err := conn.HandshakeContext(ctx)
-	s.strangers.Leave(raw)
+	s.handshakes.Leave(raw)
 	if err != nil {
 		s.reject(raw, err)
 		return
@@ -195,7 +194,7 @@ func (s *Server) handshake(raw net.Conn) {
 func (s *Server) reject(raw net.Conn, err error) {
 	defer raw.Close()
 	if s.ctx.Err() != nil || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		return // we are closing, or it was a port check that said nothing
+		return // shutting down, or a port check that sent nothing
 	}
 	var plain tls.RecordHeaderError
 	if errors.As(err, &plain) && plain.Conn != nil {

@@ -1,8 +1,8 @@
-// Package bootstrap decides which of a cluster's initial hosts founds it, and when. It does no I/O.
+// Package bootstrap decides which initial host bootstraps a cluster, and when. It does no I/O.
 //
-// Each host asks all addresses of its join list and publishes the list of those that answered. The
-// first host of that list founds the cluster once exactly the expected number of hosts answer, none
-// knows of a cluster, and all publish the same list.
+// Each host queries every address in its join list and publishes the hosts that responded. The
+// first of them bootstraps once exactly the expected number of hosts respond, none knows of a
+// cluster, and all publish the same list.
 package bootstrap
 
 import (
@@ -11,36 +11,36 @@ import (
 	"strings"
 )
 
-// Rank orders the hosts: the lowest founds, and its server becomes the first primary.
+// Rank orders the hosts: the lowest bootstraps, and its server becomes the first primary.
 type Rank int
 
 // The ranks.
 const (
-	RankTakesOver Rank = iota // has data that the cluster is to be founded on
+	RankTakesOver Rank = iota // has the data to bootstrap the cluster from
 	RankServer
 	RankNoPromote
 	RankWitness
-	RankFollower // never founds
+	RankFollower // never bootstraps
 )
 
 // Candidate is one host's answer.
 type Candidate struct {
 	Node string `json:"node"`
 	Name string `json:"name"`
-	// Blank is true if it waits for a cluster to be founded and has no trace of one.
+	// Blank is true if the host awaits the bootstrap and has never been in a cluster.
 	Blank bool `json:"blank"`
-	// Expect is its bootstrap_expect.
+	// Expect is the host's bootstrap_expect.
 	Expect int  `json:"expect"`
 	Rank   Rank `json:"rank"`
-	// HasData is true if its server has schemas of its own.
+	// HasData is true if the host's server has user schemas.
 	HasData bool `json:"has_data,omitempty"`
-	// Sees is the result of [List] for its last round of questions.
+	// Sees is the result of [List] for the host's last round of queries.
 	Sees []string `json:"sees,omitempty"`
 }
 
 func (c Candidate) key() string { return fmt.Sprintf("%d:%s", c.Rank, c.Node) }
 
-// sorted returns each host once, the founder first.
+// sorted returns each host once, starting with the one that bootstraps.
 func sorted(self Candidate, others []Candidate) []Candidate {
 	all := append([]Candidate{self}, others...)
 	slices.SortStableFunc(all, func(a, b Candidate) int { return strings.Compare(a.key(), b.key()) })
@@ -56,8 +56,8 @@ func List(self Candidate, others []Candidate) []string {
 	return keys
 }
 
-// Waiting says why this host does not found the cluster now; "" means that it does. others are
-// the answers, silent the entries of the join list that gave none.
+// Waiting returns why this host must not bootstrap yet, or "" if it should. others are the
+// responses, and silent the entries of the join list that did not respond.
 func Waiting(self Candidate, others []Candidate, silent []string) string {
 	all := sorted(self, others)
 	for _, c := range all {
@@ -78,16 +78,16 @@ func Waiting(self Candidate, others []Candidate, silent []string) string {
 	for _, c := range all {
 		switch {
 		case c.HasData && founder.Rank != RankTakesOver:
-			return c.Name + " has data: start its agent with --found to found the cluster on them"
+			return c.Name + " has data: start its agent with --found to bootstrap the cluster from that data"
 		case c.Node != self.Node && !slices.Equal(c.Sees, list):
 			return c.Name + " does not reach the same hosts yet"
 		}
 	}
 	switch {
 	case founder.Rank == RankFollower:
-		return "all hosts are followers, and a follower founds no cluster"
+		return "all hosts are followers, and a follower cannot bootstrap a cluster"
 	case founder.Node != self.Node:
-		return founder.Name + " is to found the cluster"
+		return founder.Name + " will bootstrap the cluster"
 	}
 	return ""
 }

@@ -14,7 +14,7 @@ func TestWaiting(t *testing.T) {
 		says    string // in the reason of host a
 	}{
 		{name: "all agree", founder: "a"},
-		{name: "a witness is last", change: func(h []Candidate) []Candidate { h[0].Rank = RankWitness; return h }, founder: "b", says: "b is to found"},
+		{name: "a witness is last", change: func(h []Candidate) []Candidate { h[0].Rank = RankWitness; return h }, founder: "b", says: "b will bootstrap"},
 		{name: "data to take over", change: func(h []Candidate) []Candidate { h[2].Rank, h[2].HasData = RankTakesOver, true; return h }, founder: "c"},
 		{name: "data without --found", change: func(h []Candidate) []Candidate { h[2].HasData = true; return h }, says: "--found"},
 		{name: "one had a cluster", change: func(h []Candidate) []Candidate { h[1].Blank = false; return h }, says: "b belongs"},

@@ -1,4 +1,4 @@
-// Package state keeps the replicated state under hashicorp/raft.
+// Package state adapts the replicated state machine to hashicorp/raft.
 package state
 
 import (
@@ -12,18 +12,18 @@ import (
 	"ha/raftfsm"
 )
 
-// FSM puts raftfsm.Machine under hashicorp/raft. It is the only writer of the
-// replicated state; everybody else reads copies.
+// FSM implements raft.FSM with a raftfsm.Machine. It is the only writer of the
+// replicated state; readers get copies.
 type FSM struct {
 	mu      sync.Mutex
 	machine raftfsm.Machine
 	changed chan struct{} // closed and replaced at each change
-	// tooNew ends the agent: the cluster has gone on to what this release does not know.
+	// TooNew is called to stop the agent when the state's level is too new for this release.
 	TooNew func(error)
-	ended  error // why it was called
+	ended  error // the error passed to TooNew
 }
 
-// ErrTooNew says that the state was written by agents of a later release.
+// ErrTooNew means that the state was written by agents of a later release.
 var ErrTooNew = errors.New("the cluster uses what a later release has brought")
 
 // New returns an empty state.
@@ -38,7 +38,7 @@ func (f *FSM) Apply(l *raft.Log) any {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.ended != nil { // the agent is being ended; what follows may be unknown here
+	if f.ended != nil { // the agent is stopping; later commands may be unknown to this release
 		return raftfsm.Result{Dropped: f.ended.Error()}
 	}
 	r := f.machine.Apply(l.Index, c)
@@ -47,7 +47,7 @@ func (f *FSM) Apply(l *raft.Log) any {
 	return r
 }
 
-// checkLevel ends the agent where the state is beyond it; the lock is held.
+// checkLevel stops the agent if the state's level is too new. The caller holds f.mu.
 func (f *FSM) checkLevel() error {
 	level := f.machine.State.Level
 	if level <= raftfsm.LevelToday {
@@ -60,41 +60,41 @@ func (f *FSM) checkLevel() error {
 	return f.ended
 }
 
-// notify wakes those that watch; the lock is held.
+// notify wakes the watchers. The caller holds f.mu.
 func (f *FSM) notify() {
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
-// Ended says why this agent cannot go on with the group, if it cannot.
+// Ended returns why this agent cannot stay in the group, or nil.
 func (f *FSM) Ended() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.ended
 }
 
-// State gives a copy.
+// State returns a copy of the state.
 func (f *FSM) State() raftfsm.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.machine.State.Clone()
 }
 
-// Member gives one member, without a copy of all the rest: it is asked for at each heartbeat.
+// Member returns one member without copying the state, because each heartbeat calls it.
 func (f *FSM) Member(id raftfsm.NodeID) (raftfsm.Member, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.machine.State.Member(id)
 }
 
-// Watch gives a copy and a channel that is closed when it is out of date.
+// Watch returns a copy of the state and a channel that is closed at the next change.
 func (f *FSM) Watch() (raftfsm.State, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.machine.State.Clone(), f.changed
 }
 
-// Snapshot gives the state as JSON.
+// Snapshot returns the state as JSON.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,17 +12,17 @@ import (
 
 var errTimeout = os.ErrDeadlineExceeded
 
-// conn is one end of a connection. Writing never waits: a lock that is held by
-// who writes would stop a bubble's clock.
+// conn is one end of a connection. Writes never block: a lock held by a blocked
+// writer would stop the synctest clock.
 type conn struct {
-	p     *Process // whose end it is; nil: nobody's yet
+	p     *Process // the owner; nil until accepted
 	host  string
 	peer  *conn
 	local net.Addr
 	read  deadline
 
 	// Under the network's lock.
-	out    []segment // not arrived yet
+	out    []segment // in flight
 	closed bool
 
 	mu    sync.Mutex
@@ -32,13 +32,13 @@ type conn struct {
 	ready chan struct{} // closed and replaced when something has arrived
 }
 
-// segment is what is on its way: bytes or, without any, the end.
+// segment is data in flight or, if empty, the end of the stream.
 type segment struct {
 	b   []byte
 	end error
 }
 
-// pair makes a connection; the lock is held.
+// pair creates both ends of a connection. The caller holds the lock.
 func (n *Network) pair(from *Process, to *socket) (dialled, accepted *conn) {
 	a := &conn{p: from, host: from.host, local: ephemeral(from.host), read: newDeadline(), ready: make(chan struct{})}
 	b := &conn{p: to.p, host: to.p.host, local: net.TCPAddrFromAddrPort(to.at), read: newDeadline(), ready: make(chan struct{})}
@@ -53,7 +53,7 @@ func ephemeral(host string) net.Addr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 40000))
 }
 
-// Write sends; what cannot pass now is kept.
+// Write sends data, buffering it during a partition.
 func (c *conn) Write(b []byte) (int, error) {
 	n := c.p.net
 	n.mu.Lock()
@@ -71,7 +71,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// broken says that the other end has answered with a reset.
+// broken returns an error if the other end has reset the connection.
 func (c *conn) broken() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,7 +81,7 @@ func (c *conn) broken() error {
 	return nil
 }
 
-// deliver brings what was sent to the other end; the network's lock is held.
+// deliver moves the data in flight to the other end; the network's lock is held.
 func (c *conn) deliver() {
 	if len(c.out) > 0 {
 		c.peer.take(c.out)
@@ -139,7 +139,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-// Close ends the connection in order.
+// Close closes the connection gracefully.
 func (c *conn) Close() error {
 	c.p.net.mu.Lock()
 	defer c.p.net.mu.Unlock()
@@ -147,7 +147,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// close tells the other end, when it can be reached; the network's lock is held.
+// close notifies the other end once it is reachable; the network's lock is held.
 func (c *conn) close(reset bool) {
 	if c.closed {
 		return
@@ -177,10 +177,10 @@ func (c *conn) SetWriteDeadline(time.Time) error   { return nil }
 func (s *socket) SetDeadline(t time.Time) error    { s.deadline.set(t); return nil }
 func (s *socket) SetWriteDeadline(time.Time) error { return nil }
 
-// SetReadDeadline bounds reads of packets.
+// SetReadDeadline sets the deadline for reading packets.
 func (s *socket) SetReadDeadline(t time.Time) error { s.deadline.set(t); return nil }
 
-// deadline is a channel that is closed while a point in time is passed.
+// deadline is a channel that is closed once its time has passed.
 type deadline struct{ *deadlineState }
 
 type deadlineState struct {

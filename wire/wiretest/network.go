@@ -1,9 +1,8 @@
-// Package wiretest is a network in memory, for tests inside synctest bubbles: no
-// call blocks on anything outside of the bubble, and no time passes but that of
-// cuts and deadlines.
+// Package wiretest is an in-memory network for tests in synctest bubbles. No call
+// blocks on anything outside the bubble, and only partitions and deadlines take time.
 //
-// What is sent over a cut is not refused. Packets are lost; what is written to a
-// connection, and its end, arrive when the cut is healed; who dials waits.
+// A partition causes no errors: packets are lost, stream data and closes arrive
+// after it heals, and dials wait.
 package wiretest
 
 import (
@@ -20,17 +19,17 @@ import (
 type Network struct {
 	mu      sync.Mutex
 	cut     func(from, to string) bool
-	changed chan struct{} // closed and replaced when something is cut, healed, bound or closed
+	changed chan struct{} // closed and replaced at each partition, heal, bind or close
 	socks   map[string]*socket
-	conns   map[*conn]struct{} // open, or with something on its way
+	conns   map[*conn]struct{} // open, or with data in flight
 }
 
-// New makes a network in which everything reaches everything.
+// New returns a network without partitions.
 func New() *Network {
 	return &Network{changed: make(chan struct{}), socks: map[string]*socket{}, conns: map[*conn]struct{}{}}
 }
 
-// Cut says between which hosts nothing passes from now on; nil: all is healed.
+// Cut sets which pairs of hosts are partitioned; nil heals the network.
 func (n *Network) Cut(cut func(from, to string) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -56,14 +55,14 @@ func (n *Network) Isolate(hosts ...string) {
 	n.Cut(func(from, to string) bool { return in(from) != in(to) })
 }
 
-// Reaches says that what from sends to another host arrives.
+// Reaches reports whether traffic from one host arrives at another.
 func (n *Network) Reaches(from, to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return !n.isCut(from, to)
 }
 
-// Changed is closed when hosts are cut off or healed, or something is bound or closed.
+// Changed returns a channel that is closed at the next partition, heal, bind or close.
 func (n *Network) Changed() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -77,18 +76,18 @@ func (n *Network) notify() {
 	n.changed = make(chan struct{})
 }
 
-// Process is one program's use of the network, until it dies.
+// Process owns one program's sockets until it is killed.
 type Process struct {
 	net  *Network
 	host string
 
-	dead  bool // under the network's lock, as what follows
+	dead  bool // this and the following fields are guarded by the network's lock
 	socks []*socket
 	conns map[*conn]struct{}
 	done  chan struct{}
 }
 
-// Process starts one on a host.
+// Process starts a process on a host.
 func (n *Network) Process(host string) *Process {
 	return &Process{net: n, host: host, conns: map[*conn]struct{}{}, done: make(chan struct{})}
 }
@@ -96,8 +95,7 @@ func (n *Network) Process(host string) *Process {
 // Dead is closed when the process is killed.
 func (p *Process) Dead() <-chan struct{} { return p.done }
 
-// Kill ends everything that the process has on the network, at once; it can do
-// nothing there any more.
+// Kill closes all of the process's sockets at once and prevents new ones.
 func (p *Process) Kill() {
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
@@ -137,7 +135,7 @@ func (p *Process) Listen(_ context.Context, addr string) (net.Listener, net.Pack
 	return listener{s}, packetConn{s}, nil
 }
 
-// Dial connects to host:port. Nobody there refuses it; across a cut it waits.
+// Dial connects to host:port. It is refused without a listener, and waits during a partition.
 func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -191,7 +189,7 @@ type socket struct {
 	at       netip.AddrPort
 	queue    chan *conn
 	packets  chan packet
-	done     chan struct{} // closed with the listener and the packet connection, or one of them
+	done     chan struct{} // closed when the listener or the packet connection is closed
 	closed   bool
 	deadline deadline
 }
@@ -201,7 +199,7 @@ type packet struct {
 	b    []byte
 }
 
-// close refuses what waits in the queue; the network's lock is held.
+// close refuses the queued connections; the network's lock is held.
 func (s *socket) close() {
 	if s.closed {
 		return

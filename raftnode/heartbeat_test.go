@@ -12,11 +12,11 @@ func TestSpacing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const apart = 200 * time.Millisecond
 		time.Sleep(wait.Next())
-		s, stop := newSpacing(apart), make(chan struct{})
+		s, stop := newHeartbeatLimiter(apart), make(chan struct{})
 		took := func(what string, want time.Duration) {
 			t.Helper()
 			began := time.Now()
-			if !s.rest("a", stop) {
+			if !s.wait("a", stop) {
 				t.Errorf("%s: given up", what)
 			}
 			if took := time.Since(began); took != want {
@@ -30,16 +30,16 @@ func TestSpacing(t *testing.T) {
 		time.Sleep(2 * apart)
 		took("one that is late", 0)
 
-		answered := s.ask()
+		answered := s.bypass()
 		took("one while somebody asks", 0)
 		answered()
 		took("one after that", apart)
 
-		time.AfterFunc(apart/2, func() { defer s.ask()() })
+		time.AfterFunc(apart/2, func() { defer s.bypass()() })
 		took("one that waits when somebody asks", apart/2)
 
 		time.AfterFunc(apart/4, func() { close(stop) })
-		if s.rest("a", stop) {
+		if s.wait("a", stop) {
 			t.Error("one at the end is sent")
 		}
 	})

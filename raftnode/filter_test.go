@@ -94,7 +94,7 @@ func TestNoLeadershipWithoutMemory(t *testing.T) {
 	})
 }
 
-func (n *Node) remembers(t *testing.T) bool { return n.peers.remembers(t.Context()) }
+func (n *Node) remembers(t *testing.T) bool { return n.peers.isMember(t.Context()) }
 
 // A member is not given a vote before it knows that it is a member: it would not use it,
 // and a group of two could never elect anybody again.

@@ -9,11 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Files are the names of what this package keeps in its directory.
-func Files() []string { return []string{IDFile, boltFile, snapshotDir, lineageFile} }
+// Files returns the names of this package's files in the Raft directory.
+func Files() []string { return []string{IDFile, boltFile, snapshotDir, generationFile} }
 
-// MakePrivate takes all rights from others than the owner, for path and all below it. What is not there,
-// or goes meanwhile, is private.
+// MakePrivate removes group and other permissions from path, recursively. It ignores missing files.
 func MakePrivate(path string) error {
 	return filepath.WalkDir(path, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type()&fs.ModeSymlink == 0 {
@@ -29,21 +28,21 @@ func MakePrivate(path string) error {
 	})
 }
 
-// privateSnapshots are a FileSnapshotStore's, which makes them for everybody to read. They hold the
-// passwords of the replicas' accounts.
+// privateSnapshots restricts the files of a FileSnapshotStore, which creates them world-readable.
+// Snapshots hold the passwords of the replicas' accounts.
 type privateSnapshots struct {
 	raft.SnapshotStore
 	dir string
 }
 
-// Create makes the files of a snapshot, which are empty still when their modes are set.
+// Create creates a snapshot's files and restricts them while they are still empty.
 func (p privateSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := p.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
 		return nil, err
 	}
-	// What cannot be closed here is behind a directory that can.
+	// If this fails, the private parent directory still protects the files.
 	_ = MakePrivate(filepath.Join(p.dir, sink.ID()+".tmp"))
 	return sink, nil
 }

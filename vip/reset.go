@@ -11,16 +11,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Connections to an address that is taken off are ended before: nothing that a server
-// says to its clients leaves the host any more then, and a client that waits for an
-// answer would wait for ever. The kernel sends the resets.
+// Connections are reset before their address is removed. Afterwards no packet from the
+// server could leave the host, and a client awaiting a reply would wait forever. The
+// kernel sends the resets.
 
 const (
-	// endMost is what that may take, for more than 10,000 connections: the address goes then
-	// in any case. It is less than endEarly.
-	endMost = 180 * time.Millisecond
-	// endBatch is how many are ended with one call.
-	endBatch = 128
+	// resetTimeout is enough for over 10,000 connections; after it the address is removed
+	// regardless. It is less than removeEarly.
+	resetTimeout = 180 * time.Millisecond
+	// resetBatch is the number of connections reset per system call.
+	resetBatch = 128
 
 	sockDiagByFamily = 20 // SOCK_DIAG_BY_FAMILY
 	sockDestroy      = 21 // SOCK_DESTROY
@@ -28,40 +28,40 @@ const (
 	diagIDLen        = 48
 	diagSource       = diagID + 4 // offset of the local address
 	diagAny          = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_SYN_RECV | 1<<unix.BPF_TCP_FIN_WAIT1 |
-		1<<unix.BPF_TCP_CLOSE_WAIT | 1<<unix.BPF_TCP_LAST_ACK | 1<<unix.BPF_TCP_CLOSING // the states; not those who listen
+		1<<unix.BPF_TCP_CLOSE_WAIT | 1<<unix.BPF_TCP_LAST_ACK | 1<<unix.BPF_TCP_CLOSING // connection states, without LISTEN
 )
 
-// endSessions ends the TCP connections to an address of this host, and says how many
-// they were. What the kernel does not let be done is left.
-func endSessions(addr netip.Addr) (n int, err error) {
-	return end(familiesOf(addr), diagAny, func(at netip.AddrPort) bool { return at.Addr() == addr })
+// resetConnections resets the TCP connections to a local address and returns their number.
+// It skips those that the kernel refuses to reset.
+func resetConnections(addr netip.Addr) (n int, err error) {
+	return destroySockets(familiesOf(addr), diagAny, func(at netip.AddrPort) bool { return at.Addr() == addr })
 }
 
-// EndServer ends the TCP connections to a port of this host and whoever listens there, at one address or,
-// where that is the zero value, at all. It says how many they were.
+// EndServer destroys the TCP connections and listeners on a local port, at addr or, if addr is the
+// zero value, at all addresses. It returns their number.
 func EndServer(addr netip.Addr, port uint16) (n int, err error) {
-	return end([]byte{unix.AF_INET6, unix.AF_INET}, diagAny|1<<unix.BPF_TCP_LISTEN, func(at netip.AddrPort) bool {
+	return destroySockets([]byte{unix.AF_INET6, unix.AF_INET}, diagAny|1<<unix.BPF_TCP_LISTEN, func(at netip.AddrPort) bool {
 		return at.Port() == port && (!addr.IsValid() || at.Addr() == addr)
 	})
 }
 
-func end(families []byte, states uint32, which func(at netip.AddrPort) bool) (n int, err error) {
-	defer first()()
+func destroySockets(families []byte, states uint32, which func(at netip.AddrPort) bool) (n int, err error) {
+	defer raisePriority()()
 	fd, err := openDiag()
 	if err != nil {
 		return 0, err
 	}
 	defer unix.Close(fd)
-	end := time.Now().Add(endMost)
+	end := time.Now().Add(resetTimeout)
 	for _, family := range families {
-		ids, lerr := sessions(fd, family, states, which, end)
+		ids, lerr := listConnections(fd, family, states, which, end)
 		if lerr != nil {
 			err = lerr
 		}
 		var batch []byte
 		for i, id := range ids {
 			batch = append(batch, diagRequest(sockDestroy, unix.NLM_F_REQUEST, family, 0, id)...)
-			if (i+1)%endBatch != 0 && i+1 < len(ids) {
+			if (i+1)%resetBatch != 0 && i+1 < len(ids) {
 				continue
 			}
 			if time.Now().After(end) {
@@ -70,20 +70,20 @@ func end(families []byte, states uint32, which func(at netip.AddrPort) bool) (n 
 			if serr := unix.Send(fd, batch, 0); serr != nil {
 				return n, os.NewSyscallError("end connections", serr)
 			}
-			n += min(endBatch, i%endBatch+1)
+			n += min(resetBatch, i%resetBatch+1)
 			batch = batch[:0]
 		}
 	}
 	return n, err
 }
 
-// openDiag opens a socket to ask the kernel about connections. An answer may take endMost.
+// openDiag opens a sock_diag socket with resetTimeout as its receive timeout.
 func openDiag() (int, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_INET_DIAG)
 	if err != nil {
 		return -1, os.NewSyscallError("open diag socket", err)
 	}
-	limit := unix.NsecToTimeval(endMost.Nanoseconds())
+	limit := unix.NsecToTimeval(resetTimeout.Nanoseconds())
 	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit); err != nil {
 		_ = unix.Close(fd)
 		return -1, os.NewSyscallError("diag socket", err)
@@ -91,7 +91,7 @@ func openDiag() (int, error) {
 	return fd, nil
 }
 
-// familiesOf are those of the connections to an address: a server that listens to both has them all as IPv6.
+// familiesOf returns the socket families to search: a dual-stack server has IPv4 clients on IPv6 sockets.
 func familiesOf(addr netip.Addr) []byte {
 	if addr.Is4() {
 		return []byte{unix.AF_INET6, unix.AF_INET}
@@ -99,9 +99,9 @@ func familiesOf(addr netip.Addr) []byte {
 	return []byte{unix.AF_INET6}
 }
 
-// first has this thread go before others, where it may, until what it returns is called:
-// whoever's connection is ended wakes up, and thousands would keep it from going on.
-func first() (done func()) {
+// raisePriority gives this thread real-time priority, if permitted, until done is called.
+// Each reset wakes the connection's owner, and thousands of those would starve the thread.
+func raisePriority() (done func()) {
 	runtime.LockOSThread()
 	before, err := unix.SchedGetAttr(0, 0)
 	if err == nil {
@@ -115,8 +115,8 @@ func first() (done func()) {
 	}
 }
 
-// sessions lists connections by where they came to, as the kernel names them.
-func sessions(fd int, family byte, states uint32, which func(at netip.AddrPort) bool, end time.Time) (ids [][]byte, err error) {
+// listConnections returns the kernel's ids of the connections whose local address matches.
+func listConnections(fd int, family byte, states uint32, which func(at netip.AddrPort) bool, end time.Time) (ids [][]byte, err error) {
 	request := diagRequest(sockDiagByFamily, unix.NLM_F_REQUEST|unix.NLM_F_DUMP, family, states, make([]byte, diagIDLen))
 	if err := unix.Send(fd, request, 0); err != nil {
 		return nil, os.NewSyscallError("ask for connections", err)
@@ -138,7 +138,7 @@ func sessions(fd int, family byte, states uint32, which func(at netip.AddrPort) 
 			switch {
 			case m.Header.Type == unix.NLMSG_DONE:
 				return ids, nil
-			case m.Header.Type == unix.NLMSG_ERROR: // of this, or of what was to be ended and had ended
+			case m.Header.Type == unix.NLMSG_ERROR: // from this dump, or from resetting an already closed connection
 				if len(m.Data) >= 8+4 && binary.NativeEndian.Uint16(m.Data[8:]) == sockDiagByFamily {
 					return ids, syscall.Errno(-int32(binary.NativeEndian.Uint32(m.Data)))
 				}
@@ -161,7 +161,7 @@ func addressIn(family byte, b []byte) netip.Addr {
 	return netip.AddrFrom16([16]byte(b)).Unmap()
 }
 
-// diagRequest is a message to the kernel about TCP connections.
+// diagRequest builds a sock_diag request for TCP connections.
 func diagRequest(kind, flags uint16, family byte, states uint32, id []byte) []byte {
 	b := make([]byte, 0, unix.SizeofNlMsghdr+8+diagIDLen)
 	b = binary.NativeEndian.AppendUint32(b, uint32(cap(b)))

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Claim is an address that somebody answers for.
+// Claim is an address that another host answers for.
 type Claim struct {
 	Addr netip.Addr
 	MAC  net.HardwareAddr
@@ -17,10 +17,10 @@ type Claim struct {
 
 func (c Claim) String() string { return fmt.Sprintf("%s (at %s)", c.Addr, c.MAC) }
 
-// Ask asks the network who has the addresses, and gives those that another host answers
-// for until patience is over: an earlier holder may have one for the rest of its lease.
-// It changes nothing, and ends early where nobody answers.
-func (m *Manager) Ask(ctx context.Context, patience time.Duration) ([]Claim, error) {
+// Ask probes the network and returns the addresses that another host still answers for after
+// timeout: a previous holder may keep one for the rest of its lease. It changes nothing,
+// and returns early if no host answers.
+func (m *Manager) Ask(ctx context.Context, timeout time.Duration) ([]Claim, error) {
 	var asked []*address
 	defer func() {
 		for _, a := range asked {
@@ -28,29 +28,29 @@ func (m *Manager) Ask(ctx context.Context, patience time.Duration) ([]Claim, err
 		}
 	}()
 	for _, c := range m.cfg.Addresses {
-		a := &address{Address: c} // with a socket of its own, as Run reads the others
+		a := &address{Address: c} // needs its own socket, because Run reads the others
 		if err := a.attach(m.kernel); err != nil {
 			return nil, err
 		}
 		asked = append(asked, a)
 	}
-	end := m.cfg.Boottime() + patience
+	end := m.cfg.Boottime() + timeout
 	for {
-		claims, err := m.askOnce(ctx, asked)
+		claims, err := m.probeOnce(ctx, asked)
 		if err != nil || len(claims) == 0 || m.cfg.Boottime() >= end {
 			return claims, err
 		}
 	}
 }
 
-// askOnce asks for askFirst.
-func (m *Manager) askOnce(ctx context.Context, asked []*address) ([]Claim, error) {
-	tick := time.NewTicker(askAtOnce)
+// probeOnce probes for initialProbeFor and returns the claims.
+func (m *Manager) probeOnce(ctx context.Context, asked []*address) ([]Claim, error) {
+	tick := time.NewTicker(initialProbeEvery)
 	defer tick.Stop()
 	by := make([]net.HardwareAddr, len(asked))
-	for range askFirst / askAtOnce {
+	for range initialProbeFor / initialProbeEvery {
 		for _, a := range asked {
-			m.send(a, question(a.link.mac, a.Addr))
+			m.send(a, probeFrame(a.link.mac, a.Addr))
 		}
 		select {
 		case <-ctx.Done():

@@ -94,7 +94,7 @@ func TestFormAnew(t *testing.T) {
 			t.Errorf("a led until %v ago", time.Since(heard))
 		}
 
-		g.nodes["e"].mistakes.expects.Store(false) // as a founder, which never asked to be let in
+		g.nodes["e"].mismatches.joining.Store(false) // as a founder, which never asked to be let in
 		l := g.recover("a", "b", "c", "d")
 		if id := g.leader(5 * time.Second); id != "a" {
 			t.Fatalf("%s leads", id)
@@ -103,7 +103,7 @@ func TestFormAnew(t *testing.T) {
 			t.Errorf("lineage %v, was to be %v", now, l)
 		}
 		g.apply("a", "3")
-		if last := g.nodes["a"].LastIndex(); last < old+formGap {
+		if last := g.nodes["a"].LastIndex(); last < old+recoveryGap {
 			t.Errorf("entry %d after %d", last, old)
 		}
 		if s := g.nodes["a"].Servers(); len(s) != 1 {
@@ -118,7 +118,7 @@ func TestFormAnew(t *testing.T) {
 		}
 		within(t, 10*time.Second, "e has a vote", func() bool { return g.nodes["a"].Promote(ctxFor(t, 2*time.Second), "e", "host-e") == nil })
 		g.agree("1", "2", "3")
-		if first, err := g.nodes["e"].store.disk.FirstIndex(); err != nil || first < old+formGap {
+		if first, err := g.nodes["e"].store.disk.FirstIndex(); err != nil || first < old+recoveryGap {
 			t.Errorf("e keeps entry %d of its old log: %v", first, err)
 		}
 
@@ -177,7 +177,7 @@ func TestFormAnewInterrupted(t *testing.T) {
 					t.Error("given up twice at once")
 				}
 				g.crash("a")
-				journal := filepath.Join(g.dir, "a", lineageFile)
+				journal := filepath.Join(g.dir, "a", generationFile)
 				before := must(os.ReadFile(journal))
 				if at != "written down" {
 					g.halfForm("a", at == "log removed")
@@ -189,7 +189,7 @@ func TestFormAnewInterrupted(t *testing.T) {
 				g.leader(5 * time.Second)
 				g.apply("a", "3")
 				g.agree("1", "2", "3")
-				if last := g.nodes["a"].LastIndex(); last < 1<<30 || last > 1<<30+formGap+10 {
+				if last := g.nodes["a"].LastIndex(); last < 1<<30 || last > 1<<30+recoveryGap+10 {
 					t.Errorf("its last entry is %d", last)
 				}
 				if text := string(must(os.ReadFile(journal))); strings.Contains(text, "form") {
@@ -209,13 +209,13 @@ func (g *group) halfForm(id string, cut bool) {
 		g.t.Fatal(err)
 	}
 	defer st.close()
-	line, err := openAncestry(cfg.Dir, id)
+	line, err := openGenerationStore(cfg.Dir, id)
 	if err != nil {
 		g.t.Fatal(err)
 	}
 	end, err := st.mark(id)
 	if err == nil {
-		err = st.formSnapshot(cfg, line.form, end)
+		err = st.recoverySnapshot(cfg, line.pending, end)
 	}
 	if cut && err == nil {
 		var last uint64
@@ -239,7 +239,7 @@ func TestGiveUpRefused(t *testing.T) {
 			t.Fatal(busy)
 		}
 		time.Sleep(PromiseLasts + time.Second)
-		if l, err := a.GiveUp(lost, 0, nil); !errors.Is(err, errPromiseOver) {
+		if l, err := a.GiveUp(lost, 0, nil); !errors.Is(err, errPromiseExpired) {
 			t.Errorf("after its promise: %v, %v", l, err)
 		}
 		if err := a.Learn(Lineage{Number: 1, ID: "X", GivenUp: []GivenUp{{ID: "a"}}}); err != nil {
@@ -307,7 +307,7 @@ func TestLineage(t *testing.T) {
 	if l, ok := refusedBy(errors.New(refusal{two}.Error())); !ok || l.String() != two.String() {
 		t.Errorf("heard of %v, %v", l, ok)
 	}
-	if _, ok := refusedBy(fmt.Errorf("dial: %w", errNoMemory)); ok {
+	if _, ok := refusedBy(fmt.Errorf("dial: %w", errNotMember)); ok {
 		t.Error("another error is taken for a refusal")
 	}
 }
@@ -317,7 +317,7 @@ func TestLineageFileTorn(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		g.found("a")
 		g.stop("a")
-		if err := os.WriteFile(filepath.Join(g.dir, "a", lineageFile), []byte(`{"number":1,`), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(g.dir, "a", generationFile), []byte(`{"number":1,`), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if err := g.tryOpen("a"); !errors.Is(err, ErrTorn) {

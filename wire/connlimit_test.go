@@ -53,7 +53,7 @@ func TestStrangersDoNotKeepMembersOut(t *testing.T) {
 	if !ended(t, crowd[0]) {
 		t.Error("the oldest of too many connections is still there")
 	}
-	if n := s.strangers.size(); n > maxHandshakes {
+	if n := s.handshakes.size(); n > maxHandshakes {
 		t.Errorf("%d handshakes at once", n)
 	}
 	if ended(t, other[0]) {
@@ -90,7 +90,7 @@ func TestMembersAreNoCrowd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := s.strangers.size(); n != 0 {
+	if n := s.handshakes.size(); n != 0 {
 		t.Errorf("%d members count as strangers", n)
 	}
 }

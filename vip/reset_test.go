@@ -139,12 +139,12 @@ func TestManyConnections(t *testing.T) {
 	within(t, time.Second, "put on", func() bool { return len(find(t, h.here, vip4)) == 1 })
 	at := listenBoth(t)
 	var waits []<-chan error
-	for range 3*endBatch + 1 {
+	for range 3*resetBatch + 1 {
 		client, _ := h.connect(t, at, vip4)
 		waits = append(waits, waiting(client))
 	}
 	m.Drop(Primary)
-	within(t, 2*endMost+100*time.Millisecond, "taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
+	within(t, 2*resetTimeout+100*time.Millisecond, "taken off", func() bool { return len(find(t, h.here, vip4)) == 0 })
 	for _, w := range waits {
 		ended(t, time.Second, "one of many", w)
 	}

@@ -7,23 +7,23 @@ import (
 	"ha/raftfsm"
 )
 
-// Formation is what a recovery tells the state of the group that it forms anew.
+// Formation is the information that a recovery passes to the state.
 type Formation struct {
 	At   int64  `json:"at"`   // wall clock, milliseconds since 1970
-	Text string `json:"text"` // for people: `ha events`
-	// Epoch is one that survivors were given orders of and that this state does not know; 0: there is
-	// none. Primary is who may have reigned in it.
+	Text string `json:"text"` // shown by `ha events`
+	// Epoch is an epoch that appears in survivors' orders but not in this state, or 0. Primary is
+	// the member that may have been its primary.
 	Epoch   uint64         `json:"epoch,omitempty"`
 	Primary raftfsm.NodeID `json:"primary,omitempty"`
 }
 
-// Formed makes the state that a recovered group begins with. Orders of the old group may still be stored by
-// survivors: those that are given from now on have greater tokens.
+// Formed creates the initial state of a recovered group. Survivors may still store orders of the
+// old group, so new orders get greater tokens.
 func (f *FSM) Formed(index uint64, note []byte) error {
 	var n Formation
 	if len(note) > 0 {
 		if err := json.Unmarshal(note, &n); err != nil {
-			return fmt.Errorf("what the recovery has noted: %w", err)
+			return fmt.Errorf("decode the recovery record: %w", err)
 		}
 	}
 	f.mu.Lock()
@@ -33,7 +33,7 @@ func (f *FSM) Formed(index uint64, note []byte) error {
 	}
 	s := f.machine.State.Clone()
 	if n.Epoch > s.Epoch {
-		reignOf(&s, index, n)
+		recordUnknownEpoch(&s, index, n)
 	}
 	s.Version++
 	s.AuthIndex = index
@@ -43,13 +43,13 @@ func (f *FSM) Formed(index uint64, note []byte) error {
 	return nil
 }
 
-// reignOf records an epoch of which nothing is known but who may have reigned: only that server can close it,
-// or a person who accepts a loss.
-func reignOf(s *raftfsm.State, index uint64, n Formation) {
+// recordUnknownEpoch records an epoch of which only the possible primary is known. Only that server,
+// or an operator who accepts data loss, can close the epoch.
+func recordUnknownEpoch(s *raftfsm.State, index uint64, n Formation) {
 	m, _ := s.Member(n.Primary)
 	s.History = append(s.History, raftfsm.EpochRecord{Epoch: n.Epoch, Primary: m.ID, UUID: m.ServerUUID, Async: true})
 	s.Epoch, s.Primary, s.PrimaryUUID = n.Epoch, m.ID, m.ServerUUID
-	if s.Outside != nil { // it was the cutover's
+	if s.Outside != nil { // the unknown epoch was the cutover
 		s.Former, s.Outside = s.Outside, nil
 	}
 	s.Ackers, s.K, s.Left, s.Intent, s.Request = nil, 0, nil, nil, nil

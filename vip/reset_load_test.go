@@ -23,7 +23,7 @@ func TestThousandsOfConnections(t *testing.T) {
 		h.connect(t, at, vip4)
 	}
 	began := time.Now()
-	n, err := endSessions(vip4)
+	n, err := resetConnections(vip4)
 	if n != many || err != nil {
 		t.Errorf("%d of %d connections ended within %s: %v", n, many, time.Since(began), err)
 	}

@@ -1,0 +1,164 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"ha/internal/wait"
+)
+
+// errNotMember is the response of a node that is not in its own Raft configuration.
+var errNotMember = errors.New("this node has no record of being a member of the group")
+
+// Stranger is a peer whose address now belongs to another node, for example after its disks were wiped.
+type Stranger struct{ ID, Addr string }
+
+// mismatches reports identity mismatches caused by wiped hosts. Reading the channels is optional.
+type mismatches struct {
+	replaced chan Stranger
+	callers  chan string
+	joining  atomic.Bool // this node has asked to join a group
+}
+
+func newMismatches() mismatches {
+	return mismatches{replaced: make(chan Stranger, 16), callers: make(chan string, 16)}
+}
+
+// Strangers delivers, repeatedly, the peers at whose address a different node answers.
+func (n *Node) Strangers() <-chan Stranger { return n.mismatches.replaced }
+
+// Callers delivers the addresses of nodes that treat this node as a member while it has no group:
+// nodes that do not verify the peer's id, and those passed to [Node.Called].
+func (n *Node) Callers() <-chan string { return n.mismatches.callers }
+
+// Called records that the node at addr treats this node as a member of its group.
+func (n *Node) Called(addr string) { trySend(n.mismatches.callers, addr) }
+
+// Expect records that this node has asked to join a group. Until then a node without a group
+// rejects all RPCs, because they are meant for the host's previous identity.
+func (n *Node) Expect() { n.mismatches.joining.Store(true) }
+
+// trySend sends without blocking. It drops the value if the channel is full.
+func trySend[T any](to chan T, what T) {
+	select {
+	case to <- what:
+	default:
+	}
+}
+
+// Consumer returns the incoming RPCs that are meant for this node.
+func (p *transport) Consumer() <-chan raft.RPC { return p.incoming }
+
+// SetHeartbeatHandler sets the handler for heartbeats, which bypass [transport.Consumer].
+func (p *transport) SetHeartbeatHandler(beat func(raft.RPC)) {
+	p.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		if p.accepts(p.ctx, rpc) {
+			beat(rpc)
+			wait.Align() // the process is awake anyway, so run periodic work now
+		}
+	})
+}
+
+// filterRPCs forwards accepted RPCs to Raft until the transport is closed.
+func (p *transport) filterRPCs() {
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case rpc := <-p.NetworkTransport.Consumer():
+			if !p.accepts(p.ctx, rpc) {
+				continue
+			}
+			select {
+			case <-p.ctx.Done():
+				return
+			case p.incoming <- rpc:
+			}
+		}
+	}
+}
+
+// accepts reports whether an RPC is meant for this node, and rejects it otherwise. A wiped host has
+// a new id, but its old id may still be a voter at that address. A peer that does not verify ids would
+// count the new node's vote as the old one's, and could win without entries that the old node had
+// acknowledged. Raft itself grants every vote while it has no configuration.
+func (p *transport) accepts(ctx context.Context, rpc raft.RPC) bool {
+	header, known := rpc.Command.(raft.WithRPCHeader)
+	if known {
+		if err := p.n.generation.checkPeer(string(header.GetRPCHeader().ID)); err != nil {
+			p.refuse(rpc, err)
+			return false
+		}
+	}
+	if p.isMember(ctx) {
+		return true
+	}
+	switch rpc.Command.(type) {
+	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
+	default:
+		// A survivor's first RPC from a recovered group is a snapshot that does not list it.
+		if p.n.mismatches.joining.Load() || p.n.generation.get().Number > 0 {
+			return true
+		}
+	}
+	if known {
+		trySend(p.n.mismatches.callers, string(header.GetRPCHeader().Addr))
+	}
+	p.refuse(rpc, errNotMember)
+	return false
+}
+
+func (p *transport) refuse(rpc raft.RPC, why error) {
+	if rpc.Reader != nil { // a snapshot
+		_, _ = io.Copy(io.Discard, rpc.Reader)
+	}
+	rpc.Respond(nil, why)
+}
+
+// isMember reports whether this node is in the newest configuration that it has. That is always
+// true of a voter, because [Node.Promote] waits for it.
+func (p *transport) isMember(ctx context.Context) bool {
+	select {
+	case <-p.n.started:
+	case <-ctx.Done():
+		return false
+	}
+	for _, s := range p.n.raft.GetConfiguration().Configuration().Servers {
+		if string(s.ID) == p.n.cfg.ID {
+			return true
+		}
+	}
+	return false
+}
+
+// entryWait is how long [Node.Promote] waits for a member to catch up.
+const entryWait = time.Second
+
+// awaitEntry waits until a member has stored this leader's entry at index.
+func (p *transport) awaitEntry(ctx context.Context, id raft.ServerID, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, entryWait)
+	defer cancel()
+	for {
+		if p.n.raft.State() != raft.Leader {
+			return ErrNotLeader
+		}
+		term := p.n.raft.CurrentTerm()
+		p.mu.Lock()
+		h := p.matched[id]
+		p.mu.Unlock()
+		if h.term == term && h.index >= index {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s has not caught up: it does not get a vote yet", id)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+}

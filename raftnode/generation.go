@@ -1,0 +1,205 @@
+package raftnode
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"ha/coded"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// ErrGivenUp means that an operator declared this node lost and recovered the group without it. The
+// node must not run: the excluded nodes could form a majority of the old group and elect a second primary.
+var ErrGivenUp = errors.New("this node was given up when its group was recovered")
+
+// Lineage is the recovery generation of a group. It changes when an operator recovers the group
+// from the loss of its majority. Each node stores the newest generation that it has seen.
+type Lineage struct {
+	// Number counts the recoveries; 0: there was none.
+	Number uint64 `json:"number,omitempty"`
+	// ID is random. It breaks the tie between two independent recoveries.
+	ID string `json:"id,omitempty"`
+	// GivenUp lists the members excluded by all recoveries so far.
+	GivenUp []GivenUp `json:"given_up,omitempty"`
+}
+
+// GivenUp is a node excluded by a recovery. Its id is never reused: an empty directory gets a new id.
+type GivenUp struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+}
+
+// After reports whether l supersedes o.
+func (l Lineage) After(o Lineage) bool {
+	return cmp.Or(cmp.Compare(l.Number, o.Number), strings.Compare(l.ID, o.ID)) > 0
+}
+
+// Gave reports whether a recovery excluded the node with this id.
+func (l Lineage) Gave(id string) bool {
+	return slices.ContainsFunc(l.GivenUp, func(g GivenUp) bool { return g.ID == id })
+}
+
+// String returns "number-id", or "" if there was no recovery.
+func (l Lineage) String() string {
+	if l.Number == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d-%s", l.Number, l.ID)
+}
+
+// ParseLineage parses the result of [Lineage.String]. Other input yields the zero value.
+func ParseLineage(s string) Lineage {
+	var l Lineage
+	if n, err := fmt.Sscanf(s, "%d-%s", &l.Number, &l.ID); n != 2 || err != nil {
+		return Lineage{}
+	}
+	return l
+}
+
+// generationFile is the file in the Raft directory that holds the recovery generation.
+const generationFile = "lineage.json"
+
+// generationStore holds this node's recovery generation and persists it in generationFile.
+type generationStore struct {
+	dir, id string
+
+	mu      sync.Mutex
+	current Lineage
+	// pending is the recovery that the next Open must perform, or nil.
+	pending *pendingRecovery
+}
+
+// pendingRecovery is a recovery scheduled by [Node.GiveUp].
+type pendingRecovery struct {
+	// Index is the index of the first snapshot, above any that the old group can have used.
+	Index uint64 `json:"index"`
+	// Note is for the FSM.
+	Note json.RawMessage `json:"note,omitempty"`
+}
+
+// generationRecord is the content of generationFile.
+type generationRecord struct {
+	Lineage
+	Form *pendingRecovery `json:"form,omitempty"`
+}
+
+// openGenerationStore returns [ErrGivenUp] if a recovery excluded this node.
+func openGenerationStore(dir, id string) (*generationStore, error) {
+	a := &generationStore{dir: dir, id: id}
+	b, err := os.ReadFile(filepath.Join(dir, generationFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return a, nil
+	}
+	var s generationRecord
+	if err == nil {
+		err = json.Unmarshal(b, &s)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", ErrTorn, generationFile, err)
+	}
+	a.current, a.pending = s.Lineage, s.Form
+	if a.current.Gave(id) {
+		return nil, fmt.Errorf("%w (recovery %s)", ErrGivenUp, a.current)
+	}
+	return a, nil
+}
+
+// write has to be called with the lock held.
+func (a *generationStore) write(s generationRecord) error {
+	b, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return xtra.ReplaceDurably(filepath.Join(a.dir, generationFile), append(b, '\n'), 0o600)
+}
+
+func (a *generationStore) get() Lineage {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.current
+}
+
+// learn stores l if it is newer. It ignores l while a local recovery is pending; peers send it again later.
+func (a *generationStore) learn(l Lineage) (ended bool, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !l.After(a.current) || a.pending != nil {
+		return false, nil
+	}
+	err = a.write(generationRecord{Lineage: l})
+	if ended = l.Gave(a.id); err == nil || ended { // an excluded node must stop even if the write fails
+		a.current = l
+	}
+	return ended, err
+}
+
+// checkPeer returns an error if a recovery excluded this node or the peer.
+func (a *generationStore) checkPeer(id string) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case a.current.Number == 0:
+		return nil
+	case a.current.Gave(a.id):
+		return ErrGivenUp
+	case a.current.Gave(id):
+		return refusal{a.current}
+	}
+	return nil
+}
+
+// refusal is the error sent to an excluded node. Raft transmits only its text, which all releases parse.
+type refusal struct{ by Lineage }
+
+func (r refusal) Error() string { return fmt.Sprintf(raftfsm.LeftBehindFormat, r.by) }
+
+// refusedBy extracts the recovery generation from a peer's refusal.
+func refusedBy(err error) (l Lineage, ok bool) {
+	if err == nil {
+		return l, false
+	}
+	text, ok := strings.CutPrefix(err.Error(), coded.CodeLeftBehind+" ")
+	if !ok {
+		return l, false
+	}
+	word, _, _ := strings.Cut(text, ":")
+	l = ParseLineage(word)
+	return l, l.Number > 0
+}
+
+// Lineage returns the newest recovery generation that this node has seen.
+func (n *Node) Lineage() Lineage { return n.generation.get() }
+
+// Learn adopts another node's recovery generation if it is newer. If it excludes this node, the node
+// stops communicating, [Config].Fatal gets [ErrGivenUp], and the store can never be opened again.
+func (n *Node) Learn(l Lineage) error {
+	ended, err := n.generation.learn(l)
+	if ended {
+		n.fatal(fmt.Errorf("%w (recovery %s)", ErrGivenUp, l))
+	}
+	return err
+}
+
+// call runs an RPC unless a recovery excluded either node. It also handles the peer's refusal.
+func (p *transport) call(id raft.ServerID, rpc func() error) error {
+	if err := p.n.generation.checkPeer(string(id)); err != nil {
+		return err
+	}
+	err := rpc()
+	if l, ok := refusedBy(err); ok {
+		l.GivenUp = []GivenUp{{ID: p.n.cfg.ID}}
+		_ = p.n.Learn(l) // the node stops even if the write fails
+	}
+	return err
+}

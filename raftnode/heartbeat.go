@@ -1,0 +1,65 @@
+package raftnode
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"ha/internal/wait"
+)
+
+// heartbeatLimiter limits the heartbeat rate per peer. Raft sends one every 60 to 120 ms, and one for
+// each leadership check. Five a second suffice to detect a lost host, and make up a quarter of an
+// idle coordinator's work.
+type heartbeatLimiter struct {
+	interval time.Duration
+
+	mu     sync.Mutex
+	last   map[raft.ServerID]time.Time
+	asking int           // number of leadership checks in progress
+	asked  chan struct{} // closed when a leadership check starts
+}
+
+func newHeartbeatLimiter(apart time.Duration) *heartbeatLimiter {
+	return &heartbeatLimiter{interval: apart, last: map[raft.ServerID]time.Time{}, asked: make(chan struct{})}
+}
+
+// wait blocks until the next heartbeat is due or needed. It returns false if stop is closed first.
+func (s *heartbeatLimiter) wait(id raft.ServerID, stop <-chan struct{}) bool {
+	s.mu.Lock()
+	left, asked := s.interval-time.Since(s.last[id]), s.asked
+	left = wait.Within(left) // send to all peers together
+	if s.asking > 0 {
+		left = 0
+	}
+	s.mu.Unlock()
+	if left > 0 {
+		due := time.NewTimer(left)
+		defer due.Stop()
+		select {
+		case <-due.C:
+		case <-asked:
+		case <-stop:
+			return false
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last[id] = time.Now()
+	return true
+}
+
+// bypass lifts the limit until the returned function is called.
+func (s *heartbeatLimiter) bypass() (answered func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.asking++
+	close(s.asked)
+	s.asked = make(chan struct{})
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.asking--
+	}
+}

@@ -1,0 +1,155 @@
+package raftnode
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// recoveryGap is the index gap between the old log and the first entry of a recovered group. Lost
+// nodes may have committed entries that no survivor has, and published their indexes.
+const recoveryGap = 1 << 20
+
+// FormedFSM is a [raft.FSM] that is notified when its group is recovered.
+type FormedFSM interface {
+	// Formed is called after the old group's last entry. An error aborts the recovery.
+	Formed(index uint64, note []byte) error
+}
+
+// errPromiseExpired means that querying the survivors outlasted this node's promise.
+var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s, so they may have let another node recover the group", PromiseLasts)
+
+// GiveUp schedules a recovery for the next [Open]: this node becomes the only voter, keeps its whole
+// log, and bans the lost nodes for good. above is the highest index of the old group that any
+// survivor has seen. GiveUp is atomic and durable, and changes nothing before that Open. The node
+// must call [Node.Promise] for itself before it asks the others.
+func (n *Node) GiveUp(lost []GivenUp, above uint64, note []byte) (Lineage, error) {
+	if !n.HasState() {
+		return Lineage{}, errors.New("this node has never been in a group")
+	}
+	a := n.generation
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case a.current.Gave(a.id):
+		return Lineage{}, fmt.Errorf("%w (recovery %s)", ErrGivenUp, a.current)
+	case a.pending != nil:
+		return Lineage{}, errors.New("the group is already being recovered")
+	case !n.promised():
+		return Lineage{}, errPromiseExpired
+	}
+	next := Lineage{Number: a.current.Number + 1, ID: rand.Text()[:8], GivenUp: slices.Concat(a.current.GivenUp, lost)}
+	form := &pendingRecovery{Index: max(n.raft.LastIndex(), above) + recoveryGap, Note: note}
+	if err := a.write(generationRecord{next, form}); err != nil {
+		return Lineage{}, err
+	}
+	a.pending = form
+	return next, nil
+}
+
+// finishRecovery performs the recovery that GiveUp scheduled. It can be rerun after a crash at any point.
+func (s *store) finishRecovery(cfg Config, a *generationStore) error {
+	if a.pending == nil {
+		return nil
+	}
+	end, err := s.mark(cfg.ID)
+	if err != nil {
+		return err
+	}
+	if end.index < a.pending.Index {
+		if err := s.recoverySnapshot(cfg, a.pending, end); err != nil {
+			return err
+		}
+	}
+	// Delete the log: it holds the old configuration, and entries that may conflict with other nodes'.
+	first, err := s.log.FirstIndex()
+	last, lastErr := s.log.LastIndex()
+	if err = errors.Join(err, lastErr); err == nil && last > 0 {
+		err = s.log.DeleteRange(first, last)
+	}
+	if err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.write(generationRecord{Lineage: a.current}); err != nil {
+		return err
+	}
+	a.pending = nil
+	cfg.Logger.Warn("the Raft group was recovered with this node as its only voter", "recovery", a.current, "index", end.index)
+	return nil
+}
+
+// recoverySnapshot saves the state after the last entry, committed or not: the lost nodes may have committed it.
+func (s *store) recoverySnapshot(cfg Config, f *pendingRecovery, end mark) error {
+	if _, err := replayUpTo(s, cfg.FSM, end.index); err != nil {
+		return err
+	}
+	if fsm, ok := cfg.FSM.(FormedFSM); ok {
+		if err := fsm.Formed(f.Index, f.Note); err != nil {
+			return err
+		}
+	}
+	snapshot, err := cfg.FSM.Snapshot()
+	if err != nil {
+		return fmt.Errorf("snapshot: %w", err)
+	}
+	defer snapshot.Release()
+	_, encoder := raft.NewInmemTransport("") // only used to encode addresses
+	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.Addr)}}}
+	sink, err := s.snaps.Create(raft.SnapshotVersionMax, f.Index, end.last, alone, 1, encoder)
+	if err != nil {
+		return fmt.Errorf("snapshot: %w", err)
+	}
+	if err := snapshot.Persist(sink); err != nil {
+		return errors.Join(fmt.Errorf("snapshot: %w", err), sink.Cancel())
+	}
+	return sink.Close()
+}
+
+// replaced reports whether the newest snapshot is the first of a group recovered on another node.
+func (s *store) replaced() bool {
+	last, err := s.disk.LastIndex()
+	snaps, listErr := s.snaps.List()
+	return err == nil && listErr == nil && last > 0 && len(snaps) > 0 && snaps[0].Index >= last+recoveryGap
+}
+
+// IsMonotonic makes Raft delete the whole log after installing a recovery snapshot. Otherwise this
+// node could replicate old entries that are not in the recovered group's history.
+func (d *disk) IsMonotonic() bool { return d.replaced() }
+
+// Stored is the position of a node's log.
+type Stored struct {
+	// Last is the term of the last entry, Index its index.
+	Last  uint64 `json:"last"`
+	Index uint64 `json:"index"`
+}
+
+// Beyond reports whether s may hold committed entries that o lacks, by Raft's election rule.
+func (s Stored) Beyond(o Stored) bool {
+	return mark{last: s.Last, index: s.Index}.ahead(mark{last: o.Last, index: o.Index})
+}
+
+// Stored returns the position of this node's log.
+func (n *Node) Stored() (Stored, error) {
+	m, err := n.store.mark(n.cfg.ID)
+	return Stored{m.last, m.index}, err
+}
+
+// Heard returns the last time that this node is known to have been in a working group, by its own
+// clock or a former leader's. It is zero if unknown.
+func (n *Node) Heard() time.Time {
+	heard := n.raft.LastContact()
+	if led := n.led.Load(); led != nil && led.After(heard) {
+		heard = *led
+	}
+	var entry raft.Log
+	if last, err := n.store.log.LastIndex(); err == nil && last > 0 && n.store.log.GetLog(last, &entry) == nil && entry.AppendedAt.After(heard) {
+		heard = entry.AppendedAt
+	}
+	return heard
+}

@@ -1,0 +1,53 @@
+package wire
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"sync"
+)
+
+// maxHandshakes limits concurrent handshakes. Members need only a few, for milliseconds each, but
+// an unauthenticated host may open any number of idle connections.
+const maxHandshakes = 256
+
+// Crowd limits the number of unauthenticated connections.
+type Crowd struct {
+	// Most is the limit; 0 means maxHandshakes.
+	Most int
+
+	mu    sync.Mutex
+	conns []pendingConn // the oldest first
+}
+
+type pendingConn struct {
+	net.Conn
+	host string
+}
+
+// Enter adds conn. Above the limit it closes the oldest connection of the host that has the most,
+// so that a flood from one host cannot lock members out.
+func (c *Crowd) Enter(conn net.Conn) {
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.conns = append(c.conns, pendingConn{conn, host})
+	if len(c.conns) <= cmp.Or(c.Most, maxHandshakes) {
+		return
+	}
+	count := map[string]int{}
+	for _, s := range c.conns {
+		count[s.host]++
+	}
+	worst := slices.MaxFunc(c.conns, func(a, b pendingConn) int { return count[a.host] - count[b.host] })
+	i := slices.IndexFunc(c.conns, func(s pendingConn) bool { return s.host == worst.host })
+	c.conns[i].Close()
+	c.conns = slices.Delete(c.conns, i, i+1)
+}
+
+// Leave removes conn once it is authenticated or closed.
+func (c *Crowd) Leave(conn net.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.conns = slices.DeleteFunc(c.conns, func(s pendingConn) bool { return s.Conn == conn })
+}

@@ -1,0 +1,79 @@
+package wire
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+)
+
+// A connection outlives the secret that authenticated it. The code here makes such connections
+// unusable, without failing the requests of members that rotate the secret together.
+
+// requireTrusted rejects requests whose certificate is no longer trusted. A client trusted through
+// the secondary secret is served, but must reconnect for its next request.
+func (s *Server) requireTrusted(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		trusted, same := s.id.trusts(r.TLS)
+		if !same {
+			w.Header().Set("Connection", "close")
+		}
+		if !trusted {
+			http.Error(w, "the cluster's secret has changed since you connected", http.StatusForbidden)
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// trackConn records which HTTP connections are idle, for [Server.Forget].
+func (s *Server) trackConn(c net.Conn, state http.ConnState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if state == http.StateClosed || state == http.StateHijacked {
+		delete(s.idle, c)
+		return
+	}
+	s.idle[c] = state == http.StateIdle
+}
+
+// Forget closes the connections that are no longer trusted. A running API request may finish, and is
+// the last on its connection.
+func (s *Server) Forget() {
+	var over []net.Conn
+	s.mu.Lock()
+	for _, a := range s.subs {
+		over = append(over, a.untrusted(s.id)...)
+	}
+	for c, idle := range s.idle {
+		if idle && !s.id.trustsConn(c) {
+			over = append(over, c)
+		}
+	}
+	s.mu.Unlock()
+	for _, c := range over {
+		c.Close()
+	}
+}
+
+// trustsConn reports whether the peer of an incoming connection is still trusted.
+func (i *Identity) trustsConn(c net.Conn) bool {
+	t, ok := c.(*tls.Conn)
+	if !ok {
+		return false
+	}
+	state := t.ConnectionState()
+	trusted, _ := i.trusts(&state)
+	return trusted
+}
+
+// untrusted returns the connections whose peers are no longer trusted.
+func (a *acceptor) untrusted(id *Identity) (out []net.Conn) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for c := range a.conns {
+		if !id.trustsConn(c.Conn) {
+			out = append(out, c)
+		}
+	}
+	return out
+}
