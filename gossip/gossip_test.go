@@ -20,15 +20,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// deadWithin is the worst case among three: probes go round in an order of chance, so it may take three of them
-// until one is for the dead peer; then its timeout, the suspicion, and a round of gossip.
+// deadWithin is the worst case for three agents: up to three probes in random order until one targets
+// the dead peer, then its timeout, the suspicion, and a round of gossip.
 const deadWithin = 7 * time.Second
 
-// inBubble runs f with virtual time and sees to it that nothing is left behind.
+// inBubble runs f with virtual time and checks that nothing leaks.
 func inBubble(t *testing.T, f func(t *testing.T, n *memnet)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		// Registered first, so run last: what memberlist has begun ends within its time limits.
+		// Registered first, so it runs last: lets memberlist's pending operations time out.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		f(t, &memnet{})
 	})
@@ -44,7 +44,7 @@ func poll(d time.Duration, ok func() bool) bool {
 	return true
 }
 
-// within fails the test if ok does not come to hold in d, and returns how long it took.
+// within waits up to d for ok and returns how long that took. It fails the test on timeout.
 func within(t *testing.T, d time.Duration, what string, ok func() bool) time.Duration {
 	t.Helper()
 	start := time.Now()
@@ -74,7 +74,7 @@ func (b *buffer) take() string {
 	return b.b.String()
 }
 
-// sees tells whether g sees exactly these peers alive.
+// sees reports whether g sees exactly these peers alive.
 func sees(g *Gossip, ids ...string) bool {
 	var got []string
 	for _, p := range g.Peers() {
@@ -290,7 +290,7 @@ func TestNameWithSeveralAddresses(t *testing.T) {
 	})
 }
 
-// A seed that is down is tried all the time, and told once when it goes and when it comes.
+// A seed that is down is retried continually, and logged once when it fails and once when it returns.
 func TestSeedDown(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		cfg := n.host(seedA).config("a", seedB)
@@ -342,7 +342,7 @@ func TestHealthyIsQuiet(t *testing.T) {
 	})
 }
 
-func TestStartRefusesNonsense(t *testing.T) {
+func TestStartRejectsInvalidConfig(t *testing.T) {
 	n := &memnet{}
 	good := n.host(seedA).config("a")
 	for name, spoil := range map[string]func(*Config){
@@ -370,7 +370,7 @@ func TestMetaLimits(t *testing.T) {
 				t.Errorf("%.20v…: %v", m, err)
 			}
 		}
-		// What every field needs at its longest fits.
+		// A Meta with every field at its maximum length fits.
 		m := Meta{ID: strings.Repeat("f", 16), Name: strings.Repeat("n", 63), Addr: strings.Repeat("h", 63) + ":65535",
 			Cluster: strings.Repeat("c", 36), Version: "v10.20.30-rc.1+" + strings.Repeat("9", 40), Witness: true}
 		b, err := m.encode()

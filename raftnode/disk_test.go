@@ -32,7 +32,7 @@ func smallDisk(t *testing.T, g *group, id string) (dir string) {
 	return dir
 }
 
-// fill leaves no room; the returned function makes room again.
+// fill fills the disk; the returned function frees the space.
 func fill(t *testing.T, dir string) (empty func()) {
 	t.Helper()
 	path := filepath.Join(dir, "filler")
@@ -67,7 +67,7 @@ func diskGroup(t *testing.T) (*group, chan error) {
 
 func big(i int) string { return fmt.Sprint(i) + strings.Repeat("x", 2000) }
 
-// commit has whoever leads take n commands.
+// commit applies n commands on the current leader.
 func (g *group) commit(n int) {
 	g.t.Helper()
 	for i := range n {
@@ -83,12 +83,12 @@ func (g *group) commit(n int) {
 	}
 }
 
-// A follower whose disk is full is noticed though nothing is committed; the group goes on without it; it
-// neither votes nor stands; with room again it catches up by itself, and at once.
+// A follower's full disk is detected even while the group is idle. The group continues without it. It
+// neither votes nor runs for election, and catches up as soon as there is free space.
 func TestFullFollower(t *testing.T) {
 	g, fatal := diskGroup(t)
 	dir := smallDisk(t, g, "c")
-	g.found("a", "b", "c")
+	g.bootstrap("a", "b", "c")
 	g.commit(3)
 	empty := fill(t, dir)
 	c := g.nodes["c"]
@@ -99,7 +99,7 @@ func TestFullFollower(t *testing.T) {
 		t.Error("leadership was handed to a node that cannot store")
 	}
 
-	// It is not elected, and elects nobody.
+	// The full node is not elected and does not vote.
 	term := c.Term()
 	g.stop("a")
 	for range 150 {
@@ -136,11 +136,11 @@ func TestFullFollower(t *testing.T) {
 	}
 }
 
-// A leader whose store takes no entry leads no longer and is not elected again, until there is room.
+// A leader that cannot store entries steps down, and is not re-elected until there is free space.
 func TestFullLeader(t *testing.T) {
 	g, _ := diskGroup(t)
 	dir := smallDisk(t, g, "a")
-	g.found("a", "b", "c")
+	g.bootstrap("a", "b", "c")
 	g.commit(3)
 	a := g.nodes["a"]
 	empty := fill(t, dir)
@@ -159,11 +159,11 @@ func TestFullLeader(t *testing.T) {
 	within(t, 5*time.Second, "it catches up", func() bool { return a.LastIndex() == g.nodes[leader].LastIndex() })
 }
 
-// A founder alone stops leading as well, and leads again when there is room: no restart.
-func TestFullAlone(t *testing.T) {
+// A single-node group also loses its leader, and recovers without a restart once there is free space.
+func TestFullDiskOnSingleNode(t *testing.T) {
 	g, _ := diskGroup(t)
 	dir := smallDisk(t, g, "a")
-	g.found("a")
+	g.bootstrap("a")
 	a := g.nodes["a"]
 	empty := fill(t, dir)
 	var err error
@@ -182,11 +182,11 @@ func TestFullAlone(t *testing.T) {
 	g.commit(1)
 }
 
-// A node starts on a full disk, and says what is wrong.
+// A node starts on a full disk and reports it.
 func TestStartOnFullDisk(t *testing.T) {
 	g, _ := diskGroup(t)
 	dir := smallDisk(t, g, "c")
-	g.found("a", "b", "c")
+	g.bootstrap("a", "b", "c")
 	g.commit(10)
 	g.stop("c")
 	empty := fill(t, dir)
@@ -200,14 +200,14 @@ func TestStartOnFullDisk(t *testing.T) {
 	within(t, 5*time.Second, "it catches up", func() bool { return c.LastIndex() == g.nodes["a"].LastIndex() })
 }
 
-// A file system that has become read-only ends the process, also on an idle follower: nothing is panicking.
+// A file system that becomes read-only is fatal, even on an idle follower, without a panic.
 func TestReadOnlyDisk(t *testing.T) {
 	g, fatal := diskGroup(t)
 	dir := smallDisk(t, g, "c")
-	g.found("a", "b", "c")
+	g.bootstrap("a", "b", "c")
 	g.commit(3)
-	// A file that is open for writing keeps a file system from being made read-only; a file system's own
-	// error does it nevertheless. So it is only the flag that this test can show.
+	// A file open for writing prevents a read-only remount, although a file system error can still
+	// force one. So this test covers only the flag.
 	g.stop("c")
 	if err := unix.Mount("", dir, "", unix.MS_REMOUNT|unix.MS_RDONLY, ""); err != nil {
 		t.Fatal(err)
@@ -225,11 +225,10 @@ func TestReadOnlyDisk(t *testing.T) {
 	}
 }
 
-// What cannot be written for another reason than a full disk ends the process, with the reason and
-// without a panic, whatever it was that was to be written.
+// Any write error other than a full disk is fatal, with a reason and without a panic.
 func TestBrokenDisk(t *testing.T) {
 	g, fatal := diskGroup(t)
-	g.found("a", "b", "c")
+	g.bootstrap("a", "b", "c")
 	g.commit(3)
 	g.agree(big(0), big(1), big(2))
 
@@ -258,16 +257,16 @@ func TestBrokenDisk(t *testing.T) {
 	}
 }
 
-// Raft may want to store its term while it is being stopped: that is no fault of the disk.
-func TestTermAfterTheEnd(t *testing.T) {
+// Raft may store its term during shutdown, which is not a disk error.
+func TestTermWriteDuringShutdown(t *testing.T) {
 	g, _ := diskGroup(t)
-	g.found("a")
+	g.bootstrap("a")
 	disk := g.nodes["a"].store.disk
 	g.stop("a")
 	fatal := make(chan error, 1)
 	disk.fatal = func(err error) { fatal <- err }
 	done := make(chan struct{})
-	go func() { // which it ends
+	go func() { // Set ends this goroutine
 		defer close(done)
 		if err := disk.SetUint64([]byte(keyTerm), 1000); err != nil {
 			t.Errorf("it goes on with %v", err)
@@ -279,7 +278,7 @@ func TestTermAfterTheEnd(t *testing.T) {
 	}
 }
 
-// breakDisk closes the file under a store's feet: each write gives EBADF from now on. Reading goes on.
+// breakDisk closes the store's file, so that writes fail with EBADF. Reads still work.
 func breakDisk(n *Node) {
 	path := filepath.Join(n.cfg.Dir, boltFile)
 	fds, _ := os.ReadDir("/proc/self/fd")
@@ -297,11 +296,11 @@ func breakDisk(n *Node) {
 	}
 }
 
-// What a peer's answer says about its store.
-func TestPatientWithFullPeer(t *testing.T) {
+// A peer's response reveals that it cannot store entries.
+func TestTransportWithFullPeer(t *testing.T) {
 	g, _ := diskGroup(t)
 	dir := smallDisk(t, g, "b")
-	g.found("a", "b")
+	g.bootstrap("a", "b")
 	empty := fill(t, dir)
 	a, b := g.nodes["a"], g.nodes["b"]
 	within(t, 2*time.Second, "b is full", func() bool { return b.DiskFull() != nil })

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// reinstall starts a node with a new id and nothing in its directory at the address of
-// another one.
+// reinstall starts a node with a new id and an empty directory at another node's address.
 func (g *group) reinstall(old, id string) *Node {
 	g.t.Helper()
 	g.stop(old)
@@ -21,12 +20,12 @@ func (g *group) reinstall(old, id string) *Node {
 	return g.start(id)
 }
 
-// Of three voters c was away while "2" was committed. Then b loses its disks and a
-// dies: with a vote from b's address c would lead a group that has forgotten "2". The
-// dialers here ask whoever is there, as agents before this release do.
-func TestNoVoteWithoutMemory(t *testing.T) {
+// Voter c was down while "2" was committed. Then b is wiped and a dies. With a vote from b's
+// address, c would lead a group that has lost "2". The dialers here do not verify ids, like
+// those of older releases.
+func TestWipedNodeDoesNotVote(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.apply("a", "1")
 		g.agree("1")
 		g.stop("c")
@@ -45,7 +44,7 @@ func TestNoVoteWithoutMemory(t *testing.T) {
 		if b.HasState() {
 			t.Error("a stranger's term is in an empty store")
 		}
-		// The one that has all is back, and the emptied host is let in as who it is.
+		// The node with the full log returns, and the wiped host joins under its new id.
 		g.start("a")
 		if id := g.leader(10 * time.Second); id != "a" {
 			t.Fatalf("%s leads", id)
@@ -67,11 +66,11 @@ func TestNoVoteWithoutMemory(t *testing.T) {
 	})
 }
 
-// A leader that takes an emptied host for the voter that it was can store with it, but
-// cannot hand leadership to it, nor does it elect anybody.
-func TestNoLeadershipWithoutMemory(t *testing.T) {
+// A leader that mistakes a wiped host for the old voter can replicate to it, but cannot
+// transfer leadership to it or get its vote.
+func TestWipedNodeDoesNotLead(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.apply("a", "1")
 		b := g.reinstall("b", "b2")
 		g.apply("a", "2")
@@ -80,7 +79,7 @@ func TestNoLeadershipWithoutMemory(t *testing.T) {
 			t.Error("leadership handed over")
 		}
 		time.Sleep(5 * time.Second)
-		if b.IsLeader() || b.remembers(t) {
+		if b.IsLeader() || b.isMember(t) {
 			t.Error("it thinks that it is a member")
 		}
 		g.leader(10 * time.Second)
@@ -94,13 +93,13 @@ func TestNoLeadershipWithoutMemory(t *testing.T) {
 	})
 }
 
-func (n *Node) remembers(t *testing.T) bool { return n.peers.isMember(t.Context()) }
+func (n *Node) isMember(t *testing.T) bool { return n.peers.isMember(t.Context()) }
 
-// A member is not given a vote before it knows that it is a member: it would not use it,
-// and a group of two could never elect anybody again.
-func TestNoVoteForWhoDoesNotKnow(t *testing.T) {
+// A member is not promoted before it knows of its membership. It would not vote, and a
+// group of two could never elect a leader again.
+func TestPromoteWaitsForMembership(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a")
+		g.bootstrap("a")
 		ctx := ctxFor(t, time.Minute)
 		if err := g.nodes["a"].AddNonvoter(ctx, "b", "host-b"); err != nil {
 			t.Fatal(err)
@@ -121,11 +120,10 @@ func TestNoVoteForWhoDoesNotKnow(t *testing.T) {
 	})
 }
 
-// Before an emptied node has asked to be let in it takes nothing of what is sent to its
-// former self, and says who sends it.
+// Until it asks to join, a wiped node rejects RPCs for its old id and reports their senders.
 func TestCallers(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.apply("a", "1")
 		g.strict = true
 		b := g.reinstall("b", "b2")

@@ -23,7 +23,7 @@ import (
 // node must not run: the excluded nodes could form a majority of the old group and elect a second primary.
 var ErrGivenUp = errors.New("this node was given up when its group was recovered")
 
-// Lineage is the recovery generation of a group. It changes when an operator recovers the group
+// Lineage identifies a recovery generation of a group. It changes when an operator recovers the group
 // from the loss of its majority. Each node stores the newest generation that it has seen.
 type Lineage struct {
 	// Number counts the recoveries; 0: there was none.

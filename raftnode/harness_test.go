@@ -201,7 +201,7 @@ type group struct {
 	nodes map[string]*Node
 	fsms  map[string]*journal
 	tune  func(*Config)
-	// strict nodes take nothing before they have asked a group to let them in.
+	// strict nodes reject RPCs until they have asked to join a group.
 	strict bool
 }
 
@@ -219,7 +219,7 @@ func newGroup(t *testing.T) *group {
 func inBubble(t *testing.T, f func(t *testing.T, g *group)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		// Registered first, so run last: what Raft has begun ends within its time limits.
+		// Registered first, so it runs last: lets Raft's pending operations time out.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		f(t, newGroup(t))
 	})
@@ -271,7 +271,7 @@ func (g *group) crash(id string) {
 	g.t.Helper()
 	n := g.nodes[id]
 	n.store.mu.Lock()
-	n.store.committed = ^uint64(0) // noteCommit has nothing to add
+	n.store.committed = ^uint64(0) // so that saveCommit writes nothing
 	n.store.mu.Unlock()
 	n.marks.mu.Lock()
 	n.marks.files = nil
@@ -286,7 +286,7 @@ func ctxFor(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// within fails the test if ok does not come to hold in d, and returns how long it took.
+// within waits up to d for ok and returns how long that took. It fails the test on timeout.
 func within(t *testing.T, d time.Duration, what string, ok func() bool) time.Duration {
 	t.Helper()
 	start := time.Now()
@@ -299,7 +299,7 @@ func within(t *testing.T, d time.Duration, what string, ok func() bool) time.Dur
 	return time.Since(start)
 }
 
-// leader waits for one that can commit and returns its id.
+// leader waits for a leader that can commit and returns its id.
 func (g *group) leader(d time.Duration) string {
 	g.t.Helper()
 	var leader string
@@ -322,8 +322,8 @@ func (g *group) apply(id, cmd string) {
 	}
 }
 
-// found starts the nodes: the first founds the group, the others become voters.
-func (g *group) found(ids ...string) {
+// bootstrap starts the nodes: the first bootstraps the group, the others become voters.
+func (g *group) bootstrap(ids ...string) {
 	g.t.Helper()
 	first := g.start(ids[0])
 	if err := first.Bootstrap(); err != nil {

@@ -8,7 +8,7 @@ import (
 	"ha/internal/wait"
 )
 
-func TestSpacing(t *testing.T) {
+func TestHeartbeatLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const apart = 200 * time.Millisecond
 		time.Sleep(wait.Next())

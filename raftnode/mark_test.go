@@ -37,12 +37,12 @@ func (g *group) marked() (path func(id string) string) {
 	return path
 }
 
-// A store that is put back from an old copy is refused; the one that it replaced is not, nor is the old
-// one once nobody knows better.
+// A store restored from an old copy is refused. The current store is accepted, and so is the old
+// one when no mark is ahead of it.
 func TestOldStoreIsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		path := g.marked()
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.apply("a", "1")
 		g.agree("1")
 		g.stop("c")
@@ -72,7 +72,7 @@ func TestOldStoreIsRefused(t *testing.T) {
 		g.start("c")
 		g.agree("1", "2")
 
-		// What is torn, of another node, missing or of another size says nothing.
+		// A corrupt, foreign, missing or wrongly sized mark is ignored.
 		g.stop("c")
 		g.copyDir("c.old", "c")
 		for name, text := range map[string][]byte{
@@ -127,7 +127,7 @@ func TestOldStoreWouldLoseACommit(t *testing.T) {
 				path := g.marked()
 				marks = []MarkFile{{Path: path("c")}}
 			}
-			g.found("a", "b", "c")
+			g.bootstrap("a", "b", "c")
 			g.apply("a", "1")
 			g.agree("1")
 			g.stop("c")
@@ -160,15 +160,15 @@ func TestOldStoreWouldLoseACommit(t *testing.T) {
 	}
 }
 
-// An idle group writes no mark; a busy one at most one a second; a directory that was swapped gets it
-// again, and one that is not ready does not.
+// An idle group writes no marks, and a busy one at most one a second. A swapped directory gets
+// its mark again, and one that is not ready does not.
 func TestMarksAreWrittenRarely(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		var ready atomic.Bool
 		var writes int
 		path := filepath.Join(g.dir, "mark")
 		g.tune = func(c *Config) { c.Marks = []MarkFile{{Path: path, Ready: ready.Load}} }
-		g.found("a")
+		g.bootstrap("a")
 		read := func() mark { m, _ := decodeMark(must(os.ReadFile(path))); return m }
 		g.apply("a", "1")
 		time.Sleep(3 * time.Second)
@@ -213,12 +213,12 @@ func TestMarksAreWrittenRarely(t *testing.T) {
 	})
 }
 
-// Between taking back entries that a new leader does not have and storing that leader's, the store is
-// behind where it was. A node that ends just there is taken again.
-func TestMarkBeforeACut(t *testing.T) {
+// Between truncating conflicting entries and storing the new leader's, the store is behind its
+// earlier position. A node that crashes at that point can still restart.
+func TestMarkBeforeTruncation(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		path := g.marked()
-		g.found("a")
+		g.bootstrap("a")
 		for _, s := range []string{"1", "2", "3"} {
 			g.apply("a", s)
 		}

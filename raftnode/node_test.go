@@ -68,7 +68,7 @@ func TestFormingAGroup(t *testing.T) {
 
 func TestApply(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		ctx := ctxFor(t, time.Second)
 		i1, resp, err := g.nodes["a"].Apply(ctx, []byte("x"))
 		if err != nil || resp != 1 {
@@ -102,11 +102,11 @@ func TestApply(t *testing.T) {
 
 func TestIsolatedLeader(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.apply("a", "1")
 		a := g.nodes["a"]
 		g.net.isolate("host-a")
-		// Neither is the answer "no": the others could have got it.
+		// The outcome is unknown: the other nodes may have received the entry.
 		_, _, err := a.Apply(ctxFor(t, 50*time.Millisecond), []byte("short"))
 		if !errors.Is(err, ErrOutcomeUnknown) {
 			t.Errorf("deadline: %v", err)
@@ -134,7 +134,7 @@ func TestIsolatedLeader(t *testing.T) {
 
 func TestLeaderGone(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		var sum, most time.Duration
 		const rounds = 10
 		for i := range rounds {
@@ -153,7 +153,7 @@ func TestLeaderGone(t *testing.T) {
 
 func TestTransferLeadership(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		a, b, ctx := g.nodes["a"], g.nodes["b"], ctxFor(t, 5*time.Second)
 		within(t, time.Second, "b knows the group", func() bool { return b.LastIndex() == a.LastIndex() })
 		start := time.Now()
@@ -169,17 +169,17 @@ func TestTransferLeadership(t *testing.T) {
 			t.Error("b stepped down for nobody")
 		}
 		// The change that nobody read is replaced by the latest.
-		synctest.Wait() // Raft tells a by a goroutine of its own
+		synctest.Wait() // Raft notifies a from its own goroutine
 		if <-a.Leadership() {
 			t.Error("a still hears that it leads")
 		}
 	})
 }
 
-// Raft stands still if its notifications are not taken, so they are, whether or not anybody reads ours.
-func TestNobodyReadsLeadership(t *testing.T) {
+// Raft blocks on unread notifications, so the node drains them even if Leadership is never read.
+func TestUnreadLeadershipDoesNotBlock(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		for i := range 60 {
 			from := g.leader(5 * time.Second)
 			to := string("abc"[i%3])
@@ -205,9 +205,9 @@ func TestNobodyReadsLeadership(t *testing.T) {
 	})
 }
 
-func TestShutdownTellsLeadership(t *testing.T) {
+func TestShutdownReportsLostLeadership(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a")
+		g.bootstrap("a")
 		a := g.nodes["a"]
 		<-a.Leadership()
 		g.stop("a")
@@ -220,11 +220,10 @@ func TestShutdownTellsLeadership(t *testing.T) {
 	})
 }
 
-// What Raft has in a queue when it is shut down gets an answer too: a bubble does not end
-// while somebody waits for one.
-func TestShutdownLeavesNobodyWaiting(t *testing.T) {
+// Futures still queued at shutdown complete too; otherwise the bubble would not end.
+func TestShutdownCompletesFutures(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a")
+		g.bootstrap("a")
 		a := g.nodes["a"]
 		<-a.Leadership()
 		var wg sync.WaitGroup
@@ -241,7 +240,7 @@ func TestShutdownLeavesNobodyWaiting(t *testing.T) {
 // entry for up to 10 s.
 func TestReturningVoterCountsAtOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.stop("b")
 		time.Sleep(time.Minute)
 		if err := g.nodes["a"].TransferLeadership(ctxFor(t, time.Second), "b", "host-b"); err == nil {
@@ -254,7 +253,7 @@ func TestReturningVoterCountsAtOnce(t *testing.T) {
 		if took := time.Since(start); took > 500*time.Millisecond {
 			t.Errorf("committed after %v", took)
 		}
-		// To a peer that is gone for good nothing is sent for ever.
+		// Retries to a peer that is gone for good eventually stop.
 		ctx := ctxFor(t, 5*time.Second)
 		if err := g.nodes["a"].Remove(ctx, "c"); err != nil {
 			t.Error(err)
@@ -287,7 +286,7 @@ func TestResolve(t *testing.T) {
 
 func TestIdleGroupIsQuiet(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.agree()
 		time.Sleep(2 * time.Second)
 		g.log.take()

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// readable lists what others may do anything with, at and below dir.
+// readable lists the paths at and below dir that have group or other permissions.
 func readable(t *testing.T, dir string) []string {
 	t.Helper()
 	var found []string
@@ -30,8 +30,8 @@ func readable(t *testing.T, dir string) []string {
 	return found
 }
 
-// Raft makes its snapshots for everybody to read; ours are private from the first byte
-// on, also in a directory that was there before.
+// Snapshots are private from the first byte, even in an existing directory, although Raft
+// creates them world-readable.
 func TestSnapshotsArePrivate(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Chmod(dir, 0o755); err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// fatals collects why nodes end themselves.
+// fatals collects the nodes' fatal errors.
 type fatals struct {
 	mu  sync.Mutex
 	why map[string]error
@@ -23,8 +23,8 @@ func (f *fatals) of(id string) error {
 	return f.why[id]
 }
 
-// mortal lets nodes end themselves, and gives why they did.
-func (g *group) mortal() *fatals {
+// recordFatals makes the nodes record their fatal errors.
+func (g *group) recordFatals() *fatals {
 	f := &fatals{why: map[string]error{}}
 	tune := g.tune
 	g.tune = func(c *Config) {
@@ -41,7 +41,7 @@ func (g *group) mortal() *fatals {
 	return f
 }
 
-// recover forms the group anew on one node, without the lost ones.
+// recover recovers the group on one node, excluding the lost nodes.
 func (g *group) recover(on string, lost ...string) Lineage {
 	g.t.Helper()
 	var given []GivenUp
@@ -60,13 +60,13 @@ func (g *group) recover(on string, lost ...string) Lineage {
 	return l
 }
 
-// b, c and d are lost: a and e go on. What a had of the old log counts, what e had otherwise does not, and
-// e is a voter again when a's group lets it in.
-func TestFormAnew(t *testing.T) {
+// b, c and d are lost; a and e survive. a's log wins, e's conflicting entries are discarded, and e
+// becomes a voter again when it joins a's group.
+func TestRecovery(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		g.marked()
-		ended := g.mortal()
-		g.found("a", "b", "c", "d", "e")
+		ended := g.recordFatals()
+		g.bootstrap("a", "b", "c", "d", "e")
 		g.apply("a", "1")
 		g.agree("1")
 		g.net.isolate("host-e")
@@ -94,7 +94,7 @@ func TestFormAnew(t *testing.T) {
 			t.Errorf("a led until %v ago", time.Since(heard))
 		}
 
-		g.nodes["e"].mismatches.joining.Store(false) // as a founder, which never asked to be let in
+		g.nodes["e"].mismatches.joining.Store(false) // like the bootstrapping node, which never asked to join
 		l := g.recover("a", "b", "c", "d")
 		if id := g.leader(5 * time.Second); id != "a" {
 			t.Fatalf("%s leads", id)
@@ -122,7 +122,7 @@ func TestFormAnew(t *testing.T) {
 			t.Errorf("e keeps entry %d of its old log: %v", first, err)
 		}
 
-		// Both are started again and elect as ever; a second start does not form the group once more.
+		// After a restart both elect normally, and the recovery is not repeated.
 		for _, id := range []string{"a", "e"} {
 			g.stop(id)
 		}
@@ -157,13 +157,13 @@ func TestFormAnew(t *testing.T) {
 	})
 }
 
-// The process ends at any point of forming the group anew: the next one goes on from there.
-func TestFormAnewInterrupted(t *testing.T) {
+// After a crash at any point of a recovery, the next start completes it.
+func TestRecoveryInterrupted(t *testing.T) {
 	for _, at := range []string{"written down", "snapshot", "log removed"} {
 		t.Run(at, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, g *group) {
 				g.marked()
-				g.found("a", "b", "c")
+				g.bootstrap("a", "b", "c")
 				g.apply("a", "1")
 				g.apply("a", "2")
 				g.agree("1", "2")
@@ -180,7 +180,7 @@ func TestFormAnewInterrupted(t *testing.T) {
 				journal := filepath.Join(g.dir, "a", generationFile)
 				before := must(os.ReadFile(journal))
 				if at != "written down" {
-					g.halfForm("a", at == "log removed")
+					g.partialRecovery("a", at == "log removed")
 					if now := must(os.ReadFile(journal)); string(now) != string(before) {
 						t.Fatalf("the file was changed too early: %s", now)
 					}
@@ -200,8 +200,8 @@ func TestFormAnewInterrupted(t *testing.T) {
 	}
 }
 
-// halfForm does the first steps of forming a group anew, and leaves the file as it was.
-func (g *group) halfForm(id string, cut bool) {
+// partialRecovery performs the first steps of a recovery, leaving the generation file unchanged.
+func (g *group) partialRecovery(id string, cut bool) {
 	g.t.Helper()
 	cfg := Config{Dir: filepath.Join(g.dir, id), ID: id, Addr: "host-" + id, FSM: &journal{}}.withDefaults()
 	st, err := openStore(cfg)
@@ -227,12 +227,12 @@ func (g *group) halfForm(id string, cut bool) {
 	}
 }
 
-// A node that was given up itself would end those that went on without it, and one whose promises are over
-// another one that recovers the group.
+// GiveUp fails on an excluded node, which would stop the surviving group, and after the promise has
+// expired, when another node may be recovering the group.
 func TestGiveUpRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		ended := g.mortal()
-		g.found("a", "b", "c")
+		ended := g.recordFatals()
+		g.bootstrap("a", "b", "c")
 		lost := []GivenUp{{ID: "b"}, {ID: "c"}}
 		a := g.nodes["a"]
 		if busy := a.Promise("a"); busy != "" {
@@ -253,11 +253,11 @@ func TestGiveUpRefused(t *testing.T) {
 	})
 }
 
-// Two parts of a group were recovered, each without the other: one of them ends, and not both.
+// If two parts of a group are recovered independently, exactly one of them stops.
 func TestTwoRecoveries(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		ended := g.mortal()
-		g.found("a", "b", "c", "d", "e")
+		ended := g.recordFatals()
+		g.bootstrap("a", "b", "c", "d", "e")
 		g.apply("a", "1")
 		g.agree("1")
 		for _, id := range []string{"c", "d", "e"} {
@@ -312,10 +312,10 @@ func TestLineage(t *testing.T) {
 	}
 }
 
-// A file that cannot be read is no reason to forget what it said.
-func TestLineageFileTorn(t *testing.T) {
+// An unreadable generation file is an error, not an empty generation.
+func TestGenerationFileCorrupt(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a")
+		g.bootstrap("a")
 		g.stop("a")
 		if err := os.WriteFile(filepath.Join(g.dir, "a", generationFile), []byte(`{"number":1,`), 0o600); err != nil {
 			t.Fatal(err)

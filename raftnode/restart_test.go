@@ -11,7 +11,7 @@ import (
 
 func TestRestartOfAll(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		var want []string
 		for round := range 3 {
 			leader := g.leader(5 * time.Second)
@@ -39,7 +39,7 @@ func TestRestartOfAll(t *testing.T) {
 // finds a leader afterwards (with Raft's own RestoreCommittedLogs it does not: no members are left).
 func TestLoneNodeKnowsTheState(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.apply("a", "1")
 		g.apply("a", "2")
 		g.agree("1", "2")
@@ -63,7 +63,7 @@ func TestLoneNodeKnowsTheState(t *testing.T) {
 
 func TestCrashLosesASecondAtMost(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		g.apply("a", "1")
 		g.agree("1")
 		time.Sleep(1100 * time.Millisecond)
@@ -83,7 +83,7 @@ func TestCrashLosesASecondAtMost(t *testing.T) {
 
 func TestSnapshots(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		g.found("a")
+		g.bootstrap("a")
 		var want []string
 		say := func(s string) { want = append(want, s); g.apply("a", s) }
 		for i := range 20 {
@@ -147,8 +147,8 @@ func TestRandomFaults(t *testing.T) {
 
 func randomFaults(t *testing.T, g *group, r *rand.Rand) {
 	ids := []string{"a", "b", "c"}
-	g.marked() // they refuse no store that was only crashed
-	g.found(ids...)
+	g.marked() // marks must not reject a store after a mere crash
+	g.bootstrap(ids...)
 	var acked []string
 	for step := range 60 {
 		id := ids[r.IntN(3)]

@@ -31,7 +31,7 @@ func TestHungDisk(t *testing.T) {
 				return nil
 			}
 		}
-		g.found("a")
+		g.bootstrap("a")
 		time.Sleep(10 * time.Second)
 		hangs.Store(true)
 		start := time.Now()
@@ -50,10 +50,10 @@ func TestHungDisk(t *testing.T) {
 }
 
 // A leader whose disk hangs is replaced while the primary's lease (5 s) lasts, and
-// follows when its disk is well again.
+// becomes a follower when its disk recovers.
 func TestHungDiskOfLeader(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
-		var hangs atomic.Value // id of the node whose disk does
+		var hangs atomic.Value // id of the node whose disk hangs
 		hangs.Store("")
 		release := make(chan struct{})
 		g.tune = func(c *Config) {
@@ -66,14 +66,14 @@ func TestHungDiskOfLeader(t *testing.T) {
 				return nil
 			}
 		}
-		g.found("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		old := g.leader(5 * time.Second)
 		time.Sleep(10 * time.Second)
 		hangs.Store(old)
 		well := sync.OnceFunc(func() { hangs.Store(""); close(release) })
 		defer well() // or nothing ends
-		// 0.5 s to the next look, 2 s until it is muted, 0.6 to 1.2 s to an election, and to
-		// another one where the two vote each for itself.
+		// 0.5 s to the next check, 2 s until the leader is muted, 0.6 to 1.2 s to an election, and
+		// as much again after a split vote.
 		took := within(t, 5*time.Second, "another leads", func() bool {
 			for id, n := range g.nodes {
 				if id != old && n.IsLeader() {
@@ -103,7 +103,7 @@ func TestFailingDisk(t *testing.T) {
 				c.Fatal = func(error) { calls.Add(1) }
 				c.ProbeDisk = func() error { return err }
 			}
-			g.found("a")
+			g.bootstrap("a")
 			time.Sleep(5 * time.Second)
 			if got := calls.Load(); got != 0 != isFatal || got > 1 {
 				t.Errorf("%v: fatal %d times", err, got)
@@ -213,7 +213,7 @@ func TestSecondOpenFailsFast(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesNonsense(t *testing.T) {
+func TestOpenRejectsInvalidConfig(t *testing.T) {
 	g := newGroup(t)
 	cfg := Config{Dir: filepath.Join(g.dir, "x"), ID: "", FSM: &journal{}, Listener: g.net.listen("x"), Dial: g.net.dialer("x")}
 	if _, err := Open(cfg); err == nil {
@@ -225,7 +225,7 @@ func TestOpenRefusesNonsense(t *testing.T) {
 		t.Error("opened with a lease longer than the heartbeat")
 	}
 	cfg.Timing, cfg.Listener = Timing{}, g.net.listen("x")
-	n, err := Open(cfg) // the failed ones have let go of the store
+	n, err := Open(cfg) // the failed calls have released the store
 	if err != nil {
 		t.Fatal(err)
 	}

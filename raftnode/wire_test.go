@@ -218,8 +218,7 @@ func TestWrongSecretStaysOut(t *testing.T) {
 	}
 }
 
-// Whoever is at a voter's address with another id gets nothing that is meant for the
-// voter, and does not count as it.
+// A node with another id at a voter's address gets none of the voter's RPCs and does not count as it.
 func TestAnotherNodeAtItsAddress(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

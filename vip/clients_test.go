@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// vanish ends a connection without a word to the other end, as a loss of power does.
+// vanish drops a connection without notifying the peer, like a power loss.
 func vanish(t *testing.T, c net.Conn) {
 	t.Helper()
 	raw, err := c.(*net.TCPConn).SyscallConn()
@@ -20,7 +20,7 @@ func vanish(t *testing.T, c net.Conn) {
 	must(t, c.Close())
 }
 
-// Who waits for an answer of a host that is lost hears of it from the one that takes the address over.
+// A client waiting on a lost host is reset by the address's new holder.
 func TestClientsOfALostHost(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -62,7 +62,7 @@ func TestClientsOfALostHost(t *testing.T) {
 		ended(t, 2*time.Second, "client "+string(rune('1'+i)), w)
 	}
 
-	// One that is connected is not harmed.
+	// A live connection is not affected.
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		client, server := h.connect(t, both, vip)
 		clients, err := ClientsOf(vip, port)

@@ -40,7 +40,7 @@ func twoHosts(t *testing.T) *hosts {
 	if os.Geteuid() != 0 {
 		t.Skip("NOT TESTED: network namespaces need root; run as root to test the virtual IP")
 	}
-	runtime.LockOSThread() // never unlocked: nobody else may get a thread in another namespace
+	runtime.LockOSThread() // never unlocked, so that no other goroutine runs in this namespace
 	there, err := netns.New()
 	if errors.Is(err, unix.EPERM) {
 		t.Skip("NOT TESTED: no network namespace can be made here:", err)
@@ -58,7 +58,7 @@ func twoHosts(t *testing.T) *hosts {
 	return h
 }
 
-// plug lays the cable and gives both ends their addresses.
+// plug connects the hosts and assigns their addresses.
 func (h *hosts) plug(t *testing.T, there netns.NsHandle) {
 	t.Helper()
 	must(t, h.here.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: cable}, PeerName: "peer0"}))
@@ -93,7 +93,7 @@ func add(t *testing.T, h *netlink.Handle, dev, cidr string) {
 	must(t, h.AddrAdd(l, a))
 }
 
-// find gives the entries of an address on a host.
+// find returns the entries of an address on a host.
 func find(t *testing.T, h *netlink.Handle, addr netip.Addr) []netlink.Addr {
 	t.Helper()
 	list, err := h.AddrList(nil, netlink.FAMILY_ALL)
@@ -120,8 +120,8 @@ func (h *hosts) listen(t *testing.T, addr netip.Addr) *socket {
 	return s
 }
 
-// believes gives the link-layer address at which the peer thinks addr is.
-func (h *hosts) believes(t *testing.T, addr netip.Addr) string {
+// cachedMAC returns the peer's neighbour cache entry for addr.
+func (h *hosts) cachedMAC(t *testing.T, addr netip.Addr) string {
 	t.Helper()
 	l, err := h.there.LinkByName(cable)
 	must(t, err)
@@ -170,7 +170,7 @@ func (h *hosts) open(t *testing.T, cfg Config) *Manager {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		runtime.LockOSThread() // it opens sockets when a link was made anew
+		runtime.LockOSThread() // Run opens sockets when a link is recreated
 		if err := netns.Set(h.ns); err != nil {
 			t.Error(err)
 		}
@@ -200,7 +200,7 @@ func renew(t *testing.T, m *Manager, role Role, lease time.Duration) (stop func(
 	return stop
 }
 
-// within waits for a condition and says how long it took.
+// within waits for a condition and returns how long it took.
 func within(t *testing.T, limit time.Duration, what string, ok func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()

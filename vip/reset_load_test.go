@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// All of thousands of connections hear of the end of their address.
+// Thousands of connections are all reset when their address is removed.
 func TestThousandsOfConnections(t *testing.T) {
 	const many = 4000
 	var l unix.Rlimit

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connect gives both ends of a connection from the peer to an address of this host.
+// connect returns both ends of a connection from the peer to an address of this host.
 func (h *hosts) connect(t *testing.T, at net.Listener, addr netip.Addr) (client, server net.Conn) {
 	t.Helper()
 	must(t, netns.Set(h.far))
@@ -42,7 +42,7 @@ func listenBoth(t *testing.T) net.Listener {
 	return l
 }
 
-// waiting has the client wait for something that never comes, and tells how that ended.
+// waiting blocks the client in a read and delivers the read's error.
 func waiting(client net.Conn) <-chan error {
 	done := make(chan error, 1)
 	go func() {
@@ -64,9 +64,8 @@ func ended(t *testing.T, limit time.Duration, what string, wait <-chan error) {
 	}
 }
 
-// Whoever waits for an answer through an address hears of its end: when the role
-// goes, and when a lease ends that is not renewed, before the kernel drops the
-// address. Connections to other addresses go on, and so do those who listen.
+// Clients of an address are reset when the role is dropped, and when the lease expires,
+// before the kernel drops the address. Listeners and other addresses are not affected.
 func TestConnectionsEndWithTheAddress(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -115,9 +114,8 @@ func TestConnectionsEndWithTheAddress(t *testing.T) {
 	}
 }
 
-// The last part of a second of a lease is used too: what is put on for whole seconds
-// is put on again for the rest.
-func TestRestOfALease(t *testing.T) {
+// The last fraction of a second of a lease is used too, by renewing the address.
+func TestLeaseRemainderIsUsed(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
 	m := h.open(t, Config{})
@@ -130,7 +128,7 @@ func TestRestOfALease(t *testing.T) {
 	}
 }
 
-// Many connections do not keep the address for long.
+// Many connections do not delay the removal for long.
 func TestManyConnections(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -156,8 +154,8 @@ func TestDiagNumbers(t *testing.T) {
 	}
 }
 
-// Whoever is connected to a dead server hears of its end, at one address or at all, and so does who is
-// about to connect. Servers beside it go on.
+// EndServer resets a dead server's connections and listeners, at one address or at all. Other
+// servers are not affected.
 func TestEndServer(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)

@@ -20,8 +20,8 @@ import (
 
 const lease = 5 * time.Second
 
-// An address is put on with the lease as its lifetime, is no source address, is
-// announced, and goes at once when the role does.
+// An address gets the lease as its lifetime, is never a source address, is announced,
+// and is removed as soon as the role is dropped.
 func TestHoldAndDrop(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -36,7 +36,7 @@ func TestHoldAndDrop(t *testing.T) {
 		if ones, bits := e.Mask.Size(); e.ValidLft < 3 || e.ValidLft > 4 || e.PreferedLft != 0 || ones != bits {
 			t.Errorf("%s is on for %d s, preferred for %d s", e.IPNet, e.ValidLft, e.PreferedLft)
 		}
-		took := within(t, time.Second, "the peer knows", func() bool { return h.believes(t, vip) == h.mac(t) })
+		took := within(t, time.Second, "the peer knows", func() bool { return h.cachedMAC(t, vip) == h.mac(t) })
 		t.Logf("%s: the peer knew after %s", vip, took)
 	}
 	for _, s := range m.Status() {
@@ -54,7 +54,7 @@ func TestHoldAndDrop(t *testing.T) {
 	}
 }
 
-// Each grant renews it; the last second is not renewed; without grants it goes.
+// Each grant renews the address, except in the lease's last second. Without grants it expires.
 func TestRenewedAndOver(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -73,22 +73,21 @@ func TestRenewedAndOver(t *testing.T) {
 	})
 }
 
-// A lease that was over when the grant came through, as after a stop of this process,
-// puts nothing on and announces nothing.
-func TestOverBeforeItCame(t *testing.T) {
+// A lease that arrives expired, as after a pause, adds and announces nothing.
+func TestLeaseArrivesExpired(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
 	m := h.open(t, Config{})
 	h.mislead(t, vip4)
 	m.Hold(Primary, boottime()-time.Millisecond)
-	m.Drop(Reader) // a pass was made
-	if len(find(t, h.here, vip4)) != 0 || m.Status()[0].Held || h.believes(t, vip4) != oldMAC.String() {
-		t.Errorf("%+v, the peer believes %s", m.Status(), h.believes(t, vip4))
+	m.Drop(Reader) // waits for a pass
+	if len(find(t, h.here, vip4)) != 0 || m.Status()[0].Held || h.cachedMAC(t, vip4) != oldMAC.String() {
+		t.Errorf("%+v, the peer believes %s", m.Status(), h.cachedMAC(t, vip4))
 	}
 }
 
-// Whatever is changed by hand is changed back, and what an earlier run left goes
-// where this host has not the role.
+// Manual changes are undone, and an address left by an earlier run is removed if this
+// host lacks the role.
 func TestReconcile(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -130,11 +129,11 @@ func TestReconcile(t *testing.T) {
 		macs := m.MACs()
 		return len(macs) == 1 && macs[0].String() == mac.String()
 	})
-	within(t, 3*time.Second, "the peer knows the new link-layer address", func() bool { return h.believes(t, vip4) == mac.String() })
+	within(t, 3*time.Second, "the peer knows the new link-layer address", func() bool { return h.cachedMAC(t, vip4) == mac.String() })
 }
 
-// A link that was made anew has another index, and no addresses.
-func TestLinkMadeAnew(t *testing.T) {
+// A recreated link has a new index and no addresses.
+func TestLinkRecreated(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
 	m := h.open(t, Config{Addresses: []Address{{Addr: vip4, Interface: cable, Role: Primary}}})
@@ -150,7 +149,7 @@ func TestLinkMadeAnew(t *testing.T) {
 	})
 }
 
-// The addresses of the two roles come and go apart.
+// The addresses of the two roles are independent.
 func TestRoles(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -210,7 +209,7 @@ func TestAgentKilled(t *testing.T) {
 	}
 }
 
-// TestHolder is no test: it is the process that TestAgentKilled kills.
+// TestHolder is the helper process that TestAgentKilled kills.
 func TestHolder(t *testing.T) {
 	lease, err := time.ParseDuration(os.Getenv("VIP_TEST_HOLDER"))
 	if err != nil {
@@ -224,8 +223,8 @@ func TestHolder(t *testing.T) {
 	_ = m.Run(ctx)
 }
 
-// A stranger that has the address is reported. A successor takes it all the same, and
-// keeps it; where no member can have had it before it is the stranger's.
+// A non-member that has the address is reported. A successor takes the address anyway,
+// unless no member can have held it before.
 func TestDuplicate(t *testing.T) {
 	for name, c := range map[string]struct{ member, first bool }{"stranger": {}, "member": {member: true}, "first": {first: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -266,7 +265,7 @@ func TestDuplicate(t *testing.T) {
 	}
 }
 
-// Who yields keeps the addresses, silent, until a member has them; a second at most.
+// After Yield the addresses stay, unannounced, until a member claims them or a second passes.
 func TestYield(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -277,14 +276,14 @@ func TestYield(t *testing.T) {
 		m.Hold(Primary, boottime()+lease)
 		within(t, time.Second, "put on", held)
 	}
-	m.Yield(Primary) // what is not held is not
+	m.Yield(Primary) // no effect when the role is not held
 	if !gone() {
 		t.Fatal("put on")
 	}
 
 	hold()
 	m.Yield(Primary)
-	m.Drop(Reader) // a pass was made
+	m.Drop(Reader) // waits for a pass
 	stranger := net.HardwareAddr{2, 0, 0, 0, 0, 0x98}
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		s := h.listen(t, vip)
@@ -319,11 +318,11 @@ func TestYield(t *testing.T) {
 
 	hold()
 	m.Yield(Primary)
-	m.Drop(Primary) // the lease is over, say
+	m.Drop(Primary) // as when the lease expires
 	within(t, 100*time.Millisecond, "gone", gone)
 }
 
-// A member that was stopped and announces what it has no longer is contradicted.
+// The address is defended against a paused member's stale announcement.
 func TestClaimIsAnswered(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -354,8 +353,8 @@ func TestClaimIsAnswered(t *testing.T) {
 	}
 }
 
-// A claim that is forged or mistyped does not take the address off its holder, and is
-// contradicted: rarely, and only with a lease that is younger than the claim.
+// A forged or mistyped claim does not remove the address. The holder defends it, at a
+// limited rate and only with a lease newer than the claim.
 func TestForgedClaim(t *testing.T) {
 	t.Parallel()
 	h := twoHosts(t)
@@ -406,13 +405,13 @@ func TestForgedClaim(t *testing.T) {
 	}
 	within(t, 2*rarely, "once more, and the network knows", func() bool {
 		held()
-		return h.believes(t, vip4) == h.mac(t) || len(ears[vip4].claimants(vip4)) > 0
+		return h.cachedMAC(t, vip4) == h.mac(t) || len(ears[vip4].claimants(vip4)) > 0
 	})
 
 	// No lease comes any more: a member that claims the address may have the next epoch.
 	stop()
 	m.Hold(Primary, boottime()+30*time.Second)
-	m.Drop(Reader) // a pass was made
+	m.Drop(Reader) // waits for a pass
 	time.Sleep(rarely)
 	for vip, s := range ears {
 		s.claimants(vip)
@@ -424,7 +423,7 @@ func TestForgedClaim(t *testing.T) {
 			t.Errorf("%s: contradicted what may be a newer epoch", vip)
 		}
 	}
-	m.Hold(Primary, boottime()+30*time.Second) // it is not
+	m.Hold(Primary, boottime()+30*time.Second) // a new lease: the claimant is not the holder
 	for vip, s := range ears {
 		within(t, 2*reconcileEvery, "contradicted", func() bool { return len(s.claimants(vip)) > 0 })
 	}
@@ -447,7 +446,7 @@ func TestOpenRefuses(t *testing.T) {
 		{"fd00:9::100", "", cable},
 		{"10.9.0.100", cable, cable},
 		{"192.0.2.7", "", cable},                          // by its route
-		{"172.16.0.1", cable, cable},                      // by name: whoever says so knows
+		{"172.16.0.1", cable, cable},                      // a named interface is trusted
 		{"198.51.100.1", "", coded.CodeVIPInterface},      // behind a gateway
 		{"172.16.0.1", "", coded.CodeVIPInterface},        // nowhere
 		{"10.9.0.100", "eth9", coded.CodeVIPInterface},    // no such link
@@ -491,7 +490,7 @@ func TestOpenWithoutIPv6(t *testing.T) {
 	}
 }
 
-// Both capabilities are missed at the start, not at the first failover.
+// A missing capability is detected at startup, not at the first failover.
 func TestOpenWithoutCapabilities(t *testing.T) {
 	for _, lacking := range []uint{unix.CAP_NET_ADMIN, unix.CAP_NET_RAW} {
 		t.Run("", func(t *testing.T) {

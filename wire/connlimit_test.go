@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// silent opens n connections from a host that say nothing.
+// silent opens n idle connections from a host.
 func silent(t *testing.T, s *Server, from string, n int) []net.Conn {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
@@ -33,7 +33,7 @@ func (c *Crowd) size() int {
 	return len(c.conns)
 }
 
-// ended tells whether the other side has closed a connection.
+// ended reports whether the other side has closed a connection.
 func ended(t *testing.T, c net.Conn) bool {
 	t.Helper()
 	if err := c.SetReadDeadline(time.Now().Add(500 * time.Millisecond)); err != nil {
@@ -43,9 +43,9 @@ func ended(t *testing.T, c net.Conn) bool {
 	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// However many connections a stranger opens, few are kept, a member gets in, and
-// another host's connections are left alone.
-func TestStrangersDoNotKeepMembersOut(t *testing.T) {
+// A flood of unauthenticated connections is limited, a member still connects, and
+// another host's connections are not closed.
+func TestFloodDoesNotBlockMembers(t *testing.T) {
 	id := mustIdentity(t, "s", "a")
 	s, _ := mustServer(t, id, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "in") }))
 	other := silent(t, s, "127.0.0.3", 1)
@@ -74,8 +74,8 @@ func TestStrangersDoNotKeepMembersOut(t *testing.T) {
 	res.Body.Close()
 }
 
-// Who has shown who he is does not count any more, however long he stays.
-func TestMembersAreNoCrowd(t *testing.T) {
+// Authenticated connections do not count towards the limit.
+func TestAuthenticatedConnectionsAreNotLimited(t *testing.T) {
 	id := mustIdentity(t, "s", "a")
 	s, _ := mustServer(t, id, nil)
 	l := s.Raft()

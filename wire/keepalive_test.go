@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// relay forwards TCP to an address until it is frozen: then bytes vanish and nobody is told, as when
+// relay forwards TCP to an address until it is frozen: then bytes vanish silently, as when
 // a host dies or its cable is cut.
 type relay struct {
 	net.Listener

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A port that its former owner still has is waited for, but not for long.
+// Listen waits briefly for a port that its previous owner still holds.
 func TestListenWaitsForThePort(t *testing.T) {
 	for what, taken := range map[string]func() (func() error, string){
 		"tcp": func() (func() error, string) {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Who is meant is known by its certificate, not by its address.
+// A node is identified by its certificate, not by its address.
 func TestCheckNode(t *testing.T) {
 	s, _ := mustServer(t, mustIdentity(t, "x", "new"), http.NotFoundHandler())
 	l := s.Raft()

@@ -299,8 +299,8 @@ func isTimeout(err error) bool {
 	return errors.As(err, &ne) && ne.Timeout()
 }
 
-// One who connects and says nothing is sent away, and holds nobody up meanwhile.
-func TestSilenceEnds(t *testing.T) {
+// An idle client is disconnected, and blocks no other client meanwhile.
+func TestHandshakeTimeout(t *testing.T) {
 	t.Parallel()
 	s, _ := mustServer(t, mustIdentity(t, "x", "a"), http.NotFoundHandler())
 	c, err := net.Dial("tcp", s.Addr().String())

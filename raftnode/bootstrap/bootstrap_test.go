@@ -11,7 +11,7 @@ func TestWaiting(t *testing.T) {
 		change  func(hosts []Candidate) []Candidate
 		silent  []string
 		founder string
-		says    string // in the reason of host a
+		says    string // expected in host a's reason
 	}{
 		{name: "all agree", founder: "a"},
 		{name: "a witness is last", change: func(h []Candidate) []Candidate { h[0].Rank = RankWitness; return h }, founder: "b", says: "b will bootstrap"},

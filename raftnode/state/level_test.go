@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// An agent whose cluster has gone on to a later release's level ends, and says what to
-// install; it applies nothing that comes behind.
+// An agent stops when its cluster reaches a later release's level. It reports what to
+// install and applies no further entries.
 func TestAgentOlderThanItsCluster(t *testing.T) {
 	later := raftfsm.State{Cluster: "x", Level: raftfsm.LevelToday + 1}
 	var told error

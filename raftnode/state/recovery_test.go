@@ -23,18 +23,18 @@ func note(t *testing.T, f Formation) []byte {
 	return b
 }
 
-// founded gives a state with a settled primary, in which b alone acknowledges.
-func founded() raftfsm.State {
+// bootstrapped returns a state with a settled primary and b as the only acker.
+func bootstrapped() raftfsm.State {
 	return raftfsm.State{Cluster: "x", Version: 7, AuthIndex: 90, Epoch: 5, Primary: "a", PrimaryUUID: "ua", Phase: raftfsm.PhaseSettled, PhaseIndex: 80,
 		Members: []raftfsm.Member{{ID: "a", Name: "n1", ServerUUID: "ua"}, {ID: "b", Name: "n2", ServerUUID: "ub"}, {ID: "c", Name: "n3", ServerUUID: "uc"}},
 		Ackers:  []raftfsm.Acker{{Node: "b", ServerUUID: "ub"}}, K: 1, Policy: raftfsm.DefaultPolicy(),
 		History: []raftfsm.EpochRecord{{Epoch: 5, Primary: "a", UUID: "ua"}}}
 }
 
-// The orders of a recovered group have greater tokens than those that survivors have stored, and people are told.
+// A recovered group's orders have greater tokens than survivors have stored, and an event is recorded.
 func TestFormed(t *testing.T) {
 	f := New()
-	f.machine.State = founded()
+	f.machine.State = bootstrapped()
 	if err := f.Formed(1000, note(t, Formation{At: 1, Text: "the majority was lost"})); err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestFormed(t *testing.T) {
 		t.Errorf("state %+v", s)
 	}
 
-	// What a command decided on the old state finds another one.
+	// A command based on the old state no longer matches.
 	r := f.Apply(&raft.Log{Index: 1001, Data: raftfsm.Command{Kind: raftfsm.CmdRevoke, Epoch: 5, On: 7}.Encode()})
 	if r.(raftfsm.Result).Dropped == "" {
 		t.Error("a decision of the old group is carried out")
@@ -58,11 +58,11 @@ func TestFormed(t *testing.T) {
 	}
 }
 
-// A survivor was given orders of an epoch that the state does not know: b, which could close the old one, proves
-// nothing about the later one. Only its primary does, or a person who accepts a loss.
+// A survivor has orders from an epoch unknown to the state. b could close the old epoch, but only the
+// later epoch's primary, or an operator who accepts data loss, can close that one.
 func TestFormedAfterAnUnknownEpoch(t *testing.T) {
 	f := New()
-	f.machine.State = founded()
+	f.machine.State = bootstrapped()
 	if err := f.Formed(1000, note(t, Formation{Epoch: 7, Primary: "a"})); err != nil {
 		t.Fatal(err)
 	}
@@ -94,11 +94,11 @@ func TestFormedNote(t *testing.T) {
 	}
 }
 
-// The lost hosts carried out a cutover of which the state knows nothing: the source has been closed, and nobody
-// may go on following it.
+// The lost hosts performed a cutover unknown to the state. The external source is closed, so no
+// server may keep replicating from it.
 func TestFormedAfterAnUnknownCutover(t *testing.T) {
 	f := New()
-	s := founded()
+	s := bootstrapped()
 	s.Epoch, s.Primary, s.PrimaryUUID, s.Phase, s.Ackers, s.K, s.History = 0, "", "", raftfsm.PhaseNone, nil, 0, nil
 	s.Outside = &raftfsm.Outside{Host: "192.0.2.9", Port: 3306, Receiver: "b"}
 	f.machine.State = s

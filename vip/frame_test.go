@@ -19,7 +19,7 @@ func TestParseAddr(t *testing.T) {
 		"10.0.0.100/24":       `write "10.0.0.100"`,
 		"fd00::1/64":          `write "fd00::1"`,
 		"::ffff:10.0.0.1":     "write 10.0.0.1",
-		"fd00::1%eth0":        "name the interface",
+		"fd00::1%eth0":        "set the interface",
 		"127.0.0.1":           "connect to",
 		"::1":                 "connect to",
 		"0.0.0.0":             "connect to",
@@ -62,7 +62,7 @@ func TestFrames(t *testing.T) {
 			t.Errorf("%s: a question claims the address", addr)
 		}
 	}
-	// What came through a router says nothing about this link.
+	// A frame forwarded by a router is not a claim on this link.
 	for _, hops := range []byte{254, 64, 0} {
 		f := announcement(testMAC, v6)[0]
 		f[etherLen+7] = hops
@@ -80,7 +80,7 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// run is as much of BPF as the filters use.
+// run interprets the subset of BPF that the filters use.
 func run(program []unix.SockFilter, frame []byte) uint32 {
 	var acc uint32
 	for i := 0; i < len(program); i++ {
