@@ -73,7 +73,7 @@ func (l *shellLine) add(stmt *syntax.Stmt, join string, nested bool) {
 		end = stmt.Semicolon
 	}
 	s := step{join: join, text: strings.TrimSpace(l.source[stmt.Pos().Offset():end.Offset()]), nested: nested || stmt.Negated}
-	opaque := false // it has an effect that its words do not show
+	opaque := false // the command may do more than its first program suggests
 	var bodies []syntax.Node
 	syntax.Walk(stmt, func(node syntax.Node) bool {
 		switch n := node.(type) {
@@ -83,7 +83,7 @@ func (l *shellLine) add(stmt *syntax.Stmt, join string, nested bool) {
 		case *syntax.IfClause, *syntax.WhileClause, *syntax.Block, *syntax.Subshell:
 			bodies = append(bodies, n)
 			return false
-		case *syntax.TestClause, *syntax.ArithmCmd, *syntax.LetClause:
+		case *syntax.TestClause, *syntax.ArithmCmd, *syntax.LetClause, *syntax.BinaryCmd: // BinaryCmd is a pipeline here
 			opaque = true
 		case *syntax.Redirect:
 			s.nested = s.nested || n.Hdoc != nil

@@ -246,6 +246,9 @@ func TestLeaderCommands(t *testing.T) {
 		{"ip a a 10.0.0.100/32 dev lo", "", "", "lo is for a balancer"},
 		{"/etc/xenon/vip.sh start", "", "/etc/xenon/vip.sh start", ""},
 		{"ip route add 10.1.0.0/16 via 10.0.0.9", "", "ip route add 10.1.0.0/16 via 10.0.0.9", ""},
+		{"echo x | mail ops", "", "echo x | mail ops", ""},
+		{"ip a a 10.0.0.100/24 dev eth0 && date |& mail ops", at, "date |& mail ops", ""},
+		{"ip a a 10.0.0.100/24 dev eth0 | logger", at, "", ""},
 		{"nop", "", "", "the command does nothing"},
 		{"", "", "", ""},
 	} {
