@@ -1,5 +1,4 @@
-// Package coded has the one error that carries an exit code, a stable code word and what to
-// do about it.
+// Package coded provides an error with an exit code, a stable HA- code and a hint.
 package coded
 
 import (
@@ -7,10 +6,10 @@ import (
 	"fmt"
 )
 
-// Exit codes of the command line. The list is append only: scripts know them.
+// Exit codes of the command line. Scripts depend on them, so the list is append-only.
 const (
-	ExitOK          = 0   // done, or it was so already
-	ExitFailed      = 1   // it did not work
+	ExitOK          = 0   // succeeded, or nothing to do
+	ExitFailed      = 1   // the operation failed
 	ExitUsage       = 2   // the command line or the configuration is wrong
 	ExitRefused     = 3   // refused: it would put data at risk
 	ExitNoQuorum    = 4   // no majority of agents
@@ -18,18 +17,18 @@ const (
 	ExitUnreachable = 6   // no agent answers at any known address
 	ExitDegraded    = 7   // ha status: the cluster is degraded
 	ExitNoPrimary   = 8   // ha status: no writable primary
-	ExitBusy        = 9   // another operation or lease holds it
-	ExitInterrupted = 130 // a person pressed Ctrl-C
+	ExitBusy        = 9   // blocked by another operation or lease
+	ExitInterrupted = 130 // interrupted by Ctrl-C
 )
 
-// Error is an error that a person or a script is to act on. Msg says what is
-// wrong, Hint what to do; Word is the stable code word of a refusal (HA-...).
+// Error is an error for an operator or a script to act on. Msg describes the problem,
+// Hint suggests a fix, and Word is the stable HA- code.
 type Error struct {
 	Code int    `json:"code"` // exit code
 	Word string `json:"word,omitempty"`
 	Msg  string `json:"msg"`
 	Hint string `json:"hint,omitempty"`
-	Err  error  `json:"-"` // the cause; its text is part of Error's
+	Err  error  `json:"-"` // the cause; Error includes its text
 }
 
 func (e *Error) Error() string {
@@ -43,61 +42,59 @@ func (e *Error) Error() string {
 	return s
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// ExitCode is the process's exit code for this error.
+// ExitCode returns the process exit code for this error.
 func (e *Error) ExitCode() int { return e.Code }
 
-// WithHint returns the same error with what to do about it.
+// WithHint returns a copy of the error with a hint.
 func (e *Error) WithHint(format string, args ...any) *Error {
 	f := *e
 	f.Hint = fmt.Sprintf(format, args...)
 	return &f
 }
 
-// Errorf makes an error with an exit code. A %w in the format is the cause.
+// Errorf returns an error with an exit code. A %w in the format wraps the cause.
 func Errorf(code int, format string, args ...any) *Error {
-	// The cause stays in the text where the format puts it, so it is kept for
-	// errors.Is and errors.As only.
+	// Msg stays empty, because err already contains the whole formatted text.
 	err := fmt.Errorf(format, args...)
 	return &Error{Code: code, Err: err}
 }
 
-// Failed makes an error for what did not work.
+// Failed returns an error with exit code 1.
 func Failed(format string, args ...any) *Error { return Errorf(ExitFailed, format, args...) }
 
-// Usage makes an error for a wrong command line or configuration.
+// Usage returns an error for an invalid command line or configuration.
 func Usage(format string, args ...any) *Error { return Errorf(ExitUsage, format, args...) }
 
-// Refused makes an error for what would put data at risk or is not allowed;
-// word is its stable code word.
+// Refused returns an error with the HA- code word for an unsafe or forbidden operation.
 func Refused(word, format string, args ...any) *Error {
 	e := Errorf(ExitRefused, format, args...)
 	e.Word = word
 	return e
 }
 
-// NoQuorum makes an error for what needs a majority that is not there.
+// NoQuorum returns an error for an operation that lacks a majority of agents.
 func NoQuorum(format string, args ...any) *Error { return Errorf(ExitNoQuorum, format, args...) }
 
-// Timeout makes an error for what may or may not have happened.
+// Timeout returns an error for an operation whose outcome is unknown.
 func Timeout(format string, args ...any) *Error { return Errorf(ExitTimeout, format, args...) }
 
-// Unreachable makes an error for agents that do not answer.
+// Unreachable returns an error for agents that do not respond.
 func Unreachable(format string, args ...any) *Error { return Errorf(ExitUnreachable, format, args...) }
 
-// Busy makes an error for what another operation or lease holds.
+// Busy returns an error for an operation blocked by another operation or lease.
 func Busy(format string, args ...any) *Error { return Errorf(ExitBusy, format, args...) }
 
-// Coded makes an error for what did not work and has a stable code word.
+// Coded returns an error with exit code 1 and the HA- code word.
 func Coded(word, format string, args ...any) *Error {
 	e := Errorf(ExitFailed, format, args...)
 	e.Word = word
 	return e
 }
 
-// Word gives the code word of any error; empty: neither it nor a cause has one.
+// Word returns the first HA- code in err's chain, or "".
 func Word(err error) string {
 	var e *Error
 	for errors.As(err, &e) {
@@ -109,8 +106,7 @@ func Word(err error) string {
 	return ""
 }
 
-// ExitCode gives the exit code of any error: its own if it or a cause has one,
-// 1 otherwise, 0 for nil.
+// ExitCode returns the first exit code in err's chain, 1 if there is none, and 0 for nil.
 func ExitCode(err error) int {
 	if err == nil {
 		return ExitOK

@@ -7,33 +7,33 @@ import (
 	"time"
 )
 
-// Address is one that commands move to the primary: in a cloud, on a router or in DNS.
+// Address is an address that commands move to the primary: in a cloud, on a router or in DNS.
 type Address struct {
-	// Name is what people call it. Default: its number in the file.
+	// Name identifies the address in messages. Default: its position in the file.
 	Name string `toml:"name"`
-	// Command leads it here, wherever it is. Check exits with 0 where it leads here. Release takes
-	// it away from a host that is not the primary any more.
+	// Command points the address at this host. Check exits with 0 if the address points here.
+	// Release removes it from a host that is no longer the primary.
 	Command Hook `toml:"command"`
 	Check   Hook `toml:"check"`
 	Release Hook `toml:"release"`
-	// Required: no server opens for writes before the address leads to it.
+	// Required keeps a new primary read-only until the address points at it.
 	Required bool `toml:"required"`
-	// Timeout bounds each command. Default 5 s.
+	// Timeout applies to each command. Default 5 s.
 	Timeout time.Duration `toml:"timeout"`
-	// Retries is how often a command that fails is run again at once. Default 2.
+	// Retries is the number of immediate retries of a failed command. Default 2.
 	Retries *int `toml:"retries"`
 	// CheckEvery is the time between two checks on the primary. Default 10 s.
 	CheckEvery time.Duration `toml:"check_every"`
 }
 
 const (
-	// maxRequired is how long a promotion waits at the longest.
+	// maxRequired is the longest time that a promotion waits for a required address.
 	maxRequired = 8 * time.Second
 	maxRetries  = 100
 )
 
 func (c *Config) setAddressDefaults() {
-	c.Addresses = slices.Clone(c.Addresses) // the caller's stay as they are
+	c.Addresses = slices.Clone(c.Addresses) // do not modify the caller's slice
 	for i := range c.Addresses {
 		a := &c.Addresses[i]
 		setDefault(&a.Name, strconv.Itoa(i+1))
@@ -51,19 +51,19 @@ func (c *Config) setAddressDefaults() {
 	}
 }
 
-func (c *Config) checkAddresses(f *faults) {
+func (c *Config) checkAddresses(f *problems) {
 	if c.Witness && len(c.Addresses) > 0 {
-		f.add("address", "a witness has no mysqld that an address could lead to: remove it")
+		f.add("address", "a witness has no mysqld to point an address at: remove it")
 		return
 	}
 	seen := make(map[string]bool)
 	for _, a := range c.Addresses {
 		if seen[a.Name] {
-			f.add("address.name", "%q is there twice: rename or remove one", a.Name)
+			f.add("address.name", "%q appears twice: rename or remove one", a.Name)
 		}
 		seen[a.Name] = true
 		if len(a.Command) == 0 {
-			f.add("address.command", "missing for address %s: name the command that leads it to this host", a.Name)
+			f.add("address.command", "missing for address %s: name the command that points it at this host", a.Name)
 		}
 		c.checkAddressCommand(f, "address.command", a.Command)
 		c.checkAddressCommand(f, "address.check", a.Check)
@@ -72,7 +72,7 @@ func (c *Config) checkAddresses(f *faults) {
 		case a.Timeout < time.Second:
 			f.add("address.timeout", "%s is too short: use something like \"5s\"", a.Timeout)
 		case a.Required && a.Timeout > maxRequired:
-			f.add("address.timeout", "%s is too long for a required address: a promotion waits %s at the longest", a.Timeout, maxRequired)
+			f.add("address.timeout", "%s is too long for a required address: a promotion waits at most %s", a.Timeout, maxRequired)
 		}
 		if *a.Retries < 0 || *a.Retries > maxRetries {
 			f.add("address.retries", "%d is out of range: use 0 to %d", *a.Retries, maxRetries)
@@ -83,7 +83,7 @@ func (c *Config) checkAddresses(f *faults) {
 	}
 }
 
-func (c *Config) checkAddressCommand(f *faults, key string, argv Hook) {
+func (c *Config) checkAddressCommand(f *problems, key string, argv Hook) {
 	if len(argv) == 0 {
 		return
 	}

@@ -56,7 +56,7 @@ func TestCheckAddressesAndVariables(t *testing.T) {
 		"no command":       {"[[address]]\nname = \"x\"", "address.command: missing for address x"},
 		"no such command":  {"[[address]]\ncommand = [\"/nonexistent\"]", "address.command: /nonexistent cannot be run"},
 		"no such check":    {"[[address]]\ncommand = \"true\"\ncheck = [\"/nonexistent\"]", "address.check: /nonexistent cannot be run"},
-		"two of a name":    {"[[address]]\ncommand = \"true\"\n[[address]]\nname = \"1\"\ncommand = \"true\"", "address.name: \"1\" is there twice"},
+		"two of a name":    {"[[address]]\ncommand = \"true\"\n[[address]]\nname = \"1\"\ncommand = \"true\"", "address.name: \"1\" appears twice"},
 		"too short":        {"[[address]]\ncommand = \"true\"\ntimeout = \"100ms\"", "address.timeout: 100ms is too short"},
 		"too long":         {"[[address]]\ncommand = \"true\"\nrequired = true\ntimeout = \"9s\"", "address.timeout: 9s is too long for a required address"},
 		"retries":          {"[[address]]\ncommand = \"true\"\nretries = -1", "address.retries: -1 is out of range"},
@@ -69,7 +69,7 @@ func TestCheckAddressesAndVariables(t *testing.T) {
 		"server_id":        {"[mysql.primary_variables]\nserver_id = 7", "use mysql.server_id"},
 		"no name":          {"[mysql.primary_variables]\n\"a = 1, b\" = 7", "\"a = 1, b\" is not the name of a system variable"},
 		"no value":         {"[mysql.primary_variables]\nx = [1]", "x has the value [1]: use a string, a number, true or false"},
-		"twice":            {"[mysql.primary_variables]\nmax-connections = 1\nmax_connections = 2", "max_connections is there twice"},
+		"twice":            {"[mysql.primary_variables]\nmax-connections = 1\nmax_connections = 2", "max_connections appears twice"},
 		"on a witness":     {"witness = true\n[mysql.primary_variables]\nx = 1", "a witness has no mysqld"},
 		"follower":         {"role = \"follower\"\njoin = [\"127.0.0.1:9\"]\n[mysql.replica_variables]\nsync_binlog = 0\ninnodb_flush_log_at_trx_commit = 2", ""},
 		"all of it":        {"[[address]]\ncommand = \"true\"\n[mysql.primary_variables]\nlong_query_time = 0.5", ""},
@@ -97,7 +97,7 @@ func TestCheckAddressesAndVariables(t *testing.T) {
 	}
 }
 
-// What the page shows can be written as it stands.
+// The examples in the documentation are valid as written.
 func TestExamplesOfAddresses(t *testing.T) {
 	page, err := os.ReadFile("../docs/ADDRESSES.md")
 	if err != nil {
@@ -115,11 +115,11 @@ func TestExamplesOfAddresses(t *testing.T) {
 			continue
 		}
 		c.SetDefaults()
-		var f faults
+		var f problems
 		c.checkAddresses(&f)
 		c.checkVariables(&f)
 		for _, fault := range f {
-			if !strings.Contains(fault, "cannot be run") { // it is not installed here
+			if !strings.Contains(fault, "cannot be run") { // the example's program is not installed here
 				t.Errorf("%s in\n%s", fault, text)
 			}
 		}

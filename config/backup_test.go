@@ -9,10 +9,10 @@ import (
 func TestCheckBackup(t *testing.T) {
 	for _, tt := range []struct {
 		b    Backup
-		want string // "": it is fine
+		want string // empty: no error
 	}{
 		{Backup{}, ""},
-		{Backup{To: "/backup"}, ""}, // for `ha restore` alone
+		{Backup{To: "/backup"}, ""}, // only for `ha restore`
 		{Backup{Schedule: "@daily", To: "/backup", Keep: "14d"}, ""},
 		{Backup{Schedule: "0 3 * * *", S3: "bucket/mysql/", Verify: "never", Throttle: "50MB"}, ""},
 		{Backup{Schedule: "daily", To: "/backup"}, "backup.schedule"},
@@ -29,7 +29,7 @@ func TestCheckBackup(t *testing.T) {
 	} {
 		c := Config{Backup: tt.b, Archive: Archive{Dir: "/archive"}, MySQL: MySQL{DataDir: "/data/mysql"}}
 		c.Backup.setDefaults()
-		var f faults
+		var f problems
 		c.checkBackup(&f)
 		if got := strings.Join(f, "\n"); (got == "") != (tt.want == "") || !strings.HasPrefix(got, tt.want) || len(f) > 1 {
 			t.Errorf("%+v: %q, want %q", tt.b, got, tt.want)

@@ -6,34 +6,34 @@ import (
 	"time"
 )
 
-// held is the last certificate that could be read.
-type held struct {
+// certCache holds the last certificate that was loaded successfully.
+type certCache struct {
 	mu   sync.Mutex
 	at   time.Time
 	last *tls.Certificate
 }
 
-func (h *held) get() *tls.Certificate {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.last
+func (cc *certCache) get() *tls.Certificate {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	return cc.last
 }
 
-// since reads it where it is another one than at that time. One that cannot be read yet, as its
-// key comes a moment later, leaves the last in use.
-func (h *held) since(at time.Time, read func() (tls.Certificate, error)) (*tls.Certificate, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.last != nil && at.Equal(h.at) {
-		return h.last, nil
+// load returns the certificate, and rereads it if its modification time has changed. If reading
+// fails, for example because the key has not been replaced yet, the previous one stays in use.
+func (cc *certCache) load(at time.Time, read func() (tls.Certificate, error)) (*tls.Certificate, error) {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	if cc.last != nil && at.Equal(cc.at) {
+		return cc.last, nil
 	}
 	c, err := read()
 	if err != nil {
-		if h.last != nil {
-			return h.last, nil
+		if cc.last != nil {
+			return cc.last, nil
 		}
 		return nil, err
 	}
-	h.last, h.at = &c, at
-	return h.last, nil
+	cc.last, cc.at = &c, at
+	return cc.last, nil
 }

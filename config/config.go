@@ -17,56 +17,56 @@ import (
 	"ha/vip"
 )
 
-// Ports that are used where a configuration names none.
+// Default ports.
 const (
 	DefaultPort      = 8801 // of an agent, TCP and UDP
 	DefaultMySQLPort = 3306
 )
 
-// Config is one agent's configuration: the TOML file, with flags laid over it.
-// docs/CONFIG.md and `ha agent --help` say the same.
+// Config is an agent's configuration: the TOML file, overridden by flags.
+// docs/CONFIG.md and `ha agent --help` describe the same keys.
 //
 // Use: [Load] or a literal, then [Config.SetDefaults], then
 // [Config.Validate], then [Config.ReadSecret].
 type Config struct {
-	// Name is what people call this node; the host name by default.
+	// Name identifies this node. Default: the host name.
 	Name string `toml:"name"`
-	// Listen is the agent's own address, host:port, TCP and UDP; others reach
-	// it there unless Advertise says otherwise. Default 127.0.0.1:8801.
+	// Listen is the agent's host:port, TCP and UDP. Other agents connect to it unless
+	// Advertise is set. Default 127.0.0.1:8801.
 	Listen    string `toml:"listen"`
 	Advertise string `toml:"advertise"`
-	// Join are seeds: addresses of other agents. Empty: this agent founds.
+	// Join lists addresses of other agents. If it is empty, this agent bootstraps a cluster.
 	Join []string `toml:"join"`
-	// BootstrapExpect is the number of initial hosts, which all have the same Join. One of them founds
-	// the cluster when all answer that they have none. 0: an agent with Join never founds.
+	// BootstrapExpect is the number of initial hosts, which all have the same Join. One bootstraps
+	// the cluster once all report that they have none. If 0, an agent with Join never bootstraps.
 	BootstrapExpect int `toml:"bootstrap_expect"`
-	// Found lets a founder take over a mysqld that holds data already. It is a
-	// flag only: a file that says it would say it again after a lost disk.
+	// Found allows bootstrapping from a mysqld that already has data. It is only a flag,
+	// because a setting in the file would bootstrap again after a lost disk.
 	Found bool `toml:"-"`
-	// Follow founds a cluster that follows the source of this host's replica. A flag, too.
+	// Follow bootstraps a cluster that replicates from this host's current source. Also only a flag.
 	Follow bool `toml:"-"`
-	// Secret is the cluster's; `ha keygen` makes one. SecretFile names a file
-	// that holds it. Without one only loopback addresses may be used.
+	// Secret is the cluster secret from `ha keygen`; SecretFile is a file that contains it.
+	// Without a secret only loopback addresses may be used.
 	Secret     string `toml:"secret"`
 	SecretFile string `toml:"secret_file"`
-	SecretPath string `toml:"-"` // where Secret was read
+	SecretPath string `toml:"-"` // the file that Secret was read from
 	// DataDir holds the node id, the order token and the Raft store. Default
 	// /var/lib/ha for root, else $XDG_STATE_HOME/ha/agent.
 	DataDir string `toml:"data_dir"`
-	// RuntimeDir holds the lease and the local socket; gone after a boot.
+	// RuntimeDir holds the lease and the local socket, which need not survive a reboot.
 	// Default /run/ha for root, else DataDir.
 	RuntimeDir string `toml:"runtime_dir"`
-	// Witness: an agent without mysqld.
+	// Witness makes this an agent without mysqld.
 	Witness bool `toml:"witness"`
-	// Acknowledge: a witness keeps the primary's binary log and acknowledges it. KeepLog is how large
-	// that may grow while a host that lacks it is away.
+	// Acknowledge makes a witness store and acknowledge the primary's binary log. KeepLog limits
+	// the size of that log while a host that still needs it is down.
 	Acknowledge bool   `toml:"acknowledge"`
 	KeepLog     string `toml:"keep_log"`
 
 	Zone      string `toml:"zone"`
 	Priority  int    `toml:"priority"`
 	NoPromote bool   `toml:"no_promote"`
-	// Role is "" or RoleFollower. Delay is how late a follower applies what it has received.
+	// Role is "" or RoleFollower. Delay is a follower's replication delay.
 	Role  string        `toml:"role"`
 	Delay time.Duration `toml:"delay"`
 
@@ -89,45 +89,44 @@ type Config struct {
 	Log   Log   `toml:"log"`
 }
 
-// RoleFollower is that of a server that only serves: for reports, filtered, delayed or far away.
-// It never acknowledges, and never becomes the primary.
+// RoleFollower is the role of a replica that never acknowledges and is never promoted,
+// such as a reporting, filtered, delayed or remote replica.
 const RoleFollower = "follower"
 
-// MySQL is how this node's mysqld is run.
+// MySQL configures how this node's mysqld is run.
 type MySQL struct {
 	Mysqld       string   `toml:"mysqld"`        // path of the binary; default: mysqld in PATH
-	DataDir      string   `toml:"data_dir"`      // its data; initialised if empty; default DATA_DIR/mysql
+	DataDir      string   `toml:"data_dir"`      // initialised if empty; default DATA_DIR/mysql
 	Socket       string   `toml:"socket"`        // default: my.cnf's, else DataDir/../mysqld.sock
 	PidFile      string   `toml:"pid_file"`      // default: my.cnf's, else DataDir/../mysqld.pid
 	LogFile      string   `toml:"log_file"`      // its error log; default: my.cnf's, else DataDir/../mysqld.log
 	Host         string   `toml:"host"`          // bind address and what replicas connect to; default: Listen's
 	Port         int      `toml:"port"`          // default 3306
 	ServerID     uint32   `toml:"server_id"`     // default: made from the node id
-	User         string   `toml:"user"`          // --user, when the agent is root; default: who owns DataDir; for new data mysql, if there is one
-	UserFound    bool     `toml:"-"`             // nobody was configured
+	User         string   `toml:"user"`          // --user, if the agent is root; default: the owner of DataDir, or for new data mysql if it exists
+	UserFound    bool     `toml:"-"`             // User was detected, not configured
 	DefaultsFile string   `toml:"defaults_file"` // optional my.cnf
 	Options      []string `toml:"options"`       // more --name=value
-	// BindAddress is mysqld's bind_address, if it is to listen on more than Host.
+	// BindAddress is mysqld's bind_address, for listening on more addresses than Host.
 	BindAddress string `toml:"bind_address"`
-	// Found says what nobody has configured. SocketLink leads to the socket; mostly none.
+	// Found marks the settings that were not configured. SocketLink is an optional symlink to Socket.
 	Found      struct{ Socket, PidFile, LogFile, StartTimeout bool } `toml:"-"`
 	SocketLink string                                                `toml:"-"`
 	// PrimaryVariables and ReplicaVariables are set whenever the role changes.
 	PrimaryVariables Variables `toml:"primary_variables"`
 	ReplicaVariables Variables `toml:"replica_variables"`
-	// StartTimeout bounds a start with crash recovery. By default one is ended that has done
-	// nothing for 10 minutes.
+	// StartTimeout limits a start, including crash recovery. By default a start is aborted
+	// after 10 minutes without progress.
 	StartTimeout time.Duration `toml:"start_timeout"`
 }
 
-// Log is where and how the agent logs.
+// Log configures the agent's log.
 type Log struct {
 	Level  string `toml:"level"`  // debug, info (the default), warn, error
 	Format string `toml:"format"` // text (the default), json
 }
 
-// SetDefaults fills what is not set, adds missing ports and makes paths
-// absolute. It changes nothing the second time.
+// SetDefaults fills in unset values, adds missing ports and makes paths absolute. It is idempotent.
 func (c *Config) SetDefaults() {
 	if c.Name == "" {
 		if host, err := os.Hostname(); err == nil {
@@ -153,7 +152,7 @@ func (c *Config) SetDefaults() {
 		c.MySQL.setAddress(c)
 	}
 	setDefault(&c.KeepLog, "20GB")
-	c.VIPs = slices.Clone(c.VIPs) // the caller's stay as they are
+	c.VIPs = slices.Clone(c.VIPs) // do not modify the caller's slice
 	for i := range c.VIPs {
 		setDefault(&c.VIPs[i].Role, string(vip.Primary))
 	}
@@ -170,7 +169,7 @@ func (c *Config) SetDefaults() {
 	setDefault(&c.Log.Format, "text")
 }
 
-// inSeconds reads a number that has no unit, which TOML gives as nanoseconds.
+// inSeconds interprets a number without a unit, which TOML decodes as nanoseconds, as seconds.
 func inSeconds(d time.Duration) time.Duration {
 	if d > 0 && d < time.Millisecond {
 		return time.Duration(d.Nanoseconds()) * time.Second
@@ -186,7 +185,7 @@ func (m *MySQL) setDefaults(c *Config) {
 	}
 	setDefault(&m.DataDir, filepath.Join(c.DataDir, "mysql"))
 	m.Mysqld, m.DataDir, m.DefaultsFile = absolute(m.Mysqld), absolute(m.DataDir), absolute(m.DefaultsFile)
-	m.setPlaces(c.places())
+	m.setPaths(c.savedPaths())
 	m.Socket, m.PidFile, m.LogFile = absolute(m.Socket), absolute(m.PidFile), absolute(m.LogFile)
 	m.setAddress(c)
 	if m.User == "" && os.Geteuid() == 0 {
@@ -197,7 +196,7 @@ func (m *MySQL) setDefaults(c *Config) {
 	}
 }
 
-// setAddress says where replicas connect.
+// setAddress sets the default host and port that replicas connect to.
 func (m *MySQL) setAddress(c *Config) {
 	if m.Host == "" {
 		m.Host, _, _ = net.SplitHostPort(c.Advertise)
@@ -207,9 +206,9 @@ func (m *MySQL) setAddress(c *Config) {
 	}
 }
 
-// LogLimit is KeepLog in bytes.
+// LogLimit returns KeepLog in bytes.
 func (c *Config) LogLimit() int64 {
-	n, _ := size.Parse(c.KeepLog) // Validate has looked at it
+	n, _ := size.Parse(c.KeepLog) // checked by Validate
 	return n
 }
 
@@ -223,12 +222,12 @@ func WithPort(addr string, port int) string {
 		host = addr[1 : len(addr)-1]
 	}
 	if strings.ContainsAny(host, "[]") {
-		return addr // Validate says what is wrong with it
+		return addr // Validate reports the error
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-// StateHome is where this user's programs keep their state.
+// StateHome returns the current user's XDG state directory.
 func StateHome() string {
 	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
 		return dir
@@ -247,8 +246,8 @@ func defaultDataDir() string {
 	return filepath.Join(StateHome(), "ha", "agent")
 }
 
-// defaultRuntimeDir falls back to the data dir where /run cannot be used: the
-// lease's file names the boot that it belongs to, so that is safe as well.
+// defaultRuntimeDir falls back to the data directory if /run cannot be used. That is safe,
+// because the lease file records the boot that it belongs to.
 func defaultRuntimeDir(dataDir string) string {
 	if info, err := os.Stat("/run"); os.Geteuid() == 0 && err == nil && info.IsDir() {
 		return "/run/ha"
@@ -256,8 +255,8 @@ func defaultRuntimeDir(dataDir string) string {
 	return dataDir
 }
 
-// Owner names the owner of a directory; root if there is none, since mysqld
-// wants to be told that it runs as root.
+// Owner returns the name of a directory's owner, or "root" if that is unknown: mysqld runs
+// as root only with an explicit --user.
 func Owner(dir string) string {
 	info, err := os.Stat(dir)
 	if err != nil {

@@ -78,9 +78,9 @@ func TestLoadConfigErrors(t *testing.T) {
 		{"unknown table", "[raft]\nheartbeat = 1\n", "unknown key raft"},
 		{"several", "lisen = \"x\"\n\n  nam = \"y\"\n", "line 1, column 1: unknown key lisen (did you mean listen?); line 3, column 3: unknown key nam (did you mean name?)"},
 		{"a number as a hook", "[hooks]\non_promote = 1\n", "a hook is a list of strings"},
-		{"a number in a hook", "[hooks]\non_promote = [\"a\", 1]\n", "1 in a hook is no string"},
-		{"an empty hook", "[hooks]\non_demote = []\n", "an empty hook"},
-		{"a blank hook", "[hooks]\non_demote = \" \"\n", "an empty hook"},
+		{"a number in a hook", "[hooks]\non_promote = [\"a\", 1]\n", "1 in a hook is not a string"},
+		{"an empty hook", "[hooks]\non_demote = []\n", "empty hook"},
+		{"a blank hook", "[hooks]\non_demote = \" \"\n", "empty hook"},
 		{"unknown key of hooks", "[hooks]\non_promot = \"x\"\n", "did you mean hooks.on_promote?"},
 		{"a duration", "[mysql]\nstart_timeout = \"soon\"\n", "soon"},
 	} {
@@ -107,7 +107,7 @@ func TestLoadConfigErrors(t *testing.T) {
 	})
 	t.Run("secret that all may read", func(t *testing.T) {
 		path := writeFile(t, "ha.toml", "secret = \"0123456789abcdef\"\n", 0o644)
-		if _, err := Load(path); coded.ExitCode(err) != coded.ExitUsage || !strings.Contains(err.Error(), "may read it") {
+		if _, err := Load(path); coded.ExitCode(err) != coded.ExitUsage || !strings.Contains(err.Error(), "readable by all users") {
 			t.Errorf("%v", err)
 		}
 	})
@@ -137,7 +137,7 @@ func TestMentions(t *testing.T) {
 	}
 }
 
-// valid is a configuration without faults.
+// valid returns a configuration without errors.
 func valid(t *testing.T) Config {
 	t.Helper()
 	dir := t.TempDir()
@@ -154,7 +154,7 @@ func TestValidate(t *testing.T) {
 	tests := []struct {
 		name   string
 		change func(*Config)
-		want   string // empty: no fault
+		want   string // empty: no error
 	}{
 		{"as it is", func(*Config) {}, ""},
 		{"another address with a secret", func(c *Config) { c.Listen, c.SecretFile = "10.0.0.1", secret }, ""},
@@ -170,7 +170,7 @@ func TestValidate(t *testing.T) {
 		{"no such secret file", func(c *Config) { c.SecretFile = "/nonexistent/secret" }, "secret_file: /nonexistent/secret"},
 		{"a secret that all may read", func(c *Config) { c.SecretFile = writeFile(t, "s", "0123456789abcdef\n", 0o644) }, "chmod 600"},
 		{"an empty secret file", func(c *Config) { c.SecretFile = writeFile(t, "s", "\n", 0o600) }, "is empty"},
-		{"every address", func(c *Config) { c.Listen, c.SecretFile = "0.0.0.0", secret }, "advertise: 0.0.0.0:8801 is no address"},
+		{"every address", func(c *Config) { c.Listen, c.SecretFile = "0.0.0.0", secret }, "advertise: other agents cannot connect to 0.0.0.0:8801"},
 		{"no port", func(c *Config) { c.Listen = "127.0.0.1:x" }, "listen: \"x\" is not a port"},
 		{"a bad seed", func(c *Config) { c.Join = []string{"[::1"} }, "join: \"[::1\" is not an address"},
 		{"joins itself", func(c *Config) { c.Join = []string{"127.0.0.1:8801"} }, "names this agent only"},
@@ -180,7 +180,7 @@ func TestValidate(t *testing.T) {
 		{"mysqld is no program", func(c *Config) { c.MySQL.Mysqld = secret }, "is not a program"},
 		{"shared directory", func(c *Config) { c.MySQL.DataDir = c.DataDir }, "mysql.data_dir: "},
 		{"socket in the data", func(c *Config) { c.MySQL.Socket = "/nonexistent/data/mysqld.sock" }, "mysql.socket: "},
-		{"a long socket", func(c *Config) { c.MySQL.Socket = "/" + strings.Repeat("x", 108) }, "the kernel takes 107"},
+		{"a long socket", func(c *Config) { c.MySQL.Socket = "/" + strings.Repeat("x", 108) }, "the kernel's limit is 107"},
 		{"mysql port", func(c *Config) { c.MySQL.Port = 70000 }, "mysql.port: 70000"},
 		{"mysql port is the agent's", func(c *Config) { c.MySQL.Port = 8801 }, "the agent's own port"},
 		{"mysql everywhere", func(c *Config) { c.MySQL.Host = "0.0.0.0" }, "mysql.host: "},
@@ -200,7 +200,7 @@ func TestValidate(t *testing.T) {
 		{"a virtual IP that is another host's", func(c *Config) {
 			c.Join, c.VIPs = []string{"127.0.0.2", "10.0.0.2"}, []VIP{{Address: "10.0.0.2"}}
 		}, "a host's own address (join)"},
-		{"a virtual IP twice", func(c *Config) { c.VIPs = []VIP{{Address: "fd00::1"}, {Address: "FD00:0::1"}} }, "is there twice"},
+		{"a virtual IP twice", func(c *Config) { c.VIPs = []VIP{{Address: "fd00::1"}, {Address: "FD00:0::1"}} }, "appears twice"},
 		{"the role of a virtual IP", func(c *Config) { c.VIPs = []VIP{{Address: "10.0.0.100", Role: "writer"}} }, "vip.role: \"writer\""},
 		{"a witness with a virtual IP", func(c *Config) {
 			c.Witness, c.MySQL, c.VIPs = true, MySQL{}, []VIP{{Address: "10.0.0.100"}}
@@ -212,7 +212,7 @@ func TestValidate(t *testing.T) {
 		{"a hook that puts the address on", func(c *Config) {
 			c.VIPs = []VIP{{Address: "10.0.0.10"}}
 			c.Hooks.OnPromote = Hook{"/bin/sh", "-c", "sudo /sbin/ip a a 10.0.0.10/16 dev eth0 && arping -c 3 -A 10.0.0.10 -I eth0"}
-		}, "hooks.on_promote: names 10.0.0.10, which ha puts on"},
+		}, "hooks.on_promote: names 10.0.0.10, which ha adds"},
 		{"or takes it off", func(c *Config) {
 			c.VIPs = []VIP{{Address: "fd00::10"}}
 			c.Hooks.OnDemote = Hook{"/bin/true", "FD00:0::10/64"}
@@ -220,7 +220,7 @@ func TestValidate(t *testing.T) {
 		{"a script that puts the address on", func(c *Config) {
 			c.VIPs = []VIP{{Address: "10.0.0.10"}}
 			c.Hooks.OnPromote = Hook{writeFile(t, "vip.sh", "#!/bin/sh\nip a a 10.0.0.10/16 dev eth0\n", 0o700)}
-		}, "hooks.on_promote: names 10.0.0.10, which ha puts on"},
+		}, "hooks.on_promote: names 10.0.0.10, which ha adds"},
 		{"a script that has a use for $HA_VIP", func(c *Config) {
 			c.VIPs = []VIP{{Address: "10.0.0.10"}}
 			c.Hooks.OnPromote = Hook{writeFile(t, "vip.sh", "#!/bin/sh\n# not: ip addr add 10.0.0.10 $HA_VIP\nnotify $HA_VIP\n", 0o700)}
@@ -236,7 +236,7 @@ func TestValidate(t *testing.T) {
 		{"no time for hooks", func(c *Config) { c.Hooks.Timeout = time.Millisecond }, "hooks.timeout: 1ms"},
 		{"an archive", func(c *Config) { c.Archive.Dir = "/backup/binlogs" }, ""},
 		{"an archive in the data", func(c *Config) { c.Archive.Dir = filepath.Join(c.MySQL.DataDir, "archive") }, "archive.dir: "},
-		{"an archive around the data", func(c *Config) { c.Archive.Dir = filepath.Dir(c.MySQL.DataDir) }, "holds other things"},
+		{"an archive around the data", func(c *Config) { c.Archive.Dir = filepath.Dir(c.MySQL.DataDir) }, "is used for other files"},
 		{"an archive of a witness", func(c *Config) {
 			c.Witness, c.MySQL, c.Archive.Dir = true, MySQL{}, "/backup/binlogs"
 		}, "archive.dir: a witness"},
@@ -269,7 +269,7 @@ func TestValidateReportsAll(t *testing.T) {
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, want := range []string{"5 faults", "name:", "listen:", "secret:", "mysql.port:", "log.level:"} {
+	for _, want := range []string{"5 errors", "name:", "listen:", "secret:", "mysql.port:", "log.level:"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is missing in: %v", want, err)
 		}
@@ -292,8 +292,8 @@ func TestNearest(t *testing.T) {
 	}
 }
 
-// A number without a unit is one of seconds.
-func TestTimesWithoutAUnit(t *testing.T) {
+// A number without a unit means seconds.
+func TestDurationsWithoutUnit(t *testing.T) {
 	c, err := Load(writeFile(t, "ha.toml", "[mysql]\nstart_timeout = 600\n[hooks]\ntimeout = 5\n", 0o600))
 	if err != nil {
 		t.Fatal(err)
@@ -305,7 +305,7 @@ func TestTimesWithoutAUnit(t *testing.T) {
 	}
 }
 
-// What a file says besides a mistake is known to whoever has to act all the same.
+// LoadAnyway returns the valid settings of a file that has an error.
 func TestLoadAnyway(t *testing.T) {
 	path := writeFile(t, "ha.toml", "data_dir = \"/data/ha\"\nlisen = \"192.0.2.1\"\n", 0o600)
 	if c, err := LoadAnyway(path); c.DataDir != "/data/ha" || err == nil {

@@ -11,9 +11,9 @@ import (
 
 // Hooks are the commands that are run when this node's role changes.
 type Hooks struct {
-	OnPromote Hook `toml:"on_promote"` // its server is open for writes
-	OnDemote  Hook `toml:"on_demote"`  // it is not any more
-	// Timeout bounds each. Default 30 s.
+	OnPromote Hook `toml:"on_promote"` // after mysqld has become writable
+	OnDemote  Hook `toml:"on_demote"`  // after mysqld has stopped being writable
+	// Timeout applies to each hook. Default 30 s.
 	Timeout time.Duration `toml:"timeout"`
 }
 
@@ -25,7 +25,7 @@ func (h *Hook) UnmarshalTOML(value any) error {
 	switch v := value.(type) {
 	case string:
 		if strings.TrimSpace(v) == "" {
-			return fmt.Errorf("an empty hook: remove it")
+			return fmt.Errorf("empty hook: remove it")
 		}
 		*h = Hook{"/bin/sh", "-c", v}
 		return nil
@@ -33,24 +33,24 @@ func (h *Hook) UnmarshalTOML(value any) error {
 		for _, word := range v {
 			s, ok := word.(string)
 			if !ok {
-				return fmt.Errorf("%v in a hook is no string: use a list of strings, or one string for /bin/sh", word)
+				return fmt.Errorf("%v in a hook is not a string: use a list of strings, or one string for /bin/sh", word)
 			}
 			*h = append(*h, s)
 		}
 		if len(*h) == 0 || (*h)[0] == "" {
-			return fmt.Errorf("an empty hook: remove it")
+			return fmt.Errorf("empty hook: remove it")
 		}
 		return nil
 	}
 	return fmt.Errorf("a hook is a list of strings, or one string for /bin/sh")
 }
 
-// leaveVIP says what to do instead.
-const leaveVIP = "an address that a hook puts on has no lifetime and stays with a host that may not serve. " +
-	"Remove that from the hook (or its script): the address is managed by its [[vip]]; to tell others use $HA_VIP. " +
-	"If another address is meant, write it out"
+// vipHint explains how to fix a hook that manages a virtual IP.
+const vipHint = "an address that a hook adds never expires, so it can stay on a host that must not serve. " +
+	"Remove that from the hook (or its script): the address is managed by its [[vip]]; to notify other systems, use $HA_VIP. " +
+	"If another address is meant, write it literally"
 
-func (c *Config) checkHooks(f *faults) {
+func (c *Config) checkHooks(f *problems) {
 	for _, h := range []struct {
 		key  string
 		argv Hook
@@ -68,11 +68,11 @@ func (c *Config) checkHooks(f *faults) {
 		text := h.argv.text()
 		for _, a := range c.VIPAddresses() {
 			if mentions(text, a.Addr) {
-				f.add(h.key, "names %s, which ha puts on and takes off itself: %s", a.Addr, leaveVIP)
+				f.add(h.key, "names %s, which ha adds and removes itself: %s", a.Addr, vipHint)
 			}
 		}
 		if command := managesVIP(text); command != "" {
-			f.add(h.key, "%q manages the addresses of $HA_VIP, which ha puts on, announces and takes off itself: %s", command, leaveVIP)
+			f.add(h.key, "%q manages the addresses of $HA_VIP, which ha adds, announces and removes itself: %s", command, vipHint)
 		}
 	}
 	if c.Hooks.Timeout < time.Second {
@@ -80,14 +80,13 @@ func (c *Config) checkHooks(f *faults) {
 	}
 }
 
-// mentions says that an address stands in a text, however it is written, as a word
-// of its own: not as the beginning of a longer one.
+// mentions reports whether text contains addr, in any notation, as a whole word.
 func mentions(text string, addr netip.Addr) bool {
 	words := strings.FieldsFunc(text, func(r rune) bool {
 		return !strings.ContainsRune("0123456789abcdefABCDEF.:", r)
 	})
 	return slices.ContainsFunc(words, func(w string) bool {
-		for _, w := range []string{w, strings.Trim(w, ".:"), hostOf(w)} { // a sentence's end, a port
+		for _, w := range []string{w, strings.Trim(w, ".:"), hostOf(w)} { // ignore trailing punctuation or a port
 			if a, err := netip.ParseAddr(w); err == nil && a.Unmap() == addr {
 				return true
 			}

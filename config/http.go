@@ -6,15 +6,14 @@ import (
 	"os"
 )
 
-// DefaultHTTPPort is that of the listener for balancers and monitoring.
+// DefaultHTTPPort is the default port for load balancers and monitoring.
 const DefaultHTTPPort = 8802
 
-// HTTP is what the agent answers to who is no member: balancers and monitoring. Without Listen
-// and AgentCheck there is nothing.
+// HTTP configures the listeners for load balancers and monitoring. Both are off by default.
 type HTTP struct {
 	Listen     string `toml:"listen"`      // host:port
 	AgentCheck string `toml:"agent_check"` // host:port for HAProxy's agent-check
-	// TokenFile has the credential for all but health.
+	// TokenFile contains the token that all routes except health checks require.
 	TokenFile   string `toml:"token_file"`
 	Certificate string `toml:"certificate"` // PEM; with Key: HTTPS
 	Key         string `toml:"key"`
@@ -27,11 +26,11 @@ func (h *HTTP) setDefaults() {
 	h.TokenFile, h.Certificate, h.Key = absolute(h.TokenFile), absolute(h.Certificate), absolute(h.Key)
 }
 
-func (c *Config) checkHTTP(f *faults) {
+func (c *Config) checkHTTP(f *problems) {
 	h := c.HTTP
 	if h.Listen == "" && h.AgentCheck == "" {
 		if h != (HTTP{}) {
-			f.add("http.listen", "missing: name the address to listen at, or remove [http]")
+			f.add("http.listen", "missing: set the address to listen on, or remove [http]")
 		}
 		return
 	}
@@ -40,10 +39,10 @@ func (c *Config) checkHTTP(f *faults) {
 			continue
 		}
 		if _, port, err := net.SplitHostPort(a.addr); err != nil || port == "" {
-			f.add(a.key, "%q is no host:port", a.addr)
+			f.add(a.key, "%q is not of the form host:port", a.addr)
 		}
 		if a.addr == c.Listen || a.addr == h.Listen && a.key != "http.listen" {
-			f.add(a.key, "%s is in use by this agent already: name another port", a.addr)
+			f.add(a.key, "%s is already used by this agent: choose another port", a.addr)
 		}
 	}
 	if h.TokenFile != "" {
@@ -53,7 +52,7 @@ func (c *Config) checkHTTP(f *faults) {
 	}
 	switch {
 	case (h.Certificate == "") != (h.Key == ""):
-		f.add("http.certificate", "and http.key go together: set both, or none")
+		f.add("http.certificate", "and http.key must be used together: set both or neither")
 	case h.Certificate != "":
 		if _, err := tls.LoadX509KeyPair(h.Certificate, h.Key); err != nil {
 			f.add("http.certificate", "%s", err)
@@ -61,7 +60,7 @@ func (c *Config) checkHTTP(f *faults) {
 	}
 }
 
-// Token reads the credential; empty: there is none.
+// Token reads TokenFile. It returns "" if none is configured.
 func (h *HTTP) Token() (string, error) {
 	if h.TokenFile == "" {
 		return "", nil
@@ -69,18 +68,18 @@ func (h *HTTP) Token() (string, error) {
 	return readSecret(h.TokenFile)
 }
 
-// TLS gives the certificate anew whenever its file has changed; nil: plain HTTP.
+// TLS returns a configuration that reloads the certificate when its file changes, or nil for plain HTTP.
 func (h *HTTP) TLS() *tls.Config {
 	if h.Certificate == "" {
 		return nil
 	}
 	certificate, key := h.Certificate, h.Key
-	var held held
+	var cache certCache
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		info, err := os.Stat(certificate)
 		if err != nil {
-			return held.get(), nil //nolint:nilerr // it is being replaced
+			return cache.get(), nil //nolint:nilerr // the file is being replaced
 		}
-		return held.since(info.ModTime(), func() (tls.Certificate, error) { return tls.LoadX509KeyPair(certificate, key) })
+		return cache.load(info.ModTime(), func() (tls.Certificate, error) { return tls.LoadX509KeyPair(certificate, key) })
 	}}
 }

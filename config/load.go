@@ -14,9 +14,8 @@ import (
 	"ha/coded"
 )
 
-// Load reads a configuration file. Relative paths in it start at the
-// file's directory. Every error has exit code 2 and names the file; unknown
-// keys are errors, each with the nearest known one.
+// Load reads a configuration file. Relative paths in it are resolved against its directory.
+// Every error has exit code 2 and names the file. Unknown keys are errors, with a suggestion.
 func Load(path string) (Config, error) {
 	c, err := LoadAnyway(path)
 	if err != nil {
@@ -25,7 +24,7 @@ func Load(path string) (Config, error) {
 	return c, nil
 }
 
-// LoadAnyway gives with the error what could be read all the same.
+// LoadAnyway is like Load, but on error it also returns the values that could be read.
 func LoadAnyway(path string) (Config, error) {
 	var c Config
 	text, err := os.ReadFile(path)
@@ -34,7 +33,7 @@ func LoadAnyway(path string) (Config, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return c, e.WithHint("Give the path of an existing file with --config or HA_CONFIG; docs/CONFIG.md shows one.")
 		}
-		return c, e.WithHint("See who may read it: ls -l %s", path)
+		return c, e.WithHint("Check its permissions: ls -l %s", path)
 	}
 	meta, err := toml.Decode(string(text), &c)
 	if err != nil {
@@ -55,14 +54,13 @@ func LoadAnyway(path string) (Config, error) {
 		return c, unknownKeys(path, unknown, positions(string(text)))
 	}
 	if info, err := os.Stat(path); err == nil && c.Secret != "" && info.Mode().Perm()&0o007 != 0 {
-		return c, coded.Usage("configuration %s holds the secret and everybody on this host may read it", path).
+		return c, coded.Usage("configuration %s contains the secret and is readable by all users of this host", path).
 			WithHint("chmod 600 %s, or move the secret to a file of its own: secret_file = ...", path)
 	}
 	return c, nil
 }
 
-// secretText is a secret in a line of the file, which an error's text may show. Who knows the
-// address of a webhook may use it.
+// secretText matches a secret or webhook URL in a line that a parse error may quote.
 var secretText = regexp.MustCompile(`(\b(?:secret|webhook)\s*=\s*)\S.*`)
 
 // resolve makes the file's relative paths absolute.
@@ -77,7 +75,7 @@ func (c *Config) resolve(dir string) {
 			*p = filepath.Join(dir, *p)
 		}
 	}
-	// A bare name is looked for in PATH.
+	// A bare name is looked up in PATH.
 	if m := &c.MySQL.Mysqld; strings.Contains(*m, "/") && !filepath.IsAbs(*m) {
 		*m = filepath.Join(dir, *m)
 	}
@@ -87,7 +85,7 @@ func unknownKeys(path string, unknown []toml.Key, at map[string]position) error 
 	known := configKeys(reflect.TypeFor[Config](), "")
 	var lines []string
 	for i, key := range unknown {
-		// An unknown table is undecoded as a whole and key by key: once is enough.
+		// An unknown table is listed along with each of its keys. Report only the table.
 		if i > 0 && strings.HasPrefix(key.String(), unknown[i-1].String()+".") {
 			unknown[i] = unknown[i-1]
 			continue
@@ -133,15 +131,15 @@ func fields(t reflect.Type) func(yield func(reflect.StructField) bool) {
 	}
 }
 
-// Nearest gives the candidate that word is probably a misspelling of, or "".
+// Nearest returns the candidate that word is probably a misspelling of, or "".
 func Nearest(word string, candidates []string) string {
 	best, bestDistance := "", len(word)/3+1
-	word = normal(word)
+	word = normalize(word)
 	for _, c := range candidates {
-		d := distance(word, normal(c))
-		// mysql.data_dir for datadir: the last part counts as well.
+		d := distance(word, normalize(c))
+		// Also compare the last part, to suggest mysql.data_dir for datadir.
 		if i := strings.LastIndexByte(c, '.'); i >= 0 && !strings.Contains(word, ".") {
-			d = min(d, distance(word, normal(c[i+1:])))
+			d = min(d, distance(word, normalize(c[i+1:])))
 		}
 		if d < bestDistance || d == bestDistance && best == "" {
 			best, bestDistance = c, d
@@ -150,12 +148,12 @@ func Nearest(word string, candidates []string) string {
 	return best
 }
 
-// normal drops what people mix up most.
-func normal(s string) string {
+// normalize removes the most common differences in spelling: case, dashes and underscores.
+func normalize(s string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(s))
 }
 
-// distance is the number of letters to add, drop or replace.
+// distance returns the Levenshtein distance between a and b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
@@ -175,7 +173,7 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-// cause drops the path from a file error: the message has it already.
+// cause strips the path from a file error, for messages that already name the file.
 func cause(err error) error {
 	var p *fs.PathError
 	if errors.As(err, &p) {

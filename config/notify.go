@@ -14,25 +14,25 @@ import (
 	"time"
 )
 
-// Notify is how people are told of what is wrong, and that it is over. The same stands on every
-// host: the agent that coordinates tells for the cluster.
+// Notify configures notifications about problems and their resolution. It should be the same
+// on every host, because the coordinator sends them for the whole cluster.
 type Notify struct {
 	Command Hook   `toml:"command"`
-	Webhook string `toml:"webhook"` // URL; who knows it may often post there
-	// WebhookFile has the URL instead, HeadersFile lines "Name: value" that go with each message.
+	Webhook string `toml:"webhook"` // URL; often a credential in itself
+	// WebhookFile contains the URL instead. HeadersFile has "Name: value" lines to send with each message.
 	WebhookFile string `toml:"webhook_file"`
 	HeadersFile string `toml:"headers_file"`
-	// Name is what people call the cluster.
+	// Name identifies the cluster in notifications.
 	Name     string        `toml:"name"`
-	Severity string        `toml:"severity"` // from which on people are told: info, warning (the default), critical
-	After    time.Duration `toml:"after"`    // that something has to last, or be gone. Default 10 s
-	Timeout  time.Duration `toml:"timeout"`  // for one message on one way. Default 10 s
+	Severity string        `toml:"severity"` // lowest severity to send: info, warning (the default), critical
+	After    time.Duration `toml:"after"`    // how long a problem must last, or be resolved, before it is sent. Default 10 s
+	Timeout  time.Duration `toml:"timeout"`  // per message and channel. Default 10 s
 }
 
-// On says that there is somebody to tell.
+// On reports whether a command or webhook is configured.
 func (n *Notify) On() bool { return len(n.Command) > 0 || n.Posts() }
 
-// Posts says that there is a webhook.
+// Posts reports whether a webhook is configured.
 func (n *Notify) Posts() bool { return n.Webhook != "" || n.WebhookFile != "" }
 
 func (n *Notify) setDefaults() {
@@ -55,7 +55,7 @@ const (
 	maxTimeout = 5 * time.Minute
 )
 
-func (c *Config) checkNotify(f *faults) {
+func (c *Config) checkNotify(f *problems) {
 	n := &c.Notify
 	if !n.On() {
 		if n.HeadersFile+n.Name+n.Severity != "" || n.After != 0 || n.Timeout != 0 {
@@ -85,10 +85,10 @@ func (c *Config) checkNotify(f *faults) {
 	}
 }
 
-func (n *Notify) checkWebhook(f *faults) {
+func (n *Notify) checkWebhook(f *problems) {
 	switch _, err := n.URL(); {
 	case !n.Posts() && n.HeadersFile != "":
-		f.add("notify.headers_file", "is for a webhook, and there is none: remove it")
+		f.add("notify.headers_file", "is set without a webhook: remove it")
 		return
 	case !n.Posts():
 		return
@@ -104,12 +104,12 @@ func (n *Notify) checkWebhook(f *faults) {
 	}
 }
 
-// URL gives where messages are posted; nil: nowhere. No error shows it: whoever knows the
-// address of a webhook may use it.
+// URL returns the webhook's URL, or nil if there is none. Errors never include the URL,
+// because it is a credential.
 func (n *Notify) URL() (*url.URL, error) {
 	text := n.Webhook
 	if n.WebhookFile != "" {
-		b, err := readPrivate(n.WebhookFile, noFile)
+		b, err := readPrivate(n.WebhookFile, missingFileHint)
 		if err != nil {
 			return nil, err
 		}
@@ -119,21 +119,21 @@ func (n *Notify) URL() (*url.URL, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" {
-		return nil, errors.New("is no address of a webhook: use https://HOST/PATH")
+		return nil, errors.New("is not a webhook URL: use https://HOST/PATH")
 	}
 	return u, nil
 }
 
-// token is what the name of a header is made of (RFC 9110).
-var token = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
+// headerName matches a valid HTTP header name (RFC 9110).
+var headerName = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
 
-// Headers reads those that go with each message, as curl -H @FILE does.
+// Headers reads the headers to send with each message, in the format of curl -H @FILE.
 func (n *Notify) Headers() (http.Header, error) {
 	h := http.Header{}
 	if n.HeadersFile == "" {
 		return h, nil
 	}
-	b, err := readPrivate(n.HeadersFile, noFile)
+	b, err := readPrivate(n.HeadersFile, missingFileHint)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (n *Notify) Headers() (http.Header, error) {
 		}
 		name, value, ok := strings.Cut(line, ":")
 		value = strings.TrimSpace(value)
-		if !ok || !token.MatchString(name) || value == "" || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+		if !ok || !headerName.MatchString(name) || value == "" || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
 			return nil, fmt.Errorf("%s: line %d is not of the form Name: value", n.HeadersFile, i)
 		}
 		h.Add(name, value)
@@ -156,21 +156,21 @@ func (n *Notify) Headers() (http.Header, error) {
 	return h, nil
 }
 
-// noFile is what to do where a file is missing.
-const noFile = "correct the path, or write the file"
+// missingFileHint is the advice for a file that does not exist.
+const missingFileHint = "correct the path, or write the file"
 
-// readPrivate reads a file that holds a credential. missing says what to do where there is none.
+// readPrivate reads a file that holds a credential. missing is the advice if it does not exist.
 func readPrivate(path, missing string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", path, cause(err), missing)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return nil, fmt.Errorf("%s may be read by everybody on this host: chmod 600 %s", path, path)
+		return nil, fmt.Errorf("%s is readable by all users of this host: chmod 600 %s", path, path)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: run as its owner, or change who may read it", path, cause(err))
+		return nil, fmt.Errorf("%s: %w: run as its owner, or change its permissions", path, cause(err))
 	}
 	return b, nil
 }

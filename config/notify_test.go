@@ -32,18 +32,18 @@ func TestNotify(t *testing.T) {
 	}
 }
 
-func TestNotifyFaults(t *testing.T) {
+func TestNotifyErrors(t *testing.T) {
 	url := writeFile(t, "url", "https://hooks.example.com/s3cret\n", 0o600)
 	for _, c := range []struct{ name, text, want string }{
 		{"nobody to tell", "severity = \"info\"", "notify: names neither a command nor a webhook"},
-		{"headers for nobody", "command = \"true\"\nheaders_file = \"x\"", "notify.headers_file: is for a webhook"},
+		{"headers for nobody", "command = \"true\"\nheaders_file = \"x\"", "notify.headers_file: is set without a webhook"},
 		{"no such command", "command = [\"/nonexistent/x\"]", "notify.command: /nonexistent/x cannot be run"},
-		{"an empty command", "command = \"\"", "an empty hook"},
-		{"no URL", "webhook = \"s3cret.example.com/x\"", "notify.webhook: is no address"},
-		{"a bad URL", "webhook = \"https://a b/s3cret%zz\"", "notify.webhook: is no address"},
-		{"another protocol", "webhook = \"ftp://example.com/s3cret\"", "notify.webhook: is no address"},
+		{"an empty command", "command = \"\"", "empty hook"},
+		{"no URL", "webhook = \"s3cret.example.com/x\"", "notify.webhook: is not a webhook URL"},
+		{"a bad URL", "webhook = \"https://a b/s3cret%zz\"", "notify.webhook: is not a webhook URL"},
+		{"another protocol", "webhook = \"ftp://example.com/s3cret\"", "notify.webhook: is not a webhook URL"},
 		{"twice", "webhook = \"https://example.com\"\nwebhook_file = \"" + url + "\"", "are both set"},
-		{"a URL for all", "webhook_file = \"" + writeFile(t, "open", "https://example.com/s3cret", 0o644) + "\"", "may be read by everybody on this host: chmod 600"},
+		{"a URL for all", "webhook_file = \"" + writeFile(t, "open", "https://example.com/s3cret", 0o644) + "\"", "is readable by all users of this host: chmod 600"},
 		{"no file", "webhook_file = \"none\"", "none: no such file or directory"},
 		{"severity", "command = \"true\"\nseverity = \"error\"", "use info, warning or critical"},
 		{"after", "command = \"true\"\nafter = \"2h\"", "notify.after: 2h0m0s is out of range"},
@@ -63,7 +63,7 @@ func TestNotifyFaults(t *testing.T) {
 	}
 }
 
-// The headers' file is that of curl -H @FILE.
+// The headers file has the format of curl -H @FILE.
 func TestHeaders(t *testing.T) {
 	for text, want := range map[string]string{
 		"# for the pager\n\nAuthorization: Bearer s3cret\r\nX-Key:a:b\n": "",

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// position is where a key stands in the file, from 1 on.
+// position is the location of a key in the file, counted from 1.
 type position struct{ line, column int }
 
 func (p position) String() string {
@@ -23,8 +23,8 @@ var (
 	quotes    = regexp.MustCompile(`["'\s]`)
 )
 
-// positions finds the keys and tables of a text that is valid TOML; of a key that is there
-// more than once, the first. The decoder does not tell.
+// positions returns the first position of each key and table in a valid TOML text.
+// The decoder does not provide positions.
 func positions(text string) map[string]position {
 	found := make(map[string]position)
 	note := func(key string, line int, text string, at int) {
@@ -35,7 +35,7 @@ func positions(text string) map[string]position {
 	table, long, n := "", "", 0
 	for line := range strings.Lines(text) {
 		n++
-		if long != "" { // within a text of several lines
+		if long != "" { // inside a multi-line string
 			if strings.Contains(line, long) {
 				long = ""
 			}

@@ -65,7 +65,7 @@ func checkTypes(t reflect.Type, table map[string]any, prefix string, report func
 	}
 }
 
-// wrongValue says what a value has to be instead; "" if it fits the type.
+// wrongValue describes the expected value, or returns "" if value fits the type.
 func wrongValue(t reflect.Type, name string, value any) string {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()

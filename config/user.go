@@ -10,7 +10,7 @@ import (
 	"ha/xtra"
 )
 
-// OrdinaryUser is who runs mysqld on a host that has it, as packages make it.
+// OrdinaryUser is the user that MySQL's packages create to run mysqld.
 const OrdinaryUser = "mysql"
 
 // Account is a user of this host.
@@ -22,8 +22,7 @@ func Lookup(name string) (Account, error) {
 	return Account{u.UID, u.GID}, err
 }
 
-// May says whether the account has all of these rights (4 read, 2 write, 1 pass) on a
-// file, by its mode.
+// May reports whether a file's mode grants the account all of rights (4 read, 2 write, 1 execute).
 func (a Account) May(info fs.FileInfo, rights fs.FileMode) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	perm := info.Mode().Perm()
@@ -38,9 +37,9 @@ func (a Account) May(info fs.FileInfo, rights fs.FileMode) bool {
 	return perm&rights == rights
 }
 
-// reaches says whether the account may pass through all directories above path that are
-// there; those in own will be opened for it.
-func (a Account) reaches(path, own string) bool {
+// canReach reports whether the account can traverse all existing directories above path.
+// It skips own, to which the agent grants access later.
+func (a Account) canReach(path, own string) bool {
 	for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil && dir != own && !a.May(info, 1) {
 			return false
@@ -51,22 +50,22 @@ func (a Account) reaches(path, own string) bool {
 	}
 }
 
-// mysqldUser is who runs mysqld where the agent is root and the configuration names
-// nobody: the owner of the data, as they may be root's from the days when it ran so; new
-// ones are the ordinary user's, where there is one who can get there.
+// mysqldUser returns the user to run mysqld as if the agent is root and none is configured.
+// That is the owner of existing data, even root. New data belongs to OrdinaryUser, if that
+// user exists and can reach the directory.
 func (c *Config) mysqldUser() string {
 	dir := c.MySQL.DataDir
 	owner := Owner(dir)
 	if names, err := (xtra.Place{DataDir: dir}).Contents(); owner != "root" || err == nil && len(names) > 0 {
 		return owner
 	}
-	if a, err := Lookup(OrdinaryUser); err == nil && a.reaches(dir, c.DataDir) {
+	if a, err := Lookup(OrdinaryUser); err == nil && a.canReach(dir, c.DataDir) {
 		return OrdinaryUser
 	}
 	return owner
 }
 
-// OtherUser is the account that mysqld gets where it is another than the agent's.
+// OtherUser returns mysqld's account if it differs from the agent's.
 func (m *MySQL) OtherUser() (Account, bool) {
 	if m.User == "" || m.User == "root" || os.Geteuid() != 0 {
 		return Account{}, false
@@ -75,16 +74,16 @@ func (m *MySQL) OtherUser() (Account, bool) {
 	return a, err == nil && a.Uid != 0
 }
 
-// Placed is where mysqld makes its socket or pid file: at the configured path, or where
-// its user may write nothing there (/var/lib is root's) in a directory of its own beside
-// the data. The configured path is a link then.
+// Placed returns where mysqld creates its socket or pid file. That is path, unless mysqld's user
+// cannot write there (root owns /var/lib). In that case the file goes in a directory next to the
+// data directory, and path becomes a symlink.
 func (m *MySQL) Placed(path string) string {
 	a, other := m.OtherUser()
 	if !other {
 		return path
 	}
 	info, err := os.Stat(filepath.Dir(path))
-	if err != nil || a.May(info, 3) { // a directory that is not there will be made for it
+	if err != nil || a.May(info, 3) { // a missing directory is created for mysqld's user
 		return path
 	}
 	return filepath.Join(m.DataDir+".run", filepath.Base(path))

@@ -10,14 +10,14 @@ import (
 	"ha/mysqlctl"
 )
 
-// Variables are mysqld's system variables with the values that they get.
+// Variables maps MySQL system variables to their values.
 type Variables map[string]any
 
-// UnmarshalTOML takes those of components by their whole name: TOML reads a.b as a table.
+// UnmarshalTOML restores the full names of component variables, because TOML reads a.b as a table.
 func (v *Variables) UnmarshalTOML(value any) error {
 	all, ok := value.(map[string]any)
 	if !ok {
-		return fmt.Errorf("variables are a table: name = value")
+		return fmt.Errorf("variables must be a table: name = value")
 	}
 	*v = make(Variables)
 	for name, value := range all {
@@ -32,7 +32,7 @@ func (v *Variables) UnmarshalTOML(value any) error {
 	return nil
 }
 
-// List gives them as mysqld wants them, in their order, once they were checked.
+// List returns validated variables under their canonical names, sorted by name.
 func (v Variables) List() []mysqlctl.Variable {
 	var out []mysqlctl.Variable
 	for name, value := range v {
@@ -42,10 +42,10 @@ func (v Variables) List() []mysqlctl.Variable {
 	return out
 }
 
-// followersOwn may be changed on a server that never acknowledges and never is the primary.
-var followersOwn = []string{"sync_binlog", "innodb_flush_log_at_trx_commit", "sync_relay_log"}
+// followerVariables may be changed only on a follower, which never acknowledges and is never promoted.
+var followerVariables = []string{"sync_binlog", "innodb_flush_log_at_trx_commit", "sync_relay_log"}
 
-func (c *Config) checkVariables(f *faults) {
+func (c *Config) checkVariables(f *problems) {
 	if c.Witness {
 		if len(c.MySQL.PrimaryVariables)+len(c.MySQL.ReplicaVariables) > 0 {
 			f.add("mysql.primary_variables", "a witness has no mysqld: remove them, and replica_variables")
@@ -56,7 +56,7 @@ func (c *Config) checkVariables(f *faults) {
 	c.checkVariablesOf(f, "mysql.replica_variables", c.MySQL.ReplicaVariables)
 }
 
-func (c *Config) checkVariablesOf(f *faults, key string, vs Variables) {
+func (c *Config) checkVariablesOf(f *problems, key string, vs Variables) {
 	seen := make(map[string]bool)
 	for _, written := range slices.Sorted(maps.Keys(vs)) {
 		name := mysqlctl.VariableName(written)
@@ -65,7 +65,7 @@ func (c *Config) checkVariablesOf(f *faults, key string, vs Variables) {
 			continue
 		}
 		if seen[name] {
-			f.add(key, "%s is there twice: remove one", name)
+			f.add(key, "%s appears twice: remove one", name)
 		}
 		seen[name] = true
 		switch value := vs[written].(type) {
@@ -74,12 +74,12 @@ func (c *Config) checkVariablesOf(f *faults, key string, vs Variables) {
 			f.add(key, "%s has the value %v: use a string, a number, true or false", name, value)
 		}
 		why := mysqlctl.KeptVariable(name)
-		switch follows := slices.Contains(followersOwn, name); {
+		switch follows := slices.Contains(followerVariables, name); {
 		case why == "" || follows && c.Role == RoleFollower:
 		case follows:
 			f.add(key, "%s is set by ha (%s): remove it. Only a server with role = %q may have another value", name, why, RoleFollower)
-		case ownOptions[name] != "" && strings.HasPrefix(ownOptions[name], "mysql."):
-			f.add(key, "%s is set by ha (%s): use %s", name, why, ownOptions[name])
+		case managedOptions[name] != "" && strings.HasPrefix(managedOptions[name], "mysql."):
+			f.add(key, "%s is set by ha (%s): use %s", name, why, managedOptions[name])
 		default:
 			f.add(key, "%s is set by ha (%s): remove it", name, why)
 		}

@@ -9,16 +9,15 @@ import (
 // VIP is one virtual IP.
 type VIP struct {
 	Address string `toml:"address"`
-	// Interface that it goes on; default: the one whose network holds it, else
-	// that of the route to it.
+	// Interface defaults to the interface whose network contains Address, else the one that routes to it.
 	Interface string `toml:"interface"`
 	// Role is primary (the default), or reader: on one healthy replica.
 	Role string `toml:"role"`
 }
 
-func (c *Config) checkVIPs(f *faults) {
+func (c *Config) checkVIPs(f *problems) {
 	if c.Witness && len(c.VIPs) > 0 {
-		f.add("vip", "a witness has no mysqld that a virtual IP could lead to: remove it")
+		f.add("vip", "a witness has no mysqld to point a virtual IP at: remove it")
 		return
 	}
 	own := map[string]string{hostOf(c.Listen): "listen", hostOf(c.Advertise): "advertise", c.MySQL.Host: "mysql.host"}
@@ -36,7 +35,7 @@ func (c *Config) checkVIPs(f *faults) {
 			f.add("vip.address", "%s is a host's own address (%s): a virtual IP moves, so choose one that no host has", a, key)
 		}
 		if seen[a.String()] {
-			f.add("vip.address", "%s is there twice: remove one", a)
+			f.add("vip.address", "%s appears twice: remove one", a)
 		}
 		seen[a.String()] = true
 		if v.Role != string(vip.Primary) && v.Role != string(vip.Reader) {
@@ -45,7 +44,7 @@ func (c *Config) checkVIPs(f *faults) {
 	}
 }
 
-// ownAddress tells which key names an address, however that is written.
+// ownAddress returns the configuration key that contains the address, in any notation.
 func ownAddress(own map[string]string, a netip.Addr) (string, bool) {
 	for host, key := range own {
 		if b, err := netip.ParseAddr(host); err == nil && b.Unmap() == a {
@@ -55,7 +54,7 @@ func ownAddress(own map[string]string, a netip.Addr) (string, bool) {
 	return "", false
 }
 
-// VIPAddresses are the virtual IPs of a configuration that was checked.
+// VIPAddresses returns the virtual IPs of a validated configuration.
 func (c *Config) VIPAddresses() []vip.Address {
 	var out []vip.Address
 	for _, v := range c.VIPs {

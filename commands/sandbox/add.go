@@ -9,8 +9,8 @@ import (
 	"ha/coded"
 )
 
-// Add makes one more node, with a mysqld and without data, and starts its agent: the
-// cluster does the rest. It returns when the agent has been started.
+// Add creates a node with an empty mysqld and returns once its agent has been started.
+// The cluster then provisions the node.
 func (s *Sandbox) Add(ctx context.Context) (Node, error) {
 	release, err := s.lock()
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *Sandbox) next() (Node, error) {
 	ip := last.Addr().Next()
 	n := Node{Name: "n" + strconv.Itoa(len(s.Nodes)+1), Agent: netip.AddrPortFrom(ip, uint16(s.Port)).String(), MySQL: netip.AddrPortFrom(ip, uint16(s.MySQLPort)).String()} //nolint:gosec // ports
 	if _, err := os.Stat(s.NodeDir(n.Name)); err == nil {
-		return Node{}, coded.Failed("%s is there already", s.NodeDir(n.Name)).WithHint("Look what it is, and remove it.")
+		return Node{}, coded.Failed("%s already exists", s.NodeDir(n.Name)).WithHint("Check its contents, then remove it.")
 	}
 	return n, nil
 }

@@ -10,27 +10,27 @@ import (
 	"ha/config"
 )
 
-// A person's my.cnf is what the mysqlds read, and wins over what keeps them small.
+// Every mysqld reads the user's my.cnf, which overrides smallOptions.
 func TestDefaultsFile(t *testing.T) {
 	dir := t.TempDir()
 	mine := filepath.Join(dir, "mine.cnf")
 	o := Options{Dir: filepath.Join(dir, "s"), Nodes: 1, Base: DefaultBase, Port: DefaultPort, MySQLPort: DefaultMySQLPort, DefaultsFile: mine}
-	if err := o.readable(); coded.ExitCode(err) != coded.ExitUsage {
+	if err := o.resolveDefaultsFile(); coded.ExitCode(err) != coded.ExitUsage {
 		t.Errorf("a my.cnf that is not there: %v", err)
 	}
 	if err := os.WriteFile(mine, []byte("[mysqld]\nmax_connections=7\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(mine, 0o666); err != nil { //nolint:gosec // that is what is refused
+	if err := os.Chmod(mine, 0o666); err != nil { //nolint:gosec // the test needs a world-writable file
 		t.Fatal(err)
 	}
-	if err := o.readable(); coded.ExitCode(err) != coded.ExitUsage {
+	if err := o.resolveDefaultsFile(); coded.ExitCode(err) != coded.ExitUsage {
 		t.Errorf("a my.cnf that everybody may write, which mysqld ignores: %v", err)
 	}
 	if err := os.Chmod(mine, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.readable(); err != nil {
+	if err := o.resolveDefaultsFile(); err != nil {
 		t.Fatal(err)
 	}
 	s, err := plan(o)

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	agentStop  = 10 * time.Second // for an agent to stop when it is asked to
-	mysqldStop = 20 * time.Second // for a mysqld
+	agentStopTimeout  = 10 * time.Second // timeout for an agent's graceful shutdown
+	mysqldStopTimeout = 20 * time.Second // timeout for a mysqld's graceful shutdown
 )
 
-// Down stops all that runs in the sandbox: the agents, the replicas, and last
-// the primary, so that it has what they have. With purge it removes all that Up
-// has written, too. It does not stop half-way when ctx ends.
+// Down stops the agents, then the replicas, and last the primary, so that the primary has
+// every transaction that they have. With purge it also removes the files that Up wrote.
+// It runs to completion even if ctx is canceled.
 func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) error {
 	if progress == nil {
 		progress = func(string) {}
@@ -35,7 +35,7 @@ func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) e
 	defer release()
 	primary := s.writable(ctx)
 	progress("stopping agents")
-	_, err = s.end(s.find("", "agent"), unix.SIGTERM, agentStop)
+	_, err = s.terminate(s.find("", "agent"), unix.SIGTERM, agentStopTimeout)
 	errs := []error{err}
 	progress("stopping mysqlds")
 	var replicas []proc
@@ -44,12 +44,12 @@ func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) e
 			replicas = append(replicas, p)
 		}
 	}
-	_, err = s.end(replicas, unix.SIGTERM, mysqldStop)
+	_, err = s.terminate(replicas, unix.SIGTERM, mysqldStopTimeout)
 	errs = append(errs, err, s.stopPrimary(primary))
-	// Whatever was in the middle of being started.
+	// Kill processes that were still starting.
 	for range 3 {
 		if rest := s.procs(); len(rest) > 0 {
-			_, err = s.end(rest, unix.SIGKILL, mysqldStop)
+			_, err = s.terminate(rest, unix.SIGKILL, mysqldStopTimeout)
 			errs = append(errs, err)
 		}
 	}
@@ -66,8 +66,8 @@ func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) e
 	return nil
 }
 
-// stopPrimary ends the primary so that no commit is acknowledged that no
-// replica has: a mysqld that is asked to stop answers OK to commits that wait.
+// stopPrimary stops the primary without acknowledging commits that no replica has.
+// During a graceful shutdown, mysqld returns OK for commits that still wait for a replica.
 func (s *Sandbox) stopPrimary(name string) error {
 	procs := s.find("", "mysqld")
 	if len(procs) == 0 {
@@ -77,12 +77,11 @@ func (s *Sandbox) stopPrimary(name string) error {
 	if name != "" && s.freeze(name) != nil {
 		sig = unix.SIGKILL
 	}
-	_, err := s.end(procs, sig, mysqldStop)
+	_, err := s.terminate(procs, sig, mysqldStopTimeout)
 	return err
 }
 
-// writable finds the node that takes writes by asking its mysqld: it may be that
-// no agent is left to ask.
+// writable returns the writable node. It queries each mysqld, because no agent may be running.
 func (s *Sandbox) writable(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -101,7 +100,7 @@ func (s *Sandbox) writable(ctx context.Context) string {
 	return ""
 }
 
-// freeze ends writing; it fails while a commit waits.
+// freeze makes a node read-only. It fails while a commit is waiting.
 func (s *Sandbox) freeze(name string) error {
 	db, err := s.root(name)
 	if err != nil {
@@ -114,7 +113,7 @@ func (s *Sandbox) freeze(name string) error {
 	return err
 }
 
-// purge removes what Up has written, and the directory if nothing else is there.
+// purge removes the files that Up wrote, and the directory if it is then empty.
 func (s *Sandbox) purge() error {
 	paths := []string{"secret", "client.toml", "my.cnf", "template", "template.new"}
 	for _, n := range s.Nodes {
@@ -126,23 +125,22 @@ func (s *Sandbox) purge() error {
 		}
 	}
 	if err := os.Remove(s.Dir); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil //nolint:nilerr // somebody else's files are there: they stay
+		return nil //nolint:nilerr // keep a directory that contains other files
 	}
 	return nil
 }
 
-// own is what a person's my.cnf could have sessions inherit so that statements of
-// ours fail or are never committed.
-const own = "&autocommit=1&transaction_read_only=0&max_execution_time=0&sql_big_selects=1&sql_select_limit=18446744073709551615&sql_safe_updates=0"
+// sessionDefaults override settings in the user's my.cnf that would make the sandbox's
+// statements fail or stay uncommitted.
+const sessionDefaults = "&autocommit=1&transaction_read_only=0&max_execution_time=0&sql_big_selects=1&sql_select_limit=18446744073709551615&sql_safe_updates=0"
 
 // root connects to a node's mysqld over its unix socket as root, who has no
 // password in the sandbox.
 func (s *Sandbox) root(node string) (*sql.DB, error) {
-	return sql.Open("mysql", fmt.Sprintf("root@unix(%s)/?timeout=2s", s.socket(node))+own)
+	return sql.Open("mysql", fmt.Sprintf("root@unix(%s)/?timeout=2s", s.socket(node))+sessionDefaults)
 }
 
-// createAccount makes the application's account and schema by statements that
-// replicate. It does nothing if they are there.
+// createAccount creates the application's account and schema on the primary, unless they exist.
 func (s *Sandbox) createAccount(ctx context.Context, primary string) error {
 	db, err := s.root(primary)
 	if err != nil {
@@ -176,7 +174,7 @@ func (s *Sandbox) createAccount(ctx context.Context, primary string) error {
 	return nil
 }
 
-// Connect says how to reach the sandbox, for people.
+// Connect returns instructions for using the sandbox.
 func (s *Sandbox) Connect(primary string) string {
 	var b strings.Builder
 	n, err := s.Node(primary)

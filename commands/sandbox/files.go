@@ -20,26 +20,26 @@ import (
 	"ha/xtra"
 )
 
-// nodeConfig is a configuration that a reader can learn from.
+// nodeConfig is the template of an agent's configuration, commented to serve as an example.
 var nodeConfig = template.Must(template.New("ha.toml").Parse(`# The configuration of the agent {{.Name}}, written by "ha sandbox up".
 # A real one looks the same: one such file on each host, for "ha agent --config FILE".
 # docs/CONFIG.md describes every key.
 
-# What people call this node. No two nodes of a cluster have the same name.
+# The node's name, which must be unique in the cluster.
 name = "{{.Name}}"
 
 # Where this agent listens, TCP and UDP: gossip, Raft and the API share one port.
-# Other agents must be able to reach it under this address.
+# Other agents must be able to reach it at this address.
 listen = "{{.Agent}}"
 {{if .Join}}
-# Agents to ask for the way into the cluster: the same list on every node but
-# the one that founds it. They need not all be up.
+# Agents to contact to join the cluster: the same list on every node except
+# the one that bootstraps it. They need not all be up.
 join = [{{range $i, $a := .Join}}{{if $i}}, {{end}}"{{$a}}"{{end}}]
 {{else}}
-# No join: this agent founds the cluster. That happens once; afterwards it finds
-# the others by what it has in data_dir.
+# No join: this agent bootstraps the cluster. That happens once; afterwards it finds
+# the others through its state in data_dir.
 {{end}}
-# The cluster's secret ("ha keygen" makes one), the same on every host. Who has
+# The cluster's secret ("ha keygen" makes one), the same on every host. Anyone with
 # it is trusted, so only the agent may read the file.
 secret_file = "{{.Secret}}"
 
@@ -50,20 +50,20 @@ data_dir = "{{.Dir}}/agent"
 # The lease and the local socket; /run/ha on a real host.
 runtime_dir = "{{.Dir}}"
 {{if .Witness}}
-# A witness votes and has no mysqld: it lets two servers with data decide which
-# of them goes on when they cannot see each other.
+# A witness votes and has no mysqld: it lets two data nodes decide which
+# of them continues when they cannot reach each other.
 witness = true
 {{- if .KeepsLog}}
 # This one also keeps the primary's binary log and acknowledges it: then two servers with
 # data lose no acknowledged row, whichever host dies.
 acknowledge = true
 [mysql]
-# Where the next primary gets the end of the log, if it lacks that.
+# The port from which a new primary fetches the transactions that it lacks.
 port = {{.Port}}
 {{- end}}
 {{else}}
 [mysql]
-# The agent starts this mysqld, watches it and starts it again. No init system
+# The agent starts this mysqld, monitors it and restarts it. No init system
 # may do so as well.
 mysqld = "{{.Mysqld}}"
 # Its data: initialised if empty.
@@ -75,17 +75,17 @@ log_file = "{{.Dir}}/mysqld.log"
 host = "{{.Host}}"
 port = {{.Port}}
 {{- if .User}}
-# Who runs mysqld when the agent is root; "mysql" on a real host.
+# The user that runs mysqld when the agent is root; "mysql" on a real host.
 user = "{{.User}}"
 {{- end}}
 {{- if .Defaults}}
-# What mysqld is configured with. Whatever ha's promises rest on, the agent sets itself.
+# mysqld's option file. The agent itself sets the options that ha's guarantees need.
 defaults_file = "{{.Defaults}}"
-# More options for mysqld; they win over the file's.
+# More options for mysqld; they override the file's.
 {{- else}}
 # More options for mysqld. These keep it small, as several share this machine; on
 # a real host they would go into a my.cnf: defaults_file = "/etc/mysql/my.cnf".
-# Whatever ha's promises rest on, the agent sets itself.
+# The agent itself sets the options that ha's guarantees need.
 {{- end}}
 options = [
 {{range .Options}}  "{{.}}",
@@ -106,28 +106,28 @@ var smallOptions = []string{
 	"--event-scheduler=OFF",
 }
 
-// smallCnf is smallOptions as a my.cnf, and a person's behind them.
+// smallCnf returns a my.cnf that sets smallOptions and then includes the user's file.
 func smallCnf(file string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# They keep a mysqld small. What %s says wins.\n[mysqld]\n", file)
+	fmt.Fprintf(&b, "# These options keep mysqld small. %s overrides them.\n[mysqld]\n", file)
 	for _, o := range smallOptions {
 		b.WriteString(strings.TrimPrefix(o, "--") + "\n")
 	}
-	fmt.Fprintf(&b, "\n!include %s\n\n# All nodes read this: each has its own.\n[mysqld]\n", file)
-	for _, o := range ownOptions {
+	fmt.Fprintf(&b, "\n!include %s\n\n# Override the settings that nodes cannot share.\n[mysqld]\n", file)
+	for _, o := range isolationOptions {
 		b.WriteString(o + "\n")
 	}
 	return b.String()
 }
 
-// ownOptions keep what servers of one host cannot share, and what belongs to the person's own
-// server, out of the sandbox.
-var ownOptions = []string{
+// isolationOptions override settings that servers on one host cannot share, or that point at
+// the files of the user's own server.
+var isolationOptions = []string{
 	"log_bin=binlog", "log_bin_index=binlog.index", "relay_log=relay-bin", "relay_log_index=relay-bin.index", "server_id=0",
 }
 
-// writeFiles makes what is not there yet. Configuration files that exist are
-// left alone: a person may have changed them to see what happens.
+// writeFiles creates the missing files. It keeps existing configuration files, which the user
+// may have edited.
 func (s *Sandbox) writeFiles() error {
 	secret := filepath.Join(s.Dir, "secret")
 	if err := writeOnce(secret, []byte(wire.NewSecret()+"\n")); err != nil {
@@ -135,7 +135,7 @@ func (s *Sandbox) writeFiles() error {
 	}
 	options, defaults := smallOptions, ""
 	if s.DefaultsFile != "" {
-		// A person's settings win over the small ones, so those stand before them.
+		// The small options go first in my.cnf, so that the user's settings override them.
 		options, defaults = nil, s.myCnf()
 		if err := writeOnce(defaults, []byte(smallCnf(s.DefaultsFile))); err != nil {
 			return err
@@ -185,8 +185,8 @@ func writeOnce(path string, text []byte) error {
 	return xtra.Replace(path, text, 0o600)
 }
 
-// prepareData fills the empty data directories from one that is initialised
-// once: that takes a server 3 s, a copy takes a moment.
+// prepareData creates the missing data directories from a template that is initialised once,
+// because initialising takes 3 s and copying is much faster.
 func (s *Sandbox) prepareData(ctx context.Context, progress func(string)) error {
 	var empty []string
 	for _, n := range s.Nodes {
@@ -221,7 +221,7 @@ func (s *Sandbox) prepareData(ctx context.Context, progress func(string)) error 
 	return nil
 }
 
-// InitData makes an initialised data directory; root has no password in it.
+// InitData initialises a data directory in which root has no password.
 func InitData(ctx context.Context, mysqld, dir string) error {
 	return initData(ctx, mysqld, dir, append([]string{"--no-defaults"}, smallOptions...))
 }
@@ -234,8 +234,8 @@ func initData(ctx context.Context, mysqld, dir string, options []string) error {
 	log := dir + ".log"
 	defer os.Remove(log)
 	args := append(slices.Clone(options), "--datadir="+tmp, "--loose-mysqlx=OFF",
-		"--log-error="+log,         // not one that the my.cnf names
-		"--innodb-fast-shutdown=1") // no server starts on what was initialised with 2
+		"--log-error="+log,         // overrides the log in the user's my.cnf
+		"--innodb-fast-shutdown=1") // mysqld cannot start on data initialised with 2
 	if os.Geteuid() == 0 {
 		args = append(args, "--user=root")
 	}
@@ -245,16 +245,16 @@ func initData(ctx context.Context, mysqld, dir string, options []string) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		said, _ := os.ReadFile(log)
-		out = append(out, said...)
+		logged, _ := os.ReadFile(log)
+		out = append(out, logged...)
 		return coded.Failed("%s --initialize-insecure: %w\n%s", mysqld, err, lastLines(errorLines(out), 5)).
 			WithHint("Is it a mysqld of version 8.0 or later that runs on this machine? Try: %s --version", mysqld)
 	}
 	return os.Rename(tmp, dir)
 }
 
-// CopyData copies a data directory but for auto.cnf, which holds the
-// server_uuid: every server needs one of its own. It appears whole or not at all.
+// CopyData copies a data directory atomically. It skips auto.cnf, because each server needs
+// its own server_uuid.
 func CopyData(from, to string) error {
 	tmp := to + ".new"
 	if err := os.RemoveAll(tmp); err != nil {
@@ -304,7 +304,7 @@ func copyFile(from, to string) error {
 	return out.Close()
 }
 
-// errorLines are those that mysqld calls errors, if there are any.
+// errorLines returns the [ERROR] lines of mysqld's output, or all of it if there are none.
 func errorLines(text []byte) []byte {
 	var errs []byte
 	for line := range bytes.Lines(text) {

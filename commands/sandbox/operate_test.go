@@ -11,7 +11,7 @@ import (
 	"ha/commands/sandbox"
 )
 
-// wants runs ha and wants an exit code, and each of the texts on stdout or stderr.
+// wants runs ha and checks the exit code, and that stdout or stderr contains each text.
 func (r *try) wants(code int, texts []string, args ...string) string {
 	r.t.Helper()
 	got, out, talk := r.ha(args...)
@@ -27,11 +27,11 @@ func (r *try) wants(code int, texts []string, args ...string) string {
 	return out
 }
 
-// What a person does with a cluster that is well.
+// Routine operations on a healthy cluster.
 func TestOperate(t *testing.T) {
 	r := newTry(t, "127.0.49.0")
 	r.up()
-	st := r.awaitWell()
+	st := r.awaitHealthy()
 
 	r.wants(0, []string{"paused"}, "pause")
 	r.wants(0, []string{"already paused"}, "pause")
@@ -52,10 +52,10 @@ func TestOperate(t *testing.T) {
 	r.wants(3, []string{"HA-IS-PRIMARY"}, "failover", "--to", st.Primary)
 	r.wants(3, []string{"HA-IS-PRIMARY", "ha switchover"}, "remove", st.Primary)
 
-	// There and back, on a request of every kind.
+	// Switch over and back, with each kind of request.
 	old, to := st.Primary, other(st)
 	r.wants(0, []string{to + " is the primary of epoch 2"}, "switchover", "--to", to)
-	st = r.awaitWell()
+	st = r.awaitHealthy()
 	if st.Primary != to || st.Epoch != 2 {
 		t.Errorf("primary %s, epoch %d", st.Primary, st.Epoch)
 	}
@@ -63,28 +63,28 @@ func TestOperate(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.wants(0, nil, "switchover", "--to", old, "-o", "json")), &out); err != nil || !out.OK || out.Primary != old || out.Epoch != 3 {
 		t.Errorf("%+v %v", out, err)
 	}
-	r.awaitWell()
+	r.awaitHealthy()
 	r.wants(0, []string{to + " is the primary of epoch 4"}, "failover", "--to", to)
-	st = r.awaitWell()
+	st = r.awaitHealthy()
 	r.wants(0, []string{"switchover asked for to " + old, "failover asked for to " + to, to + " is the primary of epoch 4"}, "events", "-n", "50")
 
-	// A session that holds the switchover up.
+	// A session that blocks the switchover.
 	s, err := sandbox.Open(r.dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	locked := lockTables(t, s, to)
 	r.wants(9, []string{"HA-BLOCKED", "--end-blockers"}, "switchover")
-	// Reports of the moment in which it was to become read-only are soon overtaken.
-	if now := r.awaitWell(); now.Primary != to || now.Epoch != 4 {
+	// Reports from the attempt to become read-only are soon superseded.
+	if now := r.awaitHealthy(); now.Primary != to || now.Epoch != 4 {
 		t.Errorf("primary %s, epoch %d", now.Primary, now.Epoch)
 	}
 	r.wants(0, []string{"is the primary of epoch 5"}, "switchover", "--end-blockers")
 	locked()
-	st = r.awaitWell()
+	st = r.awaitHealthy()
 
-	// Whoever coordinates may die meanwhile: the outcome is told by the others. It may have been
-	// the target.
+	// If the coordinator dies meanwhile, the other agents report the outcome. The coordinator
+	// may have been the target.
 	done := make(chan string, 1)
 	go func() {
 		_, out, talk := r.ha("switchover", "--timeout", "40s")
@@ -99,7 +99,7 @@ func TestOperate(t *testing.T) {
 		t.Log(text)
 	}
 	r.sandbox(0, "start", coordinator)
-	st = r.awaitWell()
+	st = r.awaitHealthy()
 
 	gone := other(st)
 	r.wants(0, []string{gone + " was taken out"}, "remove", gone)
@@ -122,7 +122,7 @@ func TestOperate(t *testing.T) {
 	}
 }
 
-// lockTables holds up whoever wants to make a server read-only, until it is freed.
+// lockTables blocks attempts to make a server read-only until the lock is released.
 func lockTables(t *testing.T, s *sandbox.Sandbox, node string) (free func()) {
 	t.Helper()
 	dsn, err := s.DSN(node)

@@ -13,17 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// proc is a process of the sandbox. It is known by its command line, which
-// names a file or directory of the sandbox: that finds what a lost pid file
-// would hide, and never takes a stranger with an old pid for ours.
+// proc is a sandbox process, identified by a sandbox path in its command line. Unlike a pid
+// file, the command line cannot get lost or refer to an unrelated process with a reused pid.
 type proc struct {
 	pid  int
 	node string // directory below the sandbox's
 	kind string // "agent", "mysqld"
 }
 
-// procs lists the sandbox's living processes. Dead ones that nobody has waited
-// for have no command line any more and do not count.
+// procs lists the sandbox's running processes. Zombies have no command line and are skipped.
 func (s *Sandbox) procs() []proc {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -42,7 +40,7 @@ func (s *Sandbox) procs() []proc {
 	return out
 }
 
-// identify tells what a process is to the sandbox.
+// identify reports whether pid belongs to the sandbox, and returns its node and kind.
 func (s *Sandbox) identify(pid int) (proc, bool) {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
 	if err != nil || len(text) == 0 {
@@ -79,15 +77,15 @@ func classify(args []string) (kind, path string) {
 	return "", ""
 }
 
-// find gives the processes of a kind on a node; empty strings stand for all.
+// find returns the processes of a kind on a node. An empty string matches all.
 func (s *Sandbox) find(node, kind string) []proc {
 	return slices.DeleteFunc(s.procs(), func(p proc) bool {
 		return node != "" && p.node != node || kind != "" && p.kind != kind
 	})
 }
 
-// signal sends sig to a process if it is still the one that was found, and
-// returns a handle on which to wait for its end; nil: it has gone.
+// signal sends sig to p and returns a handle to wait for its exit. It returns nil if p has
+// exited or its pid was reused.
 func (s *Sandbox) signal(p proc, sig unix.Signal) (*handle, error) {
 	fd, err := unix.PidfdOpen(p.pid, 0)
 	if errors.Is(err, unix.ESRCH) {
@@ -97,7 +95,7 @@ func (s *Sandbox) signal(p proc, sig unix.Signal) (*handle, error) {
 		return nil, err
 	}
 	h := &handle{fd}
-	// From here on the pid cannot be given to another without our noticing.
+	// The pidfd pins the process, so pid reuse after this check is harmless.
 	if now, ok := s.identify(p.pid); !ok || now != p {
 		h.close()
 		return nil, nil
@@ -109,12 +107,12 @@ func (s *Sandbox) signal(p proc, sig unix.Signal) (*handle, error) {
 	return h, nil
 }
 
-// handle waits for the end of a process, whoever its parent is.
+// handle is a pidfd, which can wait for a process that is not a child.
 type handle struct{ fd int }
 
 func (h *handle) close() { unix.Close(h.fd) }
 
-// wait returns true once the process has ended, false when ctx is done.
+// wait reports whether the process exited before ctx was done.
 func (h *handle) wait(ctx context.Context) bool {
 	for {
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(h.fd), Events: unix.POLLIN}}, 50)
@@ -127,10 +125,10 @@ func (h *handle) wait(ctx context.Context) bool {
 	}
 }
 
-// end sends sig to all of these, waits for as long as bound for them to go, and
-// then sends SIGKILL to the rest. It returns how many had to be killed.
-func (s *Sandbox) end(procs []proc, sig unix.Signal, bound time.Duration) (killed int, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), bound)
+// terminate sends sig to procs, waits up to timeout for them to exit, and then sends SIGKILL
+// to the rest. It returns how many had to be killed.
+func (s *Sandbox) terminate(procs []proc, sig unix.Signal, timeout time.Duration) (killed int, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	var errs []error
 	handles := map[proc]*handle{}

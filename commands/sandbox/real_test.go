@@ -21,7 +21,7 @@ import (
 	"ha/commands/sandbox"
 )
 
-// These tests run the real binary with real servers, as a person would.
+// These tests run the real binary with real servers, as a user would.
 
 var binary string
 
@@ -45,8 +45,7 @@ type try struct {
 	base string
 }
 
-// newTry skips where there is no mysqld, builds the binary once, and sees to it
-// that nothing is left over.
+// newTry skips the test if there is no mysqld, builds the binary once, and registers cleanup.
 func newTry(t *testing.T, base string) *try {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
@@ -59,7 +58,7 @@ func newTry(t *testing.T, base string) *try {
 			t.Fatalf("build: %v\n%s", err, out)
 		}
 	}
-	home, err := os.MkdirTemp("", "hat") // short: sockets are below it
+	home, err := os.MkdirTemp("", "hat") // a short path, because it will contain sockets
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +68,7 @@ func newTry(t *testing.T, base string) *try {
 	return r
 }
 
-// beside gives another sandbox of the same user.
+// beside returns another sandbox of the same user.
 func (r *try) beside(base string) *try {
 	o := &try{t: r.t, home: r.home, dir: r.dir + "2", base: base}
 	o.cleanUp()
@@ -112,7 +111,7 @@ func (r *try) ha(args ...string) (code int, stdout, stderr string) {
 	return cmd.ProcessState.ExitCode(), out.String(), talk.String()
 }
 
-// sandbox runs ha sandbox COMMAND --dir ... and wants the exit code.
+// sandbox runs ha sandbox COMMAND --dir ... and checks the exit code.
 func (r *try) sandbox(want int, command string, args ...string) (stdout, stderr string) {
 	r.t.Helper()
 	code, out, talk := r.ha(append([]string{"sandbox", command, "--dir", r.dir}, args...)...)
@@ -127,7 +126,7 @@ func (r *try) up(args ...string) {
 	r.sandbox(0, "up", append([]string{"--base-address", r.base}, args...)...)
 }
 
-// status asks at one address (empty: any).
+// status queries the agent at an address, or any agent if it is empty.
 func (r *try) status(addr string) (int, api.Status) {
 	r.t.Helper()
 	args := []string{"status", "-o", "json"}
@@ -158,8 +157,8 @@ func (r *try) await(want int) api.Status {
 	return st
 }
 
-// awaitSuccessor polls until another one than old is the primary. The time without one is
-// shorter than the time between two looks, so nobody can wait for it.
+// awaitSuccessor polls until a node other than old is the primary. The period without a
+// primary is shorter than the polling interval, so a test cannot wait for it.
 func (r *try) awaitSuccessor(old string) {
 	r.t.Helper()
 	for deadline := time.Now().Add(90 * time.Second); ; time.Sleep(50 * time.Millisecond) {
@@ -173,8 +172,8 @@ func (r *try) awaitSuccessor(old string) {
 	}
 }
 
-// awaitWell polls until all is as after up.
-func (r *try) awaitWell() api.Status {
+// awaitHealthy polls until the cluster is as healthy as after up.
+func (r *try) awaitHealthy() api.Status {
 	r.t.Helper()
 	s, err := sandbox.Open(r.dir)
 	if err != nil {
@@ -226,7 +225,7 @@ func other(st api.Status, not ...string) string {
 	return ""
 }
 
-// The life of a sandbox: each exit code of status in its situation.
+// The life cycle of a sandbox, covering each exit code of ha status.
 func TestLife(t *testing.T) {
 	r := newTry(t, "127.0.41.0")
 	began := time.Now()
@@ -259,23 +258,23 @@ func TestLife(t *testing.T) {
 	r.sandbox(0, "kill", replica, "host")
 	r.await(coded.ExitDegraded)
 	r.sandbox(0, "start", replica)
-	r.awaitWell()
+	r.awaitHealthy()
 	r.sandbox(0, "kill", replica, "agent")
 	r.await(coded.ExitDegraded)
 	r.sandbox(0, "start", replica)
-	st = r.awaitWell()
+	st = r.awaitHealthy()
 
 	old := st.Primary
 	r.sandbox(0, "kill", old, "mysqld")
-	r.awaitSuccessor(old) // for a moment the status is that of before
-	if st = r.awaitWell(); st.Primary == "" || st.Epoch < 2 {
+	r.awaitSuccessor(old) // the status is briefly stale
+	if st = r.awaitHealthy(); st.Primary == "" || st.Epoch < 2 {
 		t.Errorf("after the primary's mysqld was killed: %+v", st)
 	}
 	old = st.Primary
 	r.sandbox(0, "kill", old, "host")
 	r.awaitSuccessor(old)
 	r.sandbox(0, "start", old)
-	r.awaitWell()
+	r.awaitHealthy()
 }
 
 func TestAllAgentsKilled(t *testing.T) {
@@ -300,7 +299,7 @@ func TestAllAgentsKilled(t *testing.T) {
 	}
 	r.sandbox(0, "start", "n1")
 	r.sandbox(0, "start", "n3")
-	r.awaitWell()
+	r.awaitHealthy()
 
 	r.sandbox(0, "down")
 	if n := r.processes(); n != 0 {
@@ -330,7 +329,7 @@ func TestWitness(t *testing.T) {
 	r.sandbox(0, "kill", old, "host")
 	r.awaitSuccessor(old)
 	r.sandbox(0, "start", old)
-	r.awaitWell()
+	r.awaitHealthy()
 	r.sandbox(2, "kill", "n3", "mysqld")
 }
 
@@ -381,7 +380,7 @@ func TestNoMysqld(t *testing.T) {
 	}
 }
 
-// An interrupted up says that what it started goes on.
+// An interrupted up reports that its processes keep running.
 func TestInterrupt(t *testing.T) {
 	r := newTry(t, "127.0.48.0")
 	cmd := exec.Command(binary, "sandbox", "up", "--dir", r.dir, "--base-address", r.base)

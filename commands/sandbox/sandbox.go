@@ -45,7 +45,7 @@ const (
 	maxDir   = 75 // bytes: sockets below it must stay under the kernel's 108
 )
 
-// Sandbox is a cluster on this machine. sandbox.json in its directory holds it.
+// Sandbox is a cluster on this machine. It is stored in sandbox.json in its directory.
 type Sandbox struct {
 	Dir       string `json:"-"`
 	Base      string `json:"base_address"` // node i has this address plus i
@@ -53,23 +53,22 @@ type Sandbox struct {
 	MySQLPort int    `json:"mysql_port"`
 	Mysqld    string `json:"mysqld"`
 	Binary    string `json:"binary"` // ha
-	// DefaultsFile is a person's my.cnf that all mysqlds read; empty: none.
+	// DefaultsFile is an optional my.cnf from the user that every mysqld reads.
 	DefaultsFile string `json:"defaults_file,omitempty"`
 	Nodes        []Node `json:"nodes"`
 }
 
-// Node is one of its nodes.
+// Node is a node of a sandbox.
 type Node struct {
 	Name    string `json:"name"`
 	Agent   string `json:"agent"`           // host:port
 	MySQL   string `json:"mysql,omitempty"` // host:port; empty for a witness
 	Witness bool   `json:"witness,omitempty"`
-	// KeepsLog: a witness that acknowledges.
+	// KeepsLog is set for a witness that stores and acknowledges the binary log.
 	KeepsLog bool `json:"keeps_log,omitempty"`
 }
 
-// DefaultDir is where a sandbox with this base address lives if nobody says
-// otherwise.
+// DefaultDir returns the default directory of a sandbox with this base address and port.
 func DefaultDir(base string, port int) string {
 	name := "sandbox"
 	if base != DefaultBase || port != DefaultPort {
@@ -87,7 +86,7 @@ func Open(dir string) (*Sandbox, error) {
 	}
 	s := &Sandbox{Dir: dir}
 	if err := json.Unmarshal(text, s); err != nil {
-		return nil, coded.Failed("%s: %w", path, err).WithHint("Remove %s and make the sandbox anew with ha sandbox up.", dir)
+		return nil, coded.Failed("%s: %w", path, err).WithHint("Remove %s and recreate the sandbox with ha sandbox up.", dir)
 	}
 	return s, nil
 }
@@ -96,7 +95,7 @@ func Open(dir string) (*Sandbox, error) {
 func plan(o Options) (*Sandbox, error) {
 	base, err := netip.ParseAddr(o.Base)
 	if err != nil || !base.Is4() || !base.IsLoopback() {
-		return nil, coded.Usage("--base-address: %q is no IPv4 loopback address", o.Base).WithHint("Use something like 127.0.2.0; node i gets 127.0.2.i.")
+		return nil, coded.Usage("--base-address: %q is not an IPv4 loopback address", o.Base).WithHint("Use something like 127.0.2.0; node i gets 127.0.2.i.")
 	}
 	total := o.Nodes + o.Witnesses
 	switch last := int(base.As4()[3]); {
@@ -133,7 +132,6 @@ func (s *Sandbox) save() error {
 	return xtra.Replace(filepath.Join(s.Dir, "sandbox.json"), append(text, '\n'), 0o600)
 }
 
-// replaceFile writes a file whole or not at all.
 // lock keeps two commands from changing the sandbox at once.
 func (s *Sandbox) lock() (release func(), err error) {
 	f, err := os.OpenFile(filepath.Join(s.Dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o600)
@@ -159,7 +157,7 @@ func (s *Sandbox) Node(name string) (Node, error) {
 	return Node{}, coded.Usage("the sandbox has no node %q", name).WithHint("Its nodes: %s.", strings.Join(known, ", "))
 }
 
-// NodeDir is a node's directory.
+// NodeDir returns a node's directory.
 func (s *Sandbox) NodeDir(name string) string { return filepath.Join(s.Dir, name) }
 
 func (s *Sandbox) configFile(name string) string { return filepath.Join(s.NodeDir(name), "ha.toml") }
@@ -169,7 +167,7 @@ func (s *Sandbox) AgentLog(name string) string { return filepath.Join(s.NodeDir(
 
 func (s *Sandbox) socket(name string) string { return filepath.Join(s.NodeDir(name), "mysqld.sock") }
 
-// myCnf is what the mysqlds read where a person's file is to count.
+// myCnf returns the path of the generated my.cnf that includes DefaultsFile.
 func (s *Sandbox) myCnf() string { return filepath.Join(s.Dir, "my.cnf") }
 
 // ClientConfig is the configuration file for clients of this sandbox.
@@ -201,12 +199,12 @@ func (s *Sandbox) unregister() {
 	}
 }
 
-// Cluster is how to reach the sandbox's agents.
+// Cluster returns the connection settings for the sandbox's agents.
 func (s *Sandbox) Cluster() (locate.Cluster, error) {
 	return locate.Find(locate.Options{Config: s.ClientConfig()})
 }
 
-// Status asks the sandbox's agents how the cluster is.
+// Status fetches the cluster's status from the sandbox's agents.
 func (s *Sandbox) Status(ctx context.Context) (api.Status, error) {
 	var st api.Status
 	cluster, err := s.Cluster()
@@ -224,7 +222,7 @@ func (s *Sandbox) Status(ctx context.Context) (api.Status, error) {
 	return st, err
 }
 
-// DSN is how go-sql-driver connects to a node's mysqld as the application.
+// DSN returns the go-sql-driver DSN for the application account on a node.
 func (s *Sandbox) DSN(node string) (string, error) {
 	n, err := s.Node(node)
 	if err != nil {
@@ -236,17 +234,17 @@ func (s *Sandbox) DSN(node string) (string, error) {
 	return fmt.Sprintf("%s:%s@tcp(%s)/%s?tls=preferred&timeout=2s", AppUser, AppPassword, n.MySQL, AppSchema), nil
 }
 
-// Find gives the sandbox that a command is about: the one in dir, or the one
-// with the agent at addr, or the only one on this machine. It may be stopped.
+// Find returns the sandbox in dir, or else the one with an agent at addr, or else the only one
+// on this machine. The sandbox may be stopped.
 func Find(dir, addr string) (*Sandbox, error) {
 	if dir != "" {
 		abs, err := filepath.Abs(dir)
 		if err != nil {
 			return nil, err
 		}
-		return openOr(abs)
+		return openExisting(abs)
 	}
-	dirs := known()
+	dirs := knownDirs()
 	if addr != "" {
 		addr = config.WithPort(addr, config.DefaultPort)
 		for _, d := range dirs {
@@ -257,20 +255,20 @@ func Find(dir, addr string) (*Sandbox, error) {
 		return nil, notFound("no sandbox here has an agent at " + addr)
 	}
 	if len(dirs) > 1 {
-		// One at the default place is meant, if it runs alone.
+		// If only one sandbox is running, choose it.
 		if running := registeredDirs(); len(running) == 1 {
-			return openOr(running[0])
+			return openExisting(running[0])
 		}
 		return nil, coded.Usage("there are %d sandboxes: which one?", len(dirs)).
-			WithHint("Say it with --dir: %s", strings.Join(dirs, ", "))
+			WithHint("Choose one with --dir: %s", strings.Join(dirs, ", "))
 	}
 	if len(dirs) == 1 {
-		return openOr(dirs[0])
+		return openExisting(dirs[0])
 	}
 	return nil, notFound("there is no sandbox")
 }
 
-func openOr(dir string) (*Sandbox, error) {
+func openExisting(dir string) (*Sandbox, error) {
 	s, err := Open(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, notFound("there is no sandbox in " + dir)
@@ -284,15 +282,14 @@ func notFound(msg string) error {
 	return e
 }
 
-// notExist lets errors.Is(err, fs.ErrNotExist) hold without saying so again.
+// notExist makes an error match fs.ErrNotExist without adding to its text.
 type notExist struct{}
 
 func (notExist) Error() string { return "" }
 func (notExist) Unwrap() error { return fs.ErrNotExist }
 
-// known are the directories of the sandboxes that run and of those that were
-// left at the default places.
-func known() []string {
+// knownDirs returns the directories of running sandboxes and of stopped ones in default locations.
+func knownDirs() []string {
 	dirs := registeredDirs()
 	stopped, _ := filepath.Glob(filepath.Join(config.StateHome(), "ha", "sandbox*", "sandbox.json"))
 	for _, path := range stopped {

@@ -44,8 +44,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// The files that up writes are ones that the agent takes, and up again leaves
-// them alone.
+// The agent accepts the files that up writes, and a second up does not change them.
 func TestWriteFiles(t *testing.T) {
 	dir := t.TempDir()
 	s, err := plan(Options{Dir: dir, Nodes: 2, Witnesses: 1, Base: DefaultBase, Port: DefaultPort, MySQLPort: DefaultMySQLPort})
@@ -151,11 +150,11 @@ func TestFindMysqld(t *testing.T) {
 func TestAgain(t *testing.T) {
 	s := &Sandbox{Dir: "/d", Base: DefaultBase, Port: 8801, MySQLPort: 3306, Mysqld: os.Args[0], Nodes: []Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3", Witness: true}}}
 	for _, o := range []Options{{Witnesses: -1}, {Nodes: 2, Witnesses: 1, Base: DefaultBase, Port: 8801}} {
-		if _, err := s.again(o); err != nil {
+		if _, err := s.reuse(o); err != nil {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	if _, err := s.again(Options{Nodes: 3, Witnesses: -1}); coded.ExitCode(err) != coded.ExitUsage {
+	if _, err := s.reuse(Options{Nodes: 3, Witnesses: -1}); coded.ExitCode(err) != coded.ExitUsage {
 		t.Errorf("%v", err)
 	}
 }

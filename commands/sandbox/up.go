@@ -22,33 +22,32 @@ import (
 )
 
 const (
-	// pollEvery is how often the state of things is looked at while waiting.
+	// pollEvery is the polling interval while waiting for the cluster.
 	pollEvery = 200 * time.Millisecond
-	// startGrace is how long an agent that was started may be without a trace.
+	// startGrace is how long a newly started agent may take to appear in /proc.
 	startGrace = 500 * time.Millisecond
 )
 
-// Options are what [Up] is told. What is zero takes the default, or what the
-// directory's sandbox has.
+// Options configure [Up]. A zero value selects the existing sandbox's setting, or the default.
 type Options struct {
 	Dir       string // default [DefaultDir]
 	Nodes     int    // with a mysqld
-	Witnesses int    // without; -1: not said
+	Witnesses int    // without a mysqld; -1: unspecified
 	KeepLog   bool   // the witnesses keep the binary log and acknowledge it
 	Base      string // base address
 	Port      int    // of the agents
 	MySQLPort int
-	Mysqld    string // path; default HA_MYSQLD, mysqld in PATH, or what make deps got
+	Mysqld    string // path; default HA_MYSQLD, mysqld in PATH, or the one from make deps
 	Binary    string // ha; default this program
-	// DefaultsFile is a my.cnf for every mysqld: to see ha with one's own settings.
+	// DefaultsFile is a my.cnf for every mysqld, to try ha with the user's own settings.
 	DefaultsFile string
-	// Progress is told what is being done, in a few words. May be nil.
+	// Progress receives short progress messages. It may be nil.
 	Progress func(string)
 }
 
-// Up makes the sandbox and starts it, or starts what is there and does not run.
-// It returns when the cluster is healthy and every replica acknowledges. What
-// was started keeps running when it fails or is interrupted.
+// Up creates and starts a sandbox, or starts the stopped parts of an existing one. It returns
+// when the cluster is healthy and every replica acknowledges. If Up fails or is interrupted,
+// the processes that it started keep running.
 func Up(ctx context.Context, o Options) (*Sandbox, api.Status, error) {
 	var st api.Status
 	if o.Progress == nil {
@@ -110,7 +109,7 @@ func prepare(o Options) (*Sandbox, error) {
 	}
 	s, err := Open(o.Dir)
 	if err == nil {
-		return s.again(o)
+		return s.reuse(o)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -126,7 +125,7 @@ func prepare(o Options) (*Sandbox, error) {
 		o.MySQLPort = DefaultMySQLPort
 	}
 	o.Witnesses = max(o.Witnesses, 0)
-	if err := o.readable(); err != nil {
+	if err := o.resolveDefaultsFile(); err != nil {
 		return nil, err
 	}
 	if s, err = plan(o); err != nil {
@@ -139,9 +138,9 @@ func prepare(o Options) (*Sandbox, error) {
 	return s, os.MkdirAll(s.Dir, 0o700)
 }
 
-// readable makes the path of the my.cnf good from everywhere, and sees that it can
-// be read: mysqld would only say so in its log.
-func (o *Options) readable() error {
+// resolveDefaultsFile makes DefaultsFile absolute and checks that mysqld can use it, because
+// mysqld would report a problem only in its log.
+func (o *Options) resolveDefaultsFile() error {
 	if o.DefaultsFile == "" {
 		return nil
 	}
@@ -154,13 +153,13 @@ func (o *Options) readable() error {
 		return coded.Usage("--defaults-file: %w", err).WithHint("Give the path of a my.cnf that you may read.")
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o002 != 0 {
-		return coded.Usage("--defaults-file: %s may be written by everybody: mysqld ignores such files", path).WithHint("chmod o-w %s", path)
+		return coded.Usage("--defaults-file: %s is world-writable: mysqld ignores such files", path).WithHint("chmod o-w %s", path)
 	}
 	return nil
 }
 
-// again checks that what is asked for is what is there.
-func (s *Sandbox) again(o Options) (*Sandbox, error) {
+// reuse checks that the options match the existing sandbox, and updates the paths of its binaries.
+func (s *Sandbox) reuse(o Options) (*Sandbox, error) {
 	data, witnesses := 0, 0
 	for _, n := range s.Nodes {
 		if n.Witness {
@@ -170,8 +169,8 @@ func (s *Sandbox) again(o Options) (*Sandbox, error) {
 		}
 	}
 	var differs []string
-	compare := func(name string, want, have any, said bool) {
-		if said && want != have {
+	compare := func(name string, want, have any, given bool) {
+		if given && want != have {
 			differs = append(differs, fmt.Sprintf("%s %v, not %v", name, have, want))
 		}
 	}
@@ -180,7 +179,7 @@ func (s *Sandbox) again(o Options) (*Sandbox, error) {
 	compare("--base-address", o.Base, s.Base, o.Base != "")
 	compare("--port", o.Port, s.Port, o.Port != 0)
 	compare("--mysql-port", o.MySQLPort, s.MySQLPort, o.MySQLPort != 0)
-	if err := o.readable(); err != nil {
+	if err := o.resolveDefaultsFile(); err != nil {
 		return nil, err
 	}
 	compare("--defaults-file", o.DefaultsFile, s.DefaultsFile, o.DefaultsFile != "")
@@ -206,30 +205,30 @@ func findBinary(path string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// FindMysqld looks for mysqld: at path if that is given, else at HA_MYSQLD, in
-// PATH, and where `make deps` puts one beside the binary.
+// FindMysqld looks for mysqld at path if that is given, else at HA_MYSQLD, in PATH,
+// and where `make deps` installs it next to binary.
 func FindMysqld(path, binary string) (string, error) {
 	hint := "Get one with `make deps`, or give the path of yours with --mysqld or HA_MYSQLD."
-	for _, said := range [][2]string{{"--mysqld", path}, {"HA_MYSQLD", os.Getenv("HA_MYSQLD")}} {
-		if said[1] == "" {
+	for _, source := range [][2]string{{"--mysqld", path}, {"HA_MYSQLD", os.Getenv("HA_MYSQLD")}} {
+		if source[1] == "" {
 			continue
 		}
-		if found, err := exec.LookPath(said[1]); err == nil {
+		if found, err := exec.LookPath(source[1]); err == nil {
 			return filepath.Abs(found)
 		}
-		return "", coded.Failed("%s: there is no program %s", said[0], said[1]).WithHint("%s", hint)
+		return "", coded.Failed("%s: there is no program %s", source[0], source[1]).WithHint("%s", hint)
 	}
 	if found, err := exec.LookPath("mysqld"); err == nil {
 		return filepath.Abs(found)
 	}
-	beside := filepath.Join(filepath.Dir(binary), ".deps", "mysql", "bin", "mysqld")
-	if found, err := exec.LookPath(beside); err == nil {
+	bundled := filepath.Join(filepath.Dir(binary), ".deps", "mysql", "bin", "mysqld")
+	if found, err := exec.LookPath(bundled); err == nil {
 		return found, nil
 	}
-	return "", coded.Failed("there is no mysqld: looked at --mysqld, HA_MYSQLD, PATH and %s", beside).WithHint("%s", hint)
+	return "", coded.Failed("there is no mysqld: looked at --mysqld, HA_MYSQLD, PATH and %s", bundled).WithHint("%s", hint)
 }
 
-// checkPorts sees that nobody else has the ports of what does not run yet.
+// checkPorts checks that the ports of all stopped agents and servers are free.
 func (s *Sandbox) checkPorts() error {
 	for _, n := range s.Nodes {
 		if len(s.find(n.Name, "agent")) == 0 {
@@ -266,7 +265,7 @@ func portFree(addr string, udp bool) error {
 	return coded.Failed("cannot listen at %s: %w", addr, err).WithHint("Use other addresses: --base-address 127.0.2.0")
 }
 
-// startAgent starts a node's agent unless it runs. It is a session of its own
+// startAgent starts a node's agent unless it is running. The agent runs in its own session
 // and outlives this process.
 func (s *Sandbox) startAgent(n Node) (started bool, err error) {
 	if len(s.find(n.Name, "agent")) > 0 {
@@ -283,12 +282,12 @@ func (s *Sandbox) startAgent(n Node) (started bool, err error) {
 	if err := cmd.Start(); err != nil {
 		return false, coded.Failed("start %s: %w", n.Name, err)
 	}
-	go cmd.Wait() //nolint:errcheck // while we live it must not stay a zombie; what it says is in its log
+	go cmd.Wait() //nolint:errcheck // only reaps the zombie; errors are in the agent's log
 	return true, nil
 }
 
 // AwaitHealthy waits until all nodes run, the cluster is healthy and every
-// replica acknowledges. It fails at once if an agent has ended.
+// replica acknowledges. It fails at once if an agent has exited.
 func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.Status, error) {
 	if progress == nil {
 		progress = func(string) {}
@@ -311,13 +310,13 @@ func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.
 		if ctx.Err() == nil {
 			progress("waiting: " + last)
 		}
-		if err := s.died(s.Nodes...); err != nil {
+		if err := s.checkExited(s.Nodes...); err != nil {
 			return st, err
 		}
 		select {
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return st, coded.Timeout("the sandbox is not healthy in time: %s", last).
+				return st, coded.Timeout("the sandbox did not become healthy in time: %s", last).
 					WithHint("It keeps trying: ha sandbox status --dir %s; logs: %s", s.Dir, s.AgentLog("n*"))
 			}
 			return st, ctx.Err()
@@ -326,7 +325,7 @@ func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.
 	}
 }
 
-// PIDs gives the processes of a node, of a kind: "agent" or "mysqld".
+// PIDs returns the ids of a node's processes of a kind: "agent" or "mysqld".
 func (s *Sandbox) PIDs(node, kind string) []int {
 	var out []int
 	for _, p := range s.find(node, kind) {
@@ -335,7 +334,7 @@ func (s *Sandbox) PIDs(node, kind string) []int {
 	return out
 }
 
-// missing says what a healthy sandbox has and this one has not yet.
+// missing describes what the sandbox still lacks to be healthy, or returns "".
 func (s *Sandbox) missing(st api.Status) string {
 	voters := 0
 	for _, n := range st.Nodes {
@@ -380,7 +379,7 @@ func (s *Sandbox) missing(st api.Status) string {
 	return ""
 }
 
-// waitsFor says what is known of a replica that does not acknowledge.
+// waitsFor describes the state of a replica that does not acknowledge.
 func waitsFor(n api.NodeStatus, issues []api.Issue) string {
 	text := n.Name
 	if n.LagSeconds != nil && *n.LagSeconds >= 1 {
@@ -397,22 +396,21 @@ func waitsFor(n api.NodeStatus, issues []api.Issue) string {
 	return text
 }
 
-// died finds a node whose agent ended by itself, and says what it said last.
-func (s *Sandbox) died(nodes ...Node) error {
+// checkExited returns an error with the end of its log if the agent of any of the nodes has exited.
+func (s *Sandbox) checkExited(nodes ...Node) error {
 	for _, n := range nodes {
 		if len(s.find(n.Name, "agent")) > 0 {
 			continue
 		}
 		text, _ := os.ReadFile(s.AgentLog(n.Name))
-		return coded.Failed("the agent of %s has ended; it said last:\n%s", n.Name, lastWords(text)).
+		return coded.Failed("the agent of %s has exited; its log ends with:\n%s", n.Name, exitReason(text)).
 			WithHint("Its log: %s", s.AgentLog(n.Name))
 	}
 	return nil
 }
 
-// Start starts a node that is down, or what of it is down, and waits until it
-// runs. Without a majority of agents a mysqld may have to wait for the group:
-// then note says so and there is no error.
+// Start starts the stopped parts of a node and waits until they run. If mysqld has to wait
+// for a majority of agents, Start reports that in note and returns no error.
 func (s *Sandbox) Start(ctx context.Context, name string) (note string, err error) {
 	n, err := s.Node(name)
 	if err != nil {
@@ -431,9 +429,9 @@ func (s *Sandbox) Start(ctx context.Context, name string) (note string, err erro
 		return name + " runs already", nil
 	}
 	for began := time.Now(); ; {
-		// One that was just started has no command line for a moment.
+		// A newly started process briefly has no command line.
 		if len(s.find(name, "agent")) == 0 && time.Since(began) > startGrace {
-			return "", s.died(n)
+			return "", s.checkExited(n)
 		}
 		st, err := s.Status(ctx)
 		i := slices.IndexFunc(st.Nodes, func(ns api.NodeStatus) bool { return ns.Name == name })
@@ -447,7 +445,7 @@ func (s *Sandbox) Start(ctx context.Context, name string) (note string, err erro
 		select {
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return "", coded.Timeout("%s does not run in time", name).
+				return "", coded.Timeout("%s did not start in time", name).
 					WithHint("It keeps trying: ha sandbox status; log: %s", s.AgentLog(name))
 			}
 			return "", ctx.Err()
@@ -456,16 +454,15 @@ func (s *Sandbox) Start(ctx context.Context, name string) (note string, err erro
 	}
 }
 
-// What [Sandbox.Kill] kills.
+// Targets of [Sandbox.Kill].
 const (
 	KillMysqld = "mysqld"
 	KillAgent  = "agent"
 	KillHost   = "host" // both
 )
 
-// Kill ends a part of a node with SIGKILL and waits until it is gone. It
-// returns how many processes that were. An agent that lives starts its mysqld
-// again.
+// Kill sends SIGKILL to a part of a node, waits for it to exit, and returns the number of
+// processes killed. A surviving agent restarts its mysqld.
 func (s *Sandbox) Kill(name, what string) (int, error) {
 	n, err := s.Node(name)
 	if err != nil {
@@ -476,7 +473,7 @@ func (s *Sandbox) Kill(name, what string) (int, error) {
 	case KillMysqld, KillAgent:
 		procs = s.find(name, what)
 	case KillHost:
-		// The agent first: it would see its mysqld die.
+		// Kill the agent first, so that it cannot react to the death of its mysqld.
 		procs = append(s.find(name, "agent"), s.find(name, "mysqld")...)
 	default:
 		return 0, coded.Usage("cannot kill %q", what).WithHint("What can be killed: mysqld, agent, host (both).")
@@ -484,6 +481,6 @@ func (s *Sandbox) Kill(name, what string) (int, error) {
 	if n.Witness && what == KillMysqld {
 		return 0, coded.Usage("%s is a witness: it has no mysqld", name).WithHint("Kill its agent.")
 	}
-	_, err = s.end(procs, unix.SIGKILL, 10*time.Second)
+	_, err = s.terminate(procs, unix.SIGKILL, 10*time.Second)
 	return len(procs), err
 }

@@ -1,4 +1,4 @@
-// Package secret changes a cluster's secret while it runs.
+// Package secret rotates the secret of a running cluster.
 package secret
 
 import (
@@ -16,60 +16,59 @@ import (
 	"ha/wire"
 )
 
-// stepBound is how long one agent may take for one step: it writes a file.
-const stepBound = 5 * time.Second
+// stepTimeout limits one step on one agent, which only has to write a file.
+const stepTimeout = 5 * time.Second
 
-// Agent is one member's.
+// Agent identifies a member's agent.
 type Agent struct{ Name, Addr string }
 
-// Rotation is one change of the secret, or the rest of one that was interrupted.
+// Rotation changes the secret, or resumes an interrupted change.
 type Rotation struct {
-	Secret string // as the caller has it
-	// Agents gives those of all members. It is asked again before each step, as more may have joined.
+	Secret string // the caller's current secret
+	// Agents lists the agents of all members. It is called before each step, as more may have joined.
 	Agents func(ctx context.Context, s wire.Secrets) ([]Agent, error)
-	// Say is told how far it is.
+	// Say receives progress messages.
 	Say func(string)
-	// Network carries it; nil: the host's own.
+	// Network is the network to dial on; nil selects the host's.
 	Network wire.Network
 }
 
-// steps, and what is so when all agents have done one.
+// steps lists the steps, each with the message to print once all agents have completed it.
 var steps = []struct{ do, done string }{
 	{api.SecretAccept, "all agents accept the new secret"},
 	{api.SecretUse, "all agents use the new secret"},
 	{api.SecretEnd, "no agent accepts the old secret any more"},
 }
 
-// change is the secret that was, if it is known, and the one that is to be.
+// change holds the old secret, if known, and the new one.
 type change struct{ old, secret string }
 
-// shown are the secrets with which an agent is asked: the old one, until it accepts the new one.
-func (c change) shown(s api.SecretState) wire.Secrets {
+// credentials returns the secrets to present to an agent: the old one, until it accepts the new one.
+func (c change) credentials(s api.SecretState) wire.Secrets {
 	if c.old != "" && !done(s, api.SecretAccept, c.secret) {
 		return wire.Secrets{Uses: c.old, Next: c.secret}
 	}
 	return wire.Secrets{Uses: c.secret, Last: c.old}
 }
 
-// Run takes all agents through the steps, one after the other: at each moment any two have a
-// secret in common. It returns how they are then. Interrupted, or where an agent does not
-// answer, it is called again and goes on.
+// Run takes all agents through each step in turn, so that any two always share a secret, and
+// returns their final states. After an interruption or an unreachable agent, call Run again to resume.
 func (r *Rotation) Run(ctx context.Context) ([]api.SecretState, error) {
 	own := wire.ReadSecrets(r.Secret)
 	agents, err := r.Agents(ctx, own)
 	if err != nil {
 		return nil, err
 	}
-	states, c, err := r.look(ctx, agents, own)
+	states, c, err := r.survey(ctx, agents, own)
 	if err != nil {
 		return nil, err
 	}
 	for i, step := range steps {
-		if agents, err = r.Agents(ctx, c.shown(states[agents[0].Addr])); err != nil {
+		if agents, err = r.Agents(ctx, c.credentials(states[agents[0].Addr])); err != nil {
 			return nil, err
 		}
 		for j, a := range agents {
-			if err := r.take(ctx, a, i, states, c); err != nil {
+			if err := r.advance(ctx, a, i, states, c); err != nil {
 				return nil, interrupted(err, i, j, len(agents))
 			}
 		}
@@ -82,14 +81,14 @@ func (r *Rotation) Run(ctx context.Context) ([]api.SecretState, error) {
 	return out, nil
 }
 
-// take has an agent do the steps up to one that it has not done. Who joined since begins with the first.
-func (r *Rotation) take(ctx context.Context, a Agent, upTo int, states map[string]api.SecretState, c change) error {
+// advance runs an agent's outstanding steps through upTo. A newly joined agent starts at the first.
+func (r *Rotation) advance(ctx context.Context, a Agent, upTo int, states map[string]api.SecretState, c change) error {
 	for _, step := range steps[:upTo+1] {
 		s := states[a.Addr]
 		if done(s, step.do, c.secret) {
 			continue
 		}
-		s, err := r.ask(ctx, c.shown(s), a, api.SecretStep{Do: step.do, Secret: c.secret})
+		s, err := r.send(ctx, c.credentials(s), a, api.SecretStep{Do: step.do, Secret: c.secret})
 		if err != nil {
 			return err
 		}
@@ -98,7 +97,7 @@ func (r *Rotation) take(ctx context.Context, a Agent, upTo int, states map[strin
 	return nil
 }
 
-// interrupted says how far it came. What an agent said of the reason stays.
+// interrupted adds the rotation's progress to err, and preserves its codes and hint.
 func interrupted(err error, step, agents, of int) error {
 	how := fmt.Sprintf("step %d of %d, done by %d of %d agents", step+1, len(steps), agents, of)
 	var own *coded.Error
@@ -113,7 +112,7 @@ func interrupted(err error, step, agents, of int) error {
 	return e
 }
 
-// done says whether an agent is past a step.
+// done reports whether an agent has completed a step.
 func done(s api.SecretState, step, secret string) bool {
 	switch step {
 	case api.SecretAccept:
@@ -124,13 +123,13 @@ func done(s api.SecretState, step, secret string) bool {
 	return s.Uses == secret && s.Last == ""
 }
 
-// look asks every agent how far it is, and finds the new secret, or makes one. Nothing is
-// begun unless all of them can take part.
-func (r *Rotation) look(ctx context.Context, agents []Agent, own wire.Secrets) (map[string]api.SecretState, change, error) {
+// survey fetches every agent's state, and finds or generates the new secret. It fails, before
+// anything has changed, unless all agents can take part.
+func (r *Rotation) survey(ctx context.Context, agents []Agent, own wire.Secrets) (map[string]api.SecretState, change, error) {
 	states := map[string]api.SecretState{}
-	var behind []Agent // they do not know the caller's any more: it went that far already
+	var behind []Agent // agents that reject the caller's secret, perhaps because they finished the rotation
 	for _, a := range agents {
-		s, err := r.ask(ctx, own, a, api.SecretStep{})
+		s, err := r.send(ctx, own, a, api.SecretStep{})
 		switch {
 		case errors.Is(err, wire.ErrWrongSecret):
 			behind = append(behind, a)
@@ -140,27 +139,27 @@ func (r *Rotation) look(ctx context.Context, agents []Agent, own wire.Secrets) (
 			states[a.Addr] = s
 		}
 	}
-	c, begun := begunChange(own, states)
+	c, begun := pendingChange(own, states)
 	switch {
 	case len(behind) > 0 && !begun:
-		return nil, c, coded.Refused(coded.CodeWrongSecret, "%s at %s has another secret than this host", behind[0].Name, behind[0].Addr).
-			WithHint("copy the secret file of an agent's host here, or call it there")
+		return nil, c, coded.Refused(coded.CodeWrongSecret, "%s at %s has a different secret than this host", behind[0].Name, behind[0].Addr).
+			WithHint("copy the secret file of an agent's host here, or run the command there")
 	case !begun:
 		return states, change{own.Uses, wire.NewSecret()}, nil
 	}
 	for _, a := range behind {
-		s, err := r.ask(ctx, wire.Secrets{Uses: c.secret, Last: c.old}, a, api.SecretStep{})
+		s, err := r.send(ctx, wire.Secrets{Uses: c.secret, Last: c.old}, a, api.SecretStep{})
 		if err != nil {
 			return nil, c, err
 		}
 		states[a.Addr] = s
 	}
-	r.Say("going on with a change of the secret that was begun")
+	r.Say("resuming an interrupted rotation of the secret")
 	return states, c, nil
 }
 
-// begunChange finds one that was interrupted, in what the caller and the agents have.
-func begunChange(own wire.Secrets, states map[string]api.SecretState) (c change, begun bool) {
+// pendingChange detects an interrupted rotation from the secrets of the caller and the agents.
+func pendingChange(own wire.Secrets, states map[string]api.SecretState) (c change, begun bool) {
 	all := []wire.Secrets{own}
 	for _, s := range states {
 		all = append(all, wire.Secrets{Uses: s.Uses, Next: s.Next, Last: s.Last})
@@ -176,16 +175,16 @@ func begunChange(own wire.Secrets, states map[string]api.SecretState) (c change,
 	return c, begun
 }
 
-// ask has one agent do a step.
-func (r *Rotation) ask(ctx context.Context, shown wire.Secrets, a Agent, step api.SecretStep) (state api.SecretState, err error) {
-	id, err := wire.NewIdentity(wire.DeriveKeys(shown.String()), "client")
+// send makes an agent perform a step. An empty step only fetches its state.
+func (r *Rotation) send(ctx context.Context, secrets wire.Secrets, a Agent, step api.SecretStep) (state api.SecretState, err error) {
+	id, err := wire.NewIdentity(wire.DeriveKeys(secrets.String()), "client")
 	if err != nil {
 		return state, err
 	}
 	id.Network = r.Network
 	client := wire.StreamClient(id)
 	defer client.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, stepBound)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	body, err := json.Marshal(step)
 	if err != nil {
@@ -211,7 +210,7 @@ func (r *Rotation) ask(ctx context.Context, shown wire.Secrets, a Agent, step ap
 	case own != nil:
 		return state, own
 	case resp.StatusCode == http.StatusNotFound:
-		return state, coded.Refused(coded.CodeOldAgent, "the agent of %s is of a release that cannot change its secret", a.Name).
+		return state, coded.Refused(coded.CodeOldAgent, "the agent of %s runs a release that cannot change its secret", a.Name).
 			WithHint("Upgrade all agents first. Nothing has changed.")
 	case resp.StatusCode != http.StatusOK:
 		return state, coded.Failed("%s: %s", a.Name, resp.Status)

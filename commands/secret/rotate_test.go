@@ -35,7 +35,7 @@ func start(t *testing.T, secret string) *cluster {
 	var agents sync.WaitGroup
 	for i := range 3 {
 		dir := t.TempDir()
-		t.Cleanup(func() { stop(); agents.Wait() }) // before the directory goes
+		t.Cleanup(func() { stop(); agents.Wait() }) // before the directory is removed
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
@@ -77,7 +77,7 @@ func (c *cluster) client(secret string) api.Client {
 	return client
 }
 
-// await waits until all agents are members that hear each other, asked with a secret.
+// await waits until all agents are members and can reach each other. It authenticates with a secret.
 func (c *cluster) await(secret string) {
 	c.t.Helper()
 	client, err := c.client(secret), error(nil)
@@ -99,7 +99,7 @@ func (c *cluster) await(secret string) {
 	c.t.Fatalf("not three agents that hear each other: %v %+v", err, st.Nodes)
 }
 
-// secrets are what the files hold.
+// secrets returns the contents of the secret files.
 func (c *cluster) secrets() []string {
 	c.t.Helper()
 	var out []string
@@ -116,7 +116,7 @@ func (c *cluster) secrets() []string {
 	return out
 }
 
-// agents is what a command learns from the status.
+// agents lists the agents from the status, as the command does.
 func (c *cluster) agents(context.Context, wire.Secrets) ([]Agent, error) {
 	var out []Agent
 	for i, addr := range c.addrs {
@@ -125,8 +125,7 @@ func (c *cluster) agents(context.Context, wire.Secrets) ([]Agent, error) {
 	return out, nil
 }
 
-// The secret is changed while the agents run, in steps that can be interrupted anywhere;
-// then the old one is good for nothing.
+// Rotation works on running agents, resumes after any step, and invalidates the old secret.
 func TestRotate(t *testing.T) {
 	const old = "the secret of a test, long enough"
 	c := start(t, old)
@@ -146,7 +145,7 @@ func TestRotate(t *testing.T) {
 	if got := c.secrets(); got[0] != old || got[2] != old {
 		t.Fatalf("something was begun without it: %q", got)
 	}
-	thief := c.client(old) // with a connection that stays
+	thief := c.client(old) // keeps its connection open
 	if _, err := thief.Get(t.Context(), api.PathPing, &api.Ping{}); err != nil {
 		t.Fatal(err)
 	}
@@ -196,8 +195,8 @@ func TestRotate(t *testing.T) {
 	}
 }
 
-// An interrupted change is found wherever it was left, and each agent is asked with a secret that it knows.
-func TestBegunChange(t *testing.T) {
+// An interrupted rotation is detected at any step, and each agent gets a secret that it accepts.
+func TestPendingChange(t *testing.T) {
 	type secrets = wire.Secrets
 	before, accepts, uses, ended := secrets{Uses: "a"}, secrets{Uses: "a", Next: "b"}, secrets{Uses: "b", Last: "a"}, secrets{Uses: "b"}
 	for _, c := range []struct {
@@ -219,12 +218,12 @@ func TestBegunChange(t *testing.T) {
 		for i, s := range c.agents {
 			states[fmt.Sprint(i)] = api.SecretState{Uses: s.Uses, Next: s.Next, Last: s.Last}
 		}
-		got, begun := begunChange(c.own, states)
+		got, begun := pendingChange(c.own, states)
 		if got != c.want || begun != c.begun {
 			t.Errorf("%+v and %+v: %+v %v", c.own, c.agents, got, begun)
 		}
 		for i, s := range c.agents {
-			shown := got.shown(states[fmt.Sprint(i)])
+			shown := got.credentials(states[fmt.Sprint(i)])
 			if begun && shown.Uses != s.Uses && shown.Uses != s.Next && shown.Uses != s.Last {
 				t.Errorf("%+v is asked with %+v", s, shown)
 			}

@@ -1,5 +1,4 @@
-// Package writer writes one row again and again, as an application would, and knows for how long it
-// could not.
+// Package writer repeatedly updates one row, as an application would, and measures write outages.
 package writer
 
 import (
@@ -14,19 +13,19 @@ import (
 	"ha/config"
 )
 
-// Login is how an application connects.
+// Login holds an application's connection settings.
 type Login struct {
 	User, Password string
-	// Addr is the one address to write to, such as that of a balancer; empty: that of the primary.
+	// Addr is a fixed address to write to, such as a load balancer. If empty, the primary is used.
 	Addr   string
 	Schema string
-	TLS    string // as the driver calls it
+	TLS    string // the driver's tls parameter
 }
 
-// tlsModes are the values of ssl-mode that ask for no certificate to be verified.
+// tlsModes maps the ssl-mode values that verify no certificate to the driver's names.
 var tlsModes = map[string]string{"": "preferred", "PREFERRED": "preferred", "REQUIRED": "skip-verify", "DISABLED": "false"}
 
-// ReadLogin reads the [client] of a my.cnf, and the database of its [mysql].
+// ReadLogin reads a login from the [client] and [mysql] groups of a my.cnf.
 func ReadLogin(file string) (Login, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -35,7 +34,7 @@ func ReadLogin(file string) (Login, error) {
 	o := Options(string(text), "[client]", "[mysql]")
 	l := Login{User: o["user"], Password: o["password"], Schema: o["database"]}
 	if l.User == "" {
-		return l, coded.Usage("--login: %s has no user below [client]", file).WithHint("Write there: user, password and database.")
+		return l, coded.Usage("--login: %s has no user below [client]", file).WithHint("Add user, password and database to that group.")
 	}
 	if host := o["host"]; host != "" {
 		l.Addr = config.WithPort(host, config.DefaultMySQLPort)
@@ -46,12 +45,12 @@ func ReadLogin(file string) (Login, error) {
 	mode := strings.ToUpper(o["ssl_mode"])
 	known := false
 	if l.TLS, known = tlsModes[mode]; !known {
-		return l, coded.Usage("--login: ssl-mode=%s in %s is not known here", mode, file).WithHint("Use DISABLED, PREFERRED or REQUIRED for the drill.")
+		return l, coded.Usage("--login: ssl-mode=%s in %s is not supported", mode, file).WithHint("Use DISABLED, PREFERRED or REQUIRED for the drill.")
 	}
 	return l, nil
 }
 
-// Options are those of a my.cnf below these groups, with underscores, as MySQL's programs read them.
+// Options parses the given groups of a my.cnf as MySQL does. Dashes in names become underscores.
 func Options(text string, groups ...string) map[string]string {
 	out, section := map[string]string{}, ""
 	for line := range strings.Lines(text) {
@@ -63,16 +62,16 @@ func Options(text string, groups ...string) map[string]string {
 		if !ok || strings.ContainsAny(line[:1], "#;") || !slices.Contains(groups, section) {
 			continue
 		}
-		out[strings.ReplaceAll(strings.TrimSpace(key), "-", "_")] = plain(value)
+		out[strings.ReplaceAll(strings.TrimSpace(key), "-", "_")] = unquote(value)
 	}
 	return out
 }
 
-// escapes are those that MySQL's programs know in a value. Others stay as they are.
+// escapes replaces the escape sequences that MySQL recognizes in an option value.
 var escapes = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\'`, `'`, `\n`, "\n", `\r`, "\r", `\t`, "\t", `\b`, "\b", `\s`, " ")
 
-// plain is a value as MySQL's programs read it.
-func plain(value string) string {
+// unquote strips the comment and quotes from an option value and replaces its escape sequences.
+func unquote(value string) string {
 	value = strings.TrimSpace(value[:commentAt(value)])
 	if n := len(value); n > 1 && strings.ContainsRune(`"'`, rune(value[0])) && value[0] == value[n-1] {
 		value = value[1 : n-1]
@@ -80,7 +79,7 @@ func plain(value string) string {
 	return escapes.Replace(value)
 }
 
-// commentAt is where a comment begins: at a # that is not in quotation marks.
+// commentAt returns the index of the first unquoted #, or len(value).
 func commentAt(value string) int {
 	quote, escaped := byte(0), false
 	for i := range len(value) {
@@ -103,12 +102,12 @@ func (l Login) config(addr string) *mysql.Config {
 	c := mysql.NewConfig()
 	c.User, c.Passwd, c.DBName = l.User, l.Password, l.Schema
 	c.Net, c.Addr, c.TLSConfig = "tcp", addr, l.TLS
-	c.Timeout, c.ReadTimeout, c.WriteTimeout = connectBound, writeBound, writeBound
-	c.InterpolateParams, c.Logger = true, silent{}
+	c.Timeout, c.ReadTimeout, c.WriteTimeout = connectTimeout, writeTimeout, writeTimeout
+	c.InterpolateParams, c.Logger = true, discardLogger{}
 	return c
 }
 
-// silent: the driver logs each connection that a change of the primary ends.
-type silent struct{}
+// discardLogger silences the driver, which logs every connection that a failover closes.
+type discardLogger struct{}
 
-func (silent) Print(...any) {}
+func (discardLogger) Print(...any) {}

@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	connectBound = time.Second
-	writeBound   = 10 * time.Second
-	dropBound    = 5 * time.Second
-	pace         = 5 * time.Millisecond // between two writes
-	again        = 2 * time.Millisecond // after one that failed
-	// beginBound is how long a server may take to let the writer begin.
-	beginBound = 10 * time.Second
+	connectTimeout = time.Second
+	writeTimeout   = 10 * time.Second
+	dropTimeout    = 5 * time.Second
+	writeInterval  = 5 * time.Millisecond // between two writes
+	retryInterval  = 2 * time.Millisecond // after a failed write
+	// beginTimeout limits creating the table and the first write.
+	beginTimeout = 10 * time.Second
 )
 
-// readOnly are MySQL's numbers for a server that takes no writes.
+// readOnly are MySQL's error numbers for a read-only server.
 var readOnly = []uint16{1290, 1836}
 
 // Writer writes until it is closed.
@@ -38,45 +38,45 @@ type Writer struct {
 	done  chan struct{}
 
 	mu    sync.Mutex
-	last  time.Time     // of the last write that was acknowledged
-	worst time.Duration // between two of them since it was last asked
+	last  time.Time     // time of the last acknowledged write
+	worst time.Duration // longest gap between acknowledged writes since Reset
 }
 
-// Begin makes a table of its own in the schema of the login, and writes to whichever of these
-// servers takes writes. It returns when the first write has succeeded.
+// Begin creates a table in the login's schema and starts writing to whichever of addrs is
+// writable. It returns when the first write has succeeded.
 func Begin(ctx context.Context, login Login, addrs []string) (*Writer, error) {
 	if login.Addr != "" {
 		addrs = []string{login.Addr}
 	}
 	if login.Schema == "" {
-		return nil, coded.Usage("--login: no database is named to write to").WithHint("Write `database=NAME` below [client], or use --database NAME.")
+		return nil, coded.Usage("--login: no database is specified").WithHint("Write `database=NAME` below [client], or use --database NAME.")
 	}
 	w := &Writer{login: login, addrs: addrs, table: "ha_drill_" + strings.ToLower(rand.Text()[:8]), done: make(chan struct{})}
-	bctx, cancel := context.WithTimeout(ctx, beginBound)
+	bctx, cancel := context.WithTimeout(ctx, beginTimeout)
 	defer cancel()
-	if err := w.anywhere(bctx, "CREATE TABLE "+w.table+" (id INT PRIMARY KEY, n BIGINT NOT NULL)"); err != nil {
-		return nil, w.cannot(err)
+	if err := w.execOnWritable(bctx, "CREATE TABLE "+w.table+" (id INT PRIMARY KEY, n BIGINT NOT NULL)"); err != nil {
+		return nil, w.writeError(err)
 	}
 	ctx, w.stop = context.WithCancel(ctx)
 	w.last = time.Now()
 	go w.write(ctx)
 	if _, err := w.Waited(bctx); err != nil {
-		return nil, errors.Join(w.cannot(err), w.Close())
+		return nil, errors.Join(w.writeError(err), w.Close())
 	}
 	w.Reset()
 	return w, nil
 }
 
-func (w *Writer) cannot(err error) error {
-	return coded.Failed("--login: nothing can be written to the database %s: %w", w.login.Schema, err).
+func (w *Writer) writeError(err error) error {
+	return coded.Failed("--login: cannot write to the database %s: %w", w.login.Schema, err).
 		WithHint("The account needs CREATE, INSERT, UPDATE and DROP there.")
 }
 
-// Table is the one that the writer has made and removes.
+// Table returns the qualified name of the writer's temporary table.
 func (w *Writer) Table() string { return w.login.Schema + "." + w.table }
 
-// anywhere carries out a statement on the first server that takes writes.
-func (w *Writer) anywhere(ctx context.Context, statement string) error {
+// execOnWritable executes a statement on the first server that accepts it.
+func (w *Writer) execOnWritable(ctx context.Context, statement string) error {
 	var first error
 	for _, addr := range w.addrs {
 		db, err := w.open(addr)
@@ -116,13 +116,13 @@ func (w *Writer) write(ctx context.Context) {
 		}
 		for ctx.Err() == nil {
 			if _, err := db.ExecContext(ctx, statement); err != nil {
-				break // the next server may do
+				break // try the next server
 			}
 			w.acknowledged(time.Now())
-			_ = wait.For(ctx, pace)
+			_ = wait.For(ctx, writeInterval)
 		}
 		_ = db.Close()
-		_ = wait.For(ctx, again)
+		_ = wait.For(ctx, retryInterval)
 	}
 }
 
@@ -132,15 +132,14 @@ func (w *Writer) acknowledged(at time.Time) {
 	w.worst, w.last = max(w.worst, at.Sub(w.last)), at
 }
 
-// Reset leaves out what was waited for until now.
+// Reset discards the gaps measured so far.
 func (w *Writer) Reset() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.worst = 0
 }
 
-// Waited is the longest time between two writes since the last Reset, once one has succeeded
-// that ended after the call.
+// Waited waits for the next successful write and returns the longest gap between writes since Reset.
 func (w *Writer) Waited(ctx context.Context) (time.Duration, error) {
 	asked := time.Now()
 	for {
@@ -150,20 +149,20 @@ func (w *Writer) Waited(ctx context.Context) (time.Duration, error) {
 		if last.After(asked) {
 			return worst, nil
 		}
-		if err := wait.For(ctx, pace); err != nil {
-			return 0, fmt.Errorf("the client has written nothing since: %w", err)
+		if err := wait.For(ctx, writeInterval); err != nil {
+			return 0, fmt.Errorf("no further write has succeeded: %w", err)
 		}
 	}
 }
 
-// Close ends the writing and removes the table.
+// Close stops writing and drops the table.
 func (w *Writer) Close() error {
 	w.stop()
 	<-w.done
-	ctx, cancel := context.WithTimeout(context.Background(), dropBound)
+	ctx, cancel := context.WithTimeout(context.Background(), dropTimeout)
 	defer cancel()
-	if err := w.anywhere(ctx, "DROP TABLE "+w.table); err != nil {
-		return coded.Failed("the table %s remains: %w", w.Table(), err).WithHint("DROP TABLE %s", w.Table())
+	if err := w.execOnWritable(ctx, "DROP TABLE "+w.table); err != nil {
+		return coded.Failed("cannot drop the table %s: %w", w.Table(), err).WithHint("DROP TABLE %s", w.Table())
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 
 var serverGroup = regexp.MustCompile(`^\[(server|mysqld(-\d.*)?)\]`)
 
-// DataDir is the data directory that a my.cnf names for its server; empty if it names none.
+// DataDir returns the server's datadir from the text of a my.cnf, or "" if it sets none.
 func DataDir(text string) (dir string) {
 	server := false
 	for line := range strings.Lines(text) {
@@ -20,7 +20,7 @@ func DataDir(text string) (dir string) {
 			continue
 		}
 		value, _, _ = strings.Cut(value, " #")
-		dir = strings.Trim(strings.TrimSpace(value), `"'`) // the last counts
+		dir = strings.Trim(strings.TrimSpace(value), `"'`) // the last value wins
 	}
 	return dir
 }

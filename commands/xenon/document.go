@@ -9,16 +9,16 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// document is a configuration file that is being written, for people to read.
+// document builds a human-readable TOML file.
 type document struct{ text strings.Builder }
 
 func (d *document) String() string { return strings.TrimSpace(d.text.String()) + "\n" }
 
-// table begins one, with its brackets.
+// table starts a table. name includes the brackets.
 func (d *document) table(name string) { fmt.Fprintf(&d.text, "\n%s\n", name) }
 
 func (d *document) set(key string, value any, comment string) {
-	if strings.Contains(key, ".") { // else it is a table
+	if strings.Contains(key, ".") { // unquoted, a dotted key would be a table
 		key = strconv.Quote(key)
 	}
 	line := key + " = " + literal(value)
@@ -28,11 +28,11 @@ func (d *document) set(key string, value any, comment string) {
 	d.text.WriteString(line + "\n")
 }
 
-// literal is a value as TOML has it.
+// literal formats a value as TOML.
 func literal(value any) string {
 	var b bytes.Buffer
 	if err := toml.NewEncoder(&b).Encode(map[string]any{"k": value}); err != nil {
-		panic(err) // texts, numbers and lists of texts can be written
+		panic(err) // strings, numbers and lists of strings always encode
 	}
 	return strings.TrimSpace(strings.TrimPrefix(b.String(), "k = "))
 }

@@ -2,43 +2,43 @@ package xenon
 
 import "strings"
 
-// sectionNames are the groups of a xenon.json.
+// sectionNames are the sections of a xenon.json.
 var sectionNames = []string{"server", "raft", "mysql", "replication", "backup", "rpc", "log"}
 
-// unused are the keys of Xenon that ha has no use for, and why.
+// unused maps the Xenon keys that ha does not need to the reason.
 var unused = map[string]string{
-	"server.enable-apis":  "`[http] listen` answers balancers and monitoring",
-	"server.peer-address": "`[http] listen` answers balancers and monitoring",
+	"server.enable-apis":  "`[http] listen` serves load balancers and monitoring",
+	"server.peer-address": "`[http] listen` serves load balancers and monitoring",
 
-	"raft.meta-datadir":                "the agent keeps what it knows in `data_dir`",
+	"raft.meta-datadir":                "the agent stores its state in `data_dir`",
 	"raft.heartbeat-timeout":           "agents report every 200 ms, and at once when something happens",
-	"raft.admit-defeat-hearbeat-count": "a primary that hears nobody closes when its `lease` ends",
+	"raft.admit-defeat-hearbeat-count": "an isolated primary stops accepting writes when its `lease` expires",
 	"raft.purge-binlog-interval":       "agents purge what `binlog_expire_logs_seconds` and all members allow",
 	"raft.purge-binlog-disabled":       "agents purge what `binlog_expire_logs_seconds` allows; 0 keeps all",
 	"raft.candidate-wait-for-2nodes":   "with two nodes a witness has the third vote",
 
 	"mysql.host":             "the agent uses the socket; others use the host of `listen`",
 	"mysql.version":          "the agent asks mysqld",
-	"mysql.monitor-disabled": "the agent always starts mysqld; `ha maintenance` leaves it to you for a while",
+	"mysql.monitor-disabled": "the agent always starts mysqld; `ha maintenance` hands control to you temporarily",
 
-	"replication.user":        "agents make the account for replication themselves",
-	"replication.passwd":      "agents make the account for replication themselves",
-	"replication.gtid-purged": "copies bring their own",
+	"replication.user":        "agents create the replication account themselves",
+	"replication.passwd":      "agents create the replication account themselves",
+	"replication.gtid-purged": "a clone brings its own GTID set",
 
-	"backup.ssh-host":                    "copies go over the agents' own connections",
-	"backup.ssh-user":                    "copies go over the agents' own connections",
-	"backup.ssh-passwd":                  "copies go over the agents' own connections",
-	"backup.ssh-port":                    "copies go over the agents' own connections",
-	"backup.xtrabackup-bindir":           "a tool for copies has to be in the agent's PATH; mostly CLONE needs none",
-	"backup.backup-iops-limits":          "`--throttle` of `ha rebuild` and `ha backup` limits a copy",
-	"backup.backup-use-memory":           "copies need no setting",
-	"backup.backup-parallel":             "copies need no setting",
-	"backup.mysqld-monitor-interval":     "the agent notices at once when mysqld ends",
-	"backup.max-allowed-local-trx-count": "a copy keeps transactions that nobody else has beside the new data",
+	"backup.ssh-host":                    "clones use the agents' own connections",
+	"backup.ssh-user":                    "clones use the agents' own connections",
+	"backup.ssh-passwd":                  "clones use the agents' own connections",
+	"backup.ssh-port":                    "clones use the agents' own connections",
+	"backup.xtrabackup-bindir":           "a backup tool must be in the agent's PATH; CLONE usually needs none",
+	"backup.backup-iops-limits":          "`--throttle` of `ha rebuild` and `ha backup` limits the transfer rate",
+	"backup.backup-use-memory":           "clones need no setting",
+	"backup.backup-parallel":             "clones need no setting",
+	"backup.mysqld-monitor-interval":     "the agent notices at once when mysqld exits",
+	"backup.max-allowed-local-trx-count": "a rebuild saves errant transactions next to the new data",
 
 	"rpc.request-timeout": "requests need no setting",
 
-	// `xenoncli init` writes what Xenon fills in itself, and reads none of it.
+	// `xenoncli init` writes these derived values, but Xenon never reads them.
 	"raft.requesttimeout":  derived,
 	"mysql.replhost":       derived,
 	"mysql.repluser":       derived,
@@ -53,9 +53,9 @@ var unused = map[string]string{
 	"backup.defaultsfile":  derived,
 }
 
-const derived = "Xenon takes it from another key, whatever is here"
+const derived = "Xenon ignores this value and derives it from another key"
 
-// used are the keys that become something.
+// used are the keys that the import translates.
 var used = []string{
 	"server.endpoint",
 	"raft.election-timeout", "raft.leader-start-command", "raft.leader-stop-command", "raft.super-idle",
@@ -65,17 +65,17 @@ var used = []string{
 	"backup.backupdir", "log.level",
 }
 
-// others are spellings that people use, from Xenon's own pages for instance.
-var others = map[string]string{
+// aliases are alternative spellings of keys, some from Xenon's own documentation.
+var aliases = map[string]string{
 	"raft.admit-defeat-heartbeat-count": "raft.admit-defeat-hearbeat-count",
 	"mysql.admit-defeat-ping-cnt":       "mysql.admit-defeat-ping-count",
 	"backup.backup-dir":                 "backup.backupdir",
 }
 
-// spelled is a key as it is here. Xenon does not look at upper and lower case.
-func spelled(section, name string) string {
+// canonicalKey returns the spelling of a key that this package uses. Xenon ignores case.
+func canonicalKey(section, name string) string {
 	key := section + "." + strings.ToLower(name)
-	if own, ok := others[key]; ok {
+	if own, ok := aliases[key]; ok {
 		return own
 	}
 	return key

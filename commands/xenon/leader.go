@@ -12,17 +12,16 @@ const (
 	stopKey  = "raft.leader-stop-command"
 )
 
-// leaderCommands turns the commands of a new and of a former leader into virtual IPs, and what
-// else they do into hooks.
+// leaderCommands translates Xenon's leader start and stop commands into virtual IPs and hooks.
 func (t *translation) leaderCommands() {
 	start, stop := t.script(startKey), t.script(stopKey)
 	var addrs []netip.Addr
 	vips := func(key string, all []step) {
 		for _, s := range all {
 			switch {
-			case s.kind != puts || slices.Contains(addrs, s.addr):
+			case s.kind != addsAddress || slices.Contains(addrs, s.addr):
 			case s.dev == "lo":
-				t.left(key, "an address on lo is for a balancer (LVS), and stays there: put it there when the host boots")
+				t.notTranslated(key, "an address on lo is for a balancer (LVS) and never moves: add it when the host boots")
 			default:
 				addrs = append(addrs, s.addr)
 				t.file.table("[[vip]]")
@@ -30,7 +29,7 @@ func (t *translation) leaderCommands() {
 				if s.dev != "" {
 					t.file.set("interface", s.dev, "")
 				}
-				t.became(key, "[[vip]] %s", s.addr)
+				t.translated(key, "[[vip]] %s", s.addr)
 			}
 		}
 	}
@@ -46,23 +45,23 @@ func (t *translation) leaderCommands() {
 		text, why := hook(t.text(h.key), h.steps, addrs)
 		switch {
 		case why != "":
-			t.left(h.key, "%s: write what else it does as `hooks.%s`", why, h.hook)
+			t.notTranslated(h.key, "%s: move its other actions to `hooks.%s`", why, h.hook)
 		case text != "":
 			if !begun {
 				begun = true
 				t.file.table("[hooks]")
 			}
 			t.file.set(h.hook, []string{"bash", "-c", text}, "")
-			t.became(h.key, "hooks.%s", h.hook)
+			t.translated(h.key, "hooks.%s", h.hook)
 			t.out.Private = t.out.Private || t.mayHoldPassword(text)
 			if len(addrs) == 0 {
-				t.out.Todo = append(t.out.Todo, "see whether `hooks."+h.hook+"` puts an address on an interface: that has to be a [[vip]] instead")
+				t.out.Todo = append(t.out.Todo, "check whether `hooks."+h.hook+"` puts an address on an interface: if so, use a [[vip]] instead")
 			}
 		case len(h.steps) > 0 && !t.done[h.key]:
 			if len(addrs) > 0 {
-				t.became(h.key, "[[vip]] %s", addrs[0])
+				t.translated(h.key, "[[vip]] %s", addrs[0])
 			} else {
-				t.left(h.key, "the command does nothing")
+				t.notTranslated(h.key, "the command does nothing")
 			}
 		}
 	}
@@ -70,7 +69,7 @@ func (t *translation) leaderCommands() {
 
 func (t *translation) script(key string) []step {
 	e, given := t.get(key)
-	if !given || t.template(e) {
+	if !given || t.placeholder(e) {
 		return nil
 	}
 	return steps(e.value)
@@ -78,11 +77,11 @@ func (t *translation) script(key string) []step {
 
 // hook returns the command line without its address management, or the reason why that is impossible.
 func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
-	if !slices.ContainsFunc(all, func(s step) bool { return s.kind == works }) {
+	if !slices.ContainsFunc(all, func(s step) bool { return s.kind == otherWork }) {
 		return "", ""
 	}
 	text = line
-	if slices.ContainsFunc(all, step.ofAddress) {
+	if slices.ContainsFunc(all, step.managesAddress) {
 		if slices.ContainsFunc(all, func(s step) bool { return s.nested }) {
 			return "", "it manages an address within a script"
 		}
@@ -94,7 +93,7 @@ func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
 			continue
 		}
 		if len(addrs) > 1 || strings.Contains(text, "'") {
-			return "", "it names a virtual IP, which a hook has in $HA_VIP"
+			return "", "it names a virtual IP, which a hook must take from $HA_VIP"
 		}
 		for named.MatchString(text) {
 			text = named.ReplaceAllString(text, "${1}$$HA_VIP${2}")
@@ -103,13 +102,13 @@ func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
 	return text, ""
 }
 
-func (s step) ofAddress() bool { return s.kind == puts || s.kind == manages }
+func (s step) managesAddress() bool { return s.kind == addsAddress || s.kind == altersAddress }
 
 // without returns the line without the commands that manage an address.
 func without(all []step) (text string) {
 	gone, useful := false, false
 	for _, s := range all {
-		if s.ofAddress() || gone && s.join == "||" { // drop its error handler too
+		if s.managesAddress() || gone && s.join == "||" { // drop its error handler too
 			gone = true
 			continue
 		}
@@ -122,7 +121,7 @@ func without(all []step) (text string) {
 		default:
 			text += s.join + " "
 		}
-		text, gone, useful = text+s.text, false, useful || s.kind == works
+		text, gone, useful = text+s.text, false, useful || s.kind == otherWork
 	}
 	if !useful {
 		return ""
@@ -130,7 +129,7 @@ func without(all []step) (text string) {
 	return text
 }
 
-// credential is what a password looks like in a command.
+// credential matches what may be a password in a command.
 var credential = regexp.MustCompile(`(?i)(pass(wd|word)?|pwd|token|secret|key)\S*[=: ]|\s-p\S|://\S+@|authorization`)
 
 func (t *translation) mayHoldPassword(text string) bool {

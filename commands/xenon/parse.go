@@ -1,5 +1,5 @@
-// Package xenon reads a configuration of Xenon, the manager that many come from, and says what
-// it is for ha. It neither reads nor writes files.
+// Package xenon translates a configuration of Xenon, another MySQL HA manager, into one for ha.
+// It neither reads nor writes files.
 package xenon
 
 import (
@@ -16,23 +16,23 @@ import (
 	"ha/coded"
 )
 
-// File is a configuration as it was written.
+// File is a parsed xenon.json.
 type File struct {
-	entries []entry // of keys that are there twice the last, as Xenon takes them
-	twice   []entry // the others
+	entries    []entry // for a duplicate key only the last entry, as in Xenon
+	overridden []entry // the overridden entries
 }
 
 // entry is one key with its value.
 type entry struct {
 	key   string // section.name, as Xenon spells it
-	value string // of a text what is between its quotation marks; empty for null
+	value string // unquoted; empty for null
 	where string // line and column
 }
 
-// Parse reads the text of a xenon.json, with all that people and editors do to such files:
-// byte-order marks, UTF-16, comments, commas at the end. No error shows a value.
+// Parse parses a xenon.json. It tolerates byte-order marks, UTF-16, comments and trailing
+// commas. Errors never include a value.
 func Parse(text []byte) (*File, error) {
-	text, err := inUTF8(text)
+	text, err := toUTF8(text)
 	if err != nil {
 		return nil, err
 	}
@@ -41,8 +41,8 @@ func Parse(text []byte) (*File, error) {
 	}
 	root, err := hujson.Parse(text)
 	if err != nil {
-		return nil, coded.Usage("is not valid JSON: %s", why(err)).
-			WithHint(`Texts stand in "quotation marks", with \\ for a backslash, and pairs have a comma between them.`)
+		return nil, coded.Usage("is not valid JSON: %s", redactError(err)).
+			WithHint(`Put strings in "quotation marks", write \\ for a backslash, and separate pairs with commas.`)
 	}
 	f := &File{}
 	sections, ok := root.Value.(*hujson.Object)
@@ -57,10 +57,10 @@ func Parse(text []byte) (*File, error) {
 		switch {
 		case ok:
 			for _, n := range names.Members {
-				f.add(entry{spelled(section, nameOf(n)), valueOf(n.Value), position(text, n.Value.StartOffset)})
+				f.add(entry{canonicalKey(section, nameOf(n)), valueOf(n.Value), position(text, n.Value.StartOffset)})
 			}
 		case m.Value.Value.Kind() != 'n' && slices.Contains(sectionNames, section):
-			return nil, coded.Usage("%s: %s is no group of keys", position(text, m.Value.StartOffset), section).
+			return nil, coded.Usage("%s: %s is not a JSON object", position(text, m.Value.StartOffset), section).
 				WithHint(`It looks like this: "%s": { "KEY": "VALUE" }`, section)
 		case m.Value.Value.Kind() != 'n':
 			f.add(entry{section, "", position(text, m.Value.StartOffset)})
@@ -73,20 +73,20 @@ func Parse(text []byte) (*File, error) {
 }
 
 func notXenon() error {
-	return coded.Usage("is no configuration of Xenon").WithHint("That has %s; `xenon -c FILE` names it.", strings.Join(sectionNames, ", "))
+	return coded.Usage("is not a Xenon configuration").WithHint("Use the file from `xenon -c FILE`, which has the sections %s.", strings.Join(sectionNames, ", "))
 }
 
-// why is the parser's reason, without the value that it shows: that may be a password.
-func why(err error) string {
+// redactError returns the parser's message without the value that it quotes, which may be a password.
+func redactError(err error) string {
 	reason, _, value := strings.Cut(strings.TrimPrefix(err.Error(), "hujson: "), "invalid literal:")
 	if value {
-		reason += "a value that JSON does not have"
+		reason += "invalid JSON value"
 	}
 	return reason
 }
 
-// inUTF8 turns what Windows saves into plain text.
-func inUTF8(text []byte) ([]byte, error) {
+// toUTF8 decodes UTF-16, strips a byte-order mark, and rejects invalid UTF-8.
+func toUTF8(text []byte) ([]byte, error) {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(text, []byte{0xFF, 0xFE}):
@@ -105,14 +105,14 @@ func inUTF8(text []byte) ([]byte, error) {
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRune(text[i:])
 		if r == utf8.RuneError && size == 1 {
-			return nil, coded.Usage("%s: a letter is not in UTF-8", position(text, i)).WithHint("Save the file in UTF-8.")
+			return nil, coded.Usage("%s: invalid UTF-8", position(text, i)).WithHint("Save the file in UTF-8.")
 		}
 		i += size
 	}
 	return text, nil
 }
 
-// position is that of a byte, for people.
+// position formats a byte offset as line and column.
 func position(text []byte, offset int) string {
 	before := text[:min(offset, len(text))]
 	line := bytes.LastIndexByte(before, '\n') + 1
@@ -134,13 +134,13 @@ func valueOf(v hujson.Value) string {
 
 func (f *File) add(e entry) {
 	if i := slices.IndexFunc(f.entries, func(x entry) bool { return x.key == e.key }); i >= 0 {
-		f.twice = append(f.twice, f.entries[i])
+		f.overridden = append(f.overridden, f.entries[i])
 		f.entries = slices.Delete(f.entries, i, i+1)
 	}
 	f.entries = append(f.entries, e)
 }
 
-// get gives the entry of a key, and whether it says anything.
+// get returns the entry for key and reports whether its value is not blank.
 func (f *File) get(key string) (entry, bool) {
 	i := slices.IndexFunc(f.entries, func(e entry) bool { return e.key == key })
 	if i < 0 {
@@ -149,11 +149,11 @@ func (f *File) get(key string) (entry, bool) {
 	return f.entries[i], strings.TrimSpace(f.entries[i].value) != ""
 }
 
-// text is a key's value without the spaces around it.
+// text returns a key's value without surrounding spaces.
 func (f *File) text(key string) string {
 	e, _ := f.get(key)
 	return strings.TrimSpace(e.value)
 }
 
-// DefaultsFile is the my.cnf that Xenon starts mysqld with; empty if none is named.
+// DefaultsFile returns the my.cnf that Xenon starts mysqld with, or "".
 func (f *File) DefaultsFile() string { return f.text("mysql.defaults-file") }

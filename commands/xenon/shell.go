@@ -26,11 +26,11 @@ type step struct {
 type kind int
 
 const (
-	works   kind = iota // does something that belongs in a hook
-	puts                // adds an address to an interface
-	manages             // removes or announces an address
-	assigns             // sets a shell variable
-	nothing             // does nothing that is worth a hook
+	otherWork     kind = iota // does something that belongs in a hook
+	addsAddress               // adds an address to an interface
+	altersAddress             // removes or announces an address
+	assigns                   // sets a shell variable
+	nothing                   // does nothing that is worth a hook
 )
 
 // shellLine collects the steps of a command line.
@@ -44,7 +44,7 @@ type shellLine struct {
 func steps(line string) []step {
 	file, err := syntax.NewParser().Parse(strings.NewReader(line), "")
 	if err != nil {
-		return []step{{text: line, kind: works, nested: true}}
+		return []step{{text: line, kind: otherWork, nested: true}}
 	}
 	l, join := shellLine{source: line, vars: map[string]string{}}, ""
 	for _, stmt := range file.Stmts {
@@ -100,8 +100,8 @@ func (l *shellLine) add(stmt *syntax.Stmt, join string, nested bool) {
 		return true
 	})
 	s.nested = s.nested || len(bodies) > 0 || substitutes(stmt)
-	if s.kind = s.classify(); opaque && !s.ofAddress() {
-		s.kind = works
+	if s.kind = s.classify(); opaque && !s.managesAddress() {
+		s.kind = otherWork
 	}
 	for _, w := range s.words {
 		if name, value, ok := strings.Cut(w, "="); ok && s.kind == assigns {
@@ -178,11 +178,11 @@ func (s *step) classify() kind {
 	case program == "ifconfig":
 		return s.ifconfig(words[1:])
 	case slices.Contains([]string{"arping", "arpsend", "send_arp", "ndsend"}, program):
-		return manages
+		return altersAddress
 	case slices.Contains(idle, program) && !strings.Contains(s.text, ">"):
 		return nothing
 	}
-	return works
+	return otherWork
 }
 
 // ip classifies a call of ip, which accepts abbreviations such as "ip a a".
@@ -191,7 +191,7 @@ func (s *step) ip(args []string) kind {
 		args = args[1:]
 	}
 	if len(args) < 3 || !strings.HasPrefix("address", args[0]) {
-		return works
+		return otherWork
 	}
 	is := func(verbs ...string) bool {
 		return slices.ContainsFunc(verbs, func(v string) bool { return strings.HasPrefix(v, args[1]) })
@@ -202,26 +202,26 @@ func (s *step) ip(args []string) kind {
 	}
 	switch {
 	case is("add", "replace", "change", "append") && s.addr.IsValid():
-		return puts
+		return addsAddress
 	case is("delete", "flush"):
-		return manages
+		return altersAddress
 	}
-	return works
+	return otherWork
 }
 
 func (s *step) ifconfig(args []string) kind {
 	if len(args) < 2 {
-		return works
+		return otherWork
 	}
 	s.dev, _, _ = strings.Cut(args[0], ":") // eth0:1
 	s.addr = firstAddress(args[1:])
 	switch {
 	case slices.Contains(args, "down") || slices.Contains(args, "del"):
-		return manages
+		return altersAddress
 	case s.addr.IsValid() && !s.addr.IsUnspecified():
-		return puts
+		return addsAddress
 	}
-	return works
+	return otherWork
 }
 
 // firstAddress returns the first word that is an IP address, with or without a prefix length.

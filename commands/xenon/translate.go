@@ -14,41 +14,40 @@ import (
 	"ha/config"
 )
 
-// Options are what a xenon.json does not say.
+// Options are the inputs that a xenon.json does not contain.
 type Options struct {
 	Join    []string // addresses of other agents
-	DataDir string   // mysqld's, as its my.cnf says
+	DataDir string   // mysqld's datadir, from my.cnf
 }
 
-// Import is what a configuration of Xenon is for ha.
+// Import is the result of translating a Xenon configuration.
 type Import struct {
-	// Config is the agent's file. Private: a hook in it may hold a password.
+	// Config is the agent's configuration file. Private is set if a hook in it may contain a password.
 	Config  string
 	Private bool
-	Became  []Note   // keys, and what they are in Config or Policy
+	Became  []Note   // translated keys, and their counterparts in Config or Policy
 	Left    []Note   // keys that were not carried over, and why
-	Policy  []string // settings of the cluster, each name=value
-	Todo    []string // what Config still needs
+	Policy  []string // cluster settings, each name=value
+	Todo    []string // steps left to the operator
 	// Login is a my.cnf with the account that Xenon uses, if there is one.
 	Login string
 }
 
-// Note is what is to be said of keys.
+// Note is a remark about one or more keys.
 type Note struct{ Keys, Text string }
 
-// translation is the work on one file.
+// translation is the state of one call of Translate.
 type translation struct {
 	*File
 	Options
-	out    Import
-	done   map[string]bool // keys of which something was said
-	faults []string
-	file   document
-	port   int // of mysqld
+	out  Import
+	done map[string]bool // keys that already have a note
+	errs []string
+	file document
+	port int // of mysqld
 }
 
-// Translate says what a file of Xenon is for ha. Values that cannot be meant are errors, all of
-// them at once.
+// Translate converts a Xenon configuration for ha. It reports all invalid values in one error.
 func Translate(f *File, o Options) (Import, error) {
 	t := &translation{File: f, Options: o, done: map[string]bool{}}
 	t.node()
@@ -58,25 +57,25 @@ func Translate(f *File, o Options) (Import, error) {
 	t.log()
 	t.policy()
 	t.login()
-	t.rest()
-	if len(t.faults) > 0 {
-		return Import{}, coded.Usage("%s", strings.Join(t.faults, "; "))
+	t.remainingKeys()
+	if len(t.errs) > 0 {
+		return Import{}, coded.Usage("%s", strings.Join(t.errs, "; "))
 	}
 	t.out.Config = t.file.String()
 	return t.out, nil
 }
 
-func (t *translation) became(key, format string, args ...any) {
+func (t *translation) translated(key, format string, args ...any) {
 	t.done[key] = true
 	t.out.Became = append(t.out.Became, Note{key, fmt.Sprintf(format, args...)})
 }
 
-func (t *translation) left(key, format string, args ...any) {
+func (t *translation) notTranslated(key, format string, args ...any) {
 	t.done[key] = true
 	t.out.Left = note(t.out.Left, key, fmt.Sprintf(format, args...))
 }
 
-// note adds a key to the note that says the same already, if there is one.
+// note appends a note, or adds key to an existing note with the same text.
 func note(notes []Note, key, text string) []Note {
 	i := slices.IndexFunc(notes, func(n Note) bool { return n.Text == text })
 	if i < 0 {
@@ -86,82 +85,82 @@ func note(notes []Note, key, text string) []Note {
 	return notes
 }
 
-func (t *translation) fault(e entry, format string, args ...any) {
-	t.faults = append(t.faults, strings.TrimSpace(e.where+" "+e.key)+" "+fmt.Sprintf(format, args...))
+func (t *translation) addError(e entry, format string, args ...any) {
+	t.errs = append(t.errs, strings.TrimSpace(e.where+" "+e.key)+" "+fmt.Sprintf(format, args...))
 }
 
-// number is a key's whole number, also where it is written as a text or as 12.0.
+// number returns a key's value as an integer. It also accepts "12" and 12.0.
 func (t *translation) number(key string, least, most int) (n int, given bool) {
 	e, given := t.get(key)
-	if !given || t.template(e) {
+	if !given || t.placeholder(e) {
 		return 0, false
 	}
 	v, err := strconv.ParseFloat(strings.TrimSpace(e.value), 64)
 	if err != nil || v != math.Trunc(v) || v < float64(least) || v > float64(most) {
-		t.fault(e, "is %q: want a whole number from %d to %d", e.value, least, most)
+		t.addError(e, "is %q: want a whole number from %d to %d", e.value, least, most)
 		return 0, false
 	}
 	return int(v), true
 }
 
-// template says that a value is still that of Xenon's sample, which is a fault.
-func (t *translation) template(e entry) bool {
+// placeholder reports whether a value is a placeholder from Xenon's sample, and if so records an error.
+func (t *translation) placeholder(e entry) bool {
 	if !strings.Contains(e.value, "{YOUR-") {
 		return false
 	}
-	t.fault(e, "is still that of Xenon's sample: put yours there")
+	t.addError(e, "is still the placeholder from Xenon's sample: replace it")
 	return true
 }
 
-// node is what the agent itself is told.
+// node translates the agent's own settings.
 func (t *translation) node() {
 	e, given := t.get("server.endpoint")
 	switch addr := config.WithPort(strings.TrimSpace(e.value), config.DefaultPort); {
 	case !given:
-		t.fault(e, "is missing: it is this host's address")
-	case t.template(e):
+		t.addError(e, "is missing: set it to this host's address")
+	case t.placeholder(e):
 	default:
 		host, port, err := net.SplitHostPort(addr)
 		ip, _ := netip.ParseAddr(host)
 		if n, perr := strconv.Atoi(port); err != nil || host == "" || perr != nil || n < 1 || n > 65535 || ip.IsUnspecified() && ip.IsValid() {
-			t.fault(e, "is %q: want this host's address, like 10.0.0.1:8801", e.value)
+			t.addError(e, "is %q: want this host's address, like 10.0.0.1:8801", e.value)
 		}
 		t.file.set("listen", addr, "")
-		t.became(e.key, "listen")
+		t.translated(e.key, "listen")
 	}
 	if len(t.Join) > 0 {
 		t.file.set("join", t.Join, "")
 	} else {
 		t.out.Todo = append(t.out.Todo, "on all hosts but the first name another agent: join = [\"ADDRESS\"] (--join ADDRESS writes that)")
 	}
-	t.file.set("secret_file", "/etc/ha/secret", "the same on all hosts: `ha keygen` makes it")
+	t.file.set("secret_file", "/etc/ha/secret", "the same on all hosts: create it with `ha keygen`")
 	if e, given := t.get("raft.super-idle"); given {
 		if e.value == "true" {
 			t.file.set("role", config.RoleFollower, "")
-			t.became(e.key, "role = %q", config.RoleFollower)
+			t.translated(e.key, "role = %q", config.RoleFollower)
 		} else {
-			t.left(e.key, "it is so without a setting")
+			t.notTranslated(e.key, "this is the default")
 		}
 	}
 }
 
-// mysqld is how the server is started.
+// mysqld translates the settings for starting mysqld.
 func (t *translation) mysqld() {
 	t.file.table("[mysql]")
 	if base := filepath.Clean("/" + strings.TrimSuffix(t.text("mysql.basedir"), "/bin")); t.text("mysql.basedir") != "" {
-		if e, _ := t.get("mysql.basedir"); !t.template(e) {
+		if e, _ := t.get("mysql.basedir"); !t.placeholder(e) {
 			if base == "/usr" || base == "/" {
-				t.left(e.key, "the mysqld in PATH is used")
+				t.notTranslated(e.key, "the mysqld in PATH is used")
 			} else {
 				t.file.set("mysqld", filepath.Join(base, "bin/mysqld"), "")
-				t.became(e.key, "mysql.mysqld")
+				t.translated(e.key, "mysql.mysqld")
 			}
 		}
 	}
 	t.dataDir()
-	if e, given := t.get("mysql.defaults-file"); given && !t.template(e) {
+	if e, given := t.get("mysql.defaults-file"); given && !t.placeholder(e) {
 		t.file.set("defaults_file", strings.TrimSpace(e.value), "")
-		t.became(e.key, "mysql.defaults_file")
+		t.translated(e.key, "mysql.defaults_file")
 	}
 	if version := t.text("mysql.version"); version == "mysql56" || version == "mysql57" {
 		t.out.Todo = append(t.out.Todo, "upgrade mysqld if it is older than 8.0")
@@ -170,32 +169,32 @@ func (t *translation) mysqld() {
 	if port, given := t.number("mysql.port", 1, 65535); given {
 		t.port = port
 		t.file.set("port", port, "")
-		t.became("mysql.port", "mysql.port")
+		t.translated("mysql.port", "mysql.port")
 	}
 }
 
-// dataDir is that of my.cnf. Xenon does not name it, but empties it for a copy.
+// dataDir prefers the datadir from my.cnf. The fallback is backupdir, which Xenon empties for a rebuild.
 func (t *translation) dataDir() {
 	e, given := t.get("backup.backupdir")
 	dir := strings.TrimSpace(e.value)
 	switch {
 	case t.DataDir != "" && given && filepath.Clean(dir) != filepath.Clean(t.DataDir):
-		t.left(e.key, "my.cnf has the data in another directory, and that counts")
+		t.notTranslated(e.key, "my.cnf sets a different datadir, which takes precedence")
 		dir = t.DataDir
 	case t.DataDir != "":
 		dir = t.DataDir
-	case given && t.template(e):
+	case given && t.placeholder(e):
 		return
 	case !given:
 		t.out.Todo = append(t.out.Todo, "name mysqld's data directory in `mysql.data_dir`: my.cnf could not be read here")
 		return
 	}
 	if t.DataDir == "" {
-		t.out.Todo = append(t.out.Todo, "see that `mysql.data_dir` is the datadir of your my.cnf, which could not be read here")
+		t.out.Todo = append(t.out.Todo, "check that `mysql.data_dir` is the datadir of your my.cnf, which could not be read here")
 	}
 	t.file.set("data_dir", dir, "")
 	if !t.done[e.key] && given {
-		t.became(e.key, "mysql.data_dir")
+		t.translated(e.key, "mysql.data_dir")
 	}
 }
 
@@ -208,21 +207,21 @@ func (t *translation) log() {
 	}
 	level, ok := levels[strings.ToLower(strings.TrimSpace(e.value))]
 	if !ok {
-		t.left(e.key, "there is no such level: the agent logs from info on")
+		t.notTranslated(e.key, "unknown level: the agent uses info")
 		return
 	}
 	t.file.table("[log]")
 	t.file.set("level", level, "")
-	t.became(e.key, "log.level")
+	t.translated(e.key, "log.level")
 }
 
-// login is the account with which `ha takeover` asks mysqld.
+// login extracts the account that `ha takeover` uses to connect to mysqld.
 func (t *translation) login() {
 	user, ok := t.get("mysql.admin")
 	password, _ := t.get("mysql.passwd")
 	for _, e := range []entry{user, password} {
 		if e.value != "" {
-			t.left(e.key, "the agent makes an account of its own; `ha takeover --login FILE` needs this one once")
+			t.notTranslated(e.key, "the agent creates its own account; `ha takeover --login FILE` needs this one once")
 		}
 	}
 	if ok && !strings.ContainsAny(user.value+password.value, "\r\n") {
@@ -234,28 +233,28 @@ func (t *translation) login() {
 	}
 }
 
-// quoted is a value as a my.cnf has it.
+// quoted quotes a value for a my.cnf.
 func quoted(s string) string { return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"` }
 
-// rest says of all other keys that they were not carried over.
-func (t *translation) rest() {
+// remainingKeys adds a note for each key that was not translated.
+func (t *translation) remainingKeys() {
 	for _, e := range t.entries {
 		if t.done[e.key] || strings.TrimSpace(e.value) == "" {
 			continue
 		}
 		switch reason, ok := unused[e.key]; {
 		case ok:
-			t.left(e.key, "%s", reason)
-		case slices.Contains(used, e.key): // its fault is told
+			t.notTranslated(e.key, "%s", reason)
+		case slices.Contains(used, e.key): // already reported as an error
 		default:
 			reason = "Xenon does not know this key either"
 			if near := config.Nearest(e.key, knownKeys()); near != "" {
 				reason += " (" + near + "?)"
 			}
-			t.left(e.key, "%s", reason)
+			t.notTranslated(e.key, "%s", reason)
 		}
 	}
-	for _, e := range t.twice {
-		t.left(e.key+" in "+e.where, "it is there again further down, and Xenon takes the last")
+	for _, e := range t.overridden {
+		t.notTranslated(e.key+" in "+e.where, "it appears again further down, and Xenon uses the last value")
 	}
 }

@@ -7,32 +7,32 @@ import (
 	"strings"
 )
 
-// kept are variables that are not carried over, by the reason: ha sets them itself, a promise
-// rests on them, or MySQL 8 does not have them. A name that ends in _ stands for all that begin so.
-var kept = map[string][]string{
+// skipped lists, by reason, the variables that are not imported: ha sets them, a guarantee
+// depends on them, or MySQL 8 lacks them. A name that ends in _ is a prefix.
+var skipped = map[string][]string{
 	"ha sets it with the role":                                       {"read_only", "super_read_only"},
 	"ha sets semi-sync with the role":                                {"rpl_semi_sync_"},
 	"it stays 1: an acknowledged commit has to survive a power loss": {"sync_binlog", "innodb_flush_log_at_trx_commit", "sync_relay_log"},
-	"acknowledged rows rest on it":                                   {"innodb_doublewrite", "relay_log_recovery", "binlog_error_action", "sql_log_bin"},
+	"acknowledged rows depend on it":                                 {"innodb_doublewrite", "relay_log_recovery", "binlog_error_action", "sql_log_bin"},
 	"any replica has to be able to become the primary": {"gtid_", "enforce_gtid_consistency", "binlog_format", "log_bin", "log_slave_updates",
 		"log_replica_updates", "slave_preserve_commit_order", "replica_preserve_commit_order"},
-	"a replica may pass over no change": {"slave_exec_mode", "replica_exec_mode", "slave_skip_errors", "replica_skip_errors",
+	"a replica must not skip changes": {"slave_exec_mode", "replica_exec_mode", "slave_skip_errors", "replica_skip_errors",
 		"sql_slave_skip_counter", "sql_replica_skip_counter"},
-	"a replica could not note where it is":                     {"transaction_read_only", "tx_read_only", "master_info_repository", "relay_log_info_repository"},
-	"clients and the agent could not log in":                   {"offline_mode"},
-	"ha sets it, to notice a dead source in time":              {"slave_net_timeout", "replica_net_timeout"},
-	"agents purge, with regard to all members":                 {"binlog_expire_logs_auto_purge"},
-	"binlog_expire_logs_seconds in my.cnf has taken its place": {"expire_logs_days"},
-	"MySQL 8 does not have it":                                 {"tokudb_", "query_cache_"},
+	"a replica could not record its position":            {"transaction_read_only", "tx_read_only", "master_info_repository", "relay_log_info_repository"},
+	"clients and the agent could not log in":             {"offline_mode"},
+	"ha sets it, to notice a dead source in time":        {"slave_net_timeout", "replica_net_timeout"},
+	"agents purge binary logs once no member needs them": {"binlog_expire_logs_auto_purge"},
+	"binlog_expire_logs_seconds in my.cnf replaces it":   {"expire_logs_days"},
+	"MySQL 8 does not have it":                           {"tokudb_", "query_cache_"},
 	"it cannot be changed while mysqld runs": {"server_id", "server_uuid", "port", "socket", "datadir", "pid_file", "log_error", "bind_address", "user",
 		"log_bin_", "relay_log", "relay_log_index", "performance_schema", "mysqlx", "replicate_same_server_id", "persisted_globals_load"},
 }
 
-// whyKept is the reason why a variable is not carried over; empty if it is.
-func whyKept(name string) string {
-	for why, names := range kept {
+// skipReason returns why a variable is not imported, or "" if it is.
+func skipReason(name string) string {
+	for why, names := range skipped {
 		for _, n := range names {
-			if name == n || strings.HasSuffix(n, "_") && strings.HasPrefix(name, n) && !slices.Contains(carried, name) {
+			if name == n || strings.HasSuffix(n, "_") && strings.HasPrefix(name, n) && !slices.Contains(prefixExceptions, name) {
 				return why
 			}
 		}
@@ -40,16 +40,16 @@ func whyKept(name string) string {
 	return ""
 }
 
-// carried are variables whose names begin like others.
-var carried = []string{"log_bin_trust_function_creators"}
+// prefixExceptions are imported although they match a prefix in skipped.
+var prefixExceptions = []string{"log_bin_trust_function_creators"}
 
-// variables are those that Xenon sets with the role.
+// variables translates the system variables that Xenon sets for each role.
 func (t *translation) variables() {
 	for _, role := range []struct{ key, table string }{{"mysql.master-sysvars", "primary_variables"}, {"mysql.slave-sysvars", "replica_variables"}} {
 		begun := false
 		for _, a := range t.assignments(role.key) {
-			if why := whyKept(a.name); why != "" {
-				t.variable(a.name, why)
+			if why := skipReason(a.name); why != "" {
+				t.skipVariable(a.name, why)
 				continue
 			}
 			if !begun {
@@ -57,14 +57,14 @@ func (t *translation) variables() {
 				t.file.table("[mysql." + role.table + "]")
 			}
 			t.file.set(a.name, a.typed(), "")
-			t.became(role.key, "mysql.%s.%s", role.table, a.name)
+			t.translated(role.key, "mysql.%s.%s", role.table, a.name)
 		}
 		t.done[role.key] = true
 	}
 }
 
-// variable says why one is not set by ha.
-func (t *translation) variable(name, why string) {
+// skipVariable records why a variable is not imported.
+func (t *translation) skipVariable(name, why string) {
 	i := slices.IndexFunc(t.out.Left, func(n Note) bool { return n.Text == why })
 	switch {
 	case i < 0:
@@ -74,12 +74,12 @@ func (t *translation) variable(name, why string) {
 	}
 }
 
-// assignment is one variable with its value, as Xenon puts it behind SET GLOBAL.
+// assignment is a name=value pair that Xenon passes to SET GLOBAL.
 type assignment struct{ name, value string }
 
 var variableName = regexp.MustCompile(`^[a-z][a-z0-9_]*(\.[a-z][a-z0-9_]*)?$`)
 
-// assignments reads a list with semicolons. Of a variable that is there twice the last counts.
+// assignments parses a semicolon-separated list. For a duplicate variable the last value wins.
 func (t *translation) assignments(key string) (out []assignment) {
 	e, _ := t.get(key)
 	for part := range strings.SplitSeq(e.value, ";") {
@@ -90,7 +90,7 @@ func (t *translation) assignments(key string) (out []assignment) {
 		name = strings.ToLower(strings.ReplaceAll(strings.TrimSpace(name), "-", "_"))
 		name = strings.TrimPrefix(strings.TrimPrefix(name, "@@"), "global.")
 		if !ok || !variableName.MatchString(name) {
-			t.fault(e, "has %q: want NAME=VALUE, with ; between them", strings.TrimSpace(part))
+			t.addError(e, "has %q: want NAME=VALUE, with ; between them", strings.TrimSpace(part))
 			continue
 		}
 		out = slices.DeleteFunc(out, func(a assignment) bool { return a.name == name })
@@ -101,8 +101,8 @@ func (t *translation) assignments(key string) (out []assignment) {
 
 var product = regexp.MustCompile(`^\d+(\s*\*\s*\d+)+$`)
 
-// typed is the value as TOML has it. ON stays a text, for 1 is another word of some variables;
-// so does DEFAULT, which is MySQL's own value.
+// typed converts the value to a TOML type. ON stays a string, because 1 means something else
+// for some variables. So does DEFAULT, which selects MySQL's default.
 func (a assignment) typed() any {
 	if v := a.value; len(v) > 1 && strings.ContainsRune(`'"`, rune(v[0])) && v[0] == v[len(v)-1] {
 		return v[1 : len(v)-1]

@@ -65,7 +65,7 @@ func load(t *testing.T, text string) config.Config {
 	return named
 }
 
-// What is made of each sample is a configuration that agents take, and a policy that clusters take.
+// Each sample must translate into a valid configuration and a valid policy.
 func TestSamples(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.json")
 	if err != nil || len(files) < 3 {
@@ -121,7 +121,7 @@ func text(notes []Note) (out string) {
 	return out
 }
 
-// Each key of a file that Xenon has written itself is either carried over, or there is a reason.
+// Each key that Xenon writes is either translated or listed with a reason.
 func TestNothingIsForgotten(t *testing.T) {
 	all := sample(t, "idle")
 	in := translate(t, all, Options{Join: []string{"10.0.0.1"}})
@@ -144,7 +144,7 @@ func TestNothingIsForgotten(t *testing.T) {
 	}
 }
 
-// The page for Xenon's users has each of its keys.
+// The migration guide lists every Xenon key.
 func TestPageHasAllKeys(t *testing.T) {
 	page, err := os.ReadFile("../../docs/XENON.md")
 	if err != nil {
@@ -158,7 +158,7 @@ func TestPageHasAllKeys(t *testing.T) {
 	}
 }
 
-// Editors and people save the same file in many ways.
+// Encoding and formatting do not change the result.
 func TestSavedOtherwise(t *testing.T) {
 	plain := sample(t, "vip")
 	want := translate(t, plain, Options{})
@@ -194,16 +194,16 @@ func TestFaults(t *testing.T) {
 		{"", "is empty"},
 		{" \r\n", "is empty"},
 		{"[mysqld]\nport = 1", "is not valid JSON: line 1, column 2"},
-		{"[]", "is no configuration of Xenon"},
-		{`{"peers": ["10.0.0.1:8801"]}`, "is no configuration of Xenon"},
-		{"{\n\t\"mysql\": { \"passwd\": hidden }\n}", "line 2, column 23: a value that JSON does not have"},
-		{"{\n\t\"mysql\": { \"passwd\": \"hid\\den\" }\n}", "line 2, column 23: a value that JSON does not have"},
+		{"[]", "is not a Xenon configuration"},
+		{`{"peers": ["10.0.0.1:8801"]}`, "is not a Xenon configuration"},
+		{"{\n\t\"mysql\": { \"passwd\": hidden }\n}", "line 2, column 23: invalid JSON value"},
+		{"{\n\t\"mysql\": { \"passwd\": \"hid\\den\" }\n}", "line 2, column 23: invalid JSON value"},
 		{"{\n\t\"mysql\": { \"port\": 1\n\t\"host\": \"x\" }\n}", `line 3, column 2: invalid character '"' after object value`},
 		{`{"mysql": {"port": 3306}`, "unexpected EOF"},
-		{"{\"mysql\": {\n\"basedir\": \"/m\xfc\"}}", "line 2, column 15: a letter is not in UTF-8"},
-		{`{"mysql": "root"}`, "line 1, column 11: mysql is no group of keys"},
+		{"{\"mysql\": {\n\"basedir\": \"/m\xfc\"}}", "line 2, column 15: invalid UTF-8"},
+		{`{"mysql": "root"}`, "line 1, column 11: mysql is not a JSON object"},
 		{`{"mysql": {"port": 3306}}`, "server.endpoint is missing"},
-		{`{"server": {"endpoint": "${YOUR-HOST}:8801"}}`, "line 1, column 25 server.endpoint is still that of Xenon's sample"},
+		{`{"server": {"endpoint": "${YOUR-HOST}:8801"}}`, "line 1, column 25 server.endpoint is still the placeholder from Xenon's sample"},
 		{`{"server": {"endpoint": "0.0.0.0:8801"}}`, `server.endpoint is "0.0.0.0:8801": want this host's address`},
 		{`{"server": {"endpoint": "10.0.0.1"}, "mysql": {"port": "33o6"}}`, `mysql.port is "33o6": want a whole number from 1 to 65535`},
 		{`{"server": {"endpoint": "10.0.0.1"}, "raft": {"election-timeout": "NaN"}}`, "raft.election-timeout is"},
@@ -219,7 +219,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// leader gives what becomes of the two commands.
+// leader translates a pair of leader start and stop commands.
 func leader(t *testing.T, start, stop string) (Import, config.Config) {
 	t.Helper()
 	in := translate(t, `{"server": {"endpoint": "10.0.0.1:8801"}, "backup": {"backupdir": "/d"}, "raft": {"leader-start-command": `+literal(start)+`, "leader-stop-command": `+literal(stop)+`}}`, Options{})
@@ -309,7 +309,7 @@ func TestUnknownAndTwice(t *testing.T) {
 	in := translate(t, `{"server": {"endpoint": "10.0.0.1"}, "mysql": {"prot": 1, "port": 3307, "port": 3308, "admit-defeat-ping-cnt": 4}}`, Options{DataDir: "/data"})
 	c := load(t, in.Config)
 	if left := text(in.Left); c.MySQL.Port != 3308 || c.MySQL.DataDir != "/data" || !strings.Contains(left, "mysql.prot: Xenon does not know this key either (mysql.port?)") ||
-		!strings.Contains(left, "mysql.port in line 1, column 67: it is there again") || !slices.Equal(in.Policy, []string{"hung_after=5s"}) {
+		!strings.Contains(left, "mysql.port in line 1, column 67: it appears again") || !slices.Equal(in.Policy, []string{"hung_after=5s"}) {
 		t.Errorf("%d %s %v", c.MySQL.Port, left, in.Policy)
 	}
 }
@@ -327,7 +327,7 @@ func TestDataDir(t *testing.T) {
 	}
 }
 
-// Whatever a file says, an agent can read what is made of it.
+// Every successful import produces a file that an agent can read.
 func FuzzImport(f *testing.F) {
 	files, _ := filepath.Glob("testdata/*.json")
 	for _, file := range files {

@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pipeWait is for output of processes that a command left behind.
+// pipeWait limits the wait for output from a command's background processes.
 const pipeWait = time.Second
 
-// Run runs a program in a process group of its own, which is killed when ctx ends. env is added to the
-// agent's environment. said is the end of what the program wrote, keep bytes at most. One that ended well
-// and left somebody behind has ended well.
-func Run(ctx context.Context, argv, env []string, in io.Reader, keep int) (said string, err error) {
+// Run runs a program in its own process group, which is killed when ctx is done. env is added to
+// the agent's environment. output holds at most the last keep bytes that the program wrote.
+// Leaving a background process behind is not an error.
+func Run(ctx context.Context, argv, env []string, in io.Reader, keep int) (output string, err error) {
 	out := tail{keep: keep}
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Dir = "/"

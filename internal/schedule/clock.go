@@ -37,7 +37,7 @@ func (w wallClock) Next(last time.Time) time.Time {
 	}
 }
 
-// instant is when the clocks of zone first show wall. A skipped time moves forward by the
+// instant returns when the clocks of zone first show wall. A skipped time moves forward by the
 // length of the gap.
 func instant(wall time.Time, zone *time.Location) time.Time {
 	before, after := offsetAt(wall.Add(-Day), zone), offsetAt(wall.Add(Day), zone)

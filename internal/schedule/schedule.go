@@ -1,5 +1,5 @@
-// Package schedule says when the next backup is due, and which backups and binary logs
-// are no longer needed. It has no clock and touches nothing.
+// Package schedule computes when the next backup is due, and which backups and binary logs
+// are no longer needed. It does not read the clock and has no side effects.
 package schedule
 
 import (
@@ -15,7 +15,7 @@ import (
 // Day is 24 hours.
 const Day = 24 * time.Hour
 
-// Plan is when backups are taken.
+// Plan is a backup schedule.
 type Plan struct{ times cron.Schedule }
 
 // ParsePlan reads a cron expression of five fields, or one like @daily or @every 6h.
@@ -41,28 +41,28 @@ func ParsePlan(text string) (Plan, error) {
 	return Plan{byWallClock(times)}, nil
 }
 
-// Next is when one is due after that of last. Several that were missed count as one. Hours
-// are this host's, whatever zone last was written in.
+// Next returns when the backup after last is due. Several missed backups count as one.
+// The schedule uses this host's time zone, regardless of the zone of last.
 func (p Plan) Next(last time.Time) time.Time { return p.times.Next(last.Local()) }
 
-// units are those of spans that time.ParseDuration does not know.
+// units are the duration units that time.ParseDuration lacks.
 var units = map[string]time.Duration{"d": Day, "w": 7 * Day}
 
-// mostSpan is about a hundred years.
-const mostSpan = 36500 * Day
+// maxSpan is about a hundred years.
+const maxSpan = 36500 * Day
 
-// ParseSpan reads a time of a second or more: 14d, 2w, 36h.
+// ParseSpan parses a duration of at least one second, such as 14d, 2w or 36h.
 func ParseSpan(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil && len(text) > 1 {
 		unit := units[text[len(text)-1:]]
 		n, bad := strconv.ParseUint(text[:len(text)-1], 10, 32)
-		if unit != 0 && bad == nil && n <= uint64(mostSpan/unit) {
+		if unit != 0 && bad == nil && n <= uint64(maxSpan/unit) {
 			d, err = time.Duration(n)*unit, nil
 		}
 	}
-	if err != nil || d < time.Second || d > mostSpan {
-		return 0, fmt.Errorf("%q is no time like 14d, 2w or 36h", text)
+	if err != nil || d < time.Second || d > maxSpan {
+		return 0, fmt.Errorf("%q is not a duration like 14d, 2w or 36h", text)
 	}
 	return d, nil
 }

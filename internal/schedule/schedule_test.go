@@ -22,7 +22,7 @@ func TestParsePlan(t *testing.T) {
 	}
 }
 
-// The store, the manifest and this host write times in zones of their own.
+// The store, the manifest and this host may each use a different time zone.
 func TestHoursAreThisHosts(t *testing.T) {
 	was := time.Local
 	defer func() { time.Local = was }()

@@ -1,4 +1,4 @@
-// Package size reads and writes numbers of bytes as people say them: 50MB, 1.5 GiB. kB, MB
+// Package size parses and formats byte counts such as 50MB and 1.5 GiB. kB, MB
 // and GB are powers of 1000, KiB, MiB and GiB of 1024.
 package size
 
@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// units are the endings that Parse knows, longer ones before those that they end in.
+// units are the suffixes that Parse accepts. Each comes before any unit that it ends with.
 var units = []struct {
 	ending string
 	bytes  int64
@@ -18,8 +18,7 @@ var units = []struct {
 	{"k", 1e3}, {"m", 1e6}, {"g", 1e9}, {"t", 1e12}, {"bytes", 1}, {"b", 1},
 }
 
-// Parse reads a number of bytes, with a unit or without. /s behind it, as people write
-// rates, changes nothing.
+// Parse parses a byte count with an optional unit. A trailing /s, as in a rate, is ignored.
 func Parse(text string) (int64, error) {
 	word, unit := strings.TrimSuffix(strings.ToLower(strings.TrimSpace(text)), "/s"), int64(1)
 	for _, u := range units {
@@ -30,12 +29,12 @@ func Parse(text string) (int64, error) {
 	}
 	n, err := strconv.ParseFloat(strings.TrimSpace(word), 64)
 	if n *= float64(unit); err != nil || !(n >= 0 && n < 1<<62) {
-		return 0, fmt.Errorf("%q is no number of bytes, like 50MB or 2GiB", text)
+		return 0, fmt.Errorf("%q is not a size like 50MB or 2GiB", text)
 	}
 	return int64(n), nil
 }
 
-// Text writes a number of bytes.
+// Text formats a byte count.
 func Text(n int64) string {
 	switch {
 	case n >= 10e9:

@@ -26,7 +26,7 @@ func TestText(t *testing.T) {
 	}
 }
 
-// What Text writes Parse reads, as exactly as it is written.
+// Parse reads the output of Text, to the precision printed.
 func TestTextIsRead(t *testing.T) {
 	if err := quick.Check(func(n uint32, shift uint8) bool {
 		size := int64(n) << (shift % 30)

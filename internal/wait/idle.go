@@ -6,28 +6,28 @@ import (
 	"time"
 )
 
-// Beat is how often a process that has nothing to do wakes up. A tenth of what it costs is one
-// thing that wakes it five times a second by itself.
+// Beat is the interval at which an idle process wakes up. Periodic work shares these wakeups,
+// because a separate timer that fires five times a second is a tenth of the idle CPU cost.
 const Beat = 200 * time.Millisecond
 
 var (
 	began = time.Now()
-	phase atomic.Int64 // of the beats, after began
+	phase atomic.Int64 // offset of the beats from began
 )
 
-// Align has the beats follow something else that wakes this process as often.
+// Align synchronizes the beats with the caller, which must wake the process at the same interval.
 func Align() { phase.Store(int64(time.Since(began) + settle)) }
 
-// settle is for how long that keeps it busy.
+// settle is how long the caller of Align is expected to keep the process busy.
 const settle = time.Millisecond
 
-// sinceBeat is how long after a beat it will be in d.
+// sinceBeat returns how far past a beat the time now+d is.
 func sinceBeat(d time.Duration) time.Duration {
 	return ((time.Since(began)-time.Duration(phase.Load())+d)%Beat + Beat) % Beat
 }
 
-// Next is how long it takes until the next beat that is not just coming: beats move a little with what they
-// follow, and none is to be taken for two.
+// Next returns the time until the next beat. It skips an imminent beat, because Align shifts
+// beats slightly and the same beat must not fire twice.
 func Next() time.Duration {
 	next := Beat - sinceBeat(0)
 	if next < Beat/4 {
@@ -36,10 +36,10 @@ func Next() time.Duration {
 	return next
 }
 
-// Within is how long it takes until the last beat in d; 0: there is none.
+// Within returns the time until the last beat within d, or 0 if there is none.
 func Within(d time.Duration) time.Duration { return max(d-sinceBeat(d), 0) }
 
-// About is d, or a little more or less, so that it ends with a beat.
+// About rounds d so that it ends on the nearest beat.
 func About(d time.Duration) time.Duration {
 	past := sinceBeat(d)
 	if past < Beat/2 {
@@ -48,6 +48,5 @@ func About(d time.Duration) time.Duration {
 	return d + Beat - past
 }
 
-// Idle waits for [About] d. It is for what is looked at again and again, for as long as the process
-// lives: many such looks wake it once.
+// Idle waits for [About] d. Long-running polling loops use it so that they share one wakeup.
 func Idle(ctx context.Context, d time.Duration) error { return For(ctx, About(d)) }

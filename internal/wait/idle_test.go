@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Waits of all lengths end with the same beats, wherever they began, and take about as long as they should.
+// Waits of any length and start time end on the same beats, close to the requested duration.
 func TestIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(Next())

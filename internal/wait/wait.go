@@ -1,4 +1,4 @@
-// Package wait waits, and no longer than somebody wants it.
+// Package wait provides cancelable sleeps and periodic calls.
 package wait
 
 import (
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// For waits for d. The error is that of a ctx that ended first.
+// For waits for d. It returns ctx.Err() if ctx is done first.
 func For(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -18,8 +18,8 @@ func For(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Every calls f again and again with d between, until the function that it returns is called,
-// which waits for a call that is under way.
+// Every calls f repeatedly, pausing d before each call, until stop is called.
+// stop waits for a running call to return.
 func Every(d time.Duration, f func()) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

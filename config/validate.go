@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// MinSecret is in characters; `ha keygen` makes 43.
+	// MinSecret is the minimum length of the secret; `ha keygen` generates 43 characters.
 	MinSecret = 16
-	// MaxSocket is what the kernel takes of a unix socket's path, in bytes.
+	// MaxSocket is the kernel's limit on the length of a Unix socket path, in bytes.
 	MaxSocket = 107
 	minLog    = 1e9 // bytes
 	maxDelay  = 1<<31*time.Second - time.Second
@@ -26,9 +26,8 @@ const (
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// ownOptions are mysqld's options that the agent sets itself, with the key to
-// use instead, if there is one.
-var ownOptions = map[string]string{
+// managedOptions maps the mysqld options that the agent sets to the key to use instead, if any.
+var managedOptions = map[string]string{
 	"basedir": "", "datadir": "mysql.data_dir", "socket": "mysql.socket", "port": "mysql.port",
 	"bind_address": "mysql.host", "pid_file": "mysql.pid_file", "log_error": "mysql.log_file",
 	"server_id": "mysql.server_id", "user": "mysql.user", "defaults_file": "mysql.defaults_file",
@@ -40,17 +39,17 @@ var ownOptions = map[string]string{
 	"binlog_expire_logs_auto_purge": "binlog_expire_logs_seconds, 0 to keep all",
 }
 
-// faults collects what is wrong with a configuration.
-type faults []string
+// problems collects the errors in a configuration.
+type problems []string
 
-func (f *faults) add(key, format string, args ...any) {
+func (f *problems) add(key, format string, args ...any) {
 	*f = append(*f, key+": "+fmt.Sprintf(format, args...))
 }
 
-// Validate reports all that is wrong at once, each with what to do; exit code 2.
+// Validate reports all errors at once, each with its fix, with exit code 2.
 // Call [Config.SetDefaults] first.
 func (c *Config) Validate() error {
-	var f faults
+	var f problems
 	c.checkNode(&f)
 	c.checkSecret(&f)
 	if !c.Witness {
@@ -70,19 +69,19 @@ func (c *Config) Validate() error {
 	case 1:
 		return coded.Usage("configuration: %s", f[0])
 	}
-	return coded.Usage("the configuration has %d faults:\n  - %s", len(f), strings.Join(f, "\n  - "))
+	return coded.Usage("the configuration has %d errors:\n  - %s", len(f), strings.Join(f, "\n  - "))
 }
 
-func (c *Config) checkNode(f *faults) {
+func (c *Config) checkNode(f *problems) {
 	if !validName.MatchString(c.Name) {
-		f.add("name", "%q is not a name: use up to 63 letters, digits, dots, dashes and underscores", c.Name)
+		f.add("name", "%q is not a valid name: use up to 63 letters, digits, dots, dashes and underscores", c.Name)
 	}
 	checkAddress(f, "listen", c.Listen)
 	if c.Advertise != c.Listen {
 		checkAddress(f, "advertise", c.Advertise)
 	}
 	if host, _, err := net.SplitHostPort(c.Advertise); err == nil && unspecified(host) {
-		f.add("advertise", "%s is no address that others can connect to: set advertise (or listen) to this host's own", c.Advertise)
+		f.add("advertise", "other agents cannot connect to %s: set advertise (or listen) to this host's own address", c.Advertise)
 	}
 	others := 0
 	for _, a := range c.Join {
@@ -101,28 +100,28 @@ func (c *Config) checkNode(f *faults) {
 	case c.BootstrapExpect > 1 && others == 0:
 		f.add("bootstrap_expect", "is %d, and join names no other agent: list all initial hosts in join", c.BootstrapExpect)
 	case len(c.Join) > 0 && others == 0 && c.BootstrapExpect == 0:
-		f.add("join", "names this agent only: name another agent, or remove join on the one that founds the cluster")
+		f.add("join", "names this agent only: name another agent, or remove join on the agent that bootstraps the cluster")
 	}
 	if (c.Found || c.Follow) && len(c.Join) > 0 && c.BootstrapExpect == 0 {
-		f.add("found", "goes without join, as does follow: an agent that joins never founds")
+		f.add("found", "cannot be combined with join, nor can follow: an agent that joins never bootstraps a cluster")
 	}
 	switch {
 	case c.Role != "" && c.Role != RoleFollower:
-		f.add("role", "%q is unknown: use %q for a server that only serves, or leave it out", c.Role, RoleFollower)
+		f.add("role", "%q is unknown: use %q for a replica that is never promoted, or leave it out", c.Role, RoleFollower)
 	case c.Role == RoleFollower && c.Witness:
-		f.add("role", "a witness has no mysqld that could follow: keep one of the two")
+		f.add("role", "a witness has no mysqld and cannot be a follower: remove role or witness")
 	case c.Role == RoleFollower && others == 0:
-		f.add("role", "a follower founds no cluster: name another agent in join")
+		f.add("role", "a follower cannot bootstrap a cluster: name another agent in join")
 	case c.Role == "" && c.Delay != 0:
-		f.add("delay", "only a follower may be late: set role = %q", RoleFollower)
+		f.add("delay", "only a follower may be delayed: set role = %q", RoleFollower)
 	case c.Delay < 0 || c.Delay%time.Second != 0 || c.Delay > maxDelay:
-		f.add("delay", "%s is no delay that MySQL has: use whole seconds, up to %s", c.Delay, maxDelay)
+		f.add("delay", "%s is not a valid replication delay: use whole seconds, up to %s", c.Delay, maxDelay)
 	}
 	if c.Acknowledge && !c.Witness {
-		f.add("acknowledge", "is for a witness: a server acknowledges by itself; leave it out, or set witness = true")
+		f.add("acknowledge", "applies only to a witness: a replica acknowledges anyway; leave it out, or set witness = true")
 	}
 	if n, err := size.Parse(c.KeepLog); err != nil || n < minLog {
-		f.add("keep_log", "%q is no size of at least 1 GB: the log grows by about 1 GB an hour at 1,000 small transactions a second", c.KeepLog)
+		f.add("keep_log", "%q is not a size of at least 1 GB: the log grows by about 1 GB an hour at 1,000 small transactions a second", c.KeepLog)
 	}
 	for _, d := range [][2]string{{"data_dir", c.DataDir}, {"runtime_dir", c.RuntimeDir}} {
 		if info, err := os.Stat(d[1]); err == nil && !info.IsDir() {
@@ -137,7 +136,7 @@ func (c *Config) checkNode(f *faults) {
 	}
 }
 
-func (c *Config) checkSecret(f *faults) {
+func (c *Config) checkSecret(f *problems) {
 	secret := c.Secret
 	if c.SecretFile != "" {
 		if c.Secret != "" {
@@ -158,7 +157,7 @@ func (c *Config) checkSecret(f *faults) {
 	}
 }
 
-// ReadSecret moves what is in SecretFile to Secret.
+// ReadSecret loads Secret from SecretFile, and moves the path to SecretPath.
 func (c *Config) ReadSecret() error {
 	if c.SecretFile == "" || c.Secret != "" {
 		return nil
@@ -183,7 +182,7 @@ func readSecret(path string) (string, error) {
 	return secret, nil
 }
 
-func (m *MySQL) check(c *Config, f *faults) {
+func (m *MySQL) check(c *Config, f *problems) {
 	if m.Mysqld == "" {
 		f.add("mysql.mysqld", "there is no mysqld in PATH: give its path with mysql.mysqld or --mysqld (a node without one is a witness: --witness)")
 	} else if info, err := os.Stat(m.Mysqld); err != nil {
@@ -192,24 +191,24 @@ func (m *MySQL) check(c *Config, f *faults) {
 		f.add("mysql.mysqld", "%s is not a program: give the path of a mysqld", m.Mysqld)
 	}
 	if m.DataDir == c.DataDir || m.DataDir == c.RuntimeDir {
-		f.add("mysql.data_dir", "%s is the agent's own directory: mysqld needs one for itself", m.DataDir)
+		f.add("mysql.data_dir", "%s is the agent's own directory: mysqld needs a separate one", m.DataDir)
 	}
 	for _, p := range [][2]string{{"mysql.socket", m.Socket}, {"mysql.pid_file", m.PidFile}, {"mysql.log_file", m.LogFile}} {
 		if Within(m.DataDir, p[1]) {
-			f.add(p[0], "%s is in the data directory, which is replaced by a rebuild: put it beside", p[1])
+			f.add(p[0], "%s is in the data directory, which is replaced by a rebuild: use a path outside it", p[1])
 		}
 	}
 	if len(m.Socket) > MaxSocket {
-		f.add("mysql.socket", "the path has %d bytes and the kernel takes %d: set a shorter one", len(m.Socket), MaxSocket)
+		f.add("mysql.socket", "the path has %d bytes and the kernel's limit is %d: set a shorter one", len(m.Socket), MaxSocket)
 	}
 	if m.Host == "" || unspecified(m.Host) {
-		f.add("mysql.host", "%q is no address that replicas can connect to: set this host's own", m.Host)
+		f.add("mysql.host", "replicas cannot connect to %q: use this host's own address", m.Host)
 	}
 	if m.Port < 1 || m.Port > 65535 {
 		f.add("mysql.port", "%d is not a port: use 1 to 65535", m.Port)
 	}
 	if _, port, err := net.SplitHostPort(c.Listen); err == nil && port == strconv.Itoa(m.Port) && hostOf(c.Listen) == m.Host {
-		f.add("mysql.port", "%d is the agent's own port: give one of them another", m.Port)
+		f.add("mysql.port", "%d is the agent's own port: change one of the two", m.Port)
 	}
 	if m.User != "" && os.Geteuid() != 0 {
 		f.add("mysql.user", "only root can start mysqld as another user: remove it")
@@ -227,7 +226,7 @@ func (m *MySQL) check(c *Config, f *faults) {
 	}
 }
 
-func (m *MySQL) checkOption(option string, f *faults) {
+func (m *MySQL) checkOption(option string, f *problems) {
 	name, _, _ := strings.Cut(option, "=")
 	bare, ok := strings.CutPrefix(name, "--")
 	if !ok || bare == "" {
@@ -235,7 +234,7 @@ func (m *MySQL) checkOption(option string, f *faults) {
 		return
 	}
 	bare = strings.ReplaceAll(strings.TrimPrefix(bare, "loose-"), "-", "_")
-	key, own := ownOptions[bare]
+	key, own := managedOptions[bare]
 	switch {
 	case own && key != "":
 		f.add("mysql.options", "%s is set by the agent: use %s", name, key)
@@ -244,7 +243,7 @@ func (m *MySQL) checkOption(option string, f *faults) {
 	}
 }
 
-func checkAddress(f *faults, key, addr string) {
+func checkAddress(f *problems, key, addr string) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" {
 		f.add(key, "%q is not an address: use host:port, like 10.0.0.1:8801", addr)
@@ -263,8 +262,8 @@ func hostOf(addr string) string {
 	return host
 }
 
-// loopback tells whether nobody outside this host can reach the address. A name
-// other than localhost is taken to be reachable: who resolves it may change.
+// loopback reports whether addr is reachable only from this host. Any name but localhost
+// counts as reachable from outside, because what it resolves to may change.
 func loopback(addr string) bool {
 	host := hostOf(addr)
 	ip := net.ParseIP(host)
@@ -276,7 +275,7 @@ func unspecified(host string) bool {
 	return ip != nil && ip.IsUnspecified()
 }
 
-// Within tells whether path is dir or below it.
+// Within reports whether path is dir or below it.
 func Within(dir, path string) bool {
 	rel, err := filepath.Rel(dir, path)
 	return err == nil && rel != ".." && !strings.HasPrefix(rel, "../")

@@ -8,15 +8,15 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// Doubt is what an agent starts with, and what its author has hardly meant.
+// Doubt is a warning about a value that is accepted but probably a mistake.
 type Doubt struct {
 	Where string // line and column
-	Text  string // with the key
+	Text  string // includes the key
 	Do    string
 }
 
-// Doubts reads a configuration file again, for what [Load] takes because files of the first
-// release may have it. A file that Load refuses has none.
+// Doubts rereads a configuration file and returns the suspicious values, which [Load] accepts
+// for compatibility with the first release. It returns nil for a file that cannot be decoded.
 func Doubts(path string) []Doubt {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -40,18 +40,18 @@ func Doubts(path string) []Doubt {
 		switch {
 		case !meta.IsDefined(key...):
 		case meta.Type(key...) == "Integer" && d.value != 0:
-			doubt(d.key, "has no unit, and is taken for "+inSeconds(d.value).String(), `give it one: "10m", "30s"`)
+			doubt(d.key, "has no unit, and is read as "+inSeconds(d.value).String(), `add a unit: "10m", "30s"`)
 		case d.value == 0:
 			doubt(d.key, "is 0, and the default is used", "remove it, or give it a value")
 		}
 	}
 	if info, err := os.Stat(path); err == nil && c.Notify.Webhook != "" && info.Mode().Perm()&0o007 != 0 {
-		doubt("notify.webhook", "may be read by everybody on this host, who may then post there", "chmod 600 "+path+", or move the URL to notify.webhook_file")
+		doubt("notify.webhook", "is readable by all users of this host, who can then post to it", "chmod 600 "+path+", or move the URL to notify.webhook_file")
 	}
 	c.Backup.doubts(doubt)
 	if c.MySQL.User != "" {
 		if _, err := Lookup(c.MySQL.User); err != nil {
-			doubt("mysql.user", "names "+c.MySQL.User+", whom this host does not know: mysqld would not start", "create the user, or name the owner of the data")
+			doubt("mysql.user", "names "+c.MySQL.User+", a user that does not exist on this host: mysqld would not start", "create the user, or name the owner of the data")
 		}
 	}
 	for _, p := range []struct{ key, value string }{
@@ -61,7 +61,7 @@ func Doubts(path string) []Doubt {
 		{"notify.webhook_file", c.Notify.WebhookFile}, {"notify.headers_file", c.Notify.HeadersFile},
 	} {
 		if strings.HasPrefix(p.value, "~") {
-			doubt(p.key, "begins with ~, which only a shell replaces: it is a directory of that name", "write the whole path")
+			doubt(p.key, "begins with ~, which only a shell expands: here it is a literal directory name", "write the full path")
 		}
 	}
 	return found

@@ -10,13 +10,13 @@ import (
 // Copy is a backup.
 type Copy struct {
 	Name string
-	Set  gtid.Set // what it holds
-	// At is when it was whole, by the clock of who decides.
+	Set  gtid.Set // the transactions that it contains
+	// At is when the backup completed, by the clock of the host that applies retention.
 	At time.Time
 }
 
-// Earlier says whether a is of an earlier moment than b. Where one has all that the other
-// has, that says it: hosts' clocks differ.
+// Earlier reports whether a is older than b. Clocks differ between hosts, so it compares
+// times only if neither GTID set is a proper subset of the other.
 func Earlier(a, b Copy) bool {
 	switch before, after := b.Set.Contains(a.Set), a.Set.Contains(b.Set); {
 	case before == after:
@@ -26,12 +26,12 @@ func Earlier(a, b Copy) bool {
 	}
 }
 
-// Old gives those that are not needed to restore any moment since now minus keep: all
-// before the newest that is that old. So the last one is never among them.
+// Old returns the backups that are not needed to restore to any time since now minus keep:
+// those before the newest backup that is at least that old. It never returns the latest backup.
 func Old(all []Copy, now time.Time, keep time.Duration) []Copy {
 	var base *Copy
 	for i, c := range all {
-		if settled(all, c).After(now.Add(-keep)) {
+		if effectiveTime(all, c).After(now.Add(-keep)) {
 			continue
 		}
 		if base == nil || Earlier(*base, c) {
@@ -47,9 +47,9 @@ func Old(all []Copy, now time.Time, keep time.Duration) []Copy {
 	return old
 }
 
-// settled is when a copy and all before it were whole: a clock that was once wrong makes
-// none older than those.
-func settled(all []Copy, c Copy) time.Time {
+// effectiveTime returns the latest completion time of c and all earlier backups, so that a
+// wrong clock cannot make c look older than its predecessors.
+func effectiveTime(all []Copy, c Copy) time.Time {
 	at := c.At
 	for _, other := range all {
 		if other.At.After(at) && Earlier(other, c) {
@@ -59,14 +59,14 @@ func settled(all []Copy, c Copy) time.Time {
 	return at
 }
 
-// SpareLogs is how many logs at the begin no copy needs. before(i) is what the logs before
-// the one with this index hold.
+// SpareLogs returns how many of the oldest binary logs no backup needs. before(i) returns
+// the GTID set that precedes log i.
 func SpareLogs(logs int, before func(i int) (gtid.Set, error), copies []Copy) (int, error) {
 	if len(copies) == 0 {
 		return 0, nil
 	}
 	var failed error
-	needed := sort.Search(logs, func(i int) bool { // the first that not all copies reach
+	needed := sort.Search(logs, func(i int) bool { // the first log that starts after some backup
 		if failed != nil {
 			return true
 		}

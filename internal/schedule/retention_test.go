@@ -9,13 +9,13 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// world is a cluster with one place for backups, in simulated time.
+// world is a cluster with one backup store, in simulated time.
 type world struct {
 	*rand.Rand
 	now     time.Time
 	plan    Plan
 	keep    time.Duration
-	clock   time.Duration // how wrong the clock of the backups' host is
+	clock   time.Duration // clock error of the host that takes backups
 	history []time.Time   // when each transaction was committed
 	logs    []int         // the number of transactions before each log
 	copies  []taken
@@ -28,7 +28,7 @@ type taken struct {
 	holds int // transactions
 }
 
-// holds are the first n transactions. The primary changes after each thousand.
+// holds returns the first n transactions. The primary changes after each thousand.
 func holds(n int) gtid.Set {
 	var set gtid.Set
 	for reign := 0; n > 0; reign++ {
@@ -40,7 +40,7 @@ func holds(n int) gtid.Set {
 
 func (w *world) local() time.Time { return w.now.Add(w.clock) }
 
-// pass lets time pass, in which the cluster is written to.
+// pass advances time while the cluster takes writes.
 func (w *world) pass(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(10 * time.Minute) {
 		for range w.IntN(4) {
@@ -52,7 +52,7 @@ func (w *world) pass(d time.Duration) {
 	}
 }
 
-// backup takes one if it is due: a copy of a replica that is a little behind.
+// backup takes a backup, if one is due, from a slightly lagging replica.
 func (w *world) backup() {
 	if w.local().Before(w.plan.Next(w.last)) {
 		return
@@ -90,8 +90,7 @@ func (w *world) prune(t *testing.T) {
 	w.logs = w.logs[spare:]
 }
 
-// restorable says whether a moment can be restored: from a backup that has nothing later,
-// with logs that follow on it.
+// restorable reports whether an earlier backup and the logs after it cover a point in time.
 func (w *world) restorable(at time.Time) bool {
 	for _, c := range w.copies {
 		if w.logs[0] <= c.holds && (c.holds == 0 || !w.history[c.holds-1].After(at)) {
@@ -101,8 +100,8 @@ func (w *world) restorable(at time.Time) bool {
 	return false
 }
 
-// Two months of backups, with hosts that are down, slow copies and clocks that are wrong:
-// any moment of the last days can be restored, and what is kept does not grow.
+// Over two months with outages, slow backups and wrong clocks, every point in the retention
+// window stays restorable and the retained data does not grow.
 func TestMonths(t *testing.T) {
 	for seed := range uint64(8) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -148,7 +147,7 @@ func TestMonths(t *testing.T) {
 	}
 }
 
-// One that is of an earlier moment than another may say that it is younger.
+// An older backup may carry a later timestamp.
 func TestOldGoesByContents(t *testing.T) {
 	now := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	copies := []Copy{{"a", holds(10), now.Add(-3 * Day)}, {"b", holds(20), now.Add(-20 * Day)}, {"c", holds(30), now.Add(-Day)}}

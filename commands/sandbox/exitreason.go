@@ -7,14 +7,14 @@ import (
 
 var crashBegins = regexp.MustCompile(`(?m)^(panic: |fatal error: |SIG[A-Z]+: )`)
 
-// crashLines holds the cause and the goroutine that it happened in.
+// crashLines is enough lines for the cause of a crash and the crashing goroutine's stack.
 const crashLines = 40
 
-// lastWords is what the log of an agent says about its end. The cause of a crash stands before the
-// stacks, which may be thousands of lines.
-func lastWords(log []byte) string {
+// exitReason returns the part of an agent's log that explains its exit. For a crash, that is
+// the start of the report, because thousands of lines of stacks may follow.
+func exitReason(log []byte) string {
 	run := string(log)
-	if i := strings.LastIndex(run, "\ntime="); i >= 0 { // else it may be the crash of an earlier start
+	if i := strings.LastIndex(run, "\ntime="); i >= 0 { // ignore crashes of earlier runs
 		run = run[i:]
 	}
 	at := crashBegins.FindStringIndex(run)

@@ -2,7 +2,7 @@ package config
 
 import "testing"
 
-func TestBackupDoubts(t *testing.T) {
+func TestBackupWarnings(t *testing.T) {
 	for b, want := range map[Backup]string{
 		{Schedule: "@daily", Keep: "1m"}:       "backup.keep",
 		{Schedule: "@every 5m", Keep: "12m"}:   "backup.keep",

@@ -7,19 +7,19 @@ import (
 	"testing"
 )
 
-// What the first release took is taken, and doubted with its place.
-func TestDoubts(t *testing.T) {
+// Values that the first release accepted still load, with a warning that gives their position.
+func TestWarnings(t *testing.T) {
 	for _, tt := range []struct {
 		text string
 		want []string
 	}{
 		{"[mysql]\nstart_timeout = \"5m\"\nuser = \"root\"\n[hooks]\ntimeout = \"20s\"\n", nil},
-		{"# a comment\n[mysql]\n  start_timeout = 5\n", []string{"line 3, column 3: mysql.start_timeout has no unit, and is taken for 5s"}},
-		{"mysql.start_timeout = 600\n", []string{"line 1, column 1: mysql.start_timeout has no unit, and is taken for 10m0s"}},
+		{"# a comment\n[mysql]\n  start_timeout = 5\n", []string{"line 3, column 3: mysql.start_timeout has no unit, and is read as 5s"}},
+		{"mysql.start_timeout = 600\n", []string{"line 1, column 1: mysql.start_timeout has no unit, and is read as 10m0s"}},
 		{"[hooks]\ntimeout = \"0\"\n", []string{"line 2, column 1: hooks.timeout is 0, and the default is used"}},
-		{"[mysql]\nuser = \"nobody-of-that-name\"\n", []string{"line 2, column 1: mysql.user names nobody-of-that-name, whom this host does not know: mysqld would not start"}},
+		{"[mysql]\nuser = \"nobody-of-that-name\"\n", []string{"line 2, column 1: mysql.user names nobody-of-that-name, a user that does not exist on this host: mysqld would not start"}},
 		{"zone = \"\"\"\n[mysql]\nuser = 1\n\"\"\"\n[mysql]\ndata_dir = \"~/mysql\"\n",
-			[]string{"line 6, column 1: mysql.data_dir begins with ~, which only a shell replaces: it is a directory of that name"}},
+			[]string{"line 6, column 1: mysql.data_dir begins with ~, which only a shell expands: here it is a literal directory name"}},
 	} {
 		path := filepath.Join(t.TempDir(), "ha.toml")
 		if err := os.WriteFile(path, []byte(tt.text), 0o600); err != nil {

@@ -1,0 +1,66 @@
+package config
+
+import (
+	"cmp"
+	"encoding/json"
+	"os"
+	"path/filepath"
+)
+
+// PlacesFile, in the agent's data directory, records the paths that my.cnf specified at the
+// agent's first start. They apply if the configuration sets none. Without the file, as after an
+// upgrade from an earlier release, mysqld's files are next to its data directory.
+const PlacesFile = "mysqld.json"
+
+// Places are the paths of mysqld's files that other programs on the host use.
+type Places struct {
+	Socket  string `json:"socket,omitempty"`
+	PidFile string `json:"pid_file,omitempty"`
+	LogFile string `json:"log_file,omitempty"`
+	// Link is a symlink to the socket, used if my.cnf puts the socket in the data directory,
+	// which a rebuild replaces.
+	Link string `json:"link,omitempty"`
+}
+
+// OfHost reports whether this is the host's system-wide agent, rather than one of several
+// agents that run side by side.
+func (c *Config) OfHost() bool { return os.Geteuid() == 0 && c.DataDir == defaultDataDir() }
+
+func (c *Config) savedPaths() (p Places) {
+	if text, err := os.ReadFile(filepath.Join(c.DataDir, PlacesFile)); err == nil {
+		_ = json.Unmarshal(text, &p) // on error the default paths apply
+	}
+	return p
+}
+
+// setPaths fills in the paths that are not configured.
+func (m *MySQL) setPaths(p Places) {
+	parent := filepath.Dir(m.DataDir) // not the data directory itself, which a rebuild replaces
+	if m.Socket == "" {
+		m.Found.Socket, m.SocketLink = true, p.Link
+		m.Socket = cmp.Or(p.Socket, filepath.Join(parent, "mysqld.sock"))
+	}
+	if m.PidFile == "" {
+		m.Found.PidFile = true
+		m.PidFile = cmp.Or(p.PidFile, filepath.Join(parent, "mysqld.pid"))
+	}
+	if m.LogFile == "" {
+		m.Found.LogFile = true
+		m.LogFile = cmp.Or(p.LogFile, filepath.Join(parent, "mysqld.log"))
+	}
+}
+
+// TakePlaces sets the paths that are not configured from p, or to their defaults if p has none.
+func (c *Config) TakePlaces(p Places) {
+	m := &c.MySQL
+	if m.Found.Socket {
+		m.Socket = ""
+	}
+	if m.Found.PidFile {
+		m.PidFile = ""
+	}
+	if m.Found.LogFile {
+		m.LogFile = ""
+	}
+	m.setPaths(p)
+}
