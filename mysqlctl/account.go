@@ -19,8 +19,8 @@ import (
 // nothing, no GTID either, if the account is right: the password is tried by logging in. It goes into the binary log, and so waits for
 // acknowledgements like any commit, and while it waits nobody can log in. ErrReadOnly
 // where the server is read-only and something is missing.
-func (s *Server) EnsureReplicationAccount(ctx context.Context, user, password string) error {
-	fl, err := s.flavor()
+func (s *accountManager) EnsureReplicationAccount(ctx context.Context, user, password string) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (s *Server) EnsureReplicationAccount(ctx context.Context, user, password st
 	}
 	if !made {
 		var have int
-		err := s.readOne(ctx, []any{&have}, "SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES WHERE GRANTEE = ? AND PRIVILEGE_TYPE IN ('"+
+		err := s.conn.readOne(ctx, []any{&have}, "SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES WHERE GRANTEE = ? AND PRIVILEGE_TYPE IN ('"+
 			strings.Join(privileges, "', '")+"')", flavor.Quote(user)+"@'%'")
 		if err != nil || have == len(privileges) {
 			return err
@@ -43,7 +43,7 @@ func (s *Server) EnsureReplicationAccount(ctx context.Context, user, password st
 // EnsureAccount makes an ordinary account 'user'@'%', like that of the sandbox's
 // application. The grants ("ALL ON app.*") are given when it is made, not checked
 // later; the agent's own account has to have them (Account.Extra).
-func (s *Server) EnsureAccount(ctx context.Context, user, password string, grants ...string) error {
+func (s *accountManager) EnsureAccount(ctx context.Context, user, password string, grants ...string) error {
 	made, err := s.ensureUser(ctx, user, password, false)
 	if err != nil || !made {
 		return err
@@ -51,9 +51,9 @@ func (s *Server) EnsureAccount(ctx context.Context, user, password string, grant
 	return s.grant(ctx, user, grants)
 }
 
-func (s *Server) grant(ctx context.Context, user string, grants []string) error {
+func (s *accountManager) grant(ctx context.Context, user string, grants []string) error {
 	for _, g := range grants {
-		if err := s.commit(ctx, "GRANT "+g+" TO "+flavor.Quote(user)+"@'%'"); err != nil {
+		if err := s.conn.commit(ctx, "GRANT "+g+" TO "+flavor.Quote(user)+"@'%'"); err != nil {
 			return fmt.Errorf("grant %s to %s: %w", g, user, readOnly(err))
 		}
 	}
@@ -62,18 +62,18 @@ func (s *Server) grant(ctx context.Context, user string, grants []string) error 
 
 // ensureUser makes the account, or gives it the password if that does not fit. ours: it
 // needs TLS, where the server has it, and is to be free of limits.
-func (s *Server) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
-	fl, err := s.flavor()
+func (s *accountManager) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return false, err
 	}
-	exists, _, err := fl.Account(ctx, s.read, user)
+	exists, _, err := fl.Account(ctx, s.conn.read, user)
 	if err != nil {
 		return false, err
 	}
 	right := exists
 	if exists && ours {
-		if right, err = fl.Unlimited(ctx, s.read, user); err != nil {
+		if right, err = fl.Unlimited(ctx, s.conn.read, user); err != nil {
 			return false, err
 		}
 	}
@@ -84,11 +84,11 @@ func (s *Server) ensureUser(ctx context.Context, user, password string, ours boo
 	}
 	o := flavor.AccountOptions{Create: !exists, Unlimited: ours}
 	if ours {
-		if o.RequireTLS, err = fl.HasTLS(ctx, s.read); err != nil {
+		if o.RequireTLS, err = fl.HasTLS(ctx, s.conn.read); err != nil {
 			return false, err
 		}
 	}
-	if err := s.commit(ctx, fl.SetPassword(hashedLogin(fl, user, password), o)); err != nil {
+	if err := s.conn.commit(ctx, fl.SetPassword(hashedLogin(fl, user, password), o)); err != nil {
 		return false, fmt.Errorf("account %s: %w", user, readOnly(err))
 	}
 	return !exists, nil
@@ -96,7 +96,7 @@ func (s *Server) ensureUser(ctx context.Context, user, password string, ours boo
 
 // login reports whether the password fits. A locked account answers only to the
 // right one. TLS here is for accounts that require it; the socket is safe as it is.
-func (s *Server) login(ctx context.Context, user, password string) (bool, error) {
+func (s *accountManager) login(ctx context.Context, user, password string) (bool, error) {
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "unix", s.cfg.Socket, user, password
 	cfg.TLS = &tls.Config{InsecureSkipVerify: true}
@@ -123,12 +123,12 @@ func (s *Server) login(ctx context.Context, user, password string) (bool, error)
 // cannot log in; sessions that it has stay (KillDump). Works in 15 ms while commits
 // wait. Nothing to do if it is so already; otherwise ErrReadOnly on a read-only
 // server, where MySQL has no way to do it: unlock after OpenWrites.
-func (s *Server) LockAccount(ctx context.Context, user string, locked bool) error {
-	fl, err := s.flavor()
+func (s *accountManager) LockAccount(ctx context.Context, user string, locked bool) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
-	exists, is, err := fl.Account(ctx, s.read, user)
+	exists, is, err := fl.Account(ctx, s.conn.read, user)
 	switch {
 	case err != nil:
 		return err
@@ -141,7 +141,7 @@ func (s *Server) LockAccount(ctx context.Context, user string, locked bool) erro
 	if locked {
 		word = "lock"
 	}
-	err = s.exec(ctx, "SET SESSION sql_log_bin = 0; "+fl.SetLocked(user, locked)+"; SET SESSION sql_log_bin = 1")
+	err = s.conn.exec(ctx, "SET SESSION sql_log_bin = 0; "+fl.SetLocked(user, locked)+"; SET SESSION sql_log_bin = 1")
 	if err != nil {
 		return fmt.Errorf("account %s %s: %w", user, word, readOnly(err))
 	}

@@ -10,28 +10,25 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// initFile is beside the socket: where mysqld can read, and the disk is not full.
-func (s *Server) initFile() string { return initFileOf(s.cfg.Socket) }
-
 func initFileOf(socket string) string { return socket + ".init" }
 
 // writeInitFile writes the statements that mysqld runs before it listens: they make and
 // repair the agent's own account, without a GTID. Behind them come those of the init_file
 // that the server is configured with, as mysqld takes one file only, and the rows of
 // MEMORY tables.
-func (s *Server) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
+func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
 	theirs, err := s.configuredInitFile(ctx)
 	if err != nil {
 		return "", err
 	}
-	file := s.initFile()
+	file := initFileOf(s.cfg.Socket)
 	_ = os.Remove(file) // of a start that was killed
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	if err := s.giveAway(file); err != nil {
+	if err := s.cfg.chown(file); err != nil {
 		return "", err
 	}
 	statements := append([]string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0"}, accountStatements(fl, s.cfg.Account)...)
@@ -43,7 +40,7 @@ func (s *Server) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refi
 // they would without ha, but for the binary log: on a replica a GTID of its own would
 // make it differ from its primary at each start. An error in them ends the rows of MEMORY
 // tables behind them as well. One that cannot be read keeps no server down.
-func (s *Server) configuredInitFile(ctx context.Context) (string, error) {
+func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
 	options, err := configured(ctx, s.cfg)
 	name := options["init_file"]
 	if err != nil || name == "" {

@@ -13,36 +13,36 @@ const ReplicationUserPrefix = flavor.ReplicationUserPrefix
 // LockedAccounts returns the replication accounts that are locked here. A lock is
 // made outside the binary log, on the primary of its day, and stays on that server
 // when it is a replica. Sorted, never nil without an error.
-func (s *Server) LockedAccounts(ctx context.Context) ([]string, error) {
+func (s *accountManager) LockedAccounts(ctx context.Context) ([]string, error) {
 	return s.replicationAccounts(ctx, flavor.LockedAccounts)
 }
 
 // ReplicationAccounts returns, sorted, the replication accounts that can be used: unlocked, free of
 // the server's limits, and with all privileges. Creating one takes several commits and may be
 // interrupted between them.
-func (s *Server) ReplicationAccounts(ctx context.Context) ([]string, error) {
+func (s *accountManager) ReplicationAccounts(ctx context.Context) ([]string, error) {
 	return s.replicationAccounts(ctx, flavor.UsableAccounts)
 }
 
 // replicationAccounts never returns nil without an error.
-func (s *Server) replicationAccounts(ctx context.Context, filter flavor.AccountFilter) ([]string, error) {
-	fl, err := s.flavor()
+func (s *accountManager) replicationAccounts(ctx context.Context, filter flavor.AccountFilter) ([]string, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return nil, err
 	}
-	users, err := fl.ReplicationAccounts(ctx, s.read, filter)
+	users, err := fl.ReplicationAccounts(ctx, s.conn.read, filter)
 	return append([]string{}, users...), err
 }
 
 // UnlockEverywhere unlocks 'user'@'%' on the writable primary and, through the binary
 // log, on all that replicate from it: a read-only server has no other way. It waits for
 // acknowledgements like any commit. ErrReadOnly where the server cannot write.
-func (s *Server) UnlockEverywhere(ctx context.Context, user string) error {
-	fl, err := s.flavor()
+func (s *accountManager) UnlockEverywhere(ctx context.Context, user string) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
-	if err := s.commit(ctx, fl.SetLocked(user, false)); err != nil {
+	if err := s.conn.commit(ctx, fl.SetLocked(user, false)); err != nil {
 		return fmt.Errorf("unlock account %s everywhere: %w", user, readOnly(err))
 	}
 	return nil

@@ -10,10 +10,10 @@ import (
 type LockedOut = flavor.LockedOut
 
 // LockedOutAccounts returns them by plugin. Accounts that are locked on purpose do not count.
-func (s *Server) LockedOutAccounts(ctx context.Context) ([]LockedOut, error) {
-	fl, err := s.flavor()
+func (s *accountManager) LockedOutAccounts(ctx context.Context) ([]LockedOut, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return nil, err
 	}
-	return fl.LockedOutAccounts(ctx, s.read)
+	return fl.LockedOutAccounts(ctx, s.conn.read)
 }

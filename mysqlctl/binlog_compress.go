@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"ha/coded"
 	"ha/mysqlctl/flavor"
 )
 
@@ -16,18 +17,18 @@ const maxPacket = 1 << 30
 //
 // Compression stays off where replica_max_allowed_packet was lowered: a compressed transaction is
 // a single event, and a replica cannot receive an event that is larger than that limit.
-func (s *Server) CompressLog(ctx context.Context, on bool) error {
-	fl, err := s.flavor()
+func (s *statusMonitor) CompressLog(ctx context.Context, on bool) error {
+	fl, err := s.conn.flavor()
 	if err != nil || !fl.Has(flavor.BinlogCompression) {
 		return err
 	}
-	now, err := fl.Compression(ctx, s.read, s.cfg.Account.User)
+	now, err := fl.Compression(ctx, s.conn.read, s.cfg.Account.User)
 	on = on && now.MaxPacket >= maxPacket
 	if err == nil && (now.UserSet || now.On == on) {
 		return nil
 	}
 	if err == nil {
-		err = s.exec(ctx, fmt.Sprintf("SET GLOBAL %s = %t", fl.Name(flavor.BinlogCompressionEnabled), on))
+		err = s.conn.exec(ctx, fmt.Sprintf("SET GLOBAL %s = %t", fl.Name(flavor.BinlogCompressionEnabled), on))
 	}
 	if err != nil {
 		return fmt.Errorf("compress the binary log: %w", err)
@@ -37,7 +38,7 @@ func (s *Server) CompressLog(ctx context.Context, on bool) error {
 
 // compressionHazards reports who may be unable to read a compressed binary log: programs other than
 // the cluster's members, and replicas with a lowered packet limit.
-func (s *Server) compressionHazards(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
+func (s *statusMonitor) compressionHazards(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	if !fl.Has(flavor.BinlogCompression) {
 		return nil, nil
 	}
@@ -48,11 +49,11 @@ func (s *Server) compressionHazards(ctx context.Context, fl flavor.Flavor) ([]Pr
 	}
 	var found []Problem
 	if size, _ := strconv.ParseInt(values[limit], 10, 64); size < maxPacket {
-		found = append(found, Problem{"HA-COMPRESSED", fmt.Sprintf("the binary log is compressed and %s is %s: a larger transaction stops replication", limit, values[limit])})
+		found = append(found, Problem{coded.CodeCompressed, fmt.Sprintf("the binary log is compressed and %s is %s: a larger transaction stops replication", limit, values[limit])})
 	}
-	readers, err := fl.OutsideReaders(ctx, s.read)
+	readers, err := fl.OutsideReaders(ctx, s.conn.read)
 	if len(readers) > 0 {
-		found = append(found, Problem{"HA-COMPRESSED", "the binary log is compressed, and is read from outside the cluster by " + listed(readers) +
+		found = append(found, Problem{coded.CodeCompressed, "the binary log is compressed, and is read from outside the cluster by " + listed(readers) +
 			": some readers skip compressed transactions without an error"})
 	}
 	return found, err

@@ -48,12 +48,12 @@ func (b *Begun) String() string {
 
 // History returns what the server has executed, and what of that is in its binary
 // logs no longer.
-func (s *Server) History(ctx context.Context) (executed, purged gtid.Set, err error) {
-	fl, err := s.flavor()
+func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, err error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return executed, purged, fmt.Errorf("history: %w", err)
 	}
-	return fl.History(ctx, s.read)
+	return fl.History(ctx, s.conn.read)
 }
 
 // Dump has the server send its binary logs without the transactions of have, as to a
@@ -61,7 +61,7 @@ func (s *Server) History(ctx context.Context) (executed, purged gtid.Set, err er
 // until ctx ends or an error. The server waits while each does: it may take its time,
 // but for net_write_timeout. The connection is one of the agent's account, which
 // whoever ends that account's sessions ends as well.
-func (s *Server) Dump(ctx context.Context, have gtid.Set, each func(Sent) error) error {
+func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(Sent) error) error {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
 	c, err := client.ConnectWithDialer(inner, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", Dial(dumpSilence))

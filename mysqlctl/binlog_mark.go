@@ -32,8 +32,8 @@ const (
 )
 
 // BinlogSpan returns the path of the oldest binary log, and a mark of the newest. No SQL.
-func (s *Server) BinlogSpan() (oldest string, newest BinlogMark, err error) {
-	files, err := s.binlogFiles()
+func (s *binaryLogs) BinlogSpan() (oldest string, newest BinlogMark, err error) {
+	files, err := s.files.binlogFiles()
 	if err != nil {
 		return "", newest, err
 	}
@@ -46,11 +46,11 @@ func (s *Server) BinlogSpan() (oldest string, newest BinlogMark, err error) {
 
 // FateOf says what has become of a marked file. One that somebody removed by hand is still in
 // the index, and counts as kept. No SQL.
-func (s *Server) FateOf(mark BinlogMark) (BinlogFate, error) {
+func (s *binaryLogs) FateOf(mark BinlogMark) (BinlogFate, error) {
 	now, err := markBinlog(mark.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		files, err := s.binlogFiles()
+		files, err := s.files.binlogFiles()
 		if err != nil || slices.Contains(files, mark.Path) {
 			return BinlogKept, err
 		}
@@ -88,8 +88,8 @@ func markBinlog(path string) (BinlogMark, error) {
 
 // ProcessID identifies the running mysqld process, also across reboots; empty: none runs.
 // It includes the start time, because a container that is restarted gives out the same pids.
-func (s *Server) ProcessID() string {
-	proc := s.process()
+func (s *serverProcess) ProcessID() string {
+	proc := s.current.Load()
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if proc == nil || !proc.alive() || err != nil {
 		return ""

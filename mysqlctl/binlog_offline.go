@@ -30,7 +30,7 @@ type base struct {
 
 // dataMark tells one life of the data directory from the next: the system tablespace
 // is made once, at its birth, and never replaced while it lives.
-func (s *Server) dataMark() (string, error) {
+func (s *dataFiles) dataMark() (string, error) {
 	var st unix.Statx_t
 	name := filepath.Join(s.cfg.DataDir, "ibdata1")
 	if err := unix.Statx(unix.AT_FDCWD, name, 0, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {
@@ -40,12 +40,12 @@ func (s *Server) dataMark() (string, error) {
 }
 
 // saveBase writes the executed set of the server that has just been started.
-func (s *Server) saveBase(ctx context.Context) error {
-	pos, err := s.Position(ctx)
+func (s *binaryLogs) saveBase(ctx context.Context) error {
+	pos, err := s.replica.Position(ctx)
 	if err != nil {
 		return err
 	}
-	mark, err := s.dataMark()
+	mark, err := s.files.dataMark()
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (s *Server) saveBase(ctx context.Context) error {
 	return nil
 }
 
-func (s *Server) readBase() (gtid.Set, error) {
+func (s *dataFiles) readBase() (gtid.Set, error) {
 	var b base
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, baseFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -121,8 +121,8 @@ func syncDir(name string) error {
 // start commits them; one that was written in part is not, as a start drops it.
 // ErrRunning while mysqld runs; ErrUnreadable if the log is encrypted or damaged, or
 // the last start is not known: then only a start of the server tells.
-func (s *Server) OfflinePosition() (gtid.Set, error) {
-	if s.Alive() || s.findRunning() != 0 {
+func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
+	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("offline position: %w", ErrRunning)
 	}
 	set, err := s.readBase()
@@ -157,8 +157,8 @@ func lastSet(files []string) (gtid.Set, error) {
 
 // OfflineReceived reads from the disk what the server had received in whole, be it
 // executed or not, since its channel was made.
-func (s *Server) OfflineReceived() (gtid.Set, error) {
-	if s.Alive() || s.findRunning() != 0 {
+func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
+	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("offline received: %w", ErrRunning)
 	}
 	w, err := s.where()
@@ -180,7 +180,7 @@ func (s *Server) OfflineReceived() (gtid.Set, error) {
 }
 
 // binlogFiles lists the binary logs in the index, oldest first.
-func (s *Server) binlogFiles() ([]string, error) {
+func (s *dataFiles) binlogFiles() ([]string, error) {
 	w, err := s.where()
 	if err != nil {
 		return nil, err
@@ -189,12 +189,12 @@ func (s *Server) binlogFiles() ([]string, error) {
 }
 
 // binlogDir is where they are.
-func (s *Server) binlogDir() (string, error) {
+func (s *dataFiles) binlogDir() (string, error) {
 	w, err := s.where()
 	return filepath.Dir(s.inDir(w.Binary.Base)), err
 }
 
-func (s *Server) logFiles(index string) ([]string, error) {
+func (s *dataFiles) logFiles(index string) ([]string, error) {
 	text, err := os.ReadFile(index)
 	if err != nil {
 		return nil, err

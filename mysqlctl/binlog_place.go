@@ -47,7 +47,7 @@ func ownerFile(index string) string      { return index + ".ha" }
 func asideIndex(index, id string) string { return index + ".of-" + id }
 
 // inDir is the whole path of a file in the data directory, or beside it.
-func (s *Server) inDir(name string) string {
+func (s *dataFiles) inDir(name string) string {
 	if filepath.IsAbs(name) {
 		return name
 	}
@@ -56,7 +56,7 @@ func (s *Server) inDir(name string) string {
 
 // wantedBinary is where my.cnf and Options put the binary log, by MySQL's own rules. Where
 // they name none it is DATADIR/binlog, also for versions that would have none then.
-func (s *Server) wantedBinary(theirs map[string]string) logPlace {
+func (s *dataFiles) wantedBinary(theirs map[string]string) logPlace {
 	name, named := theirs["log_bin"]
 	if !named {
 		name = "binlog"
@@ -65,7 +65,7 @@ func (s *Server) wantedBinary(theirs map[string]string) logPlace {
 }
 
 // wantedRelay is the same of the relay logs.
-func (s *Server) wantedRelay(theirs map[string]string) logPlace {
+func (s *dataFiles) wantedRelay(theirs map[string]string) logPlace {
 	name, named := theirs["relay_log"]
 	index, indexed := theirs["relay_log_index"]
 	if !named && !indexed {
@@ -84,7 +84,7 @@ func hostName() string {
 	return host
 }
 
-func (s *Server) namedLog(option, name, index string) (p logPlace) {
+func (s *dataFiles) namedLog(option, name, index string) (p logPlace) {
 	base := strings.TrimSuffix(name, filepath.Ext(name)) // as mysqld does
 	switch last := filepath.Base(base); {
 	case strings.HasSuffix(name, "/") || last == "" || last == "." || last == "..":
@@ -103,7 +103,7 @@ func (s *Server) namedLog(option, name, index string) (p logPlace) {
 }
 
 // relative gives a path in the data directory as one that is relative to it.
-func (s *Server) relative(path string) string {
+func (s *dataFiles) relative(path string) string {
 	path = s.inDir(path)
 	dir := followed(filepath.Dir(path))
 	if rel, err := filepath.Rel(followed(s.cfg.DataDir), filepath.Join(dir, filepath.Base(path))); err == nil && filepath.IsLocal(rel) {
@@ -113,7 +113,7 @@ func (s *Server) relative(path string) string {
 }
 
 // ownerOf says whose log is in place; nobody's if it is in the data directory.
-func (s *Server) ownerOf(p logPlace) (o owner) {
+func (s *dataFiles) ownerOf(p logPlace) (o owner) {
 	if !p.outside() {
 		return o
 	}
@@ -125,7 +125,7 @@ func (s *Server) ownerOf(p logPlace) (o owner) {
 
 // livesElsewhere says that the data which own a log are in another directory, where they
 // were when a server was started on them last.
-func (s *Server) livesElsewhere(o owner) bool {
+func (s *dataFiles) livesElsewhere(o owner) bool {
 	if o.ID == "" || filepath.Clean(o.Dir) == filepath.Clean(s.cfg.DataDir) {
 		return false
 	}
@@ -134,7 +134,7 @@ func (s *Server) livesElsewhere(o owner) bool {
 }
 
 // indexOf is the index of a log of these data, wherever that is now.
-func (s *Server) indexOf(p logPlace, id string) string {
+func (s *dataFiles) indexOf(p logPlace, id string) string {
 	index := s.inDir(p.Index)
 	if !p.outside() || s.ownerOf(p).ID == id {
 		return index
@@ -160,7 +160,7 @@ func lastWritten(files []string, err error) (at time.Time) {
 
 // claim sees to it that the log in place outside the data directory is that of these data:
 // what is there of others is put aside, and what is aside of these is put back.
-func (s *Server) claim(p logPlace, id string) error {
+func (s *dataFiles) claim(p logPlace, id string) error {
 	index := s.inDir(p.Index)
 	for _, dir := range []string{filepath.Dir(s.inDir(p.Base)), filepath.Dir(index)} {
 		if err := s.writable(dir); err != nil {
@@ -204,7 +204,7 @@ func (s *Server) claim(p logPlace, id string) error {
 
 // putAside gives an index a name of its own. mysqld would take what it has beside it, after
 // a crash, for its own.
-func (s *Server) putAside(index, id string) error {
+func (s *dataFiles) putAside(index, id string) error {
 	safe := index + "_crash_safe"
 	if exists(safe) {
 		to := index
@@ -225,7 +225,7 @@ func (s *Server) putAside(index, id string) error {
 		if exists(to) {
 			return nil
 		}
-		return errors.Join(writeDurably(to, nil), s.giveAway(to)) // there are no files yet; without it they would be missed
+		return errors.Join(writeDurably(to, nil), s.cfg.chown(to)) // there are no files yet; without it they would be missed
 	}
 	if exists(to) {
 		return fmt.Errorf("%w: %s is there already; move it away", ErrLogPlace, to)
@@ -237,7 +237,7 @@ func (s *Server) putAside(index, id string) error {
 var logNumber = regexp.MustCompile(`^\.[0-9]{6,}$`)
 
 // dropLog removes the files of a log, and its index last.
-func (s *Server) dropLog(p logPlace, id string, pause func() bool) (done bool, err error) {
+func (s *dataFiles) dropLog(p logPlace, id string, pause func() bool) (done bool, err error) {
 	index := s.indexOf(p, id)
 	files, err := s.logFiles(index)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -268,7 +268,7 @@ func exists(path string) bool {
 }
 
 // writable says why mysqld cannot write into a directory, where that can be seen.
-func (s *Server) writable(dir string) error {
+func (s *dataFiles) writable(dir string) error {
 	who := cmp.Or(s.cfg.User, "the agent's user")
 	var st unix.Stat_t
 	switch err := unix.Stat(dir, &st); {
@@ -286,7 +286,7 @@ func (s *Server) writable(dir string) error {
 }
 
 // mayWrite goes by the mode of a directory, for a mysqld that runs as another user.
-func (s *Server) mayWrite(st *unix.Stat_t) bool {
+func (s *dataFiles) mayWrite(st *unix.Stat_t) bool {
 	if s.cfg.User == "" || s.cfg.User == "root" || os.Geteuid() != 0 {
 		return true
 	}

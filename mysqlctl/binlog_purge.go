@@ -24,8 +24,8 @@ type Binlog struct {
 
 // Binlogs lists the binary logs, the oldest first; the last is being written to. No
 // SQL: SHOW BINARY LOGS hangs behind a rotation that waits for commits.
-func (s *Server) Binlogs() ([]Binlog, error) {
-	names, err := s.binlogFiles()
+func (s *binaryLogs) Binlogs() ([]Binlog, error) {
+	names, err := s.files.binlogFiles()
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +44,8 @@ func (s *Server) Binlogs() ([]Binlog, error) {
 }
 
 // BinlogSize is how long the binary log is that is being written to, in bytes. No SQL.
-func (s *Server) BinlogSize() (int64, error) {
-	names, err := s.binlogFiles()
+func (s *binaryLogs) BinlogSize() (int64, error) {
+	names, err := s.files.binlogFiles()
 	if err != nil || len(names) == 0 {
 		return 0, err
 	}
@@ -58,9 +58,9 @@ func (s *Server) BinlogSize() (int64, error) {
 
 // BinlogRoom is how large the file system of the binary logs is, and what of it is
 // free, in bytes.
-func (s *Server) BinlogRoom() (size, free int64, err error) {
+func (s *binaryLogs) BinlogRoom() (size, free int64, err error) {
 	var st unix.Statfs_t
-	dir, err := s.binlogDir()
+	dir, err := s.files.binlogDir()
 	if err != nil {
 		return 0, 0, err
 	}
@@ -72,12 +72,12 @@ func (s *Server) BinlogRoom() (size, free int64, err error) {
 
 // BinlogBefore returns what is in the binary logs before this one, and was before them.
 // The server is asked, as the file may be encrypted.
-func (s *Server) BinlogBefore(ctx context.Context, name string) (gtid.Set, error) {
-	fl, err := s.flavor()
+func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return gtid.Set{}, err
 	}
-	set, found, err := fl.PreviousGTIDs(ctx, s.read, name)
+	set, found, err := fl.PreviousGTIDs(ctx, s.conn.read, name)
 	if err == nil && !found {
 		err = fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
 	}
@@ -91,12 +91,12 @@ func (s *Server) BinlogBefore(ctx context.Context, name string) (gtid.Set, error
 // after how long it would: 0 is never. ErrUnsupported before 8.0.29: it goes on then.
 // ErrBusy: an earlier statement hangs in the server, as a PURGE does on a full disk,
 // where no KILL ends it; more would pile up.
-func (s *Server) TakePurging(ctx context.Context) (after time.Duration, err error) {
-	fl, err := s.flavor()
+func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return 0, err
 	}
-	r, err := fl.Retention(ctx, s.read, s.cfg.Account.User)
+	r, err := fl.Retention(ctx, s.conn.read, s.cfg.Account.User)
 	switch autoPurge := fl.Name(flavor.BinlogAutoPurge); {
 	case err != nil:
 		return 0, fmt.Errorf("retention of binary logs: %w", err)
@@ -105,7 +105,7 @@ func (s *Server) TakePurging(ctx context.Context) (after time.Duration, err erro
 	case !r.Switchable:
 		return 0, fmt.Errorf("%w: %s", ErrUnsupported, autoPurge)
 	case r.AutoPurge:
-		if err := s.exec(ctx, "SET GLOBAL "+autoPurge+" = OFF"); err != nil {
+		if err := s.conn.exec(ctx, "SET GLOBAL "+autoPurge+" = OFF"); err != nil {
 			return 0, fmt.Errorf("%s: %w", autoPurge, err)
 		}
 	}
@@ -114,6 +114,6 @@ func (s *Server) TakePurging(ctx context.Context) (after time.Duration, err erro
 
 // PurgeTo removes the binary logs before this one, but for the first that a replica is
 // reading and those after it. What happens late harms nobody.
-func (s *Server) PurgeTo(ctx context.Context, name string) error {
-	return s.exec(ctx, "PURGE BINARY LOGS TO "+flavor.Quote(name))
+func (s *binaryLogs) PurgeTo(ctx context.Context, name string) error {
+	return s.conn.exec(ctx, "PURGE BINARY LOGS TO "+flavor.Quote(name))
 }

@@ -58,7 +58,7 @@ var errReached = errors.New("reached")
 // leaves out what it has. What is not wanted is not copied, nor is a log of which it
 // has all. ErrLogGap: they do not follow on have, or on each other; ErrPast: have is
 // past until; ErrUnreadable: a log is damaged.
-func (s *Server) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until Until) (Replayed, error) {
+func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until Until) (Replayed, error) {
 	r := Replayed{Set: have}
 	if !until.GTID.IsEmpty() && have.Contains(until.GTID) {
 		return r, fmt.Errorf("%s: %w", until.GTID, ErrPast)
@@ -87,7 +87,7 @@ func (s *Server) PrepareReplay(ctx context.Context, have gtid.Set, logs []string
 		}
 		r.Files, r.Set = r.Files+1, r.Set.Union(found)
 		index.WriteString("./" + relay + "\n")
-		if err := s.giveAway(filepath.Join(s.cfg.DataDir, relay)); err != nil {
+		if err := s.cfg.chown(filepath.Join(s.cfg.DataDir, relay)); err != nil {
 			return r, err
 		}
 	}
@@ -98,7 +98,7 @@ func (s *Server) PrepareReplay(ctx context.Context, have gtid.Set, logs []string
 	if err := os.WriteFile(name, []byte(index.String()), 0o640); err != nil {
 		return r, err
 	}
-	return r, s.giveAway(name)
+	return r, s.cfg.chown(name)
 }
 
 // unfollowed names what is missing between the transactions that are there and the first that a
@@ -211,14 +211,14 @@ func copyLog(ctx context.Context, from, to string, have, before gtid.Set, until 
 // many transactions are not yet. ErrApplier with its reason where one cannot be
 // applied, or the applier has had none in work for as long as stall: one alone may
 // take hours.
-func (s *Server) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
-	fl, err := s.flavor()
+func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
 	for _, statement := range fl.Replay("relay-bin.000001") {
 		if err == nil {
-			err = s.exec(ctx, statement)
+			err = s.conn.exec(ctx, statement)
 		}
 	}
 	if err != nil {
@@ -226,11 +226,11 @@ func (s *Server) Replay(ctx context.Context, want gtid.Set, stall time.Duration,
 	}
 	var last gtid.Set
 	for moved := time.Now(); ; {
-		st, err := s.Status(ctx)
+		st, err := s.monitor.Status(ctx)
 		if err != nil {
 			return fmt.Errorf("replay: %w", err)
 		}
-		working, err := fl.Applying(ctx, s.read)
+		working, err := fl.Applying(ctx, s.conn.read)
 		if err != nil {
 			return fmt.Errorf("replay: %w", err)
 		}
@@ -251,10 +251,10 @@ func (s *Server) Replay(ctx context.Context, want gtid.Set, stall time.Duration,
 			return fmt.Errorf("replay: %w", ctx.Err())
 		}
 	}
-	if err := s.StopApplier(ctx); err != nil {
+	if err := s.replica.StopApplier(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
-	return s.execWhole(ctx, fl.ResetReplica())
+	return s.conn.execWhole(ctx, fl.ResetReplica())
 }
 
 // reason says why an applier stands.

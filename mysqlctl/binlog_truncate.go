@@ -97,25 +97,25 @@ func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation,
 	return cut, nil
 }
 
-func (s *Server) cutTail(ctx context.Context, keep gtid.Set) (Truncation, error) {
-	if s.Alive() || s.findRunning() != 0 || s.dataLocked() {
+func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, error) {
+	if s.proc.Alive() || s.proc.findRunning() != 0 || s.files.dataLocked() {
 		return Truncation{}, ErrRunning
 	}
 	if keep.IsEmpty() {
 		return Truncation{}, fmt.Errorf("%w: the set to keep is empty", ErrNoTruncation)
 	}
-	base, err := s.readBase()
+	base, err := s.files.readBase()
 	if err != nil {
 		return Truncation{}, noCut(err)
 	}
 	if lacking := base.Minus(keep); !lacking.IsEmpty() {
 		return Truncation{}, fmt.Errorf("%w: when ha last started the server it had executed %s already", ErrNoTruncation, lacking)
 	}
-	files, err := s.binlogFiles()
+	files, err := s.files.binlogFiles()
 	if err != nil {
 		return Truncation{}, noCut(err)
 	}
-	memory, err := s.MemoryTables()
+	memory, err := s.files.MemoryTables()
 	if err != nil {
 		return Truncation{}, noCut(err)
 	}
@@ -155,7 +155,7 @@ func noCut(err error) error {
 
 // dataLocked reports whether a process has InnoDB's files open: one that cannot be
 // seen otherwise, as it is in another pid namespace.
-func (s *Server) dataLocked() bool {
+func (s *dataFiles) dataLocked() bool {
 	f, err := os.Open(filepath.Join(s.cfg.DataDir, "ibdata1"))
 	if err != nil {
 		return false
@@ -440,7 +440,7 @@ func packedInt(r io.ByteReader) (uint64, error) {
 }
 
 // cut does it. Each step is durable before the next begins.
-func (s *Server) cut(name string, t tail) (Truncation, error) {
+func (s *binaryLogs) cut(name string, t tail) (Truncation, error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return Truncation{}, err
@@ -462,9 +462,9 @@ func (s *Server) cut(name string, t tail) (Truncation, error) {
 	if err := f.Sync(); err != nil {
 		return Truncation{}, err
 	}
-	s.mu.Lock()
+	s.unmadeMu.Lock()
 	s.unmade = t.databases
-	s.mu.Unlock()
+	s.unmadeMu.Unlock()
 	cut := Truncation{Removed: t.lacking, Transactions: t.transactions, Torn: t.torn, File: name, Bytes: t.size - t.off, Copy: aside}
 	s.log.Warn("binary log cut", "removed", cut.Removed, "transactions", cut.Transactions, "file", name, "copy", aside)
 	pruneCopies(aside)
@@ -472,7 +472,7 @@ func (s *Server) cut(name string, t tail) (Truncation, error) {
 }
 
 // copyAside writes the head of a binary log and its tail to a file of its own.
-func (s *Server) copyAside(f *os.File, t tail, aside string) error {
+func (s *binaryLogs) copyAside(f *os.File, t tail, aside string) error {
 	part := aside + ".new"
 	to, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -483,7 +483,7 @@ func (s *Server) copyAside(f *os.File, t tail, aside string) error {
 		err = to.Sync()
 	}
 	if err = errors.Join(err, to.Close()); err == nil {
-		err = s.giveAway(part)
+		err = s.cfg.chown(part)
 	}
 	if err == nil {
 		err = os.Rename(part, aside)

@@ -34,14 +34,14 @@ func schemaDir(name string) string {
 // log: before MySQL 9 its directory stays, and the next CREATE DATABASE of that name fails,
 // which would stop the applier. Only an empty directory goes, and only if there is no such
 // schema.
-func (s *Server) removeUnmade(ctx context.Context) {
-	s.mu.Lock()
+func (s *binaryLogs) removeUnmade(ctx context.Context) {
+	s.unmadeMu.Lock()
 	names := s.unmade
 	s.unmade = nil
-	s.mu.Unlock()
+	s.unmadeMu.Unlock()
 	for _, name := range names {
 		var there int
-		err := s.readOne(ctx, []any{&there}, "SELECT COUNT(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?", name)
+		err := s.conn.readOne(ctx, []any{&there}, "SELECT COUNT(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?", name)
 		if dir := schemaDir(name); err == nil && there == 0 && dir != "" {
 			err = os.Remove(filepath.Join(s.cfg.DataDir, dir))
 		}

@@ -24,7 +24,7 @@ import (
 // the primary's account may not write that ([Server.FillGaps]). It reads the files
 // that have what is asked for, and of the others the beginning. mysqld has to run only if
 // they are encrypted.
-func (s *Server) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+func (s *binaryLogs) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	void, err := s.findVoid(ctx, set)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("look for what changes no row: %w", err)
@@ -32,8 +32,8 @@ func (s *Server) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	return void, nil
 }
 
-func (s *Server) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, error) {
-	uuid, err := s.ServerUUIDOnDisk()
+func (s *binaryLogs) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+	uuid, err := s.files.ServerUUIDOnDisk()
 	if err != nil {
 		return gtid.Set{}, err
 	}
@@ -41,7 +41,7 @@ func (s *Server) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	if left.IsEmpty() {
 		return left, nil
 	}
-	files, err := s.binlogFiles()
+	files, err := s.files.binlogFiles()
 	if err != nil {
 		return gtid.Set{}, err
 	}
@@ -189,14 +189,14 @@ const maxGaps = 100
 // sets are equal again. It is for the caller to know that this is the primary: a server
 // that is read-only takes them as well. What it has already stays as it is. Each waits for
 // acknowledgements like any commit.
-func (s *Server) FillGaps(ctx context.Context, set gtid.Set) error {
+func (s *binaryLogs) FillGaps(ctx context.Context, set gtid.Set) error {
 	gaps := set.Each(maxGaps)
 	if len(gaps) == 0 {
 		return nil
 	}
-	fl, err := s.flavor()
+	fl, err := s.conn.flavor()
 	if err == nil {
-		err = fl.CommitEmpty(ctx, s.commit, gaps)
+		err = fl.CommitEmpty(ctx, s.conn.commit, gaps)
 	}
 	if err != nil {
 		return fmt.Errorf("fill gaps: %w", err)

@@ -36,7 +36,7 @@ var errAllSeen = errors.New("all transactions were seen")
 
 // dumpVoid is readVoid for encrypted logs: the running server decrypts them, and sends only
 // the transactions that are asked for.
-func (s *Server) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set, err error) {
+func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set, err error) {
 	executed, purged, err := s.History(ctx)
 	left := set.Intersect(executed).Minus(purged)
 	if err != nil || left.IsEmpty() {

@@ -245,7 +245,7 @@ func (p *pool) close() {
 }
 
 // connected returns the pool of the running server.
-func (s *Server) connected() (*pool, error) {
+func (s *connections) connected() (*pool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pool == nil {
@@ -255,7 +255,7 @@ func (s *Server) connected() (*pool, error) {
 }
 
 // flavor returns the flavor of the running server.
-func (s *Server) flavor() (flavor.Flavor, error) {
+func (s *connections) flavor() (flavor.Flavor, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pool == nil {
@@ -264,8 +264,15 @@ func (s *Server) flavor() (flavor.Flavor, error) {
 	return s.info.Flavor, nil
 }
 
+// lastInfo returns what was read from the server at the last connect.
+func (s *connections) lastInfo() flavor.Info {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.info
+}
+
 // flavorWith returns the flavor of the running server, or ErrUnsupported if it lacks a plugin.
-func (s *Server) flavorWith(loaded flavor.Feature, plugin string) (flavor.Flavor, error) {
+func (s *connections) flavorWith(loaded flavor.Feature, plugin string) (flavor.Flavor, error) {
 	fl, err := s.flavor()
 	if err == nil && !fl.Has(loaded) {
 		return nil, fmt.Errorf("%w: the %s plugin is not loaded", ErrUnsupported, plugin)
@@ -275,7 +282,7 @@ func (s *Server) flavorWith(loaded flavor.Feature, plugin string) (flavor.Flavor
 
 // read runs a statement that changes nothing and hands its rows to scan. A lost
 // connection is tried once more, as reading twice does no harm.
-func (s *Server) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
+func (s *connections) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
 	p, err := s.connected()
 	if err != nil {
 		return err
@@ -307,7 +314,7 @@ func (c *session) read(ctx context.Context, scan func(*sql.Rows) error, query st
 }
 
 // readOne reads the first row into dest; sql.ErrNoRows if there is none.
-func (s *Server) readOne(ctx context.Context, dest []any, query string, args ...any) error {
+func (s *connections) readOne(ctx context.Context, dest []any, query string, args ...any) error {
 	return flavor.Querier(s.read).One(ctx, dest, query, args...)
 }
 

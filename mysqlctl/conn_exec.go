@@ -20,7 +20,7 @@ const (
 // exec runs a statement whose late effect would do harm. It returns when the
 // statement has: or, past the deadline of ctx, when the statement was KILLed and
 // its session is gone from the server. If that cannot be seen: ErrAbandoned.
-func (s *Server) exec(ctx context.Context, query string, args ...any) error {
+func (s *connections) exec(ctx context.Context, query string, args ...any) error {
 	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ const wholeTime = 5 * time.Second
 // the server cannot open any more (errors 1201, 1872), or none, where none can be made before
 // the server is started again (error 1794). One that switches the source off is not ended
 // by a KILL: it would seem to be abandoned.
-func (s *Server) execWhole(ctx context.Context, query string, args ...any) error {
+func (s *connections) execWhole(ctx context.Context, query string, args ...any) error {
 	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (s *Server) execWhole(ctx context.Context, query string, args ...any) error
 	return s.exec(ctx, query, args...)
 }
 
-func (s *Server) execOn(ctx context.Context, c *session, grace time.Duration, query string, args ...any) (keep bool, err error) {
+func (s *connections) execOn(ctx context.Context, c *session, grace time.Duration, query string, args ...any) (keep bool, err error) {
 	run, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	gone := make(chan error, 1)
@@ -74,10 +74,10 @@ func (s *Server) execOn(ctx context.Context, c *session, grace time.Duration, qu
 			gone <- nil
 		}
 	})
-	s.glance.stir()
+	s.changed()
 	_, err = c.conn.ExecContext(run, query, args...)
 	markReturned()
-	s.glance.stir()
+	s.changed()
 	if stop() {
 		// An error may have left half of a multi-statement behind it: a session
 		// with sql_log_bin=0 for one. Such a session is not used again.
@@ -96,7 +96,7 @@ func (s *Server) execOn(ctx context.Context, c *session, grace time.Duration, qu
 
 // endSession sees to it that a session of ours is gone: by a KILL, if the server that
 // it is in still lives.
-func (s *Server) endSession(c *session, grace time.Duration) error {
+func (s *connections) endSession(c *session, grace time.Duration) error {
 	if !c.pool.proc.alive() {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (s *Server) endSession(c *session, grace time.Duration) error {
 
 // commit runs a statement that may wait for an acknowledgement, where nothing
 // ends it, and whose late effect does no harm. It returns at the deadline.
-func (s *Server) commit(ctx context.Context, query string, args ...any) error {
+func (s *connections) commit(ctx context.Context, query string, args ...any) error {
 	p, err := s.connected()
 	if err != nil {
 		return err
@@ -192,7 +192,7 @@ func (e *emergency) do(ctx context.Context, f func(*session) error) error {
 
 // killSession KILLs a connection and waits, for grace at most, until it is gone from
 // the server. With grace 0 it only sends the KILL.
-func (s *Server) killSession(id uint64, grace time.Duration) error {
+func (s *connections) killSession(id uint64, grace time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(grace, KillGrace))
 	defer cancel()
 	for first := true; ; first = false {
@@ -220,7 +220,7 @@ func (s *Server) killSession(id uint64, grace time.Duration) error {
 
 // upkeep opens again what was lost of the connections that have to be there before
 // there is trouble. It must not hold up its caller: a login may hang.
-func (s *Server) upkeep(ctx context.Context) {
+func (s *connections) upkeep(ctx context.Context, waitingBarriers int) {
 	p, err := s.connected()
 	if err != nil || !p.few() {
 		return
@@ -232,6 +232,6 @@ func (s *Server) upkeep(ctx context.Context) {
 	defer cancel()
 	if s.emergency.do(ctx, func(*session) error { return nil }) == nil {
 		_ = p.ready(ctx, readySessions)
-		_ = p.readyTrackers(ctx, maxBarriers-int(s.barriers.waiting.Load()))
+		_ = p.readyTrackers(ctx, maxBarriers-waitingBarriers)
 	}
 }

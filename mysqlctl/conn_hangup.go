@@ -17,8 +17,8 @@ import (
 // hangUp closes the TCP connections of sessions from outside the server, and gives the
 // sessions that are left: they came over the socket, or it is not clear whose a connection
 // is. It gives all where the agent may not look into mysqld.
-func (s *Server) hangUp(ctx context.Context, ids []uint64) (left []uint64) {
-	proc := s.process()
+func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) {
+	proc := s.proc.current.Load()
 	if proc == nil || proc.fd == nil || s.cfg.Port == 0 || len(ids) == 0 {
 		return ids
 	}
@@ -82,7 +82,7 @@ func shutAll(sockets []int) {
 
 // clientPorts says which session came from which port. Where two hosts use the same one,
 // it is nobody's.
-func (s *Server) clientPorts(ctx context.Context) (map[int]uint64, error) {
+func (s *connections) clientPorts(ctx context.Context) (map[int]uint64, error) {
 	var from map[int]uint64
 	err := s.read(ctx, func(rows *sql.Rows) error {
 		from = make(map[int]uint64)

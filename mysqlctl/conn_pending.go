@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/flavor"
 )
 
@@ -20,9 +21,6 @@ const (
 	// pendingReported is how long an abandoned statement runs before it is reported.
 	pendingReported = 5 * time.Second
 )
-
-// CodeStatementStuck is the problem that a statement of the agent does not finish.
-const CodeStatementStuck = "HA-STATEMENT-STUCK"
 
 // pendingStatement is an abandoned statement whose session may still exist.
 type pendingStatement struct {
@@ -65,7 +63,7 @@ func (p *pendingStatements) remove(gone pendingStatement) {
 }
 
 // stillRuns checks whether the session of a statement exists, and forgets the statement if not.
-func (s *Server) stillRuns(ctx context.Context, st pendingStatement) (bool, error) {
+func (s *connections) stillRuns(ctx context.Context, st pendingStatement) (bool, error) {
 	fl, err := s.flavor()
 	if err != nil {
 		return true, err
@@ -82,7 +80,7 @@ func (s *Server) stillRuns(ctx context.Context, st pendingStatement) (bool, erro
 
 // awaitPending waits until no abandoned statement with one of the effects is left. It returns
 // ErrPending if ctx ends first.
-func (s *Server) awaitPending(ctx context.Context, e flavor.Effect) error {
+func (s *connections) awaitPending(ctx context.Context, e flavor.Effect) error {
 	for _, st := range s.pending.with(e) {
 		for first := true; ; first = false {
 			runs, err := s.stillRuns(ctx, st)
@@ -104,14 +102,14 @@ func (s *Server) awaitPending(ctx context.Context, e flavor.Effect) error {
 }
 
 // HasAbandoned reports whether an abandoned statement may still be running. It asks the server nothing.
-func (s *Server) HasAbandoned() bool { return len(s.pending.with(^flavor.Effect(0))) > 0 }
+func (s *connections) HasAbandoned() bool { return len(s.pending.with(^flavor.Effect(0))) > 0 }
 
 // StuckStatements reports the abandoned statements that have been running for a while.
-func (s *Server) StuckStatements(ctx context.Context) []Problem {
+func (s *connections) StuckStatements(ctx context.Context) []Problem {
 	var found []Problem
 	for _, st := range s.pending.with(^flavor.Effect(0)) {
 		if runs, _ := s.stillRuns(ctx, st); runs && time.Since(st.since) >= pendingReported {
-			found = append(found, Problem{CodeStatementStuck, fmt.Sprintf(
+			found = append(found, Problem{coded.CodeStatementStuck, fmt.Sprintf(
 				"the agent's %s (session %d) has not finished: it waits for a long transaction, a lock or the disk", st.summary, st.session)})
 		}
 	}

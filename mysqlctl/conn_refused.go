@@ -34,7 +34,7 @@ func exhausted(err error) bool {
 }
 
 // lockedOut reports that a statement failed with err because the agent's account is refused.
-func (s *Server) lockedOut(ctx context.Context, err error) bool {
+func (s *connections) lockedOut(ctx context.Context, err error) bool {
 	if errors.Is(err, ErrNotRunning) { // it never got in
 		err = s.connect(ctx)
 	}
@@ -43,7 +43,7 @@ func (s *Server) lockedOut(ctx context.Context, err error) bool {
 
 // RepairScript returns the statements with which an administrator restores the agent's account. They
 // go into the binary log, so on the primary they repair all members. They hold the password.
-func (s *Server) RepairScript(ctx context.Context) (string, error) {
+func (s *startOptions) RepairScript(ctx context.Context) (string, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return "", err
@@ -53,7 +53,7 @@ func (s *Server) RepairScript(ctx context.Context) (string, error) {
 
 // TryLogin opens and closes one session. The sessions that are open keep working when the account is
 // dropped or locked, so nothing else shows it before a new one is needed.
-func (s *Server) TryLogin(ctx context.Context) error {
+func (s *connections) TryLogin(ctx context.Context) error {
 	p, err := s.connected()
 	if err != nil {
 		return err

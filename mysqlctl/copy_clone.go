@@ -47,17 +47,17 @@ type CloneProgress = flavor.CloneProgress
 // ends, the statement is KILLed, though not before data have come, or 3 s are over. That
 // takes up to 3 s more with a dead donor; a frozen donor holds it (ErrAbandoned), and
 // with it every later clone on this server.
-func (s *Server) Clone(ctx context.Context, src Source, dataDir string, limit int64, progress func(CloneProgress)) error {
-	p, err := s.connected()
+func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit int64, progress func(CloneProgress)) error {
+	p, err := s.conn.connected()
 	if err != nil {
 		return err
 	}
-	fl, err := s.flavorWith(flavor.CloneLoaded, "clone")
+	fl, err := s.conn.flavorWith(flavor.CloneLoaded, "clone")
 	if err != nil {
 		return err
 	}
 	setup, clone := fl.CloneRemote(src, dataDir, limit)
-	if err := s.exec(ctx, setup); err != nil {
+	if err := s.conn.exec(ctx, setup); err != nil {
 		return fmt.Errorf("clone: %w", err)
 	}
 	c, err := p.get(ctx)
@@ -69,7 +69,7 @@ func (s *Server) Clone(ctx context.Context, src Source, dataDir string, limit in
 	progress = s.withWork(ctx, c.id, progress)
 	done := make(chan error, 1)
 	go func() {
-		keep, err := s.execOn(begun, c, cloneGrace, clone)
+		keep, err := s.conn.execOn(begun, c, cloneGrace, clone)
 		p.put(c, keep)
 		done <- err
 	}()
@@ -98,7 +98,7 @@ var cloneFailures = map[flavor.Class]error{
 // onceItFlows ends when ctx does, but not before the clone that runs under it has got data.
 // One that is KILLed while its threads are being started may never end, and leaves the
 // donor waiting for minutes.
-func (s *Server) onceItFlows(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *cloner) onceItFlows(ctx context.Context) (context.Context, context.CancelFunc) {
 	begun, end := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
 		defer end()
@@ -119,7 +119,7 @@ func (s *Server) onceItFlows(ctx context.Context) (context.Context, context.Canc
 
 // watchClone tells how a clone goes until it is done. A server that does not answer has
 // the last that it said told again: who watches sees that nothing comes.
-func (s *Server) watchClone(ctx context.Context, done <-chan error, progress func(CloneProgress)) error {
+func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress func(CloneProgress)) error {
 	if progress == nil {
 		return <-done
 	}
@@ -147,10 +147,10 @@ func (s *Server) watchClone(ctx context.Context, done <-chan error, progress fun
 	}
 }
 
-func (s *Server) cloneProgress(ctx context.Context) (CloneProgress, error) {
-	fl, err := s.flavor()
+func (s *cloner) cloneProgress(ctx context.Context) (CloneProgress, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return CloneProgress{}, err
 	}
-	return fl.CloneProgress(ctx, s.read)
+	return fl.CloneProgress(ctx, s.conn.read)
 }

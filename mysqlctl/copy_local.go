@@ -15,14 +15,12 @@ import (
 //
 // A clone that failed or was ended leaves its files: to remove them is the caller's.
 // A server makes one clone at a time. MySQL has no throttle for it.
-func (s *Server) CloneLocal(ctx context.Context, dataDir string, progress func(CloneProgress)) error {
-	s.mu.Lock()
-	fl := s.info.Flavor
-	s.mu.Unlock()
+func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(CloneProgress)) error {
+	fl := s.conn.lastInfo().Flavor
 	if fl == nil || !fl.Has(flavor.CloneLoaded) {
 		return fmt.Errorf("%w: the clone plugin is not loaded", ErrUnsupported)
 	}
-	p, err := s.connected()
+	p, err := s.conn.connected()
 	if err != nil {
 		return err
 	}
@@ -33,7 +31,7 @@ func (s *Server) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	progress = s.withWork(ctx, c.id, progress)
 	done := make(chan error, 1)
 	go func() {
-		keep, err := s.execOn(ctx, c, cloneGrace, fl.CloneLocal(dataDir))
+		keep, err := s.conn.execOn(ctx, c, cloneGrace, fl.CloneLocal(dataDir))
 		p.put(c, keep)
 		done <- err
 	}()
@@ -46,14 +44,14 @@ func (s *Server) CloneLocal(ctx context.Context, dataDir string, progress func(C
 // CopyOptions are what a server must be told to start on a copy of this one's data,
 // as --name=value: mysqld refuses to start with other values than the data were made
 // with.
-func (s *Server) CopyOptions(ctx context.Context) ([]string, error) {
+func (s *cloner) CopyOptions(ctx context.Context) ([]string, error) {
 	names := []string{"lower_case_table_names", "innodb_page_size", "innodb_data_file_path"}
 	values := make([]string, len(names))
 	dest := make([]any, len(names))
 	for i := range values {
 		dest[i] = &values[i]
 	}
-	if err := s.readOne(ctx, dest, "SELECT @@global."+strings.Join(names, ", @@global.")); err != nil {
+	if err := s.conn.readOne(ctx, dest, "SELECT @@global."+strings.Join(names, ", @@global.")); err != nil {
 		return nil, err
 	}
 	for i, name := range names {
@@ -65,12 +63,12 @@ func (s *Server) CopyOptions(ctx context.Context) ([]string, error) {
 // ForgetCluster removes from the data what names the cluster that they come from: the
 // schema ha and the accounts of its replicas. It writes no GTID. It opens the server
 // for a moment, and so is for one that nobody else can reach.
-func (s *Server) ForgetCluster(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *cloner) ForgetCluster(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
-	users, err := fl.ReplicationAccounts(ctx, s.read, flavor.AllAccounts)
+	users, err := fl.ReplicationAccounts(ctx, s.conn.read, flavor.AllAccounts)
 	if err != nil {
 		return fmt.Errorf("forget cluster: %w", err)
 	}
@@ -78,7 +76,7 @@ func (s *Server) ForgetCluster(ctx context.Context) error {
 	for _, user := range users {
 		statements = append(statements, "DROP USER IF EXISTS "+flavor.Quote(user)+"@'%'")
 	}
-	if err := s.exec(ctx, fl.WriteOffline(statements)); err != nil {
+	if err := s.conn.exec(ctx, fl.WriteOffline(statements)); err != nil {
 		return fmt.Errorf("forget cluster: %w", err)
 	}
 	return nil

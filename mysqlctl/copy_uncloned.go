@@ -29,7 +29,7 @@ var rowFiles = map[string]string{"MyISAM": ".MYD", "CSV": ".CSV", "ARCHIVE": ".A
 // Uncloned returns the tables with rows that CLONE does not copy, as schema.table (engine):
 // it takes all tables along, and of other engines than InnoDB no row. To look for them
 // opens none: the first look at a MEMORY table after a restart writes a transaction.
-func (s *Server) Uncloned(context.Context) ([]string, error) {
+func (s *dataFiles) Uncloned(context.Context) ([]string, error) {
 	var found []string
 	err := s.otherTables(func(base string, t tableFile) error {
 		rows, err := hasRows(base, t)
@@ -44,7 +44,7 @@ func (s *Server) Uncloned(context.Context) ([]string, error) {
 
 // otherTables hands over each table that InnoDB does not keep, and the path of its
 // description without the ending. It opens none.
-func (s *Server) otherTables(f func(base string, t tableFile) error) error {
+func (s *dataFiles) otherTables(f func(base string, t tableFile) error) error {
 	files, err := filepath.Glob(filepath.Join(s.cfg.DataDir, "*", "*.sdi"))
 	if err != nil {
 		return err

@@ -28,8 +28,8 @@ type Reader struct {
 }
 
 // Reader opens a session for comparing. What it reads does not depend on the server's settings.
-func (s *Server) Reader(ctx context.Context) (*Reader, error) {
-	p, err := s.connected()
+func (s *tableData) Reader(ctx context.Context) (*Reader, error) {
+	p, err := s.conn.connected()
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (s *Server) Reader(ctx context.Context) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = s.killSession(c.id, 0) })
+	stop := context.AfterFunc(ctx, func() { _ = s.conn.killSession(c.id, 0) })
 	r := &Reader{conn: c.conn, flavor: p.flavor, close: func() { stop(); p.put(c, false) }}
 	// A mysqld that an older agent has started hides tables from it, and says nothing.
 	var may int

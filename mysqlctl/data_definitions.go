@@ -135,6 +135,6 @@ func (r *Reader) rows(ctx context.Context, f func([]string), query string, args 
 }
 
 // textRows returns all rows of a query; NULL is "\x00".
-func (s *Server) textRows(ctx context.Context, query string) ([][]string, error) {
+func (s *connections) textRows(ctx context.Context, query string) ([][]string, error) {
 	return flavor.Querier(s.read).Text(ctx, query)
 }

@@ -28,7 +28,7 @@ func UnloggedHistory(dataDir string) bool {
 
 // untouched says that there is nothing in the server but what a new one has, and ha's own:
 // no schema, no account, no password of root's. What comes from now on is in the log.
-func (s *Server) untouched(ctx context.Context) bool {
+func (s *tableData) untouched(ctx context.Context) bool {
 	names, err := Contents(s.cfg.DataDir)
 	if err != nil || slices.ContainsFunc(names, func(name string) bool {
 		info, err := os.Stat(filepath.Join(s.cfg.DataDir, name))
@@ -36,10 +36,10 @@ func (s *Server) untouched(ctx context.Context) bool {
 	}) {
 		return false
 	}
-	fl, err := s.flavor()
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return false
 	}
-	others, err := fl.HasUserAccounts(ctx, s.read, s.cfg.Account.User)
+	others, err := fl.HasUserAccounts(ctx, s.conn.read, s.cfg.Account.User)
 	return err == nil && !others
 }

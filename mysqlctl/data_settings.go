@@ -50,7 +50,7 @@ const boundConfigured = 10 * time.Second
 //   - Other data, and new ones, have them where my.cnf says.
 //   - A directory that was copied from elsewhere has only the logs that are in it.
 //   - A person may move them: see [Server.keepsLog].
-func (s *Server) settings(theirs map[string]string) (ownSettings, error) {
+func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 	wanted := s.wanted(theirs)
 	wanted.ID = newSettingsID()
 	var err error
@@ -102,7 +102,7 @@ func (s *Server) settings(theirs map[string]string) (ownSettings, error) {
 }
 
 // wanted is what my.cnf and Options say.
-func (s *Server) wanted(theirs map[string]string) ownSettings {
+func (s *dataFiles) wanted(theirs map[string]string) ownSettings {
 	w := ownSettings{Binary: s.wantedBinary(theirs), Relay: s.wantedRelay(theirs), ServerID: s.cfg.ServerID}
 	if id, err := strconv.ParseUint(theirs["server_id"], 0, 32); err == nil && id > 0 && s.cfg.ServerIDFound {
 		w.ServerID = uint32(id)
@@ -111,7 +111,7 @@ func (s *Server) wanted(theirs map[string]string) ownSettings {
 }
 
 // beforeSettings are those of data that an earlier release has run.
-func (s *Server) beforeSettings(wanted ownSettings) (ownSettings, bool) {
+func (s *dataFiles) beforeSettings(wanted ownSettings) (ownSettings, bool) {
 	if _, err := os.Stat(filepath.Join(s.cfg.DataDir, "binlog.index")); err != nil {
 		return ownSettings{}, false
 	}
@@ -138,7 +138,7 @@ func (s *Server) beforeSettings(wanted ownSettings) (ownSettings, bool) {
 
 // keepsLog says where the binary log of data is that were not copied: where it was, unless a
 // person has moved it to where my.cnf says, or has started a server on these data without ha.
-func (s *Server) keepsLog(now, wanted logPlace, id string) logPlace {
+func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
 	if now.Index == wanted.Index || wanted.bad != nil || !exists(s.inDir(wanted.Index)) {
 		return now
 	}
@@ -176,7 +176,7 @@ func (s *Server) keepsLog(now, wanted logPlace, id string) logPlace {
 
 // cameAlong says of a directory that was copied, maybe to another disk of the same host,
 // that its logs outside are still its own.
-func (s *Server) cameAlong(now ownSettings) bool {
+func (s *dataFiles) cameAlong(now ownSettings) bool {
 	for _, log := range []logPlace{now.Binary, now.Relay} {
 		if !log.outside() {
 			continue
@@ -189,8 +189,8 @@ func (s *Server) cameAlong(now ownSettings) bool {
 }
 
 // where is settings of the server that runs, or would run now.
-func (s *Server) where() (ownSettings, error) {
-	if w := s.placed.Load(); w != nil && s.Alive() {
+func (s *dataFiles) where() (ownSettings, error) {
+	if w := s.placed.Load(); w != nil && s.proc.Alive() {
 		return *w, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), boundConfigured)
@@ -200,7 +200,7 @@ func (s *Server) where() (ownSettings, error) {
 		return ownSettings{}, err
 	}
 	w, err := s.settings(theirs)
-	if err == nil && s.Alive() {
+	if err == nil && s.proc.Alive() {
 		s.placed.Store(&w)
 	}
 	return w, err
@@ -208,7 +208,7 @@ func (s *Server) where() (ownSettings, error) {
 
 // ServerID is that of the server that runs, or would be started now; kept says that the data
 // have had it before.
-func (s *Server) ServerID() (id uint32, kept bool, err error) {
+func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
 	w, err := s.where()
 	if err != nil {
 		return 0, false, err
@@ -222,7 +222,7 @@ func (s *Server) ServerID() (id uint32, kept bool, err error) {
 
 // keep makes settings those of the data: before a server is started on them. Interrupted
 // at any point it can be done again.
-func (s *Server) keep(w ownSettings) error {
+func (s *dataFiles) keep(w ownSettings) error {
 	if err := cmp.Or(w.Binary.bad, w.Relay.bad); err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (s *Server) keep(w ownSettings) error {
 
 // beginSettings is for a server that was made just now: logs that are where its own will be
 // are of others.
-func (s *Server) beginSettings(ctx context.Context) error {
+func (s *dataFiles) beginSettings(ctx context.Context) error {
 	theirs, err := configured(ctx, s.cfg)
 	if err != nil {
 		return err
@@ -286,7 +286,7 @@ func readSettings(dir string) (w ownSettings, known bool, err error) {
 
 // writeSettings needs no room on the disk where nothing has changed, or where the logs are
 // in the data directory anyway.
-func (s *Server) writeSettings(dir string, w ownSettings) error {
+func (s *dataFiles) writeSettings(dir string, w ownSettings) error {
 	text, err := json.Marshal(w)
 	if err != nil {
 		return err
@@ -311,7 +311,7 @@ func newSettingsID() string {
 // HandOn has a copy, which is about to replace the data, keep its logs where theirs are.
 // Those of the data stay theirs: they are put aside when a server is started on the copy,
 // and are back when one is started on the data again. No mysqld runs.
-func (s *Server) HandOn(to string) error {
+func (s *dataFiles) HandOn(to string) error {
 	s.persistReadOnly(to)
 	now := s.handed.Load() // of data that went before there was a copy
 	if ok, err := s.Initialized(); err != nil {
@@ -339,13 +339,13 @@ func (s *Server) HandOn(to string) error {
 	if err := s.writeSettings(to, w); err != nil {
 		return err
 	}
-	return s.giveAway(filepath.Join(to, settingsFile))
+	return s.cfg.chown(filepath.Join(to, settingsFile))
 }
 
 // DropLogs removes the logs outside a data directory that is about to be removed, with what
 // is listed in their indexes. pause is called between two files, if it is not nil; false ends
 // it there, and it can be done again.
-func (s *Server) DropLogs(dir string, pause func() bool) (done bool, err error) {
+func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err error) {
 	if filepath.Clean(dir) == filepath.Clean(s.cfg.DataDir) {
 		if w, err := s.where(); err == nil {
 			s.handed.Store(&w)

@@ -70,12 +70,12 @@ var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "characte
 	"autocommit", "init_connect", "auto_increment_increment", "max_connections", "max_allowed_packet", "sql_generate_invisible_primary_key"}
 
 // Profile reads it from this server.
-func (s *Server) Profile(ctx context.Context) (Profile, error) {
-	fl, err := s.flavor()
+func (s *statusMonitor) Profile(ctx context.Context) (Profile, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return Profile{}, err
 	}
-	return readProfile(ctx, fl, s.read)
+	return readProfile(ctx, fl, s.conn.read)
 }
 
 // Profile reads it from that server.

@@ -29,12 +29,12 @@ const (
 var defaultKeyrings = []string{"/var/lib/mysql-keyring/keyring", "/usr/local/mysql/keyring/keyring"}
 
 // KeyringKeys lists the ids of the keys in the server's keyring.
-func (s *Server) KeyringKeys(ctx context.Context) (ids []string, err error) {
-	fl, err := s.flavor()
+func (s *cloner) KeyringKeys(ctx context.Context) (ids []string, err error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return nil, err
 	}
-	return fl.KeyringKeys(ctx, s.read)
+	return fl.KeyringKeys(ctx, s.conn.read)
 }
 
 // Keyring gives a temporary server the keys of the live one. The zero value gives it nothing.
@@ -240,7 +240,7 @@ func localKeyringFiles(dataDir string) []string {
 }
 
 // defaultPluginDir asks the binary; it is empty if that does not say.
-func (s *Server) defaultPluginDir(ctx context.Context, basedir string) string {
+func (s *startOptions) defaultPluginDir(ctx context.Context, basedir string) string {
 	args := []string{"--no-defaults", "--verbose", "--help"}
 	if basedir != "" {
 		args = append(args, "--basedir="+basedir)
@@ -256,10 +256,10 @@ func (s *Server) defaultPluginDir(ctx context.Context, basedir string) string {
 
 // ReceivingAgents counts the agents that receive this server's binary log, which they store
 // without its encryption.
-func (s *Server) ReceivingAgents(ctx context.Context) (n int, err error) {
-	fl, err := s.flavor()
+func (s *statusMonitor) ReceivingAgents(ctx context.Context) (n int, err error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return 0, err
 	}
-	return fl.ReceivingAgents(ctx, s.read)
+	return fl.ReceivingAgents(ctx, s.conn.read)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -65,10 +66,10 @@ func (n refillNote) names() string {
 }
 
 // CodeNotRefilled is the problem that a restart has emptied tables, and that they are empty still.
-const CodeNotRefilled = "HA-NOT-REFILLED"
+const CodeNotRefilled = coded.CodeNotRefilled
 
 // MemoryTables lists this server's MEMORY tables. It opens none, and mysqld need not run.
-func (s *Server) MemoryTables() ([]MemoryTable, error) {
+func (s *dataFiles) MemoryTables() ([]MemoryTable, error) {
 	var found []MemoryTable
 	err := s.otherTables(func(_ string, t tableFile) error {
 		m := MemoryTable{Schema: t.Object.Schema, Name: t.Object.Name}
@@ -82,7 +83,7 @@ func (s *Server) MemoryTables() ([]MemoryTable, error) {
 
 // RefillNext has the next Start put these rows into the MEMORY tables; nil: it leaves them
 // as mysqld finds them.
-func (s *Server) RefillNext(r *Refill) { s.refill.Store(r) }
+func (s *tableData) RefillNext(r *Refill) { s.refill.Store(r) }
 
 // statementEnd ends a statement of an init file: a trigger has semicolons of its own. mysqld
 // knows no other word for it there.
@@ -112,7 +113,7 @@ func refillStatements(r *Refill) string {
 const refillMode = "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
 
 // noteRefill notes before a start what that puts into which tables.
-func (s *Server) noteRefill(r *Refill) error {
+func (s *dataFiles) noteRefill(r *Refill) error {
 	if r == nil || len(r.Tables) == 0 {
 		return s.forgetRefill()
 	}
@@ -123,7 +124,7 @@ func (s *Server) noteRefill(r *Refill) error {
 	return s.writeRefill(n)
 }
 
-func (s *Server) writeRefill(n refillNote) error {
+func (s *dataFiles) writeRefill(n refillNote) error {
 	text, err := json.Marshal(n)
 	if err != nil {
 		return err
@@ -132,7 +133,7 @@ func (s *Server) writeRefill(n refillNote) error {
 	return errors.Join(os.WriteFile(path+".new", text, 0o640), os.Rename(path+".new", path)) //nolint:gosec // for mysqld's user, and no secret
 }
 
-func (s *Server) forgetRefill() error {
+func (s *dataFiles) forgetRefill() error {
 	if err := os.Remove(filepath.Join(s.cfg.DataDir, refillFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -141,18 +142,18 @@ func (s *Server) forgetRefill() error {
 
 // checkRefill sees after the start whether the rows are there: mysqld goes on without the
 // rest of its init file where a statement fails.
-func (s *Server) checkRefill(ctx context.Context, r *Refill) error {
-	n, ok := s.refilled()
+func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
+	n, ok := s.files.refilled()
 	if r == nil || !ok {
 		return nil
 	}
-	n.PID, n.Why = s.PID(), r.Why
+	n.PID, n.Why = s.proc.PID(), r.Why
 	for _, t := range r.Tables {
 		if t.Gone || n.Why != "" {
 			continue
 		}
 		var rows int64
-		err := s.readOne(ctx, []any{&rows}, "SELECT COUNT(*) FROM "+t.quoted())
+		err := s.conn.readOne(ctx, []any{&rows}, "SELECT COUNT(*) FROM "+t.quoted())
 		if err == nil && rows != t.Rows {
 			err = fmt.Errorf("%d of %d rows are there", rows, t.Rows)
 		}
@@ -163,17 +164,17 @@ func (s *Server) checkRefill(ctx context.Context, r *Refill) error {
 	if n.Why == "" {
 		s.log.Info("MEMORY tables refilled from the primary", "tables", n.names(), "at", n.At)
 	}
-	return s.writeRefill(n)
+	return s.files.writeRefill(n)
 }
 
 // refilled returns the note, if there are tables to be left out.
-func (s *Server) refilled() (refillNote, bool) {
+func (s *dataFiles) refilled() (refillNote, bool) {
 	var n refillNote
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, refillFile))
 	if err != nil || json.Unmarshal(text, &n) != nil || len(n.Tables) == 0 {
 		return n, false
 	}
-	if n.Why == "" && n.PID != s.PID() {
+	if n.Why == "" && n.PID != s.proc.PID() {
 		n.Why = "mysqld was started without its agent"
 	}
 	return n, true
@@ -181,9 +182,9 @@ func (s *Server) refilled() (refillNote, bool) {
 
 // Unfilled says why MEMORY tables that a restart has emptied are empty still; "": there
 // are none.
-func (s *Server) Unfilled() string {
+func (s *dataFiles) Unfilled() string {
 	n, ok := s.refilled()
-	if !ok || !s.Alive() {
+	if !ok || !s.proc.Alive() {
 		return ""
 	}
 	return n.Why
@@ -191,57 +192,57 @@ func (s *Server) Unfilled() string {
 
 // SayEmptied has the replicas of this writable primary empty the tables that a restart has
 // emptied here: the first to open one logs that. They are as they are from then on.
-func (s *Server) SayEmptied(ctx context.Context) error {
-	n, ok := s.refilled()
+func (s *tableData) SayEmptied(ctx context.Context) error {
+	n, ok := s.files.refilled()
 	if !ok {
 		return nil
 	}
 	for _, t := range n.Tables {
-		if err := s.commit(ctx, "SELECT 1 FROM "+t.quoted()+" LIMIT 0"); err != nil && !flavor.Is(err, flavor.NoSuchTable) {
+		if err := s.conn.commit(ctx, "SELECT 1 FROM "+t.quoted()+" LIMIT 0"); err != nil && !flavor.Is(err, flavor.NoSuchTable) {
 			return fmt.Errorf("open %s: %w", t.quoted(), err)
 		}
 	}
-	return s.forgetRefill()
+	return s.files.forgetRefill()
 }
 
 // startApplier starts the applier. It leaves out the MEMORY tables that have no rows, or
 // newer ones: then it stops where these were read, and is to be started once more.
-func (s *Server) startApplier(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *replicaRole) startApplier(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
 	if err := s.removeLoadFile(ctx, fl); err != nil {
 		return err
 	}
-	n, ok := s.refilled()
+	n, ok := s.files.refilled()
 	if !ok {
-		return s.exec(ctx, fl.StartReplica(flavor.ApplierThread))
+		return s.conn.exec(ctx, fl.StartReplica(flavor.ApplierThread))
 	}
 	pos, err := s.Position(ctx)
 	if err != nil {
 		return err
 	}
 	if n.Why == "" && pos.Executed.Contains(n.At) {
-		if err := s.exec(ctx, fl.IgnoreTables(nil)); err != nil {
+		if err := s.conn.exec(ctx, fl.IgnoreTables(nil)); err != nil {
 			return fmt.Errorf("apply MEMORY tables again: %w", err)
 		}
-		if err := s.forgetRefill(); err != nil {
+		if err := s.files.forgetRefill(); err != nil {
 			return err
 		}
-		return s.exec(ctx, fl.StartReplica(flavor.ApplierThread))
+		return s.conn.exec(ctx, fl.StartReplica(flavor.ApplierThread))
 	}
 	var quoted []string
 	for _, t := range n.Tables {
 		quoted = append(quoted, t.quoted())
 	}
-	if err := s.exec(ctx, fl.IgnoreTables(quoted)); err != nil {
+	if err := s.conn.exec(ctx, fl.IgnoreTables(quoted)); err != nil {
 		return fmt.Errorf("leave out MEMORY tables: %w", err)
 	}
 	if n.Why == "" {
-		return s.exec(ctx, fl.StartApplierUntil(n.At))
+		return s.conn.exec(ctx, fl.StartApplierUntil(n.At))
 	}
-	return s.exec(ctx, fl.StartReplica(flavor.ApplierThread))
+	return s.conn.exec(ctx, fl.StartReplica(flavor.ApplierThread))
 }
 
 // passBound is how long passRefill waits.
@@ -250,9 +251,9 @@ const passBound = 2 * time.Second
 // passRefill sees a replica that is near its primary past the place up to which it leaves
 // out MEMORY tables, so that nobody finds its applier stopped there. One that takes longer
 // is started again by whoever sees it stand.
-func (s *Server) passRefill(ctx context.Context) error {
+func (s *replicaRole) passRefill(ctx context.Context) error {
 	for end := time.Now().Add(passBound); time.Now().Before(end); {
-		if n, ok := s.refilled(); !ok || n.Why != "" {
+		if n, ok := s.files.refilled(); !ok || n.Why != "" {
 			return nil
 		}
 		a, err := s.applier(ctx)
@@ -270,7 +271,7 @@ func (s *Server) passRefill(ctx context.Context) error {
 }
 
 // refillProblems is what status says of it.
-func (s *Server) refillProblems(r *ReplicaStatus) []Problem {
+func (s *dataFiles) refillProblems(r *ReplicaStatus) []Problem {
 	n, ok := s.refilled()
 	if r == nil || !ok || n.Why == "" {
 		return nil
@@ -281,15 +282,15 @@ func (s *Server) refillProblems(r *ReplicaStatus) []Problem {
 
 // fitting leaves out tables in schemas that this server does not have yet: they are made by
 // what it has yet to apply, with all rows.
-func (s *Server) fitting(r *Refill) (*Refill, error) {
+func (s *tableData) fitting(r *Refill) (*Refill, error) {
 	if r == nil {
 		return nil, nil
 	}
-	uuid, err := s.ServerUUIDOnDisk()
+	uuid, err := s.files.ServerUUIDOnDisk()
 	if err != nil || uuid == "" { // a copy lacks the directories of schemas without InnoDB tables
 		return r, err
 	}
-	own, err := s.MemoryTables()
+	own, err := s.files.MemoryTables()
 	if err != nil {
 		return nil, err
 	}

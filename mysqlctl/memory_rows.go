@@ -31,7 +31,7 @@ var ErrTooMuch = errors.New("too many rows")
 // MemoryRows reads all MEMORY tables of this primary as they are at one moment, for another
 // server that has those named. Whoever writes to them waits meanwhile, for half a second at
 // most: where that is not enough it is tried until ctx ends.
-func (s *Server) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
+func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	for {
 		r, err := s.memoryRows(ctx, also)
 		if err == nil || errors.Is(err, ErrTooMuch) || errors.Is(err, ErrNotRunning) {
@@ -43,7 +43,7 @@ func (s *Server) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, er
 	}
 }
 
-func (s *Server) memoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
+func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	ctx, cancel := context.WithTimeout(ctx, memoryHold)
 	defer cancel()
 	var out Refill

@@ -23,12 +23,9 @@ package mysqlctl
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"ha/mysqlctl/flavor"
@@ -147,48 +144,8 @@ type Config struct {
 	Visit bool
 }
 
-// Server is one mysqld: a data directory, and the process on it if there is one.
-// Its methods may be called from several goroutines.
-type Server struct {
-	cfg Config
-	log *slog.Logger
-
-	mu   sync.Mutex
-	proc *process // the current or last process; nil before the first
-	pool *pool    // connections to it; nil while there is no process
-	info flavor.Info
-	// unmade are databases whose CREATE was cut off the binary log before the next Start.
-	unmade []string
-
-	starting  sync.Mutex // one Start or Adopt at a time
-	emergency emergency
-	pending   pendingStatements
-	upkept    atomic.Int64 // when, in Unix nanoseconds
-	barriers  barriers
-	progress  progress
-	glance    glance
-	attaching attaching
-	filters   filters
-	began     atomic.Bool // the server was untouched when it was started
-	disk      diskProbe
-	refill    atomic.Pointer[Refill]      // for the next Start
-	placed    atomic.Pointer[ownSettings] // of the mysqld that runs
-	handed    atomic.Pointer[ownSettings] // of data that were removed to make room for a copy
-}
-
-// New returns a Server for cfg. It does nothing else: see Adopt and Start.
-func New(cfg Config, log *slog.Logger) *Server {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
-	return &Server{cfg: cfg, log: log}
-}
-
-// Config returns what the Server was made with.
-func (s *Server) Config() Config { return s.cfg }
-
 // Initialized reports whether the data directory holds a server.
-func (s *Server) Initialized() (bool, error) {
+func (s *dataFiles) Initialized() (bool, error) {
 	for _, name := range []string{"mysql.ibd", "ibdata1", "mysql"} {
 		_, err := os.Stat(filepath.Join(s.cfg.DataDir, name))
 		if err == nil {
@@ -203,7 +160,7 @@ func (s *Server) Initialized() (bool, error) {
 
 // ServerUUIDOnDisk returns the server_uuid in auto.cnf, "" if there is no such
 // file: mysqld makes a new uuid at its next start then.
-func (s *Server) ServerUUIDOnDisk() (string, error) {
+func (s *dataFiles) ServerUUIDOnDisk() (string, error) {
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, "auto.cnf"))
 	if errors.Is(err, os.ErrNotExist) {
 		return "", nil
@@ -221,7 +178,7 @@ func (s *Server) ServerUUIDOnDisk() (string, error) {
 }
 
 // Close closes the connections. mysqld goes on running.
-func (s *Server) Close() error {
+func (s *connections) Close() error {
 	s.mu.Lock()
 	p := s.pool
 	s.pool = nil

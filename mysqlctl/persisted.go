@@ -32,7 +32,7 @@ const persistedFile = "mysqld-auto.cnf"
 
 // ownPersisted takes variables that ha sets out of mysqld-auto.cnf, as RESET PERSIST does,
 // and leaves the others there. The file as it was stays beside it.
-func (s *Server) ownPersisted() {
+func (s *dataFiles) ownPersisted() {
 	names := s.persisted(true)
 	if len(names) > 0 {
 		s.log.Warn("taken out of mysqld-auto.cnf, as ha sets them", "variables", strings.Join(names, ", "), "before", persistedFile+".before-ha")
@@ -40,7 +40,7 @@ func (s *Server) ownPersisted() {
 }
 
 // persisted names the guarded variables that mysqld-auto.cnf sets, and takes them out of it.
-func (s *Server) persisted(out bool) []string {
+func (s *dataFiles) persisted(out bool) []string {
 	name := filepath.Join(s.cfg.DataDir, persistedFile)
 	text, err := os.ReadFile(name)
 	if err != nil {

@@ -37,7 +37,7 @@ func PersistReadOnly(dataDir string) error {
 }
 
 // persistReadOnly only logs a failure: a full disk must not keep a server from starting.
-func (s *Server) persistReadOnly(dataDir string) {
+func (s *dataFiles) persistReadOnly(dataDir string) {
 	if err := PersistReadOnly(dataDir); err != nil {
 		s.log.Warn("super_read_only is not persisted: mysqld would be writable if it were started without the agent", "err", err)
 	}

@@ -22,7 +22,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 	if pid == 0 {
 		return false, nil
 	}
-	proc := s.process()
+	proc := s.current.Load()
 	if proc == nil || proc.pid != pid || !proc.alive() {
 		var err error
 		if proc, err = watch(pid, nil); errors.Is(err, os.ErrProcessDone) {
@@ -43,7 +43,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 }
 
 // findRunning returns the pid of a live mysqld on this data directory, or 0.
-func (s *Server) findRunning() int {
+func (s *serverProcess) findRunning() int {
 	for _, file := range []string{s.cfg.PidFile, s.cfg.Socket + ".lock"} {
 		if pid := readPid(file); pid > 0 && isServer(pid, s.cfg.DataDir) {
 			return pid
@@ -70,7 +70,7 @@ func (s *Server) findRunning() int {
 // removeStaleLock removes the socket's lock file if its owner is no live mysqld:
 // mysqld itself takes a zombie, or whoever has got the pid since, for the owner
 // and refuses to start.
-func (s *Server) removeStaleLock() {
+func (s *serverProcess) removeStaleLock() {
 	lock := s.cfg.Socket + ".lock"
 	if pid := readPid(lock); pid > 0 && isServer(pid, "") {
 		return
@@ -79,10 +79,11 @@ func (s *Server) removeStaleLock() {
 	_ = os.Remove(s.cfg.Socket)
 }
 
-func (s *Server) setProcess(p *process) {
+func (s *connections) setProcess(p *process) {
 	s.mu.Lock()
 	old := s.pool
-	s.proc, s.pool = p, nil
+	s.proc.current.Store(p)
+	s.pool = nil
 	s.mu.Unlock()
 	s.emergency.reset(nil)
 	if old != nil {
@@ -92,10 +93,10 @@ func (s *Server) setProcess(p *process) {
 
 // connect opens the sessions that have to be there before there is trouble, and
 // reads what does not change while mysqld runs.
-func (s *Server) connect(ctx context.Context) error {
+func (s *connections) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*connectTimeout)
 	defer cancel()
-	proc := s.process()
+	proc := s.proc.current.Load()
 	if proc == nil {
 		return ErrNotRunning
 	}
@@ -120,7 +121,7 @@ func (s *Server) connect(ctx context.Context) error {
 		old.close()
 	}
 	proc.watchThreads()
-	_ = os.Remove(s.initFile()) // of a Start that ended too early for it
+	_ = os.Remove(initFileOf(s.cfg.Socket)) // of a Start that ended too early for it
 	s.emergency.reset(p)
 	err = s.emergency.do(ctx, func(*session) error { return nil })
 	if err == nil {
@@ -142,13 +143,6 @@ func readInfo(ctx context.Context, p *pool) (flavor.Info, error) {
 	return flavor.Inspect(ctx, c.read, checkedNames)
 }
 
-// process is the mysqld of the last Start or Adopt; nil: there was none.
-func (s *Server) process() *process {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.proc
-}
-
 // none is the end of a process that never was.
 var none = func() chan struct{} {
 	c := make(chan struct{})
@@ -157,8 +151,8 @@ var none = func() chan struct{} {
 }()
 
 // PID returns the process id of mysqld, 0 if none is known or it has ended.
-func (s *Server) PID() int {
-	proc := s.process()
+func (s *serverProcess) PID() int {
+	proc := s.current.Load()
 	if proc == nil || !proc.alive() {
 		return 0
 	}
@@ -167,13 +161,13 @@ func (s *Server) PID() int {
 
 // Alive reports whether the mysqld of the last Start or Adopt still runs. A
 // frozen one does; a zombie does not.
-func (s *Server) Alive() bool { return s.PID() != 0 }
+func (s *serverProcess) Alive() bool { return s.PID() != 0 }
 
 // Exited returns a channel that is closed when the mysqld of the last Start or
 // Adopt has exited. It is dead some time before that: see Dead and CoreDumping. Each
 // Start or Adopt makes a new channel; before the first the channel is closed.
-func (s *Server) Exited() <-chan struct{} {
-	if proc := s.process(); proc != nil {
+func (s *serverProcess) Exited() <-chan struct{} {
+	if proc := s.current.Load(); proc != nil {
 		return proc.exited
 	}
 	return none
@@ -181,7 +175,7 @@ func (s *Server) Exited() <-chan struct{} {
 
 // CoreDumping reports whether mysqld is dead already but still writes its core:
 // it accepts connections meanwhile, and Exited stays open.
-func (s *Server) CoreDumping() bool {
+func (s *serverProcess) CoreDumping() bool {
 	pid := s.PID()
 	if pid == 0 {
 		return false
@@ -201,7 +195,7 @@ func (s *Server) CoreDumping() bool {
 // Kill sends SIGKILL to mysqld and waits until it is gone. It is the only end of
 // a commit that waits which acknowledges nothing. Nothing to do if none runs.
 func (s *Server) Kill(ctx context.Context) error {
-	proc := s.process()
+	proc := s.current.Load()
 	if proc == nil {
 		return nil
 	}

@@ -31,16 +31,16 @@ const (
 // Dead returns a channel that is closed when mysqld does nothing any more, for whatever reason: no thread
 // of it will run again, though its process may still be there (Exited). Where the kernel does not tell, it
 // is closed by CheckDead.
-func (s *Server) Dead() <-chan struct{} {
-	if proc := s.process(); proc != nil {
+func (s *serverProcess) Dead() <-chan struct{} {
+	if proc := s.current.Load(); proc != nil {
 		return proc.dead
 	}
 	return none
 }
 
 // CheckDead looks whether mysqld is dead.
-func (s *Server) CheckDead() {
-	proc := s.process()
+func (s *serverProcess) CheckDead() {
+	proc := s.current.Load()
 	if proc != nil && proc.alive() && runsNoMore(proc.pid) {
 		proc.die()
 	}

@@ -24,15 +24,15 @@ var ErrErrorLog = errors.New("the agent would not see a shutdown in mysqld's err
 
 // KeepErrorLog makes mysqld write what [Server.AwaitStop] and [Server.LetGo] look for: it adds the
 // file sink to log_error_services, and raises log_error_verbosity to warnings. Other sinks stay.
-func (s *Server) KeepErrorLog(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err != nil || !fl.Has(flavor.ErrorLogComponents) {
 		return err
 	}
 	verbosityName, sinksName := fl.Name(flavor.ErrorLogVerbosity), fl.Name(flavor.ErrorLogSinks)
 	var path, services string
 	var verbosity int
-	if err := s.readOne(ctx, []any{&path, &services, &verbosity}, "SELECT @@global.log_error, @@global."+sinksName+", @@global."+verbosityName); err != nil {
+	if err := s.conn.readOne(ctx, []any{&path, &services, &verbosity}, "SELECT @@global.log_error, @@global."+sinksName+", @@global."+verbosityName); err != nil {
 		return err
 	}
 	if theirs, err := os.Stat(path); err == nil {
@@ -41,7 +41,7 @@ func (s *Server) KeepErrorLog(ctx context.Context) error {
 		}
 	}
 	if verbosity < warningsVerbosity {
-		if err := s.exec(ctx, "SET GLOBAL "+verbosityName+" = ?", warningsVerbosity); err != nil {
+		if err := s.conn.exec(ctx, "SET GLOBAL "+verbosityName+" = ?", warningsVerbosity); err != nil {
 			return fmt.Errorf("%w: raise log_error_verbosity: %w", ErrErrorLog, err)
 		}
 		s.log.Warn("log_error_verbosity raised: the agent reads warnings in mysqld's error log", "was", verbosity, "is", warningsVerbosity)
@@ -50,11 +50,11 @@ func (s *Server) KeepErrorLog(ctx context.Context) error {
 	if slices.Contains(names, fileSink) {
 		return nil
 	}
-	if err := s.markStart(); err != nil {
+	if err := s.proc.markStart(); err != nil {
 		return fmt.Errorf("%w: %w", ErrErrorLog, err)
 	}
 	with := strings.Join(append(names, fileSink), "; ")
-	if err := s.exec(ctx, "SET GLOBAL "+sinksName+" = ?", with); err != nil {
+	if err := s.conn.exec(ctx, "SET GLOBAL "+sinksName+" = ?", with); err != nil {
 		return fmt.Errorf("%w: add %s to log_error_services: %w", ErrErrorLog, fileSink, err)
 	}
 	s.log.Warn("log_error_services extended: the agent reads mysqld's error log", "was", services, "is", with)
@@ -63,7 +63,7 @@ func (s *Server) KeepErrorLog(ctx context.Context) error {
 
 // markStart writes the line that separates this mysqld's messages from those of earlier ones, if
 // mysqld has written it to another sink.
-func (s *Server) markStart() error {
+func (s *serverProcess) markStart() error {
 	pid := s.PID()
 	if saidBy(pid, s.lastWords()) != nil {
 		return nil

@@ -56,7 +56,7 @@ func inheritable(name string) bool {
 
 // Inheritance compares the server that is visited with the configuration of the visit. args and
 // env are those of its process. Settings named in discard are left out.
-func (s *Server) Inheritance(ctx context.Context, args, env, discard []string) (Inheritance, error) {
+func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []string) (Inheritance, error) {
 	var in Inheritance
 	c := s.cfg
 	c.Inherited = nil
@@ -64,7 +64,7 @@ func (s *Server) Inheritance(ctx context.Context, args, env, discard []string) (
 	if err != nil {
 		return in, err
 	}
-	rows, err := s.textRows(ctx, "SHOW GLOBAL VARIABLES")
+	rows, err := s.conn.textRows(ctx, "SHOW GLOBAL VARIABLES")
 	if err != nil {
 		return in, err
 	}
@@ -169,13 +169,13 @@ func afterProgram(args []string) []string {
 }
 
 // addVariables keeps the variables that were changed with SET GLOBAL.
-func (in *Inheritance) addVariables(ctx context.Context, s *Server, own []string, running map[string]string) error {
-	if running["performance_schema"] != "ON" || !s.info.Flavor.Has(flavor.VariableSources) {
+func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []string, running map[string]string) error {
+	if running["performance_schema"] != "ON" || !s.conn.lastInfo().Flavor.Has(flavor.VariableSources) {
 		in.Changes = append(in.Changes, "variables set with SET GLOBAL cannot be detected without performance_schema, and are not kept")
 		return nil
 	}
 	// SET SESSION marks a variable as DYNAMIC too, so the values decide.
-	changed, persisted, err := s.info.Flavor.ChangedVariables(ctx, s.read)
+	changed, persisted, err := s.conn.lastInfo().Flavor.ChangedVariables(ctx, s.conn.read)
 	if err != nil {
 		return err
 	}
@@ -255,12 +255,12 @@ func sameSetting(a, b string) bool {
 }
 
 // addRest looks at what no option can keep.
-func (in *Inheritance) addRest(ctx context.Context, s *Server, running map[string]string, env []string) error {
+func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map[string]string, env []string) error {
 	installed, err := s.installed(ctx)
 	if err != nil {
 		return err
 	}
-	if now, next := s.info.Flavor.Series(), installed.Series(); now != next {
+	if now, next := s.conn.lastInfo().Flavor.Series(), installed.Series(); now != next {
 		in.lose("version", fmt.Sprintf("it is MySQL %s, and %s would convert its data to %s for good", now, s.cfg.Mysqld, next), "set mysql.mysqld")
 	}
 	if port := running["port"]; running["skip_networking"] != "ON" && port != fmt.Sprint(s.cfg.Port) {
@@ -269,10 +269,10 @@ func (in *Inheritance) addRest(ctx context.Context, s *Server, running map[strin
 	if i := slices.IndexFunc(env, func(e string) bool { return strings.HasPrefix(e, "TZ=") }); i >= 0 && running["time_zone"] == "SYSTEM" && env[i] != "TZ="+os.Getenv("TZ") {
 		in.lose("time_zone", "it comes from "+env[i]+" in the environment of mysqld", "SET PERSIST time_zone")
 	}
-	if running["performance_schema"] != "ON" || !s.info.Flavor.Has(flavor.VariableSources) {
+	if running["performance_schema"] != "ON" || !s.conn.lastInfo().Flavor.Has(flavor.VariableSources) {
 		return nil
 	}
-	volatile, err := s.info.Flavor.VolatileState(ctx, s.read)
+	volatile, err := s.conn.lastInfo().Flavor.VolatileState(ctx, s.conn.read)
 	if volatile.XProtocol > 0 {
 		in.lose("mysqlx", "clients have used the X Protocol, which ha switches off", "move them to the classic protocol")
 	}

@@ -19,7 +19,7 @@ const relayLogSize = 32 << 20
 
 // installed returns the flavor of the installed binary, which is asked each time:
 // a package upgrade may have changed it since.
-func (s *Server) installed(ctx context.Context) (flavor.Flavor, error) {
+func (s *startOptions) installed(ctx context.Context) (flavor.Flavor, error) {
 	version, err := InstalledVersion(ctx, s.cfg.Mysqld)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func InstalledVersion(ctx context.Context, mysqld string) (string, error) {
 	return strings.TrimSpace(version), nil
 }
 
-func (s *Server) firstArgs() []string {
+func (s *startOptions) firstArgs() []string {
 	args := []string{"--no-defaults"}
 	if s.cfg.DefaultsFile != "" {
 		args = []string{"--defaults-file=" + s.cfg.DefaultsFile}
@@ -48,7 +48,7 @@ func (s *Server) firstArgs() []string {
 	return append(args, "--datadir="+s.cfg.DataDir)
 }
 
-func (s *Server) initCommand(ctx context.Context) *exec.Cmd {
+func (s *startOptions) initCommand(ctx context.Context) *exec.Cmd {
 	args, piped := s.userInitArgs()
 	args = append(args, "--initialize-insecure", "--loose-mysqlx=OFF",
 		"--skip-log-bin", // what it begins with is no transaction of its own
@@ -61,7 +61,7 @@ func (s *Server) initCommand(ctx context.Context) *exec.Cmd {
 
 // startArgs is the command line. What ha's promises rest on comes last, so that
 // neither my.cnf nor Options can take it back.
-func (s *Server) startArgs(fl flavor.Flavor, initFile string, w ownSettings) []string {
+func (s *startOptions) startArgs(fl flavor.Flavor, initFile string, w ownSettings) []string {
 	c := s.cfg
 	args := s.firstArgs()
 	if c.DefaultsFile == "" {
@@ -79,7 +79,7 @@ func (s *Server) startArgs(fl flavor.Flavor, initFile string, w ownSettings) []s
 	start := flavor.Startup{
 		Logs:          []string{"--log-bin=" + w.Binary.Base, "--log-bin-index=" + w.Binary.Index, "--relay-log=" + w.Relay.Base, "--relay-log-index=" + w.Relay.Index},
 		InitFile:      initFile,
-		SkipPersisted: len(s.persisted(false)) > 0,
+		SkipPersisted: len(s.files.persisted(false)) > 0,
 	}
 	if c.Host != "" {
 		start.Listen = append(start.Listen, "--bind-address="+c.bindAddress())

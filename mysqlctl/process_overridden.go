@@ -53,7 +53,7 @@ func why(name string) string {
 }
 
 // sayOverridden names each option of the user's that the command line sets otherwise.
-func (s *Server) sayOverridden(theirs map[string]string, args []string) {
+func (s *startOptions) sayOverridden(theirs map[string]string, args []string) {
 	for _, o := range overridden(s.asPlaced(theirs), args) {
 		name, _, _ := strings.Cut(o[0], "=")
 		s.log.Warn("ha sets this option of mysqld otherwise", "configured", o[0], "used", o[1], "why", why(name))
@@ -78,7 +78,7 @@ type Otherwise struct {
 }
 
 // Started tells it of this one.
-func (s *Server) Started(ctx context.Context) (Started, error) {
+func (s *startOptions) Started(ctx context.Context) (Started, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return Started{}, err
@@ -87,12 +87,12 @@ func (s *Server) Started(ctx context.Context) (Started, error) {
 	if err != nil {
 		return Started{}, err
 	}
-	w, err := s.where()
+	w, err := s.files.where()
 	if err != nil {
 		return Started{}, err
 	}
-	st := Started{Args: s.startArgs(fl, s.initFile(), w)}
-	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID())); err == nil && s.PID() != 0 {
+	st := Started{Args: s.startArgs(fl, initFileOf(s.cfg.Socket), w)}
+	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.proc.PID())); err == nil && s.proc.PID() != 0 {
 		all := strings.Split(strings.TrimRight(string(line), "\x00"), "\x00")
 		first := slices.IndexFunc(all, func(arg string) bool { return strings.HasPrefix(arg, "--defaults-file=") || arg == "--no-defaults" })
 		st.Running, st.Args = true, all[max(first, 0):] // before them is the program, and who runs it
@@ -108,7 +108,7 @@ func (s *Server) Started(ctx context.Context) (Started, error) {
 }
 
 // Overridden returns them in pairs: as it is configured, and as mysqld would be started.
-func (s *Server) Overridden(ctx context.Context) ([][2]string, error) {
+func (s *startOptions) Overridden(ctx context.Context) ([][2]string, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (s *Server) Overridden(ctx context.Context) ([][2]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := s.settings(theirs)
+	w, err := s.files.settings(theirs)
 	if err != nil {
 		return nil, err
 	}
@@ -125,9 +125,9 @@ func (s *Server) Overridden(ctx context.Context) ([][2]string, error) {
 }
 
 // asPlaced has the options about logs in the form that ha gives them.
-func (s *Server) asPlaced(theirs map[string]string) map[string]string {
+func (s *startOptions) asPlaced(theirs map[string]string) map[string]string {
 	out := maps.Clone(theirs)
-	wanted := s.wanted(theirs)
+	wanted := s.files.wanted(theirs)
 	for name, value := range map[string]string{
 		"log_bin": wanted.Binary.Base, "log_bin_index": wanted.Binary.Index, "relay_log": wanted.Relay.Base, "relay_log_index": wanted.Relay.Index,
 	} {

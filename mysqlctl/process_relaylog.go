@@ -9,7 +9,7 @@ import (
 // theirs, and after it has changed, as it does with each new container, mysqld begins new
 // ones: what was received and acknowledged, and not applied yet, is forgotten. So they keep
 // the name they have.
-func (s *Server) relayLogName() string {
+func (s *dataFiles) relayLogName() string {
 	found, err := filepath.Glob(filepath.Join(s.cfg.DataDir, "*relay-bin.index"))
 	switch {
 	case err == nil && len(found) == 1:

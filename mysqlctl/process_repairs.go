@@ -45,7 +45,7 @@ func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
 	}
 }
 
-func (s *Server) restoreCarriedPersisted() {
+func (s *dataFiles) restoreCarriedPersisted() {
 	if err := adoptPersisted(s.cfg.DataDir); err != nil {
 		s.log.Warn("the variables that were persisted before the rebuild are not restored", "err", err)
 	}

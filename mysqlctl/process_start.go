@@ -38,7 +38,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 	if err := os.MkdirAll(s.cfg.DataDir, 0o750); err != nil {
 		return err
 	}
-	if err := s.giveAway(s.cfg.DataDir); err != nil {
+	if err := s.cfg.chown(s.cfg.DataDir); err != nil {
 		return err
 	}
 	log, err := s.openLog()
@@ -124,24 +124,25 @@ func (s *Server) Start(ctx context.Context) error {
 	runRepairs(s.repairsAfterStart(ctx, fill))
 	// Before anybody can write: what a client makes later is in the log.
 	s.began.Store(s.untouched(ctx))
-	s.log.Info("mysqld started", "pid", proc.pid, "server_uuid", s.info.UUID, "version", s.info.Version)
+	info := s.lastInfo()
+	s.log.Info("mysqld started", "pid", proc.pid, "server_uuid", info.UUID, "version", info.Version)
 	return nil
 }
 
 // openLog opens mysqld's error log, which its user may write.
-func (s *Server) openLog() (*os.File, error) {
+func (s *serverProcess) openLog() (*os.File, error) {
 	out, err := os.OpenFile(s.cfg.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.giveAway(s.cfg.LogFile); err != nil {
+	if err := s.cfg.chown(s.cfg.LogFile); err != nil {
 		return nil, errors.Join(err, out.Close())
 	}
 	return out, nil
 }
 
 // spawn starts mysqld as a child in its own session.
-func (s *Server) spawn(args []string) (*process, error) {
+func (s *serverProcess) spawn(args []string) (*process, error) {
 	out, err := s.openLog()
 	if err != nil {
 		return nil, err
@@ -173,7 +174,7 @@ func (s *Server) becomeReady(ctx context.Context, proc *process) error {
 	for {
 		select {
 		case <-proc.exited:
-			_ = os.Remove(s.initFile())
+			_ = os.Remove(initFileOf(s.cfg.Socket))
 			if other := s.findRunning(); other != 0 {
 				return cameFirst(other) // ours met its locks: it waits for some files and ends at others
 			}
@@ -203,12 +204,12 @@ func (s *Server) becomeReady(ctx context.Context, proc *process) error {
 
 func cameFirst(pid int) error { return fmt.Errorf("%w: process %d came first", ErrRunning, pid) }
 
-// giveAway makes mysqld's user the owner of path, when the agent is root.
-func (s *Server) giveAway(path string) error {
-	if s.cfg.User == "" || s.cfg.User == "root" || os.Geteuid() != 0 {
+// chown makes mysqld's user the owner of path, when the agent is root.
+func (c Config) chown(path string) error {
+	if c.User == "" || c.User == "root" || os.Geteuid() != 0 {
 		return nil
 	}
-	u, err := osuser.Lookup(s.cfg.User)
+	u, err := osuser.Lookup(c.User)
 	if err != nil {
 		return err
 	}

@@ -33,8 +33,8 @@ const (
 // SHUTDOWN, RESTART or SIGTERM, and says who. mysqld takes seconds to end then, and may
 // answer OK meanwhile to commits that nobody has acknowledged. "" where mysqld is gone
 // without that, ctx has ended, or it was this Server that has told it.
-func (s *Server) AwaitStop(ctx context.Context) (by string) {
-	p := s.process()
+func (s *serverProcess) AwaitStop(ctx context.Context) (by string) {
+	p := s.current.Load()
 	if p == nil || !p.alive() {
 		return ""
 	}
@@ -70,13 +70,13 @@ var letGo = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d
 
 // LetGo says that the last mysqld on these data, which has ended, answered OK to commits
 // that nobody had acknowledged, as somebody had told it to end. They are in its binary log.
-func (s *Server) LetGo() bool { return letGo.Match(s.lastWords()) }
+func (s *serverProcess) LetGo() bool { return letGo.Match(s.lastWords()) }
 
 // WasStopped says that the last mysqld on these data was told to end, and by whom.
-func (s *Server) WasStopped() string { return stopIn(s.lastWords()) }
+func (s *serverProcess) WasStopped() string { return stopIn(s.lastWords()) }
 
 // lastWords is what the last mysqld has written to its error log.
-func (s *Server) lastWords() []byte {
+func (s *serverProcess) lastWords() []byte {
 	l := &errorLog{path: s.cfg.LogFile}
 	defer l.close()
 	l.open()

@@ -12,7 +12,7 @@ import (
 
 // Ours says that the running mysqld was started by a Server like this, and not by a
 // person, a package or an init system, with whatever settings those give it.
-func (s *Server) Ours() bool {
+func (s *serverProcess) Ours() bool {
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID()))
 	return err != nil || StartedFor(string(args), s.cfg.Socket)
 }
@@ -26,7 +26,7 @@ func StartedFor(args, socket string) bool {
 // Terminate tells mysqld to end in an orderly way, also where it cannot be logged in to,
 // and waits until it is gone. Commits that wait are answered OK: it is for no primary.
 func (s *Server) Terminate(ctx context.Context) error {
-	p := s.process()
+	p := s.current.Load()
 	if p == nil || !p.alive() {
 		return nil
 	}

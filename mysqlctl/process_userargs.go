@@ -116,7 +116,7 @@ func inheritedArgs(all []Inherited) (args []string) {
 }
 
 // userOptions is configuredArgs for building a command line. Start reports an unreadable my.cnf.
-func (s *Server) userOptions() (own []string, inherited []Inherited) {
+func (s *startOptions) userOptions() (own []string, inherited []Inherited) {
 	ctx, cancel := context.WithTimeout(context.Background(), boundConfigured)
 	defer cancel()
 	own, inherited, _ = configuredArgs(ctx, s.cfg)
@@ -124,7 +124,7 @@ func (s *Server) userOptions() (own []string, inherited []Inherited) {
 }
 
 // userArgs is the part of the command line that follows from the user's configuration.
-func (s *Server) userArgs(fl flavor.Flavor) []string {
+func (s *startOptions) userArgs(fl flavor.Flavor) []string {
 	own, inherited := s.userOptions()
 	args := slices.Concat(s.cfg.Options, inheritedArgs(inherited))
 	all := options(slices.Concat(own, args))
@@ -137,7 +137,7 @@ func (s *Server) userArgs(fl flavor.Flavor) []string {
 // userInitArgs begins the command line of --initialize. That loads no plugins and rejects their
 // options, so a configuration with plugins is passed with --loose. The first start still rejects
 // an option that is misspelled. piped is for mysqldCommand.
-func (s *Server) userInitArgs() (args, piped []string) {
+func (s *startOptions) userInitArgs() (args, piped []string) {
 	own, inherited := s.userOptions()
 	static := inheritedArgs(slices.DeleteFunc(inherited, func(i Inherited) bool { return i.Dynamic }))
 	all := slices.Concat(own, static)
@@ -166,7 +166,7 @@ func (s *Server) userInitArgs() (args, piped []string) {
 }
 
 // inheritedStatements set the inherited variables that have no option, unless they are persisted.
-func (s *Server) inheritedStatements() string {
+func (s *startOptions) inheritedStatements() string {
 	var persisted map[string]any
 	if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, persistedFile)); err == nil {
 		_ = json.Unmarshal(text, &persisted) // mysqld reports a damaged file

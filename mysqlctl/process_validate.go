@@ -22,7 +22,7 @@ var unknownOption = regexp.MustCompile(`unknown (?:variable|option) '(?:--)?([^=
 // ValidateConfig runs the installed mysqld with --validate-config and the options of the next start.
 // The server must be running: validation loads neither components nor installed plugins, so only the
 // running server can tell their options from misspelt ones.
-func (s *Server) ValidateConfig(ctx context.Context) error {
+func (s *startOptions) ValidateConfig(ctx context.Context) error {
 	fl, err := s.installed(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
@@ -34,7 +34,7 @@ func (s *Server) ValidateConfig(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
 	}
-	w, err := s.settings(theirs)
+	w, err := s.files.settings(theirs)
 	if err != nil {
 		return err
 	}
@@ -71,17 +71,17 @@ func (s *Server) ValidateConfig(ctx context.Context) error {
 
 // isExtensionOption reports whether an option belongs to a component or an installed plugin of the
 // running server.
-func (s *Server) isExtensionOption(ctx context.Context, name string) (bool, error) {
-	fl, err := s.flavor()
+func (s *startOptions) isExtensionOption(ctx context.Context, name string) (bool, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return false, err
 	}
-	isVariable, err := fl.HasVariable(ctx, s.read, name)
+	isVariable, err := fl.HasVariable(ctx, s.conn.read, name)
 	if err != nil {
 		return false, err
 	}
 	known := isVariable && strings.Contains(name, ".") // the variables of components have a dot
-	err = s.read(ctx, func(rows *sql.Rows) error {
+	err = s.conn.read(ctx, func(rows *sql.Rows) error {
 		for rows.Next() {
 			var plugin, status string
 			if err := rows.Scan(&plugin, &status); err != nil {

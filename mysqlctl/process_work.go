@@ -54,7 +54,7 @@ func (w Work) Busy(before Work, d time.Duration) bool {
 // Starting gives a context for a start of this server, which ends after d. Where it is to be
 // patient it goes on while mysqld does something, and ends when that has done nothing for d:
 // recovery, an upgrade and many tablespaces take as long as they take.
-func (s *Server) Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if !s.cfg.Patient {
 		return context.WithTimeout(ctx, d)
 	}
@@ -77,7 +77,7 @@ func (s *Server) Starting(ctx context.Context, d time.Duration) (context.Context
 }
 
 // withWork adds to the progress of a clone what the threads of its session have done.
-func (s *Server) withWork(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
+func (s *cloner) withWork(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
 	if progress == nil {
 		return nil
 	}
@@ -100,14 +100,14 @@ func (s *Server) withWork(ctx context.Context, session uint64, progress func(Clo
 }
 
 // workOf is the processor time of a session's thread, and of those that it has begun.
-func (s *Server) workOf(ctx context.Context, session uint64) (time.Duration, error) {
-	fl, err := s.flavor()
+func (s *cloner) workOf(ctx context.Context, session uint64) (time.Duration, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return 0, err
 	}
 	var sum time.Duration
-	pid := s.PID()
-	threads, err := fl.OSThreads(ctx, s.read, session)
+	pid := s.proc.PID()
+	threads, err := fl.OSThreads(ctx, s.conn.read, session)
 	for _, thread := range threads {
 		// A thread that has ended, or a kernel without schedstat, counts as 0.
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/schedstat", pid, thread))

@@ -25,55 +25,55 @@ const stopPatience = 40 * time.Millisecond
 
 // Position reads what the server has received and executed, in this order. It is
 // a final position only where nothing can be added: see SealReplica and Fence.
-func (s *Server) Position(ctx context.Context) (Position, error) {
-	fl, err := s.flavor()
+func (s *replicaRole) Position(ctx context.Context) (Position, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return Position{}, err
 	}
-	pos, _, err := fl.Position(ctx, s.read)
+	pos, _, err := fl.Position(ctx, s.conn.read)
 	return pos, err
 }
 
 // SealReplica stops the receiver of every channel, sees that it is stopped, and
 // then reads the position. Nothing is acknowledged after it returned: the position
 // is final. The applier goes on. Takes 5 ms. ErrNotSealed if a receiver still runs.
-func (s *Server) SealReplica(ctx context.Context) (Position, error) {
-	fl, err := s.flavor()
+func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return Position{}, err
 	}
-	if err := s.awaitPending(ctx, flavor.StartsReceiver); err != nil {
+	if err := s.conn.awaitPending(ctx, flavor.StartsReceiver); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
-	if len(s.pending.with(flavor.ChangesChannel)) > 0 { // STOP would wait for that, even with nothing to stop
-		if pos, running, err := fl.Position(ctx, s.read); err != nil || running == 0 {
+	if len(s.conn.pending.with(flavor.ChangesChannel)) > 0 { // STOP would wait for that, even with nothing to stop
+		if pos, running, err := fl.Position(ctx, s.conn.read); err != nil || running == 0 {
 			return pos, err
 		}
 	}
-	if err := s.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
+	if err := s.conn.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
 		return Position{}, fmt.Errorf("stop receiver: %w", err)
 	}
-	pos, running, err := fl.Position(ctx, s.read)
+	pos, running, err := fl.Position(ctx, s.conn.read)
 	if err == nil && running > 0 {
 		return Position{}, fmt.Errorf("%w: %d receivers run", ErrNotSealed, running)
 	}
 	return pos, err
 }
 
-func (s *Server) applier(ctx context.Context) (flavor.ApplierStatus, error) {
-	fl, err := s.flavor()
+func (s *replicaRole) applier(ctx context.Context) (flavor.ApplierStatus, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return flavor.ApplierStatus{}, err
 	}
-	return fl.ApplierStatus(ctx, s.read)
+	return fl.ApplierStatus(ctx, s.conn.read)
 }
 
 // Drain waits until everything that was received when it began is executed, and
 // returns the executed set. It starts an applier that is stopped without an error.
 // A transaction that was received in part does not hold it up. ErrApplier if the
 // applier stands on an error. 1 ms where there is nothing to drain.
-func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
-	fl, err := s.flavor()
+func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return gtid.Set{}, err
 	}
@@ -105,7 +105,7 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 			}
 			started = true
 		}
-		if err := fl.WaitExecuted(ctx, s.read, first.Received, drainSlice); err != nil {
+		if err := fl.WaitExecuted(ctx, s.conn.read, first.Received, drainSlice); err != nil {
 			return a.Executed, fmt.Errorf("drain: %w", err)
 		}
 		if time.Since(checked) > time.Second {
@@ -119,27 +119,27 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 
 // noLongerSource switches the source side of semi-sync off: the applier would wait for ever for an
 // acknowledgement. It is on if somebody set it, or if a seal overtook a former primary's Follow.
-func (s *Server) noLongerSource(ctx context.Context) error {
-	st, err := s.Status(ctx)
+func (s *replicaRole) noLongerSource(ctx context.Context) error {
+	st, err := s.monitor.Status(ctx)
 	if err != nil || !st.Source.Enabled {
 		return err
 	}
-	if err := s.Fence(ctx); err != nil { // no client's commit may be let go by it
+	if err := s.source.Fence(ctx); err != nil { // no client's commit may be let go by it
 		return err
 	}
-	return s.ConfigureSource(ctx, 0)
+	return s.source.ConfigureSource(ctx, 0)
 }
 
 // StopApplier stops the applier without a wait for the rest of a transaction that
 // was received in part: STOP REPLICA waits a minute for it. So the threads that have
 // such a transaction open are KILLed, which rolls it back; it is applied anew when it
 // is complete. The receiver has to be stopped.
-func (s *Server) StopApplier(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *replicaRole) StopApplier(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
-	if err := s.awaitPending(ctx, flavor.ChangesChannel); err != nil {
+	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return fmt.Errorf("stop applier: %w", err)
 	}
 	a, err := s.applier(ctx)
@@ -150,7 +150,7 @@ func (s *Server) StopApplier(ctx context.Context) error {
 		return nil
 	}
 	stopped := make(chan error, 1)
-	go func() { stopped <- s.exec(ctx, fl.StopReplica(flavor.ApplierThread)) }()
+	go func() { stopped <- s.conn.exec(ctx, fl.StopReplica(flavor.ApplierThread)) }()
 	began := time.Now()
 	patience := time.NewTimer(stopPatience)
 	defer patience.Stop()
@@ -174,17 +174,17 @@ func (s *Server) StopApplier(ctx context.Context) error {
 
 // killApplier KILLs the coordinator, and the workers that apply what is not received
 // completely. The others end by themselves, at the end of their transactions.
-func (s *Server) killApplier(ctx context.Context, fl flavor.Flavor) error {
+func (s *replicaRole) killApplier(ctx context.Context, fl flavor.Flavor) error {
 	pos, err := s.Position(ctx)
 	if err != nil {
 		return err
 	}
-	ids, err := fl.ApplierSessions(ctx, s.read, pos.All())
+	ids, err := fl.ApplierSessions(ctx, s.conn.read, pos.All())
 	if err != nil {
 		return err
 	}
 	for _, id := range ids {
-		if err := s.killSession(id, 0); err != nil {
+		if err := s.conn.killSession(id, 0); err != nil {
 			return fmt.Errorf("end applier thread %d: %w", id, err)
 		}
 	}
@@ -194,8 +194,8 @@ func (s *Server) killApplier(ctx context.Context, fl flavor.Flavor) error {
 // ResetReplica removes the replication channels of a server that is a primary now:
 // housekeeping after writes are open. 30 ms. Refused (ErrApplier) while something
 // received is not executed: it would be lost.
-func (s *Server) ResetReplica(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *replicaRole) ResetReplica(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
@@ -212,10 +212,10 @@ func (s *Server) ResetReplica(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.execWhole(ctx, fl.ResetReplica()); err != nil {
+	if err := s.conn.execWhole(ctx, fl.ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
 	}
-	return s.forgetRefill() // a primary's tables are as they are
+	return s.files.forgetRefill() // a primary's tables are as they are
 }
 
 // SetReplicaAck makes the receiver acknowledge, or not, and verifies it: the flag
@@ -223,15 +223,15 @@ func (s *Server) ResetReplica(ctx context.Context) error {
 // is the only acknowledger, commits wait for up to a second meanwhile: do not do
 // it then. A receiver that is stopped stays so. Nothing to do if one runs that is so already.
 // Off holds for one that cannot connect too: it was started with the flag off.
-func (s *Server) SetReplicaAck(ctx context.Context, on bool) error {
-	fl, err := s.flavor()
+func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
-	if err := s.awaitPending(ctx, flavor.ChangesChannel); err != nil {
+	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
-	st, err := s.Status(ctx)
+	st, err := s.monitor.Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (s *Server) SetReplicaAck(ctx context.Context, on bool) error {
 		return nil
 	}
 	if runs {
-		if err := s.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
+		if err := s.conn.exec(ctx, fl.StopReplica(flavor.ReceiverThread)); err != nil {
 			return fmt.Errorf("stop receiver: %w", err)
 		}
 	}
@@ -250,7 +250,7 @@ func (s *Server) SetReplicaAck(ctx context.Context, on bool) error {
 	if !runs {
 		return nil
 	}
-	if err := s.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
+	if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
 		return fmt.Errorf("start receiver: %w", err)
 	}
 	err = s.awaitReceiver(ctx, on)
@@ -267,8 +267,8 @@ const lazyRelaySync = 10000
 
 // setAckFlag sets the flag; the receiver is stopped. What it acknowledges from
 // then on is on disk, with all that it received before.
-func (s *Server) setAckFlag(ctx context.Context, on bool) error {
-	fl, err := s.flavor()
+func (s *replicaRole) setAckFlag(ctx context.Context, on bool) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
@@ -284,22 +284,22 @@ func (s *Server) setAckFlag(ctx context.Context, on bool) error {
 		if err := s.syncRelayLogs(ctx); err != nil {
 			return err
 		}
-	} else if err := s.exec(ctx, "SET GLOBAL sync_relay_log = "+strconv.Itoa(lazyRelaySync)); err != nil {
+	} else if err := s.conn.exec(ctx, "SET GLOBAL sync_relay_log = "+strconv.Itoa(lazyRelaySync)); err != nil {
 		return err
 	}
-	return s.exec(ctx, "SET GLOBAL "+fl.Name(flavor.SemiSyncReplicaEnabled)+" = "+value)
+	return s.conn.exec(ctx, "SET GLOBAL "+fl.Name(flavor.SemiSyncReplicaEnabled)+" = "+value)
 }
 
 // syncRelayLogs makes the receiver sync each event from now on, and what it has
 // written already.
-func (s *Server) syncRelayLogs(ctx context.Context) error {
+func (s *replicaRole) syncRelayLogs(ctx context.Context) error {
 	var base string
-	if err := s.readOne(ctx, []any{&base}, "SELECT @@global.relay_log_basename"); err != nil {
+	if err := s.conn.readOne(ctx, []any{&base}, "SELECT @@global.relay_log_basename"); err != nil {
 		return err
 	}
 	// It may be 1 because the server was started a moment ago, and have been another while
 	// it received: so the files are synced whatever it was.
-	if err := s.exec(ctx, "SET GLOBAL sync_relay_log = 1"); err != nil {
+	if err := s.conn.exec(ctx, "SET GLOBAL sync_relay_log = 1"); err != nil {
 		return err
 	}
 	files, err := filepath.Glob(base + ".*")
@@ -329,14 +329,14 @@ const receiverPoll = 2 * time.Millisecond
 // wanted. An error it stands on, or has met while connecting, is returned at once.
 // It asks for no more than that: Status costs the server ten times as much, and more
 // than one of them waits here while clients wait for a new primary.
-func (s *Server) awaitReceiver(ctx context.Context, ack bool) error {
-	fl, err := s.flavor()
+func (s *replicaRole) awaitReceiver(ctx context.Context, ack bool) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
 	last := errors.New("no channel")
 	for {
-		r, err := fl.Receiver(ctx, s.read)
+		r, err := fl.Receiver(ctx, s.conn.read)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return err

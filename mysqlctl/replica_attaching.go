@@ -36,12 +36,12 @@ type attaching struct {
 }
 
 // adjustNetTimeout gives a receiver more time if its source is connected but sends nothing.
-func (s *Server) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, r *ReplicaStatus) {
+func (s *statusMonitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, r *ReplicaStatus) {
 	now := time.Now()
 	name := "@@global." + fl.Name(flavor.ReplicaNetTimeout)
 	if !s.attaching.isKnown() {
 		var has int
-		if err := s.readOne(ctx, []any{&has}, "SELECT "+name); err != nil {
+		if err := s.conn.readOne(ctx, []any{&has}, "SELECT "+name); err != nil {
 			return
 		}
 		s.attaching.note(slices.Index(attachTimeouts, has))
@@ -51,7 +51,7 @@ func (s *Server) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, r *Repl
 		return
 	}
 	seconds := attachTimeouts[next]
-	if err := s.exec(ctx, fmt.Sprintf("SET %s = %d", name, seconds)); err != nil {
+	if err := s.conn.exec(ctx, fmt.Sprintf("SET %s = %d", name, seconds)); err != nil {
 		s.log.Debug("a receiver is not given its timeout", "seconds", seconds, "err", err)
 		return
 	}

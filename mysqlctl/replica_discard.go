@@ -8,8 +8,8 @@ import (
 // DiscardReceived throws away what was received and is not applied, and the
 // channel with it. The caller knows that it was never acknowledged to a client.
 // Nothing to do where there is no channel.
-func (s *Server) DiscardReceived(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *replicaRole) DiscardReceived(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (s *Server) DiscardReceived(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.execWhole(ctx, fl.ResetReplica()); err != nil {
+	if err := s.conn.execWhole(ctx, fl.ResetReplica()); err != nil {
 		return fmt.Errorf("discard received: %w", err)
 	}
 	return nil

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"ha/coded"
 )
 
 // filterBound is how long the server has to say what it leaves out.
@@ -23,8 +25,8 @@ type filters struct {
 
 // filterProblems says what is left out, as far as it is known. The question may hang behind
 // commits that wait, so it is asked where there are none, and not waited for.
-func (s *Server) filterProblems(st *Status) []Problem {
-	p, err := s.connected()
+func (s *statusMonitor) filterProblems(st *Status) []Problem {
+	p, err := s.conn.connected()
 	if err != nil {
 		return nil
 	}
@@ -41,10 +43,10 @@ func (s *Server) filterProblems(st *Status) []Problem {
 	return nil
 }
 
-func (s *Server) readFilters(of *pool) {
+func (s *statusMonitor) readFilters(of *pool) {
 	ctx, cancel := context.WithTimeout(context.Background(), filterBound)
 	defer cancel()
-	f, err := of.flavor.Filters(ctx, s.read, s.cfg.Account.User)
+	f, err := of.flavor.Filters(ctx, s.conn.read, s.cfg.Account.User)
 	if err != nil {
 		s.log.Debug("filters not known", "err", err)
 		return
@@ -52,12 +54,12 @@ func (s *Server) readFilters(of *pool) {
 	var found []Problem
 	for option, schemas := range map[string]string{"binlog-do-db": f.BinlogDoDB, "binlog-ignore-db": f.BinlogIgnoreDB} {
 		if schemas != "" && (option == "binlog-do-db" || namesData(schemas)) {
-			found = append(found, Problem{"HA-BINLOG-FILTER", fmt.Sprintf("%s=%s keeps changes out of the binary log: their commits wait for nobody, and the rows are on this host only. "+
+			found = append(found, Problem{coded.CodeBinlogFilter, fmt.Sprintf("%s=%s keeps changes out of the binary log: their commits wait for nobody, and the rows are on this host only. "+
 				"Take it out of its configuration, restart mysqld, and copy the others again from this one (ha rebuild --node NODE --from THIS)", option, schemas)})
 		}
 	}
 	if len(f.Applier) > 0 {
-		found = append(found, Problem{"HA-FILTER", strings.Join(f.Applier, ", ") + " leaves out data when this server is a replica: take it out of its configuration, and restart mysqld"})
+		found = append(found, Problem{coded.CodeFilter, strings.Join(f.Applier, ", ") + " leaves out data when this server is a replica: take it out of its configuration, and restart mysqld"})
 	}
 	slices.SortFunc(found, func(a, b Problem) int { return strings.Compare(a.Text, b.Text) })
 	s.filters.mu.Lock()

@@ -27,24 +27,24 @@ import (
 // ErrNotFenced and ErrWaitingCommits where the server may be a primary with commits
 // on their way; ErrNotConnected where all is set up and the receiver tries on, as
 // the source does not answer, or not within ctx.
-func (s *Server) Follow(ctx context.Context, src Source, ack bool) error {
+func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	// Switching the source side off lets waiting commits go: there must be none.
-	if err := s.Fence(ctx); err != nil {
+	if err := s.source.Fence(ctx); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
-	if err := s.awaitPending(ctx, flavor.ChangesChannel|flavor.ChangesSource); err != nil {
+	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel|flavor.ChangesSource); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
-	st, err := s.Status(ctx)
+	st, err := s.monitor.Status(ctx)
 	if err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
-	fl, err := s.flavor()
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
 	// Replication's own threads heed it: with it they cannot write down where they are.
-	if err := s.exec(ctx, "SET GLOBAL "+fl.Name(flavor.TransactionReadOnly)+" = OFF"); err != nil {
+	if err := s.conn.exec(ctx, "SET GLOBAL "+fl.Name(flavor.TransactionReadOnly)+" = OFF"); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
 	known := true
@@ -87,16 +87,16 @@ func (s *Server) Follow(ctx context.Context, src Source, ack bool) error {
 
 // delay has the applier wait as long as is configured. A new channel has no delay, nor have data
 // that were copied.
-func (s *Server) delay(ctx context.Context, st *Status) error {
+func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 	if s.cfg.Delay == 0 || st.Replica != nil && st.Replica.Delay == s.cfg.Delay {
 		return nil
 	}
-	fl, err := s.flavor()
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
 	for _, statement := range []string{fl.StopReplica(flavor.ApplierThread), fl.SetDelay(s.cfg.Delay)} {
-		if err := s.execWhole(ctx, statement); err != nil {
+		if err := s.conn.execWhole(ctx, statement); err != nil {
 			return err
 		}
 	}
@@ -107,11 +107,11 @@ func (s *Server) delay(ctx context.Context, st *Status) error {
 }
 
 // KeepDelay has a replica that replicates already wait as long as is configured.
-func (s *Server) KeepDelay(ctx context.Context) error {
+func (s *replicaRole) KeepDelay(ctx context.Context) error {
 	if s.cfg.Delay == 0 {
 		return nil
 	}
-	st, err := s.Status(ctx)
+	st, err := s.monitor.Status(ctx)
 	if err != nil || st.Replica == nil || st.Replica.Delay == s.cfg.Delay || st.Replica.SQLState != "Yes" {
 		return err
 	}
@@ -127,9 +127,9 @@ const (
 )
 
 // awaitUnheard waits until a former primary listens for no acknowledgement any more, unless an acker stays.
-func (s *Server) awaitUnheard(ctx context.Context) error {
+func (s *replicaRole) awaitUnheard(ctx context.Context) error {
 	for end := time.Now().Add(ackersLeave); time.Now().Before(end); {
-		st, err := s.Status(ctx)
+		st, err := s.monitor.Status(ctx)
 		if err != nil {
 			return err
 		}
@@ -149,14 +149,14 @@ func (st *Status) hasAckers() bool {
 // startApplying starts the applier, which must not wait for acks. To switch the source side of a former
 // primary off takes up to a second while it listens for them, and whoever logs in or reads a global
 // variable would wait for as long: clients that look for the next primary do.
-func (s *Server) startApplying(ctx context.Context, st Status) error {
+func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 	if st.Source.Enabled {
 		if st.hasAckers() {
 			if err := s.awaitUnheard(ctx); err != nil {
 				return err
 			}
 		}
-		if err := s.ConfigureSource(ctx, 0); err != nil {
+		if err := s.source.ConfigureSource(ctx, 0); err != nil {
 			return err
 		}
 	}
@@ -177,7 +177,7 @@ func follows(r *ReplicaStatus, src Source) bool {
 }
 
 // changeSource points the channel at src, with the verification that ctx asks for.
-func (s *Server) changeSource(ctx context.Context, statement func(Source, *flavor.TLS) string, src Source) error {
+func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *flavor.TLS) string, src Source) error {
 	var verify *flavor.TLS
 	if t, ok := trustOf(ctx); ok {
 		if err := s.Keep(t); err != nil {
@@ -186,12 +186,12 @@ func (s *Server) changeSource(ctx context.Context, statement func(Source, *flavo
 		settings := t.settings()
 		verify = &settings
 	}
-	return s.execWhole(ctx, statement(src, verify))
+	return s.conn.execWhole(ctx, statement(src, verify))
 }
 
 // followFirst sets up a channel where there is none.
-func (s *Server) followFirst(ctx context.Context, src Source, ack bool) error {
-	fl, err := s.flavor()
+func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
@@ -201,15 +201,15 @@ func (s *Server) followFirst(ctx context.Context, src Source, ack bool) error {
 	if err := s.setAckFlag(ctx, ack); err != nil {
 		return err
 	}
-	if err := s.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
+	if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
 		return err
 	}
 	return s.awaitReceiver(ctx, ack)
 }
 
 // followOn starts what is stopped of a channel that is right.
-func (s *Server) followOn(ctx context.Context, st Status, ack bool) error {
-	fl, err := s.flavor()
+func (s *replicaRole) followOn(ctx context.Context, st Status, ack bool) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
@@ -217,7 +217,7 @@ func (s *Server) followOn(ctx context.Context, st Status, ack bool) error {
 		return err
 	}
 	if st.Replica.IOState == "No" {
-		if err := s.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
+		if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
 			return err
 		}
 		return s.awaitReceiver(ctx, ack)
@@ -226,8 +226,8 @@ func (s *Server) followOn(ctx context.Context, st Status, ack bool) error {
 }
 
 // repoint leads an existing channel to another source.
-func (s *Server) repoint(ctx context.Context, src Source, ack bool) error {
-	fl, err := s.flavor()
+func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
@@ -252,7 +252,7 @@ func (s *Server) repoint(ctx context.Context, src Source, ack bool) error {
 		// The applier died within the last millisecond. It must not acknowledge.
 		return errors.Join(fmt.Errorf("%w: %s", ErrReceivedLost, lost), s.setAckFlag(ctx, false))
 	}
-	if err := s.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
+	if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
 		return err
 	}
 	return s.awaitReceiver(ctx, ack)
@@ -260,7 +260,7 @@ func (s *Server) repoint(ctx context.Context, src Source, ack bool) error {
 
 // keepReceived makes sure that CHANGE REPLICATION SOURCE throws away nothing that
 // is received only: the applier runs, or has executed all.
-func (s *Server) keepReceived(ctx context.Context) error {
+func (s *replicaRole) keepReceived(ctx context.Context) error {
 	a, err := s.applier(ctx)
 	if err != nil || a.Running > 0 || a.Drained() {
 		return err

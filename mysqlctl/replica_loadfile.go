@@ -11,8 +11,8 @@ import (
 // removeLoadFile removes what an applier left that was ended while it started: an applier
 // tries the directory for its files with one of this name, and applies nothing where there is
 // one already (seen in 9.7.4: "Can't create/write to file", error 17).
-func (s *Server) removeLoadFile(ctx context.Context, fl flavor.Flavor) error {
-	file, err := fl.LoadFile(ctx, s.read)
+func (s *replicaRole) removeLoadFile(ctx context.Context, fl flavor.Flavor) error {
+	file, err := fl.LoadFile(ctx, s.conn.read)
 	if err != nil {
 		return err
 	}

@@ -13,12 +13,12 @@ var ErrNoGTIDs = errors.New("the source gives its transactions no GTIDs")
 
 // Origin gives the source that this server replicates from, with the account that it does so
 // with: they are in the server's own tables.
-func (s *Server) Origin(ctx context.Context) (Source, error) {
-	fl, err := s.flavor()
+func (s *replicaRole) Origin(ctx context.Context) (Source, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return Source{}, err
 	}
-	src, autoPosition, err := fl.SavedSource(ctx, s.read)
+	src, autoPosition, err := fl.SavedSource(ctx, s.conn.read)
 	if err != nil || autoPosition { // auto-positioning requires GTIDs
 		return src, err
 	}
@@ -27,7 +27,7 @@ func (s *Server) Origin(ctx context.Context) (Source, error) {
 
 // sourceHasGTIDs asks the source. If that does not answer, a transaction of another server here
 // is taken as proof.
-func (s *Server) sourceHasGTIDs(ctx context.Context, src Source) error {
+func (s *replicaRole) sourceHasGTIDs(ctx context.Context, src Source) error {
 	has := false
 	f, err := ConnectForeign(ctx, src)
 	if err == nil {
@@ -35,7 +35,7 @@ func (s *Server) sourceHasGTIDs(ctx context.Context, src Source) error {
 		has, err = f.flavor.HasGTIDs(ctx, f.read)
 	} else {
 		var st Status
-		st, err = s.Status(ctx)
+		st, err = s.monitor.Status(ctx)
 		has = !st.Executed.Minus(st.Executed.Only(st.ServerUUID)).IsEmpty()
 	}
 	switch {
@@ -49,13 +49,13 @@ func (s *Server) sourceHasGTIDs(ctx context.Context, src Source) error {
 
 // Rejoin leads the server to a source by an account of its own, as before an agent came. Its
 // receiver starts when the server is started the next time.
-func (s *Server) Rejoin(ctx context.Context, src Source) error {
-	fl, err := s.flavor()
+func (s *replicaRole) Rejoin(ctx context.Context, src Source) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
 	for _, statement := range []string{fl.StopReplica(flavor.BothThreads), fl.RestoreChannel(src)} {
-		if err := s.execWhole(ctx, statement); err != nil {
+		if err := s.conn.execWhole(ctx, statement); err != nil {
 			return err
 		}
 	}

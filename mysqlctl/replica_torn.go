@@ -12,7 +12,7 @@ import (
 // over it, or found no room. The source sends its transaction again, from the beginning,
 // and what was received in whole stays. Until 8.4 the applier stands at such an event for
 // good.
-func (s *Server) mendRelayLog(index string) {
+func (s *dataFiles) mendRelayLog(index string) {
 	files, err := s.logFiles(s.inDir(index))
 	if err != nil || len(files) == 0 {
 		return // it receives nothing yet

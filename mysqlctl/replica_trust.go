@@ -30,9 +30,9 @@ type Certificates struct {
 }
 
 // Certificates asks the server for them, by a login.
-func (s *Server) Certificates(ctx context.Context) (Certificates, error) {
+func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
 	var ca, dir string
-	if err := s.readOne(ctx, []any{&ca, &dir}, "SELECT COALESCE(@@ssl_ca, ''), @@datadir"); err != nil {
+	if err := s.conn.readOne(ctx, []any{&ca, &dir}, "SELECT COALESCE(@@ssl_ca, ''), @@datadir"); err != nil {
 		return Certificates{}, err
 	}
 	var c Certificates
@@ -166,7 +166,7 @@ func (t Trust) file() string {
 
 // Keep writes the CA where mysqld finds it. A receiver reads it each time it connects, so that one whose
 // source has got new certificates needs no word of it.
-func (s *Server) Keep(t Trust) error {
+func (s *replicaRole) Keep(t Trust) error {
 	if t.CA == "" {
 		return nil
 	}
@@ -189,7 +189,7 @@ func (s *Server) Keep(t Trust) error {
 }
 
 // Kept gives what [Server.Keep] wrote of a source last; without a CA: nothing.
-func (s *Server) Kept(source string) Trust {
+func (s *replicaRole) Kept(source string) Trust {
 	t := Trust{Source: source, CA: "?"}
 	text, _ := os.ReadFile(filepath.Join(s.cfg.DataDir, t.file()))
 	t.CA = string(text)
@@ -222,17 +222,17 @@ func (c Channel) Fits(t Trust) bool {
 }
 
 // Channel reads it; no Host: there is none.
-func (s *Server) Channel(ctx context.Context) (Channel, error) {
-	fl, err := s.flavor()
+func (s *replicaRole) Channel(ctx context.Context) (Channel, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return Channel{}, err
 	}
-	c, err := fl.Channel(ctx, s.read)
+	c, err := fl.Channel(ctx, s.conn.read)
 	return Channel{Host: c.Host, Port: c.Port, Connecting: c.Connecting, Verifies: c.TLS.Enabled && c.TLS.CAFile != "", Error: c.Error, tls: c.TLS}, err
 }
 
 // verifies says whether the channel knows its source as it should.
-func (s *Server) verifies(ctx context.Context) (bool, error) {
+func (s *replicaRole) verifies(ctx context.Context) (bool, error) {
 	t, ok := trustOf(ctx)
 	if !ok {
 		return true, nil
@@ -243,31 +243,31 @@ func (s *Server) verifies(ctx context.Context) (bool, error) {
 
 // KnowDonor sets by what the donor of the next clone is known. A clone_ssl_ca of somebody else's stays
 // where there is nothing to know it by.
-func (s *Server) KnowDonor(ctx context.Context, t Trust) error {
-	fl, err := s.flavor()
+func (s *replicaRole) KnowDonor(ctx context.Context, t Trust) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
 	variable := fl.Name(flavor.CloneDonorCA)
 	if t.CA != "" {
-		return errors.Join(s.Keep(t), s.exec(ctx, "SET GLOBAL "+variable+" = "+flavor.Quote(filepath.Join(s.cfg.DataDir, t.file()))))
+		return errors.Join(s.Keep(t), s.conn.exec(ctx, "SET GLOBAL "+variable+" = "+flavor.Quote(filepath.Join(s.cfg.DataDir, t.file()))))
 	}
 	var now string
-	if err := s.readOne(ctx, []any{&now}, "SELECT COALESCE(@@"+variable+", '')"); err != nil || !strings.Contains(now, caPrefix) {
+	if err := s.conn.readOne(ctx, []any{&now}, "SELECT COALESCE(@@"+variable+", '')"); err != nil || !strings.Contains(now, caPrefix) {
 		return err
 	}
-	return s.exec(ctx, "SET GLOBAL "+variable+" = DEFAULT")
+	return s.conn.exec(ctx, "SET GLOBAL "+variable+" = DEFAULT")
 }
 
 // RequireTLS has the accounts of replicas and copies need TLS, or do without. It writes nothing where that is so.
-func (s *Server) RequireTLS(ctx context.Context, on bool) error {
+func (s *accountManager) RequireTLS(ctx context.Context, on bool) error {
 	want, others := "NONE", flavor.AccountsWithTLS
 	if on {
 		want, others = "SSL", flavor.AccountsWithoutTLS
 	}
 	users, err := s.replicationAccounts(ctx, others)
 	for _, user := range users {
-		err = errors.Join(err, s.commit(ctx, "ALTER USER "+flavor.Quote(user)+"@'%' REQUIRE "+want))
+		err = errors.Join(err, s.conn.commit(ctx, "ALTER USER "+flavor.Quote(user)+"@'%' REQUIRE "+want))
 	}
 	return err
 }

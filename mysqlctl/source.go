@@ -21,10 +21,10 @@ const (
 // clients from then on. Otherwise the error is ErrNotFenced, and the SET was taken
 // back (or ErrAbandoned too): commits that wait hold it up, and it lets every new
 // write queue behind it meanwhile. Takes 0.1 ms on an idle server.
-func (s *Server) Fence(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *sourceRole) Fence(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err == nil {
-		err = s.exec(ctx, fl.Fence())
+		err = s.conn.exec(ctx, fl.Fence())
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
@@ -33,7 +33,7 @@ func (s *Server) Fence(ctx context.Context) error {
 	// the same states for a moment.
 	var waiting []uint64
 	for end := time.Now().Add(letGoTime); ; {
-		now, err := fl.WaitingCommits(ctx, s.read)
+		now, err := fl.WaitingCommits(ctx, s.conn.read)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrNotFenced, err)
 		}
@@ -52,57 +52,57 @@ func (s *Server) Fence(ctx context.Context) error {
 }
 
 // FenceQueued reports whether the SET of a Fence waits for its lock. No write can begin while it does.
-func (s *Server) FenceQueued(ctx context.Context) (bool, error) {
-	fl, err := s.flavor()
+func (s *sourceRole) FenceQueued(ctx context.Context) (bool, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return false, err
 	}
-	return fl.FenceQueued(ctx, s.read, s.cfg.Account.User)
+	return fl.FenceQueued(ctx, s.conn.read, s.cfg.Account.User)
 }
 
 // Poison makes a living server unable to acknowledge anything, old or new, by
 // asking for more acknowledgements than there can be: 1 ms, and no lock that a
 // waiting commit holds is needed. ConfigureSource undoes it. Without semi-sync on
 // it does nothing for commits: see Fence.
-func (s *Server) Poison(ctx context.Context) error {
-	fl, err := s.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
+func (s *sourceRole) Poison(ctx context.Context) error {
+	fl, err := s.conn.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
 	if err != nil {
 		return err
 	}
-	return fl.Poison(ctx, s.read, s.exec)
+	return fl.Poison(ctx, s.conn.read, s.conn.exec)
 }
 
 // OpenWrites lets clients write. It is the last step of a promotion, and checks
 // nothing.
-func (s *Server) OpenWrites(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *sourceRole) OpenWrites(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
-	return s.exec(ctx, fl.OpenWrites())
+	return s.conn.exec(ctx, fl.OpenWrites())
 }
 
 // ConfigureSource sets how many acknowledgements a commit waits for, and verifies
 // it: k > 0 with AFTER_SYNC, the endless timeout, wait_no_replica ON and the status
 // ON. k = 0 switches waiting off, which takes a second with replicas attached. A
 // lower k, and 0, let commits that wait for more go: the caller has recorded that.
-func (s *Server) ConfigureSource(ctx context.Context, k int) error {
-	fl, err := s.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
+func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
+	fl, err := s.conn.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
 	if err != nil {
 		return err
 	}
-	if err := s.awaitPending(ctx, flavor.ChangesSource); err != nil {
+	if err := s.conn.awaitPending(ctx, flavor.ChangesSource); err != nil {
 		return err
 	}
-	exec := s.exec
+	exec := s.conn.exec
 	if k <= 0 {
-		exec = s.execWhole
+		exec = s.conn.execWhole
 	}
-	if err := fl.RequireAcks(ctx, s.read, exec, k); err != nil {
+	if err := fl.RequireAcks(ctx, s.conn.read, exec, k); err != nil {
 		return fmt.Errorf("configure source for %d acks: %w", k, err)
 	}
 	for {
-		st, err := fl.SourceStatus(ctx, s.read)
+		st, err := fl.SourceStatus(ctx, s.conn.read)
 		if err != nil {
 			return fmt.Errorf("verify source: %w", err)
 		}
@@ -123,17 +123,17 @@ func (s *Server) ConfigureSource(ctx context.Context, k int) error {
 // The server takes as long over each KILL as the thread that it is for needs to wake up:
 // many seconds for thousands of them on a busy host. So the connections of idle sessions
 // are closed from outside, where that can be done, and they end by themselves.
-func (s *Server) KillClients(ctx context.Context) error {
-	p, err := s.connected()
+func (s *sourceRole) KillClients(ctx context.Context) error {
+	p, err := s.conn.connected()
 	if err != nil {
 		return err
 	}
-	busy, idle, err := p.flavor.Clients(ctx, s.read, s.cfg.Account.User)
+	busy, idle, err := p.flavor.Clients(ctx, s.conn.read, s.cfg.Account.User)
 	if err == nil {
 		err = p.kill(ctx, busy)
 	}
 	if err == nil {
-		err = p.kill(ctx, s.hangUp(ctx, idle))
+		err = p.kill(ctx, s.conn.hangUp(ctx, idle))
 	}
 	return orDeadline(ctx, err)
 }
@@ -143,15 +143,15 @@ func (s *Server) KillClients(ctx context.Context) error {
 // effect later. Commits that wait for an acknowledgement stay: nothing ends them,
 // and ours carry nothing but barriers and accounts. A statement that ignores KILL is
 // remembered as abandoned; ErrAbandoned if it sets super_read_only, which cannot be read then.
-func (s *Server) KillOwnSessions(ctx context.Context) error {
-	p, err := s.connected()
+func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
+	p, err := s.conn.connected()
 	if err != nil {
 		return err
 	}
 	var left map[uint64]string // the statement of each session
 	starts := make(map[uint64]string)
 	err = s.endAll(ctx, "sessions of an earlier agent", func() ([]uint64, error) {
-		statements, err := p.flavor.Statements(ctx, s.read, s.cfg.Account.User)
+		statements, err := p.flavor.Statements(ctx, s.conn.read, s.cfg.Account.User)
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +169,7 @@ func (s *Server) KillOwnSessions(ctx context.Context) error {
 		return slices.Collect(maps.Keys(left)), nil
 	})
 	for id, query := range starts {
-		s.pending.add(p.proc, id, query)
+		s.conn.pending.add(p.proc, id, query)
 	}
 	if err == nil || ctx.Err() == nil || left == nil {
 		return err
@@ -180,7 +180,7 @@ func (s *Server) KillOwnSessions(ctx context.Context) error {
 		}
 	}
 	for id, query := range left {
-		s.pending.add(p.proc, id, query)
+		s.conn.pending.add(p.proc, id, query)
 	}
 	return nil
 }
@@ -189,18 +189,18 @@ func (s *Server) KillOwnSessions(ctx context.Context) error {
 // unless that is empty, and sees them gone, which takes up to a second. A replica that has
 // logged in and asks for no binary log yet is known by its account only. It comes back by
 // itself: LockAccount first keeps it out.
-func (s *Server) KillDump(ctx context.Context, replicaUUID, account string) error {
-	fl, err := s.flavor()
+func (s *sourceRole) KillDump(ctx context.Context, replicaUUID, account string) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
 	return s.endAll(ctx, "connections of replica "+replicaUUID, func() ([]uint64, error) {
-		return fl.DumpSessions(ctx, s.read, replicaUUID, account)
+		return fl.DumpSessions(ctx, s.conn.read, replicaUUID, account)
 	})
 }
 
 // endAll kills the sessions of a list, once each, until it is empty or ctx ends.
-func (s *Server) endAll(ctx context.Context, what string, list func() ([]uint64, error)) error {
+func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uint64, error)) error {
 	told := make(map[uint64]bool)
 	for {
 		ids, err := list()
@@ -212,7 +212,7 @@ func (s *Server) endAll(ctx context.Context, what string, list func() ([]uint64,
 				continue
 			}
 			told[id] = true
-			if err := s.killSession(id, 0); err != nil {
+			if err := s.conn.killSession(id, 0); err != nil {
 				return fmt.Errorf("end session %d: %w", id, err)
 			}
 		}

@@ -33,12 +33,12 @@ type barriers struct {
 // executed, and did not stop waiting for acknowledgements meanwhile. Else: ErrUnproven.
 // If ctx ends first the row goes on waiting in the server, where nothing can end it; with
 // 4 of them waiting the answer is ErrBusy. ErrReadOnly on a read-only server.
-func (s *Server) Barrier(ctx context.Context, epoch, index uint64) error {
+func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 	if s.barriers.waiting.Add(1) > maxBarriers {
 		s.barriers.waiting.Add(-1)
 		return fmt.Errorf("barrier: %w", ErrBusy)
 	}
-	p, err := s.connected()
+	p, err := s.conn.connected()
 	if err != nil {
 		s.barriers.waiting.Add(-1)
 		return err
@@ -89,22 +89,22 @@ func (s *Server) Barrier(ctx context.Context, epoch, index uint64) error {
 // remind commits another row when a replica has connected while a barrier waits. A replica that
 // received the barrier before it began to acknowledge never acknowledges it, and all clients may
 // be waiting behind it. The acknowledgement of any later row releases them.
-func (s *Server) remind(ctx context.Context, fl flavor.Flavor, epoch, index uint64) {
+func (s *sourceRole) remind(ctx context.Context, fl flavor.Flavor, epoch, index uint64) {
 	var seen, reminded uint64 // ids of the newest dump thread
 	for began := time.Now(); sleep(ctx, remindEvery); {
 		if seen > reminded { // it has had time to acknowledge by itself
 			reminded = seen
 			go s.reminder(ctx, epoch, index)
 		}
-		if id, err := fl.NewestDump(ctx, s.read, time.Since(began)); err == nil {
+		if id, err := fl.NewestDump(ctx, s.conn.read, time.Since(began)); err == nil {
 			seen = id
 		}
 	}
 }
 
-func (s *Server) reminder(ctx context.Context, epoch, index uint64) {
+func (s *sourceRole) reminder(ctx context.Context, epoch, index uint64) {
 	defer s.barriers.reminders.Add(-1)
-	p, err := s.connected()
+	p, err := s.conn.connected()
 	if s.barriers.reminders.Add(1) > maxBarriers || err != nil {
 		return
 	}
@@ -115,7 +115,7 @@ func (s *Server) reminder(ctx context.Context, epoch, index uint64) {
 }
 
 // barrier holds its session until the row is acknowledged, and returns its GTID.
-func (s *Server) barrier(c *tracker, epoch, index uint64) (gtid string, err error) {
+func (s *sourceRole) barrier(c *tracker, epoch, index uint64) (gtid string, err error) {
 	for try := 0; ; try++ {
 		row := s.barriers.next.Add(1) % barrierRows
 		gtid, err = c.commit(fmt.Sprintf("REPLACE INTO ha.barrier (id, epoch, token, ts) VALUES (%d, %d, %d, NOW(6))", row, epoch, index))
@@ -126,12 +126,12 @@ func (s *Server) barrier(c *tracker, epoch, index uint64) (gtid string, err erro
 	}
 }
 
-func (s *Server) evidence(ctx context.Context, gtid string) (flavor.CommitEvidence, error) {
-	fl, err := s.flavor()
+func (s *sourceRole) evidence(ctx context.Context, gtid string) (flavor.CommitEvidence, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return flavor.CommitEvidence{}, err
 	}
-	return fl.CommitEvidence(ctx, s.read, gtid)
+	return fl.CommitEvidence(ctx, s.conn.read, gtid)
 }
 
 // proves compares what the server says before and after a commit with that GTID.

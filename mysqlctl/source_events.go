@@ -91,7 +91,7 @@ type eventHost interface {
 	commitAs(ctx context.Context, charset, collation, statement string) error
 }
 
-func (s *Server) commitAs(ctx context.Context, charset, collation, statement string) error {
+func (s *connections) commitAs(ctx context.Context, charset, collation, statement string) error {
 	return s.commit(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation+"; "+statement)
 }
 
@@ -142,8 +142,8 @@ func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) e
 
 // DisabledEvents counts the events that wait for EnableEvents: all on a replica, and none on a
 // primary afterwards.
-func (s *Server) DisabledEvents(ctx context.Context) (n int, err error) {
-	err = s.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS IN "+replicaSideStatuses)
+func (s *eventScheduler) DisabledEvents(ctx context.Context) (n int, err error) {
+	err = s.conn.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS IN "+replicaSideStatuses)
 	if exists(s.expectedEventsPath()) {
 		n = max(n, 1)
 	}
@@ -151,14 +151,14 @@ func (s *Server) DisabledEvents(ctx context.Context) (n int, err error) {
 }
 
 // EventStates returns the state that each event would have if this server were the primary.
-func (s *Server) EventStates(ctx context.Context) ([]EventState, error) {
+func (s *eventScheduler) EventStates(ctx context.Context) ([]EventState, error) {
 	_, states, err := s.resolveEvents(ctx, nil)
 	return states, err
 }
 
 // resolveEvents lists the events and decides the state of each.
-func (s *Server) resolveEvents(ctx context.Context, expected map[eventName]EventState) ([]scheduledEvent, []EventState, error) {
-	events, err := listEvents(ctx, s, "TRUE")
+func (s *eventScheduler) resolveEvents(ctx context.Context, expected map[eventName]EventState) ([]scheduledEvent, []EventState, error) {
+	events, err := listEvents(ctx, s.conn, "TRUE")
 	if err != nil || len(events) == 0 {
 		return nil, nil, err
 	}
@@ -196,7 +196,7 @@ func (s *Server) resolveEvents(ctx context.Context, expected map[eventName]Event
 }
 
 // EnableEvents is RestoreEvents for callers that leave reporting to the log.
-func (s *Server) EnableEvents(ctx context.Context) error {
+func (s *eventScheduler) EnableEvents(ctx context.Context) error {
 	_, err := s.RestoreEvents(ctx)
 	return err
 }
@@ -205,7 +205,7 @@ func (s *Server) EnableEvents(ctx context.Context) error {
 // the previous primary. It returns the events that stay disabled because that state is unknown.
 // Each change is a commit that waits for acknowledgements. One event that cannot be changed does
 // not hold up the others. The error is ErrReadOnly if the server cannot write.
-func (s *Server) RestoreEvents(ctx context.Context) (unknown []EventState, err error) {
+func (s *eventScheduler) RestoreEvents(ctx context.Context) (unknown []EventState, err error) {
 	expected, err := s.expectedEvents()
 	if err != nil {
 		return nil, fmt.Errorf("restore events: %w", err)
@@ -220,7 +220,7 @@ func (s *Server) RestoreEvents(ctx context.Context) (unknown []EventState, err e
 		if x, ok := expected[e.eventName]; !e.replicaSide() && (!ok || x.Altered != e.altered) {
 			continue
 		}
-		switch err := setEvent(ctx, s, e, states[i].Enabled); {
+		switch err := setEvent(ctx, s.conn, e, states[i].Enabled); {
 		case errors.Is(err, ErrReadOnly), err != nil && ctx.Err() != nil:
 			return unknown, fmt.Errorf("restore events: %w", err)
 		case err != nil:
@@ -236,19 +236,21 @@ func (s *Server) RestoreEvents(ctx context.Context) (unknown []EventState, err e
 	return unknown, s.ExpectEvents(ctx, nil)
 }
 
-func (s *Server) expectedEventsPath() string { return filepath.Join(s.cfg.DataDir, expectedEventsFile) }
+func (s *eventScheduler) expectedEventsPath() string {
+	return filepath.Join(s.cfg.DataDir, expectedEventsFile)
+}
 
 // ExpectEvents stores the states that events have on the outside source, for RestoreEvents.
 // The source must be read-only, and this server must have applied all its transactions. A
 // stored state is void once the event is altered.
-func (s *Server) ExpectEvents(ctx context.Context, source []EventState) error {
+func (s *eventScheduler) ExpectEvents(ctx context.Context, source []EventState) error {
 	if len(source) == 0 {
 		if err := os.Remove(s.expectedEventsPath()); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		return nil
 	}
-	events, err := listEvents(ctx, s, "TRUE")
+	events, err := listEvents(ctx, s.conn, "TRUE")
 	if err != nil {
 		return err
 	}
@@ -267,7 +269,7 @@ func (s *Server) ExpectEvents(ctx context.Context, source []EventState) error {
 	return writeDurably(s.expectedEventsPath(), text)
 }
 
-func (s *Server) expectedEvents() (map[eventName]EventState, error) {
+func (s *eventScheduler) expectedEvents() (map[eventName]EventState, error) {
 	text, err := os.ReadFile(s.expectedEventsPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -31,12 +31,12 @@ type eventStatement struct {
 
 // loggedEventStates returns the states that the binary log proves for the given events. Logs
 // that are encrypted, purged or not reached in time prove nothing.
-func (s *Server) loggedEventStates(ctx context.Context, events []scheduledEvent) (map[eventName]bool, error) {
+func (s *eventScheduler) loggedEventStates(ctx context.Context, events []scheduledEvent) (map[eventName]bool, error) {
 	if len(events) == 0 {
 		return nil, nil
 	}
 	var ignoreCase bool
-	if err := s.readOne(ctx, []any{&ignoreCase}, "SELECT @@lower_case_table_names <> 0"); err != nil {
+	if err := s.conn.readOne(ctx, []any{&ignoreCase}, "SELECT @@lower_case_table_names <> 0"); err != nil {
 		return nil, err
 	}
 	oldest := events[0].altered
@@ -45,7 +45,7 @@ func (s *Server) loggedEventStates(ctx context.Context, events []scheduledEvent)
 	}
 	search, cancel := context.WithTimeout(ctx, eventSearchTime)
 	defer cancel()
-	files, err := s.binlogFiles()
+	files, err := s.files.binlogFiles()
 	var statements []eventStatement
 	var states map[eventName]bool
 	for _, file := range slices.Backward(files) {

@@ -44,9 +44,9 @@ func (n eventNotes) stateOf(e scheduledEvent) (enabled, known bool) {
 	return false, ok && (note.altered > e.altered || note.altered == e.altered && note.settled)
 }
 
-func (s *Server) readEventNotes(ctx context.Context) (eventNotes, error) {
+func (s *eventScheduler) readEventNotes(ctx context.Context) (eventNotes, error) {
 	n := eventNotes{states: make(map[eventName]eventNote), off: make(map[eventName]bool)}
-	tables, err := s.textRows(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('barrier', 'event_off', 'event_state')")
+	tables, err := s.conn.textRows(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('barrier', 'event_off', 'event_state')")
 	if err != nil {
 		return n, err
 	}
@@ -56,7 +56,7 @@ func (s *Server) readEventNotes(ctx context.Context) (eventNotes, error) {
 	n.hasState, n.hasOff = has("event_state"), has("event_off")
 	n.legacy = has("barrier") && !n.hasState
 	if n.hasOff {
-		rows, err := s.textRows(ctx, "SELECT db, name FROM ha.event_off")
+		rows, err := s.conn.textRows(ctx, "SELECT db, name FROM ha.event_off")
 		if err != nil {
 			return n, err
 		}
@@ -65,7 +65,7 @@ func (s *Server) readEventNotes(ctx context.Context) (eventNotes, error) {
 		}
 	}
 	if n.hasState {
-		rows, err := s.textRows(ctx, "SELECT db, name, enabled, altered, settled FROM ha.event_state")
+		rows, err := s.conn.textRows(ctx, "SELECT db, name, enabled, altered, settled FROM ha.event_state")
 		if err != nil {
 			return n, err
 		}
@@ -79,12 +79,12 @@ func (s *Server) readEventNotes(ctx context.Context) (eventNotes, error) {
 
 // NoteEvents records the state of each event on the writable primary, for the next primary. It
 // writes nothing if the notes are up to date. Its commits wait for acknowledgements.
-func (s *Server) NoteEvents(ctx context.Context) error {
+func (s *eventScheduler) NoteEvents(ctx context.Context) error {
 	notes, err := s.readEventNotes(ctx)
 	if err != nil {
 		return fmt.Errorf("note events: %w", err)
 	}
-	events, err := listEvents(ctx, s, "TRUE")
+	events, err := listEvents(ctx, s.conn, "TRUE")
 	if err != nil {
 		return fmt.Errorf("note events: %w", err)
 	}
@@ -92,13 +92,13 @@ func (s *Server) NoteEvents(ctx context.Context) error {
 		// MySQL disables a finished event without logging that. A replica that was cloned
 		// from this server still has it enabled, and would run it again when promoted.
 		if e.done && e.status == "DISABLED" && !notes.off[e.eventName] {
-			if err := setEvent(ctx, s, e, false); err != nil {
+			if err := setEvent(ctx, s.conn, e, false); err != nil {
 				s.log.Warn("a finished event could not be disabled on the replicas", "err", err)
 			}
 		}
 	}
 	for _, statement := range notes.update(events) {
-		if err := s.commit(ctx, statement); err != nil {
+		if err := s.conn.commit(ctx, statement); err != nil {
 			return fmt.Errorf("note events: %w", readOnly(err))
 		}
 	}

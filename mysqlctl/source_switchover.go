@@ -13,7 +13,7 @@ import (
 const positionPoll = 2 * time.Millisecond
 
 // WaitReceived waits until the server has received or executed the set, or ctx ends.
-func (s *Server) WaitReceived(ctx context.Context, set gtid.Set) error {
+func (s *replicaRole) WaitReceived(ctx context.Context, set gtid.Set) error {
 	for {
 		pos, err := s.Position(ctx)
 		if err != nil || pos.All().Contains(set) {
@@ -27,13 +27,13 @@ func (s *Server) WaitReceived(ctx context.Context, set gtid.Set) error {
 
 // WaitExecuted waits until the server has executed the set, or ctx ends, and returns
 // what it has executed.
-func (s *Server) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error) {
-	fl, err := s.flavor()
+func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return gtid.Set{}, err
 	}
 	for {
-		executed, err := fl.Executed(ctx, s.read)
+		executed, err := fl.Executed(ctx, s.conn.read)
 		if err != nil || executed.Contains(set) {
 			return executed, err
 		}
@@ -51,8 +51,8 @@ const flushRoom = 16 << 20
 // beginning. It is not tried where the statement would hang and could not be ended:
 // on a server whose commits may wait for acknowledgements (ErrWaitingCommits), and
 // where there is hardly room (ErrDiskFull).
-func (s *Server) FlushBinlog(ctx context.Context) error {
-	st, err := s.Status(ctx)
+func (s *binaryLogs) FlushBinlog(ctx context.Context) error {
+	st, err := s.monitor.Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (s *Server) FlushBinlog(ctx context.Context) error {
 	if _, free, err := s.BinlogRoom(); err == nil && free < flushRoom {
 		return fmt.Errorf("flush binary log: %w", ErrDiskFull)
 	}
-	return s.exec(ctx, "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
+	return s.conn.exec(ctx, "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
 }
 
 // Blocker is a session that keeps the server from becoming read-only.
@@ -82,12 +82,12 @@ const (
 // acknowledgement. Not those that wait for that SET, nor transactions that are open
 // and idle, nor a global read lock, nor what only reads: they do not hold it up. Ours
 // and the threads of replication are left out. The longest comes first.
-func (s *Server) Blockers(ctx context.Context) ([]Blocker, error) {
-	fl, err := s.flavor()
+func (s *sourceRole) Blockers(ctx context.Context) ([]Blocker, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return nil, err
 	}
-	out, err := fl.Blockers(ctx, s.read, s.cfg.Account.User)
+	out, err := fl.Blockers(ctx, s.conn.read, s.cfg.Account.User)
 	if err != nil {
 		return nil, fmt.Errorf("look for blockers: %w", err)
 	}

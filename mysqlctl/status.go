@@ -59,15 +59,15 @@ type Problem struct {
 
 // Status reads the server's state in one round trip. It never blocks behind
 // commits that wait.
-func (s *Server) Status(ctx context.Context) (Status, error) {
+func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	if Glances(ctx) {
 		return s.glanceAt(ctx)
 	}
 	return s.readStatus(ctx)
 }
 
-func (s *Server) readStatus(ctx context.Context) (Status, error) {
-	info, raw, err := s.queryStatus(ctx)
+func (s *statusMonitor) readStatus(ctx context.Context) (Status, error) {
+	info, raw, err := s.conn.queryStatus(ctx)
 	if err != nil {
 		return Status{}, err
 	}
@@ -81,7 +81,7 @@ func (s *Server) readStatus(ctx context.Context) (Status, error) {
 	}
 	if r := st.Replica; r != nil {
 		if raw.IgnoresTables {
-			_, refilling := s.refilled() // then the agent has set the filter itself
+			_, refilling := s.files.refilled() // then the agent has set the filter itself
 			r.Filtered = r.Filtered || !refilling
 		}
 		s.progress.update(r, raw.Progress)
@@ -92,14 +92,14 @@ func (s *Server) readStatus(ctx context.Context) (Status, error) {
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
 	s.glance.sawReplicas(st.DumpThreads)
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)
-	st.Problems = append(st.Problems, s.refillProblems(st.Replica)...)
-	s.upkeep(ctx)
+	st.Problems = append(st.Problems, s.files.refillProblems(st.Replica)...)
+	s.conn.upkeep(ctx, int(s.source.barriers.waiting.Load()))
 	return st, nil
 }
 
 // queryStatus reads the status. If a semi-sync plugin was installed or uninstalled while the server
 // runs, it inspects the server again first.
-func (s *Server) queryStatus(ctx context.Context) (flavor.Info, flavor.Status, error) {
+func (s *connections) queryStatus(ctx context.Context) (flavor.Info, flavor.Status, error) {
 	s.mu.Lock()
 	p, info := s.pool, s.info
 	s.mu.Unlock()
@@ -123,7 +123,7 @@ func (s *Server) queryStatus(ctx context.Context) (flavor.Info, flavor.Status, e
 }
 
 // Checks returns the settings that break a promise, the same as in Status.
-func (s *Server) Checks(ctx context.Context) ([]Problem, error) {
+func (s *statusMonitor) Checks(ctx context.Context) ([]Problem, error) {
 	st, err := s.Status(ctx)
 	return st.Problems, err
 }

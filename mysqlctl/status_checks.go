@@ -3,6 +3,8 @@ package mysqlctl
 import (
 	"fmt"
 	"strings"
+
+	"ha/coded"
 )
 
 // check is a variable that a promise rests on.
@@ -15,25 +17,25 @@ type check struct {
 }
 
 var checks = []check{
-	{"HA-GTID-OFF", "gtid_mode", "", []string{"ON"}, "positions cannot be compared"},
-	{"HA-GTID-OFF", "enforce_gtid_consistency", "", []string{"ON"}, "some statements are not safe with GTIDs"},
-	{"HA-BINLOG-OFF", "log_bin", "", []string{"ON"}, "it cannot become primary"},
-	{"HA-BINLOG-OFF", "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary it could not serve what it applied"},
-	{"HA-BINLOG-FORMAT", "binlog_format", "", []string{"ROW"}, "replicas may compute other rows"},
-	{"HA-SYNC-BINLOG", "sync_binlog", "", []string{"1"}, "a power loss takes acknowledged commits"},
-	{"HA-FLUSH-LOG", "innodb_flush_log_at_trx_commit", "", []string{"1"}, "a power loss takes acknowledged commits"},
-	{"HA-DOUBLEWRITE", "innodb_doublewrite", "", []string{"ON", "DETECT_AND_RECOVER"}, "a power loss may tear pages"},
-	{"HA-SYNC-RELAY", "sync_relay_log", "", []string{"1"}, "a power loss takes what it has acknowledged"},
-	{"HA-RELAY-RECOVERY", "relay_log_recovery", "", []string{"OFF"}, "a restart throws away what it has acknowledged"},
-	{"HA-COMMIT-ORDER", "replica_preserve_commit_order", "slave_preserve_commit_order", []string{"ON"}, "its executed set has gaps while it applies"},
-	{"HA-OFFLINE-MODE", "offline_mode", "", []string{"OFF"}, "replicas and applications are kept out"},
-	{"HA-REFUSES-WRITES", "transaction_read_only", "", []string{"OFF"}, "new sessions cannot write"},
-	{"HA-REFUSES-WRITES", "innodb_force_recovery", "", []string{"0"}, "InnoDB refuses changes to rows"},
-	{"HA-WAIT-POINT", "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "others see rows that no replica has"},
-	{"HA-SKIP-ERRORS", "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that it cannot apply are left out, and nobody is told. Take it out of its configuration, restart mysqld, and see what differs: ha verify --data"},
-	{"HA-EXEC-MODE", "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "rows that it lacks are passed over, and nobody is told. SET GLOBAL replica_exec_mode=STRICT, also in its configuration, and see what differs: ha verify --data"},
-	{"HA-BINLOG-ERROR", "binlog_error_action", "", []string{"ABORT_SERVER"}, "once its binary log cannot be written it goes on without one, and no replica gets anything. SET GLOBAL binlog_error_action=ABORT_SERVER, also in its configuration"},
-	{"HA-WAIT-NO-REPLICA", "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting when replicas leave"},
+	{coded.CodeGTIDOff, "gtid_mode", "", []string{"ON"}, "positions cannot be compared"},
+	{coded.CodeGTIDOff, "enforce_gtid_consistency", "", []string{"ON"}, "some statements are not safe with GTIDs"},
+	{coded.CodeBinlogOff, "log_bin", "", []string{"ON"}, "it cannot become primary"},
+	{coded.CodeBinlogOff, "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary it could not serve what it applied"},
+	{coded.CodeBinlogFormat, "binlog_format", "", []string{"ROW"}, "replicas may compute other rows"},
+	{coded.CodeSyncBinlog, "sync_binlog", "", []string{"1"}, "a power loss takes acknowledged commits"},
+	{coded.CodeFlushLog, "innodb_flush_log_at_trx_commit", "", []string{"1"}, "a power loss takes acknowledged commits"},
+	{coded.CodeDoublewrite, "innodb_doublewrite", "", []string{"ON", "DETECT_AND_RECOVER"}, "a power loss may tear pages"},
+	{coded.CodeSyncRelay, "sync_relay_log", "", []string{"1"}, "a power loss takes what it has acknowledged"},
+	{coded.CodeRelayRecovery, "relay_log_recovery", "", []string{"OFF"}, "a restart throws away what it has acknowledged"},
+	{coded.CodeCommitOrder, "replica_preserve_commit_order", "slave_preserve_commit_order", []string{"ON"}, "its executed set has gaps while it applies"},
+	{coded.CodeOfflineMode, "offline_mode", "", []string{"OFF"}, "replicas and applications are kept out"},
+	{coded.CodeRefusesWrites, "transaction_read_only", "", []string{"OFF"}, "new sessions cannot write"},
+	{coded.CodeRefusesWrites, "innodb_force_recovery", "", []string{"0"}, "InnoDB refuses changes to rows"},
+	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "others see rows that no replica has"},
+	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that it cannot apply are left out, and nobody is told. Take it out of its configuration, restart mysqld, and see what differs: ha verify --data"},
+	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "rows that it lacks are passed over, and nobody is told. SET GLOBAL replica_exec_mode=STRICT, also in its configuration, and see what differs: ha verify --data"},
+	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"}, "once its binary log cannot be written it goes on without one, and no replica gets anything. SET GLOBAL binlog_error_action=ABORT_SERVER, also in its configuration"},
+	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting when replicas leave"},
 }
 
 // checkedNames are the variables that problems looks at.
@@ -56,7 +58,7 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 		if !ok && c.old != "" {
 			value, ok = globals[c.old]
 		}
-		if c.code == "HA-COMMIT-ORDER" && (globals["replica_parallel_workers"] == "0" || globals["slave_parallel_workers"] == "0") {
+		if c.code == coded.CodeCommitOrder && (globals["replica_parallel_workers"] == "0" || globals["slave_parallel_workers"] == "0") {
 			continue // one applier keeps it: the default before 8.0.27
 		}
 		if !ok { // not in this version, or its plugin is not loaded: reported below
@@ -71,26 +73,26 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 		}
 	}
 	if !semiSync {
-		found = append(found, Problem{"HA-NO-SEMISYNC", "a semi-sync plugin is not loaded: commits cannot wait for acknowledgements"})
+		found = append(found, Problem{coded.CodeNoSemisync, "a semi-sync plugin is not loaded: commits cannot wait for acknowledgements"})
 	}
 	if r == nil {
 		return found
 	}
 	if r.Channels > 1 {
-		found = append(found, Problem{"HA-CHANNELS", fmt.Sprintf("%d replication channels: one is right", r.Channels)})
+		found = append(found, Problem{coded.CodeChannels, fmt.Sprintf("%d replication channels: one is right", r.Channels)})
 	}
 	if r.Delay > 0 {
-		found = append(found, Problem{"HA-DELAY", fmt.Sprintf("the applier is delayed by %s on purpose", r.Delay)})
+		found = append(found, Problem{coded.CodeDelay, fmt.Sprintf("the applier is delayed by %s on purpose", r.Delay)})
 	}
 	if r.Filtered {
-		found = append(found, Problem{"HA-FILTER", "a replication filter leaves out data: it acknowledges what it does not hold"})
+		found = append(found, Problem{coded.CodeFilter, "a replication filter leaves out data: it acknowledges what it does not hold"})
 	}
 	// CREATE TABLE is logged as it was typed.
 	if strings.EqualFold(globals["default_storage_engine"], "BLACKHOLE") {
-		found = append(found, Problem{"HA-FILTER", "default_storage_engine is BLACKHOLE: new tables keep no rows here"})
+		found = append(found, Problem{coded.CodeFilter, "default_storage_engine is BLACKHOLE: new tables keep no rows here"})
 	}
 	if !r.AutoPos {
-		found = append(found, Problem{"HA-AUTO-POSITION", "the channel does not use GTID auto-positioning"})
+		found = append(found, Problem{coded.CodeAutoPosition, "the channel does not use GTID auto-positioning"})
 	}
 	return found
 }

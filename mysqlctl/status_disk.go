@@ -43,7 +43,7 @@ const (
 )
 
 // SyncTime is how long a sync takes as a rule, by the probes of the last minutes; 0: not known yet.
-func (s *Server) SyncTime() time.Duration {
+func (s *statusMonitor) SyncTime() time.Duration {
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	if len(s.disk.syncs) < syncsKnown {
@@ -58,7 +58,7 @@ func (s *Server) SyncTime() time.Duration {
 // return before ctx ends, ErrDiskFull, ErrDiskReadOnly. The block is preallocated,
 // so a probe needs no space. ErrDiskWait: the disk is well, and mysqld does not know yet.
 // ErrDataRemoved: the data are gone.
-func (s *Server) ProbeDisk(ctx context.Context) error {
+func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 	s.disk.mu.Lock()
 	if s.disk.hung {
 		s.disk.mu.Unlock()
@@ -69,10 +69,10 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() {
 		took, err := time.Duration(0), ErrDataRemoved
-		if there, unknown := s.Initialized(); there || unknown != nil || !s.Alive() {
+		if there, unknown := s.files.Initialized(); there || unknown != nil || !s.proc.Alive() {
 			took, err = probeDisk(s.cfg.DataDir)
 		}
-		if logs, unknown := s.binlogDir(); err == nil && unknown == nil && otherDevice(logs, s.cfg.DataDir) {
+		if logs, unknown := s.files.binlogDir(); err == nil && unknown == nil && otherDevice(logs, s.cfg.DataDir) {
 			_, err = probeDisk(logs)
 		}
 		s.disk.mu.Lock()
@@ -99,12 +99,12 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 // nothing ends that but its death. Commits that wait for acknowledgements have one of
 // them that says so. A server that cannot be asked, or is older than 8.0.22 and keeps no
 // log that can be, is taken for well.
-func (s *Server) waitsForRoom(ctx context.Context) error {
-	fl, err := s.flavor()
+func (s *statusMonitor) waitsForRoom(ctx context.Context) error {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return nil //nolint:nilerr // see above
 	}
-	stalls, err := fl.Stalls(ctx, s.read)
+	stalls, err := fl.Stalls(ctx, s.conn.read)
 	held, what := stalls.Longest, "commits have been"
 	switch {
 	case err != nil:
@@ -115,7 +115,7 @@ func (s *Server) waitsForRoom(ctx context.Context) error {
 	default:
 		return nil
 	}
-	if full, err := fl.DiskWasFull(ctx, s.read, held+heldUpSlack); err != nil || !full {
+	if full, err := fl.DiskWasFull(ctx, s.conn.read, held+heldUpSlack); err != nil || !full {
 		return nil //nolint:nilerr // see above
 	}
 	return fmt.Errorf("%w: %s held up", ErrDiskWait, what)

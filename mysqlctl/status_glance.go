@@ -63,7 +63,7 @@ func Glancing(ctx context.Context) context.Context { return context.WithValue(ct
 // Glances says that it was asked for with [Glancing].
 func Glances(ctx context.Context) bool { return ctx.Value(glancing{}) != nil }
 
-func (s *Server) glanceAt(ctx context.Context) (Status, error) {
+func (s *statusMonitor) glanceAt(ctx context.Context) (Status, error) {
 	g := &s.glance
 	g.mu.Lock()
 	restless := time.Since(g.stirred) < stirredFor
@@ -71,11 +71,11 @@ func (s *Server) glanceAt(ctx context.Context) (Status, error) {
 	if restless {
 		return s.readStatus(ctx)
 	}
-	fl, err := s.flavor()
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return Status{}, err
 	}
-	now, err := fl.Summary(ctx, s.read)
+	now, err := fl.Summary(ctx, s.conn.read)
 	if err != nil {
 		return s.readStatus(ctx) // which says what is wrong
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/coded"
 	"ha/mysqlctl/flavor"
 )
 
@@ -26,27 +27,27 @@ var hazards = []struct {
 	code string
 	kind flavor.Hazard
 }{
-	{"HA-NO-KEY", flavor.TablesWithoutKey},
-	{"HA-ENGINE", flavor.NonTransactionalTables},
-	{"HA-MEMORY", flavor.MemoryTables},
-	{"HA-DEFINER", flavor.MissingDefiners},
-	{"HA-OTHER-MANAGER", flavor.OtherManager},
-	{"HA-PLAIN-LOGIN", flavor.LoginsWithoutTLS},
-	{"HA-OLD-LOGIN", flavor.DeprecatedLogins},
-	{"HA-OLD-SEMISYNC", flavor.DeprecatedSemiSync},
+	{coded.CodeNoKey, flavor.TablesWithoutKey},
+	{coded.CodeEngine, flavor.NonTransactionalTables},
+	{coded.CodeMemory, flavor.MemoryTables},
+	{coded.CodeDefiner, flavor.MissingDefiners},
+	{coded.CodeOtherManager, flavor.OtherManager},
+	{coded.CodePlainLogin, flavor.LoginsWithoutTLS},
+	{coded.CodeOldLogin, flavor.DeprecatedLogins},
+	{coded.CodeOldSemisync, flavor.DeprecatedSemiSync},
 }
 
 // Hazards returns what breaks no promise today and will hurt later: in tables, accounts and
 // plugins. What could not be looked at is in the error, beside what was found.
-func (s *Server) Hazards(ctx context.Context) ([]Problem, error) {
-	fl, err := s.flavor()
+func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
+	fl, err := s.conn.flavor()
 	if err != nil {
 		return nil, err
 	}
 	var found []Problem
 	var errs []error
 	for _, h := range hazards {
-		names, explanation, err := fl.FindHazard(ctx, s.read, h.kind)
+		names, explanation, err := fl.FindHazard(ctx, s.conn.read, h.kind)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", h.code, err))
 		}
@@ -55,7 +56,7 @@ func (s *Server) Hazards(ctx context.Context) ([]Problem, error) {
 		}
 	}
 	for _, look := range []func(context.Context, flavor.Flavor) ([]Problem, error){
-		s.missingPrivileges, s.sharedID, s.certificate, s.connections, s.compressionHazards,
+		s.missingPrivileges, s.sharedID, s.certificate, s.connectionHazards, s.compressionHazards,
 	} {
 		more, err := look(ctx, fl)
 		found, errs = append(found, more...), append(errs, err)
@@ -75,11 +76,11 @@ func listed(names []string) string {
 var globalGrant = regexp.MustCompile(`^GRANT (.+) ON \*\.\* TO `)
 
 // missingPrivileges compares the agent's account with what a start gives it.
-func (s *Server) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
+func (s *statusMonitor) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	const agents = "ha_agent"
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
-	have, err := flavor.Column[string](ctx, s.read, "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE GRANTEE = ?", "'"+agents+"'@'localhost'")
+	have, err := flavor.Column[string](ctx, s.conn.read, "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE GRANTEE = ?", "'"+agents+"'@'localhost'")
 	if err != nil || len(have) == 0 { // no agent has been here
 		return nil, err
 	}
@@ -96,21 +97,21 @@ func (s *Server) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Pro
 	if len(lacks) == 0 {
 		return nil, nil
 	}
-	return []Problem{{"HA-PRIVILEGES", "the agent's account " + agents + "@localhost lacks " + listed(lacks) + ": what needs them fails, a failover among it"}}, nil
+	return []Problem{{coded.CodePrivileges, "the agent's account " + agents + "@localhost lacks " + listed(lacks) + ": what needs them fails, a failover among it"}}, nil
 }
 
 // sharedID finds a source or a replica with this server's server_id, or two replicas with one.
-func (s *Server) sharedID(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
+func (s *statusMonitor) sharedID(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
 	for again := false; ; again = true {
-		switch ids, err := fl.ServerIDs(ctx, s.read); {
+		switch ids, err := fl.ServerIDs(ctx, s.conn.read); {
 		case ids.SharedWith != "":
-			return []Problem{{"HA-SERVER-ID", fmt.Sprintf("%s has the same server_id, %s", ids.SharedWith, ids.Own)}}, nil
+			return []Problem{{coded.CodeServerID, fmt.Sprintf("%s has the same server_id, %s", ids.SharedWith, ids.Own)}}, nil
 		case ids.Unlisted == "":
 			return nil, err
 		case again:
-			return []Problem{{"HA-SERVER-ID", "its replica " + ids.Unlisted + " has the same server_id as another one"}}, nil
+			return []Problem{{coded.CodeServerID, "its replica " + ids.Unlisted + " has the same server_id as another one"}}, nil
 		}
 		if !sleep(ctx, time.Second) { // it may just be coming, or going
 			return nil, ctx.Err()
@@ -119,32 +120,32 @@ func (s *Server) sharedID(ctx context.Context, fl flavor.Flavor) ([]Problem, err
 }
 
 // certificate says that mysqld's own ends soon: replicas and clients that verify it go.
-func (s *Server) certificate(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
-	end, err := fl.CertificateExpiry(ctx, s.read)
+func (s *statusMonitor) certificate(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
+	end, err := fl.CertificateExpiry(ctx, s.conn.read)
 	if err != nil || end.IsZero() || time.Until(end) > certificateLeft {
 		return nil, err
 	}
-	return []Problem{{"HA-CERTIFICATE", "mysqld's certificate ends on " + end.Format(time.DateOnly) + ": replicas and clients that verify it do not connect after that"}}, nil
+	return []Problem{{coded.CodeCertificate, "mysqld's certificate ends on " + end.Format(time.DateOnly) + ": replicas and clients that verify it do not connect after that"}}, nil
 }
 
-// connections says that replicas may find no place.
-func (s *Server) connections(ctx context.Context, _ flavor.Flavor) ([]Problem, error) {
+// connectionHazards says that replicas may find no place.
+func (s *statusMonitor) connectionHazards(ctx context.Context, _ flavor.Flavor) ([]Problem, error) {
 	values, err := s.Globals(ctx, "max_connections")
 	if n, _ := strconv.Atoi(values["max_connections"]); err != nil || n >= fewConnections {
 		return nil, err
 	}
-	return []Problem{{"HA-CONNECTIONS", fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d, beside the applications", values["max_connections"], fewConnections)}}, nil
+	return []Problem{{coded.CodeConnections, fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d, beside the applications", values["max_connections"], fewConnections)}}, nil
 }
 
 // Globals reads global variables that every version has.
-func (s *Server) Globals(ctx context.Context, names ...string) (map[string]string, error) {
+func (s *statusMonitor) Globals(ctx context.Context, names ...string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
 	query := "SELECT 'global' AS kind"
 	for _, name := range names {
 		query += ", @@global." + name + " AS " + name
 	}
-	sets, err := flavor.Querier(s.read).Sets(ctx, query)
+	sets, err := flavor.Querier(s.conn.read).Sets(ctx, query)
 	if err != nil || len(sets["global"]) != 1 {
 		return nil, err
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"ha/coded"
 )
 
 // Visit logs in to the mysqld at the configured socket, whoever has started it, to look at
@@ -34,12 +36,12 @@ func Visit(ctx context.Context, cfg Config) (*Server, error) {
 }
 
 // VisitChecks are Checks that also wait for what Status reads beside it.
-func (s *Server) VisitChecks(ctx context.Context) (Status, error) {
+func (s *statusMonitor) VisitChecks(ctx context.Context) (Status, error) {
 	st, err := s.Status(ctx)
 	if err != nil || st.Waiting > 0 {
 		return st, err
 	}
-	p, err := s.connected()
+	p, err := s.conn.connected()
 	if err != nil {
 		return st, err
 	}
@@ -53,7 +55,7 @@ var settable = []string{"sync_binlog", "innodb_flush_log_at_trx_commit", "binlog
 
 // SetRight gives the variables that a Problem's code is about the value that ha starts
 // mysqld with, and returns the statement; "": that is not for a server that runs.
-func (s *Server) SetRight(ctx context.Context, code string) (string, error) {
+func (s *statusMonitor) SetRight(ctx context.Context, code string) (string, error) {
 	var set []string
 	for _, c := range checks {
 		if c.code == code && slices.Contains(settable, c.name) {
@@ -63,7 +65,7 @@ func (s *Server) SetRight(ctx context.Context, code string) (string, error) {
 	if len(set) == 0 {
 		return "", nil
 	}
-	p, err := s.connected()
+	p, err := s.conn.connected()
 	if err != nil {
 		return "", err
 	}
@@ -82,7 +84,7 @@ func (s *Server) SetRight(ctx context.Context, code string) (string, error) {
 
 // syncBinlog writes to the disk what the binary log has got so far, which with sync_binlog=1
 // only the next commit would do. InnoDB does it each second by itself.
-func (s *Server) syncBinlog(ctx context.Context) error {
+func (s *statusMonitor) syncBinlog(ctx context.Context) error {
 	v, err := s.Globals(ctx, "log_bin_basename")
 	if err != nil || v["log_bin_basename"] == "" {
 		return err
@@ -107,7 +109,7 @@ func Settable(code string) bool {
 // RightAtStart says that a Problem is gone once an agent has started mysqld.
 func RightAtStart(code string) bool {
 	return slices.Contains([]string{
-		"HA-GTID-OFF", "HA-BINLOG-OFF", "HA-BINLOG-FORMAT", "HA-SYNC-BINLOG", "HA-FLUSH-LOG", "HA-SYNC-RELAY",
-		"HA-RELAY-RECOVERY", "HA-WAIT-POINT", "HA-WAIT-NO-REPLICA", "HA-NO-SEMISYNC",
+		coded.CodeGTIDOff, coded.CodeBinlogOff, coded.CodeBinlogFormat, coded.CodeSyncBinlog, coded.CodeFlushLog, coded.CodeSyncRelay,
+		coded.CodeRelayRecovery, coded.CodeWaitPoint, coded.CodeWaitNoReplica, coded.CodeNoSemisync,
 	}, code)
 }

@@ -227,7 +227,7 @@ func TestCloneIsWatchedWhereNothingAnswers(t *testing.T) {
 func TestProcessIDWhenAPidIsReused(t *testing.T) {
 	id := func(start string) string {
 		s := New(Config{DataDir: "/none"}, nil)
-		s.proc = &process{pid: 7, start: start, exited: make(chan struct{})}
+		s.current.Store(&process{pid: 7, start: start, exited: make(chan struct{})})
 		return s.ProcessID()
 	}
 	if first, second := id("100"), id("200"); first == "" || first == second {

@@ -36,9 +36,10 @@ func VariableName(name string) string {
 // reasons are kept, too.
 var kept = map[string]string{
 	"read_only": "ha opens and closes servers by it", "super_read_only": "ha opens and closes servers by it",
-	"tx_read_only": "with it a replica cannot note where it is, and stops",
-	"offline_mode": "it keeps replicas and applications out",
-	"sql_log_bin":  "replicas have all rows", "binlog_error_action": "replicas have all rows",
+	"tx_read_only":          "with it a replica cannot note where it is, and stops",
+	"offline_mode":          "it keeps replicas and applications out",
+	"innodb_force_recovery": "with it InnoDB refuses changes to rows",
+	"sql_log_bin":           "replicas have all rows", "binlog_error_action": "replicas have all rows",
 	"gtid_purged": "ha compares servers by it", "gtid_next": "ha compares servers by it", "gtid_executed": "ha compares servers by it",
 	"server_uuid":        "ha compares servers by it",
 	"innodb_doublewrite": "a power loss tears no pages",
@@ -61,7 +62,7 @@ func Answered(err error) bool {
 
 // SetVariable sets a variable of the running server, until that ends, and returns the value
 // that it has then. The string DEFAULT is the server's own default.
-func (s *Server) SetVariable(ctx context.Context, v Variable) (string, error) {
+func (s *statusMonitor) SetVariable(ctx context.Context, v Variable) (string, error) {
 	if VariableName(v.Name) != v.Name || v.Name == "" {
 		return "", fmt.Errorf("%q is not the name of a variable", v.Name)
 	}
@@ -69,20 +70,20 @@ func (s *Server) SetVariable(ctx context.Context, v Variable) (string, error) {
 	var err error
 	switch value := v.Value.(type) {
 	case bool:
-		err = s.exec(ctx, set+map[bool]string{true: "'ON'", false: "'OFF'"}[value])
+		err = s.conn.exec(ctx, set+map[bool]string{true: "'ON'", false: "'OFF'"}[value])
 	case string:
 		if strings.EqualFold(value, "DEFAULT") {
-			err = s.exec(ctx, set+"DEFAULT")
+			err = s.conn.exec(ctx, set+"DEFAULT")
 			break
 		}
-		err = s.exec(ctx, set+"?", value)
+		err = s.conn.exec(ctx, set+"?", value)
 		if n, ok := asNumber(value); ok && flavor.Is(err, flavor.WrongValueType) {
-			err = s.exec(ctx, set+n)
+			err = s.conn.exec(ctx, set+n)
 		}
 	case int64:
-		err = s.exec(ctx, set+strconv.FormatInt(value, 10))
+		err = s.conn.exec(ctx, set+strconv.FormatInt(value, 10))
 	case float64:
-		err = s.exec(ctx, set+strconv.FormatFloat(value, 'f', -1, 64))
+		err = s.conn.exec(ctx, set+strconv.FormatFloat(value, 'f', -1, 64))
 	default:
 		err = fmt.Errorf("%v is no value for a variable", value)
 	}
@@ -96,12 +97,12 @@ func (s *Server) SetVariable(ctx context.Context, v Variable) (string, error) {
 }
 
 // ReadVariable reads a global variable; one that is NULL is empty.
-func (s *Server) ReadVariable(ctx context.Context, name string) (string, error) {
+func (s *statusMonitor) ReadVariable(ctx context.Context, name string) (string, error) {
 	if VariableName(name) != name || name == "" {
 		return "", fmt.Errorf("%q is not the name of a variable", name)
 	}
 	var value *string
-	if err := s.readOne(ctx, []any{&value}, "SELECT @@global."+name); err != nil || value == nil {
+	if err := s.conn.readOne(ctx, []any{&value}, "SELECT @@global."+name); err != nil || value == nil {
 		return "", err
 	}
 	return *value, nil

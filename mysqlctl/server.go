@@ -1,0 +1,187 @@
+package mysqlctl
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"ha/mysqlctl/flavor"
+)
+
+// Server is one mysqld: a data directory, and the process on it if there is one.
+// Its methods may be called from several goroutines.
+//
+// It is composed of parts. Each part owns its state and uses only parts listed before it. Server
+// itself has the operations that span them, such as Start and Stop.
+type Server struct {
+	*serverProcess
+	*dataFiles
+	*connections
+	*startOptions
+	*sourceRole
+	*statusMonitor
+	*accountManager
+	*replicaRole
+	*binaryLogs
+	*eventScheduler
+	*cloner
+	*tableData
+
+	cfg      Config
+	log      *slog.Logger
+	starting sync.Mutex // one Start, Adopt or TruncateBinlog at a time
+}
+
+// New returns a Server for cfg. It does nothing else: see Adopt and Start.
+func New(cfg Config, log *slog.Logger) *Server {
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	s := &Server{cfg: cfg, log: log}
+	s.serverProcess = &serverProcess{cfg: cfg}
+	s.dataFiles = &dataFiles{cfg: cfg, log: log, proc: s.serverProcess}
+	s.connections = &connections{cfg: cfg, log: log, proc: s.serverProcess}
+	s.startOptions = &startOptions{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
+	s.sourceRole = &sourceRole{cfg: cfg, conn: s.connections}
+	s.statusMonitor = &statusMonitor{
+		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections, source: s.sourceRole,
+	}
+	s.accountManager = &accountManager{cfg: cfg, conn: s.connections}
+	s.replicaRole = &replicaRole{
+		cfg: cfg, log: log, files: s.dataFiles, conn: s.connections, source: s.sourceRole, monitor: s.statusMonitor,
+	}
+	s.binaryLogs = &binaryLogs{
+		cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections, monitor: s.statusMonitor, replica: s.replicaRole,
+	}
+	s.eventScheduler = &eventScheduler{cfg: cfg, log: log, files: s.dataFiles, conn: s.connections}
+	s.cloner = &cloner{proc: s.serverProcess, conn: s.connections}
+	s.tableData = &tableData{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
+	s.changed = s.glance.stir
+	return s
+}
+
+// Config returns what the Server was made with.
+func (s *Server) Config() Config { return s.cfg }
+
+// serverProcess finds, spawns and watches the mysqld process.
+type serverProcess struct {
+	cfg Config
+
+	current atomic.Pointer[process] // of the last Start or Adopt; nil before the first
+}
+
+// dataFiles reads and writes the files of the data directory and the logs. It needs no connection.
+type dataFiles struct {
+	cfg  Config
+	log  *slog.Logger
+	proc *serverProcess
+
+	placed atomic.Pointer[ownSettings] // of the running mysqld
+	handed atomic.Pointer[ownSettings] // of data that was removed to make room for a copy
+}
+
+// connections holds the agent's sessions and runs statements on them.
+type connections struct {
+	cfg  Config
+	log  *slog.Logger
+	proc *serverProcess
+
+	changed func() // called before and after each statement that changes the server
+
+	mu   sync.Mutex // guards pool and info
+	pool *pool      // nil while there is no process
+	info flavor.Info
+
+	emergency emergency
+	pending   pendingStatements
+	upkept    atomic.Int64 // time of the last upkeep, in Unix nanoseconds
+}
+
+// startOptions builds and checks mysqld's command line and init file.
+type startOptions struct {
+	cfg   Config
+	log   *slog.Logger
+	proc  *serverProcess
+	files *dataFiles
+	conn  *connections
+}
+
+// sourceRole controls writes, semi-sync and client sessions on a source.
+type sourceRole struct {
+	cfg  Config
+	conn *connections
+
+	barriers barriers
+}
+
+// statusMonitor reads the server's status, and checks and corrects its variables.
+type statusMonitor struct {
+	cfg    Config
+	log    *slog.Logger
+	proc   *serverProcess
+	files  *dataFiles
+	conn   *connections
+	source *sourceRole
+
+	progress  progress
+	glance    glance
+	attaching attaching
+	filters   filters
+	disk      diskProbe
+}
+
+// accountManager creates, locks and unlocks MySQL accounts.
+type accountManager struct {
+	cfg  Config
+	conn *connections
+}
+
+// replicaRole controls the replication channel: its source, receiver and applier.
+type replicaRole struct {
+	cfg     Config
+	log     *slog.Logger
+	files   *dataFiles
+	conn    *connections
+	source  *sourceRole
+	monitor *statusMonitor
+}
+
+// binaryLogs lists, purges, replays and truncates the server's binary logs.
+type binaryLogs struct {
+	cfg     Config
+	log     *slog.Logger
+	proc    *serverProcess
+	files   *dataFiles
+	conn    *connections
+	monitor *statusMonitor
+	replica *replicaRole
+
+	unmadeMu sync.Mutex
+	unmade   []string // databases whose CREATE was truncated from the binary log before the next Start
+}
+
+// eventScheduler records and restores the state of scheduled events.
+type eventScheduler struct {
+	cfg   Config
+	log   *slog.Logger
+	files *dataFiles
+	conn  *connections
+}
+
+// cloner copies data with the clone plugin.
+type cloner struct {
+	proc *serverProcess
+	conn *connections
+}
+
+// tableData reads table contents, and maintains the ha schema and the MEMORY tables.
+type tableData struct {
+	cfg   Config
+	log   *slog.Logger
+	proc  *serverProcess
+	files *dataFiles
+	conn  *connections
+
+	began  atomic.Bool            // the server was untouched when it was started
+	refill atomic.Pointer[Refill] // for the next Start
+}
