@@ -26,7 +26,8 @@ import (
 	"ha/agent/hook"
 	"ha/agent/integrity"
 	"ha/agent/metrics"
-	"ha/agent/node"
+	"ha/agent/node/lease"
+	"ha/agent/node/supervisor"
 	"ha/agent/notify"
 	"ha/agent/purge"
 	"ha/agent/sysvar"
@@ -54,7 +55,7 @@ type nodeSide interface {
 	Reigns() bool
 	Trigger()
 	Alert()
-	EndForGood(ctx context.Context, reason node.KillReason, cause error) error
+	EndForGood(ctx context.Context, reason supervisor.KillReason, cause error) error
 	Close() error
 }
 
@@ -250,11 +251,11 @@ func (a *Agent) Run(ctx context.Context) (err error) {
 // openStored makes a new node's token file, and refuses to go on without an old
 // one's: an agent that forgot the orders it obeyed would obey old ones again.
 func openStored(dir string, fresh bool) error {
-	if _, err := os.Stat(filepath.Join(dir, node.TokenFile)); !fresh && errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, lease.TokenFile)); !fresh && errors.Is(err, fs.ErrNotExist) {
 		return coded.Refused(coded.CodeTorn, "%s has a node id but no token file: part of it was lost", dir).
 			WithHint("move all but mysqld's data out of it and start the agent with --join: it comes back as a new node under its old name")
 	}
-	t, err := node.OpenTokens(dir)
+	t, err := lease.OpenTokens(dir)
 	if err != nil {
 		return ownDirError("token file", err)
 	}

@@ -16,9 +16,8 @@ import (
 )
 
 // openArchive makes the archive of this node's server, if there is to be one.
-func (a *Agent) openArchive(c *node.Config) {
-	source, ok := node.As[archive.Source](c.Mysqld)
-	if a.cfg.Archive.Dir == "" || !ok {
+func (a *Agent) openArchive(c *node.Config, source archive.Source) {
+	if a.cfg.Archive.Dir == "" {
 		return
 	}
 	fitness := fitnessBesidePrimary(a.fsm.State, a.lastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), a.client, m) })

@@ -14,7 +14,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/agent/node"
 	"ha/config"
 	"ha/mysqlctl"
 	"ha/wire/wiretest"
@@ -131,8 +130,9 @@ func (h *bubbleHost) start() {
 	h.proc = b.net.Process(h.ip)
 	a.env = environment{network: h.proc, clock: bubbleClock{b.began}, local: newQuietSocket}
 	proc := h.proc
-	a.env.mysqld = func(c mysqlctl.Config) node.Mysqld {
-		return fakeSQL{s: b.db.server(c.DataDir, h.ip), gone: proc.Dead()}
+	a.env.mysqld = func(c mysqlctl.Config) baseServer {
+		fake := fakeSQL{s: b.db.server(c.DataDir, h.ip), gone: proc.Dead()}
+		return baseServer{Mysqld: fake, serverID: fake.ServerID}
 	}
 	a.Step = func(step string) {
 		b.mu.Lock()

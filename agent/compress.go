@@ -6,13 +6,9 @@ import (
 
 	"ha/agent/node"
 	"ha/internal/wait"
+	"ha/mysqlctl"
 	"ha/raftfsm"
 )
-
-// compressor is a mysqld that can compress its binary log.
-type compressor interface {
-	CompressLog(ctx context.Context, on bool) error
-}
 
 const (
 	compressLook  = time.Second
@@ -20,11 +16,7 @@ const (
 )
 
 // hookCompression has the policy say whether the binary log is compressed, where nobody else does.
-func (a *Agent) hookCompression(c *node.Config) {
-	server, can := node.As[compressor](c.Mysqld)
-	if !can {
-		return
-	}
+func (a *Agent) hookCompression(c *node.Config, server *mysqlctl.Server) {
 	c.Beside = append(c.Beside, func(ctx context.Context) error {
 		type told struct {
 			pid int

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/node"
 	"ha/api"
 	"ha/coded"
 	"ha/internal/wait"
@@ -26,18 +25,10 @@ const (
 	mostNamed = 5
 )
 
-// eventKeeper is the part of a real mysqld that carries events and settings across a cutover.
-type eventKeeper interface {
-	EventStates(ctx context.Context) ([]mysqlctl.EventState, error)
-	ExpectEvents(ctx context.Context, source []mysqlctl.EventState) error
-	RestoreEvents(ctx context.Context) ([]mysqlctl.EventState, error)
-	Profile(ctx context.Context) (mysqlctl.Profile, error)
-}
-
 // cutoverCheck finds out, before anything is closed, what a cutover or its reversal would lose.
 type cutoverCheck struct {
 	a       *Agent
-	own     eventKeeper
+	own     *mysqlctl.Server
 	outside *mysqlctl.Foreign // nil if it is off
 	address string            // of the outside server
 	job     *cutoverJob
@@ -47,10 +38,8 @@ type cutoverCheck struct {
 }
 
 func newCutoverCheck(job *cutoverJob, o *raftfsm.Outside, f *mysqlctl.Foreign, discard []string) (*cutoverCheck, error) {
-	if t := job.a.trust.Load(); t != nil {
-		if own, ok := node.As[eventKeeper](t.md); ok {
-			return &cutoverCheck{a: job.a, own: own, outside: f, address: o.Address(), job: job, discard: discard}, nil
-		}
+	if t := job.a.trust.Load(); t != nil && t.admin != nil {
+		return &cutoverCheck{a: job.a, own: t.admin, outside: f, address: o.Address(), job: job, discard: discard}, nil
 	}
 	return nil, coded.Busy("the agent of %s is starting", job.a.cfg.Name).WithHint("try again in a moment")
 }

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/node"
 	"ha/api"
 	"ha/coded"
 	"ha/config"
@@ -98,10 +97,8 @@ func (a *Agent) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diagnosis,
 		d.Skipped = append(d.Skipped, err.Error())
 	}
 	asked := err == nil
-	if t := a.trust.Load(); t != nil {
-		if server, ok := node.As[*mysqlctl.Server](t.md); ok {
-			d.Advice = doctor.Advise(&s, server.SyncTime())
-		}
+	if t := a.trust.Load(); t != nil && t.admin != nil {
+		d.Advice = doctor.Advise(&s, t.admin.SyncTime())
 	}
 	st, err := a.Status(ctx)
 	if err != nil {

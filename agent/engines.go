@@ -84,7 +84,7 @@ func (a *Agent) keepEngines(ctx context.Context) {
 }
 
 // hookEngines lets the node make copies with tools.
-func (a *Agent) hookEngines(c *node.Config) {
+func (a *Agent) hookEngines(c *node.Config, admin *mysqlctl.Server) {
 	c.Engines = func() []raftfsm.EngineReport {
 		if all := a.engines.Load(); all != nil {
 			return *all
@@ -104,7 +104,9 @@ func (a *Agent) hookEngines(c *node.Config) {
 	}
 	c.Stream = a.streamCopy
 	a.hookData(c)
-	a.hookIntegrity(c)
+	if admin != nil {
+		a.hookIntegrity(c, admin)
+	}
 	a.hookRefill(c)
 }
 

@@ -37,7 +37,7 @@ func TestEnginesOfAHost(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	a := &Agent{fsm: state.New(), cfg: config.Config{MySQL: config.MySQL{Mysqld: filepath.Join(dir, "mysqld"), DataDir: dir, Options: []string{"--innodb-undo-directory=/elsewhere"}}}}
 	var c node.Config
-	a.hookEngines(&c)
+	a.hookEngines(&c, nil)
 	if got := c.Engines(); got != nil || c.NoCopy() != "" {
 		t.Errorf("before anybody has looked: %+v", got)
 	}

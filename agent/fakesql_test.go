@@ -10,14 +10,14 @@ import (
 	"slices"
 	"time"
 
-	"ha/agent/node"
+	"ha/agent/node/nodetest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
 
-// fakeSQL is one agent's hold on a fake server. What is not faked panics.
+// fakeSQL is one agent's hold on a fake server.
 type fakeSQL struct {
-	node.Mysqld
+	nodetest.Defaults
 	s    *fakeServer
 	gone <-chan struct{} // closed when the agent is killed
 }
@@ -181,6 +181,8 @@ func (c fakeSQL) Exited() <-chan struct{} {
 	defer c.s.db.mu.Unlock()
 	return c.s.exit
 }
+
+func (c fakeSQL) Dead() <-chan struct{} { return c.Exited() }
 
 func (c fakeSQL) CoreDumping() bool { return false }
 func (c fakeSQL) Close() error      { return nil }

@@ -2,8 +2,6 @@ package agent
 
 import (
 	"context"
-
-	"ha/agent/node"
 )
 
 // keepDescribed tells the cluster what this node is where that knew no word for it when the node
@@ -24,10 +22,8 @@ func (a *Agent) keepDelay(ctx context.Context) {
 	if a.cfg.Delay == 0 || t == nil {
 		return
 	}
-	server, able := node.As[interface {
-		KeepDelay(ctx context.Context) error
-	}](t.md)
-	if !able || !t.md.Alive() {
+	server := t.admin
+	if server == nil || !t.md.Alive() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, askBound)

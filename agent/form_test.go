@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/node"
+	"ha/agent/node/lease"
 	"ha/coded"
 	"ha/config"
 	"ha/internal/wait"
@@ -407,7 +407,7 @@ func TestLostTokenFile(t *testing.T) {
 	a := mustStart(t, voteOnly(t, "n1", testAddr(t)))
 	oneCluster(t, []*runningAgent{a}, 1)
 	a.halt(t)
-	if err := os.Remove(filepath.Join(a.cfg.DataDir, node.TokenFile)); err != nil {
+	if err := os.Remove(filepath.Join(a.cfg.DataDir, lease.TokenFile)); err != nil {
 		t.Fatal(err)
 	}
 	refused(t, mustStart(t, a.cfg).ended(t), coded.ExitRefused, "HA-TORN", "--join")

@@ -25,11 +25,7 @@ const integrityFile = "history.json"
 const connectBound = 3 * time.Second
 
 // hookIntegrity has the node's server watched for changes that bypass its binary log.
-func (a *Agent) hookIntegrity(c *node.Config) {
-	server, ok := node.As[integrity.Server](c.Mysqld)
-	if !ok {
-		return
-	}
+func (a *Agent) hookIntegrity(c *node.Config, server integrity.Server) {
 	peers := peerComparer{&dataReader{a: a}}
 	w := integrity.New(integrity.Config{Self: a.id, File: filepath.Join(a.cfg.DataDir, integrityFile), Server: server, Log: a.log,
 		State: a.fsm.Watch, Report: a.lastReport, CompareTables: peers.tables, CompareRows: peers.rows,

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/node"
+	"ha/agent/node/supervisor"
 	"ha/api"
 	"ha/coded"
 	"ha/internal/wait"
@@ -145,7 +145,7 @@ func (a *Agent) endGivenUp(reason error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), killBound)
 	defer cancel()
-	if err := (*n).EndForGood(ctx, node.KillGivenUp, reason); err != nil {
+	if err := (*n).EndForGood(ctx, supervisor.KillGivenUp, reason); err != nil {
 		a.log.Error("mysqld was not ended: stop it", "err", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/node"
+	"ha/agent/node/supervisor"
 	"ha/agent/restart"
 	"ha/api"
 	"ha/coded"
@@ -197,7 +197,7 @@ func (j *mysqldJob) stop(ctx context.Context, side nodeSide, n stopsMysqld, ask 
 	sctx, cancel := context.WithTimeout(ctx, cleanEnd)
 	defer cancel()
 	if err := n.StopMysqld(sctx, by); err != nil {
-		if errors.Is(err, node.ErrStays) {
+		if errors.Is(err, supervisor.ErrStays) {
 			return duties, coded.Busy("%w", err)
 		}
 		return duties, fmt.Errorf("stop mysqld: %w", err)
@@ -215,10 +215,8 @@ func (a *Agent) started(ctx context.Context) (mysqlctl.Started, error) {
 	if p == nil || t == nil {
 		return mysqlctl.Started{}, coded.Busy("the agent of %s is starting", a.cfg.Name).WithHint("Try again in a moment.")
 	}
-	server, able := node.As[interface {
-		Started(ctx context.Context) (mysqlctl.Started, error)
-	}](t.md)
-	if !able {
+	server := t.admin
+	if server == nil {
 		return mysqlctl.Started{}, coded.Failed("how the mysqld of %s is started is not known", a.cfg.Name)
 	}
 	st, err := server.Started(ctx)

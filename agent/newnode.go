@@ -23,15 +23,19 @@ const agentAccount = "ha_agent"
 func (a *Agent) newNode(s raftfsm.State) (nodeSide, error) {
 	c := node.Config{ID: a.id, Version: a.version, DataDir: a.cfg.DataDir, RuntimeDir: a.cfg.RuntimeDir,
 		StartTimeout: a.cfg.MySQL.StartTimeout, Cluster: a.cluster, LastIndex: a.raft.LastIndex, Problems: a.problems, Send: a.sendReport, Step: a.Step, Clock: a.env.clock, Log: a.log}
+	var admin *mysqlctl.Server
 	if !a.cfg.Witness {
-		c.Mysqld, c.MysqlDir = a.newServer(s.AgentPassword), a.cfg.MySQL.DataDir
-		if err := a.openAcks(&c); err != nil {
+		server := a.newServer(s.AgentPassword)
+		c.Mysqld, c.MysqlDir, admin = server, a.cfg.MySQL.DataDir, server.admin
+		if err := a.openAcks(&c, admin); err != nil {
 			return nil, err
 		}
-		a.trust.Store(&trust{a: a, md: c.Mysqld})
-		a.openArchive(&c)
-		a.openPurger(&c)
-		a.hookEngines(&c)
+		a.trust.Store(&trust{a: a, md: c.Mysqld, admin: admin})
+		if admin != nil {
+			a.openArchive(&c, admin)
+			a.openPurger(admin)
+		}
+		a.hookEngines(&c, admin)
 		c.Giving = a.givesBackup
 		c.Scratch = func(dir string) node.Mysqld {
 			return verified{a.env.mysqld(a.scratchConfig(dir, s.AgentPassword)), a}
@@ -47,8 +51,10 @@ func (a *Agent) newNode(s raftfsm.State) (nodeSide, error) {
 	a.hookRole(&c)
 	hookOpen(&c, &a.open)
 	a.hookAddresses(&c)
-	a.hookVariables(&c)
-	a.hookCompression(&c)
+	if admin != nil {
+		a.hookVariables(&c, admin)
+		a.hookCompression(&c, admin)
+	}
 	n, err := node.New(c)
 	if err != nil {
 		return nil, coded.Failed("node: %w", err)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/agent/node"
+	"ha/agent/node/lease"
 	"ha/api/locate"
 	"ha/config"
 	"ha/raftnode"
@@ -17,7 +17,7 @@ import (
 // mode. The directory itself is closed where nothing of somebody else is in it;
 // mysqld's files are, and its clients, where they are configured to be below.
 func makePrivate(c *config.Config) error {
-	own := append(raftnode.Files(), node.TokenFile, peersFile, peersFile+".tmp", locate.NoteFile)
+	own := append(raftnode.Files(), lease.TokenFile, peersFile, peersFile+".tmp", locate.NoteFile)
 	for _, name := range own {
 		if err := raftnode.MakePrivate(filepath.Join(c.DataDir, name)); err != nil {
 			return err

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"ha/agent/node"
 	"ha/agent/purge"
 	"ha/backup/archive"
 	"ha/coded"
@@ -9,10 +8,8 @@ import (
 )
 
 // openPurger makes what purges the binary logs of this node's server.
-func (a *Agent) openPurger(c *node.Config) {
-	if server, ok := node.As[purge.Server](c.Mysqld); ok {
-		a.purger.Store(purge.New(purge.Config{Server: server, Holders: a.holders, Note: a.note, HandsOff: a.handsOff, Log: a.log}))
-	}
+func (a *Agent) openPurger(server purge.Server) {
+	a.purger.Store(purge.New(purge.Config{Server: server, Holders: a.holders, Note: a.note, HandsOff: a.handsOff, Log: a.log}))
 }
 
 func (a *Agent) holders() []purge.Holder { return holdersOf(a.fsm.State(), a.id, a.archive.Load()) }

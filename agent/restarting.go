@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/node"
 	"ha/agent/restart"
 	"ha/api"
 	"ha/coded"
@@ -57,10 +56,8 @@ func (a *Agent) restartView(ctx context.Context) restart.Cluster {
 
 // validate refuses a restart if the running mysqld would not start again.
 func (j *mysqldJob) validate(ctx context.Context, side nodeSide) error {
-	server, able := node.As[interface {
-		ValidateConfig(ctx context.Context) error
-	}](j.a.trust.Load().md)
-	if !able || side.Report().Mysqld != raftfsm.MysqldRunning {
+	server := j.a.trust.Load().admin
+	if server == nil || side.Report().Mysqld != raftfsm.MysqldRunning {
 		return nil // nothing is lost by trying
 	}
 	j.doing("checking mysqld's configuration")

@@ -20,17 +20,16 @@ type ownServer struct {
 	node.Mysqld
 	cfg    *config.Config
 	run    mysqlctl.Config
-	mysqld func(mysqlctl.Config) node.Mysqld
+	admin  *mysqlctl.Server // see baseServer
+	mysqld func(mysqlctl.Config) baseServer
 	log    *slog.Logger
 }
 
 func (a *Agent) newServer(password string) ownServer {
 	run := a.mysqldConfig(password)
-	return ownServer{Mysqld: verified{a.env.mysqld(run), a}, cfg: &a.cfg, run: run, mysqld: a.env.mysqld, log: a.log}
+	base := a.env.mysqld(run)
+	return ownServer{Mysqld: verified{base, a}, admin: base.admin, cfg: &a.cfg, run: run, mysqld: a.env.mysqld, log: a.log}
 }
-
-// Unwrap gives the server itself, which can do more.
-func (s ownServer) Unwrap() node.Mysqld { return s.Mysqld }
 
 // Initialized fails where the data may be on a disk that is not mounted.
 func (s ownServer) Initialized() (bool, error) {

@@ -19,11 +19,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
-	"ha/agent/node"
-	"ha/agent/purge"
-	"ha/backup/archive"
 	"ha/config"
-	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftnode/state"
 )
@@ -193,19 +189,11 @@ func TestWhoRunsMysqld(t *testing.T) {
 	}
 }
 
-// What only some servers can do is found behind the agent's own server too: without it
-// nobody sees that mysqld is stopped, and nothing is archived or purged.
-func TestOwnServerCanAllThatMySQLCan(t *testing.T) {
-	md := ownServer{Mysqld: mysqlctl.New(mysqlctl.Config{}, testLog(t))}
-	if _, ok := node.As[archive.Source](md); !ok {
-		t.Error("it cannot be archived")
-	}
-	if _, ok := node.As[purge.Server](md); !ok {
-		t.Error("its logs cannot be purged")
-	}
-	if _, ok := node.As[interface {
-		AwaitStop(ctx context.Context) string
-	}](md); !ok {
-		t.Error("nobody sees that it is stopped")
+// Without the undecorated server nothing would be archived, purged or verified.
+func TestRealServerIsReachableBehindDecorators(t *testing.T) {
+	a := &Agent{env: host(testLog(t))}
+	a.cfg.DataDir = t.TempDir()
+	if a.newServer("").admin == nil {
+		t.Error("the features outside the node have no server")
 	}
 }

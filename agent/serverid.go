@@ -4,25 +4,14 @@ import (
 	"context"
 	"sync"
 
-	"ha/agent/node"
 	"ha/api"
 	"ha/coded"
 )
 
-// numbered is a mysqld that can say which server_id it has, or would be started with.
-type numbered interface {
-	// ServerID says also whether the data have had it already.
-	ServerID() (id uint32, kept bool, err error)
-}
-
 // ownServerID refuses a server_id that another member has: replicas of one source with the same
 // one throw each other out. Who has had it stays, so others are asked before a first start only.
-func (a *Agent) ownServerID(ctx context.Context, md node.Mysqld) error {
-	server, able := node.As[numbered](md)
-	if !able {
-		return nil
-	}
-	id, kept, err := server.ServerID()
+func (a *Agent) ownServerID(ctx context.Context, server baseServer) error {
+	id, kept, err := server.serverID()
 	if err != nil || id == 0 {
 		return nil //nolint:nilerr // the start says so itself
 	}

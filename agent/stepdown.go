@@ -16,7 +16,8 @@ import (
 	"time"
 
 	"ha/agent/coordinator"
-	"ha/agent/node"
+	"ha/agent/node/lease"
+	"ha/agent/node/supervisor"
 	"ha/api"
 	"ha/coded"
 	"ha/config"
@@ -64,7 +65,7 @@ func (a *Agent) stepDown(ctx context.Context, req api.StepDown) (api.StepDownRep
 	// Whoever asked may be gone: this is done nevertheless.
 	kctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), killBound)
 	defer cancel()
-	if err := n.EndForGood(kctx, node.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
+	if err := n.EndForGood(kctx, supervisor.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
 		return api.StepDownReply{}, fmt.Errorf("no switchover (%w), and mysqld is not dead: %w", why, err)
 	}
 	a.log.Warn("stepped down by killing mysqld, which stays down", "why", why)
@@ -186,13 +187,13 @@ func askSocket[Out any](ctx context.Context, socket, method, path string, in any
 }
 
 // storedRole is the role that the last order gave this node.
-func storedRole(dataDir string) (node.Role, error) {
-	if _, err := os.Stat(filepath.Join(dataDir, node.TokenFile)); errors.Is(err, fs.ErrNotExist) {
-		return node.RoleNone, nil
+func storedRole(dataDir string) (lease.Role, error) {
+	if _, err := os.Stat(filepath.Join(dataDir, lease.TokenFile)); errors.Is(err, fs.ErrNotExist) {
+		return lease.RoleNone, nil
 	}
-	tokens, err := node.OpenTokens(dataDir)
+	tokens, err := lease.OpenTokens(dataDir)
 	if err != nil {
-		return node.RoleNone, err
+		return lease.RoleNone, err
 	}
 	role := tokens.Now().Role
 	return role, tokens.Close()
@@ -204,7 +205,7 @@ func stepDownAlone(ctx context.Context, cfg config.Config) (api.StepDownReply, e
 	if cfg.Witness {
 		return api.StepDownReply{Done: api.StepDownNothing}, nil
 	}
-	if role, err := storedRole(cfg.DataDir); err != nil || role != node.RolePrimary {
+	if role, err := storedRole(cfg.DataDir); err != nil || role != lease.RolePrimary {
 		return api.StepDownReply{Done: api.StepDownNothing}, err
 	}
 	md := withoutLogin(cfg.MySQL)
@@ -214,5 +215,5 @@ func stepDownAlone(ctx context.Context, cfg config.Config) (api.StepDownReply, e
 	if !found {
 		return api.StepDownReply{Done: api.StepDownNothing}, nil
 	}
-	return api.StepDownReply{Done: api.StepDownKilled}, node.KillWithoutAgent(ctx, md, cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
+	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx, md, cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/agent/coordinator"
-	"ha/agent/node"
+	"ha/agent/node/lease"
 	"ha/api"
 	"ha/coded"
 	"ha/config"
@@ -74,10 +74,10 @@ func TestStepDownAlone(t *testing.T) {
 		}
 	}
 	step("no token file")
-	if _, err := os.Stat(filepath.Join(dir, node.TokenFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, lease.TokenFile)); err == nil {
 		t.Error("made a token file")
 	}
-	tokens, err := node.OpenTokens(dir)
+	tokens, err := lease.OpenTokens(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

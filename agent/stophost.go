@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"ha/agent/node"
+	"ha/agent/node/lease"
 	"ha/api"
 	"ha/coded"
 	"ha/config"
@@ -53,7 +53,7 @@ func StopMysqld(ctx context.Context, cfg config.Config) error {
 	if found, _ := md.Adopt(ctx); !found { // it cannot log in, and need not
 		return nil
 	}
-	if role, err := storedRole(cfg.DataDir); err != nil || role == node.RolePrimary {
+	if role, err := storedRole(cfg.DataDir); err != nil || role == lease.RolePrimary {
 		return coded.Failed("mysqld is not stopped, as it may be the primary: %w", errors.Join(agentErr, err))
 	}
 	if err := md.Terminate(ctx); err != nil {

@@ -29,16 +29,6 @@ const (
 	certificatesLogin = 5 * time.Second
 )
 
-// certified is a mysqld that can show its certificates, and be told those of others.
-type certified interface {
-	Certificates(ctx context.Context) (mysqlctl.Certificates, error)
-	Channel(ctx context.Context) (mysqlctl.Channel, error)
-	Keep(t mysqlctl.Trust) error
-	Kept(source string) mysqlctl.Trust
-	KnowDonor(ctx context.Context, t mysqlctl.Trust) error
-	RequireTLS(ctx context.Context, on bool) error
-}
-
 // known is by what a member's mysqld is known, as its agent says.
 type known struct {
 	mysqlctl.Trust
@@ -49,8 +39,9 @@ type known struct {
 // trust knows by what the servers of the cluster are recognised. MySQL makes each a CA of
 // its own, so their agents tell each other, before it is needed: no failover waits for it.
 type trust struct {
-	a  *Agent
-	md node.Mysqld
+	a     *Agent
+	md    node.Mysqld
+	admin *mysqlctl.Server // see baseServer
 
 	mu      sync.Mutex
 	own     *mysqlctl.Certificates
@@ -99,11 +90,11 @@ func (t *trust) restarted() bool {
 func (t *trust) learn(ctx context.Context) (ok bool) {
 	pid := t.md.PID()
 	var c mysqlctl.Certificates
-	if s, able := node.As[certified](t.md); able {
+	if t.admin != nil {
 		ctx, cancel := context.WithTimeout(ctx, certificatesLogin)
 		defer cancel()
 		var err error
-		if c, err = s.Certificates(ctx); err != nil {
+		if c, err = t.admin.Certificates(ctx); err != nil {
 			t.a.log.Debug("certificates of mysqld", "err", err)
 			if c.Chain == "" {
 				return false
@@ -130,21 +121,20 @@ func (t *trust) keepOwn(ctx context.Context) {
 func (t *trust) keep(ctx context.Context) {
 	for {
 		if s := t.a.fsm.State(); s.At(levelTrust) {
-			server, able := node.As[certified](t.md)
 			for _, m := range s.LogMembers() {
 				if m.ID == t.a.id {
 					continue
 				}
 				k, err := t.ask(ctx, m)
-				if err == nil && able && t.md.Alive() {
-					err = server.Keep(k.Trust)
+				if err == nil && t.admin != nil && t.md.Alive() {
+					err = t.admin.Keep(k.Trust)
 				}
 				if err != nil { // what it said before is still known
 					t.a.log.Debug("certificates of another member's mysqld", "name", m.Name, "err", err)
 				}
 			}
-			if able {
-				found := t.look(ctx, server, &s)
+			if t.admin != nil {
+				found := t.look(ctx, &s)
 				t.mu.Lock()
 				t.problem = found
 				t.mu.Unlock()
@@ -203,10 +193,10 @@ func (t *trust) of(ctx context.Context, s *raftfsm.State, host string, port int)
 	if !ok {
 		k, err = t.ask(ctx, m)
 		answered := (*coded.Error)(nil)
-		switch server, able := node.As[certified](t.md); {
+		switch {
 		case err == nil:
-		case able && server.Kept(string(m.ID)).CA != "": // from before this agent was started
-			k = known{Trust: server.Kept(string(m.ID))}
+		case t.admin != nil && t.admin.Kept(string(m.ID)).CA != "": // from before this agent was started
+			k = known{Trust: t.admin.Kept(string(m.ID))}
 		case errors.As(err, &answered):
 			k.why = answered.Error()
 		default: // whoever answers there for its mysqld may be anybody
@@ -249,7 +239,7 @@ func (k known) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust,
 }
 
 // look sees whether the own server knows its source, and says what is not well about that.
-func (t *trust) look(ctx context.Context, server certified, s *raftfsm.State) []raftfsm.Problem {
+func (t *trust) look(ctx context.Context, s *raftfsm.State) []raftfsm.Problem {
 	p, ok := s.Member(s.Primary)
 	if !ok || s.Phase != raftfsm.PhaseSettled || !t.md.Alive() {
 		return nil
@@ -259,7 +249,7 @@ func (t *trust) look(ctx context.Context, server certified, s *raftfsm.State) []
 	own, whoever := t.shows(), s.Policy.SourceTLS == raftfsm.TLSAny
 	bare := own != nil && own.Off
 	if p.ID == t.a.id && own != nil && (whoever || !bare) {
-		if err := server.RequireTLS(ctx, !whoever); err != nil {
+		if err := t.admin.RequireTLS(ctx, !whoever); err != nil {
 			t.a.log.Warn("accounts of replicas not told whether they need TLS", "err", err)
 		}
 	}
@@ -277,7 +267,7 @@ func (t *trust) look(ctx context.Context, server certified, s *raftfsm.State) []
 		}
 		return []raftfsm.Problem{{Code: code, Text: "it begins no connection to its source: " + e.Error() + ": " + e.Hint}}
 	}
-	c, err := server.Channel(ctx)
+	c, err := t.admin.Channel(ctx)
 	if err != nil || c.Host != p.MySQLHost || c.Port != p.MySQLPort {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/agent/node"
+	"ha/agent/node/rebuild"
 	"ha/api"
 	"ha/coded"
 	"ha/internal/wait"
@@ -78,7 +79,7 @@ func (a *Agent) unproven() bool {
 func (a *Agent) keepProving(ctx context.Context) {
 	rest := proveEvery
 	for was := a.unproven(); wait.Idle(ctx, rest) == nil; {
-		if rest = proveEvery; a.unproven() || node.AwaitsComparison(a.cfg.MySQL.DataDir) {
+		if rest = proveEvery; a.unproven() || rebuild.AwaitsComparison(a.cfg.MySQL.DataDir) {
 			rest = a.proveOwn(ctx)
 		}
 		if now := a.unproven(); was && !now {
@@ -142,7 +143,7 @@ func (a *Agent) proveOwn(ctx context.Context) time.Duration {
 		if err = os.Remove(path); errors.Is(err, os.ErrNotExist) {
 			err = nil
 		}
-		if node.AwaitsComparison(a.cfg.MySQL.DataDir) {
+		if rebuild.AwaitsComparison(a.cfg.MySQL.DataDir) {
 			err = errors.Join(err, xtra.Place{DataDir: a.cfg.MySQL.DataDir}.SetCompared())
 		}
 	case doubted || len(result.Differences) > 0:

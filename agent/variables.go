@@ -9,10 +9,9 @@ import (
 )
 
 // hookVariables has mysqld's variables follow its role.
-func (a *Agent) hookVariables(c *node.Config) {
+func (a *Agent) hookVariables(c *node.Config, server sysvar.Server) {
 	m := &a.cfg.MySQL
-	server, can := node.As[sysvar.Server](c.Mysqld)
-	if !can || len(m.PrimaryVariables)+len(m.ReplicaVariables) == 0 {
+	if len(m.PrimaryVariables)+len(m.ReplicaVariables) == 0 {
 		return
 	}
 	k := sysvar.New(a.unlessHandsOff(server), m.PrimaryVariables.List(), m.ReplicaVariables.List(), a.log)

@@ -64,7 +64,7 @@ func TestVariablesUnderMaintenance(t *testing.T) {
 
 		server := &oneVariable{}
 		c := node.Config{Mysqld: server}
-		a.hookVariables(&c)
+		a.hookVariables(&c, server)
 		c.Closed(false)
 		ctx, stop := context.WithCancel(t.Context())
 		var run sync.WaitGroup

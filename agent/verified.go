@@ -6,23 +6,19 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"ha/agent/node"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
 // verified is a mysqld that follows and copies only from servers that are known.
 type verified struct {
-	node.Mysqld
+	baseServer
 	a *Agent
 }
 
-// Unwrap gives the server itself, which can do more.
-func (v verified) Unwrap() node.Mysqld { return v.Mysqld }
-
 // Start refuses a server_id that another member's server has, and to start without inherited settings.
 func (v verified) Start(ctx context.Context) error {
-	if err := v.a.ownServerID(ctx, v.Mysqld); err != nil {
+	if err := v.a.ownServerID(ctx, v.baseServer); err != nil {
 		return worded(err)
 	}
 	if _, err := readInheritance(&v.a.cfg); err != nil {
@@ -34,8 +30,8 @@ func (v verified) Start(ctx context.Context) error {
 // Adopt notes the server_id for others that ask.
 func (v verified) Adopt(ctx context.Context) (bool, error) {
 	found, err := v.Mysqld.Adopt(ctx)
-	if server, able := node.As[numbered](v.Mysqld); found && able {
-		if id, _, err := server.ServerID(); err == nil {
+	if found {
+		if id, _, err := v.serverID(); err == nil {
 			v.a.usedID.Store(id)
 		}
 	}
@@ -62,21 +58,19 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 // verifiesOutside reports whether the channel leads to the outside source and verifies it with a
 // CA that the user has configured. Its TLS options then stay as they are.
 func (v verified) verifiesOutside(ctx context.Context, s *raftfsm.State, src mysqlctl.Source) bool {
-	server, able := node.As[certified](v.Mysqld)
-	if o := s.Outside; !able || o == nil || o.Host != src.Host || o.Port != src.Port {
+	if o := s.Outside; v.admin == nil || o == nil || o.Host != src.Host || o.Port != src.Port {
 		return false
 	}
-	c, err := server.Channel(ctx)
+	c, err := v.admin.Channel(ctx)
 	return err == nil && c.Verifies && c.Host == src.Host && c.Port == src.Port
 }
 
 // EnableEvents adds the events that stay disabled to the cluster's history.
 func (v verified) EnableEvents(ctx context.Context) error {
-	server, able := node.As[eventKeeper](v.Mysqld)
-	if !able {
+	if v.admin == nil {
 		return v.Mysqld.EnableEvents(ctx)
 	}
-	unknown, err := server.RestoreEvents(ctx)
+	unknown, err := v.admin.RestoreEvents(ctx)
 	if len(unknown) > 0 {
 		v.a.note("events stay disabled because their state on the previous primary is unknown (ALTER EVENT ... ENABLE starts them): " + someOf(unknown))
 	}
@@ -86,12 +80,11 @@ func (v verified) EnableEvents(ctx context.Context) error {
 // changed says whether a source that is refused has had other certificates for a moment, of which was not
 // heard yet. The receiver is stopped then, to be led there anew.
 func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, how mysqlctl.Trust) bool {
-	server, able := node.As[certified](v.Mysqld)
 	i := memberAt(s, src.Host, src.Port)
-	if !able || i < 0 {
+	if v.admin == nil || i < 0 {
 		return false
 	}
-	if c, err := server.Channel(ctx); err != nil || !c.Refuses() {
+	if c, err := v.admin.Channel(ctx); err != nil || !c.Refuses() {
 		return false
 	}
 	if k, err := v.a.trust.Load().ask(ctx, s.Members[i]); err != nil || k.Trust == how {
@@ -103,8 +96,7 @@ func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.So
 
 // Clone copies from a known donor.
 func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error {
-	server, able := node.As[certified](v.Mysqld)
-	if s := v.a.fsm.State(); able && s.At(levelTrust) {
+	if s := v.a.fsm.State(); v.admin != nil && s.At(levelTrust) {
 		how, why, err := v.a.trust.Load().ofDonor(ctx, &s, donor.Host, donor.Port)
 		if err != nil {
 			return worded(err)
@@ -113,7 +105,7 @@ func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, 
 			v.a.log.Warn("the donor of a copy is not verified", "donor", donor.Host, "why", why)
 		}
 		donor.NoTLS = how.Plain
-		if err := server.KnowDonor(ctx, how); err != nil {
+		if err := v.admin.KnowDonor(ctx, how); err != nil {
 			return fmt.Errorf("say by what the donor is known: %w", err)
 		}
 	}

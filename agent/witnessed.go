@@ -43,9 +43,8 @@ func (a *Agent) openLog(c *node.Config) error {
 }
 
 // openAcks has the agent able to acknowledge in the place of its mysqld.
-func (a *Agent) openAcks(c *node.Config) error {
-	server, real := node.As[*mysqlctl.Server](c.Mysqld)
-	if !real {
+func (a *Agent) openAcks(c *node.Config, server *mysqlctl.Server) error {
+	if server == nil {
 		return nil
 	}
 	var slow acks.Slow

@@ -112,9 +112,6 @@ func (s *Server) wake() {
 	}
 }
 
-// Unwrap gives the server itself, which can do more.
-func (s *Server) Unwrap() node.Mysqld { return s.Mysqld }
-
 // beyond is what the agent has and its server lacks.
 func (s *Server) beyond(pos mysqlctl.Position) gtid.Set {
 	if s.owner.text() != pos.ServerUUID {

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
 	"ha/raftfsm"
 )
 
@@ -47,7 +48,7 @@ func (c *coordinator) send(ctx context.Context, r raftfsm.Report) (raftfsm.Grant
 	if hook != nil {
 		hook(r)
 	}
-	if delay > 0 && !sleep(ctx, delay) {
+	if delay > 0 && !nodeutil.Sleep(ctx, delay) {
 		return raftfsm.Grant{}, ctx.Err()
 	}
 	return grant, err
@@ -213,3 +214,7 @@ func (b *bench) open() bool {
 }
 
 var errTest = errors.New("made by the test")
+
+func tok(epoch, index, step uint64) raftfsm.Token {
+	return raftfsm.Token{Epoch: epoch, Index: index, Step: step}
+}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
@@ -54,7 +55,7 @@ func newCell(t *testing.T, count int, edit ...func(*mysqlctl.Config)) *cell {
 		m.begin()
 	}
 	for _, m := range c.nodes {
-		mysqltest.Eventually(t, time.Minute, "mysqld is up", m.n.isUp)
+		mysqltest.Eventually(t, time.Minute, "mysqld is up", m.n.sup.IsUp)
 	}
 	return c
 }
@@ -78,7 +79,7 @@ func (m *cellNode) begin() {
 		})
 	}
 	m.cell.t.Cleanup(m.stop)
-	mysqltest.Eventually(m.cell.t, 20*time.Second, "taken over", func() bool { return n.running() != nil })
+	mysqltest.Eventually(m.cell.t, 20*time.Second, "taken over", func() bool { return n.exec.running() != nil })
 }
 
 func (m *cellNode) send(_ context.Context, r raftfsm.Report) (raftfsm.Grant, error) {
@@ -186,7 +187,7 @@ func write(t *testing.T, db *sql.DB, clients int) *writers {
 	return w
 }
 
-func pause(ctx context.Context) bool { return sleep(ctx, 10*time.Millisecond) }
+func pause(ctx context.Context) bool { return nodeutil.Sleep(ctx, 10*time.Millisecond) }
 
 // lost gives how many acknowledged rows the server lacks.
 func (w *writers) lost(t *testing.T, m *cellNode) (lost int) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -22,18 +23,18 @@ const (
 )
 
 // complete has a candidate receive what it lacks from a witness or a replica.
-func (n *Node) complete(ctx context.Context, o raftfsm.Order) error {
-	if err := n.ensureUp(ctx); err != nil {
+func (e *executor) complete(ctx context.Context, o raftfsm.Order) error {
+	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
 	began := time.Now()
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
-	n.exec.sealed = false
-	if err := Fetch(ctx, n.md, src, o.Await); err != nil {
+	e.sealed = false
+	if err := Fetch(ctx, e.md, src, o.Await); err != nil {
 		return err
 	}
-	n.exec.sealed = true
-	n.log.Info("received what was missing", "from", o.Source.Host, "took", time.Since(began).Round(time.Millisecond))
+	e.sealed = true
+	e.log.Info("received what was missing", "from", o.Source.Host, "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
@@ -73,7 +74,7 @@ func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) er
 				return notSent(missing, r)
 			}
 		}
-		if !sleep(ctx, min(completeLook+time.Since(began)/20, completeCheck)) {
+		if !nodeutil.Sleep(ctx, min(completeLook+time.Since(began)/20, completeCheck)) {
 			return ctx.Err()
 		}
 	}

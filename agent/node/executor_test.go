@@ -9,6 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ha/agent/node/lease"
+	"ha/agent/node/observer"
+	"ha/agent/node/supervisor"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -209,15 +212,15 @@ func TestPromoteTellsAfterItOpened(t *testing.T) {
 		late := gtid.MustParse(otherUUID + ":1-9")
 		var opened time.Time
 		b.md.set(func(f *fakeMysqld) {
-			f.lookFor = freshLook / 2
+			f.lookFor = observer.FreshPoll / 2
 			f.after["OpenWrites"] = func(f *fakeMysqld) { opened, f.lookFor, f.executed = time.Now(), 0, f.executed.Union(late) }
 		})
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease} })
-		time.Sleep(2 * heartbeat) // a look is under way
+		time.Sleep(2 * observer.Heartbeat) // a look is under way
 		reports, _ := b.co.all()
 		began, before := time.Now(), len(reports)
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1})
-		if took := opened.Sub(began); took > freshLook/10 {
+		if took := opened.Sub(began); took > observer.FreshPoll/10 {
 			t.Errorf("opened after %s", took)
 		}
 		reports, _ = b.co.all()
@@ -242,7 +245,7 @@ func TestPromoteAsksAfresh(t *testing.T) {
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease} })
 		b.up()
 		time.Sleep(time.Second)
-		if b.n.lease.held() != 2 {
+		if b.n.lease.Held() != 2 {
 			t.Fatal("no lease")
 		}
 		b.co.set(func(c *coordinator) { c.err = errTest })
@@ -315,7 +318,7 @@ func TestLeaseEndsWhileOpening(t *testing.T) {
 func TestLeaseEndsBeforeOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		err := b.n.openWrites(b.t.Context(), 2)
+		err := b.n.exec.openWrites(b.t.Context(), 2)
 		if coded.Word(err) != coded.CodeNoGrant || b.open() || b.md.did("OpenWrites") {
 			t.Errorf("%v, %s", err, b.md.effects())
 		}
@@ -330,8 +333,8 @@ func TestFencedWhileOpening(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) {
 			f.after["OpenWrites"] = func(*fakeMysqld) {
 				b.clock.jump.Add(int64(time.Minute))
-				gen := b.n.fence.armed()
-				b.n.fence.disarm(gen) // as a fence does that was done before the statement
+				gen := b.n.fence.Armed()
+				b.n.fence.Disarm(gen) // as a fence does that was done before the statement
 			}
 		})
 		a := b.order(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1})
@@ -360,7 +363,7 @@ func TestSealReplicaThatDoesNotStop(t *testing.T) {
 		}
 		// Nothing unseals it but an order.
 		b.md.crash()
-		b.within(5*time.Second, "started again", func() bool { return b.n.isUp() })
+		b.within(5*time.Second, "started again", func() bool { return b.n.sup.IsUp() })
 		time.Sleep(time.Minute)
 		if b.md.io || b.md.did("OpenWrites") {
 			t.Error("unsealed by itself")
@@ -390,7 +393,7 @@ func TestSealPrimary(t *testing.T) {
 				tc.change(b)
 				began := time.Now()
 				a := b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true})
-				if took := time.Since(began); took > closeTimeout+poisonTimeout+3*killGrace {
+				if took := time.Since(began); took > closeTimeout+supervisor.PoisonTimeout+3*killGrace {
 					t.Errorf("took %s", took)
 				}
 				if a.Running != tc.running || a.ServerUUID != ownUUID || a.Executed.IsEmpty() {
@@ -429,9 +432,9 @@ func TestFormerPrimaryComesBack(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 		b.md.crash()
-		b.within(5*time.Second, "started again by itself", b.n.isUp)
+		b.within(5*time.Second, "started again by itself", b.n.sup.IsUp)
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
-		if got := b.n.Stored().Role; got != RoleReplica {
+		if got := b.n.Stored().Role; got != lease.RoleReplica {
 			t.Errorf("role %s", got)
 		}
 	})
@@ -577,10 +580,10 @@ func TestOrderBeforeRun(t *testing.T) {
 // A damaged token file is an error, not a fresh start.
 func TestDamagedTokenFile(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		if err := os.WriteFile(b.cfg.DataDir+"/token", make([]byte, 2*slotSize), 0o600); err != nil {
+		if err := os.WriteFile(b.cfg.DataDir+"/token", make([]byte, 2*lease.SlotSize), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := New(b.cfg); !errors.Is(err, ErrTokenFile) {
+		if _, err := New(b.cfg); !errors.Is(err, lease.ErrTokenFile) {
 			t.Errorf("%v", err)
 		}
 	})

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/nodetest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
@@ -26,6 +28,7 @@ const (
 // fakeMysqld is a server with a memory. A method named in hang does not return
 // before its context ends, and a little later; one named in fail fails.
 type fakeMysqld struct {
+	nodetest.Defaults
 	t *testing.T
 
 	mu       sync.Mutex
@@ -208,7 +211,7 @@ func (f *fakeMysqld) Initialized() (bool, error) {
 }
 
 func (f *fakeMysqld) Initialize(ctx context.Context) error {
-	if !sleep(ctx, time.Second) {
+	if !nodeutil.Sleep(ctx, time.Second) {
 		return ctx.Err()
 	}
 	f.set(func(f *fakeMysqld) { f.inited = true; f.log = append(f.log, "Initialize") })
@@ -311,7 +314,7 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 	}
 	takes := f.lookFor
 	f.mu.Unlock()
-	if takes > 0 && !sleep(ctx, takes) {
+	if takes > 0 && !nodeutil.Sleep(ctx, takes) {
 		return mysqlctl.Status{}, ctx.Err()
 	}
 	f.mu.Lock()
@@ -333,11 +336,7 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 	return st, nil
 }
 
-// ServerUUIDOnDisk is empty of a copy that was never started.
-func (f *fakeMysqld) WorkerError(_ context.Context, e mysqlctl.ReplicaError) mysqlctl.ReplicaError {
-	return e
-}
-
+// ServerUUIDOnDisk is empty for a copy that was never started.
 func (f *fakeMysqld) ServerUUIDOnDisk() (string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -391,7 +390,7 @@ func (f *fakeMysqld) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, 
 		if executed.Contains(set) {
 			return executed, nil
 		}
-		if !sleep(ctx, 10*time.Millisecond) {
+		if !nodeutil.Sleep(ctx, 10*time.Millisecond) {
 			break
 		}
 	}
@@ -404,7 +403,7 @@ func (f *fakeMysqld) WaitReceived(ctx context.Context, set gtid.Set) error {
 		if err != nil || pos.All().Contains(set) {
 			return err
 		}
-		if !sleep(ctx, 10*time.Millisecond) {
+		if !nodeutil.Sleep(ctx, 10*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -510,7 +509,7 @@ func (f *fakeMysqld) Fence(ctx context.Context) error {
 	f.set(func(f *fakeMysqld) { f.fences++ })
 	for blocked := true; blocked; {
 		f.set(func(f *fakeMysqld) { blocked = f.blocked && f.alive })
-		blocked = blocked && sleep(ctx, 10*time.Millisecond)
+		blocked = blocked && nodeutil.Sleep(ctx, 10*time.Millisecond)
 	}
 	f.set(func(f *fakeMysqld) { f.fences-- })
 	err := f.changes(ctx, "Fence", func() error { f.superRO = true; return nil })

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/supervisor"
 	"ha/coded"
 	"ha/raftfsm"
 )
@@ -21,8 +22,8 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 		b.up()
 		ctx := b.t.Context()
 		b.md.set(func(f *fakeMysqld) { f.fail["Stop"] = errTest })
-		if err := b.n.StopMysqld(ctx, "ops"); !errors.Is(err, ErrStays) || !b.n.isUp() {
-			t.Errorf("%v, up %v", err, b.n.isUp())
+		if err := b.n.StopMysqld(ctx, "ops"); !errors.Is(err, supervisor.ErrStays) || !b.n.sup.IsUp() {
+			t.Errorf("%v, up %v", err, b.n.sup.IsUp())
 		}
 		b.md.set(func(f *fakeMysqld) { delete(f.fail, "Stop"); f.log = nil })
 		if err := b.n.StopMysqld(ctx, "ops"); err != nil || b.md.Alive() {
@@ -39,8 +40,8 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 			b.end()
 			b.begin()
 		}
-		if err := b.n.StartMysqld(ctx); err != nil || !b.n.isUp() {
-			t.Errorf("%v, up %v", err, b.n.isUp())
+		if err := b.n.StartMysqld(ctx); err != nil || !b.n.sup.IsUp() {
+			t.Errorf("%v, up %v", err, b.n.sup.IsUp())
 		}
 		// Somebody else starts it.
 		if err := b.n.StopMysqld(ctx, "ops"); err != nil {
@@ -48,8 +49,8 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		b.md.set(func(f *fakeMysqld) { f.run() })
-		b.within(10*time.Second, "found", b.n.isUp)
-		time.Sleep(2 * keptEvery)
+		b.within(10*time.Second, "found", b.n.sup.IsUp)
+		time.Sleep(2 * supervisor.ManualStartEvery)
 		if problem(b.co.last(), coded.CodeKeptDown) {
 			t.Error("it runs, and is said to be kept down")
 		}
@@ -69,7 +70,7 @@ func TestStoppedWhileItIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.md.set(func(f *fakeMysqld) { f.run() })
-		b.within(10*time.Second, "found", b.n.isUp)
+		b.within(10*time.Second, "found", b.n.sup.IsUp)
 
 		b.md.set(func(f *fakeMysqld) { f.die() })
 		time.Sleep(time.Minute)
@@ -77,8 +78,8 @@ func TestStoppedWhileItIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.md.set(func(f *fakeMysqld) { delete(f.fail, "Start") })
-		if err := b.n.StartMysqld(ctx); err != nil || !b.n.isUp() {
-			t.Errorf("%v, up %v", err, b.n.isUp())
+		if err := b.n.StartMysqld(ctx); err != nil || !b.n.sup.IsUp() {
+			t.Errorf("%v, up %v", err, b.n.sup.IsUp())
 		}
 	})
 }

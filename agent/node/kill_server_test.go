@@ -37,12 +37,12 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 			}
 		}()
 		mysqltest.Eventually(t, 10*time.Second, name+" runs", func() bool { return a.Value(sleeps) == "1" })
-		cuts := a.n.fence.cuts.Load()
+		cuts := a.n.fence.Disconnects()
 		if sealed := a.must(raftfsm.Order{Op: raftfsm.OpSeal, Former: true}); !sealed.Running || a.PID() != pid || !a.MustStatus().SuperReadOnly {
 			t.Fatalf("%s: %+v", name, sealed)
 		}
 		<-ended
-		mysqltest.Eventually(t, 10*time.Second, "clients are ended", func() bool { return a.n.fence.cuts.Load() > cuts })
+		mysqltest.Eventually(t, 10*time.Second, "clients are ended", func() bool { return a.n.fence.Disconnects() > cuts })
 		c.reign(a, 0)
 	}
 
@@ -57,8 +57,7 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 	c.silent = true
 	c.mu.Unlock()
 	time.Sleep(50 * time.Millisecond) // a grant may be on its way
-	a.n.lease.end()
-	signal(a.n.fence.wake)
+	a.n.fence.EndLease()
 	if err := <-filled; err == nil {
 		t.Error("the statement was not ended")
 	}
@@ -66,7 +65,7 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 	if err := a.Insert(mysqltest.Ctx(t, time.Minute), "late"); err == nil {
 		t.Error("a row was written after the fence")
 	}
-	mysqltest.Eventually(t, time.Minute, "fenced", func() bool { return a.n.fence.armed() == 0 })
+	mysqltest.Eventually(t, time.Minute, "fenced", func() bool { return a.n.fence.Armed() == 0 })
 	t.Logf("the rollback took %s", time.Since(began))
 	if a.PID() != pid {
 		t.Error("mysqld was killed")

@@ -18,14 +18,15 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/agent/node/observer"
+	"ha/agent/node/supervisor"
 	"ha/coded"
-	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
 // mayKill are the files and directories that may call Kill or name SIGKILL.
 var mayKill = []string{
-	"agent/node/kill.go",                               // the gate
+	"agent/node/supervisor/kill.go",                    // the gate
 	"mysqlctl/process.go", "mysqlctl/process_pidfd.go", // what the gate calls
 	"mysqlctl/process_dead.go",                  // reads pending signals
 	"mysqlctl/process_start.go",                 // processes that never opened the data
@@ -51,7 +52,7 @@ func TestOnlyTheGateKills(t *testing.T) {
 		ast.Inspect(f, func(n ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok {
 				if id, ok := call.Fun.(*ast.Ident); ok && id.Name == "sendKill" && name != mayKill[0] {
-					t.Errorf("%s: use Node.kill", files.Position(n.Pos()))
+					t.Errorf("%s: use Supervisor.KillFor", files.Position(n.Pos()))
 				}
 			}
 			sel, ok := n.(*ast.SelectorExpr)
@@ -63,7 +64,7 @@ func TestOnlyTheGateKills(t *testing.T) {
 				inGate++
 			case sel.Sel.Name == "Kill" && pkg != nil && (pkg.Name == "unix" || pkg.Name == "syscall"): // its signal tells
 			case !allowed:
-				t.Errorf("%s: only agent/node/kill.go may kill mysqld", files.Position(n.Pos()))
+				t.Errorf("%s: only agent/node/supervisor/kill.go may kill mysqld", files.Position(n.Pos()))
 			}
 			return true
 		})
@@ -86,15 +87,15 @@ func TestKillReasons(t *testing.T) {
 	}
 	_, section, _ := strings.Cut(string(page), "## When mysqld is killed\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	var documented []KillReason
+	var documented []supervisor.KillReason
 	for line := range strings.Lines(section) {
 		if rest, ok := strings.CutPrefix(line, "| `"); ok {
 			reason, _, _ := strings.Cut(rest, "`")
-			documented = append(documented, KillReason(reason))
+			documented = append(documented, supervisor.KillReason(reason))
 		}
 	}
-	if !slices.Equal(documented, KillReasons) {
-		t.Errorf("SAFETY.md lists %v, the code %v", documented, KillReasons)
+	if !slices.Equal(documented, supervisor.KillReasons) {
+		t.Errorf("SAFETY.md lists %v, the code %v", documented, supervisor.KillReasons)
 	}
 }
 
@@ -158,39 +159,39 @@ func TestWhenMysqldIsKilled(t *testing.T) {
 		change             func(*fakeMysqld)
 		then               func(*bench)
 		alone, maintenance bool
-		want               KillReason
+		want               supervisor.KillReason
 		readOnly           bool
 	}{
 		{name: "fence, long statement", role: primary, change: statement, then: loseLease, readOnly: true},
 		{name: "fence, long rollback", role: primary, change: rollback, then: loseLease, readOnly: true},
-		{name: "fence, commits wait", role: primary, change: commits, then: loseLease, want: KillNotFenced},
-		{name: "fence, commits wait behind a rollback", role: primary, change: rollback, want: KillNotFenced,
+		{name: "fence, commits wait", role: primary, change: commits, then: loseLease, want: supervisor.KillNotFenced},
+		{name: "fence, commits wait behind a rollback", role: primary, change: rollback, want: supervisor.KillNotFenced,
 			then: func(b *bench) { loseLease(b); time.Sleep(2 * testLease); b.md.set(commits) }},
-		{name: "fence, frozen", role: primary, change: frozen, then: loseLease, want: KillNotFenced},
-		{name: "fence, refused", role: primary, change: refuses, then: loseLease, want: KillNotFenced},
+		{name: "fence, frozen", role: primary, change: frozen, then: loseLease, want: supervisor.KillNotFenced},
+		{name: "fence, refused", role: primary, change: refuses, then: loseLease, want: supervisor.KillNotFenced},
 		{name: "fence, refused, only host", role: primary, change: refuses, then: loseLease, alone: true},
 		{name: "refused under a lease", role: primary, change: refuses, then: nothing},
 		{name: "replica opened by hand", role: replica, change: func(f *fakeMysqld) { f.superRO, f.hang["Fence"] = false, true }, then: nothing},
 		{name: "seal of a primary, long statement", role: primary, change: statement, then: sealFormer, readOnly: true},
-		{name: "seal of a primary, long rollback", role: primary, change: rollback, then: sealFormer, want: KillNotFenced},
+		{name: "seal of a primary, long rollback", role: primary, change: rollback, then: sealFormer, want: supervisor.KillNotFenced},
 		{name: "seal of a primary, long rollback, succeeded", role: primary, change: rollback, then: succeeded, readOnly: true},
 		{name: "seal of a primary, long rollback, only host", role: primary, change: rollback, then: sealFormer, alone: true},
-		{name: "seal of a primary, no position", role: primary, change: stuck, then: sealFormer, want: KillNotSealed},
-		{name: "seal of a primary, frozen, only host", role: primary, change: frozen, then: sealFormer, alone: true, want: KillNotFenced},
+		{name: "seal of a primary, no position", role: primary, change: stuck, then: sealFormer, want: supervisor.KillNotSealed},
+		{name: "seal of a primary, frozen, only host", role: primary, change: frozen, then: sealFormer, alone: true, want: supervisor.KillNotFenced},
 		{name: "deposed, long statement", role: primary, change: statement, then: depose, readOnly: true},
 		{name: "deposed, long rollback", role: primary, change: rollback, then: depose},
-		{name: "deposed, commits wait", role: primary, change: commits, then: depose, want: KillNotFenced},
-		{name: "seal of an acker, stuck", role: replica, change: stuck, then: seal, want: KillNotSealed},
+		{name: "deposed, commits wait", role: primary, change: commits, then: depose, want: supervisor.KillNotFenced},
+		{name: "seal of an acker, stuck", role: replica, change: stuck, then: seal, want: supervisor.KillNotSealed},
 		{name: "seal of an acker, slow", role: replica, change: stuck, then: func(b *bench) {
 			time.AfterFunc(3*time.Second, func() { b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = false }) })
 			b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
 		}},
 		{name: "seal of an acker, stuck, succeeded", role: replica, change: stuck, then: succeeded},
-		{name: "seal of an acker, frozen", role: replica, change: frozen, then: seal, want: KillNotSealed},
-		{name: "seal of an acker, refused", role: replica, change: refuses, then: seal, want: KillNotSealed},
+		{name: "seal of an acker, frozen", role: replica, change: frozen, then: seal, want: supervisor.KillNotSealed},
+		{name: "seal of an acker, refused", role: replica, change: refuses, then: seal, want: supervisor.KillNotSealed},
 		{name: "seal of another replica, frozen", role: replica, change: frozen, then: sealFormer},
 		{name: "seal under maintenance", role: replica, change: frozen, then: seal, maintenance: true},
-		{name: "core dump", role: primary, change: func(f *fakeMysqld) { f.dumping, f.frozen = true, true }, then: sealFormer, want: KillCrashed},
+		{name: "core dump", role: primary, change: func(f *fakeMysqld) { f.dumping, f.frozen = true, true }, then: sealFormer, want: supervisor.KillCrashed},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
@@ -292,11 +293,7 @@ func TestOnlyHostShutsDownInOrder(t *testing.T) {
 // abandoning is a fake in which a statement of the agent is stuck.
 type abandoning struct{ *fakeMysqld }
 
-func (abandoning) StuckStatements(context.Context) []mysqlctl.Problem { return nil }
-func (abandoning) HasAbandoned() bool                                 { return true }
-func (abandoning) TryLogin(context.Context) error                     { return nil }
-func (abandoning) RepairScript(context.Context) (string, error)       { return "", nil }
-func (abandoning) KeepErrorLog(context.Context) error                 { return nil }
+func (abandoning) HasAbandoned() bool { return true }
 
 // A stuck statement is a reason only together with a long silence.
 func TestDeadlockedReplicaIsKilled(t *testing.T) {
@@ -306,11 +303,11 @@ func TestDeadlockedReplicaIsKilled(t *testing.T) {
 		b.up()
 		time.Sleep(10 * time.Minute)
 		b.md.set(func(f *fakeMysqld) { f.frozen = true })
-		if took := b.within(2*deadlockedAfter, "killed", func() bool { return b.md.did("Kill") }); took < deadlockedAfter-time.Second {
+		if took := b.within(2*observer.DeadlockedAfter, "killed", func() bool { return b.md.did("Kill") }); took < observer.DeadlockedAfter-time.Second {
 			t.Errorf("killed after %s", took)
 		}
 		time.Sleep(10 * time.Second)
-		if !strings.Contains(events.String(), "(hung)") || !b.n.isUp() {
+		if !strings.Contains(events.String(), "(hung)") || !b.n.sup.IsUp() {
 			t.Errorf("events %q; did %s", events.String(), b.md.effects())
 		}
 	})

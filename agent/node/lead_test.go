@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
 	"ha/coded"
 	"ha/raftfsm"
 )
@@ -55,10 +56,10 @@ func TestLead(t *testing.T) {
 		var l led
 		l.on(b)
 		l.ready = func(ctx context.Context) error {
-			if b.open() || b.n.lease.held() != 2 || !l.held() {
-				t.Errorf("led here: open %v, lease of %d", b.open(), b.n.lease.held())
+			if b.open() || b.n.lease.Held() != 2 || !l.held() {
+				t.Errorf("led here: open %v, lease of %d", b.open(), b.n.lease.Held())
 			}
-			sleep(ctx, testLease+time.Second) // the reports renew the lease meanwhile
+			nodeutil.Sleep(ctx, testLease+time.Second) // the reports renew the lease meanwhile
 			return nil
 		}
 		b.up()
@@ -90,7 +91,7 @@ func TestLeadAgainAfterADeclinedSwitchover(t *testing.T) {
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		b.within(testLease+time.Second, "led away at the end of the lease", func() bool { return l.all(b) == "here1 away" })
 		b.co.set(func(c *coordinator) { c.err = nil })
-		b.within(5*time.Second, "it has a lease again", func() bool { return b.n.lease.held() == 1 })
+		b.within(5*time.Second, "it has a lease again", func() bool { return b.n.lease.Held() == 1 })
 		b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true }) // read-only, and then it does not go on
 		a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
 		if a.Code != coded.CodeBlocked || !b.open() || l.all(b) != "here1 away here1" {

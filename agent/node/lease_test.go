@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/fence"
+	"ha/agent/node/lease"
+	"ha/agent/node/observer"
 	"ha/raftfsm"
 )
 
@@ -23,7 +26,7 @@ func TestFenceAtTheEndOfTheLease(t *testing.T) {
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		b.md.forget()
 		took := b.within(6*time.Second, "fenced", func() bool { return !b.open() })
-		if took < testLease-2*heartbeat || took > testLease+fenceTimeout {
+		if took < testLease-2*observer.Heartbeat || took > testLease+fence.Timeout {
 			t.Errorf("fenced after %s", took)
 		}
 		b.within(time.Second, "clients cut", func() bool { return b.md.did("KillClients") })
@@ -51,7 +54,7 @@ func TestFenceKillsWhereCommitsWait(t *testing.T) {
 				b.co.set(func(c *coordinator) { c.err = errTest })
 				b.md.set(change)
 				took := b.within(7*time.Second, "killed", func() bool { return !b.md.Alive() })
-				if took > testLease+fenceTimeout+200*time.Millisecond {
+				if took > testLease+fence.Timeout+200*time.Millisecond {
 					t.Errorf("killed after %s", took)
 				}
 				time.Sleep(time.Minute)
@@ -90,7 +93,7 @@ func TestFenceAfterSuspend(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		b.clock.jump.Store(int64(10 * time.Second))
-		if took := b.within(time.Second, "fenced", func() bool { return !b.open() }); took > fenceTick+10*time.Millisecond {
+		if took := b.within(time.Second, "fenced", func() bool { return !b.open() }); took > fence.Tick+10*time.Millisecond {
 			t.Errorf("fenced after %s", took)
 		}
 	})
@@ -102,7 +105,7 @@ func TestFenceWhenDeposed(t *testing.T) {
 		b.up()
 		b.lead(1)
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n2"} })
-		if took := b.within(time.Second, "fenced", func() bool { return !b.open() }); took > heartbeat+50*time.Millisecond {
+		if took := b.within(time.Second, "fenced", func() bool { return !b.open() }); took > observer.Heartbeat+50*time.Millisecond {
 			t.Errorf("fenced after %s", took)
 		}
 	})
@@ -119,7 +122,7 @@ func TestFenceOfAServerOpenedByHand(t *testing.T) {
 }
 
 func TestStartUp(t *testing.T) {
-	boot, err := bootID()
+	boot, err := lease.BootID()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +165,7 @@ func TestStartUp(t *testing.T) {
 					}
 				}
 				b.begin()
-				b.within(8*time.Second, "taken over", func() bool { return b.n.running() != nil })
+				b.within(8*time.Second, "taken over", func() bool { return b.n.exec.running() != nil })
 				if got := b.md.effects(); got != tc.want {
 					t.Errorf("did %q, want %q", got, tc.want)
 				}
@@ -170,7 +173,7 @@ func TestStartUp(t *testing.T) {
 					if !b.open() || b.hooked() != "open" {
 						t.Error("clients noticed the restart of the agent")
 					}
-					if took := b.within(6*time.Second, "fenced", func() bool { return !b.open() }); took > 4*time.Second+fenceTick {
+					if took := b.within(6*time.Second, "fenced", func() bool { return !b.open() }); took > 4*time.Second+fence.Tick {
 						t.Errorf("the lease was made longer by the restart: %s", took)
 					}
 				}
@@ -212,7 +215,7 @@ func TestRestartKeepsTheLease(t *testing.T) {
 		if !b.open() || b.md.did("Fence") {
 			t.Errorf("clients noticed: %s", b.md.effects())
 		}
-		if s := b.n.Stored(); s.Role != RolePrimary || s.Reign != 1 {
+		if s := b.n.Stored(); s.Role != lease.RolePrimary || s.Reign != 1 {
 			t.Errorf("stored %+v", s)
 		}
 	})
@@ -242,4 +245,14 @@ func TestFrozenPrimaryIsFoundUnderItsLease(t *testing.T) {
 			t.Error("closed")
 		}
 	})
+}
+
+func mustOpenTokens(t *testing.T, dir string) *lease.Tokens {
+	t.Helper()
+	s, err := lease.OpenTokens(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	return s
 }

@@ -46,7 +46,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 		}
 		return r != nil && r.Err != ""
 	})
-	mysqltest.Eventually(t, time.Minute, "the old data are up", b.n.isUp)
+	mysqltest.Eventually(t, time.Minute, "the old data are up", b.n.sup.IsUp)
 	if st := b.MustStatus(); !swapped || !st.Executed.Equal(held) {
 		t.Errorf("put back they have %s, and had %s", st.Executed, held)
 	}

@@ -3,61 +3,51 @@ package node
 import (
 	"context"
 
+	"ha/agent/node/fence"
+	"ha/agent/node/observer"
+	"ha/agent/node/rebuild"
+	"ha/agent/node/supervisor"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
 
-// Mysqld is what a node needs of its mysqld, grouped by what it has an effect on.
-// *mysqlctl.Server is one, and says what each method promises. What not every server can
-// do is found with [As].
+// Mysqld is everything that a node needs from its server. *mysqlctl.Server implements it and
+// documents the methods. A decorator embeds it and overrides what it changes.
 type Mysqld interface {
-	process
-	looks
-	offlineData
+	supervisor.Server
+	fence.Server
+	observer.Server
+	rebuild.Server
+
+	unmanaged
+	memoryTables
+	binlogs
 	primary
 	replicaSide
-	fenced
 	sessions
 	accounts
 }
 
-// process starts and ends the server.
-type process interface {
-	Initialized() (bool, error)
-	Initialize(ctx context.Context) error // makes an empty server
-	Start(ctx context.Context) error      // read-only, acknowledging nothing
-	Adopt(ctx context.Context) (bool, error)
-	PID() int
-	Alive() bool
-	Exited() <-chan struct{}
-	CoreDumping() bool
-	Kill(ctx context.Context) error     // acknowledges nothing
-	StopFast(ctx context.Context) error // of a server whose data are to be replaced
-	Close() error                       // the connections; the server goes on
+// unmanaged handles a server that the agent did not start.
+type unmanaged interface {
+	Ours() bool // whether an agent started it
+	Terminate(ctx context.Context) error
 }
 
-// looks change nothing.
-type looks interface {
-	Status(ctx context.Context) (mysqlctl.Status, error)
-	Position(ctx context.Context) (mysqlctl.Position, error)
-	WorkerError(ctx context.Context, e mysqlctl.ReplicaError) mysqlctl.ReplicaError
-	ClusterID(ctx context.Context) (string, error)
-	ReplicationAccounts(ctx context.Context) ([]string, error)
-	LockedAccounts(ctx context.Context) ([]string, error)
-	Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) // of a switchover
-	DisabledEvents(ctx context.Context) (int, error)
-	BinlogSize() (int64, error)
-	ProbeDisk(ctx context.Context) error // writes and syncs one block
+// memoryTables refills MEMORY tables while the server starts.
+type memoryTables interface {
+	MemoryTables() ([]mysqlctl.MemoryTable, error)
+	RefillNext(r *mysqlctl.Refill)        // sets the rows for the next start
+	Unfilled() (why string)               // "" unless the tables are still empty
+	SayEmptied(ctx context.Context) error // makes a primary log that they are empty
 }
 
-// offlineData are read, or cut, where the server need not run.
-type offlineData interface {
+// binlogs reads and truncates the server's files. The server need not run.
+type binlogs interface {
 	ServerUUIDOnDisk() (string, error)
-	OfflinePosition() (gtid.Set, error)
-	OfflineReceived() (gtid.Set, error)
-	Void(ctx context.Context, set gtid.Set) (gtid.Set, error)                       // what of it changes no row
-	TruncateBinlog(ctx context.Context, keep gtid.Set) (mysqlctl.Truncation, error) // what was never acknowledged
-	Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error
+	BinlogSize() (int64, error)
+	Void(ctx context.Context, set gtid.Set) (gtid.Set, error)                       // the transactions that change no row
+	TruncateBinlog(ctx context.Context, keep gtid.Set) (mysqlctl.Truncation, error) // removes unacknowledged transactions
 }
 
 // primary makes the server one, and writes to the binary log. Its commits wait for
@@ -76,7 +66,6 @@ type primary interface {
 type replicaSide interface {
 	Follow(ctx context.Context, src mysqlctl.Source, ack bool) error
 	SetReplicaAck(ctx context.Context, ack bool) error
-	SealReplica(ctx context.Context) (mysqlctl.Position, error) // stops receiving, for a final position
 	Drain(ctx context.Context) (gtid.Set, error)
 	WaitReceived(ctx context.Context, set gtid.Set) error // by mysqld itself
 	WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error)
@@ -86,17 +75,9 @@ type replicaSide interface {
 	DiscardReceived(ctx context.Context) error // what was never acknowledged
 }
 
-// fenced keeps the server from serving.
-type fenced interface {
-	Fence(ctx context.Context) error               // read-only, and no commit waits
-	FenceQueued(ctx context.Context) (bool, error) // a Fence waits, and new writes behind it
-	Poison(ctx context.Context) error              // it can acknowledge nothing any more
-}
-
-// sessions ends them.
+// sessions finds and kills client and replica sessions.
 type sessions interface {
-	KillOwnSessions(ctx context.Context) error
-	KillClients(ctx context.Context) error
+	Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) // of a switchover
 	KillReadLocks(ctx context.Context) ([]uint64, error)
 	KillDump(ctx context.Context, replicaUUID, account string) error
 }

@@ -2,6 +2,10 @@
 // it and reports, carries out orders, holds the lease and fences, starts mysqld
 // again, and copies its data anew.
 //
+// The state is split among the packages below this one: lease, supervisor, fence,
+// observer and rebuild. Each owns its locks and imports only those named before it.
+// This package wires them together and executes the orders.
+//
 // It acts on orders and grants only, never on the agent's copy of the replicated
 // state. What must survive the agent lies in two small files: the token of the
 // last order, and the deadline of the lease.
@@ -12,38 +16,22 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"sync"
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"ha/internal/wait"
+	"ha/agent/node/fence"
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/observer"
+	"ha/agent/node/rebuild"
+	"ha/agent/node/supervisor"
+	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 	"ha/xtra"
-)
-
-const (
-	// heartbeat is how often a report is sent when nothing happens.
-	heartbeat = wait.Beat
-	// lookWait is how long a report waits for a look at mysqld that was just
-	// begun: 2 ms is usual, and the heartbeat must not wait for a slow one.
-	lookWait = 50 * time.Millisecond
-	// lookTimeout ends a look; mysqld is called hung when none has succeeded
-	// for that long.
-	lookTimeout = time.Second
-	// pausedAfter: a report that is later than that means that this agent was
-	// stopped or starved itself, and blames nobody for the time between.
-	pausedAfter = 2 * heartbeat
-	// sendTimeout must be longer than a bad network's round trip.
-	sendTimeout = 2 * time.Second
-	// maxSends may be under way at once: a dead coordinator must not keep the
-	// next one from being told.
-	maxSends = 4
-	// refreshEvery is how often slow facts are looked at.
-	refreshEvery = 10 * time.Second
 )
 
 // Config is what a node is made from.
@@ -134,51 +122,31 @@ type Config struct {
 	// when it was carried out ("done OP"): tests die there.
 	Step func(step string)
 
-	Clock Clock // default SystemClock
+	Clock lease.Clock // default SystemClock
 	Log   *slog.Logger
 }
 
-// Node is one agent's hold on its mysqld.
+// Node is one agent's hold on its mysqld. It wires the parts together, and does what involves several.
 type Node struct {
 	cfg    Config
+	id     string // of this run of the agent; random
 	log    *slog.Logger
-	clock  Clock
 	md     Mysqld
 	place  xtra.Place
-	tokens *Tokens
-	lease  *lease
-	kills  *killLog
+	tokens *lease.Tokens
+	lease  *lease.Lease
 
-	exec  executor
-	sup   supervisor
-	obs   observer
-	fence fencer
-	read  reader
-	copy  rebuilder
-	room  room
-
-	stopped stopped
-	taking  receiving
-	checks  checks
-
-	epoch atomic.Uint64 // the newest that a coordinator has named
-
-	// writable is until when a look at mysqld may find it writable for an account to be made:
-	// nothing to fence.
-	writable atomic.Int64
-
-	trigger chan struct{} // send a report now
-	tidy    chan struct{} // there is something to tidy up
-
-	id  string // of this run of the agent; random
-	mu  sync.Mutex
-	run context.Context // of Run; nil before
+	sup     *supervisor.Supervisor
+	fence   *fence.Fence
+	obs     *observer.Observer
+	rebuild *rebuild.Rebuilder
+	exec    *executor
 }
 
 // New opens the token file and the lease. Nothing is done to mysqld before Run.
 func New(cfg Config) (*Node, error) {
 	if cfg.Clock == nil {
-		cfg.Clock = SystemClock{}
+		cfg.Clock = lease.SystemClock{}
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -186,50 +154,85 @@ func New(cfg Config) (*Node, error) {
 	if cfg.Step == nil {
 		cfg.Step = func(string) {}
 	}
+	if cfg.Alone == nil {
+		cfg.Alone = func() bool { return false }
+	}
 	if cfg.StartTimeout == 0 {
 		cfg.StartTimeout = 10 * time.Minute
 	}
-	boot, err := bootID()
+	boot, err := lease.BootID()
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, log: cfg.Log, clock: cfg.Clock, md: cfg.Mysqld,
+		cfg: cfg, log: cfg.Log, md: cfg.Mysqld,
 		place: xtra.Place{DataDir: cfg.MysqlDir, Aside: func(was, is string) {
 			cfg.Log.Warn("something was in the way of the data, and is put aside", "was", was, "is", is)
 		}},
-		id:      rand.Text(),
-		kills:   openKillLog(cfg.DataDir, cfg.Log),
-		trigger: make(chan struct{}, 1),
-		tidy:    make(chan struct{}, 1),
+		id: rand.Text(),
 	}
-	if n.tokens, err = OpenTokens(cfg.DataDir); err != nil {
+	if n.tokens, err = lease.OpenTokens(cfg.DataDir); err != nil {
 		return nil, err
 	}
-	if n.lease, err = openLease(cfg.RuntimeDir, cfg.ID, boot, n.clock); err != nil {
+	if n.lease, err = lease.Open(cfg.RuntimeDir, cfg.ID, boot, cfg.Clock); err != nil {
 		return nil, errors.Join(err, n.tokens.Close())
 	}
-	n.cfg.Problems = func() []raftfsm.Problem { return n.problems(cfg.Problems) }
-	n.cfg.Send = func(ctx context.Context, r raftfsm.Report) (raftfsm.Grant, error) {
-		return cfg.Send(ctx, n.withProgress(r))
-	}
-	n.exec.turn = make(chan struct{}, 1)
-	n.exec.ctx, n.exec.cancel = context.WithCancelCause(context.Background())
-	n.sup.init()
-	n.sup.down = n.keptBy() != ""
-	n.obs.init()
-	n.fence.init()
+	n.wire()
 	return n, nil
+}
+
+// wire creates the parts. Each calls the earlier ones directly, and the later ones through callbacks.
+func (n *Node) wire() {
+	cfg := &n.cfg
+	n.sup = supervisor.New(supervisor.Config{
+		Server: n.md, Tokens: n.tokens, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir, StartTimeout: cfg.StartTimeout,
+		InMaintenance: n.inMaintenance, Trigger: n.Trigger,
+		Start:      func(ctx context.Context) error { return n.tryStart(ctx, n.rebuild.Active()) },
+		AfterStart: n.invalidate,
+		OnAdopt:    func() { n.rebuild.InspectData() },
+		OnDead:     n.onDead, OnExit: n.onExit,
+	})
+	n.fence = fence.New(fence.Config{
+		ID: cfg.ID, Server: n.md, Lease: n.lease, Tokens: n.tokens, Supervisor: n.sup, Clock: cfg.Clock, Log: n.log,
+		InMaintenance: n.inMaintenance, Alone: cfg.Alone, Trigger: n.Trigger,
+		Opened: cfg.Opened, Closed: cfg.Closed, Lead: cfg.Lead, Leave: cfg.Leave, Reader: cfg.Reader,
+	})
+	tidy := make(chan struct{}, 1)
+	observing := observer.Config{
+		Server: n.md, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
+		InMaintenance: n.inMaintenance, NewReport: n.newReport, Send: cfg.Send,
+		OnReplicaLeftovers: func() { nodeutil.Signal(tidy) },
+	}
+	if cfg.Keeper != nil {
+		observing.FillWitness = cfg.Keeper.Fill
+	}
+	n.obs = observer.New(observing)
+	rebuilding := rebuild.Config{
+		Server: n.md, Place: n.place, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log,
+		StartTimeout: cfg.StartTimeout, LastReport: n.Report, Trigger: n.Trigger, OnReplaced: n.invalidate,
+		RunContext: func() context.Context { return n.exec.running() },
+		Stream:     cfg.Stream, AwaitArchived: cfg.AwaitArchived, NoCopy: cfg.NoCopy,
+	}
+	if cfg.Scratch != nil {
+		rebuilding.Scratch = func(dir string) rebuild.Cloner { return cfg.Scratch(dir) }
+	}
+	n.rebuild = rebuild.New(rebuilding)
+	n.exec = &executor{
+		cfg: cfg, md: n.md, clock: cfg.Clock, log: n.log, tokens: n.tokens, lease: n.lease,
+		sup: n.sup, fence: n.fence, obs: n.obs, rebuild: n.rebuild, inMaintenance: n.inMaintenance,
+		tidy: tidy, turn: make(chan struct{}, 1),
+	}
+	n.exec.ctx, n.exec.cancel = context.WithCancelCause(context.Background())
 }
 
 // Close closes the files. Run must have returned.
 func (n *Node) Close() error {
-	n.kills.flush()
-	return errors.Join(n.tokens.Close(), n.lease.close())
+	n.sup.Flush()
+	return errors.Join(n.tokens.Close(), n.lease.Close())
 }
 
 // Stored is what the node keeps of the orders it was given.
-func (n *Node) Stored() Stored { return n.tokens.Now() }
+func (n *Node) Stored() lease.Stored { return n.tokens.Now() }
 
 // Run takes mysqld over, or starts it, and looks after it until ctx ends. mysqld
 // goes on running then. The start-up fence comes before anything else.
@@ -237,61 +240,105 @@ func (n *Node) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	if n.md != nil {
 		n.takeCharge(ctx)
-		group.Go(func() error { return n.supervise(ctx) })
-		group.Go(func() error { return n.keepFenced(ctx) })
-		group.Go(func() error { return n.keepFromStopping(ctx) })
-		group.Go(func() error { return n.keepKept(ctx) })
-		group.Go(func() error { return n.keepLooking(ctx) })
-		group.Go(func() error { return n.keepProbing(ctx) })
-		group.Go(func() error { return n.keepTidy(ctx) })
-		group.Go(func() error { return n.keepClean(ctx) })
+		group.Go(func() error { return n.sup.Run(ctx) })
+		group.Go(func() error { return n.fence.Run(ctx) })
+		group.Go(func() error {
+			// On the only server no commit waits for a replica, and nobody could take over.
+			return n.sup.WatchShutdown(ctx, n.restartUnmanaged, func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() })
+		})
+		group.Go(func() error { return n.sup.WatchManualStart(ctx) })
+		group.Go(func() error { return n.obs.RunPolls(ctx) })
+		group.Go(func() error { return n.obs.RunDiskProbes(ctx) })
+		group.Go(func() error { return n.exec.keepTidy(ctx) })
+		group.Go(func() error { return n.rebuild.RunCleanup(ctx) })
 		group.Go(func() error { return n.keepRefilled(ctx) })
-		group.Go(func() error { return n.keepChecking(ctx) })
+		group.Go(func() error { return n.obs.RunChecks(ctx) })
 	}
 	if n.cfg.Record != nil {
-		group.Go(func() error { return n.kills.run(ctx, n.cfg.Record) })
+		group.Go(func() error { return n.sup.RecordKills(ctx, n.cfg.Record) })
 	}
-	n.mu.Lock()
-	n.run = ctx
-	n.mu.Unlock()
+	n.exec.start(ctx)
 	if n.cfg.Keeper != nil {
 		group.Go(func() error { return n.cfg.Keeper.Run(ctx) })
 	}
-	group.Go(func() error { return n.keepReporting(ctx) })
+	group.Go(func() error { return n.obs.RunReports(ctx) })
 	for _, keep := range n.cfg.Beside {
 		group.Go(func() error { return keep(ctx) })
 	}
 	err := group.Wait()
-	n.mu.Lock()
-	n.run = nil
-	n.mu.Unlock()
-	n.obs.sends.Wait()
-	_ = n.copy.stop(context.Background())
+	n.exec.stop()
+	n.obs.Wait()
+	_ = n.rebuild.Stop(context.Background())
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}
 	return err
 }
 
-// running gives the context of Run, nil if it does not run.
-func (n *Node) running() context.Context {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.run
-}
-
 // Trigger sends a report at once.
-func (n *Node) Trigger() { signal(n.trigger) }
+func (n *Node) Trigger() { n.obs.Trigger() }
 
-// signal wakes the reader of a channel of capacity one.
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
+// Alert makes the node poll and report at once, and at the full rate for a moment.
+func (n *Node) Alert() { n.obs.Alert() }
+
+// Report returns the last report.
+func (n *Node) Report() raftfsm.Report { return n.obs.LastReport() }
+
+// newReport returns a report with everything that does not come from polling mysqld.
+func (n *Node) newReport() raftfsm.Report {
+	r := raftfsm.Report{Node: n.cfg.ID, Run: n.id, AgentVersion: n.cfg.Version, Mysqld: raftfsm.MysqldNone,
+		Token: n.tokens.Now().Token, LeaseEpoch: n.lease.Held(), Rebuild: n.rebuild.Report()}
+	if n.cfg.LastIndex != nil {
+		r.LastIndex = n.cfg.LastIndex()
 	}
+	if n.cfg.Problems != nil {
+		r.Problems = n.cfg.Problems()
+	}
+	if n.md != nil {
+		r.Problems = append(slices.Clip(r.Problems), n.sup.Problems(n.obs.Receiving)...)
+	}
+	if n.cfg.Archived != nil {
+		r.Archived = n.cfg.Archived()
+	}
+	if n.cfg.Integrity != nil {
+		r.Integrity = n.cfg.Integrity()
+	}
+	if n.cfg.VIPs != nil {
+		r.VIPs = n.cfg.VIPs()
+	}
+	if n.cfg.Engines != nil {
+		r.Engines = n.cfg.Engines()
+	}
+	r.Giving = n.cfg.Giving != nil && n.cfg.Giving()
+	n.rebuild.FillSpace(&r)
+	n.exec.examined.fill(&r)
+	return r
 }
 
-// sleep waits for d; false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	return wait.For(ctx, d) == nil
+// invalidate drops what is known about mysqld, because the process or its data have changed.
+func (n *Node) invalidate() {
+	n.exec.examined.forget()
+	n.fence.Reset()
+	n.obs.Invalidate()
+}
+
+// Execute carries out an order and answers it. Its token is stored before
+// anything is done (R7); the same order again is carried out again, as each is
+// idempotent. It returns soon after ctx ends.
+func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
+	began := time.Now()
+	a := raftfsm.Answer{Token: o.Token, Op: o.Op}
+	err := n.exec.execute(ctx, o, &a)
+	if err == nil {
+		a.OK = true
+		n.log.Info("order carried out", "op", o.Op, "token", o.Token, "took", time.Since(began).Round(time.Millisecond))
+	} else {
+		a.Code, a.Err = coded.CodeFailed, err.Error()
+		if word := coded.Word(err); word != "" {
+			a.Code = word
+		}
+		n.log.Debug("order failed", "op", o.Op, "token", o.Token, "code", a.Code, "err", err)
+	}
+	n.exec.lookAfter(o.Op, a.OK)
+	return a
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/observer"
 	"ha/raftfsm"
 )
 
@@ -73,12 +75,12 @@ func TestSleepingEvents(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.events = 2 })
-		time.Sleep(refreshEvery + time.Second)
+		time.Sleep(observer.RefreshEvery + time.Second)
 		if r := b.co.last(); r.SleepingEvents != 0 {
 			t.Errorf("a replica tells of %d events", r.SleepingEvents)
 		}
 		b.lead(1)
-		time.Sleep(refreshEvery + time.Second)
+		time.Sleep(observer.RefreshEvery + time.Second)
 		if r := b.co.last(); r.SleepingEvents != 2 {
 			t.Errorf("%d of 2 events told", r.SleepingEvents)
 		}
@@ -94,9 +96,9 @@ func TestSleepingEvents(t *testing.T) {
 // no acknowledgement, and that would be recorded.
 func TestNoReportBeforeTheFirstLook(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.lookFor = 10 * lookWait })
+		b.md.set(func(f *fakeMysqld) { f.lookFor = 10 * observer.PollWait })
 		b.up()
-		time.Sleep(3 * lookTimeout)
+		time.Sleep(3 * nodeutil.QueryTimeout)
 		b.co.set(func(c *coordinator) {
 			if len(c.reports) == 0 {
 				t.Error("nothing was reported")
@@ -108,40 +110,6 @@ func TestNoReportBeforeTheFirstLook(t *testing.T) {
 			}
 		})
 	})
-}
-
-// An applier that stands on an error runs for a moment after each START: the error is
-// told until it has run for a while.
-func TestApplierErrorOutlastsAStart(t *testing.T) {
-	var o observer
-	told := func(now time.Duration, running bool, err string) string {
-		c := &raftfsm.ReplicaReport{SQLRunning: running, SQLError: err}
-		o.remember(c, now)
-		return c.SQLError
-	}
-	for _, c := range []struct {
-		at      time.Duration
-		running bool
-		err     string
-		want    string
-	}{
-		{time.Second, true, "", ""},
-		{time.Minute, false, "duplicate key", "duplicate key"},
-		{time.Minute + time.Second, true, "", "duplicate key"},
-		{time.Minute + 2*time.Second, false, "duplicate key", "duplicate key"},
-		{time.Minute + 6*time.Second, true, "", "duplicate key"},
-		{time.Minute + 8*time.Second, true, "", ""},
-		{time.Minute + 9*time.Second, false, "", ""}, // stopped, and no error
-	} {
-		if got := told(c.at, c.running, c.err); got != c.want {
-			t.Errorf("at %s: %q, want %q", c.at, got, c.want)
-		}
-	}
-	told(time.Hour, false, "gone away")
-	o.remember(nil, time.Hour) // no channel any more
-	if got := told(time.Hour+time.Second, true, ""); got != "" {
-		t.Errorf("of an earlier channel: %q", got)
-	}
 }
 
 // While clients wait for the next primary, mysqld is not asked for what rarely changes. It is soon after.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/rebuild"
 	"ha/raftfsm"
 )
 
@@ -43,7 +44,7 @@ func TestOldDataWithRowsThatAreInNoLog(t *testing.T) {
 				b.oldData()
 				lay(b, tc.files...)
 				b.up()
-				o := rebuild(1, 19)
+				o := rebuildOrder(1, 19)
 				o.Unlogged = tc.unlogged
 				b.mustOrder(o)
 				if r := b.ended(19); !r.Done {
@@ -59,7 +60,7 @@ func TestOldDataWithRowsThatAreInNoLog(t *testing.T) {
 					}
 				}
 				kept(tc.why)
-				if AwaitsComparison(b.md.dir) != tc.compared {
+				if rebuild.AwaitsComparison(b.md.dir) != tc.compared {
 					t.Errorf("waits for a comparison: %v", !tc.compared)
 				}
 				if tc.why == "" {

@@ -4,20 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/observer"
+	"ha/agent/node/supervisor"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
 const (
-	// freshLook is what the look for the report after an opening may take.
-	freshLook = 200 * time.Millisecond
 	// drainPatience is how long clients of a candidate may hold up its applier;
 	// drainAgain is when those are ended that came after.
 	drainPatience = time.Second
@@ -25,57 +26,57 @@ const (
 )
 
 // carryOut is one order, its token stored and its turn come.
-func (n *Node) carryOut(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+func (e *executor) carryOut(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	switch o.Op {
 	case raftfsm.OpSeal:
 		if o.Gentle {
-			n.noteEvents(ctx)
+			e.noteEvents(ctx)
 		}
-		err := n.seal(ctx, o, a)
+		err := e.seal(ctx, o, a)
 		if err == nil {
-			n.sealVoid(ctx, o, a)
+			e.sealVoid(ctx, o, a)
 		}
 		return err
 	case raftfsm.OpExamine:
-		return n.examine(ctx, o.Await)
+		return e.examine(ctx, o.Await)
 	case raftfsm.OpFillGaps:
-		return n.fillGaps(ctx, o)
+		return e.fillGaps(ctx, o)
 	case raftfsm.OpPrepare:
 		if o.Source != nil {
-			if err := n.complete(ctx, o); err != nil {
+			if err := e.complete(ctx, o); err != nil {
 				return err
 			}
 		}
-		return n.prepare(ctx, a)
+		return e.prepare(ctx, a)
 	case raftfsm.OpPromote:
-		return n.promote(ctx, o, a)
+		return e.promote(ctx, o, a)
 	case raftfsm.OpBarrier:
-		return n.barrier(ctx, o)
+		return e.barrier(ctx, o)
 	case raftfsm.OpFollow:
-		return n.follow(ctx, o)
+		return e.follow(ctx, o)
 	case raftfsm.OpSetAcks:
-		return n.setAcks(ctx, o)
+		return e.setAcks(ctx, o)
 	case raftfsm.OpExclude:
-		return n.md.SetReplicaAck(ctx, false)
+		return e.md.SetReplicaAck(ctx, false)
 	case raftfsm.OpLockOut:
-		if err := n.md.LockAccount(ctx, o.Account, true); err != nil {
+		if err := e.md.LockAccount(ctx, o.Account, true); err != nil {
 			return err
 		}
-		return n.md.KillDump(ctx, o.UUID, o.Account)
+		return e.md.KillDump(ctx, o.UUID, o.Account)
 	case raftfsm.OpAccounts:
-		return n.accounts(ctx, o, a)
+		return e.accounts(ctx, o, a)
 	case raftfsm.OpReady:
-		return n.ready(ctx, o)
+		return e.ready(ctx, o)
 	case raftfsm.OpEvents:
-		return n.md.EnableEvents(ctx)
+		return e.md.EnableEvents(ctx)
 	case raftfsm.OpStart:
-		return n.startFormer(ctx, o, a)
+		return e.startFormer(ctx, o, a)
 	case raftfsm.OpRebuild:
-		return n.beginRebuild(o)
+		return e.rebuild.Begin(o)
 	case raftfsm.OpSwap:
-		return n.swap(ctx, o)
+		return e.rebuild.Swap(ctx, o)
 	case raftfsm.OpEndRebuild:
-		return n.endRebuild(ctx, o)
+		return e.rebuild.Cancel(ctx, o)
 	}
 	return coded.Refused(coded.CodeFailed, "operation %q is not known to this agent", o.Op)
 }
@@ -84,24 +85,24 @@ func (n *Node) carryOut(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 const noteTime = 200 * time.Millisecond
 
 // noteEvents notes for the next primary which events are off, while this one can write.
-func (n *Node) noteEvents(ctx context.Context) {
-	if n.tokens.Now().Role != RolePrimary || !n.isUp() {
+func (e *executor) noteEvents(ctx context.Context) {
+	if e.tokens.Now().Role != lease.RolePrimary || !e.sup.IsUp() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteTime)
 	defer cancel()
-	if err := n.md.NoteEvents(ctx); err != nil {
-		n.log.Warn("events that were disabled in the last seconds may run on the next primary", "err", err)
+	if err := e.md.NoteEvents(ctx); err != nil {
+		e.log.Warn("events that were disabled in the last seconds may run on the next primary", "err", err)
 	}
 }
 
 // prepare makes the candidate apply all that it received.
-func (n *Node) prepare(ctx context.Context, a *raftfsm.Answer) error {
-	if err := n.ensureUp(ctx); err != nil {
+func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
+	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
-	stop := n.endBlockers(ctx)
-	executed, err := n.md.Drain(ctx)
+	stop := e.endBlockers(ctx)
+	executed, err := e.md.Drain(ctx)
 	stop()
 	if err != nil {
 		if errors.Is(err, mysqlctl.ErrApplier) {
@@ -109,7 +110,7 @@ func (n *Node) prepare(ctx context.Context, a *raftfsm.Answer) error {
 		}
 		return err
 	}
-	st, err := n.md.Status(ctx)
+	st, err := e.md.Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -120,14 +121,14 @@ func (n *Node) prepare(ctx context.Context, a *raftfsm.Answer) error {
 // endBlockers ends the clients' sessions, again and again, where replication takes
 // long: a LOCK TABLES or a transaction that somebody forgot may hold it up for ever,
 // and the cluster has no primary meanwhile.
-func (n *Node) endBlockers(ctx context.Context) (stop func()) {
+func (e *executor) endBlockers(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for wait := drainPatience; sleep(ctx, wait); wait = drainAgain {
-			n.log.Warn("replication takes long: ending the clients' sessions, which may hold it up")
-			n.cutClients(ctx)
+		for wait := drainPatience; nodeutil.Sleep(ctx, wait); wait = drainAgain {
+			e.log.Warn("replication takes long: ending the clients' sessions, which may hold it up")
+			e.fence.DisconnectClients(ctx)
 		}
 	}()
 	return func() { cancel(); <-done }
@@ -136,42 +137,42 @@ func (n *Node) endBlockers(ctx context.Context) (stop func()) {
 // promote opens the server for writes. Read-only off is the last step, and is
 // not taken without a lease for the order's epoch that was asked for after the
 // order had come (R8).
-func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
-	if !n.isUp() {
+func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
 	// All at once: clients wait.
 	group, all := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		if err := n.requestGrant(all, o.Token.Epoch); err != nil {
+		if err := e.requestGrant(all, o.Token.Epoch); err != nil {
 			return err
 		}
-		return n.lead(o.Token.Epoch)(all)
+		return e.fence.Lead(o.Token.Epoch)(all)
 	})
-	group.Go(func() error { return n.sealAfter(all, o.Await) })
+	group.Go(func() error { return e.sealAfter(all, o.Await) })
 	group.Go(func() error {
 		// Before the source is on: what is applied then waits for acknowledgements too.
-		if err := n.catchUp(all, o.Await); err != nil {
+		if err := e.catchUp(all, o.Await); err != nil {
 			return err
 		}
-		return n.md.ConfigureSource(all, o.K)
+		return e.md.ConfigureSource(all, o.K)
 	})
 	if err := group.Wait(); err != nil {
-		if !n.isUp() { // it died meanwhile, and that was told before clients were led here
-			n.leave()
+		if !e.sup.IsUp() { // it died meanwhile, and that was told before clients were led here
+			e.fence.Leave()
 		}
 		return err
 	}
-	n.obs.countAnew(n.clock.Boottime())
-	if err := n.openWrites(ctx, o.Token.Epoch); err != nil {
+	e.obs.ResetUnacked(e.clock.Boottime())
+	if err := e.openWrites(ctx, o.Token.Epoch); err != nil {
 		return err
 	}
-	n.tell(ctx)
+	e.obs.ReportNow(ctx)
 	// Only now, so that the usual failover does not wait for it.
-	if ids, err := n.md.KillReadLocks(ctx); err != nil || len(ids) > 0 {
-		n.log.Warn("ending the sessions whose read locks would stop writes", "sessions", ids, "err", err)
+	if ids, err := e.md.KillReadLocks(ctx); err != nil || len(ids) > 0 {
+		e.log.Warn("ending the sessions whose read locks would stop writes", "sessions", ids, "err", err)
 	}
-	pos, err := n.md.Position(ctx)
+	pos, err := e.md.Position(ctx)
 	if err != nil {
 		return err
 	}
@@ -179,33 +180,16 @@ func (n *Node) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) 
 	return nil
 }
 
-// tell has the coordinator know what this server has executed before it hears that the
-// server is open: whoever has rows that an earlier look had not seen would be errant.
-func (n *Node) tell(ctx context.Context) {
-	wait := time.NewTimer(freshLook)
-	defer wait.Stop()
-	select {
-	case <-n.obs.look(n.clock.Boottime(), true):
-	case <-wait.C:
-	case <-ctx.Done():
-		return
-	}
-	r, at := n.report()
-	_, _ = n.send(ctx, r, at) // else the next report does
-}
-
 // requestGrant asks for the lease of an epoch, without waiting for a look at mysqld,
 // and notes it.
-func (n *Node) requestGrant(ctx context.Context, epoch uint64) error {
-	r, at := n.report()
-	r.GrantOnly = true
-	g, err := n.send(ctx, r, at)
+func (e *executor) requestGrant(ctx context.Context, epoch uint64) error {
+	g, err := e.obs.RequestGrant(ctx)
 	switch {
 	case err != nil:
 		return coded.Refused(coded.CodeNoGrant, "ask for a lease: %w", err)
-	case g.Primary != n.cfg.ID || g.Epoch != epoch || g.Lease <= 0:
+	case g.Primary != e.cfg.ID || g.Epoch != epoch || g.Lease <= 0:
 		return coded.Refused(coded.CodeNoGrant, "no lease for epoch %d: the coordinator answered epoch %d, primary %q, lease %s", epoch, g.Epoch, g.Primary, g.Lease)
-	case n.lease.held() != epoch:
+	case e.lease.Held() != epoch:
 		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d was over when it came", epoch)
 	}
 	return nil
@@ -213,72 +197,72 @@ func (n *Node) requestGrant(ctx context.Context, epoch uint64) error {
 
 // openWrites is the last step. The fence watches from before it, and whatever
 // goes wrong after its statement was sent closes the server again.
-func (n *Node) openWrites(ctx context.Context, epoch uint64) error {
+func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if n.lease.held() != epoch { // what came before took too long, or this agent was stopped
+	if e.lease.Held() != epoch { // what came before took too long, or this agent was stopped
 		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d was over before the server was opened", epoch)
 	}
-	n.fence.arm()
-	n.lead(epoch) // a fence may have led clients away; whatever fails from here on does so again
-	err := n.md.OpenWrites(ctx)
+	e.fence.Arm()
+	e.fence.Lead(epoch) // a fence may have led clients away; whatever fails from here on does so again
+	err := e.md.OpenWrites(ctx)
 	if err == nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	if err == nil && n.lease.held() != epoch { // this agent was stopped in between
+	if err == nil && e.lease.Held() != epoch { // this agent was stopped in between
 		err = coded.Refused(coded.CodeNoGrant, "the lease for epoch %d ended while the server was being opened", epoch)
 	}
 	if err != nil {
-		n.fence.arm() // a fence that came before the statement has disarmed it
-		n.fenceNow(context.WithoutCancel(ctx), false)
+		e.fence.Arm() // a fence that came before the statement has disarmed it
+		e.fence.Enforce(context.WithoutCancel(ctx), false)
 		return err
 	}
-	n.opened(n.lease.get())
-	n.log.Info("open for writes", "epoch", epoch)
+	e.fence.NotifyOpened(e.lease.Deadline())
+	e.log.Info("open for writes", "epoch", epoch)
 	return nil
 }
 
 // barrier commits one row, and proves with its OK that the attached ackers hold
 // all before it. So only the allowed ones may be attached, before and after.
-func (n *Node) barrier(ctx context.Context, o raftfsm.Order) error {
-	st, err := n.md.Status(ctx)
+func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
+	st, err := e.md.Status(ctx)
 	if err != nil {
 		return err
 	}
 	strays := strays(&st, o.Allowed)
 	for _, uuid := range strays {
-		n.log.Warn("ending the connection of a replica that acknowledges and is not in the ack set", "server_uuid", uuid)
-		if err := n.md.KillDump(ctx, uuid, ""); err != nil {
+		e.log.Warn("ending the connection of a replica that acknowledges and is not in the ack set", "server_uuid", uuid)
+		if err := e.md.KillDump(ctx, uuid, ""); err != nil {
 			return coded.Refused(coded.CodeStrayAcker, "%s is attached and cannot be ended: %w", uuid, err)
 		}
 	}
 	if len(strays) > 0 {
-		if err := n.noStrays(ctx, o.Allowed); err != nil {
+		if err := e.noStrays(ctx, o.Allowed); err != nil {
 			return err
 		}
 	}
-	if err := n.md.EnsureSchema(ctx, n.cfg.Cluster()); err != nil {
+	if err := e.md.EnsureSchema(ctx, e.cfg.Cluster()); err != nil {
 		return err
 	}
-	if err := n.md.Barrier(ctx, o.Token.Epoch, o.Token.Index); err != nil {
+	if err := e.md.Barrier(ctx, o.Token.Epoch, o.Token.Index); err != nil {
 		return err
 	}
 	// One that was being committed when the source was told to wait is counted as let
 	// go when it is done, with no ack (tried on 9.7.4). All of those are done now, and
 	// whoever acknowledged the barrier has them.
-	if err := n.noStrays(ctx, o.Allowed); err != nil {
+	if err := e.noStrays(ctx, o.Allowed); err != nil {
 		return err
 	}
-	n.obs.countAnew(n.clock.Boottime())
+	e.obs.ResetUnacked(e.clock.Boottime())
 	return nil
 }
 
 // noStrays sees that those who can have acknowledged are the allowed ones, and that
 // the server waits for them: where MySQL switched semi-sync off by itself a row that
 // was committed is perhaps nowhere else.
-func (n *Node) noStrays(ctx context.Context, allowed []string) error {
-	st, err := n.md.Status(ctx)
+func (e *executor) noStrays(ctx context.Context, allowed []string) error {
+	st, err := e.md.Status(ctx)
 	switch strays := strays(&st, allowed); {
 	case err != nil:
 		return err
@@ -292,50 +276,50 @@ func (n *Node) noStrays(ctx context.Context, allowed []string) error {
 
 // strays are the attached semi-sync replicas that may not acknowledge.
 func strays(st *mysqlctl.Status, allowed []string) []string {
-	acking, _ := dumps(st)
+	acking, _ := observer.AttachedReplicas(st)
 	return slices.DeleteFunc(acking, func(uuid string) bool { return slices.Contains(allowed, uuid) })
 }
 
 // follow makes the node a replica of the source.
-func (n *Node) follow(ctx context.Context, o raftfsm.Order) error {
+func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	if o.Source == nil {
 		return coded.Refused(coded.CodeFailed, "the order names no source")
 	}
-	if n.tokens.Now().Role == RolePrimary && !n.isUp() {
+	if e.tokens.Now().Role == lease.RolePrimary && !e.sup.IsUp() {
 		// To start it would make its last rows its own, which may be cut off before (R9).
 		return coded.Refused(coded.CodeFailed, "mysqld of a former primary is down: it is started by an order of its own")
 	}
-	if err := n.ensureUp(ctx); err != nil {
+	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
-	if err := n.checkAckerData(o); err != nil {
+	if err := e.checkAckerData(o); err != nil {
 		return err
 	}
-	if n.reigned() {
-		if err := n.depose(ctx); err != nil {
+	if e.obs.MayBePrimary() {
+		if err := e.depose(ctx); err != nil {
 			return err
 		}
 	}
 	if o.Discard {
-		if err := n.md.DiscardReceived(ctx); err != nil {
+		if err := e.md.DiscardReceived(ctx); err != nil {
 			return err
 		}
 	}
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
-	n.exec.sealed = false
-	if err := n.md.Follow(ctx, src, o.Ack); err != nil {
+	e.sealed = false
+	if err := e.md.Follow(ctx, src, o.Ack); err != nil {
 		return err
 	}
-	return n.tokens.SetRole(o.Token, RoleReplica)
+	return e.tokens.SetRole(o.Token, lease.RoleReplica)
 }
 
 // checkAckerData keeps data that have taken the place of an acker's (somebody emptied the
 // directory) from acknowledging rows that only the old ones held.
-func (n *Node) checkAckerData(o raftfsm.Order) error {
+func (e *executor) checkAckerData(o raftfsm.Order) error {
 	if !o.Ack || o.UUID == "" {
 		return nil
 	}
-	uuid, err := n.md.ServerUUIDOnDisk()
+	uuid, err := e.md.ServerUUIDOnDisk()
 	if err != nil {
 		return err
 	}
@@ -348,69 +332,67 @@ func (n *Node) checkAckerData(o raftfsm.Order) error {
 // depose closes a server that was a primary, before it follows another. If it has to be
 // killed for that it stays down: its waiting commits are rows that nobody else has, and
 // what becomes of them is not decided here.
-func (n *Node) depose(ctx context.Context) error {
-	gen := n.fence.armed()
-	if err := n.makeReadOnly(ctx, closeTimeout); err != nil {
+func (e *executor) depose(ctx context.Context) error {
+	gen := e.fence.Armed()
+	if err := e.fence.MakeReadOnly(ctx, closeTimeout); err != nil {
 		// A refusal by a server that is known to be read-only endangers nothing.
-		if ctx.Err() != nil || !n.mustKillToFence(err) || gen == 0 && mysqlctl.Refused(err) {
+		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && mysqlctl.Refused(err) {
 			return err
 		}
-		if killed := n.kill(ctx, KillNotFenced, fmt.Errorf("it is to follow another primary: %w", err)); killed != nil {
+		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("it is to follow another primary: %w", err)); killed != nil {
 			return errors.Join(err, killed)
 		}
-		n.fence.disarm(gen)
-		n.closed(false)
+		e.fence.Disarm(gen)
+		e.fence.NotifyClosed(false)
 		return fmt.Errorf("killed, as it could not be made read-only: %w", err)
 	}
-	n.fence.disarm(gen)
-	n.closed(false)
-	n.cutClients(ctx)
+	e.fence.Disarm(gen)
+	e.fence.NotifyClosed(false)
+	e.fence.DisconnectClients(ctx)
 	return nil
 }
 
 // setAcks changes how many acks commits wait for. Fewer let waiting commits go:
 // only on a primary that reigns for sure.
-func (n *Node) setAcks(ctx context.Context, o raftfsm.Order) error {
-	if s := n.tokens.Now(); s.Role != RolePrimary || s.Reign != o.Token.Epoch {
+func (e *executor) setAcks(ctx context.Context, o raftfsm.Order) error {
+	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != o.Token.Epoch {
 		return coded.Refused(coded.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
 	}
-	if n.lease.held() != o.Token.Epoch {
-		if err := n.requestGrant(ctx, o.Token.Epoch); err != nil {
+	if e.lease.Held() != o.Token.Epoch {
+		if err := e.requestGrant(ctx, o.Token.Epoch); err != nil {
 			return err
 		}
 	}
-	if err := n.md.ConfigureSource(ctx, o.K); err != nil {
+	if err := e.md.ConfigureSource(ctx, o.K); err != nil {
 		return err
 	}
-	n.obs.countAnew(n.clock.Boottime())
+	e.obs.ResetUnacked(e.clock.Boottime())
 	return nil
 }
 
 // accounts makes the replication accounts and takes the locks off.
-func (n *Node) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+func (e *executor) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if o.Everywhere {
-		return n.unlockEverywhere(ctx, o, a)
+		return e.unlockEverywhere(ctx, o, a)
 	}
 	for _, acc := range o.Accounts {
 		if o.Here {
-			n.writable.Store(math.MaxInt64)
-			err := n.md.EnsureAccountHere(ctx, acc.User, acc.Password)
-			n.writable.Store(int64(n.clock.Boottime()))
+			err := e.obs.WhileWritable(func() error { return e.md.EnsureAccountHere(ctx, acc.User, acc.Password) })
 			if err != nil {
 				return err
 			}
 			continue
 		}
 		if o.Again {
-			if err := n.md.LogReplicationAccount(ctx, acc.User, acc.Password); err != nil {
+			if err := e.md.LogReplicationAccount(ctx, acc.User, acc.Password); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := n.md.EnsureReplicationAccount(ctx, acc.User, acc.Password); err != nil {
+		if err := e.md.EnsureReplicationAccount(ctx, acc.User, acc.Password); err != nil {
 			return err
 		}
-		if err := n.md.LockAccount(ctx, acc.User, false); err != nil {
+		if err := e.md.LockAccount(ctx, acc.User, false); err != nil {
 			return err
 		}
 	}
@@ -418,13 +400,13 @@ func (n *Node) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 }
 
 // unlockEverywhere takes locks off this server and off all that replicate from it.
-func (n *Node) unlockEverywhere(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+func (e *executor) unlockEverywhere(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	for _, acc := range o.Accounts {
-		if err := n.md.UnlockEverywhere(ctx, acc.User); err != nil {
+		if err := e.md.UnlockEverywhere(ctx, acc.User); err != nil {
 			return err
 		}
 	}
-	pos, err := n.md.Position(ctx)
+	pos, err := e.md.Position(ctx)
 	if err == nil {
 		answerPosition(a, pos)
 	}
@@ -433,46 +415,46 @@ func (n *Node) unlockEverywhere(ctx context.Context, o raftfsm.Order, a *raftfsm
 
 // startFormer starts the mysqld of a former primary. Its last transactions are
 // recovered then; from now on the agent may start it again by itself.
-func (n *Node) startFormer(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+func (e *executor) startFormer(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if o.Truncate {
-		if err := n.cut(ctx, o); err != nil {
+		if err := e.cut(ctx, o); err != nil {
 			return err
 		}
 	}
-	if err := n.ensureUp(ctx); err != nil {
+	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
-	st, err := n.obs.closing.status(ctx, n.md)
+	st, err := e.fence.Status(ctx)
 	if err != nil {
 		return err
 	}
 	a.Executed, a.Received, a.ServerUUID, a.Running = st.Executed, st.Received, st.ServerUUID, true
-	if s := n.tokens.Now(); s.Role == RolePrimary && (s.Reign >= o.Token.Epoch || !st.SuperReadOnly) {
+	if s := e.tokens.Now(); s.Role == lease.RolePrimary && (s.Reign >= o.Token.Epoch || !st.SuperReadOnly) {
 		return nil // it reigns, or is open still: that does not end here
 	}
-	return n.tokens.SetRole(o.Token, RoleNone)
+	return e.tokens.SetRole(o.Token, lease.RoleNone)
 }
 
 // cut removes the transactions that were never acknowledged from the binary log of
 // a former primary that is down (R9). Where that must not be, the server is started
 // as it is: what it then has too much is seen by comparing.
-func (n *Node) cut(ctx context.Context, o raftfsm.Order) error {
-	if err := n.hold(ctx); err != nil { // nobody starts it meanwhile
+func (e *executor) cut(ctx context.Context, o raftfsm.Order) error {
+	if err := e.sup.Hold(ctx); err != nil { // nobody starts it meanwhile
 		return err
 	}
-	defer n.release()
-	if s := n.tokens.Now(); n.md.Alive() || s.Role != RolePrimary || s.Reign >= o.Token.Epoch {
+	defer e.sup.Release()
+	if s := e.tokens.Now(); e.md.Alive() || s.Role != lease.RolePrimary || s.Reign >= o.Token.Epoch {
 		return nil
 	}
-	done, err := n.md.TruncateBinlog(ctx, o.Keep)
+	done, err := e.md.TruncateBinlog(ctx, o.Keep)
 	switch {
 	case errors.Is(err, mysqlctl.ErrNoTruncation):
-		n.log.Warn("the tail of the binary log stays", "why", err)
+		e.log.Warn("the tail of the binary log stays", "why", err)
 		return nil
 	case err != nil:
 		return err
 	case done.Transactions > 0:
-		n.log.Info("unacknowledged transactions cut off", "gtid", done.Removed, "transactions", done.Transactions, "copy", done.Copy)
+		e.log.Info("unacknowledged transactions cut off", "gtid", done.Removed, "transactions", done.Transactions, "copy", done.Copy)
 	}
 	return nil
 }

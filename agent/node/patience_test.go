@@ -26,7 +26,7 @@ func TestStartThatGoesOn(t *testing.T) {
 		if r := b.co.last(); r.Mysqld != raftfsm.MysqldStarting || r.HungFor < 58*time.Second || r.MysqldErr != "" {
 			t.Errorf("after a minute: %s for %s, %q", r.Mysqld, r.HungFor, r.MysqldErr)
 		}
-		b.within(2*time.Minute, "up", b.n.isUp)
+		b.within(2*time.Minute, "up", b.n.sup.IsUp)
 		if b.md.did("Kill") {
 			t.Error("it was killed")
 		}
@@ -50,7 +50,7 @@ func TestCopyDoesNotWaitForALongStart(t *testing.T) {
 		})
 		b.begin()
 		time.Sleep(time.Second)
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		if r := b.ended(19); !r.Done {
 			t.Errorf("%+v", r)
 		}

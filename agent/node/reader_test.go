@@ -32,13 +32,13 @@ func TestTakeReader(t *testing.T) {
 		b.cfg.Reader = func(until time.Duration) { got = append(got, until) }
 		b.co.set(func(c *coordinator) { c.err = errTest })
 		b.begin()
-		now := b.n.clock.Boottime()
-		b.n.takeReader(testLease, now)
-		b.n.takeReader(0, now-time.Second) // late
-		b.n.takeReader(0, now+time.Second)
-		b.n.takeReader(testLease, now)             // late
-		b.n.takeReader(0, now+2*time.Second)       // no news
-		b.n.takeReader(testLease, now-2*testLease) // over before it came
+		now := b.clock.Boottime()
+		b.n.fence.GrantReader(testLease, now)
+		b.n.fence.GrantReader(0, now-time.Second) // late
+		b.n.fence.GrantReader(0, now+time.Second)
+		b.n.fence.GrantReader(testLease, now)             // late
+		b.n.fence.GrantReader(0, now+2*time.Second)       // no news
+		b.n.fence.GrantReader(testLease, now-2*testLease) // over before it came
 		if fmt.Sprint(got) != fmt.Sprint([]time.Duration{now + testLease, 0}) {
 			t.Errorf("%v", got)
 		}

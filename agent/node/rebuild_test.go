@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/rebuild"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -16,7 +19,7 @@ import (
 	"ha/xtra"
 )
 
-func rebuild(step, lease uint64) raftfsm.Order {
+func rebuildOrder(step, lease uint64) raftfsm.Order {
 	return raftfsm.Order{Token: tok(2, 20, step), Op: raftfsm.OpRebuild, Lease: lease, Source: source("n2")}
 }
 
@@ -78,7 +81,7 @@ func TestACopyThatCannotBePutInPlace(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.up()
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		b.within(time.Minute, "ready", func() bool {
 			r := b.co.last().Rebuild
 			return r != nil && r.Phase == raftfsm.CopyReady
@@ -98,32 +101,32 @@ func TestACopyThatCannotBePutInPlace(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 		b.within(time.Minute, "mysqld runs on the old data, and nothing is left beside them", func() bool {
-			return b.n.isUp() && b.data() == "old" && len(b.leftovers()) == 0
+			return b.n.sup.IsUp() && b.data() == "old" && len(b.leftovers()) == 0
 		})
 	})
 }
 
 func TestRebuild(t *testing.T) {
 	inBubble(t, func(b *bench) {
+		b.cfg.AwaitArchived = func(_ context.Context, set gtid.Set) {
+			if !b.md.did("SealReplica") || b.md.did("StopFast") || !set.Equal(b.md.position().All()) {
+				t.Errorf("the archive is waited for, to have %s, after %s", set, b.md.effects())
+			}
+			b.md.set(func(f *fakeMysqld) { f.log = append(f.log, "archived") })
+		}
 		b.oldData()
 		b.up()
 		b.md.set(func(f *fakeMysqld) {
 			f.clone = func(ctx context.Context, dir string) error {
-				if !sleep(ctx, 10*time.Second) {
+				if !nodeutil.Sleep(ctx, 10*time.Second) {
 					return ctx.Err()
 				}
 				return cloneFiles(dir)
 			}
 		})
 		b.md.forget()
-		b.n.cfg.AwaitArchived = func(_ context.Context, set gtid.Set) {
-			if !b.md.did("SealReplica") || b.md.did("StopFast") || !set.Equal(b.md.position().All()) {
-				t.Errorf("the archive is waited for, to have %s, after %s", set, b.md.effects())
-			}
-			b.md.set(func(f *fakeMysqld) { f.log = append(f.log, "archived") })
-		}
 		began := time.Now()
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		if time.Since(began) > time.Second {
 			t.Error("the order was answered late")
 		}
@@ -131,17 +134,17 @@ func TestRebuild(t *testing.T) {
 			r := b.co.last().Rebuild
 			return r != nil && r.Phase == "copy" && r.Bytes == 5 && r.Total == 10
 		})
-		b.mustOrder(rebuild(2, 19)) // the same lease again
+		b.mustOrder(rebuildOrder(2, 19)) // the same lease again
 		if r := b.ended(19); !r.Done || r.Err != "" {
 			t.Fatalf("%+v", r)
 		}
 		if got := b.md.effects(); got != "Clone SealReplica archived StopFast Start DiscardReceived" {
 			t.Errorf("did %s", got)
 		}
-		if b.data() != "new" || len(b.leftovers()) != 1 || !b.n.isUp() || b.n.Stored().Role != RoleNone {
+		if b.data() != "new" || len(b.leftovers()) != 1 || !b.n.sup.IsUp() || b.n.Stored().Role != lease.RoleNone {
 			t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
 		}
-		o := rebuild(3, 19) // done is done
+		o := rebuildOrder(3, 19) // done is done
 		o.Token = b.next()
 		b.mustOrder(o)
 		time.Sleep(time.Minute)
@@ -167,8 +170,8 @@ func TestRebuildWaitsForItsAccount(t *testing.T) {
 				}
 			})
 			began := time.Now()
-			b.mustOrder(rebuild(1, 19))
-			if r := b.ended(19); r.Done != ok || time.Since(began) > deniedFor+time.Minute {
+			b.mustOrder(rebuildOrder(1, 19))
+			if r := b.ended(19); r.Done != ok || time.Since(began) > rebuild.DeniedFor+time.Minute {
 				t.Errorf("%+v", r)
 			}
 		})
@@ -186,7 +189,7 @@ func TestAbandonedCopyKills(t *testing.T) {
 		b.oldData()
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.fail["Clone"] = mysqlctl.ErrAbandoned })
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		if r := b.ended(19); r.Err == "" || !b.md.did("Kill") || b.data() != "old" {
 			t.Errorf("%+v, %s, data %q", r, b.md.effects(), b.data())
 		}
@@ -213,11 +216,11 @@ func TestRebuildFails(t *testing.T) {
 				b.oldData()
 				b.up()
 				b.md.set(change)
-				b.mustOrder(rebuild(1, 19))
+				b.mustOrder(rebuildOrder(1, 19))
 				if r := b.ended(19); r.Err == "" || r.Done {
 					t.Errorf("%+v", r)
 				}
-				b.within(time.Minute, "up", b.n.isUp)
+				b.within(time.Minute, "up", b.n.sup.IsUp)
 				if b.data() != "old" || len(b.leftovers()) != 0 {
 					t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
 				}
@@ -243,9 +246,9 @@ func TestRebuildUnderAnotherLease(t *testing.T) {
 				return cloneFiles(dir)
 			}
 		})
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		time.Sleep(time.Second)
-		b.mustOrder(rebuild(2, 21))
+		b.mustOrder(rebuildOrder(2, 21))
 		if r := b.ended(21); !r.Done {
 			t.Errorf("%+v", r)
 		}
@@ -267,12 +270,12 @@ func TestRebuildEndsWithTheAgent(t *testing.T) {
 				return ctx.Err()
 			}
 		})
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		time.Sleep(time.Second)
 		b.end()
 		b.md.crash()
 		b.begin()
-		b.within(10*time.Second, "up", b.n.isUp)
+		b.within(10*time.Second, "up", b.n.sup.IsUp)
 		if b.data() != "old" || len(b.leftovers()) != 0 || b.n.Report().Rebuild != nil {
 			t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
 		}
@@ -313,13 +316,13 @@ func TestRebuildOfAFormerPrimary(t *testing.T) {
 			time.Sleep(time.Second) // a look that was under way has found it writable still
 			b.md.set(func(f *fakeMysqld) {
 				f.clone = func(ctx context.Context, dir string) error {
-					if !sleep(ctx, 10*time.Second) {
+					if !nodeutil.Sleep(ctx, 10*time.Second) {
 						return ctx.Err()
 					}
 					return cloneFiles(dir)
 				}
 			})
-			b.mustOrder(rebuild(1, 19))
+			b.mustOrder(rebuildOrder(1, 19))
 			if opened {
 				b.lead(3)
 			} else if promoted { // not yet granted
@@ -352,14 +355,14 @@ func TestRebuildOfBrokenData(t *testing.T) {
 		})
 		b.begin()
 		time.Sleep(10 * time.Second)
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		if r := b.ended(19); !r.Done {
 			t.Errorf("%+v", r)
 		}
 		if got := scratch.effects(); got != "Initialize Start Clone Kill" || !strings.HasPrefix(at, b.md.dir+".clone") {
 			t.Errorf("the throw-away server on %s did %s", at, got)
 		}
-		if b.data() != "new" || !b.n.isUp() || len(b.leftovers()) != 1 {
+		if b.data() != "new" || !b.n.sup.IsUp() || len(b.leftovers()) != 1 {
 			t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
 		}
 	})
@@ -371,7 +374,7 @@ func TestRebuildOfBrokenDataWithoutHelp(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest })
 		b.begin()
 		time.Sleep(10 * time.Second)
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		if r := b.ended(19); !strings.Contains(r.Err, errTest.Error()) || b.data() != "old" {
 			t.Errorf("%+v, data %q", r, b.data())
 		}
@@ -407,7 +410,7 @@ func TestCopyIsTakenBack(t *testing.T) {
 						return cloneFiles(dir)
 					}
 				})
-				o := rebuild(1, 19)
+				o := rebuildOrder(1, 19)
 				o.Keep = tc.floor
 				b.mustOrder(o)
 				if tc.restart {
@@ -419,7 +422,7 @@ func TestCopyIsTakenBack(t *testing.T) {
 					b.end()
 					b.md.crash()
 					b.begin()
-					again := rebuild(1, 19)
+					again := rebuildOrder(1, 19)
 					again.Token, again.Keep = b.next(), more // of a later epoch
 					b.mustOrder(again)
 				}
@@ -463,7 +466,7 @@ func TestOldDataOfADeadServer(t *testing.T) {
 				})
 				b.begin()
 				time.Sleep(10 * time.Second)
-				b.mustOrder(rebuild(1, 19))
+				b.mustOrder(rebuildOrder(1, 19))
 				if r := b.ended(19); !r.Done {
 					t.Fatalf("%+v", r)
 				}
@@ -484,7 +487,7 @@ func TestSwapComesAgain(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.up()
-		b.mustOrder(rebuild(1, 19))
+		b.mustOrder(rebuildOrder(1, 19))
 		b.within(time.Minute, "copied", func() bool {
 			r := b.co.last().Rebuild
 			return r != nil && r.Phase == raftfsm.CopyReady
@@ -539,7 +542,7 @@ func TestRebuildCrashPoints(t *testing.T) {
 				b.end()
 				b.md.crash()
 				b.begin()
-				b.within(10*time.Second, "up", b.n.isUp)
+				b.within(10*time.Second, "up", b.n.sup.IsUp)
 				if got := b.data(); got != "old" && got != "new" {
 					t.Errorf("data %q", got)
 				}

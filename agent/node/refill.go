@@ -22,34 +22,19 @@ const (
 	restartBound = 2 * time.Minute
 )
 
-// refiller is a [Mysqld] whose MEMORY tables can be filled while it starts.
-type refiller interface {
-	// MemoryTables lists them.
-	MemoryTables() ([]mysqlctl.MemoryTable, error)
-	// RefillNext has the next start fill them.
-	RefillNext(r *mysqlctl.Refill)
-	// Unfilled says why they are empty still; "": they are not.
-	Unfilled() string
-	// SayEmptied has a primary tell its replicas that they are.
-	SayEmptied(ctx context.Context) error
-}
-
 // fetchRows has the start that comes now fill the MEMORY tables, which it would find
 // empty. Nothing is asked where there are none; a copy does not tell. Without an answer mysqld starts anyway, and
 // leaves these tables out until keepRefilled has got them.
 func (n *Node) fetchRows(ctx context.Context, copied bool) {
-	r, ok := As[refiller](n.md)
-	if !ok || n.cfg.Refill == nil {
+	if n.cfg.Refill == nil {
 		return
 	}
-	r.RefillNext(nil)
-	tables, err := r.MemoryTables()
+	n.md.RefillNext(nil)
+	tables, err := n.md.MemoryTables()
 	if err != nil {
 		n.log.Warn("MEMORY tables are not known: they stay empty", "err", err)
 	}
-	n.room.mu.Lock()
-	copied = copied && !n.room.blank
-	n.room.mu.Unlock()
+	copied = copied && !n.rebuild.Blank()
 	if len(tables) == 0 && !copied {
 		return
 	}
@@ -60,12 +45,12 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 		n.log.Warn("MEMORY tables are not refilled yet", "err", err)
 		rows = &mysqlctl.Refill{Tables: tables, Why: err.Error()}
 	}
-	r.RefillNext(rows)
+	n.md.RefillNext(rows)
 }
 
 // mayRestart says that nobody needs this mysqld now.
 func (n *Node) mayRestart(ctx context.Context) bool {
-	if n.copy.active() || n.cfg.Giving != nil && n.cfg.Giving() {
+	if n.rebuild.Active() || n.cfg.Giving != nil && n.cfg.Giving() {
 		return false
 	}
 	return n.cfg.MayRestart == nil || n.cfg.MayRestart(ctx)
@@ -75,30 +60,29 @@ func (n *Node) mayRestart(ctx context.Context) bool {
 // was started, once the primary gives their rows: a read-only server takes none later. Where
 // this node has become the primary they are empty for all.
 func (n *Node) keepRefilled(ctx context.Context) error {
-	r, ok := As[refiller](n.md)
-	if !ok || n.cfg.Refill == nil {
+	if n.cfg.Refill == nil {
 		return nil
 	}
 	pause, restarts := unfilledEvery, 0
-	next := n.clock.Boottime() // before it nothing is asked: each question holds up the primary's writers
+	next := n.cfg.Clock.Boottime() // before it nothing is asked: each question holds up the primary's writers
 	for wait.Idle(ctx, unfilledEvery) == nil {
-		if r.Unfilled() != "" && n.isOpen() {
+		if n.md.Unfilled() != "" && n.fence.IsOpen() {
 			limited, cancel := context.WithTimeout(ctx, refillBound)
-			if err := r.SayEmptied(limited); err != nil {
+			if err := n.md.SayEmptied(limited); err != nil {
 				n.log.Debug("replicas are not told yet that MEMORY tables are empty", "err", err)
 			}
 			cancel()
 		}
-		if r.Unfilled() == "" {
+		if n.md.Unfilled() == "" {
 			pause, restarts = unfilledEvery, 0
 			continue
 		}
-		if n.clock.Boottime() < next || restarts == mostRestarts || !n.receives() || n.reigned() || !n.mayRestart(ctx) {
+		if n.cfg.Clock.Boottime() < next || restarts == mostRestarts || !n.obs.Receiving() || n.obs.MayBePrimary() || !n.mayRestart(ctx) {
 			continue
 		}
 		pause = min(2*pause, refillMost)
-		next = n.clock.Boottime() + pause
-		tables, err := r.MemoryTables()
+		next = n.cfg.Clock.Boottime() + pause
+		tables, err := n.md.MemoryTables()
 		if err == nil {
 			limited, cancel := context.WithTimeout(ctx, refillBound)
 			_, err = n.cfg.Refill(limited, raftfsm.Token{}, tables)
@@ -109,7 +93,7 @@ func (n *Node) keepRefilled(ctx context.Context) error {
 			continue
 		}
 		restarts++
-		n.log.Info("restarting mysqld to refill its MEMORY tables", "why", r.Unfilled())
+		n.log.Info("restarting mysqld to refill its MEMORY tables", "why", n.md.Unfilled())
 		limited, cancel := context.WithTimeout(ctx, restartBound)
 		if err = n.StopMysqld(limited, ""); err == nil {
 			err = n.startAgain(limited)

@@ -72,7 +72,7 @@ func TestRefill(t *testing.T) {
 		began := time.Now()
 		b.md.crash()
 		time.Sleep(time.Millisecond)
-		b.within(10*time.Second, "started", b.n.isUp)
+		b.within(10*time.Second, "started", b.n.sup.IsUp)
 		if took := time.Since(began); took > refillBound+2*time.Second || md.Unfilled() == "" {
 			t.Errorf("it was up after %s, not refilled: %q", took, md.Unfilled())
 		}
@@ -83,7 +83,7 @@ func TestRefill(t *testing.T) {
 			t.Errorf("started %d times though nobody gives rows", first-1)
 		}
 		answers = true
-		b.within(refillMost, "refilled", func() bool { return md.Unfilled() == "" && b.n.isUp() })
+		b.within(refillMost, "refilled", func() bool { return md.Unfilled() == "" && b.n.sup.IsUp() })
 		time.Sleep(time.Hour)
 		if n := runs(); n != first+1 {
 			t.Errorf("restarted %d times, want once", n-first)
@@ -97,7 +97,7 @@ func TestRefill(t *testing.T) {
 			time.Sleep(15 * time.Minute)
 			b.mustOrder(raftfsm.Order{Token: tok(1, 10, 2+i), Op: raftfsm.OpFollow, Source: source("n2")})
 		}
-		if n := runs(); n != first+1+mostRestarts || !b.n.isUp() {
+		if n := runs(); n != first+1+mostRestarts || !b.n.sup.IsUp() {
 			t.Errorf("restarted %d times in vain", n-first-1)
 		}
 		b.md.set(func(*fakeMysqld) { md.refuse = false })
@@ -106,7 +106,7 @@ func TestRefill(t *testing.T) {
 		answers = false
 		b.md.crash()
 		time.Sleep(time.Millisecond)
-		b.within(10*time.Second, "started again", b.n.isUp)
+		b.within(10*time.Second, "started again", b.n.sup.IsUp)
 		b.lead(2)
 		b.within(2*unfilledEvery, "the others are told", func() bool { return b.md.did("SayEmptied") })
 		b.mustOrder(raftfsm.Order{Token: tok(3, 30, 1), Op: raftfsm.OpFollow, Source: source("n2")})
@@ -114,7 +114,7 @@ func TestRefill(t *testing.T) {
 		md.tables = nil
 		b.md.crash()
 		time.Sleep(time.Millisecond)
-		b.within(5*time.Second, "started again", b.n.isUp)
+		b.within(5*time.Second, "started again", b.n.sup.IsUp)
 		if md.next != nil {
 			t.Errorf("without such a table there is something to put in: %+v", md.next)
 		}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/observer"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -20,7 +22,7 @@ func TestRests(t *testing.T) {
 			after, _ := b.co.all()
 			return len(after) - len(before)
 		}
-		usual := int(10 * time.Second / heartbeat)
+		usual := int(10 * time.Second / observer.Heartbeat)
 		if got := reports(10 * time.Second); got < usual-1 {
 			t.Errorf("%d reports in 10 s, though nobody has allowed it to rest", got)
 		}
@@ -38,7 +40,7 @@ func TestRests(t *testing.T) {
 		if got := reports(10 * time.Millisecond); got != 1 {
 			t.Errorf("%d reports when it was asked", got)
 		}
-		if got := reports(alertFor - 10*time.Millisecond); got < int(alertFor/heartbeat)-1 {
+		if got := reports(observer.AlertFor - 10*time.Millisecond); got < int(observer.AlertFor/observer.Heartbeat)-1 {
 			t.Errorf("%d reports in the second after that", got)
 		}
 		if after := glances(); after > before {
@@ -67,7 +69,7 @@ func TestRestIsNoSilenceOfMysqld(t *testing.T) {
 		b.co.set(func(c *coordinator) { c.grant.Rest = time.Second })
 		time.Sleep(3 * time.Second)
 		for range 5 {
-			b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * lookWait })
+			b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * observer.PollWait })
 			time.Sleep(2 * time.Second)
 			b.md.set(func(f *fakeMysqld) { f.lookFor = 0 })
 			time.Sleep(3 * time.Second)
@@ -75,11 +77,11 @@ func TestRestIsNoSilenceOfMysqld(t *testing.T) {
 		reports, _ := b.co.all()
 		for _, r := range reports {
 			if r.Mysqld == raftfsm.MysqldHung {
-				t.Fatalf("mysqld answers within %s, and is said to have hung for %s", 2*lookWait, r.HungFor)
+				t.Fatalf("mysqld answers within %s, and is said to have hung for %s", 2*observer.PollWait, r.HungFor)
 			}
 		}
 		b.md.set(func(f *fakeMysqld) { f.lookFor = 10 * time.Second })
-		b.within(time.Second+lookTimeout+heartbeat, "that it hangs", func() bool { return b.co.last().Mysqld == raftfsm.MysqldHung })
+		b.within(time.Second+nodeutil.QueryTimeout+observer.Heartbeat, "that it hangs", func() bool { return b.co.last().Mysqld == raftfsm.MysqldHung })
 	})
 }
 
@@ -109,7 +111,7 @@ func TestDiskIsSeldomProbedUnderLoad(t *testing.T) {
 		if got := probes(true) + probes(true) + probes(true); b.md.SyncTime() == 0 {
 			t.Errorf("%d probes in the first 30 s under load: the time of a sync is not known", got)
 		}
-		time.Sleep(2 * probeEvery) // the last transaction is seen by a look, and then by a probe
+		time.Sleep(2 * observer.ProbeEvery) // the last transaction is seen by a look, and then by a probe
 		if got := probes(false); got < 9 {
 			t.Errorf("%d probes in 10 s at rest", got)
 		}

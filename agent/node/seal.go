@@ -8,6 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"ha/agent/node/fence"
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/supervisor"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -24,9 +28,6 @@ const (
 	// acks may take a second where the only acker has just reconnected, and a
 	// healthy server is not killed for that.
 	closeTimeout = 1200 * time.Millisecond
-	// poisonTimeout is for the try to leave a primary with waiting commits
-	// unable to acknowledge before it is killed.
-	poisonTimeout = 100 * time.Millisecond
 	// gentleTimeout is what the primary of a switchover has to become read-only,
 	// and again after the sessions in the way were ended. New writes queue
 	// behind it meanwhile.
@@ -46,72 +47,62 @@ var errDumping = errors.New("it has crashed, and a failover does not wait for it
 // seal ends every acknowledgement by this node and answers its final position
 // (R3). Nothing unseals the node but an order: mysqld always starts read-only
 // and without replication.
-func (n *Node) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
-	if n.md.Alive() && (n.isDead() || n.md.CoreDumping()) { // do not wait for the dump
-		if err := n.kill(ctx, KillCrashed, errDumping); err != nil {
+func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+	if e.md.Alive() && (e.sup.IsDead() || e.md.CoreDumping()) { // do not wait for the dump
+		if err := e.sup.KillFor(ctx, supervisor.KillCrashed, errDumping); err != nil {
 			return err
 		}
 	}
-	state, _ := n.mysqldState()
+	state, _ := e.sup.State()
 	if state == raftfsm.MysqldDown && o.Former {
-		return n.offline(a)
+		return e.offline(a)
 	}
-	if n.reigned() {
+	if e.obs.MayBePrimary() {
 		switch {
 		case o.Gentle:
-			return n.sealGently(ctx, o, a)
+			return e.sealGently(ctx, o, a)
 		case state == raftfsm.MysqldRunning || state == raftfsm.MysqldHung:
-			return n.sealPrimary(ctx, o, a)
+			return e.sealPrimary(ctx, o, a)
 		}
 	}
-	if n.refusedFromTheStart() == nil { // else it does not come up by waiting
-		if err := n.ensureUp(ctx); err != nil {
+	if e.sup.RefusedFromStart() == nil { // else it does not come up by waiting
+		if err := e.sup.EnsureUp(ctx); err != nil {
 			return err
 		}
 	}
 	if !o.Await.IsEmpty() {
 		limited, cancel := context.WithTimeout(ctx, awaitTimeout)
-		_, err := n.md.WaitExecuted(limited, o.Await)
+		_, err := e.md.WaitExecuted(limited, o.Await)
 		cancel()
 		if err != nil && ctx.Err() != nil {
 			return err
 		}
 		// What it lacks is seen in its position.
 	}
-	return n.sealReplica(ctx, o, a)
-}
-
-// reigned says that this node's server may have been opened, or was seen open.
-func (n *Node) reigned() bool {
-	if n.tokens.Now().Role == RolePrimary || n.fence.armed() != 0 {
-		return true
-	}
-	n.obs.mu.Lock()
-	defer n.obs.mu.Unlock()
-	return n.obs.seen && (!n.obs.status.SuperReadOnly || n.obs.status.Source.Enabled)
+	return e.sealReplica(ctx, o, a)
 }
 
 // insist repeats an attempt to seal until it succeeds or mysqld has to be killed. It gives up without
 // a kill as soon as the epoch has been closed without this node.
-func (n *Node) insist(ctx context.Context, o raftfsm.Order, attempt func() error) (kill bool, err error) {
-	for began := n.clock.Boottime(); ; {
-		look := time.AfterFunc(blockersAfter, n.Trigger) // to know in time whether it hangs
+func (e *executor) insist(ctx context.Context, o raftfsm.Order, attempt func() error) (kill bool, err error) {
+	for began := e.clock.Boottime(); ; {
+		look := time.AfterFunc(fence.BlockersAfter, e.obs.Trigger) // to know in time whether it hangs
 		err = attempt()
 		look.Stop()
 		switch {
 		case err == nil, ctx.Err() != nil, coded.Word(err) != "": // a kill would not help
 			return false, err
-		case !n.md.Alive(), errors.Is(err, mysqlctl.ErrWaitingCommits):
+		case !e.md.Alive(), errors.Is(err, mysqlctl.ErrWaitingCommits):
 			return true, err
-		case n.epoch.Load() > o.Token.Epoch, n.alone() && n.shuttingDown():
+		case e.fence.NewestEpoch() > o.Token.Epoch, e.cfg.Alone() && e.sup.ShuttingDown():
 			return false, err
-		case n.hangs():
+		case e.obs.Hangs():
 			return true, fmt.Errorf("it does not answer: %w", err)
-		case errors.Is(err, errRollingBack) && n.alone():
+		case errors.Is(err, fence.ErrRollingBack) && e.cfg.Alone():
 			return false, err
-		case n.clock.Boottime()-began >= sealPatience:
+		case e.clock.Boottime()-began >= sealPatience:
 			return true, err
-		case !sleep(ctx, sealAgain):
+		case !nodeutil.Sleep(ctx, sealAgain):
 			return false, err
 		}
 	}
@@ -119,39 +110,39 @@ func (n *Node) insist(ctx context.Context, o raftfsm.Order, attempt func() error
 
 // sealReplica stops the receiver. An acker where that keeps failing is killed and started again:
 // what it had received survives, and it comes up without replication. No failover waits for others.
-func (n *Node) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	var pos mysqlctl.Position
 	attempt := func() (err error) {
 		limited, cancel := context.WithTimeout(ctx, sealTimeout)
 		defer cancel()
-		pos, err = n.md.SealReplica(limited)
+		pos, err = e.md.SealReplica(limited)
 		return err
 	}
 	var kill bool
 	var err error
-	if o.Former && n.tokens.Now().Role != RolePrimary {
+	if o.Former && e.tokens.Now().Role != lease.RolePrimary {
 		err = attempt()
 	} else {
-		stop := n.endBlockers(ctx)
-		kill, err = n.insist(ctx, o, attempt)
+		stop := e.endBlockers(ctx)
+		kill, err = e.insist(ctx, o, attempt)
 		stop()
 	}
 	if err != nil {
 		if !kill {
 			return err
 		}
-		if err := n.kill(ctx, KillNotSealed, fmt.Errorf("a failover waits for it to stop receiving: %w", err)); err != nil {
+		if err := e.sup.KillFor(ctx, supervisor.KillNotSealed, fmt.Errorf("a failover waits for it to stop receiving: %w", err)); err != nil {
 			return err
 		}
-		if err := n.ensureUp(ctx); err != nil {
+		if err := e.sup.EnsureUp(ctx); err != nil {
 			return err
 		}
-		if pos, err = n.md.SealReplica(ctx); err != nil {
+		if pos, err = e.md.SealReplica(ctx); err != nil {
 			return err
 		}
 	}
-	n.exec.sealed = true
-	if err := n.applierError(ctx, pos, a); err != nil {
+	e.sealed = true
+	if err := e.applierError(ctx, pos, a); err != nil {
 		return err
 	}
 	answerPosition(a, pos)
@@ -159,11 +150,11 @@ func (n *Node) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 }
 
 // applierError answers why an applier that has not executed all does not go on.
-func (n *Node) applierError(ctx context.Context, pos mysqlctl.Position, a *raftfsm.Answer) error {
+func (e *executor) applierError(ctx context.Context, pos mysqlctl.Position, a *raftfsm.Answer) error {
 	if pos.Executed.Contains(pos.Received) {
 		return nil
 	}
-	st, err := n.md.Status(ctx)
+	st, err := e.md.Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -179,96 +170,96 @@ func answerPosition(a *raftfsm.Answer, pos mysqlctl.Position) {
 
 // sealPrimary makes the server read-only, with no commit on its way. Nothing but SIGKILL ends a
 // commit that waits without acknowledging it.
-func (n *Node) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
-	gen := n.fence.armed()
-	reason := KillNotFenced
-	kill, err := n.insist(ctx, o, func() error {
-		if err := n.makeReadOnly(ctx, closeTimeout); err != nil {
+func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+	gen := e.fence.Armed()
+	reason := supervisor.KillNotFenced
+	kill, err := e.insist(ctx, o, func() error {
+		if err := e.fence.MakeReadOnly(ctx, closeTimeout); err != nil {
 			return err
 		}
-		reason = KillNotSealed
-		return n.sealFenced(ctx, a)
+		reason = supervisor.KillNotSealed
+		return e.sealFenced(ctx, a)
 	})
 	if err == nil {
-		n.deposed(gen, 0)
+		e.deposed(gen, 0)
 		return nil
 	}
-	needed := !o.Former || n.tokens.Now().Role == RolePrimary || errors.Is(err, mysqlctl.ErrWaitingCommits)
+	needed := !o.Former || e.tokens.Now().Role == lease.RolePrimary || errors.Is(err, mysqlctl.ErrWaitingCommits)
 	if !kill || !needed { // as for a replica that a person has opened
 		return err
 	}
-	if err := n.poisonAndKill(ctx, reason, fmt.Errorf("its epoch is being closed: %w", err)); err != nil {
+	if err := e.sup.PoisonAndKill(ctx, reason, fmt.Errorf("its epoch is being closed: %w", err)); err != nil {
 		return err
 	}
-	n.fence.disarm(gen)
-	n.closed(true)
-	return n.offline(a)
+	e.fence.Disarm(gen)
+	e.fence.NotifyClosed(true)
+	return e.offline(a)
 }
 
 // sealGently makes the primary of a switchover read-only, or leaves it as it was
 // and says who is in the way.
-func (n *Node) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
-	if !n.isUp() {
+func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
-	if o.Token == n.exec.declined { // it comes late once more: the switchover was given up
+	if o.Token == e.declined { // it comes late once more: the switchover was given up
 		return coded.Refused(coded.CodeBlocked, "it was declined already")
 	}
-	gen := n.fence.armed()
-	err := n.fenceWithin(ctx, gentleTimeout)
+	gen := e.fence.Armed()
+	err := e.fenceWithin(ctx, gentleTimeout)
 	inTheWay := ""
 	if err != nil && ctx.Err() == nil && !errors.Is(err, mysqlctl.ErrAbandoned) {
-		inTheWay = n.blockers(ctx)
+		inTheWay = e.blockers(ctx)
 		if o.EndBlockers {
-			n.log.Warn("ending the sessions that hold up a switchover", "sessions", inTheWay)
-			n.cutClients(ctx)
-			if err = n.fenceWithin(ctx, gentleTimeout); err != nil {
-				inTheWay = n.blockers(ctx) // others than those that were ended
+			e.log.Warn("ending the sessions that hold up a switchover", "sessions", inTheWay)
+			e.fence.DisconnectClients(ctx)
+			if err = e.fenceWithin(ctx, gentleTimeout); err != nil {
+				inTheWay = e.blockers(ctx) // others than those that were ended
 			}
 		}
 	}
 	if err == nil {
-		if err = n.sealFenced(ctx, a); err == nil {
-			n.deposed(gen, successorOpens)
+		if err = e.sealFenced(ctx, a); err == nil {
+			e.deposed(gen, successorOpens)
 			return nil
 		}
 	}
 	reopen, cancel := context.WithTimeout(context.WithoutCancel(ctx), sealPatience)
 	defer cancel()
-	if back := n.goOn(reopen); back != nil {
+	if back := e.goOn(reopen); back != nil {
 		return errors.Join(err, back)
 	}
-	n.exec.declined = o.Token
+	e.declined = o.Token
 	return coded.Refused(coded.CodeBlocked, "it does not become read-only within %s: %s", gentleTimeout, cmp.Or(inTheWay, err.Error()))
 }
 
-func (n *Node) fenceWithin(ctx context.Context, d time.Duration) error {
+func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
-	return n.obs.closing.fence(ctx, n.md)
+	return e.fence.SetReadOnly(ctx)
 }
 
 // goOn makes sure that a primary that is not switched over after all is open, as
 // long as it holds its lease.
-func (n *Node) goOn(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, lookTimeout)
+func (e *executor) goOn(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
-	st, err := n.md.Status(limited) // a SET that was abandoned has to be undone too
+	st, err := e.md.Status(limited) // a SET that was abandoned has to be undone too
 	if err != nil || !st.SuperReadOnly && !st.ReadOnly {
 		return err
 	}
-	s := n.tokens.Now()
-	if s.Role != RolePrimary || n.lease.held() != s.Reign {
+	s := e.tokens.Now()
+	if s.Role != lease.RolePrimary || e.lease.Held() != s.Reign {
 		return coded.Refused(coded.CodeNoGrant, "it stays read-only: its lease is over")
 	}
-	return n.openWrites(ctx, s.Reign)
+	return e.openWrites(ctx, s.Reign)
 }
 
 // blockers names who keeps the server from becoming read-only.
-func (n *Node) blockers(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+func (e *executor) blockers(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
-	bs, err := n.md.Blockers(ctx)
+	bs, err := e.md.Blockers(ctx)
 	if err != nil {
 		return ""
 	}
@@ -285,14 +276,14 @@ func (n *Node) blockers(ctx context.Context) string {
 
 // deposed notes that a primary is closed for good and ends its clients' sessions,
 // after whoever waits for that has his answer: they cannot write any more.
-func (n *Node) deposed(gen uint64, within time.Duration) {
-	n.fence.disarm(gen)
-	n.closed(true)
-	cuts := n.fence.cuts.Load()
-	if run := n.running(); run != nil {
-		n.obs.sends.Go(func() {
-			if within == 0 || sleep(run, within) && n.fence.cuts.Load() == cuts && n.fence.armed() == 0 {
-				n.cutClients(run)
+func (e *executor) deposed(gen uint64, within time.Duration) {
+	e.fence.Disarm(gen)
+	e.fence.NotifyClosed(true)
+	cuts := e.fence.Disconnects()
+	if run := e.running(); run != nil {
+		e.background.Go(func() {
+			if within == 0 || nodeutil.Sleep(run, within) && e.fence.Disconnects() == cuts && e.fence.Armed() == 0 {
+				e.fence.DisconnectClients(run)
 			}
 		})
 	}
@@ -300,10 +291,10 @@ func (n *Node) deposed(gen uint64, within time.Duration) {
 
 // sealFenced reads the position of a server that is read-only. A channel that it
 // may have is sealed too.
-func (n *Node) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
+func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
-	pos, err := n.md.SealReplica(ctx)
+	pos, err := e.md.SealReplica(ctx)
 	if err != nil {
 		return err
 	}
@@ -312,12 +303,12 @@ func (n *Node) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 }
 
 // offline answers the position of a server that is down, from its binary log.
-func (n *Node) offline(a *raftfsm.Answer) error {
-	set, err := n.md.OfflinePosition()
+func (e *executor) offline(a *raftfsm.Answer) error {
+	set, err := e.md.OfflinePosition()
 	if err != nil {
 		return fmt.Errorf("read the position offline: %w", err)
 	}
-	uuid, err := n.md.ServerUUIDOnDisk()
+	uuid, err := e.md.ServerUUIDOnDisk()
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/lease"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -87,7 +88,7 @@ func TestRealFailover(t *testing.T) {
 	a.Exec("SET GLOBAL super_read_only = OFF", "INSERT INTO app.t (v) VALUES ('errant')")
 	mysqltest.Eventually(t, 20*time.Second, "closed again", func() bool {
 		st, err := a.Status(mysqltest.Ctx(t, time.Second))
-		return err == nil && st.SuperReadOnly && a.n.fence.armed() == 0 && a.report().Mysqld == raftfsm.MysqldRunning
+		return err == nil && st.SuperReadOnly && a.n.fence.Armed() == 0 && a.report().Mysqld == raftfsm.MysqldRunning
 	})
 	if a.Rows(allRows) == best.Rows(allRows) {
 		t.Fatal("it has not diverged")
@@ -103,7 +104,7 @@ func TestRealFailover(t *testing.T) {
 	if a.uuid() == uuid || a.uuid() == other.uuid() {
 		t.Errorf("server_uuid %s is an old one", a.uuid())
 	}
-	if got := a.n.Stored().Role; got != RoleReplica {
+	if got := a.n.Stored().Role; got != lease.RoleReplica {
 		t.Errorf("role %s", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/supervisor"
 	"ha/raftfsm"
 )
 
@@ -18,7 +19,7 @@ func TestEndForGood(t *testing.T) {
 			t.Error("a primary does not reign")
 		}
 		b.md.forget()
-		if err := b.n.EndForGood(context.Background(), KillShutdown, errTest); err != nil {
+		if err := b.n.EndForGood(context.Background(), supervisor.KillShutdown, errTest); err != nil {
 			t.Fatal(err)
 		}
 		if got := b.md.effects(); got != "Poison Kill" {
@@ -48,7 +49,7 @@ func TestEndForGoodDuringStart(t *testing.T) {
 		time.Sleep(time.Second)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if err := b.n.EndForGood(ctx, KillShutdown, errTest); err != nil {
+		if err := b.n.EndForGood(ctx, supervisor.KillShutdown, errTest); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)

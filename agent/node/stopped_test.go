@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/supervisor"
 	"ha/coded"
 	"ha/raftfsm"
 )
@@ -51,7 +52,7 @@ func TestStoppedPrimaryIsKilled(t *testing.T) {
 			t.Errorf("reported %+v", r.Problems)
 		}
 		b.md.crash()
-		b.within(5*time.Second, "started again", b.n.isUp)
+		b.within(5*time.Second, "started again", b.n.sup.IsUp)
 
 		b.lead(1)
 		b.md.set(func(f *fakeMysqld) { f.waiting = 3 })
@@ -79,7 +80,7 @@ func TestStoppedPrimaryIsKilled(t *testing.T) {
 		if problem(b.co.last(), coded.CodeLetGo) {
 			t.Error("told of the next reign")
 		}
-		time.Sleep(toldFor)
+		time.Sleep(supervisor.StopReportedFor)
 		if r := b.co.last(); problem(r, coded.CodeStopped) {
 			t.Errorf("told for ever: %+v", r.Problems)
 		}

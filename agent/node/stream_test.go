@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/rebuild"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -30,16 +32,16 @@ func TestRebuildByATool(t *testing.T) {
 					case "fails":
 						return errTest
 					case "stalls":
-						for sleep(ctx, time.Second) {
+						for nodeutil.Sleep(ctx, time.Second) {
 							progress(mysqlctl.CloneProgress{Done: 5, Estimate: 10})
 						}
 						return ctx.Err()
 					}
-					if r := b.n.copy.report(); r.Phase != raftfsm.CopyRunning {
+					if r := b.n.rebuild.Report(); r.Phase != raftfsm.CopyRunning {
 						t.Errorf("while it copies: %+v", r)
 					}
-					progress(mysqlctl.CloneProgress{Stage: phaseVerify})
-					if r := b.n.copy.report(); r.Phase != phaseVerify || r.Bytes != 5 || r.Total != 10 {
+					progress(mysqlctl.CloneProgress{Stage: rebuild.PhaseVerify})
+					if r := b.n.rebuild.Report(); r.Phase != rebuild.PhaseVerify || r.Bytes != 5 || r.Total != 10 {
 						t.Errorf("when all has come: %+v", r)
 					}
 					return cloneFiles(dir)
@@ -51,7 +53,7 @@ func TestRebuildByATool(t *testing.T) {
 					b.up()
 				}
 				b.md.forget()
-				o := rebuild(1, 19)
+				o := rebuildOrder(1, 19)
 				o.Engine, o.InPlace = raftfsm.EngineXtraBackup, how == "in place"
 				o.Source.Node = "n2"
 				b.mustOrder(o)
@@ -60,7 +62,7 @@ func TestRebuildByATool(t *testing.T) {
 				if r.Done != ok || (r.Err == "") != ok || b.data() != want || b.md.did("Clone") || r.Bytes != 5 {
 					t.Errorf("%+v, data %q, did %s", r, b.data(), b.md.effects())
 				}
-				b.within(10*time.Second, "up", b.n.isUp)
+				b.within(10*time.Second, "up", b.n.sup.IsUp)
 			})
 		})
 	}
@@ -96,7 +98,7 @@ func TestRebuildByAToolThatIsNotKnown(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.up()
-		o := rebuild(1, 19)
+		o := rebuildOrder(1, 19)
 		o.Engine = raftfsm.EngineXtraBackup
 		if a := b.order(o); a.OK || a.Code != coded.CodeFailed {
 			t.Errorf("%+v", a)

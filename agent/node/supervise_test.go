@@ -11,6 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/observer"
+	"ha/agent/node/supervisor"
 	"ha/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -21,7 +25,7 @@ func TestEmptyDataDirIsInitialised(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.md.set(func(f *fakeMysqld) { f.inited = false })
 		b.begin()
-		b.within(5*time.Second, "up", b.n.isUp)
+		b.within(5*time.Second, "up", b.n.sup.IsUp)
 		if got := b.md.effects(); got != "Initialize Start" {
 			t.Errorf("did %s", got)
 		}
@@ -70,8 +74,7 @@ func TestNoServerIsMadeAmongMovedData(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer n.Close()
-				n.copy.running = true
-				if err := n.tryStart(b.t.Context()); err == nil || !strings.Contains(err.Error(), "nothing is started") {
+				if err := n.tryStart(b.t.Context(), true); err == nil || !strings.Contains(err.Error(), "nothing is started") {
 					t.Errorf("got %v", err)
 				}
 				if got := b.md.effects(); got != "" {
@@ -84,7 +87,7 @@ func TestNoServerIsMadeAmongMovedData(t *testing.T) {
 					t.Fatal(err)
 				}
 				b.md.set(func(f *fakeMysqld) { f.inited = true })
-				if err := n.tryStart(b.t.Context()); err != nil || b.data() != "new" || b.md.did("Initialize") {
+				if err := n.tryStart(b.t.Context(), true); err != nil || b.data() != "new" || b.md.did("Initialize") {
 					t.Errorf("%v, %q, %s", err, b.data(), b.md.effects())
 				}
 			})
@@ -111,7 +114,7 @@ func TestNothingStartsWithoutTheDisk(t *testing.T) {
 		if err := os.Remove(mark); err != nil { // a person: there is to be no disk any more
 			t.Fatal(err)
 		}
-		b.within(time.Minute, "up", b.n.isUp)
+		b.within(time.Minute, "up", b.n.sup.IsUp)
 	})
 }
 
@@ -176,7 +179,7 @@ func TestStartErrorIsToldUntilItStarts(t *testing.T) {
 		if r := b.co.last(); r.Mysqld != raftfsm.MysqldStarting || r.MysqldErr != "" {
 			t.Errorf("after a crash: %s %q", r.Mysqld, r.MysqldErr)
 		}
-		b.within(10*time.Second, "up", b.n.isUp)
+		b.within(10*time.Second, "up", b.n.sup.IsUp)
 		b.md.set(func(f *fakeMysqld) { f.startFor = time.Hour })
 		b.md.crash()
 		time.Sleep(10 * time.Second) // one attempt
@@ -206,17 +209,17 @@ func TestCrashLoopBacksOff(t *testing.T) {
 		b.begin()
 		end := time.Now().Add(10 * time.Minute)
 		for time.Now().Before(end) {
-			b.within(time.Minute, "up", b.n.isUp)
+			b.within(time.Minute, "up", b.n.sup.IsUp)
 			time.Sleep(2 * time.Second)
 			b.md.crash()
 		}
 		if starts := strings.Count(b.md.effects(), "Start"); starts > 28 {
 			t.Errorf("%d starts in ten minutes", starts)
 		}
-		b.within(time.Minute, "up", b.n.isUp)
-		time.Sleep(2 * restartReset) // up for long: the next crash costs no wait
+		b.within(time.Minute, "up", b.n.sup.IsUp)
+		time.Sleep(2 * supervisor.RestartReset) // up for long: the next crash costs no wait
 		b.md.crash()
-		if took := b.within(time.Minute, "up", b.n.isUp); took > 2*time.Second {
+		if took := b.within(time.Minute, "up", b.n.sup.IsUp); took > 2*time.Second {
 			t.Errorf("started after %s", took)
 		}
 	})
@@ -278,7 +281,7 @@ func TestStartTimeout(t *testing.T) {
 		b.begin()
 		b.within(25*time.Second, "killed", func() bool { return b.md.did("Kill") })
 		b.md.set(func(f *fakeMysqld) { f.startFor = time.Second })
-		b.within(10*time.Second, "up", b.n.isUp)
+		b.within(10*time.Second, "up", b.n.sup.IsUp)
 	})
 }
 
@@ -289,7 +292,7 @@ func TestAdoptWhileStarting(t *testing.T) {
 		b.begin()
 		b.within(8*time.Second, "reported", func() bool { return b.co.last().Mysqld == raftfsm.MysqldStarting })
 		b.md.set(func(f *fakeMysqld) { delete(f.hang, "Adopt") })
-		b.within(10*time.Second, "up", b.n.isUp)
+		b.within(10*time.Second, "up", b.n.sup.IsUp)
 		if got := b.md.effects(); got != "KillOwnSessions" {
 			t.Errorf("did %s", got)
 		}
@@ -316,12 +319,12 @@ func TestSilentSourceIsReportedSoon(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.channel, f.io = "n9", true })
 		time.Sleep(time.Second)
 		for phase := range 10 {
-			time.Sleep(heartbeat / 10 * time.Duration(phase))
+			time.Sleep(observer.Heartbeat / 10 * time.Duration(phase))
 			began := time.Now()
 			b.md.set(func(f *fakeMysqld) { f.heard = began })
 			for _, silence := range []time.Duration{450 * time.Millisecond, 800 * time.Millisecond} {
 				b.within(2*time.Second, "reported", func() bool { return b.co.last().Replica.Silence >= silence })
-				if took := time.Since(began); took > silence+hushEvery+10*time.Millisecond {
+				if took := time.Since(began); took > silence+observer.SilenceEvery+10*time.Millisecond {
 					t.Errorf("a silence of %s was reported after %s", silence, took)
 				}
 			}
@@ -330,7 +333,7 @@ func TestSilentSourceIsReportedSoon(t *testing.T) {
 		}
 		before, _ := b.co.all()
 		time.Sleep(10 * time.Second)
-		if after, _ := b.co.all(); len(after)-len(before) > int(10*time.Second/heartbeat)+1 {
+		if after, _ := b.co.all(); len(after)-len(before) > int(10*time.Second/observer.Heartbeat)+1 {
 			t.Errorf("%d reports in 10 s of a source that is heard", len(after)-len(before))
 		}
 	})
@@ -344,7 +347,7 @@ func TestHungMysqld(t *testing.T) {
 		time.Sleep(time.Second)
 		b.md.set(func(f *fakeMysqld) { f.frozen = true })
 		hung := b.within(3*time.Second, "hung", func() bool { return b.co.last().Mysqld == raftfsm.MysqldHung })
-		if hung > lookTimeout+2*heartbeat {
+		if hung > nodeutil.QueryTimeout+2*observer.Heartbeat {
 			t.Errorf("hung after %s", hung)
 		}
 		time.Sleep(3 * time.Second)
@@ -354,7 +357,7 @@ func TestHungMysqld(t *testing.T) {
 		}
 		_, times := b.co.all()
 		for i, at := range times[1:] {
-			if gap := at.Sub(times[i]); gap > heartbeat+lookWait+time.Millisecond {
+			if gap := at.Sub(times[i]); gap > observer.Heartbeat+observer.PollWait+time.Millisecond {
 				t.Fatalf("no report for %s", gap)
 			}
 		}
@@ -366,7 +369,7 @@ func TestHungMysqld(t *testing.T) {
 // An agent that was stopped itself does not blame mysqld for the time.
 func TestPausedAgentBlamesNobody(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * lookWait }) // starved, as it will be
+		b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * observer.PollWait }) // starved, as it will be
 		b.up()
 		time.Sleep(time.Second)
 		for range 5 {
@@ -399,7 +402,7 @@ func TestDeadCountsAsDown(t *testing.T) {
 		within time.Duration
 	}{
 		"a kernel that tells":           {(*fakeMysqld).doom, 5 * time.Millisecond},
-		"one where it has to be looked": {func(f *fakeMysqld) { f.untold, f.frozen = true, true }, heartbeat + lookWait + 5*time.Millisecond},
+		"one where it has to be looked": {func(f *fakeMysqld) { f.untold, f.frozen = true, true }, observer.Heartbeat + observer.PollWait + 5*time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
@@ -479,7 +482,7 @@ func TestSlowCoordinator(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		before, _ := b.co.all()
 		b.co.set(func(c *coordinator) { c.delay = 0 })
-		time.Sleep(sendTimeout + 500*time.Millisecond)
+		time.Sleep(nodeutil.SendTimeout + 500*time.Millisecond)
 		reports, times := b.co.all()
 		if got := len(reports) - len(before); got < 5 {
 			t.Errorf("%d reports after it answers again", got)
@@ -521,7 +524,7 @@ func TestReplicaReport(t *testing.T) {
 
 // hungDisk is a token file whose writes do not return.
 type hungDisk struct {
-	tokenFile
+	lease.File
 	release chan struct{}
 }
 
@@ -536,10 +539,8 @@ func TestHungDiskOfTheAgent(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		disk := hungDisk{b.n.tokens.file, make(chan struct{})}
-		b.n.tokens.writing.Lock()
-		b.n.tokens.file = disk
-		b.n.tokens.writing.Unlock()
+		disk := hungDisk{release: make(chan struct{})}
+		b.n.tokens.WrapFile(func(f lease.File) lease.File { disk.File = f; return disk })
 		answer := make(chan raftfsm.Answer)
 		go func() { answer <- b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true}) }()
 		time.Sleep(3 * time.Second)

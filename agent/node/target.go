@@ -21,27 +21,27 @@ const (
 
 // ready prepares a replica for a switchover to it, while its primary serves still.
 // In a new binary log the others find their places at once.
-func (n *Node) ready(ctx context.Context, o raftfsm.Order) error {
+func (e *executor) ready(ctx context.Context, o raftfsm.Order) error {
 	limited, cancel := context.WithTimeout(ctx, min(readyWithin, cmp.Or(o.Within, readyWithin)))
 	defer cancel()
-	if _, err := n.md.WaitExecuted(ctx, o.Await); err != nil {
+	if _, err := e.md.WaitExecuted(ctx, o.Await); err != nil {
 		return err
 	}
-	if err := n.md.FlushBinlog(ctx); err != nil {
+	if err := e.md.FlushBinlog(ctx); err != nil {
 		return err
 	}
-	n.drawLevel(limited)
+	e.drawLevel(limited)
 	return context.Cause(ctx)
 }
 
 // drawLevel waits for the applier for as long as it gains on the primary: what it still lacks when that
 // becomes read-only, clients wait for.
-func (n *Node) drawLevel(ctx context.Context) {
+func (e *executor) drawLevel(ctx context.Context) {
 	for before := readyWithin; ; {
 		began := time.Now()
-		pos, err := n.md.Position(ctx)
+		pos, err := e.md.Position(ctx)
 		if err == nil {
-			_, err = n.md.WaitExecuted(ctx, pos.Received)
+			_, err = e.md.WaitExecuted(ctx, pos.Received)
 		}
 		took := time.Since(began)
 		if err != nil || took <= levelEnough || took >= before {
@@ -53,25 +53,25 @@ func (n *Node) drawLevel(ctx context.Context) {
 
 // sealAfter has a server that was not sealed stop receiving once it has the last rows of the primary before
 // it. That takes as long as to execute them, so it is done meanwhile.
-func (n *Node) sealAfter(ctx context.Context, last gtid.Set) error {
-	if last.IsEmpty() || n.exec.sealed {
+func (e *executor) sealAfter(ctx context.Context, last gtid.Set) error {
+	if last.IsEmpty() || e.sealed {
 		return nil
 	}
-	if err := n.md.WaitReceived(ctx, last); err != nil {
+	if err := e.md.WaitReceived(ctx, last); err != nil {
 		return err
 	}
-	_, err := n.md.SealReplica(ctx)
+	_, err := e.md.SealReplica(ctx)
 	return err
 }
 
 // catchUp has a server that was not sealed execute the last rows of the primary before it.
-func (n *Node) catchUp(ctx context.Context, last gtid.Set) error {
+func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	if last.IsEmpty() {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
-	_, err := n.md.WaitExecuted(limited, last)
+	_, err := e.md.WaitExecuted(limited, last)
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)

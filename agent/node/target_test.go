@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
 	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -50,8 +51,8 @@ func TestReadyDrawsLevel(t *testing.T) {
 				ctx, stop := context.WithCancel(context.Background())
 				defer stop()
 				go func() {
-					sleep(ctx, time.Microsecond) // a step at the very instant of a poll would race with it
-					for sleep(ctx, step) {
+					nodeutil.Sleep(ctx, time.Microsecond) // a step at the very instant of a poll would race with it
+					for nodeutil.Sleep(ctx, step) {
 						received += writes
 						executed = min(received, executed+tc.applies)
 						b.md.set(func(f *fakeMysqld) { f.executed, f.received = upTo(executed), upTo(received) })

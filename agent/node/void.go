@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
 	"ha/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -54,37 +56,37 @@ func (e *examined) note(life int, read, void gtid.Set) {
 
 // examine reads what transactions are. What cannot be read, or not within the order's
 // time, is a difference: nobody waits for it any longer.
-func (n *Node) examine(ctx context.Context, set gtid.Set) error {
-	_, all, life := n.obs.own.known(set)
+func (e *executor) examine(ctx context.Context, set gtid.Set) error {
+	_, all, life := e.examined.known(set)
 	if all {
 		return nil
 	}
-	void, err := n.md.Void(ctx, set)
+	void, err := e.md.Void(ctx, set)
 	if err != nil && ctx.Err() != nil && !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return err // something else is wanted now
 	}
 	if err != nil {
-		n.log.Warn("cannot tell what this server wrote by itself: it counts as a difference", "gtid", set, "err", err)
+		e.log.Warn("cannot tell what this server wrote by itself: it counts as a difference", "gtid", set, "err", err)
 		void = gtid.Set{}
 	}
-	n.log.Info("this server wrote by itself", "gtid", set, "changes_no_row", void)
-	n.obs.own.note(life, set, void)
+	e.log.Info("this server wrote by itself", "gtid", set, "changes_no_row", void)
+	e.examined.note(life, set, void)
 	return nil
 }
 
 // sealVoid adds to a final position which of the node's own transactions change no row.
-func (n *Node) sealVoid(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) {
+func (e *executor) sealVoid(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) {
 	if o.UUID == "" { // the first epoch, or a cluster in which nobody asks for it yet
 		return
 	}
 	errant := raftfsm.Errant(a.Executed, a.Received, o.Keep, o.UUID).Only(a.ServerUUID)
-	void, all, _ := n.obs.own.known(errant)
+	void, all, _ := e.examined.known(errant)
 	if !all {
 		ctx, cancel := context.WithTimeout(ctx, examineTime)
 		defer cancel()
 		var err error
-		if void, err = n.md.Void(ctx, errant); err != nil { // in doubt it is a difference
-			n.log.Warn("cannot tell what this server wrote by itself", "gtid", errant, "err", err)
+		if void, err = e.md.Void(ctx, errant); err != nil { // in doubt it is a difference
+			e.log.Warn("cannot tell what this server wrote by itself", "gtid", errant, "err", err)
 			return
 		}
 	}
@@ -93,16 +95,16 @@ func (n *Node) sealVoid(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 
 // fillGaps commits empty transactions on the primary that reigns for sure: a read-only
 // server would take them, too.
-func (n *Node) fillGaps(ctx context.Context, o raftfsm.Order) error {
-	if s := n.tokens.Now(); s.Role != RolePrimary || s.Reign != o.Token.Epoch || n.lease.held() != o.Token.Epoch {
+func (e *executor) fillGaps(ctx context.Context, o raftfsm.Order) error {
+	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != o.Token.Epoch || e.lease.Held() != o.Token.Epoch {
 		return coded.Refused(coded.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
 	}
-	st, err := n.status(ctx, lookTimeout)
+	st, err := e.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	if err != nil {
 		return err
 	}
 	if st.SuperReadOnly || st.ReadOnly {
 		return coded.Refused(coded.CodeFailed, "it is read-only")
 	}
-	return n.md.FillGaps(ctx, o.Await.Minus(st.Executed))
+	return e.md.FillGaps(ctx, o.Await.Minus(st.Executed))
 }

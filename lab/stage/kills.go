@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/agent/node"
+	"ha/agent/node/supervisor"
 	"ha/commands/sandbox"
 )
 
@@ -25,10 +25,10 @@ func CheckKills(logs []string) error {
 			errs = append(errs, err)
 		}
 		for line := range strings.Lines(string(text)) {
-			if !strings.Contains(line, `msg="`+node.KillMessage+`"`) {
+			if !strings.Contains(line, `msg="`+supervisor.KillMessage+`"`) {
 				continue
 			}
-			if m := killReason.FindStringSubmatch(line); m == nil || !slices.Contains(node.KillReasons, node.KillReason(m[1])) {
+			if m := killReason.FindStringSubmatch(line); m == nil || !slices.Contains(supervisor.KillReasons, supervisor.KillReason(m[1])) {
 				errs = append(errs, fmt.Errorf("mysqld was killed without a listed reason: %s: %s", path, strings.TrimSpace(line)))
 			}
 		}

@@ -1,0 +1,315 @@
+// Package fence keeps a server from accepting writes without a lease, and routes clients accordingly.
+package fence
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/supervisor"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+const (
+	// Timeout is what the SET of super_read_only may take, with the sessions in its way ended.
+	Timeout = 500 * time.Millisecond
+	// cutTimeout is what ending the clients' sessions may take. They cannot
+	// write any more by then.
+	cutTimeout = time.Second
+	// Tick bounds how late a suspended machine's timers fire, as they
+	// stand still in suspend and the lease does not.
+	Tick = 250 * time.Millisecond
+)
+
+// Server is the part of mysqld that the fence uses.
+type Server interface {
+	Alive() bool
+	Status(ctx context.Context) (mysqlctl.Status, error)
+	Fence(ctx context.Context) error               // sets super_read_only, and returns when no commit waits
+	FenceQueued(ctx context.Context) (bool, error) // whether a Fence is waiting, with new writes behind it
+	HasAbandoned() bool                            // whether a statement that the agent gave up on still runs
+	KillClients(ctx context.Context) error
+}
+
+// Config configures a [Fence].
+type Config struct {
+	ID         raftfsm.NodeID
+	Server     Server // nil on a witness
+	Lease      *lease.Lease
+	Tokens     *lease.Tokens
+	Supervisor *supervisor.Supervisor
+	Clock      lease.Clock
+	Log        *slog.Logger
+
+	// InMaintenance reports whether a writable server is left alone.
+	InMaintenance func() bool
+	// Alone reports whether no other member could take over.
+	Alone func() bool
+	// Trigger requests a report.
+	Trigger func()
+
+	// The optional callbacks that route clients are described in node.Config.
+	Opened func(epoch uint64, until time.Duration)
+	Closed func(succession bool)
+	Lead   func(epoch uint64, held func() bool) (await func(context.Context) error)
+	Leave  func()
+	Reader func(until time.Duration)
+}
+
+// Fence makes a server that may be writable read-only when its lease ends.
+type Fence struct {
+	cfg    Config
+	md     Server
+	lease  *lease.Lease
+	tokens *lease.Tokens
+	sup    *supervisor.Supervisor
+	clock  lease.Clock
+	log    *slog.Logger
+
+	closing closing
+	read    reader
+
+	epoch atomic.Uint64 // the newest that a coordinator has named
+	cuts  atomic.Uint64 // how often clients were sent away
+	// unfinished says that a fence has begun, and the server is neither read-only nor killed.
+	unfinished atomic.Bool
+	// served says that this agent opened the server as a primary, and has not closed it since.
+	served atomic.Bool
+
+	mu    sync.Mutex
+	gen   uint64 // counts the times it was armed; 0 when disarmed
+	last  uint64
+	ended uint64 // the times it was disarmed
+	wake  chan struct{}
+	open  bool // Opened was called, Closed not yet
+
+	// telling keeps Opened and Closed in order: a grant that is being noted must
+	// not put the VIP back on a server that has just been closed.
+	telling sync.Mutex
+}
+
+// New returns a disarmed fence.
+func New(cfg Config) *Fence {
+	return &Fence{cfg: cfg, md: cfg.Server, lease: cfg.Lease, tokens: cfg.Tokens, sup: cfg.Supervisor,
+		clock: cfg.Clock, log: cfg.Log, wake: make(chan struct{}, 1)}
+}
+
+// Served reports whether this agent opened the server as a primary and has not fenced it since.
+func (f *Fence) Served() bool { return f.served.Load() }
+
+// Unfinished reports whether fencing has begun, and the server is neither read-only nor killed.
+func (f *Fence) Unfinished() bool { return f.unfinished.Load() }
+
+// Disconnects returns how often the clients' sessions were killed.
+func (f *Fence) Disconnects() uint64 { return f.cuts.Load() }
+
+// NewestEpoch returns the newest epoch that a coordinator has named.
+func (f *Fence) NewestEpoch() uint64 { return f.epoch.Load() }
+
+// Arm records that the server may be writable from now on.
+func (f *Fence) Arm() {
+	f.mu.Lock()
+	f.last++
+	f.gen = f.last
+	f.mu.Unlock()
+	nodeutil.Signal(f.wake)
+}
+
+// FoundWritable arms the fence for a server that a poll found writable. ended is DisarmCount from before
+// the poll: if it has changed, the poll may be out of date.
+func (f *Fence) FoundWritable(ended uint64) {
+	f.mu.Lock()
+	unknown := f.gen == 0 && f.ended == ended
+	f.mu.Unlock()
+	if unknown {
+		f.Arm()
+	}
+}
+
+// DisarmCount returns how often the fence was disarmed.
+func (f *Fence) DisarmCount() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.ended
+}
+
+// Armed returns the generation to pass to Disarm, or 0 if the fence is not armed.
+func (f *Fence) Armed() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.gen
+}
+
+// Disarm records that the server is not writable, unless the fence was armed again since gen.
+func (f *Fence) Disarm(gen uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.gen == gen {
+		f.gen = 0
+		f.ended++
+		f.unfinished.Store(false)
+		f.served.Store(false)
+	}
+}
+
+// Run fences the server when the lease ends, regardless of any order in progress.
+func (f *Fence) Run(ctx context.Context) error {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		renewed := f.lease.Renewed()
+		var due <-chan time.Time
+		if f.Armed() != 0 {
+			epoch, left := f.lease.Remaining()
+			switch {
+			case f.cfg.InMaintenance():
+				left = Tick
+			case left == 0:
+				if !f.unfinished.Load() {
+					f.log.Warn("mysqld may be writable and no lease lasts: fencing", "epoch", epoch)
+				}
+				if !f.Enforce(ctx, true) {
+					nodeutil.Sleep(ctx, Tick)
+				}
+				continue
+			case f.unfinished.Swap(false) && f.tokens.Now().Reign == epoch: // it never stopped serving
+				f.NotifyOpened(f.lease.Deadline())
+				f.Lead(epoch)
+			}
+			timer.Reset(min(left, wait.Next()))
+			due = timer.C
+		}
+		select {
+		case <-due:
+		case <-renewed:
+		case <-f.wake:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// Enforce removes the VIP and makes the server read-only, or kills it if a guarantee requires that, as
+// when commits wait. If patient, it waits for the rollback of the statements that it has killed. It
+// returns false if the server is neither read-only nor dead.
+func (f *Fence) Enforce(ctx context.Context, patient bool) bool {
+	gen := f.Armed()
+	if gen == 0 {
+		return true
+	}
+	f.NotifyClosed(false) // who reaches this server from now on may read what is stale
+	attempt := f.beginReadOnly(ctx)
+	attempt.wait(ctx, Timeout)
+	if patient && attempt.rollingBack() {
+		f.log.Warn("fenced: no client can write, and mysqld becomes read-only when a rollback has ended")
+		f.unfinished.Store(true)
+		attempt.waitForRollback(ctx)
+	}
+	switch err := attempt.end(); {
+	case err == nil:
+		f.DisconnectClients(ctx)
+		f.log.Warn("fenced: mysqld is read-only")
+	case ctx.Err() != nil:
+		return false
+	case f.md.Alive() && !f.MustKill(err):
+		if !f.unfinished.Swap(true) {
+			f.log.Warn("not fenced yet: trying again", "err", err)
+		}
+		return false
+	default:
+		if killed := f.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("it holds no lease: %w", err)); killed != nil {
+			f.log.Error("not fenced", "err", err, "kill", killed)
+			return false
+		}
+		f.log.Warn("fenced: mysqld was killed", "why", err)
+	}
+	f.Disarm(gen)
+	f.cfg.Trigger()
+	return true
+}
+
+// DisconnectClients kills the clients' sessions, so that they look for the new primary.
+func (f *Fence) DisconnectClients(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
+	if err := f.md.KillClients(ctx); err != nil {
+		f.log.Warn("client sessions not ended", "err", err)
+		return
+	}
+	f.cuts.Add(1)
+}
+
+// NotifyOpened announces that the server accepts writes, which brings up the VIP.
+func (f *Fence) NotifyOpened(epoch uint64, until time.Duration) {
+	f.telling.Lock()
+	defer f.telling.Unlock()
+	f.mu.Lock()
+	f.open = true
+	f.served.Store(f.gen != 0)
+	f.mu.Unlock()
+	if f.cfg.Opened != nil {
+		f.cfg.Opened(epoch, until)
+	}
+}
+
+// NotifyClosed announces that the server no longer accepts writes, and routes clients away.
+func (f *Fence) NotifyClosed(succession bool) {
+	f.telling.Lock()
+	defer f.telling.Unlock()
+	f.mu.Lock()
+	was := f.open
+	f.open = false
+	f.mu.Unlock()
+	if was && f.cfg.Closed != nil {
+		f.cfg.Closed(succession)
+	}
+	f.Leave() // clients may have been led here before it was open
+}
+
+func (f *Fence) renewed(epoch uint64, until time.Duration) {
+	f.telling.Lock()
+	defer f.telling.Unlock()
+	if f.IsOpen() && until > 0 && f.cfg.Opened != nil {
+		f.cfg.Opened(epoch, until)
+	}
+}
+
+// IsOpen reports whether NotifyOpened was called, and NotifyClosed not since.
+func (f *Fence) IsOpen() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.open
+}
+
+// ApplyGrant applies the grant that answered a report sent at sentAt.
+func (f *Fence) ApplyGrant(g raftfsm.Grant, sentAt time.Duration) {
+	for known := f.epoch.Load(); known < g.Epoch && !f.epoch.CompareAndSwap(known, g.Epoch); {
+		known = f.epoch.Load()
+	}
+	switch {
+	case g.Epoch < f.tokens.Now().Token.Epoch: // of a reign that is over
+	case g.Primary != f.cfg.ID:
+		// Another reigns in a later epoch: nothing is left to wait for.
+		if epoch, _ := f.lease.Deadline(); g.Epoch > epoch {
+			f.EndLease()
+		}
+	case g.Lease > 0:
+		f.lease.Grant(g.Epoch, sentAt, g.Lease)
+		f.renewed(f.lease.Deadline())
+	}
+	f.GrantReader(g.Reader, sentAt)
+}
+
+// EndLease gives up the lease, so that a writable server is fenced at once.
+func (f *Fence) EndLease() {
+	if f.lease.End() {
+		nodeutil.Signal(f.wake)
+	}
+}

@@ -1,0 +1,208 @@
+package fence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/mysqlctl"
+)
+
+// SET GLOBAL super_read_only waits for every statement that writes and for every table lock. New writes
+// queue behind it. So once it is queued and the clients' sessions are ended, nobody can write or be
+// answered any more, even if the SET itself waits for a rollback that takes an hour.
+
+const (
+	// BlockersAfter is how long the SET waits before the sessions in its way are ended.
+	BlockersAfter = 100 * time.Millisecond
+	// blockersEvery is how often the server is checked from then on, and rollbackEvery how often while
+	// only a rollback is left.
+	blockersEvery = 40 * time.Millisecond
+	rollbackEvery = 250 * time.Millisecond
+)
+
+// ErrRollingBack says that only statements that were ended keep the server from becoming read-only.
+var ErrRollingBack = errors.New("the statements in the way were ended and are still rolling back")
+
+// closing tracks the agent's own SET GLOBAL super_read_only. MySQL 9 shows the variable as ON while that
+// statement waits for its lock, although clients can still commit and the statement may be taken back.
+type closing struct {
+	mu        sync.Mutex
+	running   int    // statements that have not returned
+	returned  uint64 // counts those that have
+	abandoned bool   // the last one may still be running in the server
+	// writable and readOnly say that super_read_only was OFF and read_only ON when last read with no
+	// statement under way.
+	writable, readOnly bool
+}
+
+// SetReadOnly sets super_read_only, and tracks the statement for Status.
+func (f *Fence) SetReadOnly(ctx context.Context) error {
+	c := &f.closing
+	c.mu.Lock()
+	c.running++
+	c.mu.Unlock()
+	err := f.md.Fence(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running--
+	c.returned++
+	c.abandoned, c.writable = errors.Is(err, mysqlctl.ErrAbandoned), c.writable && err != nil
+	return err
+}
+
+// Status returns the server's status. A writable server counts as writable until SetReadOnly has returned.
+func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
+	c := &f.closing
+	c.mu.Lock()
+	if c.abandoned {
+		c.abandoned = f.md.HasAbandoned()
+	}
+	returned := c.returned
+	c.mu.Unlock()
+	st, err := f.md.Status(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case err != nil:
+	case c.running == 0 && c.returned == returned && !c.abandoned:
+		c.writable, c.readOnly = !st.SuperReadOnly, st.ReadOnly
+	case c.writable:
+		st.SuperReadOnly, st.ReadOnly = false, st.ReadOnly && c.readOnly
+	}
+	return st, err
+}
+
+// Reset forgets the read-only state of the previous mysqld.
+func (f *Fence) Reset() {
+	c := &f.closing
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.writable, c.abandoned = false, false
+}
+
+// readOnlyAttempt is one SET GLOBAL super_read_only that is under way.
+type readOnlyAttempt struct {
+	fence  *Fence
+	cancel context.CancelFunc
+	done   chan struct{}
+	err    error // of the SET, once done is closed
+
+	cut     bool // the clients' sessions were ended while the SET was queued
+	waiting bool // commits waited for acknowledgements at the last check
+}
+
+// MakeReadOnly makes the server read-only within limit, and kills the sessions that block it. The error is
+// ErrRollingBack or mysqlctl.ErrWaitingCommits if that is why it failed.
+func (f *Fence) MakeReadOnly(ctx context.Context, limit time.Duration) error {
+	a := f.beginReadOnly(ctx)
+	a.wait(ctx, limit)
+	return a.end()
+}
+
+func (f *Fence) beginReadOnly(ctx context.Context) *readOnlyAttempt {
+	ctx, cancel := context.WithCancel(ctx)
+	a := &readOnlyAttempt{fence: f, cancel: cancel, done: make(chan struct{})}
+	go func() {
+		defer close(a.done)
+		a.err = f.SetReadOnly(ctx)
+	}()
+	return a
+}
+
+// running waits for d, and says whether the SET and ctx still last then.
+func (a *readOnlyAttempt) running(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return ctx.Err() == nil
+	case <-a.done:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// wait waits for the SET, for limit at most.
+func (a *readOnlyAttempt) wait(ctx context.Context, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for pause := BlockersAfter; a.running(ctx, pause); pause = blockersEvery {
+		a.check(ctx)
+	}
+}
+
+// waitForRollback leaves the SET queued for as long as nothing but a rollback is in its way, and the
+// node has no lease. With a new lease nobody takes over, and every write would wait behind the SET.
+func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
+	for a.rollingBack() && a.fence.lease.Held() == 0 && a.running(ctx, rollbackEvery) {
+		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+		a.check(limited)
+		cancel()
+	}
+}
+
+// check ends the clients' sessions once. It does not while commits wait: their acknowledgements may
+// still come, and ending a session does not end such a wait.
+func (a *readOnlyAttempt) check(ctx context.Context) {
+	st, err := a.fence.md.Status(ctx)
+	if err != nil {
+		return
+	}
+	a.waiting = st.Waiting > 0 && st.Source.On
+	if a.cut || a.waiting {
+		return
+	}
+	if queued, _ := a.fence.md.FenceQueued(ctx); queued {
+		a.fence.log.Warn("ending the clients' sessions, which keep mysqld from becoming read-only")
+		a.cut = a.fence.md.KillClients(ctx) == nil
+	}
+}
+
+func (a *readOnlyAttempt) rollingBack() bool {
+	select {
+	case <-a.done:
+		return false
+	default:
+		return a.cut && !a.waiting
+	}
+}
+
+// end takes the SET back if it has not returned, and gives the result.
+func (a *readOnlyAttempt) end() error {
+	rollingBack := a.rollingBack()
+	a.cancel()
+	<-a.done
+	switch {
+	case a.err == nil:
+		return nil
+	case rollingBack:
+		return ErrRollingBack
+	case !errors.Is(a.err, context.Canceled):
+		return a.err
+	case a.waiting:
+		return mysqlctl.ErrWaitingCommits
+	}
+	return fmt.Errorf("SET GLOBAL super_read_only did not return in time: %w", a.err)
+}
+
+// MustKill reports whether a guarantee requires killing a server that failed with err to become read-only.
+// None does if it is not a primary, as when an operator has opened a replica, or if no other server could
+// take over.
+func (f *Fence) MustKill(err error) bool {
+	if errors.Is(err, mysqlctl.ErrWaitingCommits) {
+		return true
+	}
+	return f.tokens.Now().Role == lease.RolePrimary && !f.cfg.Alone() && !errors.Is(err, ErrRollingBack)
+}
+
+// StatusWithin is Status with a timeout.
+func (f *Fence) StatusWithin(ctx context.Context, d time.Duration) (mysqlctl.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	return f.Status(ctx)
+}

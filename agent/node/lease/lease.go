@@ -1,0 +1,144 @@
+// Package lease stores what a node must remember across restarts: its lease and its last order token.
+package lease
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"ha/raftfsm"
+)
+
+// Lease is how long this node may serve as primary. It is courtesy: it bounds
+// stale reads and the VIP, and no promise to keep rows rests on it (R10).
+//
+// Its deadline lies in a file as well, so that an agent that was killed and
+// started again changes nothing for clients while the lease lasts.
+type Lease struct {
+	clock Clock
+	boot  string
+	path  string
+
+	mu       sync.Mutex
+	epoch    uint64
+	deadline time.Duration // since boot
+	renewed  chan struct{} // closed and replaced at each grant
+
+	writing sync.Mutex // the file; never held together with mu
+	file    *os.File
+}
+
+// leaseFile is the content of the file. The boot id makes a deadline of another
+// boot worthless.
+type leaseFile struct {
+	Boot     string        `json:"boot"`
+	Epoch    uint64        `json:"epoch"`
+	Deadline time.Duration `json:"deadline"`
+}
+
+// leaseFileSize: the file is written over in one piece, padded with blanks.
+const leaseFileSize = 256
+
+func BootID() (string, error) {
+	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return strings.TrimSpace(string(b)), err
+}
+
+// Open reads the lease that an earlier run of this agent held.
+func Open(dir string, id raftfsm.NodeID, boot string, clock Clock) (*Lease, error) {
+	l := &Lease{clock: clock, boot: boot, path: filepath.Join(dir, "lease-"+string(id)), renewed: make(chan struct{})}
+	b, err := os.ReadFile(l.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read lease: %w", err)
+	}
+	var f leaseFile
+	// What cannot be read is no lease: the start-up fence follows.
+	if json.Unmarshal(b, &f) == nil && f.Boot == boot && f.Boot != "" {
+		l.epoch, l.deadline = f.Epoch, f.Deadline
+	}
+	if l.file, err = os.OpenFile(l.path, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+		return nil, fmt.Errorf("open lease: %w", err)
+	}
+	return l, nil
+}
+
+// Close closes the lease file.
+func (l *Lease) Close() error { return l.file.Close() }
+
+// Grant records a lease of length d, counted from when the report that it answers was sent. Answers may
+// arrive out of order, so a deadline never moves back within an epoch.
+func (l *Lease) Grant(epoch uint64, sentAt, d time.Duration) {
+	l.mu.Lock()
+	if epoch < l.epoch || epoch == l.epoch && sentAt+d <= l.deadline {
+		l.mu.Unlock()
+		return
+	}
+	l.epoch, l.deadline = epoch, sentAt+d
+	close(l.renewed)
+	l.renewed = make(chan struct{})
+	l.mu.Unlock()
+	l.save()
+}
+
+// save writes what holds now. If another write is stuck (the runtime dir may lie
+// on a disk) the next grant does it: only a restarted agent needs the file.
+func (l *Lease) save() {
+	if !l.writing.TryLock() {
+		return
+	}
+	defer l.writing.Unlock()
+	epoch, deadline := l.Deadline()
+	b, err := json.Marshal(leaseFile{Boot: l.boot, Epoch: epoch, Deadline: deadline})
+	if err != nil || len(b) > leaseFileSize {
+		return
+	}
+	padded := append(b, strings.Repeat(" ", leaseFileSize-len(b))...)
+	_, _ = l.file.WriteAt(padded, 0)
+}
+
+// End gives up the lease. It returns false if there was none.
+func (l *Lease) End() bool {
+	l.mu.Lock()
+	had := l.deadline != 0
+	l.deadline = 0
+	l.mu.Unlock()
+	if had {
+		l.save()
+	}
+	return had
+}
+
+// Deadline returns the epoch of the lease and its end on the boot clock.
+func (l *Lease) Deadline() (epoch uint64, deadline time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.epoch, l.deadline
+}
+
+// Remaining returns the epoch of the lease and how long it still lasts, or 0 if it has expired.
+func (l *Lease) Remaining() (epoch uint64, left time.Duration) {
+	epoch, deadline := l.Deadline()
+	return epoch, max(0, deadline-l.clock.Boottime())
+}
+
+// Held returns the epoch of the lease, or 0 if it has expired.
+func (l *Lease) Held() uint64 {
+	epoch, left := l.Remaining()
+	if left == 0 {
+		return 0
+	}
+	return epoch
+}
+
+// Renewed returns a channel that is closed at the next grant.
+func (l *Lease) Renewed() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.renewed
+}

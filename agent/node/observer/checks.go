@@ -1,0 +1,167 @@
+package observer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/supervisor"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+const (
+	checkEvery = 2 * time.Second
+	loginEvery = 10 * time.Second
+	// DeadlockedAfter is how long mysqld may answer nothing while a statement of the agent is stuck in it.
+	DeadlockedAfter = time.Minute
+	// repairFile, in the agent's data directory, has the statements that restore the agent's account. It
+	// exists while mysqld refuses that account.
+	repairFile = "repair-account.sql"
+)
+
+// Checkable is the part of mysqld that the periodic checks use.
+type Checkable interface {
+	PID() int
+	StuckStatements(ctx context.Context) []mysqlctl.Problem
+	HasAbandoned() bool
+	TryLogin(ctx context.Context) error
+	RepairScript(ctx context.Context) (string, error)
+	KeepErrorLog(ctx context.Context) error
+	UnreadableTablespaces(ctx context.Context) (string, error)
+}
+
+// checks holds the results of the last checks.
+type checks struct {
+	mu       sync.Mutex
+	pid      int // of the mysqld that they are about
+	login    error
+	problems []raftfsm.Problem
+}
+
+// RunChecks runs the periodic checks, apart from the polls so as not to delay them.
+func (o *Observer) RunChecks(ctx context.Context) error {
+	var tried time.Duration
+	var tablespaces tablespaceCheck
+	offered := false
+	o.offerRepair(ctx, false)
+	for wait.Idle(ctx, checkEvery) == nil {
+		pid := o.md.PID()
+		login := o.checks.loginError(pid)
+		var problems []raftfsm.Problem
+		if o.sup.IsUp() && !o.cfg.InMaintenance() {
+			limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+			problems = checkServer(limited, o.md)
+			if now := o.clock.Boottime(); now-tried >= loginEvery || login != nil {
+				tried = now
+				if err := o.md.TryLogin(limited); err == nil || mysqlctl.AccountRefused(err) {
+					login = err
+				}
+			}
+			cancel()
+			o.endDeadlock(ctx)
+			problems = append(problems, tablespaces.problems(ctx, o.md, o.clock.Boottime())...)
+		}
+		o.checks.mu.Lock()
+		o.checks.pid, o.checks.login, o.checks.problems = pid, login, problems
+		o.checks.mu.Unlock()
+		if refused := o.accountRefused(); refused != offered && o.offerRepair(ctx, refused) {
+			offered = refused
+		}
+	}
+	return ctx.Err()
+}
+
+// accountRefused says that mysqld does not let the agent's account log in.
+func (o *Observer) accountRefused() bool {
+	_, err := o.refusal()
+	return mysqlctl.AccountRefused(err) || o.checks.loginError(o.md.PID()) != nil
+}
+
+// offerRepair writes or removes the repair file, and says whether that is done.
+func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
+	file := filepath.Join(o.cfg.DataDir, repairFile)
+	if !wanted {
+		_ = os.Remove(file)
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, supervisor.AdoptTimeout)
+	defer cancel()
+	script, err := o.md.RepairScript(ctx)
+	return err == nil && nodeutil.WriteDurably(file, script) == nil
+}
+
+// endDeadlock kills a replica that has stopped answering in the middle of one of the agent's statements:
+// it would never follow again. A stalled disk explains such a silence, and a kill would not cure it.
+// For a primary the coordinator decides.
+func (o *Observer) endDeadlock(ctx context.Context) {
+	o.mu.Lock()
+	diskIsWell := o.disk == nil
+	o.mu.Unlock()
+	if silent := o.silentFor(); silent >= DeadlockedAfter && diskIsWell && o.md.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
+		if err := o.sup.KillFor(ctx, supervisor.KillHung, fmt.Errorf("it has not answered for %s, and a statement of the agent is stuck in it", silent.Round(time.Second))); err != nil {
+			o.log.Error("mysqld not ended", "err", err)
+		}
+	}
+}
+
+func checkServer(ctx context.Context, md Checkable) (problems []raftfsm.Problem) {
+	for _, p := range md.StuckStatements(ctx) {
+		problems = append(problems, raftfsm.Problem{Code: p.Code, Text: p.Text})
+	}
+	if err := md.KeepErrorLog(ctx); errors.Is(err, mysqlctl.ErrErrorLog) {
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeErrorLog, Text: err.Error()})
+	}
+	return problems
+}
+
+func (c *checks) loginError(pid int) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.pid != pid {
+		return nil
+	}
+	return c.login
+}
+
+// controlProblems are the problems that the agent has in controlling mysqld. refusal is the error
+// with which mysqld has refused the last status query, if it has.
+func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
+	pid := o.md.PID()
+	if refusal == nil {
+		refusal = o.checks.loginError(pid)
+	}
+	switch {
+	case mysqlctl.AccountRefused(refusal):
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: fmt.Sprintf(
+			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); %s restores it", refusal, filepath.Join(o.cfg.DataDir, repairFile))})
+	case refusal != nil:
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: "mysqld runs and refuses the agent: " + refusal.Error()})
+	}
+	if o.fence.Unfinished() && refusal == nil {
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeStatementStuck,
+			Text: "the agent's SET GLOBAL super_read_only has not finished: it waits for a rollback or a long transaction"})
+	}
+	o.checks.mu.Lock()
+	defer o.checks.mu.Unlock()
+	if o.checks.pid == pid {
+		problems = append(problems, o.checks.problems...)
+	}
+	return problems
+}
+
+// loginProblems has one problem for each authentication plugin that accounts need and the server lacks.
+func loginProblems(ctx context.Context, md Server) (problems []raftfsm.Problem, err error) {
+	found, err := md.LockedOutAccounts(ctx)
+	for _, l := range found {
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeLoginPlugin, Text: l.String()})
+	}
+	return problems, err
+}

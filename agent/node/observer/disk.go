@@ -1,0 +1,79 @@
+package observer
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+const (
+	// ProbeEvery is how often the disk is tried.
+	ProbeEvery = time.Second
+	// busyProbeEvery is the same while transactions come. mysqld has just synced the disk then, and commits
+	// would wait for the probe. But who acknowledges goes by how long probes take.
+	busyProbeEvery = 10 * time.Second
+)
+
+// RunDiskProbes tests the disk periodically. A stalled disk blocks only this loop.
+func (o *Observer) RunDiskProbes(ctx context.Context) error {
+	var executed gtid.Set
+	var probed time.Duration
+	for wait.Idle(ctx, ProbeEvery) == nil {
+		if !o.sup.IsUp() { // the probe's file would make an empty directory a used one
+			continue
+		}
+		o.mu.Lock()
+		busy := o.disk == nil && !o.status.Executed.Equal(executed)
+		executed = o.status.Executed
+		o.mu.Unlock()
+		if busy && o.clock.Boottime()-probed < busyProbeEvery && o.md.SyncTime() > 0 {
+			continue
+		}
+		probed = o.clock.Boottime()
+		limited, cancel := context.WithTimeout(ctx, ProbeEvery)
+		err := o.md.ProbeDisk(limited)
+		cancel()
+		problem := diskProblem(err)
+		o.mu.Lock()
+		before := o.disk
+		o.disk = problem
+		if before == nil {
+			o.diskAt = o.clock.Boottime()
+		}
+		o.mu.Unlock()
+		if (before == nil) != (problem == nil) || before != nil && before.Code != problem.Code {
+			if problem != nil {
+				o.log.Warn("disk of mysqld is not well", "code", problem.Code, "err", err)
+			} else {
+				o.log.Info("disk of mysqld works again")
+			}
+			o.Trigger()
+		}
+	}
+	return ctx.Err()
+}
+
+func diskProblem(err error) *raftfsm.Problem {
+	code := ""
+	switch {
+	case errors.Is(err, mysqlctl.ErrDiskFull):
+		code = coded.CodeDiskFull
+	case errors.Is(err, mysqlctl.ErrDiskReadOnly):
+		code = coded.CodeReadOnlyFS
+	case errors.Is(err, mysqlctl.ErrDiskHung):
+		code = coded.CodeDiskStall
+	case errors.Is(err, mysqlctl.ErrDiskWait):
+		code = coded.CodeDiskWait
+	case errors.Is(err, mysqlctl.ErrDataRemoved):
+		code = coded.CodeDataRemoved
+	default:
+		return nil
+	}
+	return &raftfsm.Problem{Code: code, Text: err.Error()}
+}

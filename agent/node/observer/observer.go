@@ -1,0 +1,394 @@
+// Package observer polls mysqld and reports its state to the coordinator.
+package observer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/node/fence"
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/supervisor"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+const (
+	// Heartbeat is how often a report is sent when nothing happens.
+	Heartbeat = wait.Beat
+	// PollWait is how long a report waits for a poll that has just begun. A poll usually takes 2 ms,
+	// and a slow one must not delay the heartbeat.
+	PollWait = 50 * time.Millisecond
+	// pausedAfter is how late a report must be to show that the agent itself was stopped or starved.
+	// That time is not counted against mysqld.
+	pausedAfter = 2 * Heartbeat
+	// maxSends reports may be in flight at once, so that a dead coordinator does not block the next one.
+	maxSends = 4
+	// RefreshEvery is how often facts that rarely change are read.
+	RefreshEvery = 10 * time.Second
+)
+
+// Server is the part of mysqld that the observer uses.
+type Server interface {
+	Checkable
+	Dead() <-chan struct{}
+	CoreDumping() bool
+	WorkerError(ctx context.Context, e mysqlctl.ReplicaError) mysqlctl.ReplicaError
+	ClusterID(ctx context.Context) (string, error)
+	ReplicationAccounts(ctx context.Context) ([]string, error)
+	LockedAccounts(ctx context.Context) ([]string, error)
+	LockedOutAccounts(ctx context.Context) ([]mysqlctl.LockedOut, error) // those that lack their authentication plugin
+	DisabledEvents(ctx context.Context) (int, error)
+	ProbeDisk(ctx context.Context) error // writes and syncs one block
+	SyncTime() time.Duration             // 0 until there were enough probes
+}
+
+// Config configures an [Observer].
+type Config struct {
+	Server     Server // nil on a witness
+	Tokens     *lease.Tokens
+	Supervisor *supervisor.Supervisor
+	Fence      *fence.Fence
+	Clock      lease.Clock
+	Log        *slog.Logger
+	DataDir    string // the agent's
+
+	// InMaintenance reports whether the periodic checks are suspended.
+	InMaintenance func() bool
+	// NewReport returns a report with everything that does not come from polling mysqld.
+	NewReport func() raftfsm.Report
+	// FillWitness, if set, adds the state of a witness's log. It runs under the observer's lock.
+	FillWitness func(*raftfsm.Report)
+	// Send delivers a report to the coordinator and returns its grant.
+	Send func(context.Context, raftfsm.Report) (raftfsm.Grant, error)
+	// OnReplicaLeftovers is called when a writable server still has the settings of a replica.
+	OnReplicaLeftovers func()
+}
+
+// Observer polls mysqld and sends the reports. Polling and reporting run separately, so a hung
+// mysqld delays no heartbeat.
+type Observer struct {
+	cfg    Config
+	md     Server
+	tokens *lease.Tokens
+	sup    *supervisor.Supervisor
+	fence  *fence.Fence
+	clock  lease.Clock
+	log    *slog.Logger
+
+	checks  checks
+	trigger chan struct{} // send a report now
+	// writable is the time until which a poll may find the server writable without arming the fence.
+	writable atomic.Int64
+
+	mu       sync.Mutex
+	seen     bool // there was a good look at this mysqld
+	status   mysqlctl.Status
+	at       time.Duration // of the last answer
+	asked    time.Duration // when the first look after that was asked for
+	awaited  bool          // one was
+	err      error         // of the last one
+	refused  error         // how mysqld refused the last one: it does not hang then
+	timedOut bool          // a look has got no answer since the last good one
+	dumping  bool          // mysqld dumps its core
+	accounts []string
+	locked   []string          // accounts, too
+	logins   []raftfsm.Problem // accounts that cannot log in
+	cluster  string
+	asleep   int           // scheduled events that are off
+	acked    int64         // commits acknowledged so far
+	ackedAt  time.Duration // when that last moved, or nothing waited
+	noTx     int64         // commits let go when the source was last told to wait; -1: to be read
+	recount  time.Duration // looks that began before do not count
+	slowAt   time.Duration // accounts and cluster were looked at; 0: never
+	stale    bool          // an order may have changed them since
+	hurried  time.Duration // until when they are not looked at again
+	stood    string        // the error with which the applier last stood still
+	stoodAt  time.Duration // when it was last seen to
+	disk     *raftfsm.Problem
+	diskAt   time.Duration // when it was first seen
+	progress receiving
+	run      uint64 // counts the mysqlds seen
+	seq      uint64
+	last     raftfsm.Report
+	due      time.Duration // when the next report is
+	rest     time.Duration // how long after a report without news the next one is due; 0: as usual
+	alert    time.Duration // until when there is no rest
+	news     bool          // the last report was
+	resumed  time.Duration // the agent itself came back from a pause
+
+	exact bool          // the next look is to see all that there is
+	next  chan struct{} // closed when the next look is done
+	ask   chan struct{}
+	slots chan struct{}
+	sends sync.WaitGroup
+}
+
+// New returns an observer that has not polled yet.
+func New(cfg Config) *Observer {
+	return &Observer{cfg: cfg, md: cfg.Server, tokens: cfg.Tokens, sup: cfg.Supervisor, fence: cfg.Fence, clock: cfg.Clock, log: cfg.Log,
+		trigger: make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
+}
+
+// Invalidate drops the results of earlier polls, because the process or its data have changed.
+func (o *Observer) Invalidate() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.run++
+	o.seen, o.err, o.dumping, o.slowAt = false, nil, false, 0
+	o.refused, o.timedOut = nil, false
+	o.accounts, o.locked, o.logins, o.cluster = nil, nil, nil, ""
+	o.ackedAt, o.noTx = 0, -1
+	o.stood = ""
+	if o.disk != nil && o.disk.Code == coded.CodeDiskWait { // that was the other mysqld
+		o.disk = nil
+	}
+}
+
+// ResetUnacked restarts the count of unacknowledged commits with the next poll.
+func (o *Observer) ResetUnacked(now time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.noTx, o.recount = -1, now
+	o.accounts, o.cluster = nil, ""
+}
+
+// Refresh makes the next poll read the facts that rarely change.
+func (o *Observer) Refresh() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.stale = true
+}
+
+// PostponeRefresh puts off reading the facts that rarely change, unless they were never read.
+func (o *Observer) PostponeRefresh(until time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.hurried = until
+}
+
+// requestPoll asks for a poll that begins now, and returns a channel that is closed when it is done. A
+// poll that is not exact may miss, for a second, changes made without a transaction or an order.
+func (o *Observer) requestPoll(now time.Duration, exact bool) <-chan struct{} {
+	o.mu.Lock()
+	if !o.awaited {
+		o.asked, o.awaited = now, true
+	}
+	done := o.next
+	o.exact = o.exact || exact
+	o.mu.Unlock()
+	nodeutil.Signal(o.ask)
+	return done
+}
+
+// RunPolls polls mysqld on request until ctx ends.
+func (o *Observer) RunPolls(ctx context.Context) error {
+	for {
+		select {
+		case <-o.ask:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		o.mu.Lock()
+		done := o.next
+		o.next = make(chan struct{})
+		exact := o.exact
+		o.exact = false
+		o.mu.Unlock()
+		o.poll(ctx, exact)
+		close(done)
+	}
+}
+
+// poll reads the status of mysqld once.
+func (o *Observer) poll(ctx context.Context, exact bool) {
+	if !o.sup.IsUp() || o.sup.IsDead() {
+		return
+	}
+	o.mu.Lock()
+	run := o.run
+	o.mu.Unlock()
+	began, closings := o.clock.Boottime(), o.fence.DisarmCount()
+	glance := ctx
+	if !exact {
+		glance = mysqlctl.Glancing(ctx)
+	}
+	st, err := o.fence.StatusWithin(glance, nodeutil.QueryTimeout)
+	if c := st.Replica; err == nil && c != nil && c.SQLError.Number != 0 {
+		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+		c.SQLError = o.md.WorkerError(limited, c.SQLError)
+		cancel()
+	}
+	dumping, stopping := err != nil && o.md.CoreDumping(), err != nil && o.sup.ShuttingDown()
+
+	o.mu.Lock()
+	if o.run != run {
+		o.mu.Unlock()
+		return
+	}
+	o.err, o.dumping = err, dumping
+	now := o.clock.Boottime()
+	o.noteRefusal(err, stopping, now)
+	if err == nil {
+		o.seen, o.status, o.at, o.awaited = true, st, now, false
+		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {
+			o.acked, o.ackedAt = st.Source.YesTx, now
+		}
+		if o.noTx < 0 && began >= o.recount {
+			o.noTx = st.Source.NoTx
+		}
+	}
+	every := RefreshEvery
+	if len(o.locked) > 0 && st.SuperReadOnly { // until the primary's unlocking has come
+		every = lockedEvery
+	}
+	slow := err == nil && (o.slowAt == 0 || (o.stale || now-o.slowAt > every) && now >= o.hurried)
+	if slow {
+		o.slowAt, o.stale = now, false
+	}
+	o.mu.Unlock()
+
+	if err == nil && !st.SuperReadOnly && int64(began) >= o.writable.Load() {
+		o.fence.FoundWritable(closings) // whoever opened it: without a lease it is closed
+		if st.Replica != nil || st.ReplicaAckWanted {
+			o.cfg.OnReplicaLeftovers()
+		}
+	}
+	if slow {
+		o.pollSlowFacts(ctx, run, st)
+	}
+}
+
+// noteRefusal takes the result of a look. A refusal is an answer. But a server that hangs runs out of
+// connections too, so after a timeout only a refusal of the account counts as one.
+func (o *Observer) noteRefusal(err error, stopping bool, now time.Duration) {
+	o.refused = nil
+	switch {
+	case err == nil:
+		o.timedOut = false
+	case stopping: // it has removed its socket
+	case mysqlctl.AccountRefused(err), mysqlctl.Refused(err) && !o.timedOut:
+		o.refused, o.at, o.awaited, o.timedOut = err, now, false, false
+	case errors.Is(err, context.DeadlineExceeded):
+		o.timedOut = true
+	}
+}
+
+// silence is how long mysqld has not answered, if that is long enough to say that it hangs. While
+// this node rested nobody asked.
+func (o *Observer) silence(now, upSince time.Duration) time.Duration {
+	if silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed); o.awaited && silent > nodeutil.QueryTimeout {
+		return silent
+	}
+	return 0
+}
+
+// Hangs reports whether mysqld runs and does not answer.
+func (o *Observer) Hangs() bool {
+	if state, _ := o.sup.State(); state == raftfsm.MysqldHung {
+		return o.sup.RefusedFromStart() == nil
+	}
+	return o.silentFor() > 0
+}
+
+// silentFor is for how long a mysqld that has been up has not answered; 0 if it does.
+func (o *Observer) silentFor() time.Duration {
+	upSince := o.sup.UpSince()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.silence(o.clock.Boottime(), upSince)
+}
+
+// lockedEvery is how often a replica looks whether accounts are locked here still.
+const lockedEvery = time.Second
+
+// pollSlowFacts reads the facts that rarely change.
+func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.Status) {
+	ctx, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+	defer cancel()
+	cluster, clusterErr := o.md.ClusterID(ctx)
+	locked, lockedErr := o.md.LockedAccounts(ctx)
+	accounts, accountsErr := o.md.ReplicationAccounts(ctx)
+	if accountsErr == nil && accounts == nil {
+		accounts = []string{}
+	}
+	logins, loginsErr := loginProblems(ctx, o.md)
+	var asleepErr error
+	asleep := 0
+	if !st.SuperReadOnly {
+		asleep, asleepErr = o.md.DisabledEvents(ctx)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.run != run {
+		return
+	}
+	if clusterErr == nil {
+		o.cluster = cluster
+	}
+	if accountsErr == nil {
+		o.accounts = accounts
+	}
+	if lockedErr == nil {
+		o.locked = locked
+	}
+	if loginsErr == nil {
+		o.logins = logins
+	}
+	if asleepErr == nil {
+		o.asleep = asleep
+	}
+}
+
+// Receiving reports whether mysqld is connected to its source.
+func (o *Observer) Receiving() bool {
+	if !o.sup.IsUp() {
+		return false
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.seen && o.status.Replica != nil && o.status.Replica.IOState == "Yes"
+}
+
+// MayBePrimary reports whether the server may have been opened for writes, or was seen open.
+func (o *Observer) MayBePrimary() bool {
+	if o.tokens.Now().Role == lease.RolePrimary || o.fence.Armed() != 0 {
+		return true
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.seen && (!o.status.SuperReadOnly || o.status.Source.Enabled)
+}
+
+// LastStatus returns the result of the last successful poll. seen is false, and the status is zero,
+// if there has been none of this mysqld.
+func (o *Observer) LastStatus() (st mysqlctl.Status, seen bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.seen {
+		return mysqlctl.Status{}, false
+	}
+	return o.status, true
+}
+
+// SetCoreDumping records whether a dead mysqld is writing its core file.
+func (o *Observer) SetCoreDumping(dumping bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.dumping = dumping
+}
+
+// WhileWritable runs f, which makes a replica writable for a moment. Polls do not arm the fence for that.
+func (o *Observer) WhileWritable(f func() error) error {
+	o.writable.Store(math.MaxInt64)
+	err := f()
+	o.writable.Store(int64(o.clock.Boottime()))
+	return err
+}

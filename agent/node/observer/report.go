@@ -1,0 +1,330 @@
+package observer
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/supervisor"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+const (
+	// hush is longer than a source that lives is silent: it sends a heartbeat four times a second.
+	hush = 270 * time.Millisecond
+	// SilenceEvery is how often is reported meanwhile, until it has lasted for hushMost: its host may be lost.
+	SilenceEvery = 50 * time.Millisecond
+	hushMost     = 2 * time.Second
+)
+
+// sourceSilent reports whether the source has just fallen silent.
+func (o *Observer) sourceSilent() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	c := o.status.Replica
+	return o.seen && c != nil && c.IOState == "Yes" && c.HeartbeatAge > hush && c.HeartbeatAge < hushMost
+}
+
+// AlertFor is for how long a node does not rest after it was asked for news.
+const AlertFor = time.Second
+
+// Alert has it look at mysqld and report at once, and neither rest nor miss anything for a moment: the
+// coordinator misses somebody.
+func (o *Observer) Alert() {
+	o.mu.Lock()
+	o.alert = o.clock.Boottime() + AlertFor
+	o.mu.Unlock()
+	o.Trigger()
+}
+
+func (o *Observer) alerted() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.clock.Boottime() <= o.alert
+}
+
+// pause is the time until the next report, if nobody wants one before.
+func (o *Observer) pause() time.Duration {
+	pause, hushed, now := wait.Next(), o.sourceSilent(), o.clock.Boottime()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case hushed:
+		pause = min(pause, SilenceEvery)
+	case o.rest > Heartbeat && !o.news && !o.awaited && now > o.alert:
+		pause = wait.About(o.rest)
+	}
+	o.due = now + pause
+	return pause
+}
+
+// RunReports sends a report at each heartbeat, and at once when triggered. It slows down while nothing
+// happens, if the coordinator allows that.
+func (o *Observer) RunReports(ctx context.Context) error {
+	tick, patience := time.NewTimer(0), time.NewTimer(0)
+	defer tick.Stop()
+	defer patience.Stop()
+	for {
+		if o.md != nil {
+			patience.Reset(PollWait)
+			select {
+			case <-o.requestPoll(o.clock.Boottime(), o.alerted()):
+			case <-o.md.Dead():
+			case <-patience.C:
+				o.sup.CheckDead()
+			case <-ctx.Done():
+			}
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		o.push(ctx)
+		tick.Reset(o.pause())
+		select {
+		case <-tick.C:
+		case <-o.trigger:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// push sends a report without waiting for its answer.
+func (o *Observer) push(ctx context.Context) {
+	select {
+	case o.slots <- struct{}{}:
+	default:
+		return // the next heartbeat tries again
+	}
+	r, at := o.report()
+	if r.Mysqld == raftfsm.MysqldRunning && r.ServerUUID == "" {
+		// It was not looked at since it runs, or since this agent does: the report
+		// would say that it waits for nobody. Without an answer it hangs soon.
+		<-o.slots
+		return
+	}
+	o.sends.Go(func() {
+		defer func() { <-o.slots }()
+		_, _ = o.send(ctx, r, at)
+	})
+}
+
+// send sends a report and applies the grant that answers it.
+func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration) (raftfsm.Grant, error) {
+	ctx, cancel := context.WithTimeout(ctx, nodeutil.SendTimeout)
+	defer cancel()
+	g, err := o.cfg.Send(ctx, o.withProgress(r))
+	o.mu.Lock()
+	rested := o.rest > 0
+	o.rest = 0
+	if err == nil {
+		o.rest = g.Rest
+	}
+	o.mu.Unlock()
+	if err != nil {
+		if rested { // there may be another coordinator
+			o.Trigger()
+		}
+		return g, err
+	}
+	o.fence.ApplyGrant(g, at)
+	return g, nil
+}
+
+// Trigger sends a report at once.
+func (o *Observer) Trigger() { nodeutil.Signal(o.trigger) }
+
+// Wait waits for the reports that are in flight.
+func (o *Observer) Wait() { o.sends.Wait() }
+
+// RequestGrant asks the coordinator for a grant without waiting for a poll, and applies it.
+func (o *Observer) RequestGrant(ctx context.Context) (raftfsm.Grant, error) {
+	r, at := o.report()
+	r.GrantOnly = true
+	return o.send(ctx, r, at)
+}
+
+// FreshPoll is how long ReportNow waits for its poll.
+const FreshPoll = 200 * time.Millisecond
+
+// ReportNow polls and reports. A new primary calls it before it answers its promotion: otherwise a replica
+// with transactions newer than the last poll would look errant.
+func (o *Observer) ReportNow(ctx context.Context) {
+	timer := time.NewTimer(FreshPoll)
+	defer timer.Stop()
+	select {
+	case <-o.requestPoll(o.clock.Boottime(), true):
+	case <-timer.C:
+	case <-ctx.Done():
+		return
+	}
+	r, at := o.report()
+	_, _ = o.send(ctx, r, at) // else the next report does
+}
+
+// Report is the last report that was made.
+func (o *Observer) LastReport() raftfsm.Report {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.last
+}
+
+// report makes a report; the time is that from which its grant counts.
+func (o *Observer) report() (raftfsm.Report, time.Duration) {
+	r := o.cfg.NewReport()
+	var stateErr error
+	var upSince, starting time.Duration
+	dead := o.md != nil && o.sup.IsDead()
+	if o.md != nil {
+		starting = o.sup.StartingFor()
+		r.Mysqld, stateErr = o.sup.State()
+		upSince = o.sup.UpSince()
+		unseen, refusal := o.refusal()
+		if unseen {
+			r.Mysqld, stateErr = raftfsm.MysqldStarting, refusal // nothing is known of it, but it does not hang
+		}
+		r.Problems = append(slices.Clip(r.Problems), o.controlProblems(refusal)...)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	now := o.clock.Boottime()
+	if o.due != 0 && now-o.due > pausedAfter {
+		o.resumed = now
+	}
+	o.seq++
+	r.Seq = o.seq
+	if r.Mysqld == raftfsm.MysqldHung { // since it was found
+		r.HungFor = now - max(upSince, o.resumed)
+	}
+	if r.Mysqld == raftfsm.MysqldStarting {
+		r.HungFor = starting
+	}
+	switch {
+	case r.Mysqld != raftfsm.MysqldRunning:
+	case o.dumping:
+		r.Mysqld, stateErr = raftfsm.MysqldDown, errors.New("mysqld crashed and is dumping its core")
+	case dead:
+		r.Mysqld, stateErr = raftfsm.MysqldDown, supervisor.ErrExited
+	default:
+		if silent := o.silence(now, upSince); silent > 0 {
+			r.Mysqld, r.HungFor = raftfsm.MysqldHung, silent
+		}
+		stateErr = o.err
+	}
+	if stateErr != nil && r.Mysqld != raftfsm.MysqldRunning {
+		supervisor.ReportError(&r, stateErr)
+	}
+	if o.seen {
+		fill(&r, &o.status)
+		if o.status.NoClone && r.Mysqld == raftfsm.MysqldRunning {
+			r.Engines = append(slices.Clip(r.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, No: "its clone plugin is not active"})
+		}
+		r.WaitingFor = min(r.WaitingFor, now-max(o.ackedAt, o.resumed))
+		if let := o.status.Source.NoTx - o.noTx; o.noTx >= 0 && let > 0 && r.SourceOn {
+			r.Unacked = uint64(let)
+		}
+		o.remember(r.Replica, now)
+	}
+	r.ClusterOnDisk, r.Locked = o.cluster, o.locked
+	if o.seen {
+		r.Accounts = o.accounts
+		r.Problems = append(slices.Clip(r.Problems), o.logins...)
+	}
+	if !r.SuperReadOnly && o.seen {
+		r.SleepingEvents = o.asleep
+	}
+	if o.cfg.FillWitness != nil {
+		o.cfg.FillWitness(&r)
+	}
+	classifyErrors(&r)
+	if o.disk != nil {
+		problem := *o.disk
+		problem.For = now - max(o.diskAt, o.resumed)
+		r.Problems = append(slices.Clip(r.Problems), problem)
+	}
+	o.news = r.IsNews(&o.last)
+	o.last = r
+	return r, now
+}
+
+// refusal is the error with which mysqld refuses the agent now, if it does. unseen says that it has
+// never let this agent read its status.
+func (o *Observer) refusal() (unseen bool, err error) {
+	if err := o.sup.RefusedFromStart(); err != nil {
+		return true, err
+	}
+	if !o.sup.IsUp() {
+		return false, nil
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.refused != nil && !o.seen, o.refused
+}
+
+// standsAgain is how soon an applier that is started after an error meets it again, at
+// the longest.
+const standsAgain = 5 * time.Second
+
+// remember keeps telling an applier's error while it is not known whether that is over:
+// each START makes it run for a moment.
+func (o *Observer) remember(c *raftfsm.ReplicaReport, now time.Duration) {
+	switch {
+	case c == nil:
+		o.stood = ""
+	case c.SQLError != "":
+		o.stood, o.stoodAt = c.SQLError, now
+	case now-o.stoodAt < standsAgain:
+		c.SQLError = o.stood
+	default:
+		o.stood = ""
+	}
+}
+
+// fill copies a status into a report.
+func fill(r *raftfsm.Report, st *mysqlctl.Status) {
+	r.Version, r.ServerUUID = st.Version, st.ServerUUID
+	r.ReadOnly, r.SuperReadOnly = st.ReadOnly, st.SuperReadOnly
+	r.Executed, r.Received, r.Purged = st.Executed, st.Received, st.Purged
+	r.SourceOn, r.WaitFor, r.NoTx = st.Source.Enforced(), st.Source.WaitForCount, uint64(max(st.Source.NoTx, 0))
+	r.Waiting, r.WaitingFor = st.Waiting, st.WaitingFor
+	for _, p := range st.Problems {
+		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {
+			continue // a receiver that does not acknowledge may be lazy; mysqlctl makes it so
+		}
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: p.Code, Text: p.Text})
+	}
+	r.Attached, r.Dumps = AttachedReplicas(st)
+	c := st.Replica
+	if c == nil {
+		return
+	}
+	r.Replica = &raftfsm.ReplicaReport{
+		SourceHost: c.SourceHost, SourcePort: c.SourcePort, SourceUUID: c.SourceUUID, User: c.User,
+		IORunning: c.IOState == "Yes", IOWanted: c.IOState != "No", SQLRunning: c.SQLState == "Yes",
+		IOError: c.IOError.Text, IOErrno: c.IOError.Number, SQLError: c.SQLError.Text, Damaged: c.SQLError.Damaged(),
+		Silence: c.HeartbeatAge, Lag: max(c.Lag, 0), Ack: st.ReplicaAck, AckWanted: st.ReplicaAckWanted,
+	}
+	if c.HeartbeatAge < 0 {
+		r.Replica.Silence = never
+	}
+}
+
+// never is the silence of a source that never said anything.
+const never = 365 * 24 * time.Hour
+
+// AttachedReplicas gives the server_uuids of the attached semi-sync replicas, and of all.
+func AttachedReplicas(st *mysqlctl.Status) (acking, all []string) {
+	for _, d := range st.DumpThreads {
+		all = append(all, d.ReplicaUUID)
+		if d.SemiSync {
+			acking = append(acking, d.ReplicaUUID)
+		}
+	}
+	slices.Sort(acking)
+	slices.Sort(all)
+	return slices.Compact(acking), slices.Compact(all)
+}

@@ -1,0 +1,41 @@
+package observer
+
+import (
+	"context"
+	"time"
+
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+// tablespacesAgain is the pause after a check that has failed, or has confirmed a problem.
+const tablespacesAgain = 30 * time.Second
+
+// tablespaceCheck looks for tablespaces that mysqld could not open. That happens at its start, so one
+// check that finds nothing is the last for that process.
+type tablespaceCheck struct {
+	pid       int
+	due       time.Duration
+	clean     bool
+	last      string // what the last check found
+	confirmed bool   // by the one before it: DDL makes a tablespace unreadable for a moment
+}
+
+func (c *tablespaceCheck) problems(ctx context.Context, md Checkable, now time.Duration) []raftfsm.Problem {
+	if pid := md.PID(); pid != c.pid {
+		*c = tablespaceCheck{pid: pid}
+	}
+	if !c.clean && now >= c.due {
+		found, err := md.UnreadableTablespaces(ctx)
+		if err == nil {
+			c.clean, c.confirmed, c.last = found == "", found != "" && c.last != "", found
+		}
+		if err != nil || c.confirmed {
+			c.due = now + tablespacesAgain
+		}
+	}
+	if !c.confirmed {
+		return nil
+	}
+	return []raftfsm.Problem{{Code: coded.CodeTablespace, Text: "mysqld cannot open " + c.last + ": a file is missing or damaged, or the keyring lacks its key"}}
+}

@@ -1,0 +1,504 @@
+// Package rebuild replaces a node's data by a copy from another member, and cleans up afterwards.
+package rebuild
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"ha/agent/node/fence"
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/supervisor"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+const (
+	// progressEvery bounds how often progress causes a report of its own.
+	progressEvery = time.Second
+	// copyStall ends a copy of which nothing has come for that long, and for which nothing
+	// was done here: CLONE itself waits for a frozen donor for ever. DDL on the donor may
+	// hold it up for a while.
+	copyStall = 2 * time.Minute
+	// DeniedFor is how long a donor may not know the recipient's account yet, or have it
+	// locked: that of a new member is made at the primary and replicated.
+	DeniedFor   = 10 * time.Second
+	deniedPause = 300 * time.Millisecond
+)
+
+// Phases of a rebuild beside raftfsm's.
+const (
+	phasePrepare = "prepare"
+	PhaseVerify  = "verify"
+	phaseSwap    = "swap"
+	phaseStart   = "start"
+)
+
+// Cloner is a server that can receive a clone: the node's own, or a temporary one.
+type Cloner interface {
+	supervisor.Killable
+	Initialize(ctx context.Context) error // creates an empty server
+	Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+	Start(ctx context.Context) error // read-only, acknowledging nothing
+	Adopt(ctx context.Context) (found bool, err error)
+	Close() error // closes the connections; the server keeps running
+	Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error
+}
+
+// Server is the part of the node's own mysqld that a rebuild uses.
+type Server interface {
+	Cloner
+	Alive() bool
+	Initialized() (bool, error)
+	Position(ctx context.Context) (mysqlctl.Position, error)
+	SealReplica(ctx context.Context) (mysqlctl.Position, error)
+	OfflinePosition() (gtid.Set, error)
+	OfflineReceived() (gtid.Set, error)
+	Uncloned(ctx context.Context) (tables []string, err error) // those whose rows CLONE leaves out
+	// HandOn makes the copy in a directory keep its logs where the present data keep theirs.
+	HandOn(to string) error
+	// DropLogs removes the logs that the data in dir have outside of it.
+	DropLogs(dir string, pause func() bool) (done bool, err error)
+}
+
+// Config configures a [Rebuilder].
+type Config struct {
+	Server       Server // nil on a witness
+	Place        xtra.Place
+	Tokens       *lease.Tokens
+	Supervisor   *supervisor.Supervisor
+	Fence        *fence.Fence
+	Clock        lease.Clock
+	Log          *slog.Logger
+	StartTimeout time.Duration
+
+	// RunContext returns the context that a rebuild runs under, or nil if the node is not running.
+	RunContext func() context.Context
+	// LastReport returns the node's last report, and Trigger requests a new one.
+	LastReport func() raftfsm.Report
+	Trigger    func()
+	// OnReplaced is called when the data have been replaced or removed.
+	OnReplaced func()
+
+	// The optional callbacks are described in node.Config.
+	Scratch       func(dataDir string) Cloner
+	Stream        func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error
+	AwaitArchived func(ctx context.Context, set gtid.Set)
+	NoCopy        func() string
+}
+
+// Rebuilder replaces the node's data by a copy from a donor, one rebuild at a time.
+type Rebuilder struct {
+	cfg    Config
+	md     Server
+	place  xtra.Place
+	tokens *lease.Tokens
+	sup    *supervisor.Supervisor
+	fence  *fence.Fence
+	clock  lease.Clock
+	log    *slog.Logger
+
+	room room
+
+	// dirs is held while the directories beside the data belong to a copy.
+	dirs sync.Mutex
+
+	mu      sync.Mutex
+	state   *raftfsm.RebuildReport // nil: none in this run of the agent
+	running bool
+	floor   gtid.Set // what the copy must hold
+	beside  bool     // some nodes had tables that are in no binary log
+	cancel  context.CancelCauseFunc
+	done    chan struct{}
+	swapped chan struct{} // closed when the copy is in place
+}
+
+// New returns an idle rebuilder.
+func New(cfg Config) *Rebuilder {
+	return &Rebuilder{cfg: cfg, md: cfg.Server, place: cfg.Place, tokens: cfg.Tokens, sup: cfg.Supervisor,
+		fence: cfg.Fence, clock: cfg.Clock, log: cfg.Log}
+}
+
+// Report returns a copy of the state of the current or last rebuild, or nil if there was none.
+func (rb *Rebuilder) Report() *raftfsm.RebuildReport {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	if rb.state == nil {
+		return nil
+	}
+	state := *rb.state
+	return &state
+}
+
+func (rb *Rebuilder) mustHold() gtid.Set {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	return rb.floor
+}
+
+func (rb *Rebuilder) besideUnlogged() bool {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	return rb.beside
+}
+
+func (rb *Rebuilder) change(f func(*raftfsm.RebuildReport)) {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	f(rb.state)
+}
+
+func (rb *Rebuilder) phase(name string) {
+	rb.change(func(r *raftfsm.RebuildReport) { r.Phase = name })
+	rb.cfg.Trigger()
+}
+
+// Active reports whether a rebuild is running.
+func (rb *Rebuilder) Active() bool {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	return rb.running
+}
+
+var errEnded = errors.New("the rebuild was ended")
+
+// end ends the copy that is being made.
+func (rb *Rebuilder) end(why error) {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.cancel(why)
+}
+
+// Stop cancels the rebuild and waits until it has ended, or until ctx ends.
+func (rb *Rebuilder) Stop(ctx context.Context) error {
+	rb.mu.Lock()
+	cancel, done := rb.cancel, rb.done
+	rb.mu.Unlock()
+	if cancel == nil {
+		return nil
+	}
+	cancel(errEnded)
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Begin starts the rebuild for the order's lease, once. It cancels a rebuild under another lease.
+func (rb *Rebuilder) Begin(o raftfsm.Order) error {
+	switch {
+	case o.Source == nil || o.Lease == 0:
+		return coded.Refused(coded.CodeFailed, "the order names no donor or no lease")
+	case o.Engine.Streams() && rb.cfg.Stream == nil:
+		return coded.Refused(coded.CodeFailed, "engine %q is not known to this agent", o.Engine)
+	}
+	if now := rb.Report(); now != nil && now.Index == o.Lease {
+		return nil // its report says how it goes, or went
+	}
+	_ = rb.Stop(context.Background())
+	if err := rb.mayReplace(o.Token.Epoch); err != nil {
+		return err
+	}
+	run := rb.cfg.RunContext()
+	if run == nil {
+		return coded.Refused(coded.CodeBusy, "the agent is stopping")
+	}
+	copying, cancel := context.WithCancelCause(run)
+	done := make(chan struct{})
+	rb.mu.Lock()
+	rb.state = &raftfsm.RebuildReport{Index: o.Lease, Phase: phasePrepare}
+	rb.floor, rb.beside = o.Keep, o.Unlogged
+	rb.running, rb.cancel, rb.done, rb.swapped = true, cancel, done, make(chan struct{})
+	rb.mu.Unlock()
+	go func() {
+		defer close(done)
+		defer cancel(nil)
+		rb.dirs.Lock()
+		defer rb.dirs.Unlock()
+		rb.run(copying, o)
+	}()
+	return nil
+}
+
+// Cancel stops the rebuild under the order's lease, if it is still running.
+func (rb *Rebuilder) Cancel(ctx context.Context, o raftfsm.Order) error {
+	if now := rb.Report(); now == nil || now.Index != o.Lease {
+		return nil
+	}
+	return rb.Stop(ctx)
+}
+
+// mayReplace refuses where the node's own data must not go: it reigns in the
+// epoch of the order or a later one, or its server is open.
+func (rb *Rebuilder) mayReplace(epoch uint64) error {
+	if s := rb.tokens.Now(); s.Role == lease.RolePrimary && s.Reign >= epoch {
+		return coded.Refused(coded.CodeFailed, "the primary of epoch %d is not rebuilt", s.Reign)
+	}
+	if rb.fence.Armed() != 0 {
+		return coded.Refused(coded.CodeFailed, "a writable server is not rebuilt")
+	}
+	return nil
+}
+
+// run performs a rebuild and records its result.
+func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
+	rb.log.Info("rebuild begins", "lease", o.Lease, "donor", o.Source.Host, "port", o.Source.Port)
+	began := time.Now()
+	err := rb.tryRebuild(ctx, o)
+	if cause := context.Cause(ctx); cause != nil && err != nil && !errors.Is(err, cause) {
+		err = fmt.Errorf("%w: %w", cause, err)
+	}
+	if err != nil {
+		rb.log.Warn("rebuild failed", "lease", o.Lease, "err", err)
+		if rb.cfg.RunContext() != nil { // leftovers: a copy may be as big as the disk
+			if err := rb.discard(); err != nil {
+				rb.log.Warn("leftovers of the rebuild not removed", "err", err)
+			}
+		}
+	} else {
+		rb.log.Info("rebuild done", "lease", o.Lease, "took", time.Since(began).Round(time.Millisecond))
+	}
+	rb.room.forget()
+	if err != nil {
+		rb.measure() // the report that tells of it says how much room there is without the copy
+	}
+	rb.mu.Lock()
+	rb.running = false
+	if rb.state.Rate = 0; err != nil {
+		rb.state.Err, rb.state.Code = err.Error(), passing(err)
+	} else {
+		rb.state.Done = true
+	}
+	rb.mu.Unlock()
+	rb.cfg.Trigger()
+}
+
+// passing gives the code of a reason that passes for which a copy failed; empty: another.
+func passing(err error) string {
+	for _, r := range []struct {
+		err  error
+		code string
+	}{
+		{mysqlctl.ErrDenied, coded.CodeDenied}, {mysqlctl.ErrLocked, coded.CodeLocked}, {mysqlctl.ErrExpired, coded.CodeExpired},
+		{mysqlctl.ErrTaken, coded.CodeDonorBusy},
+		{mysqlctl.ErrDiskFull, coded.CodeNoSpace}, {syscall.ENOSPC, coded.CodeNoSpace},
+	} {
+		if errors.Is(err, r.err) {
+			return r.code
+		}
+	}
+	return ""
+}
+
+// discard removes an unfinished copy, or finishes a swap that stopped half way,
+// when mysqld is not about to be started on the data.
+func (rb *Rebuilder) discard() error {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	if err := rb.sup.Hold(ctx); err != nil {
+		return err
+	}
+	defer rb.sup.Release()
+	_, err := rb.place.Recover()
+	return err
+}
+
+// tryRebuild makes the copy and waits for the order that puts it in place.
+func (rb *Rebuilder) tryRebuild(ctx context.Context, o raftfsm.Order) error {
+	if rb.place.Lease() == o.Lease { // an agent before this one had it put in place
+		old, _ := rb.place.Replaced()
+		floor, err := gtid.Parse(old.Floor)
+		if err != nil {
+			return err
+		}
+		return rb.startCopy(ctx, o, floor)
+	}
+	if err := rb.place.Prepare(); err != nil {
+		return err
+	}
+	copier := rb.cloner
+	if o.Engine.Streams() {
+		copier = rb.streamer
+	}
+	clone, cleanUp, err := copier(ctx, o)
+	if err != nil {
+		return err
+	}
+	err = rb.place.Take(ctx, clone, nil)
+	cleanUp()
+	if err != nil {
+		return err
+	}
+	rb.phase(raftfsm.CopyReady)
+	select {
+	case <-rb.swapped:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	return rb.startCopy(ctx, o, o.Keep)
+}
+
+// cloner gives what copies: the node's own mysqld, or a throw-away one if that does not
+// start, or its data go first, or the copy has to be in its data directory: CLONE refuses
+// to write there, and looks at that of the server which copies only.
+func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
+	by, own, cleanUp := Cloner(rb.md), true, func() {}
+	err := errors.New("its data go first")
+	if !o.InPlace {
+		err = rb.upForCopy(ctx)
+	}
+	if err != nil && ctx.Err() != nil {
+		return nil, nil, err
+	}
+	if err != nil || rb.place.Inside() {
+		scratch, end, scratchErr := rb.scratch(ctx, o, err == nil)
+		if scratchErr != nil && o.InPlace {
+			return nil, nil, scratchErr
+		}
+		if scratchErr != nil && err != nil {
+			return nil, nil, fmt.Errorf("mysqld does not start (%w), and no other can copy: %w", err, scratchErr)
+		}
+		if scratchErr != nil {
+			return nil, nil, fmt.Errorf("start a throw-away server, which makes the copy as the data directory is a mount point: %w", scratchErr)
+		}
+		by, own, cleanUp = scratch, false, end
+	}
+	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
+	return func(ctx context.Context, dir string, _ xtra.Progress) error {
+		rb.phase(raftfsm.CopyRunning)
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		watch := rb.newCopyWatch(cancel)
+		began := rb.clock.Boottime()
+		err := by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
+		for (errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked)) && rb.clock.Boottime()-began < DeniedFor && nodeutil.Sleep(ctx, deniedPause) {
+			if err = os.RemoveAll(dir); err == nil {
+				err = by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
+			}
+		}
+		if own {
+			// A frozen donor holds it, and every later copy. It serves nobody: it is
+			// under a lease.
+			err = rb.endAbandonedClone(ctx, err)
+		}
+		if ctx.Err() != nil && err != nil {
+			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+		}
+		rb.phase(PhaseVerify)
+		return err
+	}, cleanUp, nil
+}
+
+// scratch starts a throw-away server below the unfinished copy. The node's own goes on
+// beside it if it runs; else it is not tried again meanwhile.
+func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, beside bool) (Cloner, func(), error) {
+	if rb.cfg.Scratch == nil {
+		return nil, nil, errors.New("no throw-away server is configured")
+	}
+	release := func() {}
+	if !beside {
+		if err := rb.holdForCopy(ctx); err != nil {
+			return nil, nil, err
+		}
+		release = rb.sup.Release
+	}
+	if o.InPlace {
+		if err := rb.empty(ctx, o); err != nil {
+			release()
+			return nil, nil, err
+		}
+	}
+	dir := rb.place.Scratch()
+	md := rb.cfg.Scratch(dir)
+	end := func() {
+		err := errors.Join(supervisor.KillTemporary(context.Background(), md), md.Close(), os.RemoveAll(dir))
+		if err != nil {
+			rb.log.Warn("throw-away server not ended", "err", err)
+		}
+		release()
+	}
+	limited, cancel := md.Starting(ctx, rb.cfg.StartTimeout)
+	defer cancel()
+	err := xtra.Watch(limited, dir, md.Initialize)
+	var ring mysqlctl.Keyring
+	if err == nil {
+		ring, err = mysqlctl.SharedKeyring(mysqlctl.Config{DataDir: rb.place.DataDir})
+	}
+	if err == nil {
+		err = ring.Install(dir)
+	}
+	if err == nil {
+		err = md.Start(limited)
+	}
+	if err != nil {
+		end()
+		return nil, nil, err
+	}
+	return md, end, nil
+}
+
+// KillLeftoverServers kills the temporary servers that a previous agent left running.
+func (rb *Rebuilder) KillLeftoverServers(ctx context.Context) {
+	for _, dir := range []string{rb.place.Scratch(), rb.place.Unfinished()} {
+		if _, err := os.Stat(dir); err != nil || rb.cfg.Scratch == nil {
+			continue
+		}
+		md := rb.cfg.Scratch(dir)
+		limited, cancel := context.WithTimeout(ctx, supervisor.KillTimeout)
+		found, _ := md.Adopt(limited)
+		err := md.Close()
+		if found {
+			err = errors.Join(supervisor.KillTemporary(limited, md), err)
+		}
+		cancel()
+		if err != nil {
+			rb.log.Warn("throw-away server of an earlier agent not ended", "err", err)
+		}
+	}
+}
+
+// errStillStarting is about a start that takes longer than a copy of the data waits for it.
+var errStillStarting = errors.New("it starts for too long, and its data are to be replaced")
+
+// upForCopy has mysqld started to make a copy. A start may take hours; the copy takes the
+// place of what it recovers, and does not wait for that.
+func (rb *Rebuilder) upForCopy(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, rb.cfg.StartTimeout)
+	defer cancel()
+	err := rb.sup.EnsureUp(limited)
+	if err == nil || ctx.Err() != nil || limited.Err() == nil {
+		return err
+	}
+	return errors.Join(errStillStarting, rb.sup.KillFor(ctx, supervisor.KillReplaced, errStillStarting))
+}
+
+// holdForCopy keeps mysqld from being started on data that are to be replaced. A start that
+// has taken longer than a copy waits for it is ended.
+func (rb *Rebuilder) holdForCopy(ctx context.Context) error {
+	if rb.sup.StartingFor() > rb.cfg.StartTimeout {
+		if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errStillStarting); err != nil {
+			return err
+		}
+	}
+	return rb.sup.Hold(ctx)
+}
+
+// endAbandonedClone kills mysqld if err says that its CLONE cannot be ended otherwise. That holds up
+// every later copy.
+func (rb *Rebuilder) endAbandonedClone(ctx context.Context, err error) error {
+	if !errors.Is(err, mysqlctl.ErrAbandoned) {
+		return err
+	}
+	return errors.Join(err, rb.sup.KillFor(context.WithoutCancel(ctx), supervisor.KillReplaced, fmt.Errorf("a CLONE that was given up blocks the next one: %w", err)))
+}

@@ -1,0 +1,71 @@
+package rebuild
+
+import (
+	"encoding/json"
+	"os"
+	"testing"
+	"time"
+
+	"ha/raftfsm"
+)
+
+// Files are counted when the free room says that they have changed, and never for more
+// than a hundredth of the time.
+func TestRoomDue(t *testing.T) {
+	const free = 10 << 30
+	r := room{sizedAt: time.Hour, sizeTook: 300 * time.Millisecond, sizeFree: free}
+	for _, tc := range []struct {
+		after time.Duration
+		free  int64
+		due   bool
+	}{
+		{time.Second, free, false},
+		{time.Second, free - sizeMoved, false}, // so soon
+		{31 * time.Second, free - sizeMoved, true},
+		{31 * time.Second, free + sizeMoved, true},
+		{31 * time.Second, free - sizeMoved + 1, false},
+		{sizeEvery + time.Second, free, true},
+	} {
+		if got := r.due(time.Hour+tc.after, tc.free); got != tc.due {
+			t.Errorf("%s later, %d free: %v", tc.after, tc.free, got)
+		}
+	}
+	if !(&room{}).due(time.Second, free) {
+		t.Error("never counted, and not due")
+	}
+}
+
+// A server is empty for as long as it has no schemas, and no longer.
+func TestBlankIsAsOfNow(t *testing.T) {
+	r := room{blank: true, dir: t.TempDir()}
+	for i, want := range []bool{true, false} {
+		var rep raftfsm.Report
+		if r.fill(&rep); rep.Blank != want {
+			t.Errorf("%d schemas: blank %v", i, rep.Blank)
+		}
+		if err := os.MkdirAll(r.dir+"/app", 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// A disk without any room is not one of which nothing is known.
+func TestRoomOfAFullDisk(t *testing.T) {
+	for _, before := range []int64{0, 10 << 30} {
+		r := room{free: before}
+		r.sawFree(0)
+		var sent, got raftfsm.Report
+		r.fill(&sent)
+		text, err := json.Marshal(sent)
+		if err == nil {
+			err = json.Unmarshal(text, &got)
+		}
+		if err != nil || got.DiskFree == 0 || got.DiskFree > 1<<10 {
+			t.Errorf("after %d: %d, %v", before, got.DiskFree, err)
+		}
+	}
+	r := room{free: 10 << 30}
+	if r.sawFree(10<<30 - 1); r.free != 10<<30 {
+		t.Error("a byte is reported")
+	}
+}

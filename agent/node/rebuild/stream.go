@@ -1,0 +1,109 @@
+package rebuild
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ha/mysqlctl"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// streamer gives what copies with a tool. The node's own mysqld has no part in it, be
+// it up or not. What it has made can be opened and names its transactions, like what
+// CLONE makes: all that comes after is the same.
+func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
+	cleanUp := func() {}
+	if o.InPlace {
+		if err := rb.holdForCopy(ctx); err != nil {
+			return nil, nil, err
+		}
+		if err := rb.empty(ctx, o); err != nil {
+			rb.sup.Release()
+			return nil, nil, err
+		}
+		cleanUp = rb.sup.Release
+	}
+	return func(ctx context.Context, dir string, _ xtra.Progress) error {
+		rb.phase(raftfsm.CopyRunning)
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		watch := rb.newCopyWatch(cancel)
+		err := rb.cfg.Stream(ctx, o, dir, func(p mysqlctl.CloneProgress) {
+			if p.Stage == PhaseVerify { // all has come, whatever the donor does now
+				rb.phase(PhaseVerify)
+				return
+			}
+			watch.progress(p)
+		})
+		if ctx.Err() != nil && err != nil {
+			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+		}
+		rb.phase(PhaseVerify)
+		return err
+	}, cleanUp, nil
+}
+
+// copyWatch follows one copy: how fast it is, whether anything comes, whether it fits.
+type copyWatch struct {
+	rb     *Rebuilder
+	cancel context.CancelCauseFunc
+	told   time.Duration // of the last report
+	moved  time.Duration // when something last came
+	at     time.Duration // of the last rate
+	bytes  int64         // then
+	last   mysqlctl.CloneProgress
+}
+
+func (rb *Rebuilder) newCopyWatch(cancel context.CancelCauseFunc) *copyWatch {
+	now := rb.clock.Boottime()
+	return &copyWatch{rb: rb, cancel: cancel, told: now, moved: now, at: now}
+}
+
+func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
+	now := w.rb.clock.Boottime()
+	if p.Stage != w.last.Stage || p.Done != w.last.Done || p.Network != w.last.Network {
+		w.moved = now
+	}
+	w.last = p
+	first := w.bytes == 0
+	var rate int64 = -1
+	if d := now - w.at; d >= progressEvery || first {
+		if d > 0 {
+			rate = int64(float64(p.Done-w.bytes) / d.Seconds())
+		}
+		w.at, w.bytes = now, p.Done
+	}
+	w.rb.change(func(r *raftfsm.RebuildReport) {
+		r.Bytes, r.Total = p.Done, p.Estimate
+		switch {
+		case rate >= 0 && r.Rate > 0:
+			r.Rate = (r.Rate + rate) / 2
+		case rate > 0:
+			r.Rate = rate
+		}
+	})
+	if now-w.told <= progressEvery && !first {
+		return
+	}
+	w.told = now
+	w.rb.cfg.Trigger()
+	if now-w.moved > copyStall {
+		w.cancel(fmt.Errorf("nothing has come from the donor for %s", copyStall))
+	}
+	if first { // fail early by the estimate; xtra.Place.Take watches the disk from then on
+		if err := w.rb.place.CheckRoom(max(p.Estimate-p.Done, 0)); errors.Is(err, xtra.ErrNoRoom) {
+			w.cancel(fmt.Errorf("the copy does not fit: %w", err))
+		}
+	}
+}
+
+// cloned is progress of a copy by CLONE, whose threads may do much before more comes.
+func (w *copyWatch) cloned(p mysqlctl.CloneProgress) {
+	if p.Work != w.last.Work {
+		w.moved = w.rb.clock.Boottime()
+	}
+	w.progress(p)
+}

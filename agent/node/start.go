@@ -1,0 +1,138 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/agent/node/supervisor"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/xtra"
+)
+
+// takeCharge is what an agent does first: it ends what an earlier agent left in
+// the server, and fences a server that may be writable without a valid lease.
+func (n *Node) takeCharge(ctx context.Context) {
+	defer func() {
+		if n.fence.IsOpen() {
+			return
+		}
+		if n.cfg.Closed != nil {
+			n.cfg.Closed(false) // what an earlier agent left
+		}
+		n.fence.Leave()
+	}()
+	n.sup.Adopt(ctx)
+	n.rebuild.KillLeftoverServers(ctx)
+	if !n.md.Alive() {
+		return
+	}
+	epoch, left := n.lease.Remaining()
+	role := n.tokens.Now().Role
+	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
+	switch {
+	case err == nil && st.SuperReadOnly:
+		// The variable reads 1 while its SET still waits, but then that SET was
+		// an earlier agent's and its session has been ended: it reads 0.
+	case err != nil && role != lease.RolePrimary:
+		// It may be in its crash recovery. Once it answers it is looked at.
+	case left > 0:
+		n.fence.Arm()
+		n.log.Info("mysqld goes on serving under the lease", "epoch", epoch, "left", left)
+		n.fence.NotifyOpened(n.lease.Deadline())
+		n.fence.Lead(epoch)
+	case n.inMaintenance():
+	default:
+		n.log.Warn("mysqld may be writable and no lease lasts: fencing", "epoch", epoch)
+		n.fence.Arm()
+		n.fence.Enforce(ctx, false)
+	}
+}
+
+// tryStart prepares the data directory and starts mysqld. copying is true during a rebuild.
+func (n *Node) tryStart(ctx context.Context, copying bool) error {
+	// No copy is being made while one is half in place. What is there may look like a
+	// directory for a new server then.
+	if !copying || n.place.Interrupted() {
+		swapped, err := n.place.Recover()
+		if errors.Is(err, xtra.ErrAway) {
+			return fmt.Errorf("%s: nothing is started: %w", coded.CodeNotMounted, err)
+		}
+		if err != nil {
+			return fmt.Errorf("nothing is started before the data are in order: %w", err)
+		}
+		if swapped {
+			n.log.Info("an interrupted swap of the data was finished")
+			if err := n.tokens.SetRole(n.tokens.Now().Token, lease.RoleNone); err != nil {
+				return err
+			}
+		}
+	}
+	ok, err := n.md.Initialized()
+	if err != nil {
+		return err
+	}
+	if !ok {
+		if n.tokens.Now().Role == lease.RolePrimary {
+			return errors.New("the data of a former primary are gone")
+		}
+		if err := n.md.Initialize(ctx); err != nil {
+			return supervisor.StartFailed(err)
+		}
+		n.log.Info("data directory initialised", "dir", n.cfg.MysqlDir)
+	}
+	n.rebuild.InspectData()
+	uuid, err := n.md.ServerUUIDOnDisk()
+	if err != nil {
+		return err
+	}
+	n.fetchRows(ctx, uuid == "")
+	err = n.md.Start(ctx)
+	if errors.Is(err, mysqlctl.ErrRunning) { // started by somebody else meanwhile
+		_, err = n.md.Adopt(ctx)
+	} else if err != nil {
+		return supervisor.StartFailed(err)
+	}
+	if err == nil && uuid == "" {
+		// The data are a copy: a channel in them is the donor's, its relay logs
+		// were not copied, and it cannot be started or repointed (error 1872).
+		err = n.md.DiscardReceived(ctx)
+	}
+	return err
+}
+
+// onExit withdraws the node from clients after the process of mysqld has ended.
+func (n *Node) onExit(expected bool) {
+	n.fence.Disarm(n.fence.Armed())
+	if !expected {
+		n.log.Warn("mysqld exited")
+	}
+	n.fence.NotifyClosed(true)
+	n.fence.DropReader()
+	n.Trigger()
+}
+
+// inMaintenance reports whether the node is under maintenance. A deposed primary can be put under
+// maintenance while it is cut off and still writable: it is fenced first.
+func (n *Node) inMaintenance() bool {
+	return n.cfg.HandsOff != nil && n.cfg.HandsOff() && !n.fence.Served()
+}
+
+// onDead informs the cluster and withdraws the node from clients, without waiting for the dead process to
+// free its memory. onExit does the rest.
+func (n *Node) onDead() {
+	if !n.md.Alive() { // it was quick
+		return
+	}
+	n.log.Debug("mysqld is dead, and its process ends")
+	n.obs.SetCoreDumping(n.md.CoreDumping())
+	n.fence.NotifyClosed(true)
+	n.fence.DropReader()
+	n.Trigger()
+	if n.cfg.HangUp != nil {
+		n.cfg.HangUp()
+	}
+}

@@ -1,0 +1,138 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+)
+
+// This file is the only place that sends SIGKILL to a member's mysqld. A kill costs a crash recovery
+// and a cold cache, so it needs one of the reasons below. A slow statement or a refused login is none.
+
+// KillTimeout is how long a killed mysqld may take to free its memory.
+const KillTimeout = 10 * time.Second
+
+// PoisonTimeout limits the attempt to make a primary unable to acknowledge before it is killed.
+const PoisonTimeout = 100 * time.Millisecond
+
+// Killable is a server process that can be sent SIGKILL.
+type Killable interface {
+	PID() int
+	Kill(ctx context.Context) error
+}
+
+// KillReason says why a promise needs mysqld dead. docs/SAFETY.md explains each one.
+type KillReason string
+
+// The reasons.
+const (
+	// KillNotFenced is for a primary that may not serve and does not become read-only.
+	KillNotFenced KillReason = "not-fenced"
+	// KillNotSealed is for a server that a failover waits for and that gives no final position.
+	KillNotSealed KillReason = "not-sealed"
+	// KillShutdown is for a primary whose mysqld or host is stopping.
+	KillShutdown KillReason = "shutdown"
+	// KillGivenUp is for a node that `ha recover` has left behind.
+	KillGivenUp KillReason = "given-up"
+	// KillHung is for a mysqld that has long stopped answering, with a statement of the agent stuck in it.
+	KillHung KillReason = "hung"
+	// KillCrashed is for a mysqld that has crashed and is writing its core file.
+	KillCrashed KillReason = "crashed"
+	// KillStartTimeout is for a mysqld that has not come up within mysql.start_timeout.
+	KillStartTimeout KillReason = "start-timeout"
+	// KillReplaced is for a mysqld that is in the way of the rebuild that replaces its data.
+	KillReplaced KillReason = "replaced"
+)
+
+// KillReasons lists them all.
+var KillReasons = []KillReason{KillNotFenced, KillNotSealed, KillShutdown, KillGivenUp, KillHung, KillCrashed, KillStartTimeout, KillReplaced}
+
+// KillMessage is the message that the agent logs for each kill, with the attribute "reason".
+const KillMessage = "killing mysqld"
+
+var errMaintenance = errors.New("mysqld is not killed: the node is under maintenance")
+
+// KillFor kills mysqld with SIGKILL and waits until it is gone. The kill becomes an event, with the reason
+// and the cause.
+func (s *Supervisor) KillFor(ctx context.Context, reason KillReason, cause error) error {
+	pid := s.md.PID()
+	if pid == 0 {
+		return nil
+	}
+	// A process that is exiting already is only waited for.
+	if !s.IsDead() || s.md.CoreDumping() {
+		if s.cfg.InMaintenance() {
+			return errMaintenance
+		}
+		if s.kills.add(pid, killText(pid, reason, cause)) {
+			s.log.Warn(KillMessage, "pid", pid, "reason", reason, "cause", cause)
+		}
+	}
+	s.mu.Lock()
+	s.stopping = true
+	s.mu.Unlock()
+	return sendKill(ctx, s.md)
+}
+
+// PoisonAndKill is KillFor for a primary. It first makes the server unable to acknowledge, if that is
+// possible at once.
+func (s *Supervisor) PoisonAndKill(ctx context.Context, reason KillReason, cause error) error {
+	if s.cfg.InMaintenance() && s.md.Alive() {
+		return errMaintenance
+	}
+	poison, cancel := context.WithTimeout(ctx, PoisonTimeout)
+	_ = s.md.Poison(poison)
+	cancel()
+	return s.KillFor(ctx, reason, cause)
+}
+
+// KillUntilGone repeats PoisonAndKill until no mysqld is running or starting. Call KeepDown first.
+func (s *Supervisor) KillUntilGone(ctx context.Context, reason KillReason, cause error) error {
+	for {
+		if err := s.PoisonAndKill(ctx, reason, cause); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		starting, changed := s.starting, s.changed
+		s.mu.Unlock()
+		if !starting && !s.md.Alive() {
+			return nil
+		}
+		select { // a start was under way: it may bring one up yet
+		case <-changed:
+		case <-time.After(PoisonTimeout):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// KillWithoutAgent kills the mysqld of a primary whose host is stopping and whose agent does not
+// answer. The next agent that starts on dataDir records the event.
+func KillWithoutAgent(ctx context.Context, md Killable, dataDir string, cause error) error {
+	text := killText(md.PID(), KillShutdown, cause)
+	if err := sendKill(ctx, md); err != nil {
+		return err
+	}
+	_ = nodeutil.WriteDurably(killFile(dataDir), text) // a full disk must not fail the shutdown
+	return nil
+}
+
+// KillTemporary ends a temporary server, which serves nobody and whose data are deleted. That is no event.
+func KillTemporary(ctx context.Context, md Killable) error { return sendKill(ctx, md) }
+
+func sendKill(ctx context.Context, md Killable) error {
+	ctx, cancel := context.WithTimeout(ctx, KillTimeout)
+	defer cancel()
+	return md.Kill(ctx)
+}
+
+// killText is the text of the event. It has the time, because the event may be recorded much later.
+func killText(pid int, reason KillReason, cause error) string {
+	why := strings.ReplaceAll(cause.Error(), "\n", "; ")
+	return fmt.Sprintf("mysqld was killed (%s) at %s, process %d: %s", reason, time.Now().UTC().Format(time.RFC3339), pid, why)
+}

@@ -1,0 +1,156 @@
+package supervisor
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+)
+
+const (
+	// killFilePrefix begins the name of each file in the agent's data directory that holds a kill which
+	// is not an event yet.
+	killFilePrefix = "killed-"
+	// recordPause comes before each attempt to record a kill: a failover that it is part of goes first.
+	recordPause = time.Second
+	// maxUnrecorded kills are kept while no coordinator answers. Later ones are in the log only.
+	maxUnrecorded = 100
+	// saveWait is how long an agent that stops waits for its disk to store a kill.
+	saveWait = time.Second
+)
+
+// killLog turns kills into events of the cluster. A node that kills is often cut off or about to
+// stop, so each kill is kept in a file until a coordinator has taken it.
+type killLog struct {
+	dir  string
+	log  *slog.Logger
+	wake chan struct{}
+
+	mu      sync.Mutex
+	lastPID int
+	queue   []unrecorded
+}
+
+type unrecorded struct {
+	text, file string
+	saved      chan struct{} // closed when the write of the file has ended, well or not
+}
+
+func killFile(dir string) string {
+	return filepath.Join(dir, fmt.Sprintf("%s%020d", killFilePrefix, time.Now().UnixNano()))
+}
+
+// openKillLog reads the kills that earlier agents could not record.
+func openKillLog(dir string, log *slog.Logger) *killLog {
+	k := &killLog{dir: dir, log: log, wake: make(chan struct{}, 1)}
+	saved := make(chan struct{})
+	close(saved)
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), killFilePrefix) {
+			continue
+		}
+		file := filepath.Join(dir, e.Name())
+		if text, err := os.ReadFile(file); err == nil && len(text) > 0 {
+			k.queue = append(k.queue, unrecorded{string(text), file, saved})
+		} else if err == nil { // the disk was full
+			_ = os.Remove(file)
+		}
+	}
+	return k
+}
+
+// add queues a kill, and returns false if that process was killed already. It does not wait for the
+// disk, which may hang.
+func (k *killLog) add(pid int, text string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if pid == k.lastPID {
+		return false
+	}
+	k.lastPID = pid
+	if len(k.queue) >= maxUnrecorded {
+		return true
+	}
+	u := unrecorded{text, killFile(k.dir), make(chan struct{})}
+	k.queue = append(k.queue, u)
+	go func() {
+		defer close(u.saved)
+		if err := nodeutil.WriteDurably(u.file, u.text); err != nil {
+			k.log.Warn("a kill is not stored: its event is lost if the agent stops first", "err", err)
+		}
+	}()
+	nodeutil.Signal(k.wake)
+	return true
+}
+
+func (k *killLog) oldest() (unrecorded, bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.queue) == 0 {
+		return unrecorded{}, false
+	}
+	return k.queue[0], true
+}
+
+// run gives the kills to record, in order, until ctx ends.
+func (k *killLog) run(ctx context.Context, record func(context.Context, string) error) error {
+	for ctx.Err() == nil {
+		u, ok := k.oldest()
+		if !ok {
+			select {
+			case <-k.wake:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if !nodeutil.Sleep(ctx, recordPause) {
+			break
+		}
+		limited, cancel := context.WithTimeout(ctx, nodeutil.SendTimeout)
+		err := record(limited, u.text)
+		cancel()
+		if err != nil {
+			continue
+		}
+		select {
+		case <-u.saved:
+		case <-ctx.Done():
+		}
+		_ = os.Remove(u.file)
+		k.mu.Lock()
+		k.queue = k.queue[1:]
+		k.mu.Unlock()
+	}
+	return ctx.Err()
+}
+
+// flush waits a moment for the files that are still being written.
+func (k *killLog) flush() {
+	k.mu.Lock()
+	queue := k.queue
+	k.mu.Unlock()
+	late := time.NewTimer(saveWait)
+	defer late.Stop()
+	for _, u := range queue {
+		select {
+		case <-u.saved:
+		case <-late.C:
+			return
+		}
+	}
+}
+
+// RecordKills passes each kill to record, in order, until ctx ends.
+func (s *Supervisor) RecordKills(ctx context.Context, record func(context.Context, string) error) error {
+	return s.kills.run(ctx, record)
+}
+
+// Flush waits briefly until the kills that are not recorded yet are on disk.
+func (s *Supervisor) Flush() { s.kills.flush() }

@@ -1,0 +1,160 @@
+package supervisor
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"ha/agent/node/lease"
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+const (
+	// StopReportedFor is how long reports tell of it.
+	StopReportedFor = time.Minute
+	// poisonQuickly is for the try to keep a server that is stopping from answering those
+	// that wait: it does so 2 ms after it was told to stop where no acker is attached.
+	poisonQuickly = 20 * time.Millisecond
+	// lastWords is what it has then to answer whoever told it.
+	lastWords = 2 * time.Millisecond
+)
+
+// stopped is what is known of the last time that somebody told mysqld to end.
+type stopped struct {
+	mu    sync.Mutex
+	by    string
+	at    time.Duration
+	ends  bool   // it has been told, and is not gone yet
+	left  bool   // it was stopped as a replica, and has not been connected since
+	reign uint64 // the last one whose mysqld has ended
+	letGo bool   // it answered commits then that nobody had acknowledged
+}
+
+func (s *stopped) note(by string, at time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.by, s.at, s.ends = by, at, true
+}
+
+func (s *stopped) ended() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ends = false
+}
+
+// ShuttingDown reports whether mysqld was told to stop, by anyone, and has not exited yet.
+func (s *Supervisor) ShuttingDown() bool {
+	s.mu.Lock()
+	stopping := s.stopping
+	s.mu.Unlock()
+	s.stopped.mu.Lock()
+	defer s.stopped.mu.Unlock()
+	return stopping || s.stopped.ends
+}
+
+// leaves notes that mysqld ends before its source.
+func (s *stopped) leaves() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.left = true
+}
+
+// Problems returns the problems that result from stopping mysqld. receiving reports whether mysqld is
+// connected to its source.
+func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
+	kept, isKept := s.stoppedProblem()
+	if isKept {
+		out = append(out, kept)
+	}
+	receives := receiving()
+	s.stopped.mu.Lock()
+	defer s.stopped.mu.Unlock()
+	s.stopped.left = s.stopped.left && (s.stopped.ends || !receives)
+	if ago := s.clock.Boottime() - s.stopped.at; !isKept && s.stopped.by != "" && ago < StopReportedFor {
+		out = append(out, raftfsm.Problem{Code: coded.CodeStopped, Text: "somebody stopped mysqld " + ago.Round(time.Second).String() + " ago (" + s.stopped.by + ")"})
+	}
+	stored := s.tokens.Now()
+	if stored.Role != lease.RolePrimary {
+		if s.stopped.left {
+			out = append(out, raftfsm.Problem{Code: coded.CodeLeftFirst, Text: "mysqld was stopped while it replicated, and is not connected yet"})
+		}
+		return out
+	}
+	if s.stopped.reign != stored.Reign && s.IsDead() { // a reign ends with its mysqld
+		s.stopped.reign, s.stopped.letGo = stored.Reign, s.md.LetGo()
+	}
+	if s.stopped.reign == stored.Reign && s.stopped.letGo { // also when it has been started again
+		out = append(out, raftfsm.Problem{Code: coded.CodeLetGo, Text: "when it was stopped mysqld answered commits that no replica had acknowledged"})
+	}
+	return out
+}
+
+// WatchShutdown kills a mysqld that is told to shut down while mustKill is true. A primary's shutdown
+// takes seconds, and answers OK to unacknowledged commits once too few ackers are attached. After a kill
+// the cluster sees an ordinary crash, before any acker is sealed. onProcess is called first for each new
+// process.
+func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.Context), mustKill func() bool) error {
+	defer s.poisoning.Wait()
+	if !s.md.Alive() && s.md.WasStopped() != "" { // with the whole host, perhaps
+		s.NoteReplicaStopped()
+	}
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		starting, changed := s.starting, s.changed
+		s.mu.Unlock()
+		if starting || !s.md.Alive() {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		exited := s.md.Exited()
+		onProcess(ctx)
+		if by := s.md.AwaitStop(ctx); by != "" {
+			s.stopped.note(by, s.clock.Boottime())
+			if mustKill() && !s.cfg.InMaintenance() {
+				s.killStopping(ctx, by)
+			} else {
+				s.NoteReplicaStopped()
+				s.log.Warn("somebody stops mysqld", "how", by)
+				s.cfg.Trigger()
+			}
+		}
+		select {
+		case <-exited:
+			s.stopped.ended()
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// NoteReplicaStopped records that mysqld was stopped, if it is a replica. Its source may complete
+// unacknowledged commits after that, which this node cannot see.
+func (s *Supervisor) NoteReplicaStopped() {
+	if s.tokens.Now().Role == lease.RoleReplica {
+		s.stopped.leaves()
+	}
+}
+
+// killStopping kills a primary that has begun to shut down.
+func (s *Supervisor) killStopping(ctx context.Context, by string) {
+	quick, cancel := context.WithTimeout(ctx, poisonQuickly)
+	poisoned := make(chan error, 1)
+	s.poisoning.Go(func() { poisoned <- s.md.Poison(quick) })
+	select {
+	case err := <-poisoned:
+		if err == nil {
+			time.Sleep(lastWords)
+		}
+	case <-quick.Done(): // it ends with its server
+	}
+	cancel()
+	cause := fmt.Errorf("a primary that stops (%s) would answer commits that nobody has acknowledged", by)
+	if err := s.KillFor(ctx, KillShutdown, cause); err != nil {
+		s.log.Error("mysqld not ended", "err", err)
+	}
+}

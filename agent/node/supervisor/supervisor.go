@@ -1,0 +1,471 @@
+// Package supervisor starts, stops and kills mysqld, and tracks the state of its process.
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/bits"
+	"sync"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+const (
+	restartFirst = time.Second      // before the first restart that follows a failed one
+	restartMost  = 30 * time.Second // between two
+	RestartReset = time.Minute      // up for that long, a mysqld is not crash-looping
+	// maintenanceDelay is how long a node may take to hear that a person has it now, who then ends its mysqld.
+	maintenanceDelay = 300 * time.Millisecond
+	AdoptTimeout     = 5 * time.Second
+	ownSessions      = time.Second // to end the sessions of an earlier agent
+)
+
+// Server is the part of mysqld that the supervisor uses.
+type Server interface {
+	Killable
+	Adopt(ctx context.Context) (found bool, err error) // connects to a server that already runs
+	KillOwnSessions(ctx context.Context) error
+	// Starting returns a context for a start, which may outlast d while the server makes progress.
+	Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+
+	Alive() bool
+	Dead() <-chan struct{} // closed when the server does nothing any more, which may be before Exited
+	CheckDead()
+	Exited() <-chan struct{}
+	CoreDumping() bool
+
+	Poison(ctx context.Context) error   // makes it unable to acknowledge commits
+	Stop(ctx context.Context) error     // clean shutdown
+	StopFast(ctx context.Context) error // shutdown of a server whose data will be replaced
+	// AwaitStop returns who asked mysqld to shut down, or "" if it exited without such a request.
+	AwaitStop(ctx context.Context) (by string)
+	WasStopped() (by string) // who shut down the previous process
+	LetGo() bool             // whether that shutdown completed commits that no replica had acknowledged
+}
+
+// Config configures a [Supervisor]. All callbacks are required, and run without its locks.
+type Config struct {
+	Server       Server // nil on a witness
+	Tokens       *lease.Tokens
+	Clock        lease.Clock
+	Log          *slog.Logger
+	DataDir      string // the agent's
+	StartTimeout time.Duration
+
+	// InMaintenance reports whether mysqld must be neither started nor killed.
+	InMaintenance func() bool
+	// Start makes one attempt to start mysqld. AfterStart follows it, whatever the result.
+	Start      func(context.Context) error
+	AfterStart func()
+	// OnAdopt is called when a running mysqld answers, before it counts as up.
+	OnAdopt func()
+	// OnDead is called when mysqld is dead, and OnExit when its process is gone.
+	OnDead func()
+	OnExit func(expected bool)
+	// Trigger requests a report.
+	Trigger func()
+}
+
+// Supervisor tracks whether mysqld runs, and alone decides when it starts. An order that needs
+// mysqld asks and waits. It may give up waiting while the start continues.
+type Supervisor struct {
+	cfg    Config
+	md     Server
+	tokens *lease.Tokens
+	clock  lease.Clock
+	log    *slog.Logger
+
+	kills     *killLog
+	stopped   stopped
+	poisoning sync.WaitGroup
+
+	mu       sync.Mutex
+	up       bool // SQL has answered since this mysqld was started or found
+	starting bool
+	held     bool   // nobody may start it: its data are being swapped
+	down     bool   // nor ever again: somebody has stopped it, or the host is being stopped
+	ended    bool   // for that latter reason
+	ordered  bool   // an order wants it up, whatever the role
+	failed   uint64 // attempts that failed, ever
+	inRow    uint64 // and since the last that did not
+	err      error  // why it is not up; while it starts, why the last attempt failed
+	upSince  time.Duration
+	began    time.Duration // the attempt that lasts
+	stopping bool          // its end is wanted: no news
+	changed  chan struct{}
+	wake     chan struct{}
+}
+
+// New returns a supervisor. It does not touch mysqld.
+func New(cfg Config) *Supervisor {
+	s := &Supervisor{cfg: cfg, md: cfg.Server, tokens: cfg.Tokens, clock: cfg.Clock, log: cfg.Log,
+		kills: openKillLog(cfg.DataDir, cfg.Log), changed: make(chan struct{}), wake: make(chan struct{}, 1)}
+	s.down = s.StoppedBy() != ""
+	return s
+}
+
+// change changes the state and tells all who wait for it.
+func (s *Supervisor) change(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// State returns the state of mysqld, without regard to whether it answers now.
+func (s *Supervisor) State() (raftfsm.MysqldState, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.starting:
+		return raftfsm.MysqldStarting, s.err
+	case !s.md.Alive():
+		return raftfsm.MysqldDown, s.err
+	case s.up:
+		return raftfsm.MysqldRunning, nil
+	case s.tokens.Now().Role == lease.RolePrimary:
+		return raftfsm.MysqldHung, s.err
+	case s.inRow == 0 && !errors.As(s.err, new(unmanagedError)):
+		return raftfsm.MysqldStarting, nil // found alive in its crash recovery
+	}
+	return raftfsm.MysqldStarting, s.err
+}
+
+// RefusedFromStart returns the error with which a running mysqld has refused every login of this agent, or
+// nil.
+func (s *Supervisor) RefusedFromStart() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.up || s.starting || !mysqlctl.Answered(s.err) || !s.md.Alive() {
+		return nil
+	}
+	return s.err
+}
+
+// StartingFor returns how long the current start has lasted, or 0 if there is none.
+func (s *Supervisor) StartingFor() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.starting {
+		return 0
+	}
+	return s.clock.Boottime() - s.began
+}
+
+// IsUp reports whether mysqld runs and has answered once.
+func (s *Supervisor) IsUp() bool {
+	state, _ := s.State()
+	return state == raftfsm.MysqldRunning
+}
+
+// startError marks a failure to initialize or start mysqld.
+type startError struct{ error }
+
+func (e startError) Unwrap() error { return e.error }
+
+// StartFailed marks err as a failure to initialize or start mysqld, for [reportError].
+func StartFailed(err error) error { return startError{err} }
+
+// ReportError records in a report why mysqld is not running. While mysqld is starting, any error
+// but its exit is that of the previous attempt.
+func ReportError(r *raftfsm.Report, err error) {
+	r.MysqldErr = err.Error()
+	failed := errors.As(err, new(startError))
+	if failed {
+		r.MysqldErr = raftfsm.StartFailedText(err)
+	}
+	if r.Mysqld == raftfsm.MysqldDown && failed || r.Mysqld == raftfsm.MysqldStarting && !errors.Is(err, ErrExited) {
+		r.StartError = &raftfsm.StartError{Text: raftfsm.ShortStartError(r.MysqldErr)}
+	}
+}
+
+// unmanagedError is about a mysqld that was there before its agent, with its process id.
+type unmanagedError int
+
+func (e unmanagedError) Error() string {
+	return fmt.Sprintf("one that somebody else has started runs on its data already (process %d): stop it, and keep the init system from starting it (systemctl disable --now mysql)", int(e))
+}
+
+// Adopt connects to a mysqld that is already running, if there is one.
+func (s *Supervisor) Adopt(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, AdoptTimeout)
+	defer cancel()
+	found, err := s.md.Adopt(ctx)
+	if found && mysqlctl.Denied(err) && s.tokens.Now().Role == lease.RoleNone {
+		err = startError{unmanagedError(s.md.PID())}
+	}
+	if found && err == nil {
+		s.cfg.OnAdopt()
+		own, cancel := context.WithTimeout(ctx, ownSessions)
+		err = s.md.KillOwnSessions(own)
+		cancel()
+	}
+	s.change(func() {
+		s.up, s.err = found && err == nil, err
+		if s.up || found && s.upSince == 0 {
+			s.upSince = s.clock.Boottime()
+		}
+	})
+	if found && err == nil {
+		s.log.Info("mysqld found running", "pid", s.md.PID())
+	}
+}
+
+// Run starts mysqld whenever that is allowed, and notices when it exits.
+func (s *Supervisor) Run(ctx context.Context) error {
+	fails := 0
+	for ctx.Err() == nil {
+		up := s.IsUp()
+		switch {
+		case s.md.Alive() && !up: // found, but SQL does not answer yet
+			if s.Adopt(ctx); !s.IsUp() {
+				s.waitFor(ctx, s.md.Exited(), restartFirst)
+			}
+		case up:
+			select {
+			case <-s.md.Dead():
+				s.cfg.OnDead()
+			case <-ctx.Done():
+			}
+			select {
+			case <-s.md.Exited():
+				fails = s.exited(fails)
+				if fails == 0 { // else it is waited anyway
+					s.waitFor(ctx, nil, maintenanceDelay)
+				}
+			case <-ctx.Done():
+			}
+		case s.cfg.InMaintenance(): // a person may start it, and ends that some day
+			s.waitFor(ctx, nil, ManualStartEvery)
+			_, _ = s.md.Adopt(ctx)
+		case !s.mayStart():
+			s.waitFor(ctx, nil, 0)
+		case s.backoff(fails) > 0 && !s.orderedUp():
+			if woken := s.waitFor(ctx, nil, s.backoff(fails)); woken && !s.orderedUp() || s.cfg.InMaintenance() || !s.mayStart() {
+				continue // it may be another matter now whether it may start
+			}
+			fallthrough
+		default:
+			if s.start(ctx) {
+				continue
+			}
+			fails++
+		}
+	}
+	return ctx.Err()
+}
+
+func (s *Supervisor) backoff(fails int) time.Duration {
+	if fails == 0 {
+		return 0
+	}
+	return min(restartFirst<<min(fails-1, 10), restartMost)
+}
+
+// waitFor waits for a wake, for ch or for d (0: for ever); true if woken.
+func (s *Supervisor) waitFor(ctx context.Context, ch <-chan struct{}, d time.Duration) bool {
+	var after <-chan time.Time
+	if d > 0 {
+		t := time.NewTimer(d)
+		defer t.Stop()
+		after = t.C
+	}
+	select {
+	case <-s.wake:
+		return true
+	case <-ch:
+	case <-after:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+func (s *Supervisor) orderedUp() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ordered
+}
+
+// mayStart: a mysqld that was never opened as primary is started by the agent
+// itself; a former primary only by an order, as its last transactions may have
+// to be cut off before they are recovered.
+func (s *Supervisor) mayStart() bool {
+	role := s.tokens.Now().Role
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.held && !s.down && (s.ordered || role != lease.RolePrimary)
+}
+
+// exited takes note of mysqld's end. One that was up for long, or was ended by
+// the agent itself, is no failure to be backed off from.
+func (s *Supervisor) exited(fails int) int {
+	now := s.clock.Boottime()
+	var wanted bool
+	s.change(func() {
+		wanted = s.stopping
+		switch {
+		case now-s.upSince > RestartReset:
+			fails = 0
+		case !wanted:
+			fails++
+		}
+		s.up, s.stopping = false, false
+		s.upSince, s.err = 0, ErrExited
+	})
+	s.cfg.OnExit(wanted)
+	return fails
+}
+
+// start makes one attempt, and says whether it did not fail.
+func (s *Supervisor) start(ctx context.Context) bool {
+	held := false
+	s.change(func() {
+		if held = s.held; held { // since it was looked at
+			return
+		}
+		s.starting, s.up, s.stopping = true, false, false
+		s.began = s.clock.Boottime()
+		if s.inRow == 0 { // else it says why the last attempt failed, until one does not
+			s.err = nil
+		}
+	})
+	if held {
+		return true
+	}
+	s.cfg.Trigger()
+	limited, cancel := s.md.Starting(ctx, s.cfg.StartTimeout)
+	err := s.startUnlessStopped(limited)
+	late := limited.Err() != nil
+	cancel()
+	// After any other failure, and if it refuses the agent, it is adopted when that is possible.
+	if err != nil && late && ctx.Err() == nil && !mysqlctl.Answered(err) {
+		err = errors.Join(err, s.KillFor(ctx, KillStartTimeout, err))
+	}
+	s.change(func() {
+		s.starting, s.ordered = false, false
+		if err == nil {
+			s.up, s.upSince = true, s.clock.Boottime()
+			s.inRow, s.err = 0, nil
+			return
+		}
+		s.failed++
+		s.inRow++
+		// A mysqld that never starts is announced each time the number of
+		// attempts doubles.
+		if bits.OnesCount64(s.inRow) == 1 && ctx.Err() == nil {
+			s.log.Warn("mysqld does not start", "attempts", s.inRow, "err", err)
+		}
+		s.err = err
+	})
+	s.cfg.AfterStart()
+	s.cfg.Trigger()
+	return err == nil
+}
+
+func (s *Supervisor) startUnlessStopped(ctx context.Context) error {
+	s.mu.Lock()
+	down := s.down
+	s.mu.Unlock()
+	if down { // it was stopped after mayStart
+		return errKeptDown
+	}
+	return s.cfg.Start(ctx)
+}
+
+// EnsureUp starts mysqld for an order if it is down. It waits until mysqld is up, the attempt has failed,
+// or ctx ends.
+func (s *Supervisor) EnsureUp(ctx context.Context) error {
+	first := true
+	var failed uint64
+	for {
+		if s.IsUp() {
+			return nil
+		}
+		s.mu.Lock()
+		if first {
+			failed, first = s.failed, false
+			s.ordered = true
+			nodeutil.Signal(s.wake)
+		}
+		err, changed, now, down := s.err, s.changed, s.failed, s.down
+		s.mu.Unlock()
+		if down || s.cfg.InMaintenance() {
+			return errKeptDown
+		}
+		if now > failed {
+			return fmt.Errorf("start mysqld: %w", err)
+		}
+		if s.IsUp() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for mysqld: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// Hold prevents starts of mysqld until Release. It waits for a start that is in progress.
+func (s *Supervisor) Hold(ctx context.Context) error {
+	return s.betweenStarts(ctx, func() { s.held = true })
+}
+
+// betweenStarts waits until no start of mysqld is under way, and changes the state then.
+func (s *Supervisor) betweenStarts(ctx context.Context, change func()) error {
+	for {
+		s.mu.Lock()
+		starting, changed := s.starting, s.changed
+		if !starting {
+			change()
+		}
+		s.mu.Unlock()
+		if !starting {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// Release undoes Hold.
+func (s *Supervisor) Release() {
+	s.change(func() { s.held = false })
+	nodeutil.Signal(s.wake)
+}
+
+// UpSince returns when mysqld was started or found, on the boot clock.
+func (s *Supervisor) UpSince() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.upSince
+}
+
+var ErrExited = errors.New(raftfsm.MysqldExitedText)
+
+// IsDead reports whether mysqld has stopped working. Its process may still be exiting.
+func (s *Supervisor) IsDead() bool {
+	select {
+	case <-s.md.Dead():
+		return true
+	default:
+		return false
+	}
+}
+
+// CheckDead checks whether an unresponsive mysqld is dead. Not every kernel announces that.
+func (s *Supervisor) CheckDead() {
+	if !s.IsDead() {
+		s.md.CheckDead()
+	}
+}

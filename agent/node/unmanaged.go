@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+)
+
+const (
+	// unmanagedShutdown is how long a mysqld that somebody else has started may take to shut down.
+	unmanagedShutdown = time.Minute
+	// unmanagedRetry is how often it is checked whether such a mysqld can be restarted now.
+	unmanagedRetry = 250 * time.Millisecond
+)
+
+// restartUnmanaged restarts a mysqld that an operator, a package or an init system has started. It lacks
+// the options and plugins that ha needs to replicate and to rebuild. The function returns when the running
+// mysqld is the agent's own, has exited, or serves as the primary.
+func (n *Node) restartUnmanaged(ctx context.Context) {
+	for pid := n.md.PID(); pid != 0 && n.md.PID() == pid && !n.md.Ours() && !n.fence.IsOpen(); {
+		// A server that does not let the agent in is not a member's, unless the role says so.
+		member := n.sup.IsUp() || n.tokens.Now().Role == lease.RoleReplica
+		if member && !n.inMaintenance() && n.terminateUnmanaged(ctx) || !nodeutil.Sleep(ctx, unmanagedRetry) {
+			return
+		}
+	}
+}
+
+// terminateUnmanaged shuts the server down and has it started again. It returns false if that is not safe
+// yet.
+func (n *Node) terminateUnmanaged(ctx context.Context) bool {
+	up := n.sup.IsUp()
+	if up { // otherwise an order may hold the turn while it waits for mysqld
+		if !n.exec.lockTurn(ctx) {
+			return false
+		}
+		defer n.exec.unlockTurn()
+	}
+	if n.md.Ours() || n.fence.IsOpen() { // changed while it waited for its turn
+		return true
+	}
+	if up && n.obs.MayBePrimary() { // a shutdown would answer OK to commits that wait
+		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
+		defer cancel()
+		if n.fence.Armed() != 0 || n.fence.SetReadOnly(limited) != nil {
+			return false
+		}
+	}
+	n.log.Warn("mysqld was started by somebody else: it is restarted, with the settings that ha needs", "pid", n.md.PID())
+	// A former primary needs no order for this start: its last transactions are recovered already.
+	n.sup.ExpectRestart()
+	ctx, cancel := context.WithTimeout(ctx, unmanagedShutdown)
+	defer cancel()
+	if err := n.md.Terminate(ctx); err != nil {
+		n.log.Warn("mysqld does not shut down", "err", err)
+	}
+	return true
+}

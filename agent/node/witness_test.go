@@ -1,0 +1,40 @@
+package node
+
+import (
+	"context"
+	"testing"
+
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// resettable is a log that notes whether it was reset.
+type resettable struct {
+	LogKeeper
+	reset bool
+}
+
+func (*resettable) Fill(*raftfsm.Report)                               {}
+func (*resettable) Position() (gtid.Set, string)                       { return gtid.Set{}, "" }
+func (*resettable) Seal() error                                        { return nil }
+func (*resettable) PutAside(gtid.Set, string, func() error) error      { return nil }
+func (*resettable) Follow(context.Context, raftfsm.Source, bool) error { return nil }
+func (l *resettable) BeginAnew(gtid.Set) error                         { l.reset = true; return nil }
+
+// An order of an epoch that is over does not reset the log that a later one may rest on.
+func TestLateOrderKeepsTheLog(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		log := &resettable{}
+		b.cfg.Mysqld, b.cfg.Keeper = nil, log
+		n, err := New(b.cfg)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		defer n.Close()
+		b.co.grant.Epoch = 2
+		o := raftfsm.Order{Token: raftfsm.Token{Epoch: 1}, Op: raftfsm.OpFollow, Source: &raftfsm.Source{}, Discard: true}
+		if err := n.exec.onLog(b.t.Context(), o, &raftfsm.Answer{}); err == nil || log.reset {
+			b.t.Errorf("the log was reset: %t (%v)", log.reset, err)
+		}
+	})
+}
