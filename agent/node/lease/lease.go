@@ -45,6 +45,7 @@ type leaseFile struct {
 // leaseFileSize: the file is written over in one piece, padded with blanks.
 const leaseFileSize = 256
 
+// BootID returns the ID of the current boot of the host.
 func BootID() (string, error) {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return strings.TrimSpace(string(b)), err

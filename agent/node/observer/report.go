@@ -166,7 +166,7 @@ func (o *Observer) ReportNow(ctx context.Context) {
 	_, _ = o.send(ctx, r, at) // else the next report does
 }
 
-// Report is the last report that was made.
+// LastReport returns the last report that was made.
 func (o *Observer) LastReport() raftfsm.Report {
 	o.mu.Lock()
 	defer o.mu.Unlock()

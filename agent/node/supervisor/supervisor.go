@@ -19,11 +19,13 @@ import (
 const (
 	restartFirst = time.Second      // before the first restart that follows a failed one
 	restartMost  = 30 * time.Second // between two
-	RestartReset = time.Minute      // up for that long, a mysqld is not crash-looping
-	// maintenanceDelay is how long a node may take to hear that a person has it now, who then ends its mysqld.
+	// RestartReset is how long mysqld must stay up not to count as crash-looping.
+	RestartReset = time.Minute
+	// maintenanceDelay is how long a node may take to learn of maintenance in which an operator stops mysqld.
 	maintenanceDelay = 300 * time.Millisecond
-	AdoptTimeout     = 5 * time.Second
-	ownSessions      = time.Second // to end the sessions of an earlier agent
+	// AdoptTimeout limits connecting to a mysqld that is already running.
+	AdoptTimeout = 5 * time.Second
+	ownSessions  = time.Second // to end the sessions of an earlier agent
 )
 
 // Server is the part of mysqld that the supervisor uses.
@@ -451,6 +453,7 @@ func (s *Supervisor) UpSince() time.Duration {
 	return s.upSince
 }
 
+// ErrExited is the reason reported for a mysqld that has exited.
 var ErrExited = errors.New(raftfsm.MysqldExitedText)
 
 // IsDead reports whether mysqld has stopped working. Its process may still be exiting.
