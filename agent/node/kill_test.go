@@ -59,6 +59,9 @@ func TestOnlyTheGateKills(t *testing.T) {
 			if !ok || sel.Sel.Name != "Kill" && sel.Sel.Name != "SIGKILL" {
 				return true
 			}
+			if field, ok := sel.X.(*ast.SelectorExpr); ok && field.Sel.Name == "flavor" {
+				return true // the text of the KILL statement
+			}
 			switch pkg, _ := sel.X.(*ast.Ident); {
 			case name == mayKill[0]:
 				inGate++
