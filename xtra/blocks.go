@@ -10,17 +10,17 @@ import (
 	"io"
 )
 
-// A stream can carry, instead of files, the output of a program, whose length nobody
-// knows before its end: in blocks, with notes between them.
+// blockName names the entries of a stream that carries a program's output instead of files.
+// The length of the output is not known in advance, so it is sent in blocks.
 const blockName = "block"
 
-// Digest counts and sums up what is written to it. Its zero value is that of nothing.
+// Digest counts and hashes the bytes written to it. The zero value is ready to use.
 type Digest struct {
 	sum   hash.Hash
 	bytes int64
 }
 
-// Sum is what a Digest has seen.
+// Sum is the length and SHA-256 of some data.
 type Sum struct {
 	Bytes  int64  `json:"bytes"`
 	SHA256 string `json:"sha256"`
@@ -34,7 +34,7 @@ func (d *Digest) Write(p []byte) (int, error) {
 	return d.sum.Write(p)
 }
 
-// Sum gives what has been written so far.
+// Sum returns the length and hash of the bytes written so far.
 func (d *Digest) Sum() Sum {
 	_, _ = d.Write(nil)
 	return Sum{d.bytes, hex.EncodeToString(d.sum.Sum(nil))}
@@ -49,9 +49,8 @@ func (s *Sender) Block(p []byte) error {
 	return err
 }
 
-// ReceiveBlocks writes the blocks of a stream to out and gives their sum and the text
-// of the end note; note and progress are as those of Receive. ErrCutShort if the
-// stream has no end: what was written until then is worth nothing.
+// ReceiveBlocks writes the blocks of a stream to out and returns their Sum and the end note.
+// note and progress are as for Receive. After ErrCutShort the output must be discarded.
 func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(kind string, text []byte) error, progress func(n int64)) (Sum, []byte, error) {
 	var got Digest
 	end, err := receive(in, note, func(_ *tar.Header, r io.Reader) error {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// Replace writes a file beside its place first, so that nobody reads half of one.
+// Replace writes a file through a temporary one, so that readers never see a partial file.
 func Replace(path string, text []byte, mode fs.FileMode) error {
 	if err := os.WriteFile(path+".tmp", text, mode); err != nil {
 		return err
@@ -16,8 +16,7 @@ func Replace(path string, text []byte, mode fs.FileMode) error {
 	return os.Rename(path+".tmp", path)
 }
 
-// Copy makes one file of another's contents, and has it on the disk. If there is one it fails with
-// os.O_EXCL, and takes its place with os.O_TRUNC.
+// Copy copies and syncs a file. Pass os.O_EXCL as old to fail if to exists, or os.O_TRUNC to overwrite it.
 func Copy(from, to string, old int, mode fs.FileMode) error {
 	in, err := os.Open(from)
 	if err != nil {
@@ -32,13 +31,13 @@ func Copy(from, to string, old int, mode fs.FileMode) error {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// ReplaceDurably writes a file that is there with all of its text after a crash, or as it was.
+// ReplaceDurably replaces a file so that a crash leaves either the old or the new contents.
 func ReplaceDurably(path string, text []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // in vain once it is renamed
+	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err

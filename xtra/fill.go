@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Fill puts the data in from, a directory below Beside(x), where there are none yet.
-// Nothing else is replaced: an agent may have come first.
+// Fill moves the data in from, a directory below Beside(x), into an empty or missing data
+// directory. It never replaces data, because an agent may have created some meanwhile.
 func (p Place) Fill(from string) error {
 	if !p.Inside() {
 		if err := unix.Rename(from, p.Real()); err != nil { // os.Rename replaces no directory
@@ -23,7 +23,7 @@ func (p Place) Fill(from string) error {
 		return p.syncParent()
 	}
 	if names, err := p.Contents(); err != nil || len(names) > 0 {
-		return errors.Join(err, fmt.Errorf("%s has got %s meanwhile", p.DataDir, names))
+		return errors.Join(err, fmt.Errorf("%s is no longer empty: it contains %s", p.DataDir, names))
 	}
 	name, err := filepath.Rel(p.hidden(""), from)
 	if err != nil {
@@ -32,29 +32,28 @@ func (p Place) Fill(from string) error {
 	return p.exchange(move{In: name})
 }
 
-// TakeBack undoes a Fill that was interrupted. An interrupted swap is an error: the data
-// are there, and an agent finishes it.
+// TakeBack undoes an interrupted Fill. It fails on an interrupted swap, which the agent must finish.
 func (p Place) TakeBack() error {
-	m, found, err := p.noted()
+	m, found, err := p.readJournal()
 	if err != nil || !found {
 		return err
 	}
 	if !m.fills() {
-		return fmt.Errorf("%w: an agent has been replacing them, and was interrupted: start it, it finishes that", ErrPlace)
+		return fmt.Errorf("%w: an agent was interrupted while replacing them: start the agent to finish", ErrPlace)
 	}
 	if !m.Back {
 		m = m.back()
-		if err := p.note(m); err != nil {
+		if err := p.record(m); err != nil {
 			return err
 		}
 	}
 	return p.finish(&m)
 }
 
-// Interrupted says that data are being put in place, or were when that ended: what is there
-// may look like an empty directory, and Recover comes before anything else.
+// Interrupted reports whether a swap or Fill is unfinished. The data directory may then appear
+// empty, and Recover must be called first.
 func (p Place) Interrupted() bool {
-	if _, found, err := p.noted(); found || err != nil {
+	if _, found, err := p.readJournal(); found || err != nil {
 		return true
 	}
 	data, err := exists(p.Real())
@@ -63,14 +62,13 @@ func (p Place) Interrupted() bool {
 	}
 	fresh, _ := exists(p.fresh())
 	old, _ := exists(p.Old())
-	return old && (!data || fresh && p.madeAnew())
+	return old && (!data || fresh && p.recreatedEmpty())
 }
 
-// fills says that m puts data where there were none, or takes them back.
+// fills reports whether m fills an empty data directory, or undoes such a move.
 func (m move) fills() bool { return m.Back && m.In == "" || !m.Back && m.Out == "" }
 
-// Away is a shell command that moves the data of somebody's away, to a directory where they
-// are found, so that there are none in place.
+// Away returns a shell command with which an operator can empty the data directory and keep the data.
 func (p Place) Away() string {
 	dir := filepath.Clean(p.DataDir)
 	free := func(to string) string {
@@ -84,7 +82,7 @@ func (p Place) Away() string {
 	if !p.Inside() {
 		return fmt.Sprintf("mv %s %s", dir, free(dir+".before"))
 	}
-	// A pattern that nothing has is an error of mv's.
+	// mv fails on a pattern without matches.
 	names, _ := p.Contents()
 	var from []string
 	for _, name := range names {
@@ -101,7 +99,7 @@ func (p Place) Away() string {
 	return fmt.Sprintf("mkdir %s && mv %s %s", to, strings.Join(slices.Compact(from), " "), to)
 }
 
-// Contents names what is in the data directory, but for what mysqld takes no notice of.
+// Contents lists the data directory, without the entries that mysqld ignores.
 func (p Place) Contents() ([]string, error) {
 	entries, err := os.ReadDir(p.Real())
 	if errors.Is(err, fs.ErrNotExist) {

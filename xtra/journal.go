@@ -13,29 +13,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// journalFile stands in the hidden directory while entries are moved. What it is to say
-// later is written with it, in files with an ending: a disk may be full by then, and to
-// rename one needs no room.
+// journalFile exists in the hidden directory while entries are being moved. Its later states are
+// written in advance to files with a suffix, because a rename works even on a full disk.
 const journalFile = "moving"
 
-// move is what stands in the journal. Both are names below the hidden directory.
+// move is the content of the journal. Out and In are names below the hidden directory.
 type move struct {
-	Out string `json:"out,omitempty"` // where the data go; "": there are none
-	In  string `json:"in,omitempty"`  // what comes in their place; "": nothing
-	// Emptied says that Out has all that it is to have, and that what is in the data
-	// directory now came from In.
+	Out string `json:"out,omitempty"` // destination of the current data; "" if there are none
+	In  string `json:"in,omitempty"`  // source of the new data; "" if there are none
+	// Emptied means that Out is complete, so everything in the data directory came from In.
 	Emptied bool `json:"emptied,omitempty"`
-	// Back says that it undoes another, and is not undone itself.
+	// Back marks a rollback, which is never rolled back itself.
 	Back bool `json:"back,omitempty"`
 }
 
-// back undoes m, however far it has come.
+// back returns the move that undoes m at its current stage.
 func (m move) back() move {
 	return move{Out: m.In, In: m.Out, Emptied: !m.Emptied && m.Out != "", Back: true}
 }
 
-// ending is of the file that m is written to in advance.
-func (m move) ending() string {
+// suffix identifies the file to which m is written in advance.
+func (m move) suffix() string {
 	var s string
 	if m.Back {
 		s += ".back"
@@ -46,7 +44,7 @@ func (m move) ending() string {
 	return s
 }
 
-// later is all that the journal may say after m.
+// later returns the states that the journal can reach after m.
 func (m move) later() []move {
 	emptied := m
 	emptied.Emptied = true
@@ -63,24 +61,24 @@ func (p Place) begin(m move) error {
 	if err := p.step("mark"); err != nil {
 		return err
 	}
-	p.mark()
+	p.writeMarker()
 	for _, later := range m.later() {
-		if err := p.write(journalFile+later.ending(), later); err != nil {
-			return errors.Join(err, p.end()) // no room: nothing has begun
+		if err := p.write(journalFile+later.suffix(), later); err != nil {
+			return errors.Join(err, p.end()) // the disk is full; nothing was moved
 		}
 	}
 	if err := p.step("journal"); err != nil {
 		return err
 	}
-	if err := p.note(m); err != nil {
+	if err := p.record(m); err != nil {
 		return errors.Join(err, p.end())
 	}
 	return nil
 }
 
-// note has the journal say m.
-func (p Place) note(m move) error {
-	from := journalFile + m.ending()
+// record sets the journal to m.
+func (p Place) record(m move) error {
+	from := journalFile + m.suffix()
 	if found, err := exists(p.hidden(from)); from == journalFile || !found || err != nil {
 		from = journalFile + ".part"
 		if err := p.write(from, m); err != nil {
@@ -108,7 +106,7 @@ func (p Place) write(name string, m move) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// end removes the journal, and what was written with it first.
+// end removes the files written in advance, then the journal and the marker.
 func (p Place) end() error {
 	names, err := namesIn(p.hidden(""))
 	if err != nil {
@@ -129,84 +127,82 @@ func (p Place) end() error {
 			return err
 		}
 	}
-	if found, _ := exists(p.markFile()); found {
+	if found, _ := exists(p.markerFile()); found {
 		if err := p.step("unmark"); err != nil {
 			return err
 		}
-		_ = os.Remove(p.markFile()) // it says nothing while the disk is there
+		_ = os.Remove(p.markerFile()) // a leftover marker is ignored while the disk is mounted
 	}
 	return nil
 }
 
-// markFile stands beside the data directory, or beside the link to it, while there is a
-// journal, and names the directory that this is in: with its disk the journal is gone too,
-// and what is left looks like a place for a new server.
-func (p Place) markFile() string {
+// markerFile exists next to the data directory (or its link) while there is a journal, and names
+// the journal's directory. Without it, an unmounted disk would look like a new, empty node.
+func (p Place) markerFile() string {
 	dir, name := filepath.Split(filepath.Clean(p.DataDir))
 	return filepath.Join(dir, "."+name+".ha-moving")
 }
 
-// mark leaves it. Where it cannot be written there is none.
-func (p Place) mark() {
-	f, err := os.OpenFile(p.markFile(), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+// writeMarker creates the marker file if it can.
+func (p Place) writeMarker() {
+	f, err := os.OpenFile(p.markerFile(), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return
 	}
 	_, err = f.WriteString(p.Real() + "\n")
 	if errors.Join(err, f.Sync(), f.Close()) != nil {
-		_ = os.Remove(p.markFile())
+		_ = os.Remove(p.markerFile())
 		return
 	}
-	_ = SyncDir(filepath.Dir(p.markFile()))
+	_ = SyncDir(filepath.Dir(p.markerFile()))
 }
 
-// noted reads the journal; false: nothing is being moved. It is there or not whatever the
-// data directory is today: its disk may be mounted elsewhere now, and a link lead there.
-func (p Place) noted() (m move, found bool, err error) {
+// readJournal returns the unfinished move, if any. It works even if the data directory is no
+// longer a mount point: the disk may now be mounted elsewhere and reached through a link.
+func (p Place) readJournal() (m move, found bool, err error) {
 	text, err := os.ReadFile(p.hidden(journalFile))
 	if absent(err) {
-		return m, false, p.away()
+		return m, false, p.checkMarker()
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &m)
 	}
 	if err != nil {
-		return m, false, fmt.Errorf("which data are being moved cannot be read: %s: %w", p.hidden(journalFile), err)
+		return m, false, fmt.Errorf("cannot read the move journal %s: %w", p.hidden(journalFile), err)
 	}
 	return m, true, nil
 }
 
-// away says that there is a journal, and that it is elsewhere (ErrAway).
-func (p Place) away() error {
-	text, err := os.ReadFile(p.markFile())
+// checkMarker returns ErrAway if the marker points to a journal outside the current data directory.
+func (p Place) checkMarker() error {
+	text, err := os.ReadFile(p.markerFile())
 	dir := strings.TrimSuffix(string(text), "\n")
 	if err != nil || dir == "" {
-		return nil //nolint:nilerr // none was left, or not all of it: nothing had been moved
+		return nil //nolint:nilerr // no complete marker, so nothing was moved
 	}
-	unless := "; if nobody needs them any more, remove " + p.markFile()
+	unless := "; if the data are no longer needed, remove " + p.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {
-		return fmt.Errorf("%w: they were being moved in %s when that was interrupted, and %s leads to %s now: let it lead there again%s", ErrAway, dir, p.DataDir, p.Real(), unless)
+		return fmt.Errorf("%w: a move in %s was interrupted, and %s now resolves to %s: point it back%s", ErrAway, dir, p.DataDir, p.Real(), unless)
 	}
 	if isMount(dir) || p.mounted && dir == p.Real() {
-		return nil // it was not begun, or has ended
+		return nil // the move never began, or has finished
 	}
-	return fmt.Errorf("%w: they were being moved in %s when that was interrupted, and no disk is mounted there: mount it%s", ErrAway, dir, unless)
+	return fmt.Errorf("%w: a move in %s was interrupted, and no disk is mounted there: mount it%s", ErrAway, dir, unless)
 }
 
-// settled is an error while entries are being moved: what is in the hidden directory then
-// may be the only data there are.
-func (p Place) settled() error {
-	_, found, err := p.noted()
+// checkIdle fails during a move, when the hidden directory may hold the only copy of the data.
+func (p Place) checkIdle() error {
+	_, found, err := p.readJournal()
 	if found {
 		err = fmt.Errorf("%w now: some of them are in %s, and Recover has to finish that", ErrPlace, p.hidden(""))
 	}
 	return err
 }
 
-// forget removes the journal where a server runs on the data, which somebody has started:
-// they are complete then, and nothing was moved yet, or all was.
+// forget removes the journal when a server was started by hand on the data. The data must
+// then be complete: either nothing or everything was moved.
 func (p Place) forget() error {
-	m, found, err := p.noted()
+	m, found, err := p.readJournal()
 	if err != nil || !found {
 		return err
 	}
@@ -215,13 +211,12 @@ func (p Place) forget() error {
 		waits = m.In
 	}
 	if names, err := namesIn(p.hidden(waits)); err != nil || waits == "" || len(names) > 0 {
-		return errors.Join(err, p.settled())
+		return errors.Join(err, p.checkIdle())
 	}
 	return p.drop(waits)
 }
 
-// drop ends a move of which there is nothing in a directory, which would look like old
-// data.
+// drop ends a move and removes its empty directory, which would be mistaken for old data.
 func (p Place) drop(empty string) error {
 	if err := os.Remove(p.hidden(empty)); err != nil && !absent(err) {
 		return err
@@ -229,5 +224,5 @@ func (p Place) drop(empty string) error {
 	return p.end()
 }
 
-// absent says that there is no such file, nor a directory for it.
+// absent reports whether err means that a file or its directory does not exist.
 func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) }

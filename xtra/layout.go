@@ -12,25 +12,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Hidden is the directory in a data directory that is a mount point, for all that stands
-// beside the data elsewhere. It is on the same disk only there. InnoDB looks for no
-// tablespace in a directory whose name begins with a dot, and MySQL takes none for a schema.
+// Hidden is the subdirectory that holds copies and old data when the data directory is a mount
+// point, so that they stay on the same disk. InnoDB does not scan directories whose names begin
+// with a dot, and MySQL does not treat them as schemas.
 const Hidden = ".ha"
 
-// mostLinks ends a circle of symbolic links.
-const mostLinks = 40
+// maxLinks stops a loop of symbolic links.
+const maxLinks = 40
 
-// Real is the data directory itself, where DataDir is a symbolic link to it. It need not
-// exist: between the two renames of a swap it does not.
+// Real returns DataDir, following it if it is a symbolic link. The result need not exist: it is
+// missing between the two renames of a swap.
 func (p Place) Real() string {
 	path := filepath.Clean(p.DataDir)
-	for range mostLinks {
+	for range maxLinks {
 		to, err := os.Readlink(path)
 		if err != nil {
 			return path
 		}
 		if !filepath.IsAbs(to) {
-			// ".." leads from where the link really is.
+			// Resolve ".." from the link's real directory.
 			above, err := filepath.EvalSymlinks(filepath.Dir(path))
 			if err != nil {
 				return path
@@ -42,12 +42,12 @@ func (p Place) Real() string {
 	return path
 }
 
-// Inside says that the data directory is a mount point: it cannot be renamed, and what is
-// beside it is on another disk.
+// Inside reports whether the data directory is a mount point. A mount point cannot be renamed,
+// and its siblings are on another disk.
 func (p Place) Inside() bool { return p.mounted || isMount(p.Real()) }
 
-// Beside is the place of what has to be on the disk of the data and is not of them: DATA.old
-// for ".old", or DATA/.ha/old where the data directory is a mount point.
+// Beside returns a path on the same disk as the data but not part of them: DATA.old for ".old",
+// or DATA/.ha/old if the data directory is a mount point.
 func (p Place) Beside(suffix string) string {
 	dir := p.Real()
 	if p.Inside() {
@@ -56,26 +56,25 @@ func (p Place) Beside(suffix string) string {
 	return dir + suffix
 }
 
-// Above makes the directory that all of that is in, and returns it. mysqld may write there
-// if it may write beside its data.
+// Above returns the parent directory of the paths from Beside. On a mount point it creates
+// that directory with the owner of the data directory.
 func (p Place) Above() (string, error) {
 	dir := p.Real()
 	if !p.Inside() {
 		return filepath.Dir(dir), nil
 	}
 	hidden := filepath.Join(dir, Hidden)
-	if err := p.directory(""); err != nil {
+	if err := p.clearPath(""); err != nil {
 		return "", err
 	}
-	if err := makeLike(hidden, dir); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := mkdirLike(hidden, dir); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", err
 	}
 	return hidden, SyncDir(dir)
 }
 
-// makeLike makes a directory for the user that another one belongs to: mysqld writes
-// there.
-func makeLike(dir, like string) error {
+// mkdirLike creates dir with the owner of like, so that mysqld can write to it.
+func mkdirLike(dir, like string) error {
 	info, err := os.Stat(like)
 	if err != nil {
 		return err
@@ -89,9 +88,8 @@ func makeLike(dir, like string) error {
 	return nil
 }
 
-// Check says whether the data directory can be filled with other data (ErrPlace): by a
-// rename its parent must be written, and a mount point itself, with no further disk among
-// the data.
+// Check returns ErrPlace unless the data can be replaced. The parent directory (or the mount point
+// itself) must be writable, and no other file system may be mounted among the data.
 func (p Place) Check() error {
 	dir := p.Real()
 	here, err := os.Lstat(dir)
@@ -99,7 +97,7 @@ func (p Place) Check() error {
 		return err
 	}
 	if !here.IsDir() {
-		return fmt.Errorf("%w: %s is no directory", ErrPlace, dir)
+		return fmt.Errorf("%w: %s is not a directory", ErrPlace, dir)
 	}
 	writable := filepath.Dir(dir)
 	if p.Inside() {
@@ -111,10 +109,10 @@ func (p Place) Check() error {
 	}
 	for _, path := range mounts {
 		name, _, _ := strings.Cut(strings.TrimPrefix(path, dir+"/"), "/")
-		if p.Inside() && name != Hidden && ofPeople(dir, name) {
-			continue // it stays where it is
+		if p.Inside() && name != Hidden && isOperatorFile(dir, name) {
+			continue // an operator's directory is not moved
 		}
-		return fmt.Errorf("%w: a disk of its own is mounted on %s, and would not be replaced with them: stop mysqld, unmount it, and copy what is on it into that directory; or, if it holds no data of MySQL's, mount it outside %s", ErrPlace, path, dir)
+		return fmt.Errorf("%w: a separate disk is mounted on %s and would not be replaced: stop mysqld, unmount the disk and copy its contents into that directory; or, if it holds no MySQL data, mount it outside %s", ErrPlace, path, dir)
 	}
 	if err := unix.Access(writable, unix.W_OK|unix.X_OK); err != nil {
 		return fmt.Errorf("%w: %s cannot be written: %w", ErrPlace, writable, err)
@@ -122,11 +120,11 @@ func (p Place) Check() error {
 	return nil
 }
 
-// mountsBelow names the mount points in a directory, however deep.
+// mountsBelow returns the mount points at any depth below dir.
 func mountsBelow(dir string) ([]string, error) {
 	text, err := os.ReadFile("/proc/thread-self/mountinfo")
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // no /proc: nothing can be said
+		return nil, nil // unknown without /proc
 	}
 	real, err2 := filepath.EvalSymlinks(dir)
 	if err := errors.Join(err, err2); err != nil {
@@ -140,7 +138,7 @@ func mountsBelow(dir string) ([]string, error) {
 			continue
 		}
 		name, below := strings.CutPrefix(octal.Replace(fields[4]), real+"/")
-		// What a later mount covers is listed too.
+		// mountinfo also lists mounts that a later mount hides.
 		if path := filepath.Join(dir, name); below && isMount(path) && !slices.Contains(out, path) {
 			out = append(out, path)
 		}
@@ -148,8 +146,8 @@ func mountsBelow(dir string) ([]string, error) {
 	return out, nil
 }
 
-// isMount says that something is mounted on path itself. A bind mount from the same disk
-// has the device of what is above it: the kernel has to say it, which it does since 5.8.
+// isMount reports whether path is a mount point. A bind mount from the same disk has its
+// parent's device number, so only statx (Linux 5.8 and later) detects it.
 func isMount(path string) bool {
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st)

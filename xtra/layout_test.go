@@ -90,7 +90,7 @@ func TestOfPeople(t *testing.T) {
 		if _, err := os.Lstat(filepath.Join(dir, name)); err != nil {
 			put(t, dir, map[string]string{name: ""})
 		}
-		if got := ofPeople(dir, name); got != want {
+		if got := isOperatorFile(dir, name); got != want {
 			t.Errorf("%s: of people %v", name, got)
 		}
 	}

@@ -20,9 +20,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// A backup is a directory with the data as files in DataDir and a Manifest beside
-// them, which is written last. While it is being made, or removed, it has another
-// name: one that ends in Partial.
+// A backup is a directory with the data files in BackupData and a manifest, which is written
+// last. While the backup is being created or removed, its name ends in Partial.
 const (
 	ManifestFile = "manifest.json"
 	BackupData   = "data"
@@ -31,8 +30,7 @@ const (
 	PartialName = "backup-*" + Partial
 )
 
-// partialName is what an unfinished backup is called, or one that is being removed: what
-// else ends in Partial is somebody else's.
+// partialName matches unfinished and half-removed backups. Other names ending in Partial are not ours.
 var partialName = regexp.MustCompile(`^(backup-\d+|\d{8}T\d{6}Z-.+)\.partial$`)
 
 // Formats of a manifest. An encrypted backup has a format of its own, so that a release
@@ -43,7 +41,7 @@ const (
 	withKeys       = 3
 )
 
-// Manifest says what a backup holds. Fields are only ever added.
+// Manifest describes the contents of a backup. Fields are only ever added.
 type Manifest struct {
 	Format     int       `json:"format"`
 	Name       string    `json:"name"`
@@ -54,12 +52,12 @@ type Manifest struct {
 	HA         string    `json:"ha"`    // version of the donor's agent
 	Executed   gtid.Set  `json:"gtid_executed"`
 	Began      time.Time `json:"began"`
-	Copied     time.Time `json:"copied,omitzero"` // the data are as of a moment before; not in older ones
+	Copied     time.Time `json:"copied,omitzero"` // when the clone finished; missing in older manifests
 	Ended      time.Time `json:"ended"`
-	// Options are what a mysqld must be told to start on the data.
+	// Options are the mysqld options needed to start on the data.
 	Options []string `json:"options"`
 	Bytes   int64    `json:"bytes"`
-	// Without are tables that had rows, and that have none in the backup.
+	// Without lists the tables whose rows the backup omits.
 	Without []string `json:"without,omitempty"`
 	// Keys are the ids of the keyring keys that the data are encrypted with.
 	Keys []string `json:"keys,omitempty"`
@@ -68,13 +66,12 @@ type Manifest struct {
 	Tree
 }
 
-// BackupName is the name of a backup that was begun at t: sorted, names are in the
-// order of time.
+// BackupName returns the name of a backup started at t. Names sort chronologically.
 func BackupName(t time.Time, cluster string) string {
 	return t.UTC().Format("20060102T150405Z") + "-" + cluster
 }
 
-// WriteManifest makes a directory a backup. All else in it must be durable.
+// WriteManifest completes the backup in dir. The data files must already be durable.
 func WriteManifest(dir string, m Manifest) error {
 	m.Format, m.Sum = manifestFormat, ""
 	if len(m.Keys) > 0 {
@@ -101,7 +98,7 @@ func WriteManifest(dir string, m Manifest) error {
 	return errors.Join(err, f.Close(), SyncDir(dir))
 }
 
-// ReadManifest reads a backup's manifest. ErrIncomplete: it has none.
+// ReadManifest reads a backup's manifest. It returns ErrIncomplete if there is none.
 func ReadManifest(dir string) (Manifest, error) {
 	var m Manifest
 	text, err := os.ReadFile(filepath.Join(dir, ManifestFile))
@@ -115,16 +112,16 @@ func ReadManifest(dir string) (Manifest, error) {
 		return m, fmt.Errorf("%s: %w", ManifestFile, err)
 	}
 	if m.Format < withoutSum || m.Format > withKeys {
-		return m, fmt.Errorf("%s has format %d, and this ha knows %d", ManifestFile, m.Format, withKeys)
+		return m, fmt.Errorf("%s has format %d, but this version of ha supports up to %d", ManifestFile, m.Format, withKeys)
 	}
-	// Of the text itself: it may have fields of a later version.
+	// Hash the raw text, which may have fields from a later version.
 	sum := sha256.Sum256(bytes.Replace(bytes.TrimSuffix(text, []byte("\n")), []byte(m.Sum), nil, 1))
 	if (m.Format != withoutSum || m.Sum != "") && m.Sum != hex.EncodeToString(sum[:]) {
-		return m, fmt.Errorf("%s %w: its own sum does not fit", ManifestFile, ErrDiffers)
+		return m, fmt.Errorf("%s %w: its checksum does not match", ManifestFile, ErrDiffers)
 	}
 	for _, path := range slices.Concat(m.Dirs, paths(m.Files)) {
 		if !filepath.IsLocal(filepath.FromSlash(path)) {
-			return m, fmt.Errorf("%s names %q, which is outside", ManifestFile, path)
+			return m, fmt.Errorf("%s names %q, which is outside the backup", ManifestFile, path)
 		}
 	}
 	return m, nil
@@ -138,8 +135,7 @@ func paths(files []File) []string {
 	return out
 }
 
-// SameTree compares what is with what should be: ErrDiffers names the first that
-// does.
+// SameTree returns ErrDiffers for the first difference between is and want.
 func SameTree(is, want Tree) error {
 	have := make(map[string]File, len(is.Files))
 	for _, f := range is.Files {
@@ -158,7 +154,7 @@ func SameTree(is, want Tree) error {
 		delete(have, w.Path)
 	}
 	for path := range have {
-		return fmt.Errorf("%s %w: it was not there", path, ErrDiffers)
+		return fmt.Errorf("%s %w: it is an unexpected file", path, ErrDiffers)
 	}
 	for _, d := range want.Dirs {
 		if !slices.Contains(is.Dirs, d) {
@@ -168,8 +164,8 @@ func SameTree(is, want Tree) error {
 	return nil
 }
 
-// VerifyBackup reads all files of a backup and compares them with its manifest:
-// ErrDiffers, ErrIncomplete. progress, if not nil, is told the bytes read since.
+// VerifyBackup reads all files of a backup and compares them with its manifest. It returns
+// ErrDiffers or ErrIncomplete. progress, if not nil, receives the size of each read.
 func VerifyBackup(ctx context.Context, dir string, progress func(n int64)) (Manifest, error) {
 	m, err := ReadManifest(dir)
 	if err != nil {
@@ -220,26 +216,25 @@ func CopyBackup(ctx context.Context, backup, dir string, progress func(n int64))
 	return m, SameTree(is, m.Tree)
 }
 
-// BackupState says how a directory among backups is.
+// BackupState is the condition of a backup directory.
 type BackupState string
 
-// What it can be.
+// States of a backup.
 const (
-	BackupWhole   BackupState = "whole" // all files are there in their sizes; VerifyBackup reads them
+	BackupWhole   BackupState = "whole" // all files have the right size; VerifyBackup checks their contents
 	BackupPartial BackupState = "partial"
 	BackupBroken  BackupState = "broken"
 )
 
-// Backup is one directory among backups.
+// Backup is an entry in a directory of backups.
 type Backup struct {
 	Name  string
 	State BackupState
-	Why   string // it is broken
+	Why   string // why the backup is broken
 	Manifest
 }
 
-// ListBackups finds what lies in dir, the oldest first. Other files and directories
-// than backups are left out.
+// ListBackups returns the backups in dir, oldest first. It ignores other entries.
 func ListBackups(dir string) ([]Backup, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -289,8 +284,7 @@ func sizes(data string, files []File) error {
 	return nil
 }
 
-// Chown gives a path and all below it to a user and a group; links themselves, not what
-// they lead to.
+// Chown changes the owner of path recursively, without following symbolic links.
 func Chown(path string, uid, gid int) error {
 	return filepath.WalkDir(path, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {

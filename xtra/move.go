@@ -12,12 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A mount point cannot be renamed. Where the data directory is one its entries are moved,
-// one by one, and a journal says what is being moved until all of them are: Recover goes
-// on with it, or back. What names the transactions, and without which no server starts,
-// leaves first and comes last: nothing starts on a part of the data.
+// A mover replaces the data in a mount point, which cannot be renamed. It moves the entries one
+// by one and keeps a journal, so that Recover can finish or roll back the move. The files that
+// hold the GTID set and that a server needs to start leave first and arrive last, so no server
+// can start on partial data.
+type mover struct{ place Place }
 
-// exchange moves the data away, and others in their place.
+func (p Place) mover() mover { return mover{p} }
+
+// exchange moves the current data to m.Out and the data in m.In into their place.
 func (p Place) exchange(m move) error {
 	if err := p.begin(m); err != nil {
 		return err
@@ -25,8 +28,8 @@ func (p Place) exchange(m move) error {
 	return p.finish(&m)
 }
 
-// resume goes on with what the journal says, or goes back where that fails: a disk may have
-// no room for one more name. in is what is in place then; "": what was there before.
+// resume finishes m, or rolls it back if that fails, as it can on a full disk. It returns the
+// name of the directory whose data were moved in, or "" if there is none.
 func (p Place) resume(m move) (in string, err error) {
 	if begun, err := p.begun(m); err != nil {
 		return "", err
@@ -42,7 +45,7 @@ func (p Place) resume(m move) (in string, err error) {
 	}
 	m = m.back()
 	if err = p.step("back"); err == nil {
-		err = p.note(m)
+		err = p.record(m)
 	}
 	if err == nil {
 		err = p.finish(&m)
@@ -53,24 +56,23 @@ func (p Place) resume(m move) (in string, err error) {
 	return m.In, nil
 }
 
-// begun says that some of the data have left. Before that an exchange is none: whoever
-// wanted it may not any more, as where two renames make it. What fills an empty directory
-// is wanted: a new server would be made there instead.
+// begun reports whether m must be finished. A swap that has moved nothing is abandoned, like a swap
+// by rename. Filling an empty directory always counts, or a new server would be initialized there.
 func (p Place) begun(m move) (bool, error) {
 	if m.Emptied || m.Back || m.Out == "" {
 		return true, nil
 	}
-	if err := p.directory(m.Out); err != nil {
+	if err := p.clearPath(m.Out); err != nil {
 		return false, err
 	}
 	names, err := namesIn(p.hidden(m.Out))
 	return len(names) > 0, err
 }
 
-// finish does what is left of m, which may be all.
+// finish performs the remaining steps of m.
 func (p Place) finish(m *move) error {
 	if !m.Emptied && m.Out != "" {
-		if err := p.takeOut(m.Out); err != nil {
+		if err := p.moveOut(m.Out); err != nil {
 			return err
 		}
 	}
@@ -80,13 +82,13 @@ func (p Place) finish(m *move) error {
 		}
 		emptied := *m
 		emptied.Emptied = true
-		if err := p.note(emptied); err != nil {
+		if err := p.record(emptied); err != nil {
 			return err
 		}
 		*m = emptied
 	}
 	if m.In != "" {
-		if err := p.bringIn(m); err != nil {
+		if err := p.moveIn(m); err != nil {
 			return err
 		}
 	}
@@ -96,19 +98,19 @@ func (p Place) finish(m *move) error {
 	return p.end()
 }
 
-// takeOut moves the data to a directory. What has the name there already of something that
-// is still to go has left first, and that has come since.
-func (p Place) takeOut(out string) error {
+// moveOut moves the data to out. If a name already exists there, that entry was moved earlier,
+// and the newer one in the data directory is put aside.
+func (p Place) moveOut(out string) error {
 	if err := p.step("out"); err != nil {
 		return err
 	}
-	if err := p.directory(out); err != nil {
+	if err := p.clearPath(out); err != nil {
 		return err
 	}
-	if err := makeLike(p.hidden(out), p.Real()); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := mkdirLike(p.hidden(out), p.Real()); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	names, err := p.moving()
+	names, err := p.dataEntries()
 	if err != nil {
 		return err
 	}
@@ -117,8 +119,8 @@ func (p Place) takeOut(out string) error {
 	})
 }
 
-// bringIn moves others in their place.
-func (p Place) bringIn(m *move) error {
+// moveIn moves the entries of m.In into the data directory.
+func (p Place) moveIn(m *move) error {
 	names, err := namesIn(p.hidden(m.In))
 	if err != nil {
 		return err
@@ -132,7 +134,7 @@ func (p Place) bringIn(m *move) error {
 	slices.Reverse(names)
 	err = p.moveAll(names, p.hidden(m.In), p.Real(), func(name string) (bool, error) {
 		taken := filepath.Join(p.Real(), name)
-		if m.Out != "" && ofPeople(p.Real(), name) { // it goes with the data, and comes back by bringAlong
+		if m.Out != "" && isOperatorFile(p.Real(), name) { // keepOperatorFiles moves it back later
 			if err := renameNew(taken, filepath.Join(p.hidden(m.Out), name)); !errors.Is(err, unix.EEXIST) && !absent(err) {
 				return true, err
 			}
@@ -151,8 +153,8 @@ func (p Place) bringIn(m *move) error {
 	return nil
 }
 
-// moveAll moves entries from one directory to another, durably. clear takes one of two away
-// that have the same name, and says whether the other is still to be moved.
+// moveAll durably moves entries between directories. On a name conflict, clear removes one of
+// the two entries and reports whether the move must be retried.
 func (p Place) moveAll(names []string, from, to string, clear func(name string) (bool, error)) error {
 	for _, name := range names {
 		if err := p.step("move " + name); err != nil {
@@ -171,7 +173,7 @@ func (p Place) moveAll(names []string, from, to string, clear func(name string) 
 			return fmt.Errorf("move %s to %s: %w", filepath.Join(from, name), to, err)
 		}
 	}
-	// First where they are now: a name that is in neither would be lost.
+	// Sync the destination first, or a crash could lose an entry from both directories.
 	err := SyncDir(to)
 	if _, gone := os.Lstat(from); gone != nil {
 		return err
@@ -179,9 +181,8 @@ func (p Place) moveAll(names []string, from, to string, clear func(name string) 
 	return errors.Join(err, SyncDir(from))
 }
 
-// directory makes way for a directory below the hidden one, and for that, where a file has
-// the name.
-func (p Place) directory(name string) error {
+// clearPath puts aside any file that has the name of the hidden directory or of its subdirectory name.
+func (p Place) clearPath(name string) error {
 	for _, path := range []string{p.hidden(""), p.hidden(name)} {
 		info, err := os.Lstat(path)
 		if absent(err) || err == nil && info.IsDir() {
@@ -197,13 +198,13 @@ func (p Place) directory(name string) error {
 	return nil
 }
 
-// putAside moves what is in the way, and belongs to nothing that is known, to a directory
-// where people find it. mysqld does not look there: it may be a part of other data.
+// putAside moves an unknown entry that is in the way to where an operator can find it and mysqld
+// cannot: the entry may belong to other data.
 func (p Place) putAside(path string) error {
 	dir := p.hidden("aside")
 	if path == p.hidden("") {
 		dir = p.Real()
-	} else if err := makeLike(dir, p.Real()); err != nil && !errors.Is(err, fs.ErrExist) {
+	} else if err := mkdirLike(dir, p.Real()); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	for n := 1; ; n++ {
@@ -219,14 +220,14 @@ func (p Place) putAside(path string) error {
 	}
 }
 
-// moving names the entries of the data directory that are data.
-func (p Place) moving() ([]string, error) {
+// dataEntries lists the entries of the data directory that belong to MySQL.
+func (p Place) dataEntries() ([]string, error) {
 	dir := p.Real()
 	names, err := namesIn(dir)
-	return slices.DeleteFunc(names, func(name string) bool { return ofPeople(dir, name) }), err
+	return slices.DeleteFunc(names, func(name string) bool { return isOperatorFile(dir, name) }), err
 }
 
-// namesIn lists a directory; one that is not there has nothing.
+// namesIn lists a directory. A missing directory counts as empty.
 func namesIn(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if absent(err) {
@@ -239,30 +240,30 @@ func namesIn(dir string) ([]string, error) {
 	return names, err
 }
 
-// systemFirst puts that in front without which no server starts.
+// systemFirst sorts the files that a server needs to start to the front.
 func systemFirst(names []string) []string {
 	slices.SortStableFunc(names, func(a, b string) int { return rank(a) - rank(b) })
 	return names
 }
 
-// rank: the notes that say whose the data are leave last, and come first.
+// rank orders entries for moving. The ha.* files, which identify the data, leave last and arrive first.
 func rank(name string) int {
-	if i := slices.Index(withoutThese, name); i >= 0 {
+	if i := slices.Index(systemFiles, name); i >= 0 {
 		return i
 	}
 	if strings.HasPrefix(name, "ha.") {
-		return len(withoutThese) + 1
+		return len(systemFiles) + 1
 	}
-	return len(withoutThese)
+	return len(systemFiles)
 }
 
-// renameNew gives something a name that nothing has yet (EEXIST).
+// renameNew renames a file, failing with EEXIST if the target exists.
 func renameNew(from, to string) error {
 	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
 	if !errors.Is(err, unix.EINVAL) {
 		return err
 	}
-	// ZFS before 2.2 knows no flags.
+	// ZFS before 2.2 does not support rename flags.
 	if found, err := exists(to); err != nil {
 		return err
 	} else if found {

@@ -15,36 +15,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxKept is how many sets of data are kept that hold what nobody else has.
+// maxKept limits the number of old data directories that are kept because they hold unique data.
 const maxKept = 3
 
-// ErrKept says that no more old data can be kept, and that none of those there are
-// may be removed.
+// ErrKept means that the limit of kept data directories is reached. Only an operator may remove one.
 var ErrKept = errors.New("too many old data are kept")
 
-// Files in a data directory that say where it came from, and what it held when it
-// was replaced.
+// Files in a data directory that record its origin and its state when it was replaced.
 const (
 	leaseFile    = "ha.copy"
 	replacedFile = "ha.replaced"
 	comparedFile = "ha.compared"
 )
 
-// UnverifiedFile stands in the data of a member that are not proven to be the primary's,
-// though their GTIDs are. It says why.
+// UnverifiedFile marks data that may differ from the primary's despite equal GTIDs. It holds the reason.
 const UnverifiedFile = "ha.unverified"
 
-// Replaced is what is known of data that a copy replaced.
+// Replaced describes the data that a copy replaced.
 type Replaced struct {
-	// Position is the GTID set that they held; Known is false where it could not
-	// be read.
+	// Position is the GTID set of the old data. Known is false if it could not be read.
 	Position string `json:"position"`
 	Known    bool   `json:"known"`
 	// Floor is the GTID set that the copy must hold.
 	Floor string `json:"floor,omitempty"`
-	// Keep says that they are kept until the next copy, whatever they hold.
+	// Keep retains the old data until the next copy, whatever they hold.
 	Keep bool `json:"keep,omitempty"`
-	// Unlogged says that some nodes had tables then that others lacked, with equal sets.
+	// Unlogged means that nodes with equal GTID sets had different tables at the time.
 	Unlogged bool `json:"unlogged,omitempty"`
 }
 
@@ -55,25 +51,25 @@ type replacedNote struct {
 	Copied []string `json:"copied,omitempty"`
 }
 
-// Clean removes what copies left, verified or not. The data, Old and what is kept
-// are not touched. It is not called while a copy is being made.
+// Clean removes leftover copies, verified or not. It leaves the data, Old and kept directories.
+// It must not be called while a copy is being made.
 func (p Place) Clean() error {
-	if err := p.settled(); err != nil {
+	if err := p.checkIdle(); err != nil {
 		return err
 	}
 	return errors.Join(os.RemoveAll(p.clone()), os.RemoveAll(p.fresh()), os.RemoveAll(p.gone()))
 }
 
-// withoutThese no server starts: its system tablespaces, and the schema that is MariaDB's.
-var withoutThese = []string{"ibdata1", "mysql.ibd", "mysql"}
+// systemFiles are required to start a server: the system tablespaces, and MariaDB's mysql schema.
+var systemFiles = []string{"ibdata1", "mysql.ibd", "mysql"}
 
-// Empty removes the data themselves, to make room for a copy. What it leaves when it is
-// interrupted does not start any more: it would say that it has all its transactions.
+// Empty removes the data to free space for a copy. The system files go first, so that a server
+// cannot start on the remains of an interrupted call and claim to have all its transactions.
 func (p Place) Empty() error {
 	if err := p.MayEmpty(); err != nil {
 		return err
 	}
-	for _, name := range withoutThese {
+	for _, name := range systemFiles {
 		if err := os.RemoveAll(filepath.Join(p.DataDir, name)); err != nil {
 			return err
 		}
@@ -99,10 +95,10 @@ func (p Place) Empty() error {
 	return nil
 }
 
-// MayEmpty says why Empty would not begin. No new server can be made beside files of
-// somebody's, which it does not remove.
+// MayEmpty returns the reason why Empty would refuse. Empty never removes an operator's files,
+// and mysqld cannot initialize a directory that contains them.
 func (p Place) MayEmpty() error {
-	if err := cmp.Or(p.Check(), p.settled()); err != nil {
+	if err := cmp.Or(p.Check(), p.checkIdle()); err != nil {
 		return err
 	}
 	theirs, err := p.OfPeople()
@@ -112,10 +108,9 @@ func (p Place) MayEmpty() error {
 	return err
 }
 
-// Mark notes in the verified copy the lease under which it was made, and in the
-// data what they held.
+// Mark records the lease in the verified copy, and r in the data that the copy will replace.
 func (p Place) Mark(lease uint64, r Replaced) error {
-	if err := p.settled(); err != nil { // some of them are elsewhere, with a note of their own
+	if err := p.checkIdle(); err != nil { // during a move, part of the data and their record are elsewhere
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(p.fresh(), leaseFile), []byte(strconv.FormatUint(lease, 10)+"\n"), 0o600); err != nil {
@@ -128,7 +123,7 @@ func (p Place) Mark(lease uint64, r Replaced) error {
 	return os.WriteFile(filepath.Join(p.DataDir, replacedFile), b, 0o600)
 }
 
-// Lease is that under which the data were copied; 0: none is known.
+// Lease returns the lease under which the data were copied, or 0 if it is unknown.
 func (p Place) Lease() uint64 {
 	b, err := os.ReadFile(filepath.Join(p.DataDir, leaseFile))
 	if err != nil {
@@ -138,7 +133,7 @@ func (p Place) Lease() uint64 {
 	return n
 }
 
-// Replaced tells what Old held; false: there is no Old.
+// Replaced describes Old. It returns false if Old does not exist.
 func (p Place) Replaced() (Replaced, bool) {
 	if found, err := exists(p.Old()); !found || err != nil {
 		return Replaced{}, false
@@ -149,32 +144,31 @@ func (p Place) Replaced() (Replaced, bool) {
 func (p Place) replacedNote() (note replacedNote) {
 	b, err := os.ReadFile(filepath.Join(p.Old(), replacedFile))
 	if err != nil || json.Unmarshal(b, &note) != nil {
-		return replacedNote{} // nothing is known of them
+		return replacedNote{}
 	}
 	return note
 }
 
-// Compared says that the copy in the place of Old was compared and is equal to what it
-// should be.
+// Compared reports whether the copy that replaced Old has passed a data comparison.
 func (p Place) Compared() bool {
 	found, _ := exists(filepath.Join(p.Old(), comparedFile))
 	return found
 }
 
-// SetCompared notes it, in Old: it is about no later copy.
+// SetCompared records a passed comparison. The record is in Old, so it never applies to a later copy.
 func (p Place) SetCompared() error {
 	return os.WriteFile(filepath.Join(p.Old(), comparedFile), nil, 0o600)
 }
 
-// OnlyOld names the tables, as schema.table, that Old has files of and the data have not.
+// OnlyOld returns the tables, as schema.table, that have files in Old but not in the current data.
 // A table that was dropped after the copy is not among them.
 func (p Place) OnlyOld() []string {
 	have := append(tables(p.DataDir), p.replacedNote().Copied...)
 	return slices.DeleteFunc(tables(p.Old()), func(t string) bool { return slices.Contains(have, t) })
 }
 
-// tables goes by the names of files. Those of partitions have a # behind the table's, and
-// descriptions a number.
+// tables derives table names from file names, dropping the "#..." of partitions and the
+// number of .sdi files.
 func tables(dir string) []string {
 	var out []string
 	for _, ending := range []string{".ibd", ".sdi"} {
@@ -186,7 +180,7 @@ func tables(dir string) []string {
 			}
 			name, _, _ = strings.Cut(name, "#")
 			if name == "" || strings.HasPrefix(name, "fts_") || slices.Contains([]string{"mysql", "sys", "performance_schema", "ha"}, schema) {
-				continue // being made, an index, or each server's own
+				continue // a temporary table, a full-text index or a system schema
 			}
 			out = append(out, schema+"."+name)
 		}
@@ -195,8 +189,8 @@ func tables(dir string) []string {
 	return slices.Compact(out)
 }
 
-// Sweep is Clean, a few megabytes at a time. Between two of them it asks pause, which
-// takes its time; done is false if that ended it. A server runs on the data.
+// Sweep is Clean for use while mysqld runs: it frees a few megabytes at a time and calls pause
+// in between. If pause returns false, Sweep stops and done is false.
 func (p Place) Sweep(pause func() bool) (done bool, err error) {
 	if err := p.forget(); err != nil {
 		return false, err
@@ -217,18 +211,17 @@ func (p Place) Sweep(pause func() bool) (done bool, err error) {
 	return true, nil
 }
 
-// DropOld removes Old, as Sweep removes: what is left when it is ended is for that.
+// DropOld removes Old gradually, like Sweep. If it is stopped, a later Sweep removes the rest.
 func (p Place) DropOld(pause func() bool) (done bool, err error) {
-	if err := p.dismiss(); err != nil {
+	if err := p.discardOld(); err != nil {
 		return false, err
 	}
 	return p.Sweep(pause)
 }
 
-// dismiss makes garbage of Old by its name: a half removed directory must not look like
-// data.
-func (p Place) dismiss() error {
-	if err := errors.Join(p.bringAlong(p.Old()), os.RemoveAll(p.gone())); err != nil {
+// discardOld renames Old to garbage, so that a half-removed directory is not mistaken for data.
+func (p Place) discardOld() error {
+	if err := errors.Join(p.keepOperatorFiles(p.Old()), os.RemoveAll(p.gone())); err != nil {
 		return err
 	}
 	if err := os.Rename(p.Old(), p.gone()); err != nil {
@@ -237,10 +230,9 @@ func (p Place) dismiss() error {
 	return p.syncParent()
 }
 
-// KeepOld puts Old aside for good: people look at it and remove it. ErrKept: there
-// are too many already.
+// KeepOld renames Old for an operator to inspect and remove. It returns ErrKept at the limit.
 func (p Place) KeepOld() error {
-	if err := p.settled(); err != nil {
+	if err := p.checkIdle(); err != nil {
 		return err
 	}
 	for n := 1; n <= maxKept; n++ {
@@ -249,25 +241,24 @@ func (p Place) KeepOld() error {
 			return errors.Join(err, p.syncParent())
 		}
 	}
-	return p.full()
+	return p.errKept()
 }
 
-// MayKeep says whether Old could be put aside: ErrKept.
+// MayKeep returns ErrKept if KeepOld would.
 func (p Place) MayKeep() error {
 	for n := 1; n <= maxKept; n++ {
 		if found, err := exists(p.Beside(".kept-" + strconv.Itoa(n))); err != nil || !found {
 			return err
 		}
 	}
-	return p.full()
+	return p.errKept()
 }
 
-func (p Place) full() error {
-	return fmt.Errorf("%w: look at %s, and remove what nobody needs", ErrKept, p.Beside(".kept-*"))
+func (p Place) errKept() error {
+	return fmt.Errorf("%w: inspect %s and remove those that are not needed", ErrKept, p.Beside(".kept-*"))
 }
 
-// Undo puts Old back in the place of a copy that proved to be no good. No mysqld
-// may run on it.
+// Undo replaces a bad copy with Old. mysqld must be stopped.
 func (p Place) Undo() error {
 	if err := p.Clean(); err != nil {
 		return err
@@ -279,12 +270,12 @@ func (p Place) Undo() error {
 		if err := p.exchange(move{Out: "gone", In: "old"}); err != nil {
 			return err
 		}
-		return p.dropGone()
+		return p.removeGone()
 	}
-	// In one step: there are data in place at any time.
+	// Exchange atomically, so that the data directory is never missing.
 	err := unix.Renameat2(unix.AT_FDCWD, p.Old(), unix.AT_FDCWD, p.Real(), unix.RENAME_EXCHANGE)
 	if errors.Is(err, unix.EINVAL) {
-		return p.undoInTwo()
+		return p.undoByRenames()
 	}
 	if err != nil {
 		return err
@@ -292,12 +283,11 @@ func (p Place) Undo() error {
 	if err := p.step("dismiss"); err != nil {
 		return err
 	}
-	return errors.Join(p.dismiss(), os.RemoveAll(p.gone()))
+	return errors.Join(p.discardOld(), os.RemoveAll(p.gone()))
 }
 
-// undoInTwo is for file systems that cannot exchange two names. Where it is interrupted
-// between them, Recover ends it.
-func (p Place) undoInTwo() error {
+// undoByRenames is for file systems without RENAME_EXCHANGE. Recover finishes it after a crash.
+func (p Place) undoByRenames() error {
 	if err := os.Rename(p.Real(), p.gone()); err != nil {
 		return err
 	}
@@ -307,12 +297,12 @@ func (p Place) undoInTwo() error {
 	if err := p.syncParent(); err != nil {
 		return err
 	}
-	return p.dropGone()
+	return p.removeGone()
 }
 
-// dropGone removes a copy that was in place.
-func (p Place) dropGone() error {
-	if err := p.bringAlong(p.gone()); err != nil {
+// removeGone removes a discarded data directory, except for an operator's files.
+func (p Place) removeGone() error {
+	if err := p.keepOperatorFiles(p.gone()); err != nil {
 		return err
 	}
 	return os.RemoveAll(p.gone())
@@ -331,43 +321,42 @@ func (p Place) spaceDir() string {
 	return filepath.Dir(p.Real())
 }
 
-// Schemas are those in a data directory that a new server does not have. Directories of
-// people's are none.
+// Schemas returns the user schemas in a data directory. It skips an operator's directories.
 func Schemas(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	var out []string
 	for _, e := range entries {
 		name := e.Name()
-		if e.IsDir() && !strings.HasPrefix(name, "#") && !Stays(name) && name != "mysql" && name != "sys" && name != "performance_schema" && !ofPeople(dir, name) {
+		if e.IsDir() && !strings.HasPrefix(name, "#") && !Stays(name) && name != "mysql" && name != "sys" && name != "performance_schema" && !isOperatorFile(dir, name) {
 			out = append(out, name)
 		}
 	}
 	return out, err
 }
 
-// DataSize walks through the data: not to be done often.
+// DataSize returns the disk usage of the tablespaces. It walks the directory, so call it rarely.
 func (p Place) DataSize() int64 {
-	return sum(p.Real(), func(name string) bool {
+	return diskUsage(p.Real(), func(name string) bool {
 		return strings.HasSuffix(name, ".ibd") || strings.HasPrefix(name, "ibdata") || strings.HasPrefix(name, "undo_") || strings.HasSuffix(name, ".ibu")
 	})
 }
 
-// OldSize walks through old data.
+// OldSize returns the disk usage of Old and the kept directories.
 func (p Place) OldSize() int64 {
 	dirs, _ := filepath.Glob(p.Beside(".kept-*"))
 	var n int64
 	for _, dir := range append(dirs, p.Old()) {
-		n += sum(dir, func(string) bool { return true })
+		n += diskUsage(dir, func(string) bool { return true })
 	}
 	return n
 }
 
-// sum adds up what files take on disk. Those that vanish meanwhile take nothing.
-func sum(dir string, counts func(name string) bool) int64 {
+// diskUsage adds up the allocated size of the files that counts accepts. It skips files that vanish.
+func diskUsage(dir string, counts func(name string) bool) int64 {
 	var n int64
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.IsDir() && e.Name() == Hidden && path != dir {
-			return fs.SkipDir // on the same disk, and no part of them
+			return fs.SkipDir // not part of the data
 		}
 		if err != nil || !e.Type().IsRegular() || !counts(e.Name()) {
 			return nil //nolint:nilerr // it is gone, or not ours to read

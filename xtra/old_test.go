@@ -89,7 +89,7 @@ func TestUndo(t *testing.T) {
 // Where the file system cannot exchange two names, and also when it is interrupted there.
 func TestUndoInTwo(t *testing.T) {
 	p := placeWith(t, "", ".old")
-	must(t, p.undoInTwo())
+	must(t, p.undoByRenames())
 	is(t, p.DataDir, ".old")
 
 	p = placeWith(t, "", ".old")

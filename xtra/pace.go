@@ -11,33 +11,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A disk that others use at the same time, whose commits wait for it, is given little
-// at a time.
+// Bulk writes and removals are paced, because commits wait for the same disk.
 const (
 	pushEvery = 50 * time.Millisecond
-	// pushShare: files are looked through for no more than a tenth of the time.
+	// pushShare limits scanning for files to a tenth of the time.
 	pushShare = 10
-	// freeStep is how many bytes of a file are freed at once. A file system that is
-	// mounted with discard tells the disk of each.
+	// freeStep is the number of bytes freed at once. With the discard mount option, each step reaches the disk.
 	freeStep = 16 << 20
-	// FreePause is the rest after each: 800 MB/s at most.
+	// FreePause is the pause after each freeStep, which limits removal to 800 MB/s.
 	FreePause = 20 * time.Millisecond
-	// ahead is how much of a file is written before the disk has what came before it.
-	ahead = 4 << 20
+	// writeAhead is how far writing may run ahead of the disk.
+	writeAhead = 4 << 20
 )
 
-// Paced writes to a new file as fast as its disk takes it: the kernel would keep gigabytes in
-// memory, and whoever syncs a few bytes on that disk then, as each commit does, waits for all of them.
+// Paced writes a new file no faster than the disk. Otherwise the kernel would buffer gigabytes,
+// and every commit's fsync on that disk would wait for all of them.
 type Paced struct {
 	File *os.File
-	// Of what was written, the disk has been given a part, and has a part of that.
+	// Bytes written, submitted to the disk, and confirmed by it.
 	written, given, stored int64
 }
 
 func (p *Paced) Write(b []byte) (int, error) {
 	n, err := p.File.Write(b)
 	p.written += int64(n)
-	if p.written-p.given < ahead {
+	if p.written-p.given < writeAhead {
 		return n, err
 	}
 	fd := int(p.File.Fd())
@@ -50,17 +48,16 @@ func (p *Paced) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Pushed has what write writes below dir handed to the disk meanwhile.
+// Pushed runs write and meanwhile flushes the files below dir to the disk.
 func Pushed(ctx context.Context, dir string, write func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go push(ctx, dir) // nobody waits for its end: the disk may hang
+	go push(ctx, dir) // not awaited: the disk may hang
 	return write()
 }
 
-// push hands what is written below dir to the disk while it is being written, until ctx
-// ends. The kernel would let it pile up in memory for half a minute; then whoever syncs a
-// few bytes, as each commit does, waits for gigabytes.
+// push starts writeback of the files below dir until ctx is done. The kernel would buffer them
+// for 30 seconds, and a commit's fsync would then wait for gigabytes.
 func push(ctx context.Context, dir string) {
 	for wait := pushEvery; ; {
 		select {
@@ -83,8 +80,8 @@ func push(ctx context.Context, dir string) {
 	}
 }
 
-// RemoveGently removes dir so that others on the disk wait for no more than a moment: a file
-// system frees a large file at once. When ctx ends it takes no more care.
+// RemoveGently removes dir in small steps, because freeing a large file at once stalls other
+// users of the disk. Once ctx is done it removes the rest without pauses.
 func RemoveGently(ctx context.Context, dir string) error {
 	_, err := removeGently(dir, func() bool {
 		select {
@@ -96,8 +93,8 @@ func RemoveGently(ctx context.Context, dir string) error {
 	return err
 }
 
-// removeGently removes dir bit by bit: after each it asks pause, which takes its time, and
-// ends before it is done when that says so. Nothing may use dir.
+// removeGently removes dir in steps and calls pause after each, stopping if pause returns false.
+// dir must not be in use.
 func removeGently(dir string, pause func() bool) (done bool, err error) {
 	stop := errors.New("stop")
 	var freed int64
@@ -119,7 +116,7 @@ func removeGently(dir string, pause func() bool) (done bool, err error) {
 			return err
 		}
 		size := info.Size()
-		if sys(info).Nlink > 1 { // somebody keeps it under another name
+		if sys(info).Nlink > 1 { // truncating would damage the other hard links
 			size = 0
 		}
 		for ; size > freeStep && os.Truncate(name, size-freeStep) == nil; size -= freeStep {

@@ -45,7 +45,7 @@ func TestAReceivedFileIsPushedToTheDisk(t *testing.T) {
 	content := make([]byte, 64<<20)
 	_, err := writeFile(t.Context(), name, bytes.NewReader(content), func(int64) { most = max(most, dirty(t, name)) })
 	must(t, err)
-	if most > 3*ahead || most == 0 {
+	if most > 3*writeAhead || most == 0 {
 		t.Errorf("%d MB of a file are in memory only", most>>20)
 	}
 }

@@ -11,12 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// People keep files of their own among the data: a dump, a script, and the home directory
-// of the user mysql is there as a rule. They are not deleted with data that are replaced.
-// What cannot be told from a file of MySQL's counts as one.
+// Operators keep files such as dumps and scripts in the data directory, which is usually also
+// the home of the mysql user. These files survive when the data are replaced. A file that
+// could be MySQL's is treated as MySQL's.
 
-// serverFiles are names that MySQL and MariaDB give to files in a data directory, and that
-// tables, logs and the tools for copies have.
+// serverFiles match the files that MySQL, MariaDB and backup tools create in a data directory.
 var serverFiles = []string{
 	"ibdata*", "ib_*", "ibtmp*", "undo_*", "undo[0-9]*", "#*", "*.ibd", "*.ibu", "*.dblwr", "mysql.ibd", "mysqld-auto.cnf*", "mysql_upgrade_*", "auto.cnf",
 	"*.[0-9][0-9][0-9][0-9][0-9][0-9]", "*.[0-9][0-9][0-9][0-9][0-9][0-9][0-9]", "*.index*", "*.~rec~", "binlog.*", "relay-bin*", "*.info", "*.log", "*.err", "*.pid", "*.sock", "*.lock", "*.pem",
@@ -25,29 +24,27 @@ var serverFiles = []string{
 	"ha.*", ".ha_*", ".rocksdb",
 }
 
-func isServers(name string) bool { return matches(name, serverFiles) }
+func isServerFile(name string) bool { return matches(name, serverFiles) }
 
-// Stays says that mysqld takes no notice of an entry of its data directory, and makes a new
-// server beside it.
+// Stays reports whether mysqld ignores an entry of its data directory, even with --initialize.
 func Stays(name string) bool {
 	return name == "lost+found" || strings.HasPrefix(name, ".") && !strings.HasPrefix(name, ".ha_") && name != ".rocksdb"
 }
 
-// tableFiles are in the directory of a schema, and in no other: its tables', and its options.
+// tableFiles occur only in the directory of a schema.
 var tableFiles = []string{
 	"*.ibd", "*.frm", "*.sdi", "*.MYD", "*.MYI", "*.MAD", "*.MAI", "*.isl", "*.CSM", "*.ARZ", "*.ARM", "*.MRG", "*.TRG", "*.TRN", "*.par", "db.opt",
 }
 
-// optionFiles are in a directory that an option names for them.
+// optionFiles occur in directories set by options such as innodb_undo_directory.
 var optionFiles = []string{
 	"ibdata[0-9]*", "ib_logfile[0-9]*", "ibtmp[0-9]*", "undo_[0-9][0-9][0-9]", "undo[0-9][0-9][0-9]", "*.ibu", "*.dblwr", "#ib*", "#innodb_*", "aria_log*",
 }
 
-// toolFiles are in a copy that a tool has made, with system tablespaces too. One that is in
-// a data directory is somebody's.
+// toolFiles identify the output of a backup tool, which is the operator's even though it has system tablespaces.
 var toolFiles = []string{"xtrabackup_*", "mariadb_backup_*", "backup-my.cnf"}
 
-// systemSchemas are each server's own.
+// systemSchemas exist on every server.
 var systemSchemas = []string{"mysql", "sys", "performance_schema", "ha"}
 
 func matches(name string, patterns []string) bool {
@@ -57,27 +54,27 @@ func matches(name string, patterns []string) bool {
 	})
 }
 
-// ofPeople says that an entry of a data directory is no part of the data.
-func ofPeople(dir, name string) bool {
+// isOperatorFile reports whether an entry of a data directory is not part of MySQL's data.
+func isOperatorFile(dir, name string) bool {
 	if Stays(name) {
 		return true
 	}
-	if slices.Contains(withoutThese, name) || slices.Contains(systemSchemas, name) || name[0] == '#' {
+	if slices.Contains(systemFiles, name) || slices.Contains(systemSchemas, name) || name[0] == '#' {
 		return false
 	}
 	path := filepath.Join(dir, name)
 	info, err := os.Stat(path)
 	if err != nil || !info.IsDir() {
-		return err == nil && info.Mode().IsRegular() && !isServers(name)
+		return err == nil && info.Mode().IsRegular() && !isServerFile(name)
 	}
 	names, err := namesIn(path)
-	return err == nil && !ofServer(names)
+	return err == nil && !isServerDir(names)
 }
 
-// ofServer says that a directory with these files is one of MySQL's. That of a schema is
-// empty, or has a table's files; logs may be anybody's, but for binary ones with their index.
-func ofServer(names []string) bool {
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" }) // on a disk of its own
+// isServerDir reports whether a directory with these files belongs to MySQL. A schema is empty
+// or has table files. Logs count only if they are binary logs with an index.
+func isServerDir(names []string) bool {
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" }) // the directory is a mount point
 	has := func(patterns ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return name != "mysql.ibd" && matches(name, patterns) })
 	}
@@ -90,23 +87,22 @@ func ofServer(names []string) bool {
 	return has(optionFiles...) || has("*.index") && has("*.[0-9][0-9][0-9][0-9][0-9][0-9]", "*.[0-9][0-9][0-9][0-9][0-9][0-9][0-9]")
 }
 
-// OfPeople names what is in the data directory and not of MySQL's, but for what mysqld
-// takes no notice of.
+// OfPeople lists an operator's files in the data directory, without those that mysqld ignores.
 func (p Place) OfPeople() ([]string, error) {
 	dir := p.Real()
 	entries, err := os.ReadDir(dir)
 	var out []string
 	for _, e := range entries {
-		if name := e.Name(); !Stays(name) && ofPeople(dir, name) {
+		if name := e.Name(); !Stays(name) && isOperatorFile(dir, name) {
 			out = append(out, name)
 		}
 	}
 	return out, err
 }
 
-// bringAlong moves what people keep among data that were replaced to those in place. It is
-// called after a swap, and again before such data are deleted.
-func (p Place) bringAlong(from string) error {
+// keepOperatorFiles moves an operator's files from replaced data into the data directory. It is
+// called after a swap, and again before the replaced data are deleted.
+func (p Place) keepOperatorFiles(from string) error {
 	entries, err := os.ReadDir(from)
 	if absent(err) {
 		return nil
@@ -115,7 +111,7 @@ func (p Place) bringAlong(from string) error {
 		return err
 	}
 	for _, e := range entries {
-		if !ofPeople(from, e.Name()) {
+		if !isOperatorFile(from, e.Name()) {
 			continue
 		}
 		to := filepath.Join(p.Real(), e.Name())
@@ -124,7 +120,7 @@ func (p Place) bringAlong(from string) error {
 			err = renameNew(filepath.Join(from, e.Name()), fmt.Sprintf("%s.was-%d", to, n))
 		}
 		if err != nil {
-			return fmt.Errorf("%s is no file of MySQL's, and is not deleted with the data around it: move it away: %w", filepath.Join(from, e.Name()), err)
+			return fmt.Errorf("%s is not a MySQL file and will not be deleted with the old data: move it away: %w", filepath.Join(from, e.Name()), err)
 		}
 	}
 	return nil

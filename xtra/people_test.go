@@ -23,7 +23,7 @@ func TestDirectoriesOfPeople(t *testing.T) {
 			for _, file := range strings.Fields(files) {
 				put(t, dir, map[string]string{name + "/" + file: ""})
 			}
-			if got := ofPeople(dir, name); got != want {
+			if got := isOperatorFile(dir, name); got != want {
 				t.Errorf("%s with %q: of people %v", name, files, got)
 			}
 			schemas, err := Schemas(dir)

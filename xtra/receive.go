@@ -10,8 +10,7 @@ import (
 	"strings"
 )
 
-// ReceiveTo reads a stream as Receive does, and hands each file to put, which reads all of
-// it, instead of writing it to a directory.
+// ReceiveTo is like Receive, but passes each file to put, which must read it to the end.
 func ReceiveTo(in io.Reader, note func(kind string, text []byte) error, put func(path string, size int64, r io.Reader) error) (Tree, []byte, error) {
 	t := Tree{Dirs: []string{}, Files: []File{}}
 	end, err := receive(in, note, func(h *tar.Header, r io.Reader) error {

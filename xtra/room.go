@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 )
 
-// TryRoom writes so many bytes into a directory and removes them. It syncs: some file systems find out only then
-// that they are full.
+// TryRoom tests for free space by writing, syncing and removing a file of the given size. Some
+// file systems report that they are full only on sync.
 func TryRoom(dir string, bytes int) error {
 	path := filepath.Join(dir, "room")
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)

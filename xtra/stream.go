@@ -17,9 +17,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A stream is a tar archive, compressed with zstd. Entries below notes say how it
-// goes and how it ended; the others are files, in the order of their paths. What ends
-// without its "end" is no copy, however much of it came.
+// A stream is a zstd-compressed tar archive. Entries below notes report progress and the result;
+// the others are files, sorted by path. A stream without the "end" note is invalid.
 const (
 	notes   = ".ha/"
 	endNote = "end"
@@ -27,11 +26,11 @@ const (
 	chunk   = 256 << 10
 )
 
-// Errors to be told apart with errors.Is.
+// Errors for use with errors.Is.
 var (
-	// ErrCutShort: a stream ended before its end.
+	// ErrCutShort means that a stream has no end note.
 	ErrCutShort = errors.New("stream ended too early")
-	// ErrDiffers: a file is not what it was.
+	// ErrDiffers means that a file does not match its recorded size or checksum.
 	ErrDiffers = errors.New("differs")
 )
 
@@ -42,7 +41,7 @@ type File struct {
 	SHA256 string `json:"sha256"`
 }
 
-// Tree is all that is in a directory: files, and directories, which may be empty.
+// Tree lists the files and directories, including empty ones, below a directory.
 type Tree struct {
 	Dirs  []string `json:"dirs"`
 	Files []File   `json:"files"`
@@ -76,7 +75,7 @@ func NewSender(out interface {
 	return &Sender{tar: tar.NewWriter(comp), comp: comp, out: out}, nil
 }
 
-// Note sends a document; the receiver has it when Note returns, but for the network.
+// Note sends v as JSON and flushes the stream.
 func (s *Sender) Note(kind string, v any) error {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -89,7 +88,7 @@ func (s *Sender) Note(kind string, v any) error {
 	return errors.Join(err, s.tar.Flush(), s.comp.Flush(), s.out.Flush())
 }
 
-// Files sends all that is in dir, which nobody may change meanwhile, and returns it.
+// Files sends the contents of dir, which must not change meanwhile, and returns their list.
 func (s *Sender) Files(ctx context.Context, dir string) (Tree, error) {
 	return walk(dir, func(path string, info fs.FileInfo) (string, error) {
 		if info.IsDir() {
@@ -107,7 +106,7 @@ func (s *Sender) Files(ctx context.Context, dir string) (Tree, error) {
 	})
 }
 
-// End sends the last note: without it the receiver takes nothing.
+// End sends the end note, without which the receiver rejects the stream.
 func (s *Sender) End(v any) error {
 	err := s.Note(endNote, v)
 	return errors.Join(err, s.tar.Close(), s.comp.Close(), s.out.Flush())
@@ -116,8 +115,7 @@ func (s *Sender) End(v any) error {
 // Abort frees what the sender holds. After End it does nothing.
 func (s *Sender) Abort() { _ = s.comp.Close() }
 
-// walk calls each for all that is in dir, in the order of the paths. For files it
-// gives the sum.
+// walk calls each for every entry below dir, sorted by path. For a file, each returns its checksum.
 func walk(dir string, each func(path string, info fs.FileInfo) (sum string, err error)) (Tree, error) {
 	t := Tree{Dirs: []string{}, Files: []File{}}
 	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
@@ -150,7 +148,7 @@ func walk(dir string, each func(path string, info fs.FileInfo) (sum string, err 
 	return t, err
 }
 
-// copySum copies all of src and gives its SHA-256.
+// copySum copies src to dst and returns its SHA-256.
 func copySum(ctx context.Context, dst io.Writer, src io.Reader, progress func(n int64)) (string, error) {
 	sum := sha256.New()
 	buf := make([]byte, chunk)
@@ -175,10 +173,9 @@ func copySum(ctx context.Context, dst io.Writer, src io.Reader, progress func(n 
 	}
 }
 
-// Receive writes the files of a stream below dir, which exists and is empty, and
-// gives what was written and the text of the end note. note is called with each other
-// note, and an error that it returns ends it; progress with the bytes written since.
-// ErrCutShort if the stream has no end. Nothing is synced: see Sync.
+// Receive writes the files of a stream to the empty directory dir and returns their list and the
+// end note, or ErrCutShort. note receives every other note and can abort with an error. progress
+// receives the size of each write. Nothing is synced: see Sync.
 func Receive(ctx context.Context, in io.Reader, dir string, note func(kind string, text []byte) error, progress func(n int64)) (Tree, []byte, error) {
 	t := Tree{Dirs: []string{}, Files: []File{}}
 	end, err := receive(in, note, func(h *tar.Header, r io.Reader) error {
@@ -205,8 +202,7 @@ func Receive(ctx context.Context, in io.Reader, dir string, note func(kind strin
 	return t, end, err
 }
 
-// receive reads a stream until its end note, whose text it gives. entry is called
-// with all that is no note.
+// receive reads a stream and returns its end note. It calls entry for files and directories.
 func receive(in io.Reader, note func(kind string, text []byte) error, entry func(h *tar.Header, r io.Reader) error) ([]byte, error) {
 	comp, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
 	if err != nil {
@@ -241,7 +237,7 @@ func receive(in io.Reader, note func(kind string, text []byte) error, entry func
 	}
 }
 
-// writeFile makes a file that does not exist yet.
+// writeFile creates a file, which must not exist.
 func writeFile(ctx context.Context, name string, r io.Reader, progress func(n int64)) (File, error) {
 	out, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
 	if err != nil {
@@ -262,5 +258,5 @@ func writeFile(ctx context.Context, name string, r io.Reader, progress func(n in
 	return File{Size: info.Size(), SHA256: sum}, out.Close()
 }
 
-// Sync makes all that is in dir durable, however many files it has.
+// Sync makes everything below dir durable.
 func Sync(dir string) error { return syncAll(dir) }

@@ -7,11 +7,10 @@ import (
 	"path/filepath"
 )
 
-// mariadbAccounts is MariaDB's file of accounts: it has no mysql.ibd.
+// mariadbAccounts identifies MariaDB, which has no mysql.ibd.
 const mariadbAccounts = "mysql/global_priv.MAD"
 
-// verify looks for what every server has, and for CLONE's own marks of a copy
-// that is not finished.
+// verify checks that a copy has its system tablespaces and that CLONE did not mark it as unfinished.
 func verify(dir string) error {
 	system := "mysql.ibd"
 	if mariadb, err := exists(filepath.Join(dir, mariadbAccounts)); err != nil || mariadb {

@@ -1,15 +1,13 @@
-// Package xtra takes physical copies of a server's data and puts them in the
-// place of what was there.
+// Package xtra makes physical copies of a server's data and replaces a data directory with them.
 //
-// A copy is made beside the data, verified, and swapped in by rename. Which of
-// the directories exist says how far that went, so that an interrupted swap
-// needs no log:
+// A copy is made next to the data, verified, and swapped in by rename. The directories that
+// exist show how far a swap got, so recovery needs no log:
 //
 //	DATA.clone   garbage: an unfinished copy, or an old one being removed
 //	DATA.gone    garbage: old data being removed
 //	DATA.new     a verified copy
-//	DATA.old     what was in place before the last swap
-//	DATA.kept-N  what was in place before, and holds what nobody else has
+//	DATA.old     the data before the last swap
+//	DATA.kept-N  earlier data that may exist on no other node
 //
 // DATA itself is missing only between the two renames of a swap, and DATA.new is
 // there then: Recover finishes it. Nothing but a verified copy ever replaces data.
@@ -32,21 +30,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Errors to be told apart with errors.Is.
+// Errors for use with errors.Is.
 var (
-	// ErrPlace: the data in that directory cannot be replaced.
+	// ErrPlace means that the data directory cannot be replaced.
 	ErrPlace = errors.New("the data cannot be replaced")
-	// ErrIncomplete: the copy lacks something that every server has.
+	// ErrIncomplete means that a copy lacks required files.
 	ErrIncomplete = errors.New("copy is not complete")
-	// ErrNoCopy: there is no verified copy to put in place.
+	// ErrNoCopy means that there is no verified copy to swap in.
 	ErrNoCopy = errors.New("no verified copy")
-	// ErrDataGone: the data directory is missing although one was here once.
+	// ErrDataGone means that a data directory that once existed is missing.
 	ErrDataGone = errors.New("data directory is gone")
-	// ErrAway: the disk is not there on which data were being moved when that was interrupted.
+	// ErrAway means that the disk with an interrupted move is not mounted.
 	ErrAway = errors.New("the data are on a disk that is not here")
 )
 
-// Progress is told how many of how many bytes are copied; total is an estimate.
+// Progress receives the number of bytes copied and an estimate of the total.
 type Progress func(bytes, total int64)
 
 // CloneFunc copies a server's data into dir, which does not exist but whose
@@ -57,15 +55,12 @@ type CloneFunc func(ctx context.Context, dir string, progress Progress) error
 // it at a time.
 type Place struct {
 	DataDir string
-	// Step, if set, is called between the steps of Take and Swap with the name
-	// of the step that comes next; an error ends it there, as a crash would.
-	// For tests.
+	// Step is a test hook, called with the name of the next step. An error simulates a crash there.
 	Step func(next string) error
-	// Aside, if set, is told of something of nobody's that was in the way of the data, and
-	// of where it is now.
+	// Aside, if set, receives the old and new path of an unknown file that was moved out of the way.
 	Aside func(was, is string)
 
-	mounted bool // taken for a mount point, in tests
+	mounted bool // treat DataDir as a mount point
 }
 
 func (p Place) clone() string { return p.Beside(".clone") }
@@ -75,10 +70,10 @@ func (p Place) gone() string  { return p.Beside(".gone") }
 // Old is where Swap leaves the data that it replaced.
 func (p Place) Old() string { return p.Beside(".old") }
 
-// Scratch is a directory below the unfinished copy: what is put there goes with it.
+// Scratch returns a temporary directory that is removed with the unfinished copy.
 func (p Place) Scratch() string { return filepath.Join(p.clone(), "scratch") }
 
-// Unfinished is the copy while it is being made and verified.
+// Unfinished returns the path of the copy while it is being made and verified.
 func (p Place) Unfinished() string { return filepath.Join(p.clone(), "data") }
 
 func (p Place) step(next string) error {
@@ -88,8 +83,7 @@ func (p Place) step(next string) error {
 	return p.Step(next)
 }
 
-// Prepare removes what earlier copies left, verified or not, and makes the
-// directory that the next one goes to. The data and Old are not touched.
+// Prepare removes earlier copies and creates the directory for the next. It leaves the data and Old.
 func (p Place) Prepare() error {
 	if err := p.Check(); err != nil {
 		return err
@@ -100,11 +94,11 @@ func (p Place) Prepare() error {
 	if _, err := p.Above(); err != nil {
 		return err
 	}
-	return makeLike(p.clone(), p.Real()) // the parent need not be mysqld's user's
+	return mkdirLike(p.clone(), p.Real()) // the parent may belong to another user than mysqld's
 }
 
-// Take makes a copy beside the data with clone, verifies it and gives it a new
-// server identity. Swap puts it in place. ErrNoRoom: the disk reached its reserve.
+// Take makes a copy with clone, verifies it and removes its server UUID. Swap then installs it.
+// Take returns ErrNoRoom if the disk reaches its reserve.
 func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) error {
 	dir := p.Unfinished()
 	if err := p.step("copy"); err != nil {
@@ -138,10 +132,9 @@ func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) err
 	return errors.Join(p.syncParent(), os.RemoveAll(p.clone()))
 }
 
-// Swap puts the verified copy in the place of the data, which become Old. No
-// mysqld may run on them.
+// Swap replaces the data with the verified copy and keeps them as Old. mysqld must be stopped.
 func (p Place) Swap() error {
-	if err := cmp.Or(p.Check(), p.settled()); err != nil {
+	if err := cmp.Or(p.Check(), p.checkIdle()); err != nil {
 		return err
 	}
 	if _, err := os.Stat(p.fresh()); err != nil {
@@ -150,9 +143,8 @@ func (p Place) Swap() error {
 	if err := p.step("discard"); err != nil {
 		return err
 	}
-	// An older Old becomes garbage by its name and is removed last: a half
-	// removed directory must not look like the last good copy.
-	if err := errors.Join(p.bringAlong(p.Old()), os.RemoveAll(p.clone())); err != nil {
+	// Rename the previous Old before removing it, so that its remains are not mistaken for good data.
+	if err := errors.Join(p.keepOperatorFiles(p.Old()), os.RemoveAll(p.clone())); err != nil {
 		return err
 	}
 	if err := os.Rename(p.Old(), p.clone()); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -161,10 +153,10 @@ func (p Place) Swap() error {
 	if err := p.step("away"); err != nil {
 		return err
 	}
-	if err := p.putIn(); err != nil {
+	if err := p.install(); err != nil {
 		return err
 	}
-	if err := p.bringAlong(p.Old()); err != nil {
+	if err := p.keepOperatorFiles(p.Old()); err != nil {
 		return err
 	}
 	if err := p.step("clean"); err != nil {
@@ -173,8 +165,8 @@ func (p Place) Swap() error {
 	return os.RemoveAll(p.clone())
 }
 
-// putIn makes Old of the data, and data of the verified copy.
-func (p Place) putIn() error {
+// install moves the data to Old and the verified copy to the data directory.
+func (p Place) install() error {
 	if p.Inside() {
 		return p.exchange(move{Out: "old", In: "new"})
 	}
@@ -190,26 +182,25 @@ func (p Place) putIn() error {
 	return p.syncParent()
 }
 
-// Recover finishes an interrupted swap, or removes the leftovers of an
-// interrupted copy; swapped says that the data are now the copy. It is called
-// before mysqld is started, and never while a copy is being made.
+// Recover finishes an interrupted swap or removes an interrupted copy, and reports whether it
+// swapped the copy in. Call it before mysqld starts, and never while a copy is being made.
 func (p Place) Recover() (swapped bool, err error) {
 	if swapped, err = p.recover(); err != nil || p.Inside() {
 		return swapped, err
 	}
-	return swapped, p.comeOut()
+	return swapped, p.moveOldOut()
 }
 
 func (p Place) recover() (swapped bool, err error) {
-	m, found, err := p.noted()
+	m, found, err := p.readJournal()
 	if err == nil && (found || p.Inside()) {
-		err = p.directory("")
+		err = p.clearPath("")
 	}
 	if err != nil {
 		return false, err
 	}
 	if found {
-		p.mounted = true // it was when that was written
+		p.mounted = true // a journal is only written on a mount point
 		in, err := p.resume(m)
 		if err != nil {
 			return false, err
@@ -230,8 +221,8 @@ func (p Place) recover() (swapped bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if data && fresh && old && p.madeAnew() {
-		if err := errors.Join(p.dropGone(), os.Rename(p.Real(), p.gone())); err != nil {
+	if data && fresh && old && p.recreatedEmpty() {
+		if err := errors.Join(p.removeGone(), os.Rename(p.Real(), p.gone())); err != nil {
 			return false, err
 		}
 		data = false
@@ -246,7 +237,7 @@ func (p Place) recover() (swapped bool, err error) {
 			return true, err
 		}
 	case !data && old && !fresh:
-		// A copy that was no good had been put aside (undoInTwo).
+		// undoByRenames was interrupted after moving the bad copy away.
 		if gone, err := exists(p.gone()); err != nil || !gone {
 			return false, errors.Join(err, p.dataGone())
 		}
@@ -254,16 +245,15 @@ func (p Place) recover() (swapped bool, err error) {
 			return false, err
 		}
 	case !data && fresh:
-		// No step of a swap leaves this. To start with an empty directory
-		// here would hide that something is wrong.
+		// No step of a swap leaves this state. Starting with an empty directory would hide the fault.
 		return false, p.dataGone()
 	case !data:
 		return false, p.Clean()
 	}
-	// What people have may be with the old data: a swap, or its return, brings it along last.
-	err = p.bringAlong(p.Old())
+	// An operator's files may still be in Old, because a swap or undo moves them last.
+	err = p.keepOperatorFiles(p.Old())
 	if err == nil {
-		err = p.dropGone()
+		err = p.removeGone()
 	}
 	if err != nil {
 		return swapped, err
@@ -271,9 +261,8 @@ func (p Place) recover() (swapped bool, err error) {
 	return swapped, p.Clean()
 }
 
-// comeOut moves old data out of a data directory that is no mount point any more, to where
-// they are looked for.
-func (p Place) comeOut() error {
+// moveOldOut moves old data from Hidden to sibling directories when DataDir is no longer a mount point.
+func (p Place) moveOldOut() error {
 	if data, err := exists(p.hidden("")); err != nil || !data {
 		return err
 	}
@@ -290,9 +279,9 @@ func (p Place) comeOut() error {
 	return nil
 }
 
-// madeAnew says that the data directory was made between the two renames of a swap: a boot
-// does that (tmpfiles.d), or MySQL's package. Nothing is in it, not even Mark's note.
-func (p Place) madeAnew() bool {
+// recreatedEmpty reports whether an empty data directory was created between the two renames of
+// a swap, for example by tmpfiles.d at boot or by MySQL's package.
+func (p Place) recreatedEmpty() bool {
 	marked, err := exists(filepath.Join(p.fresh(), leaseFile))
 	if p.Inside() || !marked || err != nil {
 		return false
@@ -302,7 +291,7 @@ func (p Place) madeAnew() bool {
 }
 
 func (p Place) dataGone() error {
-	return fmt.Errorf("%w: %s, but copies stand beside it", ErrDataGone, p.DataDir)
+	return fmt.Errorf("%w: %s, but copies of it exist", ErrDataGone, p.DataDir)
 }
 
 func exists(path string) (bool, error) {
@@ -313,7 +302,7 @@ func exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// syncAll makes the whole file system of dir durable: one call, however many files.
+// syncAll syncs the whole file system of dir, which takes one call for any number of files.
 func syncAll(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -323,7 +312,7 @@ func syncAll(dir string) error {
 	return unix.Syncfs(int(d.Fd()))
 }
 
-// syncParent makes the names of all that stands beside the data durable.
+// syncParent syncs the directory that contains the copies and Old.
 func (p Place) syncParent() error { return SyncDir(filepath.Dir(p.Old())) }
 
 func sys(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
