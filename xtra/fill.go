@@ -29,12 +29,12 @@ func (p Place) Fill(from string) error {
 	if err != nil {
 		return err
 	}
-	return p.exchange(move{In: name})
+	return p.mover().exchange(move{In: name})
 }
 
 // TakeBack undoes an interrupted Fill. It fails on an interrupted swap, which the agent must finish.
 func (p Place) TakeBack() error {
-	m, found, err := p.readJournal()
+	m, found, err := p.mover().readJournal()
 	if err != nil || !found {
 		return err
 	}
@@ -43,17 +43,17 @@ func (p Place) TakeBack() error {
 	}
 	if !m.Back {
 		m = m.back()
-		if err := p.record(m); err != nil {
+		if err := p.mover().record(m); err != nil {
 			return err
 		}
 	}
-	return p.finish(&m)
+	return p.mover().finish(&m)
 }
 
 // Interrupted reports whether a swap or Fill is unfinished. The data directory may then appear
 // empty, and Recover must be called first.
 func (p Place) Interrupted() bool {
-	if _, found, err := p.readJournal(); found || err != nil {
+	if _, found, err := p.mover().readJournal(); found || err != nil {
 		return true
 	}
 	data, err := exists(p.Real())

@@ -57,46 +57,46 @@ func (m move) later() []move {
 func (p Place) hidden(name string) string { return filepath.Join(p.Real(), Hidden, name) }
 
 // begin writes the journal, durably, before anything is moved.
-func (p Place) begin(m move) error {
-	if err := p.step("mark"); err != nil {
+func (mv mover) begin(m move) error {
+	if err := mv.place.step("mark"); err != nil {
 		return err
 	}
-	p.writeMarker()
+	mv.writeMarker()
 	for _, later := range m.later() {
-		if err := p.write(journalFile+later.suffix(), later); err != nil {
-			return errors.Join(err, p.end()) // the disk is full; nothing was moved
+		if err := mv.write(journalFile+later.suffix(), later); err != nil {
+			return errors.Join(err, mv.end()) // the disk is full; nothing was moved
 		}
 	}
-	if err := p.step("journal"); err != nil {
+	if err := mv.place.step("journal"); err != nil {
 		return err
 	}
-	if err := p.record(m); err != nil {
-		return errors.Join(err, p.end())
+	if err := mv.record(m); err != nil {
+		return errors.Join(err, mv.end())
 	}
 	return nil
 }
 
 // record sets the journal to m.
-func (p Place) record(m move) error {
+func (mv mover) record(m move) error {
 	from := journalFile + m.suffix()
-	if found, err := exists(p.hidden(from)); from == journalFile || !found || err != nil {
+	if found, err := exists(mv.place.hidden(from)); from == journalFile || !found || err != nil {
 		from = journalFile + ".part"
-		if err := p.write(from, m); err != nil {
+		if err := mv.write(from, m); err != nil {
 			return err
 		}
 	}
-	return errors.Join(os.Rename(p.hidden(from), p.hidden(journalFile)), SyncDir(p.hidden("")))
+	return errors.Join(os.Rename(mv.place.hidden(from), mv.place.hidden(journalFile)), SyncDir(mv.place.hidden("")))
 }
 
-func (p Place) write(name string, m move) error {
+func (mv mover) write(name string, m move) error {
 	text, err := json.Marshal(m)
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(p.hidden(name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	f, err := os.OpenFile(mv.place.hidden(name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if errors.Is(err, unix.EISDIR) {
-		if err = p.putAside(p.hidden(name)); err == nil {
-			f, err = os.OpenFile(p.hidden(name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+		if err = mv.place.putAside(mv.place.hidden(name)); err == nil {
+			f, err = os.OpenFile(mv.place.hidden(name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 		}
 	}
 	if err != nil {
@@ -107,102 +107,102 @@ func (p Place) write(name string, m move) error {
 }
 
 // end removes the files written in advance, then the journal and the marker.
-func (p Place) end() error {
-	names, err := namesIn(p.hidden(""))
+func (mv mover) end() error {
+	names, err := namesIn(mv.place.hidden(""))
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, journalFile+".") {
-			if err := os.RemoveAll(p.hidden(name)); err != nil {
+			if err := os.RemoveAll(mv.place.hidden(name)); err != nil {
 				return err
 			}
 		}
 	}
 	if slices.Contains(names, journalFile) {
-		if err := p.step("forget"); err != nil {
+		if err := mv.place.step("forget"); err != nil {
 			return err
 		}
-		if err := errors.Join(os.Remove(p.hidden(journalFile)), SyncDir(p.hidden(""))); err != nil {
+		if err := errors.Join(os.Remove(mv.place.hidden(journalFile)), SyncDir(mv.place.hidden(""))); err != nil {
 			return err
 		}
 	}
-	if found, _ := exists(p.markerFile()); found {
-		if err := p.step("unmark"); err != nil {
+	if found, _ := exists(mv.markerFile()); found {
+		if err := mv.place.step("unmark"); err != nil {
 			return err
 		}
-		_ = os.Remove(p.markerFile()) // a leftover marker is ignored while the disk is mounted
+		_ = os.Remove(mv.markerFile()) // a leftover marker is ignored while the disk is mounted
 	}
 	return nil
 }
 
 // markerFile exists next to the data directory (or its link) while there is a journal, and names
 // the journal's directory. Without it, an unmounted disk would look like a new, empty node.
-func (p Place) markerFile() string {
-	dir, name := filepath.Split(filepath.Clean(p.DataDir))
+func (mv mover) markerFile() string {
+	dir, name := filepath.Split(filepath.Clean(mv.place.DataDir))
 	return filepath.Join(dir, "."+name+".ha-moving")
 }
 
 // writeMarker creates the marker file if it can.
-func (p Place) writeMarker() {
-	f, err := os.OpenFile(p.markerFile(), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+func (mv mover) writeMarker() {
+	f, err := os.OpenFile(mv.markerFile(), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return
 	}
-	_, err = f.WriteString(p.Real() + "\n")
+	_, err = f.WriteString(mv.place.Real() + "\n")
 	if errors.Join(err, f.Sync(), f.Close()) != nil {
-		_ = os.Remove(p.markerFile())
+		_ = os.Remove(mv.markerFile())
 		return
 	}
-	_ = SyncDir(filepath.Dir(p.markerFile()))
+	_ = SyncDir(filepath.Dir(mv.markerFile()))
 }
 
 // readJournal returns the unfinished move, if any. It works even if the data directory is no
 // longer a mount point: the disk may now be mounted elsewhere and reached through a link.
-func (p Place) readJournal() (m move, found bool, err error) {
-	text, err := os.ReadFile(p.hidden(journalFile))
+func (mv mover) readJournal() (m move, found bool, err error) {
+	text, err := os.ReadFile(mv.place.hidden(journalFile))
 	if absent(err) {
-		return m, false, p.checkMarker()
+		return m, false, mv.checkMarker()
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &m)
 	}
 	if err != nil {
-		return m, false, fmt.Errorf("cannot read the move journal %s: %w", p.hidden(journalFile), err)
+		return m, false, fmt.Errorf("cannot read the move journal %s: %w", mv.place.hidden(journalFile), err)
 	}
 	return m, true, nil
 }
 
 // checkMarker returns ErrAway if the marker points to a journal outside the current data directory.
-func (p Place) checkMarker() error {
-	text, err := os.ReadFile(p.markerFile())
+func (mv mover) checkMarker() error {
+	text, err := os.ReadFile(mv.markerFile())
 	dir := strings.TrimSuffix(string(text), "\n")
 	if err != nil || dir == "" {
 		return nil //nolint:nilerr // no complete marker, so nothing was moved
 	}
-	unless := "; if the data are no longer needed, remove " + p.markerFile()
+	unless := "; if the data are no longer needed, remove " + mv.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {
-		return fmt.Errorf("%w: a move in %s was interrupted, and %s now resolves to %s: point it back%s", ErrAway, dir, p.DataDir, p.Real(), unless)
+		return fmt.Errorf("%w: a move in %s was interrupted, and %s now resolves to %s: point it back%s", ErrAway, dir, mv.place.DataDir, mv.place.Real(), unless)
 	}
-	if isMount(dir) || p.mounted && dir == p.Real() {
+	if isMount(dir) || mv.place.mounted && dir == mv.place.Real() {
 		return nil // the move never began, or has finished
 	}
 	return fmt.Errorf("%w: a move in %s was interrupted, and no disk is mounted there: mount it%s", ErrAway, dir, unless)
 }
 
 // checkIdle fails during a move, when the hidden directory may hold the only copy of the data.
-func (p Place) checkIdle() error {
-	_, found, err := p.readJournal()
+func (mv mover) checkIdle() error {
+	_, found, err := mv.readJournal()
 	if found {
-		err = fmt.Errorf("%w now: some of them are in %s, and Recover has to finish that", ErrPlace, p.hidden(""))
+		err = fmt.Errorf("%w now: some of them are in %s, and Recover has to finish that", ErrPlace, mv.place.hidden(""))
 	}
 	return err
 }
 
 // forget removes the journal when a server was started by hand on the data. The data must
 // then be complete: either nothing or everything was moved.
-func (p Place) forget() error {
-	m, found, err := p.readJournal()
+func (mv mover) forget() error {
+	m, found, err := mv.readJournal()
 	if err != nil || !found {
 		return err
 	}
@@ -210,18 +210,18 @@ func (p Place) forget() error {
 	if m.Emptied {
 		waits = m.In
 	}
-	if names, err := namesIn(p.hidden(waits)); err != nil || waits == "" || len(names) > 0 {
-		return errors.Join(err, p.checkIdle())
+	if names, err := namesIn(mv.place.hidden(waits)); err != nil || waits == "" || len(names) > 0 {
+		return errors.Join(err, mv.checkIdle())
 	}
-	return p.drop(waits)
+	return mv.drop(waits)
 }
 
 // drop ends a move and removes its empty directory, which would be mistaken for old data.
-func (p Place) drop(empty string) error {
-	if err := os.Remove(p.hidden(empty)); err != nil && !absent(err) {
+func (mv mover) drop(empty string) error {
+	if err := os.Remove(mv.place.hidden(empty)); err != nil && !absent(err) {
 		return err
 	}
-	return p.end()
+	return mv.end()
 }
 
 // absent reports whether err means that a file or its directory does not exist.

@@ -283,22 +283,3 @@ func sizes(data string, files []File) error {
 	}
 	return nil
 }
-
-// Chown changes the owner of path recursively, without following symbolic links.
-func Chown(path string, uid, gid int) error {
-	return filepath.WalkDir(path, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		return os.Lchown(path, uid, gid)
-	})
-}
-
-// SyncDir makes the names in a directory durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}

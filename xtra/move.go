@@ -21,133 +21,133 @@ type mover struct{ place Place }
 func (p Place) mover() mover { return mover{p} }
 
 // exchange moves the current data to m.Out and the data in m.In into their place.
-func (p Place) exchange(m move) error {
-	if err := p.begin(m); err != nil {
+func (mv mover) exchange(m move) error {
+	if err := mv.begin(m); err != nil {
 		return err
 	}
-	return p.finish(&m)
+	return mv.finish(&m)
 }
 
 // resume finishes m, or rolls it back if that fails, as it can on a full disk. It returns the
 // name of the directory whose data were moved in, or "" if there is none.
-func (p Place) resume(m move) (in string, err error) {
-	if begun, err := p.begun(m); err != nil {
+func (mv mover) resume(m move) (in string, err error) {
+	if begun, err := mv.begun(m); err != nil {
 		return "", err
 	} else if !begun {
-		return "", p.drop(m.Out)
+		return "", mv.drop(m.Out)
 	}
-	if err := os.RemoveAll(p.clone()); err != nil { // garbage, and it may be big
+	if err := os.RemoveAll(mv.place.clone()); err != nil { // garbage, and it may be big
 		return "", err
 	}
-	forward := p.finish(&m)
+	forward := mv.finish(&m)
 	if forward == nil || m.Back {
 		return m.In, forward
 	}
 	m = m.back()
-	if err = p.step("back"); err == nil {
-		err = p.record(m)
+	if err = mv.place.step("back"); err == nil {
+		err = mv.record(m)
 	}
 	if err == nil {
-		err = p.finish(&m)
+		err = mv.finish(&m)
 	}
 	if err != nil {
-		return "", fmt.Errorf("some of the data are in %s still: %w", p.hidden(""), errors.Join(forward, err))
+		return "", fmt.Errorf("some of the data are in %s still: %w", mv.place.hidden(""), errors.Join(forward, err))
 	}
 	return m.In, nil
 }
 
 // begun reports whether m must be finished. A swap that has moved nothing is abandoned, like a swap
 // by rename. Filling an empty directory always counts, or a new server would be initialized there.
-func (p Place) begun(m move) (bool, error) {
+func (mv mover) begun(m move) (bool, error) {
 	if m.Emptied || m.Back || m.Out == "" {
 		return true, nil
 	}
-	if err := p.clearPath(m.Out); err != nil {
+	if err := mv.place.clearPath(m.Out); err != nil {
 		return false, err
 	}
-	names, err := namesIn(p.hidden(m.Out))
+	names, err := namesIn(mv.place.hidden(m.Out))
 	return len(names) > 0, err
 }
 
 // finish performs the remaining steps of m.
-func (p Place) finish(m *move) error {
+func (mv mover) finish(m *move) error {
 	if !m.Emptied && m.Out != "" {
-		if err := p.moveOut(m.Out); err != nil {
+		if err := mv.moveOut(m.Out); err != nil {
 			return err
 		}
 	}
 	if !m.Emptied {
-		if err := p.step("emptied"); err != nil {
+		if err := mv.place.step("emptied"); err != nil {
 			return err
 		}
 		emptied := *m
 		emptied.Emptied = true
-		if err := p.record(emptied); err != nil {
+		if err := mv.record(emptied); err != nil {
 			return err
 		}
 		*m = emptied
 	}
 	if m.In != "" {
-		if err := p.moveIn(m); err != nil {
+		if err := mv.moveIn(m); err != nil {
 			return err
 		}
 	}
-	if err := p.step("moved"); err != nil {
+	if err := mv.place.step("moved"); err != nil {
 		return err
 	}
-	return p.end()
+	return mv.end()
 }
 
 // moveOut moves the data to out. If a name already exists there, that entry was moved earlier,
 // and the newer one in the data directory is put aside.
-func (p Place) moveOut(out string) error {
-	if err := p.step("out"); err != nil {
+func (mv mover) moveOut(out string) error {
+	if err := mv.place.step("out"); err != nil {
 		return err
 	}
-	if err := p.clearPath(out); err != nil {
+	if err := mv.place.clearPath(out); err != nil {
 		return err
 	}
-	if err := mkdirLike(p.hidden(out), p.Real()); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := mkdirLike(mv.place.hidden(out), mv.place.Real()); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	names, err := p.dataEntries()
+	names, err := mv.dataEntries()
 	if err != nil {
 		return err
 	}
-	return p.moveAll(systemFirst(names), p.Real(), p.hidden(out), func(name string) (bool, error) {
-		return false, p.putAside(filepath.Join(p.Real(), name))
+	return mv.moveAll(systemFirst(names), mv.place.Real(), mv.place.hidden(out), func(name string) (bool, error) {
+		return false, mv.place.putAside(filepath.Join(mv.place.Real(), name))
 	})
 }
 
 // moveIn moves the entries of m.In into the data directory.
-func (p Place) moveIn(m *move) error {
-	names, err := namesIn(p.hidden(m.In))
+func (mv mover) moveIn(m *move) error {
+	names, err := namesIn(mv.place.hidden(m.In))
 	if err != nil {
 		return err
 	}
-	if there, err := p.Contents(); err != nil {
+	if there, err := mv.place.Contents(); err != nil {
 		return err
 	} else if len(names) == 0 && len(there) == 0 && !m.Back {
-		return fmt.Errorf("%w: nothing is in %s any more", ErrNoCopy, p.hidden(m.In))
+		return fmt.Errorf("%w: nothing is in %s any more", ErrNoCopy, mv.place.hidden(m.In))
 	}
 	names = systemFirst(names)
 	slices.Reverse(names)
-	err = p.moveAll(names, p.hidden(m.In), p.Real(), func(name string) (bool, error) {
-		taken := filepath.Join(p.Real(), name)
-		if m.Out != "" && isOperatorFile(p.Real(), name) { // keepOperatorFiles moves it back later
-			if err := renameNew(taken, filepath.Join(p.hidden(m.Out), name)); !errors.Is(err, unix.EEXIST) && !absent(err) {
+	err = mv.moveAll(names, mv.place.hidden(m.In), mv.place.Real(), func(name string) (bool, error) {
+		taken := filepath.Join(mv.place.Real(), name)
+		if m.Out != "" && isOperatorFile(mv.place.Real(), name) { // keepOperatorFiles moves it back later
+			if err := renameNew(taken, filepath.Join(mv.place.hidden(m.Out), name)); !errors.Is(err, unix.EEXIST) && !absent(err) {
 				return true, err
 			}
 		}
-		return true, p.putAside(taken)
+		return true, mv.place.putAside(taken)
 	})
 	if err != nil {
 		return err
 	}
-	if err := p.step("remove " + m.In); err != nil {
+	if err := mv.place.step("remove " + m.In); err != nil {
 		return err
 	}
-	if err := os.Remove(p.hidden(m.In)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(mv.place.hidden(m.In)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -155,16 +155,16 @@ func (p Place) moveIn(m *move) error {
 
 // moveAll durably moves entries between directories. On a name conflict, clear removes one of
 // the two entries and reports whether the move must be retried.
-func (p Place) moveAll(names []string, from, to string, clear func(name string) (bool, error)) error {
+func (mv mover) moveAll(names []string, from, to string, clear func(name string) (bool, error)) error {
 	for _, name := range names {
-		if err := p.step("move " + name); err != nil {
+		if err := mv.place.step("move " + name); err != nil {
 			return err
 		}
 		err := renameNew(filepath.Join(from, name), filepath.Join(to, name))
 		if errors.Is(err, unix.EEXIST) {
 			var again bool
 			if again, err = clear(name); err == nil && again {
-				if err = p.step("again " + name); err == nil {
+				if err = mv.place.step("again " + name); err == nil {
 					err = renameNew(filepath.Join(from, name), filepath.Join(to, name))
 				}
 			}
@@ -221,8 +221,8 @@ func (p Place) putAside(path string) error {
 }
 
 // dataEntries lists the entries of the data directory that belong to MySQL.
-func (p Place) dataEntries() ([]string, error) {
-	dir := p.Real()
+func (mv mover) dataEntries() ([]string, error) {
+	dir := mv.place.Real()
 	names, err := namesIn(dir)
 	return slices.DeleteFunc(names, func(name string) bool { return isOperatorFile(dir, name) }), err
 }

@@ -54,7 +54,7 @@ type replacedNote struct {
 // Clean removes leftover copies, verified or not. It leaves the data, Old and kept directories.
 // It must not be called while a copy is being made.
 func (p Place) Clean() error {
-	if err := p.checkIdle(); err != nil {
+	if err := p.mover().checkIdle(); err != nil {
 		return err
 	}
 	return errors.Join(os.RemoveAll(p.clone()), os.RemoveAll(p.fresh()), os.RemoveAll(p.gone()))
@@ -98,7 +98,7 @@ func (p Place) Empty() error {
 // MayEmpty returns the reason why Empty would refuse. Empty never removes an operator's files,
 // and mysqld cannot initialize a directory that contains them.
 func (p Place) MayEmpty() error {
-	if err := cmp.Or(p.Check(), p.checkIdle()); err != nil {
+	if err := cmp.Or(p.Check(), p.mover().checkIdle()); err != nil {
 		return err
 	}
 	theirs, err := p.OfPeople()
@@ -110,7 +110,7 @@ func (p Place) MayEmpty() error {
 
 // Mark records the lease in the verified copy, and r in the data that the copy will replace.
 func (p Place) Mark(lease uint64, r Replaced) error {
-	if err := p.checkIdle(); err != nil { // during a move, part of the data and their record are elsewhere
+	if err := p.mover().checkIdle(); err != nil { // during a move, part of the data and their record are elsewhere
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(p.fresh(), leaseFile), []byte(strconv.FormatUint(lease, 10)+"\n"), 0o600); err != nil {
@@ -192,7 +192,7 @@ func tables(dir string) []string {
 // Sweep is Clean for use while mysqld runs: it frees a few megabytes at a time and calls pause
 // in between. If pause returns false, Sweep stops and done is false.
 func (p Place) Sweep(pause func() bool) (done bool, err error) {
-	if err := p.forget(); err != nil {
+	if err := p.mover().forget(); err != nil {
 		return false, err
 	}
 	for _, dir := range []string{p.gone(), p.clone(), p.fresh()} {
@@ -232,7 +232,7 @@ func (p Place) discardOld() error {
 
 // KeepOld renames Old for an operator to inspect and remove. It returns ErrKept at the limit.
 func (p Place) KeepOld() error {
-	if err := p.checkIdle(); err != nil {
+	if err := p.mover().checkIdle(); err != nil {
 		return err
 	}
 	for n := 1; n <= maxKept; n++ {
@@ -267,7 +267,7 @@ func (p Place) Undo() error {
 		return err
 	}
 	if p.Inside() {
-		if err := p.exchange(move{Out: "gone", In: "old"}); err != nil {
+		if err := p.mover().exchange(move{Out: "gone", In: "old"}); err != nil {
 			return err
 		}
 		return p.removeGone()
@@ -308,19 +308,6 @@ func (p Place) removeGone() error {
 	return os.RemoveAll(p.gone())
 }
 
-// Space describes the file system on which copies of the data are made.
-func (p Place) Space() (Space, error) { return SpaceOf(p.spaceDir()) }
-
-// CheckRoom returns ErrNoRoom unless need more bytes fit beside the data.
-func (p Place) CheckRoom(need int64) error { return CheckRoom(p.spaceDir(), need) }
-
-func (p Place) spaceDir() string {
-	if p.Inside() {
-		return p.Real()
-	}
-	return filepath.Dir(p.Real())
-}
-
 // Schemas returns the user schemas in a data directory. It skips an operator's directories.
 func Schemas(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
@@ -332,39 +319,4 @@ func Schemas(dir string) ([]string, error) {
 		}
 	}
 	return out, err
-}
-
-// DataSize returns the disk usage of the tablespaces. It walks the directory, so call it rarely.
-func (p Place) DataSize() int64 {
-	return diskUsage(p.Real(), func(name string) bool {
-		return strings.HasSuffix(name, ".ibd") || strings.HasPrefix(name, "ibdata") || strings.HasPrefix(name, "undo_") || strings.HasSuffix(name, ".ibu")
-	})
-}
-
-// OldSize returns the disk usage of Old and the kept directories.
-func (p Place) OldSize() int64 {
-	dirs, _ := filepath.Glob(p.Beside(".kept-*"))
-	var n int64
-	for _, dir := range append(dirs, p.Old()) {
-		n += diskUsage(dir, func(string) bool { return true })
-	}
-	return n
-}
-
-// diskUsage adds up the allocated size of the files that counts accepts. It skips files that vanish.
-func diskUsage(dir string, counts func(name string) bool) int64 {
-	var n int64
-	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && e.IsDir() && e.Name() == Hidden && path != dir {
-			return fs.SkipDir // not part of the data
-		}
-		if err != nil || !e.Type().IsRegular() || !counts(e.Name()) {
-			return nil //nolint:nilerr // it is gone, or not ours to read
-		}
-		if info, err := e.Info(); err == nil {
-			n += sys(info).Blocks * 512
-		}
-		return nil
-	})
-	return n
 }

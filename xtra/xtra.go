@@ -134,7 +134,7 @@ func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) err
 
 // Swap replaces the data with the verified copy and keeps them as Old. mysqld must be stopped.
 func (p Place) Swap() error {
-	if err := cmp.Or(p.Check(), p.checkIdle()); err != nil {
+	if err := cmp.Or(p.Check(), p.mover().checkIdle()); err != nil {
 		return err
 	}
 	if _, err := os.Stat(p.fresh()); err != nil {
@@ -168,7 +168,7 @@ func (p Place) Swap() error {
 // install moves the data to Old and the verified copy to the data directory.
 func (p Place) install() error {
 	if p.Inside() {
-		return p.exchange(move{Out: "old", In: "new"})
+		return p.mover().exchange(move{Out: "old", In: "new"})
 	}
 	if err := os.Rename(p.Real(), p.Old()); err != nil {
 		return err
@@ -192,7 +192,7 @@ func (p Place) Recover() (swapped bool, err error) {
 }
 
 func (p Place) recover() (swapped bool, err error) {
-	m, found, err := p.readJournal()
+	m, found, err := p.mover().readJournal()
 	if err == nil && (found || p.Inside()) {
 		err = p.clearPath("")
 	}
@@ -201,12 +201,12 @@ func (p Place) recover() (swapped bool, err error) {
 	}
 	if found {
 		p.mounted = true // a journal is only written on a mount point
-		in, err := p.resume(m)
+		in, err := p.mover().resume(m)
 		if err != nil {
 			return false, err
 		}
 		swapped = in == "new"
-	} else if err := p.end(); err != nil {
+	} else if err := p.mover().end(); err != nil {
 		return false, err
 	}
 	data, err := exists(p.Real())
