@@ -15,19 +15,19 @@ import (
 	"ha/raftfsm"
 )
 
-// Best lets Choose choose.
+// Best makes Choose pick the donor.
 const Best = "best"
 
-// surveyTimeout is how long an agent may take to say how its node is.
+// surveyTimeout limits how long an agent may take to report its node's state.
 const surveyTimeout = 3 * time.Second
 
-// Choose asks the agents at addrs how their nodes are, and finds the member that gives a
-// backup: the one named, by name or id, or the best. That is the fit replica with the least
-// lag, or else the primary. why says it in words. It needs no coordinator.
+// Choose asks the agents at addrs for their state and selects the donor of a backup: the member with
+// the name or id from, or else the eligible replica with the least lag, or else the primary. why
+// explains the choice. Choose needs no coordinator.
 func Choose(ctx context.Context, client *http.Client, addrs []string, from string) (donor raftfsm.Member, why string, err error) {
 	s, v := survey(ctx, client, addrs)
 	if len(v.Nodes) == 0 {
-		return donor, "", coded.Unreachable("no agent answers at %s", strings.Join(addrs, ", ")).WithHint("`ha status` says what is wrong with them")
+		return donor, "", coded.Unreachable("no agent answers at %s", strings.Join(addrs, ", ")).WithHint("`ha status` shows what is wrong")
 	}
 	s = s.Received()
 	if from != Best && from != "" {
@@ -49,7 +49,7 @@ func survey(ctx context.Context, client *http.Client, addrs []string) (s raftfsm
 		})
 	}
 	wg.Wait()
-	var checkpoints []raftfsm.Checkpoint // each node's own: another's may be newer than its report
+	var checkpoints []raftfsm.Checkpoint // from each node itself: another node's may be newer than the report
 	for _, self := range selves {
 		if self.State.Version > s.Version {
 			s = self.State
@@ -74,9 +74,9 @@ func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member
 		case "":
 			return m, "it was asked for", nil
 		case coded.CodeDonorBusy, coded.CodeRebuilding, coded.CodeLoading:
-			return m, "", coded.Busy("%s cannot give a backup now: %s", m.Name, no.Text).WithHint("wait for the end of that, or take another with --from")
+			return m, "", coded.Busy("%s cannot give a backup now: %s", m.Name, no.Text).WithHint("wait for it to finish, or choose another donor with --from")
 		default:
-			return m, "", coded.Refused(coded.CodeNoDonor, "%s cannot give a backup: %s", m.Name, no.Text).WithHint("take another with --from, or --from best")
+			return m, "", coded.Refused(coded.CodeNoDonor, "%s cannot give a backup: %s", m.Name, no.Text).WithHint("choose another donor with --from, or --from best")
 		}
 	}
 	slices.Sort(names)
@@ -109,7 +109,7 @@ func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, erro
 		m := slices.MinFunc(replicas, func(a, b raftfsm.Member) int { return cmp.Or(cmp.Compare(lag(a), lag(b)), cmp.Compare(a.Name, b.Name)) })
 		return m, fmt.Sprintf("the replica with the least lag (%.1f s)", lag(m).Seconds()), nil
 	case len(others) == 0:
-		return raftfsm.Member{}, "", coded.Refused(coded.CodeNoDonor, "no node can give a backup: %s", because).WithHint("`ha status` says what is wrong with them")
+		return raftfsm.Member{}, "", coded.Refused(coded.CodeNoDonor, "no node can give a backup: %s", because).WithHint("`ha status` shows what is wrong")
 	case others[0].ID == s.Primary:
 		return others[0], "no replica can give one (" + because + "): it is the primary", nil
 	}

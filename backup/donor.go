@@ -1,10 +1,8 @@
-// Package backup takes, keeps and restores backups. The donor's agent makes a copy
-// with CLONE LOCAL beside its data, opens it with a throw-away mysqld, and streams
-// the files to the client, which makes a backup of them.
+// Package backup takes, stores and restores backups. The donor's agent makes a copy with
+// CLONE LOCAL next to its data, opens it with a temporary mysqld, and streams the files to the client.
 //
-// The copy is opened because only that tells its GTID set (clone_status leaves it
-// empty where CLONE has a DATA DIRECTORY), proves that it can be opened, and does the
-// recovery that each restore would have to do: what is kept is prepared.
+// Opening the copy is the only way to learn its GTID set (clone_status omits it when CLONE has a
+// DATA DIRECTORY). It also proves that the copy starts, and runs crash recovery once for all restores.
 package backup
 
 import (
@@ -33,32 +31,30 @@ import (
 )
 
 const (
-	// endBound is what the end of a throw-away server may take.
-	endBound = 30 * time.Second
-	// tidyTries bounds the removal of what an earlier agent left: the next backup says
-	// what is in the way.
+	// stopTimeout limits the shutdown of a temporary server.
+	stopTimeout = 30 * time.Second
+	// tidyTries limits the attempts to remove an earlier agent's files. The next backup reports what remains.
 	tidyTries = 120
-	// copyStall ends a copy of which nothing has come for that long: mysqld hangs, or
-	// the disk does.
+	// copyStall is how long a clone may make no progress before mysqld or the disk is considered hung.
 	copyStall = 5 * time.Minute
 )
 
-// Donor gives backups of one server. Its fields are set before its methods are called.
+// Donor serves backups of one server. Set its fields before calling its methods.
 type Donor struct {
-	// Server is how the agent runs it.
+	// Server is the configuration of the agent's mysqld.
 	Server  mysqlctl.Config
 	Node    string // name
 	Cluster func() string
 	Version string // of the agent
 	// StartTimeout bounds the start of a server on the copy.
 	StartTimeout time.Duration
-	// Self says how another server on this host finds this one to clone it.
+	// Self returns the address and account with which a server on this host can clone this one.
 	Self func() mysqlctl.Source
-	// Busy, if set, says what forbids a copy now; "" if nothing does.
+	// Busy, if set, returns the reason why no copy may be made now, or "".
 	Busy func() string
 	Log  *slog.Logger
 
-	turn sync.Mutex
+	running sync.Mutex
 
 	giving atomic.Bool
 
@@ -71,10 +67,10 @@ type Donor struct {
 // Given counts the backups that were taken here.
 type Given struct {
 	Done, Failed uint64
-	Last         time.Time // when the last good one was done
+	Last         time.Time // when the last successful backup finished
 }
 
-// Given may be asked for at any time.
+// Given returns the counters. It is safe for concurrent use.
 func (d *Donor) Given() Given {
 	d.given.Lock()
 	defer d.given.Unlock()
@@ -92,7 +88,7 @@ func (d *Donor) count(err error) {
 	d.given.Last = time.Now()
 }
 
-// dir holds all that a backup leaves on the donor.
+// dir holds all temporary files of a backup on the donor.
 func (d *Donor) dir() string  { return d.place().Beside(".backup") }
 func (d *Donor) data() string { return filepath.Join(d.dir(), "data") }
 
@@ -100,11 +96,11 @@ func (d *Donor) private(data string, more ...string) *mysqlctl.Server {
 	return Private(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
 }
 
-// Private is a server on a copy of data that nobody but this process can reach, and
-// that touches no file of the real one: its socket and pid file have a suffix.
+// Private returns a server for a copy of the data. It has no network port, and suffix keeps its
+// socket and pid file apart from those of the live server.
 func Private(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more ...string) *mysqlctl.Server {
 	inside := mysqlctl.InsideOptions(data)
-	if filepath.Clean(data) == filepath.Clean(c.DataDir) { // no copy: its files are where they are
+	if filepath.Clean(data) == filepath.Clean(c.DataDir) { // not a copy, so the configured paths apply
 		inside = []string{"--init-file=/dev/null"}
 	}
 	c.DataDir, c.Host, c.Port = data, "", 0
@@ -114,7 +110,7 @@ func Private(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more 
 	return mysqlctl.New(c, to)
 }
 
-// PrivateSocket is beside the real one.
+// PrivateSocket returns a socket path next to that of the live server.
 func PrivateSocket(socket, suffix string) string {
 	if len(socket)+len(suffix) > config.MaxSocket {
 		return filepath.Join(filepath.Dir(socket), ".ha"+suffix)
@@ -122,18 +118,17 @@ func PrivateSocket(socket, suffix string) string {
 	return socket + suffix
 }
 
-// ThrowawayOptions keep such a server to itself, and small: the real one may run beside it.
+// ThrowawayOptions isolate a temporary server and keep it small, because the live server may be running.
 var ThrowawayOptions = []string{
 	"--skip-networking", "--innodb-buffer-pool-size=134217728", "--loose-replica-skip-errors=OFF", "--loose-slave-skip-errors=OFF",
 	"--event-scheduler=OFF", "--loose-binlog-encryption=OFF", // it would add keys for logs that are thrown away
 }
 
-// Tidy ends and removes what an earlier run of the agent left. Until it returns no
-// backup is begun.
+// Tidy stops temporary servers and removes files left by an earlier agent. No backup starts meanwhile.
 func (d *Donor) Tidy(ctx context.Context) {
-	d.turn.Lock()
-	defer d.turn.Unlock()
-	for _, dir := range d.places() {
+	d.running.Lock()
+	defer d.running.Unlock()
+	for _, dir := range d.copyDirs() {
 		if _, err := os.Lstat(dir); err == nil {
 			d.tidy(ctx, dir)
 		}
@@ -144,11 +139,10 @@ func (d *Donor) tidy(ctx context.Context, dir string) {
 	d.Log.Info("removing an unfinished backup", "dir", dir)
 	for _, data := range []string{"data", filepath.Base(d.recipient())} {
 		if err := End(d.private(filepath.Join(dir, data)), true); err != nil {
-			d.Log.Warn("throw-away server not ended", "err", err)
+			d.Log.Warn("cannot stop temporary server", "err", err)
 		}
 	}
-	// The real mysqld may still clone: the node ends the statements of its earlier
-	// agent, but not in this moment.
+	// The live mysqld may still be cloning: the node kills an earlier agent's statements, but not at once.
 	for gone, tries := 0, 0; gone < 6 && tries < tidyTries && ctx.Err() == nil; gone, tries = gone+1, tries+1 {
 		if _, err := os.Lstat(dir); err == nil {
 			gone = 0
@@ -163,19 +157,18 @@ func (d *Donor) tidy(ctx context.Context, dir string) {
 	}
 }
 
-// ServeHTTP takes a backup and answers with the stream. The request is an
-// api.BackupRequest.
+// ServeHTTP answers an api.BackupRequest with a backup stream.
 func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var req api.BackupRequest
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&req); err != nil {
 		api.WriteError(w, coded.Usage("read request: %w", err))
 		return
 	}
-	if !d.turn.TryLock() {
-		api.WriteError(w, coded.Busy("%s is taking another backup", d.Node).WithHint("wait for it, or take another donor with --from"))
+	if !d.running.TryLock() {
+		api.WriteError(w, coded.Busy("%s is taking another backup", d.Node).WithHint("wait for it, or choose another donor with --from"))
 		return
 	}
-	defer d.turn.Unlock()
+	defer d.running.Unlock()
 	if err := d.check(); err != nil {
 		api.WriteError(w, err)
 		return
@@ -197,20 +190,20 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.count(err)
 	if err != nil {
 		d.Log.Warn("backup failed", "err", err)
-		_ = s.Note(stream.NoteError, stream.ErrorNote(err)) // if anybody is there
+		_ = s.Note(stream.NoteError, stream.ErrorNote(err)) // the client may be gone
 		return
 	}
 	d.Log.Info("backup done", "took", time.Since(began).Round(time.Millisecond), "bytes", m.Bytes)
 }
 
-// Giving says that mysqld copies its data for a backup: no other server can clone it then.
+// Giving reports whether mysqld is being cloned for a backup. No other server can clone it meanwhile.
 func (d *Donor) Giving() bool { return d.giving.Load() }
 
-// check refuses what cannot work, before anything is begun.
+// check refuses a backup if the node is busy or short of space.
 func (d *Donor) check() error {
 	if d.Busy != nil {
 		if why := d.Busy(); why != "" {
-			return coded.Busy("%s cannot give a backup now: %s", d.Node, why).WithHint("take another donor with --from")
+			return coded.Busy("%s cannot give a backup now: %s", d.Node, why).WithHint("choose another donor with --from")
 		}
 	}
 	need, err := dirSize(d.place().Real())
@@ -221,19 +214,18 @@ func (d *Donor) check() error {
 }
 
 func (d *Donor) roomHint() string {
-	return "make room on " + d.Node + ", or take another donor with --from"
+	return "free disk space on " + d.Node + ", or choose another donor with --from"
 }
 
-// numbered are logs by whatever name my.cnf gives them.
+// numbered matches binary and relay logs with any base name.
 var numbered = regexp.MustCompile(`\.[0-9]{6,}$`)
 
-// dirSize is what a copy of a data directory takes: binary and relay logs do not go
-// along.
+// dirSize estimates the size of a clone of dir, which excludes binary and relay logs.
 func dirSize(dir string) (uint64, error) {
 	var n uint64
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // mysqld removes files of its own
+			return nil // mysqld removes files as it runs
 		}
 		if err == nil && e.IsDir() && path != dir && xtra.Stays(e.Name()) {
 			return fs.SkipDir
@@ -249,13 +241,13 @@ func dirSize(dir string) (uint64, error) {
 	return n, err
 }
 
-// take makes the copy and sends it. Nothing of it is left when it returns.
+// take makes the copy, sends it and removes it.
 func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest) (xtra.Manifest, error) {
 	m := xtra.Manifest{Donor: d.Node, Cluster: d.Cluster(), HA: d.Version, Began: time.Now().UTC()}
 	if err := os.RemoveAll(d.dir()); err != nil {
 		return m, err
 	}
-	defer d.remove(os.RemoveAll) // after an error somebody waits to hear of it
+	defer d.remove(os.RemoveAll) // without pauses: the client is waiting for the error
 	if _, err := d.place().Above(); err != nil {
 		return m, err
 	}
@@ -276,8 +268,8 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 		return m, fmt.Errorf("send: %w", err)
 	}
 	m.Bytes, m.Ended = m.Total(), time.Now().UTC()
-	// Before anybody hears that it is done. It takes minutes where the copy is large.
-	return m, during(ctx, s, "clean up", func(ctx context.Context, _ func(done, total int64)) error {
+	// Remove the copy before reporting success. That takes minutes for a large copy.
+	return m, runPhase(ctx, s, "clean up", func(ctx context.Context, _ func(done, total int64)) error {
 		d.remove(func(dir string) error { return xtra.RemoveGently(ctx, dir) })
 		return nil
 	})
@@ -285,7 +277,7 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 
 // make copies the data and prepares the copy.
 func (d *Donor) make(ctx context.Context, s *xtra.Sender, req api.BackupRequest, m *xtra.Manifest) error {
-	err := during(ctx, s, "copy", func(ctx context.Context, report func(done, total int64)) (err error) {
+	err := runPhase(ctx, s, "copy", func(ctx context.Context, report func(done, total int64)) (err error) {
 		m.Without, err = d.clone(ctx, req.WithoutRows, report)
 		return err
 	})
@@ -293,7 +285,7 @@ func (d *Donor) make(ctx context.Context, s *xtra.Sender, req api.BackupRequest,
 		return err
 	}
 	m.Copied = time.Now().UTC()
-	return during(ctx, s, "prepare", func(ctx context.Context, _ func(done, total int64)) error { return d.prepare(ctx, m) })
+	return runPhase(ctx, s, "prepare", func(ctx context.Context, _ func(done, total int64)) error { return d.prepare(ctx, m) })
 }
 
 func (d *Donor) remove(all func(dir string) error) {
@@ -302,7 +294,7 @@ func (d *Donor) remove(all func(dir string) error) {
 	}
 }
 
-// makeDir makes a directory for the user that another one belongs to.
+// makeDir creates dir with the owner of like.
 func makeDir(dir, like string) error {
 	if err := os.Mkdir(dir, 0o750); err != nil {
 		return err
@@ -322,7 +314,7 @@ func (d *Donor) live(ctx context.Context) (*mysqlctl.Server, error) {
 	live := mysqlctl.New(d.Server, d.Log)
 	found, err := live.Adopt(ctx)
 	if !found {
-		err = errors.Join(fmt.Errorf("mysqld of %s does not run", d.Node), err)
+		err = errors.Join(fmt.Errorf("mysqld of %s is not running", d.Node), err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, live.Close())
@@ -330,14 +322,14 @@ func (d *Donor) live(ctx context.Context) (*mysqlctl.Server, error) {
 	return live, nil
 }
 
-// clone copies the data, and names the tables that are empty in the copy for that.
+// clone copies the data and returns the tables whose rows CLONE omitted.
 func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, total int64)) (without []string, err error) {
 	live, err := d.live(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer live.Close()
-	if _, err := d.leavesOut(ctx, live, withoutRows); err != nil {
+	if _, err := d.omittedTables(ctx, live, withoutRows); err != nil {
 		return nil, err
 	}
 	d.giving.Store(true)
@@ -363,11 +355,10 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 	if err != nil {
 		return nil, err
 	}
-	return d.leavesOut(ctx, live, withoutRows) // such a table may have got its first row meanwhile
+	return d.omittedTables(ctx, live, withoutRows) // a non-InnoDB table may have gained rows meanwhile
 }
 
-// prepare opens the copy, learns what it holds, and takes out what belongs to this
-// server alone.
+// prepare opens the copy, fills in the manifest and removes the donor's identity and logs.
 func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	ring, err := mysqlctl.CopyKeyring(ctx, d.Server, filepath.Join(d.dir(), "keyring"))
 	if err == nil {
@@ -390,7 +381,7 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 	return err
 }
 
-// open runs md on the copy once and notes what it holds.
+// open starts md on the copy, records its GTID set, version and options, and stops it.
 func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest) (err error) {
 	ctx, cancel := md.Starting(ctx, d.StartTimeout)
 	defer cancel()
@@ -415,9 +406,9 @@ func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest)
 	return nil
 }
 
-// End ends a throw-away server, cleanly or not.
+// End shuts down or kills a temporary server.
 func End(md *mysqlctl.Server, kill bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), endBound)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if kill {
 		if !md.Alive() {
@@ -433,8 +424,8 @@ func End(md *mysqlctl.Server, kill bool) error {
 	return md.Close()
 }
 
-// strip removes from a data directory, whose server is not running, what is of one
-// server: its identity, its keys and its logs. The executed set is in a table.
+// strip removes the identity, TLS keys and logs from a stopped server's data directory. The
+// executed GTID set survives in mysql.gtid_executed.
 func strip(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -442,7 +433,7 @@ func strip(dir string) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if isLog(name) || isOwn(name) {
+		if isLog(name) || isServerSpecific(name) {
 			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 				return err
 			}
@@ -451,7 +442,7 @@ func strip(dir string) error {
 	return nil
 }
 
-// isLog tells binary and relay logs by the names that the agent gives them.
+// isLog recognizes binary and relay logs by the names that the agent configures.
 func isLog(name string) bool {
 	for _, pattern := range []string{"binlog.*", "relay-bin.*", "relay-bin-*"} {
 		if ok, _ := filepath.Match(pattern, name); ok {
@@ -461,8 +452,8 @@ func isLog(name string) bool {
 	return false
 }
 
-// isOwn tells what must not get into another server.
-func isOwn(name string) bool {
+// isServerSpecific reports whether a file must not be copied to another server.
+func isServerSpecific(name string) bool {
 	for _, pattern := range []string{"auto.cnf", "*.pem", "ha.cluster", ".ha_*", "#clone", "*.err", "*.pid"} {
 		if ok, _ := filepath.Match(pattern, name); ok {
 			return true

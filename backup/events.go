@@ -7,10 +7,10 @@ import (
 	"ha/mysqlctl"
 )
 
-// keepEvents stores the state of the scheduled events for the new cluster's first primary. The
+// saveEventStates stores the state of the scheduled events for the new cluster's first primary. The
 // evidence for it is in the schema ha and in the binary logs, and a restore removes both. It
 // returns the events whose state is unknown, which stay disabled.
-func keepEvents(ctx context.Context, md *mysqlctl.Server) (unknown []string, err error) {
+func saveEventStates(ctx context.Context, md *mysqlctl.Server) (unknown []string, err error) {
 	states, err := md.EventStates(ctx)
 	var known []mysqlctl.EventState
 	for _, e := range states {

@@ -19,27 +19,27 @@ import (
 	"ha/xtra"
 )
 
-// Progress says how a backup or a restore goes.
+// Progress describes the progress of a backup or restore.
 type Progress = api.BackupProgress
 
-// Fetch has the agent at addr (host:port) take a backup and keeps it in dir, which is
-// made if it is missing. It gets its name when it is whole and durable, and not
-// before; what failed or was ended is removed. client is wire.StreamClient's.
+// Fetch takes a backup from the agent at addr (host:port) and stores it in dir, which it creates
+// if necessary. The backup gets its final name only when it is complete and durable; a failed or
+// canceled one is removed. client must come from wire.StreamClient.
 func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.BackupRequest, progress func(Progress)) (xtra.Manifest, error) {
 	var m xtra.Manifest
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return m, coded.Failed("make the directory for backups: %w", err)
+		return m, coded.Failed("create the backup directory: %w", err)
 	}
 	part, release, err := makePartial(dir)
 	if err != nil {
 		return m, err
 	}
-	const hint = "make room there (ha backup delete), or take another directory with --to"
+	const hint = "free disk space there (ha backup delete), or choose another directory with --to"
 	data := filepath.Join(part, xtra.BackupData)
 	if err = os.Mkdir(data, 0o700); err == nil {
 		err = watchRoom(ctx, dir, hint, func(ctx context.Context) (err error) {
 			m, err = receive(ctx, client, addr, req, progress, func(total int64) error { return needRoom(dir, total, hint) },
-				func(ctx context.Context, in io.Reader, note noted, took func(int64)) (xtra.Tree, []byte, error) {
+				func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error) {
 					return xtra.Receive(ctx, in, data, note, took)
 				})
 			return err
@@ -48,7 +48,7 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	if err == nil {
 		m.Name, err = publish(dir, part, m)
 	}
-	release() // NFS removes no directory with an open file
+	release() // NFS cannot remove a directory with an open file
 	if err != nil {
 		return m, errors.Join(err, os.RemoveAll(part))
 	}
@@ -56,40 +56,40 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	return m, nil
 }
 
-// noted takes the notes in a stream.
-type noted = func(kind string, text []byte) error
+// noteFunc handles the notes in a stream.
+type noteFunc = func(kind string, text []byte) error
 
-// Receiver keeps backups that are in no directory.
+// Receiver stores backups somewhere other than a directory.
 type Receiver interface {
 	Receive(ctx context.Context, name string, in io.Reader, note func(kind string, text []byte) error, progress func(n int64)) (xtra.Tree, []byte, error)
-	// Finish makes what was received a backup.
+	// Finish completes the received backup by writing its manifest.
 	Finish(ctx context.Context, m xtra.Manifest) error
 	Remove(ctx context.Context, name string) error
 }
 
-// FetchTo has the agent at addr take a backup, as Fetch does, and keeps it elsewhere.
+// FetchTo is like Fetch, but stores the backup in a Receiver.
 func FetchTo(ctx context.Context, client *http.Client, addr, cluster string, to Receiver, req api.BackupRequest, progress func(Progress)) (xtra.Manifest, error) {
 	name := xtra.BackupName(time.Now(), cluster)
 	m, err := receive(ctx, client, addr, req, progress, func(int64) error { return nil },
-		func(ctx context.Context, in io.Reader, note noted, took func(int64)) (xtra.Tree, []byte, error) {
+		func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error) {
 			return to.Receive(ctx, name, in, note, took)
 		})
 	m.Name = name
 	if err == nil {
 		err = to.Finish(ctx, m)
 	}
-	if err != nil && ctx.Err() == nil { // else it is removed when it is old
+	if err != nil && ctx.Err() == nil { // after a cancellation it is removed later, by age
 		err = errors.Join(err, to.Remove(ctx, name))
 	}
 	return m, err
 }
 
-// makePartial makes a directory that is locked for as long as this process lives:
-// so it is known which leftovers are some. It has no name of one before it is locked.
+// makePartial creates a locked directory for a backup in progress. It is locked before it gets
+// its name, so an unlocked partial directory is always a leftover.
 func makePartial(dir string) (path string, release func(), err error) {
 	hidden, err := os.MkdirTemp(dir, "."+xtra.PartialName)
 	if err != nil {
-		return "", nil, coded.Failed("make the directory of the backup: %w", err)
+		return "", nil, coded.Failed("create a directory for the backup: %w", err)
 	}
 	path = filepath.Join(dir, strings.TrimPrefix(filepath.Base(hidden), "."))
 	if release, err = xtra.LockDir(hidden); err == nil {
@@ -103,10 +103,10 @@ func makePartial(dir string) (path string, release func(), err error) {
 	return path, release, nil
 }
 
-// receive has take keep what comes, and compares it with what the donor has read. room
-// says whether there is any for that many bytes.
+// receive requests a backup, stores the stream with take and compares the result with the donor's
+// checksums. room checks that the announced size fits.
 func receive(ctx context.Context, client *http.Client, addr string, req api.BackupRequest, progress func(Progress), room func(total int64) error,
-	take func(ctx context.Context, in io.Reader, note noted, took func(int64)) (xtra.Tree, []byte, error),
+	take func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error),
 ) (xtra.Manifest, error) {
 	var m xtra.Manifest
 	in, err := stream.Open(ctx, client, addr, api.PathBackup, req)
@@ -166,7 +166,7 @@ func publish(dir, part string, m xtra.Manifest) (string, error) {
 		return "", coded.Failed("write the manifest: %w", err)
 	}
 	if err := os.Rename(part, filepath.Join(dir, m.Name)); err != nil {
-		return "", coded.Failed("name the backup: %w", err)
+		return "", coded.Failed("rename the backup: %w", err)
 	}
 	if err := xtra.SyncDir(dir); err != nil {
 		return "", coded.Failed("sync %s: %w", dir, err)

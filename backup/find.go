@@ -14,27 +14,26 @@ import (
 	"ha/xtra"
 )
 
-// moment is of when the data are, at the latest.
+// moment returns the latest time that the backup's data can be from.
 func (k *Kept) moment() time.Time { return cmp.Or(k.Copied, k.Ended) }
 
-// reachesFrom is the first full second after that.
+// reachesFrom returns the first full second after moment.
 func (k *Kept) reachesFrom() time.Time { return k.moment().Truncate(time.Second).Add(time.Second) }
 
-// earlier compares backups by that.
+// earlier reports whether a has older data than b.
 func earlier(a, b Kept) bool {
 	return schedule.Earlier(schedule.Copy{Set: a.Executed, At: a.moment()}, schedule.Copy{Set: b.Executed, At: b.moment()})
 }
 
-// Reach is from when to when any moment can be restored. Zero: none but those of the
-// backups.
+// Reach is the window for point-in-time recovery. If it is zero, only the backups themselves can be restored.
 type Reach struct {
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
-	// Except are the spans between the two whose moments cannot be restored.
+	// Except are the gaps in the window.
 	Except []archive.Span `json:"except,omitempty"`
 }
 
-// String is for a reach that is not zero.
+// String describes a window, which must not be zero.
 func (r Reach) String() string {
 	text, from := "any moment", r.From
 	for _, gap := range r.Except {
@@ -43,7 +42,7 @@ func (r Reach) String() string {
 	return text + " from " + stamp(from) + " to " + stamp(r.To)
 }
 
-// Extended adds the reach of other logs if no gap lies between the two.
+// Extended returns the union of two windows if they overlap, and r otherwise.
 func (r Reach) Extended(other Reach) Reach {
 	switch {
 	case r.From.IsZero():
@@ -60,7 +59,7 @@ func (r Reach) Extended(other Reach) Reach {
 	return r
 }
 
-// ReachOf finds it for backups and the logs that follow on them.
+// ReachOf returns the recovery window of the given backups and binary logs.
 func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) {
 	var r Reach
 	names, err := logs.Names(ctx)
@@ -91,9 +90,8 @@ func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) 
 	return r, nil
 }
 
-// Find gives the backups from which a replay up to until can begin, the best first: the
-// newest that has nothing later. begin is what the oldest log follows on; nil: there are no
-// logs.
+// Find returns the backups from which a replay up to until can start, newest first. begin is the
+// GTID set that precedes the oldest log, or nil if there are no logs.
 func Find(all []Kept, begin *gtid.Set, until mysqlctl.Until) []Kept {
 	out := slices.DeleteFunc(slices.Clone(all), func(k Kept) bool {
 		return k.State != xtra.BackupWhole ||
@@ -113,8 +111,8 @@ func Find(all []Kept, begin *gtid.Set, until mysqlctl.Until) []Kept {
 	return out
 }
 
-// FindIn looks on a shelf, and says what there is instead where nothing fits. logs is nil
-// where there are none.
+// FindIn applies Find to a backup store. If no backup fits, the error describes what can be
+// restored instead. logs may be nil.
 func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until mysqlctl.Until) ([]Kept, error) {
 	all, err := shelf.Backups(ctx)
 	if err != nil {
@@ -154,7 +152,7 @@ func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until mysqlctl.
 	}
 	if early := Find(all, nil, until); len(early) > 0 {
 		return nil, coded.Refused(coded.CodeNoBackup, "%s is early enough, but the binary logs begin after it: %s can be restored", early[0].Where, r).
-			WithHint("name the logs that follow on it with --binlogs, or restore it without logs: `ha restore %s`", early[0].Where)
+			WithHint("give the logs that follow it with --binlogs, or restore it without logs: `ha restore %s`", early[0].Where)
 	}
 	return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is early enough: %s can be restored", shelf, r).WithHint("%s", hint)
 }

@@ -63,9 +63,9 @@ func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string
 	return keys, err
 }
 
-// checkKeys finds out whether the server on the copy has its keys. started is the result of its
-// start, which fails without the keys of the redo log or of the mysql tablespace. A rescue goes
-// on without keys: the other tables can be read.
+// checkKeys checks that the server on the copy has its keys. started is the result of its start,
+// which fails without the keys of the redo log or the mysql tablespace. A rescue continues
+// without keys, because the other tables can be read.
 func (r *Restore) checkKeys(ctx context.Context, md *mysqlctl.Server, m *Restored, started error) error {
 	if len(m.Keys) == 0 {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"ha/xtra"
 )
 
-// Entry is one directory among backups, without the list of its files.
+// Entry describes a backup, without the list of its files.
 type Entry struct {
 	Name     string    `json:"name"`
 	State    string    `json:"state"` // whole, partial, being made, broken
@@ -24,14 +24,13 @@ type Entry struct {
 	Ended    time.Time `json:"ended,omitzero"`
 	Bytes    int64     `json:"bytes,omitempty"`
 	Files    int       `json:"files,omitempty"`
-	// Keys are those of the keyring that a restore needs.
+	// Keys are the keyring keys that a restore needs.
 	Keys []string `json:"keys,omitempty"`
-	// Verified is when it was last restored on a throw-away server.
+	// Verified is the time of the last restore test.
 	Verified time.Time `json:"verified,omitzero"`
 }
 
-// List says what is in a directory of backups, the oldest first. Files are looked at,
-// not read: a whole one has all of them in their sizes.
+// List describes the backups in dir, oldest first. It checks file sizes, not contents.
 func List(dir string) ([]Entry, error) {
 	all, err := Dir(dir).Backups(context.Background())
 	if err != nil {
@@ -47,7 +46,7 @@ func Entries(all []Kept) []Entry {
 		e := Entry{Name: b.Name, State: string(b.State), Why: b.Why}
 		switch b.State {
 		case xtra.BackupPartial:
-			e.Why = cmp.Or(b.Why, "left of an interrupted backup: ha backup delete removes it")
+			e.Why = cmp.Or(b.Why, "left by an interrupted backup: ha backup delete removes it")
 			if xtra.DirLocked(b.Where) {
 				e.State, e.Why = "being made", ""
 			}
@@ -63,7 +62,7 @@ func Entries(all []Kept) []Entry {
 	return out
 }
 
-// Verify reads all of a backup; the error names the first file that is not what it was.
+// Verify reads a whole backup. The error names the first file that differs from the manifest.
 func Verify(ctx context.Context, path string, progress func(Progress)) (xtra.Manifest, error) {
 	at := Progress{Phase: "verify"}
 	if m, err := xtra.ReadManifest(path); err == nil {

@@ -26,8 +26,8 @@ type Until = mysqlctl.Until
 // PhaseReplay is the phase of a restore whose progress is in transactions.
 const PhaseReplay = "replay"
 
-// ParseUntil reads where a replay of logs is to end: a time with its zone, or a GTID;
-// "" is with the last transaction. Errors are of usage.
+// ParseUntil parses --until: a time with its zone, a GTID, or "" for the end of the logs. It
+// returns usage errors.
 func ParseUntil(text, logs string) (mysqlctl.Until, error) {
 	if text == "" {
 		return mysqlctl.Until{}, nil
@@ -45,8 +45,7 @@ func ParseUntil(text, logs string) (mysqlctl.Until, error) {
 		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
 }
 
-// logs finds the binary logs that are to be replayed over what have says, in their order,
-// and their size.
+// logs returns the local binary logs to replay on top of have, in order, and their total size.
 func (r *Restore) logs(have gtid.Set) (names []string, size int64, err error) {
 	if r.Logs == "" || r.Archive != nil {
 		return nil, 0, nil
@@ -66,10 +65,10 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 		ext := filepath.Ext(plain)
 		stem := strings.TrimSuffix(plain, ext)
 		number, err := strconv.ParseUint(strings.TrimPrefix(ext, "."), 10, 64)
-		if err != nil || stem == "relay-bin" || strings.HasPrefix(stem, ".") { // of a tail that was cut off
+		if err != nil || stem == "relay-bin" || strings.HasPrefix(stem, ".") { // a dot marks a truncated tail
 			continue
 		}
-		info, err := os.Stat(filepath.Join(dir, e.Name())) // a link will do
+		info, err := os.Stat(filepath.Join(dir, e.Name())) // follows links
 		if err != nil {
 			return nil, 0, coded.Failed("binary logs: %w", err)
 		}
@@ -77,12 +76,12 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 			continue
 		}
 		if base != "" && stem != base {
-			return nil, 0, coded.Usage("%s has binary logs of two names, %s and %s", dir, base, stem).WithHint("give a directory with those of one server")
+			return nil, 0, coded.Usage("%s has binary logs of two names, %s and %s", dir, base, stem).WithHint("give a directory with the logs of only one server")
 		}
 		name := filepath.Join(dir, e.Name())
 		if plain != e.Name() {
 			if _, err := os.Stat(filepath.Join(dir, plain)); err == nil {
-				continue // an archive is about to remove one of them
+				continue // being compressed: use the uncompressed file
 			}
 		}
 		base, names, numbers[name] = stem, append(names, name), number
@@ -104,8 +103,8 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	return names, size, nil
 }
 
-// firstNeeded is the index of the first log that has more than have, or anything of until
-// or later: an archive may have many that do not.
+// firstNeeded returns the index of the first log with a transaction that is not in have, or that
+// is at or after until. An archive may hold many earlier logs.
 func firstNeeded(logs int, have gtid.Set, until mysqlctl.Until, head func(i int) (mysqlctl.LogHead, error)) int {
 	i := sort.Search(logs, func(i int) bool {
 		h, err := head(i)
@@ -115,28 +114,28 @@ func firstNeeded(logs int, have gtid.Set, until mysqlctl.Until, head func(i int)
 	return max(i-1, 0)
 }
 
-// bring gives the logs that are to be replayed, in files that stay as long as they are read.
-func (r *Restore) bring(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
+// stageLogs returns the logs to replay, as files that will not disappear during the replay.
+func (r *Restore) stageLogs(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
 	if r.Archive != nil {
 		return r.fetchLogs(ctx, have, progress)
 	}
 	for try := 1; ; try++ {
 		names, _, err := r.logs(have)
 		if err == nil {
-			err = r.keepPlain(names)
+			err = r.copyUncompressed(names)
 		}
-		if !errors.Is(err, fs.ErrNotExist) || try == bringTries {
+		if !errors.Is(err, fs.ErrNotExist) || try == stageTries {
 			return names, err
 		}
 	}
 }
 
-// bringTries is how often logs are looked for that were compressed meanwhile.
-const bringTries = 5
+// stageTries limits the retries when a log is compressed while it is being staged.
+const stageTries = 5
 
-// keepPlain has copies stand for the last two files of an archive: an agent that goes on with
-// it compresses and removes them. Those of a server are read where they are.
-func (r *Restore) keepPlain(names []string) error {
+// copyUncompressed replaces the last two files of an archive in names with copies, because a
+// running agent may compress and remove them. A server's own logs are read in place.
+func (r *Restore) copyUncompressed(names []string) error {
 	packed := func(name string) bool { return strings.HasSuffix(name, mysqlctl.PackedSuffix) }
 	if !r.temporary() && !slices.ContainsFunc(names, packed) {
 		return nil
@@ -157,12 +156,11 @@ func (r *Restore) keepPlain(names []string) error {
 	return nil
 }
 
-// fetchLogs brings the logs that follow on have to this host, up to the one in which the
-// replay ends.
+// fetchLogs downloads the logs that follow have, up to the log in which the replay ends.
 func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Progress)) ([]string, error) {
 	dir := filepath.Join(r.dir(), "logs")
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return nil, coded.Failed("make the directory of the logs: %w", err)
+		return nil, coded.Failed("create a directory for the logs: %w", err)
 	}
 	names, err := r.Archive.Names(ctx)
 	if err != nil {
@@ -196,37 +194,37 @@ func headOf(name string) (mysqlctl.LogHead, error) {
 	return mysqlctl.ReadLogHead(f, strings.HasSuffix(name, mysqlctl.PackedSuffix))
 }
 
-// prepare lays what is to be replayed beside the data, or says why it is not.
+// prepare writes the transactions to replay next to the data, or explains why it cannot.
 func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
 	found, err := md.PrepareReplay(ctx, m.Executed, logs, r.Until)
 	switch {
 	case errors.Is(err, mysqlctl.ErrLogGap):
-		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the logs that hold them, or take a newer backup")
+		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the logs that hold them, or use a newer backup")
 	case errors.Is(err, mysqlctl.ErrPast):
 		return found, tooLate(err)
 	case errors.Is(err, mysqlctl.ErrUnreadable) && slices.ContainsFunc(logs, mysqlctl.EncryptedLog):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
 	case errors.Is(err, mysqlctl.ErrUnreadable):
-		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("take another server's logs, or end before it: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")
+		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or stop before the damage: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")
 	case err != nil:
 		return found, coded.Failed("read logs: %w", err)
 	}
 	return found, r.checkReached(m, found)
 }
 
-// tooLate refuses a backup that holds what was to be left out.
+// tooLate refuses a backup that already holds transactions after --until.
 func tooLate(err error) error {
-	return coded.Refused(coded.CodeTooLate, "the backup is later than --until: %w", err).WithHint("take an older one: `ha backup list`")
+	return coded.Refused(coded.CodeTooLate, "the backup is later than --until: %w", err).WithHint("use an older backup: `ha backup list`")
 }
 
-// replay has the server on the copy apply what was laid beside its data.
+// replay makes the server on the copy apply the prepared transactions.
 func (r *Restore) replay(ctx context.Context, md *mysqlctl.Server, m *Restored, progress func(Progress)) error {
 	all := m.Set.Minus(m.Executed).Count()
 	err := md.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
 		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})
 	})
 	if err != nil && ctx.Err() == nil {
-		return coded.Failed("%w", err).WithHint("where the transaction that it names cannot be applied, end before it: --until GTID")
+		return coded.Failed("%w", err).WithHint("if that transaction cannot be applied, stop before it: --until GTID")
 	}
 	return err
 }

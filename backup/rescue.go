@@ -13,12 +13,12 @@ import (
 	"ha/xtra"
 )
 
-// rescuePoll is how often it is checked whether the server of a rescue still runs.
+// rescuePoll is the interval for checking that the rescue server is still running.
 const rescuePoll = 200 * time.Millisecond
 
-// Rescue restores the backup beside the node's data, which it does not touch, and keeps it open:
-// read-only, with the event scheduler off, on a socket of its own. Opened is called then. The
-// copy is removed when ctx ends or its server is shut down, and neither is an error.
+// Rescue restores the backup next to the node's data, leaving those untouched, and serves it
+// read-only on a separate socket with the event scheduler off. It then calls Opened. When ctx is
+// done or the server is shut down, Rescue removes the copy; neither is an error.
 func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored, error) {
 	r.Member = true
 	out, need, err := r.plan(ctx)
@@ -33,11 +33,11 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 		err = os.MkdirAll(r.dir(), 0o750)
 	}
 	if err != nil {
-		return out, coded.Failed("make %s: %w", r.dir(), err)
+		return out, coded.Failed("create %s: %w", r.dir(), err)
 	}
 	release, err := xtra.LockDir(r.dir())
 	if errors.Is(err, xtra.ErrLocked) {
-		return out, coded.Busy("another rescue is open in %s", r.dir()).WithHint("end it first")
+		return out, coded.Busy("another rescue is open in %s", r.dir()).WithHint("stop it first")
 	}
 	if err != nil {
 		return out, coded.Failed("%w", err)
@@ -49,14 +49,14 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 	if err := needRoom(r.dir(), need, restoreRoomHint); err != nil {
 		return out, errors.Join(err, os.RemoveAll(r.dir()))
 	}
-	err = r.beside(ctx, &out, progress)
+	err = r.runTemporary(ctx, &out, progress)
 	if out.Socket != "" && ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil
 	}
 	return out, err
 }
 
-// keepOpen returns when ctx ends or the server does.
+// keepOpen waits until ctx is done or the server exits.
 func (r *Restore) keepOpen(ctx context.Context, md *mysqlctl.Server, m *Restored) error {
 	m.Socket = PrivateSocket(r.Server.Socket, r.suffix())
 	if err := r.Opened(*m); err != nil {

@@ -21,53 +21,51 @@ import (
 	"ha/xtra"
 )
 
-const restoreRoomHint = "make room there, or restore on another host"
+const restoreRoomHint = "free disk space there, or restore on another host"
 
-// RestoredFile stands in data that Restore has put in place for a new cluster, and
-// allows a founder to take them. The agent removes it once they are a cluster's.
+// RestoredFile marks data that were restored for a new cluster, and allows a node to bootstrap on
+// them. The agent removes it once the data belong to a cluster.
 const RestoredFile = "ha.restored"
 
-// Restore puts the data of a backup where a node's data are to be. Its fields are
-// set before Run is called.
+// Restore restores a backup to a node's data directory. Set its fields before calling Run.
 type Restore struct {
-	// Server is how the node's agent will run it; nothing may run there now.
+	// Server is the configuration of the node's mysqld, which must not be running.
 	Server mysqlctl.Config
-	// StartTimeout bounds its start on the copy, and how long a replay may stand still.
+	// StartTimeout limits the server's start on the copy, and how long a replay may stall.
 	StartTimeout time.Duration
-	Backup       string // its directory
-	// Member leaves the data to the cluster that they came from: the node joins it
-	// again. Else a new cluster is founded on them.
+	Backup       string // directory of the backup
+	// Member keeps the data in their original cluster, which the node rejoins. Otherwise they
+	// bootstrap a new cluster.
 	Member bool
-	// Logs is a directory with binary logs that follow on the backup: they are
-	// replayed over it. "": none.
+	// Logs is a directory of binary logs to replay on top of the backup, or "".
 	Logs  string
 	Until mysqlctl.Until
 	Log   *slog.Logger
-	// From, if set, has the backup, which is in no directory, and Archive the logs.
+	// From and Archive, if set, supply a remote backup and remote logs.
 	From    Source
 	Archive Remote
 	// Opened is for Rescue, which calls it when clients can connect.
 	Opened func(Restored) error
 
-	trial bool // it is put nowhere, and the real server may run
+	trial bool // a restore test: the copy is discarded, and the live server may be running
 	end   logsEnd
 }
 
-// Source has one backup.
+// Source supplies one backup.
 type Source interface {
 	Manifest(ctx context.Context) (xtra.Manifest, error)
-	// CopyTo writes its data into an empty directory, and compares them with the manifest.
+	// CopyTo writes the data to an empty directory and verifies them against the manifest.
 	CopyTo(ctx context.Context, dir string, progress func(n int64)) error
 }
 
-// Remote are logs that have to be fetched.
+// Remote is an archive whose logs must be downloaded.
 type Remote interface {
 	archive.Logs
 	String() string
 	Fetch(ctx context.Context, name, dir string) error
 }
 
-// directory is a backup in one.
+// directory is a Source for a local backup.
 type directory string
 
 func (d directory) Manifest(context.Context) (xtra.Manifest, error) {
@@ -86,12 +84,12 @@ func (r *Restore) source() Source {
 	return directory(r.Backup)
 }
 
-// Restored is what Run made.
+// Restored is the result of a restore.
 type Restored struct {
 	xtra.Manifest
-	// Set is what the data hold: the backup's, and what was replayed.
+	// Set is the GTID set of the backup plus the replayed transactions.
 	Set gtid.Set `json:"restored_gtid_executed"`
-	// Reached: the logs hold the transaction before which the replay was to end.
+	// Reached means that the logs contain the transaction before which the replay was to stop.
 	Reached bool `json:"reached"`
 	// Torn names the last log if it ends within a transaction, which is left out.
 	Torn string `json:"torn,omitempty"`
@@ -101,19 +99,18 @@ type Restored struct {
 	Unlogged *archive.Span `json:"unlogged,omitempty"`
 	// UnknownEvents are scheduled events that stay disabled because their state is not known.
 	UnknownEvents []string `json:"unknown_events,omitempty"`
-	// Socket and MissingKeys are of a rescue: where it is open, and the keys that it lacks.
+	// Socket and MissingKeys are set by Rescue: its server's socket, and the keys that it lacks.
 	Socket      string   `json:"socket,omitempty"`
 	MissingKeys []string `json:"missing_keys,omitempty"`
 }
 
-// dir holds all that an unfinished restore leaves.
+// dir holds all temporary files of a restore.
 func (r *Restore) dir() string       { return r.place().Beside(r.suffix()) }
 func (r *Restore) data() string      { return filepath.Join(r.dir(), "data") }
 func (r *Restore) place() xtra.Place { return xtra.Place{DataDir: r.Server.DataDir} }
 
-// Run does it. The data directory has the data when all of them are copied, compared
-// with the manifest, opened once by a throw-away mysqld and durable; until then it is
-// as it was: empty, or not there.
+// Run restores the backup. The data directory stays empty or missing until the data are copied,
+// verified against the manifest, opened once by a temporary mysqld and synced.
 func (r *Restore) Run(ctx context.Context, progress func(Progress)) (Restored, error) {
 	out, need, err := r.plan(ctx)
 	if err != nil {
@@ -158,27 +155,27 @@ func (r *Restore) clear() error {
 	return nil
 }
 
-// remove removes all that a restore leaves, if it has put nothing in place.
+// remove undoes an unfinished Fill and removes the temporary files.
 func (r *Restore) remove() error {
 	if err := r.place().TakeBack(); err != nil {
 		return err
 	}
 	err := os.RemoveAll(r.dir())
 	if r.place().Inside() {
-		_ = os.Remove(filepath.Dir(r.dir())) // where nothing else is in there
+		_ = os.Remove(filepath.Dir(r.dir())) // succeeds only if it is empty
 	}
 	return err
 }
 
-// begin refuses what cannot work, removes what an interrupted restore left, and
-// makes the directory for the copy, locked for as long as this process lives.
+// begin checks the preconditions, cleans up after an interrupted restore, and creates and locks
+// the directory for the copy.
 func (r *Restore) begin(bytes int64) (release func(), err error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	if r.place().Inside() { // a new disk is root's, and mysqld has to get to the copy on it
-		if err := ownOne(r.Server.DataDir, r.Server.User); err != nil {
-			return nil, coded.Failed("give %s to %s: %w", r.Server.DataDir, r.Server.User, err)
+	if r.place().Inside() { // a new disk belongs to root, and mysqld must reach the copy on it
+		if err := chownOne(r.Server.DataDir, r.Server.User); err != nil {
+			return nil, coded.Failed("change the owner of %s to %s: %w", r.Server.DataDir, r.Server.User, err)
 		}
 	}
 	_, err = r.place().Above()
@@ -186,14 +183,14 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 		err = os.MkdirAll(r.dir(), 0o750)
 	}
 	if err != nil {
-		return nil, coded.Failed("make %s: %w", r.dir(), err)
+		return nil, coded.Failed("create %s: %w", r.dir(), err)
 	}
 	f, err := os.Open(r.dir())
 	if err == nil {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	}
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return nil, errors.Join(coded.Busy("another restore to %s is running", r.Server.DataDir).WithHint("wait for it to end"), f.Close())
+		return nil, errors.Join(coded.Busy("another restore to %s is running", r.Server.DataDir).WithHint("wait for it to finish"), f.Close())
 	}
 	if err != nil {
 		return nil, coded.Failed("lock %s: %w", r.dir(), err)
@@ -201,7 +198,7 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 	if err := r.place().TakeBack(); err != nil {
 		return nil, errors.Join(coded.Refused(coded.CodePlace, "%w", err), f.Close())
 	}
-	if err := r.empty(); err != nil {
+	if err := r.checkEmpty(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	if err := r.clear(); err != nil {
@@ -213,35 +210,35 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// check refuses a place that no data can be put in, and data that are there.
+// check refuses a data directory that is not empty or cannot be replaced.
 func (r *Restore) check() error {
 	dir := r.Server.DataDir
 	switch _, err := os.Stat(dir); {
 	case errors.Is(err, fs.ErrNotExist):
 		if err := mysqlctl.MakeOpenDir(filepath.Dir(r.place().Real())); err != nil {
-			return coded.Failed("make the directory above %s: %w", dir, err)
+			return coded.Failed("create the parent directory of %s: %w", dir, err)
 		}
 		return nil
 	case err != nil:
-		return coded.Failed("look into %s: %w", dir, err)
+		return coded.Failed("inspect %s: %w", dir, err)
 	}
-	if !r.place().Interrupted() { // else it is looked at when they are taken back
-		if err := r.empty(); err != nil {
+	if !r.place().Interrupted() { // otherwise begin checks after TakeBack
+		if err := r.checkEmpty(); err != nil {
 			return err
 		}
 	}
 	if err := r.place().Check(); err != nil {
-		return coded.Refused(coded.CodePlace, "%w", err).WithHint("let mysql.data_dir be a directory that the agent may write, or a disk of its own")
+		return coded.Refused(coded.CodePlace, "%w", err).WithHint("set mysql.data_dir to a directory that the agent can write to, or to a mount point")
 	}
 	return nil
 }
 
-// empty refuses data that are there.
-func (r *Restore) empty() error {
+// checkEmpty refuses a data directory that holds data.
+func (r *Restore) checkEmpty() error {
 	dir := filepath.Clean(r.Server.DataDir)
 	names, err := r.place().Contents()
 	if err != nil {
-		return coded.Failed("look into %s: %w", dir, err)
+		return coded.Failed("inspect %s: %w", dir, err)
 	}
 	if len(names) == 0 {
 		return nil
@@ -261,7 +258,7 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 		return err
 	}
 	if err := strip(r.data()); err != nil {
-		return coded.Failed("remove what is of the throw-away server: %w", err)
+		return coded.Failed("remove the temporary server's files: %w", err)
 	}
 	if err := r.mark(m.Manifest); err != nil {
 		return coded.Failed("mark the data: %w", err)
@@ -275,10 +272,10 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 	return nil
 }
 
-// open starts a mysqld on the copy, which nobody can reach, and has it replay the
-// logs: what it does not open is not put in place.
+// open starts a private mysqld on the copy and replays the logs. A copy that does not start is
+// never installed.
 func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)) error {
-	logs, err := r.bring(ctx, m.Executed, progress)
+	logs, err := r.stageLogs(ctx, m.Executed, progress)
 	if err != nil {
 		return err
 	}
@@ -306,18 +303,18 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 		}
 	}
 	progress(Progress{Phase: "open"})
-	err = r.started(ctx, md)
+	err = r.start(ctx, md)
 	if missing := r.checkKeys(ctx, md, m, err); missing != nil {
 		err = missing
 	} else if err != nil {
 		err = coded.Failed("open the copy: %w", err).
-			WithHint("mysqld of the same version (%s) opens it, told %s (mysql.options)", m.MySQL, strings.Join(m.Options, " "))
+			WithHint("use mysqld of the same version (%s) with %s (mysql.options)", m.MySQL, strings.Join(m.Options, " "))
 	}
 	if err == nil && replay {
 		err = r.replay(ctx, md, m, progress)
 	}
 	if err == nil && !r.Member {
-		m.UnknownEvents, err = keepEvents(ctx, md)
+		m.UnknownEvents, err = saveEventStates(ctx, md)
 	}
 	if err == nil && !r.Member {
 		err = md.ForgetCluster(ctx)
@@ -328,8 +325,8 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	return cmp.Or(errors.Join(err, End(md, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
 }
 
-// server is the mysqld for the copy. For a restore that stays it uses the host's own keyring,
-// which must get the keys that a replay creates.
+// server returns the mysqld for the copy. A permanent restore uses the host's own keyring, which
+// must receive the keys that a replay creates.
 func (r *Restore) server(ctx context.Context) (*mysqlctl.Server, error) {
 	var ring mysqlctl.Keyring
 	var err error
@@ -343,13 +340,13 @@ func (r *Restore) server(ctx context.Context) (*mysqlctl.Server, error) {
 	return Private(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
 }
 
-func (r *Restore) started(ctx context.Context, md *mysqlctl.Server) error {
+func (r *Restore) start(ctx context.Context, md *mysqlctl.Server) error {
 	ctx, cancel := md.Starting(ctx, r.StartTimeout)
 	defer cancel()
 	return md.Start(ctx)
 }
 
-// mark says whose the data are.
+// mark records whether the data belong to their original cluster or to a new one.
 func (r *Restore) mark(m xtra.Manifest) error {
 	if err := mysqlctl.PersistReadOnly(r.data()); err != nil { // also if no agent starts the server
 		return err
@@ -357,31 +354,31 @@ func (r *Restore) mark(m xtra.Manifest) error {
 	name, text := RestoredFile, filepath.Base(filepath.Clean(r.Backup))
 	if r.Member {
 		name, text = "ha.cluster", m.Cluster
-		if len(m.Without) > 0 { // replication does not bring what the set says is there
-			if err := r.leave(xtra.UnverifiedFile, "they are from a backup without the rows of "+NamesOf(m.Without)); err != nil {
+		if len(m.Without) > 0 { // replication will not supply rows that the GTID set already covers
+			if err := r.writeMarker(xtra.UnverifiedFile, "they are from a backup without the rows of "+NamesOf(m.Without)); err != nil {
 				return err
 			}
 		}
 	}
-	return r.leave(name, text+"\n")
+	return r.writeMarker(name, text+"\n")
 }
 
-// leave puts a note into the data.
-func (r *Restore) leave(name, text string) error {
+// writeMarker writes a marker file into the restored data.
+func (r *Restore) writeMarker(name, text string) error {
 	path := filepath.Join(r.data(), name)
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil { //nolint:gosec // no secret; people may read it
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil { //nolint:gosec // not secret
 		return err
 	}
-	return own(path, r.Server.User)
+	return chownAll(path, r.Server.User)
 }
 
-// own gives all below path to the user that mysqld runs as, where that is another.
-func own(path, name string) error { return give(path, name, xtra.Chown) }
+// chownAll makes the named user the owner of everything below path. It does nothing unless run as root.
+func chownAll(path, name string) error { return chownTo(path, name, xtra.Chown) }
 
-// ownOne gives only path itself.
-func ownOne(path, name string) error { return give(path, name, os.Chown) }
+// chownOne is like chownAll, but not recursive.
+func chownOne(path, name string) error { return chownTo(path, name, os.Chown) }
 
-func give(path, name string, chown func(string, int, int) error) error {
+func chownTo(path, name string, chown func(string, int, int) error) error {
 	if name == "" || name == "root" || os.Geteuid() != 0 {
 		return nil
 	}
@@ -392,19 +389,19 @@ func give(path, name string, chown func(string, int, int) error) error {
 	return chown(path, u.UID, u.GID)
 }
 
-// unusable says that a backup is not restored.
+// unusable wraps an error from reading a backup.
 func unusable(path string, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
 	if errors.Is(err, xtra.ErrDiffers) || errors.Is(err, xtra.ErrIncomplete) {
-		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %w", path, err).WithHint("take another one: `ha backup list %s`", shelfOf(path))
+		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %w", path, err).WithHint("use another backup: `ha backup list %s`", locationOf(path))
 	}
 	return coded.Failed("copy %s: %w", path, err)
 }
 
-// shelfOf is where a backup is, as `ha backup list` takes it.
-func shelfOf(path string) string {
+// locationOf returns the location of a backup in the form that `ha backup list` accepts.
+func locationOf(path string) string {
 	if strings.Contains(path, "://") {
 		return path[:strings.LastIndex(path, "/")]
 	}

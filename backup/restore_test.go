@@ -145,7 +145,7 @@ func TestLogsStay(t *testing.T) {
 	}
 	pack("binlog.000001")
 	r := Restore{Server: mysqlctl.Config{DataDir: filepath.Join(t.TempDir(), "data")}, Logs: dir}
-	names, err := r.bring(t.Context(), gtid.Set{}, nil)
+	names, err := r.stageLogs(t.Context(), gtid.Set{}, nil)
 	if err != nil || len(names) != 3 {
 		t.Fatalf("%v, %v", names, err)
 	}
@@ -160,7 +160,7 @@ func TestLogsStay(t *testing.T) {
 
 func TestShelfOf(t *testing.T) {
 	for path, want := range map[string]string{"/backup/1": "/backup", "/backup/1/": "/backup", "1": ".", "s3://bucket/mysql/1": "s3://bucket/mysql"} {
-		if got := shelfOf(path); got != want {
+		if got := locationOf(path); got != want {
 			t.Errorf("%s is in %s", path, got)
 		}
 	}

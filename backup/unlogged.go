@@ -50,7 +50,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// firstAfter is the first moment that a backup with the data of a load reaches; zero if there is none.
+// firstAfter returns the first restorable time in a backup that includes the load, or zero.
 func firstAfter(load archive.Span, all []Kept) (first time.Time) {
 	for _, k := range all {
 		if at := k.reachesFrom(); k.State == xtra.BackupWhole && !k.Began.Before(load.To) && (first.IsZero() || at.Before(first)) {
@@ -83,7 +83,7 @@ func (r *Restore) checkUnlogged(ctx context.Context, m *Restored) error {
 	return nil
 }
 
-// DescribeLoad says what a restore lacks because of a load.
+// DescribeLoad describes what a restore lacks because of an unlogged load.
 func DescribeLoad(load archive.Span) string {
 	return fmt.Sprintf("between %s and %s the primary was changed without the binary log (by a dump with sql_log_bin=0, or a reset), "+
 		"and neither the backup nor the archive has that change", stamp(load.From), stamp(load.To))

@@ -1,7 +1,6 @@
-// Package archive keeps the cluster's binary logs in a directory, from which
-// `ha restore --binlogs` replays them: what a server of the cluster has logged, in
-// files that follow on each other without a gap, however often the server, its agent
-// or the primary change. Only what can no longer be lost gets there.
+// Package archive stores the cluster's binary logs in a directory, for `ha restore --binlogs`.
+// The files have no gaps across restarts and failovers, and hold only transactions that the
+// cluster can no longer lose.
 package archive
 
 import (
@@ -21,14 +20,14 @@ import (
 )
 
 const (
-	fileSize   = 64 << 20    // of a file, before the next is begun and it is compressed
-	syncEvery  = time.Second // what is archived is durable that often
-	minPause   = time.Second // between two dumps, where the first did not hold
+	fileSize   = 64 << 20    // at which a file is rotated and compressed
+	syncEvery  = time.Second // interval between syncs
+	minPause   = time.Second // before restarting a failed dump
 	maxPause   = 5 * time.Second
 	askTimeout = 5 * time.Second
-	// holdAtMost is how long a transaction is held back in one dump. After it the
-	// server is looked at anew: it may have another history by then.
-	holdAtMost = 30 * time.Second
+	// maxHold limits how long a dump waits for a transaction to become safe. The dump then
+	// restarts, because the server's history may have changed.
+	maxHold = 30 * time.Second
 )
 
 // Source is the local server.
@@ -37,13 +36,12 @@ type Source interface {
 	Dump(ctx context.Context, have gtid.Set, each func(mysqlctl.Sent) error) error
 }
 
-// Config is what an archive is made from.
+// Config configures an Archive.
 type Config struct {
 	Dir    string
 	Source Source
-	// Safe gives what the cluster can no longer lose, whether that is all that it has,
-	// as no epoch is being closed or opened, and a channel that is closed when either
-	// may have changed.
+	// Safe returns the transactions that the cluster can no longer lose. settled means that no epoch
+	// is being closed or opened, so the set is complete. changed is closed when either may have changed.
 	Safe func() (set gtid.Set, settled bool, changed <-chan struct{})
 	// Primary, if set, returns the last report of a primary that holds its lease; nil if there is none.
 	Primary func(context.Context) *raftfsm.Report
@@ -54,15 +52,15 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// Status is how an archive is.
+// Status is the state of an archive.
 type Status struct {
-	UpTo time.Time // when the last transaction was committed that it holds; zero: not known
-	Has  gtid.Set  // what it holds, and needs no more
-	// Code and Problem say why it does not go on; "" if it does.
+	UpTo time.Time // commit time of the last archived transaction; zero if unknown
+	Has  gtid.Set  // transactions that are archived or precede the archive
+	// Code and Problem explain why archiving has stopped. They are empty while it works.
 	Code, Problem string
 }
 
-// Archive fills one directory. Make it with New and run it once.
+// Archive writes binary logs to one directory. Create it with New and call Run once.
 type Archive struct {
 	cfg   Config
 	store *logstore.Store // nil: not open
@@ -75,7 +73,7 @@ type Archive struct {
 	status Status
 }
 
-// New makes an archive and touches nothing.
+// New returns an Archive without accessing the disk.
 func New(cfg Config) *Archive {
 	if cfg.Size == 0 {
 		cfg.Size = fileSize
@@ -83,7 +81,7 @@ func New(cfg Config) *Archive {
 	return &Archive{cfg: cfg, room: xtra.Meter{Dir: cfg.Dir}}
 }
 
-// Status may be called at any time.
+// Status returns the current state. It is safe for concurrent use.
 func (a *Archive) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -97,21 +95,21 @@ func failed(err error) error {
 	return coded.Coded(coded.CodeArchiveFailed, "%w", err)
 }
 
-// Run archives until ctx ends. What goes wrong is tried again, with pauses, and said in
-// the status if it is the archive's and not the server's: that has a status of its own.
+// Run archives until ctx is done, retrying after errors. Status reports the archive's own errors,
+// but not the server's, which are reported elsewhere.
 func (a *Archive) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	if a.cfg.Primary != nil {
-		wg.Go(func() { a.keepComplete(ctx) })
+		wg.Go(func() { a.recordComplete(ctx) })
 	}
 	if a.cfg.Unlogged != nil {
-		wg.Go(func() { a.keepUnlogged(ctx) })
+		wg.Go(func() { a.recordUnlogged(ctx) })
 	}
 	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := time.Now()
 		err := a.archive(ctx)
-		a.tell(ctx, err)
+		a.report(ctx, err)
 		if time.Since(began) > maxPause {
 			pause = minPause
 		}
@@ -122,7 +120,7 @@ func (a *Archive) Run(ctx context.Context) {
 	}
 }
 
-func (a *Archive) tell(ctx context.Context, err error) {
+func (a *Archive) report(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -135,12 +133,12 @@ func (a *Archive) tell(ctx context.Context, err error) {
 		return
 	}
 	if err.Error() != a.status.Problem {
-		a.cfg.Log.Warn("the archive does not go on", "code", word, "err", err)
+		a.cfg.Log.Warn("archiving stopped", "code", word, "err", err)
 	}
 	a.status.Code, a.status.Problem = word, err.Error()
 }
 
-// archive opens the directory and goes on with it, as long as that works.
+// archive opens the directory and appends to it until an error occurs.
 func (a *Archive) archive(ctx context.Context) (err error) {
 	release, err := lock(a.cfg.Dir)
 	if err != nil {
@@ -151,7 +149,7 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 		return failed(err)
 	}
 	defer func() { err = errors.Join(err, failed(a.store.Close())) }()
-	have, err := a.follows(ctx)
+	have, err := a.checkContinuity(ctx)
 	a.mu.Lock()
 	a.status.UpTo, a.status.Has = a.store.At(), have
 	a.mu.Unlock()
@@ -161,8 +159,8 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 	return a.cfg.Source.Dump(ctx, have, func(s mysqlctl.Sent) error { return a.event(ctx, s) })
 }
 
-// lock keeps two agents from one archive. It is let go when the process ends, too. The
-// directory is not made: where a disk is not mounted a second archive would begin.
+// lock keeps other agents out of the archive. It does not create the directory: if the disk is
+// not mounted, that would start a second archive.
 func lock(dir string) (release func(), err error) {
 	release, err = xtra.LockDir(dir)
 	if errors.Is(err, xtra.ErrLocked) {
@@ -171,9 +169,9 @@ func lock(dir string) (release func(), err error) {
 	return release, err
 }
 
-// follows sees that the server's history goes on where the archive ends, and returns
-// what that holds: where there is none yet, it begins with the server's oldest log.
-func (a *Archive) follows(ctx context.Context) (gtid.Set, error) {
+// checkContinuity checks that the server's history continues where the archive ends, and returns
+// the archive's GTID set. An empty archive starts at the server's oldest log.
+func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 	limited, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	executed, purged, err := a.cfg.Source.History(limited)
@@ -188,7 +186,7 @@ func (a *Archive) follows(ctx context.Context) (gtid.Set, error) {
 	lacks := have.Minus(executed)
 	safe, settled, _ := a.cfg.Safe()
 	if lost := lacks.Minus(safe); settled && !lost.IsEmpty() {
-		return have, coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds %s, which the cluster has not", a.cfg.Dir, lost)
+		return have, coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds %s, which the cluster does not have", a.cfg.Dir, lost)
 	}
 	if gap := purged.Minus(have); !gap.IsEmpty() {
 		return have, coded.Coded(coded.CodeArchiveGap, "%s are not in the archive %s, and no longer in the server's binary logs", gap, a.cfg.Dir)
@@ -199,7 +197,7 @@ func (a *Archive) follows(ctx context.Context) (gtid.Set, error) {
 	return have, fmt.Errorf("the server has yet to apply %s, which are archived", lacks)
 }
 
-// event takes one that the server sends.
+// event archives one event from the server.
 func (a *Archive) event(ctx context.Context, s mysqlctl.Sent) error {
 	switch {
 	case s.Format:
@@ -245,7 +243,7 @@ func (a *Archive) roomFor(length int64) error {
 	return a.room.Take(int(length))
 }
 
-// full words a lack of space without figures, so that the problem is reported only once.
+// full reports a lack of space without figures, so that the problem is logged only once.
 func (a *Archive) full(err error) error {
 	if errors.Is(err, xtra.ErrNoRoom) {
 		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when there is room", xtra.ErrNoRoom, a.cfg.Dir)
@@ -253,13 +251,12 @@ func (a *Archive) full(err error) error {
 	return failed(err)
 }
 
-// hold waits until a transaction can no longer be lost. Nothing is read meanwhile, so
-// the server waits as well.
+// hold waits until a transaction can no longer be lost. The server's dump thread blocks meanwhile.
 func (a *Archive) hold(ctx context.Context, b *mysqlctl.Begun) error {
 	if a.safe.Has(b.UUID, b.Tag, b.Number) {
 		return nil
 	}
-	enough := time.After(holdAtMost)
+	enough := time.After(maxHold)
 	for {
 		safe, _, changed := a.cfg.Safe()
 		if a.safe = safe; safe.Has(b.UUID, b.Tag, b.Number) {
@@ -278,7 +275,7 @@ func (a *Archive) hold(ctx context.Context, b *mysqlctl.Begun) error {
 	}
 }
 
-// sync makes what was taken durable, and says how far that is: the archive goes on.
+// sync makes the archived events durable, updates the status and clears any problem.
 func (a *Archive) sync() error {
 	if err := a.store.Sync(); err != nil {
 		return err

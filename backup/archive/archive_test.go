@@ -261,7 +261,7 @@ func TestArchive(t *testing.T) {
 		t.Errorf("removed are %v, left %v", removed, left)
 	}
 	r.replayed(copied, backup, r.files(r.dir))
-	if removed, err = Prune(r.ctx, Dir(r.dir), []schedule.Copy{{Set: r.executed()}}); err != nil || len(removed) == 0 || len(r.files(r.dir)) != stays {
+	if removed, err = Prune(r.ctx, Dir(r.dir), []schedule.Copy{{Set: r.executed()}}); err != nil || len(removed) == 0 || len(r.files(r.dir)) != minFiles {
 		t.Errorf("without a backup that needs them %v are removed, and %v left; %v", removed, r.files(r.dir), err)
 	}
 	if at := r.a.Status().UpTo; time.Since(at) > 5*time.Minute || time.Since(at) < -time.Minute {

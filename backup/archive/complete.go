@@ -19,14 +19,14 @@ const completeFile = "complete.json"
 // completeEvery is how often an idle archive is compared with the primary.
 const completeEvery = 10 * time.Second
 
-// Complete says that all transactions that were acknowledged before Until are in Set. Binary logs
-// cannot say that: those of an idle cluster look as if the last one were lost.
+// Complete records that Set holds all transactions acknowledged before Until. Binary logs alone
+// cannot prove this: those of an idle cluster look as if the last file were lost.
 type Complete struct {
 	Set   gtid.Set  `json:"gtid_executed"`
 	Until time.Time `json:"until"`
 }
 
-// Complete returns the archive's last record of that.
+// Complete returns the archive's latest completeness record.
 func (d Dir) Complete(context.Context) (c Complete, err error) {
 	text, err := os.ReadFile(filepath.Join(string(d), completeFile))
 	if err == nil {
@@ -35,8 +35,8 @@ func (d Dir) Complete(context.Context) (c Complete, err error) {
 	return c, err
 }
 
-// keepComplete records, until ctx ends, up to when an idle archive lacks nothing.
-func (a *Archive) keepComplete(ctx context.Context) {
+// recordComplete keeps the completeness record of an idle archive up to date until ctx is done.
+func (a *Archive) recordComplete(ctx context.Context) {
 	var had gtid.Set
 	var earlier *raftfsm.Report
 	var earlierAt time.Time
@@ -46,7 +46,7 @@ func (a *Archive) keepComplete(ctx context.Context) {
 		if st.Code == "" && !st.Has.IsEmpty() && st.Has.Equal(had) {
 			r = a.cfg.Primary(ctx)
 		}
-		// A report has no time. But one that is two after another was begun after that was received.
+		// Reports have no timestamp, but report n+2 was started after report n was received.
 		// The sets have to be equal: a primary that has less was reset, and issues numbers a second time.
 		if r != nil && earlier != nil && r.Run == earlier.Run && r.Seq >= earlier.Seq+2 && st.Has.Equal(r.Executed) {
 			text, err := json.Marshal(Complete{Set: r.Executed, Until: earlierAt.UTC()})

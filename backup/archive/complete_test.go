@@ -31,7 +31,7 @@ func TestIdleArchiveIsRecordedAsComplete(t *testing.T) {
 			a.status.Has = has
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()
-			a.keepComplete(ctx)
+			a.recordComplete(ctx)
 			c, err := Dir(dir).Complete(t.Context())
 			if (err == nil) != tc.recorded || tc.recorded && (!c.Set.Equal(has) || c.Until.Sub(began) < 59*time.Minute) {
 				t.Errorf("%s: %+v, %v", name, c, err)

@@ -21,13 +21,13 @@ import (
 	"ha/mysqlctl/logstore"
 )
 
-// Logs are the files of an archive, wherever they are.
+// Logs gives access to the files of a local or remote archive.
 type Logs interface {
-	// Names are in the order of the files.
+	// Names lists the files, oldest first.
 	Names(ctx context.Context) ([]string, error)
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 	Remove(ctx context.Context, name string) error
-	// End is what the archive holds when it ends with this file. An empty set: not known.
+	// End returns the archive's GTID set and time at the end of a file. The set is empty if unknown.
 	End(ctx context.Context, name string) (gtid.Set, time.Time, error)
 	Complete(ctx context.Context) (Complete, error)
 	Unlogged(ctx context.Context) ([]Span, error)
@@ -36,7 +36,7 @@ type Logs interface {
 // Dir is an archive's directory.
 type Dir string
 
-// Names gives each file once: for a moment there are two of one that is being compressed.
+// Names lists each file once, although a file briefly exists twice while it is compressed.
 func (d Dir) Names(context.Context) ([]string, error) {
 	numbers, err := logstore.Files(string(d))
 	if err != nil {
@@ -57,7 +57,7 @@ func (d Dir) Names(context.Context) ([]string, error) {
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	f, err := os.Open(filepath.Join(string(d), name))
 	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, mysqlctl.PackedSuffix) {
-		return os.Open(filepath.Join(string(d), name+mysqlctl.PackedSuffix)) // since it was listed
+		return os.Open(filepath.Join(string(d), name+mysqlctl.PackedSuffix)) // compressed since it was listed
 	}
 	return f, err
 }
@@ -67,7 +67,7 @@ func (d Dir) Remove(_ context.Context, name string) error {
 	return os.Remove(filepath.Join(string(d), name))
 }
 
-// End reads a file that is not compressed to its end. The last one never is.
+// End reads an uncompressed file, as the last one always is, to its end. Of others it reads the head.
 func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) {
 	if strings.HasSuffix(name, mysqlctl.PackedSuffix) {
 		h, err := Head(ctx, d, name)
@@ -87,7 +87,7 @@ func LatestFirst(ctx context.Context, all []Logs) {
 	slices.SortStableFunc(all, func(a, b Logs) int { return ends[b].Compare(ends[a]) })
 }
 
-// Head reads how a file begins.
+// Head reads the beginning of a file.
 func Head(ctx context.Context, l Logs, name string) (mysqlctl.LogHead, error) {
 	in, err := l.Open(ctx, name)
 	if err != nil {
@@ -105,19 +105,18 @@ func Head(ctx context.Context, l Logs, name string) (mysqlctl.LogHead, error) {
 	return h, nil
 }
 
-// Compare compares names of files by their numbers, which may have more digits than the
-// first ones.
+// Compare orders file names by their sequence numbers, which may differ in length.
 func Compare(a, b string) int {
 	a, b = strings.TrimSuffix(a, mysqlctl.PackedSuffix), strings.TrimSuffix(b, mysqlctl.PackedSuffix)
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
-// idFile tells one archive from another one with files of the same names.
+// idFile distinguishes archives whose files have the same names.
 const idFile = "archive-id"
 
-var idMu sync.Mutex // two that make one at once must not get two
+var idMu sync.Mutex // concurrent first calls must return the same id
 
-// ID gives the archive's id, and makes one where there is none.
+// ID returns the archive's id, creating it if necessary.
 func (d Dir) ID() (string, error) {
 	idMu.Lock()
 	defer idMu.Unlock()
@@ -130,15 +129,15 @@ func (d Dir) ID() (string, error) {
 		return "", err
 	}
 	id := strings.ToLower(rand.Text())
-	return id, os.WriteFile(name, []byte(id+"\n"), 0o640) //nolint:gosec // no secret; as the logs
+	return id, os.WriteFile(name, []byte(id+"\n"), 0o640) //nolint:gosec // not secret; same mode as the logs
 }
 
-// stays is how many files are never removed: the last is written to, and the one before
-// may be being compressed.
-const stays = 2
+// minFiles files are never removed: the last is being written, and the one before it may be
+// in the middle of compression.
+const minFiles = 2
 
-// Prune removes the files at the begin that no backup needs, the oldest first, so that
-// what is left has no gap. It gives their names.
+// Prune removes the leading files that no backup needs and returns their names. It removes the
+// oldest first, so that an interruption leaves no gap.
 func Prune(ctx context.Context, l Logs, backups []schedule.Copy) ([]string, error) {
 	names, err := l.Names(ctx)
 	if err != nil {
@@ -151,7 +150,7 @@ func Prune(ctx context.Context, l Logs, backups []schedule.Copy) ([]string, erro
 	if err != nil {
 		return nil, err
 	}
-	spare = max(min(spare, len(names)-stays), 0)
+	spare = max(min(spare, len(names)-minFiles), 0)
 	for i, name := range names[:spare] {
 		if err := l.Remove(ctx, name); err != nil {
 			return names[:i], err

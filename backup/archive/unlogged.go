@@ -18,7 +18,7 @@ const unloggedFile = "unlogged.json"
 
 const (
 	unloggedEvery = time.Second
-	// noticeDelay allows for the time that the cluster takes to notice a load. The primary looks every 10 s.
+	// noticeDelay allows for the time that the cluster takes to notice a load. The primary checks every 10 s.
 	noticeDelay = 30 * time.Second
 )
 
@@ -41,8 +41,8 @@ func (d Dir) Unlogged(context.Context) (spans []Span, err error) {
 	return spans, err
 }
 
-// noteUnlogged records that the cluster knew of a load at the given time.
-func (d Dir) noteUnlogged(ctx context.Context, at time.Time) error {
+// addUnlogged records that the cluster knew of a load at the given time.
+func (d Dir) addUnlogged(ctx context.Context, at time.Time) error {
 	spans, err := d.Unlogged(ctx)
 	if err != nil {
 		return err
@@ -63,15 +63,15 @@ func (d Dir) noteUnlogged(ctx context.Context, at time.Time) error {
 	return xtra.ReplaceDurably(filepath.Join(string(d), unloggedFile), text, 0o640)
 }
 
-// keepUnlogged records loads until ctx ends, also while the archive cannot continue.
-func (a *Archive) keepUnlogged(ctx context.Context) {
+// recordUnlogged records loads until ctx is done, even while archiving has stopped.
+func (a *Archive) recordUnlogged(ctx context.Context) {
 	var noted time.Time
 	for failing := false; ctx.Err() == nil; _ = wait.Idle(ctx, unloggedEvery) {
 		at := a.cfg.Unlogged()
 		if at.IsZero() || at.Equal(noted) {
 			continue
 		}
-		err := Dir(a.cfg.Dir).noteUnlogged(ctx, at)
+		err := Dir(a.cfg.Dir).addUnlogged(ctx, at)
 		if err == nil {
 			noted = at
 		} else if !failing {

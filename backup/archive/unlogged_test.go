@@ -26,7 +26,7 @@ func TestLoadsAreRecorded(t *testing.T) {
 		}
 		for range 2 { // a restart adds nothing
 			ctx, cancel := context.WithTimeout(t.Context(), 11*time.Minute)
-			New(Config{Dir: dir, Log: slog.Default(), Unlogged: unlogged}).keepUnlogged(ctx)
+			New(Config{Dir: dir, Log: slog.Default(), Unlogged: unlogged}).recordUnlogged(ctx)
 			cancel()
 		}
 		spans, err := Dir(dir).Unlogged(t.Context())

@@ -23,10 +23,10 @@ import (
 	"ha/xtra"
 )
 
-// ours is what a backup in a store is called. Others are not looked at.
-var ours = regexp.MustCompile(`^\d{8}T\d{6}Z-[^/]+$`)
+// backupName matches the names of backups. Other objects are ignored.
+var backupName = regexp.MustCompile(`^\d{8}T\d{6}Z-[^/]+$`)
 
-// Backups lists those of the store, the oldest first.
+// Backups lists the backups, oldest first.
 func (s *Store) Backups(ctx context.Context) ([]backup.Kept, error) {
 	all, err := s.list(ctx, "")
 	if err != nil {
@@ -35,7 +35,7 @@ func (s *Store) Backups(ctx context.Context) ([]backup.Kept, error) {
 	found := map[string]map[string]object{}
 	for _, o := range all {
 		name, rest, _ := strings.Cut(o.name, "/")
-		if !ours.MatchString(name) {
+		if !backupName.MatchString(name) {
 			continue
 		}
 		if found[name] == nil {
@@ -45,7 +45,7 @@ func (s *Store) Backups(ctx context.Context) ([]backup.Kept, error) {
 	}
 	out := make([]backup.Kept, 0, len(found))
 	for name, files := range found {
-		k, err := s.kept(ctx, name, files)
+		k, err := s.describe(ctx, name, files)
 		if err != nil {
 			return nil, err
 		}
@@ -55,8 +55,8 @@ func (s *Store) Backups(ctx context.Context) ([]backup.Kept, error) {
 	return out, nil
 }
 
-// kept describes one by its objects.
-func (s *Store) kept(ctx context.Context, name string, files map[string]object) (backup.Kept, error) {
+// describe determines the state of a backup from its objects.
+func (s *Store) describe(ctx context.Context, name string, files map[string]object) (backup.Kept, error) {
 	k := backup.Kept{Backup: xtra.Backup{Name: name, State: xtra.BackupPartial}, Where: s.where(name)}
 	manifest, ok := files[xtra.ManifestFile]
 	if !ok {
@@ -108,10 +108,10 @@ func (s *Store) read(ctx context.Context, name string) ([]byte, error) {
 	return text, s.failed("read", err)
 }
 
-// errManifest says that a manifest was read, and is none.
+// errManifest means that a manifest was downloaded but is invalid.
 var errManifest = errors.New("its manifest is damaged")
 
-// manifest reads one by way of a file: that is where its sum is looked at.
+// manifest downloads a manifest to a temporary file, so that xtra.ReadManifest can verify it.
 func (s *Store) manifest(ctx context.Context, name string) (m xtra.Manifest, err error) {
 	text, err := s.read(ctx, path.Join(name, xtra.ManifestFile))
 	if err != nil {
@@ -131,7 +131,7 @@ func (s *Store) manifest(ctx context.Context, name string) (m xtra.Manifest, err
 	return m, nil
 }
 
-// Remove removes a backup, its manifest first: half of one must not look whole.
+// Remove removes a backup, manifest first, so that a half-removed backup never looks complete.
 func (s *Store) Remove(ctx context.Context, name string) error {
 	if err := s.remove(ctx, path.Join(name, xtra.ManifestFile)); err != nil {
 		return err
@@ -148,17 +148,17 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	return nil
 }
 
-// leftAfter is how long nothing has come to a copy that nobody makes any more.
-const leftAfter = 48 * time.Hour
+// abandonedAfter is the idle time after which an unfinished upload counts as abandoned.
+const abandonedAfter = 48 * time.Hour
 
-// Tidy removes what interrupted copies of a cluster's backups left.
+// Tidy removes a cluster's abandoned uploads.
 func (s *Store) Tidy(ctx context.Context, cluster string) error {
 	all, err := s.Backups(ctx)
 	if err != nil {
 		return err
 	}
 	for _, b := range all {
-		if b.State == xtra.BackupPartial && strings.Contains(b.Name, "-"+cluster) && time.Since(b.At) > leftAfter {
+		if b.State == xtra.BackupPartial && strings.Contains(b.Name, "-"+cluster) && time.Since(b.At) > abandonedAfter {
 			if err := s.Remove(ctx, b.Name); err != nil {
 				return err
 			}
@@ -167,7 +167,7 @@ func (s *Store) Tidy(ctx context.Context, cluster string) error {
 	return nil
 }
 
-// Mark notes how the trial of a backup went.
+// Mark records the result of a restore test.
 func (s *Store) Mark(ctx context.Context, name string, t backup.Trial) error {
 	text, err := json.Marshal(t)
 	if err != nil {
@@ -176,8 +176,7 @@ func (s *Store) Mark(ctx context.Context, name string, t backup.Trial) error {
 	return s.put(ctx, path.Join(name, backup.TrialFile), bytes.NewReader(text), int64(len(text)), nil)
 }
 
-// Copy brings a backup from its directory into the store. What an interrupted copy has
-// brought stays, and is compared with the manifest.
+// Copy uploads the backup in dir. It skips files from an interrupted upload that match the manifest.
 func (s *Store) Copy(ctx context.Context, dir string) error {
 	m, err := xtra.ReadManifest(dir)
 	if err != nil {
@@ -190,7 +189,7 @@ func (s *Store) Copy(ctx context.Context, dir string) error {
 	for _, f := range m.Files {
 		name := path.Join(m.Name, xtra.BackupData, f.Path)
 		if slices.ContainsFunc(there, func(o object) bool { return o.name == name && o.size == f.Size }) {
-			sum, err := s.note(ctx, name, sumKey)
+			sum, err := s.metadata(ctx, name, sumKey)
 			if err != nil {
 				return err
 			}
@@ -205,7 +204,7 @@ func (s *Store) Copy(ctx context.Context, dir string) error {
 	return s.finish(ctx, dir, m.Name)
 }
 
-// copyFile copies one and compares it on the way.
+// copyFile uploads a file and verifies its checksum.
 func (s *Store) copyFile(ctx context.Context, from, name string, want xtra.File) error {
 	in, err := os.Open(from)
 	if err != nil {
@@ -222,7 +221,7 @@ func (s *Store) copyFile(ctx context.Context, from, name string, want xtra.File)
 	return nil
 }
 
-// finish writes the manifest, as it is in dir.
+// finish uploads the manifest in dir.
 func (s *Store) finish(ctx context.Context, dir, name string) error {
 	text, err := os.ReadFile(filepath.Join(dir, xtra.ManifestFile))
 	if err != nil {
@@ -242,7 +241,7 @@ func (s *Store) Receive(ctx context.Context, name string, in io.Reader, note fun
 	})
 }
 
-// Finish makes what was received a backup.
+// Finish completes a received backup by uploading its manifest.
 func (s *Store) Finish(ctx context.Context, m xtra.Manifest) (err error) {
 	dir, err := os.MkdirTemp("", "ha-manifest-*")
 	if err != nil {
@@ -255,7 +254,7 @@ func (s *Store) Finish(ctx context.Context, m xtra.Manifest) (err error) {
 	return s.finish(ctx, dir, m.Name)
 }
 
-// Source is one backup of the store, for a restore.
+// Source returns the named backup for a restore.
 func (s *Store) Source(name string) backup.Source { return source{s, name} }
 
 type source struct {
@@ -271,7 +270,7 @@ func (s source) Manifest(ctx context.Context) (xtra.Manifest, error) {
 	return m, err
 }
 
-// CopyTo writes the data into a directory, and compares them with the manifest on the way.
+// CopyTo downloads the data to dir and verifies them against the manifest.
 func (s source) CopyTo(ctx context.Context, dir string, progress func(n int64)) error {
 	m, err := s.Manifest(ctx)
 	if err != nil {
@@ -285,7 +284,7 @@ func (s source) CopyTo(ctx context.Context, dir string, progress func(n int64)) 
 	return s.compare(ctx, m, func(file string) string { return filepath.Join(dir, filepath.FromSlash(file)) }, progress)
 }
 
-// Verify reads all of a backup, compares it with its manifest and keeps nothing.
+// Verify downloads a backup and verifies it against its manifest, without storing it.
 func (s *Store) Verify(ctx context.Context, name string) error {
 	b := source{s, name}
 	m, err := b.Manifest(ctx)
@@ -295,7 +294,7 @@ func (s *Store) Verify(ctx context.Context, name string) error {
 	return b.compare(ctx, m, func(string) string { return os.DevNull }, func(int64) {})
 }
 
-// compare reads each file into the one that to names, and compares it on the way.
+// compare downloads each file to the path that to returns, and verifies the checksums.
 func (s source) compare(ctx context.Context, m xtra.Manifest, to func(file string) string, progress func(n int64)) error {
 	got := xtra.Tree{Dirs: m.Dirs}
 	for _, f := range m.Files {
@@ -308,7 +307,7 @@ func (s source) compare(ctx context.Context, m xtra.Manifest, to func(file strin
 	return xtra.SameTree(got, m.Tree)
 }
 
-// fetch reads one object into a file, again from its begin where the network breaks.
+// fetch downloads an object to a file. After an error it retries from the beginning.
 func (s *Store) fetch(ctx context.Context, name, to string, progress func(n int64)) (sum string, err error) {
 	for pause, try := time.Second, 1; ; pause, try = 2*pause, try+1 {
 		var done int64
@@ -321,7 +320,7 @@ func (s *Store) fetch(ctx context.Context, name, to string, progress func(n int6
 }
 
 func (s *Store) fetchOnce(ctx context.Context, name, to string, progress func(n int64)) (string, error) {
-	ctx, alive := whileMoving(ctx)
+	ctx, alive := withWatchdog(ctx)
 	defer alive.stop()
 	in, err := s.get(ctx, name)
 	if err != nil {

@@ -23,22 +23,22 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Logs are those of one archive in the store. Each archive has a directory there, named
-// with its id: another one may have files of the same names.
+// Logs is one binary log archive in the store. Each archive has a directory named after its id,
+// because archives may have files with the same names.
 type Logs struct {
 	store *Store
 	id    string
 }
 
-// Logs gives the archive with this id.
+// Logs returns the archive with the given id.
 func (s *Store) Logs(id string) *Logs { return &Logs{s, id} }
 
-// String is where they are.
+// String returns the archive's location.
 func (l *Logs) String() string { return l.store.where(l.key("")) }
 
 func (l *Logs) key(name string) string { return path.Join(logsDir, l.id, name) }
 
-// Archives are those that the store has, the one that was written to last first.
+// Archives lists the archives in the store, most recently written first.
 func (s *Store) Archives(ctx context.Context) ([]*Logs, error) {
 	all, err := s.list(ctx, logsDir+"/")
 	if err != nil {
@@ -66,7 +66,7 @@ func (l *Logs) files(ctx context.Context) ([]object, error) {
 	return all, err
 }
 
-// Names gives each file once: the compressed one, which is whole.
+// Names lists each file once, preferring the compressed version, which is complete.
 func (l *Logs) Names(ctx context.Context) ([]string, error) {
 	all, err := l.files(ctx)
 	if err != nil {
@@ -83,7 +83,7 @@ func (l *Logs) Names(ctx context.Context) ([]string, error) {
 	return out, nil
 }
 
-// Open reads a file as far as it is wanted.
+// Open opens a file for streaming.
 func (l *Logs) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	return l.store.get(ctx, l.key(name))
 }
@@ -93,9 +93,9 @@ func (l *Logs) Remove(ctx context.Context, name string) error {
 	return l.store.remove(ctx, l.key(name))
 }
 
-// End says when the last transaction was committed; it does not read what there is.
+// End returns the commit time of a file's last transaction. The GTID set is always empty.
 func (l *Logs) End(ctx context.Context, name string) (set gtid.Set, at time.Time, err error) {
-	text, err := l.store.note(ctx, l.key(name), endKey)
+	text, err := l.store.metadata(ctx, l.key(name), endKey)
 	if err != nil {
 		return set, at, err
 	}
@@ -119,9 +119,9 @@ func (l *Logs) Complete(ctx context.Context) (c archive.Complete, err error) {
 	return c, err
 }
 
-// copyComplete copies that record, if the directory has one.
+// copyComplete uploads the completeness record, if the directory has one.
 func (l *Logs) copyComplete(ctx context.Context, dir archive.Dir) error {
-	c, _ := dir.Complete(ctx) // the logs are of use without it
+	c, _ := dir.Complete(ctx) // the logs are usable without it
 	if c.Until.IsZero() {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (l *Logs) Unlogged(ctx context.Context) (spans []archive.Span, err error) {
 	return spans, l.store.failed("read", err)
 }
 
-// copyUnlogged copies those spans, if the directory has any that the store lacks.
+// copyUnlogged uploads the record of unlogged loads if the store's is out of date.
 func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
 	spans, err := dir.Unlogged(ctx)
 	if err != nil || len(spans) == 0 {
@@ -163,8 +163,8 @@ func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
 	return l.store.put(ctx, l.unloggedKey(), bytes.NewReader(text), int64(len(text)), nil)
 }
 
-// Prune removes the files that no backup needs, and whole archives, but for own, to which
-// nothing was written since old: they reach no moment after it.
+// Prune removes the files that no backup needs. It also removes every archive except own that
+// was not written to since old, because it cannot restore any later time.
 func (s *Store) Prune(ctx context.Context, backups []schedule.Copy, old time.Time, own string) error {
 	all, err := s.Archives(ctx)
 	if err != nil {
@@ -192,16 +192,16 @@ func (s *Store) Prune(ctx context.Context, backups []schedule.Copy, old time.Tim
 	return nil
 }
 
-// Fetch reads a file into a directory.
+// Fetch downloads a file into dir.
 func (l *Logs) Fetch(ctx context.Context, name, dir string) error {
 	_, err := l.store.fetch(ctx, l.key(name), filepath.Join(dir, name), func(int64) {})
 	return err
 }
 
-// CopyFrom brings the files of an archive's directory that the store lacks, the oldest
-// first. The last one, which is written to, is brought anew if tail says so.
+// CopyFrom uploads the files of a local archive that the store lacks, oldest first. If tail is
+// set, it also uploads the last file, which is still being written.
 func (l *Logs) CopyFrom(ctx context.Context, dir archive.Dir, tail bool) error {
-	// The record of loads goes first, but the logs are of use without it.
+	// The record of loads goes first, but the logs are usable without it.
 	return errors.Join(l.copyUnlogged(ctx, dir), l.copyLogs(ctx, dir, tail))
 }
 
@@ -221,7 +221,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 		}
 		return there[i].size
 	}
-	gone := func(name string) bool { // it was there, and no backup there needs it
+	gone := func(name string) bool { // uploaded earlier and pruned since
 		return len(there) > 0 && !slices.ContainsFunc(there, func(o object) bool { return archive.Compare(o.name, name) <= 0 })
 	}
 	for i, name := range names {
@@ -229,7 +229,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 		if gone(name) {
 			continue
 		}
-		if !packed && (i < len(names)-1 || !tail) { // it is about to be compressed; what follows on it waits
+		if !packed && (i < len(names)-1 || !tail) { // not compressed yet; later files must wait for it
 			break
 		}
 		var end time.Time
@@ -253,7 +253,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 	return l.copyComplete(ctx, dir)
 }
 
-// copyFile copies one if it has another size there. end is when it ends, if that is known.
+// copyFile uploads a file unless its size equals there, the size in the store. end is its end time, if known.
 func (l *Logs) copyFile(ctx context.Context, dir, name string, there int64, end time.Time) error {
 	from := filepath.Join(dir, name)
 	in, err := os.Open(from)

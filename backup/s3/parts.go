@@ -13,8 +13,8 @@ import (
 
 const (
 	minPart = 16 << 20
-	// abortBound limits the cleanup of an upload that failed.
-	abortBound = 30 * time.Second
+	// abortTimeout limits the cleanup of a failed upload.
+	abortTimeout = 30 * time.Second
 )
 
 // putParts uploads an object with one part in memory at a time. The library does that by itself
@@ -31,7 +31,7 @@ func (s *Store) putParts(ctx context.Context, key string, r io.Reader, size int6
 	}
 	defer func() {
 		if err != nil {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortBound)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 			defer cancel()
 			_ = core.AbortMultipartUpload(ctx, s.bucket, key, id) // the bucket's lifecycle rule is the fallback
 		}

@@ -1,5 +1,5 @@
-// Package s3 keeps backups and binary logs in a store that speaks S3. A backup is
-// there when its manifest is, which comes last and goes first.
+// Package s3 stores backups and binary logs in S3-compatible storage. A backup exists when its
+// manifest does: the manifest is written last and removed first.
 package s3
 
 import (
@@ -20,42 +20,42 @@ import (
 	"ha/coded"
 )
 
-// Scheme is what the name of a backup in a store begins with.
+// Scheme is the prefix of locations in a store.
 const Scheme = "s3://"
 
 const (
 	logsDir = "binlogs"
-	// completeDir has an archive.Complete for each archive. Earlier releases take all in logsDir for logs.
+	// completeDir has an archive.Complete for each archive. Earlier releases treat all of logsDir as logs.
 	completeDir = "complete"
-	sumKey      = "Sha256" // of an object's own data
+	sumKey      = "Sha256" // metadata key for an object's checksum
 	endKey      = "Last-Commit"
-	tries       = 5 // of a request
+	tries       = 5 // per request
 )
 
-// Config says where a store is.
+// Config locates a store.
 type Config struct {
 	Place           string // BUCKET/PREFIX
 	Endpoint        string // URL of the server
-	Region          string // "": the server says it
-	CredentialsFile string // AWS's format; "": the environment has them, or the usual file
+	Region          string // "" asks the server
+	CredentialsFile string // in AWS format; "" uses the environment or the default file
 }
 
 // Store is a part of a bucket.
 type Store struct {
 	client         *minio.Client
 	creds          *credentials.Credentials
-	file           string // that has them; "": the environment
+	file           string // credentials file; "" for the environment
 	bucket, prefix string // the prefix ends with a slash, if there is one
 }
 
-// Open connects to nothing yet.
+// Open returns a Store without connecting to it.
 func Open(c Config) (*Store, error) { return open(c, nil) }
 
 // open uses the library's own transport if transport is nil.
 func open(c Config, transport http.RoundTripper) (*Store, error) {
 	at, err := url.Parse(c.Endpoint)
 	if err != nil || at.Host == "" {
-		return nil, coded.Usage("%q is no address of a store", c.Endpoint).WithHint(`set backup.endpoint to something like "https://s3.example.com"`)
+		return nil, coded.Usage("%q is not a valid S3 endpoint", c.Endpoint).WithHint(`set backup.endpoint to something like "https://s3.example.com"`)
 	}
 	creds := credentialsOf(c.CredentialsFile)
 	client, err := minio.New(at.Host, &minio.Options{Creds: creds, Secure: at.Scheme == "https", Region: c.Region, MaxRetries: tries, Transport: transport})
@@ -72,7 +72,7 @@ func open(c Config, transport http.RoundTripper) (*Store, error) {
 	return s, nil
 }
 
-// credentialsOf never asks a server for them.
+// credentialsOf reads credentials from a file or the environment, never from a metadata server.
 func credentialsOf(file string) *credentials.Credentials {
 	from := []credentials.Provider{&credentials.FileAWSCredentials{Filename: file}}
 	if file == "" {
@@ -81,8 +81,8 @@ func credentialsOf(file string) *credentials.Credentials {
 	return credentials.NewChainCredentials(from)
 }
 
-// allowed sees that there are credentials. They may come, or be replaced, while an agent runs.
-func (s *Store) allowed() error {
+// checkCredentials fails if there are no credentials. They may be added or replaced while an agent runs.
+func (s *Store) checkCredentials() error {
 	if v, err := s.creds.GetWithContext(nil); err == nil && v.AccessKeyID != "" {
 		return nil
 	}
@@ -90,12 +90,12 @@ func (s *Store) allowed() error {
 		WithHint("set backup.credentials_file to a file like ~/.aws/credentials, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 }
 
-// String is the store as people name it.
+// String returns the store's s3:// location.
 func (s *Store) String() string { return Scheme + path.Join(s.bucket, s.prefix) }
 
 func (s *Store) where(name string) string { return Scheme + path.Join(s.bucket, s.prefix, name) }
 
-// failed says of what store an error is, and what a person can do.
+// failed adds the store's location and a hint to err.
 func (s *Store) failed(doing string, err error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
@@ -103,23 +103,23 @@ func (s *Store) failed(doing string, err error) error {
 	e := coded.Failed("%s %s: %w", doing, s, err)
 	switch minio.ToErrorResponse(err).Code {
 	case minio.NoSuchBucket:
-		return e.WithHint("make the bucket, or correct backup.s3")
+		return e.WithHint("create the bucket, or correct backup.s3")
 	case minio.AccessDenied, "InvalidAccessKeyId", "SignatureDoesNotMatch":
-		return e.WithHint("see that the credentials are right and may list, read, write and delete there")
+		return e.WithHint("check that the credentials are correct and allow list, read, write and delete")
 	}
 	return e
 }
 
-// object is one in a store, with its name below the prefix.
+// object describes a stored object. Its name is relative to the prefix.
 type object struct {
 	name string
 	size int64
 	at   time.Time
 }
 
-// list gives what is below a directory of the store.
+// list returns all objects below dir.
 func (s *Store) list(ctx context.Context, dir string) ([]object, error) {
-	if err := s.allowed(); err != nil {
+	if err := s.checkCredentials(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -129,7 +129,7 @@ func (s *Store) list(ctx context.Context, dir string) ([]object, error) {
 		if o.Err != nil {
 			return nil, s.failed("list", o.Err)
 		}
-		if !strings.HasSuffix(o.Key, "/") { // what some servers have for directories
+		if !strings.HasSuffix(o.Key, "/") { // some servers list directories as objects
 			out = append(out, object{strings.TrimPrefix(o.Key, s.prefix), o.Size, o.LastModified})
 		}
 	}
@@ -144,9 +144,9 @@ func (s *Store) get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return o, nil
 }
 
-// put stores what r has. The server compares each part with its MD5.
+// put uploads r. The server verifies the MD5 of each part.
 func (s *Store) put(ctx context.Context, name string, r io.Reader, size int64, notes map[string]string) error {
-	ctx, alive := whileMoving(ctx)
+	ctx, alive := withWatchdog(ctx)
 	defer alive.stop()
 	opts := minio.PutObjectOptions{UserMetadata: notes, SendContentMd5: true}
 	var err error
@@ -162,13 +162,13 @@ func (s *Store) remove(ctx context.Context, name string) error {
 	return s.failed("delete in", s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
 }
 
-// note reads one of the notes that were put with an object; "": it has none.
-func (s *Store) note(ctx context.Context, name, key string) (string, error) {
+// metadata returns one value of an object's user metadata, or "".
+func (s *Store) metadata(ctx context.Context, name, key string) (string, error) {
 	o, err := s.client.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
 	if err != nil {
 		return "", s.failed("read", err)
 	}
-	for k, v := range o.UserMetadata { // servers write them in their own ways
+	for k, v := range o.UserMetadata { // servers differ in capitalization
 		if strings.EqualFold(k, key) {
 			return v, nil
 		}

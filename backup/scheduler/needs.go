@@ -15,21 +15,20 @@ import (
 )
 
 // needs decides when a backup is taken outside the schedule: whenever the existing ones cannot
-// restore the present. Each reason gets one backup at once, and another every tryPause if that did
-// not help. It is for Run alone.
+// restore the present. Each reason gets one backup at once, and another every restoreTestPause if
+// that did not help. Only Run uses it.
 type needs struct {
-	// enough are the backups as they were listed when nothing was lacking; nil: list them again.
+	// enough caches the last listing that lacked nothing. If it is nil, the backups are listed again.
 	enough []backup.Kept
 	served map[string]time.Time // when the last backup was taken for a reason
 
-	// The archive's first log, and what it follows on. It is read again when it is another file.
+	// The archive's first log and the GTID set before it, cached until the file changes.
 	firstPath string
 	firstFile os.FileInfo
 	begin     gtid.Set
 }
 
-// find returns the reasons for another backup. It leaves errors to those who report the archive
-// and the backups' place.
+// find returns the reasons for an extra backup. It ignores errors, which are reported elsewhere.
 func (n *needs) find(ctx context.Context, cfg *Config, shelf backup.Shelf) []string {
 	begin, unlogged := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged()
 	if n.enough != nil && len(lacks(n.enough, cfg.Cluster(), begin, unlogged)) == 0 {
@@ -47,12 +46,12 @@ func (n *needs) find(ctx context.Context, cfg *Config, shelf backup.Shelf) []str
 	return reasons
 }
 
-// urgent says that a backup has to be taken now for one of the reasons.
+// urgent reports whether one of the reasons requires a backup now.
 func (n *needs) urgent(reasons []string) bool {
-	return slices.ContainsFunc(reasons, func(reason string) bool { return time.Since(n.served[reason]) >= tryPause })
+	return slices.ContainsFunc(reasons, func(reason string) bool { return time.Since(n.served[reason]) >= restoreTestPause })
 }
 
-// taken notes a backup that was taken while the reasons held.
+// taken records a backup that was taken for the given reasons.
 func (n *needs) taken(reasons []string) {
 	n.enough, n.served = nil, map[string]time.Time{}
 	for _, reason := range reasons {
@@ -60,7 +59,7 @@ func (n *needs) taken(reasons []string) {
 	}
 }
 
-// archiveBegin returns what the archive's first log follows on; nil if that is not known.
+// archiveBegin returns the GTID set before the archive's first log, or nil if it is unknown.
 func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 	if dir == "" {
 		return nil
@@ -85,7 +84,7 @@ func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 	return &n.begin
 }
 
-// lacks says why the backups cannot restore the present.
+// lacks returns the reasons why the backups cannot restore the present.
 func lacks(all []backup.Kept, cluster string, begin *gtid.Set, unlogged time.Time) (reasons []string) {
 	own := backup.Own(all, cluster)
 	noneSince := func(t time.Time) bool {

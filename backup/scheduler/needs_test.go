@@ -43,7 +43,7 @@ func TestArchiveThatBeginsAfterTheLastBackup(t *testing.T) {
 		m.says("the archive begins after the last backup")
 
 		m.more = head.Before
-		m.pass(2 * tryPause)
+		m.pass(2 * restoreTestPause)
 		expect(3, "after it has caught up")
 		m.says()
 
@@ -68,7 +68,7 @@ func TestBackupWaitsForADonor(t *testing.T) {
 		m.pass(time.Hour)
 		m.says("n1 does not answer")
 		m.noDonor = nil
-		m.pass(2 * lookEvery)
+		m.pass(2 * pollInterval)
 		if m.says(); m.asked != 1 {
 			t.Errorf("%d backups, want 1", m.asked)
 		}

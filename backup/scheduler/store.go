@@ -13,20 +13,18 @@ import (
 )
 
 const (
-	// logsEvery is how often new files of the archive are copied to the store, and
-	// tailEvery the one that is written to.
+	// logsEvery is the upload interval for finished archive files, and tailEvery for the current file.
 	logsEvery = 30 * time.Second
 	tailEvery = 5 * time.Minute
 )
 
-// copyAll copies the backups that the store lacks, the newest first, and deletes there what
-// no moment needs.
+// copyAll uploads the backups that the store lacks, newest first, and prunes the store.
 func (k *Keeper) copyAll(ctx context.Context) error {
 	store, cluster := k.cfg.Store, k.cfg.Cluster()
 	there, err := store.Backups(ctx)
 	if err == nil && k.cfg.Dir != "" {
 		var here []backup.Kept
-		if here, err = k.shelf.Backups(ctx); err != nil {
+		if here, err = k.location.Backups(ctx); err != nil {
 			return err
 		}
 		for _, b := range slices.Backward(lacking(backup.Own(here, cluster), backup.Own(there, cluster), time.Now(), k.cfg.Keep)) {
@@ -57,8 +55,8 @@ func (k *Keeper) copyAll(ctx context.Context) error {
 	return store.Prune(ctx, left, now.Add(-k.cfg.Keep), own)
 }
 
-// lacking are the backups from here that the store needs, and has not. With those of other
-// nodes it may need fewer: what it would delete again is not copied.
+// lacking returns the local backups that the store needs. It omits those that would be pruned at
+// once, given the backups of other nodes in the store.
 func lacking(here, there []backup.Kept, now time.Time, keep time.Duration) []backup.Kept {
 	var old []schedule.Copy
 	if keep > 0 {
@@ -70,7 +68,7 @@ func lacking(here, there []backup.Kept, now time.Time, keep time.Duration) []bac
 	})
 }
 
-// copyLogs copies the archive until ctx ends.
+// copyLogs uploads the archive until ctx is done.
 func (k *Keeper) copyLogs(ctx context.Context) {
 	var tail time.Time
 	for ; ctx.Err() == nil; _ = wait.Idle(ctx, logsEvery) {
@@ -89,24 +87,24 @@ func (k *Keeper) copyLogs(ctx context.Context) {
 	}
 }
 
-// errNotCopied ends the deletion of logs that the store does not have yet.
+// errNotCopied stops pruning at a log that has not been uploaded.
 var errNotCopied = errors.New("not copied yet")
 
-// copiedLogs are the archive's, of which only those go that are in the store, or were.
+// copiedLogs is a local archive that removes only files that have been uploaded.
 type copiedLogs struct {
 	archive.Dir
 	there []string
 }
 
 func (l copiedLogs) Remove(ctx context.Context, name string) error {
-	if len(l.there) == 0 || !slices.Contains(l.there, name) && archive.Compare(name, l.there[0]) >= 0 { // the first may be there in part
+	if len(l.there) == 0 || !slices.Contains(l.there, name) && archive.Compare(name, l.there[0]) >= 0 { // the first may be only partly uploaded
 		return errNotCopied
 	}
 	return l.Dir.Remove(ctx, name)
 }
 
-// spareLogs is the archive as far as its files may be deleted.
-func (k *Keeper) spareLogs(ctx context.Context) archive.Logs {
+// prunableLogs returns the archive for pruning, protecting files that still need uploading.
+func (k *Keeper) prunableLogs(ctx context.Context) archive.Logs {
 	dir := archive.Dir(k.cfg.Archive)
 	if k.cfg.Store == nil {
 		return dir
@@ -116,7 +114,7 @@ func (k *Keeper) spareLogs(ctx context.Context) archive.Logs {
 		return copiedLogs{dir, nil}
 	}
 	there, err := k.cfg.Store.Logs(id).Names(ctx)
-	if err != nil { // its task says that
+	if err != nil { // copyLogs reports the error
 		there = nil
 	}
 	return copiedLogs{dir, there}

@@ -10,10 +10,10 @@ import (
 	"ha/coded"
 )
 
-// task is something that is tried again with growing pauses while it fails.
+// task tracks the last error and the backoff of a recurring job.
 type task struct {
 	mu    sync.Mutex
-	err   string // of the last time
+	err   string // from the last attempt
 	pause time.Duration
 	again time.Time
 }
@@ -24,8 +24,8 @@ func (t *task) ready() bool {
 	return t.err == "" || !time.Now().Before(t.again)
 }
 
-// done takes how it went. What was ended with ctx says nothing; a request that was given up
-// is an error like others, though it wraps the same one.
+// done records the result of an attempt. It ignores errors once ctx is done, but not a stalled
+// request, which wraps the same context error.
 func (t *task) done(ctx context.Context, err error, log *slog.Logger, what string) {
 	if err != nil && ctx.Err() != nil {
 		return
@@ -37,12 +37,12 @@ func (t *task) done(ctx context.Context, err error, log *slog.Logger, what strin
 		return
 	}
 	t.err = textOf(err)
-	t.pause = min(max(2*t.pause, firstPause), mostPause)
+	t.pause = min(max(2*t.pause, firstPause), maxPause)
 	t.again = time.Now().Add(t.pause)
 	log.Warn(what, "err", err, "again_in", t.pause) //nolint:sloglint // one of two messages
 }
 
-// textOf is an error with what a person can do about it.
+// textOf returns an error's message with its hint.
 func textOf(err error) string {
 	text := err.Error()
 	if own := (*coded.Error)(nil); errors.As(err, &own) && own.Hint != "" {

@@ -1,4 +1,4 @@
-// Package s3test starts a real server that speaks S3, SeaweedFS, for tests.
+// Package s3test starts SeaweedFS, an S3-compatible server, for tests.
 package s3test
 
 import (

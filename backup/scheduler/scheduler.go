@@ -1,5 +1,5 @@
-// Package scheduler takes backups when they are due, deletes those that are no longer needed
-// together with their binary logs, and restores one now and then to see that it can be.
+// Package scheduler takes scheduled backups, deletes expired backups and binary logs, and runs
+// periodic restore tests.
 package scheduler
 
 import (
@@ -25,76 +25,75 @@ import (
 )
 
 const (
-	lookEvery  = 10 * time.Second
-	firstPause = 30 * time.Second // before what failed is tried again
-	mostPause  = 30 * time.Minute
-	// startGrace is how long the nodes of a cluster that starts may take until one can give a backup.
+	pollInterval = 10 * time.Second
+	firstPause   = 30 * time.Second // before the first retry
+	maxPause     = 30 * time.Minute
+	// startGrace is how long a starting cluster may lack a donor before that is reported.
 	startGrace = 2 * time.Minute
-	// tryPause is between two trials that failed: each copies all data.
-	tryPause = 6 * time.Hour
+	// restoreTestPause follows a failed restore test, because each test copies all data.
+	restoreTestPause = 6 * time.Hour
 )
 
-// Config is what a Keeper is made from.
+// Config configures the scheduler.
 type Config struct {
 	Plan   schedule.Plan
-	Keep   time.Duration // 0: nothing is deleted
-	Verify time.Duration // 0: nothing is restored to see that it can be
-	// Dir is the directory of the backups; "": they go to Store only.
+	Keep   time.Duration // retention; 0 deletes nothing
+	Verify time.Duration // interval between restore tests; 0 disables them
+	// Dir is the backup directory. If it is "", backups go to Store only.
 	Dir string
-	// Store gets copies of the backups and of their logs; nil: there is none.
+	// Store, if set, receives copies of the backups and binary logs.
 	Store *s3.Store
-	// Archive is the directory of the binary logs that follow on them; "": there is none.
+	// Archive is the directory of the binary log archive, or "".
 	Archive string
 	Cluster func() string
-	// Last is when this node's last backup was begun, as the cluster knows; zero: it does
-	// not. Took tells the cluster.
+	// Last returns the start of this node's last backup from the cluster state, or zero. Took records it there.
 	Last func() time.Time
 	Took func(ctx context.Context, began time.Time)
 	// Unlogged is when data last reached the cluster without the binary log; long ago if none have.
 	Unlogged func() time.Time
-	// Turn runs something while no other node of the cluster does so.
+	// Turn calls run while holding the cluster-wide backup lock.
 	Turn func(ctx context.Context, run func(context.Context) error) error
 	// Donor returns why no node can give a backup now, or nil.
 	Donor func(ctx context.Context) error
 	// Take takes a backup into Dir, or else into Store.
 	Take func(ctx context.Context) (xtra.Manifest, error)
-	// Try restores one from there on a throw-away server.
+	// Try runs a restore test of b.
 	Try func(ctx context.Context, b backup.Kept) error
 	Log *slog.Logger
 }
 
-// Keeper looks after the backups of one node. Make it with New and run it once.
+// Keeper schedules the backups of one node. Create it with New and call Run once.
 type Keeper struct {
-	cfg   Config
-	shelf backup.Shelf
-	began time.Time // when it was made
+	cfg      Config
+	location backup.Shelf
+	began    time.Time // when New was called
 
 	take, prunes, try, copy, logs task
 
-	// These are for Run alone.
+	// Only Run uses these fields.
 	copied  bool      // all backups are in the store
-	nextTry time.Time // when the next trial is due
+	nextTry time.Time // when the next restore test is due
 	needs   needs
 
 	mu      sync.Mutex
-	missing string // why there is no place for backups
-	known   bool   // last is
+	missing string // why the backup location is unavailable
+	known   bool   // whether last is valid
 	last    time.Time
-	waits   bool     // for its turn
+	waiting bool     // waiting for the backup lock
 	reasons []string // for a backup outside the schedule
 	noDonor string   // why the backup that is due has to wait
 }
 
-// New makes a keeper and touches nothing.
+// New returns a scheduler without accessing the disk or the store.
 func New(cfg Config) *Keeper {
-	k := &Keeper{cfg: cfg, shelf: cfg.Store, began: time.Now()}
+	k := &Keeper{cfg: cfg, location: cfg.Store, began: time.Now()}
 	if cfg.Dir != "" {
-		k.shelf = backup.Dir(cfg.Dir)
+		k.location = backup.Dir(cfg.Dir)
 	}
 	return k
 }
 
-// Run keeps backups until ctx ends.
+// Run runs the schedule until ctx is done.
 func (k *Keeper) Run(ctx context.Context) {
 	if k.cfg.Store != nil && k.cfg.Archive != "" {
 		go k.copyLogs(ctx)
@@ -105,21 +104,21 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// pause is until something may be due.
+// pause returns the time until the next round.
 func (k *Keeper) pause() time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.known {
-		return lookEvery
+		return pollInterval
 	}
-	if left := time.Until(k.cfg.Plan.Next(k.last)); left > 0 && left < lookEvery {
+	if left := time.Until(k.cfg.Plan.Next(k.last)); left > 0 && left < pollInterval {
 		return left
 	}
-	return lookEvery
+	return pollInterval
 }
 
 func (k *Keeper) round(ctx context.Context) {
-	if !k.look(ctx) {
+	if !k.checkLocation(ctx) {
 		return
 	}
 	k.takeIfDue(ctx)
@@ -132,11 +131,11 @@ func (k *Keeper) round(ctx context.Context) {
 		k.copy.done(ctx, err, k.cfg.Log, "backups not copied")
 	}
 	if k.cfg.Verify > 0 && !time.Now().Before(k.nextTry) && k.try.ready() {
-		k.try.done(ctx, k.tryOne(ctx), k.cfg.Log, "backup not verified")
+		k.try.done(ctx, k.testRestore(ctx), k.cfg.Log, "backup not verified")
 	}
 }
 
-// takeIfDue takes a backup that the schedule or a need asks for.
+// takeIfDue takes a backup if one is scheduled, or needed outside the schedule.
 func (k *Keeper) takeIfDue(ctx context.Context) {
 	reasons := k.findNeeds(ctx)
 	if !k.hasDonor(ctx, (k.due() || k.needs.urgent(reasons)) && k.take.ready()) {
@@ -151,15 +150,15 @@ func (k *Keeper) takeIfDue(ctx context.Context) {
 }
 
 func (k *Keeper) findNeeds(ctx context.Context) []string {
-	reasons := k.needs.find(ctx, &k.cfg, k.shelf)
+	reasons := k.needs.find(ctx, &k.cfg, k.location)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.reasons = reasons
 	return reasons
 }
 
-// hasDonor says that a backup is wanted and a node can give it. Asking is cheap, so it is repeated
-// in each round: the problem ends, and the backup begins, as soon as there is a donor.
+// hasDonor reports whether a backup is wanted and a donor is available. The check is cheap and runs
+// in every round, so the problem clears and the backup starts as soon as there is a donor.
 func (k *Keeper) hasDonor(ctx context.Context, wanted bool) bool {
 	var err error
 	if wanted {
@@ -177,14 +176,14 @@ func (k *Keeper) hasDonor(ctx context.Context, wanted bool) bool {
 	return wanted && err == nil
 }
 
-// look sees that the place is there, and when the last backup was taken to it.
-func (k *Keeper) look(ctx context.Context) bool {
+// checkLocation reports whether the backup location is usable, and loads the time of the last backup.
+func (k *Keeper) checkLocation(ctx context.Context) bool {
 	var err error
 	if k.cfg.Dir != "" {
-		err = placeIs(k.cfg.Dir)
+		err = checkDir(k.cfg.Dir)
 	}
 	if err == nil && !k.isKnown() {
-		err = k.learn(ctx)
+		err = k.loadLast(ctx)
 	}
 	if ctx.Err() != nil {
 		return false
@@ -196,25 +195,25 @@ func (k *Keeper) look(ctx context.Context) bool {
 		k.missing, k.known = textOf(err), false
 	}
 	if k.missing != was && err != nil {
-		k.cfg.Log.Warn("no place for backups", "err", err)
+		k.cfg.Log.Warn("backup location unavailable", "err", err)
 	}
 	return err == nil
 }
 
-// placeIs says whether backups can be written to a directory. It is never made: where a
-// disk is not mounted they would fill another one.
-func placeIs(dir string) error {
+// checkDir checks that backups can be written to dir. It never creates dir: if the disk is not
+// mounted, backups would fill another disk.
+func checkDir(dir string) error {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("there is no directory %s for backups: mount its disk, or make it", dir)
+		return fmt.Errorf("there is no directory %s for backups: mount its disk, or create it", dir)
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s, which is for backups, is no directory", dir)
+		return fmt.Errorf("backup location %s is not a directory", dir)
 	}
 	if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
-		return fmt.Errorf("%s, which is for backups, cannot be written: %w", dir, err)
+		return fmt.Errorf("backup directory %s cannot be written: %w", dir, err)
 	}
 	return nil
 }
@@ -225,9 +224,9 @@ func (k *Keeper) isKnown() bool {
 	return k.known
 }
 
-// learn finds out when the last backup was taken; where there is none one is due.
-func (k *Keeper) learn(ctx context.Context) error {
-	all, err := k.shelf.Backups(ctx)
+// loadLast finds the time of the last backup. If there is none, a backup is due at once.
+func (k *Keeper) loadLast(ctx context.Context) error {
+	all, err := k.location.Backups(ctx)
 	if err != nil {
 		return err
 	}
@@ -247,10 +246,10 @@ func (k *Keeper) learn(ctx context.Context) error {
 func (k *Keeper) setLast(at time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.last, k.known = at.Round(0), true // a clock that is put right has to show
+	k.last, k.known = at.Round(0), true // drop the monotonic reading, so that clock corrections apply
 }
 
-// due says whether it is time for a backup. One that was missed is made up for once.
+// due reports whether it is time for a backup. A missed backup runs once, late.
 func (k *Keeper) due() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -261,13 +260,12 @@ func (k *Keeper) due() bool {
 	return !now.Before(k.cfg.Plan.Next(k.last))
 }
 
-// takeOne takes a backup when it is this node's turn, and deletes what is no longer needed:
-// before, to make room, and after.
+// takeOne takes a backup under the backup lock. It prunes before, to free space, and after.
 func (k *Keeper) takeOne(ctx context.Context) error {
-	k.wait(true)
-	defer k.wait(false)
+	k.setWaiting(true)
+	defer k.setWaiting(false)
 	return k.cfg.Turn(ctx, func(ctx context.Context) error {
-		k.wait(false)
+		k.setWaiting(false)
 		k.clean(ctx)
 		began := time.Now()
 		m, err := k.cfg.Take(ctx)
@@ -283,8 +281,7 @@ func (k *Keeper) takeOne(ctx context.Context) error {
 	})
 }
 
-// clean deletes what is no longer needed. What is wrong with that keeps no backup from
-// being taken.
+// clean deletes leftovers and expired files. Its failure does not prevent a backup.
 func (k *Keeper) clean(ctx context.Context) {
 	var err error
 	if k.cfg.Dir != "" {
@@ -293,25 +290,25 @@ func (k *Keeper) clean(ctx context.Context) {
 	k.prunes.done(ctx, errors.Join(err, k.prune(ctx)), k.cfg.Log, "old backups or binary logs not deleted")
 }
 
-func (k *Keeper) wait(waits bool) {
+func (k *Keeper) setWaiting(waits bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.waits = waits
+	k.waiting = waits
 }
 
-// prune deletes the backups and the logs that no moment needs.
+// prune deletes the backups and logs that the retention window does not need.
 func (k *Keeper) prune(ctx context.Context) error {
 	if k.cfg.Keep == 0 {
 		return nil
 	}
-	gone, left, err := backup.Prune(ctx, k.shelf, k.cfg.Cluster(), time.Now(), k.cfg.Keep)
+	gone, left, err := backup.Prune(ctx, k.location, k.cfg.Cluster(), time.Now(), k.cfg.Keep)
 	for _, c := range gone {
 		k.cfg.Log.Info("old backup deleted", "name", c.Name)
 	}
 	if err != nil || k.cfg.Archive == "" {
 		return err
 	}
-	logs, err := archive.Prune(ctx, k.spareLogs(ctx), left)
+	logs, err := archive.Prune(ctx, k.prunableLogs(ctx), left)
 	if errors.Is(err, errNotCopied) {
 		err = nil
 	}
@@ -324,9 +321,9 @@ func (k *Keeper) prune(ctx context.Context) error {
 	return nil
 }
 
-// tryOne restores the newest backup if none was for long enough.
-func (k *Keeper) tryOne(ctx context.Context) error {
-	all, err := k.shelf.Backups(ctx)
+// testRestore tests the newest backup, unless a backup was tested within the Verify interval.
+func (k *Keeper) testRestore(ctx context.Context) error {
+	all, err := k.location.Backups(ctx)
 	if err != nil {
 		return err
 	}
@@ -336,7 +333,7 @@ func (k *Keeper) tryOne(ctx context.Context) error {
 	}
 	newest := own[0]
 	for _, b := range own {
-		if b.Trial != nil && time.Since(b.Trial.At).Abs() < k.cfg.Verify { // or the clock was wrong
+		if b.Trial != nil && time.Since(b.Trial.At).Abs() < k.cfg.Verify { // Abs allows for a wrong clock
 			k.nextTry = b.Trial.At.Add(k.cfg.Verify)
 			return nil
 		}
@@ -349,7 +346,7 @@ func (k *Keeper) tryOne(ctx context.Context) error {
 	damaged := coded.Word(err) == coded.CodeBadBackup
 	if ctx.Err() != nil || err != nil && !damaged {
 		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a refusal up front costs nothing
-			k.nextTry = time.Now().Add(tryPause)
+			k.nextTry = time.Now().Add(restoreTestPause)
 		}
 		return err
 	}
@@ -361,10 +358,10 @@ func (k *Keeper) tryOne(ctx context.Context) error {
 		k.nextTry = t.At.Add(k.cfg.Verify)
 		k.cfg.Log.Info("backup verified", "name", newest.Name, "took", time.Since(began).Round(time.Millisecond))
 	}
-	return errors.Join(err, k.shelf.Mark(ctx, newest.Name, t))
+	return errors.Join(err, k.location.Mark(ctx, newest.Name, t))
 }
 
-// Problems go into the node's reports. They wait for nothing: a directory may hang.
+// Problems returns the problems for the node's report. It does no I/O, because a directory may hang.
 func (k *Keeper) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	k.mu.Lock()
@@ -383,7 +380,7 @@ func (k *Keeper) Problems() []raftfsm.Problem {
 	if text := k.logs.text(); text != "" {
 		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: "binary logs are not copied: " + text})
 	}
-	if text := k.old(time.Now()); text != "" {
+	if text := k.overdue(time.Now()); text != "" {
 		out = append(out, raftfsm.Problem{Code: coded.CodeBackupOld, Text: text})
 	}
 	for _, reason := range k.reasons {
@@ -395,8 +392,8 @@ func (k *Keeper) Problems() []raftfsm.Problem {
 	return out
 }
 
-// old says that a whole time was left out. k.mu is held.
-func (k *Keeper) old(now time.Time) string {
+// overdue returns a problem text if a whole schedule interval was missed. k.mu must be held.
+func (k *Keeper) overdue(now time.Time) string {
 	since, text := k.last, "the last scheduled backup was begun at "+k.last.UTC().Format(time.RFC3339)
 	if since.IsZero() {
 		since, text = k.began, "there is no scheduled backup yet"
@@ -404,7 +401,7 @@ func (k *Keeper) old(now time.Time) string {
 	if now.Before(k.cfg.Plan.Next(k.cfg.Plan.Next(since))) {
 		return ""
 	}
-	if k.waits {
+	if k.waiting {
 		text += ", and this node waits for its turn to take one"
 	}
 	return text

@@ -16,35 +16,35 @@ import (
 	"ha/xtra"
 )
 
-// Shelf is where backups are kept: a directory, or a store of objects.
+// Shelf is a backup store: a directory or an object store.
 type Shelf interface {
-	fmt.Stringer // as people name it
-	// Backups are those that are there, the oldest first.
+	fmt.Stringer // the location as an operator writes it
+	// Backups lists the backups, oldest first.
 	Backups(ctx context.Context) ([]Kept, error)
 	Remove(ctx context.Context, name string) error
-	// Mark notes how the trial of a backup went.
+	// Mark records the result of a restore test.
 	Mark(ctx context.Context, name string, t Trial) error
 }
 
-// Kept is a backup on a shelf.
+// Kept is a backup in a store.
 type Kept struct {
 	xtra.Backup
-	Where string    // as `ha restore` takes it
-	At    time.Time // when it was whole, by the clock of that place
-	Trial *Trial    // nil: there was none
+	Where string    // the location that `ha restore` accepts
+	At    time.Time // when it was completed, by the store's clock
+	Trial *Trial    // nil if it was never tested
 }
 
-// TrialFile is beside a backup's manifest once it was restored on a throw-away server.
+// TrialFile, next to a backup's manifest, holds the result of its last restore test.
 const TrialFile = "trial.json"
 
-// Trial is how that went.
+// Trial is the result of a restore test.
 type Trial struct {
 	At time.Time `json:"at"`
-	// Damage: it cannot be restored. "": it can.
+	// Damage is why the backup cannot be restored, or "" if it can.
 	Damage string `json:"damage,omitempty"`
 }
 
-// Judge has a backup count as broken whose trial found it damaged.
+// Judge sets k.Trial from the contents of TrialFile, and marks k as broken if the test failed.
 func (k *Kept) Judge(text []byte) {
 	var t Trial
 	if json.Unmarshal(text, &t) != nil {
@@ -61,10 +61,10 @@ type Dir string
 
 func (d Dir) String() string { return string(d) }
 
-// Path is where one is.
+// Path returns the directory of the named backup.
 func (d Dir) Path(name string) string { return filepath.Join(string(d), name) }
 
-// Backups lists them.
+// Backups lists the backups, oldest first.
 func (d Dir) Backups(context.Context) ([]Kept, error) {
 	all, err := xtra.ListBackups(string(d))
 	if err != nil {
@@ -83,19 +83,19 @@ func (d Dir) Backups(context.Context) ([]Kept, error) {
 	return out, nil
 }
 
-// Remove removes one.
+// Remove removes a backup gradually, to spare other users of the disk.
 func (d Dir) Remove(ctx context.Context, name string) error {
 	return remove(d.Path(name), func(path string) error { return xtra.RemoveGently(ctx, path) })
 }
 
-// Mark writes a file beside the manifest.
+// Mark records the result of a restore test in TrialFile.
 func (d Dir) Mark(_ context.Context, name string, t Trial) error {
 	text, err := json.Marshal(t)
 	if err != nil {
 		return err
 	}
 	part := filepath.Join(d.Path(name), TrialFile+".part")
-	if err := os.WriteFile(part, append(text, '\n'), 0o640); err != nil { //nolint:gosec // no secret; as the manifest
+	if err := os.WriteFile(part, append(text, '\n'), 0o640); err != nil { //nolint:gosec // not secret; same mode as the manifest
 		return err
 	}
 	return os.Rename(part, filepath.Join(d.Path(name), TrialFile))
@@ -110,15 +110,14 @@ func (d Dir) Tidy() error {
 	return err
 }
 
-// Own are the backups that ha has made of a cluster, and that are whole. One that a person
-// has given another name is that person's.
+// Own returns a cluster's complete backups, except those that an operator has renamed.
 func Own(all []Kept, cluster string) []Kept {
 	return slices.DeleteFunc(slices.Clone(all), func(k Kept) bool {
 		return k.State != xtra.BackupWhole || k.Cluster != cluster || k.Backup.Name != k.Manifest.Name
 	})
 }
 
-// Copies are backups as the schedule sees them.
+// Copies converts backups to the form that package schedule uses.
 func Copies(all []Kept) []schedule.Copy {
 	out := make([]schedule.Copy, len(all))
 	for i, k := range all {
@@ -127,9 +126,8 @@ func Copies(all []Kept) []schedule.Copy {
 	return out
 }
 
-// Prune removes a cluster's backups that are not needed to restore any moment since now
-// minus keep, and gives what it removed and whose logs are needed: what is left, and what a
-// restore has made another cluster's.
+// Prune removes a cluster's backups that are not needed to restore any time since now minus keep.
+// left are the backups whose logs are still needed: the remaining ones and their ancestors.
 func Prune(ctx context.Context, s Shelf, cluster string, now time.Time, keep time.Duration) (removed, left []schedule.Copy, err error) {
 	all, err := s.Backups(ctx)
 	if err != nil {
@@ -149,11 +147,11 @@ func Prune(ctx context.Context, s Shelf, cluster string, now time.Time, keep tim
 	return removed, append(left, before...), nil
 }
 
-// ancestors are the backups from before a cluster's own that a moment since now minus keep
-// needs. After a restore all are: the moment that was chosen may prove to be the wrong one.
+// ancestors returns the backups of a cluster's predecessor that the retention window still needs.
+// They matter after a restore, whose target time may turn out to be wrong.
 func ancestors(all []Kept, own []schedule.Copy, now time.Time, keep time.Duration) []schedule.Copy {
 	out := slices.DeleteFunc(Copies(slices.DeleteFunc(slices.Clone(all), func(k Kept) bool { return k.State != xtra.BackupWhole })), func(c schedule.Copy) bool {
-		later := func(o schedule.Copy) bool { return !c.At.Before(o.At) } // its own are, too
+		later := func(o schedule.Copy) bool { return !c.At.Before(o.At) } // also excludes the cluster's own backups
 		kin := func(o schedule.Copy) bool { return !o.Set.Intersect(c.Set).IsEmpty() }
 		return slices.ContainsFunc(own, later) || !slices.ContainsFunc(own, kin)
 	})

@@ -21,11 +21,11 @@ func (r *Restore) suffix() string {
 	return ".restore"
 }
 
-// temporary reports whether the copy is thrown away, and the node's own server may run beside it.
+// temporary reports whether the copy will be discarded. The live server may then be running.
 func (r *Restore) temporary() bool { return r.trial || r.Opened != nil }
 
-// Try restores a backup with its logs beside the data of the server, which may run, opens
-// it with a throw-away server and removes it. What it read is as Run would have made it.
+// Try runs a restore test: it restores the backup and logs next to the live data, opens the copy
+// with a temporary server and removes it. The result is the same as from Run.
 func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, error) {
 	r.trial, r.Member = true, true
 	out, need, err := r.plan(ctx)
@@ -33,23 +33,23 @@ func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, e
 		return out, err
 	}
 	if err := r.TidyTrial(); err != nil {
-		return out, coded.Failed("remove what an earlier trial left: %w", err)
+		return out, coded.Failed("remove what an earlier restore test left: %w", err)
 	}
 	if _, err := r.place().Above(); err != nil {
-		return out, coded.Failed("make room for a trial: %w", err)
+		return out, coded.Failed("create a directory for the restore test: %w", err)
 	}
 	if err := noSpace(r.place().CheckRoom(need), restoreRoomHint); err != nil {
 		return out, err
 	}
 	if err := makeDir(r.dir(), r.Server.DataDir); err != nil {
-		return out, coded.Failed("make %s: %w", r.dir(), err)
+		return out, coded.Failed("create %s: %w", r.dir(), err)
 	}
-	err = r.beside(ctx, &out, progress)
+	err = r.runTemporary(ctx, &out, progress)
 	return out, err
 }
 
-// beside copies, opens and removes the backup, sparing a server that uses the same disk.
-func (r *Restore) beside(ctx context.Context, out *Restored, progress func(Progress)) error {
+// runTemporary copies, opens and removes the backup, pacing its I/O for the live server's sake.
+func (r *Restore) runTemporary(ctx context.Context, out *Restored, progress func(Progress)) error {
 	err := watchRoom(ctx, r.dir(), restoreRoomHint, func(ctx context.Context) error {
 		if err := xtra.Pushed(ctx, r.dir(), func() error { return r.copy(ctx, out.Manifest, progress) }); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (r *Restore) beside(ctx context.Context, out *Restored, progress func(Progr
 	return errors.Join(err, xtra.RemoveGently(ctx, r.dir()))
 }
 
-// TidyTrial ends and removes what a trial left whose agent was killed.
+// TidyTrial stops the server and removes the files of a restore test whose agent was killed.
 func (r *Restore) TidyTrial() error {
 	r.trial = true
 	if _, err := os.Lstat(r.dir()); errors.Is(err, os.ErrNotExist) {
@@ -75,12 +75,12 @@ func (r *Restore) TidyTrial() error {
 	return errors.Join(End(md, true), os.RemoveAll(r.dir()))
 }
 
-// copy copies the data of the backup and gives them to the server's user.
+// copy copies the data of the backup and makes the server's user their owner.
 func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progress)) error {
 	at := Progress{Phase: "copy", Total: m.Bytes}
 	progress(at)
 	if err := os.Mkdir(r.data(), 0o750); err != nil {
-		return coded.Failed("make the directory of the data: %w", err)
+		return coded.Failed("create a directory for the data: %w", err)
 	}
 	err := r.source().CopyTo(ctx, r.data(), func(n int64) {
 		at.Done += n
@@ -89,8 +89,8 @@ func (r *Restore) copy(ctx context.Context, m xtra.Manifest, progress func(Progr
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return unusable(r.Backup, err)
 	}
-	if err := own(r.dir(), r.Server.User); err != nil {
-		return coded.Failed("give the data to %s: %w", r.Server.User, err)
+	if err := chownAll(r.dir(), r.Server.User); err != nil {
+		return coded.Failed("change the owner of the data to %s: %w", r.Server.User, err)
 	}
 	return nil
 }

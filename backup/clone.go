@@ -15,18 +15,17 @@ import (
 // would need a keyring to be initialised, and would create a master key. The copy stays encrypted.
 var RecipientOptions = []string{"--loose-innodb-redo-log-encrypt=OFF", "--loose-innodb-undo-log-encrypt=OFF"}
 
-// recipient is the data directory of the server that copies where mysqld cannot.
+// recipient returns the data directory of the temporary server that runs CLONE.
 func (d *Donor) recipient() string { return filepath.Join(d.dir(), "recipient") }
 
-// copy has the data copied. mysqld does it by itself, but where its data directory is a
-// mount point: the copy has to be on that disk, and CLONE refuses to write into the data
-// directory of the server that runs it. A throw-away server gets the data there.
+// copy clones the data. mysqld normally does that itself. If its data directory is a mount point,
+// the copy must go inside it, which CLONE refuses, so a temporary server clones the data instead.
 func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(mysqlctl.CloneProgress)) (err error) {
 	if !d.place().Inside() {
 		return live.CloneLocal(ctx, d.data(), progress)
 	}
 	if d.Self == nil {
-		return errors.New("no account is known by which a throw-away server could copy mysqld")
+		return errors.New("no account is configured for a temporary server to clone mysqld")
 	}
 	ring, err := mysqlctl.CopyKeyring(ctx, d.Server, d.recipient()+".keyring")
 	if err != nil {
@@ -37,7 +36,7 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 	limited, cancel := context.WithTimeout(ctx, d.StartTimeout)
 	defer cancel()
 	if err := md.Initialize(limited); err != nil {
-		return fmt.Errorf("make a throw-away server: %w", err)
+		return fmt.Errorf("initialize a temporary server: %w", err)
 	}
 	if err := ring.Install(d.recipient()); err != nil {
 		return err
@@ -48,14 +47,14 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 		}
 	}
 	if err := md.Start(limited); err != nil {
-		return fmt.Errorf("start a throw-away server: %w", err)
+		return fmt.Errorf("start a temporary server: %w", err)
 	}
 	return md.Clone(ctx, d.Self(), d.data(), 0, progress)
 }
 
-// places are where this release and earlier ones have their copy: those had it beside the
-// data directory also where that is a mount point, or a link.
-func (d *Donor) places() []string {
+// copyDirs returns the directories in which a copy may be left. Earlier releases always used a
+// sibling of DataDir, even for a mount point or a link.
+func (d *Donor) copyDirs() []string {
 	now, then := d.dir(), filepath.Clean(d.Server.DataDir)+".backup"
 	if now == then {
 		return []string{now}

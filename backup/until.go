@@ -11,7 +11,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// logsEnd is what is known of the end of the logs before they are replayed.
+// logsEnd describes the end of the logs before they are replayed.
 type logsEnd struct {
 	// last is when the last transaction was committed; zero if that is not known.
 	last time.Time
@@ -21,7 +21,7 @@ type logsEnd struct {
 	idle archive.Complete
 }
 
-// archive is where the logs are.
+// archive returns the source of the binary logs.
 func (r *Restore) archive() archive.Logs {
 	if r.Archive != nil {
 		return r.Archive
@@ -29,7 +29,7 @@ func (r *Restore) archive() archive.Logs {
 	return archive.Dir(r.Logs)
 }
 
-// endOf looks at the last log. Errors are left to the replay, which reads the same file.
+// endOf inspects the last log. Errors are left to the replay, which reads the same file.
 func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	if r.Archive != nil {
 		logs, _ = r.Archive.Names(ctx)
@@ -42,7 +42,7 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 	}
 	name := logs[len(logs)-1]
 	switch packed := strings.HasSuffix(name, mysqlctl.PackedSuffix); {
-	case r.Archive != nil && packed: // noted as the begin of the next file
+	case r.Archive != nil && packed: // recorded as the start of the next file
 		_, end.complete, _ = r.Archive.End(ctx, name)
 	case r.Archive != nil:
 		_, end.last, _ = r.Archive.End(ctx, name)
@@ -59,12 +59,12 @@ func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) er
 	if r.Until.Time.IsZero() {
 		return nil
 	}
-	// Transactions after the copy began may be in the backup all the same: ErrPast catches that.
+	// The backup may still hold transactions after --until; ErrPast catches that later.
 	if r.Until.Time.Before(m.Moment) {
-		return tooLate(fmt.Errorf("its data are of %s", m.Moment.Format(time.RFC3339)))
+		return tooLate(fmt.Errorf("its data are from %s", m.Moment.Format(time.RFC3339)))
 	}
 	if r.end = r.endOf(ctx, logs); !r.end.last.IsZero() && r.end.last.Before(r.Until.Time) && r.end.idle.Until.IsZero() {
-		return r.short(m, r.end.last)
+		return r.errNotReached(m, r.end.last)
 	}
 	return nil
 }
@@ -78,16 +78,16 @@ func (r *Restore) checkReached(m *Restored, found mysqlctl.Replayed) error {
 		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", r.Until.GTID).WithHint("`mysqlbinlog` prints what is in them")
 	case !r.end.idle.Until.IsZero() && found.Set.Contains(r.end.idle.Set):
 	case r.end.complete.Before(r.Until.Time):
-		return r.short(m, found.Last)
+		return r.errNotReached(m, found.Last)
 	}
 	return nil
 }
 
-func (r *Restore) short(m *Restored, last time.Time) error {
+func (r *Restore) errNotReached(m *Restored, last time.Time) error {
 	if last.Before(m.Moment) {
 		last = m.Moment
 	}
 	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs in %s reach only %s, which is %s before --until",
 		r.Logs, last.UTC().Format(time.RFC3339Nano), r.Until.Time.Sub(last).Round(time.Millisecond)).
-		WithHint("name logs that reach further with --binlogs; or, if nothing was written after that or you accept the loss, omit --until (keep --binlogs with a named backup)")
+		WithHint("give logs that reach further with --binlogs; or, if nothing was written after that or you accept the loss, omit --until (keep --binlogs with a named backup)")
 }

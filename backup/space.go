@@ -9,7 +9,7 @@ import (
 	"ha/xtra"
 )
 
-// ErrStopped marks a lack of space that showed only after writing had begun.
+// ErrStopped marks a lack of space that was detected only after writing had begun.
 var ErrStopped = errors.New("stopped before the disk was full")
 
 // needRoom refuses to start writing need bytes to dir if they do not fit.

@@ -10,9 +10,9 @@ import (
 	"ha/xtra"
 )
 
-// during runs one phase and says meanwhile how it goes: so the client knows that the
-// donor lives, and the donor that the client does.
-func during(ctx context.Context, s *xtra.Sender, phase string, run func(ctx context.Context, report func(done, total int64)) error) error {
+// runPhase runs one phase of a backup and sends progress notes, which also let the client and
+// the donor detect that the other has gone.
+func runPhase(ctx context.Context, s *xtra.Sender, phase string, run func(ctx context.Context, report func(done, total int64)) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	now := make(chan api.BackupProgress, 1)
@@ -33,7 +33,7 @@ func during(ctx context.Context, s *xtra.Sender, phase string, run func(ctx cont
 	for {
 		if lost == nil {
 			if lost = s.Note(stream.NoteProgress, at); lost != nil {
-				cancel() // and wait: what runs leaves files
+				cancel() // keep waiting for run, which may still write files
 			}
 		}
 		select {

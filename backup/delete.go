@@ -12,21 +12,20 @@ import (
 	"ha/xtra"
 )
 
-// Deleted is what Delete removed.
+// Deleted describes a backup that Delete removed.
 type Deleted struct {
 	Name string `json:"name"`
 	Why  string `json:"why"`
 }
 
-// Delete keeps the newest whole backups of each cluster in dir, keep of them, and removes
-// the older ones, and what interrupted backups left. Broken ones are left for a person to
-// look at. The newest whole one of a cluster stays whatever keep is.
+// Delete keeps the newest keep complete backups (at least one) of each cluster in dir. It removes
+// older and interrupted backups, and leaves broken ones for an operator to inspect.
 func Delete(dir string, keep int) ([]Deleted, error) {
 	all, err := Dir(dir).Backups(context.Background())
 	if err != nil {
 		return nil, err
 	}
-	// A person may have given one another name.
+	// Sort by time, because an operator may have renamed a backup.
 	slices.SortStableFunc(all, func(a, b Kept) int { return b.Began.Compare(a.Began) })
 	out := []Deleted{}
 	whole := map[string]int{} // by cluster
@@ -52,7 +51,7 @@ func Delete(dir string, keep int) ([]Deleted, error) {
 	return out, nil
 }
 
-// remove takes the good name away first: half a backup must not have it.
+// remove renames a backup before deleting it, so that a half-deleted backup never looks complete.
 func remove(path string, all func(path string) error) error {
 	if !strings.HasSuffix(path, xtra.Partial) {
 		if err := os.Rename(path, path+xtra.Partial); err != nil {
@@ -66,8 +65,7 @@ func remove(path string, all func(path string) error) error {
 	return all(path)
 }
 
-// Leftovers names what interrupted backups left in dir; none if there is no such
-// directory.
+// Leftovers returns the names of interrupted backups in dir, which need not exist.
 func Leftovers(dir string) ([]string, error) {
 	all, err := xtra.ListBackups(dir)
 	if errors.Is(err, os.ErrNotExist) {

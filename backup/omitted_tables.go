@@ -12,10 +12,9 @@ import (
 // tablesNamed is how many tables an error names; the manifest has all.
 const tablesNamed = 5
 
-// leavesOut names the tables with rows that CLONE copies without them. Who has not said that
-// this is all right is refused. Those of MEMORY tables do not count: a server that is started
-// has none.
-func (d *Donor) leavesOut(ctx context.Context, live *mysqlctl.Server, allowed bool) ([]string, error) {
+// omittedTables returns the non-empty tables that CLONE copies without rows, and fails if there are
+// any unless allowed. MEMORY tables do not count, because they are empty after any start.
+func (d *Donor) omittedTables(ctx context.Context, live *mysqlctl.Server, allowed bool) ([]string, error) {
 	tables, err := live.Uncloned(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("look for tables that CLONE does not copy: %w", err)
@@ -24,10 +23,10 @@ func (d *Donor) leavesOut(ctx context.Context, live *mysqlctl.Server, allowed bo
 		return tables, nil
 	}
 	return nil, coded.Refused(coded.CodeNotCloned, "a backup of %s would have these tables without their rows, as CLONE copies InnoDB only: %s", d.Node, NamesOf(tables)).
-		WithHint("turn them into InnoDB (ALTER TABLE … ENGINE=InnoDB), or dump them apart and take it --without-rows")
+		WithHint("convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or dump them separately and use --without-rows")
 }
 
-// NamesOf names tables in one line, and counts them where there are many.
+// NamesOf joins names for a message, and shortens a long list.
 func NamesOf(tables []string) string {
 	if more := len(tables) - tablesNamed; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(tables[:tablesNamed], ", "), more)

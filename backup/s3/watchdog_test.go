@@ -11,10 +11,10 @@ import (
 // A store that says nothing is no person who interrupts.
 func TestStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, alive := whileMoving(t.Context())
+		ctx, alive := withWatchdog(t.Context())
 		defer alive.stop()
 		<-ctx.Done()
-		if err := alive.because(ctx.Err()); errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "nothing moved") {
+		if err := alive.because(ctx.Err()); errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "no data transferred") {
 			t.Errorf("%v", err)
 		}
 	})

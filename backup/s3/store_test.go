@@ -151,7 +151,7 @@ func TestStore(t *testing.T) {
 		s, err := s3.Open(other)
 		must(t, err)
 		var own *coded.Error
-		if _, err := s.Backups(t.Context()); !errors.As(err, &own) || !strings.Contains(own.Hint, "make the bucket") {
+		if _, err := s.Backups(t.Context()); !errors.As(err, &own) || !strings.Contains(own.Hint, "create the bucket") {
 			t.Errorf("%v", err)
 		}
 	})
