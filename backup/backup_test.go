@@ -15,8 +15,8 @@ import (
 	"ha/xtra"
 )
 
-// lay puts backups of one file each, the oldest first, into a directory.
-func lay(t *testing.T, names ...string) string {
+// writeBackups creates a directory with one-file backups, oldest first.
+func writeBackups(t *testing.T, names ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for i, name := range names {
@@ -53,7 +53,7 @@ func TestDelete(t *testing.T) {
 		"the last of one":      {1, "1 2 3 x-0", "3 x-0"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := lay(t, strings.Fields(c.have)...)
+			dir := writeBackups(t, strings.Fields(c.have)...)
 			if _, err := Delete(dir, c.keep); err != nil {
 				t.Fatal(err)
 			}
@@ -69,9 +69,9 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-// What a running backup writes to is no leftover.
-func TestDeleteLeavesWhatIsBeingMade(t *testing.T) {
-	dir := lay(t, "1")
+// The directory of a running backup is not a leftover.
+func TestDeleteKeepsRunningBackup(t *testing.T) {
+	dir := writeBackups(t, "1")
 	path, release, err := makePartial(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -95,8 +95,8 @@ func TestDeleteLeavesWhatIsBeingMade(t *testing.T) {
 	}
 }
 
-// Whoever looks for leftovers at that very moment keeps no backup from being begun.
-func TestPartialIsMadeBesideWhoLooks(t *testing.T) {
+// A concurrent scan for leftovers does not prevent a backup from starting.
+func TestMakePartialDuringLeftoverScan(t *testing.T) {
 	dir := t.TempDir()
 	ctx, stop := context.WithCancel(t.Context())
 	var looking sync.WaitGroup

@@ -16,8 +16,8 @@ import (
 	"ha/xtra"
 )
 
-// A backup that would lack rows is none, unless somebody has said that it may. It says then
-// what it lacks, and a member that comes back from it has its data compared.
+// A backup that would omit rows is refused unless the operator allows it. The manifest then lists
+// the tables, and a member restored from it has its data compared.
 func TestBackupWithoutRows(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 5*time.Minute)

@@ -14,14 +14,14 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// What cannot be restored leaves the place as it was, and nothing beside it.
+// A failed restore leaves the data directory unchanged and no temporary files.
 func TestRestoreLeavesNothing(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for name, c := range map[string]struct {
 		backup string
 		there  string // a file in the data directory
-		dir    bool   // which is there
+		dir    bool   // the data directory exists
 		ctx    context.Context
 		code   int
 		want   string
@@ -36,7 +36,7 @@ func TestRestoreLeavesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			host := t.TempDir()
 			r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(host, "mysql"), Socket: filepath.Join(host, "s"), PidFile: filepath.Join(host, "p")},
-				Backup: filepath.Join(lay(t, "1", "broken"), c.backup), StartTimeout: time.Minute}
+				Backup: filepath.Join(writeBackups(t, "1", "broken"), c.backup), StartTimeout: time.Minute}
 			var want []string
 			if c.dir {
 				want = append(want, "mysql")
@@ -72,9 +72,9 @@ func TestRestoreLeavesNothing(t *testing.T) {
 	}
 }
 
-// Two restores to one place do not meet.
-func TestRestoreOnce(t *testing.T) {
-	r := Restore{Server: mysqlctl.Config{DataDir: filepath.Join(t.TempDir(), "mysql")}, Backup: filepath.Join(lay(t, "1"), "1")}
+// Two restores to the same directory exclude each other.
+func TestConcurrentRestoreIsRefused(t *testing.T) {
+	r := Restore{Server: mysqlctl.Config{DataDir: filepath.Join(t.TempDir(), "mysql")}, Backup: filepath.Join(writeBackups(t, "1"), "1")}
 	if err := os.MkdirAll(filepath.Join(r.dir(), "of an interrupted one"), 0o750); err != nil {
 		t.Fatal(err)
 	}
@@ -91,11 +91,11 @@ func TestRestoreOnce(t *testing.T) {
 	release()
 }
 
-// Logs are replayed in the order of their numbers, and those of one server only.
+// Logs are replayed in numeric order and must come from one server.
 func TestRestoreLogs(t *testing.T) {
 	for name, c := range map[string]struct {
 		files []string
-		want  string // base names; or what the error says
+		want  string // base names, or the error text
 	}{
 		"order":       {[]string{"db.1-bin.999999", "db.1-bin.1000000", "db.1-bin.index", "relay-bin.000001", "notes", ".ha_cut.db.1-bin.999999.15432"}, "db.1-bin.999999 db.1-bin.1000000"},
 		"two servers": {[]string{"a.000001", "b.000001"}, "two names"},
@@ -125,8 +125,8 @@ func TestRestoreLogs(t *testing.T) {
 	}
 }
 
-// An archive goes on while its logs are replayed: what was found stays.
-func TestLogsStay(t *testing.T) {
+// Staged logs stay readable while the archive compresses and removes the originals.
+func TestStagedLogsSurviveCompression(t *testing.T) {
 	dir := t.TempDir()
 	text, err := os.ReadFile("../mysqlctl/testdata/crashed.binlog")
 	if err != nil {
@@ -158,7 +158,7 @@ func TestLogsStay(t *testing.T) {
 	}
 }
 
-func TestShelfOf(t *testing.T) {
+func TestLocationOf(t *testing.T) {
 	for path, want := range map[string]string{"/backup/1": "/backup", "/backup/1/": "/backup", "1": ".", "s3://bucket/mysql/1": "s3://bucket/mysql"} {
 		if got := locationOf(path); got != want {
 			t.Errorf("%s is in %s", path, got)

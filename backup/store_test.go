@@ -15,8 +15,8 @@ import (
 
 const server = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
 
-// shelved lays a backup that was whole some days ago.
-func shelved(t *testing.T, dir, name string, holds string, days int, change func(*xtra.Manifest)) {
+// writeAgedBackup creates a backup that was completed some days ago.
+func writeAgedBackup(t *testing.T, dir, name string, holds string, days int, change func(*xtra.Manifest)) {
 	t.Helper()
 	at := time.Now().Add(-time.Duration(days) * schedule.Day)
 	m := xtra.Manifest{Name: name, Cluster: "c", Began: at, Copied: at, Ended: at, Executed: gtid.MustParse(server + ":" + holds)}
@@ -43,16 +43,16 @@ func names(all []Kept) string {
 	return strings.Join(out, " ")
 }
 
-// Only what ha made of this cluster goes, and only what no moment needs.
+// Only this cluster's own, expired backups are removed.
 func TestPrune(t *testing.T) {
 	dir := t.TempDir()
-	shelved(t, dir, "1", "1-10", 9, nil)
-	shelved(t, dir, "2", "1-20", 8, nil)
-	shelved(t, dir, "3", "1-30", 6, nil)
-	shelved(t, dir, "4", "1-40", 1, nil)
-	shelved(t, dir, "broken", "1-5", 20, func(m *xtra.Manifest) { m.Files = []xtra.File{{Path: "ibdata1", Size: 1}} })
-	shelved(t, dir, "mine", "1-5", 20, func(m *xtra.Manifest) { m.Name = "another" })
-	shelved(t, dir, "other", "1-5", 20, func(m *xtra.Manifest) { m.Cluster = "x" })
+	writeAgedBackup(t, dir, "1", "1-10", 9, nil)
+	writeAgedBackup(t, dir, "2", "1-20", 8, nil)
+	writeAgedBackup(t, dir, "3", "1-30", 6, nil)
+	writeAgedBackup(t, dir, "4", "1-40", 1, nil)
+	writeAgedBackup(t, dir, "broken", "1-5", 20, func(m *xtra.Manifest) { m.Files = []xtra.File{{Path: "ibdata1", Size: 1}} })
+	writeAgedBackup(t, dir, "mine", "1-5", 20, func(m *xtra.Manifest) { m.Name = "another" })
+	writeAgedBackup(t, dir, "other", "1-5", 20, func(m *xtra.Manifest) { m.Cluster = "x" })
 	if err := os.Mkdir(filepath.Join(dir, "notes"), 0o750); err != nil {
 		t.Fatal(err)
 	}
@@ -85,17 +85,16 @@ func TestPrune(t *testing.T) {
 	}
 }
 
-// After a restore the backups of the cluster before, and their logs, may be needed once more:
-// the moment may have been the wrong one.
+// The previous cluster's backups and logs survive a restore, whose target time may have been wrong.
 func TestPruneAfterARestore(t *testing.T) {
 	dir := t.TempDir()
 	of := func(cluster string) func(*xtra.Manifest) { return func(m *xtra.Manifest) { m.Cluster = cluster } }
-	shelved(t, dir, "1", "1-10", 20, of("before"))
-	shelved(t, dir, "2", "1-20", 9, of("before"))
-	shelved(t, dir, "3", "1-30", 4, of("before"))
-	shelved(t, dir, "4", "1-25,5e11fa47-71ca-11e1-9e33-c80aa9429562:1-3", 1, nil)
-	shelved(t, dir, "5", "1-10", 0, of("a copy for tests"))
-	shelved(t, dir, "6", "1-1", 2, func(m *xtra.Manifest) {
+	writeAgedBackup(t, dir, "1", "1-10", 20, of("before"))
+	writeAgedBackup(t, dir, "2", "1-20", 9, of("before"))
+	writeAgedBackup(t, dir, "3", "1-30", 4, of("before"))
+	writeAgedBackup(t, dir, "4", "1-25,5e11fa47-71ca-11e1-9e33-c80aa9429562:1-3", 1, nil)
+	writeAgedBackup(t, dir, "5", "1-10", 0, of("a copy for tests"))
+	writeAgedBackup(t, dir, "6", "1-1", 2, func(m *xtra.Manifest) {
 		m.Cluster, m.Executed = "another", gtid.MustParse("4e11fa47-71ca-11e1-9e33-c80aa9429562:1-7")
 	})
 	for days, want := range map[int]string{0: "4 2 3", 4: "4 3", 9: "4"} {
@@ -110,11 +109,11 @@ func TestPruneAfterARestore(t *testing.T) {
 	}
 }
 
-// One that could not be restored is broken from then on.
-func TestMark(t *testing.T) {
+// A backup that failed its restore test is listed as broken.
+func TestFailedRestoreTestMarksBackupBroken(t *testing.T) {
 	dir := t.TempDir()
-	shelved(t, dir, "1", "1-10", 2, nil)
-	shelved(t, dir, "2", "1-20", 1, nil)
+	writeAgedBackup(t, dir, "1", "1-10", 2, nil)
+	writeAgedBackup(t, dir, "2", "1-20", 1, nil)
 	at := time.Now().UTC().Truncate(time.Second)
 	for name, trial := range map[string]Trial{"1": {At: at}, "2": {At: at, Damage: "a bit flipped"}} {
 		if err := Dir(dir).Mark(t.Context(), name, trial); err != nil {
@@ -133,9 +132,9 @@ func TestMark(t *testing.T) {
 
 func TestFind(t *testing.T) {
 	dir := t.TempDir()
-	shelved(t, dir, "1", "1-10", 9, nil)
-	shelved(t, dir, "2", "1-20", 4, nil)
-	shelved(t, dir, "3", "1-30", 6, nil) // by a clock that was wrong
+	writeAgedBackup(t, dir, "1", "1-10", 9, nil)
+	writeAgedBackup(t, dir, "2", "1-20", 4, nil)
+	writeAgedBackup(t, dir, "3", "1-30", 6, nil) // taken with a wrong clock
 	all, err := Dir(dir).Backups(t.Context())
 	if err != nil {
 		t.Fatal(err)

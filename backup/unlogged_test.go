@@ -61,7 +61,7 @@ func TestRestoreAcrossALoad(t *testing.T) {
 		"all that there is":     {ago(9), time.Time{}, false, true},
 	} {
 		dir := t.TempDir()
-		shelved(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Began, m.Copied = set, tc.backup, tc.backup })
+		writeAgedBackup(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Began, m.Copied = set, tc.backup, tc.backup })
 		r := Restore{Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: tc.until}}
 		m, _, err := r.plan(t.Context())
 		if (err != nil) != tc.refused || (m.Unlogged != nil) != tc.warned ||

@@ -26,7 +26,7 @@ func TestLogsThatEndEarly(t *testing.T) {
 	must(t, err)
 	for _, packed := range []bool{false, true} {
 		dir, logs := t.TempDir(), t.TempDir()
-		shelved(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Second) })
+		writeAgedBackup(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Second) })
 		log := filepath.Join(logs, "binlog.000001")
 		must(t, xtra.Copy(sample, log, os.O_EXCL, 0o600))
 		if packed {
@@ -55,7 +55,7 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 		"the last log is lost":   {archive.Complete{Set: set.Union(gtid.MustParse(set.UUIDs()[0] + ":99999")), Until: until}, false},
 	} {
 		dir, logs := t.TempDir(), t.TempDir()
-		shelved(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last })
+		writeAgedBackup(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last })
 		must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
 		text, err := json.Marshal(tc.record)
 		must(t, err)
@@ -75,8 +75,8 @@ func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
 	must(t, err)
 	dir, logs := t.TempDir(), t.TempDir()
 	must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
-	shelved(t, dir, "old", "1", 0, func(m *xtra.Manifest) { m.Copied = last.Add(-time.Hour) })
-	shelved(t, dir, "new", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Minute) })
+	writeAgedBackup(t, dir, "old", "1", 0, func(m *xtra.Manifest) { m.Copied = last.Add(-time.Hour) })
+	writeAgedBackup(t, dir, "new", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Minute) })
 	_, err = FindIn(t.Context(), Dir(dir), archive.Dir(logs), Until{Time: last.Add(-30 * time.Minute)})
 	if coded.Word(err) != coded.CodeNoBackup || !strings.Contains(err.Error(), "old is early enough, but the binary logs begin after it") {
 		t.Error(err)

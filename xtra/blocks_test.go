@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The output of a program comes whole or not at all, wherever its stream is cut.
+// A stream of blocks that is truncated at any point is rejected.
 func TestBlocks(t *testing.T) {
 	var stream pipe
 	s, err := NewSender(&stream)
@@ -82,7 +82,7 @@ type writes func(p []byte) (int, error)
 
 func (f writes) Write(p []byte) (int, error) { return f(p) }
 
-func TestDigestOfNothing(t *testing.T) {
+func TestEmptyDigest(t *testing.T) {
 	var d Digest
 	if got := d.Sum(); got.Bytes != 0 || got.SHA256 != "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855" {
 		t.Errorf("%+v", got)

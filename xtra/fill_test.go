@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// A restore that is interrupted while its data are put in place can be taken back, and
-// begun again; or an agent finds all of them. Both may be interrupted too.
+// An interrupted Fill can be undone and repeated, or finished by an agent. Both may be interrupted too.
 func TestFillInterrupted(t *testing.T) {
 	for step, ended := 0, false; !ended; step++ {
 		for _, goOn := range []bool{false, true} {
@@ -63,7 +62,7 @@ func TestFillInterrupted(t *testing.T) {
 	}
 }
 
-// What somebody else was moving is not taken back, and data are not put among others.
+// TakeBack does not undo a swap, and Fill does not add to existing data.
 func TestFillRefuses(t *testing.T) {
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: true}
 	put(t, p.DataDir, server("v1"))
@@ -90,8 +89,7 @@ func TestFillRefuses(t *testing.T) {
 	}
 }
 
-// What the hint says leaves no data in place, also files that are hidden, and all of them in
-// one directory.
+// The suggested command moves all data, including hidden files, into one directory.
 func TestAwayCommand(t *testing.T) {
 	for _, mounted := range []bool{false, true} {
 		for _, names := range [][]string{{"ibdata1", "app/t.ibd", ".ha_gtid_base", ".ha_cut.binlog.000001.1", ".rocksdb/x"}, {".ha_gtid_base"}, {"ibdata1"}} {
@@ -100,7 +98,7 @@ func TestAwayCommand(t *testing.T) {
 				for _, name := range names {
 					put(t, p.DataDir, map[string]string{name: ""})
 				}
-				if out, err := exec.CommandContext(t.Context(), "sh", "-c", p.Away()).CombinedOutput(); err != nil { //nolint:gosec // this is what people are told to do
+				if out, err := exec.CommandContext(t.Context(), "sh", "-c", p.Away()).CombinedOutput(); err != nil { //nolint:gosec // the command from the hint
 					t.Errorf("%s: %v: %s", p.Away(), err, out)
 				}
 				if left, err := p.Contents(); len(left) > 0 || err != nil {

@@ -10,8 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stopAt ends a swap from v1 to v2, in a data directory that is taken for a mount point,
-// before the step of that name.
+// stopAt interrupts a swap from v1 to v2 on a simulated mount point, before the named step.
 func stopAt(t *testing.T, at string) Place {
 	t.Helper()
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: true}
@@ -34,9 +33,8 @@ func stop(t *testing.T, p Place, at string) {
 	}
 }
 
-// A swap that has a journal, and of which nothing has been moved yet, is none: whoever
-// wanted it may not any more.
-func TestNothingMovedYet(t *testing.T) {
+// A swap that has a journal but has moved nothing is abandoned.
+func TestSwapThatMovedNothingIsAbandoned(t *testing.T) {
 	for _, at := range []string{"journal", "out", "move ibdata1"} {
 		p := stopAt(t, at)
 		if swapped, err := p.Recover(); swapped || err != nil || whole(t, p.DataDir) != "v1" {
@@ -49,8 +47,8 @@ func TestNothingMovedYet(t *testing.T) {
 	}
 }
 
-// Somebody has made files of the same names since: they are put aside, and named.
-func TestStrayNames(t *testing.T) {
+// Files created meanwhile with conflicting names are put aside and reported.
+func TestConflictingFilesArePutAside(t *testing.T) {
 	for at, strays := range map[string][]string{
 		"move mysql.ibd": {"ibdata1"},
 		"move app":       {"ibdata1", "mysql.ibd"},
@@ -92,8 +90,7 @@ func TestStrayNames(t *testing.T) {
 	}
 }
 
-// The journal counts also where the data directory is no mount point any more, and the old
-// data are where they are looked for then.
+// Recovery works, and the old data are found, after the data directory stops being a mount point.
 func TestNoMountPointAnyMore(t *testing.T) {
 	p := stopAt(t, "move mysql.ibd")
 	p.mounted = false
@@ -105,9 +102,8 @@ func TestNoMountPointAnyMore(t *testing.T) {
 	}
 }
 
-// Where the disk is gone, or the link leads elsewhere, there is no journal to be seen: that
-// is said, and nothing is taken for an empty directory.
-func TestAway(t *testing.T) {
+// A missing disk or a changed link is reported, not mistaken for an empty directory.
+func TestRecoverWithMissingDisk(t *testing.T) {
 	p := stopAt(t, "move mysql.ibd")
 	disk := p.DataDir + "-disk"
 	must(t, os.Rename(p.DataDir, disk))
@@ -142,15 +138,15 @@ func TestAway(t *testing.T) {
 	}
 	lead(other)
 	refused(linked, "leads to "+other)
-	must(t, os.Rename(one, linked.DataDir+"-3")) // the disk is mounted elsewhere, and that is right
+	must(t, os.Rename(one, linked.DataDir+"-3")) // the disk is deliberately mounted elsewhere
 	lead(linked.DataDir + "-3")
 	if swapped, err := linked.Recover(); !swapped || err != nil || whole(t, linked.DataDir) != "v2" {
 		t.Errorf("elsewhere: %v, %v", swapped, err)
 	}
 }
 
-// A boot has made the data directory anew after a crash between the two renames.
-func TestMadeAnew(t *testing.T) {
+// A boot recreated the data directory after a crash between the two renames.
+func TestRecoverWithRecreatedDataDir(t *testing.T) {
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data")}
 	put(t, p.DataDir, server("v1"))
 	must(t, p.Prepare())
@@ -178,7 +174,7 @@ func TestMadeAnew(t *testing.T) {
 	}
 }
 
-// small gives a real disk, as small as that, that is a data directory.
+// small returns a Place on a real file system of the given size.
 func small(t *testing.T, size string) Place {
 	t.Helper()
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data")}
@@ -192,7 +188,7 @@ func small(t *testing.T, size string) Place {
 	return p
 }
 
-// fill leaves no room for a byte.
+// fill uses all free space.
 func fill(t *testing.T, dir string) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(dir, ".full"))
@@ -205,8 +201,7 @@ func fill(t *testing.T, dir string) {
 	}
 }
 
-// A disk that fills up at any step leaves all of the old data or all of the new ones, with
-// no need for room.
+// If the disk fills up at any step, the old or the new data are complete without needing free space.
 func TestFullDisk(t *testing.T) {
 	for _, at := range []string{"mark", "journal", "move ibdata1", "move app", "emptied", "moved"} {
 		t.Run(at, func(t *testing.T) {
@@ -234,8 +229,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// A disk that cannot be written any more has to wait; no server starts meanwhile, and none
-// is made there.
+// On a read-only disk recovery must wait. No server starts or is initialized meanwhile.
 func TestReadOnlyDisk(t *testing.T) {
 	for _, at := range []string{"move mysql.ibd", "emptied", "move app", "moved"} {
 		t.Run(at, func(t *testing.T) {

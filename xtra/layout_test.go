@@ -11,7 +11,7 @@ import (
 )
 
 // A data directory that is a symbolic link works like its target.
-func TestLink(t *testing.T) {
+func TestSwapThroughSymlink(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	must(t, err)
 	p := Place{DataDir: filepath.Join(dir, "var", "mysql")}
@@ -23,7 +23,7 @@ func TestLink(t *testing.T) {
 	if got, old := whole(t, p.DataDir), whole(t, filepath.Join(dir, "disk", "data.old")); got != "v2" || old != "v1" {
 		t.Errorf("data %q, old %q", got, old)
 	}
-	// Interrupted between the two renames it leads nowhere.
+	// An interruption between the two renames leaves the link dangling.
 	must(t, os.Rename(filepath.Join(dir, "disk", "data"), filepath.Join(dir, "disk", "data.new")))
 	if swapped, err := p.Recover(); !swapped || err != nil {
 		t.Errorf("%v, %v", swapped, err)
@@ -45,7 +45,7 @@ func TestCheckRefuses(t *testing.T) {
 	}
 }
 
-// Real mount points, also of a directory on the same disk, and with a disk in them.
+// Uses real mount points, including a bind mount from the same disk and a nested mount.
 func TestMountPoint(t *testing.T) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "mysql")
@@ -74,9 +74,8 @@ func TestMountPoint(t *testing.T) {
 	}
 }
 
-// What a new server would start on, or stumble over, goes with the data; what people have
-// there does not.
-func TestOfPeople(t *testing.T) {
+// Files that would affect a new server move with the data; an operator's files do not.
+func TestOperatorFiles(t *testing.T) {
 	dir := t.TempDir()
 	put(t, dir, map[string]string{"shop/t.ibd": "", "archive/t.ARZ": "", "notes/2026.txt": "", "innodb/undo_001": ""})
 	must(t, os.Mkdir(filepath.Join(dir, "empty"), 0o750))
@@ -96,8 +95,7 @@ func TestOfPeople(t *testing.T) {
 	}
 }
 
-// A disk in a directory that is replaced is refused by name, before anything begins; one
-// that stays where it is does no harm.
+// A mount in a directory that would be replaced is refused up front, by name. Other mounts are allowed.
 func TestMountsBelow(t *testing.T) {
 	for name, tc := range map[string]struct {
 		inside  bool

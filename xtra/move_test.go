@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// crashAt ends what p does at its nth step, as a crash would.
+// crashAt returns a Step hook that simulates a crash at the nth step.
 func crashAt(n int) func(string) error {
 	return func(string) error {
 		if n--; n < 0 {
@@ -22,7 +22,7 @@ func crashAt(n int) func(string) error {
 	}
 }
 
-// whole gives the version of the data in dir; "": there are none. Parts of two are an error.
+// whole returns the version of the data in dir, or "". It fails on a mix of versions.
 func whole(t *testing.T, dir string) string {
 	t.Helper()
 	var all []string
@@ -39,7 +39,7 @@ func whole(t *testing.T, dir string) string {
 	return strings.Join(slices.Compact(all), "")
 }
 
-// theirs are files that people have among the data.
+// theirs are an operator's files in the data directory.
 var theirs = map[string]string{".bash_history": "theirs", "dump.sql": "theirs", "scripts/nightly.sh": "theirs", "lost+found/#1": "theirs"}
 
 func checkTheirs(t *testing.T, dir string) {
@@ -51,10 +51,9 @@ func checkTheirs(t *testing.T, dir string) {
 	}
 }
 
-// A crash at any step of a copy, a swap, and the return of the old data leaves all of the
-// old data or all of the new ones in place after Recover, no leftovers, the only copy
-// of nothing removed, and what people keep there where it was. That also holds if Recover
-// is interrupted.
+// After a crash at any step of a copy, swap or undo, Recover leaves either the old or the new data
+// complete. It removes leftovers, never removes the only copy of anything, and keeps an operator's
+// files in place. That also holds if Recover is interrupted.
 func TestCrashAtEachStep(t *testing.T) {
 	for _, mounted := range []bool{false, true} {
 		for _, undo := range []bool{false, true} {
@@ -107,7 +106,7 @@ func crash(t *testing.T, mounted, undo bool, step int) (ended bool) {
 		switch {
 		case now == was && !swapped && (old == "v1" || old == "" || undo && old == "v2"): // nothing has changed
 		case !undo && now == "v3" && old == "v2", undo && now == "v2" && old == "":
-		case undo && !mounted && now == "v2" && old == "v3": // the copy is no good, and is for people to remove
+		case undo && !mounted && now == "v2" && old == "v3": // the bad copy is left for an operator to remove
 		default:
 			t.Errorf("data %q, old %q, swapped %v", now, old, swapped)
 		}
@@ -126,8 +125,8 @@ func crash(t *testing.T, mounted, undo bool, step int) (ended bool) {
 	return ended
 }
 
-// Where one of the data cannot be moved all of them are put back.
-func TestMoveGoesBack(t *testing.T) {
+// If one entry cannot be moved, all are moved back.
+func TestFailedMoveRollsBack(t *testing.T) {
 	for _, at := range []string{"move ibdata1", "move app", "emptied"} {
 		p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: true}
 		put(t, p.DataDir, server("v1"))
@@ -154,7 +153,7 @@ func TestMoveGoesBack(t *testing.T) {
 	}
 }
 
-// While a swap stands half way nothing touches what it has moved, and Recover ends it.
+// Nothing touches the files of an unfinished swap until Recover finishes it.
 func TestHalfMovedIsLeftAlone(t *testing.T) {
 	for _, at := range []string{"move mysql.ibd", "emptied", "move app", "moved"} {
 		p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: true}
@@ -174,8 +173,7 @@ func TestHalfMovedIsLeftAlone(t *testing.T) {
 	}
 }
 
-// Somebody has started mysqld after a crash, before an agent could recover: on data of
-// which none had been moved yet, or all.
+// mysqld was started by hand after a crash, when either nothing or everything had been moved.
 func TestStartedByHand(t *testing.T) {
 	for at, want := range map[string]string{"move ibdata1": "v1", "moved": "v2"} {
 		p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: true}
@@ -202,7 +200,7 @@ func TestStartedByHand(t *testing.T) {
 	}
 }
 
-// A directory of somebody's has the name of a schema in the copy.
+// An operator's directory has the name of a schema in the copy.
 func TestMoveToATakenName(t *testing.T) {
 	for _, mounted := range []bool{false, true} {
 		p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: mounted}

@@ -32,8 +32,7 @@ func is(t *testing.T, dir, want string) {
 	}
 }
 
-// What is known of the old data goes with them; of what has no note, as an older
-// agent left it, nothing is known.
+// The record of the old data moves with them. Data from an older agent have no record.
 func TestReplaced(t *testing.T) {
 	for _, want := range []Replaced{{}, {Known: true, Position: "x"}, {Keep: true, Known: true}} {
 		p := placeWith(t, "", ".new")
@@ -86,8 +85,8 @@ func TestUndo(t *testing.T) {
 	is(t, p.DataDir, ".old")
 }
 
-// Where the file system cannot exchange two names, and also when it is interrupted there.
-func TestUndoInTwo(t *testing.T) {
+// Undo works without RENAME_EXCHANGE, even if it is interrupted.
+func TestUndoByRenames(t *testing.T) {
 	p := placeWith(t, "", ".old")
 	must(t, p.undoByRenames())
 	is(t, p.DataDir, ".old")
@@ -120,8 +119,7 @@ func TestEmptyAndSizes(t *testing.T) {
 	}
 }
 
-// Data that are removed half way must not start: what names their transactions goes
-// first, before any table.
+// Half-removed data must not start, so the system files are removed before any table.
 func TestEmptyInterrupted(t *testing.T) {
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data"), Step: func(string) error { return errCrash }}
 	put(t, p.DataDir, server("v1"))
@@ -159,9 +157,8 @@ func TestSchemas(t *testing.T) {
 	}
 }
 
-// What people have among the data is not removed with them, and what copies left on the
-// same disk neither.
-func TestEmptyLeavesTheirs(t *testing.T) {
+// Empty removes neither an operator's files nor the copies on the same disk.
+func TestEmptyKeepsOperatorFiles(t *testing.T) {
 	for _, mounted := range []bool{false, true} {
 		p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: mounted}
 		put(t, p.DataDir, server("v2"))

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Directories of people's are theirs whatever the files in them are called.
-func TestDirectoriesOfPeople(t *testing.T) {
+// An operator's directory is recognized even if its files have names like MySQL's.
+func TestOperatorDirectories(t *testing.T) {
 	for files, want := range map[string]bool{
 		"error.log slow.log": true, "ca.pem server-key.pem": true, "xtrabackup_info xtrabackup_checkpoints ibdata1 mysql.ibd.zst": true,
 		"xtrabackup_checkpoints backup-my.cnf mysql.ibd ibdata1": true, "binlog.000001": true, "report.CSV": true, "nightly.info": true,

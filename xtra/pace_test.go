@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dirty is how many bytes of a file only memory has.
+// dirty returns the number of bytes of a file that are not yet on the disk.
 func dirty(t *testing.T, name string) int64 {
 	t.Helper()
 	f, err := os.Open(name)
@@ -37,7 +37,7 @@ func onDisk(t *testing.T, dir string) {
 	}
 }
 
-// What is received is never far ahead of the disk.
+// Receiving never runs far ahead of the disk.
 func TestAReceivedFileIsPushedToTheDisk(t *testing.T) {
 	dir := t.TempDir()
 	onDisk(t, dir)
@@ -50,8 +50,7 @@ func TestAReceivedFileIsPushedToTheDisk(t *testing.T) {
 	}
 }
 
-// A copy goes to the disk while it is being made: the kernel would keep it for longer
-// than this test waits, and then make every commit on the disk wait for all of it.
+// A copy is flushed while it is being made. The kernel alone would take longer than this test waits.
 func TestACopyIsPushedToTheDisk(t *testing.T) {
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data")}
 	put(t, p.DataDir, server("v1"))
@@ -59,7 +58,7 @@ func TestACopyIsPushedToTheDisk(t *testing.T) {
 	must(t, p.Prepare())
 	err := p.Take(t.Context(), func(_ context.Context, dir string, _ Progress) error {
 		put(t, dir, server("v2"))
-		name := filepath.Join(dir, "app", "big.ibd") // a new one: ext4 syncs what was cut short
+		name := filepath.Join(dir, "app", "big.ibd") // a new file: ext4 syncs a truncated one
 		must(t, os.WriteFile(name, make([]byte, 8<<20), 0o600))
 		for end := time.Now().Add(4 * time.Second); dirty(t, name) > 0; time.Sleep(20 * time.Millisecond) {
 			if time.Now().After(end) {
@@ -71,9 +70,8 @@ func TestACopyIsPushedToTheDisk(t *testing.T) {
 	must(t, err)
 }
 
-// Old data go in small pieces, with a rest after each, and what is left when there is no
-// time for more is garbage that the next copy or start removes.
-func TestOldDataGoBitByBit(t *testing.T) {
+// Old data are removed in steps with pauses. The next copy or start removes what a stopped removal left.
+func TestOldDataAreRemovedGradually(t *testing.T) {
 	for name, tc := range map[string]struct{ stopAfter, pauses int }{
 		"to the end":  {100, 6},
 		"interrupted": {2, 3},
@@ -85,7 +83,7 @@ func TestOldDataGoBitByBit(t *testing.T) {
 				must(t, os.Truncate(filepath.Join(p.Old(), name), size))
 			}
 			pauses := 0
-			last := bytesIn(t, p.Old()) - 2*freeStep // those of the link stay
+			last := bytesIn(t, p.Old()) - 2*freeStep // a hard-linked file is not truncated
 			kept := filepath.Join(t.TempDir(), "a link to it")
 			must(t, os.Link(filepath.Join(p.Old(), "linked.ibd"), kept))
 			done, err := p.DropOld(func() bool {
@@ -108,7 +106,7 @@ func TestOldDataGoBitByBit(t *testing.T) {
 			if _, there := p.Replaced(); there {
 				t.Error("what is half removed looks like old data")
 			}
-			must(t, os.MkdirAll(p.clone(), 0o700)) // of a copy that was ended
+			must(t, os.MkdirAll(p.clone(), 0o700)) // left by a canceled copy
 			must(t, os.MkdirAll(p.fresh(), 0o700))
 			if done, err := p.Sweep(func() bool { return true }); !done || err != nil {
 				t.Error(done, err)

@@ -18,7 +18,7 @@ type pipe struct{ bytes.Buffer }
 
 func (p *pipe) Flush() error { return nil }
 
-// tree makes a directory with files, and one without.
+// tree creates a directory with files and an empty subdirectory.
 func tree(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -35,7 +35,7 @@ func tree(t *testing.T) string {
 	return dir
 }
 
-// sent is a whole stream of dir.
+// sent returns a complete stream of dir.
 func sent(t *testing.T, dir string) ([]byte, Tree) {
 	t.Helper()
 	var out pipe
@@ -71,7 +71,7 @@ func TestStream(t *testing.T) {
 	if err := SameTree(got, want); err != nil {
 		t.Error(err)
 	}
-	// Wherever it is cut short it is no copy; what comes after the end is padding.
+	// Any truncation invalidates the stream, except in the padding after the end note.
 	for n := range len(stream) {
 		got, end, err := Receive(t.Context(), bytes.NewReader(stream[:n]), t.TempDir(), note, nil)
 		if err == nil && (string(end) != `"over"` || SameTree(got, want) != nil) {
@@ -154,8 +154,7 @@ func TestVerifyBackupNamesWhatDiffers(t *testing.T) {
 	}
 }
 
-// Whatever bit of a manifest is flipped, it is no manifest any more. One of the first
-// format, without a sum, is taken as it is.
+// Flipping any bit invalidates a manifest. The first format, which has no checksum, is accepted.
 func TestManifestHasASum(t *testing.T) {
 	dir := t.TempDir()
 	set := gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5")

@@ -25,7 +25,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// cluster stands for the replicated state: what can no longer be lost.
+// cluster fakes the replicated state's set of safe transactions.
 type cluster struct {
 	mu      sync.Mutex
 	safe    gtid.Set
@@ -45,7 +45,7 @@ func (c *cluster) commit(set gtid.Set) {
 	c.safe, c.changed = set, make(chan struct{})
 }
 
-// rig is a server, its archive and what the cluster says.
+// rig combines a server, its archive and a fake cluster.
 type rig struct {
 	t *testing.T
 	*mysqltest.Node
@@ -69,7 +69,7 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// run starts the archive; r.stop ends it.
+// run starts the archive; r.stop stops it.
 func (r *rig) run() {
 	r.a = New(Config{Dir: r.dir, Source: r.Node.Server, Safe: r.Safe, Size: 4 << 10, Log: slog.New(slog.DiscardHandler)})
 	ctx, cancel := context.WithCancel(r.ctx)
@@ -78,7 +78,7 @@ func (r *rig) run() {
 	r.stop = func() { cancel(); <-done; r.stop = func() {} }
 }
 
-// files are those of a directory whose names begin so.
+// files lists the files in a directory that match a prefix.
 func (r *rig) files(dir string) []string {
 	r.t.Helper()
 	var out []string
@@ -91,7 +91,7 @@ func (r *rig) files(dir string) []string {
 	return out
 }
 
-// holds is what PrepareReplay finds in the archive, which sees to gaps and sums.
+// holds returns the set that PrepareReplay finds in the archive, checking gaps and checksums.
 func (r *rig) holds() (gtid.Set, error) {
 	c := mysqltest.Config(r.t, r.t.TempDir())
 	if err := os.MkdirAll(c.DataDir, 0o750); err != nil {
@@ -107,7 +107,7 @@ func (r *rig) archived(want gtid.Set) {
 	var got gtid.Set
 	var err error
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		// A file may be gone under its name while it is being compressed.
+		// A file may be renamed while it is being compressed.
 		if got, err = r.holds(); err == nil && got.Equal(want) {
 			return
 		}
@@ -115,7 +115,7 @@ func (r *rig) archived(want gtid.Set) {
 	r.t.Fatalf("the archive holds %s, not %s; %v; %+v", got, want, err, r.a.Status())
 }
 
-// problem waits until the archive says why it does not go on.
+// problem waits until the archive reports a problem.
 func (r *rig) problem(code string) {
 	r.t.Helper()
 	mysqltest.Eventually(r.t, 20*time.Second, code, func() bool { return r.a.Status().Code == code })
@@ -148,8 +148,8 @@ func (r *rig) transactions(names []string) []byte {
 	return out
 }
 
-// replayed has a copy of the server apply the archive: it numbers transactions anew in
-// each log of its own, and the applier goes by that where it runs several at once.
+// replayed applies the archive to a copy of the server. Sequence numbers restart in each of the
+// server's logs, and the parallel applier depends on them.
 func (r *rig) replayed(c mysqlctl.Config, have gtid.Set, files []string) {
 	r.t.Helper()
 	c.ServerID = mysqlctl.ReplayServerID
@@ -183,8 +183,8 @@ func (r *rig) insert(rows int) {
 
 func (r *rig) executed() gtid.Set { return r.MustStatus().Executed }
 
-// What the cluster can no longer lose is archived byte for byte, without gaps and
-// without anything twice, whatever ends the dump or the agent; the rest is held back.
+// Safe transactions are archived byte for byte, without gaps or duplicates, however the dump or
+// the agent is interrupted. Other transactions are held back.
 func TestArchive(t *testing.T) {
 	r := newRig(t)
 	r.Exec("SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'", "FLUSH BINARY LOGS")
@@ -219,7 +219,7 @@ func TestArchive(t *testing.T) {
 	r.stop()
 	files := r.files(r.dir)
 	last := files[len(files)-1]
-	if err := os.WriteFile(filepath.Join(r.dir, "binlog.999999.part"), []byte("\xfebin\x01\x02"), 0o600); err != nil { // the next, barely begun
+	if err := os.WriteFile(filepath.Join(r.dir, "binlog.999999.part"), []byte("\xfebin\x01\x02"), 0o600); err != nil { // a partly written next file
 		t.Fatal(err)
 	}
 	st, err := os.Stat(last)
@@ -269,7 +269,7 @@ func TestArchive(t *testing.T) {
 	}
 }
 
-// Where the server's history does not go on from the archive it is left as it is.
+// The archive stays unchanged if the server's history does not continue it.
 func TestArchiveStands(t *testing.T) {
 	r := newRig(t)
 	r.insert(5)
@@ -307,12 +307,12 @@ func TestArchiveStands(t *testing.T) {
 	r.commit(r.executed())
 	r.run()
 	r.problem(coded.CodeArchiveDiverged)
-	r.commit(have) // it has only to catch up
+	r.commit(have) // the server only has to catch up
 	r.problem("")
 	r.stop()
 	r.archived(have)
 
-	// A new archive begins behind what the server has no more.
+	// A new archive starts after the server's purged transactions.
 	r.dir = t.TempDir()
 	r.Exec("FLUSH BINARY LOGS")
 	logs = r.files(r.Config.DataDir)

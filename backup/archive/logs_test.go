@@ -6,7 +6,7 @@ import (
 )
 
 // Backups and logs are copied at the same time, and both ask for the id first.
-func TestOneID(t *testing.T) {
+func TestConcurrentCallsGetSameID(t *testing.T) {
 	for range 200 {
 		dir := Dir(t.TempDir())
 		var ids [4]string

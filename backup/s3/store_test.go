@@ -33,8 +33,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// laid makes a backup of files with the sizes and names that mysqld gives them.
-func laid(t *testing.T, dir string, at time.Time) (string, xtra.Manifest) {
+// writeBackup creates a backup with realistic file names and sizes.
+func writeBackup(t *testing.T, dir string, at time.Time) (string, xtra.Manifest) {
 	t.Helper()
 	m := xtra.Manifest{Name: xtra.BackupName(at, cluster), Cluster: cluster, Began: at, Copied: at, Ended: at,
 		Executed: gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-7")}
@@ -56,7 +56,7 @@ func laid(t *testing.T, dir string, at time.Time) (string, xtra.Manifest) {
 	return path, m
 }
 
-// states are how the backups of a store are.
+// states describes the state of each backup in a store.
 func states(t *testing.T, s *s3.Store) string {
 	t.Helper()
 	all, err := s.Backups(t.Context())
@@ -68,7 +68,7 @@ func states(t *testing.T, s *s3.Store) string {
 	return strings.Join(out, " ")
 }
 
-// A real server keeps backups and logs; what is half there is not taken for whole.
+// Backups and logs are stored on a real server, and partial uploads never count as complete.
 func TestStore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server: not with -short")
@@ -77,7 +77,7 @@ func TestStore(t *testing.T) {
 	s, err := s3.Open(c)
 	must(t, err)
 	dir := t.TempDir()
-	path, m := laid(t, dir, time.Now().UTC())
+	path, m := writeBackup(t, dir, time.Now().UTC())
 
 	t.Run("damaged on the way", func(t *testing.T) {
 		name := filepath.Join(path, xtra.BackupData, "ibdata1")
@@ -134,7 +134,7 @@ func TestStore(t *testing.T) {
 			t.Errorf("the store has %q", got)
 		}
 		must(t, s.Mark(t.Context(), m.Name, backup.Trial{At: time.Now()}))
-		later, _ := laid(t, dir, time.Now().UTC().Add(time.Minute))
+		later, _ := writeBackup(t, dir, time.Now().UTC().Add(time.Minute))
 		must(t, s.Copy(t.Context(), later))
 		removed, left, err := backup.Prune(t.Context(), s, cluster, time.Now().Add(time.Hour), time.Minute)
 		if err != nil || len(removed) != 1 || removed[0].Name != m.Name || len(left) != 1 {
@@ -179,7 +179,7 @@ func logs(t *testing.T, s *s3.Store) {
 	must(t, l.CopyFrom(t.Context(), dir, false))
 	has("binlog.000001.zst")
 	must(t, l.CopyFrom(t.Context(), dir, true))
-	has("binlog.000001.zst") // the next one is about to be compressed, and there is to be no gap
+	has("binlog.000001.zst") // the next file is not compressed yet, and there must be no gap
 	must(t, mysqlctl.PackLog(filepath.Join(string(dir), "binlog.000002")))
 	must(t, os.Remove(filepath.Join(string(dir), "binlog.000002")))
 	must(t, os.WriteFile(filepath.Join(string(dir), "complete.json"), []byte(`{"until": "2026-01-31T12:00:00Z"}`), 0o600))
@@ -219,12 +219,12 @@ func logs(t *testing.T, s *s3.Store) {
 	must(t, s.Prune(t.Context(), everything, time.Now().Add(-time.Hour), id))
 	has("binlog.000002.zst binlog.000003")
 	must(t, l.CopyFrom(t.Context(), dir, true))
-	has("binlog.000002.zst binlog.000003") // what was deleted is not brought back
+	has("binlog.000002.zst binlog.000003") // pruned files are not uploaded again
 	must(t, s.Prune(t.Context(), everything, time.Now().Add(time.Hour), "another"))
 	has("")
 }
 
-// Credentials come from a file or the environment, and from no server.
+// Credentials come from a file or the environment, never from a metadata server.
 func TestCredentials(t *testing.T) {
 	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY", "MINIO_ROOT_USER", "MINIO_ACCESS_KEY", "AWS_SHARED_CREDENTIALS_FILE"} {
 		t.Setenv(name, "")
@@ -234,7 +234,7 @@ func TestCredentials(t *testing.T) {
 		s, err := s3.Open(s3.Config{Place: "backups", Endpoint: "http://127.0.142.1:8333", CredentialsFile: file})
 		must(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
-		cancel() // nothing is asked
+		cancel() // prevents any request
 		_, err = s.Backups(ctx)
 		return s, err
 	}

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 )
 
-// A store that says nothing is no person who interrupts.
+// A stalled store is not reported as an interrupt by the operator.
 func TestStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, alive := withWatchdog(t.Context())

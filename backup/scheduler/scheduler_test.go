@@ -20,18 +20,18 @@ import (
 	"ha/xtra"
 )
 
-// month is a keeper in a bubble of time, with backups that hold nothing.
+// month runs a scheduler on synthetic time, with empty backups.
 type month struct {
 	*testing.T
 	*Keeper
 	dir string
-	// mu has what follows: the test looks at it between two calls of pass.
+	// mu guards the following fields, which the test reads between calls of pass.
 	mu      sync.Mutex
-	asked   int // for a backup
+	asked   int // number of backup requests
 	fails   error
 	tried   []string
-	damage  error    // what the next trial finds
-	more    gtid.Set // that backups hold
+	damage  error    // result of the next restore test
+	more    gtid.Set // extra GTIDs in each backup
 	loaded  time.Time
 	noDonor error
 }
@@ -69,7 +69,7 @@ func (m *month) pass(d time.Duration) {
 	m.order()
 }
 
-// order puts what the test does before what the keeper does next, and after what it has done.
+// order synchronizes the test with the scheduler's goroutine.
 func (m *month) order() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -92,8 +92,8 @@ func (m *month) says(words ...string) {
 	}
 }
 
-// What is wrong with the archive keeps no backup from being taken.
-func TestKeeperWithoutArchive(t *testing.T) {
+// A broken archive does not prevent backups.
+func TestSchedulerWithBrokenArchive(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		m := &month{T: t, dir: dir}
@@ -111,7 +111,7 @@ func TestKeeperWithoutArchive(t *testing.T) {
 	})
 }
 
-// begin runs a keeper until the test ends.
+// begin runs the scheduler until the test ends.
 func (m *month) begin(schedules, archive string) {
 	m.Helper()
 	plan, err := schedule.ParsePlan(schedules)
@@ -126,8 +126,8 @@ func (m *month) begin(schedules, archive string) {
 	go m.Keeper.Run(m.Context())
 }
 
-// A request that was given up is an error, though nobody has ended the agent.
-func TestKeeperSaysWhatWasGivenUp(t *testing.T) {
+// A canceled request is an error as long as the agent itself is not stopping.
+func TestSchedulerReportsCanceledRequest(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		m := &month{T: t, dir: dir, fails: fmt.Errorf("nothing came from n2 (%w)", context.Canceled)}
@@ -140,8 +140,8 @@ func TestKeeperSaysWhatWasGivenUp(t *testing.T) {
 	})
 }
 
-// What was noted by a clock that was wrong holds up nothing.
-func TestKeeperAfterAWrongClock(t *testing.T) {
+// Times recorded with a wrong clock do not delay backups.
+func TestSchedulerAfterWrongClock(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		m := &month{T: t, dir: dir}
@@ -164,9 +164,8 @@ func TestKeeperAfterAWrongClock(t *testing.T) {
 	})
 }
 
-// A month of backups, in which the disk is away for days, the donors refuse and a backup is
-// damaged.
-func TestKeeper(t *testing.T) {
+// A month of backups with a disk missing for days, refusing donors and a damaged backup.
+func TestSchedulerOverOneMonth(t *testing.T) {
 	root := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		m := &month{T: t, dir: filepath.Join(root, "backups")}

@@ -14,15 +14,15 @@ import (
 	"ha/xtra"
 )
 
-// A log goes when the store has all of it, or once had.
-func TestOnlyCopiedLogsGo(t *testing.T) {
+// A log is deleted only after it was completely uploaded.
+func TestOnlyUploadedLogsAreDeleted(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		there []string
 		goes  bool
 	}{
 		{"binlog.000005.zst", nil, false},
-		{"binlog.000005.zst", []string{"binlog.000005"}, false}, // as far as it was written then
+		{"binlog.000005.zst", []string{"binlog.000005"}, false}, // only partly uploaded
 		{"binlog.000005.zst", []string{"binlog.000004.zst"}, false},
 		{"binlog.000005.zst", []string{"binlog.000004.zst", "binlog.000005.zst"}, true},
 		{"binlog.000005.zst", []string{"binlog.000006.zst"}, true},
@@ -38,8 +38,8 @@ func TestOnlyCopiedLogsGo(t *testing.T) {
 	}
 }
 
-// What the store would delete again is not copied to it.
-func TestLacking(t *testing.T) {
+// A backup that the store would prune at once is not uploaded.
+func TestExpiredBackupsAreNotUploaded(t *testing.T) {
 	now := time.Now()
 	kept := func(name, holds string, days int) backup.Kept {
 		at := now.Add(-time.Duration(days) * schedule.Day)
