@@ -137,7 +137,7 @@ func TestRecoverWithMissingDisk(t *testing.T) {
 		must(t, os.Symlink(to, linked.DataDir))
 	}
 	lead(other)
-	refused(linked, "leads to "+other)
+	refused(linked, "now resolves to "+other)
 	must(t, os.Rename(one, linked.DataDir+"-3")) // the disk is deliberately mounted elsewhere
 	lead(linked.DataDir + "-3")
 	if swapped, err := linked.Recover(); !swapped || err != nil || whole(t, linked.DataDir) != "v2" {

@@ -127,7 +127,7 @@ func TestVerifyBackupNamesWhatDiffers(t *testing.T) {
 		"cut off":   {func(dir string) error { return os.Truncate(data(dir, "app/t.ibd"), 3) }, "app/t.ibd differs: it has 3 bytes"},
 		"missing":   {func(dir string) error { return os.Remove(data(dir, "nothing")) }, "nothing differs: it is missing"},
 		"directory": {func(dir string) error { return os.Remove(data(dir, "empty")) }, "empty differs: the directory"},
-		"one more":  {func(dir string) error { return os.WriteFile(data(dir, "more"), nil, 0o600) }, "more differs: it unexpected file"},
+		"one more":  {func(dir string) error { return os.WriteFile(data(dir, "more"), nil, 0o600) }, "more differs: it is an unexpected file"},
 		"manifest":  {func(dir string) error { return os.Remove(filepath.Join(dir, "one", ManifestFile)) }, "not complete"},
 	} {
 		t.Run(name, func(t *testing.T) {
