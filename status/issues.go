@@ -13,16 +13,16 @@ import (
 	"ha/raftfsm"
 )
 
-// waitShown is how long commits wait before status speaks of it.
-const waitShown = time.Second
+// waitReportThreshold is how long commits must wait before the status reports it.
+const waitReportThreshold = time.Second
 
-// issue adds one that is about the cluster as a whole or, with a name, a node. Without a
-// next it is what the code's own page advises.
+// issue adds an issue for a node, or for the cluster if node is empty. An empty next selects the
+// code's default advice.
 func (b *statusBuilder) issue(sev api.Severity, code, node, next, format string, args ...any) {
 	b.advisedIssue(sev, code, node, advice{text: next}, format, args...)
 }
 
-// advisedIssue is issue for advice that is to wait or to rebuild.
+// advisedIssue is like issue, for advice that is marked as waiting or rebuilding.
 func (b *statusBuilder) advisedIssue(sev api.Severity, code, node string, next advice, format string, args ...any) {
 	if next.text == "" {
 		next = advice{text: codes.Do(code, node), wait: slices.Contains(transientCodes, code)}
@@ -48,7 +48,7 @@ func (b *statusBuilder) clusterIssues() {
 		if r.Target != "" {
 			to = " to " + b.name(r.Target)
 		}
-		b.issue(api.Info, coded.CodeRequest, "", "", "a %s%s is under way%s", r.Kind, to, Colon(b.Doing))
+		b.issue(api.Info, coded.CodeRequest, "", "", "a %s%s is in progress%s", r.Kind, to, Colon(b.Doing))
 	}
 	data, voters := s.DataMembers(), 0
 	for _, r := range b.Raft {
@@ -62,7 +62,7 @@ func (b *statusBuilder) clusterIssues() {
 			"one node only: there is nothing to fail over to")
 	case len(data) == 2 && len(s.Members) == 2:
 		b.issue(api.Info, coded.CodeNoWitness, "", "start a witness on a third host: ha agent --witness --join "+b.members[0].Address,
-			"two nodes cannot outvote each other: if either dies, nobody may take over")
+			"no automatic failover with two nodes: if either fails, the other has no majority")
 	case len(data) == 1:
 		b.issue(api.Info, coded.CodeSingle, "", "start an agent with a mysqld on another host",
 			"one data node only: there is nothing to fail over to")
@@ -90,14 +90,14 @@ func (b *statusBuilder) noQuorum() {
 	up := len(voters) - len(silent)
 	switch {
 	case len(voters) == 0:
-		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the other agents; `ha agent` without --join founds a cluster",
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the other agents; `ha agent` without --join bootstraps a cluster",
 			"no cluster is formed yet")
 	case up >= need:
-		b.issue(api.Critical, coded.CodeNoQuorum, "", "wait a second; if it stays, see the agents' logs and the network between the hosts",
-			"%d of %d voting agents answer, and no coordinator is elected", up, len(voters))
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "wait a second; if this persists, check the agents' logs and the network between the hosts",
+			"%d of %d voting agents answer, but no coordinator is elected", up, len(voters))
 	default:
 		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the agent on "+either(silent, need-up),
-			"%d of %d voting agents answer and %d are needed: nothing can be decided; silent: %s",
+			"%d of %d voting agents answer and %d are needed: the cluster cannot make changes; unreachable: %s",
 			up, len(voters), need, strings.Join(silent, " "))
 	}
 }
@@ -110,15 +110,15 @@ func (b *statusBuilder) primaryIssues() {
 	}
 	switch {
 	case !b.Quorum:
-	case b.outside != nil:
-		b.outsideIssues()
+	case b.external != nil:
+		b.externalSourceIssues()
 		return
 	case s.Phase == raftfsm.PhaseNone && s.Primary == "":
-		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", waitAdvice("wait; if it stays, see the log of the agent that founded the cluster"),
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", waitAdvice("wait; if this persists, check the log of the agent that bootstrapped the cluster"),
 			"no primary was chosen yet")
 	case s.Phase == raftfsm.PhaseRevoke && !b.serving:
 		next := waitAdvice("wait: a new primary is being chosen")
-		missing := b.unsealed()
+		missing := b.hostsToStart()
 		if missing != "" {
 			next = advice{text: missing}
 		} else if b.Doing != "" && s.Request == nil {
@@ -127,7 +127,7 @@ func (b *statusBuilder) primaryIssues() {
 		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s", raftfsm.ClosingText(s.Epoch, why))
 		b.blockedIssue(missing)
 	case s.Phase == raftfsm.PhasePromote && !b.serving:
-		next := waitAdvice("wait: it is being opened")
+		next := waitAdvice("wait: it is being made writable")
 		if !b.up(s.Primary) {
 			next = advice{text: "start the agent on " + b.primary.Name}
 		}
@@ -135,15 +135,15 @@ func (b *statusBuilder) primaryIssues() {
 			b.primary.Name, s.Epoch)
 	case !b.serving:
 		next := waitAdvice("wait: a failover follows")
-		missing := b.unsealed()
+		missing := b.hostsToStart()
 		if missing != "" {
 			next = advice{text: missing}
 		} else if r := b.report; r != nil && r.Mysqld == raftfsm.MysqldRunning && r.ReadOnly && !r.SuperReadOnly {
-			next = advice{text: "SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: no failover follows from read_only"}
+			next = advice{text: "SET GLOBAL read_only=OFF on " + b.primary.Name + ", or ha switchover: read_only does not trigger a failover"}
 		} else if s.Policy.Paused {
 			next = advice{text: "ha resume, ha failover, or start " + b.primary.Name}
 		}
-		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary and takes no writes", b.primary.Name)
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary but does not accept writes", b.primary.Name)
 		b.blockedIssue(missing)
 	case s.Phase != raftfsm.PhaseSettled:
 		b.issue(api.Warning, coded.CodeChanging, "", "", "epoch %d is in phase %s%s", s.Epoch, s.Phase, why)
@@ -153,9 +153,8 @@ func (b *statusBuilder) primaryIssues() {
 	}
 }
 
-// unsealed names the hosts that would do to close the epoch, if too few of them
-// are there (R1).
-func (b *statusBuilder) unsealed() string {
+// hostsToStart returns advice on which hosts to start if too few are up to close the epoch (R1).
+func (b *statusBuilder) hostsToStart() string {
 	s := &b.State
 	if s.Primary == "" || b.up(s.Primary) {
 		return ""
@@ -177,14 +176,14 @@ func (b *statusBuilder) unsealed() string {
 	return fmt.Sprintf("start %s, or %s", b.primary.Name, either(silent, missing))
 }
 
-// blockedIssue says why there is no failover. missing names the silent hosts that would do.
+// blockedIssue reports why no failover is possible. missing is the result of unsealed.
 func (b *statusBuilder) blockedIssue(missing string) {
 	switch {
 	case missing != "":
 	case b.impasse == nil:
 		return
 	case b.impasse.Closed:
-		b.issue(api.Critical, coded.CodeFailoverBlocked, "", b.impasseAdvice(), "nobody can take over from %s: %s", b.primary.Name, b.impasse.Why)
+		b.issue(api.Critical, coded.CodeFailoverBlocked, "", b.impasseAdvice(), "no node can take over from %s: %s", b.primary.Name, b.impasse.Why)
 		return
 	default:
 		b.issue(api.Critical, coded.CodeCannotClose, "", b.impasseAdvice(), "%s", b.impasse.Why)
@@ -199,10 +198,10 @@ func (b *statusBuilder) blockedIssue(missing string) {
 				up++
 			}
 		}
-		why = fmt.Sprintf("%d of its %d ackers have to be closed, and %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
+		why = fmt.Sprintf("%d of its %d ackers must be sealed, but only %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
 	}
 	b.issue(api.Critical, coded.CodeCannotClose, "", missing,
-		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` says what giving it up would lose)", s.Epoch, b.primary.Name, why)
+		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` shows what a failover without it would lose)", s.Epoch, b.primary.Name, why)
 }
 
 func (b *statusBuilder) attachedAckers() (n int) {
@@ -217,7 +216,7 @@ func (b *statusBuilder) attachedAckers() (n int) {
 func (b *statusBuilder) ackIssues() {
 	s := &b.State
 	want := s.KPolicy()
-	if b.report == nil { // the primary's agent is silent: nothing is known
+	if b.report == nil { // the primary's agent does not report
 		b.degraded = true
 		return
 	}
@@ -236,17 +235,17 @@ func (b *statusBuilder) ackIssues() {
 	case attached < s.K:
 		next := ""
 		if s.Policy.Availability == raftfsm.Strict {
-			next = "bring the replicas back: see their issues. If their hosts are gone for good, or they have to be rebuilt: `ha config set availability=available` until a new one acknowledges"
+			next = "bring the replicas back: see their issues. If their hosts are permanently lost, or they have to be rebuilt: `ha config set availability=available` until a new one acknowledges"
 		}
 		b.issue(api.Critical, coded.CodeAcksShort, "", next,
-			"%d of %d wanted replicas acknowledge: writes wait", attached, want)
+			"%d of %d required replicas acknowledge: writes are blocked", attached, want)
 	case attached < want || s.K < want:
 		b.degraded = true
 		b.issue(api.Warning, coded.CodeAcksShort, "", "",
-			"%d of %d wanted replicas acknowledge, and each commit waits for %d", attached, want, s.K)
+			"%d of %d required replicas acknowledge, and each commit waits for %d", attached, want, s.K)
 	}
 	for _, uuid := range s.Strays(b.report) {
-		// A member whose mysqld runs has only just left the ack set, or its own report tells of it.
+		// A member whose mysqld is running has just left the ack set, or reports the problem itself.
 		i := slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.ServerUUID == uuid })
 		if s.K == 0 || i >= 0 && (!b.up(s.Members[i].ID) || b.Reports[s.Members[i].ID].Report.Mysqld == raftfsm.MysqldRunning) {
 			continue
@@ -254,14 +253,14 @@ func (b *statusBuilder) ackIssues() {
 		b.degraded = true
 		if i >= 0 {
 			name := s.Members[i].Name
-			b.issue(api.Critical, coded.CodeStrayAcker, name, "its account is being locked; if this stays, restart the agent on "+name,
-				"the agent of %s acknowledges commits of %s and is not in the ack set: a row that it alone has would be lost in a failover", name, b.primary.Name)
+			b.issue(api.Critical, coded.CodeStrayAcker, name, "its account is being locked; if this persists, restart the agent on "+name,
+				"the agent of %s acknowledges commits of %s but is not in the ack set: a row that only it has would be lost in a failover", name, b.primary.Name)
 			continue
 		}
 		b.issue(api.Critical, coded.CodeStrayAcker, b.primary.Name, "",
-			"server %s acknowledges commits of %s and is no member: its connection is ended again and again, for a row that it alone has would be lost in a failover", uuid, b.primary.Name)
+			"server %s acknowledges commits of %s but is not a member: its connection is killed repeatedly, because a row that only it has would be lost in a failover", uuid, b.primary.Name)
 	}
-	if b.report.Waiting > 0 && b.report.WaitingFor >= waitShown {
+	if b.report.Waiting > 0 && b.report.WaitingFor >= waitReportThreshold {
 		b.degraded = true
 		b.issue(api.Critical, coded.CodeWritesWait, b.primary.Name, "",
 			"%s on %s for acknowledgements, the oldest for %s",
@@ -269,7 +268,7 @@ func (b *statusBuilder) ackIssues() {
 	}
 }
 
-// maintenance says that a person has a node, and since when for too long.
+// maintenance reports that a node is under maintenance, as a warning once it is overdue.
 func (b *statusBuilder) maintenance(m raftfsm.Member) {
 	until := time.UnixMilli(m.MaintainedUntil)
 	switch {
@@ -285,11 +284,11 @@ func (b *statusBuilder) maintenance(m raftfsm.Member) {
 func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	seen := b.Reports[m.ID]
 	if m.Leaving {
-		next := waitAdvice("wait: it is forgotten once nothing rests on it")
+		next := waitAdvice("wait: it is removed once the cluster no longer depends on it")
 		if !b.up(m.ID) && !m.Witness {
-			next = advice{text: "start its agent; if its host is gone for good: ha remove " + m.Name + " --gone"}
+			next = advice{text: "start its agent; if its host is permanently lost: ha remove " + m.Name + " --gone"}
 		}
-		b.advisedIssue(api.Info, coded.CodeLeaving, m.Name, next, "%s is to leave the cluster", m.Name)
+		b.advisedIssue(api.Info, coded.CodeLeaving, m.Name, next, "%s is leaving the cluster", m.Name)
 	}
 	if m.Maintained() {
 		if b.maintenance(m); m.ID != b.State.Primary {
@@ -297,7 +296,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		}
 	}
 	if !b.up(m.ID) {
-		b.silentIssue(m, seen)
+		b.unreachableIssue(m, seen)
 		return
 	}
 	r := seen.Report
@@ -305,7 +304,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	if m.Witness {
 		return
 	}
-	b.copyIssues(m, r)
+	b.rebuildBacklogIssues(m, r)
 	if lease, ok := b.State.Rebuild(m.ID); ok || r.Rebuild != nil && !r.Rebuild.Done && r.Rebuild.Err == "" {
 		b.rebuildIssue(m, lease, r.Rebuild)
 		return
@@ -319,7 +318,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	switch r.Mysqld {
 	case raftfsm.MysqldDown, raftfsm.MysqldNone:
 		b.degraded = true
-		next := "wait: its agent starts it again; if it stays down, " + log + ", or copy its data again: ha rebuild --node " + m.Name + " --from best"
+		next := "wait: its agent starts it again; if it stays down, " + log + ", or rebuild the node: ha rebuild --node " + m.Name + " --from best"
 		if raftfsm.Says(r, coded.CodeKeptDown) {
 			next = codes.Do(coded.CodeKeptDown, m.Name)
 		}
@@ -328,12 +327,12 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	case raftfsm.MysqldStarting:
 		b.degraded = true
-		b.issue(api.Info, coded.CodeMysqldStarting, m.Name, "", "mysqld of %s %s", m.Name, startsFor(r.HungFor))
+		b.issue(api.Info, coded.CodeMysqldStarting, m.Name, "", "mysqld of %s %s", m.Name, startingText(r.HungFor))
 		return
 	case raftfsm.MysqldHung:
 		b.degraded = true
 		b.issue(api.Critical, coded.CodeMysqldHung, m.Name, "",
-			"mysqld of %s runs and has not answered for %s%s", m.Name, seconds(r.HungFor), Colon(r.MysqldErr))
+			"mysqld of %s is running but has not answered for %s%s", m.Name, seconds(r.HungFor), Colon(r.MysqldErr))
 		return
 	}
 	if m.ID != b.State.Primary {
@@ -342,12 +341,12 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	}
 }
 
-// silentIssue is about a node whose agent does not report.
-func (b *statusBuilder) silentIssue(m raftfsm.Member, seen Seen) {
+// unreachableIssue adds the issue for a node whose agent does not report.
+func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 	b.degraded = true
 	silent := "does not answer"
 	if seen.Report != nil {
-		silent = "has been silent for " + seconds(seen.Age)
+		silent = "has not answered for " + seconds(seen.Age)
 	}
 	sev := api.Warning
 	if m.ID == b.State.Primary {
@@ -360,11 +359,11 @@ func (b *statusBuilder) silentIssue(m raftfsm.Member, seen Seen) {
 	case b.alive(m):
 		b.issue(sev, coded.CodeAgentDown, m.Name, start, "the agent of %s %s; its mysqld still runs", m.Name, silent)
 	case b.lastPrimary() == m.ID:
-		b.issue(sev, coded.CodeNodeDown, m.Name, "see whether the host runs, then "+start,
+		b.issue(sev, coded.CodeNodeDown, m.Name, "check that the host is up, then "+start,
 			"%s %s. It was the primary: if its mysqld still runs, clients that connect to it directly hang in their commits", m.Name, silent)
 	default:
-		b.issue(sev, coded.CodeNodeDown, m.Name, "see whether the host runs, then "+start,
-			"%s %s, agent and mysqld", m.Name, silent)
+		b.issue(sev, coded.CodeNodeDown, m.Name, "check that the host is up, then "+start,
+			"%s %s (neither agent nor mysqld)", m.Name, silent)
 	}
 }
 
@@ -392,7 +391,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 			b.degraded = true
 			next := ""
 			if !b.State.Policy.RebuildDiverged {
-				next = "see what is in them, then copy its data again: ha rebuild --node " + m.Name + " --from best"
+				next = "inspect the transactions, then rebuild the node: ha rebuild --node " + m.Name + " --from best"
 			}
 			b.issue(api.Warning, coded.CodeErrant, m.Name, next,
 				"%s has %s that %s lacks: %s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant)
@@ -403,7 +402,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	case no.Code != "":
 		b.degraded = true
 		b.issue(api.Warning, coded.CodeNotFilled, m.Name, fillAdvice(no.Code, m.Name, b.primary.Name),
-			"%s has no data and gets none: the binary logs of %s do not hold all that there is, and no copy can be made: %s", m.Name, b.primary.Name, no.Text)
+			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s", m.Name, b.primary.Name, no.Text)
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.
 		if b.serving {
@@ -414,17 +413,17 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		if b.impasse != nil && next.rebuild {
 			next = advice{text: "repair the rows or tables that the error names on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"}
 		} else if p := b.State.Policy; b.serving && p.RebuildDiverged && p.RebuildBroken > 0 {
-			next.text += "; if it stands for " + p.RebuildBroken.String() + " its data are copied again from a healthy node (rebuild_broken)"
+			next.text += "; if it stays stopped for " + p.RebuildBroken.String() + ", it is rebuilt from a healthy node (rebuild_broken)"
 		}
 		b.notReplicating(m, next, "it cannot apply: "+rep.SQLError)
 	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
 		b.notReplicating(m, waitAdvice("wait: the coordinator points it at "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
-	case !rep.IORunning && rep.IOWanted && rep.IOError == "": // it begins anew whenever it is told to acknowledge
+	case !rep.IORunning && rep.IOWanted && rep.IOError == "": // the I/O thread restarts whenever acknowledgements are enabled
 		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is connecting to %s", m.Name, b.primary.Name)
 	case !rep.IORunning:
 		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive"+Colon(rep.IOError))
 	case !rep.SQLRunning:
-		b.notReplicating(m, advice{text: log}, "its applier is stopped")
+		b.notReplicating(m, advice{text: log}, "its replication SQL thread is stopped")
 	default:
 		b.ackerIssues(m, rep)
 	}
@@ -435,7 +434,7 @@ func (b *statusBuilder) notReplicating(m raftfsm.Member, next advice, why string
 	b.advisedIssue(api.Warning, coded.CodeNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
 }
 
-// ackerIssues are about a replica that replicates.
+// ackerIssues adds the lag and acknowledgement issues of a working replica.
 func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport) {
 	limit := b.State.Policy.MaxAckerLag
 	if limit == 0 {
@@ -448,7 +447,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 		b.issue(api.Warning, coded.CodeStands, m.Name, "",
 			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.Standing), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
 	case rep.Lag > limit:
-		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s applies %s late%s", m.Name, seconds(rep.Lag), Colon(apply.Backlogged()))
+		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s lags by %s%s", m.Name, seconds(rep.Lag), Colon(apply.Backlogged()))
 	}
 	_, acker := b.State.Acker(m.ID)
 	switch {
@@ -458,15 +457,15 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {
 			next = "see " + no.Code + ": " + no.Text
 		} else if raftfsm.Avoided(&b.State, b.View, m.ID, raftfsm.UseAck) {
-			next = "see its other issues: it acknowledges only while the fit replicas are too few"
+			next = "see its other issues: it acknowledges only while there are too few healthy replicas"
 		}
-		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates and is not in the ack set", m.Name)
+		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates but is not in the ack set", m.Name)
 	case !b.attached(m.ID):
-		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is in the ack set and does not acknowledge now", m.Name)
+		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is in the ack set but is not acknowledging", m.Name)
 	}
 }
 
-// either names n of the nodes: "n1", "n1 or n2", "2 of n1 n2 n3".
+// either formats a choice of n names: "n1", "n1 or n2", "2 of n1 n2 n3".
 func either(names []string, n int) string {
 	switch {
 	case n >= len(names):
@@ -484,7 +483,7 @@ func seconds(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// Plural writes a number with what is counted.
+// Plural formats a count with the singular or plural noun.
 func Plural(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
@@ -492,7 +491,7 @@ func Plural(n int, one, many string) string {
 	return strconv.Itoa(n) + " " + many
 }
 
-// Colon writes a reason behind what it explains; none: nothing.
+// Colon returns s prefixed with ": ", or "" if s is empty.
 func Colon(s string) string {
 	if s == "" {
 		return ""

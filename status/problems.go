@@ -8,7 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-// problemKind says what a problem that an agent reports means for the cluster. The zero value is a
+// problemKind describes what a problem that an agent reports means for the cluster. The zero value is a
 // warning that leaves the health alone. Problems that make a node unfit need no entry: they
 // degrade the cluster by leaving it without an acker or a successor.
 type problemKind struct {
@@ -52,7 +52,7 @@ func ProblemSeverity(code string) api.Severity {
 	return cmp.Or(problemKinds[code].severity, api.Warning)
 }
 
-// problemIssues shows what a node's agent reports.
+// problemIssues adds the problems that a node's agent reports.
 func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 	for _, p := range r.Problems {
 		kind := problemKinds[p.Code]
@@ -66,8 +66,7 @@ func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 	}
 }
 
-// defectIssue shows what the coordinator has found wrong with a member's data, and its own agent
-// cannot know.
+// defectIssue adds a defect in a member's data that only the coordinator can detect.
 func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
 	no := raftfsm.Defect(&b.State, b.View, m.ID)
 	if no.Code == "" || raftfsm.Says(r, no.Code) {

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// backBound is how long a rebuilt node is waited for to acknowledge again before its
-	// rebuild is called done if it follows, and failed if it does not.
-	backBound = time.Minute
-	// followBound is how long one that follows is waited for to catch up. Later it is
-	// history: how the node is then is not for its rebuild to tell.
-	followBound = 10 * time.Minute
+	// rejoinTimeout is how long a rebuilt node has to rejoin the ack set. After that the rebuild counts
+	// as done if the node replicates, and as failed otherwise.
+	rejoinTimeout = time.Minute
+	// catchUpTimeout is how long a rebuilt node has to catch up. After that the node's state no longer
+	// affects the result of the rebuild.
+	catchUpTimeout = 10 * time.Minute
 )
 
-// RebuildsOf tells of all copies.
+// RebuildsOf returns the pending, running or last rebuild of every member.
 func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.Time) api.Rebuilds {
 	out := api.Rebuilds{Rebuilds: []api.RebuildStatus{}, Source: self, LastSeen: s.LastEvent()}
 	for _, m := range s.Members {
@@ -42,7 +42,7 @@ func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.
 				st.Last = "the copy of " + s.Name(w.Failed) + " failed" + Colon(w.Err)
 			}
 		case i >= 0:
-			ended(&st, s, v, s.Rebuilt[i], now)
+			fillResult(&st, s, v, s.Rebuilt[i], now)
 		default:
 			continue
 		}
@@ -52,7 +52,7 @@ func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.
 	return out
 }
 
-// fromRecipient fills in what the recipient says of its copy.
+// fromRecipient fills in the progress that the recipient reports.
 func fromRecipient(st *api.RebuildStatus, r raftfsm.Rebuild, rb *raftfsm.RebuildReport) {
 	if rb == nil || rb.Index != r.Index {
 		return
@@ -63,9 +63,9 @@ func fromRecipient(st *api.RebuildStatus, r raftfsm.Rebuild, rb *raftfsm.Rebuild
 	}
 }
 
-// ended says how a copy ended. One that is in place is done when its node acknowledges
-// again, or will not.
-func ended(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.Rebuilt, now time.Time) {
+// fillResult fills in the result of a finished copy. A successful rebuild is done once the node
+// acknowledges again, or is not expected to.
+func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.Rebuilt, now time.Time) {
 	st.Donor, st.Request, st.Err, st.Canceled = s.Name(r.Donor), r.Request, r.Err, r.Canceled
 	if r.From > 0 {
 		st.TookMS = r.At - r.From
@@ -79,33 +79,33 @@ func ended(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.R
 		st.Holds = "it has its old data"
 	}
 	since := now.Sub(time.UnixMilli(r.At))
-	if _, acker := s.Acker(r.Recipient); !r.OK || acker || s.KPolicy() == 0 || since > followBound || r.Recipient == s.Primary {
+	if _, acker := s.Acker(r.Recipient); !r.OK || acker || s.KPolicy() == 0 || since > catchUpTimeout || r.Recipient == s.Primary {
 		return
 	}
-	doing, stands, behind := follows(v.Node(r.Recipient).Report, s)
+	doing, stopped, behind := replicationState(v.Node(r.Recipient).Report, s)
 	m, _ := s.Member(r.Recipient)
 	switch {
-	case m.Follower && !stands && v.Node(r.Recipient).Report != nil: // it never acknowledges
-	case since <= backBound || behind:
-		if doing == noChannel || doing == channelStopped { // normal until the node is told to follow
+	case m.Follower && !stopped && v.Node(r.Recipient).Report != nil: // it never acknowledges
+	case since <= rejoinTimeout || behind:
+		if doing == noChannel || doing == channelStopped { // normal until the node is ordered to replicate
 			doing = "it starts to replicate"
 		}
 		st.Phase, st.Done, st.OK, st.Doing = api.PhaseFollowing, false, false, doing
-	case stands:
-		st.OK, st.Err, st.Holds = false, "it was copied and does not follow: "+doing, "the copy is in place"
+	case stopped:
+		st.OK, st.Err, st.Holds = false, "it was rebuilt but does not replicate: "+doing, "the copy is in place"
 	}
 }
 
 const (
 	noChannel      = "it does not replicate"
-	channelStopped = "its replication does not run"
+	channelStopped = "its replication is stopped"
 )
 
-// follows says how a rebuilt node gets on: whether something keeps it from following,
-// and whether it is only too far behind to acknowledge.
-func follows(r *raftfsm.Report, s *raftfsm.State) (doing string, stands, behind bool) {
+// replicationState describes the replication state of a rebuilt node: whether it is stopped, and whether
+// the node only lags too much to acknowledge.
+func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stopped, behind bool) {
 	switch {
-	case r == nil: // by an agent that does not coordinate
+	case r == nil: // only the coordinator has reports
 		return "it catches up", false, false
 	case r.Mysqld != raftfsm.MysqldRunning:
 		return "its mysqld does not run" + Colon(r.MysqldErr), true, false

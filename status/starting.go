@@ -2,11 +2,11 @@ package status
 
 import "time"
 
-// longStart is from when on it is told how long a start has lasted.
+// longStart is the startup time from which the status shows the duration.
 const longStart = 10 * time.Second
 
-// startsFor says that mysqld starts, and for how long it has done so.
-func startsFor(d time.Duration) string {
+// startingText describes a mysqld that has been starting for d.
+func startingText(d time.Duration) string {
 	if d < longStart {
 		return "is starting"
 	}

@@ -1,4 +1,4 @@
-// Package status says how a cluster is: a pure function of what its coordinator knows.
+// Package status computes a cluster's health, issues and verdict from what its coordinator knows.
 package status
 
 import (
@@ -11,30 +11,30 @@ import (
 	"ha/raftfsm"
 )
 
-// Input is what a status is made of: observations, no clock.
+// Input holds the observations that a status is computed from. Build never reads the clock.
 type Input struct {
 	// Self is the agent that answers; Leader the coordinator, if one is known.
 	Self, Leader raftfsm.NodeID
-	// Quorum: a majority of voters can be reached.
+	// Quorum is true if a majority of voters can be reached.
 	Quorum  bool
 	State   raftfsm.State
 	Reports map[raftfsm.NodeID]Seen
 	Raft    []api.RaftServer
 	// Doing is what the coordinator does or waits for.
 	Doing string
-	// View is all that the coordinator sees, with its orders. If it is nil, it is made from Reports.
+	// View is the coordinator's full view, including its orders. If nil, it is built from Reports.
 	View *raftfsm.View
 	Now  time.Time
 }
 
-// Seen is a node's last report and how long ago it came.
+// Seen is a node's last report and its age.
 type Seen struct {
 	Report *raftfsm.Report
 	Age    time.Duration
 	raftfsm.Applying
 }
 
-// Build says how the cluster is, by these rules (the first that holds):
+// Build computes the status. The first matching rule determines the health:
 //
 //   - no_quorum: no majority of voters can be reached.
 //   - no_primary: no server takes writes. The primary of the last promotion
@@ -42,7 +42,7 @@ type Seen struct {
 //     while an epoch is being closed or opened the report must name the epoch's
 //     lease too.
 //   - degraded: the cluster would not survive the loss of its primary's host (no quorum would be
-//     left, the epoch could not be closed, or nobody could take over within seconds), fewer
+//     left, the epoch could not be closed, or no node could take over within seconds), fewer
 //     ackers are attached than the policy wants, a member is down, not replicating, writable or
 //     errant, clients may not reach the primary, or the epoch is not settled.
 //   - ok. That includes layouts and settings that promise no failover: one data node, two nodes
@@ -54,7 +54,7 @@ func Build(in Input) api.Status {
 	}
 	for _, r := range in.Raft {
 		if _, ok := in.State.Member(r.ID); !ok {
-			b.stranger(r)
+			b.formerMember(r)
 		}
 	}
 	b.vips()
@@ -71,18 +71,18 @@ func Build(in Input) api.Status {
 	return b.finish()
 }
 
-// statusBuilder holds what the rules look at.
+// statusBuilder holds the input and intermediate results of Build.
 type statusBuilder struct {
 	Input
-	st       api.Status
-	members  []raftfsm.Member // by name
-	silence  time.Duration    // after which a node is taken for dead
-	primary  raftfsm.Member
-	report   *raftfsm.Report  // of the primary, if it is fresh
-	serving  bool             // the primary takes writes
-	outside  *raftfsm.Outside // the source that the cluster follows: primary is who receives from it
-	impasse  *raftfsm.Impasse // why the failover is blocked; nil if it is not
-	degraded bool
+	st        api.Status
+	members   []raftfsm.Member // by name
+	deadAfter time.Duration    // a node that has not reported for this long counts as down
+	primary   raftfsm.Member
+	report    *raftfsm.Report  // of the primary, if it is fresh
+	serving   bool             // the primary accepts writes
+	external  *raftfsm.Outside // the external source, if any; primary is then the node that replicates from it
+	impasse   *raftfsm.Impasse // why the failover is blocked; nil if it is not
+	degraded  bool
 	// needsAction is true if there is no primary and the advice is not to wait.
 	needsAction bool
 }
@@ -90,9 +90,9 @@ type statusBuilder struct {
 func newStatusBuilder(in Input) *statusBuilder {
 	outside := in.State.Outside
 	in.State = in.State.Received()
-	b := &statusBuilder{Input: in, members: slices.Clone(in.State.Members), silence: in.State.Policy.DeadAfter}
-	if b.silence == 0 {
-		b.silence = raftfsm.DefaultPolicy().DeadAfter
+	b := &statusBuilder{Input: in, members: slices.Clone(in.State.Members), deadAfter: in.State.Policy.DeadAfter}
+	if b.deadAfter == 0 {
+		b.deadAfter = raftfsm.DefaultPolicy().DeadAfter
 	}
 	if b.View == nil {
 		b.View = viewOf(in.Reports)
@@ -103,7 +103,7 @@ func newStatusBuilder(in Input) *statusBuilder {
 	if b.up(s.Primary) {
 		b.report = in.Reports[s.Primary].Report
 	}
-	b.outside = outside
+	b.external = outside
 	b.serving = b.isServing() || b.receives()
 	if in.Quorum && !b.serving && outside == nil {
 		if im, blocked := raftfsm.FindImpasse(&b.State, b.View, ""); blocked {
@@ -120,7 +120,7 @@ func newStatusBuilder(in Input) *statusBuilder {
 	if r := s.Request; r != nil {
 		b.st.Request = &api.RequestStatus{Kind: r.Kind, Target: b.name(r.Target), Index: r.Index}
 	}
-	// A server whose epoch is being closed is a primary only while it serves.
+	// A server whose epoch is being closed counts as the primary only while it accepts writes.
 	if outside != nil {
 		b.st.Phase, b.st.AcksWanted, b.st.Follows = "following", 0, b.follows()
 	}
@@ -134,7 +134,7 @@ func newStatusBuilder(in Input) *statusBuilder {
 	return b
 }
 
-// name is what people call a node; a node that is no member has only its id.
+// name returns a node's name, or its id if it is not a member.
 func (b *statusBuilder) name(id raftfsm.NodeID) string {
 	if id == "" {
 		return ""
@@ -142,13 +142,13 @@ func (b *statusBuilder) name(id raftfsm.NodeID) string {
 	return b.State.Name(id)
 }
 
-// up tells whether the node's agent reports.
+// up reports whether the node's agent has reported recently.
 func (b *statusBuilder) up(id raftfsm.NodeID) bool {
 	r, ok := b.Reports[id]
-	return ok && r.Report != nil && r.Age <= b.silence
+	return ok && r.Report != nil && r.Age <= b.deadAfter
 }
 
-// isServing tells whether the committed primary takes writes.
+// isServing reports whether the committed primary accepts writes.
 func (b *statusBuilder) isServing() bool {
 	s := &b.State
 	seen, ok := b.Reports[s.Primary]
@@ -163,25 +163,24 @@ func (b *statusBuilder) isServing() bool {
 		return false
 	}
 	if s.Phase == raftfsm.PhaseSettled {
-		// An agent that is silent for less than its lease changes nothing for
-		// MySQL's clients.
+		// MySQL clients are unaffected by an unreachable agent until its lease expires.
 		lease := s.Policy.Lease
 		if lease == 0 {
 			lease = raftfsm.DefaultPolicy().Lease
 		}
-		return b.up(s.Primary) || seen.Age <= lease && b.notMissed()
+		return b.up(s.Primary) || seen.Age <= lease && b.primaryAppearsUp()
 	}
-	return seen.Age <= b.silence && r.LeaseEpoch == s.Epoch
+	return seen.Age <= b.deadAfter && r.LeaseEpoch == s.Epoch
 }
 
-// attached are the members of the ack set that the primary has attached.
+// attached reports whether the node is in the ack set and connected to the primary as an acker.
 func (b *statusBuilder) attached(id raftfsm.NodeID) bool {
 	a, ok := b.State.Acker(id)
 	return ok && b.report != nil && slices.Contains(b.report.Attached, a.ServerUUID)
 }
 
-// alive tells whether others still see the mysqld of a node whose agent is
-// silent: the primary sends to it, or a replica receives from it.
+// alive reports whether other nodes still see the member's mysqld: the primary sends to it, or a
+// replica receives from it.
 func (b *statusBuilder) alive(m raftfsm.Member) bool {
 	if m.ServerUUID == "" {
 		return false
@@ -194,16 +193,16 @@ func (b *statusBuilder) alive(m raftfsm.Member) bool {
 			continue
 		}
 		r := seen.Report.Replica
-		if r.SourceUUID == m.ServerUUID && r.IORunning && r.Silence < b.silence {
+		if r.SourceUUID == m.ServerUUID && r.IORunning && r.Silence < b.deadAfter {
 			return true
 		}
 	}
 	return false
 }
 
-// notMissed tells whether nothing speaks against a primary whose agent is
-// silent: its replicas, as far as they report, still receive from it.
-func (b *statusBuilder) notMissed() bool {
+// primaryAppearsUp reports whether a primary whose agent is unreachable still appears to run: a replica
+// receives from it, or no replica reports at all.
+func (b *statusBuilder) primaryAppearsUp() bool {
 	if b.alive(b.primary) {
 		return true
 	}
@@ -238,7 +237,7 @@ func (b *statusBuilder) node(m raftfsm.Member) {
 		n.Agent = "up"
 		b.fromReport(&n, m, seen.Report)
 	case known && seen.Report != nil && !m.Witness:
-		// The last word of a silent agent, as far as others bear it out.
+		// Use the last report of an unreachable agent as far as other nodes confirm it.
 		n.Version = seen.Report.Version
 		if set := seen.Report.Executed; !set.IsEmpty() {
 			n.GTIDExecuted = set.String()
@@ -267,7 +266,7 @@ func (b *statusBuilder) fromReport(n *api.NodeStatus, m raftfsm.Member, r *raftf
 	if !r.Executed.IsEmpty() {
 		n.GTIDExecuted = r.Executed.String()
 	}
-	if rep := r.Replica; (m.ID != b.State.Primary || b.outside != nil) && r.Mysqld == raftfsm.MysqldRunning && Replicates(rep) {
+	if rep := r.Replica; (m.ID != b.State.Primary || b.external != nil) && r.Mysqld == raftfsm.MysqldRunning && Replicates(rep) {
 		lag := rep.Lag.Seconds()
 		n.LagSeconds = &lag
 	}
@@ -289,9 +288,9 @@ func (b *statusBuilder) fromReport(n *api.NodeStatus, m raftfsm.Member, r *raftf
 	}
 }
 
-// stranger is a server of the Raft group that is no member any more: one that
-// joins is a member first.
-func (b *statusBuilder) stranger(r api.RaftServer) {
+// formerMember adds a Raft server that is no longer a member. It cannot be a joining node, because
+// those become members first.
+func (b *statusBuilder) formerMember(r api.RaftServer) {
 	n := api.NodeStatus{ID: string(r.ID), Name: string(r.ID), Role: "leaving", Raft: b.raftRole(r.ID),
 		Agent: "down", SeenMS: -1, Mysqld: raftfsm.MysqldNone}
 	if b.up(r.ID) {
@@ -311,7 +310,7 @@ func (b *statusBuilder) role(m raftfsm.Member) string {
 		return "primary"
 	case m.ServerUUID == "":
 		return "joining"
-	case b.outside != nil && m.ID == b.State.Primary:
+	case b.external != nil && m.ID == b.State.Primary:
 		return "receiver"
 	case m.Follower:
 		return "follower"
@@ -338,7 +337,7 @@ func (b *statusBuilder) finish() api.Status {
 	switch {
 	case !b.Quorum:
 		b.st.Health = api.HealthNoQuorum
-	case !b.serving && b.outside != nil:
+	case !b.serving && b.external != nil:
 		b.st.Health = api.HealthDegraded
 	case !b.serving:
 		b.st.Health = api.HealthNoPrimary
@@ -359,5 +358,5 @@ func (b *statusBuilder) finish() api.Status {
 	return b.st
 }
 
-// Replicates tells whether the channel receives and applies.
+// Replicates reports whether both replication threads of the channel are running.
 func Replicates(r *raftfsm.ReplicaReport) bool { return r != nil && r.IORunning && r.SQLRunning }

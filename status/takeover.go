@@ -10,10 +10,10 @@ import (
 	"ha/raftfsm"
 )
 
-// soon is how long a takeover may take for a cluster that is called ok.
-const soon = 10 * time.Second
+// maxPromotionTime is the longest time to promote a replica that still counts as healthy.
+const maxPromotionTime = 10 * time.Second
 
-// viewOf returns as much of a coordinator's view as reports alone give.
+// viewOf builds a partial coordinator view from reports alone.
 func viewOf(reports map[raftfsm.NodeID]Seen) *raftfsm.View {
 	v := raftfsm.View{}
 	for id, seen := range reports {
@@ -22,7 +22,7 @@ func viewOf(reports map[raftfsm.NodeID]Seen) *raftfsm.View {
 	return &v
 }
 
-// takeover says how soon the node could be the primary.
+// takeover fills in how soon the node could become the primary, or why it could not.
 func (b *statusBuilder) takeover(n *api.NodeStatus, m raftfsm.Member) {
 	if m.Witness || m.ID == b.State.Primary {
 		return
@@ -36,10 +36,10 @@ func (b *statusBuilder) takeover(n *api.NodeStatus, m raftfsm.Member) {
 	n.TakeoverSeconds = &s
 }
 
-// successorIssue: a cluster of several is ok only if the next fault costs seconds.
-// Where nobody is meant to take over there is nobody to miss.
+// successorIssue degrades the cluster if no replica could be promoted within seconds, unless no
+// replica is configured for promotion at all.
 func (b *statusBuilder) successorIssue() {
-	if !b.serving || b.report == nil || b.outside != nil {
+	if !b.serving || b.report == nil || b.external != nil {
 		return
 	}
 	var not []string
@@ -51,7 +51,7 @@ func (b *statusBuilder) successorIssue() {
 		switch {
 		case no.Code != "":
 			not = append(not, m.Name+" "+no.Text)
-		case after <= soon:
+		case after <= maxPromotionTime:
 			return
 		default:
 			not = append(not, fmt.Sprintf("%s has to apply %s", m.Name, b.Reports[m.ID].Backlogged()))
@@ -61,8 +61,8 @@ func (b *statusBuilder) successorIssue() {
 		return
 	}
 	b.degraded = true
-	b.issue(api.Warning, coded.CodeNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails meanwhile, start it again",
-		"nobody could take over from %s within seconds: %s", b.primary.Name, strings.Join(not, "; "))
+	b.issue(api.Warning, coded.CodeNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails before they are fixed, restart it",
+		"no node could take over from %s within seconds: %s", b.primary.Name, strings.Join(not, "; "))
 }
 
 // survivalIssue keeps a cluster from being ok if the loss of the primary's host would leave no
@@ -70,7 +70,7 @@ func (b *statusBuilder) successorIssue() {
 // the cluster, so that one fault makes one alarm; the verdict names the consequence in any case.
 func (b *statusBuilder) survivalIssue() {
 	s := &b.State
-	if b.degraded || !b.Quorum || !b.serving || b.outside != nil || s.Phase != raftfsm.PhaseSettled {
+	if b.degraded || !b.Quorum || !b.serving || b.external != nil || s.Phase != raftfsm.PhaseSettled {
 		return
 	}
 	staying, successors := 0, 0

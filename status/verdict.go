@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// atOnce is the time, in seconds, below which a takeover counts as immediate.
-const atOnce = 1
+// immediateSeconds is the time, in seconds, below which a takeover counts as immediate.
+const immediateSeconds = 1
 
 // Complete adds to the status of an older coordinator the verdict and the fields that it does not send.
 func Complete(s *raftfsm.State, st api.Status) api.Status {
@@ -31,13 +31,13 @@ func Complete(s *raftfsm.State, st api.Status) api.Status {
 	return st
 }
 
-// forecast draws the conclusions from a status.
+// forecast derives the verdict from a status.
 type forecast struct {
 	s  *raftfsm.State
 	st *api.Status
-	// cannotSeal says, by name, why an acker that answers would not help to close the epoch.
+	// cannotSeal maps the name of a reachable acker to the reason why it cannot be sealed.
 	cannotSeal map[string]string
-	// lastResort names the members that a failover takes only if nobody is fit.
+	// lastResort names the members that a failover promotes only if no other is fit.
 	lastResort []string
 }
 
@@ -67,7 +67,7 @@ func (f forecast) verdict() *api.Verdict {
 	case len(host.LastResort) > 0:
 		v.Summary += strings.Join(host.LastResort, " or ") + " takes over as a last resort: " + host.Not
 	case host.Not != "":
-		v.Summary += "nobody takes over: " + host.Not
+		v.Summary += "no node takes over: " + host.Not
 	default:
 		v.Summary += strings.Join(host.Next, " or ") + " takes over within " + Span(host.After)
 	}
@@ -83,7 +83,7 @@ func (f forecast) find(match func(api.Issue) bool) *api.Issue {
 	return &found
 }
 
-// writes says whether clients can write, and which issue is in their way.
+// writes reports whether clients can write, and which issue prevents it.
 func (f forecast) writes() (api.Writes, *api.Issue) {
 	st := f.st
 	switch {
@@ -107,13 +107,13 @@ func (f forecast) writes() (api.Writes, *api.Issue) {
 	}
 	for _, v := range st.VIPs {
 		if v.Role == "primary" && v.Holder == "" {
-			return api.WritesDoubtful, &api.Issue{Code: coded.CodeVIPNobody, Severity: api.Warning, Text: "nobody holds the virtual IP " + v.Address}
+			return api.WritesDoubtful, &api.Issue{Code: coded.CodeVIPNobody, Severity: api.Warning, Text: "no node holds the virtual IP " + v.Address}
 		}
 	}
 	return api.WritesYes, nil
 }
 
-// writesWithoutQuorum allows for the silent agents having a majority, and a primary, of their own.
+// writesWithoutQuorum considers that the unreachable agents may have their own majority and primary.
 func (f forecast) writesWithoutQuorum() api.Writes {
 	silent := false
 	for _, n := range f.st.Nodes {
@@ -142,7 +142,7 @@ func (f forecast) mysqldDies() api.Outlook {
 	return api.Outlook{Next: next.Next, After: next.After, Restart: f.s.K == 0 || len(next.Next) == 0}
 }
 
-// hostDies assumes that the primary neither votes nor says what it has.
+// hostDies assumes that the primary can neither vote nor report its transactions.
 func (f forecast) hostDies() api.Outlook {
 	next := f.successors()
 	for _, no := range []api.Outlook{f.noFailover(), f.noOtherData(), f.noQuorum(), f.noClosing(), next} {
@@ -154,11 +154,11 @@ func (f forecast) hostDies() api.Outlook {
 	return next
 }
 
-// noFailover says why no failover would start, whatever fails.
+// noFailover returns the reason why no failover would start after any failure.
 func (f forecast) noFailover() api.Outlook {
 	switch {
 	case f.st.Health == api.HealthNoQuorum:
-		return api.Outlook{Not: "too few agents answer to decide anything", Do: "start the silent agents"}
+		return api.Outlook{Not: "too few agents answer to form a quorum", Do: "start the unreachable agents"}
 	case f.s.Policy.Paused:
 		return api.Outlook{Not: "automatic failover is paused", Do: "ha resume"}
 	}
@@ -172,7 +172,7 @@ func (f forecast) noOtherData() api.Outlook {
 	return api.Outlook{}
 }
 
-// noQuorum says why the other voters would have no majority.
+// noQuorum returns the reason why the other voters would have no majority.
 func (f forecast) noQuorum() api.Outlook {
 	voters, left := 0, 0
 	var cures []string
@@ -186,7 +186,7 @@ func (f forecast) noQuorum() api.Outlook {
 		case n.Agent != "up":
 			cures = append(cures, "start the agent on "+n.Name)
 		case f.find(func(i api.Issue) bool { return i.Code == coded.CodeRaftDisk && i.Node == n.Name }) != nil:
-			cures = append(cures, "make room for the Raft store of "+n.Name)
+			cures = append(cures, "free up space for the Raft store of "+n.Name)
 		default:
 			left++
 		}
@@ -202,16 +202,16 @@ func (f forecast) noQuorum() api.Outlook {
 	case f.s.Policy.MaxVoters < 3:
 		do = "ha config set max_voters=3"
 	default:
-		do = "see that all agents run: they get their votes when they have caught up"
+		do = "check that all agents are running: they become voters when they have caught up"
 	}
 	return api.Outlook{Not: fmt.Sprintf("%d of %d voting agents would be left, and %d are needed", left, voters, voters/2+1), Do: do}
 }
 
-// noClosing says why the ackers could not close the epoch (R1).
+// noClosing returns the reason why the ackers could not close the epoch (R1).
 func (f forecast) noClosing() api.Outlook {
 	if f.s.K == 0 {
 		return api.Outlook{Not: "commits wait for no replica, so acknowledged rows could be lost",
-			Do: "bring the replicas back; if `ha config show` says acks=0: ha config set acks=half"}
+			Do: "bring the replicas back; if `ha config show` shows acks=0: ha config set acks=half"}
 	}
 	answer := 0
 	var absent []string
@@ -219,7 +219,7 @@ func (f forecast) noClosing() api.Outlook {
 		switch {
 		case !n.Acker || n.Name == f.st.Primary:
 		case n.Agent != "up":
-			absent = append(absent, n.Name+" is silent")
+			absent = append(absent, n.Name+" does not answer")
 		case f.cannotSeal[n.Name] != "":
 			absent = append(absent, n.Name+" "+f.cannotSeal[n.Name])
 		default:
@@ -234,8 +234,8 @@ func (f forecast) noClosing() api.Outlook {
 		Do: "bring the ackers back" + Colon(strings.Join(absent, "; "))}
 }
 
-// successors returns the nodes one of which would be chosen. Which of them will have received the
-// most is not known in advance.
+// successors returns the nodes that a failover would choose from. Which of them will have
+// received the most is not known in advance.
 func (f forecast) successors() api.Outlook {
 	type candidate struct {
 		name     string
@@ -249,16 +249,16 @@ func (f forecast) successors() api.Outlook {
 		}
 		m, _ := f.s.Member(raftfsm.NodeID(n.ID))
 		c := candidate{n.Name, *n.TakeoverSeconds, m.Priority}
-		if c.after < atOnce {
+		if c.after < immediateSeconds {
 			c.after = 0
 		}
 		able = append(able, c)
 	}
 	if len(able) == 0 && len(f.lastResort) > 0 {
-		return api.Outlook{Not: "no other node is fit to take over", Do: "see why for each node", LastResort: f.lastResort}
+		return api.Outlook{Not: "no other node is fit to take over", Do: "see the reason listed for each node", LastResort: f.lastResort}
 	}
 	if len(able) == 0 {
-		return api.Outlook{Not: "no other node could take over", Do: "see why for each node"}
+		return api.Outlook{Not: "no other node could take over", Do: "see the reason listed for each node"}
 	}
 	order := func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(b.priority, a.priority))

@@ -34,8 +34,8 @@ func TestOKMeansSurvival(t *testing.T) {
 		summary string
 	}{
 		{"healthy", nil, api.HealthOK, "", "n2 or n3 takes over within 1.5 s"},
-		{"a host is down", func(in *Input) { silence(in, "a3", time.Minute) }, api.HealthDegraded, coded.CodeAgentDown, "nobody takes over: 1 of 3 voting agents"},
-		{"a host under maintenance is down", maintainedAndDown, api.HealthDegraded, coded.CodeNoFailover, "nobody takes over: 1 of 3 voting agents"},
+		{"a host is down", func(in *Input) { silence(in, "a3", time.Minute) }, api.HealthDegraded, coded.CodeAgentDown, "no node takes over: 1 of 3 voting agents"},
+		{"a host under maintenance is down", maintainedAndDown, api.HealthDegraded, coded.CodeNoFailover, "no node takes over: 1 of 3 voting agents"},
 		{"a pause hides nothing", func(in *Input) { maintainedAndDown(in); in.State.Policy.Paused = true }, api.HealthDegraded, coded.CodeNoFailover, "paused"},
 		{"the others have no votes yet", oneVoter, api.HealthDegraded, coded.CodeNoFailover, "0 of 1 voting agents"},
 		{"an acker has lost its log", func(in *Input) {
@@ -52,7 +52,7 @@ func TestOKMeansSurvival(t *testing.T) {
 		{"the replicas lack rows", func(in *Input) {
 			in.State.Gaps = []raftfsm.Gap{{Node: "a2", Kind: raftfsm.GapDump}, {Node: "a3", Kind: raftfsm.GapDump}}
 		},
-			api.HealthDegraded, coded.CodeNoSuccessor, "nobody takes over"},
+			api.HealthDegraded, coded.CodeNoSuccessor, "no node takes over"},
 		{"a replica is from before a reset", func(in *Input) {
 			in.State.Break = &raftfsm.Break{Code: coded.CodeGTIDReset, Text: "x", Outdated: in.State.Ackers[1:]}
 		}, api.HealthDegraded, coded.CodeGTIDReset, "n2 takes over"},
@@ -66,9 +66,9 @@ func TestOKMeansSurvival(t *testing.T) {
 			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeBinlogFilter, Text: "x"}}
 		}, api.HealthDegraded, coded.CodeBinlogFilter, ""},
 
-		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, coded.CodePaused, "nobody takes over: automatic failover is paused"},
-		{"acks=0", func(in *Input) { in.State.Policy.Acks, in.State.K = 0, 0 }, api.HealthOK, coded.CodeAsync, "nobody takes over: commits wait for no replica"},
-		{"max_voters=1", func(in *Input) { oneVoter(in); in.State.Policy.MaxVoters = 1 }, api.HealthOK, "", "nobody takes over"},
+		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, coded.CodePaused, "no node takes over: automatic failover is paused"},
+		{"acks=0", func(in *Input) { in.State.Policy.Acks, in.State.K = 0, 0 }, api.HealthOK, coded.CodeAsync, "no node takes over: commits wait for no replica"},
+		{"max_voters=1", func(in *Input) { oneVoter(in); in.State.Policy.MaxVoters = 1 }, api.HealthOK, "", "no node takes over"},
 	} {
 		st := statusOf(c.change)
 		if st.Health != c.health || issueOf(st, c.issue).Code != c.issue || !strings.Contains(st.Verdict.Summary, c.summary) {
@@ -125,7 +125,7 @@ func TestWaitIsAdvisedOnlyWithProgress(t *testing.T) {
 	} {
 		st := failingOver(c.change)
 		next := issueOf(st, coded.CodeNoPrimary).Next
-		if !strings.HasPrefix(next, c.next) || st.Verdict.Blocked != c.blocked || c.blocked && !strings.Contains(next, "going on with n3") {
+		if !strings.HasPrefix(next, c.next) || st.Verdict.Blocked != c.blocked || c.blocked && !strings.Contains(next, "a failover to n3") {
 			t.Errorf("%s: %+v, %+v", c.name, st.Verdict, st.Issues)
 		}
 		if cure := issueOf(st, coded.CodeNotReplicating).Next; strings.Contains(cure, "ha rebuild") {

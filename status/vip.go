@@ -10,8 +10,8 @@ import (
 	"ha/vip"
 )
 
-// vips says who holds which virtual IP: the node that reports so, the primary first.
-// The last word of a silent agent counts as long as nobody else has it.
+// vips records which node holds each virtual IP, preferring the primary. The last report of an
+// unreachable agent counts only if no reachable node holds the address.
 func (b *statusBuilder) vips() {
 	for _, m := range b.members {
 		for _, v := range b.configured(m.ID) {
@@ -26,8 +26,8 @@ func (b *statusBuilder) vips() {
 	})
 }
 
-// configured are the virtual IPs that a node last said it has in its configuration.
-// What it held is as good as its last lease.
+// configured returns the virtual IPs in a node's last report. An address counts as held only
+// while the report is younger than a lease.
 func (b *statusBuilder) configured(id raftfsm.NodeID) []raftfsm.VIPReport {
 	seen := b.Reports[id]
 	if seen.Report == nil {
@@ -59,20 +59,20 @@ func (b *statusBuilder) upByName(name string) bool {
 	return ok && b.up(m.ID)
 }
 
-// vipIssues: an address that nobody holds leads nowhere, and one that a node does
-// not know of will when that node is promoted.
+// vipIssues reports virtual IPs that no node holds, and those missing from a node's configuration,
+// which would become unreachable if that node were promoted.
 func (b *statusBuilder) vipIssues() {
 	for _, v := range b.st.VIPs {
 		switch {
-		case v.Holder != "" || !b.serving || b.report == nil || b.outside != nil: // until the cutover clients use the source's
+		case v.Holder != "" || !b.serving || b.report == nil || b.external != nil: // until the cutover, clients use the source's address
 		case v.Role == string(vip.Primary):
 			b.degraded = true
-			b.issue(api.Warning, coded.CodeVIPNobody, "", "wait a second; if it stays, see the log of the agent on "+b.primary.Name,
-				"nobody holds the virtual IP %s", v.Address)
+			b.issue(api.Warning, coded.CodeVIPNobody, "", "wait a second; if this persists, check the log of the agent on "+b.primary.Name,
+				"no node holds the virtual IP %s", v.Address)
 		default:
 			b.degraded = b.degraded || len(b.State.DataMembers()) > 1 // one data node has no readers
 			b.issue(api.Warning, coded.CodeVIPNobody, "", "bring a replica back: see their issues",
-				"nobody holds the virtual IP %s: no replica is fit to be read from", v.Address)
+				"no node holds the virtual IP %s: no replica is fit to serve reads", v.Address)
 		}
 		for _, m := range b.members {
 			if m.Witness || !b.up(m.ID) || m.NoPromote && v.Role == string(vip.Primary) {

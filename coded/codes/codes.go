@@ -1,4 +1,4 @@
-// Package codes says what each HA- code means and what to do about it. `ha status` and
+// Package codes explains what each HA- code means and what to do about it. `ha status` and
 // docs/OPERATIONS.md both take their advice from here.
 package codes
 
@@ -9,22 +9,22 @@ import (
 	"strings"
 )
 
-// Code is one of them. Scripts know its word: it never changes.
+// Code describes one HA- code. Word is the code itself: scripts match it, so it never changes.
 type Code struct {
 	Word  string
 	Means string
-	// Do is the advice; NODE stands for the node that it is about. `next:` in a status may
-	// say more, where it knows the error.
+	// Do is the advice, with NODE as a placeholder for the affected node. The status may give
+	// more specific advice when it knows the error.
 	Do string
 }
 
-// Group is what an operator sees together.
+// Group is a titled set of related codes.
 type Group struct {
 	Title string
 	Codes []Code
 }
 
-// Do gives the advice for a code as it stands behind `next:`; empty: there is none.
+// Do returns the advice for a code in the form printed after `next:`, or "" if there is none.
 func Do(word, node string) string {
 	node = cmp.Or(node, "NODE")
 	for _, g := range Groups {
@@ -39,7 +39,7 @@ func Do(word, node string) string {
 
 var markdownLink = regexp.MustCompile(`\[[^]]*\]\(([A-Z]+\.md[^)]*)\)`)
 
-// phrase writes a sentence as a part of another one.
+// phrase turns a sentence into a clause: lower case, without the final period.
 func phrase(s string) string {
 	if len(s) > 1 && s[0] >= 'A' && s[0] <= 'Z' && s[1] >= 'a' && s[1] <= 'z' {
 		s = strings.ToLower(s[:1]) + s[1:]
@@ -47,7 +47,7 @@ func phrase(s string) string {
 	return strings.TrimSuffix(s, ".")
 }
 
-// Tables writes them all in Markdown.
+// Tables returns all codes as Markdown tables.
 func Tables() string {
 	var b strings.Builder
 	for _, g := range Groups {

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/OPERATIONS.md anew where it differs")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/OPERATIONS.md")
 
-// page has the tables behind this line, up to its end.
+// The tables run from the line begin to the end of page.
 const (
 	page  = "../../docs/OPERATIONS.md"
 	begin = "<!-- The tables below are made from coded/codes: go test ./coded/codes -rewrite -->\n"
@@ -40,7 +40,7 @@ func TestOperationsPage(t *testing.T) {
 	}
 }
 
-// Each code that the product has is explained once, and no other.
+// Every code that the product uses is explained exactly once, and no unused code is.
 func TestAllCodesAreExplained(t *testing.T) {
 	var known []string
 	for _, g := range Groups {

@@ -3,7 +3,7 @@ package codes
 import "ha/coded"
 
 var notifyCodes = []Code{
-	{coded.CodeNotify, "People cannot be told of what happens (`[notify]`).", "Fix what the text names, then try it on that host: `ha config notify-test`. The agent goes on trying for an hour."},
-	{coded.CodeFailover, "The primary failed and was replaced. Only [notifications](NOTIFY.md) have this code.", "`ha events` says why. See that the former primary is back: `ha status`."},
-	{coded.CodeSwitchover, "The primary was changed because somebody asked for it. Only [notifications](NOTIFY.md) have this code.", ""},
+	{coded.CodeNotify, "Notifications cannot be delivered (`[notify]`).", "Fix the cause given in the message, then test on that host: `ha config notify-test`. The agent retries for an hour."},
+	{coded.CodeFailover, "The primary failed and was replaced. Only [notifications](NOTIFY.md) have this code.", "`ha events` shows why. Check that the former primary has rejoined: `ha status`."},
+	{coded.CodeSwitchover, "The primary was changed on request. Only [notifications](NOTIFY.md) have this code.", ""},
 }

@@ -7,40 +7,40 @@ import (
 	"ha/raftfsm"
 )
 
-// Change is how an epoch came to have its primary.
+// Change describes how the primary of an epoch was chosen.
 type Change struct {
-	Epoch   uint64 `json:"epoch"`             // that began with it
-	Primary string `json:"primary,omitempty"` // empty: nobody was promoted yet
-	Before  string `json:"before,omitempty"`  // the primary until then; empty: there was none, or it is not known
-	Why     string `json:"why,omitempty"`     // the epoch before was closed
-	SeenBy  string `json:"seen_by,omitempty"` // who noticed that, in words
-	Asked   bool   `json:"asked,omitempty"`   // somebody asked for it
-	// Pending: it is under way.
+	Epoch   uint64 `json:"epoch"`             // the new epoch
+	Primary string `json:"primary,omitempty"` // empty if no node was promoted yet
+	Before  string `json:"before,omitempty"`  // the previous primary; empty if none or unknown
+	Why     string `json:"why,omitempty"`     // why the previous epoch was closed
+	SeenBy  string `json:"seen_by,omitempty"` // who detected the failure, as text
+	Asked   bool   `json:"asked,omitempty"`   // an operator requested the change
+	// Pending is true while the change is in progress.
 	Pending bool  `json:"pending,omitempty"`
-	Settled int64 `json:"settled,omitempty"` // when the primary took writes, Unix milliseconds; 0: not yet, or not known
-	// OutageMS is for how long nobody took writes; 0: not known.
+	Settled int64 `json:"settled,omitempty"` // when the primary became writable, in Unix milliseconds; 0 if not yet or unknown
+	// OutageMS is how long no server accepted writes; 0 if unknown.
 	OutageMS int64 `json:"outage_ms,omitempty"`
 	Loss     bool  `json:"loss,omitempty"` // acknowledged rows may have been lost
-	// Ackers acknowledged in the epoch before. Need of them had to answer, or its primary.
+	// Ackers is the ack set of the previous epoch. Need of them had to answer, unless its primary did.
 	Ackers []string `json:"ackers,omitempty"`
 	Need   int      `json:"need,omitempty"`
-	// Seen is what the coordinator saw, Chosen why it took this one. Older agents do not tell.
+	// Seen is what the coordinator saw, and Chosen why it chose Primary. Older agents record neither.
 	Seen   *Seen           `json:"seen,omitempty"`
 	Chosen string          `json:"chosen,omitempty"`
 	Events []raftfsm.Event `json:"events"`
 }
 
-// last is the epoch that began with the last change, also while that is under way.
-func last(s *raftfsm.State) uint64 {
+// lastEpoch returns the epoch that the last change started, or is about to start.
+func lastEpoch(s *raftfsm.State) uint64 {
 	if s.Phase == raftfsm.PhaseRevoke {
 		return s.Epoch + 1
 	}
 	return s.Epoch
 }
 
-// changeTo tells how an epoch began, as far as the state remembers it.
+// changeTo describes how an epoch began, as far as the state still records it.
 func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
-	c := &Change{Epoch: epoch, Events: during(s.Events, epoch)}
+	c := &Change{Epoch: epoch, Events: changeEvents(s.Events, epoch)}
 	known := len(c.Events) > 0
 	var cause raftfsm.Cause
 	var target string // of a switchover
@@ -55,10 +55,10 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 		}
 	}
 	switch {
-	case epoch == 0 || epoch > last(s):
-		return nil, coded.Usage("there was no epoch %d yet", epoch).WithHint("The last one is %d; `ha events` shows them.", last(s))
+	case epoch == 0 || epoch > lastEpoch(s):
+		return nil, coded.Usage("there was no epoch %d yet", epoch).WithHint("The last one is %d; `ha events` shows them.", lastEpoch(s))
 	case !known:
-		return nil, coded.Failed("nobody remembers how epoch %d began", epoch).WithHint("The last 300 events are kept: `ha events -n 300`.")
+		return nil, coded.Failed("there is no record of how epoch %d began", epoch).WithHint("The last 300 events are kept: `ha events -n 300`.")
 	}
 	for _, e := range c.Events {
 		switch e = e.Decoded(); {
@@ -72,28 +72,28 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	}
 	c.before(s.Events)
 	c.SeenBy, c.Asked = seenBy(cause, c.Before), cause == raftfsm.CauseSwitchover || cause == raftfsm.CauseFailover
-	c.Pending = epoch == last(s) && s.Phase != raftfsm.PhaseSettled
-	for _, seen := range read(s.Page(Page).Text) {
+	c.Pending = epoch == lastEpoch(s) && s.Phase != raftfsm.PhaseSettled
+	for _, seen := range decodeRecord(s.Page(Page).Text) {
 		if seen.Epoch == epoch {
 			c.Seen = &seen
 		}
 	}
 	switch {
 	case target != "" && target == c.Primary:
-		c.Chosen = "it was asked for"
+		c.Chosen = "it was the requested target"
 	case c.Seen != nil:
 		c.Chosen = c.Seen.best(c.Primary)
 	}
 	return c, nil
 }
 
-// during gives the events of a change: from the request for it, if there was one, or from the
-// closing of the epoch before, until the new primary was settled or given up.
-func during(events []raftfsm.Event, epoch uint64) []raftfsm.Event {
+// changeEvents returns the events of a change: from its request, or else from the closing of the previous
+// epoch, until the new primary was settled or abandoned.
+func changeEvents(events []raftfsm.Event, epoch uint64) []raftfsm.Event {
 	from := -1
 	for i, e := range events {
 		if e.Kind == raftfsm.CmdRevoke && e.Epoch+1 == epoch {
-			from = i // a switchover may have been given up before
+			from = i // an earlier switchover may have been abandoned
 		}
 	}
 	if from < 0 {
@@ -122,7 +122,7 @@ func during(events []raftfsm.Event, epoch uint64) []raftfsm.Event {
 	return slices.Clone(events[from:to])
 }
 
-// before takes from the events until the closing who the primary was and who acknowledged.
+// before sets the previous primary and ack set from the events that precede the closing.
 func (c *Change) before(events []raftfsm.Event) {
 	closing := slices.IndexFunc(c.Events, func(e raftfsm.Event) bool { return e.Kind == raftfsm.CmdRevoke })
 	if closing < 0 {
@@ -143,7 +143,7 @@ func (c *Change) before(events []raftfsm.Event) {
 	}
 }
 
-// seenBy says who noticed what is wrong with a primary.
+// seenBy returns who detected the primary's failure.
 func seenBy(cause raftfsm.Cause, primary string) string {
 	switch cause {
 	case raftfsm.CauseCrash, raftfsm.CauseAnswered, raftfsm.CauseDisk, raftfsm.CauseFenced:

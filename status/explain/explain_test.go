@@ -91,7 +91,7 @@ func TestChange(t *testing.T) {
 			p.do(ask)
 			p.promoted("switchover to n2", "b", 1, "a", "c")
 		}, 2, Change{Epoch: 2, Primary: "n2", Before: "n1", Why: "switchover to n2", Asked: true, Settled: 14000, OutageMS: 143,
-			Ackers: []string{"n2", "n3"}, Need: 2, Chosen: "it was asked for"}, "request revoke promote settle"},
+			Ackers: []string{"n2", "n3"}, Need: 2, Chosen: "it was the requested target"}, "request revoke promote settle"},
 		{"an older one", func(p *past) {
 			p.promoted("mysqld of n1 is gone", "b", 1, "a", "c")
 			p.promoted("the disk of n2 is not well (HA-DISK-FULL)", "a", 1, "b", "c")
@@ -146,7 +146,7 @@ func TestUnfitReplicaIsNoRival(t *testing.T) {
 		Answer: &raftfsm.Answer{OK: true, Running: true, Executed: p.State.Floor}}}
 	differs := &raftfsm.Report{Problems: []raftfsm.Problem{{Code: coded.CodeUnverified, Text: "shop.o differs"}}}
 	seen := See(&p.State, &raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Orders: sealed}, {ID: "c", Orders: sealed, Report: differs}}})
-	if got := seen.best("n2"); got != "no other that answered was fit for it" {
+	if got := seen.best("n2"); got != "no other node that answered could be promoted" {
 		t.Errorf("why n2: %s", got)
 	}
 	if got := seen.Nodes[1].Barred; got != "it may lack rows: shop.o differs" {
@@ -165,13 +165,13 @@ func TestSeen(t *testing.T) {
 		third  func(o *raftfsm.OrderView, m *raftfsm.Member)
 		chosen string
 	}{
-		{"both have all", func(*raftfsm.OrderView, *raftfsm.Member) {}, "n3 would have done as well"},
+		{"both have all", func(*raftfsm.OrderView, *raftfsm.Member) {}, "n3 was an equally good choice"},
 		{"one lacks rows", func(o *raftfsm.OrderView, _ *raftfsm.Member) { *o = answer("c", "1-7", "1-8") }, "it had received the most"},
 		{"one has more to apply", func(o *raftfsm.OrderView, _ *raftfsm.Member) { *o = answer("c", "1-2", "1-10") }, "it had applied the most"},
-		{"one may not", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.NoPromote = true }, "no other that answered was fit for it"},
-		{"one is preferred less", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.Priority = -1 }, "of those with every row it has the highest priority"},
-		{"one is silent", func(o *raftfsm.OrderView, _ *raftfsm.Member) { o.Answer = nil }, "nobody else answered"},
-		{"the order was another epoch's", func(o *raftfsm.OrderView, _ *raftfsm.Member) { o.Order.Token.Epoch = 0 }, "nobody else answered"},
+		{"one may not", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.NoPromote = true }, "no other node that answered could be promoted"},
+		{"one is preferred less", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.Priority = -1 }, "among the nodes with every row, it has the highest priority"},
+		{"one is silent", func(o *raftfsm.OrderView, _ *raftfsm.Member) { o.Answer = nil }, "no other node answered"},
+		{"the order was another epoch's", func(o *raftfsm.OrderView, _ *raftfsm.Member) { o.Order.Token.Epoch = 0 }, "no other node answered"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := reigned(t)
@@ -205,7 +205,7 @@ func TestPageIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if all := read(page); len(all) < maxSeen/2 || len(all) > maxSeen || all[len(all)-1].Epoch != 50 || len(page) > raftfsm.MaxPage {
+	if all := decodeRecord(page); len(all) < maxSeen/2 || len(all) > maxSeen || all[len(all)-1].Epoch != 50 || len(page) > raftfsm.MaxPage {
 		t.Errorf("%d changes in %d bytes", len(all), len(page))
 	}
 }

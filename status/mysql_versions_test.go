@@ -12,9 +12,9 @@ func TestStatusOfAnUpgradeOfMySQL(t *testing.T) {
 	for versions, want := range map[[3]string]string{ // of the primary n1, and of n2 and n3
 		{"8.0.33", "8.0.33", "8.0.33"}: "",
 		{"8.0.33", "8.0.40", ""}:       "",
-		{"8.0.33", "8.4.2", "8.0.33"}:  "upgrade n3, one after the other; n1 is the last",
+		{"8.0.33", "8.4.2", "8.0.33"}:  "upgrade n3, one at a time; upgrade n1 last",
 		{"8.0.33", "8.4.2", "8.4.2"}:   "ha switchover, then upgrade n1",
-		{"8.4.2", "8.4.2", "8.0.33"}:   "upgrade n3 now: a server does not understand all that a newer one sends it",
+		{"8.4.2", "8.4.2", "8.0.33"}:   "upgrade n3 now: replication from a newer source to an older replica can fail",
 	} {
 		st := statusOf(func(in *Input) {
 			for i, id := range []raftfsm.NodeID{"a1", "a2", "a3"} {

@@ -9,31 +9,31 @@ import (
 	"ha/status"
 )
 
-// Ahead is what would follow if the primary failed at this moment.
+// Ahead is what would happen if the primary failed now.
 type Ahead struct {
-	Primary string `json:"primary"` // empty: nobody takes writes
-	// Elsewhere says that a server outside the cluster takes the writes.
+	Primary string `json:"primary"` // empty if no server accepts writes
+	// Elsewhere is true if an external source accepts the writes.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 	// Doing is what the coordinator does or waits for.
 	Doing string `json:"doing,omitempty"`
-	// Mysqld is what would follow if its mysqld died, Host if its whole host did.
+	// Mysqld is the outcome if the primary's mysqld failed, and Host if its whole host did.
 	Mysqld Outlook `json:"mysqld_dies"`
 	Host   Outlook `json:"host_dies"`
-	// HangWait is for how many seconds a mysqld that hangs would be left alone, as it took over
-	// only a moment ago (cool_down).
+	// HangWait is how many more seconds a hung mysqld would be tolerated, because it was promoted
+	// only recently (cool_down).
 	HangWait float64     `json:"hang_wait_seconds,omitempty"`
 	Nodes    []Candidate `json:"nodes"`
-	// Issues are why nobody takes writes now.
+	// Issues are the reasons why no server accepts writes.
 	Issues []api.Issue `json:"issues,omitempty"`
 }
 
-// Outlook says who would take over, or why nobody would.
+// Outlook describes which node would take over, or why none would.
 type Outlook = api.Outlook
 
 // Candidate is a node with a mysqld that is not the primary.
 type Candidate struct {
 	Name  string   `json:"name"`
-	After *float64 `json:"after_seconds"` // to become the primary; null: it could not, and Not says why
+	After *float64 `json:"after_seconds"` // time to promote; null if impossible, with the reason in Not
 	Not   string   `json:"not,omitempty"`
 }
 
@@ -57,13 +57,13 @@ func ahead(s *raftfsm.State, st api.Status, now time.Time) Ahead {
 	}
 	a.Mysqld, a.Host = *verdict.MysqldDies, *verdict.HostDies
 	if promoted := settled(s); len(s.History) > 1 && !promoted.IsZero() {
-		since := max(0, now.Sub(promoted)) // by another host's clock
+		since := max(0, now.Sub(promoted)) // promoted comes from another host's clock
 		a.HangWait = max(0, s.Policy.CoolDown-since).Seconds()
 	}
 	return a
 }
 
-// settled is when the present primary took over; zero: not known.
+// settled returns when the current primary took over, or the zero time if unknown.
 func settled(s *raftfsm.State) time.Time {
 	for _, e := range slices.Backward(s.Events) {
 		if e.Kind == raftfsm.CmdSettle && e.Epoch == s.Epoch && e.At != 0 {

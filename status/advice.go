@@ -8,19 +8,19 @@ import (
 )
 
 const (
-	// phasePatience is how long a change of the primary may take while nothing is seen to move.
-	phasePatience = 20 * time.Second
-	// attachPatience is how long an acker may take to connect.
-	attachPatience = 10 * time.Second
-	// startPatience is how long mysqld may start before its error log is worth a look.
-	startPatience = time.Minute
+	// phaseStallTimeout is how long a change of the primary may go without visible progress.
+	phaseStallTimeout = 20 * time.Second
+	// attachTimeout is how long an acker may take to connect.
+	attachTimeout = 10 * time.Second
+	// slowStartThreshold is how long mysqld may take to start before the advice points to its error log.
+	slowStartThreshold = time.Minute
 )
 
 // advice is the next step for an issue.
 type advice struct {
 	text    string
-	wait    bool // it is to wait
-	rebuild bool // it announces or recommends a rebuild of the node
+	wait    bool // the advice is to wait
+	rebuild bool // the advice announces or recommends a rebuild of the node
 }
 
 func waitAdvice(text string) advice { return advice{text: text, wait: true} }
@@ -41,7 +41,7 @@ func (b *statusBuilder) review(code, node string, next advice) advice {
 		case commitsWait:
 			return advice{text: "no rebuild begins while " + why + ": `ha config set availability=available` until " + m.Name + " is rebuilt, then set it back"}
 		case why != "":
-			return advice{text: "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild begins by itself: " + why}
+			return advice{text: "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild starts automatically: " + why}
 		}
 	}
 	if !next.wait {
@@ -84,7 +84,7 @@ func (b *statusBuilder) changeStalled() string {
 		switch {
 		case applies && n.Standing >= raftfsm.StandsAfter:
 			standing = "see SHOW PROCESSLIST on " + m.Name + ": it has applied nothing for " + seconds(n.Standing) +
-				". End a session that blocks its applier; let a large transaction finish"
+				". Kill any session that blocks its applier; let a large transaction finish"
 		case applies, n.Report.Mysqld == raftfsm.MysqldStarting && n.Report.DecodedStartError() == nil:
 			return ""
 		}
@@ -92,7 +92,7 @@ func (b *statusBuilder) changeStalled() string {
 	switch {
 	case standing != "" && b.View.PhaseAge >= raftfsm.StandsAfter:
 		return standing
-	case b.View.PhaseAge >= phasePatience:
+	case b.View.PhaseAge >= phaseStallTimeout:
 		return "see the issues of the nodes and the log of the agent on " + b.name(b.Leader) + ": this step has taken " + seconds(b.View.PhaseAge) + Colon(b.Doing)
 	}
 	return ""
@@ -104,7 +104,7 @@ func (b *statusBuilder) impasseAdvice() string {
 	if b.impasse.Heir == "" {
 		return b.impasse.Do
 	}
-	return b.impasse.Do + "; `ha failover --allow-data-loss --dry-run` says what going on with " + b.name(b.impasse.Heir) + " would lose"
+	return b.impasse.Do + "; `ha failover --allow-data-loss --dry-run` shows what a failover to " + b.name(b.impasse.Heir) + " would lose"
 }
 
 // nodeStalled returns what to do if the issue of a node will not go away by waiting.
@@ -115,13 +115,13 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 	}
 	switch code {
 	case coded.CodeMysqldStarting:
-		if n.Report.HungFor >= startPatience {
-			return "see mysqld's error log on " + m.Name + ": it shows how far the start has come"
+		if n.Report.HungFor >= slowStartThreshold {
+			return "see mysqld's error log on " + m.Name + ": it shows the progress of the startup"
 		}
 		return ""
 	case coded.CodeJoining, coded.CodeLeaving, coded.CodeNotAcking, coded.CodeNotReplicating, coded.CodeErrant, coded.CodeRebuild, coded.CodeGTIDReset:
 	default:
-		return "" // the coordinator has no part in it
+		return "" // the coordinator does not resolve this issue
 	}
 	_, copying := b.State.Rebuild(m.ID)
 	_, acker := b.State.Acker(m.ID)
@@ -131,9 +131,9 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 	case failing != "":
 		return "see the log of the agent on " + m.Name + ": " + failing
 	case (code == coded.CodeErrant || code == coded.CodeRebuild || code == coded.CodeGTIDReset) && !copying && b.View.Subject == m.ID:
-		return "see why no copy has begun: " + b.Doing
+		return "see why no rebuild has started: " + b.Doing
 	case code != coded.CodeNotAcking:
-	case acker && n.Detached >= attachPatience:
+	case acker && n.Detached >= attachTimeout:
 		return "see the log of the agent on " + m.Name + ", and whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)
 	case !acker && n.Standing >= raftfsm.StandsAfter:
 		return "see SHOW PROCESSLIST on " + m.Name + ": it does not catch up"

@@ -10,8 +10,8 @@ import (
 	"ha/raftfsm"
 )
 
-// seriesIssue names the servers that are of an older series than others, and what comes next:
-// the replicas one after the other, then the role, then the former primary.
+// seriesIssue reports servers that run an older MySQL series than others, with the next upgrade
+// step: the replicas one at a time, then a switchover, then the former primary.
 func (b *statusBuilder) seriesIssue() {
 	runs := map[string][]string{} // names by version
 	var versions []string
@@ -33,11 +33,11 @@ func (b *statusBuilder) seriesIssue() {
 		return
 	}
 	newest := versions[len(versions)-1]
-	var says, older []string
+	var groups, older []string
 	primaryIsOlder := false
 	for _, v := range versions {
 		slices.Sort(runs[v])
-		says = append(says, fmt.Sprintf("%s on %s", v, strings.Join(runs[v], ", ")))
+		groups = append(groups, fmt.Sprintf("%s on %s", v, strings.Join(runs[v], ", ")))
 		if raftfsm.CompareVersions(v, newest) == 0 {
 			continue
 		}
@@ -53,11 +53,11 @@ func (b *statusBuilder) seriesIssue() {
 	switch {
 	case !primaryIsOlder:
 		severity = api.Warning
-		next = "upgrade " + strings.Join(older, ", ") + " now: a server does not understand all that a newer one sends it"
+		next = "upgrade " + strings.Join(older, ", ") + " now: replication from a newer source to an older replica can fail"
 	case len(older) > 0:
-		next = fmt.Sprintf("upgrade %s, one after the other; %s is the last", strings.Join(older, ", "), b.primary.Name)
+		next = fmt.Sprintf("upgrade %s, one at a time; upgrade %s last", strings.Join(older, ", "), b.primary.Name)
 	default:
 		next = "ha switchover, then upgrade " + b.primary.Name
 	}
-	b.issue(severity, coded.CodeMixedMySQL, "", next, "MySQL runs in several series: %s", strings.Join(says, "; "))
+	b.issue(severity, coded.CodeMixedMySQL, "", next, "the servers run different MySQL series: %s", strings.Join(groups, "; "))
 }

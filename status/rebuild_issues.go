@@ -9,13 +9,13 @@ import (
 
 func (b *statusBuilder) rebuildIssue(m raftfsm.Member, lease raftfsm.Rebuild, r *raftfsm.RebuildReport) {
 	b.degraded = true
-	text := m.Name + " is being copied again"
+	text := m.Name + " is being rebuilt"
 	if lease.Donor != "" {
 		text += " from " + b.name(lease.Donor)
 	}
 	text += Colon(lease.Why)
 	if r != nil && r.Err != "" {
-		b.advisedIssue(api.Warning, coded.CodeRebuild, m.Name, waitAdvice("wait: it is tried again; if it fails again, see the log of its agent"), "%s; it failed: %s", text, r.Err)
+		b.advisedIssue(api.Warning, coded.CodeRebuild, m.Name, waitAdvice("wait: the rebuild is retried; if it fails again, see the log of its agent"), "%s; it failed: %s", text, r.Err)
 		return
 	}
 	if r != nil && !r.Done {
@@ -40,33 +40,33 @@ func rebuildPercent(r *raftfsm.RebuildReport) *int64 {
 	return &percent
 }
 
-// copyIssues are about rebuilds that are wanted, were given up, or left too much.
-func (b *statusBuilder) copyIssues(m raftfsm.Member, r *raftfsm.Report) {
+// rebuildBacklogIssues reports pending and suspended rebuilds, and old data left by earlier ones.
+func (b *statusBuilder) rebuildBacklogIssues(m raftfsm.Member, r *raftfsm.Report) {
 	if w, ok := b.State.RebuildRequest(m.ID); ok {
 		if _, leased := b.State.Rebuild(m.ID); !leased {
-			b.issue(api.Info, coded.CodeRebuild, m.Name, "", "%s is waiting to be rebuilt%s%s", m.Name, by(w.By), Colon(w.Err))
+			b.issue(api.Info, coded.CodeRebuild, m.Name, "", "%s is waiting to be rebuilt%s%s", m.Name, requestedBy(w.By), Colon(w.Err))
 		}
 	}
 	_, requested := b.State.RebuildRequest(m.ID)
 	_, leased := b.State.Rebuild(m.ID)
 	if _, acker := b.State.Acker(m.ID); !requested && !leased && !acker {
 		if why := raftfsm.CopyPause(&b.State, b.View, m.ID); why != "" {
-			b.issue(api.Warning, coded.CodeRebuild, m.Name, "see the log of its agent, or begin at once: ha rebuild --node "+m.Name+" --from best", "%s is not copied again: %s", m.Name, why)
+			b.issue(api.Warning, coded.CodeRebuild, m.Name, "see the log of its agent, or start one now: ha rebuild --node "+m.Name+" --from best", "%s is not being rebuilt: %s", m.Name, why)
 		}
 	}
 	if r.OldWhy != "" {
 		b.issue(api.Info, coded.CodeOldData, m.Name, "",
-			"old data of %s are kept: %s", m.Name, r.OldWhy)
+			"old data of %s is kept: %s", m.Name, r.OldWhy)
 	}
 	if r.OldData > 0 && r.DiskFree > 0 && r.DiskFree < max(r.OldData, r.DataSize/4) {
 		b.issue(api.Warning, coded.CodeOldData, m.Name, "",
-			"old data beside those of %s take %s, and %s are free", m.Name, size.Text(r.OldData), size.Text(r.DiskFree))
+			"old data of %s uses %s, and only %s is free", m.Name, size.Text(r.OldData), size.Text(r.DiskFree))
 	}
 }
 
-func by(who string) string {
+func requestedBy(who string) string {
 	if who == "" {
 		return ""
 	}
-	return ", asked for by " + who
+	return ", requested by " + who
 }

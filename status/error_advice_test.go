@@ -14,18 +14,18 @@ func TestStartErrors(t *testing.T) {
 	const exited = "start mysqld: mysqld exited: "
 	tests := []struct{ err, text, next string }{
 		{exited + "[MY-000067] [Server] unknown variable 'expire_logs_days=7'.; [MY-010119] [Server] Aborting",
-			"mysqld of n3 does not start: [MY-000067] [Server] unknown variable 'expire_logs_days=7'.", "take expire_logs_days out of"},
-		{exited + "[MY-000068] [Server] unknown option '--skip-grant'.", "unknown option", "take skip-grant out of"},
-		{exited + "Could not open required defaults file: /etc/my.cnf; Fatal error in defaults handling. Program aborted!", "/etc/my.cnf", "put /etc/my.cnf there"},
+			"mysqld of n3 does not start: [MY-000067] [Server] unknown variable 'expire_logs_days=7'.", "remove expire_logs_days from"},
+		{exited + "[MY-000068] [Server] unknown option '--skip-grant'.", "unknown option", "remove skip-grant from"},
+		{exited + "Could not open required defaults file: /etc/my.cnf; Fatal error in defaults handling. Program aborted!", "/etc/my.cnf", "create /etc/my.cnf"},
 		{exited + "[MY-010262] [Server] Can't start server: Bind on TCP/IP port: Address already in use; [MY-010257] [Server] Do you already have another mysqld server running on port: 3306 ?", "Bind on", "ss -ltnp"},
 		{exited + "[MY-010273] [Server] Could not create unix socket lock file /run/mysqld/mysqld.sock.lock.; [MY-010268] [Server] Unable to setup unix socket lock file.", "lock file", "directory of mysql.socket"},
 		{exited + "[MY-012574] [InnoDB] Unable to lock ./ibdata1 error: 11", "ibdata1", "another mysqld runs"},
 		{exited + "[MY-013171] [InnoDB] Cannot boot server version 80042 on data directory built by version 90704. Downgrade is not supported", "Downgrade", "install a mysqld"},
 		{exited + "[MY-012592] [InnoDB] Operating system error number 13 in a file operation.", "13", "to the user that mysqld runs as"},
-		{exited + "[MY-012592] [InnoDB] Operating system error number 28 in a file operation.", "28", "make room"},
+		{exited + "[MY-012592] [InnoDB] Operating system error number 28 in a file operation.", "28", "free up space"},
 		{exited + "[MY-012592] [InnoDB] Operating system error number 2 in a file operation.", "number 2 ", "mount its file system"},
 		{exited + "[MY-010119] [Server] Aborting", "[MY-010119] [Server] Aborting", "error log on n3"},
-		{"initialise /srv/mysql: exit status 1: [MY-000067] [Server] unknown variable 'a=1'.", "initialise /srv/mysql", "take a out of"},
+		{"initialise /srv/mysql: exit status 1: [MY-000067] [Server] unknown variable 'a=1'.", "initialise /srv/mysql", "remove a from"},
 	}
 	for _, tt := range tests {
 		for _, state := range []raftfsm.MysqldState{raftfsm.MysqldDown, raftfsm.MysqldStarting} {
@@ -68,13 +68,13 @@ func TestReplicationAdvice(t *testing.T) {
 		{io: "Got fatal error 1236 from source when reading data from binary log: 'Cannot replicate because the source purged required binary logs.'", next: "n1 has purged"},
 		{io: connecting + "Access denied for user 'ha_r_a3'@'10.0.0.3' (using password: YES)", next: "new password"},
 		{io: connecting + "Access denied for user 'ha_r_a3'@'10.0.0.3'. Account is locked.", next: "ACCOUNT UNLOCK"},
-		{io: connecting + "SSL connection error: SSL is required but the server doesn't support it", next: "TLS of both"},
-		{io: connecting + "Authentication plugin 'caching_sha2_password' reported error: Authentication requires secure connection.", next: "TLS of both"},
+		{io: connecting + "SSL connection error: SSL is required but the server doesn't support it", next: "TLS settings of both"},
+		{io: connecting + "Authentication plugin 'caching_sha2_password' reported error: Authentication requires secure connection.", next: "TLS settings of both"},
 		{io: connecting + "User ha_r_a3 already has more than 'max_user_connections' active connections", next: "max_user_connections on n1"},
-		{io: "Relay log write failure: could not queue event from source; File '/srv/relay/relay-bin.000007' not found (OS errno 2 - No such file or directory)", next: "directory of its relay logs"},
-		{sql: "1032 Could not execute Delete_rows event on table app.t; Can't find record in 't', Error_code: 1032; handler error HA_ERR_KEY_NOT_FOUND", next: "differ from the primary's"},
-		{sql: "13146 Column 1 of table 'app.t' cannot be converted from type 'bigint' to type 'int'", next: "another definition on n3"},
-		{sql: "1114 The table 't' is full", next: "make room"},
+		{io: "Relay log write failure: could not queue event from source; File '/srv/relay/relay-bin.000007' not found (OS errno 2 - No such file or directory)", next: "relay log directory"},
+		{sql: "1032 Could not execute Delete_rows event on table app.t; Can't find record in 't', Error_code: 1032; handler error HA_ERR_KEY_NOT_FOUND", next: "differs from the primary's"},
+		{sql: "13146 Column 1 of table 'app.t' cannot be converted from type 'bigint' to type 'int'", next: "different definition on n3"},
+		{sql: "1114 The table 't' is full", next: "free up space"},
 		{sql: "something new", next: "error log on n3"},
 	} {
 		st := statusOf(func(in *Input) {

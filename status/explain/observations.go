@@ -8,43 +8,43 @@ import (
 	"ha/raftfsm"
 )
 
-// Page is where agents keep what the coordinators of the last changes saw.
+// Page is the key of the shared record that holds the coordinators' observations of recent changes.
 const Page = "changes"
 
-// maxSeen is how many changes that page has.
+// maxSeen is the maximum number of changes in that record.
 const maxSeen = 20
 
 // Seen is what the coordinator saw while an epoch was closed and the next primary chosen.
 type Seen struct {
-	Epoch       uint64 `json:"epoch"` // that began then
+	Epoch       uint64 `json:"epoch"` // the new epoch
 	Coordinator string `json:"coordinator"`
 	Nodes       []Said `json:"nodes"`
 }
 
-// Said is what one node said of its data when it had stopped acknowledging.
+// Said is what one node reported about its data after it was sealed.
 type Said struct {
 	Name     string `json:"name"`
 	Acker    bool   `json:"acker"`
 	Answered bool   `json:"answered"`
-	// Lacked are the transactions of the next primary that it did not have, ToApply those
-	// that it had received and not applied.
+	// Lacked counts the next primary's transactions that the node did not have, and ToApply those
+	// that it had received but not applied.
 	Lacked  uint64 `json:"lacked"`
 	ToApply uint64 `json:"to_apply"`
 	Down    bool   `json:"mysqld_down"`
-	// Error is why it did not answer, or what its applier stood on.
+	// Error is the reason why the node did not answer, or its applier error.
 	Error    string `json:"error,omitempty"`
 	Priority int    `json:"priority"`
-	// Barred says why it may not become the primary, or only if no other can.
+	// Barred is the reason why the node cannot be promoted, or only as a last resort.
 	Barred string `json:"barred,omitempty"`
 }
 
-// See gives what this coordinator saw of the change that the present epoch began with.
+// See returns this coordinator's observations of the change that started the current epoch.
 func See(s *raftfsm.State, v *raftfsm.View) Seen {
 	seen := Seen{Epoch: s.Epoch, Coordinator: s.Name(v.Self), Nodes: []Said{}}
 	for _, m := range s.DataMembers() {
 		for _, o := range v.Node(m.ID).Orders {
 			if o.Order.Op == raftfsm.OpSeal && o.Order.Token.Epoch+1 == s.Epoch {
-				seen.Nodes = append(seen.Nodes, said(s, v, m, o))
+				seen.Nodes = append(seen.Nodes, observeNode(s, v, m, o))
 			}
 		}
 	}
@@ -52,7 +52,7 @@ func See(s *raftfsm.State, v *raftfsm.View) Seen {
 	return seen
 }
 
-func said(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.OrderView) Said {
+func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.OrderView) Said {
 	n := Said{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, Barred: barred(s, v, m)}
 	a := o.Answer
 	switch {
@@ -72,7 +72,7 @@ func barred(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) string {
 	case m.Maintained():
 		return "it is under maintenance"
 	case m.Leaving:
-		return "it is to leave"
+		return "it is leaving the cluster"
 	case m.NoPromote:
 		return "it is configured not to be promoted"
 	}
@@ -82,9 +82,9 @@ func barred(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) string {
 	return ""
 }
 
-// Add gives the text of the page with one more change.
+// Add returns the text of the shared record with one change appended.
 func Add(page string, seen Seen) (string, error) {
-	all := slices.DeleteFunc(read(page), func(s Seen) bool { return s.Epoch >= seen.Epoch })
+	all := slices.DeleteFunc(decodeRecord(page), func(s Seen) bool { return s.Epoch >= seen.Epoch })
 	for all = append(all, seen); ; all = all[1:] {
 		text, err := json.Marshal(all)
 		if err != nil || len(all) <= maxSeen && len(text) <= raftfsm.MaxPage {
@@ -93,15 +93,15 @@ func Add(page string, seen Seen) (string, error) {
 	}
 }
 
-// read gives nothing for a page that another release has written in another way.
-func read(page string) (all []Seen) {
+// decodeRecord decodes the shared record. It returns nil if another release wrote a different format.
+func decodeRecord(page string) (all []Seen) {
 	if json.Unmarshal([]byte(page), &all) != nil {
 		return nil
 	}
 	return all
 }
 
-// best says why that one was preferred to the others that had answered.
+// best returns the reason why the named node was preferred to the others that answered.
 func (s *Seen) best(name string) string {
 	i := slices.IndexFunc(s.Nodes, func(n Said) bool { return n.Name == name })
 	if i < 0 || !s.Nodes[i].Answered {
@@ -122,15 +122,15 @@ func (s *Seen) best(name string) string {
 	slices.SortStableFunc(rivals, func(a, b Said) int { return b.Priority - a.Priority })
 	switch {
 	case answered == 0:
-		return "nobody else answered"
+		return "no other node answered"
 	case len(rivals) == 0 && lacked:
 		return "it had received the most"
 	case len(rivals) == 0:
-		return "no other that answered was fit for it"
+		return "no other node that answered could be promoted"
 	case rivals[0].ToApply > chosen.ToApply:
 		return "it had applied the most"
 	case rivals[0].Priority < chosen.Priority:
-		return "of those with every row it has the highest priority"
+		return "among the nodes with every row, it has the highest priority"
 	}
-	return rivals[0].Name + " would have done as well"
+	return rivals[0].Name + " was an equally good choice"
 }

@@ -1,0 +1,85 @@
+package status
+
+import (
+	"strings"
+
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+// adviceFor returns the advice for a class of errors. Its text may name the node as NODE, the
+// primary as SOURCE, and the subject of the error as SUBJECT.
+func (b *statusBuilder) adviceFor(table map[raftfsm.ErrorClass]advice, class raftfsm.ErrorClass, node, subject string) advice {
+	a, known := table[class]
+	if !known {
+		a = table[raftfsm.ClassOther]
+	}
+	a.text = strings.NewReplacer("NODE", node, "SOURCE", b.primary.Name, "SUBJECT", subject).Replace(a.text)
+	return a
+}
+
+// startAdvice is for a mysqld that does not start. Its agent keeps trying.
+var startAdvice = map[raftfsm.ErrorClass]advice{
+	raftfsm.ClassUnknownOption:  {text: "remove SUBJECT from the my.cnf of NODE, or from mysql.options in its ha.toml: this mysqld does not know it"},
+	raftfsm.ClassBadOption:      {text: "correct the option in the my.cnf of NODE, or in mysql.options of its ha.toml"},
+	raftfsm.ClassNoDefaultsFile: {text: "create SUBJECT, or correct mysql.defaults_file in the ha.toml of NODE"},
+	raftfsm.ClassDiskFull:       {text: "free up space on the file system of mysql.data_dir on NODE"},
+	raftfsm.ClassDataInUse:      {text: "another mysqld runs on the data or the socket of NODE: stop it, and keep systemd from starting it (systemctl disable mysql)"},
+	raftfsm.ClassPortInUse:      {text: "another program uses mysqld's port on NODE (`ss -ltnp` shows which): stop it, or change one of the ports"},
+	raftfsm.ClassSocket:         {text: "the directory of mysql.socket on NODE must exist and belong to the user that mysqld runs as; or set another socket in its ha.toml"},
+	raftfsm.ClassPermission:     {text: "chown the file or directory named in the error on NODE to the user that mysqld runs as"},
+	raftfsm.ClassNoFile:         {text: "create the file or directory named in the error on NODE, or mount its file system, and chown it to the user that mysqld runs as"},
+	raftfsm.ClassMemory:         {text: "reduce innodb_buffer_pool_size on NODE, or add memory to the host"},
+	raftfsm.ClassDataVersion:    {rebuild: true, text: "install a mysqld on NODE that can read its data (the version that wrote it, or the next one), or rebuild the node: ha rebuild --node NODE --from best"},
+	raftfsm.ClassKeyring:        {text: "restore the keyring on NODE: the data cannot be read without it"},
+	raftfsm.ClassNoLibrary:      {text: "install the plugin or library named in the error on NODE, or remove it from my.cnf"},
+	raftfsm.ClassTimeout:        {wait: true, text: "wait: the start is retried; mysqld's error log on NODE shows its progress, and mysql.start_timeout in ha.toml sets the time limit"},
+	raftfsm.ClassOther:          {rebuild: true, text: "see mysqld's error log on NODE, or rebuild the node: ha rebuild --node NODE --from best"},
+}
+
+// receiveAdvice is for a replica whose I/O thread is stopped.
+var receiveAdvice = map[raftfsm.ErrorClass]advice{
+	raftfsm.ClassPurged:             {rebuild: true, text: "it is rebuilt automatically, because SOURCE has purged binary logs that it needs; if no rebuild starts: ha rebuild --node NODE --from best"},
+	raftfsm.ClassAheadOfSource:      {rebuild: true, text: "it is rebuilt automatically; if no rebuild starts: ha rebuild --node NODE --from best"},
+	raftfsm.ClassPasswordExpired:    {text: "on SOURCE: ALTER USER ... PASSWORD EXPIRE NEVER for the replication account (default_password_lifetime must not apply to it)"},
+	raftfsm.ClassAccountLocked:      {wait: true, text: "wait: SOURCE unlocks the account; if this persists, run ALTER USER ... ACCOUNT UNLOCK there"},
+	raftfsm.ClassTooManyConnections: {text: "raise max_connections or max_user_connections on SOURCE, or close connections there"},
+	raftfsm.ClassTLS:                {text: "check the TLS settings of both servers (SHOW VARIABLES LIKE 'ssl%'; tls_version, dates and names of the certificates): SOURCE must support TLS"},
+	raftfsm.ClassLoginDenied:        {wait: true, text: "wait: the coordinator sets a new password; if this persists, find out what changes accounts on SOURCE"},
+	raftfsm.ClassHostBlocked:        {text: "TRUNCATE performance_schema.host_cache on SOURCE"},
+	raftfsm.ClassPacketSize:         {text: "raise replica_max_allowed_packet on NODE and max_allowed_packet on SOURCE"},
+	raftfsm.ClassDiskFull:           {text: "free up space on the file system of mysql.data_dir on NODE"},
+	raftfsm.ClassNoFile:             {text: "check that the relay log directory exists on NODE and belongs to the user that mysqld runs as"},
+	raftfsm.ClassDuplicateID:        {text: "give each server a unique server_id and server_uuid (remove auto.cnf of a copied data directory)"},
+	raftfsm.ClassRefused:            {rebuild: true, text: "if the binary logs of SOURCE lack transactions that the replica needs, it is rebuilt automatically; if no rebuild starts: ha rebuild --node NODE --from best"},
+	raftfsm.ClassOther:              {text: "check the network between NODE and SOURCE"},
+}
+
+// applyAdvice is for a replica whose applier has stopped with an error.
+var applyAdvice = map[raftfsm.ErrorClass]advice{
+	raftfsm.ClassDataDiffer:        {rebuild: true, text: "the data of NODE differs from the primary's: it was changed there, or loaded without binary logging. Rebuild the node: ha rebuild --node NODE --from best"},
+	raftfsm.ClassDefinitionDiffers: {rebuild: true, text: "the table has a different definition on NODE: change it to match the primary, or rebuild the node: ha rebuild --node NODE --from best"},
+	raftfsm.ClassDiskFull:          {text: "free up space on the file system of mysql.data_dir on NODE"},
+	raftfsm.ClassLockWait:          {text: "kill the sessions on NODE that hold the table's locks: the transaction is retried"},
+	raftfsm.ClassNoFeature:         {text: "NODE lacks what the primary has (a plugin, an engine, a character set): install it there"},
+	raftfsm.ClassOther:             {text: "see mysqld's error log on NODE"},
+}
+
+// fillRemedies holds the advice for an empty member that cannot be cloned, by the code of the
+// cause. The member is cloned automatically once the cause is fixed.
+var fillRemedies = map[string]string{
+	coded.CodeNotCloned: "convert these tables to InnoDB (ALTER TABLE … ENGINE=InnoDB on SOURCE), or install xtrabackup on SOURCE and NODE",
+	coded.CodeNoEngine:  "load the plugin named in the error, or install xtrabackup on SOURCE and NODE",
+	coded.CodeVersion:   "install the MySQL version of SOURCE on NODE",
+	coded.CodeNoSpace:   "free up space on the file system of mysql.data_dir on NODE",
+	coded.CodePlace:     "give mysqld of NODE a data directory that can be renamed and that holds all its files",
+}
+
+// fillAdvice returns the advice for an empty member that cannot be cloned.
+func fillAdvice(code, node, source string) string {
+	text, known := fillRemedies[code]
+	if !known {
+		text = "`ha rebuild --node NODE --from best --dry-run` shows why each donor is rejected"
+	}
+	return strings.NewReplacer("NODE", node, "SOURCE", source).Replace(text)
+}
