@@ -1,5 +1,4 @@
-// Package api is what agents and clients say to each other over HTTP: the
-// paths, the documents, and the client.
+// Package api defines the HTTP API between agents and clients: paths, messages and the client.
 package api
 
 import (
@@ -10,18 +9,18 @@ import (
 	"ha/raftfsm"
 )
 
-// Health is one word for the state of a cluster.
+// Health is the overall state of a cluster.
 type Health string
 
-// The healths, worst last. The exit code of `ha status` follows.
+// Health values, worst last. They determine the exit code of `ha status`.
 const (
 	HealthOK        Health = "ok"
 	HealthDegraded  Health = "degraded"   // a member is down or does not replicate, or the loss of the primary's host would not be survived
-	HealthNoPrimary Health = "no_primary" // nobody takes writes
-	HealthNoQuorum  Health = "no_quorum"  // no majority of agents: nothing can be decided
+	HealthNoPrimary Health = "no_primary" // no server accepts writes
+	HealthNoQuorum  Health = "no_quorum"  // no majority of agents, so the cluster cannot make changes
 )
 
-// ExitCode is what `ha status` exits with.
+// ExitCode returns the exit code of `ha status`.
 func (h Health) ExitCode() int {
 	switch h {
 	case HealthOK:
@@ -36,7 +35,7 @@ func (h Health) ExitCode() int {
 	return coded.ExitFailed
 }
 
-// Status is the answer of `ha status -o json`. Fields are only ever added.
+// Status is the output of `ha status -o json`. Fields are only ever added.
 type Status struct {
 	Cluster     string       `json:"cluster"`
 	Epoch       uint64       `json:"epoch"`
@@ -44,37 +43,36 @@ type Status struct {
 	Health      Health       `json:"health"`
 	Primary     string       `json:"primary"`     // name; empty: none
 	Coordinator string       `json:"coordinator"` // name; empty: none known
-	Acks        int          `json:"acks"`        // k enforced now
-	AcksWanted  int          `json:"acks_wanted"` // k by policy
+	Acks        int          `json:"acks"`        // acknowledgements that each commit waits for now
+	AcksWanted  int          `json:"acks_wanted"` // acknowledgements that the policy requires
 	AckSet      []string     `json:"ack_set"`     // names
 	Nodes       []NodeStatus `json:"nodes"`
 	Issues      []Issue      `json:"issues"`
 	VIPs        []VIPStatus  `json:"vips,omitempty"`
 	// Verdict is absent if the coordinator is of an older release.
 	Verdict *Verdict `json:"verdict,omitempty"`
-	// Follows is set for a cluster that follows an outside source and has no primary yet.
+	// Follows is set for a cluster that follows an external source and has no primary yet.
 	Follows *Follows `json:"follows,omitempty"`
-	// Doing says what the coordinator is doing or waiting for; empty when
-	// there is nothing to do.
+	// Doing is what the coordinator is doing or waiting for; empty if it is idle.
 	Doing string `json:"doing,omitempty"`
-	// Paused: no failover starts by itself.
+	// Paused is true if automatic failover is paused.
 	Paused bool `json:"paused"`
-	// Request is what a person has asked for and what is not done yet.
+	// Request is an operator's request that has not finished yet.
 	Request *RequestStatus `json:"request,omitempty"`
 	// Source is the name of the agent that answered.
 	Source string `json:"source"`
 }
 
-// VIPStatus is one virtual IP, and who holds it.
+// VIPStatus is a virtual IP and the node that holds it.
 type VIPStatus struct {
 	Address string `json:"address"`
 	Role    string `json:"role"`             // primary, reader
-	Holder  string `json:"holder,omitempty"` // name; empty: nobody
-	// Interface is where the holder has it.
+	Holder  string `json:"holder,omitempty"` // name; empty: none
+	// Interface is the holder's network interface.
 	Interface string `json:"interface,omitempty"`
 }
 
-// RequestStatus is a switchover or failover under way.
+// RequestStatus is a switchover or failover in progress.
 type RequestStatus struct {
 	Kind   raftfsm.RequestKind `json:"kind"`
 	Target string              `json:"target,omitempty"` // name; empty: the best one
@@ -100,23 +98,23 @@ type NodeStatus struct {
 	Acker        bool                `json:"acker"`             // in the ack set
 	Attached     bool                `json:"attached"`          // acknowledging now
 	Doing        string              `json:"doing,omitempty"`   // rebuild progress and the like
-	Leaving      bool                `json:"leaving,omitempty"` // it is to be forgotten
+	Leaving      bool                `json:"leaving,omitempty"` // being removed from the cluster
 	// DonorOf names the node that is being rebuilt from this one.
 	DonorOf string `json:"donor_of,omitempty"`
 	// RebuildPercent is the progress of its own rebuild, if that is known.
 	RebuildPercent *int64 `json:"rebuild_percent,omitempty"`
-	// Maintenance says who works on its mysqld by hand, and what for.
+	// Maintenance names who put the node under maintenance, and why.
 	Maintenance string `json:"maintenance,omitempty"`
-	// TakeoverSeconds is about how long it would take to become the primary; null: it
-	// could not, and TakeoverNot says why, or it is the primary or a witness.
+	// TakeoverSeconds estimates the time to promote the node. It is null for the primary, a witness,
+	// and a node that cannot be promoted; TakeoverNot then gives the reason.
 	TakeoverSeconds *float64 `json:"takeover_seconds"`
 	TakeoverNot     string   `json:"takeover_not,omitempty"`
-	// Archived is when the last transaction was committed that its archive of binary
-	// logs holds; null: it has none, or nothing in it.
+	// Archived is the commit time of the last transaction in the node's binary log archive; null if
+	// there is no archive or it is empty.
 	Archived *time.Time `json:"archived,omitempty"`
 }
 
-// Severity says how urgent an issue is.
+// Severity is how urgent an issue is.
 type Severity string
 
 // The severities, worst first.
@@ -128,8 +126,8 @@ const (
 
 // Issue is something an operator should know.
 type Issue struct {
-	Code string `json:"code"` // stable word, HA-...
-	// Severity is critical (clients cannot write, or data are at stake),
+	Code string `json:"code"` // stable HA- code
+	// Severity is critical (clients cannot write, or data is at risk),
 	// warning (the next fault may be critical) or info.
 	Severity Severity `json:"severity"`
 	Node     string   `json:"node,omitempty"` // name
@@ -137,7 +135,7 @@ type Issue struct {
 	Next     string   `json:"next,omitempty"` // what to do
 }
 
-// Self is what one agent knows by itself, without a coordinator.
+// Self is an agent's local view, available without a coordinator.
 type Self struct {
 	Node   raftfsm.NodeID `json:"node"`
 	Name   string         `json:"name"`
@@ -162,36 +160,34 @@ type Ping struct {
 	Leader  string         `json:"leader"` // host:port; empty: none known
 	Version string         `json:"version"`
 	Address string         `json:"address,omitempty"` // where others reach it
-	// ServerID is that of its mysqld; WantsID the one that it is about to be started with for
-	// the first time.
+	// ServerID is the server_id of its mysqld. WantsID is the server_id chosen for the first start.
 	ServerID uint32 `json:"server_id,omitempty"`
 	WantsID  uint32 `json:"wants_id,omitempty"`
 }
 
-// Started is what a node's mysqld was started with.
+// Started holds the options that a node's mysqld was started with.
 type Started = mysqlctl.Started
 
-// Otherwise is an option of it that is configured otherwise.
+// Otherwise is an option whose configured value differs from the one that mysqld was started with.
 type Otherwise = mysqlctl.Otherwise
 
-// JoinRequest asks to become a member. Any agent passes it on to the leader.
+// JoinRequest asks to become a member. Any agent forwards it to the leader.
 type JoinRequest struct {
 	Member raftfsm.Member `json:"member"`
-	// Cluster is the id the joiner's data dir names; empty for a new node.
+	// Cluster is the cluster id in the joining node's data directory; empty for a new node.
 	Cluster string `json:"cluster"`
 	Version string `json:"version"` // of the agent
-	// Was says that the node was a member: it is not to become one again if it
-	// was removed.
+	// Was is true if the node has been a member before. A removed node must not rejoin.
 	Was bool `json:"was,omitempty"`
-	// Level is the highest that the agent understands (raftfsm); 0 is 1.
+	// Level is the highest raftfsm level that the agent supports; 0 means 1.
 	Level int `json:"level,omitempty"`
 }
 
-// JoinReply answers it.
+// JoinReply is the response to JoinRequest.
 type JoinReply struct {
 	OK      bool   `json:"ok"`
 	Cluster string `json:"cluster,omitempty"`
-	// Refused is set when trying again cannot help; Code is its stable word.
+	// Refused is set when a retry cannot succeed; Code is its HA- code.
 	Refused bool   `json:"refused,omitempty"`
 	Code    string `json:"code,omitempty"`
 	Err     string `json:"err,omitempty"`
@@ -206,31 +202,30 @@ type HandOver struct {
 	Timeout time.Duration  `json:"timeout"` // for its preparation
 }
 
-// Note is something that happened on a node and that people want to know of.
+// Note is an event on a node that is recorded for operators.
 type Note struct {
 	Node raftfsm.NodeID `json:"node"`
 	Text string         `json:"text"`
 }
 
-// StepDown asks an agent to make its host fit to be stopped.
+// StepDown asks an agent to prepare its host for shutdown.
 type StepDown struct {
 	Timeout time.Duration `json:"timeout"` // for a switchover; then mysqld is killed
 }
 
-// StepDownReply says what was done. It is given only where the host may be
-// stopped.
+// StepDownReply is the response to StepDown. It is sent only if the host can be stopped.
 type StepDownReply struct {
 	Done    StepDownDone `json:"done"`
 	Primary string       `json:"primary,omitempty"` // name
-	Why     string       `json:"why,omitempty"`     // why it was killed
+	Why     string       `json:"why,omitempty"`     // why mysqld was killed
 }
 
-// StepDownDone is what was done so that a host may be stopped.
+// StepDownDone is the action that a step-down took.
 type StepDownDone string
 
-// What can have been done.
+// Values of StepDownDone.
 const (
 	StepDownNothing  StepDownDone = "nothing"  // it was not the primary
-	StepDownSwitched StepDownDone = "switched" // another one is the primary
+	StepDownSwitched StepDownDone = "switched" // another node is the primary
 	StepDownKilled   StepDownDone = "killed"   // mysqld was killed, and stays down
 )

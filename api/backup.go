@@ -3,11 +3,11 @@ package api
 // BackupRequest asks for a backup.
 type BackupRequest struct {
 	Throttle int64 `json:"throttle,omitempty"` // bytes per second on the network; 0: no limit
-	// WithoutRows takes it though tables that CLONE does not copy will be empty in it.
+	// WithoutRows allows the backup even if tables that CLONE does not copy will be empty in it.
 	WithoutRows bool `json:"without_rows,omitempty"`
 }
 
-// BackupProgress says how a backup goes.
+// BackupProgress is the progress of a backup.
 type BackupProgress struct {
 	Phase string `json:"phase"` // copy, prepare, send, clean up
 	Done  int64  `json:"done"`  // bytes of this phase

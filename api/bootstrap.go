@@ -2,5 +2,5 @@ package api
 
 import "ha/raftnode/bootstrap"
 
-// Candidate is what an agent says to the other initial hosts of a cluster.
+// Candidate is what an agent reports to the other initial hosts during bootstrap.
 type Candidate = bootstrap.Candidate

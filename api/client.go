@@ -18,19 +18,19 @@ import (
 )
 
 const (
-	hedge     = 300 * time.Millisecond // an address without an answer that long: the next is asked as well
-	maxAnswer = 16 << 20               // bytes of an answer
+	hedgeDelay      = 300 * time.Millisecond // delay before the next address is tried in parallel
+	maxResponseSize = 16 << 20               // maximum size of a response in bytes
 )
 
-// Client asks the agents of one cluster. Any agent answers for all of them.
+// Client sends requests to the agents of one cluster. Any agent answers for the whole cluster.
 type Client struct {
-	// HTTP speaks mutual TLS with the cluster's secret (wire.HTTPClient).
+	// HTTP uses mutual TLS with the cluster's secret (wire.HTTPClient).
 	HTTP *http.Client
-	// Addrs are the agents known, host:port, in the order to be asked.
+	// Addrs lists the known agents as host:port, in the order to try them.
 	Addrs []string
 }
 
-// Failure says why one address gave no answer.
+// Failure is the error from one address.
 type Failure struct {
 	Addr string
 	Err  error
@@ -38,7 +38,7 @@ type Failure struct {
 
 // Get asks for path and decodes the answer into v. It asks the next address as
 // soon as one fails, or has not answered for 0.3 s; the first answer wins. It
-// returns the address that answered. The context's deadline bounds it all.
+// returns the address that answered. The context's deadline limits the whole call.
 //
 // The error is an [*Error]: with ExitUnreachable if no address answered,
 // ExitRefused if one that was reached has another secret, else the agent's own.
@@ -56,9 +56,9 @@ func (c *Client) Get(ctx context.Context, path string, v any) (string, error) {
 		}
 	}
 	ask()
-	timer := time.NewTicker(hedge)
+	timer := time.NewTicker(hedgeDelay)
 	defer timer.Stop()
-	var refused error // an agent's own "no", kept while others may do better
+	var refused error // an agent's refusal, returned only if no other agent succeeds
 	for open := len(c.Addrs); open > 0; {
 		select {
 		case <-timer.C:
@@ -89,10 +89,9 @@ type answer struct {
 	err  error
 }
 
-// Post sends a document that changes something and decodes the answer into out.
-// It asks the addresses one after the other: the next one when one fails, does
-// not answer, or knows of no coordinator, for a few seconds again and again. So
-// it must be safe to ask twice.
+// Post sends a request that changes something and decodes the response into out. It tries the
+// next address when one fails, times out or knows no coordinator, and retries for a few seconds,
+// so the request must be idempotent.
 func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -100,9 +99,9 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 	}
 	for began := time.Now(); ; {
 		var failures []Failure
-		var none *coded.Error // no coordinator: there may be one in a moment
+		var none *coded.Error // "no coordinator", which an election may soon resolve
 		for _, addr := range c.Addrs {
-			actx, cancel := context.WithTimeout(ctx, postBound)
+			actx, cancel := context.WithTimeout(ctx, postTimeout)
 			a := c.do(actx, http.MethodPost, addr, path, body)
 			cancel()
 			var own *coded.Error
@@ -122,19 +121,19 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 		switch {
 		case none == nil:
 			return unreachable(failures)
-		case ctx.Err() != nil || time.Since(began) > electionBound:
+		case ctx.Err() != nil || time.Since(began) > electionTimeout:
 			return none
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(hedge):
+		case <-time.After(hedgeDelay):
 		}
 	}
 }
 
 const (
-	postBound     = 5 * time.Second // for one address
-	electionBound = 4 * time.Second // for a coordinator to be elected
+	postTimeout     = 5 * time.Second // for one address
+	electionTimeout = 4 * time.Second // for a coordinator to be elected
 )
 
 func (c *Client) do(ctx context.Context, method, addr, path string, content []byte) answer {
@@ -147,7 +146,7 @@ func (c *Client) do(ctx context.Context, method, addr, path string, content []by
 		return answer{addr: addr, err: wire.ClassifyDialError(err)}
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = readError(resp.StatusCode, body)
 	}
@@ -157,12 +156,12 @@ func (c *Client) do(ctx context.Context, method, addr, path string, content []by
 // WriteJSON answers a request with a document.
 func WriteJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
-	// Who asked has gone if this fails.
+	// A write error means that the client has disconnected.
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// WriteError answers a request with an error that [Client] gives back as the
-// [*Error] it was, with its exit code, word and hint.
+// WriteError responds with an error that [Client] returns as the same [*Error], with its exit
+// code, HA- code and hint.
 func WriteError(w http.ResponseWriter, err error) {
 	e := coded.Error{Code: coded.ExitCode(err), Msg: err.Error()}
 	var own *coded.Error
@@ -185,7 +184,7 @@ func WriteError(w http.ResponseWriter, err error) {
 	_ = json.NewEncoder(w).Encode(e)
 }
 
-// ReadError gives the error that [WriteError] wrote; nil: it is not one.
+// ReadError decodes an error written by [WriteError]. It returns nil for any other body.
 func ReadError(body []byte) *coded.Error {
 	var e coded.Error
 	if json.Unmarshal(body, &e) == nil && e.Code != 0 && e.Msg != "" {
@@ -201,10 +200,10 @@ func readError(status int, body []byte) error {
 	return fmt.Errorf("HTTP status %d: %s", status, strings.TrimSpace(string(body[:min(len(body), 200)])))
 }
 
-// unreachable says which addresses were tried, why each failed, what to do.
+// unreachable returns an error that lists the addresses tried, why each failed, and what to do.
 func unreachable(failures []Failure) error {
 	if len(failures) == 0 {
-		return coded.Unreachable("no address of an agent is known").
+		return coded.Unreachable("no agent address is known").
 			WithHint("Give one with --addr host:port, or a configuration with --config.")
 	}
 	lines := make([]string, len(failures))
@@ -222,21 +221,20 @@ func unreachable(failures []Failure) error {
 		WithHint("Start an agent (ha agent --config FILE; in the sandbox: ha sandbox up), or name one that runs with --addr host:port.")
 }
 
-// hidden is a cause that errors.Is finds and the text, which says it, does not
-// say again.
+// hidden wraps a cause so that errors.Is finds it without its text being repeated.
 type hidden struct{ error }
 
 func (h hidden) Error() string { return "" }
 func (h hidden) Unwrap() error { return h.error }
 
-// reason turns what the network said into words.
+// reason describes a network error for the operator.
 func reason(err error) string {
 	var dns *net.DNSError
 	switch {
 	case errors.Is(err, wire.ErrWrongSecret):
-		return "it has another secret"
+		return "the agent has a different secret"
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "nobody listens there (is the agent down?)"
+		return "connection refused (is the agent down?)"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
 		return "no route to that host"
 	case errors.As(err, &dns):

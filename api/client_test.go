@@ -36,7 +36,7 @@ func agentAt(t *testing.T, secret string, h http.HandlerFunc) string {
 	return srv.Addr().String()
 }
 
-// closedPort is an address where nobody listens.
+// closedPort returns an address that refuses connections.
 func closedPort(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -47,7 +47,7 @@ func closedPort(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// deafPort accepts connections and says nothing, like a frozen agent.
+// deafPort accepts connections but never responds, like a frozen agent.
 func deafPort(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -80,10 +80,10 @@ func TestClientGet(t *testing.T) {
 		{"the first is frozen", []string{deaf, good}, 0, nil},
 		{"the first is another cluster's", []string{stranger, good}, 0, nil},
 		{"the first refuses, another answers", []string{refuses, good}, 0, nil},
-		{"all are down", []string{closed, deaf}, coded.ExitUnreachable, []string{closed + ": nobody listens", deaf + ": no answer in time"}},
-		{"only another cluster answers", []string{closed, stranger}, coded.ExitRefused, []string{stranger + ": it has another secret"}},
+		{"all are down", []string{closed, deaf}, coded.ExitUnreachable, []string{closed + ": connection refused", deaf + ": no answer in time"}},
+		{"only another cluster answers", []string{closed, stranger}, coded.ExitRefused, []string{stranger + ": the agent has a different secret"}},
 		{"an agent refuses", []string{closed, refuses}, coded.ExitRefused, []string{"n2 is errant"}},
-		{"nobody is known", nil, coded.ExitUnreachable, []string{"no address"}},
+		{"no address is known", nil, coded.ExitUnreachable, []string{"no address"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := api.Client{HTTP: wire.HTTPClient(identity(t, "one")), Addrs: tt.addrs}

@@ -2,8 +2,8 @@ package api
 
 import "net/netip"
 
-// Connected is who is connected to mysqld through a virtual IP: ports by address. Whoever takes that over
-// from a host that is lost tells them.
+// Connected lists the clients connected to mysqld through a virtual IP, as ports by address. The
+// node that takes over the virtual IP from a lost host uses it to notify those clients.
 type Connected struct {
 	VIP     netip.Addr              `json:"vip"`
 	Port    uint16                  `json:"port"`

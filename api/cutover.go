@@ -7,57 +7,56 @@ import (
 	"ha/raftfsm"
 )
 
-// Follows says of a cluster that follows an outside source how that goes.
+// Follows is the state of replication from an external source.
 type Follows struct {
 	Address  string `json:"address"`  // of the source
 	Receiver string `json:"receiver"` // name of the node that replicates from it
-	// LagSeconds is how late the receiver applies; null: it does not receive.
+	// LagSeconds is the receiver's replication lag; null if it is not receiving.
 	LagSeconds *float64 `json:"lag_seconds"`
 	Why        string   `json:"why,omitempty"` // why it does not receive or apply
 }
 
-// AskCutover asks the receiver to close the outside source and to become the primary. The
-// same question again, with the same ID, tells how far it is.
+// AskCutover asks the receiver to make the external source read-only and become the primary.
+// Repeating the request with the same ID returns its progress.
 type AskCutover struct {
 	ID string `json:"id"`
-	// User and Password are of an account that may make the source read-only.
+	// User and Password identify an account that may make the source read-only.
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
-	// Off: a person says that the source takes no writes any more, and never will.
+	// Off is the operator's assertion that the source will never accept writes again.
 	Off bool `json:"off,omitempty"`
-	// Back gives the writes back to the server that the cluster has followed. Its primary is
-	// asked, or who receives.
+	// Back returns the writes to the external source. It is sent to the primary or the receiver.
 	Back    bool          `json:"back,omitempty"`
 	DryRun  bool          `json:"dry_run,omitempty"`
 	Timeout time.Duration `json:"timeout"` // for the source's last row to arrive
 	By      string        `json:"by,omitempty"`
-	// SkipVerify leaves out the comparison of data with the source.
+	// SkipVerify skips the comparison of data with the source.
 	SkipVerify bool `json:"skip_verify,omitempty"`
 	// Discard names settings and authentication plugins whose loss is accepted.
 	Discard []string `json:"discard,omitempty"`
 }
 
-// Cutover says what came of it.
+// Cutover is the progress or result of AskCutover.
 type Cutover struct {
 	Done    bool     `json:"done"`
 	Doing   string   `json:"doing,omitempty"` // until it is done
 	Source  string   `json:"source"`
 	Primary string   `json:"primary,omitempty"` // name; empty in a dry run
 	Plan    []string `json:"plan"`
-	// Preparing means that checks are under way, and nothing has been closed.
+	// Preparing is true while checks are running and nothing has been made read-only.
 	Preparing bool `json:"preparing,omitempty"`
-	// ClosedMS is for how long nobody took writes.
+	// ClosedMS is how long no server accepted writes.
 	ClosedMS int64 `json:"closed_ms,omitempty"`
-	// Note is what a person has to see to.
+	// Note describes what the operator still has to do.
 	Note string `json:"note,omitempty"`
 }
 
-// CutoverAt has the coordinator record that the source is closed, and at what.
+// CutoverAt asks the coordinator to record that the source is read-only, and its final GTID set.
 type CutoverAt struct {
 	Node  raftfsm.NodeID `json:"node"` // the next primary
 	Floor gtid.Set       `json:"floor"`
-	// Off: the source is gone, and Floor is what has arrived at this node.
+	// Off is true if the source is gone. Floor is then what this node has received.
 	Off bool `json:"off,omitempty"`
-	// Confirm asks whether the cluster still follows its source through Node, and begins nothing.
+	// Confirm only checks that the cluster still replicates from its source through Node.
 	Confirm bool `json:"confirm,omitempty"`
 }

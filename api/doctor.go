@@ -1,25 +1,25 @@
 package api
 
-// AskDoctor is what is wanted of the agent whose mysqld is looked at.
+// AskDoctor asks an agent to check its mysqld.
 type AskDoctor struct {
-	Fix bool `json:"fix,omitempty"` // do what is safe
+	Fix bool `json:"fix,omitempty"` // apply the safe fixes
 }
 
-// Diagnosis is what a host has that hurts, or will.
+// Diagnosis lists the current and potential problems of a host.
 type Diagnosis struct {
 	Findings []Finding `json:"findings"`
 	// Advice is what could be improved. It does not count for the exit code.
 	Advice []Finding `json:"advice,omitempty"`
-	// Skipped is what could not be looked at, and why.
+	// Skipped lists the checks that could not run, and why.
 	Skipped []string `json:"skipped,omitempty"`
 }
 
-// Finding is one of them, with its cure.
+// Finding is one problem and its remedy.
 type Finding struct {
-	Code string `json:"code"` // stable word, HA-...
-	Text string `json:"text"` // what is so, and what it means
+	Code string `json:"code"` // stable HA- code
+	Text string `json:"text"` // the problem and its consequence
 	Do   string `json:"do"`   // what to do about it
-	// Fixed is what --fix has done about it, NotFixed why it has not.
+	// Fixed describes what --fix did, and NotFixed why it did nothing.
 	Fixed    string `json:"fixed,omitempty"`
 	NotFixed string `json:"not_fixed,omitempty"`
 }

@@ -1,7 +1,7 @@
 package api
 
-// Known tells an agent that a cluster takes its host for a member: for the node that it was before its
+// Known notifies an agent that a cluster still lists its host as a member, from before the host's
 // disks were emptied.
 type Known struct {
-	Address string `json:"address"` // of the agent that says so
+	Address string `json:"address"` // of the sending agent
 }

@@ -2,12 +2,11 @@ package api
 
 import "time"
 
-// AskMaintenance gives a node to a person, or ends that.
+// AskMaintenance starts or ends the maintenance of a node.
 type AskMaintenance struct {
 	Node string `json:"node"` // name or id
 	On   bool   `json:"on"`
-	// For is how long it is to take; 0: not said. When it is over there is a warning, and
-	// nothing else happens.
+	// For is the expected duration, or 0. Exceeding it only raises a warning.
 	For    time.Duration `json:"for,omitempty"`
 	Reason string        `json:"reason,omitempty"`
 	By     string        `json:"by"`

@@ -5,12 +5,12 @@ import (
 	"ha/mysqlctl"
 )
 
-// AskMemory asks for them.
+// AskMemory requests the rows of the primary's MEMORY tables.
 type AskMemory struct {
-	Tables []mysqlctl.MemoryTable `json:"tables"` // that the other has
+	Tables []mysqlctl.MemoryTable `json:"tables"` // the tables that the requester has
 }
 
-// MemoryNote is the answer.
+// MemoryNote is one message of the response to AskMemory.
 type MemoryNote struct {
 	Refill *mysqlctl.Refill `json:"refill,omitempty"`
 	Error  *coded.Error     `json:"error,omitempty"`

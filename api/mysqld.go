@@ -1,28 +1,28 @@
 package api
 
-// What can be asked of a mysqld.
+// Actions of AskMysqld.
 const (
 	MysqldStop    = "stop"
 	MysqldStart   = "start"
 	MysqldRestart = "restart"
 )
 
-// AskMysqld has an agent stop or start its mysqld.
+// AskMysqld asks an agent to stop, start or restart its mysqld.
 type AskMysqld struct {
 	Node string `json:"node"` // id
 	Do   string `json:"do"`   // stop, start, restart
-	ID   string `json:"id"`   // of the question; random
-	By   string `json:"by"`   // who asks
+	ID   string `json:"id"`   // random request id
+	By   string `json:"by"`   // the requester
 }
 
-// MysqldDone says how far that is.
+// MysqldDone is the progress or result of AskMysqld.
 type MysqldDone struct {
 	Name    string `json:"name"` // of the node
 	Do      string `json:"do"`
 	Done    bool   `json:"done"`
-	Doing   string `json:"doing,omitempty"`   // while it is not
+	Doing   string `json:"doing,omitempty"`   // the current step, until done
 	Primary string `json:"primary,omitempty"` // name
-	// Failed is why it was not done; Exit is the exit code for that.
+	// Failed is the error message, and Exit the corresponding exit code.
 	Failed string `json:"failed,omitempty"`
 	Exit   int    `json:"exit,omitempty"`
 	// Code and Hint belong to Failed: its HA- code, and what to do.
@@ -30,11 +30,11 @@ type MysqldDone struct {
 	Hint string `json:"hint,omitempty"`
 	// Started means that a start has succeeded, although it may still wait for the node's duties.
 	Started bool `json:"started,omitempty"`
-	// Warnings are risks that did not prevent it.
+	// Warnings lists risks that did not prevent the action.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// MysqldStopping tells other agents that this node's mysqld is being stopped or restarted.
+// MysqldStopping notifies other agents that this node's mysqld is being stopped or restarted.
 type MysqldStopping struct {
 	Stopping bool `json:"stopping"`
 }

@@ -6,55 +6,53 @@ import (
 	"ha/raftfsm"
 )
 
-// Ask asks for a switchover, a failover or the removal of a node. To ask twice is
-// safe: with Seen and Target of an earlier answer the second one finds the first.
+// Ask requests a switchover, a failover or the removal of a node. It is idempotent if Seen and
+// Target are taken from an earlier response.
 type Ask struct {
 	// Node is a name or an id: the wanted primary (empty: the best one), or the
 	// node to be removed.
 	Node string `json:"node,omitempty"`
-	// DryRun changes nothing: what would be done is answered.
+	// DryRun returns the plan without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
-	// Seen is the index of the last event that the asker has seen; 0: none. The
-	// same request, recorded after it, is this one.
+	// Seen is the index of the last event that the client has seen, or 0. An identical request
+	// recorded after that index is treated as this one.
 	Seen uint64 `json:"seen,omitempty"`
 
 	EndBlockers bool `json:"end_blockers,omitempty"` // switchover
-	// Timeout is how long a switchover may be prepared.
+	// Timeout limits the preparation of a switchover.
 	Timeout   time.Duration `json:"timeout,omitempty"`
 	AllowLoss bool          `json:"allow_loss,omitempty"` // failover
-	// Gone says that the host of a node to be removed is gone for good: nobody
-	// asks its agent whether its server acknowledges.
+	// Gone declares the host of the node to be removed permanently lost, so its agent is not asked
+	// whether its server still acknowledges.
 	Gone bool `json:"gone,omitempty"`
 }
 
-// Begun answers it: it was recorded, it was so already, or (dry run) what would
-// be done.
+// Begun is the response to Ask: the request was recorded, was unnecessary, or was a dry run.
 type Begun struct {
-	// Index is that of the command that recorded it; 0: nothing was recorded.
+	// Index is the Raft index of the request; 0 if nothing was recorded.
 	Index uint64 `json:"index"`
-	// Already: there is nothing to do; Text says why.
+	// Already is true if there is nothing to do; Text gives the reason.
 	Already bool           `json:"already,omitempty"`
 	Text    string         `json:"text,omitempty"`
-	Target  raftfsm.NodeID `json:"target,omitempty"`  // empty: whoever is best then
+	Target  raftfsm.NodeID `json:"target,omitempty"`  // empty: the best candidate at the time
 	Name    string         `json:"name,omitempty"`    // of the target
-	Primary string         `json:"primary,omitempty"` // name of the present one
-	Epoch   uint64         `json:"epoch"`             // the present one
-	// Plan says in words what is done, step by step.
+	Primary string         `json:"primary,omitempty"` // name of the current primary
+	Epoch   uint64         `json:"epoch"`             // the current epoch
+	// Plan describes the steps.
 	Plan []string `json:"plan"`
-	// Loss says which acknowledged rows may be lost; empty: none.
+	// Loss describes which acknowledged rows may be lost; empty if none.
 	Loss string `json:"loss,omitempty"`
 	Seen uint64 `json:"seen"` // index of the last event
 }
 
-// Outcome says what became of something that was begun.
+// Outcome is the progress or result of a request.
 type Outcome struct {
 	Done bool   `json:"done"`
 	OK   bool   `json:"ok"`
 	Text string `json:"text"` // once it is done
 	// Doing is what the coordinator is doing or waits for.
 	Doing string `json:"doing,omitempty"`
-	// Exit, Code and Next are the exit code, the code word and what to do where
-	// it is done and not well.
+	// Exit, Code and Next are the exit code, HA- code and advice of a failed request.
 	Exit int    `json:"exit,omitempty"`
 	Code string `json:"code,omitempty"`
 	Next string `json:"next,omitempty"`
@@ -62,7 +60,7 @@ type Outcome struct {
 	Primary string `json:"primary,omitempty"` // name
 	Epoch   uint64 `json:"epoch,omitempty"`
 	TookMS  int64  `json:"took_ms,omitempty"` // from the request to the settled primary
-	// Events are what happened since it was recorded.
+	// Events lists the events since the request was recorded.
 	Events []raftfsm.Event `json:"events"`
 }
 
@@ -73,7 +71,7 @@ type Setting struct {
 	Default string `json:"default"`
 }
 
-// Policy is what operators may set.
+// Policy lists the cluster settings that operators can change.
 type Policy struct {
 	Settings []Setting `json:"settings"`
 	// Changed are the settings that a SetPolicy changed.
@@ -87,19 +85,18 @@ type Change struct {
 	To   string `json:"to"`
 }
 
-// SetPolicy changes settings, each as name=value. All or none is changed.
+// SetPolicy changes settings atomically. Each is given as name=value.
 type SetPolicy struct {
 	Set []string `json:"set"`
 }
 
-// Events are the last things that happened to the cluster, oldest first.
+// Events lists the cluster's most recent events, oldest first.
 type Events struct {
 	Events []raftfsm.Event `json:"events"`
 	Source string          `json:"source"` // name of the agent that answered
 }
 
-// After leaves those with a greater index: an agent that is asked for them (after=INDEX) may be of
-// a release that gives all.
+// After keeps the events with a greater index. Older agents ignore after=INDEX and return all.
 func (e Events) After(index uint64) []raftfsm.Event {
 	for i := range e.Events {
 		if e.Events[i].Index > index {
@@ -109,7 +106,7 @@ func (e Events) After(index uint64) []raftfsm.Event {
 	return nil
 }
 
-// Outage is for how long nobody took writes until the wanted primary did; 0: not known.
+// Outage returns how long no server accepted writes until the requested primary did; 0 if unknown.
 func (o Outcome) Outage() time.Duration {
 	for _, e := range o.Events {
 		if e.Kind == raftfsm.CmdSettle {

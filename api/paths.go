@@ -1,31 +1,31 @@
 package api
 
-// Paths, all on the agent's one port under mutual TLS: who holds the cluster's secret may
-// ask. The local unix socket serves PathPing, PathStatus, PathSelf, PathStepDown,
+// All paths are served on the agent's single port with mutual TLS, to any holder of the cluster's
+// secret. The local unix socket serves PathPing, PathStatus, PathSelf, PathStepDown,
 // PathStopForShutdown, PathDoctor and PathRecover only.
 // An agent answers 404 to a path that its release does not know.
 
-// What an agent tells.
+// Queries.
 const (
-	PathPing   = "/v1/ping"   // GET → Ping: who are you
+	PathPing   = "/v1/ping"   // GET → Ping
 	PathSelf   = "/v1/self"   // GET → Self; this agent only
 	PathStatus = "/v1/status" // GET → Status; any agent answers for the cluster
-	// GET → Status; refused by an agent that does not coordinate.
+	// GET → Status; refused by an agent that is not the coordinator.
 	PathCoordinator  = "/v1/coordinator"
 	PathCertificates = "/v1/mysqld/certificates" // GET → mysqlctl.Certificates, of its mysqld
 	PathBootstrap    = "/v1/bootstrap"           // GET → Candidate
 )
 
-// What people do with a cluster. Any agent answers: it passes on to the coordinator what
-// only that can do.
+// Operator requests for the cluster. Any agent accepts them and forwards them to the coordinator
+// if necessary.
 const (
 	PathSwitchover = "/v1/switchover" // POST Ask → Begun
 	PathFailover   = "/v1/failover"   // POST Ask → Begun
 	PathRemove     = "/v1/remove"     // POST Ask → Begun
 	// PathMaintenance takes POST AskMaintenance → Begun.
 	PathMaintenance = "/v1/maintenance"
-	// GET ?index=N[&target=ID | &removed=ID] → Outcome: what became of what was
-	// begun. Also an agent without a coordinator answers, from its own copy.
+	// GET ?index=N[&target=ID | &removed=ID] → Outcome of a request. An agent without a
+	// coordinator answers from its own copy of the state.
 	PathRequest       = "/v1/request"
 	PathPolicy        = "/v1/policy"         // GET → Policy; POST SetPolicy → Policy
 	PathEvents        = "/v1/events"         // GET ?n=N[&after=INDEX] → Events, the last N, oldest first
@@ -33,12 +33,12 @@ const (
 	PathRebuildCancel = "/v1/rebuild/cancel" // POST AskRebuild (Node, By) → RebuildBegun
 )
 
-// What people do with one node: its own agent is asked.
+// Operator requests for one node, sent to that node's agent.
 const (
-	// POST AskMysqld → MysqldDone. The same question again tells how far it is. GET → MysqldStopping.
+	// POST AskMysqld → MysqldDone. Repeating the request returns its progress. GET → MysqldStopping.
 	PathMysqld   = "/v1/mysqld"
 	PathStarted  = "/v1/mysqld/started" // GET → mysqlctl.Started, of its mysqld
-	PathCutover  = "/v1/cutover"        // POST AskCutover → Cutover; of the node that receives from the outside source
+	PathCutover  = "/v1/cutover"        // POST AskCutover → Cutover; sent to the node that replicates from the external source
 	PathSecret   = "/v1/secret"         // POST SecretStep → SecretState
 	PathStepDown = "/v1/step-down"      // POST StepDown → StepDownReply; on the local unix socket only
 	PathDoctor   = "/v1/doctor"         // POST AskDoctor → Diagnosis, of its mysqld; on the local unix socket only
@@ -47,39 +47,38 @@ const (
 	PathStopForShutdown = "/v1/mysqld/shutdown"
 )
 
-// What agents say to their coordinator, each of its own node.
+// Requests from an agent to the coordinator, about the agent's own node.
 const (
 	PathJoin      = "/v1/join"         // POST JoinRequest → JoinReply
 	PathReport    = "/v1/report"       // POST raftfsm.Report → raftfsm.Grant
 	PathHandOver  = "/v1/hand-over"    // POST HandOver → nothing once it is recorded
-	PathCutoverAt = "/v1/cutover/at"   // POST CutoverAt → Begun: the outside source is closed
-	PathHandBack  = "/v1/cutover/back" // POST CutoverAt → Begun: it is to take the writes again
+	PathCutoverAt = "/v1/cutover/at"   // POST CutoverAt → Begun: the external source is read-only
+	PathHandBack  = "/v1/cutover/back" // POST CutoverAt → Begun: the external source accepts writes again
 	PathNote      = "/v1/note"         // POST Note → nothing once it is recorded
 	PathPage      = "/v1/page"         // POST raftfsm.Page → raftfsm.Page, as it is now
 )
 
-// What agents are told.
+// Orders and notifications to an agent.
 const (
 	PathOrder = "/v1/order" // POST raftfsm.Order → raftfsm.Answer; by the coordinator
-	PathNews  = "/v1/news"  // POST {} → nothing: its coordinator wants a report at once, and more of them for a moment
+	PathNews  = "/v1/news"  // POST {} → nothing: report immediately, and more often for a short time
 	PathKnown = "/v1/known" // POST Known → nothing
 	// PathConnected takes POST Connected → nothing, by the agent that holds a virtual IP.
 	PathConnected = "/v1/connected"
 )
 
-// Streams of data.
+// Data streams.
 const (
-	// PathBackup : POST BackupRequest → a backup of its mysqld, a stream as of package xtra.
+	// PathBackup takes POST BackupRequest → a backup of the agent's mysqld, as an xtra stream.
 	PathBackup = "/v1/backup"
-	// PathCopy : POST CopyRequest → the data as a tool reads them, a stream as of package
-	// xtra, which ends with a CopyEnd.
+	// PathCopy takes POST CopyRequest → the copy tool's output, as an xtra stream ending in a CopyEnd.
 	PathCopy = "/v1/copy"
-	// PathVerify : POST AskVerify → VerifyNotes, JSON, one a line; the last one has a
-	// Result. The primary's agent compares its data with others'. It ends when the client goes.
+	// PathVerify takes POST AskVerify → one JSON VerifyNote per line, the last with a Result. The
+	// primary's agent compares its data with other nodes' and stops if the client disconnects.
 	PathVerify = "/v1/verify"
-	// PathData : POST AskData → DataNotes, JSON: what its own data hold; the last one is the answer.
+	// PathData takes POST AskData → JSON DataNotes about the node's data; the last is the result.
 	PathData = "/v1/data"
-	// PathMemory : POST AskMemory → MemoryNotes, JSON: the rows of the primary's MEMORY tables;
-	// the last one is whole.
+	// PathMemory takes POST AskMemory → JSON MemoryNotes with the rows of the primary's MEMORY
+	// tables; the last one is complete.
 	PathMemory = "/v1/memory"
 )

@@ -8,37 +8,36 @@ import (
 	"ha/raftfsm"
 )
 
-// AskRebuild asks for a node's data to be copied anew. To ask twice is safe: with Seen
-// of an earlier answer the second one finds the first.
+// AskRebuild requests the rebuild of a node. It is idempotent if Seen is taken from an earlier
+// response.
 type AskRebuild struct {
 	Node string `json:"node"` // name or id of the recipient
-	// From is the donor's name or id; empty: the best one.
+	// From is the donor's name or id; empty selects the best donor.
 	From string `json:"from,omitempty"`
 	raftfsm.Copying
-	By     string `json:"by,omitempty"` // who asks, for people
+	By     string `json:"by,omitempty"` // the requester, for display
 	DryRun bool   `json:"dry_run,omitempty"`
 	Seen   uint64 `json:"seen,omitempty"`
 }
 
-// RebuildBegun answers it.
+// RebuildBegun is the response to AskRebuild.
 type RebuildBegun struct {
-	// Index is that of the command that recorded it; 0: nothing was recorded.
+	// Index is the Raft index of the request; 0 if nothing was recorded.
 	Index uint64 `json:"index"`
-	// Already: there is nothing to do; Text says why.
+	// Already is true if there is nothing to do; Text gives the reason.
 	Already bool           `json:"already,omitempty"`
 	Text    string         `json:"text,omitempty"`
 	Node    raftfsm.NodeID `json:"node"`
 	Name    string         `json:"name"`
-	// Donor is who would be copied from now.
+	// Donor is the node that would be cloned now.
 	Donor string `json:"donor,omitempty"`
-	// Choice says of each member why it is the donor, could be, or not; Plan what
-	// is done, step by step.
+	// Choice explains for each member why it is or is not the donor. Plan lists the steps.
 	Choice []string `json:"choice"`
 	Plan   []string `json:"plan"`
 	Seen   uint64   `json:"seen"` // index of the last event
 }
 
-// Engines are what can make a copy, the first to be taken first.
+// Engines returns the copy engines in order of preference.
 func Engines() []string {
 	var names []string
 	for _, e := range raftfsm.Engines {
@@ -47,7 +46,7 @@ func Engines() []string {
 	return names
 }
 
-// Engine finds one by its name.
+// Engine returns the copy engine with the given name.
 func Engine(name string) (raftfsm.Engine, error) {
 	if e := raftfsm.Engine(name); slices.Contains(raftfsm.Engines, e) {
 		return e, nil
@@ -65,44 +64,44 @@ const (
 	PhaseStarting  = "start"
 )
 
-// Phases that it does not report itself.
+// Phases of a rebuild that its recipient does not report.
 const (
-	PhaseWaiting   = "waiting"   // Doing says for what: to leave the ack set, for a donor
-	PhaseFollowing = "following" // the copy is in place and catches up
+	PhaseWaiting   = "waiting"   // to leave the ack set, or for a donor; see Doing
+	PhaseFollowing = "following" // the data is in place and the node is catching up
 	PhaseDone      = "done"
 )
 
-// Rebuilds are the copies that are asked for, made, or were made last of each node.
+// Rebuilds lists the pending, running or last rebuild of each node.
 type Rebuilds struct {
 	Rebuilds []RebuildStatus `json:"rebuilds"`
 	Source   string          `json:"source"`     // name of the agent that answered
-	LastSeen uint64          `json:"last_event"` // index of the last event that it knows of
+	LastSeen uint64          `json:"last_event"` // index of the last event that the agent knows
 }
 
-// RebuildStatus is one of them.
+// RebuildStatus is the state of one node's rebuild.
 type RebuildStatus struct {
 	Node  raftfsm.NodeID `json:"node"`
 	Name  string         `json:"name"`
 	Donor string         `json:"donor,omitempty"` // empty: none is chosen yet
 	raftfsm.Copying
-	By string `json:"by,omitempty"` // empty: nobody asked for it
-	// Request is the index of the command by which it was asked for; 0: nobody did.
+	By string `json:"by,omitempty"` // the requester; empty for an automatic rebuild
+	// Request is the Raft index of the request; 0 for an automatic rebuild.
 	Request uint64 `json:"wish,omitempty"`
 	Why     string `json:"why,omitempty"`
 	// Phase is waiting, prepare, copy, verify, ready, swap, start, following or done.
 	Phase string `json:"phase"`
-	Doing string `json:"doing,omitempty"` // what is waited for
+	Doing string `json:"doing,omitempty"` // what the rebuild is waiting for
 	Bytes int64  `json:"bytes"`
 	Total int64  `json:"total"`                // an estimate; 0: not known yet
 	Rate  int64  `json:"rate"`                 // bytes per second
-	ETA   int64  `json:"eta_ms"`               // of the copying; -1: not known
-	Tries int    `json:"failed"`               // copies that failed so far
-	Last  string `json:"last_error,omitempty"` // why the last one did
+	ETA   int64  `json:"eta_ms"`               // milliseconds left to copy; -1 if unknown
+	Tries int    `json:"failed"`               // failed attempts so far
+	Last  string `json:"last_error,omitempty"` // why the last attempt failed
 
-	// Done: it has ended, in one of these ways.
+	// Done is true once the rebuild has ended; the following fields give the result.
 	Done     bool   `json:"done"`
 	OK       bool   `json:"ok"`
-	Holds    string `json:"holds,omitempty"` // what the node has, where it did not end well
+	Holds    string `json:"holds,omitempty"` // which data the node has after a failure
 	Canceled bool   `json:"canceled,omitempty"`
 	Err      string `json:"err,omitempty"`
 	TookMS   int64  `json:"took_ms,omitempty"` // from the lease to the end of the copy

@@ -8,38 +8,38 @@ import (
 	"ha/raftnode"
 )
 
-// PathSurvivor : POST AskSurvivor → Survivor. Agents ask it of each other.
+// PathSurvivor takes POST AskSurvivor → Survivor, from another agent.
 const PathSurvivor = "/v1/recover/survivor"
 
-// AskRecover asks the agent of this host to go on without a majority of the others.
+// AskRecover asks the local agent to recover a cluster that has lost its majority.
 type AskRecover struct {
-	// Lost are names or ids of all hosts that are lost, each confirmed by a person.
+	// Lost lists the names or ids of all lost hosts, each confirmed by the operator.
 	Lost []string `json:"lost,omitempty"`
-	// DryRun changes nothing: what would be done is answered.
+	// DryRun returns the plan without changing anything.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// Recovery answers it. Fields are only ever added.
+// Recovery is the response to AskRecover. Fields are only ever added.
 type Recovery struct {
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"` // name of the host that was asked
-	// Begun: it is written down and goes on, whatever happens to the agent.
+	// Begun is true once the recovery is on disk, so that it survives a restart of the agent.
 	Begun bool `json:"begun"`
-	// Exit, Code, Text and Next say why it is refused; Exit 0: it is not.
+	// Exit, Code, Text and Next describe a refusal. Exit is 0 if there is none.
 	Exit int    `json:"exit,omitempty"`
 	Code string `json:"code,omitempty"`
 	Text string `json:"text,omitempty"`
 	Next string `json:"next,omitempty"`
 
-	Survivors []string   `json:"survivors"` // names, Node among them
+	Survivors []string   `json:"survivors"` // names, including Node
 	Lost      []LostHost `json:"lost"`
 	Epoch     uint64     `json:"epoch"`
-	Primary   string     `json:"primary,omitempty"` // name of the last one that is known
-	// Closes: those that answer can have a new primary without the consent to a loss.
+	Primary   string     `json:"primary,omitempty"` // name of the last known primary
+	// Closes is true if the survivors can promote a new primary without accepting data loss.
 	Closes bool `json:"closes"`
-	// Heard is when this host last heard of a working majority; null: not known.
+	// Heard is when this host last saw a working majority; null if unknown.
 	Heard *time.Time `json:"heard"`
-	// Plan says in words what is done, and Loss what may be lost.
+	// Plan describes the steps, and Loss what may be lost.
 	Plan []string `json:"plan"`
 	Loss []string `json:"loss"`
 }
@@ -50,20 +50,20 @@ type LostHost struct {
 	Name    string         `json:"name"`
 	Address string         `json:"address"`         // host:port of its agent
 	MySQL   string         `json:"mysql,omitempty"` // host:port of its mysqld; empty: it has none
-	// Missing is what it surely had and no survivor has: a lower bound.
+	// Missing is a lower bound of the transactions that this host had and no survivor has.
 	Missing gtid.Set `json:"missing,omitzero"`
 }
 
-// AskSurvivor asks an agent what it has, and which of the members named it can reach.
+// AskSurvivor asks an agent for its state, and which of the named members it can reach.
 type AskSurvivor struct {
 	Reach []raftfsm.NodeID `json:"reach,omitempty"`
-	// By is who is about to recover the group, if it is not only a look: two must not do that at once.
+	// By is the node about to recover the cluster; empty for a query. Only one node may do so at a time.
 	By raftfsm.NodeID `json:"by,omitempty"`
-	// Lineage is that of a recovery that was written down just now.
+	// Lineage is the generation of a recovery that has just been recorded.
 	Lineage *raftnode.Lineage `json:"lineage,omitempty"`
 }
 
-// Survivor answers it.
+// Survivor is the response to AskSurvivor.
 type Survivor struct {
 	Node    raftfsm.NodeID   `json:"node"`
 	Name    string           `json:"name"`
@@ -72,8 +72,8 @@ type Survivor struct {
 	Stored  raftnode.Stored  `json:"stored"` // its Raft log
 	Lineage raftnode.Lineage `json:"lineage"`
 	Report  *raftfsm.Report  `json:"report,omitempty"`
-	// Reached says of those that were asked for, by id, what answers there.
+	// Reached describes, by id, what answers at the address of each requested member.
 	Reached map[raftfsm.NodeID]string `json:"reached,omitempty"`
-	// Busy is whom it has promised not to recover the group meanwhile; empty: nobody else.
+	// Busy is another node to which this agent has promised not to start a recovery; empty if none.
 	Busy string `json:"busy,omitempty"`
 }

@@ -1,20 +1,20 @@
 package api
 
-// Steps by which the cluster's secret is changed. All agents take one before any takes the next.
+// Steps of a secret rotation. All agents complete a step before any starts the next.
 const (
-	SecretLook   = ""       // nothing is changed
-	SecretAccept = "accept" // the next secret is believed as well
-	SecretUse    = "use"    // it is shown to others, and the last one still believed
-	SecretEnd    = "end"    // the last one is believed no more
+	SecretLook   = ""       // query only
+	SecretAccept = "accept" // also accept the new secret
+	SecretUse    = "use"    // present the new secret, and still accept the old one
+	SecretEnd    = "end"    // stop accepting the old secret
 )
 
 // SecretStep asks an agent for one step.
 type SecretStep struct {
 	Do     string `json:"do"`
-	Secret string `json:"secret,omitempty"` // the new one
+	Secret string `json:"secret,omitempty"` // the new secret
 }
 
-// SecretState is how far an agent is. Who asks has the secret.
+// SecretState is an agent's progress in a rotation. Only holders of the secret can request it.
 type SecretState struct {
 	Name string `json:"name"`
 	Uses string `json:"uses"`

@@ -4,9 +4,9 @@ package api
 // show it and draw no conclusions of their own.
 type Verdict struct {
 	Writes Writes `json:"writes"`
-	// Cause is the issue that makes writes wait or fail on a server that is open.
+	// Cause is the issue that makes writes wait or fail on a writable server.
 	Cause *Issue `json:"cause,omitempty"`
-	// MysqldDies and HostDies say what would follow if the primary's mysqld or its whole host failed
+	// MysqldDies and HostDies describe what would happen if the primary's mysqld or its whole host failed
 	// now. They are absent while there is no primary.
 	MysqldDies *Outlook `json:"mysqld_dies,omitempty"`
 	HostDies   *Outlook `json:"host_dies,omitempty"`
@@ -16,25 +16,25 @@ type Verdict struct {
 	Blocked bool `json:"blocked,omitempty"`
 	// NeedsAction is true if there is no primary, and the advice of HA-NO-PRIMARY is not to wait.
 	NeedsAction bool `json:"needs_action,omitempty"`
-	// Reason says why the primary is being replaced, while its epoch is being closed.
+	// Reason is why the primary is being replaced, while its epoch is being closed.
 	Reason string `json:"reason,omitempty"`
 }
 
-// Writes says whether clients can write.
+// Writes describes whether clients can write.
 type Writes string
 
 // The values of Writes.
 const (
 	WritesYes       Writes = "yes"
 	WritesWait      Writes = "waiting"   // commits wait for acknowledgements
-	WritesDoubtful  Writes = "doubtful"  // the primary is open, but clients may not get through
-	WritesEnding    Writes = "ending"    // there is no quorum: until the primary's lease ends
+	WritesDoubtful  Writes = "doubtful"  // the primary is writable, but clients may not get through
+	WritesEnding    Writes = "ending"    // there is no quorum, so writes stop when the primary's lease expires
 	WritesUnknown   Writes = "unknown"   // the agent that answers reaches neither a majority nor the primary
-	WritesElsewhere Writes = "elsewhere" // on the server that the cluster follows
+	WritesElsewhere Writes = "elsewhere" // on the external source
 	WritesNo        Writes = "no"
 )
 
-// Outlook says who would take over, or why nobody would.
+// Outlook describes which node would take over, or why none would.
 type Outlook struct {
 	// Next are the candidates. The one that has received the most would take over.
 	Next  []string `json:"next,omitempty"`
@@ -42,8 +42,8 @@ type Outlook struct {
 	// Restart is true if the primary's own mysqld would be started again and keep the role, unless
 	// one of Next has every row.
 	Restart bool   `json:"restart,omitempty"`
-	Not     string `json:"not,omitempty"` // why nobody would
+	Not     string `json:"not,omitempty"` // why no node would take over
 	Do      string `json:"do,omitempty"`  // what to do about that
-	// LastResort, beside Not, names nodes that are not fit and would be taken all the same.
+	// LastResort, set together with Not, names unfit nodes that would be promoted anyway.
 	LastResort []string `json:"last_resort,omitempty"`
 }

@@ -6,22 +6,22 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// AskVerify asks for a comparison.
+// AskVerify requests a data comparison.
 type AskVerify struct {
 	Nodes []string `json:"nodes,omitempty"` // names or ids; none: all other data nodes
-	// Tables are patterns of schema.table, with * and ?; none: all, and all else that a
-	// schema has.
+	// Tables lists schema.table patterns with * and ?. If empty, all tables and other schema objects
+	// are compared.
 	Tables []string `json:"tables,omitempty"`
-	// Share is the part of the time in which tables are read, from 0 to 1; 0: a half.
+	// Share is the fraction of time spent reading tables, from 0 to 1; 0 means 0.5.
 	Share float64 `json:"share,omitempty"`
-	// Outside compares with the outside source that the cluster follows, instead of with the
-	// node that receives from it. Without a User the replication account is tried.
+	// Outside compares with the external source instead of the node that replicates from it.
+	// Without a User, the replication account is tried.
 	Outside  bool   `json:"outside,omitempty"`
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
 }
 
-// VerifyNote says how a comparison goes, or how it ended.
+// VerifyNote is the progress or result of a comparison.
 type VerifyNote struct {
 	Table  string        `json:"table,omitempty"` // or a schema
 	Done   int           `json:"done,omitempty"`  // tables compared
@@ -34,17 +34,17 @@ type VerifyNote struct {
 // VerifyResult is what a comparison found.
 type VerifyResult struct {
 	Primary string   `json:"primary"`
-	Nodes   []string `json:"nodes"` // compared with it
+	Nodes   []string `json:"nodes"` // the nodes that were compared
 	Tables  int      `json:"tables"`
 	Objects int      `json:"objects,omitempty"` // whose definitions were compared
 	Rows    int64    `json:"rows"`
-	// Differences are what is not equal; of a table with many the first are named.
+	// Differences lists what is not equal. For a table with many, only the first are listed.
 	Differences []Difference `json:"differences"`
 	// Open is what could not be compared, and why.
 	Open []Difference `json:"open"`
 }
 
-// Difference is one thing that a node has otherwise than the primary.
+// Difference is one difference between a node and the primary.
 type Difference struct {
 	Node   string `json:"node"`
 	Schema string `json:"schema"`
@@ -68,28 +68,28 @@ func (d Difference) String() string {
 	return what + ": " + d.Text
 }
 
-// AskData asks what a node's data hold once it has executed Await.
+// AskData requests checksums or definitions from a node once it has executed Await.
 type AskData struct {
 	Await gtid.Set `json:"await"`
-	// Schema asks for the definitions in it; "*" for the names of all.
+	// Schema requests the definitions in that schema; "*" requests the names of all schemas.
 	Schema string `json:"schema,omitempty"`
-	// ShowAll asks for the definitions as [mysqlctl.Reader.ShowAll] has them.
+	// ShowAll asks for the definitions as [mysqlctl.Reader.ShowAll] returns them.
 	ShowAll bool `json:"show_all,omitempty"`
-	// Table asks for the sum of a range of its rows. Held: they do not change until Ready
-	// was answered.
+	// Table requests the checksum of a range of rows. If Held is set, the rows stay locked on the
+	// primary until the node has answered Ready.
 	Table *mysqlctl.Table `json:"table,omitempty"`
 	Range mysqlctl.Range  `json:"range"`
 	Held  bool            `json:"held,omitempty"`
 }
 
-// DataNote is a part of the answer.
+// DataNote is one message of the response to AskData.
 type DataNote struct {
 	Ready       bool              `json:"ready,omitempty"`
 	Definitions map[string]string `json:"definitions,omitempty"`
 	Sum         *mysqlctl.Sum     `json:"sum,omitempty"`
-	// Version is that of mysqld. Agents that do not know ShowAll leave it out.
+	// Version is the mysqld version. Agents that do not support ShowAll omit it.
 	Version string `json:"version,omitempty"`
-	// Missing: the table or a column of it is not there.
+	// Missing is true if the table or one of its columns does not exist.
 	Missing string       `json:"missing,omitempty"`
 	Error   *coded.Error `json:"error,omitempty"`
 }

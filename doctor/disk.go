@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// fewInodes is less than a copy of a small server needs.
+	// fewInodes is fewer inodes than a clone of a small server needs.
 	fewInodes = 1000
-	// longLog is more than a log has that somebody looks after.
+	// longLog is a size that a rotated log file does not reach.
 	longLog = 2 << 30
 )
 
-// mounted finds a disk that is not there yet.
+// mounted reports a required disk that is not mounted.
 func (h *Host) mounted() []finding {
 	if e := (*coded.Error)(nil); errors.As(h.Missing(), &e) {
 		return []finding{{code: e.Word, text: e.Msg, do: e.Hint}}
@@ -34,26 +34,26 @@ func (h *Host) mounted() []finding {
 	return nil
 }
 
-// place says why the data could not be replaced by a copy.
-func (h *Host) place(ctx context.Context) (out []finding) {
+// dataDirLayout reports what would prevent replacing the data directory in a rebuild.
+func (h *Host) dataDirLayout(ctx context.Context) (out []finding) {
 	if h.mounted() != nil {
-		return nil // what is there is another disk's
+		return nil // the directory is on the wrong disk
 	}
 	dir := h.Config.MySQL.DataDir
 	p := xtra.Place{DataDir: dir}
 	if err := p.Check(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		out = append(out, finding{code: coded.CodePlace, text: err.Error(), do: "let mysql.data_dir be a directory, or a disk, that the agent may write, with no other disk among the data: until then they cannot be replaced by a copy, nor restored"})
+		out = append(out, finding{code: coded.CodePlace, text: err.Error(), do: "set mysql.data_dir to a directory or mount point that the agent can write to, with no other mount inside: until then the node cannot be rebuilt or restored"})
 	}
 	if option, err := mysqlctl.Outside(ctx, h.Mysqld); err == nil && option != "" {
-		out = append(out, finding{code: coded.CodePlace, text: "files of the data are elsewhere (" + option + ")", do: "move them into " + dir + ": until then the data cannot be replaced by a copy"})
+		out = append(out, finding{code: coded.CodePlace, text: "some data files are outside the data directory (" + option + ")", do: "move them into " + dir + ": until then the node cannot be rebuilt"})
 	}
 	if space, err := p.Space(); err == nil && !space.Fits(p.DataSize()) {
-		out = append(out, finding{code: coded.CodeNoSpace, text: fmt.Sprintf("the data take %s and %s are free, of which ha leaves %s", size.Text(p.DataSize()), size.Text(space.Free), size.Text(space.Reserve)), do: "make room for a second copy of the data: a rebuild needs it"})
+		out = append(out, finding{code: coded.CodeNoSpace, text: fmt.Sprintf("the data uses %s and %s is free, of which ha reserves %s", size.Text(p.DataSize()), size.Text(space.Free), size.Text(space.Reserve)), do: "free up space for a second copy of the data: a rebuild needs it"})
 	}
 	return out
 }
 
-// disks looks at what the data are on, MySQL's and the agent's.
+// disks checks the file systems of MySQL's and the agent's data directories.
 func (h *Host) disks() (out []finding) {
 	seen := map[string]bool{}
 	for _, d := range []struct{ dir, whose string }{{h.Config.MySQL.DataDir, "MySQL's data"}, {h.Config.DataDir, "the agent's data"}} {
@@ -67,17 +67,17 @@ func (h *Host) disks() (out []finding) {
 		}
 		switch {
 		case strings.HasPrefix(m.kind, "nfs"), slices.Contains([]string{"cifs", "smb3", "fuse.sshfs"}, m.kind):
-			say(coded.CodeNetworkDisk, "they are on a network file system ("+m.kind+"): when the network is gone mysqld hangs, and so does whoever looks at it")
+			say(coded.CodeNetworkDisk, "stored on a network file system ("+m.kind+"): if the network fails, mysqld and anything that monitors it will hang")
 		case m.kind == "tmpfs", m.kind == "ramfs":
-			say(coded.CodeMemoryDisk, "they are in memory ("+m.kind+"): a power loss, or a boot, takes all of them")
+			say(coded.CodeMemoryDisk, "stored in memory ("+m.kind+"): a power loss or a reboot destroys all of it")
 		}
 		if m.readOnly {
 			say(coded.CodeReadOnlyFS, m.on+" is mounted read-only")
 			continue
 		}
 		var st unix.Statfs_t
-		if err := unix.Statfs(d.dir, &st); err == nil && st.Files > 0 && st.Ffree < fewInodes { // some have no such limit, and say 0
-			say(coded.CodeInodes, fmt.Sprintf("%s has room for %d more files", m.on, st.Ffree))
+		if err := unix.Statfs(d.dir, &st); err == nil && st.Files > 0 && st.Ffree < fewInodes { // file systems without an inode limit report 0
+			say(coded.CodeInodes, fmt.Sprintf("%s has only %d free inodes", m.on, st.Ffree))
 		}
 	}
 	return out
@@ -89,7 +89,7 @@ type mount struct {
 	readOnly bool
 }
 
-// mountOf finds what a directory is on.
+// mountOf returns the mount that contains dir.
 func (h *Host) mountOf(dir string) (best mount) {
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
@@ -103,7 +103,7 @@ func (h *Host) mountOf(dir string) (best mount) {
 			continue
 		}
 		on := octal.Replace(fields[4])
-		if config.Within(on, dir) && len(on) >= len(best.on) { // what was mounted last is on top
+		if config.Within(on, dir) && len(on) >= len(best.on) { // the last mount hides earlier ones
 			best = mount{on, kind[0], hasWord(fields[5], "ro") || hasWord(kind[2], "ro")}
 		}
 	}
@@ -112,17 +112,17 @@ func (h *Host) mountOf(dir string) (best mount) {
 
 func hasWord(list, word string) bool { return slices.Contains(strings.Split(list, ","), word) }
 
-// longLogs are logs that nobody rotates.
+// longLogs reports large log files that are not rotated.
 func (h *Host) longLogs(files ...string) (out []finding) {
 	for _, name := range files {
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Size() > longLog && !h.rotated(name) {
-			out = append(out, finding{code: coded.CodeLongLog, text: fmt.Sprintf("%s has %s, and nobody rotates it", name, size.Text(info.Size()))})
+			out = append(out, finding{code: coded.CodeLongLog, text: fmt.Sprintf("%s has grown to %s and is not rotated", name, size.Text(info.Size()))})
 		}
 	}
 	return out
 }
 
-// rotated says that logrotate is told of a file.
+// rotated reports whether logrotate is configured for a file.
 func (h *Host) rotated(name string) bool {
 	files, _ := filepath.Glob(h.path("/etc/logrotate.d/*"))
 	for _, file := range append(files, h.path("/etc/logrotate.conf")) {

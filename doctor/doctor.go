@@ -1,5 +1,5 @@
-// Package doctor looks at one host and its mysqld for what will hurt later. It starts
-// nothing, and changes nothing unless it is asked to.
+// Package doctor checks a host and its mysqld for problems that will cause trouble later. It starts
+// nothing, and changes nothing unless asked to.
 package doctor
 
 import (
@@ -14,42 +14,42 @@ import (
 	"ha/mysqlctl"
 )
 
-// Host is one host as the agent with a configuration finds it.
+// Host is the host to check, with its agent's configuration.
 type Host struct {
-	Root   string // "/" but in tests: where the files of the system begin
+	Root   string // root of the system's files: "/" except in tests
 	Config *config.Config
-	File   string // that Config was read from; "": none
+	File   string // the file that Config was read from, if any
 	Mysqld mysqlctl.Config
-	// Agent says that an agent with this configuration runs.
+	// Agent is true if an agent with this configuration is running.
 	Agent bool
-	// Missing says which disk the configuration needs, and is not mounted.
+	// Missing reports a disk that the configuration needs but is not mounted.
 	Missing func() error
-	// Locked says which process has a file locked.
+	// Locked returns the process that holds a lock on a file.
 	Locked func(file string) (pid int, locked bool)
 }
 
-// finding is one with what could be done about it at once.
+// finding is a problem with an optional automatic fix.
 type finding struct {
 	code, text, do string
-	// fix does it, and says what it did; nil: that is for people.
+	// fix applies the remedy and describes what it did. It is nil if the operator has to act.
 	fix func(context.Context) (string, error)
 }
 
-// Look finds what the host has. Nothing is asked of mysqld: see [Host.Ask].
+// Look checks the host without querying mysqld; see [Host.Ask].
 func (h *Host) Look(ctx context.Context, fix bool) []api.Finding {
-	found := slices.Concat(h.doubts(), h.managers(), h.clock(), h.mounted())
+	found := slices.Concat(h.configWarnings(), h.managers(), h.clock(), h.mounted())
 	if !h.Config.Witness {
-		found = slices.Concat(found, h.units(), h.unitFile(), h.running(), h.appArmor(), h.place(ctx), h.disks(), h.process(), h.address())
-		if !h.Agent { // its log has said it
+		found = slices.Concat(found, h.units(), h.unitFile(), h.running(), h.appArmor(), h.dataDirLayout(ctx), h.disks(), h.process(), h.address())
+		if !h.Agent { // a running agent has already logged these
 			found = append(found, h.overrides(ctx)...)
 		}
 	}
 	found = append(found, h.ports()...)
-	return told(ctx, h.Config.Name, found, fix)
+	return applyFixes(ctx, h.Config.Name, found, fix)
 }
 
-// told does what may be done, and writes down all.
-func told(ctx context.Context, node string, found []finding, fix bool) []api.Finding {
+// applyFixes applies the fixes, if requested, and returns the findings.
+func applyFixes(ctx context.Context, node string, found []finding, fix bool) []api.Finding {
 	out := make([]api.Finding, 0, len(found))
 	for _, f := range found {
 		if f.do == "" {
@@ -67,8 +67,8 @@ func told(ctx context.Context, node string, found []finding, fix bool) []api.Fin
 	return out
 }
 
-// doubts are what the configuration says and hardly means.
-func (h *Host) doubts() (out []finding) {
+// configWarnings reports settings that are probably mistakes.
+func (h *Host) configWarnings() (out []finding) {
 	if h.File == "" {
 		return nil
 	}
@@ -78,5 +78,5 @@ func (h *Host) doubts() (out []finding) {
 	return out
 }
 
-// path is where a file of the system is.
+// path returns the location of a system file under Root.
 func (h *Host) path(name string) string { return filepath.Join(h.Root, name) }

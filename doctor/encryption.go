@@ -9,8 +9,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// clearCopies names the unencrypted copies that ha keeps of an encrypted binary log.
-func (h *Host) clearCopies(ctx context.Context, s *mysqlctl.Server) []finding {
+// unencryptedCopies reports the unencrypted copies that ha keeps of an encrypted binary log.
+func (h *Host) unencryptedCopies(ctx context.Context, s *mysqlctl.Server) []finding {
 	if v, err := s.Globals(ctx, "binlog_encryption"); err != nil || v["binlog_encryption"] != "1" {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// idleEvents says that enabled events would not run on this server as the primary. MySQL does not
+// idleEvents reports that enabled events would not run on this server as the primary. MySQL does not
 // replicate event_scheduler, so a switchover may stop them.
 func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
 	byRole := slices.ContainsFunc(h.Config.MySQL.PrimaryVariables.List(), func(v mysqlctl.Variable) bool { return v.Name == "event_scheduler" })

@@ -22,24 +22,24 @@ func (h *Host) read(name string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// wanted are the units that start at boot, by name.
-func (h *Host) wanted(pattern string) []string {
+// enabledUnits returns the units matching pattern that start at boot.
+func (h *Host) enabledUnits(pattern string) []string {
 	found, _ := filepath.Glob(h.path("/etc/systemd/system/*.wants/" + pattern))
 	return found
 }
 
-// units finds services that start mysqld by themselves.
+// units reports services that start their own mysqld.
 func (h *Host) units() (out []finding) {
-	for _, name := range h.wanted("*.service") {
+	for _, name := range h.enabledUnits("*.service") {
 		unit := strings.TrimSuffix(filepath.Base(name), ".service")
-		if !slices.Contains([]string{"mysql", "mysqld", "mariadb"}, unit) { // an instance (mysqld@x) has data of its own
+		if !slices.Contains([]string{"mysql", "mysqld", "mariadb"}, unit) { // an instance (mysqld@x) has its own data directory
 			continue
 		}
-		f := finding{code: coded.CodeMySQLUnit, text: unit + ".service starts a mysqld of its own at each boot", do: "systemctl disable --now " + unit}
+		f := finding{code: coded.CodeMySQLUnit, text: unit + ".service starts its own mysqld at every boot", do: "systemctl disable --now " + unit}
 		if _, ours := h.mysqld(); !ours {
 			f.do = "ha takeover, which disables it"
 		}
-		if _, ours := h.mysqld(); ours && h.Agent && len(h.wanted("ha.service")) > 0 { // else nobody would start mysqld
+		if _, ours := h.mysqld(); ours && h.Agent && len(h.enabledUnits("ha.service")) > 0 { // otherwise nothing would start mysqld
 			f.fix = func(context.Context) (string, error) { return disable(name) }
 		}
 		out = append(out, f)
@@ -47,11 +47,10 @@ func (h *Host) units() (out []finding) {
 	return out
 }
 
-// disable does what systemctl disable does: it takes away the link. A mysqld that runs
-// goes on.
+// disable removes the unit's link, as systemctl disable does. A running mysqld is not affected.
 func disable(link string) (string, error) {
 	if info, err := os.Lstat(link); err != nil || info.Mode()&os.ModeSymlink == 0 {
-		return "", fmt.Errorf("%s is no link to a unit", link)
+		return "", fmt.Errorf("%s is not a link to a unit", link)
 	}
 	if err := os.Remove(link); err != nil {
 		return "", err
@@ -59,7 +58,7 @@ func disable(link string) (string, error) {
 	return "it does not start at boot any more: " + link + " was removed", nil
 }
 
-// managers are programs that decide about MySQL's primary, or about addresses.
+// managers reports other running programs that manage MySQL's primary or IP addresses.
 func (h *Host) managers() (out []finding) {
 	known := []string{"orchestrator", "xenon", "masterha_manager", "mysync", "mmm_agentd", "replication-man", "keepalived", "pacemakerd"}
 	found, _ := filepath.Glob(h.path("/proc/[0-9]*/comm"))
@@ -74,7 +73,7 @@ func (h *Host) managers() (out []finding) {
 	return out
 }
 
-// mysqld is the process that is on the data, and whether an agent has started it.
+// mysqld returns the process that uses the data directory, and whether an agent started it.
 func (h *Host) mysqld() (pid int, ours bool) {
 	if h.Locked == nil {
 		return 0, false
@@ -86,7 +85,7 @@ func (h *Host) mysqld() (pid int, ours bool) {
 	return pid, mysqlctl.StartedFor(h.read(fmt.Sprintf("/proc/%d/cmdline", pid)), h.Mysqld.Socket)
 }
 
-// running names a mysqld that is on the data already, and who has started it.
+// running reports a mysqld that uses the data directory but was not started by an agent.
 func (h *Host) running() []finding {
 	pid, ours := h.mysqld()
 	if pid == 0 || ours {
@@ -99,7 +98,7 @@ func (h *Host) running() []finding {
 	return []finding{{code: coded.CodeMysqldRunning, text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), which no agent has started", do: do}}
 }
 
-// unitOf gives the service that a process belongs to.
+// unitOf returns the systemd service that a process belongs to.
 func (h *Host) unitOf(pid int) string {
 	for part := range strings.SplitSeq(h.read(fmt.Sprintf("/proc/%d/cgroup", pid)), "/") {
 		if strings.HasSuffix(part, ".service") {
@@ -109,7 +108,7 @@ func (h *Host) unitOf(pid int) string {
 	return ""
 }
 
-// appArmor finds a profile that keeps mysqld out of its data.
+// appArmor reports a profile that denies mysqld access to its data.
 func (h *Host) appArmor() []finding {
 	const profile, local = "/etc/apparmor.d/usr.sbin.mysqld", "/etc/apparmor.d/local/usr.sbin.mysqld"
 	if !strings.Contains(h.read("/sys/kernel/security/apparmor/profiles"), "mysqld (enforce)") {
@@ -117,14 +116,14 @@ func (h *Host) appArmor() []finding {
 	}
 	rules := h.read(profile) + h.read(local)
 	dir := filepath.Clean(h.Config.MySQL.DataDir)
-	if strings.Contains(rules, dir+"**") { // copies, logs and sockets stand beside the data
+	if strings.Contains(rules, dir+"**") { // copies, logs and sockets are siblings of the data directory
 		return nil
 	}
 	more := dir + "** rwk,"
 	if socket := h.Mysqld.Socket; socket != "" && !strings.HasPrefix(socket, dir) {
-		more += " " + real(filepath.Dir(socket)) + "/** rwk,"
+		more += " " + resolveLinks(filepath.Dir(socket)) + "/** rwk,"
 	}
-	return []finding{{code: coded.CodeAppArmor, text: "AppArmor keeps mysqld out of " + dir + ", or out of the copies beside it",
+	return []finding{{code: coded.CodeAppArmor, text: "AppArmor denies mysqld access to " + dir + ", or to the sibling directories used for rebuilds",
 		do: "add `" + more + "` to " + local + ", then: apparmor_parser -r " + profile + " (or: ha doctor --fix)",
 		fix: func(ctx context.Context) (string, error) {
 			if err := appendLine(h.path(local), more+" # copies and sockets of ha"); err != nil {
@@ -137,17 +136,17 @@ func (h *Host) appArmor() []finding {
 		}}}
 }
 
-// real follows the links in a path, as AppArmor does, where the end of it may be missing:
-// /var/run leads to /run, and a service's directory is there while that runs.
-func real(path string) string {
+// resolveLinks resolves symbolic links in path, as AppArmor does. The last elements may be missing:
+// /var/run links to /run, and a service's directory exists only while the service runs.
+func resolveLinks(path string) string {
 	if to, err := filepath.EvalSymlinks(path); err == nil || path == filepath.Dir(path) {
 		return to
 	}
-	return filepath.Join(real(filepath.Dir(path)), filepath.Base(path))
+	return filepath.Join(resolveLinks(filepath.Dir(path)), filepath.Base(path))
 }
 
 func appendLine(path, line string) error {
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec // as its package makes it
+	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec //nolint:gosec // same mode as the packaged file
 	if err != nil {
 		return err
 	}
@@ -155,7 +154,7 @@ func appendLine(path, line string) error {
 	return errors.Join(err, f.Close())
 }
 
-// overrides are options of the user's that ha sets otherwise.
+// overrides reports the user's options that ha overrides.
 func (h *Host) overrides(ctx context.Context) (out []finding) {
 	c := &h.Config.MySQL
 	pairs, err := mysqlctl.New(h.Mysqld, nil).Overridden(ctx)
@@ -164,18 +163,18 @@ func (h *Host) overrides(ctx context.Context) (out []finding) {
 	}
 	for _, p := range pairs {
 		if !strings.HasPrefix(p[0], "server_id=") || c.ServerID != 0 {
-			out = append(out, finding{code: coded.CodeOption, text: "configured is " + p[0] + ", and ha starts mysqld with " + p[1], do: "nothing, if that is fine: docs/DEFAULTS.md says why"})
+			out = append(out, finding{code: coded.CodeOption, text: "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1], do: "nothing, if that is fine: docs/DEFAULTS.md explains why"})
 		}
 	}
 	return out
 }
 
-// clock says that nobody sets this host's clock.
+// clock reports a clock that is not synchronised.
 func (h *Host) clock() []finding {
 	const unsynchronised = 0x40 // STA_UNSYNC
 	var t unix.Timex
 	if _, err := unix.Adjtimex(&t); err != nil || t.Status&unsynchronised == 0 {
 		return nil
 	}
-	return []finding{{code: coded.CodeClock, text: "this host's clock is not synchronised", do: "start chrony or systemd-timesyncd: the times of events, and of restores to a moment, rest on it"}}
+	return []finding{{code: coded.CodeClock, text: "this host's clock is not synchronised", do: "start chrony or systemd-timesyncd: event times and point-in-time restores depend on the clock"}}
 }

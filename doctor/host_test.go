@@ -10,7 +10,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// What would hurt later is found by name, and nothing on a good host.
+// Each problem is reported with its code, and a healthy host has no findings.
 func TestCheckHost(t *testing.T) {
 	c := &config.Config{MySQL: config.MySQL{DataDir: "/data/mysql"}}
 	for _, tt := range []struct {
@@ -72,7 +72,7 @@ func mustWrite(t *testing.T, path, text string) {
 	}
 }
 
-// --fix has AppArmor let mysqld use what is beside its data and its socket, under their real names.
+// --fix lets mysqld use the siblings of its data directory and its socket, with links resolved.
 func TestAppArmorFixed(t *testing.T) {
 	root, bin := t.TempDir(), t.TempDir()
 	for _, dir := range []string{"sys/kernel/security/apparmor", "etc/apparmor.d/local", "run"} {
@@ -91,13 +91,13 @@ func TestAppArmorFixed(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	mustWrite(t, filepath.Join(root, "sys/kernel/security/apparmor/profiles"), "/usr/sbin/mysqld (enforce)\n")
 	h := &Host{Root: root, Config: &config.Config{MySQL: config.MySQL{DataDir: "/data/mysql"}}, Mysqld: mysqlctl.Config{Socket: root + "/varrun/mysqld/s"}}
-	if found := told(t.Context(), "n1", h.appArmor(), true); len(found) != 1 || found[0].Fixed != "" || found[0].NotFixed == "" {
+	if found := applyFixes(t.Context(), "n1", h.appArmor(), true); len(found) != 1 || found[0].Fixed != "" || found[0].NotFixed == "" {
 		t.Errorf("the parser has refused it: %+v", found)
 	}
 	local := h.path("etc/apparmor.d/local/usr.sbin.mysqld")
 	mustWrite(t, local, "# ours\n")
 	mustWrite(t, parser, "#!/bin/sh\nexit 0\n")
-	if found := told(t.Context(), "n1", h.appArmor(), true); len(found) != 1 || found[0].Fixed == "" {
+	if found := applyFixes(t.Context(), "n1", h.appArmor(), true); len(found) != 1 || found[0].Fixed == "" {
 		t.Errorf("%+v", found)
 	}
 	text, err := os.ReadFile(local)

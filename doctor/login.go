@@ -11,11 +11,11 @@ import (
 	"ha/mysqlctl"
 )
 
-// usualSockets are where packages have mysqld make its socket.
+// usualSockets lists the socket paths that MySQL packages use.
 var usualSockets = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock", "/tmp/mysql.sock"}
 
-// LogInAs has Ask use a person's account, also on a mysqld that no agent has started: that
-// may have its socket elsewhere.
+// LogInAs makes Ask use the operator's account. It also finds the socket of a mysqld that no
+// agent started.
 func (h *Host) LogInAs(account mysqlctl.Account) {
 	h.Mysqld.Account = account
 	pid, ours := h.mysqld()
@@ -29,7 +29,7 @@ func (h *Host) LogInAs(account mysqlctl.Account) {
 		}
 	}
 	for _, path := range append([]string{h.Config.MySQL.Socket}, usualSockets...) {
-		// Beside its socket mysqld writes who it is.
+		// mysqld writes its process id to a lock file next to its socket.
 		if owner, err := os.ReadFile(path + ".lock"); err == nil && strings.TrimSpace(string(owner)) == fmt.Sprint(pid) {
 			h.Mysqld.Socket = path
 			return
@@ -37,7 +37,7 @@ func (h *Host) LogInAs(account mysqlctl.Account) {
 	}
 }
 
-// Client reads the account in a person's my.cnf; root without a password where it has none.
+// Client reads the account from the operator's my.cnf. The default is root without a password.
 func Client(file string) mysqlctl.Account {
 	account := mysqlctl.Account{User: "root"}
 	text, err := os.ReadFile(file)
@@ -49,7 +49,7 @@ func Client(file string) mysqlctl.Account {
 	return account
 }
 
-// ClientFile is a person's my.cnf.
+// ClientFile returns the path of the operator's my.cnf.
 func ClientFile() string {
 	home, err := os.UserHomeDir()
 	if err != nil {

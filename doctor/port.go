@@ -15,8 +15,8 @@ import (
 	"ha/coded"
 )
 
-// ports finds the agent's and MySQL's ports taken by somebody else. Each is opened for a
-// moment, where neither the agent nor mysqld runs: no list says as well who would get it.
+// ports reports whether another program uses the agent's or MySQL's port. If neither is running,
+// it binds each port briefly, which is more reliable than reading the socket tables.
 func (h *Host) ports() (out []finding) {
 	look := func(network, addr, whose string, open func() (interface{ Close() error }, error)) {
 		l, err := open()
@@ -26,9 +26,9 @@ func (h *Host) ports() (out []finding) {
 		case errors.Is(err, unix.EADDRINUSE):
 			_, port, _ := net.SplitHostPort(addr)
 			out = append(out, finding{code: coded.CodePort, text: whose + " port, " + addr + " (" + network + "), is taken by another program",
-				do: "stop that program (ss -lntup 'sport = :" + port + "' names it), or choose another port"})
+				do: "stop that program (ss -lntup 'sport = :" + port + "' shows which), or choose another port"})
 		case errors.Is(err, unix.EADDRNOTAVAIL):
-			out = append(out, finding{code: coded.CodeAddress, text: whose + " address, " + addr + ", is none of this host's"})
+			out = append(out, finding{code: coded.CodeAddress, text: whose + " address, " + addr + ", does not belong to this host"})
 		}
 	}
 	tcp := func(addr, whose string) {
@@ -36,7 +36,7 @@ func (h *Host) ports() (out []finding) {
 	}
 	if !h.Agent {
 		tcp(h.Config.Listen, "the agent's")
-		if len(out) == 0 || out[0].code != coded.CodeAddress { // once is enough
+		if len(out) == 0 || out[0].code != coded.CodeAddress { // report a wrong address only once
 			look("UDP", h.Config.Listen, "the agent's", func() (interface{ Close() error }, error) { return net.ListenPacket("udp", h.Config.Listen) })
 		}
 	}
@@ -49,16 +49,16 @@ func (h *Host) ports() (out []finding) {
 	return out
 }
 
-// address finds one that CLONE cannot copy from.
+// address reports a mysql.host that CLONE cannot use.
 func (h *Host) address() []finding {
 	host := h.Config.MySQL.Host
 	if a, err := netip.ParseAddr(host); err != nil || !a.Is6() || a.Is4In6() {
 		return nil
 	}
-	return []finding{{code: coded.CodeIPv6Donor, text: "mysql.host is an IPv6 address, " + host + ", which MySQL's CLONE does not take: no other host can be filled from here with it"}}
+	return []finding{{code: coded.CodeIPv6Donor, text: "mysql.host is an IPv6 address, " + host + ", which MySQL's CLONE does not accept: no other node can be cloned from this one"}}
 }
 
-// mayRead says that it can be told whether mysqld has this file open.
+// mayRead reports whether this process can determine if mysqld has the file open.
 func (h *Host) mayRead(name string) bool {
 	f, err := os.Open(filepath.Join(h.Config.MySQL.DataDir, name))
 	if err == nil {

@@ -12,18 +12,18 @@ import (
 	"ha/mysqlctl"
 )
 
-// fewFiles is too few for a server with many tables and connections.
+// fewFiles is an open files limit too low for a server with many tables and connections.
 const fewFiles = 8000
 
-// process looks at what mysqld may use of this host, and what it has got.
+// process checks mysqld's resource limits and swap use, and the kernel's features.
 func (h *Host) process() (out []finding) {
 	pid, _ := h.mysqld()
 	files := h.openFiles(pid)
 	if files < fewFiles {
-		out = append(out, finding{code: coded.CodeLimits, text: fmt.Sprintf("mysqld could open %d files", files), do: "raise it: LimitNOFILE in the unit, as in ha.service, or ulimit -n"})
+		out = append(out, finding{code: coded.CodeLimits, text: fmt.Sprintf("mysqld can open only %d files", files), do: "raise it: LimitNOFILE in the unit, as in ha.service, or ulimit -n"})
 	}
 	if !mysqlctl.KernelCanHangUp() {
-		out = append(out, finding{code: coded.CodeSlowDisconnect, text: "the kernel lacks pidfd_getfd (Linux 5.6): a primary that is replaced needs a KILL for each client, and those that are left after a second stay connected"})
+		out = append(out, finding{code: coded.CodeSlowDisconnect, text: "the kernel lacks pidfd_getfd (Linux 5.6): a primary that is replaced needs a KILL for each client, and clients not killed within a second stay connected"})
 	}
 	if pid == 0 {
 		return out
@@ -31,12 +31,12 @@ func (h *Host) process() (out []finding) {
 	status := fmt.Sprintf("/proc/%d/status", pid)
 	swapped, held := h.kilobytes(status, "VmSwap:"), h.kilobytes(status, "VmRSS:")
 	if swapped > 256<<20 && swapped > (swapped+held)/10 {
-		out = append(out, finding{code: coded.CodeSwapped, text: fmt.Sprintf("%s of mysqld's memory are in swap, and %s are not: it may stand for seconds, as if it hung", size.Text(swapped), size.Text(held))})
+		out = append(out, finding{code: coded.CodeSwapped, text: fmt.Sprintf("%s of mysqld's memory is in swap, and %s is resident: mysqld may stall for seconds and appear hung", size.Text(swapped), size.Text(held))})
 	}
 	return out
 }
 
-// openFiles is the limit of mysqld, or of one that would be started from here.
+// openFiles returns the open files limit of mysqld, or of a mysqld started by this process.
 func (h *Host) openFiles(pid int) uint64 {
 	for line := range strings.Lines(h.read(fmt.Sprintf("/proc/%d/limits", pid))) {
 		if rest, ok := strings.CutPrefix(line, "Max open files"); ok && pid != 0 {

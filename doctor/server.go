@@ -13,13 +13,13 @@ import (
 	"ha/mysqlctl"
 )
 
-// askBound is what all questions to a mysqld may take: one with 100,000 tables needs 10 s.
-const askBound = time.Minute
+// queryTimeout limits all queries to mysqld together. A server with 100,000 tables needs 10 s.
+const queryTimeout = time.Minute
 
-// Ask looks at the mysqld that runs, with the account in h.Mysqld. The error says what could
-// not be looked at.
+// Ask checks the running mysqld, using the account in h.Mysqld. The error describes the checks
+// that could not run.
 func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	s, err := mysqlctl.Visit(ctx, h.Mysqld)
 	if err != nil {
@@ -28,16 +28,16 @@ func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
 	defer s.Close()
 	st, err := s.VisitChecks(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("ask mysqld how it is: %w", err)
+		return nil, fmt.Errorf("query the state of mysqld: %w", err)
 	}
 	_, ours := h.mysqld()
 	var found []finding
 	for _, p := range st.Problems {
-		if !ours && mysqlctl.RightAtStart(p.Code) { // its next start is by an agent
+		if !ours && mysqlctl.RightAtStart(p.Code) { // the agent corrects this when it starts mysqld
 			continue
 		}
 		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {
-			continue // a receiver that does not acknowledge is made lazy
+			continue // durability is relaxed on purpose on a receiver that does not acknowledge
 		}
 		f := finding{code: p.Code, text: p.Text}
 		if ours && mysqlctl.Settable(p.Code) {
@@ -46,22 +46,22 @@ func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
 		found = append(found, f)
 	}
 	if st.NoClone && ours {
-		found = append(found, finding{code: coded.CodeNoClone, text: "the clone plugin is not active: this node can give no copy by CLONE, and get none"})
+		found = append(found, finding{code: coded.CodeNoClone, text: "the clone plugin is not active: this node can be neither donor nor recipient of a CLONE"})
 	}
-	found = append(found, h.clearCopies(ctx, s)...)
+	found = append(found, h.unencryptedCopies(ctx, s)...)
 	found = append(found, h.idleEvents(ctx, s)...)
 	hazards, err := s.Hazards(ctx)
 	for _, p := range hazards {
 		found = append(found, finding{code: p.Code, text: p.Text})
 	}
-	return told(ctx, h.Config.Name, append(found, h.uses(ctx, s)...), fix), err
+	return applyFixes(ctx, h.Config.Name, append(found, h.resourceUse(ctx, s)...), fix), err
 }
 
-// uses compares what mysqld is told to use with what the host has.
-func (h *Host) uses(ctx context.Context, s *mysqlctl.Server) []finding {
+// resourceUse compares mysqld's configured resource use with what the host has.
+func (h *Host) resourceUse(ctx context.Context, s *mysqlctl.Server) []finding {
 	v, err := s.Globals(ctx, "innodb_buffer_pool_size", "log_error", "general_log", "general_log_file", "slow_query_log", "slow_query_log_file")
 	if err != nil {
-		return nil // Hazards has said why
+		return nil // Hazards has already reported the error
 	}
 	logs := []string{v["log_error"]}
 	for _, name := range []string{"general_log", "slow_query_log"} {

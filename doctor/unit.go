@@ -9,43 +9,41 @@ import (
 	"ha/coded"
 )
 
-// needs are what a unit that starts an agent has to say, as systemd's defaults hurt. The
-// first value is the best one.
-var needs = []struct {
+// requiredSettings lists the settings that the agent's unit requires because systemd's defaults are harmful.
+// The first value is the recommended one.
+var requiredSettings = []struct {
 	key    string
 	values []string
 	why    string
 }{
-	{"KillMode", []string{"process", "none"}, "to restart or upgrade the agent ends mysqld as well"},
-	{"OOMPolicy", []string{"continue"}, "when the kernel kills a mysqld that took all memory, systemd ends its agent too"},
-	{"Restart", []string{"always", "on-failure"}, "an agent that ended stays down, and its mysqld stops serving when the lease ends"},
+	{"KillMode", []string{"process", "none"}, "restarting or upgrading the agent also stops mysqld"},
+	{"OOMPolicy", []string{"continue"}, "when the kernel kills mysqld for lack of memory, systemd also stops the agent"},
+	{"Restart", []string{"always", "on-failure"}, "an agent that exits stays down, and its mysqld stops serving when the lease expires"},
 }
 
-// unitFile looks at the unit that starts the agent, if there is one, and at the one that
-// hands the primary's role over at a shutdown.
+// unitFile checks the agent's unit, if any, and the unit that switches over at shutdown.
 func (h *Host) unitFile() (out []finding) {
 	file, set := h.unit("ha.service")
 	if file == "" || !strings.Contains(set["ExecStart"], " agent") {
 		return nil
 	}
-	for _, n := range needs {
+	for _, n := range requiredSettings {
 		if !slices.Contains(n.values, set[n.key]) {
 			out = append(out, finding{code: coded.CodeUnit, text: file + " lacks " + n.key + "=" + n.values[0] + ": " + n.why,
 				do: "take deploy/systemd/ha.service, or add that line under [Service], then: systemctl daemon-reload"})
 		}
 	}
 	if set["RuntimeDirectory"] != "" && !slices.Contains([]string{"yes", "restart"}, set["RuntimeDirectoryPreserve"]) {
-		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks RuntimeDirectoryPreserve=yes: with each restart of the agent its lease is gone, and the primary's role with it",
+		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks RuntimeDirectoryPreserve=yes: every restart of the agent loses its lease, and with it the primary role",
 			do: "add that line under [Service], then: systemctl daemon-reload"})
 	}
-	if len(h.wanted("ha.service")) > 0 && len(h.wanted("ha-step-down.service")) == 0 {
-		out = append(out, finding{code: coded.CodeNoStepDown, text: "ha-step-down.service is not enabled: when this host is shut down as the primary, systemd ends mysqld before another one has taken over"})
+	if len(h.enabledUnits("ha.service")) > 0 && len(h.enabledUnits("ha-step-down.service")) == 0 {
+		out = append(out, finding{code: coded.CodeNoStepDown, text: "ha-step-down.service is not enabled: when this host is shut down as the primary, systemd stops mysqld before another node has taken over"})
 	}
 	return out
 }
 
-// unit reads what a unit's file says under [Service], with what is laid over it; of a key
-// that is there more than once, the last.
+// unit reads the [Service] section of a unit and its drop-in files. The last value of a key wins.
 func (h *Host) unit(name string) (file string, set map[string]string) {
 	set = make(map[string]string)
 	for _, dir := range []string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"} {

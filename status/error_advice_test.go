@@ -9,7 +9,7 @@ import (
 	"ha/raftfsm"
 )
 
-// mysqld's own words, as it wrote them, and what has to be in the advice.
+// Each case has a real mysqld error message and the advice expected for it.
 func TestStartErrors(t *testing.T) {
 	const exited = "start mysqld: mysqld exited: "
 	tests := []struct{ err, text, next string }{
@@ -43,7 +43,7 @@ func TestStartErrors(t *testing.T) {
 	}
 }
 
-// A server that has only ended, or that starts, has no error to tell.
+// A server that has merely exited or is starting has no start error.
 func TestNoStartError(t *testing.T) {
 	for _, r := range []raftfsm.Report{
 		{Mysqld: raftfsm.MysqldDown, MysqldErr: "mysqld exited"},
@@ -59,7 +59,7 @@ func TestNoStartError(t *testing.T) {
 	}
 }
 
-// What to do about a replica follows from why it does not receive or apply.
+// The advice for a replica depends on its I/O or SQL thread error.
 func TestReplicationAdvice(t *testing.T) {
 	const connecting = "Error connecting to source 'ha_r_a3@10.0.0.1:3306'. This was attempt 3/10, with a delay of 1 seconds between attempts. Message: "
 	for _, tt := range []struct{ io, sql, next string }{

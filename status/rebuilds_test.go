@@ -9,9 +9,9 @@ import (
 	"ha/raftfsm"
 )
 
-// A rebuild is done when its node acknowledges or follows, and has failed where it does
-// not; what the node has then is said.
-func TestHowARebuildEnded(t *testing.T) {
+// A rebuild is done when its node acknowledges or replicates, and has failed otherwise. The result
+// shows which data the node has.
+func TestRebuildResult(t *testing.T) {
 	at := time.UnixMilli(1_800_000_000_000)
 	good := raftfsm.ReplicaReport{IORunning: true, SQLRunning: true}
 	for name, tc := range map[string]struct {
@@ -21,7 +21,7 @@ func TestHowARebuildEnded(t *testing.T) {
 		after   time.Duration
 		phase   string
 		ok      bool
-		text    string // in what it says of its end
+		text    string // expected in the result
 	}{
 		"at once":        {raftfsm.Rebuilt{OK: true}, &good, false, time.Second, api.PhaseFollowing, false, ""},
 		"no channel yet": {raftfsm.Rebuilt{OK: true}, nil, false, time.Second, api.PhaseFollowing, false, "it starts to replicate"},

@@ -9,8 +9,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Tables that are empty since a restart are told of, with what becomes of them; the cluster
-// is no worse for it.
+// MEMORY tables emptied by a restart are reported with advice, but do not degrade the cluster.
 func TestStatusOfEmptiedTables(t *testing.T) {
 	st := statusOf(func(in *Input) {
 		in.Reports["a2"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeNotRefilled, Text: "a restart emptied app.m"}}

@@ -18,7 +18,7 @@ const (
 	uuid3 = "33333333-3333-3333-3333-333333333333"
 )
 
-// statusOf gives a healthy cluster of three, changed by change.
+// statusOf returns the status of a healthy three-node cluster after applying change.
 func statusOf(change func(*Input)) api.Status {
 	member := func(id, uuid, ip string) raftfsm.Member {
 		return raftfsm.Member{ID: raftfsm.NodeID(id), Name: "n" + id[1:], Address: ip + ":8801", MySQLHost: ip, MySQLPort: 3306, ServerUUID: uuid}
@@ -49,7 +49,7 @@ func statusOf(change func(*Input)) api.Status {
 	return Build(in)
 }
 
-// Who is copied from can give no backup, and says so.
+// The status shows that a node is a donor, which makes it unavailable for backups.
 func TestStatusOfADonor(t *testing.T) {
 	st := statusOf(func(in *Input) {
 		in.State.Ackers = in.State.Ackers[:1]
@@ -77,7 +77,7 @@ func TestStatus(t *testing.T) {
 		name   string
 		change func(*Input)
 		health api.Health
-		issues []string // code words, in order
+		issues []string // HA- codes, in order
 	}{
 		{"healthy", nil, api.HealthOK, nil},
 		{"never founded", func(in *Input) { *in = Input{Self: "a1"} }, api.HealthNoQuorum, []string{coded.CodeNoQuorum}},
@@ -297,8 +297,8 @@ func TestStatusNodes(t *testing.T) {
 	}
 }
 
-// What would do to close an epoch is named (R1).
-func TestStatusNamesWhoWouldDo(t *testing.T) {
+// The advice names the hosts that are needed to close the epoch (R1).
+func TestStatusNamesHostsToStart(t *testing.T) {
 	for _, tt := range []struct {
 		silent []raftfsm.NodeID
 		k      int
@@ -324,7 +324,7 @@ func TestStatusNamesWhoWouldDo(t *testing.T) {
 	}
 }
 
-// The primary of an epoch that is being closed is shown while it serves only.
+// The primary of an epoch that is being closed is shown only while it accepts writes.
 func TestStatusPrimaryInRevoke(t *testing.T) {
 	revoke := func(in *Input) { in.State.Phase = raftfsm.PhaseRevoke }
 	if st := statusOf(revoke); st.Primary != "n1" || st.Health != api.HealthDegraded {
@@ -336,7 +336,7 @@ func TestStatusPrimaryInRevoke(t *testing.T) {
 	}
 }
 
-// Whoever reads of a problem is told what to do about it, whoever reported it.
+// Every problem that an agent reports comes with advice.
 func TestProblemsHaveAdvice(t *testing.T) {
 	for _, code := range append([]string{"HA-SYNC-BINLOG", "HA-ARCHIVE-GAP", "HA-VIP-NOT-SERVED"}, raftfsm.DiskProblems...) {
 		st := statusOf(func(in *Input) { in.Reports["a2"].Report.Problems = []raftfsm.Problem{{Code: code, Text: "x"}} })
@@ -349,8 +349,8 @@ func TestProblemsHaveAdvice(t *testing.T) {
 	}
 }
 
-// Clients that come by the virtual IP are refused while the rest is well.
-func TestStatusOfAnAddressThatNobodyServes(t *testing.T) {
+// Clients that use the virtual IP are refused although everything else is healthy.
+func TestStatusOfUnservedVirtualIP(t *testing.T) {
 	for id, want := range map[raftfsm.NodeID]api.Health{"a1": api.HealthDegraded, "a2": api.HealthOK} {
 		st := statusOf(func(in *Input) {
 			in.Reports[id].Report.Problems = []raftfsm.Problem{{Code: coded.CodeVIPNotServed, Text: "x"}}
@@ -361,7 +361,7 @@ func TestStatusOfAnAddressThatNobodyServes(t *testing.T) {
 	}
 }
 
-// While agents of an older release are members, status says that what is new waits for them.
+// While some agents run an older release, the status reports that new features are disabled.
 func TestStatusOfMixedReleases(t *testing.T) {
 	state := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}}}
 	reports := map[raftfsm.NodeID]Seen{"a": {Report: &raftfsm.Report{Level: raftfsm.LevelToday}}, "b": {Report: &raftfsm.Report{}}}
@@ -373,7 +373,7 @@ func TestStatusOfMixedReleases(t *testing.T) {
 		}
 		return ""
 	}
-	if got := said(); !strings.Contains(got, "n2 are of an older release") {
+	if got := said(); !strings.Contains(got, "n2 run an older release") {
 		t.Errorf("one is older: %q", got)
 	}
 	delete(reports, "b")
@@ -386,7 +386,7 @@ func TestStatusOfMixedReleases(t *testing.T) {
 	}
 }
 
-// An empty member that can be filled in no way says so for as long as it is so, with the cure.
+// An empty member that cannot be provisioned is reported, with advice, until the cause is fixed.
 func TestStatusOfAMemberThatIsNotFilled(t *testing.T) {
 	leaves := raftfsm.EngineReport{Engine: raftfsm.EngineClone, Leaves: "shop.log (MyISAM)"}
 	unlogged := raftfsm.EngineReport{Engine: raftfsm.EngineReplay, No: "some data may be in no binary log"}
@@ -398,12 +398,12 @@ func TestStatusOfAMemberThatIsNotFilled(t *testing.T) {
 		change func(*Input)
 		next   string // of HA-NOT-FILLED; empty: there is none
 	}{
-		"rows that CLONE leaves behind":     {func(*Input) {}, "turn these tables into InnoDB (ALTER TABLE … ENGINE=InnoDB on n1), or install xtrabackup on n1 and n3"},
-		"the same, and the logs are purged": {purged, "turn these tables into InnoDB (ALTER TABLE … ENGINE=InnoDB on n1), or install xtrabackup on n1 and n3"},
+		"rows that CLONE leaves behind":     {func(*Input) {}, "convert these tables to InnoDB (ALTER TABLE … ENGINE=InnoDB on n1), or install xtrabackup on n1 and n3"},
+		"the same, and the logs are purged": {purged, "convert these tables to InnoDB (ALTER TABLE … ENGINE=InnoDB on n1), or install xtrabackup on n1 and n3"},
 		"another version": {func(in *Input) {
 			in.Reports["a1"].Report.Version, in.Reports["a1"].Report.Engines = "9.7.4", []raftfsm.EngineReport{unlogged}
 			in.Reports["a3"].Report.Version = "8.4.3"
-		}, "install the version of MySQL on n3 that n1 has"},
+		}, "install the MySQL version of n1 on n3"},
 		"the logs hold all":                      {func(in *Input) { in.Reports["a1"].Report.Engines = []raftfsm.EngineReport{leaves} }, ""},
 		"a copy can be made":                     {func(in *Input) { in.Reports["a1"].Report.Engines = []raftfsm.EngineReport{unlogged} }, ""},
 		"a replica that can be copied is giving": {func(in *Input) { in.Reports["a2"].Report.Giving = true }, ""},
@@ -437,7 +437,7 @@ func TestStatusOfAMemberThatIsNotFilled(t *testing.T) {
 	}
 }
 
-// A receiver that was told to acknowledge begins anew: for that moment nothing is wrong.
+// Enabling acknowledgements restarts the I/O thread, which must not degrade the cluster.
 func TestReplicaThatConnects(t *testing.T) {
 	connecting := func(err string) func(*Input) {
 		return func(in *Input) {

@@ -19,7 +19,7 @@ func issueOf(st api.Status, code string) api.Issue {
 	return api.Issue{}
 }
 
-// The status is ok only if the loss of the primary's host would be survived, or was never promised.
+// The status is ok only if the cluster would survive the loss of the primary's host, or is not meant to.
 func TestOKMeansSurvival(t *testing.T) {
 	maintainedAndDown := func(in *Input) {
 		in.State.Members[2].Maintenance, in.State.Ackers = "by root", in.State.Ackers[:1]

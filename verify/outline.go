@@ -13,10 +13,10 @@ import (
 	"ha/mysqlctl"
 )
 
-// outlineBound is how long each server has to list its schemas.
-const outlineBound = 5 * time.Second
+// outlineTimeout is how long each server has to list its schemas.
+const outlineTimeout = 5 * time.Second
 
-// ErrLate says that a replica did not answer in time, usually because it is far behind.
+// ErrLate means that a replica did not answer in time, usually because it is far behind.
 var ErrLate = errors.New("it did not list its tables in time")
 
 // Outline compares the names of a replica's tables with the primary's. It reads no table, and is
@@ -27,7 +27,7 @@ func Outline(ctx context.Context, primary string, own *mysqlctl.Server, other Re
 	if err != nil || len(first) == 0 {
 		return "", "", err
 	}
-	if err := rest(ctx, time.Second); err != nil { // a table may have been made in that moment
+	if err := sleep(ctx, time.Second); err != nil { // a table may have been created during the comparison
 		return "", "", err
 	}
 	again, err := outline(ctx, own, other)
@@ -40,13 +40,13 @@ func Outline(ctx context.Context, primary string, own *mysqlctl.Server, other Re
 		case d.own == "":
 			more = append(more, fmt.Sprintf("schema %s is on %s and not on the primary %s", schema, other.Name, primary))
 		default:
-			missing = append(missing, fmt.Sprintf("schema %s has other tables on %s than on %s", schema, other.Name, primary))
+			missing = append(missing, fmt.Sprintf("schema %s has different tables on %s than on %s", schema, other.Name, primary))
 		}
 	}
 	return strings.Join(missing, "; "), strings.Join(more, "; "), err
 }
 
-// schemaSums are the sums of one schema's table names on two servers; empty: it is not there.
+// schemaSums holds the checksums of a schema's table names on two servers; empty if it is missing.
 type schemaSums struct{ own, other string }
 
 // outline returns the schemas that differ. It leaves out those that changed on the primary meanwhile.
@@ -55,7 +55,7 @@ func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[strin
 	if err != nil {
 		return nil, err
 	}
-	limited, cancel := context.WithTimeout(ctx, outlineBound)
+	limited, cancel := context.WithTimeout(ctx, outlineTimeout)
 	defer cancel()
 	theirs, err := other.Ask(limited, ask, func() {})
 	if err != nil && limited.Err() != nil {
@@ -79,9 +79,9 @@ func outline(ctx context.Context, own *mysqlctl.Server, other Remote) (map[strin
 	return found, nil
 }
 
-// ownSchemas lists the primary's schemas, and makes the question for a replica that has applied as much.
+// ownSchemas lists the primary's schemas and builds the request for a replica at the same position.
 func ownSchemas(ctx context.Context, own *mysqlctl.Server) (schemas map[string]string, ask api.AskData, err error) {
-	ctx, cancel := context.WithTimeout(ctx, outlineBound)
+	ctx, cancel := context.WithTimeout(ctx, outlineTimeout)
 	defer cancel()
 	r, err := own.Reader(ctx)
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 	"ha/mysqlctl"
 )
 
-// maxQuestion bounds a request: GTID sets can be long.
-const maxQuestion = 16 << 20
+// maxRequestSize limits the size of a request. GTID sets can be long.
+const maxRequestSize = 16 << 20
 
-// Notes serves a stream of JSON documents, one a line. do ends when nobody listens.
+// Notes serves a stream of JSON documents, one per line. do is canceled if the client disconnects.
 func Notes[In, Out any](do func(ctx context.Context, in In, say func(Out))) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In
-		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxQuestion)).Decode(&in); err != nil {
+		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestSize)).Decode(&in); err != nil {
 			http.Error(w, "read request: "+err.Error(), http.StatusBadRequest)
 			return
 		}
@@ -27,8 +27,8 @@ func Notes[In, Out any](do func(ctx context.Context, in In, say func(Out))) http
 		defer cancel()
 		out := stream.NewOutlet(ctx, w, 0)
 		var mu sync.Mutex
-		// Whoever listens gives up when nothing comes, and a large table without a key is read in one
-		// statement. Between documents an empty line means nothing.
+		// Send empty lines as a keepalive: the client gives up on an idle stream, and a large table
+		// without a key is read in one long statement.
 		defer wait.Every(stream.Stall/6, func() {
 			mu.Lock()
 			defer mu.Unlock()
@@ -46,7 +46,7 @@ func Notes[In, Out any](do func(ctx context.Context, in In, say func(Out))) http
 	}
 }
 
-// Data answers api.PathData. open gives the server to be read, and what to call after.
+// Data serves api.PathData. open returns the server to read and a function that releases it.
 func Data(open func(ctx context.Context) (*mysqlctl.Server, func(), error)) http.HandlerFunc {
 	return Notes(func(ctx context.Context, q api.AskData, say func(api.DataNote)) {
 		own, free, err := open(ctx)

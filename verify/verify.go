@@ -1,7 +1,7 @@
-// Package verify compares the data of nodes while clients write. Each piece of a table is
-// summed up on the primary and, once they have executed what that had, on the others. What
-// differs may only have been written meanwhile: it is halved until some rows are left, and
-// only these are held at the primary, for as long as the others need to get there.
+// Package verify compares the data of nodes while clients write. Each chunk of a table is
+// checksummed on the primary, then on the other nodes once they have caught up. A mismatch may be
+// due to a concurrent write, so the chunk is halved until few rows are left. Only those rows are
+// locked on the primary, for as long as the other nodes need to catch up.
 package verify
 
 import (
@@ -23,47 +23,47 @@ import (
 )
 
 const (
-	pieceTime  = 100 * time.Millisecond // what the primary may take for one piece
-	firstPiece = 1000                   // rows
+	chunkTime  = 100 * time.Millisecond // target time to checksum one chunk on the primary
+	firstChunk = 1000                   // rows
 	mostPiece  = 1 << 20
-	fewRows    = 20 // they are held, and not halved further
-	quickTries = 3  // before a piece is halved
-	// holdBound is how long clients may have to wait for a few rows, or for a table without
-	// a key. It is tried holdTries times.
-	holdBound = 300 * time.Millisecond
-	holdTries = 6
-	holdPause = 500 * time.Millisecond
-	// settleBound is how long the rows may take to be seen in the set of what was executed
-	// once they are locked: a commit lets go of them a moment earlier.
-	settleBound = 10 * time.Millisecond
-	// mostRanges of a table are named on each node; there may be more.
-	mostRanges = 5
-	noteEvery  = 500 * time.Millisecond
+	fewRows    = 20 // a range this small is locked instead of halved
+	quickTries = 3  // attempts before a chunk is halved
+	// lockTimeout is how long a few rows, or a table without a key, may stay locked. There are
+	// holdTries attempts.
+	lockTimeout = 300 * time.Millisecond
+	lockTries   = 6
+	holdPause   = 500 * time.Millisecond
+	// gtidWaitTimeout is how long to wait for the last change of locked rows to appear in gtid_executed:
+	// a commit releases its locks slightly earlier.
+	gtidWaitTimeout = 10 * time.Millisecond
+	// maxRanges is the maximum number of differing ranges reported per table and node.
+	maxRanges = 5
+	noteEvery = 500 * time.Millisecond
 )
 
-// Reference is the server that others are compared with: the primary, or an outside source.
+// Reference is the server that others are compared with: the primary, or an external source.
 type Reference interface {
 	Reader(ctx context.Context) (*mysqlctl.Reader, error)
 }
 
-// Comparer compares the data of a primary with others'.
+// Comparer compares the data of a primary with that of other nodes.
 type Comparer struct {
 	Primary string
 	Own     Reference
 	Others  []Remote
 	Tables  []string // patterns; none: all
-	Share   float64  // of the time, in which tables are read
+	Share   float64  // fraction of time spent reading tables
 	Tell    func(api.VerifyNote)
 
 	r       *mysqlctl.Reader
 	result  api.VerifyResult
 	total   int
-	showAll bool // all agents know it
+	showAll bool // all agents support AskData.ShowAll
 	told    time.Time
 	found   map[string]int // ranges, by node and table
 }
 
-// Run compares all that is wanted.
+// Run compares all selected schemas and tables.
 func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 	c.result = api.VerifyResult{Primary: c.Primary, Nodes: []string{}, Differences: []api.Difference{}, Open: []api.Difference{}}
 	for _, o := range c.Others {
@@ -88,7 +88,7 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 	}
 	var tables []work
 	for _, schema := range schemas {
-		c.tell(schema, false)
+		c.reportProgress(schema, false)
 		alike, err := c.definitions(ctx, schema)
 		if err != nil {
 			return c.result, err
@@ -108,7 +108,7 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 	}
 	c.total = len(tables)
 	for _, w := range tables {
-		c.tell(w.table.String(), false)
+		c.reportProgress(w.table.String(), false)
 		if err := c.table(ctx, w.table, w.with); err != nil {
 			return c.result, fmt.Errorf("%s: %w", w.table, err)
 		}
@@ -117,7 +117,7 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 	return c.result, nil
 }
 
-func (c *Comparer) tell(what string, often bool) {
+func (c *Comparer) reportProgress(what string, often bool) {
 	if often && time.Since(c.told) < noteEvery {
 		return
 	}
@@ -125,7 +125,7 @@ func (c *Comparer) tell(what string, often bool) {
 	c.Tell(api.VerifyNote{Table: what, Done: c.result.Tables, Total: c.total, Rows: c.result.Rows})
 }
 
-// wanted says whether a table was asked for.
+// wanted reports whether a table is selected.
 func (c *Comparer) wanted(schema, table string) bool {
 	return len(c.Tables) == 0 || slices.ContainsFunc(c.Tables, func(p string) bool {
 		ok, err := path.Match(p, schema+"."+table)
@@ -133,7 +133,7 @@ func (c *Comparer) wanted(schema, table string) bool {
 	})
 }
 
-// ask asks some nodes the same at once.
+// ask sends the same request to several nodes concurrently.
 func ask(ctx context.Context, nodes []Remote, q api.AskData, ready func()) ([]api.DataNote, error) {
 	answers := make([]api.DataNote, len(nodes))
 	group, ctx := errgroup.WithContext(ctx)
@@ -146,7 +146,7 @@ func ask(ctx context.Context, nodes []Remote, q api.AskData, ready func()) ([]ap
 	return answers, group.Wait()
 }
 
-// schemas lists those that any node has.
+// schemas lists the schemas that exist on any node.
 func (c *Comparer) schemas(ctx context.Context) ([]string, error) {
 	own, err := c.r.Schemas(ctx)
 	if err != nil {
@@ -193,14 +193,14 @@ func Patterns(all []api.Difference) []string {
 	return patterns
 }
 
-// definitions compares what defines a schema. alike gives the nodes on which an object of it
-// is as on the primary.
+// definitions compares the object definitions of a schema. alike returns the nodes on which an
+// object is defined as on the primary.
 func (c *Comparer) definitions(ctx context.Context, schema string) (alike func(object string) []Remote, err error) {
 	var own map[string]string
 	var answers []api.DataNote
 	differs := func(i int, object string) bool { return answers[i].Definitions[object] != own[object] }
 	var objects []string
-	for try := range quickTries { // one may be changed right now
+	for try := range quickTries { // a definition may be changing concurrently
 		var at gtid.Set
 		if own, err = c.r.Definitions(ctx, schema); err == nil {
 			at, err = c.r.Executed(ctx)
@@ -228,7 +228,7 @@ func (c *Comparer) definitions(ctx context.Context, schema string) (alike func(o
 			break
 		}
 		if try < quickTries-1 {
-			if err := rest(ctx, holdPause); err != nil {
+			if err := sleep(ctx, holdPause); err != nil {
 				return nil, err
 			}
 		}
@@ -251,7 +251,7 @@ func (c *Comparer) definitions(ctx context.Context, schema string) (alike func(o
 			case !here:
 				c.differ(n, schema, o, "", "the primary does not have it", "")
 			default:
-				c.differ(n, schema, o, "", "it is defined otherwise", "")
+				c.differ(n, schema, o, "", "its definition differs", "")
 			}
 		}
 	}
@@ -270,18 +270,18 @@ func (c *Comparer) differ(n Remote, schema, object, rows, text, engine string) {
 	c.result.Differences = append(c.result.Differences, api.Difference{Node: n.Name, Schema: schema, Object: object, Range: rows, Text: text, Engine: engine})
 }
 
-// table compares the rows of a table, piece by piece.
+// table compares the rows of a table, chunk by chunk.
 func (c *Comparer) table(ctx context.Context, t mysqlctl.Table, with []Remote) error {
 	t, err := c.r.Describe(ctx, t)
 	if err != nil || len(t.Columns) == 0 { // dropped meanwhile
 		return err
 	}
-	rows, from := int64(firstPiece), mysqlctl.Bound(nil)
+	rows, from := int64(firstChunk), mysqlctl.Bound(nil)
 	for {
 		began := time.Now()
 		to, err := c.r.Bound(ctx, t, mysqlctl.Range{From: from}, rows)
 		if err == nil {
-			err = c.piece(ctx, t, mysqlctl.Range{From: from, To: to}, with)
+			err = c.chunk(ctx, t, mysqlctl.Range{From: from, To: to}, with)
 		}
 		if missing(err) {
 			if now, again := c.r.Describe(ctx, t); again == nil && len(now.Columns) > 0 {
@@ -293,21 +293,21 @@ func (c *Comparer) table(ctx context.Context, t mysqlctl.Table, with []Remote) e
 			return err
 		}
 		took := max(time.Since(began), time.Millisecond)
-		c.tell(t.String(), true)
-		rows = min(max(int64(float64(rows)*min(float64(pieceTime)/float64(took), 4)), fewRows), mostPiece)
-		if err := rest(ctx, time.Duration(float64(took)*(1/c.Share-1))); err != nil {
+		c.reportProgress(t.String(), true)
+		rows = min(max(int64(float64(rows)*min(float64(chunkTime)/float64(took), 4)), fewRows), mostPiece)
+		if err := sleep(ctx, time.Duration(float64(took)*(1/c.Share-1))); err != nil {
 			return err
 		}
 		from = to
-		with = slices.DeleteFunc(slices.Clone(with), func(n Remote) bool { return c.found[n.Name+" "+t.String()] >= mostRanges })
+		with = slices.DeleteFunc(slices.Clone(with), func(n Remote) bool { return c.found[n.Name+" "+t.String()] >= maxRanges })
 		if len(with) == 0 {
 			return nil
 		}
 	}
 }
 
-// piece compares a range of rows, and halves it until it is known which of them differ.
-func (c *Comparer) piece(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) error {
+// chunk compares a range of rows, halving it to narrow down the rows that differ.
+func (c *Comparer) chunk(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) error {
 	var own mysqlctl.Sum
 	for try := range quickTries {
 		var at gtid.Set
@@ -325,7 +325,7 @@ func (c *Comparer) piece(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range
 		if err != nil {
 			return err
 		}
-		if with = others(with, answers, own); len(with) == 0 {
+		if with = mismatched(with, answers, own); len(with) == 0 {
 			return nil
 		}
 	}
@@ -335,21 +335,21 @@ func (c *Comparer) piece(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range
 			return err
 		}
 		if middle != nil {
-			if err := c.piece(ctx, t, mysqlctl.Range{From: g.From, To: middle}, with); err != nil {
+			if err := c.chunk(ctx, t, mysqlctl.Range{From: g.From, To: middle}, with); err != nil {
 				return err
 			}
-			with = slices.DeleteFunc(with, func(n Remote) bool { return c.found[n.Name+" "+t.String()] >= mostRanges })
+			with = slices.DeleteFunc(with, func(n Remote) bool { return c.found[n.Name+" "+t.String()] >= maxRanges })
 			if len(with) == 0 {
 				return nil
 			}
-			return c.piece(ctx, t, mysqlctl.Range{From: middle, To: g.To}, with)
+			return c.chunk(ctx, t, mysqlctl.Range{From: middle, To: g.To}, with)
 		}
 	}
-	return c.held(ctx, t, g, with)
+	return c.compareLocked(ctx, t, g, with)
 }
 
-// others are those whose answer is another one.
-func others(with []Remote, answers []api.DataNote, own mysqlctl.Sum) []Remote {
+// mismatched returns the nodes whose checksum differs from own.
+func mismatched(with []Remote, answers []api.DataNote, own mysqlctl.Sum) []Remote {
 	var left []Remote
 	for i, n := range with {
 		if a := answers[i]; a.Sum == nil || *a.Sum != own {
@@ -359,13 +359,12 @@ func others(with []Remote, answers []api.DataNote, own mysqlctl.Sum) []Remote {
 	return left
 }
 
-// held compares rows that nobody can change meanwhile. A difference counts if it is found
-// twice.
-func (c *Comparer) held(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) error {
+// compareLocked compares rows while they are locked. A difference counts only if it is found twice.
+func (c *Comparer) compareLocked(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) error {
 	var last error
 	seen := 0
-	for range holdTries {
-		own, answers, err := c.hold(ctx, t, g, with)
+	for range lockTries {
+		own, answers, err := c.checksumLocked(ctx, t, g, with)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -374,7 +373,7 @@ func (c *Comparer) held(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range,
 		case err != nil:
 			last = err
 		default:
-			left := others(with, answers, own)
+			left := mismatched(with, answers, own)
 			if len(left) == 0 {
 				return nil
 			}
@@ -389,19 +388,19 @@ func (c *Comparer) held(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range,
 			}
 			return nil
 		}
-		if err := rest(ctx, holdPause); err != nil {
+		if err := sleep(ctx, holdPause); err != nil {
 			return err
 		}
 	}
 	for _, n := range with {
 		c.found[n.Name+" "+t.String()]++
 		c.result.Open = append(c.result.Open, api.Difference{Node: n.Name, Schema: t.Schema, Object: "table " + t.Name, Range: rangeText(t, g), Engine: t.Engine,
-			Text: "its rows could not be held for long enough to be compared: " + last.Error()})
+			Text: "its rows could not be locked long enough to be compared: " + last.Error()})
 	}
 	return nil
 }
 
-// altered notes that a table was not compared to its end.
+// altered records that a table was altered before its comparison finished.
 func (c *Comparer) altered(t mysqlctl.Table, with []Remote) {
 	for _, n := range with {
 		c.result.Open = append(c.result.Open, api.Difference{Node: n.Name, Schema: t.Schema, Object: "table " + t.Name, Engine: t.Engine,
@@ -417,24 +416,24 @@ func (c *Comparer) rowsDiffer(n Remote, t mysqlctl.Table, g mysqlctl.Range, own 
 	case a.Sum.Rows != own.Rows:
 		text = fmt.Sprintf("%s, and %d on the primary", plural(int(a.Sum.Rows), "row"), own.Rows)
 	default:
-		text = fmt.Sprintf("%s with other values", plural(int(own.Rows), "row"))
+		text = fmt.Sprintf("%s with different values", plural(int(own.Rows), "row"))
 		if own.Rows > 1 {
-			text = fmt.Sprintf("some of %d rows have other values", own.Rows)
+			text = fmt.Sprintf("some of %d rows have different values", own.Rows)
 		}
 	}
-	if c.found[n.Name+" "+t.String()] == mostRanges {
-		text += "; there may be more behind them"
+	if c.found[n.Name+" "+t.String()] == maxRanges {
+		text += "; later rows may differ too"
 	}
 	c.differ(n, t.Schema, "table "+t.Name, rangeText(t, g), text, t.Engine)
 }
 
-var errHeld = errors.New("the replicas did not get there while clients could be kept waiting")
+var errLockTimeout = errors.New("the replicas did not catch up within the time limit for locking rows")
 
-// hold keeps rows as they are at the primary until the others have what it has.
-func (c *Comparer) hold(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) (own mysqlctl.Sum, answers []api.DataNote, err error) {
-	limited, cancel := context.WithTimeoutCause(ctx, holdBound, errHeld)
+// checksumLocked locks rows on the primary until the other nodes have caught up, and returns all checksums.
+func (c *Comparer) checksumLocked(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) (own mysqlctl.Sum, answers []api.DataNote, err error) {
+	limited, cancel := context.WithTimeoutCause(ctx, lockTimeout, errLockTimeout)
 	defer cancel()
-	lock, err := c.Own.Reader(limited) // its locks end with the context, whatever happens here
+	lock, err := c.Own.Reader(limited) // canceling the context always releases the locks
 	if err != nil {
 		return own, nil, err
 	}
@@ -449,7 +448,7 @@ func (c *Comparer) hold(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range,
 	if err := lock.Hold(limited, t, g); err != nil {
 		return own, nil, err
 	}
-	if err := rest(limited, settleBound); err != nil {
+	if err := sleep(limited, gtidWaitTimeout); err != nil {
 		return own, nil, err
 	}
 	at, err := lock.Executed(limited)
@@ -457,7 +456,7 @@ func (c *Comparer) hold(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range,
 		return own, nil, err
 	}
 	reading := ctx
-	if !t.Snapshots() { // its lock is held for as long as it reads
+	if !t.Snapshots() { // the table stays locked while it is read
 		reading = limited
 	}
 	view, err := c.Own.Reader(reading)
@@ -486,13 +485,13 @@ func (c *Comparer) hold(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range,
 		select {
 		case <-there:
 			ready++
-		case err := <-done: // without snapshots they answer at once
-			if err == nil && t.Snapshots() { // so quickly that nobody has looked at their being ready
+		case err := <-done: // without snapshots, the nodes send the result without signaling ready
+			if err == nil && t.Snapshots() { // the result arrived before the ready signal was read
 				own, err = view.Sum(ctx, t, g)
 			}
 			return own, answers, err
 		case <-limited.Done():
-			stop(errHeld)
+			stop(errLockTimeout)
 			<-done
 			return own, nil, context.Cause(limited)
 		}
@@ -505,7 +504,7 @@ func (c *Comparer) hold(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range,
 	return own, answers, err
 }
 
-// rangeText names rows by the table's key.
+// rangeText describes a range of rows by the table's key.
 func rangeText(t mysqlctl.Table, g mysqlctl.Range) string {
 	var columns []string
 	for _, k := range t.Key {
@@ -531,8 +530,8 @@ func plural(n int, word string) string {
 	return fmt.Sprintf("%d %ss", n, word)
 }
 
-// rest waits, unless ctx ends first.
-func rest(ctx context.Context, d time.Duration) error {
+// sleep sleeps for d or until ctx is done.
+func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

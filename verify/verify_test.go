@@ -28,8 +28,8 @@ const everyType = `CREATE TABLE app.types (id VARCHAR(40) COLLATE utf8mb4_0900_a
  j JSON, l LONGBLOB, c CHAR(9) CHARACTER SET latin1, u VARCHAR(3000) CHARACTER SET utf16, ts TIMESTAMP(3) NULL, t TIME(2), y YEAR, g GEOMETRY, v VECTOR(3), half INT AS (b / 2) VIRTUAL, kept INT AS (b + 1) STORED, hidden INT INVISIBLE,
  PRIMARY KEY (id, sub, at))`
 
-// What is equal is equal, whatever the types, engines and keys, while clients write; what
-// is not is named. One pair of servers for all of it.
+// Equal data compares as equal for all types, engines and keys while clients write, and every
+// difference is reported. All cases share one pair of servers.
 func TestCompare(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
@@ -108,7 +108,7 @@ func TestCompare(t *testing.T) {
 		fmt.Fprintf(&said, "%s: %s %s (%s) %s\n", d.Node, d.Schema, d.Object, d.Range, d.Text)
 	}
 	for _, want := range []string{"r: app table t (id > ", "r: app table nokey () 3 rows, and 4 on the primary", "r: app table types (", "r: app view seen () it is missing",
-		"r: app table odd`name (", "r: app table hot () it is defined otherwise", "r: dump schema () it is missing, with 1 object"} {
+		"r: app table odd`name (", "r: app table hot () its definition differs", "r: dump schema () it is missing, with 1 object"} {
 		if strings.Count(said.String(), want) != 1 {
 			t.Errorf("%q is not said once", want)
 		}
@@ -120,7 +120,7 @@ func TestCompare(t *testing.T) {
 		t.Errorf("one table: %+v", got)
 	}
 
-	// An outside source as the reference, with settings that hide differences.
+	// An external source as the reference, with settings that hide differences.
 	p.Exec("CREATE DATABASE hid", "CREATE USER admin IDENTIFIED BY 'admin'", "CREATE ROLE comparer", "CREATE USER job@localhost",
 		"GRANT "+strings.Join(mysqlctl.ComparePrivileges, ", ")+" ON *.* TO comparer", "GRANT comparer TO admin", "SET DEFAULT ROLE ALL TO admin",
 		"CREATE TABLE hid.dumped (id INT PRIMARY KEY, v CHAR(3)) COLLATE utf8mb4_bin")

@@ -20,17 +20,17 @@ import (
 	"ha/wire"
 )
 
-// PeersFile is where an agent keeps the addresses of the others, in its data
-// dir: a JSON list of host:port.
+// PeersFile is the file in an agent's data directory that caches the other agents' addresses, as a
+// JSON list of host:port.
 const PeersFile = "peers.json"
 
-// NoteFile is where an agent says how it is reached, in its runtime dir: the part of its
-// configuration that commands on its host need.
+// NoteFile is the file in an agent's runtime directory with the part of its configuration that
+// local commands need to reach it.
 const NoteFile = "client.toml"
 
-// Note is where an agent with the usual runtime dir has its note; empty: there is none.
+// Note returns the path of NoteFile in the default runtime directory, or "" if it does not exist.
 func Note() string {
-	c := config.Config{Witness: true} // nothing of mysqld's is looked up
+	c := config.Config{Witness: true} // skips the lookup of mysqld's defaults
 	c.SetDefaults()
 	path := filepath.Join(c.RuntimeDir, NoteFile)
 	if _, err := os.Stat(path); err != nil {
@@ -39,7 +39,7 @@ func Note() string {
 	return path
 }
 
-// Options are what a person said about the cluster.
+// Options holds the command-line options that select a cluster.
 type Options struct {
 	Config string // --config or HA_CONFIG
 	Addr   string // --addr
@@ -48,13 +48,13 @@ type Options struct {
 // Cluster is a cluster that was found.
 type Cluster struct {
 	Secret string
-	// Addrs are its agents, host:port; what --addr said comes first.
+	// Addrs lists its agents as host:port, with the value of --addr first.
 	Addrs []string
-	// Source says where that was found, for people.
+	// Source describes where the settings came from, for display.
 	Source string
 }
 
-// Client makes a client for the cluster.
+// Client returns an API client for the cluster.
 func (c Cluster) Client() (*api.Client, error) {
 	id, err := wire.NewIdentity(wire.DeriveKeys(c.Secret), "client")
 	if err != nil {
@@ -63,7 +63,7 @@ func (c Cluster) Client() (*api.Client, error) {
 	return &api.Client{HTTP: wire.HTTPClient(id), Addrs: c.Addrs}, nil
 }
 
-// Stream makes an HTTP client for long copies, to one agent at a time.
+// Stream returns an HTTP client for long transfers from one agent.
 func (c Cluster) Stream() (*http.Client, error) {
 	id, err := wire.NewIdentity(wire.DeriveKeys(c.Secret), "client")
 	if err != nil {
@@ -79,11 +79,11 @@ func (c Cluster) Stream() (*http.Client, error) {
 //  3. at $XDG_CONFIG_HOME/ha/ha.toml (~/.config/ha/ha.toml), then
 //     /etc/ha/ha.toml;
 //  4. for a sandbox on this machine, if there is exactly one;
-//  5. for the agent that runs on this host, as it has noted;
+//  5. for the agent that runs on this host, in its NoteFile;
 //  6. at the address itself (127.0.0.1:8801 without one), with no secret.
 //
-// A file in the current directory is never read unasked: one should not be led
-// to another cluster by where one happens to stand.
+// A file in the current directory is never read implicitly, so that the working directory cannot
+// redirect a command to another cluster.
 func Find(o Options) (Cluster, error) {
 	if o.Addr != "" {
 		o.Addr = config.WithPort(o.Addr, config.DefaultPort)
@@ -125,7 +125,7 @@ func Find(o Options) (Cluster, error) {
 	return c, nil
 }
 
-// UsualPlaces are the files that are looked at unasked.
+// UsualPlaces returns the default paths of the configuration file.
 func UsualPlaces() []string {
 	var places []string
 	if dir, err := os.UserConfigDir(); err == nil {
@@ -134,8 +134,7 @@ func UsualPlaces() []string {
 	return append(places, "/etc/ha/ha.toml")
 }
 
-// read takes the secret and the addresses out of a configuration, which may be
-// an agent's own.
+// read loads the secret and the addresses from a client's or an agent's configuration.
 func read(path, addr string) (Cluster, error) {
 	cfg, err := config.Load(path)
 	if err != nil {
@@ -146,7 +145,7 @@ func read(path, addr string) (Cluster, error) {
 	}
 	c := Cluster{Secret: cfg.Secret, Source: path}
 	if cfg.Listen == "" && cfg.Advertise == "" && len(cfg.Join) == 0 || cfg.Listen != "" || cfg.Advertise != "" {
-		cfg.SetDefaults() // an agent's configuration: it listens somewhere
+		cfg.SetDefaults() // an agent's configuration: include its own address
 		c.add(cfg.Advertise)
 	}
 	for _, a := range cfg.Join {
@@ -161,7 +160,7 @@ func read(path, addr string) (Cluster, error) {
 	return c, nil
 }
 
-// peers reads the agent's cache. Whatever is wrong with it, it is only a cache.
+// peers reads the agent's address cache, ignoring errors.
 func peers(path string) []string {
 	var addrs []string
 	if text, err := os.ReadFile(path); err == nil {
@@ -186,12 +185,12 @@ func (c *Cluster) prefer(addr string) {
 // runs under this user.
 func Registry() string { return filepath.Join(config.StateHome(), "ha", "sandboxes") }
 
-// Registered gives the paths of those configurations. One whose sandbox was
-// removed by hand is taken off.
+// Registered returns the paths of the configurations in Registry. It deletes entries whose sandbox
+// was removed manually.
 func Registered() []string {
 	paths, _ := filepath.Glob(filepath.Join(Registry(), "*.toml"))
 	return slices.DeleteFunc(paths, func(path string) bool {
-		// They are symbolic links to files in the sandboxes.
+		// The entries are symbolic links to files in the sandboxes.
 		_, err := os.Stat(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			_ = os.Remove(path)
@@ -207,9 +206,9 @@ func several(paths []string) error {
 			lines = append(lines, c.Addrs[0])
 		}
 	}
-	return coded.Usage("%d sandboxes run here: which one?", len(paths)).
-		WithHint("Say it with --addr: %s", strings.Join(lines, ", "))
+	return coded.Usage("%d sandboxes are running on this machine", len(paths)).
+		WithHint("Choose one with --addr: %s", strings.Join(lines, ", "))
 }
 
-// DefaultTimeout bounds a question to the cluster.
+// DefaultTimeout is the default timeout of a request to the cluster.
 const DefaultTimeout = 5 * time.Second

@@ -10,7 +10,7 @@ import (
 	"ha/coded"
 )
 
-// home gives the test its own places to look at.
+// home points the configuration search at a temporary directory.
 func home(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -104,7 +104,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestFindSaysWhatIsMissing(t *testing.T) {
+func TestFindReportsWhatIsMissing(t *testing.T) {
 	dir := home(t)
 	if _, err := Find(Options{Config: dir + "/none.toml"}); coded.ExitCode(err) != coded.ExitUsage {
 		t.Errorf("missing file: %v", err)

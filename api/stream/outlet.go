@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Outlet is the way to the client: throttled, and with a bound on how long the
-// client may take nothing (Stall).
+// Outlet is a throttled writer to the client. A write fails if the client reads nothing for Stall.
 type Outlet struct {
 	ctx  context.Context
 	w    http.ResponseWriter
@@ -15,10 +14,10 @@ type Outlet struct {
 	pace Pace
 }
 
-// NewOutlet is that of one answer. limit is in bytes per second; 0: none. After it
-// the connection serves no other request.
+// NewOutlet returns an Outlet for one response. limit is in bytes per second, or 0 for none. The
+// connection is not reused afterwards.
 func NewOutlet(ctx context.Context, w http.ResponseWriter, limit int64) *Outlet {
-	w.Header().Set("Connection", "close") // the deadlines of its writes are not the next request's
+	w.Header().Set("Connection", "close") // the write deadlines must not affect a later request
 	return &Outlet{ctx: ctx, w: w, ctl: http.NewResponseController(w), pace: Pace{Limit: limit}}
 }
 
@@ -32,5 +31,5 @@ func (o *Outlet) Write(p []byte) (int, error) {
 	return o.w.Write(p)
 }
 
-// Flush sends what was written on its way.
+// Flush sends buffered data to the client.
 func (o *Outlet) Flush() error { return o.ctl.Flush() }

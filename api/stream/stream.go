@@ -1,6 +1,5 @@
-// Package stream is how an agent sends copies of data to a client or to another
-// agent: the answer to a request over the agents' own TLS, in the form of package
-// xtra, throttled, and ended where the other side takes or sends nothing.
+// Package stream carries data from an agent to a client or another agent. A stream is a throttled
+// HTTP response in the format of package xtra, and is canceled if the peer stalls.
 package stream
 
 import (
@@ -19,19 +18,19 @@ import (
 )
 
 const (
-	// Stall ends a stream whose other side takes, or sends, nothing for that long.
+	// Stall is how long the peer may read or send nothing before the stream is canceled.
 	Stall = time.Minute
-	// Beat is how often a donor says how it goes.
+	// Beat is how often a donor reports progress.
 	Beat = 500 * time.Millisecond
 )
 
-// Kinds of notes in a stream, beside its end.
+// Kinds of messages in a stream, other than its end.
 const (
 	NoteProgress = "progress" // api.BackupProgress
 	NoteError    = "error"    // api.Error
 )
 
-// ErrorNote is an error as the other side is told it.
+// ErrorNote encodes an error for the peer.
 func ErrorNote(err error) coded.Error {
 	e := coded.Error{Code: coded.ExitCode(err), Msg: err.Error()}
 	var own *coded.Error
@@ -41,7 +40,7 @@ func ErrorNote(err error) coded.Error {
 	return e
 }
 
-// Failure is the error of a NoteError.
+// Failure decodes the error in a NoteError message.
 func Failure(text []byte) error {
 	if own := api.ReadError(text); own != nil {
 		return own
@@ -49,7 +48,7 @@ func Failure(text []byte) error {
 	return coded.Failed("the donor failed: %s", text)
 }
 
-// Inlet is a stream that comes in. Close ends it.
+// Inlet is an incoming stream. The caller must close it.
 type Inlet struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -57,8 +56,8 @@ type Inlet struct {
 	alarm  *time.Timer
 }
 
-// Open asks the agent at addr (host:port) for a stream: req, as JSON, is posted to
-// path. What the agent refuses comes as its own error. client is wire.StreamClient's.
+// Open posts req as JSON to path on the agent at addr (host:port) and returns the response stream.
+// A refusal is returned as the agent's own error. client must come from wire.StreamClient.
 func Open(ctx context.Context, client *http.Client, addr, path string, req any) (*Inlet, error) {
 	body, err := json.Marshal(req)
 	if err != nil {
@@ -66,7 +65,7 @@ func Open(ctx context.Context, client *http.Client, addr, path string, req any) 
 	}
 	i := &Inlet{}
 	i.ctx, i.cancel = context.WithCancelCause(ctx)
-	i.alarm = time.AfterFunc(Stall, func() { i.cancel(fmt.Errorf("nothing came from %s for %s", addr, Stall)) })
+	i.alarm = time.AfterFunc(Stall, func() { i.cancel(fmt.Errorf("no data received from %s for %s", addr, Stall)) })
 	err = i.open(client, addr, path, body)
 	if err != nil {
 		err = i.Because(err)
@@ -96,11 +95,10 @@ func (i *Inlet) open(client *http.Client, addr, path string, body []byte) error 
 	return coded.Failed("%s: %s: %s", addr, resp.Status, bytes.TrimSpace(text))
 }
 
-// Context ends when the stream is given up: nothing came for too long, or it was
-// closed.
+// Context returns a context that is canceled when the stream stalls or is closed.
 func (i *Inlet) Context() context.Context { return i.ctx }
 
-// Read reads; all that comes puts the alarm off.
+// Read implements io.Reader. Any received data resets the stall timer.
 func (i *Inlet) Read(p []byte) (int, error) {
 	n, err := i.body.Read(p)
 	if n > 0 {
@@ -118,7 +116,7 @@ func (i *Inlet) Close() {
 	}
 }
 
-// Because adds to an error why the stream was given up, if it was.
+// Because adds to an error the reason why the stream was canceled, if it was.
 func (i *Inlet) Because(err error) error {
 	if cause := context.Cause(i.ctx); cause != nil {
 		return fmt.Errorf("%w (%w)", cause, err)

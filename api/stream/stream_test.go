@@ -15,16 +15,16 @@ import (
 	"ha/coded"
 )
 
-// taker is a client that takes what is written, or after a while nothing any more.
-type taker struct {
+// stallingClient is a client that reads for a while and then stalls.
+type stallingClient struct {
 	http.ResponseWriter
 	deadline time.Time
 	stuck    bool
 }
 
-func (w *taker) SetWriteDeadline(t time.Time) error { w.deadline = t; return nil }
+func (w *stallingClient) SetWriteDeadline(t time.Time) error { w.deadline = t; return nil }
 
-func (w *taker) Write(p []byte) (int, error) {
+func (w *stallingClient) Write(p []byte) (int, error) {
 	if w.stuck {
 		time.Sleep(time.Until(w.deadline))
 		return 0, context.DeadlineExceeded
@@ -34,7 +34,7 @@ func (w *taker) Write(p []byte) (int, error) {
 
 func TestOutletIsThrottled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := NewOutlet(t.Context(), &taker{ResponseWriter: httptest.NewRecorder()}, 10<<20)
+		o := NewOutlet(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder()}, 10<<20)
 		block := make([]byte, 1<<20)
 		send := func(n int) time.Duration {
 			began := time.Now()
@@ -45,15 +45,15 @@ func TestOutletIsThrottled(t *testing.T) {
 			}
 			return time.Since(began)
 		}
-		if took := send(51).Round(time.Millisecond); took != 5*time.Second { // the last one does not wait for itself
+		if took := send(51).Round(time.Millisecond); took != 5*time.Second { // the last write is not delayed by its own bytes
 			t.Errorf("50 MB at 10 MB/s took %s", took)
 		}
-		// A minute in which nothing was to be sent is not made up for.
+		// An idle minute does not allow a later burst.
 		time.Sleep(time.Minute)
 		if took := send(51).Round(100 * time.Millisecond); took < 4900*time.Millisecond || took > 5*time.Second {
 			t.Errorf("and then %s", took)
 		}
-		free := NewOutlet(t.Context(), &taker{ResponseWriter: httptest.NewRecorder()}, 0)
+		free := NewOutlet(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder()}, 0)
 		began := time.Now()
 		if _, err := free.Write(block); err != nil || time.Since(began) != 0 {
 			t.Errorf("without a limit it took %s: %v", time.Since(began), err)
@@ -63,13 +63,13 @@ func TestOutletIsThrottled(t *testing.T) {
 
 func TestOutletEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stuck := NewOutlet(t.Context(), &taker{ResponseWriter: httptest.NewRecorder(), stuck: true}, 0)
+		stuck := NewOutlet(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder(), stuck: true}, 0)
 		began := time.Now()
 		if _, err := stuck.Write([]byte("x")); err == nil || time.Since(began) != Stall {
 			t.Errorf("a client that takes nothing was waited for %s: %v", time.Since(began), err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		slow := NewOutlet(ctx, &taker{ResponseWriter: httptest.NewRecorder()}, 1<<20)
+		slow := NewOutlet(ctx, &stallingClient{ResponseWriter: httptest.NewRecorder()}, 1<<20)
 		if _, err := slow.Write(make([]byte, 1<<30)); err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +81,7 @@ func TestOutletEnds(t *testing.T) {
 	})
 }
 
-// answers is what the other agent says.
+// answers fakes the other agent's response.
 type answers func(r *http.Request) (*http.Response, error)
 
 func (f answers) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
@@ -117,7 +117,7 @@ func TestInlet(t *testing.T) {
 	}
 }
 
-// What the other agent refuses comes as its own error, with its exit code.
+// A refusal is returned as the other agent's own error, with its exit code.
 func TestInletIsRefused(t *testing.T) {
 	own, err := json.Marshal(ErrorNote(coded.Refused("HA-NO-ENGINE", "no tool").WithHint("install it")))
 	if err != nil {
@@ -146,16 +146,15 @@ func TestInletIsRefused(t *testing.T) {
 	}
 }
 
-// A donor of which nothing comes is given up, before it answers and after; one that
-// is slow is not.
-func TestInletGivesUp(t *testing.T) {
+// A stalled donor times out, both before and after its first response. A slow donor does not.
+func TestInletTimesOutOnStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		_, err := open(t, func(r *http.Request) (*http.Response, error) {
 			<-r.Context().Done()
 			return nil, r.Context().Err()
 		})
-		if err == nil || !strings.Contains(err.Error(), "nothing came from n2:1 for 1m0s") || time.Since(began) != Stall {
+		if err == nil || !strings.Contains(err.Error(), "no data received from n2:1 for 1m0s") || time.Since(began) != Stall {
 			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 		r, w := io.Pipe()
@@ -176,7 +175,7 @@ func TestInletGivesUp(t *testing.T) {
 		if want := 5*(Stall-time.Second) + Stall; string(text) != "xxxxx" || time.Since(began) != want {
 			t.Errorf("%q after %s, not %s", text, time.Since(began), want)
 		}
-		if err = in.Because(err); !strings.Contains(err.Error(), "nothing came from") {
+		if err = in.Because(err); !strings.Contains(err.Error(), "no data received from") {
 			t.Errorf("%v", err)
 		}
 	})

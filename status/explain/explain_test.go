@@ -40,7 +40,7 @@ func of(ids ...string) (out []raftfsm.Acker) {
 	return out
 }
 
-// promoted closes the present epoch and has the next one settled.
+// promoted closes the current epoch and settles the next one.
 func (p *past) promoted(why, primary string, k int, ackers ...string) {
 	p.Helper()
 	p.do(raftfsm.Command{Kind: raftfsm.CmdRevoke, Epoch: p.State.Epoch, Why: why})
@@ -53,8 +53,8 @@ func (p *past) promoted(why, primary string, k int, ackers ...string) {
 	p.do(raftfsm.Command{Kind: raftfsm.CmdSettle, Epoch: p.State.Epoch, Outage: outage})
 }
 
-// reigned is a cluster in which n1 reigns with two ackers.
-func reigned(t *testing.T) *past {
+// settledCluster returns a cluster whose primary is n1, with two ackers.
+func settledCluster(t *testing.T) *past {
 	t.Helper()
 	p, policy := &past{T: t}, raftfsm.DefaultPolicy()
 	p.do(raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: "x", Policy: &policy, Level: 2})
@@ -106,7 +106,7 @@ func TestChange(t *testing.T) {
 		}, 2, Change{Epoch: 2, Primary: "n2", Before: "n1", Why: "mysqld of n1 is gone", SeenBy: "the agent of n1"}, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p := reigned(t)
+			p := settledCluster(t)
 			tt.past(p)
 			c, err := changeTo(&p.State, tt.epoch)
 			if err != nil {
@@ -127,8 +127,8 @@ func TestChange(t *testing.T) {
 	}
 }
 
-func TestChangeThatIsNotKnown(t *testing.T) {
-	p := reigned(t)
+func TestUnknownChange(t *testing.T) {
+	p := settledCluster(t)
 	if _, err := changeTo(&p.State, 2); coded.ExitCode(err) != coded.ExitUsage {
 		t.Errorf("an epoch to come: %v", err)
 	}
@@ -140,7 +140,7 @@ func TestChangeThatIsNotKnown(t *testing.T) {
 }
 
 func TestUnfitReplicaIsNoRival(t *testing.T) {
-	p := reigned(t)
+	p := settledCluster(t)
 	p.promoted("mysqld of n1 is gone", "b", 1, "c")
 	sealed := []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpSeal, Token: raftfsm.Token{Epoch: 1}},
 		Answer: &raftfsm.Answer{OK: true, Running: true, Executed: p.State.Floor}}}
@@ -154,7 +154,7 @@ func TestUnfitReplicaIsNoRival(t *testing.T) {
 	}
 }
 
-// What the coordinator saw is kept, and says why that one was chosen.
+// The coordinator's observations are stored, and explain why the new primary was chosen.
 func TestSeen(t *testing.T) {
 	answer := func(id, executed, received string) raftfsm.OrderView {
 		return raftfsm.OrderView{Order: raftfsm.Order{Op: raftfsm.OpSeal, Token: raftfsm.Token{Epoch: 1}, To: raftfsm.NodeID(id)},
@@ -174,7 +174,7 @@ func TestSeen(t *testing.T) {
 		{"the order was another epoch's", func(o *raftfsm.OrderView, _ *raftfsm.Member) { o.Order.Token.Epoch = 0 }, "no other node answered"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p := reigned(t)
+			p := settledCluster(t)
 			p.promoted("mysqld of n1 is gone", "b", 1, "c")
 			v := raftfsm.View{Self: "c", Nodes: []raftfsm.NodeView{{ID: "b", Orders: []raftfsm.OrderView{answer("b", "1-9", "1-10")}}, {ID: "c", Orders: []raftfsm.OrderView{answer("c", "1-9", "1-10")}}}}
 			tt.third(&v.Nodes[1].Orders[0], &p.State.Members[2])
@@ -236,7 +236,7 @@ func TestAhead(t *testing.T) {
 		{"the votes would not do", func(_ *raftfsm.State, st *api.Status) { st.Nodes[2].Agent = "down" }, Outlook{Next: []string{"n2", "n3"}}, Outlook{Not: "1 of 3 voting agents"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p := reigned(t)
+			p := settledCluster(t)
 			st := api.Status{Health: api.HealthOK, Primary: "n1", AckSet: []string{"n2", "n3"}, Nodes: []api.NodeStatus{
 				{ID: "a", Name: "n1", Role: "primary", Raft: "voter", Agent: "up"},
 				{ID: "b", Name: "n2", Role: "replica", Raft: "leader", Agent: "up", Acker: true, TakeoverSeconds: &now},
@@ -263,9 +263,9 @@ func TestAhead(t *testing.T) {
 	}
 }
 
-// A primary that took over a moment ago is left alone when it hangs.
+// A recently promoted primary is not replaced when it hangs.
 func TestCoolDown(t *testing.T) {
-	p := reigned(t)
+	p := settledCluster(t)
 	p.promoted("mysqld of n1 is gone", "b", 1, "a", "c")
 	st := api.Status{Health: api.HealthOK, Primary: "n2"}
 	for at, want := range map[int64]float64{1000: 10, 10000: 10, 14000: 6, 60000: 0} {

@@ -16,18 +16,17 @@ import (
 	"ha/mysqlctl"
 )
 
-// lagBound is how long a replica may take to apply what the primary had executed when it
-// was asked.
-const lagBound = 30 * time.Second
+// catchUpTimeout is how long a replica may take to reach the GTID set in a request.
+const catchUpTimeout = 30 * time.Second
 
-// answer reads what is asked for from the node's own server. ready is called once what was
-// held may change again.
+// answer reads the requested data from the local server. It calls ready once the primary may
+// release its locks.
 func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func()) (api.DataNote, error) {
-	limited, cancel := context.WithTimeout(ctx, lagBound)
+	limited, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	_, err := own.WaitExecuted(limited, q.Await)
 	cancel()
 	if err != nil {
-		return api.DataNote{}, coded.Timeout("it has not applied within %s what the primary had: %w", lagBound, err).WithHint("wait until it is near the primary (`ha status`)")
+		return api.DataNote{}, coded.Timeout("the node did not catch up with the primary within %s: %w", catchUpTimeout, err).WithHint("wait until its lag is small (`ha status`)")
 	}
 	r, err := own.Reader(ctx)
 	if err != nil {
@@ -65,7 +64,7 @@ func definitions(ctx context.Context, r *mysqlctl.Reader, q api.AskData) (note a
 	return note, err
 }
 
-// missing says that a table, a column or an index is not there.
+// missing reports whether err means that a table, column or index does not exist.
 func missing(err error) bool {
 	var my *mysql.MySQLError
 	if !errors.As(err, &my) {
@@ -78,14 +77,14 @@ func missing(err error) bool {
 	return false
 }
 
-// Remote is another node, asked through its agent.
+// Remote is another node, queried through its agent.
 type Remote struct {
 	Name   string
 	Addr   string
 	Client *http.Client // for streams
 }
 
-// Ask asks it.
+// Ask sends q to the node's agent and returns the result.
 func (n Remote) Ask(ctx context.Context, q api.AskData, ready func()) (api.DataNote, error) {
 	in, err := stream.Open(ctx, n.Client, n.Addr, api.PathData, q)
 	if err != nil {
@@ -107,7 +106,7 @@ func (n Remote) Ask(ctx context.Context, q api.AskData, ready func()) (api.DataN
 	}
 }
 
-// Ask has the agent of the primary at addr compare data, and tells how it goes.
+// Ask requests a comparison from the primary's agent at addr, and passes its progress to tell.
 func Ask(ctx context.Context, client *http.Client, addr string, q api.AskVerify, tell func(api.VerifyNote)) (api.VerifyResult, error) {
 	in, err := stream.Open(ctx, client, addr, api.PathVerify, q)
 	if err != nil {
@@ -117,7 +116,7 @@ func Ask(ctx context.Context, client *http.Client, addr string, q api.AskVerify,
 	for d := json.NewDecoder(in); ; {
 		var note api.VerifyNote
 		if err := d.Decode(&note); err != nil {
-			return api.VerifyResult{}, coded.Unreachable("the primary's agent has gone: %w", in.Because(err)).WithHint("compare again")
+			return api.VerifyResult{}, coded.Unreachable("lost the connection to the primary's agent: %w", in.Because(err)).WithHint("compare again")
 		}
 		switch {
 		case note.Error != nil:

@@ -1,6 +1,6 @@
 package doctor
 
-// Old is a mysqld on this host's data that no agent has started.
+// Old looks for a mysqld on this host's data directory, and reports whether an agent started it.
 func (h *Host) Old() (pid int, unit string, ours bool) {
 	pid, ours = h.mysqld()
 	if pid == 0 {

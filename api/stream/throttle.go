@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Pace bounds how fast something goes. Its zero value does not.
+// Pace is a rate limiter. Its zero value is unlimited.
 type Pace struct {
 	Limit int64 // bytes per second; 0: none
 	began time.Time
 	done  int64
 }
 
-// Wait waits until what was counted before is within the limit, and counts n bytes.
-// What was not used of a quiet second is not made up for later.
+// Wait blocks until the bytes counted so far are within the limit, then counts n more.
+// Unused capacity does not accumulate.
 func (p *Pace) Wait(ctx context.Context, n int) error {
 	if p.Limit <= 0 {
 		return ctx.Err()
