@@ -83,7 +83,7 @@ func TestClientGet(t *testing.T) {
 		{"all are down", []string{closed, deaf}, coded.ExitUnreachable, []string{closed + ": connection refused", deaf + ": no answer in time"}},
 		{"only another cluster answers", []string{closed, stranger}, coded.ExitRefused, []string{stranger + ": the agent has a different secret"}},
 		{"an agent refuses", []string{closed, refuses}, coded.ExitRefused, []string{"n2 is errant"}},
-		{"no address is known", nil, coded.ExitUnreachable, []string{"no address"}},
+		{"no address is known", nil, coded.ExitUnreachable, []string{"no agent address"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := api.Client{HTTP: wire.HTTPClient(identity(t, "one")), Addrs: tt.addrs}
