@@ -1,5 +1,5 @@
-// Command ha keeps MySQL highly available: it is the agent beside each mysqld
-// and the client that people and scripts use.
+// Command ha keeps MySQL highly available: it is the agent next to each mysqld
+// and the client for operators and scripts.
 package main
 
 import (

@@ -20,28 +20,28 @@ import (
 func agentCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "agent",
-		Usage: "run the agent beside a mysqld, or as a witness",
-		Description: "Give the N initial hosts the same --join list and --bootstrap-expect N: they found a cluster\n" +
-			"once all of them answer that they have none. Without --bootstrap-expect, an agent without\n" +
-			"--join founds a cluster, and agents with --join never do. Flags override the configuration\n" +
-			"file, which docs/CONFIG.md describes. SIGTERM stops the agent and leaves mysqld running.",
+		Usage: "run the agent for this host's mysqld, or as a witness",
+		Description: "Give the N initial hosts the same --join list and --bootstrap-expect N: they bootstrap a cluster\n" +
+			"once all of them report that they are not in one. Without --bootstrap-expect, an agent without\n" +
+			"--join bootstraps a cluster, and agents with --join never do. Flags override the configuration\n" +
+			"file (see docs/CONFIG.md). SIGTERM stops the agent and leaves mysqld running.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML)", EnvVars: []string{"HA_CONFIG"}},
-			&cli.StringFlag{Name: "name", Usage: "what people call this node (default: the host name)"},
-			&cli.StringFlag{Name: "listen", Usage: "own `ADDRESS`, host[:port], TCP and UDP (default: 127.0.0.1:8801)"},
-			&cli.StringFlag{Name: "advertise", Usage: "`ADDRESS` where others reach it (default: that of --listen)"},
+			&cli.StringFlag{Name: "name", Usage: "name of this node (default: the host name)"},
+			&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` to listen on, host[:port], TCP and UDP (default: 127.0.0.1:8801)"},
+			&cli.StringFlag{Name: "advertise", Usage: "`ADDRESS` that other agents connect to (default: same as --listen)"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, host[:port]; may be repeated"},
-			&cli.StringFlag{Name: "bootstrap-expect", Usage: "found a cluster only when all `N` initial hosts answer that they have none"},
-			&cli.BoolFlag{Name: "found", Usage: "found a cluster on a mysqld that holds data already"},
-			&cli.BoolFlag{Name: "follow", Usage: "found a cluster on a replica that holds data, and follow its source until the cutover"},
-			&cli.BoolFlag{Name: "check", Usage: "start nothing: say what would hurt on this host, and how to cure it"},
-			&cli.BoolFlag{Name: "print-config", Usage: "start nothing: print the effective configuration, with flags and defaults applied"},
+			&cli.StringFlag{Name: "bootstrap-expect", Usage: "bootstrap a cluster once all `N` initial hosts report that they are not in one"},
+			&cli.BoolFlag{Name: "found", Usage: "bootstrap a cluster on a mysqld that already has data"},
+			&cli.BoolFlag{Name: "follow", Usage: "bootstrap a cluster on an existing replica, and replicate from its source until the cutover"},
+			&cli.BoolFlag{Name: "check", Usage: "check this host for problems, suggest fixes and exit"},
+			&cli.BoolFlag{Name: "print-config", Usage: "print the effective configuration, with flags and defaults applied, and exit"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret (see ha keygen)"},
 			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` for the node id and the Raft store"},
 			&cli.StringFlag{Name: "runtime-dir", Usage: "`DIR` for the lease and the local socket"},
 			&cli.BoolFlag{Name: "witness", Usage: "run without a mysqld: vote only"},
 			&cli.StringFlag{Name: "mysqld", Usage: "`PATH` of mysqld (default: the one in PATH)"},
-			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`; initialised if empty (default: mysql in the data dir)"},
+			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`; initialised if empty (default: mysql in --data-dir)"},
 			&cli.StringFlag{Name: "mysql-host", Usage: "`ADDRESS` where mysqld listens (default: the host of --advertise)"},
 			&cli.StringFlag{Name: "mysql-port", Usage: "mysqld's `PORT` (default: 3306)"},
 			&cli.StringFlag{Name: "log-level", Usage: "debug, info, warn or error (default: info)"},
@@ -54,8 +54,8 @@ func runAgent(c *cli.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	// A panic ends with SIGABRT then. Go's own exit code for it, 2, says that the
-	// configuration is wrong, and such an agent is not started again.
+	// Make a panic exit with SIGABRT. Go's default exit code 2 means a configuration
+	// error here, and the agent would not be restarted.
 	debug.SetTraceback("crash")
 	cfg, err := agentConfig(c)
 	if err != nil {
@@ -76,21 +76,21 @@ func runAgent(c *cli.Context) error {
 	defer flush()
 	defer surviveDeafReaders()()
 	for _, d := range config.Doubts(c.String("config")) {
-		log.Warn("the configuration may not say what it means", "where", d.Where, "what", d.Text, "next", d.Do)
+		log.Warn("suspicious configuration value", "where", d.Where, "what", d.Text, "next", d.Do)
 	}
 	go cores.Keep(c.Context)
 	if err := agent.Run(c.Context, cfg, log, version); err != nil && c.Context.Err() == nil {
 		return err
 	}
-	return nil // asked to stop, and stopped
+	return nil // a requested shutdown is not an error
 }
 
-// checkHost prints what was found; the exit code is 1 where that is anything.
+// checkHost runs the preflight checks. The exit code is 1 if they find a problem.
 func checkHost(c *cli.Context, cfg *config.Config) error {
 	return printFindings(c, api.Diagnosis{Findings: agent.CheckHost(c.Context, cfg, c.String("config"))}, "nothing found: the agent can be started")
 }
 
-// agentConfig lays the flags over the file.
+// agentConfig loads the configuration file and applies the flags to it.
 func agentConfig(c *cli.Context) (config.Config, error) {
 	var cfg config.Config
 	if path := c.String("config"); path != "" {
@@ -110,7 +110,7 @@ func agentConfig(c *cli.Context) (config.Config, error) {
 		}
 	}
 	if c.IsSet("secret-file") {
-		cfg.Secret = "" // the file's own
+		cfg.Secret = "" // the flag overrides a secret in the configuration file
 	}
 	if c.IsSet("join") {
 		cfg.Join = c.StringSlice("join")
@@ -138,14 +138,14 @@ func agentConfig(c *cli.Context) (config.Config, error) {
 	return cfg, cfg.Validate()
 }
 
-// newLogger logs to a file and waits for nobody who reads it; flush comes last.
+// newLogger returns a logger that never blocks on its reader. Call flush before exiting.
 func newLogger(to io.Writer, cfg config.Log) (log *slog.Logger, flush func()) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(cfg.Level)); err != nil {
-		level = slog.LevelInfo // Validate has refused it before
+		level = slog.LevelInfo // Validate has already rejected an invalid level
 	}
 	opts := &slog.HandlerOptions{Level: level}
-	w := newLogPipe(to, func(lost int) { log.Warn("nobody read the log: lines were dropped", "lines", lost) })
+	w := newLogPipe(to, func(lost int) { log.Warn("log lines were dropped because the log was not being read", "lines", lost) })
 	if cfg.Format == "json" {
 		return slog.New(slog.NewJSONHandler(w, opts)), w.Close
 	}

@@ -11,10 +11,8 @@ import (
 	"ha/config"
 )
 
-// arrange rewrites a command line so that urfave/cli understands what a person
-// means: it takes flags after the first argument for arguments, so they go
-// before it. What cannot be understood is an error with the nearest word that
-// could.
+// arrange moves flags before arguments, because urfave/cli treats everything after the first
+// argument as an argument. For an unknown command or flag, the error suggests the closest match.
 func arrange(app *cli.App, argv []string) ([]string, error) {
 	if len(argv) == 0 {
 		return nil, errors.New("no program name")
@@ -23,13 +21,13 @@ func arrange(app *cli.App, argv []string) ([]string, error) {
 	path, commands := []string{app.Name}, app.Commands
 	var command *cli.Command
 	for len(commands) > 0 {
-		// One that does something by itself, too, is meant where no subcommand follows.
+		// A command with its own action runs if no subcommand follows.
 		if command != nil && command.Action != nil && (len(rest) == 0 || strings.HasPrefix(rest[0], "-") && !isHelp(rest[0])) {
 			break
 		}
 		if len(rest) == 0 {
 			return nil, coded.Usage("%s: a command is missing", strings.Join(path, " ")).
-				WithHint("Commands: %s. `%s --help` says what each does.", strings.Join(names(commands), ", "), strings.Join(path, " "))
+				WithHint("Commands: %s. See `%s --help`.", strings.Join(names(commands), ", "), strings.Join(path, " "))
 		}
 		word := rest[0]
 		if isHelp(word) || len(path) == 1 && (word == "--version" || word == "-v") {
@@ -40,7 +38,7 @@ func arrange(app *cli.App, argv []string) ([]string, error) {
 			return arrange(app, append(append(out, rest[1:]...), "--help"))
 		}
 		if strings.HasPrefix(word, "-") {
-			return nil, coded.Usage("%s: the flag %s comes before the command", strings.Join(path, " "), word).
+			return nil, coded.Usage("%s: the flag %s must come after the command", strings.Join(path, " "), word).
 				WithHint("Put the command first: %s COMMAND %s ...", strings.Join(path, " "), word)
 		}
 		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(word) })
@@ -66,8 +64,7 @@ func arrange(app *cli.App, argv []string) ([]string, error) {
 	return out, nil
 }
 
-// split parts what follows a command into flags, with their values, and
-// arguments.
+// split separates the words after a command into flags (with their values) and arguments.
 func split(command *cli.Command, path string, rest []string) (flags, args []string, err error) {
 	for len(rest) > 0 {
 		word := rest[0]
@@ -93,7 +90,7 @@ func split(command *cli.Command, path string, rest []string) (flags, args []stri
 		}
 		if len(rest) == 0 {
 			return nil, nil, coded.Usage("%s: --%s needs a value", path, name).
-				WithHint("`%s --help` says which.", path)
+				WithHint("See `%s --help`.", path)
 		}
 		flags = append(flags, rest[0])
 		rest = rest[1:]
@@ -115,7 +112,7 @@ func unknownFlag(command *cli.Command, path, name string) error {
 		return e.WithHint("Did you mean --%s?", near)
 	}
 	if strings.HasPrefix(command.ArgsUsage, "[-- ") {
-		return e.WithHint("What is meant for the program that it starts goes after --: %s -- -%s ...", path, name)
+		return e.WithHint("Put arguments for the started program after --: %s -- -%s ...", path, name)
 	}
 	return e.WithHint("`%s --help` lists its flags.", path)
 }

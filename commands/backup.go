@@ -23,23 +23,23 @@ func backupCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "backup",
 		Usage: "take a backup, or list, verify and delete backups",
-		Description: "A backup is a directory with data that mysqld can start on, and a manifest with\n" +
-			"checksums. It gets its name when it is complete. A replica is used if possible.\n" +
+		Description: "A backup is a data directory that mysqld can start on, plus a manifest with checksums.\n" +
+			"It gets its final name only when complete. It is taken from a replica if possible.\n" +
 			"Exit codes: 0 done, 1 failed, 3 refused, 6 no agent answers, 9 the donor is busy, 130\n" +
-			"interrupted. After an error nothing is left.",
+			"interrupted. A failed backup leaves no files behind.",
 		Flags: clientFlags(
-			&cli.StringFlag{Name: "to", Usage: "`DIR` that keeps the backups (default: backup.to of the configuration)"},
-			&cli.StringFlag{Name: "from", Value: backup.Best, Usage: "`NODE` that gives it, or best: a replica with little lag"},
-			&cli.StringFlag{Name: "throttle", Usage: "`RATE` on the network in bytes per second, like 100MB"},
-			&cli.BoolFlag{Name: "without-rows", Usage: "take it even if tables other than InnoDB will be empty"},
+			&cli.StringFlag{Name: "to", Usage: "`DIR` to store the backup in (default: backup.to in the configuration)"},
+			&cli.StringFlag{Name: "from", Value: backup.Best, Usage: "`NODE` to back up, or best: a replica with little lag"},
+			&cli.StringFlag{Name: "throttle", Usage: "network `RATE` limit in bytes per second, like 100MB"},
+			&cli.BoolFlag{Name: "without-rows", Usage: "take the backup even if non-InnoDB tables will be empty in it"},
 			outputFlag("text", "json"),
 		),
 		Action: takeBackup,
 		Subcommands: []*cli.Command{
 			{
-				Name: "list", Usage: "list the backups in DIR, or those of the schedule", ArgsUsage: "[DIR]",
-				Description: "Without DIR the configuration says where they are, and the answer from when to when any\n" +
-					"moment can be restored.",
+				Name: "list", Usage: "list the backups in DIR, or the scheduled backups", ArgsUsage: "[DIR]",
+				Description: "Without DIR, lists the locations in the configuration and shows the time range\n" +
+					"available for point-in-time recovery.",
 				Flags: []cli.Flag{
 					&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE` (TOML; default: /etc/ha/ha.toml)", EnvVars: []string{"HA_CONFIG"}},
 					outputFlag("table", "json"),
@@ -53,7 +53,7 @@ func backupCommand() *cli.Command {
 			},
 			{
 				Name: "delete", Usage: "delete all but the newest backups of each cluster", ArgsUsage: "DIR",
-				Description: "What interrupted backups left is deleted too. Broken ones are not.",
+				Description: "Also deletes the leftovers of interrupted backups. Damaged backups are kept.",
 				Flags:       []cli.Flag{&cli.IntFlag{Name: "keep", Usage: "`NUMBER` of backups to keep, 1 or more", DefaultText: "required"}},
 				Action:      deleteBackups,
 			},
@@ -74,7 +74,7 @@ func takeBackup(c *cli.Context) error {
 		return err
 	}
 	if dir == "" {
-		return coded.Usage("ha backup: --to is missing").WithHint("Name the directory that keeps the backups: ha backup --to DIR")
+		return coded.Usage("ha backup: --to is missing").WithHint("Name the backup directory: ha backup --to DIR")
 	}
 	rate, err := throttle(c, 1)
 	if err != nil {
@@ -104,10 +104,10 @@ func takeBackup(c *cli.Context) error {
 	talk.line(fmt.Sprintf("backup of %s: %s", donor.Name, why))
 	left, err := backup.Leftovers(dir)
 	if err != nil {
-		return coded.Failed("look for what is in %s: %w", dir, err)
+		return coded.Failed("list %s: %w", dir, err)
 	}
 	for _, name := range left {
-		talk.line(fmt.Sprintf("%s is left of an interrupted backup: ha backup delete removes it", filepath.Join(dir, name)))
+		talk.line(fmt.Sprintf("%s is left over from an interrupted backup: remove it with ha backup delete", filepath.Join(dir, name)))
 	}
 	m, err := backup.Fetch(c.Context, stream, donor.Address, dir, api.BackupRequest{Throttle: rate, WithoutRows: c.Bool("without-rows")}, meter(talk))
 	talk.done()
@@ -118,7 +118,7 @@ func takeBackup(c *cli.Context) error {
 		return printJSON(c.App.Writer, m)
 	}
 	if len(m.Without) > 0 {
-		talk.line("it has these tables without their rows: " + backup.NamesOf(m.Without))
+		talk.line("these tables were backed up without their rows: " + backup.NamesOf(m.Without))
 	}
 	sayKeys(talk, m.Keys, m.Donor)
 	_, err = fmt.Fprintf(c.App.Writer, "%s\n%s in %d files from %s (MySQL %s), %.1f s, GTID set %s\n", filepath.Join(dir, m.Name),
@@ -126,14 +126,14 @@ func takeBackup(c *cli.Context) error {
 	return err
 }
 
-// sayKeys tells which keys an encrypted backup needs.
+// sayKeys prints the keys needed to restore an encrypted backup.
 func sayKeys(talk *progress, keys []string, donor string) {
 	if len(keys) > 0 {
 		talk.line("the backup has encrypted data. A restore needs these keys from the keyring of " + donor + ", which is not in the backup: " + strings.Join(keys, ", "))
 	}
 }
 
-// backupTo is the directory of --to, or that of the schedule.
+// backupTo returns the value of --to, or else backup.to from the configuration.
 func backupTo(c *cli.Context) (string, error) {
 	if dir := c.String("to"); dir != "" {
 		return dir, nil
@@ -142,8 +142,8 @@ func backupTo(c *cli.Context) (string, error) {
 	return cfg.Backup.To, err
 }
 
-// meter says how a copy goes: on a terminal always, else when a phase begins and
-// about each ten seconds.
+// meter prints backup progress: continuously on a terminal, otherwise at the start of
+// each phase and about every ten seconds.
 func meter(talk *progress) func(backup.Progress) {
 	phase := ""
 	var began, told time.Time
@@ -234,7 +234,7 @@ func deleteBackups(c *cli.Context) error {
 		return err
 	}
 	if c.Int("keep") < 1 {
-		return coded.Usage("ha backup delete: --keep is to be 1 or more").WithHint("The newest whole backup is never deleted.")
+		return coded.Usage("ha backup delete: --keep must be 1 or more").WithHint("The newest complete backup is never deleted.")
 	}
 	if _, err := os.Stat(c.Args().First()); errors.Is(err, os.ErrNotExist) {
 		return coded.Usage("there is no directory %s", c.Args().First())

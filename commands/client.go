@@ -14,7 +14,7 @@ import (
 	"ha/internal/size"
 )
 
-// clientOf makes the client of a command with clientFlags.
+// clientOf returns the API client for a command that has clientFlags.
 func clientOf(c *cli.Context) (*api.Client, error) {
 	if err := checkTimeout(c); err != nil {
 		return nil, err
@@ -26,8 +26,8 @@ func clientOf(c *cli.Context) (*api.Client, error) {
 	return cluster.Client()
 }
 
-// askAgents calls do with what a command that asks agents has: the time of --timeout, a client
-// and the format of its answer, text or json.
+// askAgents calls do with a context limited by --timeout, an API client and the output format.
+// text is the name of the command's default format; the alternative is json.
 func askAgents(c *cli.Context, text string, do func(ctx context.Context, client *api.Client, format string) error) error {
 	format, err := output(c, text, "json")
 	if err != nil {
@@ -47,7 +47,7 @@ func isTerminalInput(r io.Reader) bool {
 	return ok && isTerminal(f)
 }
 
-// show asks any agent for a document and prints it.
+// show fetches a document from any agent and prints it.
 func show[T any](c *cli.Context, path string, doc *T, table func() string) error {
 	return askAgents(c, "table", func(ctx context.Context, client *api.Client, format string) error {
 		if _, err := client.Get(ctx, path, doc); err != nil {
@@ -61,7 +61,7 @@ func show[T any](c *cli.Context, path string, doc *T, table func() string) error
 	})
 }
 
-// statusOf finds the cluster of a command that streams data, and asks it how it is.
+// statusOf locates the cluster and fetches its status, for commands that stream data.
 func statusOf(c *cli.Context) (locate.Cluster, api.Status, error) {
 	if err := checkTimeout(c); err != nil {
 		return locate.Cluster{}, api.Status{}, err
@@ -78,7 +78,7 @@ func statusOf(c *cli.Context) (locate.Cluster, api.Status, error) {
 	return cluster, st, err
 }
 
-// throttle is the rate of --throttle in bytes per second; 0: there is none.
+// throttle returns --throttle in bytes per second, or 0 for no limit.
 func throttle(c *cli.Context, least int64) (int64, error) {
 	text := c.String("throttle")
 	if text == "" {
@@ -91,7 +91,7 @@ func throttle(c *cli.Context, least int64) (int64, error) {
 	return rate, nil
 }
 
-// hostConfig is that of this host's agent, from the usual places if none is named.
+// hostConfig loads this host's agent configuration, from the default locations if path is empty.
 func hostConfig(path string) (config.Config, error) {
 	for _, usual := range append(locate.UsualPlaces(), locate.Note()) {
 		if _, err := os.Stat(usual); path == "" && err == nil {

@@ -1,5 +1,5 @@
-// Package commands is the command line of ha: a file for each command, and what they
-// share. A command turns its flags into one call and one exit code.
+// Package commands implements the ha command line, with one file per command.
+// A command turns its flags into one call and one exit code.
 package commands
 
 import (
@@ -18,19 +18,16 @@ import (
 	"ha/wire"
 )
 
-// version is set by the build.
-var version = "dev"
-
-// Main carries out the process's command line and gives its exit code.
+// Main runs the process's command line and returns the exit code.
 func Main() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// The second signal is for the impatient: it ends the process at once.
+	// Restore default signal handling, so that a second signal kills the process at once.
 	context.AfterFunc(ctx, stop)
 	return run(ctx, os.Args, os.Stdout, os.Stderr)
 }
 
-// run turns a command line into one call and one exit code. stdout is the
-// answer, stderr the talk.
+// run executes a command line and returns the exit code. Results go to stdout, progress
+// and errors to stderr.
 func run(ctx context.Context, argv []string, stdout, stderr io.Writer) int {
 	stdout, stderr = &screen{to: stdout}, &screen{to: stderr}
 	app := newApp(stdout, stderr)
@@ -47,15 +44,15 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 	app := &cli.App{
 		Name:  "ha",
 		Usage: "keeps MySQL highly available",
-		Description: "One binary: the agent beside each mysqld (ha agent) and the command line that\n" +
-			"people and scripts use. Exit codes: 0 done, 1 failed, 2 usage or configuration,\n" +
+		Description: "One binary is both the agent that runs next to each mysqld (ha agent) and the client\n" +
+			"for operators and scripts. Exit codes: 0 done, 1 failed, 2 usage or configuration,\n" +
 			"3 refused, 4 no quorum, 5 timed out, 6 unreachable, 7 degraded, 8 no primary, 9 busy.",
 		Version:                   version,
 		HideHelpCommand:           true,
 		DisableSliceFlagSeparator: true,
 		Writer:                    stdout,
 		ErrWriter:                 stderr,
-		// Only main exits, with the code that run finds.
+		// Only main exits, with the code that run returns.
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   usageError,
 		Commands: []*cli.Command{
@@ -67,7 +64,7 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 	return app
 }
 
-// prepare sets what every command has in common.
+// prepare applies the settings that all commands share.
 func prepare(commands []*cli.Command) {
 	for _, c := range commands {
 		c.OnUsageError = usageError
@@ -77,7 +74,7 @@ func prepare(commands []*cli.Command) {
 }
 
 func usageError(c *cli.Context, err error, _ bool) error {
-	return coded.Usage("%s: %w", c.Command.HelpName, err).WithHint("`%s --help` says what it takes.", c.Command.HelpName)
+	return coded.Usage("%s: %w", c.Command.HelpName, err).WithHint("See `%s --help`.", c.Command.HelpName)
 }
 
 // exitCodes maps errors that have no code of their own.
@@ -95,7 +92,7 @@ func exitCode(ctx context.Context, err error) int {
 	if err == nil {
 		return coded.ExitOK
 	}
-	// Whatever went wrong after Ctrl-C went wrong because of it.
+	// Treat any error after Ctrl-C as caused by the interrupt.
 	if ctx.Err() != nil {
 		return coded.ExitInterrupted
 	}
@@ -111,14 +108,13 @@ func exitCode(ctx context.Context, err error) int {
 	return coded.ExitFailed
 }
 
-// healthCode is the exit code of an answer that was given in full: there is
-// nothing to complain about.
+// healthCode is a nonzero exit code of a command that succeeded. No error message is printed.
 type healthCode int
 
 func (c healthCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 func (c healthCode) ExitCode() int { return int(c) }
 
-// complain says what is wrong, then what to do.
+// complain prints an error and its hint.
 func complain(w io.Writer, err error, code int) {
 	var health healthCode
 	if err == nil || errors.As(err, &health) {
@@ -146,7 +142,7 @@ func complain(w io.Writer, err error, code int) {
 	}
 }
 
-// withProgram starts a message with the program's name, if it does not yet.
+// withProgram prefixes a message with the program's name, unless it already has that prefix.
 func withProgram(msg string) string {
 	if strings.HasPrefix(msg, "ha: ") || strings.HasPrefix(msg, "ha ") {
 		return msg
@@ -154,7 +150,7 @@ func withProgram(msg string) string {
 	return "ha: " + msg
 }
 
-// noArguments refuses words that a command would not look at.
+// noArguments returns a usage error if the command was given arguments.
 func noArguments(c *cli.Context) error { return arguments(c) }
 
 // arguments checks that the command has exactly these arguments.

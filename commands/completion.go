@@ -9,7 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// What a shell asks is in the scripts; what may follow is in completion_words.go.
+// The embedded scripts call `ha completion words`; completion_words.go computes the candidates.
 
 //go:embed completion.bash
 var bashCompletion string
@@ -35,21 +35,21 @@ func completionCommand() *cli.Command {
 	}
 	return &cli.Command{
 		Name:  "completion",
-		Usage: "have the shell complete commands, flags and the names of nodes",
+		Usage: "print a shell completion script for commands, flags and node names",
 		Subcommands: []*cli.Command{
-			script("bash", bashCompletion, "The packages install it. By hand, for all users:\n\n"+
+			script("bash", bashCompletion, "The packages install it. To install it manually for all users:\n\n"+
 				"    ha completion bash > /usr/share/bash-completion/completions/ha"),
-			script("zsh", zshCompletion, "The packages install it. By hand, for all users:\n\n"+
+			script("zsh", zshCompletion, "The packages install it. To install it manually for all users:\n\n"+
 				"    ha completion zsh > /usr/local/share/zsh/site-functions/_ha"),
-			script("fish", fishCompletion, "The packages install it. By hand, for one user:\n\n"+
+			script("fish", fishCompletion, "The packages install it. To install it manually for one user:\n\n"+
 				"    ha completion fish > ~/.config/fish/completions/ha.fish"),
 			{Name: "words", Hidden: true, Action: printWords},
 		},
 	}
 }
 
-// printWords answers a shell: the arguments are the words of its line up to the cursor, the
-// last one as far as it is typed. It says nothing rather than what is wrong: people are typing.
+// printWords prints completion candidates. The arguments are the words before the cursor; the
+// last may be partial. Errors are not printed, because the user is typing.
 func printWords(c *cli.Context) error {
 	typed := c.Args().Slice()
 	if len(typed) < 2 {

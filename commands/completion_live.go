@@ -13,16 +13,16 @@ import (
 	"ha/commands/sandbox"
 )
 
-// completionBound is how long a person waits for names after pressing Tab.
+// completionBound limits the wait for node names after Tab is pressed.
 const completionBound = 400 * time.Millisecond
 
-// cluster is the one that the command line being typed is about.
+// cluster is the cluster that the command line being completed refers to.
 type cluster struct {
 	ctx  context.Context
 	line line
 }
 
-// nodes are the members, as an agent knows them at this moment. Nothing if none answers.
+// nodes returns the current members, or nil if no agent answers.
 func (c *cluster) nodes() []word {
 	if strings.HasPrefix(c.line.path, "ha sandbox ") {
 		return within(c.ctx, func(context.Context) (out []word) {
@@ -37,7 +37,7 @@ func (c *cluster) nodes() []word {
 		})
 	}
 	return within(c.ctx, func(ctx context.Context) (out []word) {
-		var self api.Self // its own copy: it needs no coordinator
+		var self api.Self // the agent's local state, available without a coordinator
 		if !c.get(ctx, api.PathSelf, &self) {
 			return nil
 		}
@@ -56,7 +56,7 @@ func (c *cluster) nodes() []word {
 	})
 }
 
-// settings are those of the cluster's policy.
+// settings returns the settings of the cluster's policy.
 func (c *cluster) settings() []word {
 	return within(c.ctx, func(ctx context.Context) (out []word) {
 		var p api.Policy
@@ -83,7 +83,7 @@ func (c *cluster) get(ctx context.Context, path string, doc any) bool {
 	return err == nil
 }
 
-// within gives up in time also where a name server or a disk does not answer.
+// within calls ask with a timeout that holds even if DNS or a disk hangs.
 func within(ctx context.Context, ask func(context.Context) []word) []word {
 	ctx, cancel := context.WithTimeout(ctx, completionBound)
 	defer cancel()

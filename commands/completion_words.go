@@ -11,25 +11,25 @@ import (
 	"ha/coded/codes"
 )
 
-// word is one that may follow.
+// word is a completion candidate with its description.
 type word struct{ text, means string }
 
-// These stand for names that the shell finds by itself.
+// Markers that make the shell complete paths itself.
 var (
 	files       = []word{{text: ":files"}}
 	directories = []word{{text: ":directories"}}
 )
 
-// line is what is typed already.
+// line is the part of the command line typed so far.
 type line struct {
-	path  string // the commands
+	path  string // the command and its subcommands
 	flags map[string]string
-	args  int  // how many there are
-	ended bool // by --: no flag follows
+	args  int  // number of arguments
+	ended bool // -- was typed: no flags follow
 }
 
-// follow gives the words that may stand where the last one of a command line is being typed.
-// What flags and arguments take is read from what their help calls it.
+// follow returns the candidates for the last word of typed. The values that flags and
+// arguments accept are derived from the placeholders in their help.
 func follow(app *cli.App, typed []string, live *cluster) []word {
 	current, typed := typed[len(typed)-1], typed[1:len(typed)-1]
 	if len(typed) > 0 && typed[0] == "help" {
@@ -74,7 +74,7 @@ func follow(app *cli.App, typed []string, live *cluster) []word {
 	return out
 }
 
-// read goes through what follows the commands, and gives the flag whose value comes next.
+// read parses the words after the command and returns the flag that awaits a value, if any.
 func (l *line) read(command *cli.Command, typed []string) (open cli.Flag) {
 	l.flags = make(map[string]string)
 	for _, w := range typed {
@@ -115,7 +115,7 @@ func takesValue(f cli.Flag) bool {
 	return !isBool
 }
 
-// flagWords are the flags that are not there yet, or may be repeated.
+// flagWords returns the flags that are unused so far or may be repeated.
 func flagWords(command *cli.Command, l line) []word {
 	var out []word
 	for _, f := range command.Flags {
@@ -126,11 +126,11 @@ func flagWords(command *cli.Command, l line) []word {
 			out = append(out, word{"--" + name, doc.GetUsage()})
 		}
 	}
-	return append(out, word{"--help", "say what it does and takes"})
+	return append(out, word{"--help", "show help"})
 }
 
-// argumentWords are subcommands, or what the help has at this place: "NODE on|off". Wanted is an
-// argument also if nobody knows which.
+// argumentWords returns the subcommands, or the candidates for the next argument in ArgsUsage.
+// wanted reports whether an argument is expected, even if there are no candidates.
 func argumentWords(command *cli.Command, live *cluster) (out []word, wanted bool) {
 	if live.line.args == 0 {
 		for _, c := range command.Subcommands {
@@ -153,7 +153,7 @@ func argumentWords(command *cli.Command, live *cluster) (out []word, wanted bool
 	return called(strings.Trim(wants[at], "[]."), live), true
 }
 
-// valuesOf are those that a flag takes.
+// valuesOf returns the values that a flag accepts.
 func valuesOf(f cli.Flag, live *cluster) []word {
 	doc, ok := f.(cli.DocGenerationFlag)
 	if !ok {
@@ -182,7 +182,7 @@ func valuesOf(f cli.Flag, live *cluster) []word {
 	return out
 }
 
-// called gives the words for a placeholder of the help.
+// called returns the candidates for a help placeholder such as NODE.
 func called(name string, live *cluster) []word {
 	switch name {
 	case "NODE":

@@ -17,16 +17,16 @@ import (
 func configCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "config",
-		Usage: "show or change the cluster's policy, or make a configuration file",
-		Description: "The policy applies to the whole cluster. Settings of one host are in its agent's file\n" +
-			"(docs/CONFIG.md).",
+		Usage: "show or change the cluster's policy, or import a configuration file",
+		Description: "The policy applies to the whole cluster. Per-host settings are in each agent's\n" +
+			"configuration file (docs/CONFIG.md).",
 		Subcommands: []*cli.Command{
 			{
 				Name:  "show",
 				Usage: "show all settings and their defaults",
-				Description: "With --node: what that node's mysqld is started with, and which options of its my.cnf ha sets\n" +
-					"otherwise, and why.",
-				Flags: append(askFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "`NODE` whose mysqld's options are shown instead"}),
+				Description: "With --node, shows the options that the node's mysqld is started with, and which options\n" +
+					"in its my.cnf ha overrides and why.",
+				Flags: append(askFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
 				Action: func(c *cli.Context) error {
 					if err := noArguments(c); err != nil {
 						return err
@@ -39,7 +39,7 @@ func configCommand() *cli.Command {
 			},
 			{
 				Name:        "set",
-				Usage:       "change settings: all of them or none",
+				Usage:       "change settings atomically",
 				ArgsUsage:   "NAME=VALUE...",
 				Description: "Prints what has changed.",
 				Flags:       askFlags(locate.DefaultTimeout, outputFlag("text", "json")),
@@ -76,7 +76,7 @@ func setPolicy(c *cli.Context, set []string, text func(api.Policy) string) error
 
 func changes(p api.Policy) string {
 	if len(p.Changed) == 0 {
-		return "nothing to change: it is so already\n"
+		return "nothing to change: already set\n"
 	}
 	var b strings.Builder
 	for _, ch := range p.Changed {
@@ -113,17 +113,17 @@ func renderStarted(name string, st api.Started) string {
 	var b strings.Builder
 	how := "is started with"
 	if !st.Running {
-		how = "does not run, and would be started with"
+		how = "is not running, and would be started with"
 	}
 	fmt.Fprintf(&b, "The mysqld of %s %s\n\n", name, how)
 	for _, arg := range st.Args {
 		b.WriteString("  " + arg + "\n")
 	}
 	if len(st.Otherwise) == 0 {
-		b.WriteString("\nEach option that is configured has the value that it was given.\n")
+		b.WriteString("\nNo configured option is overridden.\n")
 		return b.String()
 	}
-	b.WriteString("\nOptions that are configured otherwise:\n\n")
+	b.WriteString("\nOptions that ha overrides:\n\n")
 	var rows []table.Row
 	for _, o := range st.Otherwise {
 		rows = append(rows, table.Row{o.Option, o.Configured, o.Used, o.Why})

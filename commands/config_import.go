@@ -24,16 +24,16 @@ import (
 func configImportCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "import",
-		Usage:     "make a configuration file from one of Xenon",
+		Usage:     "convert a Xenon configuration file",
 		ArgsUsage: "FILE",
-		Description: "Run it on the host that the xenon.json belongs to. It prints the agent's configuration file and\n" +
-			"says what became of each key. Nothing else changes without --apply. See docs/XENON.md.",
+		Description: "Run it on the host that the xenon.json belongs to. Prints the agent's configuration file and\n" +
+			"how each key was converted. Nothing else changes without --apply. See docs/XENON.md.",
 		Flags: askFlags(locate.DefaultTimeout,
 			&cli.StringFlag{Name: "output", Usage: "write the configuration to `FILE`"},
-			&cli.BoolFlag{Name: "force", Usage: "replace files that exist"},
+			&cli.BoolFlag{Name: "force", Usage: "overwrite existing files"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, on all hosts but the first; may be repeated"},
 			&cli.StringFlag{Name: "login", Usage: "write Xenon's MySQL account to `FILE`, for ha takeover --login"},
-			&cli.BoolFlag{Name: "apply", Usage: "change the policy of the cluster that runs, too"},
+			&cli.BoolFlag{Name: "apply", Usage: "also apply the policy to the running cluster"},
 		),
 		Action: importConfig,
 	}
@@ -45,14 +45,14 @@ func importConfig(c *cli.Context) error {
 	}
 	from, to := c.Args().First(), c.String("output")
 	if slices.Contains([]string{"json", "table", "text"}, to) {
-		return coded.Usage("%s: --output takes a file here", c.Command.HelpName).WithHint("If the file is to have that name: --output ./%s", to)
+		return coded.Usage("%s: --output takes a file here", c.Command.HelpName).WithHint("For a file with that name, use --output ./%s", to)
 	}
 	in, err := readXenon(from, c.StringSlice("join"))
 	if err != nil {
 		return err
 	}
 	if to == "" && in.Private {
-		return coded.Usage("%s: a hook in the configuration may hold a password, which would be shown", c.Command.HelpName).
+		return coded.Usage("%s: a hook in the configuration may contain a password, so it is not printed", c.Command.HelpName).
 			WithHint("Write it to a file that only you can read: --output FILE")
 	}
 	if c.IsSet("login") && in.Login == "" {
@@ -67,7 +67,7 @@ func importConfig(c *cli.Context) error {
 			fmt.Fprintf(c.App.ErrWriter, "wrote %s\n", path)
 		}
 	}
-	if to == "" { // that has the file
+	if to == "" { // stdout carries the configuration file
 		if _, err := io.WriteString(talk, in.Config); err != nil {
 			return err
 		}
@@ -80,22 +80,22 @@ func importConfig(c *cli.Context) error {
 		return nil
 	}
 	if err := applyPolicy(c, talk, in.Policy); err != nil {
-		return fmt.Errorf("the policy was not changed (`ha config set %s` does it): %w", strings.Join(in.Policy, " "), err)
+		return fmt.Errorf("the policy was not changed (run `ha config set %s`): %w", strings.Join(in.Policy, " "), err)
 	}
 	return nil
 }
 
-// readXenon reads a xenon.json, and the my.cnf that it names for what only that says.
+// readXenon reads a xenon.json, and the my.cnf that it names for the remaining settings.
 func readXenon(path string, join []string) (in xenon.Import, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return in, coded.Usage("%s: %w", path, reason(err)).WithHint("Give the path of Xenon's file: the one behind -c in `ps ax`.")
+		return in, coded.Usage("%s: %w", path, reason(err)).WithHint("Give the path of Xenon's configuration file: `ps ax` shows it after -c.")
 	}
 	file, err := xenon.Parse(text)
 	if err == nil {
 		o := xenon.Options{Join: join}
 		if cnf := file.DefaultsFile(); filepath.IsAbs(cnf) {
-			if text, err := os.ReadFile(cnf); err == nil { // else this is another host
+			if text, err := os.ReadFile(cnf); err == nil { // the file is missing when run on another host
 				o.DataDir = xenon.DataDir(string(text))
 			}
 		}
@@ -108,7 +108,7 @@ func readXenon(path string, join []string) (in xenon.Import, err error) {
 	return in, err
 }
 
-// reason is an error of a file without its path.
+// reason returns a file error without its path.
 func reason(err error) error {
 	var e *fs.PathError
 	if errors.As(err, &e) {
@@ -117,7 +117,7 @@ func reason(err error) error {
 	return err
 }
 
-// writeImport writes what goes to files: all of them or none that exists already.
+// writeImport writes the output files. Without --force, it writes none if any already exists.
 func writeImport(c *cli.Context, in xenon.Import) error {
 	mode := fs.FileMode(0o644)
 	if in.Private {
@@ -128,7 +128,7 @@ func writeImport(c *cli.Context, in xenon.Import) error {
 		mode       fs.FileMode
 	}{{c.String("output"), in.Config, mode}, {c.String("login"), in.Login, 0o600}}
 	if files[0].path != "" && filepath.Clean(files[0].path) == filepath.Clean(files[1].path) {
-		return coded.Usage("%s: --output and --login name one file", c.Command.HelpName).WithHint("Give each its own.")
+		return coded.Usage("%s: --output and --login name the same file", c.Command.HelpName).WithHint("Use two different files.")
 	}
 	for _, f := range files {
 		if _, err := os.Lstat(f.path); f.path != "" && err == nil && !c.Bool("force") {
@@ -140,13 +140,13 @@ func writeImport(c *cli.Context, in xenon.Import) error {
 			continue
 		}
 		if err := writeWhole(f.path, f.text, f.mode, c.Bool("force")); err != nil {
-			return coded.Failed("write %s: %w", f.path, reason(err)).WithHint("See that its directory exists, has room, and may be written by you.")
+			return coded.Failed("write %s: %w", f.path, reason(err)).WithHint("Check that the directory exists, is writable and has free space.")
 		}
 	}
 	return nil
 }
 
-// writeWhole writes a file beside its place first, so that nobody sees half of one.
+// writeWhole writes a file atomically through a temporary file in the same directory.
 func writeWhole(path, text string, mode fs.FileMode, replace bool) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
@@ -160,10 +160,10 @@ func writeWhole(path, text string, mode fs.FileMode, replace bool) error {
 	if replace {
 		return os.Rename(f.Name(), path)
 	}
-	return os.Link(f.Name(), path) // fails if somebody was faster
+	return os.Link(f.Name(), path) // fails if the file was created meanwhile
 }
 
-// renderImport says what became of each key, and what is to be done.
+// renderImport describes how each key was converted and lists the remaining steps.
 func renderImport(in xenon.Import, to string, applied bool) string {
 	var b strings.Builder
 	var rows []table.Row
@@ -178,13 +178,13 @@ func renderImport(in xenon.Import, to string, applied bool) string {
 		}
 	}
 	if len(in.Policy) > 0 && !applied {
-		fmt.Fprintf(&b, "\nThe policy, once for the cluster when it runs:\n  ha config set %s\n", strings.Join(in.Policy, " "))
+		fmt.Fprintf(&b, "\nSet the policy once the cluster is running:\n  ha config set %s\n", strings.Join(in.Policy, " "))
 	}
 	b.WriteString("\nNext:\n")
 	for _, todo := range in.Todo {
 		fmt.Fprintf(&b, "  - %s\n", todo)
 	}
-	fmt.Fprintf(&b, "  - see what this host lacks: ha agent --check --config %s\n", to)
+	fmt.Fprintf(&b, "  - check this host: ha agent --check --config %s\n", to)
 	return b.String()
 }
 

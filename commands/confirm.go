@@ -9,9 +9,9 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// confirmed asks a person whether to go on. The error is that of a ctx that ended before the answer.
+// confirmed asks the operator for confirmation. It returns an error if ctx ends before the answer.
 func confirmed(ctx context.Context, c *cli.Context) (bool, error) {
-	fmt.Fprint(c.App.ErrWriter, "Type yes to go on: ")
+	fmt.Fprint(c.App.ErrWriter, "Type yes to continue: ")
 	answer := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(c.App.Reader).ReadString('\n')

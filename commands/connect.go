@@ -25,10 +25,10 @@ func connectCommand() *cli.Command {
 		Name:      "connect",
 		Usage:     "start the mysql client on the primary or a replica",
 		ArgsUsage: "[-- ARGUMENT...]",
-		Description: "All that follows -- goes to the client: ha connect -- -u app -p shop. It connects to the\n" +
-			"server's own address, not to a virtual IP, and on the server's own host to its socket. The\n" +
-			"client is mysql or mariadb, in PATH or where mysqld is.\n" +
-			"Exit codes: the client's; before it is started 1 no client or no replica, 6 no agent\n" +
+		Description: "Arguments after -- are passed to the client: ha connect -- -u app -p shop. It connects to the\n" +
+			"server's own address, not to a virtual IP, or to the socket if the server is local. The\n" +
+			"client is mysql or mariadb, from PATH or from mysqld's directory.\n" +
+			"Exit codes: the client's; before it starts, 1 no client or no replica, 6 no agent\n" +
 			"answers, 8 no writable primary.",
 		Flags: clientFlags(
 			&cli.BoolFlag{Name: "replica", Usage: "connect to the replica with the least lag"},
@@ -53,14 +53,14 @@ func connectCommand() *cli.Command {
 			if isTerminal(c.App.ErrWriter) {
 				fmt.Fprintf(c.App.ErrWriter, "ha: %s, %s, at %s\n", n.Name, n.Role, n.MySQL)
 			}
-			// It takes the place of this process: the terminal, signals and the exit code are its own.
+			// Replace this process, so that the client owns the terminal, signals and exit code.
 			err = syscall.Exec(program, clientArgs(program, n.MySQL, socketOf(own, n), c.Args().Slice()), os.Environ())
 			return coded.Failed("start %s: %w", program, err)
 		},
 	}
 }
 
-// toConnect picks the server.
+// toConnect selects the server to connect to.
 func toConnect(st api.Status, node string, replica bool) (api.NodeStatus, error) {
 	var replicas []api.NodeStatus
 	for _, n := range st.Nodes {
@@ -83,15 +83,15 @@ func toConnect(st api.Status, node string, replica bool) (api.NodeStatus, error)
 		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "the cluster follows %s, which takes the writes", st.Follows.Address).
 			WithHint("--node NODE connects to one of the cluster's own servers.")
 	case !replica && st.Health == api.HealthNoQuorum:
-		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "too few agents answer to say who takes writes").
-			WithHint("`ha status` says which are silent. --node NODE connects to a server whatever its role.")
+		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "too few agents answer to identify the primary").
+			WithHint("`ha status` shows which are unreachable. --node NODE connects to a server whatever its role.")
 	case !replica:
-		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "no server takes writes now").
-			WithHint("`ha status` says why. --replica or --node NODE connects to another one.")
+		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "no server accepts writes now").
+			WithHint("`ha status` shows why. --replica or --node NODE connects to another server.")
 	case len(replicas) == 0:
-		return api.NodeStatus{}, coded.Failed("no replica replicates now").WithHint("`ha status` says why. --node NODE connects to any server.")
+		return api.NodeStatus{}, coded.Failed("no replica is replicating").WithHint("`ha status` shows why. --node NODE connects to any server.")
 	}
-	// One that only serves may be delayed, or lack rows on purpose: it is the last choice.
+	// Prefer promotable replicas: a follower may be delayed or filtered on purpose.
 	if own := slices.DeleteFunc(slices.Clone(replicas), func(n api.NodeStatus) bool { return n.Role == "follower" }); len(own) > 0 {
 		replicas = own
 	}
@@ -100,7 +100,7 @@ func toConnect(st api.Status, node string, replica bool) (api.NodeStatus, error)
 	}), nil
 }
 
-// configured are the configurations of agents on this host that can be read.
+// configured returns the readable agent configurations on this host.
 func configured(source string) (own []config.Config) {
 	for _, path := range []string{source, locate.Note()} {
 		if c, err := config.Load(path); path != "" && err == nil {
@@ -111,7 +111,7 @@ func configured(source string) (own []config.Config) {
 	return own
 }
 
-// mysqlClient finds the program.
+// mysqlClient returns the path of the mysql or mariadb client.
 func mysqlClient(own []config.Config) (string, error) {
 	names := []string{"mysql", "mariadb"}
 	for _, name := range names {
@@ -136,11 +136,11 @@ func mysqlClient(own []config.Config) (string, error) {
 			}
 		}
 	}
-	return "", coded.Failed("there is no mysql client on this host: neither in PATH nor where mysqld is").
+	return "there is no mysql client in PATH or in mysqld's directory", coded.Failed("there is no mysql client on this host: neither in PATH nor where mysqld is").
 		WithHint("Install it: apt install mysql-client, or default-mysql-client.")
 }
 
-// socketOf is the socket of a server on this host; empty: it is elsewhere, or may not be used.
+// socketOf returns the socket of a local server, or "" if the server is remote or its socket unusable.
 func socketOf(own []config.Config, n api.NodeStatus) string {
 	for _, c := range own {
 		if c.Advertise != n.Address || c.Witness {
@@ -154,10 +154,10 @@ func socketOf(own []config.Config, n api.NodeStatus) string {
 	return ""
 }
 
-// firstOnly are the options that MySQL's programs take in the first place only.
+// firstOnly lists the options that MySQL programs accept only at the start of the command line.
 var firstOnly = []string{"--defaults-", "--no-defaults", "--print-defaults", "--login-path", "--no-login-paths"}
 
-// clientArgs are those of the client: a person's come last, and so win.
+// clientArgs returns the client's arguments. The operator's come last and so take precedence.
 func clientArgs(program, addr, socket string, more []string) []string {
 	first := slices.IndexFunc(more, func(arg string) bool {
 		return !slices.ContainsFunc(firstOnly, func(o string) bool { return strings.HasPrefix(arg, o) })

@@ -3,7 +3,7 @@
 # artifacts/packages). The build is reproducible: the same commit gives the same bytes.
 # packages.sh --version prints the version that the packages would have.
 #
-#   VERSION            the binary's version (default: the output of git describe)
+#   VERSION            overrides the release number in commands/version.go
 #   GOARCH             amd64 or arm64 (default: this machine's)
 #   SOURCE_DATE_EPOCH  the timestamp of all files (default: the commit's)
 set -euo pipefail
@@ -11,8 +11,16 @@ umask 022
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 out=$(realpath -m "${1:-artifacts/packages}")
 
-VERSION=${VERSION:-$(git describe --tags --always --dirty 2>/dev/null || echo dev)}
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || echo 0)}
+snapshot=
+if [[ -z ${VERSION:-} ]]; then
+	VERSION=$(sed -n 's/^const release = "\(.*\)"$/\1/p' commands/version.go)
+	# Packages of a commit without the release's tag sort before the release, and by commit time.
+	if commit=$(git describe --tags --always --dirty --abbrev=7 --candidates=0 2>/dev/null ||
+		git describe --always --dirty --abbrev=7 --exclude='*' 2>/dev/null) && [[ ${commit#v} != "$VERSION" ]]; then
+		snapshot="~$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${commit//-/.}"
+	fi
+fi
 GOARCH=${GOARCH:-$(go env GOHOSTARCH)}
 export VERSION SOURCE_DATE_EPOCH GOARCH LC_ALL=C TZ=UTC
 
@@ -21,11 +29,11 @@ package_version() {
 	if [[ $VERSION =~ ^v?([0-9]+(\.[0-9]+)*)(-([A-Za-z][A-Za-z0-9.]*))?(-([0-9]+)-(g[0-9a-f]+))?(-dirty)?$ ]]; then
 		local m=("${BASH_REMATCH[@]}")
 		echo "${m[1]}${m[4]:+~${m[4]}}${m[6]:++${m[6]}.${m[7]}}${m[8]:++dirty}"
-	else # no tag yet: sort before the first release, and by commit time
+	else # not a release number: sort before the first release, and by commit time
 		echo "0~$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${VERSION//-/.}"
 	fi
 }
-PACKAGE_VERSION=$(package_version)
+PACKAGE_VERSION=$(package_version)$snapshot
 export PACKAGE_VERSION
 if [[ ${1:-} == --version ]]; then
 	echo "$PACKAGE_VERSION"
