@@ -74,7 +74,7 @@ func runAgent(c *cli.Context) error {
 	}
 	log, flush := newLogger(raw(c.App.ErrWriter), cfg.Log)
 	defer flush()
-	defer surviveDeafReaders()()
+	defer catchSIGPIPE()()
 	for _, d := range config.Doubts(c.String("config")) {
 		log.Warn("suspicious configuration value", "where", d.Where, "what", d.Text, "next", d.Do)
 	}

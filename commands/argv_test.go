@@ -97,7 +97,7 @@ func TestArrange(t *testing.T) {
 		{"ha", "", "a command is missing"},
 		{"ha sandbox", "", "a command is missing"},
 		{"ha statsu", "", "unknown command"},
-		{"ha --addr x status", "", "comes before the command"},
+		{"ha --addr x status", "", "must come after the command"},
 		{"ha status --adr x", "", "unknown flag --adr"},
 		{"ha status --addr", "", "needs a value"},
 	} {

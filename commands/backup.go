@@ -120,14 +120,14 @@ func takeBackup(c *cli.Context) error {
 	if len(m.Without) > 0 {
 		talk.line("these tables were backed up without their rows: " + backup.NamesOf(m.Without))
 	}
-	sayKeys(talk, m.Keys, m.Donor)
+	printKeys(talk, m.Keys, m.Donor)
 	_, err = fmt.Fprintf(c.App.Writer, "%s\n%s in %d files from %s (MySQL %s), %.1f s, GTID set %s\n", filepath.Join(dir, m.Name),
 		size.Text(m.Bytes), len(m.Files), m.Donor, m.MySQL, m.Ended.Sub(m.Began).Seconds(), m.Executed)
 	return err
 }
 
-// sayKeys prints the keys needed to restore an encrypted backup.
-func sayKeys(talk *progress, keys []string, donor string) {
+// printKeys prints the keys needed to restore an encrypted backup.
+func printKeys(talk *progress, keys []string, donor string) {
 	if len(keys) > 0 {
 		talk.line("the backup has encrypted data. A restore needs these keys from the keyring of " + donor + ", which is not in the backup: " + strings.Join(keys, ", "))
 	}
@@ -172,7 +172,7 @@ func meter(talk *progress) func(backup.Progress) {
 				text += fmt.Sprintf(", %s/s, %.0f s left", size.Text(int64(rate)), left)
 			}
 		}
-		talk.say(text)
+		talk.update(text)
 	}
 }
 
@@ -224,7 +224,7 @@ func verifyBackup(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	sayKeys(talk, m.Keys, m.Donor)
+	printKeys(talk, m.Keys, m.Donor)
 	_, err = fmt.Fprintf(c.App.Writer, "%s is whole: %s in %d files\n", c.Args().First(), size.Text(m.Bytes), len(m.Files))
 	return err
 }

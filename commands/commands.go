@@ -36,7 +36,7 @@ func run(ctx context.Context, argv []string, stdout, stderr io.Writer) int {
 		err = app.RunContext(ctx, arranged)
 	}
 	code := exitCode(ctx, err)
-	complain(stderr, err, code)
+	printError(stderr, err, code)
 	return code
 }
 
@@ -114,8 +114,8 @@ type healthCode int
 func (c healthCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 func (c healthCode) ExitCode() int { return int(c) }
 
-// complain prints an error and its hint.
-func complain(w io.Writer, err error, code int) {
+// printError prints an error and its hint.
+func printError(w io.Writer, err error, code int) {
 	var health healthCode
 	if err == nil || errors.As(err, &health) {
 		return

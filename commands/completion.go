@@ -56,7 +56,7 @@ func printWords(c *cli.Context) error {
 		return nil
 	}
 	var b strings.Builder
-	for _, w := range follow(c.App, typed, &cluster{ctx: c.Context}) {
+	for _, w := range candidates(c.App, typed, &cluster{ctx: c.Context}) {
 		fmt.Fprintf(&b, "%s\t%s\n", w.text, firstLine(w.means))
 	}
 	_, _ = io.WriteString(c.App.Writer, b.String())

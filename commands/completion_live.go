@@ -13,8 +13,8 @@ import (
 	"ha/commands/sandbox"
 )
 
-// completionBound limits the wait for node names after Tab is pressed.
-const completionBound = 400 * time.Millisecond
+// completionTimeout limits the wait for node names after Tab is pressed.
+const completionTimeout = 400 * time.Millisecond
 
 // cluster is the cluster that the command line being completed refers to.
 type cluster struct {
@@ -85,7 +85,7 @@ func (c *cluster) get(ctx context.Context, path string, doc any) bool {
 
 // within calls ask with a timeout that holds even if DNS or a disk hangs.
 func within(ctx context.Context, ask func(context.Context) []word) []word {
-	ctx, cancel := context.WithTimeout(ctx, completionBound)
+	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
 	answer := make(chan []word, 1)
 	go func() { answer <- ask(ctx) }()

@@ -28,9 +28,9 @@ type line struct {
 	ended bool // -- was typed: no flags follow
 }
 
-// follow returns the candidates for the last word of typed. The values that flags and
+// candidates returns the candidates for the last word of typed. The values that flags and
 // arguments accept are derived from the placeholders in their help.
-func follow(app *cli.App, typed []string, live *cluster) []word {
+func candidates(app *cli.App, typed []string, live *cluster) []word {
 	current, typed := typed[len(typed)-1], typed[1:len(typed)-1]
 	if len(typed) > 0 && typed[0] == "help" {
 		typed = typed[1:]
@@ -150,7 +150,7 @@ func argumentWords(command *cli.Command, live *cluster) (out []word, wanted bool
 	if at >= len(wants) {
 		return nil, false
 	}
-	return called(strings.Trim(wants[at], "[]."), live), true
+	return placeholderWords(strings.Trim(wants[at], "[]."), live), true
 }
 
 // valuesOf returns the values that a flag accepts.
@@ -162,7 +162,7 @@ func valuesOf(f cli.Flag, live *cluster) []word {
 	var out []word
 	if _, rest, quoted := strings.Cut(doc.GetUsage(), "`"); quoted {
 		placeholder, _, _ := strings.Cut(rest, "`")
-		out = called(placeholder, live)
+		out = placeholderWords(placeholder, live)
 	}
 	var values []string
 	if o, ok := f.(formatFlag); ok {
@@ -182,8 +182,8 @@ func valuesOf(f cli.Flag, live *cluster) []word {
 	return out
 }
 
-// called returns the candidates for a help placeholder such as NODE.
-func called(name string, live *cluster) []word {
+// placeholderWords returns the candidates for a help placeholder such as NODE.
+func placeholderWords(name string, live *cluster) []word {
 	switch name {
 	case "NODE":
 		return live.nodes()

@@ -93,7 +93,7 @@ func showPolicy(c *cli.Context) error {
 // showStarted shows how a node's mysqld is started.
 func showStarted(c *cli.Context, name string) error {
 	return askAgents(c, "table", func(ctx context.Context, client *api.Client, format string) error {
-		n, own, err := ofMysqld(ctx, client, "ha config show", name)
+		n, own, err := mysqldNode(ctx, client, "ha config show", name)
 		if err != nil {
 			return err
 		}

@@ -139,15 +139,15 @@ func writeImport(c *cli.Context, in xenon.Import) error {
 		if f.path == "" {
 			continue
 		}
-		if err := writeWhole(f.path, f.text, f.mode, c.Bool("force")); err != nil {
+		if err := writeAtomically(f.path, f.text, f.mode, c.Bool("force")); err != nil {
 			return coded.Failed("write %s: %w", f.path, reason(err)).WithHint("Check that the directory exists, is writable and has free space.")
 		}
 	}
 	return nil
 }
 
-// writeWhole writes a file atomically through a temporary file in the same directory.
-func writeWhole(path, text string, mode fs.FileMode, replace bool) error {
+// writeAtomically writes a file atomically through a temporary file in the same directory.
+func writeAtomically(path, text string, mode fs.FileMode, replace bool) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return err

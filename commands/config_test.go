@@ -14,7 +14,7 @@ func TestRenderStarted(t *testing.T) {
   --defaults-file=/etc/mysql/my.cnf
   --sync-binlog=1
 
-Options that are configured otherwise:
+Options that ha overrides:
 
 OPTION       CONFIGURED  USED  WHY
 sync_binlog  0           1     acknowledged commits survive a power loss

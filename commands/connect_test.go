@@ -118,7 +118,7 @@ func TestConnectRefuses(t *testing.T) {
 	quiet(t)
 	var out, talk bytes.Buffer
 	code := run(t.Context(), []string{"ha", "connect", "--addr", serveFile(t, "../testdata/status/no_primary.json"), "--", "-e", "SELECT 1"}, &out, &talk)
-	if code != coded.ExitNoPrimary || !strings.Contains(talk.String(), "no server takes writes now") {
+	if code != coded.ExitNoPrimary || !strings.Contains(talk.String(), "no server accepts writes now") {
 		t.Errorf("exit code %d: %s", code, talk.String())
 	}
 }

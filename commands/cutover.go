@@ -15,28 +15,27 @@ import (
 	"ha/coded"
 )
 
-// cutoverTime is what a cutover may take: most of it is for a coordinator that has to be
-// elected anew meanwhile.
+// cutoverTime is the default timeout of a cutover. Most of it allows for a coordinator election.
 const cutoverTime = 90 * time.Second
 
 func cutoverCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "cutover",
-		Usage: "give a cluster that follows another server a primary of its own",
-		Description: "First the data, events and settings are compared with those of the server that the cluster\n" +
-			"follows; --timeout does not count that time.\n" +
-			"Then that server becomes read-only, also after a restart. When its last\n" +
-			"row has arrived one of the nodes takes the writes. If anything fails before that, the\n" +
-			"server is opened again. See docs/TAKEOVER.md.\n" +
-			"Exit codes: 0 done, 1 not done, 3 refused, 4 not sure, 5 timed out, 9 busy.",
+		Usage: "move writes from the external source to the cluster's own primary",
+		Description: "First compares data, events and settings with the external source, the server that the\n" +
+			"cluster replicates from; --timeout does not include this step.\n" +
+			"Then makes the source read-only, persistently. Once its last transaction has arrived, one\n" +
+			"of the nodes becomes the primary. If anything fails before that, the source is made\n" +
+			"writable again. See docs/TAKEOVER.md.\n" +
+			"Exit codes: 0 done, 1 not done, 3 refused, 4 outcome unknown, 5 timed out, 9 busy.",
 		Flags: askFlags(cutoverTime,
-			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` at that server, which may read all data and SET PERSIST super_read_only"},
+			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` on the source that can read all data and SET PERSIST super_read_only"},
 			passwordFlag(),
-			&cli.BoolFlag{Name: "skip-verify", Usage: "do not compare the data with that server first"},
-			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting or authentication plugin that clients may lose; may be given more than once"},
-			&cli.BoolFlag{Name: "source-is-off", Usage: "that server takes no writes any more and never will: go on with what has arrived"},
-			&cli.BoolFlag{Name: "back", Usage: "the way back: that server gets what it has missed and takes the writes again"},
-			&cli.DurationFlag{Name: "wait", Value: 5 * time.Second, Usage: "`TIME` for the last row to arrive; nobody can write meanwhile"},
+			&cli.BoolFlag{Name: "skip-verify", Usage: "do not compare the data with the source first"},
+			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting or authentication plugin that clients may lose; may be repeated"},
+			&cli.BoolFlag{Name: "source-is-off", Usage: "the source will never accept writes again: continue with the transactions received so far"},
+			&cli.BoolFlag{Name: "back", Usage: "undo the cutover: the source catches up and accepts writes again"},
+			&cli.DurationFlag{Name: "wait", Value: 5 * time.Second, Usage: "`TIME` to wait for the last transaction; writes are blocked meanwhile"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
 			outputFlag("text", "json"),
 		),
@@ -45,10 +44,10 @@ func cutoverCommand() *cli.Command {
 }
 
 func passwordFlag() cli.Flag {
-	return &cli.StringFlag{Name: "password-file", Usage: "`FILE` with its password; without it the variable MYSQL_PWD counts"}
+	return &cli.StringFlag{Name: "password-file", Usage: "`FILE` with the password of --user (default: the variable MYSQL_PWD)"}
 }
 
-// sourcePassword is the password of --user.
+// sourcePassword returns the password of --user.
 func sourcePassword(c *cli.Context) (string, error) {
 	file := c.String("password-file")
 	if file == "" {
@@ -66,12 +65,12 @@ func cutOver(c *cli.Context) error {
 		return err
 	}
 	ask := api.AskCutover{ID: rand.Text(), User: c.String("user"), SkipVerify: c.Bool("skip-verify"), Discard: c.StringSlice("discard"),
-		Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: whoAsks()}
+		Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: operatorName()}
 	if ask.Off && ask.Back {
-		return coded.Usage("ha cutover: --source-is-off and --back exclude each other").WithHint("Only a server that runs can take the writes back.")
+		return coded.Usage("ha cutover: --source-is-off and --back exclude each other").WithHint("--back needs a running source.")
 	}
 	if ask.Timeout <= 0 {
-		return coded.Usage("--wait: %s is no time", ask.Timeout).WithHint("Give for how long writers may wait: 5s.")
+		return coded.Usage("--wait: %s is not a positive duration", ask.Timeout).WithHint("Give how long writes may be blocked, like 5s.")
 	}
 	var err error
 	if ask.Password, err = sourcePassword(c); err != nil {
@@ -87,11 +86,11 @@ func cutOver(c *cli.Context) error {
 		case st.Follows != nil:
 			name = st.Follows.Receiver
 		case !ask.Back:
-			return coded.Refused(coded.CodeNoReplica, "ha cutover: this cluster follows no other server").WithHint("`ha status` says what it does; to change its primary: ha switchover")
+			return coded.Refused(coded.CodeNoReplica, "ha cutover: this cluster follows no other server").WithHint("`ha status` shows its state. To change its primary: ha switchover")
 		}
 		i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
 		if i < 0 {
-			return coded.Busy("ha cutover: there is no primary now, and nobody who receives").WithHint("`ha status` says why")
+			return coded.Busy("ha cutover: there is no primary now, and no node replicates from the source").WithHint("`ha status` shows why")
 		}
 		own := &api.Client{HTTP: client.HTTP, Addrs: []string{st.Nodes[i].Address}}
 		talk := newProgress(c.App.ErrWriter)
@@ -109,7 +108,7 @@ func cutOver(c *cli.Context) error {
 				return err
 			}
 			if !done.Done {
-				talk.say(done.Doing)
+				talk.update(done.Doing)
 			}
 		}
 		talk.done()
@@ -129,7 +128,7 @@ func cutoverText(done api.Cutover, dry bool) string {
 		}
 		return b.String()
 	}
-	fmt.Fprintf(&b, "%s is the primary; nobody could write for %d ms\n", done.Primary, done.ClosedMS)
+	fmt.Fprintf(&b, "%s is the primary; writes were blocked for %d ms\n", done.Primary, done.ClosedMS)
 	if done.Note != "" {
 		fmt.Fprintf(&b, "%s\n", done.Note)
 	}

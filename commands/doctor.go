@@ -19,21 +19,21 @@ import (
 func doctorCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "doctor",
-		Usage: "find what will hurt later on this host and its mysqld",
-		Description: "Run it on the host, at any time: it starts nothing. A running agent looks at its mysqld;\n" +
-			"without one the command logs in by itself.\n" +
-			"Exit codes: 0 nothing found, or all of it fixed; 1 something found; 2 the configuration is wrong.",
+		Usage: "check this host and its mysqld for problems",
+		Description: "Run it on the host, at any time: it starts nothing. A running agent inspects its mysqld;\n" +
+			"without an agent, the command logs in to mysqld itself.\n" +
+			"Exit codes: 0 no problems, or all fixed; 1 problems found; 2 invalid configuration.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}},
-			&cli.BoolFlag{Name: "fix", Usage: "do what is safe, and say what was done"},
-			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` whose [client] may log in to a mysqld without an agent (default: ~/.my.cnf, else root without a password)"},
+			&cli.BoolFlag{Name: "fix", Usage: "apply the fixes that are safe, and list them"},
+			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with a [client] account, used when no agent runs (default: ~/.my.cnf, else root without a password)"},
 			outputFlag("text", "json"),
 		},
-		Action: examine,
+		Action: runDoctor,
 	}
 }
 
-func examine(c *cli.Context) error {
+func runDoctor(c *cli.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func examine(c *cli.Context) error {
 		if path == "" {
 			var e *coded.Error
 			if errors.As(err, &e) {
-				return e.WithHint("There is no configuration in the usual places: name it with --config.")
+				return e.WithHint("No configuration file was found in the default locations: name it with --config.")
 			}
 		}
 		return err
@@ -73,7 +73,7 @@ func examine(c *cli.Context) error {
 	return printFindings(c, d, "nothing found")
 }
 
-// printFindings gives exit code 1 where something is left to do.
+// printFindings prints a diagnosis. The exit code is 1 if a finding remains unfixed.
 func printFindings(c *cli.Context, d api.Diagnosis, good string) error {
 	if c.String("output") == "json" {
 		d.Findings = slices.Concat([]api.Finding{}, d.Findings)

@@ -18,51 +18,51 @@ import (
 )
 
 const (
-	// drillTimeout is how long a drill may take, there and back.
+	// drillTimeout is the default timeout for both switchovers together.
 	drillTimeout = 2 * time.Minute
-	// drillPrepare is how long one switchover of it may be prepared.
+	// drillPrepare limits the preparation of each switchover.
 	drillPrepare = 20 * time.Second
-	// drillPause is between two tries to take the role back: each may hold up writes.
+	// drillPause is the delay between attempts to switch back, each of which may block writes.
 	drillPause = 3 * time.Second
 )
 
 func drillCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "drill",
-		Usage: "move the primary's role to another node and back, and measure it",
-		Description: "Refused unless all is well. Says how long writes waited, each way. With --login a client\n" +
-			"writes to a table of its own meanwhile and says what it saw. If the role cannot come back\n" +
-			"in time, it stays where it is.\n" +
-			"Exit codes: 0 the role is back, 1 not done, 3 refused, 5 timed out, 9 busy, or blocked by a\n" +
+		Usage: "switch over to another node and back, and measure the outage",
+		Description: "Refused unless the cluster is healthy. Reports how long each switchover blocked writes. With\n" +
+			"--login, a test client writes to its own table and reports the outage that it saw. If the\n" +
+			"switch back does not succeed in time, the new primary keeps the role.\n" +
+			"Exit codes: 0 switched back, 1 not done, 3 refused, 5 timed out, 9 busy, or blocked by a\n" +
 			"session.",
 		Flags: askFlags(drillTimeout, outputFlag("text", "json"),
-			&cli.StringFlag{Name: "to", Usage: "`NODE` (name or id) that becomes the primary for a moment; default: the best one"},
-			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` whose [client] a client measures with"},
-			&cli.StringFlag{Name: "database", Usage: "`NAME` of the database that the client writes to; default: that of --login"},
+			&cli.StringFlag{Name: "to", Usage: "`NODE` (name or id) that temporarily becomes the primary; default: the best candidate"},
+			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with the [client] account for the test client"},
+			&cli.StringFlag{Name: "database", Usage: "`NAME` of the database that the test client writes to; default: the one in --login"},
 			&cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"}),
 		Action: runDrill,
 	}
 }
 
-// drill is one, under way.
+// drill is the state of a running drill.
 type drill struct {
 	client *api.Client
 	talk   *progress
-	writer *writer.Writer // nil: nobody measures
+	writer *writer.Writer // nil without --login
 
-	Done    bool       `json:"done"`    // the role is where it was
-	Primary string     `json:"primary"` // now; empty: not known
+	Done    bool       `json:"done"`    // the original primary has the role again
+	Primary string     `json:"primary"` // the current primary; empty if unknown
 	Changes []drillLeg `json:"changes"`
 }
 
-// drillLeg is one way of the role.
+// drillLeg is one of the drill's switchovers.
 type drillLeg struct {
 	From string `json:"from"`
 	To   string `json:"to"`
-	// OutageMS is for how long nobody took writes; 0: the agents do not say.
+	// OutageMS is how long writes were blocked, or 0 if the agents did not report it.
 	OutageMS int64 `json:"outage_ms"`
-	// ClientMS is the longest time between two writes of the client; 0: there was none.
+	// ClientMS is the longest gap between two writes of the test client, or 0 without a client.
 	ClientMS int64 `json:"client_ms,omitempty"`
 }
 
@@ -79,7 +79,7 @@ func runDrill(c *cli.Context) error {
 		return err
 	}
 	if !c.Bool("yes") && !c.Bool("dry-run") && !isTerminalInput(c.App.Reader) {
-		return coded.Usage("ha drill: it needs --yes where nobody can be asked").WithHint("`ha drill --dry-run` says what it would do.")
+		return coded.Usage("ha drill: it needs --yes when there is no terminal").WithHint("`ha drill --dry-run` shows what it would do.")
 	}
 	client, err := clientOf(c)
 	if err != nil {
@@ -113,11 +113,11 @@ func runDrill(c *cli.Context) error {
 	return d.answer(c, format, plan.Primary, err)
 }
 
-// drillLogin is how the client connects that measures; nil: there is none.
+// drillLogin returns the test client's login, or nil without --login.
 func drillLogin(c *cli.Context) (*writer.Login, error) {
 	if c.String("login") == "" {
 		if c.String("database") != "" {
-			return nil, coded.Usage("ha drill: --database goes with --login").WithHint("Without an account no client measures.")
+			return nil, coded.Usage("ha drill: --database requires --login").WithHint("The test client needs an account.")
 		}
 		return nil, nil
 	}
@@ -140,9 +140,9 @@ func serversOf(st api.Status) []string {
 	return addrs
 }
 
-// plan looks whether all is well, and who would take the role.
+// plan checks that the cluster is healthy and selects the temporary primary.
 func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, error) {
-	st, err := askStatus(ctx, d.client, askBound)
+	st, err := askStatus(ctx, d.client, pollTimeout)
 	if err != nil {
 		return api.Begun{}, st, err
 	}
@@ -150,7 +150,7 @@ func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, err
 		return api.Begun{}, st, err
 	}
 	var self api.Self
-	ctx, cancel := context.WithTimeout(ctx, 2*askBound)
+	ctx, cancel := context.WithTimeout(ctx, 2*pollTimeout)
 	defer cancel()
 	if _, err := d.client.Get(ctx, api.PathSelf, &self); err != nil {
 		return api.Begun{}, st, err
@@ -158,7 +158,7 @@ func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, err
 	for _, m := range self.State.Members {
 		if m.Name == st.Primary && m.NoPromote {
 			return api.Begun{}, st, coded.Refused(coded.CodeNoPromote, "ha drill: %s is configured not to be promoted: the role would not come back", m.Name).
-				WithHint("`ha switchover` moves it for good.")
+				WithHint("`ha switchover` moves the role permanently.")
 		}
 	}
 	o := operation{name: "switchover", path: api.PathSwitchover, ask: api.Ask{Node: to}}
@@ -169,21 +169,21 @@ func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, err
 	return plan, st, err
 }
 
-// fitForDrill refuses where the drill could end with less than there was.
+// fitForDrill returns an error if a drill could leave the cluster in a worse state.
 func fitForDrill(st api.Status) error {
 	refuse := func(code, format string, args ...any) error {
-		return coded.Refused(code, "ha drill: "+format, args...).WithHint("`ha status` says what to do.")
+		return coded.Refused(code, "ha drill: "+format, args...).WithHint("`ha status` shows what to do.")
 	}
 	if st.Health != api.HealthOK {
 		if len(st.Issues) == 0 {
-			return refuse("", "the cluster is not well: %s", st.Health)
+			return refuse("", "the cluster is not healthy: %s", st.Health)
 		}
-		return refuse(st.Issues[0].Code, "the cluster is not well: %s", st.Issues[0].Text)
+		return refuse(st.Issues[0].Code, "the cluster is not healthy: %s", st.Issues[0].Text)
 	}
 	for _, i := range st.Issues {
 		switch i.Code {
 		case coded.CodePaused:
-			return refuse(i.Code, "%s: if anything went wrong, nobody would take over", i.Text)
+			return refuse(i.Code, "%s: if anything went wrong, no node would take over", i.Text)
 		case coded.CodeMixedMySQL:
 			return refuse(i.Code, "the role might not come back: %s", i.Text)
 		case coded.CodeFollows, coded.CodeSingle:
@@ -193,10 +193,10 @@ func fitForDrill(st api.Status) error {
 	return nil
 }
 
-// drillText says what is about to happen.
+// drillText describes what the drill will do.
 func drillText(plan api.Begun) string {
-	return fmt.Sprintf("%s hands the primary's role to %s and takes it back when all is well again.\n"+
-		"Writes wait for a moment, twice, and clients of the primary have to connect again.\n", plan.Primary, plan.Name)
+	return fmt.Sprintf("%s hands the primary's role to %s and takes it back once the cluster is healthy again.\n"+
+		"Writes are blocked briefly, twice, and clients of the primary must reconnect.\n", plan.Primary, plan.Name)
 }
 
 func answerDrillPlan(c *cli.Context, plan api.Begun, format string) error {
@@ -207,7 +207,7 @@ func answerDrillPlan(c *cli.Context, plan api.Begun, format string) error {
 	for i, step := range plan.Plan {
 		text += fmt.Sprintf("%2d. %s\n", i+1, step)
 	}
-	_, err := io.WriteString(c.App.Writer, text+fmt.Sprintf("%2d. the same the other way\nNothing was changed.\n", len(plan.Plan)+1))
+	_, err := io.WriteString(c.App.Writer, text+fmt.Sprintf("%2d. switch back in the same way\nNothing was changed.\n", len(plan.Plan)+1))
 	return err
 }
 
@@ -222,20 +222,20 @@ func agreeToDrill(c *cli.Context, plan api.Begun) error {
 	case err != nil:
 		return err
 	case !yes:
-		return coded.Failed("ha drill: not confirmed: nothing was begun")
+		return coded.Failed("ha drill: not confirmed: nothing was started")
 	}
 	return nil
 }
 
-// run moves the role there and back.
+// run switches over and back.
 func (d *drill) run(ctx context.Context, from, to string) error {
 	if err := d.change(ctx, from, to); err != nil {
 		return err
 	}
-	var last error // why it could not go back
+	var last error // why the last attempt to switch back failed
 	for {
 		err := d.awaitFit(ctx, from, to)
-		moved := coded.Word(err) == coded.CodeOtherPrimary // that of a change may only say that it did not succeed
+		moved := coded.Word(err) == coded.CodeOtherPrimary // the error of a switchover may only report that it failed
 		if err == nil {
 			err = d.change(ctx, to, from)
 		}
@@ -248,15 +248,15 @@ func (d *drill) run(ctx context.Context, from, to string) error {
 			return err
 		}
 		last = err
-		d.talk.say("not yet: " + err.Error())
+		d.talk.update("not yet: " + err.Error())
 		_ = wait.For(ctx, drillPause)
 	}
 }
 
-// awaitFit waits until the role can go back.
+// awaitFit waits until the original primary can take the role back.
 func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 	for {
-		st, err := askStatus(ctx, d.client, askBound)
+		st, err := askStatus(ctx, d.client, pollTimeout)
 		why := st.Doing
 		switch {
 		case ctx.Err() != nil:
@@ -270,15 +270,15 @@ func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 		case len(st.Issues) > 0:
 			why = st.Issues[0].Text
 		}
-		d.talk.say("waiting until the role can go back to " + from + status.Colon(why))
-		if err := wait.For(ctx, 4*askEvery); err != nil {
+		d.talk.update("waiting until the role can go back to " + from + status.Colon(why))
+		if err := wait.For(ctx, 4*pollInterval); err != nil {
 			return err
 		}
 	}
 }
 
 func movedTo(primary string) error {
-	e := coded.Failed("%s became the primary meanwhile", primary).WithHint("`ha explain` says why.")
+	e := coded.Failed("%s became the primary meanwhile", primary).WithHint("`ha explain` shows why.")
 	e.Word = coded.CodeOtherPrimary
 	return e
 }
@@ -292,7 +292,7 @@ func couldTakeOver(st api.Status, node string) bool {
 	return false
 }
 
-// change hands the role over once, and notes for how long writes waited.
+// change performs one switchover and records how long writes were blocked.
 func (d *drill) change(ctx context.Context, from, to string) error {
 	if d.writer != nil {
 		d.writer.Reset()
@@ -302,7 +302,7 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	if plan.Primary != from { // while somebody thought about his yes, say
+	if plan.Primary != from { // for example, during the confirmation prompt
 		return movedTo(plan.Primary)
 	}
 	o.ask.Node, o.ask.Seen = string(plan.Target), plan.Seen
@@ -314,7 +314,7 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 	d.talk.done()
 	switch {
 	case err != nil:
-		return o.goesOn(fmt.Errorf("the switchover to %s is not done in time: %w", to, err))
+		return o.stillRunning(fmt.Errorf("the switchover to %s did not finish in time: %w", to, err))
 	case !out.OK:
 		e := coded.Errorf(out.Exit, "%s", out.Text)
 		e.Word = out.Code
@@ -324,13 +324,13 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// measured is for how long the client has waited. One that cannot write any more does not keep the
-// role from going back.
+// measured returns the test client's longest wait. A client that can no longer write does not
+// prevent the switch back.
 func (d *drill) measured(ctx context.Context, primary string) int64 {
 	if d.writer == nil {
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*askBound)
+	ctx, cancel := context.WithTimeout(ctx, 2*pollTimeout)
 	defer cancel()
 	waited, err := d.writer.Waited(ctx)
 	if err != nil {
@@ -340,10 +340,10 @@ func (d *drill) measured(ctx context.Context, primary string) int64 {
 	return waited.Milliseconds()
 }
 
-// answer says what was measured and, whatever happened, where the role is.
+// answer prints the measurements and the current primary, also after a failure.
 func (d *drill) answer(c *cli.Context, format, before string, failed error) error {
 	d.talk.done()
-	st, err := askStatus(context.WithoutCancel(c.Context), d.client, askBound)
+	st, err := askStatus(context.WithoutCancel(c.Context), d.client, pollTimeout)
 	if err == nil {
 		d.Primary = st.Primary
 	}

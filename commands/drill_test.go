@@ -88,7 +88,7 @@ func TestDrill(t *testing.T) {
 		{"as a document", "--yes -o json", nil, 0, "n2 n1", []string{`"done": true`, `"outage_ms": 143`, `"primary": "n1"`}},
 		{"only looked at", "--dry-run", nil, 0, "", []string{" 2. two\n", "Nothing was changed."}},
 		{"nobody can be asked", "", nil, coded.ExitUsage, "", []string{"needs --yes"}},
-		{"not well", "--yes", func(p *practised) { p.st = statusFile(p.T, "degraded") }, coded.ExitRefused, "", []string{"the cluster is not well"}},
+		{"not well", "--yes", func(p *practised) { p.st = statusFile(p.T, "degraded") }, coded.ExitRefused, "", []string{"the cluster is not healthy"}},
 		{"paused", "--yes", func(p *practised) {
 			p.st.Issues = []api.Issue{{Code: "HA-PAUSED", Severity: api.Info, Text: "automatic failover is paused"}}
 		}, coded.ExitRefused, "", []string{"[HA-PAUSED]", "nobody would take over"}},

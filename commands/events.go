@@ -22,13 +22,13 @@ func eventsCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "events",
 		Usage: "show what happened in the cluster",
-		Description: "The last 300 events are kept on every node. --since takes a span (90m, 2h, 3d) or a time\n" +
+		Description: "Every node keeps the last 300 events. --since takes a duration (90m, 2h, 3d) or a time\n" +
 			"(14:30, 2026-01-31, \"2026-01-31 14:30\", 2026-01-31T14:30:00Z). With --follow, -o json\n" +
-			"prints one event a line, until Ctrl-C (exit code 130).",
+			"prints one event per line, until Ctrl-C (exit code 130).",
 		Flags: askFlags(locate.DefaultTimeout, outputFlag("table", "json"),
-			&cli.IntFlag{Name: "number", Aliases: []string{"n"}, Usage: "`NUMBER` of events; with --since all", Value: 20},
-			&cli.StringFlag{Name: "since", Usage: "only events since that `TIME`"},
-			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "go on with events as they happen"}),
+			&cli.IntFlag{Name: "number", Aliases: []string{"n"}, Usage: "`NUMBER` of events to show; --since alone shows all", Value: 20},
+			&cli.StringFlag{Name: "since", Usage: "show only events since `TIME`"},
+			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing events as they happen"}),
 		Action: func(c *cli.Context) error {
 			if err := noArguments(c); err != nil {
 				return err
@@ -55,7 +55,7 @@ func eventsCommand() *cli.Command {
 	}
 }
 
-// wantedEvents are the last n, and only those since a time if that is set.
+// wantedEvents selects the last n events, optionally only those since a given time.
 type wantedEvents struct {
 	n     int
 	since time.Time
@@ -74,7 +74,7 @@ func eventsWanted(c *cli.Context) (w wantedEvents, err error) {
 	return w, err
 }
 
-// first asks for those that there are. newest is the index of the last event of all.
+// first fetches the selected past events. newest is the index of the latest event, selected or not.
 func (w wantedEvents) first(ctx context.Context, client *api.Client) (e api.Events, newest uint64, err error) {
 	ask := w.n
 	if !w.since.IsZero() {
@@ -98,10 +98,10 @@ func (w wantedEvents) first(ctx context.Context, client *api.Client) (e api.Even
 	return e, newest, nil
 }
 
-// sinceLayouts are the times that people write, in their own zone unless they name one.
+// sinceLayouts are the time formats of --since. Times without a zone are local.
 var sinceLayouts = []string{time.RFC3339, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly}
 
-// sinceTime reads a span that ends now, or a time. A time of day is the last one that there was.
+// sinceTime parses a duration before now, or a time. A time of day means its latest occurrence.
 func sinceTime(text string, now time.Time) (time.Time, error) {
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		if n, err := strconv.ParseUint(days, 10, 16); err == nil {
@@ -125,5 +125,5 @@ func sinceTime(text string, now time.Time) (time.Time, error) {
 			return at, nil
 		}
 	}
-	return time.Time{}, coded.Usage("--since: %q is neither a span nor a time", text).WithHint(`Use 2h, 3d, 14:30 or "2026-01-31 14:30".`)
+	return time.Time{}, coded.Usage("--since: %q is neither a duration nor a time", text).WithHint(`Use 2h, 3d, 14:30 or "2026-01-31 14:30".`)
 }

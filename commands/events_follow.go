@@ -17,10 +17,10 @@ import (
 	"ha/coded"
 )
 
-// followEvery is how often `ha events --follow` asks for news.
+// followEvery is the poll interval of `ha events --follow`.
 const followEvery = 500 * time.Millisecond
 
-// eventFollower prints events as they happen, whichever agent tells of them.
+// eventFollower prints events as they happen, from any agent that answers.
 type eventFollower struct {
 	client  *api.Client
 	timeout time.Duration
@@ -29,8 +29,8 @@ type eventFollower struct {
 	json    bool
 
 	seen   uint64 // index of the last event that was printed
-	source string // who told of it
-	lost   bool   // nobody answers
+	source string // the agent that reported that event
+	lost   bool   // no agent answers
 }
 
 func followEvents(c *cli.Context, w wantedEvents) error {
@@ -60,7 +60,7 @@ func followEvents(c *cli.Context, w wantedEvents) error {
 		if err := f.print(c.Context, e); err != nil {
 			return err
 		}
-		f.seen = max(f.seen, newest) // also where none of those that there are was wanted
+		f.seen = max(f.seen, newest) // also skip the past events that were not selected
 		select {
 		case <-c.Context.Done():
 			return c.Context.Err()
@@ -72,11 +72,11 @@ func followEvents(c *cli.Context, w wantedEvents) error {
 	}
 }
 
-// learn has all members asked from then on: the one that was named may go away.
+// learn adds all members to the client's addresses, in case the first agent goes away.
 func (f *eventFollower) learn(ctx context.Context) {
 	st, err := askStatus(ctx, f.client, f.timeout)
 	if err != nil {
-		return // those that are known may do
+		return // continue with the known addresses
 	}
 	for _, n := range st.Nodes {
 		if n.Address != "" && !slices.Contains(f.client.Addrs, n.Address) {
@@ -85,7 +85,7 @@ func (f *eventFollower) learn(ctx context.Context) {
 	}
 }
 
-// next asks for news. That nobody answers is said once; only what cannot pass is an error.
+// next fetches new events. An outage is reported once; only permanent failures are errors.
 func (f *eventFollower) next(ctx context.Context) (api.Events, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
@@ -99,7 +99,7 @@ func (f *eventFollower) next(ctx context.Context) (api.Events, error) {
 		return e, err
 	case !f.lost && !errors.Is(context.Cause(ctx), context.Canceled):
 		f.lost = true
-		fmt.Fprintln(f.talk, "ha: no agent answers; they are asked again until one does")
+		fmt.Fprintln(f.talk, "ha: no agent answers; retrying")
 	}
 	return api.Events{}, nil
 }
@@ -107,7 +107,7 @@ func (f *eventFollower) next(ctx context.Context) (api.Events, error) {
 func (f *eventFollower) print(ctx context.Context, e api.Events) error {
 	if e.Source != "" && (f.lost || e.Source != f.source) {
 		if f.source != "" {
-			fmt.Fprintf(f.talk, "ha: %s answers from here on\n", e.Source)
+			fmt.Fprintf(f.talk, "ha: now reading events from %s\n", e.Source)
 		}
 		f.lost, f.source = false, e.Source
 		f.learn(ctx)
@@ -131,7 +131,7 @@ func (f *eventFollower) print(ctx context.Context, e api.Events) error {
 	return nil
 }
 
-// printJSONLine writes a document for programs that read line by line.
+// printJSONLine writes v as JSON on a single line.
 func printJSONLine(w io.Writer, v any) error {
 	var text bytes.Buffer
 	enc := json.NewEncoder(&text)

@@ -17,19 +17,19 @@ import (
 func explainCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "explain",
-		Usage: "say why the primary was changed, and what would happen if it failed now",
-		Description: "Tells who noticed what, who had to answer, who was chosen and why, and how long writes\n" +
-			"waited. Then, for each node, whether it could take over at this moment.\n" +
-			"--epoch tells of an older change; `ha events` shows the epochs.",
+		Usage: "explain the last change of primary, and what would happen if the primary failed now",
+		Description: "Shows which node detected the failure, which nodes had to answer, which was chosen and why,\n" +
+			"and how long writes were blocked. Then shows whether each node could take over now.\n" +
+			"--epoch explains an earlier change; `ha events` lists the epochs.",
 		Flags: askFlags(locate.DefaultTimeout, outputFlag("text", "json"),
-			&cli.IntFlag{Name: "epoch", DefaultText: "the present one, and what comes next", Usage: "only tell how that `EPOCH` began"}),
+			&cli.IntFlag{Name: "epoch", DefaultText: "the current epoch, with a forecast", Usage: "explain only how `EPOCH` began"}),
 		Action: func(c *cli.Context) error {
 			if err := noArguments(c); err != nil {
 				return err
 			}
 			epoch := c.Int("epoch")
 			if c.IsSet("epoch") && epoch < 1 {
-				return coded.Usage("--epoch: the first one is 1").WithHint("`ha events` shows them.")
+				return coded.Usage("--epoch: epochs start at 1").WithHint("`ha events` shows them.")
 			}
 			return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
 				told, err := explained(ctx, client, uint64(epoch))
@@ -39,7 +39,7 @@ func explainCommand() *cli.Command {
 				case format == "json":
 					return printJSON(c.App.Writer, told)
 				}
-				_, err = io.WriteString(c.App.Writer, renderStory(told))
+				_, err = io.WriteString(c.App.Writer, renderExplanation(told))
 				return err
 			})
 		},

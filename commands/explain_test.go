@@ -39,7 +39,7 @@ func TestRenderStory(t *testing.T) {
 			if err != nil && !*rewrite {
 				t.Fatal(err)
 			}
-			compare(t, golden, string(want), renderStory(s))
+			compare(t, golden, string(want), renderExplanation(s))
 		})
 	}
 }

@@ -11,35 +11,33 @@ import (
 )
 
 const (
-	logRoom  = 1000            // lines that may wait for whoever reads the log
-	logFlush = 2 * time.Second // how long the end waits for them
+	logBufferLines = 1000            // lines buffered for a slow reader
+	logFlush       = 2 * time.Second // how long Close waits for buffered lines
 )
 
-// surviveDeafReaders lets a write to a stdout or stderr whose reader has died fail, where
-// Go would end the process. Hooks and mysqld start without that: it is caught, and
-// not ignored.
-func surviveDeafReaders() (undo func()) {
+// catchSIGPIPE makes a write to a closed stdout or stderr pipe fail instead of killing
+// the process. SIGPIPE is caught rather than ignored, so hooks and mysqld do not inherit this.
+func catchSIGPIPE() (undo func()) {
 	ch := make(chan os.Signal, 1)
-	signal.Notify(ch, syscall.SIGPIPE) // nobody takes them out: that is enough
+	signal.Notify(ch, syscall.SIGPIPE) // the channel need not be read
 	return func() { signal.Stop(ch) }
 }
 
-// logPipe writes lines to a file without waiting for it: where nobody reads the log
-// (a full pipe, a journal that hangs) an agent has to go on. What there is no room
-// for is dropped and counted.
+// logPipe is a writer that never blocks, so that a full pipe or a hung journal cannot stall
+// the agent. Lines that do not fit in the buffer are dropped and counted.
 type logPipe struct {
 	lines chan []byte
-	done  chan struct{} // closed when all is written
+	done  chan struct{} // closed when all lines are written
 
 	mu   sync.Mutex
 	end  bool
 	lost int
 }
 
-// newLogPipe writes to w. tell is called with how many lines were dropped, once the
-// rest is written.
+// newLogPipe returns a logPipe that writes to w. Once the buffer has drained, it calls tell
+// with the number of dropped lines.
 func newLogPipe(w io.Writer, tell func(lost int)) *logPipe {
-	p := &logPipe{lines: make(chan []byte, logRoom), done: make(chan struct{})}
+	p := &logPipe{lines: make(chan []byte, logBufferLines), done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		for line := range p.lines {
@@ -59,7 +57,7 @@ func newLogPipe(w io.Writer, tell func(lost int)) *logPipe {
 	return p
 }
 
-// Write takes a line. It never fails and never waits.
+// Write queues a line. It never fails and never blocks.
 func (p *logPipe) Write(line []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,7 +72,7 @@ func (p *logPipe) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Close waits a moment until all is written.
+// Close waits up to logFlush for the buffered lines to be written.
 func (p *logPipe) Close() {
 	p.mu.Lock()
 	p.end = true

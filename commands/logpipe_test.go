@@ -18,7 +18,7 @@ import (
 func TestLogPipe(t *testing.T) {
 	r, w := io.Pipe()
 	log, flush := newLogger(w, config.Log{Level: "info"})
-	for range logRoom + 100 { // nobody reads
+	for range logBufferLines + 100 { // nobody reads
 		log.Info("hello")
 	}
 	lines := bufio.NewScanner(r)
@@ -29,7 +29,7 @@ func TestLogPipe(t *testing.T) {
 			kept++
 		}
 	}
-	if kept < logRoom || kept > logRoom+1 { // one was on its way
+	if kept < logBufferLines || kept > logBufferLines+1 { // one was on its way
 		t.Errorf("%d lines were kept", kept)
 	}
 	log.Info("the last one")
@@ -44,7 +44,7 @@ func TestLogPipe(t *testing.T) {
 // by a broken pipe, as a shell's programs expect.
 func TestDeafReader(t *testing.T) {
 	if os.Getenv("HA_TEST_DEAF") != "" {
-		defer surviveDeafReaders()()
+		defer catchSIGPIPE()()
 		log, flush := newLogger(os.Stderr, config.Log{Level: "info"})
 		for range 3 {
 			log.Info("hello")

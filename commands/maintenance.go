@@ -15,14 +15,14 @@ import (
 func maintenanceCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "maintenance",
-		Usage:     "work on a node's mysqld by hand, undisturbed",
+		Usage:     "stop managing a node's mysqld while you work on it",
 		ArgsUsage: "NODE on|off",
-		Description: "While it is on, ha neither starts, stops nor changes this mysqld, and copies nothing over its\n" +
-			"data. The other nodes go on without it. It ends with `off`, and not by itself.\n" +
-			"Exit codes: 0 done or already so, 3 refused (the primary, or the last node), 5 timed out.",
+		Description: "During maintenance, ha does not start, stop, reconfigure or rebuild this mysqld. The other\n" +
+			"nodes continue without it. Maintenance never expires: end it with `off`.\n" +
+			"Exit codes: 0 done or nothing to do, 3 refused (the primary, or the last node), 5 timed out.",
 		Flags: operationFlags(
-			&cli.DurationFlag{Name: "for", Usage: "have the status warn when it has been on for this `TIME`"},
-			&cli.StringFlag{Name: "reason", Usage: "`TEXT` for the others to read"},
+			&cli.DurationFlag{Name: "for", Usage: "warn in ha status if the maintenance lasts longer than `TIME`"},
+			&cli.StringFlag{Name: "reason", Usage: "`TEXT` to show to other operators"},
 		),
 		Action: maintain,
 	}
@@ -32,12 +32,12 @@ func maintain(c *cli.Context) error {
 	if err := arguments(c, "NODE", "on|off"); err != nil {
 		return err
 	}
-	ask := api.AskMaintenance{Node: c.Args().First(), On: c.Args().Get(1) == "on", For: c.Duration("for"), Reason: c.String("reason"), By: whoAsks()}
+	ask := api.AskMaintenance{Node: c.Args().First(), On: c.Args().Get(1) == "on", For: c.Duration("for"), Reason: c.String("reason"), By: operatorName()}
 	switch {
 	case !ask.On && c.Args().Get(1) != "off":
 		return coded.Usage("ha maintenance: %q is neither on nor off", c.Args().Get(1))
 	case ask.For < 0:
-		return coded.Usage("ha maintenance: --for %s is in the past", ask.For)
+		return coded.Usage("ha maintenance: --for %s is negative", ask.For)
 	}
 	return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
 		var b api.Begun
@@ -49,7 +49,7 @@ func maintain(c *cli.Context) error {
 			if err := awaitFree(ctx, client, b, newProgress(c.App.ErrWriter)); err != nil {
 				return err
 			}
-			text = b.Name + " is yours, until `ha maintenance " + b.Name + " off`"
+			text = b.Name + " is in maintenance until `ha maintenance " + b.Name + " off`"
 		}
 		if format == "json" {
 			return printJSON(c.App.Writer, b)
@@ -59,7 +59,7 @@ func maintain(c *cli.Context) error {
 	})
 }
 
-// awaitFree waits until no commit rests on a node any more.
+// awaitFree waits until the node has left the ack set.
 func awaitFree(ctx context.Context, client *api.Client, b api.Begun, talk *progress) error {
 	defer talk.done()
 	for {
@@ -69,11 +69,11 @@ func awaitFree(ctx context.Context, client *api.Client, b api.Begun, talk *progr
 		if err == nil && i >= 0 && st.Nodes[i].Maintenance != "" && !st.Nodes[i].Acker {
 			return nil
 		}
-		talk.say("commits rest on " + b.Name + " yet")
+		talk.update("commits still depend on " + b.Name)
 		select {
 		case <-ctx.Done():
-			return coded.Timeout("ha maintenance: commits rest on %s yet: %w", b.Name, ctx.Err()).WithHint("Leave its mysqld alone until `ha status` shows that it does not acknowledge.")
-		case <-time.After(askEvery):
+			return coded.Timeout("ha maintenance: commits still depend on %s: %w", b.Name, ctx.Err()).WithHint("Leave its mysqld alone until `ha status` shows that it does not acknowledge.")
+		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"ha/coded"
 )
 
-// manCommand writes the manual pages: the packages are built with it. They are made of what
-// docs/COMMANDS.md is made of, the commands' own help.
+// manCommand writes the manual pages for the packages. Like docs/COMMANDS.md, they are
+// generated from the commands' help.
 func manCommand() *cli.Command {
 	return &cli.Command{
 		Name: "man", Hidden: true, Usage: "write the manual pages into DIR", ArgsUsage: "DIR",
@@ -22,7 +22,7 @@ func manCommand() *cli.Command {
 				return err
 			}
 			for name, text := range manPages(c.App) {
-				if err := os.WriteFile(filepath.Join(c.Args().First(), name), []byte(text), 0o644); err != nil { //nolint:gosec // a page for all
+				if err := os.WriteFile(filepath.Join(c.Args().First(), name), []byte(text), 0o644); err != nil { //nolint:gosec // manual pages are world-readable
 					return coded.Failed("write a manual page: %w", err)
 				}
 			}
@@ -31,7 +31,7 @@ func manCommand() *cli.Command {
 	}
 }
 
-// manPages gives a page for the program and one for each command, by the names of their files.
+// manPages returns the pages for the program and each command, keyed by file name.
 func manPages(app *cli.App) map[string]string {
 	pages := make(map[string]string)
 	main := manHead(app, app.Name, app.Usage) +
@@ -128,7 +128,7 @@ func manFlags(flags []cli.Flag) string {
 	return b.String()
 }
 
-// describeFlag gives a flag's names with their dashes, what its value is called, and what it is for.
+// describeFlag returns a flag's names with dashes, its value placeholder and its description.
 func describeFlag(f cli.Flag) (names []string, value, usage string) {
 	doc, ok := f.(cli.DocGenerationFlag)
 	if !ok {
@@ -163,7 +163,7 @@ var (
 
 func roff(s string) string { return roffEscapes.Replace(s) }
 
-// roffText writes lines of help: what is indented stays as it is, `ha status` becomes bold.
+// roffText converts help text to roff. Indented lines stay verbatim; `ha status` becomes bold.
 func roffText(s string) string {
 	var b strings.Builder
 	code := false

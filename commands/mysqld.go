@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// mysqldTimeout is how long a stop or start of mysqld is waited for.
+	// mysqldTimeout is the default timeout for stopping or starting mysqld.
 	mysqldTimeout = 2 * time.Minute
-	// mysqldEvery is how often its agent is asked how far it is.
+	// mysqldEvery is the interval for polling the agent's progress.
 	mysqldEvery = 200 * time.Millisecond
 )
 
@@ -26,8 +26,8 @@ func mysqldCommand() *cli.Command {
 	sub := func(do, usage, more string) *cli.Command {
 		return &cli.Command{
 			Name: do, Usage: usage, ArgsUsage: "NODE",
-			Description: more + "\nExit codes: 0 done or already so, 1 failed, 3 refused (no other node could take over, or mysqld\n" +
-				"rejects its configuration), 5 not done within --timeout (it goes on), 6 its agent does not\nanswer, 9 busy.",
+			Description: more + "\nExit codes: 0 done or nothing to do, 1 failed, 3 refused (no other node could take over, or mysqld\n" +
+				"rejects its configuration), 5 not done within --timeout (it continues), 6 its agent does not\nanswer, 9 busy.",
 			Flags:  askFlags(mysqldTimeout, outputFlag("text", "json")),
 			Action: func(c *cli.Context) error { return doMysqld(c, do) },
 		}
@@ -39,7 +39,7 @@ func mysqldCommand() *cli.Command {
 			"agent starts it again.",
 		Subcommands: []*cli.Command{
 			sub("stop", "stop mysqld and keep it down",
-				"If the node is the primary, another one takes over first. mysqld stays down until\n`ha mysqld start`, even if the agent or the host restarts. The last replica may be stopped\ntoo: then commits wait for nobody, unless `availability` is strict. If another replica is\nabout to acknowledge again, the stop first waits for it for up to a minute."),
+				"If the node is the primary, another node takes over first. mysqld stays down until\n`ha mysqld start`, even if the agent or the host restarts. If you stop the last replica,\ncommits no longer wait for an acknowledgement, unless `availability` is strict. If another\nreplica is about to resume acknowledging, the stop waits up to a minute for it."),
 			sub("start", "start mysqld after ha mysqld stop", "If there is a primary, the command waits up to a minute until the node replicates and\nacknowledges again. If that takes longer it warns, and exits with 0."),
 			sub("restart", "restart mysqld, for new settings or a new version",
 				"If the node is the primary, another one takes over first and keeps the role. mysqld's\nconfiguration is checked before anything stops. While another replica that is needed for\nacknowledgements is about to return, the restart waits, and is refused after a minute. The\ncommand returns when the node replicates and acknowledges as before."),
@@ -52,21 +52,21 @@ func doMysqld(c *cli.Context, do string) error {
 		return err
 	}
 	return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
-		n, own, err := ofMysqld(ctx, client, "ha mysqld "+do, c.Args().First())
+		n, own, err := mysqldNode(ctx, client, "ha mysqld "+do, c.Args().First())
 		if err != nil {
 			return err
 		}
 		talk := newProgress(c.App.ErrWriter)
 		defer talk.done()
-		d, err := awaitMysqld(ctx, own, api.AskMysqld{Node: n.ID, Do: do, ID: rand.Text(), By: whoAsks()}, talk)
+		d, err := awaitMysqld(ctx, own, api.AskMysqld{Node: n.ID, Do: do, ID: rand.Text(), By: operatorName()}, talk)
 		talk.done()
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return coded.Timeout("ha mysqld %s: not done yet: %w", do, ctx.Err()).WithHint("It goes on in the agent of %s: `ha status` tells how it ends.", n.Name)
+			return coded.Timeout("ha mysqld %s: not done yet: %w", do, ctx.Err()).WithHint("The agent of %s continues: check `ha status` for the result.", n.Name)
 		case err != nil:
 			return err
 		case d.Failed != "":
-			e := coded.Errorf(d.Exit, "ha mysqld %s: %s", do, d.Failed).WithHint("%s", cmp.Or(d.Hint, "`ha status` says how "+n.Name+" is now."))
+			e := coded.Errorf(d.Exit, "ha mysqld %s: %s", do, d.Failed).WithHint("%s", cmp.Or(d.Hint, "`ha status` shows the state of "+n.Name+"."))
 			e.Word = d.Code
 			return e
 		case format == "json":
@@ -84,8 +84,8 @@ func doMysqld(c *cli.Context, do string) error {
 	})
 }
 
-// ofMysqld finds a node with a mysqld by its name, and who asks its own agent.
-func ofMysqld(ctx context.Context, client *api.Client, command, name string) (api.NodeStatus, *api.Client, error) {
+// mysqldNode looks up a node that has a mysqld, and returns it with a client for its agent.
+func mysqldNode(ctx context.Context, client *api.Client, command, name string) (api.NodeStatus, *api.Client, error) {
 	var st api.Status
 	if _, err := client.Get(ctx, api.PathStatus, &st); err != nil {
 		return api.NodeStatus{}, nil, err
@@ -101,7 +101,7 @@ func ofMysqld(ctx context.Context, client *api.Client, command, name string) (ap
 	return n, &api.Client{HTTP: client.HTTP, Addrs: []string{n.Address}}, nil
 }
 
-// awaitMysqld asks again and again until it is done: the first question begins it.
+// awaitMysqld repeats the request until the operation is done. The first request starts it.
 func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *progress) (api.MysqldDone, error) {
 	begun, warned := false, 0
 	var last api.MysqldDone
@@ -117,7 +117,7 @@ func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *
 			return d, nil
 		case err == nil:
 			begun, last = true, d
-			talk.say(d.Doing)
+			talk.update(d.Doing)
 		case last.Started && ctx.Err() != nil:
 		case !begun || errors.As(err, &refused) && refused.Code != coded.ExitUnreachable && refused.Code != coded.ExitTimeout:
 			return d, err

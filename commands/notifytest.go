@@ -16,9 +16,9 @@ import (
 func notifyTestCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "notify-test",
-		Usage: "send people a test message, as this host's agent is configured to",
-		Description: "Runs the command and calls the webhook of [notify] in the agent's configuration\n" +
-			"(docs/NOTIFY.md), once and as the user who asks. No agent has to run.",
+		Usage: "send a test notification using this host's configuration",
+		Description: "Runs the command and calls the webhook in the [notify] section of the agent's configuration\n" +
+			"(docs/NOTIFY.md), once, as the current user. The agent does not have to be running.",
 		Flags:  []cli.Flag{&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}}},
 		Action: notifyTest,
 	}
@@ -35,7 +35,7 @@ func notifyTest(c *cli.Context) error {
 		}
 	}
 	if path == "" {
-		return coded.Usage("there is no configuration in the usual places").WithHint("Name the agent's with --config.")
+		return coded.Usage("no configuration file was found in the default locations").WithHint("Name the agent's configuration file with --config.")
 	}
 	cfg, err := config.Load(path)
 	if err != nil {
@@ -46,7 +46,7 @@ func notifyTest(c *cli.Context) error {
 		return err
 	}
 	if !cfg.Notify.On() {
-		return coded.Usage("%s has no [notify], so nobody is told anything", path).WithHint("docs/NOTIFY.md shows one.")
+		return coded.Usage("%s has no [notify] section, so no notifications are sent", path).WithHint("See docs/NOTIFY.md for an example.")
 	}
 	var failed []string
 	for _, w := range notify.Ways(&cfg.Notify) {
@@ -54,7 +54,7 @@ func notifyTest(c *cli.Context) error {
 			failed = append(failed, fmt.Sprintf("notify.%s: %s", w.Name(), err))
 			continue
 		}
-		fmt.Fprintf(c.App.Writer, "notify.%s: sent, see whether it has arrived\n", w.Name())
+		fmt.Fprintf(c.App.Writer, "notify.%s: sent, check that it arrived\n", w.Name())
 	}
 	switch {
 	case c.Context.Err() != nil:
@@ -62,7 +62,7 @@ func notifyTest(c *cli.Context) error {
 	case len(failed) == 1:
 		return coded.Failed("%s", failed[0])
 	case len(failed) > 1:
-		return coded.Failed("nobody was told:\n  - %s", strings.Join(failed, "\n  - "))
+		return coded.Failed("no notification was sent:\n  - %s", strings.Join(failed, "\n  - "))
 	}
 	return nil
 }

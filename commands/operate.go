@@ -19,28 +19,28 @@ import (
 )
 
 const (
-	// operationTimeout is how long a switchover, failover or removal is waited for.
+	// operationTimeout is the default timeout of a switchover, failover or removal.
 	operationTimeout = 30 * time.Second
-	// askBound is what one agent has to tell how it goes.
-	askBound = 3 * time.Second
-	// askEvery is how often it is asked.
-	askEvery = 50 * time.Millisecond
+	// pollTimeout is the timeout of one progress request.
+	pollTimeout = 3 * time.Second
+	// pollInterval is the interval between progress requests.
+	pollInterval = 50 * time.Millisecond
 )
 
 func operationFlags(more ...cli.Flag) []cli.Flag {
 	return askFlags(operationTimeout, append(more, outputFlag("text", "json"))...)
 }
 
-// operation is something that is begun and then waited for.
+// operation is a request that the coordinator starts and the command waits for.
 type operation struct {
 	name    string
 	path    string
 	ask     api.Ask
-	confirm bool // a person is asked before rows may be lost
+	confirm bool // ask the operator before risking data loss
 }
 
-// operate has an operation begun by the coordinator and waits for its outcome,
-// which any agent can tell: the coordinator may change meanwhile.
+// operate asks the coordinator to start an operation and waits for the outcome. Any agent
+// can report the outcome, so the coordinator may change meanwhile.
 func operate(c *cli.Context, o operation) error {
 	removing := o.path == api.PathRemove
 	if !removing {
@@ -53,8 +53,8 @@ func operate(c *cli.Context, o operation) error {
 		defer talk.done()
 
 		if !removing {
-			// First it is only looked at: what is begun then is begun once, also where
-			// an answer is lost and another agent is asked.
+			// Do a dry run first. The real request then starts only once, even if a reply is lost
+			// and the request is retried on another agent.
 			plan, err := o.begin(ctx, client, true)
 			if err != nil || plan.Already || c.Bool("dry-run") {
 				return o.answerPlan(c, plan, format, err)
@@ -87,7 +87,7 @@ func (o *operation) begin(ctx context.Context, client *api.Client, dryRun bool) 
 	return b, err
 }
 
-// warn says what may be lost, and waits for a yes where nobody gave one before.
+// warn prints what may be lost and asks for confirmation, unless --yes was given.
 func (o *operation) warn(ctx context.Context, c *cli.Context, plan api.Begun) error {
 	if !o.ask.AllowLoss {
 		return nil
@@ -107,14 +107,14 @@ func (o *operation) warn(ctx context.Context, c *cli.Context, plan api.Begun) er
 	yes, err := confirmed(ctx, c)
 	switch {
 	case err != nil:
-		return fmt.Errorf("nothing was begun: %w", err)
+		return fmt.Errorf("nothing was started: %w", err)
 	case !yes:
-		return coded.Failed("ha failover: not confirmed: nothing was begun")
+		return coded.Failed("ha failover: not confirmed: nothing was started")
 	}
 	return nil
 }
 
-// await asks until it is done. What happens is said meanwhile.
+// await polls until the operation is done, and prints its progress.
 func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, talk *progress) (api.Outcome, error) {
 	q := url.Values{"index": {strconv.FormatUint(b.Index, 10)}, "target": {string(b.Target)}}
 	if o.path == api.PathRemove {
@@ -123,14 +123,14 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 	var told uint64
 	for n := 0; ; n++ {
 		var out api.Outcome
-		actx, cancel := context.WithTimeout(ctx, askBound)
+		actx, cancel := context.WithTimeout(ctx, pollTimeout)
 		_, err := client.Get(actx, api.PathRequest+"?"+q.Encode(), &out)
 		cancel()
 		switch {
 		case ctx.Err() != nil:
 			return out, ctx.Err()
 		case err != nil:
-			talk.say("no agent answers; it goes on meanwhile")
+			talk.update("no agent answers; the operation continues")
 		}
 		answer := -1 // the event that ended the request, which the caller prints
 		if out.Done && o.path != api.PathRemove {
@@ -150,10 +150,10 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 			return out, nil
 		}
 		if out.Doing != "" {
-			talk.say(out.Doing)
+			talk.update(out.Doing)
 		}
-		if o.ask.Gone && n%10 == 9 { // a step further, as soon as nothing rests on it
-			actx, cancel := context.WithTimeout(ctx, askBound)
+		if o.ask.Gone && n%10 == 9 { // request the next step, which succeeds once nothing depends on the node
+			actx, cancel := context.WithTimeout(ctx, pollTimeout)
 			var again *coded.Error
 			if _, err := o.begin(actx, client, false); errors.As(err, &again) && again.Code == coded.ExitRefused {
 				cancel()
@@ -164,12 +164,12 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		select {
 		case <-ctx.Done():
 			return out, ctx.Err()
-		case <-time.After(askEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// answerPlan prints what would be done, or that nothing is to be done.
+// answerPlan prints the steps of a dry run, or that there is nothing to do.
 func (o *operation) answerPlan(c *cli.Context, b api.Begun, format string, err error) error {
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (o *operation) answerPlan(c *cli.Context, b api.Begun, format string, err e
 	if to == "" {
 		to = "the best node"
 	}
-	fmt.Fprintf(&text, "%s from %s to %s would go like this:\n", o.name, b.Primary, to)
+	fmt.Fprintf(&text, "%s from %s to %s would take these steps:\n", o.name, b.Primary, to)
 	for i, step := range b.Plan {
 		fmt.Fprintf(&text, "%2d. %s\n", i+1, step)
 	}
@@ -221,35 +221,32 @@ func (o *operation) answer(c *cli.Context, b api.Begun, out api.Outcome, format 
 	return e.WithHint("%s", out.Next)
 }
 
-// unknown is the error of a request whose answer did not come: it may have been
-// recorded.
+// unknown returns the error for a request that got no reply and may have been recorded.
 func (o *operation) unknown(ctx context.Context, err error) error {
 	var own *coded.Error
 	if ctx.Err() == nil && (!errors.As(err, &own) || own.Code != coded.ExitTimeout) {
 		return err
 	}
-	return o.goesOn(err)
+	return o.stillRunning(err)
 }
 
-// unfinished is the error of an operation that is not waited for any longer.
+// unfinished returns the error for an operation that the command stops waiting for.
 func (o *operation) unfinished(c *cli.Context, err error) error {
 	var own *coded.Error
 	switch {
 	case c.Context.Err() != nil:
-		return o.goesOn(c.Context.Err())
+		return o.stillRunning(c.Context.Err())
 	case errors.As(err, &own):
 		return err
 	}
-	return o.goesOn(fmt.Errorf("not done after %s; the outcome is unknown: %w", c.Duration("timeout"), err))
+	return o.stillRunning(fmt.Errorf("not done after %s; the outcome is unknown: %w", c.Duration("timeout"), err))
 }
 
-func (o *operation) goesOn(err error) error {
+func (o *operation) stillRunning(err error) error {
 	e := coded.Timeout("%w", err)
-	next := "`ha events` and `ha status` tell how it ends."
+	next := "check `ha events` and `ha status` for the result."
 	if o.path == api.PathRemove {
-		next = "the same command waits for it again; `ha status` tells how far it is."
+		next = "run the same command to wait again; `ha status` shows the progress."
 	}
-	return e.WithHint("The %s goes on in the agents: %s", o.name, next)
+	return e.WithHint("The %s continues in the agents: %s", o.name, next)
 }
-
-// --- what is done at once.

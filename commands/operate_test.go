@@ -78,7 +78,7 @@ func TestOperateInterrupted(t *testing.T) {
 	var asked atomic.Int32
 	addr := operated(t, &asked, func() api.Outcome { cancel(); return api.Outcome{} })
 	var out bytes.Buffer
-	if code := run(ctx, []string{"ha", "switchover", "--addr", addr}, &out, &out); code != coded.ExitInterrupted || !strings.Contains(out.String(), "goes on in the agents") {
+	if code := run(ctx, []string{"ha", "switchover", "--addr", addr}, &out, &out); code != coded.ExitInterrupted || !strings.Contains(out.String(), "continues in the agents") {
 		t.Errorf("exit code %d: %s", code, out.String())
 	}
 }

@@ -22,11 +22,11 @@ type formatFlag struct {
 	formats []string
 }
 
-// outputFlag is -o with its formats; the first is the default.
+// outputFlag returns the -o flag. The first format is the default.
 func outputFlag(formats ...string) cli.Flag {
 	return formatFlag{formats: formats, StringFlag: &cli.StringFlag{
 		Name: "output", Aliases: []string{"o"}, Value: formats[0],
-		Usage: "`FORMAT` of the answer: " + strings.Join(formats, ", "),
+		Usage: "output `FORMAT`: " + strings.Join(formats, ", "),
 	}}
 }
 
@@ -42,8 +42,8 @@ func output(c *cli.Context, formats ...string) (string, error) {
 	return "", e.WithHint("Formats: %s.", strings.Join(formats, ", "))
 }
 
-// printJSON writes v for programs. Strings stay exact: JSON escapes the control
-// characters of ASCII, and the others are escaped here.
+// printJSON writes v as JSON without altering its strings. The encoder escapes ASCII control
+// characters, and escapeJSON the others.
 func printJSON(w io.Writer, v any) error {
 	var text bytes.Buffer
 	enc := json.NewEncoder(&text)
@@ -62,7 +62,7 @@ func escapeJSON(text string) string {
 	}
 	var b strings.Builder
 	for _, r := range text {
-		if dangerous(r) { // only ever within a string
+		if dangerous(r) { // can occur only inside a string
 			fmt.Fprintf(&b, `\u%04x`, r)
 		} else {
 			b.WriteRune(r)
@@ -71,7 +71,7 @@ func escapeJSON(text string) string {
 	return b.String()
 }
 
-// isTerminal tells whether a person looks at what is written to w.
+// isTerminal reports whether w is a terminal.
 func isTerminal(w io.Writer) bool {
 	f, ok := raw(w).(*os.File)
 	if !ok {
@@ -81,7 +81,7 @@ func isTerminal(w io.Writer) bool {
 	return err == nil
 }
 
-// colourful tells whether w takes colours (https://no-color.org).
+// colourful reports whether output to w should be coloured (https://no-color.org).
 func colourful(w io.Writer) bool {
 	return os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" && isTerminal(w)
 }

@@ -9,7 +9,7 @@ import (
 
 func pauseCommand() *cli.Command {
 	return switchCommand("pause", "true", "pause automatic failover",
-		"For maintenance. Switchovers and failovers that you ask for still work.",
+		"Use it during maintenance. Manual switchovers and failovers still work.",
 		"paused: automatic failover is off", "already paused")
 }
 

@@ -18,31 +18,31 @@ import (
 )
 
 const (
-	// rebuildEvery is how often it is asked how far a copy is.
+	// rebuildEvery is the interval for polling a rebuild's progress.
 	rebuildEvery = 200 * time.Millisecond
-	// knownBound is how long an agent may need to know of what was recorded.
-	knownBound = 10 * time.Second
-	// slowestCopy is the least that a copy can be held to, in bytes per second.
-	slowestCopy = 1e6
+	// propagationTimeout is how long an agent may take to learn of a recorded request.
+	propagationTimeout = 10 * time.Second
+	// minThrottle is the lowest --throttle, in bytes per second.
+	minThrottle = 1e6
 )
 
 func rebuildCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "rebuild",
-		Usage: "copy a replica's data from another node",
-		Description: "The copy replaces the old data when it is complete. The agents do the work, so Ctrl-C\n" +
-			"ends only this command. CLONE copies InnoDB tables; the other engines need their tool on\n" +
+		Usage: "replace a replica's data with a copy from another node",
+		Description: "The old data is replaced only once the copy is complete. The agents do the work, so Ctrl-C\n" +
+			"stops only this command. CLONE copies InnoDB tables; the other engines need their tool on\n" +
 			"both hosts.\n" +
 			"Exit codes: 0 done (--detach: started), 1 failed or canceled, 3 refused, 5 not done\n" +
-			"within --wait, 9 busy, 130 interrupted (the copy goes on).",
+			"within --wait, 9 busy, 130 interrupted (the rebuild continues).",
 		Flags: askFlags(locate.DefaultTimeout,
-			&cli.StringFlag{Name: "node", Usage: "`NODE` (name or id) whose data are replaced (default: the one that is asked)"},
+			&cli.StringFlag{Name: "node", Usage: "`NODE` (name or id) to rebuild (default: the node of the contacted agent)"},
 			&cli.StringFlag{Name: "from", Usage: "`NODE` to copy from, or best; required"},
 			&cli.StringFlag{Name: "engine", Usage: "`ENGINE` that makes the copy: " + strings.Join(api.Engines(), ", ") + "; default: the first one that both hosts can use"},
 			&cli.StringFlag{Name: "throttle", Usage: "`RATE` in bytes per second, like 50MB (default: no limit)"},
-			&cli.BoolFlag{Name: "in-place", Usage: "delete the old data first, if the disk has no room for both"},
+			&cli.BoolFlag{Name: "in-place", Usage: "delete the old data first, for disks too small for both copies"},
 			&cli.BoolFlag{Name: "detach", Usage: "do not wait until it is done"},
-			&cli.DurationFlag{Name: "wait", Usage: "`TIME` to wait until it is done; 0: for ever"},
+			&cli.DurationFlag{Name: "wait", Usage: "`TIME` to wait until it is done; 0: no limit"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show the steps and the choice of the donor, and change nothing"},
 			outputFlag("text", "json"),
 		),
@@ -50,21 +50,21 @@ func rebuildCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{
 				Name:        "status",
-				Usage:       "show current rebuilds and how the last ones ended",
+				Usage:       "show running rebuilds and the results of recent ones",
 				Description: "--follow waits until the rebuild has ended.",
 				Flags: askFlags(locate.DefaultTimeout,
-					&cli.StringFlag{Name: "node", Usage: "only that `NODE`"},
+					&cli.StringFlag{Name: "node", Usage: "show only `NODE`"},
 					&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "wait until it is done"},
-					&cli.DurationFlag{Name: "wait", Usage: "`TIME` to wait for it; 0: for ever"},
+					&cli.DurationFlag{Name: "wait", Usage: "`TIME` to wait with --follow; 0: no limit"},
 					outputFlag("table", "json")),
 				Action: rebuildStatus,
 			},
 			{
 				Name:        "cancel",
 				Usage:       "cancel a rebuild; the node keeps its old data",
-				Description: "This also works for a rebuild that started automatically. It does not start again until you ask for it.",
+				Description: "Also cancels an automatic rebuild, which then does not restart until you request it.",
 				Flags: askFlags(locate.DefaultTimeout,
-					&cli.StringFlag{Name: "node", Usage: "`NODE` whose rebuild is canceled (default: the one that is asked)"},
+					&cli.StringFlag{Name: "node", Usage: "`NODE` whose rebuild is canceled (default: the node of the contacted agent)"},
 					outputFlag("text", "json")),
 				Action: rebuildCancel,
 			},
@@ -88,11 +88,11 @@ func rebuild(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if ask.Node, err = nodeMeant(c, client); err != nil {
+	if ask.Node, err = targetNode(c, client); err != nil {
 		return err
 	}
-	// First it is only looked at: what is begun then is begun once, also where an
-	// answer is lost and another agent is asked.
+	// Do a dry run first. The real request then starts only once, even if a reply is lost
+	// and the request is retried on another agent.
 	plan, err := postRebuild(c, client, api.PathRebuild, ask, true)
 	if err != nil || c.Bool("dry-run") {
 		return showPlan(c, plan, format, err)
@@ -101,7 +101,7 @@ func rebuild(c *cli.Context) error {
 	begun, err := postRebuild(c, client, api.PathRebuild, ask, false)
 	if err != nil {
 		if c.Context.Err() != nil {
-			fmt.Fprintf(c.App.ErrWriter, "it may have begun all the same; %s\n", comeBack(plan.Name))
+			fmt.Fprintf(c.App.ErrWriter, "the rebuild may have started anyway; %s\n", followHint(plan.Name))
 		}
 		return err
 	}
@@ -109,17 +109,17 @@ func rebuild(c *cli.Context) error {
 		if format == "json" {
 			return printJSON(c.App.Writer, begun)
 		}
-		_, err := fmt.Fprintf(c.App.Writer, "the rebuild of %s from %s has begun; %s\n", begun.Name, begun.Donor, comeBack(begun.Name))
+		_, err := fmt.Fprintf(c.App.Writer, "the rebuild of %s from %s has begun; %s\n", begun.Name, begun.Donor, followHint(begun.Name))
 		return err
 	}
 	return watchRebuild(c, client, string(begun.Node), begun.Name, begun.Index, format == "json")
 }
 
 func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
-	ask := api.AskRebuild{By: whoAsks(), From: c.String("from")}
+	ask := api.AskRebuild{By: operatorName(), From: c.String("from")}
 	switch ask.From {
 	case "":
-		return ask, coded.Usage("ha rebuild: --from is missing").WithHint("--from best takes the best donor; --dry-run says which that is.")
+		return ask, coded.Usage("ha rebuild: --from is missing").WithHint("--from best picks the best donor; --dry-run shows which.")
 	case "best":
 		ask.From = ""
 	}
@@ -130,12 +130,12 @@ func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
 		}
 	}
 	ask.InPlace = c.Bool("in-place")
-	ask.Throttle, err = throttle(c, slowestCopy)
+	ask.Throttle, err = throttle(c, minThrottle)
 	return ask, err
 }
 
-// whoAsks is who the others see in the events.
-func whoAsks() string {
+// operatorName returns user@host, which identifies the operator in events.
+func operatorName() string {
 	name := "somebody"
 	if u, err := user.Current(); err == nil {
 		name = u.Username
@@ -146,8 +146,8 @@ func whoAsks() string {
 	return name
 }
 
-// nodeMeant is the one that is named, else that of the agent which is asked first.
-func nodeMeant(c *cli.Context, client *api.Client) (string, error) {
+// targetNode returns --node, or else the node of the first agent contacted.
+func targetNode(c *cli.Context, client *api.Client) (string, error) {
 	if name := c.String("node"); name != "" {
 		return name, nil
 	}
@@ -156,7 +156,7 @@ func nodeMeant(c *cli.Context, client *api.Client) (string, error) {
 	var p api.Ping
 	first := api.Client{HTTP: client.HTTP, Addrs: client.Addrs[:min(1, len(client.Addrs))]}
 	if _, err := first.Get(ctx, api.PathPing, &p); err != nil {
-		return "", fmt.Errorf("which node is meant? %w", err)
+		return "cannot determine the node (use --node): %w", fmt.Errorf("which node is meant? %w", err)
 	}
 	return string(p.Node), nil
 }
@@ -178,7 +178,7 @@ func showPlan(c *cli.Context, b api.RebuildBegun, format string, err error) erro
 		return printJSON(c.App.Writer, b)
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "rebuild of %s from %s would go like this:\n", b.Name, b.Donor)
+	fmt.Fprintf(&text, "rebuild of %s from %s would take these steps:\n", b.Name, b.Donor)
 	for i, step := range b.Plan {
 		fmt.Fprintf(&text, "%2d. %s\n", i+1, step)
 	}
@@ -191,11 +191,11 @@ func showPlan(c *cli.Context, b api.RebuildBegun, format string, err error) erro
 	return err
 }
 
-func comeBack(name string) string {
-	return fmt.Sprintf("`ha rebuild status --node %s --follow` comes back to it, `ha rebuild cancel --node %s` ends it", name, name)
+func followHint(name string) string {
+	return fmt.Sprintf("`ha rebuild status --node %s --follow` shows its progress, `ha rebuild cancel --node %s` cancels it", name, name)
 }
 
-// watchRebuild waits for the end of a copy and shows how far it is.
+// watchRebuild shows a rebuild's progress until it ends.
 func watchRebuild(c *cli.Context, client *api.Client, node string, name string, index uint64, asJSON bool) error {
 	ctx, cancel := c.Context, context.CancelFunc(func() {})
 	if wait := c.Duration("wait"); wait > 0 {
@@ -207,9 +207,9 @@ func watchRebuild(c *cli.Context, client *api.Client, node string, name string, 
 	view.end()
 	switch {
 	case c.Context.Err() != nil:
-		return coded.Timeout("%w", c.Context.Err()).WithHint("The rebuild of %s goes on in the agents: %s.", name, comeBack(name))
+		return coded.Timeout("%w", c.Context.Err()).WithHint("The rebuild of %s continues in the agents: %s.", name, followHint(name))
 	case errors.Is(err, context.DeadlineExceeded):
-		return coded.Timeout("the rebuild of %s is not done after %s", name, c.Duration("wait")).WithHint("It goes on: %s.", comeBack(name))
+		return coded.Timeout("the rebuild of %s is not done after %s", name, c.Duration("wait")).WithHint("It continues: %s.", followHint(name))
 	case err != nil:
 		return err
 	}
@@ -225,17 +225,17 @@ func watchRebuild(c *cli.Context, client *api.Client, node string, name string, 
 		_, err := fmt.Fprintln(c.App.Writer, copyEnded(end))
 		return err
 	case end.Canceled:
-		return coded.Failed("the rebuild of %s was canceled %s", name, end.Err).WithHint("%s: %s. `ha status` says how it is.", name, end.Holds)
+		return coded.Failed("the rebuild of %s was canceled %s", name, end.Err).WithHint("%s: %s. `ha status` shows its state.", name, end.Holds)
 	}
-	return coded.Failed("the rebuild of %s failed: %s", name, end.Err).WithHint("%s: %s. `ha status` says how it is; the log of its agent says more.", name, end.Holds)
+	return coded.Failed("the rebuild of %s failed: %s", name, end.Err).WithHint("%s: %s. `ha status` shows its state; see its agent's log for details.", name, end.Holds)
 }
 
-// awaitRebuild asks until it is done.
+// awaitRebuild polls until the rebuild is done.
 func awaitRebuild(ctx context.Context, client *api.Client, node string, index uint64, view copyView) (api.RebuildStatus, error) {
 	began := time.Now()
 	for {
 		var all api.Rebuilds
-		actx, cancel := context.WithTimeout(ctx, askBound)
+		actx, cancel := context.WithTimeout(ctx, pollTimeout)
 		_, err := client.Get(actx, api.PathRebuild, &all)
 		cancel()
 		st, found := rebuildOf(all, node)
@@ -243,16 +243,16 @@ func awaitRebuild(ctx context.Context, client *api.Client, node string, index ui
 		case ctx.Err() != nil:
 			return st, ctx.Err()
 		case err != nil:
-			view.say("no agent answers; it goes on meanwhile")
+			view.say("no agent answers; the rebuild continues")
 		case found && st.Request == index:
 			if st.Done {
 				return st, nil
 			}
 			view.show(st)
-		case all.LastSeen < index && time.Since(began) < knownBound:
-			view.say("waiting for an agent that knows of it")
+		case all.LastSeen < index && time.Since(began) < propagationTimeout:
+			view.say("waiting for an agent to learn of the rebuild")
 		default:
-			return st, coded.Timeout("its outcome is no longer recorded: another rebuild came after it, or the node is gone").WithHint("`ha events` tells what happened.")
+			return st, coded.Timeout("its outcome is no longer recorded: another rebuild came after it, or the node is gone").WithHint("`ha events` shows what happened.")
 		}
 		select {
 		case <-ctx.Done():
@@ -283,7 +283,7 @@ func rebuildStatus(c *cli.Context) error {
 		}
 		if name := c.String("node"); name != "" || c.Bool("follow") {
 			if name == "" {
-				if name, err = nodeMeant(c, client); err != nil {
+				if name, err = targetNode(c, client); err != nil {
 					return err
 				}
 			}
@@ -303,7 +303,7 @@ func rebuildStatus(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		if c.Bool("follow") && len(all.Rebuilds) == 1 && !all.Rebuilds[0].OK { // as if it had been followed
+		if c.Bool("follow") && len(all.Rebuilds) == 1 && !all.Rebuilds[0].OK { // same exit code as when following a running rebuild
 			return healthCode(coded.ExitFailed)
 		}
 		return nil
@@ -322,8 +322,8 @@ func rebuildCancel(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	ask := api.AskRebuild{By: whoAsks()}
-	if ask.Node, err = nodeMeant(c, client); err != nil {
+	ask := api.AskRebuild{By: operatorName()}
+	if ask.Node, err = targetNode(c, client); err != nil {
 		return err
 	}
 	b, err := postRebuild(c, client, api.PathRebuildCancel, ask, false)
@@ -335,7 +335,7 @@ func rebuildCancel(c *cli.Context) error {
 	case b.Already:
 		_, err = fmt.Fprintln(c.App.Writer, b.Text)
 	default:
-		_, err = fmt.Fprintf(c.App.Writer, "the rebuild of %s is canceled: what was copied is removed, and its old data stay if they were not removed first (--in-place)\n", b.Name)
+		_, err = fmt.Fprintf(c.App.Writer, "the rebuild of %s is canceled: the partial copy is removed, and the old data is kept unless --in-place deleted it\n", b.Name)
 	}
 	return err
 }

@@ -103,7 +103,7 @@ func TestRebuildInterrupted(t *testing.T) {
 	})
 	var out bytes.Buffer
 	code := run(ctx, []string{"ha", "rebuild", "--from", "best", "--throttle", "50MB", "--addr", addr}, &out, &out)
-	if code != coded.ExitInterrupted || !strings.Contains(out.String(), "goes on in the agents") || !strings.Contains(out.String(), "ha rebuild cancel --node n3") {
+	if code != coded.ExitInterrupted || !strings.Contains(out.String(), "continues in the agents") || !strings.Contains(out.String(), "ha rebuild cancel --node n3") {
 		t.Errorf("exit code %d: %s", code, out.String())
 	}
 }

@@ -17,23 +17,23 @@ import (
 	"ha/config"
 )
 
-// recoverTimeout is how long a coordinator and a primary are waited for.
+// recoverTimeout is the default time to wait for a coordinator and a primary.
 const recoverTimeout = time.Minute
 
 func recoverCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "recover",
-		Usage: "go on when most hosts are lost for good",
-		Description: "Run it on a surviving host. It lists the hosts that do not answer and asks for each of them\n" +
-			"whether it is off. They have to stay off until their agents' data_dir is emptied:\n" +
-			"docs/RECOVER.md says why. In scripts name them all with --lost, and add --yes.\n" +
+		Usage: "recover the cluster after permanently losing most of its hosts",
+		Description: "Run it on a surviving host. It lists the unreachable hosts and asks you to confirm that each\n" +
+			"is powered off. They must stay off until their agents' data_dir is emptied (see\n" +
+			"docs/RECOVER.md). In scripts, name all of them with --lost and add --yes.\n" +
 			"Exit codes: 0 there is a primary again, 3 refused, 5 timed out, 6 no agent runs here,\n" +
-			"8 recovered, but without a primary: a loss of rows has to be accepted first, 9 busy.",
+			"8 recovered, but no primary until you accept possible data loss, 9 busy.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}},
-			&cli.StringSliceFlag{Name: "lost", Usage: "`NODE` (name or id) that is off for good; once for each"},
+			&cli.StringSliceFlag{Name: "lost", Usage: "`NODE` (name or id) that is permanently off; repeat for each"},
 			&cli.BoolFlag{Name: "yes", Usage: "do not ask: the hosts named with --lost are off"},
-			&cli.BoolFlag{Name: "allow-data-loss", Usage: "promote the best node that answers, even if rows are lost"},
+			&cli.BoolFlag{Name: "allow-data-loss", Usage: "promote the best reachable node, even if transactions are lost"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
 			&cli.DurationFlag{Name: "timeout", Usage: "`TIME` to wait for a primary", Value: recoverTimeout},
 			outputFlag("text", "json"),
@@ -57,9 +57,9 @@ func recoverCluster(c *cli.Context) error {
 	switch {
 	case c.Bool("dry-run"):
 	case !ask && len(lost) == 0:
-		return coded.Usage("ha recover: --yes goes with --lost").WithHint("Name each lost host: --lost NODE. `ha recover --dry-run` lists them.")
+		return coded.Usage("ha recover: --yes requires --lost").WithHint("Name each lost host: --lost NODE. `ha recover --dry-run` lists them.")
 	case ask && !isTerminalInput(c.App.Reader):
-		return coded.Usage("ha recover: where nobody can be asked it needs --lost for each lost host, and --yes").
+		return coded.Usage("ha recover: without a terminal it needs --lost for each lost host, and --yes").
 			WithHint("`ha recover --dry-run` lists them.")
 	}
 	cfg, err := hostConfig(c.String("config"))
@@ -67,7 +67,7 @@ func recoverCluster(c *cli.Context) error {
 		return err
 	}
 	talk := newProgress(c.App.ErrWriter)
-	talk.say("looking for the other hosts")
+	talk.update("looking for the other hosts")
 	r, err := agent.Recover(c.Context, cfg, api.AskRecover{DryRun: true})
 	talk.done()
 	if err != nil {
@@ -87,7 +87,7 @@ func recoverCluster(c *cli.Context) error {
 			return err
 		}
 	}
-	talk.say("looking once more")
+	talk.update("checking the other hosts again")
 	r, err = agent.Recover(c.Context, cfg, api.AskRecover{Lost: lost})
 	talk.done()
 	if err != nil {
@@ -108,7 +108,7 @@ func refusedRecovery(r api.Recovery) error {
 	return e.WithHint("%s", r.Next)
 }
 
-// writeRecovery says what would be done, and what may be lost.
+// writeRecovery prints the recovery plan and what may be lost.
 func writeRecovery(w io.Writer, r api.Recovery) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "LOST\tAGENT\tMYSQL")
@@ -129,7 +129,7 @@ func writeRecovery(w io.Writer, r api.Recovery) {
 	}
 }
 
-// confirmLost asks for each lost host whether it is off.
+// confirmLost asks the operator to confirm that each lost host is off.
 func confirmLost(c *cli.Context, r api.Recovery) ([]string, error) {
 	w, lines := c.App.ErrWriter, make(chan string)
 	go func() {
@@ -138,17 +138,17 @@ func confirmLost(c *cli.Context, r api.Recovery) ([]string, error) {
 		}
 		close(lines)
 	}()
-	fmt.Fprintln(w, "\nEach of them has to be off, and to stay off until its agent's data_dir is emptied:\ntogether they could make a second primary.")
+	fmt.Fprintln(w, "\nEach of these hosts must be off, and stay off until its agent's data_dir is emptied:\notherwise they could elect a second primary.")
 	var lost []string
 	for _, l := range r.Lost {
 		fmt.Fprintf(w, "Type %s if that host is off: ", l.Name)
 		select {
 		case <-c.Context.Done():
 			fmt.Fprintln(w)
-			return nil, fmt.Errorf("nothing was begun: %w", c.Context.Err())
+			return nil, fmt.Errorf("nothing was started: %w", c.Context.Err())
 		case answer := <-lines:
 			if answer != l.Name {
-				return nil, coded.Failed("ha recover: %s is not confirmed: nothing was begun", l.Name)
+				return nil, coded.Failed("ha recover: %s is not confirmed: nothing was started", l.Name)
 			}
 		}
 		lost = append(lost, string(l.ID))
@@ -156,13 +156,13 @@ func confirmLost(c *cli.Context, r api.Recovery) ([]string, error) {
 	return lost, nil
 }
 
-// awaitRecovery waits for a coordinator and for a primary, which it asks for where a loss was accepted.
+// awaitRecovery waits for a coordinator and a primary. It requests a failover if data loss was accepted.
 func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	talk := newProgress(c.App.ErrWriter)
 	defer talk.done()
-	talk.say("the agent starts anew")
+	talk.update("restarting the agent")
 	for {
 		st, err := agent.LocalStatus(ctx, cfg)
 		switch {
@@ -173,20 +173,20 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 			return nil
 		case !r.Closes && !c.Bool("allow-data-loss"):
 			r.Exit, r.Code = coded.ExitNoPrimary, coded.CodeCannotClose
-			r.Text = "recovered: " + st.Coordinator + " coordinates, but nobody takes writes: acknowledged rows may be on the lost hosts only"
-			r.Next = "`ha failover --allow-data-loss` gives them up and makes the best node that answers the primary"
+			r.Text = "recovered: " + st.Coordinator + " is the coordinator, but there is no primary: acknowledged rows may be on the lost hosts only"
+			r.Next = "`ha failover --allow-data-loss` accepts their loss and promotes the best reachable node"
 			return nil
 		case !r.Closes:
-			talk.say("asking for a failover")
+			talk.update("asking for a failover")
 			return acceptLoss(ctx, c, talk, r)
 		default:
-			talk.say("waiting for a primary: " + st.Doing)
+			talk.update("waiting for a primary: " + st.Doing)
 		}
 		select {
 		case <-ctx.Done():
-			return coded.Timeout("no primary after %s; the cluster is being recovered, and that goes on: %w", c.Duration("timeout"), ctx.Err()).
-				WithHint("`ha status` says what it waits for")
-		case <-time.After(askEvery):
+			return coded.Timeout("no primary after %s; the recovery continues: %w", c.Duration("timeout"), ctx.Err()).
+				WithHint("`ha status` shows what it waits for")
+		case <-time.After(pollInterval):
 		}
 	}
 }

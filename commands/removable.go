@@ -11,9 +11,9 @@ import (
 	"ha/coded"
 )
 
-// removableCommand is asked by the packages before they are removed from a host.
+// removableCommand is run by the package scripts before ha is removed from a host.
 func removableCommand() *cli.Command {
-	return &cli.Command{Name: "removable", Hidden: true, Usage: "say whether clients would notice that ha is removed from this host", Action: removable}
+	return &cli.Command{Name: "removable", Hidden: true, Usage: "check whether removing ha from this host would affect clients", Action: removable}
 }
 
 func removable(c *cli.Context) error {
@@ -22,19 +22,19 @@ func removable(c *cli.Context) error {
 	}
 	found, err := locate.Find(locate.Options{Config: os.Getenv("HA_CONFIG")})
 	if err != nil || len(found.Addrs) == 0 {
-		return nil //nolint:nilerr // no agent has run with that
+		return nil //nolint:nilerr // no agent has run with this configuration
 	}
-	found.Addrs = found.Addrs[:1] // that of this host; the others do not know who asks
+	found.Addrs = found.Addrs[:1] // only the local agent can identify this host
 	client, err := found.Client()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(c.Context, askBound)
+	ctx, cancel := context.WithTimeout(c.Context, pollTimeout)
 	defer cancel()
 	var self api.Self
 	if _, err := client.Get(ctx, api.PathSelf, &self); err != nil || self.State.Primary != self.Node {
-		return nil //nolint:nilerr // an agent that does not run keeps no role
+		return nil //nolint:nilerr // a stopped agent holds no role
 	}
 	return coded.Refused(coded.CodeIsPrimary, "the primary is on this host, and loses its role without an agent: clients would wait").
-		WithHint("first give the role to another node: ha switchover. If clients may wait: systemctl stop ha")
+		WithHint("first give the role to another node: ha switchover. If an outage is acceptable: systemctl stop ha")
 }

@@ -13,10 +13,10 @@ func removeCommand() *cli.Command {
 		ArgsUsage: "NODE",
 		Description: "Its agent and mysqld keep running, read-only. To add it again, stop both, move everything\n" +
 			"except MySQL's data out of its data_dir, and start the agent with --join.\n" +
-			"Exit codes: 0 done or already so, 3 refused (the primary, or a node that the cluster\n" +
+			"Exit codes: 0 done or nothing to do, 3 refused (the primary, or a node that the cluster\n" +
 			"needs), 5 timed out.",
 		Flags: operationFlags(
-			&cli.BoolFlag{Name: "gone", Usage: "the host is gone for good: do not wait for it"},
+			&cli.BoolFlag{Name: "gone", Usage: "the host is permanently gone: do not wait for it"},
 		),
 		Action: func(c *cli.Context) error {
 			if err := arguments(c, "NODE"); err != nil {

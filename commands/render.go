@@ -13,8 +13,7 @@ import (
 	"ha/coded"
 )
 
-// renderStatus draws a status as a person reads it: how is it, who is who, what
-// is wrong and what to do.
+// renderStatus formats a status for operators: health, roles, problems and next steps.
 func renderStatus(st api.Status, wide, colours bool) string {
 	p := painter(colours)
 	var b strings.Builder
@@ -65,8 +64,8 @@ func headline(st api.Status, p painter) string {
 	return line
 }
 
-// nodeTable fits 80 columns in the ordinary case. Its columns stay as they are, since scripts
-// read them; what else is to be said of a node stands below its line or below the table.
+// nodeTable normally fits in 80 columns. Scripts read its columns, so they must not change:
+// further details go below the node's row or below the table.
 func nodeTable(st api.Status, wide bool, p painter) string {
 	var rows []table.Row
 	header := table.Row{"node", "role", "mysql", "mysqld", "mode", "ack", "lag", "agent", "raft"}
@@ -81,7 +80,7 @@ func nodeTable(st api.Status, wide bool, p painter) string {
 		}
 		rows = append(rows, row)
 		if n.Leaving {
-			notes[i] = append(notes[i], "is to leave")
+			notes[i] = append(notes[i], "being removed")
 		}
 		if n.Archived != nil {
 			notes[i] = append(notes[i], "binary logs archived up to "+n.Archived.Local().Format(time.DateTime))
@@ -101,7 +100,7 @@ func nodeTable(st api.Status, wide bool, p painter) string {
 	return strings.Join(out, "\n")
 }
 
-// vipTable is nothing where there are no virtual IPs.
+// vipTable returns the table of virtual IPs, or "" if there are none.
 func vipTable(st api.Status) string {
 	var rows []table.Row
 	for _, v := range st.VIPs {
@@ -113,7 +112,7 @@ func vipTable(st api.Status) string {
 	return "\n" + plainTable(table.Row{"vip", "for", "on", "interface"}, rows) + "\n"
 }
 
-// plainTable is a table without lines, its columns aligned.
+// plainTable formats a table with aligned columns and no borders.
 func plainTable(header table.Row, rows []table.Row) string {
 	t := table.NewWriter()
 	style := table.StyleLight
@@ -158,7 +157,7 @@ func renderEvents(e api.Events, now time.Time) string {
 	return plainTable(table.Row{"time", "ago", "epoch", "what"}, rows) + "\n"
 }
 
-// ago is a time that has passed, as people say it.
+// ago formats an elapsed time in its largest unit.
 func ago(d time.Duration) string {
 	switch {
 	case d < time.Second:
@@ -173,7 +172,7 @@ func ago(d time.Duration) string {
 	return fmt.Sprintf("%d d", int(d.Hours()/24))
 }
 
-// mode says whether a server that runs takes writes.
+// mode returns whether a running server is writable or read-only, as a table cell.
 func mode(n api.NodeStatus) string {
 	switch {
 	case n.Mysqld != "running":
@@ -184,7 +183,7 @@ func mode(n api.NodeStatus) string {
 	return "writable"
 }
 
-// takeovers says how soon each replica could be the primary, or why it could not.
+// takeovers describes how soon each replica could become the primary, or why it could not.
 func takeovers(st api.Status) string {
 	var all []string
 	for _, n := range st.Nodes {
@@ -205,13 +204,13 @@ func takeovers(st api.Status) string {
 	switch {
 	case len(all) == 0 || stuck || st.Follows != nil || st.Health == api.HealthNoQuorum:
 		return ""
-	case st.Acks == 0: // nothing happens by itself
-		return "\ncould take over when told to: " + strings.Join(all, ", ") + "\n"
+	case st.Acks == 0: // there is no automatic failover
+		return "\ncould take over on request: " + strings.Join(all, ", ") + "\n"
 	}
 	return "\ncould take over: " + strings.Join(all, ", ") + "\n"
 }
 
-// span is a time in few letters.
+// span formats seconds as a short duration.
 func span(seconds float64) string {
 	switch {
 	case seconds < 100:
@@ -246,7 +245,7 @@ func dash(s string) string {
 	return s
 }
 
-// painter colours words, or leaves them as they are.
+// painter colours text if true.
 type painter bool
 
 func (p painter) paint(s string, c ...text.Color) string {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// renderDrill says what was measured, and where the role is.
+// renderDrill formats a drill's measurements and the current primary.
 func renderDrill(d *drill, before string) string {
 	var b strings.Builder
 	for _, l := range d.Changes {
@@ -24,7 +24,7 @@ func renderDrill(d *drill, before string) string {
 	case before:
 		fmt.Fprintf(&b, "%s is the primary, as before\n", before)
 	case "":
-		b.WriteString("nobody is known to be the primary now: see `ha status`\n")
+		b.WriteString("the current primary is unknown: see `ha status`\n")
 	default:
 		fmt.Fprintf(&b, "%s is the primary, and not %s as before\n", d.Primary, before)
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// eventText is an event with what its fields say beside its text.
+// eventText returns an event's text, followed by its outage if it had one.
 func eventText(text string, outageMS int64) string {
 	if outageMS == 0 {
 		return text
@@ -13,12 +13,12 @@ func eventText(text string, outageMS int64) string {
 	return text + ", writes waited " + waited(outageMS)
 }
 
-// eventTime is when an event was, in the zone of who reads it.
+// eventTime formats an event's time in the local zone.
 func eventTime(ms int64) string {
 	return time.UnixMilli(ms).Local().Format("2006-01-02 15:04:05.000")
 }
 
-// waited is a time that clients had to wait.
+// waited formats the length of an outage.
 func waited(ms int64) string {
 	if ms < 1000 {
 		return fmt.Sprintf("%d ms", ms)

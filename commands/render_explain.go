@@ -10,8 +10,8 @@ import (
 	"ha/status/explain"
 )
 
-// renderStory tells a change of the primary, and what would follow if it failed now.
-func renderStory(s explain.Story) string {
+// renderExplanation describes a change of primary, and what would happen if the primary failed now.
+func renderExplanation(s explain.Story) string {
 	var b strings.Builder
 	if s.Change != nil {
 		b.WriteString(renderChange(s.Change))
@@ -32,7 +32,7 @@ func renderChange(c *explain.Change) string {
 	switch {
 	case c.Before == "":
 	case c.Asked:
-		say("why: somebody asked for it (%s)", c.Why)
+		say("why: requested by an operator (%s)", c.Why)
 	case c.SeenBy != "":
 		say("why: %s (seen by %s)", c.Why, c.SeenBy)
 	case c.Why != "":
@@ -70,7 +70,7 @@ func renderChange(c *explain.Change) string {
 func changeHeadline(c *explain.Change) string {
 	switch {
 	case c.Primary == "":
-		return fmt.Sprintf("epoch %d is being closed, and nobody was promoted yet", c.Epoch-1)
+		return fmt.Sprintf("epoch %d is being closed, and no node has been promoted yet", c.Epoch-1)
 	case c.Pending:
 		return fmt.Sprintf("%s was promoted for epoch %d and takes no writes yet", c.Primary, c.Epoch)
 	case c.Settled == 0 && len(c.Events) > 0:
@@ -93,7 +93,7 @@ func changeHeadline(c *explain.Change) string {
 	return text
 }
 
-// closingOf says who had to answer before anybody could take over.
+// closingOf describes which nodes had to answer before a promotion was safe.
 func closingOf(c *explain.Change) string {
 	switch {
 	case c.Before == "" || len(c.Events) == 0 || c.Asked:
@@ -136,9 +136,9 @@ func renderAhead(a *explain.Ahead) string {
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	if a.Primary == "" {
 		if a.Elsewhere {
-			say("the server that the cluster follows takes the writes; nobody takes over from it without `ha cutover`")
+			say("the external source accepts the writes; no node takes over from it without `ha cutover`")
 		} else {
-			say("nobody takes writes now%s", status.Colon(a.Doing))
+			say("no node accepts writes now%s", status.Colon(a.Doing))
 		}
 		for _, i := range a.Issues {
 			say("%s %s", i.Code, i.Text)
@@ -150,7 +150,7 @@ func renderAhead(a *explain.Ahead) string {
 		say("if mysqld of %s died now: %s", a.Primary, outlook(a.Mysqld, a.Primary, inTime))
 		say("if its host died: %s", outlook(a.Host, a.Primary, atLatest))
 		if a.HangWait > 0 {
-			say("if its mysqld hung: nobody would take over in the next %s (cool_down)", span(max(1, a.HangWait)))
+			say("if its mysqld hung: no node would take over in the next %s (cool_down)", span(max(1, a.HangWait)))
 		}
 	}
 	if len(a.Nodes) == 0 {
@@ -172,7 +172,7 @@ func outlook(o explain.Outlook, primary string, soon func(seconds float64) strin
 	text := strings.Join(o.Next, " or ") + " would take over " + soon(o.After)
 	switch {
 	case o.Not != "":
-		text = "nobody would take over: " + o.Not
+		text = "no node would take over: " + o.Not
 		if len(o.LastResort) > 0 {
 			text = strings.Join(o.LastResort, " or ") + " would take over as a last resort: " + o.Not
 		}
@@ -184,15 +184,15 @@ func outlook(o explain.Outlook, primary string, soon func(seconds float64) strin
 	case o.Restart:
 		text = fmt.Sprintf("if %s has every row, it would take over %s; else %s would be started again", strings.Join(o.Next, " or "), soon(o.After), primary)
 	case len(o.Next) > 1:
-		text += ", whoever has received the most"
+		text += ", whichever has received the most"
 	}
 	return text
 }
 
-// atLatest is how soon something would be done at the latest: a silent host may be given up earlier.
+// atLatest formats an upper limit: an unreachable host may be declared failed earlier.
 func atLatest(seconds float64) string { return timePhrase("within", seconds) }
 
-// inTime is how soon something would be done.
+// inTime formats an expected delay.
 func inTime(seconds float64) string { return timePhrase("after", seconds) }
 
 func timePhrase(preposition string, seconds float64) string {

@@ -17,26 +17,26 @@ import (
 func restoreCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "restore",
-		Usage:     "put a backup in place of a node's lost data",
+		Usage:     "restore a node's data from a backup",
 		ArgsUsage: "[DIR/NAME]",
-		Description: "Run it on the node's host before the agent is started, as the same user. Without `join`\n" +
-			"in the configuration the data become a new cluster; with it the node returns to the\n" +
-			"backup's cluster. --binlogs also replays binary logs, up to --until. Without DIR/NAME the\n" +
-			"configuration says where the backups and the logs are, and the best one is taken.\n" +
-			"It fails if the logs end before --until. --rescue replaces nothing: it opens the backup\n" +
-			"read-only on a socket, also beside a running node, until you interrupt it.\n" +
+		Description: "Run it on the node's host, as the agent's user, before starting the agent. Without `join`\n" +
+			"in the configuration the data becomes a new cluster; with it the node rejoins the\n" +
+			"backup's cluster. --binlogs also replays binary logs, up to --until. Without DIR/NAME, the\n" +
+			"best backup and its logs are taken from the locations in the configuration.\n" +
+			"It fails if the logs end before --until. --rescue replaces nothing: it serves the backup\n" +
+			"read-only on a socket, even next to a running node, until you interrupt it.\n" +
 			"Exit codes: 0 done, 1 failed, 3 refused, 9 another restore is running, 130 interrupted.\n" +
-			"After an error nothing is left.",
+			"A failed restore leaves no files behind.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE` (TOML; default: /etc/ha/ha.toml)", EnvVars: []string{"HA_CONFIG"}},
-			&cli.StringFlag{Name: "listen", Usage: "own `ADDRESS` of the agent, as for ha agent"},
+			&cli.StringFlag{Name: "listen", Usage: "the agent's listen `ADDRESS`, as for ha agent"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, as for ha agent"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret, as for ha agent"},
-			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` of the agent: it must not have run"},
+			&cli.StringFlag{Name: "data-dir", Usage: "the agent's data `DIR`; no agent may have used it yet"},
 			&cli.StringFlag{Name: "mysqld", Usage: "`PATH` of mysqld (default: the one in PATH)"},
-			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`, which is empty or missing"},
-			&cli.StringFlag{Name: "binlogs", Usage: "`DIR` with one server's binary logs since the backup, or an archive of them, to be replayed"},
-			&cli.StringFlag{Name: "until", Usage: "`TIME|GTID` before which the replay ends: 2026-01-31T12:00:00Z, or a transaction"},
+			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`; must be empty or missing"},
+			&cli.StringFlag{Name: "binlogs", Usage: "`DIR` with the binary logs to replay: one server's logs since the backup, or an archive"},
+			&cli.StringFlag{Name: "until", Usage: "stop the replay before this `TIME|GTID`, like 2026-01-31T12:00:00Z"},
 			&cli.BoolFlag{Name: "found", Usage: "restore for a new cluster although the configuration has join and bootstrap_expect"},
 			&cli.BoolFlag{Name: "rescue", Usage: "open a temporary copy, read-only and with events off, and remove it on exit"},
 			outputFlag("text", "json"),
@@ -74,7 +74,7 @@ func restore(c *cli.Context) error {
 		if format == "json" {
 			return printJSON(c.App.Writer, m)
 		}
-		sayGaps(talk, m)
+		printGaps(talk, m)
 		_, err := fmt.Fprintf(c.App.Writer, "%s has the data of %s: %s, GTID set %s\n%s\n%s\n", where, r.Backup, size.Text(m.Bytes), m.Set, reached(m), next)
 		return err
 	}
@@ -92,7 +92,7 @@ func restore(c *cli.Context) error {
 	if err != nil || r.Opened != nil {
 		return err
 	}
-	next := "`ha agent` founds a new cluster on them; others are started with --join and empty directories"
+	next := "`ha agent` bootstraps a new cluster on this data; start the other nodes with --join and empty directories"
 	if cfg.OnlyJoins() {
 		next = "`ha agent` takes the node back into cluster " + m.Cluster
 		if cfg.BootstrapExpect > 0 {
@@ -102,8 +102,8 @@ func restore(c *cli.Context) error {
 	return report(m, cfg.MySQL.DataDir, next)
 }
 
-// restoreConfig is the host's configuration file, if none was named and one is needed: flags
-// alone are enough where they name both the backup and the node's directory.
+// restoreConfig returns the host's default configuration file if none was named and one is
+// needed. None is needed if the command line names both the backup and the data directory.
 func restoreConfig(c *cli.Context) string {
 	if c.String("config") != "" || c.NArg() > 0 && c.IsSet("data-dir") {
 		return ""
@@ -116,7 +116,7 @@ func restoreConfig(c *cli.Context) string {
 	return ""
 }
 
-// reached says which moment the restored data are of.
+// reached describes the point in time that the restore reached.
 func reached(m backup.Restored) string {
 	at := m.Moment.UTC().Format(time.RFC3339Nano)
 	if m.Set.Equal(m.Executed) {
@@ -125,8 +125,8 @@ func reached(m backup.Restored) string {
 	return "reached " + at + ", when the last replayed transaction was committed"
 }
 
-// sayGaps names what the restored data lack.
-func sayGaps(talk *progress, m backup.Restored) {
+// printGaps prints what is missing from the restored data.
+func printGaps(talk *progress, m backup.Restored) {
 	if m.Torn != "" {
 		talk.line(m.Torn + " ends in the middle of a transaction (it was still being written, or copied in part): later changes were not replayed")
 	}

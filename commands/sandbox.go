@@ -37,12 +37,12 @@ func sandboxCommand() *cli.Command {
 					"(password app) has all rights in the schema app. Returns when every replica acknowledges.",
 				Flags: []cli.Flag{
 					&cli.IntFlag{Name: "nodes", Usage: "`NUMBER` of nodes with a mysqld", Value: sandbox.DefaultNodes},
-					&cli.IntFlag{Name: "witnesses", Usage: "`NUMBER` of nodes without"},
-					&cli.BoolFlag{Name: "keep-log", Usage: "have the witnesses keep the binary log and acknowledge it"},
-					&cli.StringFlag{Name: "dir", Usage: "`DIR` for all of it (default: sandbox in $XDG_STATE_HOME/ha or ~/.local/state/ha)"},
-					&cli.StringFlag{Name: "mysqld", Usage: "`PATH` of mysqld (default: HA_MYSQLD, PATH, then what make deps got)"},
-					&cli.StringFlag{Name: "defaults-file", Usage: "a my.cnf: `FILE` with settings of your own for every mysqld"},
-					&cli.StringFlag{Name: "base-address", Usage: "loopback `ADDRESS` before that of n1", Value: sandbox.DefaultBase},
+					&cli.IntFlag{Name: "witnesses", Usage: "`NUMBER` of nodes without a mysqld"},
+					&cli.BoolFlag{Name: "keep-log", Usage: "make the witnesses store and acknowledge the binary log"},
+					&cli.StringFlag{Name: "dir", Usage: "`DIR` for the sandbox's files (default: sandbox in $XDG_STATE_HOME/ha or ~/.local/state/ha)"},
+					&cli.StringFlag{Name: "mysqld", Usage: "`PATH` of mysqld (default: HA_MYSQLD, PATH, then the one from make deps)"},
+					&cli.StringFlag{Name: "defaults-file", Usage: "my.cnf `FILE` with extra settings for every mysqld"},
+					&cli.StringFlag{Name: "base-address", Usage: "loopback `ADDRESS` just below n1's", Value: sandbox.DefaultBase},
 					&cli.IntFlag{Name: "port", Usage: "`PORT` of the agents", Value: sandbox.DefaultPort},
 					&cli.IntFlag{Name: "mysql-port", Usage: "`PORT` of the mysqlds", Value: sandbox.DefaultMySQLPort},
 					deadline(2 * time.Minute),
@@ -52,13 +52,13 @@ func sandboxCommand() *cli.Command {
 			{
 				Name:  "status",
 				Usage: "show the state of the sandbox's cluster, like ha status",
-				Flags: with(outputFlag("table", "wide", "json"), &cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "ask again each second"},
+				Flags: with(outputFlag("table", "wide", "json"), &cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh every second"},
 					deadline(locate.DefaultTimeout)),
 				Action: sandboxStatus,
 			},
 			{
 				Name:      "kill",
-				Usage:     "kill a part of a node (SIGKILL): mysqld, agent, or host for both",
+				Usage:     "kill a node's mysqld, agent, or both (host) with SIGKILL",
 				ArgsUsage: "NODE mysqld|agent|host",
 				Flags:     with(),
 				Action:    sandboxKill,
@@ -92,7 +92,7 @@ func sandboxUp(c *cli.Context) error {
 		return err
 	}
 	o := sandbox.Options{Dir: c.String("dir"), Mysqld: c.String("mysqld"), DefaultsFile: c.String("defaults-file"), Witnesses: -1, KeepLog: c.Bool("keep-log")}
-	// What nobody said must not contradict the sandbox that is there.
+	// Pass only flags that were set: defaults must not conflict with an existing sandbox.
 	for flag, field := range map[string]*int{
 		"nodes": &o.Nodes, "witnesses": &o.Witnesses, "port": &o.Port, "mysql-port": &o.MySQLPort,
 	} {
@@ -107,14 +107,14 @@ func sandboxUp(c *cli.Context) error {
 		return err
 	}
 	p := newProgress(c.App.ErrWriter)
-	o.Progress = p.say
+	o.Progress = p.update
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	began := time.Now()
 	s, st, err := sandbox.Up(ctx, o)
 	p.done()
 	if c.Context.Err() != nil {
-		fmt.Fprintln(c.App.ErrWriter, "What was started keeps running: ha sandbox up goes on, ha sandbox down ends it.")
+		fmt.Fprintln(c.App.ErrWriter, "The started processes keep running: ha sandbox up continues, ha sandbox down stops them.")
 	}
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func checkUp(c *cli.Context, o sandbox.Options) error {
 		return coded.Usage("--nodes: %d: a sandbox has at least one node with a mysqld", o.Nodes).WithHint("Use 3, or 2 with --witnesses 1.")
 	}
 	if c.IsSet("witnesses") && o.Witnesses < 0 {
-		return coded.Usage("--witnesses: %d is less than none", o.Witnesses).WithHint("Use 0 or 1.")
+		return coded.Usage("--witnesses: %d is negative", o.Witnesses).WithHint("Use 0 or 1.")
 	}
 	if o.KeepLog && o.Witnesses < 1 {
 		return coded.Usage("--keep-log: there is no witness to keep it").WithHint("Use --nodes 2 --witnesses 1 --keep-log.")
@@ -217,7 +217,7 @@ func sandboxAdd(c *cli.Context) error {
 		return err
 	}
 	p := newProgress(c.App.ErrWriter)
-	_, err = s.AwaitHealthy(ctx, p.say)
+	_, err = s.AwaitHealthy(ctx, p.update)
 	p.done()
 	if err == nil {
 		fmt.Fprintf(c.App.ErrWriter, "%s acknowledges after %.1f s\n", n.Name, time.Since(began).Seconds())
@@ -238,7 +238,7 @@ func sandboxDown(c *cli.Context) error {
 		return err
 	}
 	p := newProgress(c.App.ErrWriter)
-	err = s.Down(c.Context, c.Bool("purge"), p.say)
+	err = s.Down(c.Context, c.Bool("purge"), p.update)
 	p.done()
 	if err == nil {
 		fmt.Fprintf(c.App.ErrWriter, "the sandbox in %s is down\n", s.Dir)
@@ -248,13 +248,12 @@ func sandboxDown(c *cli.Context) error {
 
 func checkTimeout(c *cli.Context) error {
 	if d := c.Duration("timeout"); d <= 0 {
-		return coded.Usage("--timeout: %s is no time to wait", d).WithHint("Use something like 60s.")
+		return coded.Usage("--timeout: %s is not a positive duration", d).WithHint("Use something like 60s.")
 	}
 	return nil
 }
 
-// progress shows what is being done: one line that changes on a terminal, a
-// line for each change elsewhere.
+// progress prints the current activity: one updating line on a terminal, otherwise a line per change.
 type progress struct {
 	w        io.Writer
 	terminal bool
@@ -263,7 +262,7 @@ type progress struct {
 
 func newProgress(w io.Writer) *progress { return &progress{w: w, terminal: isTerminal(w)} }
 
-func (p *progress) say(what string) {
+func (p *progress) update(what string) {
 	if what == p.last {
 		return
 	}
@@ -275,14 +274,14 @@ func (p *progress) say(what string) {
 	fmt.Fprintln(p.w, what)
 }
 
-// line says something that stays.
+// line prints a permanent line.
 func (p *progress) line(what string) {
 	p.done()
 	p.last = ""
 	fmt.Fprintln(p.w, what)
 }
 
-// done ends the line.
+// done erases the updating line.
 func (p *progress) done() {
 	if p.terminal && p.last != "" {
 		fmt.Fprint(p.w, "\r\x1b[K")

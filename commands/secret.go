@@ -59,11 +59,11 @@ func rotateSecret(c *cli.Context) error {
 	for _, f := range files {
 		fmt.Fprintln(c.App.Writer, f)
 	}
-	fmt.Fprintln(c.App.ErrWriter, "The new secret is in these files. Copy one to other hosts that ask this cluster.")
+	fmt.Fprintln(c.App.ErrWriter, "The new secret is in these files. Copy one to other hosts that run ha commands against this cluster.")
 	return nil
 }
 
-// members asks the cluster for its agents, with one of its secrets.
+// members fetches the cluster's agents, using one of its secrets.
 func members(ctx context.Context, cluster locate.Cluster, s wire.Secrets) ([]rotation.Agent, error) {
 	cluster.Secret = s.String()
 	client, err := cluster.Client()
@@ -80,8 +80,8 @@ func members(ctx context.Context, cluster locate.Cluster, s wire.Secrets) ([]rot
 		out = append(out, rotation.Agent{Name: n.Name, Addr: n.Address})
 	}
 	if len(out) == 0 {
-		return nil, coded.NoQuorum("ha secret rotate: the members of the cluster are not known").WithHint("`ha status` says why")
+		return nil, coded.NoQuorum("ha secret rotate: the members of the cluster are not known").WithHint("`ha status` shows why")
 	}
-	slices.SortFunc(out, func(a, b rotation.Agent) int { return strings.Compare(a.Addr, b.Addr) }) // two callers begin with the same
+	slices.SortFunc(out, func(a, b rotation.Agent) int { return strings.Compare(a.Addr, b.Addr) }) // concurrent callers start with the same agent
 	return out, nil
 }

@@ -14,15 +14,15 @@ import (
 	"ha/coded"
 )
 
-// watchPeriod is how often `ha status --watch` asks.
+// watchPeriod is the refresh interval of `ha status --watch`.
 const watchPeriod = time.Second
 
-// clientFlags are those of every command that asks the cluster.
+// clientFlags returns the flags shared by all commands that contact the cluster.
 func clientFlags(more ...cli.Flag) []cli.Flag { return askFlags(locate.DefaultTimeout, more...) }
 
 func askFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 	return append(more,
-		&cli.StringFlag{Name: "addr", Usage: "`ADDRESS` of the agent to ask first, host[:port]"},
+		&cli.StringFlag{Name: "addr", Usage: "`ADDRESS` of the agent to contact first, host[:port]"},
 		&cli.StringFlag{Name: "config", Usage: "configuration `FILE` with the cluster's secret", EnvVars: []string{"HA_CONFIG"}},
 		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` to wait for an answer", Value: timeout},
 	)
@@ -36,7 +36,7 @@ func statusCommand() *cli.Command {
 			"Exit codes: 0 ok, 7 degraded, 8 no writable primary, 4 no quorum, 6 no agent answers.",
 		Flags: clientFlags(
 			outputFlag("table", "wide", "json"),
-			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "ask again each second until interrupted"},
+			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "refresh every second until interrupted"},
 		),
 		Action: func(c *cli.Context) error {
 			if err := noArguments(c); err != nil {
@@ -51,7 +51,7 @@ func statusCommand() *cli.Command {
 	}
 }
 
-// showStatus asks a cluster and prints the answer; the health is the exit code.
+// showStatus fetches and prints a cluster's status. The exit code reflects its health.
 func showStatus(c *cli.Context, cluster locate.Cluster) error {
 	format, err := output(c, "table", "wide", "json")
 	if err != nil {
@@ -85,14 +85,14 @@ func showStatus(c *cli.Context, cluster locate.Cluster) error {
 	if !c.Bool("watch") {
 		return show(c.Context, c.App.Writer)
 	}
-	faults := c.App.ErrWriter // who reads JSON gets nothing else
+	faults := c.App.ErrWriter // keep errors out of JSON output
 	if format != "json" {
 		faults = nil
 	}
 	return watch(c.Context, c.App.Writer, faults, show)
 }
 
-// printStatus draws a status, in colours of its own only.
+// printStatus prints a status, escaping any control sequences in its texts.
 func printStatus(w io.Writer, st api.Status, wide, colours bool) error {
 	_, err := io.WriteString(raw(w), renderStatus(cleaned(st), wide, colours))
 	return err
@@ -106,8 +106,8 @@ func askStatus(ctx context.Context, client *api.Client, timeout time.Duration) (
 	return st, err
 }
 
-// watch shows the status again and again until it is interrupted. On a terminal
-// each replaces the one before. What goes wrong is said in its place, or to faults.
+// watch prints the status repeatedly until interrupted, redrawing the screen on a terminal.
+// Errors are printed in place of the status, or to faults.
 func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, io.Writer) error) error {
 	clear := ""
 	if isTerminal(w) {
@@ -128,9 +128,9 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 				return err
 			}
 			if faults == nil {
-				complain(&screen{to: &p}, err, coded.ExitFailed)
+				printError(&screen{to: &p}, err, coded.ExitFailed)
 			} else {
-				complain(faults, err, coded.ExitFailed)
+				printError(faults, err, coded.ExitFailed)
 			}
 		}
 		if len(p) > 0 {
@@ -146,7 +146,7 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 	}
 }
 
-// page collects what is written.
+// page buffers one screen of output.
 type page []byte
 
 func (t *page) Write(p []byte) (int, error) {

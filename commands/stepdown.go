@@ -13,8 +13,8 @@ import (
 	"ha/config"
 )
 
-// stepDownTimeout is how long a switchover is waited for. The unit file gives
-// systemd's patience, which has to be longer.
+// stepDownTimeout is the default time to wait for a switchover. The timeout in the systemd
+// unit must be longer.
 const stepDownTimeout = 20 * time.Second
 
 func stepDownCommand() *cli.Command {
@@ -23,7 +23,7 @@ func stepDownCommand() *cli.Command {
 		Usage: "prepare this host for a shutdown",
 		Description: "Moves the primary's role to another node. If that takes too long, mysqld is killed and\n" +
 			"stays down. deploy/systemd/ha-step-down.service calls this with --stop-mysqld.\n" +
-			"Exit codes: 0 the host may stop, 1 neither could be done.",
+			"Exit codes: 0 the host may stop, 1 both the switchover and the kill failed.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}},
 			&cli.DurationFlag{Name: "timeout", Usage: "`TIME` to wait for another primary", Value: stepDownTimeout},
@@ -47,7 +47,7 @@ func stepDown(c *cli.Context) error {
 			path = usual
 		}
 	}
-	var faulty error // the agent runs with what the file said before: a mistake in it stops no handover
+	var faulty error // must not prevent the switchover: the agent still runs with the earlier configuration
 	if path != "" {
 		if cfg, faulty = config.LoadAnyway(path); faulty != nil {
 			fmt.Fprintln(c.App.ErrWriter, "ha:", faulty)
@@ -60,7 +60,7 @@ func stepDown(c *cli.Context) error {
 		return err
 	}
 	r, err := agent.StepDown(c.Context, cfg, c.Duration("timeout"))
-	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // what it says of this node may be elsewhere
+	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // without the file, the wrong paths may have been checked
 		return faulty
 	}
 	if err != nil {

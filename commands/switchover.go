@@ -10,13 +10,13 @@ func switchoverCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "switchover",
 		Usage: "make another node the primary",
-		Description: "The new primary is prepared first. If the change cannot be made in time, nothing\n" +
-			"happens. Without --to the best node is chosen.\n" +
-			"Exit codes: 0 done or already so, 1 not done, 3 refused, 5 timed out (see `ha events`),\n" +
+		Description: "The new primary is prepared first. If the switchover cannot finish in time, nothing\n" +
+			"changes. Without --to, the best candidate is chosen.\n" +
+			"Exit codes: 0 done or nothing to do, 1 not done, 3 refused, 5 timed out (see `ha events`),\n" +
 			"9 busy, or blocked by a session.",
 		Flags: operationFlags(
 			&cli.StringFlag{Name: "to", Usage: "`NODE` (name or id) that becomes the primary"},
-			&cli.BoolFlag{Name: "end-blockers", Usage: "end sessions that block the change"},
+			&cli.BoolFlag{Name: "end-blockers", Usage: "kill sessions that block the switchover"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
 		),
 		Action: func(c *cli.Context) error {

@@ -17,17 +17,17 @@ import (
 func takeoverCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "takeover",
-		Usage: "hand the mysqld that runs on this host over to an agent, without a copy",
-		Description: "Run it on the host, a replica's first. With --dry-run it says what changes, what restarts\n" +
-			"and how long writers wait. See docs/TAKEOVER.md for a whole replication set.\n" +
-			"Exit codes: 0 done, 1 failed, 2 the configuration is wrong, 3 refused, 5 timed out.",
+		Usage: "put this host's running mysqld under an agent's control, without copying data",
+		Description: "Run it on each host, starting with a replica. --dry-run shows what changes, what restarts\n" +
+			"and how long writes are blocked. See docs/TAKEOVER.md for migrating a whole topology.\n" +
+			"Exit codes: 0 done, 1 failed, 2 invalid configuration, 3 refused, 5 timed out.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}, Value: "/etc/ha/ha.toml"},
-			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` whose [client] may do all on this mysqld (default: ~/.my.cnf, else root without a password)"},
+			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with a [client] account that has all privileges (default: ~/.my.cnf, else root without a password)"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
-			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting of the running mysqld that need not be kept; may be given more than once"},
-			&cli.BoolFlag{Name: "back", Usage: "the way back: mysqld runs as before, once the agent is stopped"},
-			&cli.DurationFlag{Name: "timeout", Value: 15 * time.Minute, Usage: "`TIME` for mysqld to end, to start and to follow"},
+			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting of the running mysqld that need not be kept; may be repeated"},
+			&cli.BoolFlag{Name: "back", Usage: "undo the takeover: run mysqld as before (stop the agent first)"},
+			&cli.DurationFlag{Name: "timeout", Value: 15 * time.Minute, Usage: "`TIME` for mysqld to stop, start and resume replication"},
 			outputFlag("text", "json"),
 		},
 		Action: takeOver,
@@ -73,17 +73,17 @@ func takeOver(c *cli.Context) error {
 	}
 	talk := newProgress(c.App.ErrWriter)
 	defer talk.done()
-	talk.say("mysqld ends")
+	talk.update("stopping mysqld")
 	if err := t.StopOld(ctx); err != nil {
 		return err
 	}
 	cfg.Follow = t.Begin == agent.BeginFollow
 	cfg.Found = t.Begin != agent.BeginJoin
-	if err := beginWith(ctx, c, cfg, talk); err != nil {
+	if err := runTemporaryAgent(ctx, c, cfg, talk); err != nil {
 		return err
 	}
 	talk.done()
-	_, err = fmt.Fprintf(c.App.Writer, "done: start the agent for good: systemctl enable --now ha ha-step-down (mysqld runs on)\n")
+	_, err = fmt.Fprintf(c.App.Writer, "done: now enable the agent: systemctl enable --now ha ha-step-down (mysqld keeps running)\n")
 	return err
 }
 
@@ -96,7 +96,7 @@ func planTakeover(ctx context.Context, c *cli.Context, cfg *config.Config) (*age
 		if err != nil || c.Bool("dry-run") || t.WaitsFor() == "" {
 			return t, err
 		}
-		talk.say(t.WaitsFor())
+		talk.update(t.WaitsFor())
 		if err := t.AwaitCluster(ctx); err != nil {
 			return nil, err
 		}
@@ -112,9 +112,8 @@ func printTakeover(c *cli.Context, t *agent.Takeover) error {
 	return err
 }
 
-// beginWith runs an agent for as long as it needs to have mysqld in its hands. mysqld goes on
-// without it.
-func beginWith(ctx context.Context, c *cli.Context, cfg config.Config, talk *progress) error {
+// runTemporaryAgent runs a temporary agent until it manages mysqld. mysqld keeps running afterwards.
+func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, talk *progress) error {
 	log, flush := newLogger(raw(logOf(cfg)), cfg.Log)
 	defer flush()
 	a, err := agent.New(cfg, log, version)
@@ -135,7 +134,7 @@ func beginWith(ctx context.Context, c *cli.Context, cfg config.Config, talk *pro
 		case <-tick.C:
 		}
 		doing, well := agent.TakenOver(run, &cfg)
-		talk.say(doing)
+		talk.update(doing)
 		if well {
 			stop()
 			if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
@@ -144,12 +143,12 @@ func beginWith(ctx context.Context, c *cli.Context, cfg config.Config, talk *pro
 			return nil
 		}
 		if ctx.Err() != nil {
-			return coded.Timeout("ha takeover: %s", doing).WithHint("start the agent: it goes on. `ha status` says what it waits for")
+			return coded.Timeout("ha takeover: %s", doing).WithHint("start the agent to continue the takeover. `ha status` shows what it waits for")
 		}
 	}
 }
 
-// logOf is where the agent's log goes for that time.
+// logOf opens the temporary agent's log file.
 func logOf(cfg config.Config) *os.File {
 	f, err := os.OpenFile(cfg.DataDir+"/takeover.log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -10,17 +10,16 @@ import (
 	"unicode/utf8"
 )
 
-// A screen is where people read: an answer on stdout, talk on stderr. Texts come
-// from other hosts, hooks, mysqld's log and SQL, and may hold sequences that move a
-// terminal's cursor, rename its window or type into it. They are shown as text. What
-// this program wants a terminal to do it writes to [raw].
+// A screen wraps stdout or stderr and escapes control sequences. Text from other hosts, hooks,
+// mysqld's log and SQL could otherwise move the cursor, rename the window or inject input.
+// The program writes its own control sequences to [raw].
 type screen struct {
 	to   io.Writer
-	rest []byte // the beginning of a character whose end has not come yet
+	rest []byte // an incomplete UTF-8 character from the last write
 }
 
-// eraseLine is how a line of progress begins, and the one sequence that goes through: all
-// that it does is what a new line would do as well.
+// eraseLine starts a progress line. It is the only sequence passed through, because it is
+// as harmless as a newline.
 const eraseLine = "\r\x1b[K"
 
 func (s *screen) Write(p []byte) (int, error) {
@@ -48,7 +47,7 @@ func (s *screen) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// raw is what is behind a screen: for colours, and for what is read by programs.
+// raw returns the writer underneath a screen, for colours and machine-readable output.
 func raw(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
 		return s.to
@@ -56,8 +55,8 @@ func raw(w io.Writer) io.Writer {
 	return w
 }
 
-// clean shows control characters, and those that turn the direction of writing, as
-// Go would write them in a string. Lines and tabs stay.
+// clean escapes control and bidirectional formatting characters as in a Go string literal.
+// Newlines and tabs are kept.
 func clean(s string) string {
 	if !strings.ContainsFunc(s, dangerous) && utf8.ValidString(s) {
 		return s
@@ -85,15 +84,15 @@ func dangerous(r rune) bool {
 	return r != '\n' && r != '\t' && unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
 }
 
-// cleaned is a copy of a document with all of its texts clean, to be drawn in colours.
+// cleaned returns a copy of doc with clean applied to every string, for coloured output.
 func cleaned[T any](doc T) T {
 	out := reflect.New(reflect.TypeFor[T]()).Elem()
 	cleanInto(out, reflect.ValueOf(&doc).Elem())
-	return out.Interface().(T) //nolint:errcheck,forcetypeassert // it was made as one
+	return out.Interface().(T) //nolint:errcheck,forcetypeassert // out was created with type T
 }
 
 func cleanInto(to, from reflect.Value) {
-	to.Set(from) // with what is not looked into
+	to.Set(from) // also copies the fields that are not traversed
 	switch from.Kind() {
 	case reflect.String:
 		to.SetString(clean(from.String()))

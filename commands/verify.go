@@ -18,17 +18,17 @@ import (
 func verifyCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "verify",
-		Usage: "compare the nodes' data while clients write",
+		Usage: "compare the nodes' data without blocking writes",
 		Description: "Compares tables, views, routines, triggers, events, accounts and rows with those of the\n" +
 			"primary, or before a cutover with the server that the cluster follows. Nothing is changed.\n" +
 			"Exit codes: 0 equal, 1 something differs, 5 something could not be compared, 6 a node\n" +
 			"does not answer, 9 no settled primary.",
 		Flags: askFlags(operationTimeout,
-			&cli.BoolFlag{Name: "data", Usage: "compare all data (there is nothing else to compare yet)"},
-			&cli.StringSliceFlag{Name: "node", Usage: "`NODE` to compare with the primary; may be given more than once; default: all"},
-			&cli.StringSliceFlag{Name: "table", Usage: "`PATTERN` of the tables to compare, like 'shop.*'; may be given more than once; default: all"},
-			&cli.StringFlag{Name: "throttle", Value: "50%", Usage: "`SHARE` of the time in which tables are read"},
-			&cli.StringFlag{Name: "user", Usage: "`ACCOUNT` at the server that the cluster follows; default: the replication account"},
+			&cli.BoolFlag{Name: "data", Usage: "compare all data (required)"},
+			&cli.StringSliceFlag{Name: "node", Usage: "`NODE` to compare with the primary; may be repeated; default: all"},
+			&cli.StringSliceFlag{Name: "table", Usage: "`PATTERN` of the tables to compare, like 'shop.*'; may be repeated; default: all"},
+			&cli.StringFlag{Name: "throttle", Value: "50%", Usage: "`SHARE` of the time to spend reading tables"},
+			&cli.StringFlag{Name: "user", Usage: "`ACCOUNT` on the external source; default: the replication account"},
 			passwordFlag(),
 			outputFlag("text", "json"),
 		),
@@ -36,11 +36,11 @@ func verifyCommand() *cli.Command {
 	}
 }
 
-// shareOf reads a part of the time, like 25%.
+// shareOf parses a percentage, like 25%.
 func shareOf(text string) (float64, error) {
 	n, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(text), "%"), 64)
 	if err != nil || !(n >= 1 && n <= 100) {
-		return 0, coded.Usage("--throttle: %q is no share of the time", text).WithHint("Use a number from 1%% to 100%%: the tables are read in that part of the time.")
+		return 0, coded.Usage("--throttle: %q is not a valid percentage", text).WithHint("Use 1%% to 100%%: the share of the time to spend reading tables.")
 	}
 	return n / 100, nil
 }
@@ -62,7 +62,7 @@ func verifyData(c *cli.Context) error {
 	}
 	for _, p := range ask.Tables {
 		if _, err := path.Match(p, ""); err != nil || !strings.Contains(p, ".") {
-			return coded.Usage("--table: %q is no pattern of a table", p).WithHint("Write schema.table, with * and ?, like 'shop.*'.")
+			return coded.Usage("--table: %q is not a table pattern", p).WithHint("Write schema.table, with * and ?, like 'shop.*'.")
 		}
 	}
 	cluster, st, err := statusOf(c)
@@ -82,7 +82,7 @@ func verifyData(c *cli.Context) error {
 		}
 	}
 	if primary == "" {
-		return coded.Busy("there is no primary to compare with").WithHint("`ha status` says why")
+		return coded.Busy("there is no primary to compare with").WithHint("`ha status` shows why")
 	}
 	streams, err := cluster.Stream()
 	if err != nil {
@@ -97,7 +97,7 @@ func verifyData(c *cli.Context) error {
 		return err
 	}
 	if len(ask.Tables) > 0 && result.Tables+result.Objects+len(result.Differences)+len(result.Open) == 0 {
-		return coded.Usage("--table: no table is called %s", strings.Join(ask.Tables, " or ")).WithHint("Write schema.table, with * and ?, like 'shop.*'.")
+		return coded.Usage("--table: no table matches %s", strings.Join(ask.Tables, " or ")).WithHint("Write schema.table, with * and ?, like 'shop.*'.")
 	}
 	if format == "json" {
 		err = printJSON(c.App.Writer, result)
@@ -115,7 +115,7 @@ func verifyData(c *cli.Context) error {
 	return nil
 }
 
-// verifyMeter says how it goes: on a terminal always, else about each ten seconds.
+// verifyMeter prints progress: continuously on a terminal, otherwise about every ten seconds.
 func verifyMeter(talk *progress) func(api.VerifyNote) {
 	told := time.Time{}
 	return func(note api.VerifyNote) {
@@ -127,7 +127,7 @@ func verifyMeter(talk *progress) func(api.VerifyNote) {
 		if note.Total > 0 {
 			text = fmt.Sprintf("%d of %d tables, %d rows: %s", note.Done, note.Total, note.Rows, note.Table)
 		}
-		talk.say(text)
+		talk.update(text)
 	}
 }
 

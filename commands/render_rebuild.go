@@ -13,7 +13,7 @@ import (
 	"ha/internal/size"
 )
 
-// copyView shows how far a copy is: a bar on a terminal, lines elsewhere.
+// copyView shows a rebuild's progress: as a bar on a terminal, otherwise as lines.
 type copyView interface {
 	show(st api.RebuildStatus)
 	say(what string)
@@ -27,7 +27,7 @@ func newCopyView(w io.Writer) copyView {
 	return &copyLines{talk: newProgress(w)}
 }
 
-// copyLines says each phase, and a copy's progress now and then.
+// copyLines prints a line for each phase, and the progress periodically.
 type copyLines struct {
 	talk  *progress
 	phase string
@@ -36,7 +36,7 @@ type copyLines struct {
 
 const copyLineEvery = 5 * time.Second
 
-func (l *copyLines) say(what string) { l.talk.say(what) }
+func (l *copyLines) say(what string) { l.talk.update(what) }
 func (l *copyLines) end()            { l.talk.done() }
 
 func (l *copyLines) show(st api.RebuildStatus) {
@@ -44,10 +44,10 @@ func (l *copyLines) show(st api.RebuildStatus) {
 		return
 	}
 	l.phase, l.at = st.Phase, time.Now()
-	l.talk.say(st.Name + ": " + copyText(st))
+	l.talk.update(st.Name + ": " + copyText(st))
 }
 
-// copyBar is a bar with bytes, rate and the time that is left.
+// copyBar is a progress bar with bytes, rate and remaining time.
 type copyBar struct {
 	w       pretty.Writer
 	tracker *pretty.Tracker
@@ -80,7 +80,7 @@ func (b *copyBar) say(what string) { b.tracker.UpdateMessage(clean(what)) }
 func (b *copyBar) show(st api.RebuildStatus) {
 	if st.Total > 0 {
 		b.tracker.UpdateTotal(st.Total)
-		b.tracker.SetValue(min(st.Bytes, st.Total-1)) // whole, it would count as done
+		b.tracker.SetValue(min(st.Bytes, st.Total-1)) // at Total the tracker would stop
 	}
 	b.say(fmt.Sprintf("%s: %s", st.Name, copyPhase(st)))
 }
@@ -91,7 +91,7 @@ func (b *copyBar) end() {
 	<-b.done
 }
 
-// copyPhase says in words what is being done.
+// copyPhase describes the current phase of a rebuild.
 func copyPhase(st api.RebuildStatus) string {
 	from := ""
 	if st.Donor != "" {

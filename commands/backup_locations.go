@@ -21,16 +21,16 @@ import (
 	"ha/config"
 )
 
-// place is where the configuration has backups, with the binary logs that follow on them.
-type place struct {
+// backupLocation is a configured backup location, with the binary logs that continue its backups.
+type backupLocation struct {
 	backup.Shelf
-	logs  []archive.Logs // the best first; none: there are none
-	store *s3.Store      // nil: it is a directory
+	logs  []archive.Logs // best first; may be empty
+	store *s3.Store      // nil for a directory
 }
 
-// placesOf are those of the configuration, the directory first. A backup in either place can be
-// continued with the logs of either: the store's copy of the archive is minutes behind.
-func placesOf(ctx context.Context, cfg *config.Config) ([]place, error) {
+// backupLocations returns the configured locations, the directory first. Either location's logs can
+// continue a backup from the other; the S3 copy of the archive is minutes behind.
+func backupLocations(ctx context.Context, cfg *config.Config) ([]backupLocation, error) {
 	var logs []archive.Logs
 	if _, err := os.Stat(cfg.Archive.Dir); err == nil {
 		logs = append(logs, archive.Dir(cfg.Archive.Dir))
@@ -44,21 +44,21 @@ func placesOf(ctx context.Context, cfg *config.Config) ([]place, error) {
 		}
 	}
 	archive.LatestFirst(ctx, logs)
-	var out []place
+	var out []backupLocation
 	if cfg.Backup.To != "" {
-		p := place{Shelf: backup.Dir(cfg.Backup.To), logs: logs}
+		p := backupLocation{Shelf: backup.Dir(cfg.Backup.To), logs: logs}
 		if len(logs) == 0 && cfg.Archive.Dir != "" { // a missing archive is an error, not an empty one
 			p.logs = []archive.Logs{archive.Dir(cfg.Archive.Dir)}
 		}
 		out = append(out, p)
 	}
 	if store != nil {
-		out = append(out, place{Shelf: store, store: store, logs: logs})
+		out = append(out, backupLocation{Shelf: store, store: store, logs: logs})
 	}
 	return out, err
 }
 
-// storeAt reads s3://BUCKET/PREFIX, which a person may give instead of a directory.
+// storeAt reports whether name is an s3://BUCKET/PREFIX URL, and if so points cfg at it.
 func storeAt(cfg *config.Config, name string) bool {
 	if !strings.HasPrefix(name, s3.Scheme) {
 		return false
@@ -68,17 +68,17 @@ func storeAt(cfg *config.Config, name string) bool {
 	return true
 }
 
-// scheduled is what `ha backup list` says of the backups in a place.
+// scheduled is the output of `ha backup list` for one location.
 type scheduled struct {
 	Place string `json:"place"`
 	backup.Reach
 	Backups []backup.Entry `json:"backups"`
 
 	logs bool
-	cut  bool // loads without the binary log have shortened the reach
+	cut  bool // loads with sql_log_bin=0 have shortened the restorable range
 }
 
-// listScheduled lists those that the configuration names, and says how far back one can go.
+// listScheduled lists the backups in the configured locations, with the restorable time range.
 func listScheduled(c *cli.Context) error {
 	format, err := output(c, "table", "json")
 	if err != nil {
@@ -89,14 +89,14 @@ func listScheduled(c *cli.Context) error {
 		return err
 	}
 	storeAt(&cfg, c.Args().First())
-	places, err := placesOf(c.Context, &cfg)
+	places, err := backupLocations(c.Context, &cfg)
 	if len(places) == 0 && err == nil {
 		return coded.Usage("ha backup list: DIR is missing, and no configuration has backup.to").WithHint("Usage: ha backup list [DIR] [flags]")
 	}
 	all := []scheduled{}
 	for _, p := range places {
 		s, failed := p.scheduled(c.Context)
-		if failed != nil { // the other one may be what is needed
+		if failed != nil { // continue: the other location may suffice
 			err = cmp.Or(err, failed)
 			continue
 		}
@@ -118,7 +118,7 @@ func listScheduled(c *cli.Context) error {
 	return err
 }
 
-func (p place) scheduled(ctx context.Context) (scheduled, error) {
+func (p backupLocation) scheduled(ctx context.Context) (scheduled, error) {
 	all, err := p.Backups(ctx)
 	if err != nil {
 		return scheduled{}, err
@@ -141,7 +141,7 @@ func (p place) scheduled(ctx context.Context) (scheduled, error) {
 	return s, nil
 }
 
-// reach says in words how far back one can go.
+// reach describes the restorable time range.
 func (s scheduled) reach() string {
 	text := s.Reach.String() + " can be restored: ha restore --until TIME"
 	switch {
@@ -165,15 +165,15 @@ func (s scheduled) reach() string {
 	return text
 }
 
-// choice is a backup that fits, with its logs.
+// choice is a suitable backup with its binary logs.
 type choice struct {
-	place
+	backupLocation
 	backup.Kept
-	logs archive.Logs // nil: none are replayed
+	logs archive.Logs // nil if no logs are replayed
 }
 
-// whatToRestore reads what a person asked for. Where that is no directory, found are the
-// backups that fit, the best first.
+// whatToRestore interprets the command line. Unless it names a backup directory, found lists
+// the suitable backups, best first.
 func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []choice, err error) {
 	r = backup.Restore{Backup: c.Args().First(), Logs: c.String("binlogs"), Log: slog.New(slog.DiscardHandler)}
 	name := path.Base(r.Backup)
@@ -185,7 +185,7 @@ func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found 
 		r.Until, err = backup.ParseUntil(c.String("until"), r.Logs)
 		return r, nil, err
 	}
-	places, err := placesOf(c.Context, cfg)
+	places, err := backupLocations(c.Context, cfg)
 	if len(places) == 0 && err == nil {
 		err = coded.Usage("ha restore: DIR/NAME is missing, and the configuration has no backup.to").WithHint("Usage: ha restore [DIR/NAME] [flags]")
 	}
@@ -214,13 +214,13 @@ func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found 
 		found = slices.DeleteFunc(found, func(f choice) bool { return f.Name != name })
 	}
 	if len(found) == 0 {
-		return r, nil, cmp.Or(err, error(coded.Refused(coded.CodeNoBackup, "%s is no whole backup, or none from which that can be restored", r.Backup)))
+		return r, nil, cmp.Or(err, error(coded.Refused(coded.CodeNoBackup, "%s is not a complete backup, or cannot be restored to the requested point", r.Backup)))
 	}
 	return r, found, nil
 }
 
-// fitting are the backups of a place from which a moment can be restored.
-func (p place) fitting(ctx context.Context, replay bool, until backup.Until) (found []choice, err error) {
+// fitting returns the location's backups from which the requested point can be restored.
+func (p backupLocation) fitting(ctx context.Context, replay bool, until backup.Until) (found []choice, err error) {
 	logs := p.logs
 	switch {
 	case len(logs) == 0 && (!until.Time.IsZero() || !until.GTID.IsEmpty()):
@@ -238,8 +238,8 @@ func (p place) fitting(ctx context.Context, replay bool, until backup.Until) (fo
 	return found, err
 }
 
-// restoreFirst restores the first of found, or what r names. Where clocks differ a backup
-// may prove to be later than it says: the next one is taken then.
+// restoreFirst restores the first of found, or the backup that r names. If clock skew made
+// a backup look older than it is, the next one is tried.
 func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []choice, talk *progress) (m backup.Restored, err error) {
 	if len(found) == 0 {
 		return agent.Restore(c.Context, cfg, *r, meter(talk))
@@ -254,7 +254,7 @@ func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []
 	return m, err
 }
 
-// into has r restore it.
+// into sets r to restore this backup.
 func (f choice) into(r *backup.Restore) {
 	r.Backup, r.Logs, r.From, r.Archive = f.Where, "", nil, nil
 	if f.store != nil {
