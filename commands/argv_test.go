@@ -28,7 +28,7 @@ func leaves(commands []*cli.Command, path ...string) map[string]*cli.Command {
 
 // Each flag of each command means the same before and after the arguments, and
 // with = or a blank.
-func TestFlagsMayStandAnywhere(t *testing.T) {
+func TestFlagsInAnyPosition(t *testing.T) {
 	for path, leaf := range leaves(newApp(io.Discard, io.Discard).Commands) {
 		for _, f := range leaf.Flags {
 			t.Run(path+" --"+f.Names()[0], func(t *testing.T) {

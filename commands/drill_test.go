@@ -91,7 +91,7 @@ func TestDrill(t *testing.T) {
 		{"not well", "--yes", func(p *practised) { p.st = statusFile(p.T, "degraded") }, coded.ExitRefused, "", []string{"the cluster is not healthy"}},
 		{"paused", "--yes", func(p *practised) {
 			p.st.Issues = []api.Issue{{Code: "HA-PAUSED", Severity: api.Info, Text: "automatic failover is paused"}}
-		}, coded.ExitRefused, "", []string{"[HA-PAUSED]", "nobody would take over"}},
+		}, coded.ExitRefused, "", []string{"[HA-PAUSED]", "no node would take over"}},
 		{"nobody can take over", "--yes", func(p *practised) { p.refuse["n2"] = 1 }, coded.ExitRefused, "", []string{"[HA-BEHIND]"}},
 		{"the way back is refused at first", "--yes", func(p *practised) { p.refuse["n1"] = 1 }, 0, "n2 n1", append([]string{"not yet: n1 lacks 4000 transactions"}, both...)},
 		{"the way back is refused", "--yes --timeout 2s", func(p *practised) { p.refuse["n1"] = 1000 }, coded.ExitTimeout, "n2",
@@ -99,7 +99,7 @@ func TestDrill(t *testing.T) {
 		{"a third one took over", "--yes", func(p *practised) { p.instead = "n3" }, coded.ExitFailed, "n2", []string{"n3 became the primary meanwhile [HA-OTHER-PRIMARY]", "n3 is the primary, and not n1"}},
 		{"another one took over before it began", "--yes", func(p *practised) { p.early = "n3" }, coded.ExitFailed, "", []string{"n3 became the primary meanwhile [HA-OTHER-PRIMARY]"}},
 		{"the way back does not succeed at first", "--yes", func(p *practised) { p.misses = 1 }, 0, "n2 n1 n1", append([]string{"not yet: n2 is the primary of epoch 5"}, both...)},
-		{"a database without an account", "--yes --database x", nil, coded.ExitUsage, "", []string{"--database goes with --login"}},
+		{"a database without an account", "--yes --database x", nil, coded.ExitUsage, "", []string{"--database requires --login"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			quiet(t)

@@ -135,7 +135,7 @@ func TestEventsFollow(t *testing.T) {
 					}
 				}
 			}
-			for _, text := range []string{"ha: n2 answers from here on", "ha: no agent answers"} {
+			for _, text := range []string{"ha: now reading events from n2", "ha: no agent answers"} {
 				if strings.Count(talk.String(), text) == 0 {
 					t.Errorf("no %q in\n%s", text, talk.String())
 				}

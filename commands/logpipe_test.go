@@ -42,7 +42,7 @@ func TestLogPipe(t *testing.T) {
 
 // A process whose log's reader has died goes on, and what it starts can still be ended
 // by a broken pipe, as a shell's programs expect.
-func TestDeafReader(t *testing.T) {
+func TestLogSurvivesClosedPipe(t *testing.T) {
 	if os.Getenv("HA_TEST_DEAF") != "" {
 		defer catchSIGPIPE()()
 		log, flush := newLogger(os.Stderr, config.Log{Level: "info"})
@@ -63,7 +63,7 @@ func TestDeafReader(t *testing.T) {
 	}
 	r.Close()
 	defer w.Close()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDeafReader$") //nolint:gosec // this very program
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLogSurvivesClosedPipe$") //nolint:gosec // this very program
 	cmd.Env = append(os.Environ(), "HA_TEST_DEAF=1")
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, w

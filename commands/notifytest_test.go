@@ -42,9 +42,9 @@ func TestNotifyTest(t *testing.T) {
 		code    int
 		want    string
 	}{
-		{"exit 0", http.StatusOK, coded.ExitOK, "notify.command: sent, see whether it has arrived\nnotify.webhook: sent, see whether it has arrived\n"},
-		{"exit 0", http.StatusForbidden, coded.ExitFailed, "notify.command: sent, see whether it has arrived\nha: notify.webhook: " + srv.URL + ": 403 Forbidden\n"},
-		{"exit 4", http.StatusForbidden, coded.ExitFailed, "ha: nobody was told:\n  - notify.command: exit status 4\n  - notify.webhook: " + srv.URL + ": 403 Forbidden\n"},
+		{"exit 0", http.StatusOK, coded.ExitOK, "notify.command: sent, check that it arrived\nnotify.webhook: sent, check that it arrived\n"},
+		{"exit 0", http.StatusForbidden, coded.ExitFailed, "notify.command: sent, check that it arrived\nha: notify.webhook: " + srv.URL + ": 403 Forbidden\n"},
+		{"exit 4", http.StatusForbidden, coded.ExitFailed, "ha: no notification was sent:\n  - notify.command: exit status 4\n  - notify.webhook: " + srv.URL + ": 403 Forbidden\n"},
 	} {
 		path := file("ha.toml", fmt.Sprintf("name = \"n1\"\nwitness = true\n[notify]\ncommand = %q\nwebhook_file = \"url\"\nheaders_file = \"headers\"\n", c.command))
 		status, got = c.status, notify.Message{}

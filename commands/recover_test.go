@@ -62,7 +62,7 @@ func TestRecover(t *testing.T) {
 		{"refused", refused, "", []string{"--lost", "n1", "--lost", "n2", "--yes"}, coded.ExitRefused, []string{"n1 coordinates [HA-QUORUM]", "see `ha status`"}, false},
 		{"refused, for programs", refused, "", []string{"--dry-run", "-o", "json"}, coded.ExitRefused, []string{`"code": "HA-QUORUM"`}, false},
 		{"done", plan, api.HealthDegraded, []string{"--lost", "n1", "--lost", "n2", "--yes"}, 0, []string{"MAY BE LOST", "recovered: n3 is the primary of epoch 6"}, true},
-		{"without a primary", lossy, api.HealthNoPrimary, []string{"--lost", "n1", "--lost", "n2", "--yes"}, coded.ExitNoPrimary, []string{"nobody takes writes", "ha failover --allow-data-loss"}, true},
+		{"without a primary", lossy, api.HealthNoPrimary, []string{"--lost", "n1", "--lost", "n2", "--yes"}, coded.ExitNoPrimary, []string{"there is no primary", "ha failover --allow-data-loss"}, true},
 		{"no primary in time", plan, api.HealthNoPrimary, []string{"--lost", "n1", "--lost", "n2", "--yes", "--timeout", "300ms"}, coded.ExitTimeout, []string{"no primary after 300ms"}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

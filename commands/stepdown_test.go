@@ -13,7 +13,7 @@ import (
 )
 
 // Somebody has mistyped a key since the agent was started: a shutdown hands the role over all the same.
-func TestStepDownWithAFaultyFile(t *testing.T) {
+func TestStepDownWithInvalidConfig(t *testing.T) {
 	dir, err := os.MkdirTemp("", "ha") // a socket's path is short
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ import (
 const evil = "a\x1b]0;owned\x07b\x1b[2Jc\u009b31md\u202ee\rf\x7f"
 
 // Nothing that came from elsewhere reaches a terminal as anything but text.
-func TestTextsAreShownAsText(t *testing.T) {
+func TestControlSequencesAreEscaped(t *testing.T) {
 	quiet(t)
 	st := api.Status{Health: api.HealthOK, Primary: evil, Doing: evil, Cluster: evil, Source: evil,
 		AckSet: []string{evil}, Nodes: []api.NodeStatus{{Name: evil, Doing: evil, Version: evil}},
@@ -61,7 +61,7 @@ func TestTextsAreShownAsText(t *testing.T) {
 }
 
 // A screen is given texts in any pieces.
-func TestScreenInPieces(t *testing.T) {
+func TestScreenHandlesSplitCharacters(t *testing.T) {
 	const text = "Zürich → 東京\tok\r\n\x1b[1m\xff\u0085."
 	const want = "Zürich → 東京\tok\n" + `\x1b[1m\xff\u0085.`
 	for size := 1; size < len(text); size++ {
