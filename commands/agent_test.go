@@ -14,8 +14,7 @@ import (
 	"ha/coded"
 )
 
-// An agent that is asked to stop ends with 0; one that finds its port taken
-// with 1.
+// An agent exits with 0 when asked to stop, and with 1 if its port is in use.
 func TestAgentStops(t *testing.T) {
 	dir := quiet(t)
 	argv := func(name string) []string {

@@ -11,7 +11,7 @@ import (
 	"ha/coded"
 )
 
-// leaves lists every command that does something, with its path.
+// leaves lists every command that has an action, with its path.
 func leaves(commands []*cli.Command, path ...string) map[string]*cli.Command {
 	out := map[string]*cli.Command{}
 	for _, c := range commands {
@@ -61,7 +61,7 @@ func TestFlagsInAnyPosition(t *testing.T) {
 	}
 }
 
-// checkSeen runs argv with the command's action replaced by one that looks.
+// checkSeen runs argv with the command's action replaced by one that inspects the flags.
 func checkSeen(t *testing.T, argv []string, path, flag string) {
 	t.Helper()
 	app := newApp(io.Discard, io.Discard)

@@ -14,7 +14,7 @@ import (
 	"ha/api"
 )
 
-// asked gives the words that a shell gets for a line whose last word is being typed.
+// asked returns the completion candidates for the last word of a line.
 func asked(t *testing.T, typed ...string) []string {
 	t.Helper()
 	var out, talk bytes.Buffer
@@ -65,7 +65,7 @@ func TestCompletionWords(t *testing.T) {
 	}
 }
 
-// The names of nodes are those of the cluster that the line is about, or nothing.
+// Node names come from the cluster that the command line refers to.
 func TestCompletionAsksTheCluster(t *testing.T) {
 	quiet(t)
 	addr := serve(t, "", func(w http.ResponseWriter, r *http.Request) {
@@ -99,7 +99,7 @@ func init() {
 	}
 }
 
-// What bash is given is what its readline gives the function, words split at = and all.
+// The bash function gets its words as readline passes them, split at =.
 func TestCompletionInBash(t *testing.T) {
 	bash, err := exec.LookPath("bash")
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"ha/config"
 )
 
-// xenonFile writes a xenon.json whose my.cnf is on this host, and says where.
+// xenonFile writes a xenon.json whose my.cnf is on this host, and returns its path.
 func xenonFile(t *testing.T, dir, start string) string {
 	t.Helper()
 	path := filepath.Join(dir, "xenon.json")
@@ -58,7 +58,7 @@ func TestImportWritesFiles(t *testing.T) {
 	}
 }
 
-// The same file in other words would lose the configuration, which --force allows to replace.
+// With --force, two paths to the same file would overwrite the configuration.
 func TestImportOneFileTwice(t *testing.T) {
 	dir := quiet(t)
 	to := filepath.Join(dir, "ha.toml")

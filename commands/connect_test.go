@@ -73,7 +73,7 @@ func TestClientArgs(t *testing.T) {
 	}
 }
 
-// The socket is taken where the agent's own configuration leads to it and somebody listens.
+// The socket is used if the agent's configuration names it and a server listens on it.
 func TestSocketOf(t *testing.T) {
 	dir := quiet(t)
 	socket := filepath.Join(dir, "m.sock")

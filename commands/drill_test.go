@@ -12,7 +12,7 @@ import (
 	"ha/coded"
 )
 
-// practised serves a cluster whose role moves as it is asked to.
+// practised serves a fake cluster that performs requested switchovers.
 type practised struct {
 	*testing.T
 	mu      sync.Mutex

@@ -86,7 +86,7 @@ func (u *until) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// The agent that was named goes away, then all do for a moment: each event is printed once.
+// Each event is printed once, although the first agent goes away and then all do briefly.
 func TestEventsFollow(t *testing.T) {
 	for _, format := range []string{"table", "json"} {
 		t.Run(format, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"ha/status/explain"
 )
 
-// Golden pictures of stories: ../testdata/explain/NAME.json told as NAME.txt.
+// Golden files: ../testdata/explain/NAME.json is rendered as NAME.txt.
 func TestRenderStory(t *testing.T) {
 	zone := time.Local
 	time.Local = time.UTC
@@ -44,7 +44,7 @@ func TestRenderStory(t *testing.T) {
 	}
 }
 
-// The coordinator's own copy of the state is asked for, whichever agent was named.
+// The state is read from the coordinator, whichever agent was named.
 func TestExplainAsksTheCoordinator(t *testing.T) {
 	quiet(t)
 	self := func(events string) http.HandlerFunc {

@@ -22,7 +22,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
-// quiet gives the test its own places and no environment that changes answers.
+// quiet isolates the test from the host's directories and environment.
 func quiet(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -97,7 +97,7 @@ func compare(t *testing.T, file, want, got string) {
 	t.Errorf("%s differs (go test . -rewrite renews it); got:\n%s", file, got)
 }
 
-// Golden pictures of statuses: ../testdata/status/NAME.json drawn as NAME.txt.
+// Golden files: ../testdata/status/NAME.json is rendered as NAME.txt.
 func TestRenderStatus(t *testing.T) {
 	files, err := filepath.Glob("../testdata/status/*.json")
 	if err != nil || len(files) == 0 {
@@ -125,7 +125,7 @@ func TestRenderStatus(t *testing.T) {
 	}
 }
 
-// statusCode is the exit code that the health in the file stands for.
+// statusCode returns the exit code for the health in the file.
 func statusCode(t *testing.T, file string) int {
 	t.Helper()
 	text, err := os.ReadFile(file)

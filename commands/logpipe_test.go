@@ -13,8 +13,8 @@ import (
 	"ha/config"
 )
 
-// A log that nobody reads holds up nobody; what was dropped is told once somebody
-// reads again, and the end waits for the rest.
+// An unread log blocks no writer. Dropped lines are reported once reading resumes, and
+// Close waits for the buffered lines.
 func TestLogPipe(t *testing.T) {
 	r, w := io.Pipe()
 	log, flush := newLogger(w, config.Log{Level: "info"})
@@ -40,8 +40,8 @@ func TestLogPipe(t *testing.T) {
 	log.Info("too late") // and nobody is hurt
 }
 
-// A process whose log's reader has died goes on, and what it starts can still be ended
-// by a broken pipe, as a shell's programs expect.
+// The process survives the death of its log reader, but its children still die of SIGPIPE,
+// as shell programs expect.
 func TestLogSurvivesClosedPipe(t *testing.T) {
 	if os.Getenv("HA_TEST_DEAF") != "" {
 		defer catchSIGPIPE()()

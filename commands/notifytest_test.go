@@ -15,7 +15,7 @@ import (
 	"ha/coded"
 )
 
-// The test message goes all ways, and what fails is said without the webhook's secret.
+// The test message goes to every channel, and errors do not reveal the webhook's secret.
 func TestNotifyTest(t *testing.T) {
 	dir := quiet(t)
 	status := http.StatusOK

@@ -13,7 +13,7 @@ import (
 	"ha/coded"
 )
 
-// operated serves a cluster in which outcomes are what out says.
+// operated serves a fake cluster whose outcomes come from out.
 func operated(t *testing.T, asked *atomic.Int32, out func() api.Outcome) string {
 	t.Helper()
 	return serve(t, "", func(w http.ResponseWriter, r *http.Request) {
@@ -71,7 +71,7 @@ func TestOperate(t *testing.T) {
 	}
 }
 
-// Who presses Ctrl-C is told that the operation goes on.
+// After Ctrl-C, the command reports that the operation continues.
 func TestOperateInterrupted(t *testing.T) {
 	quiet(t)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// docs/COMMANDS.md is what the commands say of themselves. -rewrite renews it.
+// docs/COMMANDS.md is generated from the commands' help. -rewrite regenerates it.
 func TestCommandsPage(t *testing.T) {
 	quiet(t)
 	const file = "../docs/COMMANDS.md"
@@ -44,12 +44,12 @@ func commandsPage(app *cli.App) string {
 }
 
 // commonHelp is what all commands share.
-const commonHelp = `Any agent can be asked. Commands find the coordinator by themselves, and what they began goes on if
-it dies; ` + "`ha events`" + ` tells how it ended. Repeating a command that is already done is no error.
+const commonHelp = `Commands can contact any agent and find the coordinator automatically. An operation continues if
+the coordinator dies; ` + "`ha events`" + ` shows the result. Repeating a command that is already done is not an error.
 
 | exit code | meaning |
 |---|---|
-| 0 | done, or already so |
+| 0 | done, or nothing to do |
 | 1 | failed |
 | 2 | wrong usage or configuration |
 | 3 | refused: it would put data at risk |

@@ -13,7 +13,7 @@ import (
 	"ha/coded"
 )
 
-// rebuilding serves a cluster in which a rebuild is as st says.
+// rebuilding serves a fake cluster whose rebuild status comes from st.
 func rebuilding(t *testing.T, asked *atomic.Int32, st func() api.RebuildStatus) string {
 	t.Helper()
 	return serve(t, "", func(w http.ResponseWriter, r *http.Request) {
@@ -92,7 +92,7 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
-// Who presses Ctrl-C is told how to come back.
+// After Ctrl-C, the command shows how to follow the rebuild again.
 func TestRebuildInterrupted(t *testing.T) {
 	quiet(t)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -18,7 +18,7 @@ import (
 	"ha/coded"
 )
 
-// localAgent answers at the local socket of a host, and gives that host's configuration.
+// localAgent serves a fake agent on the local socket and returns the host's configuration.
 func localAgent(t *testing.T, h http.Handler) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "ha") // a socket's path is short
@@ -41,7 +41,7 @@ func localAgent(t *testing.T, h http.Handler) string {
 	return filepath.Join(dir, "ha.toml")
 }
 
-// What the agent answers decides what is said and the exit code; the lost hosts are passed on as they were named.
+// The agent's reply determines the output and exit code. The lost hosts are passed on unchanged.
 func TestRecover(t *testing.T) {
 	lost := []api.LostHost{{ID: "a1", Name: "n1", Address: "192.0.2.1:8801", MySQL: "192.0.2.1:3306"}, {ID: "a2", Name: "n2", Address: "192.0.2.2:8801"}}
 	plan := api.Recovery{Node: "n3", Survivors: []string{"n3"}, Lost: lost, Closes: true, Plan: []string{"n3 goes on alone"}, Loss: []string{"what nobody else has"}}
@@ -115,7 +115,7 @@ func TestRecoveredText(t *testing.T) {
 	}
 }
 
-// A person types the name of each lost host. Anything else, or the end of the input, begins nothing.
+// The operator must type each lost host's name. Any other input, or EOF, starts nothing.
 func TestConfirmLost(t *testing.T) {
 	r := api.Recovery{Lost: []api.LostHost{{ID: "a1", Name: "n1"}, {ID: "a2", Name: "n2"}}}
 	for typed, want := range map[string][]string{"n1\nn2\n": {"a1", "a2"}, " n1 \nn2": {"a1", "a2"}, "n1\nyes\n": nil, "n1\n": nil, "": nil, "n2\nn1\n": nil} {

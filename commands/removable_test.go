@@ -12,7 +12,7 @@ import (
 	"ha/coded"
 )
 
-// A package stays on the host whose agent keeps the primary's role, and on no other.
+// Package removal is refused only on the primary's host.
 func TestRemovable(t *testing.T) {
 	dir := quiet(t)
 	for _, tt := range []struct {

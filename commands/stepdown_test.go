@@ -12,7 +12,7 @@ import (
 	"ha/api"
 )
 
-// Somebody has mistyped a key since the agent was started: a shutdown hands the role over all the same.
+// A typo added to the configuration after the agent started must not prevent the switchover.
 func TestStepDownWithInvalidConfig(t *testing.T) {
 	dir, err := os.MkdirTemp("", "ha") // a socket's path is short
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 // window's title, a cleared screen, an eight-bit introducer, a text that runs backwards.
 const evil = "a\x1b]0;owned\x07b\x1b[2Jc\u009b31md\u202ee\rf\x7f"
 
-// Nothing that came from elsewhere reaches a terminal as anything but text.
+// Control sequences in external text never reach the terminal.
 func TestControlSequencesAreEscaped(t *testing.T) {
 	quiet(t)
 	st := api.Status{Health: api.HealthOK, Primary: evil, Doing: evil, Cluster: evil, Source: evil,
@@ -60,7 +60,7 @@ func TestControlSequencesAreEscaped(t *testing.T) {
 	}
 }
 
-// A screen is given texts in any pieces.
+// A write to a screen may end in the middle of a character.
 func TestScreenHandlesSplitCharacters(t *testing.T) {
 	const text = "Zürich → 東京\tok\r\n\x1b[1m\xff\u0085."
 	const want = "Zürich → 東京\tok\n" + `\x1b[1m\xff\u0085.`
@@ -80,8 +80,7 @@ func TestScreenHandlesSplitCharacters(t *testing.T) {
 	}
 }
 
-// Who reads JSON, each second, gets nothing else: an agent that does not answer is told
-// of on stderr.
+// With --watch and JSON output, errors go to stderr and stdout holds only JSON.
 func TestWatchedJSONIsJSONOnly(t *testing.T) {
 	quiet(t)
 	asked := 0
