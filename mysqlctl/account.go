@@ -2,14 +2,18 @@ package mysqlctl
 
 import (
 	"context"
+	"crypto/sha1" //nolint:gosec // what servers before 8.0 store
 	"crypto/tls"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"log"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
+	"github.com/pingcap/tidb/pkg/parser/auth"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
 
@@ -36,17 +40,6 @@ func (s *accountManager) EnsureReplicationAccount(ctx context.Context, user, pas
 		if err != nil || have == len(privileges) {
 			return err
 		}
-	}
-	return s.grant(ctx, user, grants)
-}
-
-// EnsureAccount makes an ordinary account 'user'@'%', like that of the sandbox's
-// application. The grants ("ALL ON app.*") are given when it is made, not checked
-// later; the agent's own account has to have them (Account.Extra).
-func (s *accountManager) EnsureAccount(ctx context.Context, user, password string, grants ...string) error {
-	made, err := s.ensureUser(ctx, user, password, false)
-	if err != nil || !made {
-		return err
 	}
 	return s.grant(ctx, user, grants)
 }
@@ -101,13 +94,13 @@ func (s *accountManager) login(ctx context.Context, user, password string) (bool
 	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "unix", s.cfg.Socket, user, password
 	cfg.TLS = &tls.Config{InsecureSkipVerify: true}
 	cfg.AllowFallbackToPlaintext = true
-	cfg.Timeout = connectTimeout
+	cfg.Timeout = conn.ConnectTimeout
 	cfg.Logger = log.New(io.Discard, "", 0)
-	conn, err := mysql.NewConnector(cfg)
+	connector, err := mysql.NewConnector(cfg)
 	if err != nil {
 		return false, err
 	}
-	c, err := conn.Connect(ctx)
+	c, err := connector.Connect(ctx)
 	switch {
 	case err == nil:
 		return true, c.Close()
@@ -116,7 +109,7 @@ func (s *accountManager) login(ctx context.Context, user, password string) (bool
 	case flavor.Is(err, flavor.AccessDenied, flavor.PasswordExpired):
 		return false, nil
 	}
-	return false, fmt.Errorf("try the password of %s: %w", user, orDeadline(ctx, err))
+	return false, fmt.Errorf("try the password of %s: %w", user, conn.OrDeadline(ctx, err))
 }
 
 // LockAccount locks or unlocks 'user'@'%', outside the binary log. A locked account
@@ -146,4 +139,14 @@ func (s *accountManager) LockAccount(ctx context.Context, user string, locked bo
 		return fmt.Errorf("account %s %s: %w", user, word, readOnly(err))
 	}
 	return nil
+}
+
+// hashedLogin returns an account with its password in the form that the server stores.
+func hashedLogin(fl flavor.Flavor, user, password string) flavor.Login {
+	if plugin := fl.AuthPlugin(); plugin != flavor.NativePassword {
+		return flavor.Login{User: user, Hash: auth.NewHashPassword(password, plugin)}
+	}
+	first := sha1.Sum([]byte(password)) //nolint:gosec // required by mysql_native_password
+	second := sha1.Sum(first[:])        //nolint:gosec // required by mysql_native_password
+	return flavor.Login{User: user, Hash: "*" + strings.ToUpper(hex.EncodeToString(second[:]))}
 }

@@ -7,9 +7,6 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// ReplicationUserPrefix begins the name of each member's replication account.
-const ReplicationUserPrefix = flavor.ReplicationUserPrefix
-
 // LockedAccounts returns the replication accounts that are locked here. A lock is
 // made outside the binary log, on the primary of its day, and stays on that server
 // when it is a replica. Sorted, never nil without an error.
@@ -46,4 +43,16 @@ func (s *accountManager) UnlockEverywhere(ctx context.Context, user string) erro
 		return fmt.Errorf("unlock account %s everywhere: %w", user, readOnly(err))
 	}
 	return nil
+}
+
+// LockedOut is a group of accounts whose authentication plugin is not active.
+type LockedOut = flavor.LockedOut
+
+// LockedOutAccounts returns them by plugin. Accounts that are locked on purpose do not count.
+func (s *accountManager) LockedOutAccounts(ctx context.Context) ([]LockedOut, error) {
+	fl, err := s.conn.flavor()
+	if err != nil {
+		return nil, err
+	}
+	return fl.LockedOutAccounts(ctx, s.conn.read)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -23,10 +24,10 @@ func logged(t *testing.T, p *mysqltest.Node, name string, have, upTo gtid.Set) m
 	t.Helper()
 	ctx, cancel := context.WithCancel(mysqltest.Ctx(t, time.Minute))
 	defer cancel()
-	var l *mysqlctl.LogFile
+	var l *binlog.LogFile
 	held := make(map[int64]gtid.Set)
 	var format []byte
-	err := p.Dump(ctx, have, func(s mysqlctl.Sent) (err error) {
+	err := p.Dump(ctx, have, func(s binlog.Sent) (err error) {
 		switch {
 		case s.Format:
 			format = bytes.Clone(s.Raw)
@@ -34,7 +35,7 @@ func logged(t *testing.T, p *mysqltest.Node, name string, have, upTo gtid.Set) m
 		case s.Idle:
 			return nil
 		case s.Begins != nil && l == nil:
-			if l, err = mysqlctl.CreateLog(name, format, have); err != nil {
+			if l, err = binlog.CreateLog(name, format, have); err != nil {
 				return err
 			}
 			held[l.Size()] = have
@@ -96,9 +97,9 @@ func TestLogFileTorn(t *testing.T) {
 			for cut < min(len(text), len(torn)) && torn[cut] == text[cut] {
 				cut++
 			}
-			l, behind, err := mysqlctl.OpenLog(name)
+			l, behind, err := binlog.OpenLog(name)
 			if int64(cut) < sizes[0] {
-				mustBe(t, err, mysqlctl.ErrUnreadable)
+				mustBe(t, err, binlog.ErrUnreadable)
 				continue
 			}
 			must(t, err)
@@ -128,17 +129,17 @@ func TestLogPacked(t *testing.T) {
 	all := p.MustStatus().Executed
 	name := filepath.Join(t.TempDir(), "binlog.000001")
 	logged(t, p, name, gtid.Set{}, all)
-	must(t, mysqlctl.PackLog(name))
+	must(t, binlog.PackLog(name))
 	want, err := os.Stat(name)
 	must(t, err)
-	packed := name + mysqlctl.PackedSuffix
-	if size, err := mysqlctl.LogSize(packed); size != want.Size() || err != nil {
+	packed := name + binlog.PackedSuffix
+	if size, err := binlog.LogSize(packed); size != want.Size() || err != nil {
 		t.Errorf("%d bytes, not %d; %v", size, want.Size(), err)
 	}
 	read := func() (mysqlctl.Replayed, error) {
 		c := mysqltest.Config(t, t.TempDir())
 		must(t, os.MkdirAll(c.DataDir, 0o750))
-		r, err := mysqlctl.New(c, nil).PrepareReplay(t.Context(), gtid.Set{}, []string{packed}, mysqlctl.Until{})
+		r, err := mysqlctl.New(c, nil).PrepareReplay(t.Context(), gtid.Set{}, []string{packed}, binlog.Until{})
 		if left, _ := filepath.Glob(filepath.Join(c.DataDir, "*.unpacked")); len(left) > 0 {
 			t.Errorf("left: %v", left)
 		}
@@ -152,7 +153,7 @@ func TestLogPacked(t *testing.T) {
 	text[len(text)/2] ^= 1
 	must(t, os.WriteFile(packed, text, 0o600))
 	_, err = read()
-	mustBe(t, err, mysqlctl.ErrUnreadable)
+	mustBe(t, err, binlog.ErrUnreadable)
 }
 
 // A dump that ends within a transaction leaves nothing of it in the log, and what does
@@ -164,16 +165,16 @@ func TestLogFileHalf(t *testing.T) {
 	must(t, p.Insert(t.Context(), "row"))
 	name := filepath.Join(t.TempDir(), "binlog.000001")
 	broken := errors.New("broken")
-	var l *mysqlctl.LogFile
+	var l *binlog.LogFile
 	var format []byte
-	err := p.Dump(mysqltest.Ctx(t, time.Minute), have, func(s mysqlctl.Sent) (err error) {
+	err := p.Dump(mysqltest.Ctx(t, time.Minute), have, func(s binlog.Sent) (err error) {
 		if s.Format {
 			format = bytes.Clone(s.Raw)
 		}
 		if s.Begins == nil {
 			return nil
 		}
-		if l, err = mysqlctl.CreateLog(name, format, have); err != nil {
+		if l, err = binlog.CreateLog(name, format, have); err != nil {
 			return err
 		}
 		if l.Append(s.Raw) == nil {
@@ -190,7 +191,7 @@ func TestLogFileHalf(t *testing.T) {
 	}
 	must(t, l.Sync())
 	must(t, l.Close())
-	l, cut, err := mysqlctl.OpenLog(name)
+	l, cut, err := binlog.OpenLog(name)
 	must(t, err)
 	set, err := l.Set()
 	must(t, err)

@@ -85,14 +85,3 @@ func markBinlog(path string) (BinlogMark, error) {
 	}
 	return mark, nil
 }
-
-// ProcessID identifies the running mysqld process, also across reboots; empty: none runs.
-// It includes the start time, because a container that is restarted gives out the same pids.
-func (s *serverProcess) ProcessID() string {
-	proc := s.current.Load()
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if proc == nil || !proc.alive() || err != nil {
-		return ""
-	}
-	return fmt.Sprintf("%d %s %.36s", proc.pid, proc.start, boot)
-}

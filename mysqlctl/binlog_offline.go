@@ -8,11 +8,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 )
 
@@ -57,7 +58,7 @@ func (s *binaryLogs) saveBase(ctx context.Context) error {
 	if old, err := os.ReadFile(name); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
-	if err := writeDurably(name, text); err != nil {
+	if err := datadir.WriteDurably(name, text); err != nil {
 		// A full disk must not keep a server from starting. Without the file the
 		// position cannot be read offline, which OfflinePosition says.
 		s.log.Warn("executed set not saved", "err", err)
@@ -70,49 +71,22 @@ func (s *dataFiles) readBase() (gtid.Set, error) {
 	var b base
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, baseFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return gtid.Set{}, fmt.Errorf("%w: ha has not started this server yet", ErrUnreadable)
+		return gtid.Set{}, fmt.Errorf("%w: ha has not started this server yet", binlog.ErrUnreadable)
 	}
 	if err != nil {
 		return gtid.Set{}, err
 	}
 	if err := json.Unmarshal(text, &b); err != nil {
-		return gtid.Set{}, fmt.Errorf("%w: %s: %w", ErrUnreadable, baseFile, err)
+		return gtid.Set{}, fmt.Errorf("%w: %s: %w", binlog.ErrUnreadable, baseFile, err)
 	}
 	mark, err := s.dataMark()
 	if err != nil {
 		return gtid.Set{}, err
 	}
 	if mark != b.Data {
-		return gtid.Set{}, fmt.Errorf("%w: the data were replaced since ha last started this server", ErrUnreadable)
+		return gtid.Set{}, fmt.Errorf("%w: the data were replaced since ha last started this server", binlog.ErrUnreadable)
 	}
 	return b.Executed, nil
-}
-
-func writeDurably(name string, text []byte) error {
-	f, err := os.OpenFile(name+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		_ = os.Remove(name + ".new")
-		return err
-	}
-	if err := os.Rename(name+".new", name); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(name))
-}
-
-func syncDir(name string) error {
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // OfflinePosition reads from the disk what the server would have executed if it were
@@ -133,26 +107,11 @@ func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("offline position: %w", err)
 	}
-	found, err := lastSet(files)
+	found, err := binlog.LastSet(files)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("offline position: %w", err)
 	}
 	return set.Union(found), nil
-}
-
-// lastSet reads the last of some logs. A file that was only just begun has no
-// Previous_gtids yet: then the one before it is the last.
-func lastSet(files []string) (gtid.Set, error) {
-	for _, name := range slices.Backward(files) {
-		found, begun, err := reads.read(name)
-		if err != nil {
-			return gtid.Set{}, fmt.Errorf("%s: %w", filepath.Base(name), err)
-		}
-		if begun {
-			return found, nil
-		}
-	}
-	return gtid.Set{}, fmt.Errorf("%w: no binary log", ErrUnreadable)
 }
 
 // OfflineReceived reads from the disk what the server had received in whole, be it
@@ -172,7 +131,7 @@ func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 	if err != nil || len(files) == 0 {
 		return gtid.Set{}, err
 	}
-	set, err := lastSet(files)
+	set, err := binlog.LastSet(files)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("offline received: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -163,7 +164,7 @@ func TestOfflinePositionRefusesWhatItCannotKnow(t *testing.T) {
 		bad := append([]byte(nil), good...)
 		change(bad)
 		must(t, os.WriteFile(name, bad, 0o600))
-		if set, err := n.OfflinePosition(); !errors.Is(err, mysqlctl.ErrUnreadable) {
+		if set, err := n.OfflinePosition(); !errors.Is(err, binlog.ErrUnreadable) {
 			t.Errorf("%s: %s, %v", what, set, err)
 		}
 	}
@@ -176,11 +177,11 @@ func TestOfflinePositionRefusesWhatItCannotKnow(t *testing.T) {
 	must(t, err)
 	must(t, os.WriteFile(data, text, 0o600))
 	_, err = n.OfflinePosition()
-	mustBe(t, err, mysqlctl.ErrUnreadable)
+	mustBe(t, err, binlog.ErrUnreadable)
 
 	fresh := mysqltest.New(t)
 	_, err = fresh.OfflinePosition()
-	mustBe(t, err, mysqlctl.ErrUnreadable)
+	mustBe(t, err, binlog.ErrUnreadable)
 }
 
 // A cut by hand, as the rejoin does it: the log, and a new uuid.

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
 )
 
@@ -186,7 +187,7 @@ func (s *dataFiles) claim(p logPlace, id string) error {
 	if now.ID != id || now.Dir != s.cfg.DataDir {
 		text, err := json.Marshal(owner{id, s.cfg.DataDir})
 		if err == nil {
-			err = writeDurably(ownerFile(index), text)
+			err = datadir.WriteDurably(ownerFile(index), text)
 		}
 		if err != nil {
 			return err
@@ -199,7 +200,7 @@ func (s *dataFiles) claim(p logPlace, id string) error {
 	if exists(index) {
 		return fmt.Errorf("%w: there are two indexes of it, %s and %s; move one away", ErrLogPlace, index, aside)
 	}
-	return errors.Join(os.Rename(aside, index), syncDir(filepath.Dir(index)))
+	return errors.Join(os.Rename(aside, index), datadir.SyncDir(filepath.Dir(index)))
 }
 
 // putAside gives an index a name of its own. mysqld would take what it has beside it, after
@@ -225,13 +226,13 @@ func (s *dataFiles) putAside(index, id string) error {
 		if exists(to) {
 			return nil
 		}
-		return errors.Join(writeDurably(to, nil), s.cfg.chown(to)) // there are no files yet; without it they would be missed
+		return errors.Join(datadir.WriteDurably(to, nil), s.cfg.chown(to)) // there are no files yet; without it they would be missed
 	}
 	if exists(to) {
 		return fmt.Errorf("%w: %s is there already; move it away", ErrLogPlace, to)
 	}
 	s.log.Info("a log of other data is put aside", "index", index, "now", to)
-	return errors.Join(os.Rename(index, to), syncDir(filepath.Dir(index)))
+	return errors.Join(os.Rename(index, to), datadir.SyncDir(filepath.Dir(index)))
 }
 
 var logNumber = regexp.MustCompile(`^\.[0-9]{6,}$`)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -79,7 +80,7 @@ func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, e
 	}
 	set, found, err := fl.PreviousGTIDs(ctx, s.conn.read, name)
 	if err == nil && !found {
-		err = fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
+		err = fmt.Errorf("%w: it has no Previous_gtids", binlog.ErrUnreadable)
 	}
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("binary log %s: %w", name, err)

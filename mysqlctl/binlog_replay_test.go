@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -55,13 +56,13 @@ func TestReplay(t *testing.T) {
 	moment, err := time.ParseInLocation("2006-01-02 15:04:05.999999", at, time.Local)
 	must(t, err)
 
-	_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs[len(logs)-1:], mysqlctl.Until{})
-	mustBe(t, err, mysqlctl.ErrLogGap)
-	for _, until := range []mysqlctl.Until{{GTID: have.Intersect(gtid.MustParse(have.UUIDs()[0] + ":1"))}, {Time: time.Unix(1, 0)}} {
+	_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs[len(logs)-1:], binlog.Until{})
+	mustBe(t, err, binlog.ErrLogGap)
+	for _, until := range []binlog.Until{{GTID: have.Intersect(gtid.MustParse(have.UUIDs()[0] + ":1"))}, {Time: time.Unix(1, 0)}} {
 		_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs, until)
-		mustBe(t, err, mysqlctl.ErrPast)
+		mustBe(t, err, binlog.ErrPast)
 	}
-	nothing, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, before, logs, mysqlctl.Until{GTID: drop})
+	nothing, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, before, logs, binlog.Until{GTID: drop})
 	must(t, err)
 	if nothing.Files != 0 || !nothing.Reached || !nothing.Set.Equal(before) {
 		t.Errorf("where all is there: %+v", nothing)
@@ -72,13 +73,13 @@ func TestReplay(t *testing.T) {
 	text, err := os.ReadFile(logs[len(logs)-1])
 	must(t, err)
 	must(t, os.WriteFile(torn, text[:len(text)-1], 0o600))
-	part, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, append(slices.Clone(logs[:len(logs)-1]), torn), mysqlctl.Until{})
+	part, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, append(slices.Clone(logs[:len(logs)-1]), torn), binlog.Until{})
 	must(t, err)
 	if all := p.MustStatus().Executed; part.Torn != filepath.Base(torn) || part.Set.Equal(all) || !all.Contains(part.Set) {
 		t.Errorf("a log that is torn: %+v of %s", part, all)
 	}
 
-	for i, until := range []mysqlctl.Until{{GTID: drop}, {Time: moment}} {
+	for i, until := range []binlog.Until{{GTID: drop}, {Time: moment}} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			n := mysqltest.Wrap(t, copies[i])
 			r, err := n.PrepareReplay(ctx, have, logs, until)

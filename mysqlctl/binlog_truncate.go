@@ -1,10 +1,7 @@
 package mysqlctl
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -15,18 +12,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-mysql-org/go-mysql/replication"
-	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 )
 
 const (
 	cutPrefix = ".ha_cut." // of copies; mysqld takes no file of this name for a log
 	cutCopies = 2          // that are kept
-	// tornGTID is more than a GTID event has: what is longer and torn is no event.
-	tornGTID = 4096
 )
 
 // Truncation says what TruncateBinlog removed. Nothing if Removed is empty.
@@ -125,20 +120,20 @@ func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, er
 	// A file that was only just begun has no Previous_gtids yet: then the one before
 	// it tells what there is, and has been closed.
 	for i := len(files) - 1; i >= 0; i-- {
-		t, err := readTail(ctx, files[i], keep, inMemory)
+		t, err := binlog.ReadTail(ctx, files[i], keep, inMemory)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return Truncation{}, ctx.Err()
 		case err != nil:
 			return Truncation{}, noCut(fmt.Errorf("%s: %w", filepath.Base(files[i]), err))
-		case !t.begun:
+		case !t.Begun:
 			continue
-		case t.lacking.IsEmpty():
+		case t.Lacking.IsEmpty():
 			return Truncation{File: files[i]}, nil
-		case t.refused != nil:
-			return Truncation{}, fmt.Errorf("%w: %s: %w: %s", ErrNoTruncation, filepath.Base(files[i]), t.refused, t.lacking)
+		case t.Refused != nil:
+			return Truncation{}, fmt.Errorf("%w: %s: %w: %s", ErrNoTruncation, filepath.Base(files[i]), t.Refused, t.Lacking)
 		case i < len(files)-1:
-			return Truncation{}, fmt.Errorf("%w: %s, which is not the last, has %s", ErrNoTruncation, filepath.Base(files[i]), t.lacking)
+			return Truncation{}, fmt.Errorf("%w: %s, which is not the last, has %s", ErrNoTruncation, filepath.Base(files[i]), t.Lacking)
 		}
 		return s.cut(files[i], t)
 	}
@@ -147,8 +142,8 @@ func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, er
 
 // noCut: what cannot be read is not cut.
 func noCut(err error) error {
-	if !errors.Is(err, ErrUnreadable) {
-		err = fmt.Errorf("%w: %w", ErrUnreadable, err)
+	if !errors.Is(err, binlog.ErrUnreadable) {
+		err = fmt.Errorf("%w: %w", binlog.ErrUnreadable, err)
 	}
 	return fmt.Errorf("%w: %w", ErrNoTruncation, err)
 }
@@ -166,319 +161,46 @@ func (s *dataFiles) dataLocked() bool {
 	return err == nil && lock.Type != unix.F_UNLCK
 }
 
-// tail is the end of a binary log file that keep lacks.
-type tail struct {
-	begun        bool
-	lacking      gtid.Set
-	transactions int
-	torn         bool
-	head         int64    // the end of Previous_gtids
-	off, size    int64    // where it begins, and the size of the file
-	refused      error    // why it must not be cut off
-	databases    []string // that it creates
-}
-
-// readTail looks for what keep lacks in a file. The error is about a file that cannot
-// be read.
-func readTail(ctx context.Context, name string, keep gtid.Set, inMemory func(schema, table string) bool) (tail, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return tail{}, err
-	}
-	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return tail{}, err
-	}
-	return findTail(ctx, f, st.Size(), keep, inMemory)
-}
-
-func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, inMemory func(schema, table string) bool) (tail, error) {
-	r := &binlogReader{file: file, size: size, parser: replication.NewBinlogParser()}
-	r.parser.SetVerifyChecksum(true)
-	t := tail{size: size}
-	var lacking gtidCollector
-	r.each = func(trx transaction) error {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if keep.Has(uuidText(trx.sid), trx.tag, trx.number) {
-			if t.transactions > 0 && t.refused == nil {
-				t.refused = fmt.Errorf("%s:%d stands behind them", uuidText(trx.sid), trx.number)
-			}
-			return nil
-		}
-		why, err := r.lasts(trx, inMemory)
-		if err != nil {
-			return err
-		}
-		if why != "" && t.refused == nil {
-			t.refused = fmt.Errorf("%s:%d %s", uuidText(trx.sid), trx.number, why)
-		}
-		if t.transactions == 0 {
-			t.off = trx.off
-		}
-		t.transactions++
-		lacking.add(trx.sid, trx.tag, trx.number, trx.number)
-		return nil
-	}
-	if err := r.walk(); err != nil || !r.begun {
-		return tail{}, err
-	}
-	if r.torn > 0 && !r.tornAtEnd() {
-		return tail{}, fmt.Errorf("%w: what stands at %d is no transaction", ErrUnreadable, r.torn)
-	}
-	var err error
-	if t.lacking, err = lacking.set(); err != nil {
-		return tail{}, err
-	}
-	t.begun, t.head, t.torn, t.databases = true, r.head, r.torn > 0, r.databases
-	earlier := r.previous.Minus(keep)
-	t.lacking = t.lacking.Union(earlier)
-	switch {
-	case !r.inUse:
-		t.refused = errors.New("it was closed, or recovered by a start: all in it is committed")
-	case r.closed:
-		t.refused = errors.New("it ends in a rotation or a shutdown: all in it is committed")
-	case !earlier.IsEmpty():
-		t.refused = errors.New("earlier logs have some: they are committed")
-	case r.stray.size > 0:
-		t.refused = fmt.Errorf("a %s at %d is in no transaction", r.stray.kind, r.stray.off)
-	}
-	return t, nil
-}
-
-// tornAtEnd reports whether the part that is no whole transaction looks like the
-// beginning of one, and nothing is behind it.
-func (r *binlogReader) tornAtEnd() bool {
-	if r.size-r.torn < headerSize {
-		return true
-	}
-	e, err := r.header(r.torn)
-	if err != nil && !errors.Is(err, errTorn) {
-		return false
-	}
-	if e.size == 0 {
-		return true // zeros, says header
-	}
-	return (e.kind == replication.GTID_EVENT || e.kind == replication.GTID_TAGGED_LOG_EVENT) && e.size <= tornGTID
-}
-
-// lasts returns why mysqld does not roll back a transaction that is cut off; "" if it
-// does.
-func (r *binlogReader) lasts(trx transaction, inMemory func(schema, table string) bool) (string, error) {
-	last, err := r.verify(trx.off, trx.end)
-	if err != nil {
-		return "", err
-	}
-	switch last.kind {
-	case replication.XID_EVENT, replication.XA_PREPARE_LOG_EVENT:
-		return "", nil
-	case replication.QUERY_EVENT:
-		parsed, err := r.parse(last)
-		if err != nil {
-			return "", err
-		}
-		q, ok := parsed.(*replication.QueryEvent)
-		switch {
-		case !ok:
-			return "", fmt.Errorf("%w: %T at %d", ErrUnreadable, parsed, last.off)
-		case hasXID(q.StatusVars) && createsDatabase.Match(q.Query):
-			r.databases = append(r.databases, string(q.Schema))
-			return "", nil
-		case hasXID(q.StatusVars), strings.HasPrefix(string(q.Query), "XA COMMIT"), strings.HasPrefix(string(q.Query), "XA ROLLBACK"):
-			return "", nil
-		case changesNoRow(string(q.Query)):
-			return "", nil
-		}
-		if memory, err := r.changesMemory(trx, inMemory); memory || err != nil {
-			return "", err
-		}
-		return fmt.Sprintf("ends in %.10q without an XID: it is not rolled back", q.Query), nil
-	case replication.TRANSACTION_PAYLOAD_EVENT:
-		kind, err := r.lastPacked(last)
-		if err != nil {
-			return "", fmt.Errorf("%w: event at %d: %w", ErrUnreadable, last.off, err)
-		}
-		if kind != replication.XID_EVENT && kind != replication.XA_PREPARE_LOG_EVENT {
-			return fmt.Sprintf("ends in a packed %s", kind), nil
-		}
-		return "", nil
-	}
-	return fmt.Sprintf("ends in a %s", last.kind), nil
-}
-
-// hasXID reports whether the status variables of a Query event say that it was
-// logged with an XID, which is how mysqld marks atomic DDL. It does not know
-// variables of later versions: what stands behind one is not seen.
-func hasXID(vars []byte) bool {
-	const flags2, sqlMode, catalog, autoIncrement, charset, timeZone, catalogNZ, lcTime, charsetDB, tableMap, dataWritten, invoker, dbNames, micros = 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
-	const explicitTimestamp, ddlXID, defaultCollation, requireKey, tableEncryption = 16, 17, 18, 19, 20
-	size := map[byte]int{flags2: 4, sqlMode: 8, autoIncrement: 4, charset: 6, lcTime: 2, charsetDB: 2, tableMap: 8, dataWritten: 4, micros: 3,
-		explicitTimestamp: 1, defaultCollation: 2, requireKey: 1, tableEncryption: 1}
-	skip := func(n int) bool {
-		if n > len(vars) {
-			return false
-		}
-		vars = vars[n:]
-		return true
-	}
-	text := func(end int) bool { return len(vars) > 0 && skip(1+int(vars[0])+end) }
-	for len(vars) > 0 {
-		code := vars[0]
-		vars = vars[1:]
-		var ok bool
-		switch code {
-		case ddlXID:
-			return len(vars) >= 8
-		case catalog:
-			ok = text(1)
-		case timeZone, catalogNZ:
-			ok = text(0)
-		case invoker:
-			ok = text(0) // the user
-			ok = ok && text(0)
-		case dbNames:
-			if ok = len(vars) > 0; !ok {
-				break
-			}
-			n := int(vars[0])
-			ok = skip(1)
-			for ; ok && n < 254 && n > 0; n-- { // 254: too many to be named
-				ok = skip(bytes.IndexByte(vars, 0) + 1)
-			}
-		default:
-			n, known := size[code]
-			ok = known && skip(n)
-		}
-		if !ok {
-			return false
-		}
-	}
-	return false
-}
-
-// lastPacked returns the type of the last event in a compressed transaction. It
-// unpacks as it goes: the transaction may be of any size.
-func (r *binlogReader) lastPacked(e event) (kind replication.EventType, err error) {
-	end := e.end()
-	if r.checksums {
-		end -= checksumSize
-	}
-	body := io.NewSectionReader(r.file, e.off+headerSize, end-e.off-headerSize)
-	packed := bufio.NewReaderSize(body, windowSize)
-	compression := uint64(replication.NONE)
-	for {
-		field, err := packedInt(packed)
-		if err != nil {
-			return 0, err
-		}
-		if field == replication.OTW_PAYLOAD_HEADER_END_MARK {
-			break
-		}
-		if _, err := packedInt(packed); err != nil { // its length
-			return 0, err
-		}
-		value, err := packedInt(packed)
-		if err != nil {
-			return 0, err
-		}
-		if field == replication.OTW_PAYLOAD_COMPRESSION_TYPE_FIELD {
-			compression = value
-		}
-	}
-	events := packed
-	switch compression {
-	case replication.NONE:
-	case replication.ZSTD:
-		unpacked, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
-		if err != nil {
-			return 0, err
-		}
-		defer unpacked.Close()
-		events = bufio.NewReaderSize(unpacked, windowSize)
-	default:
-		return 0, fmt.Errorf("compression of type %d", compression)
-	}
-	for {
-		var h [headerSize]byte
-		if _, err := io.ReadFull(events, h[:]); errors.Is(err, io.EOF) {
-			return kind, nil
-		} else if err != nil {
-			return 0, err
-		}
-		kind = replication.EventType(h[4])
-		size := int64(binary.LittleEndian.Uint32(h[sizeOffset:]))
-		if size < headerSize {
-			return 0, fmt.Errorf("an event of %d bytes in it", size)
-		}
-		if _, err := io.CopyN(io.Discard, events, size-headerSize); err != nil {
-			return 0, err
-		}
-	}
-}
-
-// packedInt reads MySQL's length-encoded integer.
-func packedInt(r io.ByteReader) (uint64, error) {
-	first, err := r.ReadByte()
-	if err != nil || first < 251 {
-		return uint64(first), err
-	}
-	n := map[byte]int{252: 2, 253: 3, 254: 8}[first]
-	if n == 0 {
-		return 0, fmt.Errorf("length %d", first)
-	}
-	var value uint64
-	for i := range n {
-		b, err := r.ReadByte()
-		if err != nil {
-			return 0, err
-		}
-		value |= uint64(b) << (8 * i)
-	}
-	return value, nil
-}
-
 // cut does it. Each step is durable before the next begins.
-func (s *binaryLogs) cut(name string, t tail) (Truncation, error) {
+func (s *binaryLogs) cut(name string, t binlog.Tail) (Truncation, error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return Truncation{}, err
 	}
 	defer f.Close()
-	aside := filepath.Join(filepath.Dir(name), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(name), t.off))
+	aside := filepath.Join(filepath.Dir(name), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(name), t.Offset))
 	if err := s.copyAside(f, t, aside); err != nil {
 		return Truncation{}, fmt.Errorf("copy aside: %w", err)
 	}
 	if err := os.Remove(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Truncation{}, err
 	}
-	if err := syncDir(s.cfg.DataDir); err != nil {
+	if err := datadir.SyncDir(s.cfg.DataDir); err != nil {
 		return Truncation{}, err
 	}
-	if err := f.Truncate(t.off); err != nil {
+	if err := f.Truncate(t.Offset); err != nil {
 		return Truncation{}, err
 	}
 	if err := f.Sync(); err != nil {
 		return Truncation{}, err
 	}
 	s.unmadeMu.Lock()
-	s.unmade = t.databases
+	s.unmade = t.Databases
 	s.unmadeMu.Unlock()
-	cut := Truncation{Removed: t.lacking, Transactions: t.transactions, Torn: t.torn, File: name, Bytes: t.size - t.off, Copy: aside}
+	cut := Truncation{Removed: t.Lacking, Transactions: t.Transactions, Torn: t.Torn, File: name, Bytes: t.Size - t.Offset, Copy: aside}
 	s.log.Warn("binary log cut", "removed", cut.Removed, "transactions", cut.Transactions, "file", name, "copy", aside)
 	pruneCopies(aside)
 	return cut, nil
 }
 
 // copyAside writes the head of a binary log and its tail to a file of its own.
-func (s *binaryLogs) copyAside(f *os.File, t tail, aside string) error {
+func (s *binaryLogs) copyAside(f *os.File, t binlog.Tail, aside string) error {
 	part := aside + ".new"
 	to, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(to, io.MultiReader(io.NewSectionReader(f, 0, t.head), io.NewSectionReader(f, t.off, t.size-t.off)))
+	_, err = io.Copy(to, io.MultiReader(io.NewSectionReader(f, 0, t.Head), io.NewSectionReader(f, t.Offset, t.Size-t.Offset)))
 	if err == nil {
 		err = to.Sync()
 	}
@@ -492,7 +214,7 @@ func (s *binaryLogs) copyAside(f *os.File, t tail, aside string) error {
 		_ = os.Remove(part)
 		return err
 	}
-	return syncDir(filepath.Dir(aside))
+	return datadir.SyncDir(filepath.Dir(aside))
 }
 
 // pruneCopies removes all copies but the newest, of which last is one.
@@ -511,5 +233,42 @@ func pruneCopies(last string) {
 	slices.SortFunc(names, func(a, b string) int { return age[b].Compare(age[a]) })
 	for _, name := range names[min(cutCopies-1, len(names)):] {
 		_ = os.Remove(name)
+	}
+}
+
+// schemaDir is the directory of a schema; "" for a name with letters that are not in ASCII.
+func schemaDir(name string) string {
+	var b strings.Builder
+	for _, c := range name {
+		switch {
+		case c > 0x7f:
+			return ""
+		case c == '_' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z':
+			b.WriteRune(c)
+		default:
+			fmt.Fprintf(&b, "@%04x", c)
+		}
+	}
+	return b.String()
+}
+
+// removeUnmade removes what a CREATE DATABASE leaves behind that was cut off the binary
+// log: before MySQL 9 its directory stays, and the next CREATE DATABASE of that name fails,
+// which would stop the applier. Only an empty directory goes, and only if there is no such
+// schema.
+func (s *binaryLogs) removeUnmade(ctx context.Context) {
+	s.unmadeMu.Lock()
+	names := s.unmade
+	s.unmade = nil
+	s.unmadeMu.Unlock()
+	for _, name := range names {
+		var there int
+		err := s.conn.readOne(ctx, []any{&there}, "SELECT COUNT(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?", name)
+		if dir := schemaDir(name); err == nil && there == 0 && dir != "" {
+			err = os.Remove(filepath.Join(s.cfg.DataDir, dir))
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.log.Warn("a database that was never made may have left its directory behind", "database", name, "err", err)
+		}
 	}
 }

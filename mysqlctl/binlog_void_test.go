@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -18,7 +19,7 @@ func TestVoid(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, n := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
-	db, err := mysqlctl.OpenDB("root@unix(" + n.Config.Socket + ")/?multiStatements=true")
+	db, err := conn.OpenDB("root@unix(" + n.Config.Socket + ")/?multiStatements=true")
 	must(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	made := func(statement string) gtid.Set {

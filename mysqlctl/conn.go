@@ -3,249 +3,19 @@ package mysqlctl
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
-	"io"
-	"log"
-	"maps"
-	"slices"
-	"sync"
+	"os"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
-
+	"ha/internal/wait"
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/process"
 )
-
-const (
-	maxSessions    = 12                    // of ours in one mysqld, beside the emergency one
-	readySessions  = 4                     // opened at the start, beside those of barriers: a waiting CREATE USER blocks every new login
-	connectTimeout = 2 * time.Second       // for one connection
-	borrowWait     = 50 * time.Millisecond // for a session in use, when no new one can be had
-)
-
-// session is one connection with its id in the server, which is what KILL needs.
-// database/sql's own pool hides which connection a statement runs on.
-type session struct {
-	conn *sql.Conn
-	id   uint64
-	pool *pool
-}
-
-func (c *session) close() {
-	if c == nil {
-		return
-	}
-	_ = c.conn.Close()
-	c.pool.mu.Lock()
-	delete(c.pool.ids, c.id)
-	c.pool.mu.Unlock()
-}
-
-// alive looks at the socket, without a round trip.
-func (c *session) alive(ctx context.Context) bool {
-	return c.conn.Raw(func(dc any) error {
-		if r, ok := dc.(driver.SessionResetter); ok {
-			return r.ResetSession(ctx)
-		}
-		return nil
-	}) == nil
-}
-
-// pool keeps sessions to one mysqld open.
-type pool struct {
-	proc    *process // the mysqld that the ids are good for
-	socket  string
-	account Account
-	db      *sql.DB
-	bare    *sql.DB // without a schema
-	slots   chan struct{}
-	flavor  flavor.Flavor // set before the pool is shared
-
-	mu       sync.Mutex
-	free     []*session
-	trackers []*tracker      // free ones
-	ids      map[uint64]bool // of all open sessions
-	closed   bool
-}
-
-func newPool(proc *process, socket string, acc Account) (*pool, error) {
-	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr = "unix", socket
-	cfg.DBName = flavor.HomeSchema
-	cfg.User, cfg.Passwd = acc.User, acc.Password
-	cfg.Timeout = connectTimeout
-	cfg.MultiStatements = true
-	cfg.InterpolateParams = true
-	cfg.Logger = log.New(io.Discard, "", 0) // it logs each closed connection to stderr
-	conn, err := sessions(cfg, true)
-	if err != nil {
-		return nil, err
-	}
-	without := cfg.Clone()
-	without.DBName = ""
-	bareConn, err := sessions(without, true)
-	if err != nil {
-		return nil, err
-	}
-	db, bare := sql.OpenDB(conn), sql.OpenDB(bareConn)
-	db.SetMaxIdleConns(-1) // the pool below keeps them
-	bare.SetMaxIdleConns(-1)
-	return &pool{proc: proc, socket: socket, account: acc, db: db, bare: bare, slots: make(chan struct{}, maxSessions), ids: make(map[uint64]bool)}, nil
-}
-
-// open makes a new session, whatever the number of those that exist.
-func (p *pool) open(ctx context.Context) (*session, error) { return p.openOn(ctx, p.db) }
-
-// getBare makes a new session without a schema, for one use. What is logged as a
-// statement is logged with the schema of its session, and binlog-ignore-db goes by it.
-func (p *pool) getBare(ctx context.Context) (*session, error) {
-	select {
-	case p.slots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	c, err := p.openOn(ctx, p.bare)
-	if err != nil {
-		<-p.slots
-	}
-	return c, err
-}
-
-func (p *pool) openOn(ctx context.Context, db *sql.DB) (*session, error) {
-	conn, err := db.Conn(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c := &session{conn: conn, pool: p}
-	if err := conn.QueryRowContext(ctx, "SELECT CONNECTION_ID()").Scan(&c.id); err != nil {
-		c.close()
-		return nil, err
-	}
-	p.mu.Lock()
-	p.ids[c.id] = true
-	p.mu.Unlock()
-	return c, nil
-}
-
-// few reports whether fewer sessions than there should be are open.
-func (p *pool) few() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.ids) <= readySessions+maxBarriers // the emergency one is among them
-}
-
-// own returns the ids of all open sessions.
-func (p *pool) own() []uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.Collect(maps.Keys(p.ids))
-}
-
-// get returns a free session or a new one. It waits while all are in use. If the server refuses a
-// new one, it waits a moment for one of those that are in use.
-func (p *pool) get(ctx context.Context) (*session, error) {
-	select {
-	case p.slots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	if c := p.takeFree(ctx); c != nil {
-		return c, nil
-	}
-	c, err := p.open(ctx)
-	for end := time.Now().Add(borrowWait); Refused(err) && len(p.slots) > 1 && time.Now().Before(end) && sleep(ctx, time.Millisecond); {
-		if c := p.takeFree(ctx); c != nil {
-			return c, nil
-		}
-	}
-	if err != nil {
-		if c := p.takeFree(ctx); c != nil {
-			return c, nil
-		}
-		<-p.slots
-		return nil, err
-	}
-	return c, nil
-}
-
-// takeFree returns a free session that is still connected, or nil.
-func (p *pool) takeFree(ctx context.Context) *session {
-	for {
-		p.mu.Lock()
-		n := len(p.free)
-		if n == 0 || p.closed {
-			p.mu.Unlock()
-			return nil
-		}
-		c := p.free[n-1]
-		p.free = p.free[:n-1]
-		p.mu.Unlock()
-		if c.alive(ctx) {
-			return c
-		}
-		c.close()
-	}
-}
-
-// put gives a session back; keep is false where its state is not known.
-func (p *pool) put(c *session, keep bool) {
-	p.mu.Lock()
-	keep = keep && !p.closed
-	if keep {
-		p.free = append(p.free, c)
-	}
-	p.mu.Unlock()
-	if !keep {
-		c.close()
-	}
-	<-p.slots
-}
-
-// ready opens sessions until n are free.
-func (p *pool) ready(ctx context.Context, n int) error {
-	var held []*session
-	var err error
-	for range n {
-		var c *session
-		if c, err = p.get(ctx); err != nil {
-			break
-		}
-		held = append(held, c)
-	}
-	for _, c := range held {
-		p.put(c, true)
-	}
-	return err
-}
-
-// closeFree closes the sessions that nobody uses now.
-func (p *pool) closeFree() {
-	p.mu.Lock()
-	free, trackers := p.free, p.trackers
-	p.free, p.trackers = nil, nil
-	p.mu.Unlock()
-	for _, c := range free {
-		c.close()
-	}
-	for _, t := range trackers {
-		p.closeTracker(t)
-	}
-}
-
-func (p *pool) close() {
-	p.mu.Lock()
-	p.closed = true
-	p.mu.Unlock()
-	p.closeFree()
-	// database/sql would wait here for statements that run: let them be.
-	go p.db.Close()
-	go p.bare.Close()
-}
 
 // connected returns the pool of the running server.
-func (s *connections) connected() (*pool, error) {
+func (s *connections) connected() (*conn.Pool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pool == nil {
@@ -288,29 +58,16 @@ func (s *connections) read(ctx context.Context, scan func(*sql.Rows) error, quer
 		return err
 	}
 	for try := 0; ; try++ {
-		c, err := p.get(ctx)
+		c, err := p.Get(ctx)
 		if err != nil {
 			return err
 		}
-		err = c.read(ctx, scan, query, args...)
-		p.put(c, err == nil || ctx.Err() == nil && reusable(err))
-		if err == nil || try > 0 || ctx.Err() != nil || !lostConnection(err) {
+		err = c.Read(ctx, scan, query, args...)
+		p.Put(c, err == nil || ctx.Err() == nil && conn.Reusable(err))
+		if err == nil || try > 0 || ctx.Err() != nil || !conn.LostConnection(err) {
 			return err
 		}
 	}
-}
-
-// read runs a query on this session. It is a [flavor.Querier].
-func (c *session) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
-	rows, err := c.conn.QueryContext(ctx, query, args...)
-	if err != nil {
-		return orDeadline(ctx, err)
-	}
-	defer rows.Close()
-	if err := scan(rows); err != nil {
-		return orDeadline(ctx, err)
-	}
-	return orDeadline(ctx, rows.Err())
 }
 
 // readOne reads the first row into dest; sql.ErrNoRows if there is none.
@@ -318,36 +75,111 @@ func (s *connections) readOne(ctx context.Context, dest []any, query string, arg
 	return flavor.Querier(s.read).One(ctx, dest, query, args...)
 }
 
-// reusable says that a session is in order after a statement failed with err. It is kept then: the
-// server may refuse the next login.
-func reusable(err error) bool { return errors.Is(err, sql.ErrNoRows) || Answered(err) }
+// sleep waits for d; false if ctx ended first.
+func sleep(ctx context.Context, d time.Duration) bool { return wait.For(ctx, d) == nil }
 
-// lostConnection tells a connection that broke from an error the server sent.
-func lostConnection(err error) bool {
-	return errors.Is(err, driver.ErrBadConn) || errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, io.EOF) ||
-		errors.Is(err, sql.ErrConnDone)
+// textRows returns all rows of a query; NULL is "\x00".
+func (s *connections) textRows(ctx context.Context, query string) ([][]string, error) {
+	return flavor.Querier(s.read).Text(ctx, query)
 }
 
-// orDeadline says "deadline exceeded" where the driver says "invalid connection"
-// because the deadline closed it.
-func orDeadline(ctx context.Context, err error) error {
-	if err != nil && ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
-		return fmt.Errorf("%w (%w)", ctx.Err(), err)
+func (s *connections) commitAs(ctx context.Context, charset, collation, statement string) error {
+	return s.commit(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation+"; "+statement)
+}
+
+func (s *connections) setProcess(p *process.Process) {
+	s.mu.Lock()
+	old := s.pool
+	s.proc.current.Store(p)
+	s.pool = nil
+	s.mu.Unlock()
+	s.emergency.reset(nil)
+	if old != nil {
+		old.Close()
+	}
+}
+
+// connect opens the sessions that have to be there before there is trouble, and
+// reads what does not change while mysqld runs.
+func (s *connections) connect(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*conn.ConnectTimeout)
+	defer cancel()
+	proc := s.proc.current.Load()
+	if proc == nil {
+		return ErrNotRunning
+	}
+	p, err := conn.NewPool(proc, s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password)
+	if err != nil {
+		return err
+	}
+	info, err := readInfo(ctx, p)
+	if err == nil && info.Flavor.Has(flavor.CloneLoaded) {
+		err = allowClonePackets(ctx, p)
+	}
+	if err != nil {
+		p.Close()
+		return err
+	}
+	p.Flavor = info.Flavor
+	s.mu.Lock()
+	old := s.pool
+	s.pool, s.info = p, info
+	s.mu.Unlock()
+	if old != nil {
+		old.Close()
+	}
+	proc.WatchThreads()
+	_ = os.Remove(initFileOf(s.cfg.Socket)) // of a Start that ended too early for it
+	s.emergency.reset(p)
+	err = s.emergency.do(ctx, func(*conn.Session) error { return nil })
+	if err == nil {
+		err = errors.Join(p.Ready(ctx, conn.ReadySessions), p.ReadyTrackers(ctx, maxBarriers))
+	}
+	if conn.Exhausted(err) { // upkeep opens the others when there is room
+		s.log.Warn("max_connections or max_user_connections leaves fewer sessions to the agent than it wants: raise it", "err", err)
+		return nil
 	}
 	return err
 }
 
-// Denied says that the server does not let the agent's account in.
-func Denied(err error) bool { return flavor.Is(err, flavor.AccessDenied) }
-
-// sleep waits for d; false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
+func readInfo(ctx context.Context, p *conn.Pool) (flavor.Info, error) {
+	c, err := p.Get(ctx)
+	if err != nil {
+		return flavor.Info{}, err
 	}
+	defer p.Put(c, true)
+	return flavor.Inspect(ctx, c.Read, checkedNames)
+}
+
+// Close closes the connections. mysqld goes on running.
+func (s *connections) Close() error {
+	s.mu.Lock()
+	p := s.pool
+	s.pool = nil
+	s.mu.Unlock()
+	s.emergency.reset(nil)
+	if p != nil {
+		p.Close()
+	}
+	return nil
+}
+
+// lockedOut reports that a statement failed with err because the agent's account is refused.
+func (s *connections) lockedOut(ctx context.Context, err error) bool {
+	if errors.Is(err, ErrNotRunning) { // it never got in
+		err = s.connect(ctx)
+	}
+	return conn.AccountRefused(err)
+}
+
+// TryLogin opens and closes one session. The sessions that are open keep working when the account is
+// dropped or locked, so nothing else shows it before a new one is needed.
+func (s *connections) TryLogin(ctx context.Context) error {
+	p, err := s.connected()
+	if err != nil {
+		return err
+	}
+	c, err := p.Open(ctx)
+	c.Close()
+	return err
 }

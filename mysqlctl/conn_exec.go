@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
 
@@ -28,12 +29,12 @@ func (s *connections) exec(ctx context.Context, query string, args ...any) error
 	if err != nil {
 		return err
 	}
-	c, err := p.get(ctx)
+	c, err := p.Get(ctx)
 	if err != nil {
 		return err
 	}
 	keep, err := s.execOn(ctx, c, KillGrace, query, args...)
-	p.put(c, keep)
+	p.Put(c, keep)
 	return err
 }
 
@@ -58,7 +59,7 @@ func (s *connections) execWhole(ctx context.Context, query string, args ...any) 
 	return s.exec(ctx, query, args...)
 }
 
-func (s *connections) execOn(ctx context.Context, c *session, grace time.Duration, query string, args ...any) (keep bool, err error) {
+func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Duration, query string, args ...any) (keep bool, err error) {
 	run, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	gone := make(chan error, 1)
@@ -69,41 +70,41 @@ func (s *connections) execOn(ctx context.Context, c *session, grace time.Duratio
 		case flavor.EffectOf(query)&flavor.StartsThread == 0:
 			gone <- s.endSession(c, grace)
 		case sleep(returned, grace):
-			gone <- fmt.Errorf("session %d is left to finish", c.id)
+			gone <- fmt.Errorf("session %d is left to finish", c.ID)
 		default:
 			gone <- nil
 		}
 	})
 	s.changed()
-	_, err = c.conn.ExecContext(run, query, args...)
+	_, err = c.Conn.ExecContext(run, query, args...)
 	markReturned()
 	s.changed()
 	if stop() {
 		// An error may have left half of a multi-statement behind it: a session
 		// with sql_log_bin=0 for one. Such a session is not used again.
-		return err == nil || reusable(err) && !strings.Contains(query, ";"), err
+		return err == nil || conn.Reusable(err) && !strings.Contains(query, ";"), err
 	}
 	abandoned := <-gone
 	switch {
 	case err == nil: // it was done before the KILL came
 		return false, nil
 	case abandoned != nil:
-		s.pending.add(c.pool.proc, c.id, query)
+		s.pending.add(c.Pool.Proc, c.ID, query)
 		return false, fmt.Errorf("%w: %w: %w", ErrAbandoned, ctx.Err(), abandoned)
 	}
-	return false, orDeadline(ctx, err)
+	return false, conn.OrDeadline(ctx, err)
 }
 
 // endSession sees to it that a session of ours is gone: by a KILL, if the server that
 // it is in still lives.
-func (s *connections) endSession(c *session, grace time.Duration) error {
-	if !c.pool.proc.alive() {
+func (s *connections) endSession(c *conn.Session, grace time.Duration) error {
+	if !c.Pool.Proc.Alive() {
 		return nil
 	}
-	if p, err := s.connected(); err != nil || p != c.pool {
+	if p, err := s.connected(); err != nil || p != c.Pool {
 		return errors.New("connections were closed meanwhile")
 	}
-	return s.killSession(c.id, grace)
+	return s.killSession(c.ID, grace)
 }
 
 // commit runs a statement that may wait for an acknowledgement, where nothing
@@ -113,13 +114,13 @@ func (s *connections) commit(ctx context.Context, query string, args ...any) err
 	if err != nil {
 		return err
 	}
-	c, err := p.getBare(ctx)
+	c, err := p.GetBare(ctx)
 	if err != nil {
 		return err
 	}
-	_, err = c.conn.ExecContext(ctx, query, args...)
-	p.put(c, false)
-	return orDeadline(ctx, err)
+	_, err = c.Conn.ExecContext(ctx, query, args...)
+	p.Put(c, false)
+	return conn.OrDeadline(ctx, err)
 }
 
 // emergency is the connection that KILLs. It is opened when there is time, since
@@ -128,38 +129,38 @@ func (s *connections) commit(ctx context.Context, query string, args ...any) err
 type emergency struct {
 	mu   sync.Mutex // guards c
 	use  sync.Mutex // held while c is in use
-	c    *session
-	pool *pool
+	c    *conn.Session
+	pool *conn.Pool
 }
 
 // reset closes the connection and makes p the place to open the next one.
-func (e *emergency) reset(p *pool) {
+func (e *emergency) reset(p *conn.Pool) {
 	e.mu.Lock()
 	old := e.c
 	e.c, e.pool = nil, p
 	e.mu.Unlock()
 	if old != nil {
-		go old.close() // may be in use on a frozen server
+		go old.Close() // may be in use on a frozen server
 	}
 }
 
 // get returns the open connection, or opens one.
-func (e *emergency) get(ctx context.Context) (*session, error) {
+func (e *emergency) get(ctx context.Context) (*conn.Session, error) {
 	e.mu.Lock()
 	c, p := e.c, e.pool
 	e.mu.Unlock()
 	if p == nil {
 		return nil, ErrNotRunning
 	}
-	if c != nil && c.alive(ctx) {
+	if c != nil && c.Alive(ctx) {
 		return c, nil
 	}
-	c.close()
-	fresh, err := p.open(ctx)
+	c.Close()
+	fresh, err := p.Open(ctx)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.pool != p {
-		fresh.close()
+		fresh.Close()
 		return nil, ErrNotRunning
 	}
 	e.c = fresh
@@ -167,7 +168,7 @@ func (e *emergency) get(ctx context.Context) (*session, error) {
 }
 
 // do runs f on the connection, and drops the connection if f fails.
-func (e *emergency) do(ctx context.Context, f func(*session) error) error {
+func (e *emergency) do(ctx context.Context, f func(*conn.Session) error) error {
 	for !e.use.TryLock() {
 		if !sleep(ctx, time.Millisecond) {
 			return ctx.Err()
@@ -179,13 +180,13 @@ func (e *emergency) do(ctx context.Context, f func(*session) error) error {
 		return err
 	}
 	err = f(c)
-	if err != nil && !Answered(err) {
+	if err != nil && !conn.Answered(err) {
 		e.mu.Lock()
 		if e.c == c {
 			e.c = nil
 		}
 		e.mu.Unlock()
-		c.close()
+		c.Close()
 	}
 	return err
 }
@@ -197,16 +198,16 @@ func (s *connections) killSession(id uint64, grace time.Duration) error {
 	defer cancel()
 	for first := true; ; first = false {
 		exists := true
-		err := s.emergency.do(ctx, func(c *session) (err error) {
+		err := s.emergency.do(ctx, func(c *conn.Session) (err error) {
 			if first {
-				if _, err := c.conn.ExecContext(ctx, c.pool.flavor.Kill(id)); err != nil && !flavor.Is(err, flavor.NoSuchSession) {
+				if _, err := c.Conn.ExecContext(ctx, c.Pool.Flavor.Kill(id)); err != nil && !flavor.Is(err, flavor.NoSuchSession) {
 					return err
 				}
 			}
 			if grace == 0 {
 				return nil
 			}
-			exists, err = c.pool.flavor.SessionExists(ctx, c.read, id)
+			exists, err = c.Pool.Flavor.SessionExists(ctx, c.Read, id)
 			return err
 		})
 		if err != nil || grace == 0 || !exists {
@@ -222,7 +223,7 @@ func (s *connections) killSession(id uint64, grace time.Duration) error {
 // there is trouble. It must not hold up its caller: a login may hang.
 func (s *connections) upkeep(ctx context.Context, waitingBarriers int) {
 	p, err := s.connected()
-	if err != nil || !p.few() {
+	if err != nil || !p.NeedsSessions(maxBarriers) {
 		return
 	}
 	if last := s.upkept.Load(); time.Now().UnixNano()-last < int64(upkeepEvery) || !s.upkept.CompareAndSwap(last, time.Now().UnixNano()) {
@@ -230,8 +231,8 @@ func (s *connections) upkeep(ctx context.Context, waitingBarriers int) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, upkeepTime)
 	defer cancel()
-	if s.emergency.do(ctx, func(*session) error { return nil }) == nil {
-		_ = p.ready(ctx, readySessions)
-		_ = p.readyTrackers(ctx, maxBarriers-waitingBarriers)
+	if s.emergency.do(ctx, func(*conn.Session) error { return nil }) == nil {
+		_ = p.Ready(ctx, conn.ReadySessions)
+		_ = p.ReadyTrackers(ctx, maxBarriers-waitingBarriers)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/process"
 )
 
 // Clients are cut off however they have come and whatever they do; a replica, and the
@@ -117,9 +118,9 @@ func TestPatientStart(t *testing.T) {
 	}
 	<-slowed
 	mysqltest.Eventually(t, 30*time.Second, "an idle server counts as idle", func() bool {
-		before := mysqlctl.WorkOf(n.PID())
+		before := process.WorkOf(n.PID())
 		time.Sleep(2 * time.Second)
-		return !mysqlctl.WorkOf(n.PID()).Busy(before, 2*time.Second)
+		return !process.WorkOf(n.PID()).Busy(before, 2*time.Second)
 	})
 	must(t, n.Kill(long))
 	ctx, cancel = n.Starting(long, 2*time.Second)

@@ -10,6 +10,7 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/process"
 )
 
 // Some statements ignore KILL: STOP REPLICA waits for a long transaction, and anything may wait for a
@@ -24,7 +25,7 @@ const (
 
 // pendingStatement is an abandoned statement whose session may still exist.
 type pendingStatement struct {
-	proc    *process
+	proc    *process.Process
 	session uint64
 	effect  flavor.Effect
 	summary string // its first words: the rest may hold a password
@@ -37,7 +38,7 @@ type pendingStatements struct {
 }
 
 // add remembers a statement, unless it does no harm when it is late.
-func (p *pendingStatements) add(proc *process, session uint64, query string) {
+func (p *pendingStatements) add(proc *process.Process, session uint64, query string) {
 	e := flavor.EffectOf(query)
 	if e == 0 {
 		return
@@ -52,7 +53,7 @@ func (p *pendingStatements) add(proc *process, session uint64, query string) {
 func (p *pendingStatements) with(e flavor.Effect) []pendingStatement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.list = slices.DeleteFunc(p.list, func(st pendingStatement) bool { return !st.proc.alive() })
+	p.list = slices.DeleteFunc(p.list, func(st pendingStatement) bool { return !st.proc.Alive() })
 	return slices.DeleteFunc(slices.Clone(p.list), func(st pendingStatement) bool { return st.effect&e == 0 })
 }
 

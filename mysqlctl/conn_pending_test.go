@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -104,7 +105,7 @@ func TestAccountRefused(t *testing.T) {
 	account := "'" + n.Config.Account.User + "'@'localhost'"
 	for _, change := range []string{"ALTER USER @ ACCOUNT LOCK", "ALTER USER @ ACCOUNT UNLOCK PASSWORD EXPIRE", "DROP USER @"} {
 		n.Exec(strings.Replace(change, "@", account, 1))
-		if err := n.TryLogin(ctx); !mysqlctl.AccountRefused(err) || !mysqlctl.Refused(err) {
+		if err := n.TryLogin(ctx); !conn.AccountRefused(err) || !conn.Refused(err) {
 			t.Errorf("%s: %v", change, err)
 		}
 		for range 20 { // each finds no row

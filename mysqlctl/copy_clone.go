@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
 
@@ -20,17 +21,17 @@ const (
 const clonePacket = 2 << 20
 
 // allowClonePackets raises max_allowed_packet where CLONE would refuse to work with it.
-func allowClonePackets(ctx context.Context, p *pool) error {
-	c, err := p.get(ctx)
+func allowClonePackets(ctx context.Context, p *conn.Pool) error {
+	c, err := p.Get(ctx)
 	if err != nil {
 		return err
 	}
 	var now int64
-	err = c.conn.QueryRowContext(ctx, "SELECT @@GLOBAL.max_allowed_packet").Scan(&now)
+	err = c.Conn.QueryRowContext(ctx, "SELECT @@GLOBAL.max_allowed_packet").Scan(&now)
 	if err == nil && now < clonePacket {
-		_, err = c.conn.ExecContext(ctx, fmt.Sprintf("SET GLOBAL max_allowed_packet = %d", clonePacket))
+		_, err = c.Conn.ExecContext(ctx, fmt.Sprintf("SET GLOBAL max_allowed_packet = %d", clonePacket))
 	}
-	p.put(c, err == nil)
+	p.Put(c, err == nil)
 	return err
 }
 
@@ -60,24 +61,24 @@ func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit in
 	if err := s.conn.exec(ctx, setup); err != nil {
 		return fmt.Errorf("clone: %w", err)
 	}
-	c, err := p.get(ctx)
+	c, err := p.Get(ctx)
 	if err != nil {
 		return err
 	}
 	begun, end := s.onceItFlows(ctx)
 	defer end()
-	progress = s.withWork(ctx, c.id, progress)
+	progress = s.withWork(ctx, c.ID, progress)
 	done := make(chan error, 1)
 	go func() {
 		keep, err := s.conn.execOn(begun, c, cloneGrace, clone)
-		p.put(c, keep)
+		p.Put(c, keep)
 		done <- err
 	}()
 	if err := s.watchClone(ctx, done, progress); err != nil {
 		if cause := cloneFailures[fl.ClassifyClone(err)]; cause != nil {
 			err = fmt.Errorf("%w: %w", cause, err)
 		}
-		return fmt.Errorf("clone from %s:%d: %w", src.Host, src.Port, orDeadline(ctx, err))
+		return fmt.Errorf("clone from %s:%d: %w", src.Host, src.Port, conn.OrDeadline(ctx, err))
 	}
 	return nil
 }

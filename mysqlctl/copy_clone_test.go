@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -33,7 +34,7 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	c.Account.Password = "the donor's was another"
 	n.Server = mysqlctl.New(c, mysqltest.Logger(t))
 	_, err := n.OfflinePosition()
-	mustBe(t, err, mysqlctl.ErrUnreadable)
+	mustBe(t, err, binlog.ErrUnreadable)
 	must(t, n.Start(ctx))
 	st := n.MustStatus()
 	wantSet(t, "cloned", st.Executed, donor.MustStatus().Executed)
@@ -52,7 +53,7 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	// The base is what makes it so: the clone's own log does not tell.
 	must(t, os.Remove(filepath.Join(c.DataDir, ".ha_gtid_base")))
 	_, err = n.OfflinePosition()
-	mustBe(t, err, mysqlctl.ErrUnreadable)
+	mustBe(t, err, binlog.ErrUnreadable)
 }
 
 func TestCloneCanBeEnded(t *testing.T) {

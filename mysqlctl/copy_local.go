@@ -24,15 +24,15 @@ func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	if err != nil {
 		return err
 	}
-	c, err := p.get(ctx)
+	c, err := p.Get(ctx)
 	if err != nil {
 		return err
 	}
-	progress = s.withWork(ctx, c.id, progress)
+	progress = s.withWork(ctx, c.ID, progress)
 	done := make(chan error, 1)
 	go func() {
 		keep, err := s.conn.execOn(ctx, c, cloneGrace, fl.CloneLocal(dataDir))
-		p.put(c, keep)
+		p.Put(c, keep)
 		done <- err
 	}()
 	if err := s.watchClone(ctx, done, progress); err != nil {

@@ -12,7 +12,11 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
+
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 )
 
 // settingsFile in the data directory has what data keep once ha has started a server on
@@ -154,7 +158,7 @@ func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
 	if err != nil {
 		return now
 	}
-	there, err := lastSet(files)
+	there, err := binlog.LastSet(files)
 	if err != nil { // encrypted, say
 		return now
 	}
@@ -166,7 +170,7 @@ func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
 	// Only these data give out GTIDs with their uuid. Those that no log of ha's knows were
 	// given without it, and are what a start has to recover.
 	uuid, err := s.ServerUUIDOnDisk()
-	known, unread := lastSet(old)
+	known, unread := binlog.LastSet(old)
 	if err == nil && unread == nil && uuid != "" && !there.Only(uuid).Minus(base.Union(known)).IsEmpty() {
 		wanted.Take = takesLog
 		return wanted
@@ -295,7 +299,7 @@ func (s *dataFiles) writeSettings(dir string, w ownSettings) error {
 	if old, err := os.ReadFile(name); err == nil && string(old) == string(text) {
 		return nil
 	}
-	if err = writeDurably(name, text); err != nil && !w.Binary.outside() && !w.Relay.outside() {
+	if err = datadir.WriteDurably(name, text); err != nil && !w.Binary.outside() && !w.Relay.outside() {
 		s.log.Warn("where the logs of the data are is not noted", "err", err)
 		return nil
 	}
@@ -365,4 +369,37 @@ func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err erro
 		}
 	}
 	return true, nil
+}
+
+// Initialized reports whether the data directory holds a server.
+func (s *dataFiles) Initialized() (bool, error) {
+	for _, name := range []string{"mysql.ibd", "ibdata1", "mysql"} {
+		_, err := os.Stat(filepath.Join(s.cfg.DataDir, name))
+		if err == nil {
+			return true, nil
+		}
+		if !errors.Is(err, os.ErrNotExist) {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// ServerUUIDOnDisk returns the server_uuid in auto.cnf, "" if there is no such
+// file: mysqld makes a new uuid at its next start then.
+func (s *dataFiles) ServerUUIDOnDisk() (string, error) {
+	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, "auto.cnf"))
+	if errors.Is(err, os.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	for line := range strings.Lines(string(text)) {
+		name, value, ok := strings.Cut(line, "=")
+		if ok && strings.ReplaceAll(strings.TrimSpace(name), "_", "-") == "server-uuid" {
+			return strings.ToLower(strings.TrimSpace(value)), nil
+		}
+	}
+	return "", fmt.Errorf("no server-uuid in %s/auto.cnf", s.cfg.DataDir)
 }

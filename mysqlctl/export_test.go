@@ -33,3 +33,20 @@ func (s *Server) Heard() string {
 	})
 	return columns
 }
+
+// EnsureAccount makes an ordinary account 'user'@'%', like that of the sandbox's
+// application. The grants ("ALL ON app.*") are given when it is made, not checked
+// later; the agent's own account has to have them (Account.Extra).
+func (s *accountManager) EnsureAccount(ctx context.Context, user, password string, grants ...string) error {
+	made, err := s.ensureUser(ctx, user, password, false)
+	if err != nil || !made {
+		return err
+	}
+	return s.grant(ctx, user, grants)
+}
+
+// Checks returns the settings that break a promise, the same as in Status.
+func (s *statusMonitor) Checks(ctx context.Context) ([]Problem, error) {
+	st, err := s.Status(ctx)
+	return st.Problems, err
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -43,9 +44,9 @@ func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 	c.Net, c.Addr, c.User, c.Passwd = "tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password
 	c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // its replicas do not verify it either
 	c.AllowFallbackToPlaintext = src.NoTLS
-	c.Timeout, c.InterpolateParams = connectTimeout, true
+	c.Timeout, c.InterpolateParams = conn.ConnectTimeout, true
 	c.Logger = log.New(io.Discard, "", 0)
-	connector, err := sessions(c, false)
+	connector, err := conn.NewConnector(c, false)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func (f *Foreign) Close() error {
 }
 
 func (f *Foreign) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
-	return (&session{conn: f.conn}).read(ctx, scan, query, args...)
+	return (&conn.Session{Conn: f.conn}).Read(ctx, scan, query, args...)
 }
 
 func (f *Foreign) exec(ctx context.Context, statement string, args ...any) error {
@@ -132,7 +133,7 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 	defer cancel()
 	for {
 		err := f.flavor.MakeWritable(ctx, f.exec)
-		if err == nil || Answered(err) {
+		if err == nil || conn.Answered(err) {
 			return err
 		}
 		if !sleep(ctx, 200*time.Millisecond) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
 
@@ -115,7 +116,7 @@ func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profi
 func (p Profile) Set(v Variable) {
 	value := fmt.Sprint(v.Value)
 	if now := p.Variables[v.Name]; now == "ON" || now == "OFF" {
-		value = map[bool]string{true: "ON", false: "OFF"}[sameValue(value, "ON")]
+		value = map[bool]string{true: "ON", false: "OFF"}[datadir.SameValue(value, "ON")]
 	}
 	p.Variables[v.Name] = value
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -58,7 +59,7 @@ func TestHostileSettings(t *testing.T) {
 	must(t, n.OpenWrites(ctx))
 	must(t, n.EnsureSchema(ctx, "test"))
 	must(t, n.Barrier(ctx, 7, 8))
-	root, err := mysqlctl.OpenDB("root@unix(" + n.Config.Socket + ")/")
+	root, err := conn.OpenDB("root@unix(" + n.Config.Socket + ")/")
 	must(t, err)
 	defer root.Close()
 	n.Root = root // whose sessions have to read what is there

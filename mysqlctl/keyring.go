@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ha/mysqlctl/binlog"
 )
 
 // A keyring component can be set up per instance, with these files in the data directory.
@@ -186,7 +188,7 @@ func replaceOwned(path string, text []byte) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	err := writeFile(path, os.O_EXCL, func(out io.Writer) error {
+	err := binlog.WriteFile(path, os.O_EXCL, func(out io.Writer) error {
 		_, err := out.Write(text)
 		return err
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/mysqlctl/compare"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -44,7 +45,9 @@ type MemoryTable struct {
 	Statements []string `json:"statements,omitempty"`
 }
 
-func (t MemoryTable) quoted() string { return name(t.Schema) + "." + name(t.Name) }
+func (t MemoryTable) quoted() string {
+	return compare.QuoteName(t.Schema) + "." + compare.QuoteName(t.Name)
+}
 
 // refillFile is in the data directory.
 const refillFile = "ha.refill"

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/mysqlctl/compare"
 	"ha/mysqlctl/flavor"
 )
 
@@ -52,7 +53,7 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 		return out, err
 	}
 	defer r.Close()
-	tables, err := r.memoryTables(ctx)
+	tables, err := memoryTables(ctx, r)
 	if err != nil {
 		return out, err
 	}
@@ -62,7 +63,7 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 	}
 	if len(locks) > 0 {
 		// Whoever wrote to one has its GTID in the executed set before it lets go of the table.
-		if err := r.exec(ctx, "LOCK TABLES "+strings.Join(locks, ", ")); err != nil {
+		if err := r.Exec(ctx, "LOCK TABLES "+strings.Join(locks, ", ")); err != nil {
 			return out, err
 		}
 	}
@@ -71,7 +72,7 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 	}
 	size := 0
 	for i := range tables {
-		if size, err = r.memoryTable(ctx, &tables[i], size); err != nil {
+		if size, err = memoryTable(ctx, r, &tables[i], size); err != nil {
 			return out, fmt.Errorf("%s.%s: %w", tables[i].Schema, tables[i].Name, err)
 		}
 	}
@@ -80,7 +81,7 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 			continue
 		}
 		there := false
-		if err := r.rows(ctx, func([]string) { there = true }, "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?", t.Schema, t.Name); err != nil {
+		if err := r.Rows(ctx, func([]string) { there = true }, "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?", t.Schema, t.Name); err != nil {
 			return out, err
 		}
 		if !there { // else it has another engine now, and the applier is to change that
@@ -91,28 +92,28 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 	return out, nil
 }
 
-func (r *Reader) memoryTables(ctx context.Context) ([]MemoryTable, error) {
+func memoryTables(ctx context.Context, r *compare.Reader) ([]MemoryTable, error) {
 	var tables []MemoryTable
-	err := r.rows(ctx, func(v []string) { tables = append(tables, MemoryTable{Schema: v[0], Name: v[1]}) },
+	err := r.Rows(ctx, func(v []string) { tables = append(tables, MemoryTable{Schema: v[0], Name: v[1]}) },
 		"SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA NOT IN "+flavor.SystemSchemas+" ORDER BY TABLE_SCHEMA, TABLE_NAME")
 	return tables, err
 }
 
 // memoryTable adds the statements that make a table with its rows and triggers. Triggers
 // come last: they have done their work.
-func (r *Reader) memoryTable(ctx context.Context, t *MemoryTable, size int) (int, error) {
+func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size int) (int, error) {
 	create := ""
-	if err := r.rows(ctx, func(v []string) { create = v[1] }, "SHOW CREATE TABLE "+t.quoted()); err != nil {
+	if err := r.Rows(ctx, func(v []string) { create = v[1] }, "SHOW CREATE TABLE "+t.quoted()); err != nil {
 		return size, err
 	}
-	t.Statements = append(t.Statements, "USE "+name(t.Schema), create)
-	described, err := r.Describe(ctx, Table{Schema: t.Schema, Name: t.Name})
+	t.Statements = append(t.Statements, "USE "+compare.QuoteName(t.Schema), create)
+	described, err := r.Describe(ctx, compare.Table{Schema: t.Schema, Name: t.Name})
 	if err != nil {
 		return size, err
 	}
 	var columns, values []string
 	for _, c := range described.Columns {
-		columns, values = append(columns, name(c.Name)), append(values, c.written())
+		columns, values = append(columns, compare.QuoteName(c.Name)), append(values, written(c))
 	}
 	begin := "INSERT INTO " + t.quoted() + " (" + strings.Join(columns, ", ") + ") VALUES "
 	var b strings.Builder
@@ -122,7 +123,7 @@ func (r *Reader) memoryTable(ctx context.Context, t *MemoryTable, size int) (int
 			b.Reset()
 		}
 	}
-	err = r.rows(ctx, func(v []string) {
+	err = r.Rows(ctx, func(v []string) {
 		t.Rows++
 		if size += len(v[0]); size > mostMemory {
 			return
@@ -149,7 +150,7 @@ func (r *Reader) memoryTable(ctx context.Context, t *MemoryTable, size int) (int
 	if err != nil {
 		return size, err
 	}
-	return size, r.triggers(ctx, t)
+	return size, triggers(ctx, r, t)
 }
 
 // longText is a text as written gives it.
@@ -171,10 +172,10 @@ func (t *MemoryTable) inParts(row string) string {
 }
 
 // written gives a value as it is written in a statement, in plain ASCII.
-func (c Column) written() string {
-	n := name(c.Name)
+func written(c compare.Column) string {
+	n := compare.QuoteName(c.Name)
 	switch {
-	case slices.Contains(numbers, c.Type):
+	case c.IsNumber():
 	case c.Type == "bit", c.Type == "enum", c.Type == "set":
 		n = "CAST(" + n + " AS UNSIGNED)" // an ENUM may hold what is none of its words
 	case c.Type == "double":
@@ -182,7 +183,7 @@ func (c Column) written() string {
 		n = "IF(" + n + " IS NULL, NULL, CONCAT('''', COALESCE(" + n + ", ''), ''''))"
 	case c.Type == "float":
 		n = "CONCAT('''', CAST(" + n + " AS DOUBLE), '''')" // enough digits
-	case slices.Contains(times, c.Type):
+	case c.IsTime():
 		n = "CONCAT('''', " + n + ", '''')"
 	default:
 		n = "CONCAT('X''', HEX(" + n + "), '''')"
@@ -190,14 +191,14 @@ func (c Column) written() string {
 	return "COALESCE(" + n + ", 'NULL')"
 }
 
-func (r *Reader) triggers(ctx context.Context, t *MemoryTable) error {
-	return r.rows(ctx, func(v []string) {
+func triggers(ctx context.Context, r *compare.Reader, t *MemoryTable) error {
+	return r.Rows(ctx, func(v []string) {
 		set := "SET SESSION sql_mode = " + flavor.Quote(v[5])
 		if !strings.ContainsFunc(v[4], func(r rune) bool { return r > 127 }) {
 			set += ", character_set_client = " + v[6] + ", collation_connection = " + v[7]
 		}
 		t.Statements = append(t.Statements, set,
-			"CREATE DEFINER = "+scheduledEvent{definer: v[0]}.definerClause()+" TRIGGER "+name(v[1])+" "+v[2]+" "+v[3]+" ON "+t.quoted()+" FOR EACH ROW "+v[4],
+			"CREATE DEFINER = "+scheduledEvent{definer: v[0]}.definerClause()+" TRIGGER "+compare.QuoteName(v[1])+" "+v[2]+" "+v[3]+" ON "+t.quoted()+" FOR EACH ROW "+v[4],
 			"SET SESSION character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci, sql_mode = "+flavor.Quote(refillMode))
 	}, `SELECT DEFINER, TRIGGER_NAME, ACTION_TIMING, EVENT_MANIPULATION, ACTION_STATEMENT, SQL_MODE, CHARACTER_SET_CLIENT, COLLATION_CONNECTION
  FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = ? AND EVENT_OBJECT_TABLE = ? ORDER BY EVENT_MANIPULATION, ACTION_TIMING, ACTION_ORDER`, t.Schema, t.Name)

@@ -22,10 +22,6 @@ package mysqlctl
 
 import (
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"ha/mysqlctl/flavor"
@@ -69,9 +65,6 @@ var (
 	ErrForeignCluster = errors.New("data belongs to another cluster")
 	// ErrBusy: too many calls of this kind still wait in the server.
 	ErrBusy = errors.New("too many waiting")
-	// ErrUnreadable: the binary log cannot be read offline (encrypted, torn in
-	// the middle, or a form that is not known).
-	ErrUnreadable = errors.New("binary log not readable")
 	// ErrNoTruncation: the end of the binary log must not be cut off; the text says why.
 	// Nothing was touched.
 	ErrNoTruncation = errors.New("binary log must not be cut")
@@ -142,52 +135,6 @@ type Config struct {
 	Patient bool
 	// Visit leaves the server's own files as they are: it is only looked at.
 	Visit bool
-}
-
-// Initialized reports whether the data directory holds a server.
-func (s *dataFiles) Initialized() (bool, error) {
-	for _, name := range []string{"mysql.ibd", "ibdata1", "mysql"} {
-		_, err := os.Stat(filepath.Join(s.cfg.DataDir, name))
-		if err == nil {
-			return true, nil
-		}
-		if !errors.Is(err, os.ErrNotExist) {
-			return false, err
-		}
-	}
-	return false, nil
-}
-
-// ServerUUIDOnDisk returns the server_uuid in auto.cnf, "" if there is no such
-// file: mysqld makes a new uuid at its next start then.
-func (s *dataFiles) ServerUUIDOnDisk() (string, error) {
-	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, "auto.cnf"))
-	if errors.Is(err, os.ErrNotExist) {
-		return "", nil
-	}
-	if err != nil {
-		return "", err
-	}
-	for line := range strings.Lines(string(text)) {
-		name, value, ok := strings.Cut(line, "=")
-		if ok && strings.ReplaceAll(strings.TrimSpace(name), "_", "-") == "server-uuid" {
-			return strings.ToLower(strings.TrimSpace(value)), nil
-		}
-	}
-	return "", fmt.Errorf("no server-uuid in %s/auto.cnf", s.cfg.DataDir)
-}
-
-// Close closes the connections. mysqld goes on running.
-func (s *connections) Close() error {
-	s.mu.Lock()
-	p := s.pool
-	s.pool = nil
-	s.mu.Unlock()
-	s.emergency.reset(nil)
-	if p != nil {
-		p.close()
-	}
-	return nil
 }
 
 // Position is what a server has received and what it has executed.

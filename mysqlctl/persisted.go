@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"ha/mysqlctl/datadir"
 )
 
 // guarded are variables that must not come from mysqld-auto.cnf: a persisted
@@ -27,53 +29,43 @@ var harmless = map[string]string{
 	"sync_relay_log": "1", "log_replica_updates": "ON", "transaction_read_only": "OFF", "binlog_format": "ROW", "performance_schema": "ON",
 }
 
-// persistedFile is where SET PERSIST keeps variables.
-const persistedFile = "mysqld-auto.cnf"
-
 // ownPersisted takes variables that ha sets out of mysqld-auto.cnf, as RESET PERSIST does,
 // and leaves the others there. The file as it was stays beside it.
 func (s *dataFiles) ownPersisted() {
 	names := s.persisted(true)
 	if len(names) > 0 {
-		s.log.Warn("taken out of mysqld-auto.cnf, as ha sets them", "variables", strings.Join(names, ", "), "before", persistedFile+".before-ha")
+		s.log.Warn("taken out of mysqld-auto.cnf, as ha sets them", "variables", strings.Join(names, ", "), "before", datadir.PersistedFile+".before-ha")
 	}
 }
 
 // persisted names the guarded variables that mysqld-auto.cnf sets, and takes them out of it.
 func (s *dataFiles) persisted(out bool) []string {
-	name := filepath.Join(s.cfg.DataDir, persistedFile)
+	name := filepath.Join(s.cfg.DataDir, datadir.PersistedFile)
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil
 	}
-	all, err := parsePersisted(text)
+	all, err := datadir.ParsePersisted(text)
 	if err != nil {
 		return nil // mysqld says so itself
 	}
-	readOnly := all.removeStartReadOnly()
+	readOnly := all.RemoveStartReadOnly()
 	found := withoutGuarded(all)
 	if !out || len(found) == 0 {
 		return found
 	}
 	if readOnly {
-		all.addStartReadOnly()
+		all.AddStartReadOnly()
 	}
 	changed, err := json.Marshal(all)
 	if err == nil {
-		err = replacePersisted(name, text, changed)
+		err = datadir.ReplacePersisted(name, text, changed)
 	}
 	if err != nil {
 		s.log.Warn("mysqld-auto.cnf is not read", "why", fmt.Sprintf("it sets %s, and is not changed: %v", strings.Join(found, ", "), err))
 		return nil
 	}
 	return found
-}
-
-func replacePersisted(name string, old, text []byte) error {
-	if err := replaceInDataDir(name+".before-ha", old); err != nil {
-		return err
-	}
-	return replaceInDataDir(name, text)
 }
 
 // withoutGuarded removes guarded variables from what mysqld-auto.cnf says, on whatever level
@@ -105,53 +97,31 @@ func StartsReadOnly(ctx context.Context, c Config) (bool, error) {
 		return false, err
 	}
 	value, named := theirs["super_read_only"]
-	closed := named && sameValue(value, "ON")
-	for _, name := range []string{persistedFile + ".before-ha", persistedFile} {
+	closed := named && datadir.SameValue(value, "ON")
+	for _, name := range []string{datadir.PersistedFile + ".before-ha", datadir.PersistedFile} {
 		text, err := os.ReadFile(filepath.Join(c.DataDir, name))
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
-		var all persistedVariables
+		var all datadir.PersistedVariables
 		if err == nil {
-			all, err = parsePersisted(text)
+			all, err = datadir.ParsePersisted(text)
 		}
 		if err != nil {
 			return false, fmt.Errorf("%s: %w", name, err)
 		}
-		all.removeStartReadOnly()
-		if value, ok := persistedValue(all, "super_read_only"); ok {
-			closed = sameValue(value, "ON")
+		all.RemoveStartReadOnly()
+		if value, ok := datadir.PersistedValue(all, "super_read_only"); ok {
+			closed = datadir.SameValue(value, "ON")
 		}
 		break
 	}
 	return closed, nil
 }
 
-// persistedValue finds a variable on whatever level mysqld-auto.cnf has it.
-func persistedValue(m map[string]any, variable string) (string, bool) {
-	for name, v := range m {
-		value, plain := v.(string)
-		inner, object := v.(map[string]any)
-		if object {
-			value, plain = inner["Value"].(string)
-		}
-		if name == variable && plain {
-			return value, true
-		}
-		if object && !plain {
-			if value, ok := persistedValue(inner, variable); ok {
-				return value, true
-			}
-		}
+// persistReadOnly only logs a failure: a full disk must not keep a server from starting.
+func (s *dataFiles) persistReadOnly(dataDir string) {
+	if err := datadir.PersistReadOnly(dataDir); err != nil {
+		s.log.Warn("super_read_only is not persisted: mysqld would be writable if it were started without the agent", "err", err)
 	}
-	return "", false
-}
-
-// RestorePersisted puts back the persisted variables that ha has removed, and undoes [PersistReadOnly].
-func RestorePersisted(dataDir string) error {
-	name := filepath.Join(dataDir, persistedFile)
-	if err := os.Rename(name+".before-ha", name); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return editPersisted(dataDir, persistedVariables.removeStartReadOnly)
 }

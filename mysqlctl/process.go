@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 
-	"ha/mysqlctl/flavor"
+	"golang.org/x/sys/unix"
+
+	"ha/mysqlctl/conn"
+	"ha/mysqlctl/process"
 )
 
 // Adopt finds a mysqld that runs on this data directory, started by whomever, and
@@ -23,14 +26,14 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	proc := s.current.Load()
-	if proc == nil || proc.pid != pid || !proc.alive() {
+	if proc == nil || proc.PID != pid || !proc.Alive() {
 		var err error
-		if proc, err = watch(pid, nil); errors.Is(err, os.ErrProcessDone) {
+		if proc, err = process.Watch(pid, nil); errors.Is(err, os.ErrProcessDone) {
 			return false, nil
 		} else if err != nil {
 			return false, err
 		}
-		if !isServer(pid, s.cfg.DataDir) {
+		if !process.IsServer(pid, s.cfg.DataDir) {
 			return false, nil
 		}
 		s.placed.Store(nil) // somebody else may have started it
@@ -44,27 +47,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 
 // findRunning returns the pid of a live mysqld on this data directory, or 0.
 func (s *serverProcess) findRunning() int {
-	for _, file := range []string{s.cfg.PidFile, s.cfg.Socket + ".lock"} {
-		if pid := readPid(file); pid > 0 && isServer(pid, s.cfg.DataDir) {
-			return pid
-		}
-	}
-	// A mysqld that is only starting has no pid file yet.
-	procs, _ := filepath.Glob("/proc/[0-9]*/cwd")
-	want, err := os.Stat(s.cfg.DataDir)
-	if err != nil {
-		return 0
-	}
-	for _, cwd := range procs {
-		if dir, err := os.Stat(cwd); err != nil || !os.SameFile(dir, want) {
-			continue
-		}
-		var pid int
-		if _, err := fmt.Sscanf(cwd, "/proc/%d/", &pid); err == nil && isServer(pid, s.cfg.DataDir) {
-			return pid
-		}
-	}
-	return 0
+	return process.Find(s.cfg.DataDir, s.cfg.PidFile, s.cfg.Socket+".lock")
 }
 
 // removeStaleLock removes the socket's lock file if its owner is no live mysqld:
@@ -72,75 +55,11 @@ func (s *serverProcess) findRunning() int {
 // and refuses to start.
 func (s *serverProcess) removeStaleLock() {
 	lock := s.cfg.Socket + ".lock"
-	if pid := readPid(lock); pid > 0 && isServer(pid, "") {
+	if pid := process.ReadPIDFile(lock); pid > 0 && process.IsServer(pid, "") {
 		return
 	}
 	_ = os.Remove(lock)
 	_ = os.Remove(s.cfg.Socket)
-}
-
-func (s *connections) setProcess(p *process) {
-	s.mu.Lock()
-	old := s.pool
-	s.proc.current.Store(p)
-	s.pool = nil
-	s.mu.Unlock()
-	s.emergency.reset(nil)
-	if old != nil {
-		old.close()
-	}
-}
-
-// connect opens the sessions that have to be there before there is trouble, and
-// reads what does not change while mysqld runs.
-func (s *connections) connect(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*connectTimeout)
-	defer cancel()
-	proc := s.proc.current.Load()
-	if proc == nil {
-		return ErrNotRunning
-	}
-	p, err := newPool(proc, s.cfg.Socket, s.cfg.Account)
-	if err != nil {
-		return err
-	}
-	info, err := readInfo(ctx, p)
-	if err == nil && info.Flavor.Has(flavor.CloneLoaded) {
-		err = allowClonePackets(ctx, p)
-	}
-	if err != nil {
-		p.close()
-		return err
-	}
-	p.flavor = info.Flavor
-	s.mu.Lock()
-	old := s.pool
-	s.pool, s.info = p, info
-	s.mu.Unlock()
-	if old != nil {
-		old.close()
-	}
-	proc.watchThreads()
-	_ = os.Remove(initFileOf(s.cfg.Socket)) // of a Start that ended too early for it
-	s.emergency.reset(p)
-	err = s.emergency.do(ctx, func(*session) error { return nil })
-	if err == nil {
-		err = errors.Join(p.ready(ctx, readySessions), p.readyTrackers(ctx, maxBarriers))
-	}
-	if exhausted(err) { // upkeep opens the others when there is room
-		s.log.Warn("max_connections or max_user_connections leaves fewer sessions to the agent than it wants: raise it", "err", err)
-		return nil
-	}
-	return err
-}
-
-func readInfo(ctx context.Context, p *pool) (flavor.Info, error) {
-	c, err := p.get(ctx)
-	if err != nil {
-		return flavor.Info{}, err
-	}
-	defer p.put(c, true)
-	return flavor.Inspect(ctx, c.read, checkedNames)
 }
 
 // none is the end of a process that never was.
@@ -153,10 +72,10 @@ var none = func() chan struct{} {
 // PID returns the process id of mysqld, 0 if none is known or it has ended.
 func (s *serverProcess) PID() int {
 	proc := s.current.Load()
-	if proc == nil || !proc.alive() {
+	if proc == nil || !proc.Alive() {
 		return 0
 	}
-	return proc.pid
+	return proc.PID
 }
 
 // Alive reports whether the mysqld of the last Start or Adopt still runs. A
@@ -168,7 +87,7 @@ func (s *serverProcess) Alive() bool { return s.PID() != 0 }
 // Start or Adopt makes a new channel; before the first the channel is closed.
 func (s *serverProcess) Exited() <-chan struct{} {
 	if proc := s.current.Load(); proc != nil {
-		return proc.exited
+		return proc.Exited
 	}
 	return none
 }
@@ -199,7 +118,7 @@ func (s *Server) Kill(ctx context.Context) error {
 	if proc == nil {
 		return nil
 	}
-	err := proc.kill(ctx)
+	err := proc.Kill(ctx)
 	if err == nil {
 		_ = s.Close()
 	}
@@ -245,12 +164,12 @@ func (s *Server) Stop(ctx context.Context) error {
 		return fmt.Errorf("stop mysqld: %w", err)
 	}
 	if p, err := s.connected(); err == nil { // mysqld gives each open connection 2 s to close by itself
-		p.closeFree()
+		p.CloseFree()
 		s.emergency.reset(p)
 	}
-	if err := s.exec(ctx, "SHUTDOWN"); Refused(err) {
+	if err := s.exec(ctx, "SHUTDOWN"); conn.Refused(err) {
 		return s.Terminate(ctx)
-	} else if err != nil && !lostConnection(err) {
+	} else if err != nil && !conn.LostConnection(err) {
 		return fmt.Errorf("stop mysqld: %w", err)
 	}
 	select {
@@ -258,5 +177,61 @@ func (s *Server) Stop(ctx context.Context) error {
 		return s.Close()
 	case <-ctx.Done():
 		return fmt.Errorf("stop mysqld: %w", ctx.Err())
+	}
+}
+
+// Dead returns a channel that is closed when mysqld does nothing any more, for whatever reason: no thread
+// of it will run again, though its process may still be there (Exited). Where the kernel does not tell, it
+// is closed by CheckDead.
+func (s *serverProcess) Dead() <-chan struct{} {
+	if proc := s.current.Load(); proc != nil {
+		return proc.Dead
+	}
+	return none
+}
+
+// CheckDead looks whether mysqld is dead.
+func (s *serverProcess) CheckDead() {
+	if proc := s.current.Load(); proc != nil {
+		proc.CheckDead()
+	}
+}
+
+// ProcessID identifies the running mysqld process, also across reboots; empty: none runs.
+func (s *serverProcess) ProcessID() string {
+	if proc := s.current.Load(); proc != nil {
+		return proc.ID()
+	}
+	return ""
+}
+
+// Ours says that the running mysqld was started by a Server like this, and not by a
+// person, a package or an init system, with whatever settings those give it.
+func (s *serverProcess) Ours() bool {
+	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID()))
+	return err != nil || StartedFor(string(args), s.cfg.Socket)
+}
+
+// StartedFor says that a mysqld with these arguments, as /proc has them, was started by a
+// Server with this socket.
+func StartedFor(args, socket string) bool {
+	return slices.Contains(strings.Split(args, "\x00"), "--init-file="+initFileOf(socket))
+}
+
+// Terminate tells mysqld to end in an orderly way, also where it cannot be logged in to,
+// and waits until it is gone. Commits that wait are answered OK: it is for no primary.
+func (s *Server) Terminate(ctx context.Context) error {
+	p := s.current.Load()
+	if p == nil || !p.Alive() {
+		return nil
+	}
+	if err := p.Signal(unix.SIGTERM); err != nil {
+		return fmt.Errorf("terminate mysqld %d: %w", p.PID, err)
+	}
+	select {
+	case <-p.Exited:
+		return s.Close()
+	case <-ctx.Done():
+		return fmt.Errorf("terminate mysqld %d: %w", p.PID, ctx.Err())
 	}
 }

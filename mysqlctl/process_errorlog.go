@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/process"
 )
 
 const (
@@ -65,7 +66,7 @@ func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
 // mysqld has written it to another sink.
 func (s *serverProcess) markStart() error {
 	pid := s.PID()
-	if saidBy(pid, s.lastWords()) != nil {
+	if process.StartLogged(s.cfg.LogFile, pid) {
 		return nil
 	}
 	f, err := s.openLog()
@@ -74,4 +75,23 @@ func (s *serverProcess) markStart() error {
 	}
 	_, err = fmt.Fprintf(f, "%s 0 [Note] [ha] %s enabled for mysqld starting as process %d\n", time.Now().UTC().Format("2006-01-02T15:04:05.000000Z"), fileSink, pid)
 	return errors.Join(err, f.Close())
+}
+
+// LetGo says that the last mysqld on these data, which has ended, answered OK to commits
+// that nobody had acknowledged, as somebody had told it to end. They are in its binary log.
+func (s *serverProcess) LetGo() bool { return process.ForcedSemiSyncShutdown(s.cfg.LogFile) }
+
+// WasStopped says that the last mysqld on these data was told to end, and by whom.
+func (s *serverProcess) WasStopped() string { return process.StoppedBy(s.cfg.LogFile) }
+
+// AwaitStop returns as soon as somebody has told mysqld to end, within a millisecond of
+// SHUTDOWN, RESTART or SIGTERM, and says who. mysqld takes seconds to end then, and may
+// answer OK meanwhile to commits that nobody has acknowledged. "" where mysqld is gone
+// without that, ctx has ended, or it was this Server that has told it.
+func (s *serverProcess) AwaitStop(ctx context.Context) (by string) {
+	p := s.current.Load()
+	if p == nil || !p.Alive() {
+		return ""
+	}
+	return p.AwaitStop(ctx, s.cfg.LogFile, s.cfg.Account.User)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
 
@@ -251,7 +252,7 @@ func startValues(ctx context.Context, mysqld string, args []string) (map[string]
 var trailingZeros = regexp.MustCompile(`^(-?\d+)(?:\.0*|(\.\d*[1-9])0*)$`)
 
 func sameSetting(a, b string) bool {
-	return a == b || a != "" && b != "" && sameValue(trailingZeros.ReplaceAllString(a, "$1$2"), trailingZeros.ReplaceAllString(b, "$1$2"))
+	return a == b || a != "" && b != "" && datadir.SameValue(trailingZeros.ReplaceAllString(a, "$1$2"), trailingZeros.ReplaceAllString(b, "$1$2"))
 }
 
 // addRest looks at what no option can keep.

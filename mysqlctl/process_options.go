@@ -89,3 +89,13 @@ func (s *startOptions) startArgs(fl flavor.Flavor, initFile string, w ownSetting
 	}
 	return append(args, fl.RequiredOptions(start)...)
 }
+
+// RepairScript returns the statements with which an administrator restores the agent's account. They
+// go into the binary log, so on the primary they repair all members. They hold the password.
+func (s *startOptions) RepairScript(ctx context.Context) (string, error) {
+	fl, err := s.installed(ctx)
+	if err != nil {
+		return "", err
+	}
+	return strings.Join(accountStatements(fl, s.cfg.Account), ";\n") + ";\n", nil
+}

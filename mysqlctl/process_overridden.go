@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"ha/mysqlctl/datadir"
 )
 
 // ownBusiness are options that are never the user's: ha changes them while mysqld runs, or
@@ -160,24 +162,10 @@ func differing(theirs map[string]string, args []string) [][2]string {
 	used := options(args)
 	var found [][2]string
 	for name, value := range theirs {
-		if ours, is := used[name]; is && !sameValue(value, ours) {
+		if ours, is := used[name]; is && !datadir.SameValue(value, ours) {
 			found = append(found, [2]string{name + "=" + value, name + "=" + ours})
 		}
 	}
 	slices.SortFunc(found, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
 	return found
-}
-
-// sameValue compares two values of an option; one that is only named is on.
-func sameValue(a, b string) bool {
-	word := func(v string) string {
-		switch v = strings.ToUpper(v); v {
-		case "", "1", "TRUE":
-			return "ON"
-		case "0", "FALSE":
-			return "OFF"
-		}
-		return v
-	}
-	return word(a) == word(b)
 }

@@ -3,6 +3,7 @@ package mysqlctl
 import (
 	"context"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
 
@@ -46,7 +47,7 @@ func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
 }
 
 func (s *dataFiles) restoreCarriedPersisted() {
-	if err := adoptPersisted(s.cfg.DataDir); err != nil {
+	if err := datadir.AdoptPersisted(s.cfg.DataDir); err != nil {
 		s.log.Warn("the variables that were persisted before the rebuild are not restored", "err", err)
 	}
 }

@@ -5,16 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
+	"ha/mysqlctl/process"
 )
 
 // readyPoll is how often Start looks whether SQL answers.
@@ -25,14 +25,14 @@ const readyPoll = 15 * time.Millisecond
 // password then: giving it one is for the person who wants it.
 // If it fails or ctx ends, what it has written is removed again.
 func (s *Server) Initialize(ctx context.Context) error {
-	names, err := Contents(s.cfg.DataDir)
+	names, err := datadir.Contents(s.cfg.DataDir)
 	if err != nil {
 		return err
 	}
 	if len(names) > 0 {
 		return fmt.Errorf("%w: %s", ErrNotEmpty, s.cfg.DataDir)
 	}
-	if err := MakeOpenDir(filepath.Dir(s.cfg.DataDir)); err != nil {
+	if err := datadir.MakeOpenDir(filepath.Dir(s.cfg.DataDir)); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(s.cfg.DataDir, 0o750); err != nil {
@@ -51,11 +51,11 @@ func (s *Server) Initialize(ctx context.Context) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // half a data dir is of no use
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		said := lastErrorsSince(s.cfg.LogFile, logEnd)
+		said := process.LastErrorsSince(s.cfg.LogFile, logEnd)
 		if said == "" || fileSize(s.cfg.LogFile) == logEnd { // it ended before it had a log
-			said = lastErrors(bytes.NewReader(out))
+			said = process.LastErrors(bytes.NewReader(out))
 		}
-		left, _ := Contents(s.cfg.DataDir)
+		left, _ := datadir.Contents(s.cfg.DataDir)
 		for _, name := range left {
 			_ = os.RemoveAll(filepath.Join(s.cfg.DataDir, name))
 		}
@@ -119,13 +119,13 @@ func (s *Server) Start(ctx context.Context) error {
 	}
 	s.setProcess(proc)
 	if err := s.becomeReady(ctx, proc); err != nil {
-		return fmt.Errorf("start mysqld: %w: %s", err, lastErrorsSince(s.cfg.LogFile, logEnd))
+		return fmt.Errorf("start mysqld: %w: %s", err, process.LastErrorsSince(s.cfg.LogFile, logEnd))
 	}
 	runRepairs(s.repairsAfterStart(ctx, fill))
 	// Before anybody can write: what a client makes later is in the log.
 	s.began.Store(s.untouched(ctx))
 	info := s.lastInfo()
-	s.log.Info("mysqld started", "pid", proc.pid, "server_uuid", info.UUID, "version", info.Version)
+	s.log.Info("mysqld started", "pid", proc.PID, "server_uuid", info.UUID, "version", info.Version)
 	return nil
 }
 
@@ -142,7 +142,7 @@ func (s *serverProcess) openLog() (*os.File, error) {
 }
 
 // spawn starts mysqld as a child in its own session.
-func (s *serverProcess) spawn(args []string) (*process, error) {
+func (s *serverProcess) spawn(args []string) (*process.Process, error) {
 	out, err := s.openLog()
 	if err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func (s *serverProcess) spawn(args []string) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	proc, err := watch(cmd.Process.Pid, cmd)
+	proc, err := process.Watch(cmd.Process.Pid, cmd)
 	if err != nil {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -169,11 +169,11 @@ func (s *serverProcess) spawn(args []string) (*process, error) {
 }
 
 // becomeReady waits until SQL answers, then connects for good.
-func (s *Server) becomeReady(ctx context.Context, proc *process) error {
+func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 	var last error
 	for {
 		select {
-		case <-proc.exited:
+		case <-proc.Exited:
 			_ = os.Remove(initFileOf(s.cfg.Socket))
 			if other := s.findRunning(); other != 0 {
 				return cameFirst(other) // ours met its locks: it waits for some files and ends at others
@@ -183,7 +183,7 @@ func (s *Server) becomeReady(ctx context.Context, proc *process) error {
 		}
 		// The socket of an earlier mysqld may still answer "refused" at once.
 		if last = s.connect(ctx); last == nil {
-			if other := readPid(s.cfg.PidFile); other != proc.pid && other > 0 && isServer(other, s.cfg.DataDir) {
+			if other := process.ReadPIDFile(s.cfg.PidFile); other != proc.PID && other > 0 && process.IsServer(other, s.cfg.DataDir) {
 				// Somebody else has started one too, and that has the locks. Ours waits
 				// for them, and would come up when that one dies.
 				return errors.Join(cameFirst(other), s.Kill(ctx))
@@ -191,7 +191,7 @@ func (s *Server) becomeReady(ctx context.Context, proc *process) error {
 			return s.saveBase(ctx)
 		}
 		select {
-		case <-proc.exited:
+		case <-proc.Exited:
 		case <-ctx.Done():
 			if why := context.Cause(ctx); errors.Is(why, context.DeadlineExceeded) {
 				return errors.Join(why, last)
@@ -222,38 +222,4 @@ func fileSize(path string) int64 {
 		return 0
 	}
 	return st.Size()
-}
-
-func lastErrorsSince(path string, from int64) string {
-	f, err := os.Open(path)
-	if err != nil {
-		return err.Error()
-	}
-	defer f.Close()
-	if _, err := f.Seek(from, io.SeekStart); err != nil {
-		return err.Error()
-	}
-	return lastErrors(f)
-}
-
-// lastErrors returns the last [ERROR] lines of an error log, or its last line.
-func lastErrors(r io.Reader) string {
-	const most, tail = 3, 1 << 20
-	text, _ := io.ReadAll(io.LimitReader(r, tail))
-	var found []string
-	var last string
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
-		if line == "" {
-			continue
-		}
-		last = line
-		if _, after, ok := strings.Cut(line, "[ERROR]"); ok {
-			found = append(found, strings.TrimSpace(after))
-		}
-	}
-	if len(found) == 0 {
-		found = []string{last}
-	}
-	return strings.Join(found[max(0, len(found)-most):], "; ")
 }

@@ -9,9 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/conn"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
 
@@ -168,13 +171,13 @@ func (s *startOptions) userInitArgs() (args, piped []string) {
 // inheritedStatements set the inherited variables that have no option, unless they are persisted.
 func (s *startOptions) inheritedStatements() string {
 	var persisted map[string]any
-	if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, persistedFile)); err == nil {
+	if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, datadir.PersistedFile)); err == nil {
 		_ = json.Unmarshal(text, &persisted) // mysqld reports a damaged file
 	}
 	var b strings.Builder
 	for _, i := range s.cfg.Inherited {
 		_, value, _ := strings.Cut(i.Option, "=")
-		if _, set := persistedValue(persisted, i.Name()); !i.IsOption() && !set && word.MatchString(value) {
+		if _, set := datadir.PersistedValue(persisted, i.Name()); !i.IsOption() && !set && plainValue.MatchString(value) {
 			fmt.Fprintf(&b, "SET GLOBAL %s = %s;\n", i.Name(), value)
 		}
 	}
@@ -200,7 +203,7 @@ func (c Config) bindAddress() string {
 // missingAddresses returns host unless an entry of the list resolves to the same address.
 // mysqld cannot bind one address twice.
 func missingAddresses(host string, list []string) []string {
-	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), conn.ConnectTimeout)
 	defer cancel()
 	wanted, _ := net.DefaultResolver.LookupHost(ctx, host)
 	for _, entry := range list {
@@ -211,3 +214,6 @@ func missingAddresses(host string, list []string) []string {
 	}
 	return []string{host}
 }
+
+// plainValue matches a value that needs no quotes.
+var plainValue = regexp.MustCompile(`^\w+$`)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/process"
 )
 
 // ErrInvalidConfig means that mysqld would not start with its present options.
@@ -45,7 +46,7 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
-		invalid := fmt.Errorf("%w: %s", ErrInvalidConfig, lastErrors(bytes.NewReader(out)))
+		invalid := fmt.Errorf("%w: %s", ErrInvalidConfig, process.LastErrors(bytes.NewReader(out)))
 		m := unknownOption.FindSubmatch(out)
 		if m == nil || bytes.Contains(out, []byte("Error while setting value")) {
 			return invalid

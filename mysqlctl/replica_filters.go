@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/mysqlctl/conn"
 )
 
 // filterBound is how long the server has to say what it leaves out.
@@ -18,7 +19,7 @@ const filterBound = 2 * time.Second
 // no variable, and does not change while mysqld runs.
 type filters struct {
 	mu    sync.Mutex
-	of    *pool // of which mysqld it is known
+	of    *conn.Pool // of which mysqld it is known
 	asked time.Time
 	found []Problem
 }
@@ -43,10 +44,10 @@ func (s *statusMonitor) filterProblems(st *Status) []Problem {
 	return nil
 }
 
-func (s *statusMonitor) readFilters(of *pool) {
+func (s *statusMonitor) readFilters(of *conn.Pool) {
 	ctx, cancel := context.WithTimeout(context.Background(), filterBound)
 	defer cancel()
-	f, err := of.flavor.Filters(ctx, s.conn.read, s.cfg.Account.User)
+	f, err := of.Flavor.Filters(ctx, s.conn.read, s.cfg.Account.User)
 	if err != nil {
 		s.log.Debug("filters not known", "err", err)
 		return

@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
 
@@ -38,7 +39,7 @@ func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
 	var c Certificates
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password
-	cfg.Timeout, cfg.Logger = connectTimeout, log.New(io.Discard, "", 0)
+	cfg.Timeout, cfg.Logger = conn.ConnectTimeout, log.New(io.Discard, "", 0)
 	cfg.TLS = &tls.Config{InsecureSkipVerify: true, //nolint:gosec // it is looked at, over this host's own socket
 		VerifyPeerCertificate: func(raw [][]byte, _ [][]*x509.Certificate) error {
 			c.Chain = encodePEM(raw...)
@@ -48,13 +49,13 @@ func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
 	if err != nil {
 		return c, err
 	}
-	switch conn, err := connector.Connect(ctx); {
+	switch session, err := connector.Connect(ctx); {
 	case errors.Is(err, mysql.ErrNoTLS):
 		return Certificates{Off: true}, nil
 	case err != nil && c.Chain == "":
-		return c, orDeadline(ctx, err)
+		return c, conn.OrDeadline(ctx, err)
 	case err == nil:
-		_ = conn.Close()
+		_ = session.Close()
 	}
 	if ca != "" {
 		if !filepath.IsAbs(ca) {

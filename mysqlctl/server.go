@@ -5,7 +5,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/process"
 )
 
 // Server is one mysqld: a data directory, and the process on it if there is one.
@@ -67,7 +69,7 @@ func (s *Server) Config() Config { return s.cfg }
 type serverProcess struct {
 	cfg Config
 
-	current atomic.Pointer[process] // of the last Start or Adopt; nil before the first
+	current atomic.Pointer[process.Process] // of the last Start or Adopt; nil before the first
 }
 
 // dataFiles reads and writes the files of the data directory and the logs. It needs no connection.
@@ -89,7 +91,7 @@ type connections struct {
 	changed func() // called before and after each statement that changes the server
 
 	mu   sync.Mutex // guards pool and info
-	pool *pool      // nil while there is no process
+	pool *conn.Pool // nil while there is no process
 	info flavor.Info
 
 	emergency emergency

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
 
@@ -128,14 +129,14 @@ func (s *sourceRole) KillClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	busy, idle, err := p.flavor.Clients(ctx, s.conn.read, s.cfg.Account.User)
+	busy, idle, err := p.Flavor.Clients(ctx, s.conn.read, s.cfg.Account.User)
 	if err == nil {
-		err = p.kill(ctx, busy)
+		err = p.Kill(ctx, busy)
 	}
 	if err == nil {
-		err = p.kill(ctx, s.conn.hangUp(ctx, idle))
+		err = p.Kill(ctx, s.conn.hangUp(ctx, idle))
 	}
-	return orDeadline(ctx, err)
+	return conn.OrDeadline(ctx, err)
 }
 
 // KillOwnSessions ends all other sessions of the agent's own account, those of an
@@ -151,11 +152,11 @@ func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
 	var left map[uint64]string // the statement of each session
 	starts := make(map[uint64]string)
 	err = s.endAll(ctx, "sessions of an earlier agent", func() ([]uint64, error) {
-		statements, err := p.flavor.Statements(ctx, s.conn.read, s.cfg.Account.User)
+		statements, err := p.Flavor.Statements(ctx, s.conn.read, s.cfg.Account.User)
 		if err != nil {
 			return nil, err
 		}
-		own := setOf(p.own())
+		own := setOf(p.SessionIDs())
 		left = make(map[uint64]string)
 		for id, query := range statements {
 			switch {
@@ -169,7 +170,7 @@ func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
 		return slices.Collect(maps.Keys(left)), nil
 	})
 	for id, query := range starts {
-		s.conn.pending.add(p.proc, id, query)
+		s.conn.pending.add(p.Proc, id, query)
 	}
 	if err == nil || ctx.Err() == nil || left == nil {
 		return err
@@ -180,7 +181,7 @@ func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
 		}
 	}
 	for id, query := range left {
-		s.conn.pending.add(p.proc, id, query)
+		s.conn.pending.add(p.Proc, id, query)
 	}
 	return nil
 }
@@ -220,4 +221,18 @@ func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uin
 			return fmt.Errorf("%d %s: still there: %w", len(ids), what, ctx.Err())
 		}
 	}
+}
+
+// KillReadLocks ends the client sessions that hold FLUSH TABLES WITH READ LOCK or LOCK TABLES ... READ,
+// as dumps of a replica do. On a primary those locks stop writes. It returns the sessions' IDs.
+func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
+	p, err := s.conn.connected()
+	if err != nil {
+		return nil, err
+	}
+	ids, err := p.Flavor.ReadLockHolders(ctx, s.conn.read, s.cfg.Account.User)
+	if err == nil {
+		err = p.Kill(ctx, ids)
+	}
+	return ids, conn.OrDeadline(ctx, err)
 }

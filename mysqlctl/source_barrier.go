@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
 
@@ -48,7 +49,7 @@ func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 		s.barriers.waiting.Add(-1)
 		return fmt.Errorf("barrier: %w", err)
 	}
-	c, err := p.getTracker(ctx)
+	c, err := p.GetTracker(ctx)
 	if err != nil {
 		s.barriers.waiting.Add(-1)
 		return fmt.Errorf("barrier: %w", err)
@@ -61,12 +62,12 @@ func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 	go func() {
 		defer s.barriers.waiting.Add(-1)
 		gtid, err := s.barrier(c, epoch, index)
-		p.putTracker(c, err == nil)
+		p.PutTracker(c, err == nil)
 		done <- result{gtid, err}
 	}()
 	reminding, stop := context.WithCancel(ctx)
 	defer stop()
-	go s.remind(reminding, p.flavor, epoch, index)
+	go s.remind(reminding, p.Flavor, epoch, index)
 	select {
 	case r := <-done:
 		stop()
@@ -108,17 +109,17 @@ func (s *sourceRole) reminder(ctx context.Context, epoch, index uint64) {
 	if s.barriers.reminders.Add(1) > maxBarriers || err != nil {
 		return
 	}
-	if c, err := p.getTracker(ctx); err == nil {
+	if c, err := p.GetTracker(ctx); err == nil {
 		_, err = s.barrier(c, epoch, index)
-		p.putTracker(c, err == nil)
+		p.PutTracker(c, err == nil)
 	}
 }
 
 // barrier holds its session until the row is acknowledged, and returns its GTID.
-func (s *sourceRole) barrier(c *tracker, epoch, index uint64) (gtid string, err error) {
+func (s *sourceRole) barrier(c *conn.Tracker, epoch, index uint64) (gtid string, err error) {
 	for try := 0; ; try++ {
 		row := s.barriers.next.Add(1) % barrierRows
-		gtid, err = c.commit(fmt.Sprintf("REPLACE INTO ha.barrier (id, epoch, token, ts) VALUES (%d, %d, %d, NOW(6))", row, epoch, index))
+		gtid, err = c.Commit(fmt.Sprintf("REPLACE INTO ha.barrier (id, epoch, token, ts) VALUES (%d, %d, %d, NOW(6))", row, epoch, index))
 		// A barrier of an earlier agent may still wait with its row locked.
 		if !flavor.Is(err, flavor.LockTimeout) || try == barrierRows {
 			return gtid, err

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"ha/mysqlctl/compare"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 )
 
@@ -53,7 +55,7 @@ func (e EventState) key() eventName { return eventName{e.Schema, e.Name} }
 
 type eventName struct{ db, name string }
 
-func (n eventName) quoted() string { return name(n.db) + "." + name(n.name) }
+func (n eventName) quoted() string { return compare.QuoteName(n.db) + "." + compare.QuoteName(n.name) }
 
 type scheduledEvent struct {
 	eventName
@@ -75,7 +77,7 @@ func (e scheduledEvent) replicaSide() bool {
 
 func (e scheduledEvent) definerClause() string {
 	at := max(strings.LastIndexByte(e.definer, '@'), 0) // a user name may contain one, a host name may not
-	return name(e.definer[:at]) + "@" + name(strings.TrimPrefix(e.definer[at:], "@"))
+	return compare.QuoteName(e.definer[:at]) + "@" + compare.QuoteName(strings.TrimPrefix(e.definer[at:], "@"))
 }
 
 // state is the state that the event's own status shows.
@@ -89,10 +91,6 @@ type eventHost interface {
 	textRows(ctx context.Context, query string) ([][]string, error)
 	// commitAs runs a statement that is encoded in the given character set.
 	commitAs(ctx context.Context, charset, collation, statement string) error
-}
-
-func (s *connections) commitAs(ctx context.Context, charset, collation, statement string) error {
-	return s.commit(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation+"; "+statement)
 }
 
 // listEvents returns the events that match an SQL condition.
@@ -266,7 +264,7 @@ func (s *eventScheduler) ExpectEvents(ctx context.Context, source []EventState) 
 	if err != nil {
 		return err
 	}
-	return writeDurably(s.expectedEventsPath(), text)
+	return datadir.WriteDurably(s.expectedEventsPath(), text)
 }
 
 func (s *eventScheduler) expectedEvents() (map[eventName]EventState, error) {

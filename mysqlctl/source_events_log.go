@@ -2,14 +2,12 @@ package mysqlctl
 
 import (
 	"context"
-	"encoding/binary"
-	"os"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
-	"github.com/go-mysql-org/go-mysql/replication"
+	"ha/mysqlctl/binlog"
 )
 
 const (
@@ -51,7 +49,13 @@ func (s *eventScheduler) loggedEventStates(ctx context.Context, events []schedul
 	for _, file := range slices.Backward(files) {
 		var earlier []eventStatement
 		var written time.Time
-		if earlier, written, err = readEventStatements(search, file); err != nil {
+		written, err = binlog.ReadStatements(search, file, func(schema, query string, at int64) {
+			if st, ok := parseEventStatement(schema, query); ok {
+				st.at = at
+				earlier = append(earlier, st)
+			}
+		})
+		if err != nil {
 			break
 		}
 		statements = append(earlier, statements...)
@@ -64,49 +68,6 @@ func (s *eventScheduler) loggedEventStates(ctx context.Context, events []schedul
 		s.log.Warn("the binary log could not be searched for the state of events", "err", err)
 	}
 	return states, ctx.Err()
-}
-
-// readEventStatements returns the statements about events in one binary log, and when the file
-// was last written.
-func readEventStatements(ctx context.Context, file string) (found []eventStatement, written time.Time, err error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, written, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, written, err
-	}
-	r := &binlogReader{file: f, size: info.Size(), parser: replication.NewBinlogParser()}
-	r.each = func(t transaction) error {
-		first, err := r.header(t.off)
-		if err != nil {
-			return err
-		}
-		e, err := r.header(first.end())
-		if err != nil {
-			return err
-		}
-		if e.kind != replication.QUERY_EVENT || e.end() != t.end { // not DDL
-			return ctx.Err()
-		}
-		header, err := r.at(e.off, headerSize)
-		if err != nil {
-			return err
-		}
-		at := int64(binary.LittleEndian.Uint32(header))
-		parsed, err := r.parse(e)
-		if q, ok := parsed.(*replication.QueryEvent); ok {
-			if st, ok := parseEventStatement(string(q.Schema), string(q.Query)); ok {
-				st.at = at
-				found = append(found, st)
-			}
-		}
-		return err
-	}
-	err = r.walk()
-	return found, info.ModTime(), err
 }
 
 // replayEventStatements returns the state of each event whose current version the statements
@@ -225,7 +186,7 @@ func (l *lexer) identifier() string {
 
 func (l *lexer) next() {
 	for { // the content of a version comment counts
-		l.rest = skipComments(l.rest)
+		l.rest = binlog.SkipComments(l.rest)
 		if rest, ok := strings.CutPrefix(l.rest, "/*!"); ok {
 			l.rest = strings.TrimLeft(rest, "0123456789")
 		} else if l.rest, ok = strings.CutPrefix(l.rest, "*/"); !ok {

@@ -122,11 +122,5 @@ func (s *connections) queryStatus(ctx context.Context) (flavor.Info, flavor.Stat
 	return info, st, err
 }
 
-// Checks returns the settings that break a promise, the same as in Status.
-func (s *statusMonitor) Checks(ctx context.Context) ([]Problem, error) {
-	st, err := s.Status(ctx)
-	return st.Problems, err
-}
-
 // AcksFor is the user variable in which an agent names the server that it acknowledges for.
 const AcksFor = flavor.AcksFor

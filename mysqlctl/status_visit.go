@@ -11,31 +11,32 @@ import (
 	"strings"
 
 	"ha/coded"
+	"ha/mysqlctl/conn"
 )
 
 // Visit logs in to the mysqld at the configured socket, whoever has started it, to look at
 // it: with one session, and no file of the server is touched. Close ends it.
 func Visit(ctx context.Context, cfg Config) (*Server, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*connectTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*conn.ConnectTimeout)
 	defer cancel()
 	cfg.Visit = true
 	s := New(cfg, nil)
-	p, err := newPool(nil, cfg.Socket, cfg.Account)
+	p, err := conn.NewPool(nil, cfg.Socket, cfg.Account.User, cfg.Account.Password)
 	if err != nil {
 		return nil, err
 	}
 	info, err := readInfo(ctx, p)
 	if err != nil {
-		p.close()
-		return nil, orDeadline(ctx, err)
+		p.Close()
+		return nil, conn.OrDeadline(ctx, err)
 	}
-	p.flavor = info.Flavor
+	p.Flavor = info.Flavor
 	s.pool, s.info = p, info
 	s.upkept.Store(math.MaxInt64) // a visitor needs no connections for bad times
 	return s, nil
 }
 
-// VisitChecks are Checks that also wait for what Status reads beside it.
+// VisitChecks is Status that also waits for what Status reads in the background.
 func (s *statusMonitor) VisitChecks(ctx context.Context) (Status, error) {
 	st, err := s.Status(ctx)
 	if err != nil || st.Waiting > 0 {
@@ -69,15 +70,15 @@ func (s *statusMonitor) SetRight(ctx context.Context, code string) (string, erro
 	if err != nil {
 		return "", err
 	}
-	c, err := p.get(ctx)
+	c, err := p.Get(ctx)
 	if err != nil {
 		return "", err
 	}
 	statement := "SET " + strings.Join(set, ", ")
-	_, err = c.conn.ExecContext(ctx, statement) // late it does no harm either
-	p.put(c, err == nil)
+	_, err = c.Conn.ExecContext(ctx, statement) // late it does no harm either
+	p.Put(c, err == nil)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", statement, orDeadline(ctx, err))
+		return "", fmt.Errorf("%s: %w", statement, conn.OrDeadline(ctx, err))
 	}
 	return statement, s.syncBinlog(ctx)
 }

@@ -55,11 +55,6 @@ func KeptVariable(name string) string { return cmp.Or(kept[name], why(name)) }
 // ErrFixed says that a variable cannot be changed while mysqld runs.
 var ErrFixed = errors.New("it cannot be changed while mysqld runs: name it in mysql.options or in your my.cnf")
 
-// Answered says that an error is what the server answered, not that it could not be asked.
-func Answered(err error) bool {
-	return flavor.Classify(err) != flavor.NoError
-}
-
 // SetVariable sets a variable of the running server, until that ends, and returns the value
 // that it has then. The string DEFAULT is the server's own default.
 func (s *statusMonitor) SetVariable(ctx context.Context, v Variable) (string, error) {

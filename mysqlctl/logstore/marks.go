@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 )
 
 // markFile is the name of a mark in each of its directories.
@@ -76,7 +76,7 @@ func (m *Marks) format(log string, at Extent) string {
 // store that was marked has been removed or replaced.
 func (m *Marks) Durable() (Extent, error) {
 	if m.other {
-		return Extent{}, fmt.Errorf("%w: its directory was emptied or replaced", mysqlctl.ErrUnreadable)
+		return Extent{}, fmt.Errorf("%w: its directory was emptied or replaced", binlog.ErrUnreadable)
 	}
 	return m.at, nil
 }

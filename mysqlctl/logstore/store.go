@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
@@ -29,11 +29,11 @@ type Store struct {
 	size     int64 // of a file, before the next is begun
 	packs    bool  // the others are compressed
 	log      *slog.Logger
-	last     *mysqlctl.LogFile // nil: there is none yet
-	number   int               // of it
-	format   []byte            // describes what the dump sends
-	anew     bool              // a log of the server has begun since
-	Before   gtid.Set          // what an empty store begins behind
+	last     *binlog.LogFile // nil: there is none yet
+	number   int             // of it
+	format   []byte          // describes what the dump sends
+	anew     bool            // a log of the server has begun since
+	Before   gtid.Set        // what an empty store begins behind
 	syncedAt time.Time
 	at       time.Time // of the last transaction that is durable
 }
@@ -67,7 +67,7 @@ func open(s *Store, durable Extent) (*Store, error) {
 	if s.number != durable.Number {
 		durable.Size = 0
 	}
-	l, cut, err := mysqlctl.OpenSyncedLog(name, durable.Size)
+	l, cut, err := binlog.OpenSyncedLog(name, durable.Size)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("the last file, %s, is compressed: the one behind it is gone; put that back, or `zstd -d --rm` this one", name)
@@ -106,7 +106,7 @@ func Files(dir string) ([]int, error) {
 	}
 	var out []int
 	for _, e := range entries {
-		text, ok := strings.CutPrefix(strings.TrimSuffix(e.Name(), mysqlctl.PackedSuffix), prefix)
+		text, ok := strings.CutPrefix(strings.TrimSuffix(e.Name(), binlog.PackedSuffix), prefix)
 		if n, err := strconv.Atoi(text); ok && err == nil {
 			out = append(out, n)
 		}
@@ -129,7 +129,7 @@ func (s *Store) Set() (gtid.Set, error) {
 func (s *Store) Describe(format []byte) { s.format, s.anew = bytes.Clone(format), true }
 
 // Begin takes the first event of a transaction, in a new file where it is time for one.
-func (s *Store) Begin(b *mysqlctl.Begun, event []byte) error {
+func (s *Store) Begin(b *binlog.Begun, event []byte) error {
 	if s.format == nil {
 		return fmt.Errorf("%s begins before the server has described its events", b)
 	}
@@ -161,7 +161,7 @@ func (s *Store) next() error {
 			return err
 		}
 	}
-	l, err := mysqlctl.CreateLog(s.name(s.number+1), s.format, before)
+	l, err := binlog.CreateLog(s.name(s.number+1), s.format, before)
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (s *Store) pack(number int) error {
 	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	err := mysqlctl.PackLog(name)
+	err := binlog.PackLog(name)
 	if err == nil {
 		err = xtra.SyncDir(s.dir)
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
@@ -29,7 +29,7 @@ func Verify(ctx context.Context, dir string, durable Extent) error {
 		if n == durable.Number {
 			size = durable.Size
 		}
-		before, after, err := mysqlctl.VerifyLog(ctx, Name(dir, n), size)
+		before, after, err := binlog.VerifyLog(ctx, Name(dir, n), size)
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // purged, and so are those before it
 			held = nil
@@ -37,7 +37,7 @@ func Verify(ctx context.Context, dir string, durable Extent) error {
 		case err != nil:
 			return fmt.Errorf("%s: %w", Name(dir, n), err)
 		case held != nil && !held.Contains(before):
-			return fmt.Errorf("%w: %s is missing before %s", mysqlctl.ErrUnreadable, before.Minus(*held), Name(dir, n))
+			return fmt.Errorf("%w: %s is missing before %s", binlog.ErrUnreadable, before.Minus(*held), Name(dir, n))
 		}
 		held = &after
 	}
@@ -47,7 +47,7 @@ func Verify(ctx context.Context, dir string, durable Extent) error {
 // reaches checks that the file of durable, or a later one, exists.
 func reaches(numbers []int, durable Extent) error {
 	if durable.Number > 0 && (len(numbers) == 0 || numbers[len(numbers)-1] < durable.Number) {
-		return fmt.Errorf("%w: %s is missing", mysqlctl.ErrUnreadable, Name("", durable.Number))
+		return fmt.Errorf("%w: %s is missing", binlog.ErrUnreadable, Name("", durable.Number))
 	}
 	return nil
 }

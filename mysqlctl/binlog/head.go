@@ -1,0 +1,127 @@
+package binlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+	"github.com/klauspost/compress/zstd"
+
+	"ha/mysqlctl/gtid"
+)
+
+// LogHead is how a binary log begins.
+type LogHead struct {
+	Before gtid.Set  // what the logs before it hold
+	First  time.Time // when its first transaction was committed; zero: it has none yet
+}
+
+const (
+	firstRead = 64 << 10
+	mostRead  = 64 << 20 // a GTID set can be long
+)
+
+// ReadLogHead reads the begin of a log, which PackLog has compressed or not, and not much
+// more than that.
+func ReadLogHead(in io.Reader, packed bool) (LogHead, error) {
+	if packed {
+		z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
+		if err != nil {
+			return LogHead{}, err
+		}
+		defer z.Close()
+		in = z
+	}
+	var text []byte
+	for want := firstRead; ; want *= 4 {
+		more, err := io.ReadAll(io.LimitReader(in, int64(want-len(text))))
+		if err != nil {
+			return LogHead{}, unpackError(err)
+		}
+		text = append(text, more...)
+		h, begun, err := headOf(text)
+		all := len(text) < want || want >= mostRead
+		switch {
+		case err != nil:
+			return h, err
+		case begun && (all || !h.First.IsZero()):
+			return h, nil
+		case all:
+			return h, fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
+		}
+	}
+}
+
+// headOf reads a head as far as text goes.
+func headOf(text []byte) (h LogHead, begun bool, err error) {
+	r := &binlogReader{file: bytes.NewReader(text), size: int64(len(text)), parser: replication.NewBinlogParser()}
+	r.parser.SetVerifyChecksum(true)
+	if !bytes.HasPrefix(text, replication.BinLogFileHeader) {
+		return h, false, fmt.Errorf("%w: it begins with % x: encrypted?", ErrUnreadable, text[:min(4, len(text))])
+	}
+	for off := int64(len(replication.BinLogFileHeader)); off < r.size; {
+		e, err := r.header(off)
+		if errors.Is(err, errTorn) {
+			break
+		}
+		if err != nil {
+			return h, r.begun, err
+		}
+		if e.kind != replication.GTID_EVENT && e.kind != replication.GTID_TAGGED_LOG_EVENT {
+			if off, err = r.step(off); err != nil {
+				return h, r.begun, err
+			}
+			continue
+		}
+		parsed, err := r.parse(e)
+		if err != nil {
+			return h, r.begun, err
+		}
+		g, err := gtidOf(parsed)
+		return LogHead{r.previous, committed(g)}, r.begun, err
+	}
+	return LogHead{Before: r.previous}, r.begun, nil
+}
+
+// ReadLogEnd says what a log and those before it hold, and when the last transaction was
+// committed; zero: it has none. The log may be written to meanwhile.
+func ReadLogEnd(name string) (set gtid.Set, at time.Time, err error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return set, at, err
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		return set, at, err
+	}
+	r := &binlogReader{file: f, size: st.Size(), parser: replication.NewBinlogParser()}
+	r.each = func(t transaction) error {
+		at = t.at
+		return nil
+	}
+	if err := r.walk(); err != nil {
+		return set, at, err
+	}
+	set, err = r.gtids.set()
+	return set, at, err
+}
+
+// encryptedMagic begins a binary log that was written with binlog_encryption=ON.
+var encryptedMagic = []byte{0xfd, 'b', 'i', 'n'}
+
+// EncryptedLog reports whether a binary log file is encrypted.
+func EncryptedLog(name string) bool {
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	magic := make([]byte, len(encryptedMagic))
+	_, err = io.ReadFull(f, magic)
+	return err == nil && bytes.Equal(magic, encryptedMagic)
+}

@@ -1,0 +1,25 @@
+package binlog
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// The format leaves the size of a file under 256 bytes out, and a log that was switched
+// at once is as small as that.
+func TestSizeOfACompressedLog(t *testing.T) {
+	for _, size := range []int64{0, 1, 157, 255, 256, 65536, 1<<20 + 1} {
+		name := filepath.Join(t.TempDir(), "binlog.000001")
+		if err := os.WriteFile(name, bytes.Repeat([]byte("ha"), int(size))[:size], 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := PackLog(name); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := LogSize(name + PackedSuffix); got != size || err != nil {
+			t.Errorf("a log of %d bytes is said to have %d (%v)", size, got, err)
+		}
+	}
+}

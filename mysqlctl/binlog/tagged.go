@@ -1,0 +1,47 @@
+package binlog
+
+import (
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+)
+
+// correctTaggedNumber reads the transaction number of a tagged GTID event from its raw bytes.
+// go-mysql 1.16 misreads integers that take nine bytes, which are the numbers from 2^55 on.
+func correctTaggedNumber(parsed replication.Event, raw []byte) {
+	e, tagged := parsed.(*replication.GtidTaggedLogEvent)
+	if !tagged {
+		return
+	}
+	// Before the number: three integers of the message's header, the id and value of the
+	// flags, the id and the 16 bytes of the UUID, and the number's own id.
+	const before = 3 + 2 + 17 + 1
+	body := raw[headerSize:]
+	var value uint64
+	for range before + 1 {
+		var ok bool
+		if value, body, ok = readVarint(body); !ok {
+			return
+		}
+	}
+	e.GNO = int64(value >> 1) // the lowest bit is the sign
+}
+
+// readVarint decodes an integer of MySQL's serialization library. The trailing ones of its
+// first byte count the bytes that follow.
+func readVarint(b []byte) (value uint64, rest []byte, ok bool) {
+	if len(b) == 0 {
+		return 0, nil, false
+	}
+	size := bits.TrailingZeros8(^b[0]) + 1
+	if len(b) < size {
+		return 0, nil, false
+	}
+	if size == 9 {
+		return binary.LittleEndian.Uint64(b[1:]), b[size:], true
+	}
+	var word [8]byte
+	copy(word[:], b[:size])
+	return binary.LittleEndian.Uint64(word[:]) >> size, b[size:], true
+}

@@ -1,0 +1,332 @@
+package binlog
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+	"github.com/klauspost/compress/zstd"
+
+	"ha/mysqlctl/gtid"
+)
+
+// tornGTID is more than a GTID event has: what is longer and torn is no event.
+const tornGTID = 4096
+
+// createsDatabase matches the statement, behind comments too.
+var createsDatabase = regexp.MustCompile(`(?is)^\s*(/\*.*?\*/\s*)*create\s+(database|schema)\s`)
+
+// Tail is the end of a binary log file that keep lacks.
+type Tail struct {
+	Begun        bool
+	Lacking      gtid.Set
+	Transactions int
+	Torn         bool
+	Head         int64    // the end of Previous_gtids
+	Offset, Size int64    // where it begins, and the size of the file
+	Refused      error    // why it must not be cut off
+	Databases    []string // that it creates
+}
+
+// ReadTail looks for what keep lacks in a file. The error is about a file that cannot
+// be read.
+func ReadTail(ctx context.Context, name string, keep gtid.Set, inMemory func(schema, table string) bool) (Tail, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return Tail{}, err
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		return Tail{}, err
+	}
+	return findTail(ctx, f, st.Size(), keep, inMemory)
+}
+
+func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, inMemory func(schema, table string) bool) (Tail, error) {
+	r := &binlogReader{file: file, size: size, parser: replication.NewBinlogParser()}
+	r.parser.SetVerifyChecksum(true)
+	t := Tail{Size: size}
+	var lacking gtidCollector
+	r.each = func(trx transaction) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if keep.Has(uuidText(trx.sid), trx.tag, trx.number) {
+			if t.Transactions > 0 && t.Refused == nil {
+				t.Refused = fmt.Errorf("%s:%d stands behind them", uuidText(trx.sid), trx.number)
+			}
+			return nil
+		}
+		why, err := r.lasts(trx, inMemory)
+		if err != nil {
+			return err
+		}
+		if why != "" && t.Refused == nil {
+			t.Refused = fmt.Errorf("%s:%d %s", uuidText(trx.sid), trx.number, why)
+		}
+		if t.Transactions == 0 {
+			t.Offset = trx.off
+		}
+		t.Transactions++
+		lacking.add(trx.sid, trx.tag, trx.number, trx.number)
+		return nil
+	}
+	if err := r.walk(); err != nil || !r.begun {
+		return Tail{}, err
+	}
+	if r.torn > 0 && !r.tornAtEnd() {
+		return Tail{}, fmt.Errorf("%w: what stands at %d is no transaction", ErrUnreadable, r.torn)
+	}
+	var err error
+	if t.Lacking, err = lacking.set(); err != nil {
+		return Tail{}, err
+	}
+	t.Begun, t.Head, t.Torn, t.Databases = true, r.head, r.torn > 0, r.databases
+	earlier := r.previous.Minus(keep)
+	t.Lacking = t.Lacking.Union(earlier)
+	switch {
+	case !r.inUse:
+		t.Refused = errors.New("it was closed, or recovered by a start: all in it is committed")
+	case r.closed:
+		t.Refused = errors.New("it ends in a rotation or a shutdown: all in it is committed")
+	case !earlier.IsEmpty():
+		t.Refused = errors.New("earlier logs have some: they are committed")
+	case r.stray.size > 0:
+		t.Refused = fmt.Errorf("a %s at %d is in no transaction", r.stray.kind, r.stray.off)
+	}
+	return t, nil
+}
+
+// tornAtEnd reports whether the part that is no whole transaction looks like the
+// beginning of one, and nothing is behind it.
+func (r *binlogReader) tornAtEnd() bool {
+	if r.size-r.torn < headerSize {
+		return true
+	}
+	e, err := r.header(r.torn)
+	if err != nil && !errors.Is(err, errTorn) {
+		return false
+	}
+	if e.size == 0 {
+		return true // zeros, says header
+	}
+	return (e.kind == replication.GTID_EVENT || e.kind == replication.GTID_TAGGED_LOG_EVENT) && e.size <= tornGTID
+}
+
+// lasts returns why mysqld does not roll back a transaction that is cut off; "" if it
+// does.
+func (r *binlogReader) lasts(trx transaction, inMemory func(schema, table string) bool) (string, error) {
+	last, err := r.verify(trx.off, trx.end)
+	if err != nil {
+		return "", err
+	}
+	switch last.kind {
+	case replication.XID_EVENT, replication.XA_PREPARE_LOG_EVENT:
+		return "", nil
+	case replication.QUERY_EVENT:
+		parsed, err := r.parse(last)
+		if err != nil {
+			return "", err
+		}
+		q, ok := parsed.(*replication.QueryEvent)
+		switch {
+		case !ok:
+			return "", fmt.Errorf("%w: %T at %d", ErrUnreadable, parsed, last.off)
+		case hasXID(q.StatusVars) && createsDatabase.Match(q.Query):
+			r.databases = append(r.databases, string(q.Schema))
+			return "", nil
+		case hasXID(q.StatusVars), strings.HasPrefix(string(q.Query), "XA COMMIT"), strings.HasPrefix(string(q.Query), "XA ROLLBACK"):
+			return "", nil
+		case changesNoRow(string(q.Query)):
+			return "", nil
+		}
+		if memory, err := r.changesMemory(trx, inMemory); memory || err != nil {
+			return "", err
+		}
+		return fmt.Sprintf("ends in %.10q without an XID: it is not rolled back", q.Query), nil
+	case replication.TRANSACTION_PAYLOAD_EVENT:
+		kind, err := r.lastPacked(last)
+		if err != nil {
+			return "", fmt.Errorf("%w: event at %d: %w", ErrUnreadable, last.off, err)
+		}
+		if kind != replication.XID_EVENT && kind != replication.XA_PREPARE_LOG_EVENT {
+			return fmt.Sprintf("ends in a packed %s", kind), nil
+		}
+		return "", nil
+	}
+	return fmt.Sprintf("ends in a %s", last.kind), nil
+}
+
+// hasXID reports whether the status variables of a Query event say that it was
+// logged with an XID, which is how mysqld marks atomic DDL. It does not know
+// variables of later versions: what stands behind one is not seen.
+func hasXID(vars []byte) bool {
+	const flags2, sqlMode, catalog, autoIncrement, charset, timeZone, catalogNZ, lcTime, charsetDB, tableMap, dataWritten, invoker, dbNames, micros = 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
+	const explicitTimestamp, ddlXID, defaultCollation, requireKey, tableEncryption = 16, 17, 18, 19, 20
+	size := map[byte]int{flags2: 4, sqlMode: 8, autoIncrement: 4, charset: 6, lcTime: 2, charsetDB: 2, tableMap: 8, dataWritten: 4, micros: 3,
+		explicitTimestamp: 1, defaultCollation: 2, requireKey: 1, tableEncryption: 1}
+	skip := func(n int) bool {
+		if n > len(vars) {
+			return false
+		}
+		vars = vars[n:]
+		return true
+	}
+	text := func(end int) bool { return len(vars) > 0 && skip(1+int(vars[0])+end) }
+	for len(vars) > 0 {
+		code := vars[0]
+		vars = vars[1:]
+		var ok bool
+		switch code {
+		case ddlXID:
+			return len(vars) >= 8
+		case catalog:
+			ok = text(1)
+		case timeZone, catalogNZ:
+			ok = text(0)
+		case invoker:
+			ok = text(0) // the user
+			ok = ok && text(0)
+		case dbNames:
+			if ok = len(vars) > 0; !ok {
+				break
+			}
+			n := int(vars[0])
+			ok = skip(1)
+			for ; ok && n < 254 && n > 0; n-- { // 254: too many to be named
+				ok = skip(bytes.IndexByte(vars, 0) + 1)
+			}
+		default:
+			n, known := size[code]
+			ok = known && skip(n)
+		}
+		if !ok {
+			return false
+		}
+	}
+	return false
+}
+
+// lastPacked returns the type of the last event in a compressed transaction. It
+// unpacks as it goes: the transaction may be of any size.
+func (r *binlogReader) lastPacked(e event) (kind replication.EventType, err error) {
+	end := e.end()
+	if r.checksums {
+		end -= checksumSize
+	}
+	body := io.NewSectionReader(r.file, e.off+headerSize, end-e.off-headerSize)
+	packed := bufio.NewReaderSize(body, windowSize)
+	compression := uint64(replication.NONE)
+	for {
+		field, err := packedInt(packed)
+		if err != nil {
+			return 0, err
+		}
+		if field == replication.OTW_PAYLOAD_HEADER_END_MARK {
+			break
+		}
+		if _, err := packedInt(packed); err != nil { // its length
+			return 0, err
+		}
+		value, err := packedInt(packed)
+		if err != nil {
+			return 0, err
+		}
+		if field == replication.OTW_PAYLOAD_COMPRESSION_TYPE_FIELD {
+			compression = value
+		}
+	}
+	events := packed
+	switch compression {
+	case replication.NONE:
+	case replication.ZSTD:
+		unpacked, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+		if err != nil {
+			return 0, err
+		}
+		defer unpacked.Close()
+		events = bufio.NewReaderSize(unpacked, windowSize)
+	default:
+		return 0, fmt.Errorf("compression of type %d", compression)
+	}
+	for {
+		var h [headerSize]byte
+		if _, err := io.ReadFull(events, h[:]); errors.Is(err, io.EOF) {
+			return kind, nil
+		} else if err != nil {
+			return 0, err
+		}
+		kind = replication.EventType(h[4])
+		size := int64(binary.LittleEndian.Uint32(h[sizeOffset:]))
+		if size < headerSize {
+			return 0, fmt.Errorf("an event of %d bytes in it", size)
+		}
+		if _, err := io.CopyN(io.Discard, events, size-headerSize); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// packedInt reads MySQL's length-encoded integer.
+func packedInt(r io.ByteReader) (uint64, error) {
+	first, err := r.ReadByte()
+	if err != nil || first < 251 {
+		return uint64(first), err
+	}
+	n := map[byte]int{252: 2, 253: 3, 254: 8}[first]
+	if n == 0 {
+		return 0, fmt.Errorf("length %d", first)
+	}
+	var value uint64
+	for i := range n {
+		b, err := r.ReadByte()
+		if err != nil {
+			return 0, err
+		}
+		value |= uint64(b) << (8 * i)
+	}
+	return value, nil
+}
+
+// changesMemory reports whether a transaction changes rows of MEMORY tables and nothing
+// else: those are gone with the server, and need nobody to roll them back.
+func (r *binlogReader) changesMemory(trx transaction, inMemory func(schema, table string) bool) (bool, error) {
+	tables := 0
+	for off := trx.off; off < trx.end; {
+		e, err := r.header(off)
+		if err != nil {
+			return false, err
+		}
+		off = e.end()
+		switch e.kind {
+		case replication.TABLE_MAP_EVENT:
+			parsed, err := r.parse(e)
+			if err != nil {
+				return false, err
+			}
+			m, ok := parsed.(*replication.TableMapEvent)
+			if !ok || !inMemory(string(m.Schema), string(m.Table)) {
+				return false, nil
+			}
+			tables++
+		case replication.QUERY_EVENT:
+			parsed, err := r.parse(e)
+			if err != nil {
+				return false, err
+			}
+			if q, ok := parsed.(*replication.QueryEvent); !ok || string(q.Query) != "BEGIN" && string(q.Query) != "COMMIT" {
+				return false, nil
+			}
+		}
+	}
+	return tables > 0, nil
+}

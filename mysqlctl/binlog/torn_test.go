@@ -1,0 +1,34 @@
+package binlog
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// Wherever a log ends: what is cut off is less than one event, and a second time nothing is.
+func TestCutTorn(t *testing.T) {
+	whole, err := os.ReadFile("testdata/crashed.binlog")
+	if err != nil {
+		t.Fatal(err)
+	}
+	name := filepath.Join(t.TempDir(), "relay-bin.000001")
+	ends := map[int64]bool{}
+	for size := 0; size < len(whole); size += 7 {
+		if err := os.WriteFile(name, whole[:size], 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cut, err := CutTorn(name)
+		if err != nil {
+			t.Fatalf("%d bytes: %v", size, err)
+		}
+		left := sizeOnDisk(name)
+		if again, err := CutTorn(name); err != nil || again != 0 || left+cut != int64(size) {
+			t.Fatalf("%d bytes: cut %d, left %d; then cut %d, %v", size, cut, left, again, err)
+		}
+		ends[left] = true
+	}
+	if len(ends) < 10 || len(ends) > len(whole)/20 {
+		t.Errorf("%d bytes have %d ends", len(whole), len(ends))
+	}
+}

@@ -1,0 +1,64 @@
+package compare
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"ha/mysqlctl/flavor"
+)
+
+// AccountSchema is the schema whose Definitions are the accounts and their privileges.
+const AccountSchema = "mysql"
+
+// Kinds of definitions in AccountSchema that are not compared like the others.
+const (
+	// LocalAccount is an account for connections from the server's own host. A replica may have
+	// more of them than its source, and other passwords for them.
+	LocalAccount = "local account"
+	// DynamicPrivileges are comparable between servers of one version only: upgrades add some.
+	DynamicPrivileges = "dynamic privileges of"
+	// TimeZoneTables is defined if they are loaded. A replica needs them if its source has them.
+	TimeZoneTables = "time zone data"
+)
+
+// accounts returns a checksum for each account, except those that every server has of its own.
+func (r *Reader) accounts(ctx context.Context) (map[string]string, error) {
+	lines := map[string][]string{"schema": nil}
+	collect := func(kind, query string) error {
+		return r.Rows(ctx, func(v []string) {
+			user, host := v[0], v[1]
+			local := strings.Contains(flavor.LocalHosts, "'"+host+"'")
+			if strings.HasPrefix(user, flavor.ReplicationUserPrefix) || local && (strings.HasPrefix(user, "mysql.") || slices.Contains([]string{"root", "ha_agent", "debian-sys-maint"}, user)) {
+				return
+			}
+			object := kind + " " + flavor.Quote(user) + "@" + flavor.Quote(host)
+			if local {
+				object = LocalAccount + " " + flavor.Quote(user) + "@" + flavor.Quote(host)
+				if kind == DynamicPrivileges {
+					return
+				}
+			}
+			lines[object] = append(lines[object], strings.Join(v[2:], "\x00"))
+		}, query)
+	}
+	if r.sql.DynamicPrivileges != "" {
+		if err := collect(DynamicPrivileges, r.sql.DynamicPrivileges); err != nil {
+			return nil, err
+		}
+	}
+	for _, query := range r.sql.Accounts {
+		if err := collect("account", query); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.Rows(ctx, func([]string) { lines[TimeZoneTables] = nil }, "SELECT 1 FROM mysql.time_zone_name LIMIT 1"); err != nil {
+		return nil, err
+	}
+	text := make(map[string]string)
+	for object, all := range lines {
+		slices.Sort(all)
+		text[object] = strings.Join(all, "\x01")
+	}
+	return checksums(text), nil
+}

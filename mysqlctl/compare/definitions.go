@@ -1,0 +1,136 @@
+package compare
+
+import (
+	"context"
+	"crypto/sha256"
+	"database/sql"
+	"encoding/hex"
+	"errors"
+	"regexp"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/conn"
+	"ha/mysqlctl/flavor"
+)
+
+// Schemas lists the schemas that people made, each with how many tables it has and a sum of
+// their names. It opens no table.
+func (r *Reader) Schemas(ctx context.Context) (map[string]string, error) {
+	all := make(map[string]string)
+	err := r.Rows(ctx, func(v []string) { all[v[0]] = v[1] + " " + v[2] },
+		`SELECT s.SCHEMA_NAME, COUNT(t.TABLE_NAME), COALESCE(SUM(CRC32(t.TABLE_NAME)), 0) FROM information_schema.SCHEMATA s
+ LEFT JOIN information_schema.TABLES t ON t.TABLE_SCHEMA = s.SCHEMA_NAME WHERE s.SCHEMA_NAME NOT IN `+flavor.SystemSchemas+" GROUP BY s.SCHEMA_NAME")
+	return all, err
+}
+
+// definitions are queries for what a schema holds beside tables and routines: a kind and a
+// name, then what defines it. Neither when it was made, nor what differs between a primary
+// and a replica by design, as whether an event is on.
+var definitions = []string{
+	"SELECT 'schema', '', DEFAULT_CHARACTER_SET_NAME, DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?",
+	"SELECT 'view', TABLE_NAME, VIEW_DEFINITION, CHECK_OPTION, DEFINER, SECURITY_TYPE FROM information_schema.VIEWS WHERE TABLE_SCHEMA = ?",
+	"SELECT 'trigger', TRIGGER_NAME, EVENT_OBJECT_TABLE, ACTION_TIMING, EVENT_MANIPULATION, ACTION_ORDER, ACTION_STATEMENT, DEFINER, SQL_MODE FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = ?",
+	"SELECT 'event', EVENT_NAME, EVENT_DEFINITION, EVENT_TYPE, EXECUTE_AT, INTERVAL_VALUE, INTERVAL_FIELD, STARTS, ENDS, ON_COMPLETION, DEFINER, SQL_MODE, TIME_ZONE FROM information_schema.EVENTS WHERE EVENT_SCHEMA = ?",
+	// To open a MEMORY table after a restart writes a transaction, and SHOW CREATE TABLE opens it.
+	`SELECT 'table', c.TABLE_NAME, c.ORDINAL_POSITION, c.COLUMN_NAME, c.COLUMN_TYPE, c.IS_NULLABLE, c.COLUMN_DEFAULT, c.COLLATION_NAME, c.EXTRA
+ FROM information_schema.TABLES t JOIN information_schema.COLUMNS c ON c.TABLE_SCHEMA = t.TABLE_SCHEMA AND c.TABLE_NAME = t.TABLE_NAME
+ WHERE t.TABLE_SCHEMA = ? AND t.ENGINE = 'MEMORY' ORDER BY c.TABLE_NAME, c.ORDINAL_POSITION`,
+}
+
+// nextNumber is how far the numbering of a table has come: a replica may be behind or ahead.
+var nextNumber = regexp.MustCompile(` AUTO_INCREMENT=\d+`)
+
+// Definitions returns what there is in a schema, by kind and name ("table orders"), each as a
+// sum of what defines it.
+func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]string, error) {
+	if schema == AccountSchema && r.complete {
+		return r.accounts(ctx)
+	}
+	text := make(map[string]string)
+	for _, query := range definitions {
+		if err := r.Rows(ctx, func(v []string) { text[strings.TrimSpace(v[0]+" "+v[1])] += strings.Join(v[2:], "\x00") + "\x01" }, query, schema); err != nil {
+			return nil, err
+		}
+	}
+	var made [][2]string
+	err := r.Rows(ctx, func(v []string) { made = append(made, [2]string{v[0], v[1]}) }, r.sql.Objects, schema, schema)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range made {
+		statement := ""
+		err := r.Rows(ctx, func(v []string) {
+			if statement = v[1]; m[0] != "table" {
+				statement = v[1] + "\x00" + v[2] // sql_mode comes first
+			}
+		}, "SHOW CREATE "+strings.ToUpper(m[0])+" "+QuoteName(schema)+"."+QuoteName(m[1]))
+		var my *mysql.MySQLError
+		switch {
+		case flavor.Is(err, flavor.NoSuchTable, flavor.NoSuchRoutine):
+			continue // dropped just now
+		case errors.As(err, &my): // it is damaged, perhaps on each node
+			statement = my.Error()
+		case err != nil:
+			return nil, err
+		}
+		text[m[0]+" "+m[1]] = nextNumber.ReplaceAllString(statement, "")
+	}
+	if r.complete {
+		if err := r.normalize(ctx, schema, text); err != nil {
+			return nil, err
+		}
+	}
+	return checksums(text), nil
+}
+
+func checksums(text map[string]string) map[string]string {
+	for object, t := range text {
+		sum := sha256.Sum256([]byte(t))
+		text[object] = hex.EncodeToString(sum[:8])
+	}
+	return text
+}
+
+// SHOW CREATE TABLE prints these depending on the server's version, and on whether the table was
+// loaded from a dump.
+var (
+	charsetClause = regexp.MustCompile(` (CHARACTER SET |COLLATE[ =]|DEFAULT CHARSET=)\w+`)
+	displayWidth  = regexp.MustCompile(`(" (?:(?:tiny|small|medium|big)?int|year))\(\d+\)`)
+)
+
+// normalize removes the differences in spelling from definitions. The collations that this takes
+// out of a table's definition are added again from information_schema.
+func (r *Reader) normalize(ctx context.Context, schema string, text map[string]string) error {
+	for object, t := range text {
+		if strings.HasPrefix(object, "table ") {
+			text[object] = displayWidth.ReplaceAllString(charsetClause.ReplaceAllString(t, ""), "$1")
+		}
+	}
+	for _, query := range []string{
+		"SELECT TABLE_NAME, TABLE_COLLATION FROM information_schema.TABLES WHERE TABLE_SCHEMA = ?",
+		"SELECT TABLE_NAME, COLLATION_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? ORDER BY ORDINAL_POSITION",
+	} {
+		err := r.Rows(ctx, func(v []string) {
+			if _, ok := text["table "+v[0]]; ok {
+				text["table "+v[0]] += "\x01" + v[1]
+			}
+		}, query, schema)
+		if err != nil {
+			return err
+		}
+	}
+	for object, t := range text {
+		text[object] = strings.ReplaceAll(t, "utf8mb3", "utf8")
+	}
+	return nil
+}
+
+// QuoteName quotes an identifier.
+func QuoteName(s string) string { return "`" + strings.ReplaceAll(s, "`", "``") + "`" }
+
+// Rows hands each row of a query to f; NULL is "\x00".
+func (r *Reader) Rows(ctx context.Context, f func([]string), query string, args ...any) error {
+	return (&conn.Session{Conn: r.conn}).Read(ctx, func(rows *sql.Rows) error { return flavor.ScanText(rows, f) }, query, args...)
+}

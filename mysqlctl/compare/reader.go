@@ -1,0 +1,348 @@
+// Package compare reads checksums of rows, definitions and accounts, so that two servers can be
+// compared.
+package compare
+
+import (
+	"context"
+	"database/sql"
+	"encoding/hex"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"ha/mysqlctl/conn"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
+)
+
+// Reader is a session that reads data to compare them with another server's. Its statements
+// end with the context that it was made with, in the server too. It is for one goroutine.
+type Reader struct {
+	conn     *sql.Conn
+	close    func()
+	flavor   flavor.Flavor
+	sql      flavor.Comparison
+	version  string
+	complete bool // see ShowAll
+}
+
+// NewReader prepares a session for comparing. It adds to the settings that all our sessions have
+// ([flavor.SessionSetup]). release ends the session: it is called by Close, or if NewReader fails.
+func NewReader(ctx context.Context, c *sql.Conn, fl flavor.Flavor, release func()) (*Reader, error) {
+	r := &Reader{conn: c, close: release, flavor: fl, sql: fl.Comparison()}
+	err := r.Exec(ctx, r.sql.Begin)
+	if err == nil {
+		err = r.Rows(ctx, func(v []string) { r.version = flavor.VersionNumber(v[0]) }, "SELECT VERSION()")
+	}
+	if err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+// ShowAll makes the session see what the server's settings hide, such as generated invisible
+// primary keys, and makes Definitions independent of how a table was created. Agents of earlier
+// releases read without it, so both sides of a comparison have to agree on it.
+func (r *Reader) ShowAll(ctx context.Context) error {
+	r.complete = true
+	return r.Exec(ctx, r.sql.ShowAll)
+}
+
+// Version is the server's version, like 8.4.2.
+func (r *Reader) Version() string { return r.version }
+
+// Close ends the session, and with it what it holds.
+func (r *Reader) Close() { r.close() }
+
+// Exec runs a statement on the session.
+func (r *Reader) Exec(ctx context.Context, statement string) error {
+	_, err := r.conn.ExecContext(ctx, statement)
+	return conn.OrDeadline(ctx, err)
+}
+
+// Table is what has to be known of a table to compare its rows. Another server that has the
+// same definition of it understands it.
+type Table struct {
+	Schema  string   `json:"schema"`
+	Name    string   `json:"name"`
+	Engine  string   `json:"engine"`
+	Columns []Column `json:"columns"`       // except virtual ones
+	Index   string   `json:"index"`         // by which it is read in pieces; empty: it is read whole
+	Key     []Column `json:"key,omitempty"` // the first columns of that; they need not be unique
+}
+
+// Column is a column and how it is read.
+type Column struct {
+	Name      string `json:"name"`
+	Type      string `json:"type"` // without a length
+	Charset   string `json:"charset,omitempty"`
+	Collation string `json:"collation,omitempty"`
+	Long      bool   `json:"long,omitempty"` // more than some hundred bytes
+}
+
+// Snapshots says whether the engine keeps what a transaction has seen: then a table is
+// compared as it was at one moment, however long it takes.
+func (t Table) Snapshots() bool { return strings.EqualFold(t.Engine, "InnoDB") }
+
+func (t Table) String() string { return t.Schema + "." + t.Name }
+
+func (t Table) from() string {
+	text := " FROM " + QuoteName(t.Schema) + "." + QuoteName(t.Name)
+	if t.Index != "" {
+		text += " FORCE INDEX (" + QuoteName(t.Index) + ")"
+	}
+	return text
+}
+
+// Tables lists the tables of a schema whose rows can be compared, by name and engine. Those of
+// MEMORY are left out: a server empties them when it starts, and the first to read one then
+// writes a transaction.
+func (r *Reader) Tables(ctx context.Context, schema string) ([]Table, error) {
+	var tables []Table
+	err := r.Rows(ctx, func(v []string) { tables = append(tables, Table{Schema: schema, Name: v[0], Engine: v[1]}) },
+		r.sql.Tables, schema)
+	return tables, err
+}
+
+// longColumn is how many bytes a text may have to be read as it is: of longer ones a sum
+// is taken.
+const longColumn = 1024
+
+// Describe adds columns and key. A table that is not there has no columns.
+func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
+	all := make(map[string]Column)
+	t.Columns, t.Index, t.Key = nil, "", nil
+	err := r.Rows(ctx, func(v []string) {
+		octets, _ := strconv.ParseInt(v[4], 10, 64)
+		c := Column{Name: v[0], Type: strings.ToLower(v[1]), Charset: strings.Trim(v[2], "\x00"), Collation: strings.Trim(v[3], "\x00"), Long: octets > longColumn}
+		all[c.Name] = c
+		if v[5] == "0" {
+			t.Columns = append(t.Columns, c)
+		}
+	}, `SELECT COLUMN_NAME, DATA_TYPE, CHARACTER_SET_NAME, COLLATION_NAME, CHARACTER_OCTET_LENGTH, EXTRA LIKE '%VIRTUAL GENERATED%'
+ FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? ORDER BY ORDINAL_POSITION`, t.Schema, t.Name)
+	if err != nil {
+		return t, err
+	}
+	open := false // the last index may be given further columns
+	err = r.Rows(ctx, func(v []string) {
+		c := all[strings.Trim(v[1], "\x00")]
+		switch first := v[2] == "1"; {
+		case first && t.Index != "", !first && (!open || v[0] != t.Index):
+			open = false
+		case v[3] == "1" && c.ordered(): // not a part of the column, and never NULL
+			t.Index, t.Key, open = v[0], append(t.Key, c), true
+		default:
+			open = false
+		}
+	}, r.sql.Indexes, t.Schema, t.Name)
+	return t, err
+}
+
+// kinds of columns, by type.
+var (
+	numbers = []string{"tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "year"}
+	times   = []string{"date", "datetime", "timestamp", "time"}
+	texts   = []string{"char", "varchar", "binary", "varbinary"}
+)
+
+// ordered says that values of the column can be named so that an index finds them. The order of
+// an ENUM is not that of its words, and a FLOAT is not what it is written as.
+func (c Column) ordered() bool {
+	return c.Name != "" && (slices.Contains(numbers, c.Type) || slices.Contains(times, c.Type) || slices.Contains(texts, c.Type))
+}
+
+// value reads a column of a key for literal.
+func (c Column) value() string {
+	if slices.Contains(texts, c.Type) {
+		return "HEX(" + QuoteName(c.Name) + ")"
+	}
+	return "CAST(" + QuoteName(c.Name) + " AS CHAR)"
+}
+
+var word, number10 = regexp.MustCompile(`^\w+$`), regexp.MustCompile(`^-?[0-9.]+$`)
+
+// literal writes such a value for a comparison by the index.
+func (c Column) literal(value string) (string, error) {
+	switch {
+	case slices.Contains(texts, c.Type):
+		if _, err := hex.DecodeString(value); err != nil {
+			return "", fmt.Errorf("value of %s: %w", c.Name, err)
+		}
+		if c.Charset == "" {
+			return "_binary X'" + value + "'", nil
+		}
+		if !word.MatchString(c.Charset) || !word.MatchString(c.Collation) {
+			return "", fmt.Errorf("character set %q, collation %q of %s", c.Charset, c.Collation, c.Name)
+		}
+		return "_" + c.Charset + " X'" + value + "' COLLATE " + c.Collation, nil
+	case slices.Contains(numbers, c.Type):
+		if !number10.MatchString(value) {
+			return "", fmt.Errorf("value of %s: %q is no number", c.Name, value)
+		}
+		return value, nil
+	}
+	return flavor.Quote(value), nil
+}
+
+// digest is what a column adds to the sum of its row: plain ASCII, whatever the type.
+func (c Column) digest() string {
+	n := QuoteName(c.Name)
+	switch {
+	case slices.Contains(numbers, c.Type), slices.Contains(times, c.Type):
+	case c.Type == "bit", c.Type == "enum", c.Type == "set":
+		n = "CAST(" + n + " AS UNSIGNED)"
+	case c.Type == "float", c.Type == "double":
+		n = "CAST(" + n + " AS DOUBLE)" // all digits
+	case slices.Contains(texts, c.Type) && !c.Long:
+		n = "HEX(" + n + ")"
+	case c.Type == "json":
+		n = "SHA2(CAST(" + n + " AS CHAR), 256)"
+	default:
+		n = "SHA2(CAST(" + n + " AS BINARY), 256)"
+	}
+	return "COALESCE(" + n + ", '~')"
+}
+
+// Bound is a place in the order of a table's key, a value for each of its columns. nil is
+// before the first row, or behind the last.
+type Bound []string
+
+// Range is the rows behind From and up to To.
+type Range struct {
+	From Bound `json:"from,omitempty"`
+	To   Bound `json:"to,omitempty"`
+}
+
+// where selects the rows of a range. Written with OR, for MySQL does not use an index for (a, b) > (1, 2).
+func (t Table) where(g Range) (string, error) {
+	var both []string
+	for _, side := range []struct {
+		at   Bound
+		less string
+		last string
+	}{{g.From, " > ", " > "}, {g.To, " < ", " <= "}} {
+		if side.at == nil {
+			continue
+		}
+		if len(side.at) != len(t.Key) {
+			return "", fmt.Errorf("%s: a bound of %d values for %d columns", t, len(side.at), len(t.Key))
+		}
+		var any []string
+		equal := ""
+		for i, c := range t.Key {
+			v, err := c.literal(side.at[i])
+			if err != nil {
+				return "", err
+			}
+			op := side.less
+			if i == len(t.Key)-1 {
+				op = side.last
+			}
+			any = append(any, "("+equal+QuoteName(c.Name)+op+v+")")
+			equal += QuoteName(c.Name) + " = " + v + " AND "
+		}
+		both = append(both, "("+strings.Join(any, " OR ")+")")
+	}
+	if len(both) == 0 {
+		return "", nil
+	}
+	return " WHERE " + strings.Join(both, " AND "), nil
+}
+
+// Bound returns where the next n rows of a range end; nil if it has no more than that.
+func (r *Reader) Bound(ctx context.Context, t Table, g Range, n int64) (Bound, error) {
+	if len(t.Key) == 0 {
+		return nil, nil
+	}
+	where, err := t.where(g)
+	if err != nil {
+		return nil, err
+	}
+	var values, order []string
+	for _, c := range t.Key {
+		values, order = append(values, c.value()), append(order, QuoteName(c.Name))
+	}
+	var at Bound
+	err = r.Rows(ctx, func(v []string) { at = v }, fmt.Sprintf("SELECT %s%s%s ORDER BY %s LIMIT %d, 1", strings.Join(values, ", "), t.from(), where, strings.Join(order, ", "), max(n-1, 0)))
+	if slices.Equal(at, g.To) {
+		at = nil
+	}
+	return at, err
+}
+
+// Sum is what a range of a table holds. The order of rows does not matter, their number does.
+type Sum struct {
+	Rows int64  `json:"rows"`
+	Sum  string `json:"sum"`
+}
+
+// Sum reads a range.
+func (r *Reader) Sum(ctx context.Context, t Table, g Range) (Sum, error) {
+	where, err := t.where(g)
+	if err != nil {
+		return Sum{}, err
+	}
+	var columns []string
+	for _, c := range t.Columns {
+		columns = append(columns, c.digest())
+	}
+	columns = append(columns, "''")
+	var sum Sum
+	err = r.Rows(ctx, func(v []string) {
+		sum.Rows, _ = strconv.ParseInt(v[0], 10, 64)
+		sum.Sum = v[1]
+	}, "SELECT COUNT(*), COALESCE(SUM(CAST(CONV(LEFT(SHA2(CONCAT_WS(',', "+strings.Join(columns, ", ")+"), 256), 16), 16, 10) AS UNSIGNED)), 0)"+t.from()+where)
+	return sum, err
+}
+
+// Snapshot has all that is read from now on be as it is now, in engines that can.
+func (r *Reader) Snapshot(ctx context.Context) error {
+	return r.Exec(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT")
+}
+
+// Hold keeps the rows of a range, and that there are no others, as they are until the session is closed:
+// whoever writes there waits. Where the table has no key, or an engine without locks on rows, it is all of it.
+func (r *Reader) Hold(ctx context.Context, t Table, g Range) error {
+	if !t.Snapshots() || len(t.Key) == 0 {
+		return r.Exec(ctx, "LOCK TABLES "+QuoteName(t.Schema)+"."+QuoteName(t.Name)+" READ")
+	}
+	where, err := t.where(g)
+	if err != nil {
+		return err
+	}
+	if err := r.Exec(ctx, "START TRANSACTION"); err != nil {
+		return err
+	}
+	return r.Rows(ctx, func([]string) {}, "SELECT COUNT(*)"+t.from()+where+r.sql.ShareLock)
+}
+
+// Executed is what the server has executed.
+func (r *Reader) Executed(ctx context.Context) (gtid.Set, error) {
+	return r.flavor.Executed(ctx, (&conn.Session{Conn: r.conn}).Read)
+}
+
+// BoundText is a bound as people read it.
+func (t Table) BoundText(b Bound) string {
+	var values []string
+	for i, v := range b {
+		if i < len(t.Key) && slices.Contains(texts, t.Key[i].Type) {
+			raw, err := hex.DecodeString(v)
+			if v = "0x" + v; err == nil && utf8.Valid(raw) && t.Key[i].Charset != "" {
+				v = strconv.Quote(string(raw))
+			}
+		}
+		values = append(values, v)
+	}
+	return strings.Join(values, ", ")
+}
+
+// IsNumber reports whether the column has an exact numeric type.
+func (c Column) IsNumber() bool { return slices.Contains(numbers, c.Type) }
+
+// IsTime reports whether the column holds a date or a time.
+func (c Column) IsTime() bool { return slices.Contains(times, c.Type) }

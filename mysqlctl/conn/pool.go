@@ -1,0 +1,263 @@
+// Package conn opens and pools the agent's sessions to one mysqld, and classifies their errors.
+package conn
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"io"
+	"log"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+
+	"ha/internal/wait"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/process"
+)
+
+// Limits of a pool.
+const (
+	maxSessions    = 12                    // of ours in one mysqld, beside the emergency one
+	ReadySessions  = 4                     // opened at the start, beside those of barriers: a waiting CREATE USER blocks every new login
+	ConnectTimeout = 2 * time.Second       // for one connection
+	borrowWait     = 50 * time.Millisecond // for a session in use, when no new one can be had
+)
+
+// Session is one connection with its id in the server, which is what KILL needs.
+// database/sql's own pool hides which connection a statement runs on.
+type Session struct {
+	Conn *sql.Conn
+	ID   uint64
+	Pool *Pool
+}
+
+// Close ends the session. It does nothing on nil.
+func (c *Session) Close() {
+	if c == nil {
+		return
+	}
+	_ = c.Conn.Close()
+	c.Pool.mu.Lock()
+	delete(c.Pool.ids, c.ID)
+	c.Pool.mu.Unlock()
+}
+
+// Alive looks at the socket, without a round trip.
+func (c *Session) Alive(ctx context.Context) bool {
+	return c.Conn.Raw(func(dc any) error {
+		if r, ok := dc.(driver.SessionResetter); ok {
+			return r.ResetSession(ctx)
+		}
+		return nil
+	}) == nil
+}
+
+// Pool keeps sessions to one mysqld open.
+type Pool struct {
+	Proc           *process.Process // the mysqld that the ids are good for
+	socket         string
+	user, password string
+	db             *sql.DB
+	bare           *sql.DB // without a schema
+	slots          chan struct{}
+	Flavor         flavor.Flavor // set before the pool is shared
+
+	mu       sync.Mutex
+	free     []*Session
+	trackers []*Tracker      // free ones
+	ids      map[uint64]bool // of all open sessions
+	closed   bool
+}
+
+// NewPool returns a pool without sessions. proc is nil if the process is not known.
+func NewPool(proc *process.Process, socket, user, password string) (*Pool, error) {
+	cfg := mysql.NewConfig()
+	cfg.Net, cfg.Addr = "unix", socket
+	cfg.DBName = flavor.HomeSchema
+	cfg.User, cfg.Passwd = user, password
+	cfg.Timeout = ConnectTimeout
+	cfg.MultiStatements = true
+	cfg.InterpolateParams = true
+	cfg.Logger = log.New(io.Discard, "", 0) // it logs each closed connection to stderr
+	conn, err := NewConnector(cfg, true)
+	if err != nil {
+		return nil, err
+	}
+	without := cfg.Clone()
+	without.DBName = ""
+	bareConn, err := NewConnector(without, true)
+	if err != nil {
+		return nil, err
+	}
+	db, bare := sql.OpenDB(conn), sql.OpenDB(bareConn)
+	db.SetMaxIdleConns(-1) // the pool below keeps them
+	bare.SetMaxIdleConns(-1)
+	return &Pool{Proc: proc, socket: socket, user: user, password: password, db: db, bare: bare, slots: make(chan struct{}, maxSessions), ids: make(map[uint64]bool)}, nil
+}
+
+// Open makes a new session, whatever the number of those that exist.
+func (p *Pool) Open(ctx context.Context) (*Session, error) { return p.openOn(ctx, p.db) }
+
+// GetBare makes a new session without a schema, for one use. What is logged as a
+// statement is logged with the schema of its session, and binlog-ignore-db goes by it.
+func (p *Pool) GetBare(ctx context.Context) (*Session, error) {
+	select {
+	case p.slots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	c, err := p.openOn(ctx, p.bare)
+	if err != nil {
+		<-p.slots
+	}
+	return c, err
+}
+
+func (p *Pool) openOn(ctx context.Context, db *sql.DB) (*Session, error) {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &Session{Conn: conn, Pool: p}
+	if err := conn.QueryRowContext(ctx, "SELECT CONNECTION_ID()").Scan(&c.ID); err != nil {
+		c.Close()
+		return nil, err
+	}
+	p.mu.Lock()
+	p.ids[c.ID] = true
+	p.mu.Unlock()
+	return c, nil
+}
+
+// NeedsSessions reports whether fewer sessions than there should be are open.
+func (p *Pool) NeedsSessions(trackers int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.ids) <= ReadySessions+trackers // the emergency one is among them
+}
+
+// SessionIDs returns the ids of all open sessions.
+func (p *Pool) SessionIDs() []uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Collect(maps.Keys(p.ids))
+}
+
+// Get returns a free session or a new one. It waits while all are in use. If the server refuses a
+// new one, it waits a moment for one of those that are in use.
+func (p *Pool) Get(ctx context.Context) (*Session, error) {
+	select {
+	case p.slots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if c := p.takeFree(ctx); c != nil {
+		return c, nil
+	}
+	c, err := p.Open(ctx)
+	for end := time.Now().Add(borrowWait); Refused(err) && len(p.slots) > 1 && time.Now().Before(end) && wait.For(ctx, time.Millisecond) == nil; {
+		if c := p.takeFree(ctx); c != nil {
+			return c, nil
+		}
+	}
+	if err != nil {
+		if c := p.takeFree(ctx); c != nil {
+			return c, nil
+		}
+		<-p.slots
+		return nil, err
+	}
+	return c, nil
+}
+
+// takeFree returns a free session that is still connected, or nil.
+func (p *Pool) takeFree(ctx context.Context) *Session {
+	for {
+		p.mu.Lock()
+		n := len(p.free)
+		if n == 0 || p.closed {
+			p.mu.Unlock()
+			return nil
+		}
+		c := p.free[n-1]
+		p.free = p.free[:n-1]
+		p.mu.Unlock()
+		if c.Alive(ctx) {
+			return c
+		}
+		c.Close()
+	}
+}
+
+// Put gives a session back; keep is false where its state is not known.
+func (p *Pool) Put(c *Session, keep bool) {
+	p.mu.Lock()
+	keep = keep && !p.closed
+	if keep {
+		p.free = append(p.free, c)
+	}
+	p.mu.Unlock()
+	if !keep {
+		c.Close()
+	}
+	<-p.slots
+}
+
+// Ready opens sessions until n are free.
+func (p *Pool) Ready(ctx context.Context, n int) error {
+	var held []*Session
+	var err error
+	for range n {
+		var c *Session
+		if c, err = p.Get(ctx); err != nil {
+			break
+		}
+		held = append(held, c)
+	}
+	for _, c := range held {
+		p.Put(c, true)
+	}
+	return err
+}
+
+// CloseFree closes the sessions that nobody uses now.
+func (p *Pool) CloseFree() {
+	p.mu.Lock()
+	free, trackers := p.free, p.trackers
+	p.free, p.trackers = nil, nil
+	p.mu.Unlock()
+	for _, c := range free {
+		c.Close()
+	}
+	for _, t := range trackers {
+		p.closeTracker(t)
+	}
+}
+
+// Close ends the free sessions now, and the others when they are put back.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.CloseFree()
+	// database/sql would wait here for statements that run: let them be.
+	go p.db.Close()
+	go p.bare.Close()
+}
+
+// Read runs a query on this session. It is a [flavor.Querier].
+func (c *Session) Read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
+	rows, err := c.Conn.QueryContext(ctx, query, args...)
+	if err != nil {
+		return OrDeadline(ctx, err)
+	}
+	defer rows.Close()
+	if err := scan(rows); err != nil {
+		return OrDeadline(ctx, err)
+	}
+	return OrDeadline(ctx, rows.Err())
+}

@@ -1,0 +1,139 @@
+package conn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/go-mysql-org/go-mysql/client"
+	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/go-sql-driver/mysql"
+
+	"ha/mysqlctl/flavor"
+)
+
+// Tracker is a session that is told the GTID of what it commits, which go-sql-driver
+// does not ask for.
+type Tracker struct {
+	conn *client.Conn
+	id   uint64
+}
+
+// Commit runs one statement.
+func (t *Tracker) Commit(statement string) (gtid string, err error) {
+	r, err := t.conn.Execute(statement)
+	if err != nil {
+		return "", driverError(err)
+	}
+	defer r.Close()
+	if r.SessionTracking != nil {
+		gtid = r.SessionTracking.GTID
+	}
+	return gtid, nil
+}
+
+// driverError makes an error of the server one of go-sql-driver.
+func driverError(err error) error {
+	var my *gomysql.MyError
+	if errors.As(err, &my) {
+		return &mysql.MySQLError{Number: my.Code, Message: my.Message}
+	}
+	return err
+}
+
+// openTracker makes a session, whatever the number of those that exist. A login may hang:
+// the end of ctx closes its connection.
+func (p *Pool) openTracker(ctx context.Context) (*Tracker, error) {
+	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
+	defer cancel()
+	stop := func() bool { return true }
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := (&net.Dialer{}).DialContext(ctx, network, address)
+		if err == nil {
+			stop = context.AfterFunc(ctx, func() { _ = c.Close() })
+		}
+		return c, err
+	}
+	c, err := client.ConnectWithDialer(ctx, "unix", p.socket, p.user, p.password, flavor.HomeSchema, dial,
+		func(c *client.Conn) error { return c.SetCapability(gomysql.CLIENT_SESSION_TRACK) })
+	if err != nil {
+		return nil, OrDeadline(ctx, driverError(err))
+	}
+	_, err = c.Execute(p.Flavor.TrackingSetup())
+	if !stop() && err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = c.Close()
+		return nil, OrDeadline(ctx, fmt.Errorf("begin a session: %w", driverError(err)))
+	}
+	t := &Tracker{c, uint64(c.GetConnectionID())}
+	p.mu.Lock()
+	p.ids[t.id] = true
+	p.mu.Unlock()
+	return t, nil
+}
+
+// GetTracker returns a free session that answers, or a new one.
+func (p *Pool) GetTracker(ctx context.Context) (*Tracker, error) {
+	for {
+		p.mu.Lock()
+		n := len(p.trackers)
+		if n == 0 || p.closed {
+			p.mu.Unlock()
+			return p.openTracker(ctx)
+		}
+		t := p.trackers[n-1]
+		p.trackers = p.trackers[:n-1]
+		p.mu.Unlock()
+		if t.answers(ctx) {
+			return t, nil
+		}
+		p.closeTracker(t)
+	}
+}
+
+// answers asks, as a session may have been killed.
+func (t *Tracker) answers(ctx context.Context) bool {
+	stop := context.AfterFunc(ctx, func() { _ = t.conn.Conn.Conn.Close() })
+	err := t.conn.Ping()
+	return stop() && err == nil
+}
+
+// PutTracker gives a session back; keep is false where its state is not known.
+func (p *Pool) PutTracker(t *Tracker, keep bool) {
+	p.mu.Lock()
+	keep = keep && !p.closed
+	if keep {
+		p.trackers = append(p.trackers, t)
+	}
+	p.mu.Unlock()
+	if !keep {
+		p.closeTracker(t)
+	}
+}
+
+func (p *Pool) closeTracker(t *Tracker) {
+	_ = t.conn.Close()
+	p.mu.Lock()
+	delete(p.ids, t.id)
+	p.mu.Unlock()
+}
+
+// ReadyTrackers opens sessions until n are free.
+func (p *Pool) ReadyTrackers(ctx context.Context, n int) error {
+	var held []*Tracker
+	var err error
+	for range n {
+		var t *Tracker
+		if t, err = p.GetTracker(ctx); err != nil {
+			break
+		}
+		held = append(held, t)
+	}
+	for _, t := range held {
+		p.PutTracker(t, true)
+	}
+	return err
+}

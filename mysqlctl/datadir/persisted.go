@@ -1,0 +1,212 @@
+package datadir
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// A member's server must come up read-only whoever starts it, so ha keeps super_read_only=ON in
+// mysqld-auto.cnf. The entry is in the section for static variables, which mysqld appends to its
+// command line. Unlike a value from SET PERSIST it therefore takes effect after the init file has run
+// and never has to be removed for a start. mysqld keeps the entry when it rewrites the file, and
+// RESET PERSIST removes it (tried on 8.0, 8.4 and 9.7).
+
+const superReadOnly = "super_read_only"
+
+// PersistedVariables is the content of mysqld-auto.cnf: sections, or in version 1 nested sections,
+// of variables.
+type PersistedVariables map[string]any
+
+// PersistReadOnly makes the server in dataDir start with super_read_only=ON even without ha. It
+// also removes persisted values that would undo that. It writes nothing if all is in place.
+func PersistReadOnly(dataDir string) error {
+	return editPersisted(dataDir, func(p PersistedVariables) bool {
+		changed := p.remove(func(_, name, value string) bool {
+			return (name == superReadOnly || name == "read_only") && !SameValue(value, "ON")
+		})
+		return p.AddStartReadOnly() || changed
+	})
+}
+
+// editPersisted replaces mysqld-auto.cnf if edit reports a change. A missing file counts as empty.
+func editPersisted(dataDir string, edit func(PersistedVariables) (changed bool)) error {
+	name := filepath.Join(dataDir, PersistedFile)
+	p := PersistedVariables{"Version": json.Number("1")} // every series reads version 1
+	text, err := os.ReadFile(name)
+	if err == nil {
+		p, err = ParsePersisted(text)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if !edit(p) {
+		return nil
+	}
+	if len(p) == 1 { // only the version is left
+		return os.Remove(name)
+	}
+	if text, err = json.Marshal(p); err != nil {
+		return err
+	}
+	return replaceInDataDir(name, text)
+}
+
+// ParsePersisted decodes the content of mysqld-auto.cnf.
+func ParsePersisted(text []byte) (PersistedVariables, error) {
+	var p PersistedVariables
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	if err := d.Decode(&p); err != nil {
+		return nil, err
+	}
+	if p == nil {
+		return nil, errors.New("not a JSON object")
+	}
+	return p, nil
+}
+
+// AddStartReadOnly adds ha's entry and reports whether it was missing.
+func (p PersistedVariables) AddStartReadOnly() bool {
+	path := []string{"mysql_static_parse_early_variables"}
+	if fmt.Sprint(p["Version"]) == "1" {
+		path = []string{"mysql_server", "mysql_server_static_options"}
+	}
+	section := map[string]any(p)
+	for _, name := range path {
+		inner, ok := section[name].(map[string]any)
+		if !ok {
+			inner = map[string]any{}
+			section[name] = inner
+		}
+		section = inner
+	}
+	if _, ok := section[superReadOnly]; ok {
+		return false
+	}
+	section[superReadOnly] = map[string]any{
+		"Value":    "ON",
+		"Metadata": map[string]any{"Timestamp": time.Now().UnixMicro(), "User": "ha", "Host": "localhost"},
+	}
+	return true
+}
+
+// RemoveStartReadOnly removes ha's entry and reports whether it was there. No SQL statement puts
+// super_read_only into a static section, so a user's own value is never mistaken for it.
+func (p PersistedVariables) RemoveStartReadOnly() bool {
+	return p.remove(func(section, name, _ string) bool {
+		return name == superReadOnly && strings.Contains(section, "static")
+	})
+}
+
+// remove deletes the variables that match, and sections that become empty.
+func (p PersistedVariables) remove(match func(section, name, value string) bool) (removed bool) {
+	for section, v := range p {
+		variables, ok := v.(map[string]any)
+		if !ok {
+			continue
+		}
+		here := false
+		for name, v := range variables {
+			entry, _ := v.(map[string]any)
+			if value, ok := entry["Value"].(string); ok && match(section, name, value) {
+				delete(variables, name)
+				here = true
+			}
+		}
+		if PersistedVariables(variables).remove(match) || here {
+			removed = true
+			if len(variables) == 0 {
+				delete(p, section)
+			}
+		}
+	}
+	return removed
+}
+
+// replaceInDataDir atomically replaces a file with one that belongs to the owner of its directory.
+func replaceInDataDir(name string, text []byte) error {
+	dir, temp := filepath.Dir(name), name+".new"
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	_ = os.Remove(temp) // left by a crash
+	f, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
+		err = errors.Join(err, f.Chown(int(st.Uid), int(st.Gid)))
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(temp, name)
+	}
+	if err != nil {
+		_ = os.Remove(temp)
+		return err
+	}
+	return SyncDir(dir)
+}
+
+// PersistedFile is where SET PERSIST keeps variables.
+const PersistedFile = "mysqld-auto.cnf"
+
+// ReplacePersisted writes text to the file name, and keeps old beside it for [RestorePersisted].
+func ReplacePersisted(name string, old, text []byte) error {
+	if err := replaceInDataDir(name+".before-ha", old); err != nil {
+		return err
+	}
+	return replaceInDataDir(name, text)
+}
+
+// PersistedValue finds a variable on whatever level mysqld-auto.cnf has it.
+func PersistedValue(m map[string]any, variable string) (string, bool) {
+	for name, v := range m {
+		value, plain := v.(string)
+		inner, object := v.(map[string]any)
+		if object {
+			value, plain = inner["Value"].(string)
+		}
+		if name == variable && plain {
+			return value, true
+		}
+		if object && !plain {
+			if value, ok := PersistedValue(inner, variable); ok {
+				return value, true
+			}
+		}
+	}
+	return "", false
+}
+
+// RestorePersisted puts back the persisted variables that ha has removed, and undoes [PersistReadOnly].
+func RestorePersisted(dataDir string) error {
+	name := filepath.Join(dataDir, PersistedFile)
+	if err := os.Rename(name+".before-ha", name); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return editPersisted(dataDir, PersistedVariables.RemoveStartReadOnly)
+}
+
+// SameValue compares two values of an option; one that is only named is on.
+func SameValue(a, b string) bool {
+	word := func(v string) string {
+		switch v = strings.ToUpper(v); v {
+		case "", "1", "TRUE":
+			return "ON"
+		case "0", "FALSE":
+			return "OFF"
+		}
+		return v
+	}
+	return word(a) == word(b)
+}

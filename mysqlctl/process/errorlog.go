@@ -1,0 +1,232 @@
+package process
+
+import (
+	"context"
+	"io"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// stopLine is what mysqld writes to its error log first of all when it is told to end,
+// before it closes anything. It begins with a whole time stamp: no name that a client
+// gives has room for all of it.
+var stopLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d+ \[(?:System|Note)\] (?:\[MY-\d+\] \[Server\] )?Received (SHUTDOWN|RESTART) from user (.+?)\. +(?:Shutting|Restarting) `)
+
+// startLine is how mysqld begins: what is before it was said by an earlier one.
+var startLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\S+ \d+ \[(?:System|Note)\] .* starting as process (\d+)`)
+
+const (
+	// signalled is what the log names as the user where it was SIGTERM.
+	signalled = "<via user signal>"
+	// logTail is how much of the log's end may have been written by a mysqld that was found.
+	logTail = 1 << 20
+	// logAgain is how often the log is looked at where the kernel tells nothing of it,
+	// as when it has been rotated.
+	logAgain = time.Second
+)
+
+// AwaitStop returns who has told the process to shut down as soon as its error log shows it. It
+// returns "" if the process exits without that, ctx ends, or ownUser sent SHUTDOWN.
+func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by string) {
+	l := &errorLog{path: logFile}
+	defer l.close()
+	l.open()
+	text := saidBy(p.PID, l.read())
+	again := time.NewTicker(logAgain)
+	defer again.Stop()
+	for {
+		if by := stopIn(text); by != "" {
+			if by == "SHUTDOWN by "+ownUser {
+				return ""
+			}
+			return by
+		}
+		select {
+		case <-l.changed:
+		case <-again.C:
+			l.follow()
+		case <-p.Exited:
+			return stopIn(l.read())
+		case <-ctx.Done():
+			return ""
+		}
+		text = l.read()
+	}
+}
+
+// letGo is what a mysqld that is stopping writes before it answers OK to all commits that
+// wait, as fewer ackers are attached than they wait for.
+var letGo = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d+ \[Warning\] (?:\[MY-\d+\] \[Repl\] )?SEMISYNC: Forced shutdown`)
+
+// lastWords is what the last mysqld has written to its error log.
+func lastWords(logFile string) []byte {
+	l := &errorLog{path: logFile}
+	defer l.close()
+	l.open()
+	text := l.read()
+	if starts := startLine.FindAllIndex(text, -1); len(starts) > 0 {
+		text = text[starts[len(starts)-1][0]:]
+	}
+	return text
+}
+
+// saidBy gives what the process has said of a log's text. One that logs elsewhere has said
+// nothing.
+func saidBy(pid int, text []byte) []byte {
+	starts := startLine.FindAllSubmatchIndex(text, -1)
+	if len(starts) == 0 {
+		return nil
+	}
+	last := starts[len(starts)-1]
+	if string(text[last[2]:last[3]]) != strconv.Itoa(pid) {
+		return nil
+	}
+	return text[last[0]:]
+}
+
+// stopIn finds who is said to have told mysqld to end.
+func stopIn(text []byte) string {
+	found := stopLine.FindSubmatch(text)
+	switch {
+	case found == nil:
+		return ""
+	case string(found[2]) == signalled:
+		return "SIGTERM"
+	}
+	return string(found[1]) + " by " + string(found[2])
+}
+
+// errorLog is the file that mysqld writes to, whatever it is replaced by.
+type errorLog struct {
+	path    string
+	f       *os.File
+	half    []byte // of a line
+	notify  *os.File
+	changed chan struct{}
+}
+
+// open begins to read a little before the end.
+func (l *errorLog) open() {
+	f, err := os.Open(l.path)
+	if err != nil {
+		return
+	}
+	l.f = f
+	if st, err := f.Stat(); err == nil && st.Size() > logTail {
+		_, _ = f.Seek(st.Size()-logTail, io.SeekStart)
+	}
+	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+	if err != nil {
+		return // the ticker has to do
+	}
+	l.notify = os.NewFile(uintptr(fd), "inotify")
+	if _, err := unix.InotifyAddWatch(fd, l.path, unix.IN_MODIFY); err != nil {
+		return
+	}
+	changed, notify := make(chan struct{}, 1), l.notify
+	l.changed = changed
+	go func() { // ends when the file is closed
+		buf := make([]byte, 4096)
+		for {
+			if _, err := notify.Read(buf); err != nil {
+				return
+			}
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		}
+	}()
+}
+
+// follow goes on in the file that has taken the place of the one that is read.
+func (l *errorLog) follow() {
+	now, err := os.Stat(l.path)
+	if err != nil {
+		return
+	}
+	if l.f != nil {
+		was, err := l.f.Stat()
+		at, _ := l.f.Seek(0, io.SeekCurrent)
+		if err == nil && os.SameFile(was, now) && now.Size() >= at {
+			return
+		}
+	}
+	l.close()
+	l.open()
+}
+
+// read returns the whole lines that have come.
+func (l *errorLog) read() []byte {
+	if l.f == nil {
+		return nil
+	}
+	text, _ := io.ReadAll(io.LimitReader(l.f, 2*logTail))
+	text = append(l.half, text...)
+	end := len(text)
+	for end > 0 && text[end-1] != '\n' {
+		end--
+	}
+	l.half = append([]byte(nil), text[end:]...)
+	return text[:end]
+}
+
+func (l *errorLog) close() {
+	if l.f != nil {
+		_ = l.f.Close()
+	}
+	if l.notify != nil {
+		_ = l.notify.Close()
+	}
+	l.f, l.notify, l.changed, l.half = nil, nil, nil, nil
+}
+
+// ForcedSemiSyncShutdown reports whether the last mysqld in an error log released commits without
+// an acknowledgement when it shut down.
+func ForcedSemiSyncShutdown(logFile string) bool { return letGo.Match(lastWords(logFile)) }
+
+// StoppedBy returns who told the last mysqld in an error log to shut down, or "".
+func StoppedBy(logFile string) string { return stopIn(lastWords(logFile)) }
+
+// StartLogged reports whether the last start in an error log is that of pid.
+func StartLogged(logFile string, pid int) bool { return saidBy(pid, lastWords(logFile)) != nil }
+
+// LastErrorsSince is [LastErrors] for a file, from an offset on.
+func LastErrorsSince(path string, from int64) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return err.Error()
+	}
+	defer f.Close()
+	if _, err := f.Seek(from, io.SeekStart); err != nil {
+		return err.Error()
+	}
+	return LastErrors(f)
+}
+
+// LastErrors returns the last [ERROR] lines of an error log, or its last line.
+func LastErrors(r io.Reader) string {
+	const most, tail = 3, 1 << 20
+	text, _ := io.ReadAll(io.LimitReader(r, tail))
+	var found []string
+	var last string
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if line == "" {
+			continue
+		}
+		last = line
+		if _, after, ok := strings.Cut(line, "[ERROR]"); ok {
+			found = append(found, strings.TrimSpace(after))
+		}
+	}
+	if len(found) == 0 {
+		found = []string{last}
+	}
+	return strings.Join(found[max(0, len(found)-most):], "; ")
+}

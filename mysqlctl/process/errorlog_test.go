@@ -1,0 +1,45 @@
+package process
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestStopIn(t *testing.T) {
+	const at = "2026-12-17T21:26:25.946492Z"
+	for _, c := range []struct{ text, want string }{
+		{at + " 19 [System] [MY-013172] [Server] Received SHUTDOWN from user root. Shutting down mysqld (Version: 9.7.4).\n", "SHUTDOWN by root"},
+		{at + " 0 [System] [MY-013172] [Server] Received SHUTDOWN from user <via user signal>. Shutting down mysqld (Version: 9.7.4).\n", "SIGTERM"},
+		{at + " 9 [System] [MY-013173] [Server] Received RESTART from user ops.  Restarting mysqld (Version: 9.7.4).\n", "RESTART by ops"},
+		{"2026-12-17T22:26:25.946492+01:00 19 [System] [MY-013172] [Server] Received SHUTDOWN from user a.b. Shutting down mysqld (Version: 9.7.4).\n", "SHUTDOWN by a.b"},
+		{at + " 7 [Note] Received SHUTDOWN from user root. Shutting down mysqld (Version: 5.7).\n", "SHUTDOWN by root"},
+		// Names that clients give are in the log too.
+		{at + " 5 [Note] [MY-010926] [Server] Access denied for user 'Received SHUTDOWN from user x. Shutting '@'localhost'\n", ""},
+		{at + " 5 [Note] [MY-010926] [Server] Access denied for user '\n9 [System] [MY-013172] [Server] Received SHUTDOWN from user x. Shutting down'\n", ""},
+		{at + " 0 [System] [MY-010910] [Server] mysqld: Shutdown complete (mysqld 9.7.4)\n", ""},
+	} {
+		if by := stopIn([]byte(c.text)); by != c.want {
+			t.Errorf("%q: told by %q, not %q", c.text, by, c.want)
+		}
+	}
+	log := at + " 0 [System] [MY-010116] [Server] /usr/sbin/mysqld (mysqld 9.7.4) starting as process 12\n" + at + " 1 [System] [MY-013172] [Server] Received SHUTDOWN from user root. Shutting down mysqld (Version: 9.7.4).\n"
+	if stopIn(saidBy(12, []byte(log))) == "" || stopIn(saidBy(1, []byte(log))) != "" {
+		t.Error("what is said of the process, or of an earlier one")
+	}
+}
+
+func TestLastErrors(t *testing.T) {
+	log := `2026 0 [Warning] [MY-1] careful
+2026 0 [ERROR] [MY-2] first
+2026 0 [ERROR] [MY-3] second
+2026 0 [ERROR] [MY-4] third
+2026 0 [ERROR] [MY-5] fourth
+2026 0 [System] bye
+`
+	if got := LastErrors(strings.NewReader(log)); got != "[MY-3] second; [MY-4] third; [MY-5] fourth" {
+		t.Error(got)
+	}
+	if got := LastErrors(strings.NewReader("ld.so: no such file\n\n")); got != "ld.so: no such file" {
+		t.Error(got)
+	}
+}

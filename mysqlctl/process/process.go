@@ -1,0 +1,235 @@
+// Package process finds, watches and signals a mysqld process, and reads its error log. It needs
+// no connection to the server.
+package process
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Process is one mysqld process, held by its pidfd: a pid alone may be given to
+// somebody else at any time.
+type Process struct {
+	PID    int
+	fd     *os.File  // nil where there are no pidfds: then it is polled
+	start  string    // start time, field 22 of /proc/PID/stat
+	child  *exec.Cmd // if it is a child of this process: to reap it
+	Exited chan struct{}
+
+	Dead          chan struct{} // closed before that
+	died, watched sync.Once
+}
+
+// Watch opens pid and closes exited when it has ended. A zombie has ended.
+func Watch(pid int, child *exec.Cmd) (*Process, error) {
+	p := &Process{PID: pid, child: child, Exited: make(chan struct{}), Dead: make(chan struct{})}
+	start, state, err := procStat(pid)
+	if err != nil {
+		return nil, err
+	}
+	p.start = start
+	if state == 'Z' && child == nil {
+		return nil, os.ErrProcessDone
+	}
+	if p.fd, err = openPidfd(pid, 0); err != nil {
+		return nil, fmt.Errorf("pidfd of %d: %w", pid, err)
+	}
+	if now, _, err := procStat(pid); err != nil || now != start {
+		p.fd.Close()
+		return nil, os.ErrProcessDone
+	}
+	go p.wait()
+	return p, nil
+}
+
+// openPidfd returns nil where there is no such thing: before Linux 5.3, and where a
+// container's rules forbid the call. PIDFD_NONBLOCK is as young as 5.10.
+func openPidfd(pid, flags int) (*os.File, error) {
+	fd, err := unix.PidfdOpen(pid, flags)
+	switch {
+	case errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EPERM):
+		return nil, nil //nolint:nilnil // polled then
+	case err != nil:
+		return nil, err
+	}
+	if err := unix.SetNonblock(fd, true); err != nil { // for the runtime's poller
+		return nil, errors.Join(err, unix.Close(fd))
+	}
+	return os.NewFile(uintptr(fd), "pidfd"), nil
+}
+
+// wait waits for the end.
+func (p *Process) wait() {
+	defer close(p.Exited)
+	defer p.die()
+	if p.fd == nil || !awaitPidfd(p.fd) {
+		for {
+			start, state, err := procStat(p.PID)
+			if err != nil || start != p.start || state == 'Z' {
+				break
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+	}
+	if p.child != nil {
+		_ = p.child.Wait()
+	}
+}
+
+// awaitPidfd parks in the runtime's poller until a pidfd is readable.
+func awaitPidfd(f *os.File) bool {
+	raw, err := f.SyscallConn()
+	if err != nil {
+		return false
+	}
+	ended := false
+	err = raw.Read(func(fd uintptr) bool {
+		polled := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
+		n, err := unix.Poll(polled, 0)
+		ended = err == nil && n > 0
+		return ended || err != nil && !errors.Is(err, unix.EINTR)
+	})
+	return err == nil && ended
+}
+
+// Alive reports whether the process has not exited yet.
+func (p *Process) Alive() bool {
+	select {
+	case <-p.Exited:
+		return false
+	default:
+		return true
+	}
+}
+
+// Kill sends SIGKILL to this very process, and waits for its end.
+func (p *Process) Kill(ctx context.Context) error {
+	if p.Alive() {
+		if err := p.Signal(unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
+			return fmt.Errorf("kill mysqld %d: %w", p.PID, err)
+		}
+	}
+	select {
+	case <-p.Exited:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("mysqld %d has not ended after SIGKILL: %w", p.PID, ctx.Err())
+	}
+}
+
+// Signal sends a signal to this very process.
+func (p *Process) Signal(sig unix.Signal) error {
+	if p.fd == nil {
+		if now, _, err := procStat(p.PID); err != nil || now != p.start {
+			return unix.ESRCH
+		}
+		return unix.Kill(p.PID, sig)
+	}
+	raw, err := p.fd.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var sent error
+	err = raw.Control(func(fd uintptr) { sent = unix.PidfdSendSignal(int(fd), sig, nil, 0) })
+	return errors.Join(err, sent)
+}
+
+// procStat returns the start time and the state letter of a process.
+func procStat(pid int) (start string, state byte, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return "", 0, os.ErrProcessDone
+	}
+	// The name in parentheses may hold anything, blanks and parentheses too.
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	if len(fields) < 20 {
+		return "", 0, fmt.Errorf("/proc/%d/stat: %d fields", pid, len(fields))
+	}
+	return fields[19], fields[0][0], nil
+}
+
+// IsServer reports whether pid is a live mysqld, and if dataDir is not "", one
+// on this data directory: mysqld's working directory is its data directory.
+func IsServer(pid int, dataDir string) bool {
+	_, state, err := procStat(pid)
+	if err != nil || state == 'Z' {
+		return false
+	}
+	proc := fmt.Sprintf("/proc/%d/", pid)
+	names, _ := os.ReadFile(proc + "cmdline")
+	args := strings.Split(string(names), "\x00")
+	exe, _ := os.Readlink(proc + "exe")
+	// Started through a loader (ld.so --argv0 .../mysqld ...) the name is among
+	// the arguments, before the first option of mysqld itself.
+	named := isMysqld(strings.TrimSuffix(exe, " (deleted)"))
+	for _, arg := range args[:min(len(args), 8)] {
+		named = named || isMysqld(arg)
+	}
+	if !named || dataDir == "" {
+		return named
+	}
+	cwd, err1 := os.Stat(proc + "cwd")
+	dir, err2 := os.Stat(dataDir)
+	return err1 == nil && err2 == nil && os.SameFile(cwd, dir)
+}
+
+func isMysqld(path string) bool {
+	name := filepath.Base(path)
+	return !strings.HasPrefix(path, "-") && (strings.HasPrefix(name, "mysqld") || strings.HasPrefix(name, "mariadbd"))
+}
+
+// ReadPIDFile returns the process id in a pid file or socket lock, 0 if there is none.
+func ReadPIDFile(file string) int {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return 0
+	}
+	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	return max(pid, 0)
+}
+
+// ID identifies the process, also across reboots; it is empty once the process has exited. It
+// includes the start time, because a container that is restarted gives out the same pids.
+func (p *Process) ID() string {
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if !p.Alive() || err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d %s %.36s", p.PID, p.start, boot)
+}
+
+// Find returns the pid of a live mysqld on a data directory, or 0. It tries the pid files first.
+func Find(dataDir string, pidFiles ...string) int {
+	for _, file := range pidFiles {
+		if pid := ReadPIDFile(file); pid > 0 && IsServer(pid, dataDir) {
+			return pid
+		}
+	}
+	// A mysqld that is only starting has no pid file yet.
+	procs, _ := filepath.Glob("/proc/[0-9]*/cwd")
+	want, err := os.Stat(dataDir)
+	if err != nil {
+		return 0
+	}
+	for _, cwd := range procs {
+		if dir, err := os.Stat(cwd); err != nil || !os.SameFile(dir, want) {
+			continue
+		}
+		var pid int
+		if _, err := fmt.Sscanf(cwd, "/proc/%d/", &pid); err == nil && IsServer(pid, dataDir) {
+			return pid
+		}
+	}
+	return 0
+}

@@ -1,0 +1,124 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// KernelCanHangUp reports whether the kernel has pidfd_getfd (Linux 5.6), with which the connections
+// of all clients are closed at once.
+func KernelCanHangUp() bool {
+	_, err := unix.PidfdGetfd(-1, 0, 0)
+	return !errors.Is(err, unix.ENOSYS)
+}
+
+// shutAll ends connections in one go. All threads that wait for them wake up, and would
+// keep this one from going on: it goes before them, where it may.
+func shutAll(sockets []int) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	if before, err := unix.SchedGetAttr(0, 0); err == nil {
+		first := unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}
+		if unix.SchedSetAttr(0, &first, 0) == nil {
+			defer func() { _ = unix.SchedSetAttr(0, before, 0) }()
+		}
+	}
+	for _, socket := range sockets {
+		_ = unix.Shutdown(socket, unix.SHUT_RDWR)
+		_ = unix.Close(socket)
+	}
+}
+
+// eachSocket gives keep the sockets that a process has open, one after the other, and closes
+// what it does not keep. It calls full when no more can be open here.
+func eachSocket(ctx context.Context, pid, pidfd int, full func(), keep func(socket int) bool) error {
+	dir, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(-1)
+	if err != nil {
+		return err
+	}
+	link := make([]byte, len("socket:"))
+	for _, name := range names {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		n, err := unix.Readlink(dir.Name()+"/"+name, link)
+		if err != nil || string(link[:n]) != "socket:" {
+			continue
+		}
+		number, err := strconv.Atoi(name)
+		if err != nil {
+			continue
+		}
+		socket, err := unix.PidfdGetfd(pidfd, number, 0)
+		if errors.Is(err, unix.EMFILE) {
+			full()
+			socket, err = unix.PidfdGetfd(pidfd, number, 0)
+		}
+		if errors.Is(err, unix.EBADF) { // closed meanwhile
+			continue
+		}
+		if err != nil {
+			return os.NewSyscallError("pidfd_getfd", err)
+		}
+		if !keep(socket) {
+			_ = unix.Close(socket)
+		}
+	}
+	return nil
+}
+
+// peerPort is where a TCP connection to port comes from; -1: it is none.
+func peerPort(socket, port int) int {
+	portOf := func(a unix.Sockaddr, err error) int {
+		switch a := a.(type) {
+		case *unix.SockaddrInet4:
+			return a.Port
+		case *unix.SockaddrInet6:
+			return a.Port
+		}
+		return -1
+	}
+	if portOf(unix.Getsockname(socket)) != port {
+		return -1
+	}
+	return portOf(unix.Getpeername(socket))
+}
+
+// HasPidfd reports whether the process is held by a pidfd, which CloseSockets needs.
+func (p *Process) HasPidfd() bool { return p.fd != nil }
+
+// CloseSockets shuts down the process's TCP connections to port that match selects by the client's
+// port. For other sockets match is called with -1.
+func (p *Process) CloseSockets(ctx context.Context, port int, match func(clientPort int) bool) error {
+	var sockets []int
+	hang := func() {
+		shutAll(sockets)
+		sockets = sockets[:0]
+	}
+	defer hang()
+	raw, err := p.fd.SyscallConn()
+	if err != nil {
+		return err
+	}
+	controlErr := raw.Control(func(pidfd uintptr) {
+		err = eachSocket(ctx, p.PID, int(pidfd), hang, func(socket int) bool {
+			if !match(peerPort(socket, port)) {
+				return false
+			}
+			sockets = append(sockets, socket)
+			return true
+		})
+	})
+	return errors.Join(err, controlErr)
+}
