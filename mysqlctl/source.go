@@ -131,10 +131,10 @@ func (s *sourceRole) KillClients(ctx context.Context) error {
 	}
 	busy, idle, err := p.Flavor.Clients(ctx, s.conn.read, s.cfg.Account.User)
 	if err == nil {
-		err = p.Kill(ctx, busy)
+		err = p.KillSessions(ctx, busy)
 	}
 	if err == nil {
-		err = p.Kill(ctx, s.conn.hangUp(ctx, idle))
+		err = p.KillSessions(ctx, s.conn.hangUp(ctx, idle))
 	}
 	return conn.OrDeadline(ctx, err)
 }
@@ -232,7 +232,7 @@ func (s *sourceRole) KillReadLocks(ctx context.Context) ([]uint64, error) {
 	}
 	ids, err := p.Flavor.ReadLockHolders(ctx, s.conn.read, s.cfg.Account.User)
 	if err == nil {
-		err = p.Kill(ctx, ids)
+		err = p.KillSessions(ctx, ids)
 	}
 	return ids, conn.OrDeadline(ctx, err)
 }

@@ -18,8 +18,8 @@ import (
 // quicker: the server turns in a loop until the thread that is ended has woken up.
 const killBatch = 100
 
-// Kill ends sessions. Those that are gone already count as ended.
-func (p *Pool) Kill(ctx context.Context, ids []uint64) error {
+// KillSessions ends sessions. Those that are gone already count as ended.
+func (p *Pool) KillSessions(ctx context.Context, ids []uint64) error {
 	if len(ids) == 0 {
 		return nil
 	}
