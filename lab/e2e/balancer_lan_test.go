@@ -10,7 +10,7 @@ import (
 	"ha/coded"
 )
 
-// Clients of HAProxy, with the configuration in docs/BALANCERS.md, wait two of its checks longer than
+// Clients of HAProxy, with the configuration in docs/guides/routing.md, wait two of its checks longer than
 // those of a virtual IP at most, whatever becomes of the primary. Readers find a replica.
 func TestBalancerBesideVIP(t *testing.T) {
 	l := newLAN(t, "n1", "n2", "n3")

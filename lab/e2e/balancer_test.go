@@ -18,7 +18,7 @@ import (
 	"ha/lab/load"
 )
 
-// checkEvery is how often the configuration in docs/BALANCERS.md has HAProxy ask.
+// checkEvery is how often the configuration in docs/guides/routing.md has HAProxy ask.
 const checkEvery = 500 * time.Millisecond
 
 // answering has all agents answer over HTTP, with what more gives for the end of the
@@ -65,7 +65,7 @@ func beside(t *testing.T, program string, args ...string) {
 	})
 }
 
-// haproxy starts it at an address, with the configuration in docs/BALANCERS.md for the nodes of a
+// haproxy starts it at an address, with the configuration in docs/guides/routing.md for the nodes of a
 // network.
 func haproxy(t *testing.T, network, at string) {
 	t.Helper()
@@ -73,7 +73,7 @@ func haproxy(t *testing.T, network, at string) {
 	if _, err := os.Stat(program); err != nil {
 		t.Skip("no HAProxy: make deps-tests gets it")
 	}
-	page, err := os.ReadFile("../../docs/BALANCERS.md")
+	page, err := os.ReadFile("../../docs/guides/routing.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package takeover_test carries out docs/TAKEOVER.md as it stands: three servers that somebody
+// Package takeover_test carries out docs/start/migrate.md as it stands: three servers that somebody
 // has set up by hand become a cluster, under load, and go back.
 package takeover_test
 
@@ -232,7 +232,7 @@ func (l *lab) well(i int, words ...string) func() bool {
 
 // steps are the blocks of commands in the page, by the words before them.
 func (l *lab) steps() map[string]string {
-	text, err := os.ReadFile("../../docs/TAKEOVER.md")
+	text, err := os.ReadFile("../../docs/start/migrate.md")
 	l.must(err)
 	out := map[string]string{}
 	for _, m := range regexp.MustCompile("(?m)^([^\n]+):\n\n```\n((?:.*\n)*?)```").FindAllStringSubmatch(string(text), -1) {

@@ -1,4 +1,4 @@
-// Command tutorial makes the four hosts of docs/TUTORIAL.md on this machine, says how to enter them,
+// Command tutorial makes the four hosts of docs/start/tutorial.md on this machine, says how to enter them,
 // and keeps them until Ctrl-C.
 //
 //	sudo go run ./lab/tutorial

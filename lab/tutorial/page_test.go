@@ -30,7 +30,7 @@ var (
 // read gives the sections of the page that are numbered, and its blocks of TOML.
 func read(t *testing.T) (sections []section, toml []string) {
 	t.Helper()
-	for _, part := range strings.Split(page(t, "TUTORIAL.md"), "\n## ")[1:] {
+	for _, part := range strings.Split(page(t, "start/tutorial.md"), "\n## ")[1:] {
 		title, rest, _ := strings.Cut(part, "\n")
 		if title[0] < '0' || title[0] > '9' {
 			continue
@@ -100,7 +100,7 @@ func TestCommandsAreFew(t *testing.T) {
 			n += strings.Count(step.commands, "\n")
 		}
 	}
-	if promise := regexp.MustCompile(`takes (\w+) commands`).FindStringSubmatch(page(t, "TUTORIAL.md")); promise == nil || promise[1] != "13" || n != 13 {
+	if promise := regexp.MustCompile(`takes (\w+) commands`).FindStringSubmatch(page(t, "start/tutorial.md")); promise == nil || promise[1] != "13" || n != 13 {
 		t.Errorf("%d commands, and the page says %q", n, promise)
 	}
 	if len(toml) != 2 || len(sections) != 7 {

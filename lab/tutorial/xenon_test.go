@@ -11,7 +11,7 @@ import (
 	"ha/lab"
 )
 
-// TestLeaveXenon has three hosts that Xenon itself manages move over to ha as docs/XENON.md says,
+// TestLeaveXenon has three hosts that Xenon itself manages move over to ha as docs/start/xenon.md says,
 // while a client writes through the virtual IP. It needs HA_XENON, a directory with the programs
 // xenon and xenoncli (make build in a clone of radondb/xenon), and MySQL 8.0, the newest that Xenon
 // knows (make deps-mysql MYSQL=8.0).
@@ -26,7 +26,7 @@ func TestLeaveXenon(t *testing.T) {
 	if m := lab.Missing(); m != "" {
 		t.Skip("NOT TESTED: no hosts can be made here: " + m)
 	}
-	_, moving, _ := strings.Cut(page(t, "XENON.md"), "\n## Move a running cluster\n")
+	_, moving, _ := strings.Cut(page(t, "start/xenon.md"), "\n## Move a running cluster\n")
 	steps, _ := stepsOf(t, moving)
 	r := newReader(t, mysqld)
 	r.manageByXenon(xenon)
