@@ -7,49 +7,47 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Kind names a command. Unknown kinds panic: a node that cannot apply what the
-// others applied must not go on. None is committed that a member does not know (level.go).
+// Kind is the type of a command. Applying an unknown kind panics, because a node that cannot apply what the
+// others applied must not continue. A kind is committed only if every member supports it (level.go).
 type Kind string
 
 // The kinds of commands.
 const (
 	CmdFound          Kind = "found"         // first entry: cluster id, policy, the founder as member
 	CmdMember         Kind = "member"        // add a member or change its description
-	CmdRemoveMember   Kind = "remove_member" // forget a member
+	CmdRemoveMember   Kind = "remove_member" // remove a member
 	CmdPolicy         Kind = "policy"
 	CmdRevoke         Kind = "revoke"  // begin to close the current epoch
-	CmdPromote        Kind = "promote" // R4: the next epoch's whole tuple
-	CmdSettle         Kind = "settle"  // its first barrier was acknowledged
-	CmdRequest        Kind = "request" // a person asks for a switchover or failover; none: it is given up
-	CmdResume         Kind = "resume"  // a switchover that the primary declined: its reign goes on
-	CmdIntent         Kind = "intent"  // R5: what lowers need is announced first
+	CmdPromote        Kind = "promote" // R4: the next epoch's primary, ack set, k and floor
+	CmdSettle         Kind = "settle"  // the epoch's first barrier was acknowledged
+	CmdRequest        Kind = "request" // an operator requests a switchover or failover; a nil Request aborts it
+	CmdResume         Kind = "resume"  // the primary declined a switchover, and its epoch continues
+	CmdIntent         Kind = "intent"  // R5: announce a change that lowers Need
 	CmdAcks           Kind = "acks"    // change (A, k)
 	CmdCheckpoint     Kind = "checkpoint"
 	CmdRebuild        Kind = "rebuild"        // grant a rebuild lease
-	CmdRebuildEnd     Kind = "rebuild_end"    // end it
-	CmdRebuildRequest Kind = "rebuild_wish"   // a person asks for a rebuild
-	CmdCancel         Kind = "rebuild_cancel" // a person wants none, asked for or not
-	CmdNote           Kind = "note"           // what happened on a node, for people: an event and nothing else
-	CmdOutside        Kind = "outside"        // who receives from the outside source
-	CmdCutover        Kind = "cutover"        // that is closed: the cluster has a primary of its own from now on
-	CmdHandBack       Kind = "hand_back"      // the former outside source is to take the writes again
-	CmdMaintain       Kind = "maintain"       // a person works on a node, or has ended that
-	CmdPage           Kind = "page"           // what agents keep for each other (pages.go)
-	CmdBreak          Kind = "break"          // the primary has data that replication cannot pass on (breaks.go)
-	CmdGaps           Kind = "gaps"           // which members lack data that are in no binary log (gaps.go)
-	CmdLevel          Kind = "level"          // all agents understand what a release has brought: it may be used
+	CmdRebuildEnd     Kind = "rebuild_end"    // end a rebuild lease
+	CmdRebuildRequest Kind = "rebuild_wish"   // an operator requests a rebuild
+	CmdCancel         Kind = "rebuild_cancel" // an operator cancels a requested or automatic rebuild
+	CmdNote           Kind = "note"           // record an event of a node, and change nothing else
+	CmdOutside        Kind = "outside"        // choose the member that replicates from the external source
+	CmdCutover        Kind = "cutover"        // the external source is closed: the cluster gets its own primary
+	CmdHandBack       Kind = "hand_back"      // return writes to the former external source
+	CmdMaintain       Kind = "maintain"       // begin or end the maintenance of a node
+	CmdPage           Kind = "page"           // write a record that agents share (shared_records.go)
+	CmdBreak          Kind = "break"          // the primary has data that replication cannot propagate (fitness_breaks.go)
+	CmdGaps           Kind = "gaps"           // record which members lack data that are in no binary log (fitness_gaps.go)
+	CmdLevel          Kind = "level"          // all agents support a new feature level
 )
 
-// Command is one entry of the replicated log. Exactly the fields that its kind
-// names are used.
+// Command is one entry of the replicated log. Its kind determines which fields are used.
 type Command struct {
 	Kind Kind `json:"kind"`
-	// On is the State version it was decided on. Apply drops a command whose
-	// version has moved; checkpoints, notes, found, and member descriptions that
-	// name none are excepted.
+	// On is the State version that the command was decided on. Apply drops the command if the version has
+	// changed. Checkpoints, notes, bootstrap, and member descriptions without a version are exempt.
 	On uint64 `json:"on"`
-	// At is the coordinator's wall clock in milliseconds since 1970. People see
-	// it beside events; nothing is decided by it.
+	// At is the coordinator's wall clock in Unix milliseconds. It is shown with events; no decision depends
+	// on it.
 	At int64 `json:"at,omitempty"`
 
 	Cluster       string  `json:"cluster,omitempty"`
@@ -58,7 +56,7 @@ type Command struct {
 	Node          NodeID  `json:"node,omitempty"`
 	Policy        *Policy `json:"policy,omitempty"`
 
-	// Epoch: for revoke and settle the current one, for promote the next.
+	// Epoch is the current epoch for revoke and settle, and the next one for promote.
 	Epoch          uint64          `json:"epoch,omitempty"`
 	Primary        NodeID          `json:"primary,omitempty"`
 	PrimaryUUID    string          `json:"primary_uuid,omitempty"`
@@ -70,31 +68,31 @@ type Command struct {
 	Checkpoints    []Checkpoint    `json:"checkpoints,omitempty"`
 	Rebuild        *Rebuild        `json:"rebuild,omitempty"`
 	RebuildRequest *RebuildRequest `json:"wish,omitempty"`
-	// Lossy: the promotion follows an epoch that could not be closed.
+	// Lossy marks a promotion after an epoch that could not be closed.
 	Lossy bool   `json:"lossy,omitempty"`
 	Why   string `json:"why,omitempty"`
-	// Cause is what of Why decisions rest on.
+	// Cause is the machine-readable form of Why.
 	Cause Cause `json:"cause,omitempty" level:"2"`
-	// Code is the reason for which a copy failed, if it is one that passes.
+	// Code is the error code of a failed rebuild, if the cause is transient.
 	Code string `json:"code,omitempty" level:"2"`
-	// Outside is the source that a new cluster follows, or has a new receiver.
+	// Outside is the external source of a new cluster, or the same source with a new receiver.
 	Outside *Outside `json:"outside,omitempty" level:"2"`
-	// Until is when the maintenance of a node should have ended, in Unix milliseconds.
+	// Until is the planned end of a node's maintenance, in Unix milliseconds.
 	Until int64 `json:"until,omitempty" level:"2"`
 	Page  *Page `json:"page,omitempty" level:"2"`
-	// Outage is for how many milliseconds nobody took writes before what is settled.
+	// Outage is how many milliseconds the cluster accepted no writes before the epoch was settled.
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
-	// Steps are what that time went into.
+	// Steps break the outage down.
 	Steps []Step `json:"steps,omitempty" level:"2"`
 	// Break is what the primary has reported. After a reset, Floor is its executed set.
 	Break *Break `json:"break,omitempty" level:"3"`
 	// Gaps replace those of the state.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
-	// Level is put in force by level, and by found for a new cluster.
+	// Level is the level that CmdLevel enables, or that a new cluster starts with.
 	Level int `json:"level,omitempty" level:"2"`
 }
 
-// Encode gives the bytes of a log entry.
+// Encode returns the command as a log entry.
 func (c Command) Encode() []byte {
 	b, err := json.Marshal(c)
 	if err != nil {

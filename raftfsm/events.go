@@ -8,33 +8,33 @@ import (
 
 const maxEvents = 300
 
-// Event is something that happened to the cluster, for people: `ha events`.
+// Event is something that happened to the cluster, as shown by `ha events`.
 type Event struct {
 	Index uint64 `json:"index"` // of the command
-	At    int64  `json:"at"`    // the coordinator's wall clock, milliseconds since 1970
-	Epoch uint64 `json:"epoch"` // after it
+	At    int64  `json:"at"`    // the coordinator's wall clock, in Unix milliseconds
+	Epoch uint64 `json:"epoch"` // the epoch after the event
 	Kind  Kind   `json:"kind"`
 	Text  string `json:"text"`
-	// Node is whom it is about: the wanted primary, the member that joined or was
-	// forgotten, the new primary.
+	// Node is the member that the event is about: the requested primary, the new primary, or the member that
+	// joined or was removed.
 	Node NodeID `json:"node,omitempty" level:"2"`
-	// Request is what people asked for, and Outcome what became of it.
+	// Request is the kind of an operator's request, and Outcome is what became of it.
 	Request RequestKind `json:"request,omitempty" level:"2"`
 	Outcome Outcome     `json:"outcome,omitempty" level:"2"`
-	// Loss: acknowledged rows may be lost by it.
+	// Loss is true if acknowledged rows may have been lost.
 	Loss bool `json:"loss,omitempty" level:"2"`
-	// Outage is for how many milliseconds nobody took writes before this primary was settled.
+	// Outage is how many milliseconds the cluster accepted no writes before this primary was settled.
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
-	// Steps are what that time went into.
+	// Steps break the outage down.
 	Steps []Step `json:"steps,omitempty" level:"2"`
 
 	// Events recorded below level 3 have the remaining facts only in their text: read them
 	// with [Event.Decoded].
 
-	// Name is that of the new primary, of the target of a switchover that closes an epoch, or of
-	// the member that joined or was removed. It stays known after the member has left.
+	// Name is the name of the new primary, of the target of a switchover that closes an epoch, or of the
+	// member that joined or was removed. It remains available after the member has left.
 	Name string `json:"name,omitempty" level:"3"`
-	// Cause and Reason say why an epoch is closed, for programs and for people.
+	// Cause and Reason say why an epoch is closed, for programs and for operators.
 	Cause  Cause  `json:"cause,omitempty" level:"3"`
 	Reason string `json:"reason,omitempty" level:"3"`
 	// Acks is the ack set after a promotion or a change of that set.
@@ -47,14 +47,14 @@ type AckSet struct {
 	Names []string `json:"names,omitempty"` // sorted
 }
 
-// Step is one on the way to a new primary.
+// Step is one stage of a change of primary.
 type Step struct {
 	What string `json:"what"`
-	// After is how many milliseconds nobody had taken writes when it was done.
+	// After is how many milliseconds the outage had lasted when the step finished.
 	After int64 `json:"after_ms"`
 }
 
-// Outcome is what became of what people asked for. Events of level 1 have none.
+// Outcome is what became of an operator's request. Events of level 1 have none.
 type Outcome string
 
 // The outcomes. A request that was carried out ends with a new primary.
@@ -63,22 +63,21 @@ const (
 	GivenUp Outcome = "given_up"
 )
 
-// levelFacts brought the fields of events that programs decide by.
-const levelFacts = 2
+// levelEventFields is the first level at which events have fields for programs.
+const levelEventFields = 2
 
-// remember adds the event that a command was, if it is one that people want to
-// know of.
-func (s *State) remember(index uint64, before *State, c Command) {
-	text := s.tell(before, c)
+// recordEvent appends the event for a command, unless the command is of no interest to operators.
+func (s *State) recordEvent(index uint64, before *State, c Command) {
+	text := s.eventText(before, c)
 	if text == "" {
 		return
 	}
 	e := Event{Index: index, At: c.At, Epoch: s.Epoch, Kind: c.Kind, Text: text}
-	if s.At(levelFacts) {
-		e.facts(s, c)
+	if s.At(levelEventFields) {
+		e.addLevel2Fields(s, c)
 	}
 	if s.At(levelTyped) {
-		e.details(s, before, c)
+		e.addLevel3Fields(s, before, c)
 	}
 	s.Events = append(s.Events, e)
 	if n := len(s.Events) - maxEvents; n > 0 {
@@ -86,8 +85,8 @@ func (s *State) remember(index uint64, before *State, c Command) {
 	}
 }
 
-// facts fills in what the text says, for programs.
-func (e *Event) facts(s *State, c Command) {
+// addLevel2Fields fills in the fields of level 2, which repeat the text for programs.
+func (e *Event) addLevel2Fields(s *State, c Command) {
 	switch c.Kind {
 	case CmdMember:
 		e.Node = c.Member.ID
@@ -104,8 +103,8 @@ func (e *Event) facts(s *State, c Command) {
 	}
 }
 
-// details fills in the fields of level 3.
-func (e *Event) details(s, before *State, c Command) {
+// addLevel3Fields fills in the fields of level 3.
+func (e *Event) addLevel3Fields(s, before *State, c Command) {
 	switch c.Kind {
 	case CmdMember:
 		e.Name = c.Member.Name
@@ -147,10 +146,10 @@ func (e Event) Asks(s *State, kind RequestKind, target NodeID) bool {
 	return e.Outcome == Asked && e.Request == kind && (target == "" || e.Node == target || e.Node == "" && e.Name == s.Name(target))
 }
 
-// EndsRequest reports whether a request was given up.
+// EndsRequest reports whether the event aborts a request.
 func (e Event) EndsRequest() bool { return e.Decoded().Outcome == GivenUp }
 
-// Loses describes what may be lost by a promotion. It is empty if nothing may be.
+// Loses describes the data that a promotion may have lost. It is empty if there are none.
 func (e Event) Loses() string {
 	if e.Kind == CmdPromote && e.Decoded().Loss {
 		return textMayLose
@@ -158,8 +157,9 @@ func (e Event) Loses() string {
 	return ""
 }
 
-// tell returns the text of the event for a command, or "" if the command is not worth one.
-func (s *State) tell(before *State, c Command) string {
+// eventText returns the text of the event for a command, or "" if the command has no event. The texts are
+// part of the replicated state: rewording one needs a new level.
+func (s *State) eventText(before *State, c Command) string {
 	because := ""
 	if c.Why != "" {
 		because = ": " + c.Why
@@ -174,7 +174,7 @@ func (s *State) tell(before *State, c Command) string {
 		if old, _ := before.Member(c.Member.ID); c.Member.Leaving && !old.Leaving {
 			return c.Member.Name + " is to leave"
 		}
-		return "" // what it says of itself
+		return "" // a node has updated its own description
 	case CmdMaintain:
 		if c.Why == "" {
 			return "the maintenance of " + s.Name(c.Node) + " has ended"
@@ -185,9 +185,9 @@ func (s *State) tell(before *State, c Command) string {
 	case CmdResume:
 		return "switchover given up, " + s.Name(s.Primary) + " goes on" + because
 	case CmdRebuild, CmdRebuildEnd, CmdRebuildRequest, CmdCancel:
-		return s.copyEvent(c, because)
+		return s.rebuildEventText(c, because)
 	case CmdBreak:
-		return s.breakEvent(before, c)
+		return s.breakEventText(before, c)
 	case CmdNote:
 		return s.noteText(c)
 	case CmdOutside:
@@ -200,9 +200,9 @@ func (s *State) tell(before *State, c Command) string {
 	return ""
 }
 
-// note adds nothing but an event, and once: who did not hear that it was taken says
-// it again.
-func (s *State) note(c Command) string {
+// checkNote validates a note, which only adds an event. It drops a duplicate, because a sender that got no
+// confirmation sends the note again.
+func (s mutation) checkNote(c Command) string {
 	if _, ok := s.Member(c.Node); !ok {
 		return "no such member"
 	}
@@ -224,7 +224,7 @@ func policyChanges(a, b Policy) []string {
 	return out
 }
 
-// LastEvent is the index of the newest event; 0: there is none.
+// LastEvent returns the index of the newest event, or 0 if there is none.
 func (s *State) LastEvent() uint64 {
 	if n := len(s.Events); n > 0 {
 		return s.Events[n-1].Index

@@ -1,18 +1,20 @@
 package raftfsm
 
-import "testing"
+import (
+	"testing"
+)
 
-// What people asked for is found again by what it was, also where one name begins with
-// another, and in events of before level 2, which have a text only.
-func TestEventsAreFacts(t *testing.T) {
-	for _, level := range []int{levelFirst, levelFacts} {
+// A request is recognized by its kind and target, even if one member's name is a prefix of another's, and
+// even in events from before level 2, which have only a text.
+func TestRequestEventsAreRecognized(t *testing.T) {
+	for _, level := range []int{levelFirst, levelEventFields} {
 		s := State{Cluster: "c", Level: level, Members: []Member{{ID: "a", Name: "db1"}, {ID: "b", Name: "db10"}}}
 		before := s.Clone()
 		before.Request = &Request{Kind: RequestFailover}
-		s.remember(7, &before, Command{Kind: CmdRequest, Request: &Request{Kind: RequestSwitchover, Target: "b"}})
-		s.remember(8, &before, Command{Kind: CmdRequest, Why: "too late"})
-		s.remember(9, &before, Command{Kind: CmdPromote, Lossy: true})
-		s.remember(10, &before, Command{Kind: CmdPromote})
+		s.recordEvent(7, &before, Command{Kind: CmdRequest, Request: &Request{Kind: RequestSwitchover, Target: "b"}})
+		s.recordEvent(8, &before, Command{Kind: CmdRequest, Why: "too late"})
+		s.recordEvent(9, &before, Command{Kind: CmdPromote, Lossy: true})
+		s.recordEvent(10, &before, Command{Kind: CmdPromote})
 		asks, ends, lossy, fine := s.Events[0], s.Events[1], s.Events[2], s.Events[3]
 		if !asks.Asks(&s, RequestSwitchover, "b") || !asks.Asks(&s, RequestSwitchover, "") || asks.Asks(&s, RequestSwitchover, "a") || asks.Asks(&s, RequestFailover, "b") || asks.EndsRequest() {
 			t.Errorf("level %d: %+v", level, asks)
@@ -26,14 +28,14 @@ func TestEventsAreFacts(t *testing.T) {
 	}
 }
 
-func TestForgot(t *testing.T) {
+func TestRemovedMemberIsRecognized(t *testing.T) {
 	s := State{Members: []Member{{ID: "b", Name: "db10"}}}
 	before := s.Clone()
-	s.remember(1, &before, Command{Kind: CmdRemoveMember, Node: "b", Why: "its host is gone"})
+	s.recordEvent(1, &before, Command{Kind: CmdRemoveMember, Node: "b", Why: "its host is gone"})
 	if !s.Forgot("db10") || s.Forgot("db1") {
 		t.Error(s.Events)
 	}
-	s.remember(2, &State{}, Command{Kind: CmdMember, Member: &Member{ID: "x", Name: "db10"}})
+	s.recordEvent(2, &State{}, Command{Kind: CmdMember, Member: &Member{ID: "x", Name: "db10"}})
 	if s.Forgot("db10") {
 		t.Error("it is back")
 	}

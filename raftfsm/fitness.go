@@ -8,6 +8,11 @@ import (
 	"ha/coded"
 )
 
+// judge decides whether a member's data can be trusted. It sends no orders and commits nothing.
+type judge struct{ facts }
+
+func newJudge(s *State, v *View) *judge { return &judge{facts{s: s, v: v}} }
+
 // Use is something that the cluster does with a member's data.
 type Use string
 
@@ -26,17 +31,17 @@ const (
 // Uses lists every use.
 var Uses = []Use{UseAck, UsePromote, UseCutover, UseDonate, UseBackup, UseArchive, UseReplace, UseOverwrite}
 
-// Fitness says whether a member is fit for a use. The zero Refusal means that it is.
-// Otherwise the text begins with the member's name and gives the reason.
+// Fitness reports whether a member is fit for a use. The zero Refusal means that it is. Otherwise the text
+// begins with the member's name and gives the reason.
 //
-// This is the only place that decides whether a server's data can be trusted. The view
-// may be incomplete: what needs the primary's report is not checked without one.
+// This is the only place that decides whether a server's data can be trusted. The view may be incomplete:
+// checks that need the primary's report are skipped without one.
 func Fitness(s *State, v *View, id NodeID, use Use) Refusal {
 	if s.Outside != nil {
 		received := s.Received()
 		s = &received
 	}
-	return (&decider{s: s, v: v}).fitness(id, use)
+	return newJudge(s, v).fitness(id, use)
 }
 
 // OwnFitness is [Fitness] for an agent that has only its own report.
@@ -44,23 +49,23 @@ func OwnFitness(s *State, r *Report, use Use) Refusal {
 	return Fitness(s, &View{Nodes: []NodeView{{ID: r.Node, Report: r}}}, r.Node, use)
 }
 
-// Avoided says that a member is fit for a use, but that any other fit member is a better choice.
+// Avoided reports whether any other fit member is a better choice for a use than this one.
 func Avoided(s *State, v *View, id NodeID, use Use) bool {
-	return (&decider{s: s, v: v}).grade(id, use) != fit
+	return newJudge(s, v).grade(id, use) != fit
 }
 
-// PromotionDefect says what in a member's data or settings makes a failover prefer any other
-// candidate, or rules the member out. Unlike [Fitness] it does not ask whether the member runs.
+// PromotionDefect returns the defect in a member's data or settings that rules it out, or makes a failover
+// prefer any other candidate. Unlike [Fitness] it does not check whether the member runs.
 func PromotionDefect(s *State, v *View, id NodeID) Refusal {
-	no, _ := (&decider{s: s, v: v}).defect(id, UsePromote)
-	return no
+	refusal, _ := newJudge(s, v).defect(id, UsePromote)
+	return refusal
 }
 
-func (d *decider) fitness(id NodeID, use Use) Refusal {
+func (d *judge) fitness(id NodeID, use Use) Refusal {
 	m, ok := d.s.Member(id)
 	switch {
 	case !ok:
-		return Refusal{Code: coded.CodeNoData, Text: string(id) + " is no member"}
+		return Refusal{Code: coded.CodeNoData, Text: string(id) + " is not a member"}
 	case m.Witness && use == UsePromote:
 		return m.refusal(coded.CodeNoData, "is a witness and has no mysqld")
 	case m.Witness && (use != UseAck || !m.KeepsLog):
@@ -78,7 +83,7 @@ func (d *decider) fitness(id NodeID, use Use) Refusal {
 	case UseBackup:
 		return d.fitToCopy(m, UseBackup)
 	case UseArchive:
-		return d.sound(m, UseArchive)
+		return d.checkReadable(m, UseArchive)
 	case UseReplace:
 		return d.fitToReplace(m)
 	case UseOverwrite:
@@ -91,12 +96,9 @@ func (m Member) refusal(code, text string) Refusal {
 	return Refusal{Code: code, Text: m.Name + " " + text, Predicate: text}
 }
 
-// running says that a node reports, and that its mysqld answers.
-func (d *decider) running(n *NodeView) bool { return d.fresh(n) && n.Report.Mysqld == MysqldRunning }
-
-// sound checks what every use that reads a member's data needs: the server runs, is not
-// being rebuilt, and has no defect that rules the use out.
-func (d *decider) sound(m Member, use Use) Refusal {
+// checkReadable checks what every use that reads a member's data needs: the server runs, is not being
+// rebuilt, and has no defect that rules the use out.
+func (d *judge) checkReadable(m Member, use Use) Refusal {
 	n := d.v.Node(m.ID)
 	// The archive has to get the last logs of data that are about to be replaced.
 	if _, leased := d.s.Rebuild(m.ID); leased && use != UseArchive {
@@ -104,24 +106,24 @@ func (d *decider) sound(m Member, use Use) Refusal {
 	}
 	// Maintenance stops orders, not reading.
 	if n.Report == nil || n.Age > d.s.Policy.DeadAfter || n.Report.Mysqld != MysqldRunning {
-		return m.refusal(coded.CodeSilent, "does not answer: look at its agent and its mysqld")
+		return m.refusal(coded.CodeSilent, "does not answer: check its agent and its mysqld")
 	}
-	if no, g := d.defect(m.ID, use); g >= lastResort {
-		return no
+	if refusal, g := d.defect(m.ID, use); g >= lastResort {
+		return refusal
 	}
 	return Refusal{}
 }
 
-// undiverged refuses a member that is proven to hold transactions that the primary lacks.
-func (d *decider) undiverged(m Member) Refusal {
+// checkNotErrant refuses a member that is proven to hold transactions that the primary lacks.
+func (d *judge) checkNotErrant(m Member) Refusal {
 	p := d.v.Node(d.s.Primary)
 	if m.ID == d.s.Primary || !d.running(p) {
 		return Refusal{}
 	}
 	n := d.v.Node(m.ID)
 	errant := d.provenErrant(p, n)
-	if p.Seen == 0 { // a view that no coordinator made does not know which report came first
-		errant = d.errantOf(p, n.Report).Minus(d.unread(p, n))
+	if p.Seen == 0 { // a view that was not built by a coordinator does not know which report came first
+		errant = d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
 	}
 	if !errant.IsEmpty() {
 		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
@@ -129,7 +131,7 @@ func (d *decider) undiverged(m Member) Refusal {
 	return Refusal{}
 }
 
-func (d *decider) fitToAcknowledge(m Member) Refusal {
+func (d *judge) fitToAcknowledge(m Member) Refusal {
 	_, requested := d.s.RebuildRequest(m.ID)
 	switch {
 	case m.ID == d.s.Primary:
@@ -137,88 +139,88 @@ func (d *decider) fitToAcknowledge(m Member) Refusal {
 	case m.Maintained():
 		return m.refusal(coded.CodeMaintenance, "is under maintenance")
 	case m.Leaving:
-		return m.refusal(coded.CodeLeaving, "is to be forgotten")
+		return m.refusal(coded.CodeLeaving, "is being removed from the cluster")
 	case m.Follower:
 		return m.refusal(coded.CodeNoPromote, "is a follower")
 	case requested:
 		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	}
-	if no := d.sound(m, UseAck); no.Code != "" {
-		return no
+	if refusal := d.checkReadable(m, UseAck); refusal.Code != "" {
+		return refusal
 	}
-	return d.undiverged(m)
+	return d.checkNotErrant(m)
 }
 
 // fitToLead checks what a promotion and a cutover have in common.
-func (d *decider) fitToLead(m Member, use Use) Refusal {
+func (d *judge) fitToLead(m Member, use Use) Refusal {
 	switch {
 	case m.Maintained():
 		return m.refusal(coded.CodeMaintenance, "is under maintenance")
 	case m.NoPromote || m.Leaving:
-		return m.refusal(coded.CodeNoPromote, "is not to be promoted")
+		return m.refusal(coded.CodeNoPromote, "must not be promoted")
 	}
-	if no := d.sound(m, use); no.Code != "" {
-		return no
+	if refusal := d.checkReadable(m, use); refusal.Code != "" {
+		return refusal
 	}
 	if Says(d.v.Node(m.ID).Report, coded.CodeNoTLS) && use == UsePromote {
-		return m.refusal(coded.CodeNoTLS, "has no TLS, and nobody would follow it")
+		return m.refusal(coded.CodeNoTLS, "has no TLS, so no replica would connect to it")
 	}
-	return d.undiverged(m)
+	return d.checkNotErrant(m)
 }
 
-func (d *decider) fitToPromote(m Member) Refusal {
-	if no := d.fitToLead(m, UsePromote); no.Code != "" {
-		return no
+func (d *judge) fitToPromote(m Member) Refusal {
+	if refusal := d.fitToLead(m, UsePromote); refusal.Code != "" {
+		return refusal
 	}
 	n := d.v.Node(m.ID)
-	if o := d.olderOf(m.ID, memberIDs(d.s.DataMembers())); o != "" {
-		return m.refusal(coded.CodeNewer, "runs MySQL "+n.Report.Version+", and "+d.name(o)+" with "+d.v.Node(o).Report.Version+" could not follow it")
+	if o := d.olderMember(m.ID, memberIDs(d.s.DataMembers())); o != "" {
+		return m.refusal(coded.CodeNewer, "runs MySQL "+n.Report.Version+", and "+d.name(o)+" with "+d.v.Node(o).Report.Version+" could not replicate from it")
 	}
 	if m.ID == d.s.Primary || !d.running(d.v.Node(d.s.Primary)) {
 		return Refusal{}
 	}
-	if c := n.Report.Replica; c == nil || !c.SQLRunning || (!c.IORunning || c.SourceUUID != d.s.PrimaryUUID) && !d.connects(n) {
+	if c := n.Report.Replica; c == nil || !c.SQLRunning || (!c.IORunning || c.SourceUUID != d.s.PrimaryUUID) && !d.reconnecting(n) {
 		return m.refusal(coded.CodeNotFollowing, "does not replicate from the primary")
 	}
 	return Refusal{}
 }
 
 // fitToCopy checks what a rebuild's donor and a backup's source have in common.
-func (d *decider) fitToCopy(m Member, use Use) Refusal {
+func (d *judge) fitToCopy(m Member, use Use) Refusal {
 	n := d.v.Node(m.ID)
-	if n.Report != nil && n.Report.Rebuild.underWay() && use == UseBackup {
+	if n.Report != nil && n.Report.Rebuild.inProgress() && use == UseBackup {
 		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	}
-	if no := d.sound(m, use); no.Code != "" {
-		return no
+	if refusal := d.checkReadable(m, use); refusal.Code != "" {
+		return refusal
 	}
-	if d.donates(m.ID) {
-		return m.refusal(coded.CodeDonorBusy, "is being copied from already, and a server gives one copy at a time")
+	if d.isDonor(m.ID) {
+		return m.refusal(coded.CodeDonorBusy, "is already a donor, and a server can supply only one copy at a time")
 	}
-	return d.undiverged(m)
+	return d.checkNotErrant(m)
 }
 
-func (d *decider) fitToDonate(m Member) Refusal {
+func (d *judge) fitToDonate(m Member) Refusal {
 	n, p := d.v.Node(m.ID), d.v.Node(d.s.Primary)
 	_, requested := d.s.RebuildRequest(m.ID)
 	if _, leased := d.s.Rebuild(m.ID); requested || leased {
 		return m.refusal(coded.CodeRebuilding, "is being rebuilt itself")
 	}
-	no := d.fitToCopy(m, UseDonate)
-	if slices.Contains(lackingProblems, no.Code) {
-		no.Code = coded.CodeUnverified // the code that `ha rebuild` documents
+	refusal := d.fitToCopy(m, UseDonate)
+	if slices.Contains(missingRowProblems, refusal.Code) {
+		refusal.Code = coded.CodeUnverified // the code that `ha rebuild` documents
 	}
 	switch {
-	case no.Code != "":
-		return no
+	case refusal.Code != "":
+		return refusal
 	case !d.running(n):
-		return m.refusal(coded.CodeSilent, "does not answer: look at its agent and its mysqld")
+		return m.refusal(coded.CodeSilent, "does not answer: check its agent and its mysqld")
 	case n.Report.Giving:
-		return m.refusal(coded.CodeDonorBusy, "is giving a backup, and a server gives one copy at a time")
+		return m.refusal(coded.CodeDonorBusy, "is being backed up, and a server can supply only one copy at a time")
 	case m.ID == d.s.Primary || p.Report == nil:
 		return Refusal{}
 	}
-	// Transactions that change no row count here too: a copy has no binary log to show that.
+	// No-op transactions count here too: a copy has no binary log to prove that they change no row.
 	if errant := d.notAtPrimary(p, n.Report.Executed); !errant.IsEmpty() {
 		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+errant.String())
 	}
@@ -227,15 +229,15 @@ func (d *decider) fitToDonate(m Member) Refusal {
 	case c == nil || !c.IORunning || !c.SQLRunning || c.SourceUUID != d.s.PrimaryUUID:
 		return m.refusal(coded.CodeNotFollowing, "does not replicate from the primary")
 	case c.Lag > d.s.Policy.MaxAckerLag:
-		return m.refusal(coded.CodeBehind, fmt.Sprintf("applies %s late", c.Lag.Round(time.Second)))
+		return m.refusal(coded.CodeBehind, fmt.Sprintf("is %s behind the primary", c.Lag.Round(time.Second)))
 	case !lacks.IsEmpty():
-		return m.refusal(coded.CodeBehind, "has not applied all that the primary began with: "+lacks.String())
+		return m.refusal(coded.CodeBehind, "has not applied all transactions that the primary was promoted with: "+lacks.String())
 	}
 	return Refusal{}
 }
 
-// fitToLose checks what replacing and overwriting have in common.
-func (d *decider) fitToLose(m Member) Refusal {
+// fitToDiscard checks what replacing and overwriting a member's data have in common.
+func (d *judge) fitToDiscard(m Member) Refusal {
 	switch {
 	case m.ID == d.s.Primary:
 		return m.refusal(coded.CodeIsPrimary, "is the primary")
@@ -244,43 +246,43 @@ func (d *decider) fitToLose(m Member) Refusal {
 	case d.v.Node(d.s.Primary).Report == nil:
 		return m.refusal(coded.CodeSilent, "cannot be compared with the primary, which does not answer")
 	case d.s.Outdated(m.ID) && d.s.Break.Lost:
-		return m.refusal(coded.CodeNeeded, "holds data that were given up in a failover: it is not rebuilt without a person, and its data are kept beside the copy")
+		return m.refusal(coded.CodeNeeded, "holds data that were abandoned in a failover: only an operator can rebuild it, and its old data are then retained")
 	}
 	return Refusal{}
 }
 
-func (d *decider) fitToReplace(m Member) Refusal {
-	if no := d.fitToLose(m); no.Code != "" {
-		return no
+func (d *judge) fitToReplace(m Member) Refusal {
+	if refusal := d.fitToDiscard(m); refusal.Code != "" {
+		return refusal
 	}
 	switch r := d.v.Node(m.ID).Report; {
 	case r.ClusterOnDisk != d.s.Cluster && !r.Position().IsEmpty():
-		return m.refusal(coded.CodeUnverified, "holds data that did not come from this cluster: they are not replaced without a person")
-	case d.lossyEnd(d.notAtPrimary(d.v.Node(d.s.Primary), r.Position())):
-		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: it is not rebuilt without a person")
+		return m.refusal(coded.CodeUnverified, "holds data that did not come from this cluster: only an operator can replace them")
+	case d.mayBeAcknowledged(d.notAtPrimary(d.v.Node(d.s.Primary), r.Position())):
+		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: only an operator can rebuild it")
 	}
 	return Refusal{}
 }
 
-func (d *decider) fitToOverwrite(m Member) Refusal {
-	if no := d.fitToLose(m); no.Code != "" {
-		return no
+func (d *judge) fitToOverwrite(m Member) Refusal {
+	if refusal := d.fitToDiscard(m); refusal.Code != "" {
+		return refusal
 	}
 	r, p := d.v.Node(m.ID).Report, d.v.Node(d.s.Primary)
-	holds := r.Position() // after a loss, what it received and cannot apply may be nowhere else
+	holds := r.Position() // after data loss, its unapplied relay log may be the only copy
 	if r.Mysqld != MysqldRunning {
 		holds = holds.Union(d.s.Checkpoint(m.ID))
 	}
 	errant := d.notAtPrimary(p, holds)
 	switch {
-	case r.Mysqld != MysqldRunning && (d.lossyReign(m.ServerUUID) || d.lossEver()): // what is known of it may be from before its last rows
-		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: its data are not removed before there is a copy")
+	case r.Mysqld != MysqldRunning && (d.lossyEpoch(m.ServerUUID) || d.hadLoss()): // its last report may predate its last rows
+		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: its data cannot be removed before the rebuild")
 	case !errant.IsEmpty():
-		return m.refusal(coded.CodeErrant, "holds transactions that nobody else has ("+errant.String()+"): they are kept beside a copy, and lost if they are removed first")
+		return m.refusal(coded.CodeErrant, "holds transactions that no other member has ("+errant.String()+"): a normal rebuild retains them, but an in-place rebuild would lose them")
 	case Says(r, coded.CodeUnverified):
-		return m.refusal(coded.CodeUnverified, "has data that are not proven to be the primary's: they are kept beside a copy, and lost if they are removed first")
-	case d.unlogged() && !d.s.Outdated(m.ID):
-		return m.refusal(coded.CodeUnlogged, "may have the only copy of tables that are on some nodes only (the status names them): its data are kept beside a copy, and lost if they are removed first")
+		return m.refusal(coded.CodeUnverified, "has data that are not proven to match the primary's: a normal rebuild retains them, but an in-place rebuild would lose them")
+	case d.hasUnloggedTables() && !d.s.Outdated(m.ID):
+		return m.refusal(coded.CodeUnlogged, "may have the only copy of tables that exist only on some nodes (the status lists them): a normal rebuild retains them, but an in-place rebuild would lose them")
 	}
 	for _, o := range d.s.DataMembers() {
 		if o.ID != m.ID && o.ID != d.s.Primary && d.fitness(o.ID, UseDonate).Code == "" {
@@ -290,5 +292,80 @@ func (d *decider) fitToOverwrite(m Member) Refusal {
 	if Says(r, coded.CodeFilter) || d.s.Outdated(m.ID) || r.Mysqld != MysqldRunning || d.fitness(m.ID, UsePromote).Code == coded.CodeNotFollowing {
 		return Refusal{} // it is not a good copy
 	}
-	return m.refusal(coded.CodeNeeded, "has the only good copy beside the primary's: it is not removed before there is another one")
+	return m.refusal(coded.CodeNeeded, "has the only good copy apart from the primary's: it cannot be removed until there is another one")
 }
+
+// lostData reports whether an answer comes from different data than the member acknowledged with, or has less
+// than the member once held. Such an answer proves nothing.
+func (d *judge) lostData(m Member, a *Answer) bool {
+	if acker, ok := d.s.Acker(m.ID); ok && a.ServerUUID != acker.ServerUUID {
+		return true
+	}
+	if m.ID == d.s.Primary && a.ServerUUID != d.s.PrimaryUUID {
+		return true
+	}
+	held := d.s.Checkpoint(m.ID)
+	if m.ID == d.s.Primary && a.Running && d.s.wasSettled() { // its first checkpoint may not be recorded yet
+		held = held.Union(d.s.Floor)
+	}
+	return !a.Position().Contains(held)
+}
+
+// checkTarget returns why a switchover to a member cannot start: it is not fit, or too far behind.
+func (d *judge) checkTarget(id NodeID) Refusal {
+	if refusal := d.fitness(id, UsePromote); refusal.Code != "" {
+		return refusal
+	}
+	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
+	if r.Replica == nil {
+		return Refusal{Code: coded.CodeNotFollowing, Text: d.name(id) + " does not replicate from the primary"}
+	}
+	if lacks := p.Executed.Minus(r.Executed).Count(); r.Replica.Lag > d.s.Policy.MaxAckerLag || lacks > maxSwitchoverBacklog {
+		return Refusal{Code: coded.CodeBehind, Text: fmt.Sprintf("%s lacks %d transactions", d.name(id), lacks)}
+	}
+	return Refusal{}
+}
+
+// olderMember returns one of others that could not replicate from id because it runs an older MySQL series.
+// The current primary does not count, since it is upgraded last.
+func (d *judge) olderMember(id NodeID, others []NodeID) NodeID {
+	mine := d.v.Node(id).Report
+	for _, o := range others {
+		r := d.v.Node(o).Report
+		if o != id && o != d.s.Primary && mine != nil && r != nil && r.Version != "" && CompareVersions(mine.Version, r.Version) > 0 {
+			return o
+		}
+	}
+	return ""
+}
+
+// strandedBy counts the members that would need a rebuild if this one became the primary, because they lack
+// transactions that it has purged.
+func (d *judge) strandedBy(id NodeID) int {
+	r := d.v.Node(id).Report
+	if r == nil || r.Purged.IsEmpty() {
+		return 0
+	}
+	n := 0
+	for _, m := range d.s.DataMembers() {
+		has := d.s.Checkpoint(m.ID)
+		if r := d.v.Node(m.ID).Report; r != nil {
+			has = has.Union(r.Position())
+		}
+		if m.ID != id && !m.Leaving && !has.Contains(r.Purged) {
+			n++
+		}
+	}
+	return n
+}
+
+// purgedCount counts the transactions that a member's binary logs no longer hold. The fewer there are, the
+// further back a reader of its change stream can resume.
+func (d *judge) purgedCount(id NodeID) uint64 {
+	if r := d.v.Node(id).Report; r != nil {
+		return r.Purged.Count()
+	}
+	return 0
+}
+
+func delayed(r *Report) bool { return Says(r, coded.CodeDelay) }

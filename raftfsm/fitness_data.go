@@ -9,20 +9,20 @@ import (
 // SkippingProblems are the settings with which a replica records GTIDs without applying all their changes.
 var SkippingProblems = []string{coded.CodeFilter, coded.CodeSkipErrors, coded.CodeExecMode}
 
-// lackingProblems are the problems with which a replica may lack rows that its GTIDs promise.
-var lackingProblems = append([]string{coded.CodeUnverified}, SkippingProblems...)
+// missingRowProblems are the problems with which a replica may lack rows despite having their GTIDs.
+var missingRowProblems = append([]string{coded.CodeUnverified}, SkippingProblems...)
 
-// grade is how much a defect speaks against a use.
+// grade is how strongly a defect counts against a use.
 type grade int
 
 const (
 	fit        grade = iota
 	avoid            // any other fit member is preferred
-	lastResort       // refused, but a failover takes it if nobody else can be promoted
-	unfit            // refused; a failover takes it only if a person accepts the loss
+	lastResort       // refused, but a failover accepts it if no other member can be promoted
+	unfit            // refused; a failover accepts it only if an operator accepts data loss
 )
 
-// grades are those of one defect. A use that is not listed is not affected.
+// grades maps each use to the grade of one defect. A use that is not listed is not affected.
 type grades map[Use]grade
 
 var (
@@ -30,24 +30,24 @@ var (
 	incomplete = grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
 	// doubtful is for settings that skip rows only after something else went wrong.
 	doubtful = grades{UsePromote: avoid, UseCutover: avoid, UseDonate: unfit, UseBackup: unfit, UseArchive: unfit}
-	// lacksUnlogged is for a replica that has the whole binary log, and lacks some tables all the same.
-	lacksUnlogged = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
-	// lacksRows is the same for rows of tables that are in use. Its log is as good as ever, but no
-	// other replica can be promoted with commits that only this one has received.
+	// lacksTables is for a replica that has the whole binary log but still lacks some tables.
+	lacksTables = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
+	// lacksRows is for a replica that has the whole binary log but lacks rows of tables that are in use. Its
+	// log is intact, but no other replica can be promoted with commits that only this one has received.
 	lacksRows = grades{UseAck: avoid, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// shrunk is for a replica that is receiving again what it lost.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
-	// partial is for a replica of a primary that keeps some schemas out of its binary log.
-	partial = grades{UseDonate: unfit, UseBackup: unfit}
-	// logsLess is for a replica that keeps other schemas out of its binary log than the primary does.
-	logsLess = grades{UsePromote: lastResort, UseArchive: unfit}
+	// filteredSource is for a replica of a primary that keeps some schemas out of its binary log.
+	filteredSource = grades{UseDonate: unfit, UseBackup: unfit}
+	// filtersBinlog is for a replica whose binary log filters differ from the primary's.
+	filtersBinlog = grades{UsePromote: lastResort, UseArchive: unfit}
 	// cannotServe is for settings with which a primary would keep out its clients or its replicas.
 	cannotServe = grades{UsePromote: lastResort, UseCutover: unfit}
 	// loading is for a primary in the middle of an import.
 	loading = grades{UseDonate: unfit, UseBackup: unfit}
 )
 
-// replicaProblems grades the problems that a replica reports. [AckProblems] come on top.
+// replicaProblems grades the problems that a replica reports. [AckProblems] apply in addition.
 var replicaProblems = map[string]grades{
 	coded.CodeUnverified:    incomplete,
 	coded.CodeFilter:        incomplete,
@@ -66,16 +66,16 @@ var replicaProblems = map[string]grades{
 	coded.CodeBinlogError:   {UsePromote: avoid, UseCutover: avoid},
 }
 
-// defect returns the worst that is known against a member's data for a use. It does not ask
-// whether the member runs, so it also holds for one that was sealed.
-func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
+// defect returns the worst known defect of a member's data for a use. It does not check whether the member
+// runs, so it also applies to a sealed member.
+func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	found := func(h grade, code, text string) {
 		if h > g {
 			worst, g = Refusal{Code: code, Text: d.name(id) + " " + text, Predicate: text}, h
 		}
 	}
 	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
-	// The primary's data are the reference. Those of a receiver are not: it is a replica.
+	// The primary's data are the reference. The receiver of an external source is only a replica.
 	reference := id == d.s.Primary && d.s.Outside == nil
 	if r != nil {
 		for _, problem := range r.Problems {
@@ -101,7 +101,7 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		found(incomplete[use], b.Code, b.Consequence())
 	}
 	if gap, ok := d.gapOf(id); ok {
-		h := lacksUnlogged[use]
+		h := lacksTables[use]
 		if gap.AffectsRows() {
 			h = lacksRows[use]
 		}
@@ -113,18 +113,18 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	if lost := lostLogins(p, r); lost != "" {
 		found(locksOut[use], coded.CodeLoginPlugin, "would lock clients out: "+lost)
 	}
-	other := p
-	if id == d.s.Primary { // a receiver, of whose source nothing is known
-		other = nil
+	source := p
+	if id == d.s.Primary { // the receiver of an external source, about which nothing is known
+		source = nil
 	}
-	if text := ownProblem(other, r, coded.CodeTablespace); text != "" {
-		found(lacksUnlogged[use], coded.CodeTablespace, "is not suited: "+text)
+	if text := replicaOnlyProblem(source, r, coded.CodeTablespace); text != "" {
+		found(lacksTables[use], coded.CodeTablespace, "is not suitable: "+text)
 	}
-	if filter := ownProblem(p, r, coded.CodeBinlogFilter); filter != "" {
-		found(logsLess[use], coded.CodeBinlogFilter, "would not pass on all rows: "+filter)
+	if filter := replicaOnlyProblem(p, r, coded.CodeBinlogFilter); filter != "" {
+		found(filtersBinlog[use], coded.CodeBinlogFilter, "would not write all rows to its binary log: "+filter)
 	}
 	if id != d.s.Primary && Says(p, coded.CodeBinlogFilter) {
-		found(partial[use], coded.CodeBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
+		found(filteredSource[use], coded.CodeBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
 	}
 	if m, _ := d.s.Member(id); shrunk[use] > g && r != nil && r.Mysqld == MysqldRunning && r.ServerUUID == m.ServerUUID {
 		if lost := d.s.Checkpoint(id).Minus(r.Position()); !lost.IsEmpty() {
@@ -134,8 +134,8 @@ func (d *decider) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	return worst, g
 }
 
-// ownProblem returns the text of a problem that a replica reports and the primary does not.
-func ownProblem(primary, replica *Report, code string) string {
+// replicaOnlyProblem returns the text of a problem that a replica reports and the primary does not.
+func replicaOnlyProblem(primary, replica *Report, code string) string {
 	if replica == nil {
 		return ""
 	}
@@ -150,23 +150,57 @@ func ownProblem(primary, replica *Report, code string) string {
 func problemText(p Problem) string {
 	switch {
 	case p.Code == coded.CodeFilter:
-		return "leaves out rows that it is sent: " + p.Text
-	case slices.Contains(lackingProblems, p.Code):
+		return "filters out replicated rows: " + p.Text
+	case slices.Contains(missingRowProblems, p.Code):
 		return "may lack rows: " + p.Text
 	}
-	return "is not suited: " + p.Text
+	return "is not suitable: " + p.Text
 }
 
-// grade is that of a member's worst defect for a use.
-func (d *decider) grade(id NodeID, use Use) grade {
+// grade returns the grade of a member's worst defect for a use.
+func (d *judge) grade(id NodeID, use Use) grade {
 	_, g := d.defect(id, use)
 	return g
 }
 
-// worthlessAcks says that a member may not hold what it acknowledges.
-func (d *decider) worthlessAcks(id NodeID) bool { return d.grade(id, UseAck) == unfit }
+// unreliableAcks reports whether a member may not hold what it acknowledges.
+func (d *judge) unreliableAcks(id NodeID) bool { return d.grade(id, UseAck) == unfit }
 
-// needsCopy says that replication will never make a member's data equal to the primary's.
-func (d *decider) needsCopy(p, n *NodeView) bool {
+// needsRebuild reports whether replication will never make a member's data equal to the primary's.
+func (d *judge) needsRebuild(p, n *NodeView) bool {
 	return d.s.Outdated(n.ID) || !d.provenErrant(p, n).IsEmpty()
+}
+
+// locksOut is for a replica that would reject accounts that the primary accepts.
+var locksOut = grades{UsePromote: lastResort}
+
+// lostLogins describes the accounts that can log in to the primary but not to a replica; "" if
+// there are none, or if the primary's agent is too old to report which accounts it locks out.
+func lostLogins(primary, replica *Report) string {
+	if primary == nil || primary.Level < levelBreaks {
+		return ""
+	}
+	return replicaOnlyProblem(primary, replica, coded.CodeLoginPlugin)
+}
+
+// hasUnloggedTables reports whether the primary has found tables that exist only on some nodes.
+func (d *judge) hasUnloggedTables() bool {
+	r := d.v.Node(d.s.Primary).Report
+	return Says(r, coded.CodeUnlogged)
+}
+
+// Defect returns the defect in a member's data that keeps it from being promoted, if any.
+func Defect(s *State, v *View, id NodeID) Refusal {
+	if refusal, g := newJudge(s, v).defect(id, UsePromote); g >= lastResort {
+		return refusal
+	}
+	return Refusal{}
+}
+
+// LastResort reports whether a member is refused a promotion, but would be promoted by a failover that has no
+// other candidate.
+func LastResort(s *State, v *View, id NodeID) bool {
+	d := newDecider(s, v)
+	refusal, g := d.defect(id, UsePromote)
+	return g == lastResort && d.fitness(id, UsePromote) == refusal
 }

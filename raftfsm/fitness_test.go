@@ -3,13 +3,12 @@ package raftfsm
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"ha/coded"
 	"ha/mysqlctl/gtid"
 )
 
-// healthyThree is the primary a with two equal replicas, b and c.
+// healthyThree returns the primary a with two equal replicas, b and c.
 func healthyThree(t *testing.T) (State, View) {
 	s, v := replicated(t)
 	s.Members, v.Nodes = s.Members[:3], v.Nodes[:3]
@@ -114,40 +113,23 @@ func TestFitness(t *testing.T) {
 	}
 }
 
-func TestSwitchoverPrefersLongerLogs(t *testing.T) {
+func TestPromotionKeepsLogins(t *testing.T) {
 	s, v := healthyThree(t)
-	v.Nodes[1].Report.Purged = gtid.MustParse(uuidA + ":1-90")
-	if r, no := PlanSwitchover(&s, &v, ""); r.Target != "c" {
-		t.Errorf("chose %q (%s), want c, whose logs hold everything", r.Target, no.Text)
+	lockedOut := []Problem{{Code: coded.CodeLoginPlugin, Text: "account shop@% cannot log in"}}
+	v.Nodes[1].Report.Problems = lockedOut
+	v.Nodes[0].Report.Level = levelBreaks - 1
+	if no := Fitness(&s, &v, "b", UsePromote); no.Code != "" {
+		t.Errorf("beside a primary whose agent does not check logins: %+v", no)
 	}
-}
-
-func TestSwitchoverWaitsForFreshCheck(t *testing.T) {
-	s, v := healthyThree(t)
-	s.Request = &Request{Kind: RequestSwitchover, Target: "b", Index: s.AuthIndex}
-	a := v.Nodes[0].Report
-	a.Integrity = &Integrity{}
-	ready := Order{Token: Token{Epoch: s.Epoch, Index: s.AuthIndex, Step: 1}, To: "b", Op: OpReady, Await: a.Executed}
-	v.Nodes[1].Orders = []OrderView{{Order: ready, Answer: &Answer{OK: true}, Age: time.Second}}
-	if d := Decide(s, v); len(d.Commit) > 0 {
-		t.Fatalf("before the check: %+v", d.Commit)
+	v.Nodes[0].Report.Level = LevelToday
+	if no := Fitness(&s, &v, "b", UsePromote); no.Code != coded.CodeLoginPlugin {
+		t.Errorf("promotion of a server that locks an account out: %+v", no)
 	}
-	a.Integrity.Checked = s.Request.Index
-	if d := Decide(s, v); len(d.Commit) != 1 || d.Commit[0].Kind != CmdRevoke {
-		t.Errorf("after a clean check: %+v", d)
+	if no := Fitness(&s, &v, "b", UseAck); no.Code != "" {
+		t.Errorf("it may not acknowledge: %+v", no)
 	}
-	a.Integrity.Gaps = []Gap{{Node: "b", Text: "schema shop"}}
-	if d := Decide(s, v); len(d.Commit) != 1 || d.Commit[0].Kind != CmdRequest || !strings.Contains(d.Commit[0].Why, "schema shop") {
-		t.Errorf("after a check that found a gap: %+v", d)
-	}
-}
-
-func TestChannelOfAnotherAccountIsRepointed(t *testing.T) {
-	s, v := healthyThree(t)
-	d, b := &decider{s: &s, v: &v}, v.Nodes[1].Report
-	for user, want := range map[string]bool{"": true, "ha_r_b": true, "ha_r_former": false} {
-		if b.Replica.User = user; d.follows(b, false) != want {
-			t.Errorf("with the account %q it follows: %v", user, !want)
-		}
+	v.Nodes[0].Report.Problems = lockedOut
+	if no := Fitness(&s, &v, "b", UsePromote); no.Code != "" {
+		t.Errorf("the account cannot log in to the primary either: %+v", no)
 	}
 }

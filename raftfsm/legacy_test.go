@@ -63,14 +63,14 @@ func TestLegacyEventTexts(t *testing.T) {
 		event := func(level int) Event {
 			s := State{Level: level, Epoch: 4, Primary: "a", K: tt.k, Ackers: []Acker{{Node: "b"}, {Node: "c"}}, Cause: tt.c.Cause,
 				Members: []Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}, {ID: "c", Name: "n3"}}, Request: &Request{Kind: RequestSwitchover, Target: "b"}}
-			s.remember(1, &s, tt.c)
+			s.recordEvent(1, &s, tt.c)
 			return s.Events[0]
 		}
-		first, old, now := event(levelFirst), event(levelFacts), event(levelTyped)
+		first, old, now := event(levelFirst), event(levelEventFields), event(levelTyped)
 		if first.Text != tt.text || old.Text != tt.text || now.Text != cmp.Or(tt.level3, tt.text) {
 			t.Errorf("%q, %q and %q, want %q", first.Text, old.Text, now.Text, tt.text)
 		}
-		if level := needs(reflect.ValueOf(old)); level > levelFacts {
+		if level := fieldLevel(reflect.ValueOf(old)); level > levelEventFields {
 			t.Errorf("%+v has a field of level %d", old, level)
 		}
 		old = old.Decoded()
@@ -81,10 +81,10 @@ func TestLegacyEventTexts(t *testing.T) {
 	}
 }
 
-// An agent of level 2 takes any cause for a crash.
+// An agent of level 2 treats any cause as a crash.
 func TestNewCausesNeedLevel3(t *testing.T) {
 	for level, want := range map[int]Cause{levelCodes: "", levelTyped: CauseFenced} {
-		d := &decider{s: &State{Level: level}}
+		d := newDecider(&State{Level: level}, nil)
 		d.revoke(fenced("n1"))
 		if c := d.out.Commit[0]; c.Cause != want || want != "" && c.Needs() != levelTyped {
 			t.Errorf("level %d: %+v", level, c)

@@ -7,55 +7,54 @@ import (
 	"time"
 )
 
-// Agents of two releases run in one cluster while it is upgraded. Each applies the
-// same entries, and all have to come to the same state: what an older one does not know
-// is not committed. So the state has a level. A kind of command, a field of one or of the
-// state, or another way of applying them belongs to the level of the release that brings
-// it, and is used only once that level is in force: fields say so by their tag, as in
+// During an upgrade, agents of two releases run in one cluster. All apply the same entries and must reach the
+// same state, so nothing may be committed that an older agent does not know. The state therefore has a level.
+// A new kind of command, a new field of a command or of the state, or a new way of applying them belongs to
+// the level of the release that introduces it, and is used only once that level is enabled. Fields declare
+// their level in a tag:
 //
 //	Since int64 `json:"since,omitempty" level:"2"`
 //
-// kinds in kindLevels, and [Machine.Apply] and [Decide] ask [State.At]. A level is put in
-// force when every member has said that it understands it (Report.Level), and never
-// taken back.
+// Kinds declare it in kindLevels, and [Machine.Apply] and [Decide] check [State.At]. A level is enabled when
+// every member has reported that it supports it (Report.Level), and is never lowered.
 
 // The levels.
 const (
 	levelFirst = 1
-	// LevelToday is the highest that this release understands.
+	// LevelToday is the highest level that this release supports.
 	LevelToday = 3
-	// levelVoid is from when on transactions are told apart that change no row (void.go).
-	levelVoid = 2
-	// levelOutside is from when on a cluster can follow an outside source.
-	levelOutside = 2
-	// levelMaintenance is from when on a person can have a node.
+	// levelNoOps is the first level at which no-op transactions are recognized (replication_noop.go).
+	levelNoOps = 2
+	// levelExternal is the first level at which a cluster can replicate from an external source.
+	levelExternal = 2
+	// levelMaintenance is the first level at which a node can be put under maintenance.
 	levelMaintenance = 2
-	// levelPages is from when on agents keep pages for each other.
-	levelPages = 2
-	// levelPassOn is from when on a candidate can receive the end of the log from a replica.
-	levelPassOn = 3
-	// levelTyped is from when on events, epoch records and reports have a field for every fact
+	// levelRecords is the first level at which agents share records.
+	levelRecords = 2
+	// levelRelay is the first level at which a candidate can receive the end of the log from a replica.
+	levelRelay = 3
+	// levelTyped is the first level at which events, epoch records and reports have a field for every fact
 	// that programs use.
 	levelTyped = 3
-	// LevelKeepsLog is from when on a witness can keep the log.
+	// LevelKeepsLog is the first level at which a witness can keep the log.
 	LevelKeepsLog = 2
-	// LevelFollower is from when on members can be followers.
+	// LevelFollower is the first level at which members can be followers.
 	LevelFollower = 2
 )
 
-// levelCalm is for how long all agents have to have run without a new start before the
-// level is raised: an upgrade that goes wrong at once can be taken back.
-const levelCalm = 10 * time.Second
+// levelStablePeriod is how long all agents must have run without a restart before the level is raised, so
+// that an upgrade that fails immediately can be rolled back.
+const levelStablePeriod = 10 * time.Second
 
-// kindLevels are the kinds of commands that the first release does not know. CmdLevel
-// itself is committed below its level: all have said that they know it.
-var kindLevels = map[Kind]int{CmdOutside: levelOutside, CmdCutover: levelOutside, CmdHandBack: levelOutside, CmdMaintain: levelMaintenance, CmdPage: levelPages, CmdBreak: levelBreaks, CmdGaps: levelBreaks}
+// kindLevels lists the kinds of commands that the first release does not know. CmdLevel itself is committed
+// below its level, after all agents have reported that they support it.
+var kindLevels = map[Kind]int{CmdOutside: levelExternal, CmdCutover: levelExternal, CmdHandBack: levelExternal, CmdMaintain: levelMaintenance, CmdPage: levelRecords, CmdBreak: levelBreaks, CmdGaps: levelBreaks}
 
-// At says whether a level is in force.
+// At reports whether a level is enabled.
 func (s *State) At(level int) bool { return max(s.Level, levelFirst) >= level }
 
-// setLevel puts a level in force.
-func (s *State) setLevel(c Command) string {
+// setLevel enables a level.
+func (s mutation) setLevel(c Command) string {
 	if s.At(c.Level) {
 		return "unchanged"
 	}
@@ -63,25 +62,25 @@ func (s *State) setLevel(c Command) string {
 	return ""
 }
 
-// Needs gives the lowest level at which a command may be committed.
+// Needs returns the lowest level at which a command may be committed.
 func (c Command) Needs() int {
 	if c.Kind == CmdLevel || c.Kind == CmdFound {
-		return levelFirst // who is there understands it
+		return levelFirst // all current members support it
 	}
-	return max(levelFirst, kindLevels[c.Kind], c.Cause.level(), needs(reflect.ValueOf(c)))
+	return max(levelFirst, kindLevels[c.Kind], c.Cause.level(), fieldLevel(reflect.ValueOf(c)))
 }
 
-// needs is the highest level of the fields that are set.
-func needs(v reflect.Value) int {
-	most := 0
+// fieldLevel returns the highest level among the fields that are set.
+func fieldLevel(v reflect.Value) int {
+	highest := 0
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			most = needs(v.Elem())
+			highest = fieldLevel(v.Elem())
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			most = max(most, needs(v.Index(i)))
+			highest = max(highest, fieldLevel(v.Index(i)))
 		}
 	case reflect.Struct:
 		if v.Type().PkgPath() != reflect.TypeFor[Command]().PkgPath() {
@@ -97,16 +96,16 @@ func needs(v reflect.Value) int {
 				if err != nil {
 					panic(fmt.Sprintf("level of %s.%s: %v", v.Type(), f.Name, err))
 				}
-				most = max(most, level)
+				highest = max(highest, level)
 			}
-			most = max(most, needs(value))
+			highest = max(highest, fieldLevel(value))
 		}
 	}
-	return most
+	return highest
 }
 
-// commonLevel is the highest level that all members understand. A member that has not
-// reported to this coordinator counts as the first release.
+// commonLevel returns the highest level that all members support. A member that has not reported to this
+// coordinator counts as the first release.
 func commonLevel(s *State, v *View) int {
 	level := LevelToday
 	for _, m := range s.Members {
@@ -119,8 +118,8 @@ func commonLevel(s *State, v *View) int {
 	return level
 }
 
-// raiseLevel puts a higher level in force once all agents, absent ones too, understand it.
-func (d *decider) raiseLevel() bool {
+// raiseLevel enables a higher level once all agents, including absent ones, support it.
+func (d membershipPlanner) raiseLevel() bool {
 	if d.s.At(LevelToday) {
 		return false
 	}
@@ -130,11 +129,11 @@ func (d *decider) raiseLevel() bool {
 	}
 	for _, m := range d.s.Members {
 		n := d.v.Node(m.ID)
-		if !d.fresh(n) { // who is away may come back as it was before
+		if !d.fresh(n) { // an absent agent may come back with its old release
 			return false
 		}
-		if n.RunFor < levelCalm {
-			d.recheck(levelCalm - n.RunFor)
+		if n.RunFor < levelStablePeriod {
+			d.recheck(levelStablePeriod - n.RunFor)
 			return false
 		}
 	}

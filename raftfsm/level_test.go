@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// storedFields lists the fields of a type as they are stored, below a path, with the
-// level at which each may be used.
+// storedFields collects the JSON paths of a type's fields, with the level at which each may be used.
 func storedFields(typ reflect.Type, path string, into map[string]string) {
 	for typ.Kind() == reflect.Pointer || typ.Kind() == reflect.Slice {
 		typ = typ.Elem()
@@ -37,8 +36,8 @@ func storedFields(typ reflect.Type, path string, into map[string]string) {
 	}
 }
 
-// TestFieldsHaveLevels compares what is replicated with what each release knows: a field
-// has the level of the release that brought it, and is not written below that level.
+// TestFieldsHaveLevels compares the replicated fields with those that each release knows. A field has the
+// level of the release that introduced it, and is not written below that level.
 func TestFieldsHaveLevels(t *testing.T) {
 	now := map[string]string{}
 	storedFields(reflect.TypeFor[Command](), "command", now)
@@ -68,7 +67,7 @@ func TestFieldsHaveLevels(t *testing.T) {
 		}
 		for up := path; level > levelFirst && !inherited && strings.Contains(up, "."); {
 			up = up[:strings.LastIndex(up, ".")]
-			inherited = now[up] == want // a part of what is new
+			inherited = now[up] == want // nested in a field of that level
 		}
 		if tag != want && !inherited {
 			t.Errorf("%s belongs to level %d: it needs `level:%q` and omitempty, and has %q", path, level, want, tag)
@@ -76,16 +75,16 @@ func TestFieldsHaveLevels(t *testing.T) {
 	}
 }
 
-func TestNeeds(t *testing.T) {
+func TestCommandLevel(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		c    Command
 		want int
 	}{
-		{"as ever", Command{Kind: CmdAcks, Ackers: []Acker{{Node: "a"}}}, 1},
+		{"no new field", Command{Kind: CmdAcks, Ackers: []Acker{{Node: "a"}}}, 1},
 		{"a new field", Command{Kind: CmdPolicy, Level: 2}, 2},
 		{"raising it", Command{Kind: CmdLevel, Level: 2}, 1},
-		{"founding", Command{Kind: CmdFound, Level: 2, Policy: &Policy{}}, 1},
+		{"bootstrap", Command{Kind: CmdFound, Level: 2, Policy: &Policy{}}, 1},
 	} {
 		if got := tt.c.Needs(); got != tt.want {
 			t.Errorf("%s: level %d, want %d", tt.name, got, tt.want)
@@ -93,8 +92,8 @@ func TestNeeds(t *testing.T) {
 	}
 }
 
-// TestLevelIsRaised: only once each member, absent ones too, has said that it understands
-// the level, and after a while without a restart.
+// The level is raised only once every member, including absent ones, has reported that it supports the level,
+// and has run for a while without a restart.
 func TestLevelIsRaised(t *testing.T) {
 	state := func() State {
 		return State{Cluster: "x", Version: 7, Phase: PhaseSettled, Epoch: 1, Primary: "a", Policy: DefaultPolicy(),
@@ -119,7 +118,7 @@ func TestLevelIsRaised(t *testing.T) {
 	}{
 		{"all understand it", nil, true},
 		{"one is older", func(w *NodeView) { w.Report.Level = 0 }, false},
-		{"one was not heard of", func(w *NodeView) { w.Report = nil }, false},
+		{"one has not reported", func(w *NodeView) { w.Report = nil }, false},
 		{"one is away and may come back older", func(w *NodeView) { w.Age = time.Minute }, false},
 		{"one has just been started", func(w *NodeView) { w.RunFor = time.Second }, false},
 	} {

@@ -14,29 +14,29 @@ type Machine struct {
 	State State
 }
 
-// Result says what Apply did.
+// Result is the outcome of Apply.
 type Result struct {
-	// Dropped says why the command changed nothing; empty if it did.
+	// Dropped says why the command changed nothing. It is empty if the command was applied.
 	Dropped string
 }
 
-// Apply changes the state by the command committed at index. It is
-// deterministic: the same entries give the same state on every node. A command
-// that does not fit the state changes nothing and says why.
+// Apply changes the state by the command committed at index. It is deterministic: the same entries produce
+// the same state on every node. A command that is invalid in the current state changes nothing, and the
+// result says why.
 func (m *Machine) Apply(index uint64, c Command) Result {
 	s := m.State.Clone()
-	if why := s.apply(index, c); why != "" {
+	if why := (mutation{&s}).apply(index, c); why != "" {
 		return Result{Dropped: why}
 	}
-	s.remember(index, &m.State, c)
+	s.recordEvent(index, &m.State, c)
 	m.State = s
 	return Result{}
 }
 
-// Snapshot gives the state's bytes.
+// Snapshot returns the encoded state.
 func (m *Machine) Snapshot() ([]byte, error) { return json.Marshal(m.State) }
 
-// Restore replaces the state by a snapshot's.
+// Restore replaces the state with a snapshot.
 func (m *Machine) Restore(b []byte) error {
 	var s State
 	if err := json.Unmarshal(b, &s); err != nil {
@@ -46,40 +46,44 @@ func (m *Machine) Restore(b []byte) error {
 	return nil
 }
 
-func (s *State) apply(index uint64, c Command) string {
+// mutation applies commands to a State. Its methods return why a command is dropped, or "" if it
+// was applied.
+type mutation struct{ *State }
+
+func (s mutation) apply(index uint64, c Command) string {
 	switch c.Kind {
 	case CmdFound:
-		return s.found(c)
+		return s.bootstrap(c)
 	case CmdMember:
 		if c.On != 0 && c.On != s.Version { // 0: a node describes itself
 			return fmt.Sprintf("decided on version %d, state is at %d", c.On, s.Version)
 		}
 		return s.putMember(c)
 	case CmdCheckpoint:
-		s.checkpoint(c.Checkpoints)
+		s.addCheckpoints(c.Checkpoints)
 		return ""
 	case CmdNote:
-		return s.note(c)
+		return s.checkNote(c)
 	case CmdPage:
-		return s.write(index, c)
+		return s.putRecord(index, c)
 	}
 	if c.On != s.Version {
 		return fmt.Sprintf("decided on version %d, state is at %d", c.On, s.Version)
 	}
 	var why string
-	authorises := true
+	authorizes := true
 	switch c.Kind {
 	case CmdRemoveMember:
 		why = s.removeMember(c)
 	case CmdPolicy:
-		why, authorises = s.setPolicy(c), false
+		why, authorizes = s.setPolicy(c), false
 	case CmdLevel:
-		why, authorises = s.setLevel(c), false
+		why, authorizes = s.setLevel(c), false
 	case CmdBreak:
-		why, authorises = s.setBreak(index, c), false
+		why, authorizes = s.setBreak(index, c), false
 	case CmdGaps:
-		s.noteGaps(c)
-		authorises = false
+		s.applyGaps(c)
+		authorizes = false
 	case CmdRevoke:
 		why = s.revoke(index, c)
 	case CmdPromote:
@@ -95,19 +99,19 @@ func (s *State) apply(index uint64, c Command) string {
 	case CmdAcks:
 		why = s.setAcks(c)
 	case CmdOutside:
-		why = s.setOutside(c)
+		why = s.setExternal(c)
 	case CmdCutover:
 		why = s.cutover(index, c)
 	case CmdHandBack:
 		why = s.handBack(index, c)
 	case CmdMaintain:
-		why = s.maintain(c)
+		why = s.setMaintenance(c)
 	case CmdRebuild:
 		why = s.startRebuild(index, c)
 	case CmdRebuildEnd:
 		why = s.endRebuild(c)
-	case CmdRebuildRequest: // it authorises nothing: what follows from it is committed
-		why, authorises = s.requestRebuild(index, c), false
+	case CmdRebuildRequest: // the request authorizes no orders; the commands that follow from it do
+		why, authorizes = s.requestRebuild(index, c), false
 	case CmdCancel:
 		why = s.cancelRebuild(c)
 	default:
@@ -117,26 +121,26 @@ func (s *State) apply(index uint64, c Command) string {
 		return why
 	}
 	s.Version++
-	if authorises {
+	if authorizes {
 		s.AuthIndex = index
 	}
 	return ""
 }
 
-func (s *State) found(c Command) string {
+func (s mutation) bootstrap(c Command) string {
 	if s.Cluster != "" {
 		return "already founded"
 	}
 	s.Cluster, s.Policy, s.AgentPassword, s.Level = c.Cluster, *c.Policy, c.AgentPassword, c.Level
 	s.Outside = c.Outside
 	s.Version++
-	if c.Member != nil { // in one entry: a joiner must not come before the founder
+	if c.Member != nil { // in the same entry, so that no joining node can get ahead of the founder
 		return s.putMember(c)
 	}
 	return ""
 }
 
-func (s *State) putMember(c Command) string {
+func (s mutation) putMember(c Command) string {
 	m := *c.Member
 	for _, o := range s.Members {
 		if o.Name == m.Name && o.ID != m.ID {
@@ -153,10 +157,10 @@ func (s *State) putMember(c Command) string {
 		if a, in := s.Acker(m.ID); in && a.ServerUUID != m.ServerUUID {
 			return "server_uuid of an acker cannot change: it has to leave the ack set first"
 		}
-		if s.Members[i].ServerUUID != m.ServerUUID { // other data: what the old ones held says nothing
-			s.forgetCheckpoint(m.ID)
+		if s.Members[i].ServerUUID != m.ServerUUID { // the data were replaced, so the old checkpoint no longer applies
+			s.dropCheckpoint(m.ID)
 		}
-		if c.On == 0 { // what a node says of itself was perhaps decided on an older state
+		if c.On == 0 { // a node's own description may be based on an older state
 			m.Maintenance, m.MaintainedUntil = s.Members[i].Maintenance, s.Members[i].MaintainedUntil
 		}
 		s.Members[i] = m
@@ -170,8 +174,8 @@ func (s *State) putMember(c Command) string {
 	return ""
 }
 
-// removeMember forgets a node that nothing rests on any more.
-func (s *State) removeMember(c Command) string {
+// removeMember removes a node that nothing depends on any more.
+func (s mutation) removeMember(c Command) string {
 	if _, ok := s.Member(c.Node); !ok {
 		return "no such member"
 	}
@@ -182,14 +186,14 @@ func (s *State) removeMember(c Command) string {
 		return "it is in the ack set"
 	}
 	s.Members = slices.DeleteFunc(s.Members, func(m Member) bool { return m.ID == c.Node })
-	s.forgetCopies(c.Node, c.At)
-	s.forgetCheckpoint(c.Node)
+	s.removeRebuildsOf(c.Node, c.At)
+	s.dropCheckpoint(c.Node)
 	s.Targets = slices.DeleteFunc(s.Targets, func(id NodeID) bool { return id == c.Node })
 	s.Left = slices.DeleteFunc(s.Left, func(l Left) bool { return l.Node == c.Node })
 	return ""
 }
 
-func (s *State) setPolicy(c Command) string {
+func (s mutation) setPolicy(c Command) string {
 	if s.Policy == *c.Policy {
 		return "unchanged"
 	}
@@ -197,10 +201,10 @@ func (s *State) setPolicy(c Command) string {
 	return ""
 }
 
-// revoke begins to close the current epoch. A, k and floor stay: they say what
-// closing takes. An intent half done is dropped, which is safe in both kinds:
-// what it does lowers need, and need is not lowered before it is committed.
-func (s *State) revoke(index uint64, c Command) string {
+// revoke starts to close the current epoch. A, k and the floor stay, because they define what closing
+// requires. A half-finished intent is dropped. That is safe for both kinds: an intent lowers Need, and Need
+// is not lowered until the change is committed.
+func (s mutation) revoke(index uint64, c Command) string {
 	if c.Epoch != s.Epoch {
 		return fmt.Sprintf("epoch is %d", s.Epoch)
 	}
@@ -212,8 +216,8 @@ func (s *State) revoke(index uint64, c Command) string {
 	return ""
 }
 
-// promote is R4: one commit before any order goes out.
-func (s *State) promote(index uint64, c Command) string {
+// promote starts the next epoch in one commit, before any order is sent (R4).
+func (s mutation) promote(index uint64, c Command) string {
 	if s.Phase != PhaseRevoke {
 		return "no epoch is being closed"
 	}
@@ -221,7 +225,7 @@ func (s *State) promote(index uint64, c Command) string {
 		return fmt.Sprintf("epoch is %d", s.Epoch)
 	}
 	if p, ok := s.Member(c.Primary); !ok || p.Witness {
-		return "the primary is no data member"
+		return "the primary is not a data member"
 	}
 	if _, ok := s.Rebuild(c.Primary); ok {
 		return "the primary is being rebuilt"
@@ -230,7 +234,7 @@ func (s *State) promote(index uint64, c Command) string {
 		return why
 	}
 	if c.Lossy && (s.Request == nil || !s.Request.AllowLoss) {
-		return "nobody has accepted a loss"
+		return "no operator has accepted data loss"
 	}
 	if !c.Lossy && !c.Floor.Contains(s.Floor) {
 		return "the candidate lacks the floor"
@@ -246,25 +250,25 @@ func (s *State) promote(index uint64, c Command) string {
 	}
 	s.Epoch, s.Primary, s.PrimaryUUID = c.Epoch, c.Primary, c.PrimaryUUID
 	s.Ackers, s.K, s.Floor, s.Left = sortAckers(c.Ackers), c.K, c.Floor, nil
-	for i, m := range s.Members { // a tail that was cut off, say, gave it another one
+	for i, m := range s.Members { // an acker may have a new server_uuid, for example after a truncation
 		if a, acker := s.Acker(m.ID); acker {
-			if s.At(LevelKeepsLog) && a.ServerUUID != m.ServerUUID { // or somebody has emptied it
-				s.forgetCheckpoint(m.ID)
+			if s.At(LevelKeepsLog) && a.ServerUUID != m.ServerUUID { // or because its data were wiped
+				s.dropCheckpoint(m.ID)
 			}
 			s.Members[i].ServerUUID = a.ServerUUID
 		}
 	}
 	s.adoptPrimary(index)
-	s.passGapsOn()
+	s.rebaseGaps()
 	s.Phase, s.PhaseIndex = PhasePromote, index
 	s.Request = nil
 	if w, ok := s.RebuildRequest(s.Primary); ok {
-		s.rebuilt(Rebuilt{Recipient: s.Primary, Request: w.Index, Err: "it became the primary", At: c.At})
+		s.recordResult(Rebuilt{Recipient: s.Primary, Request: w.Index, Err: "it became the primary", At: c.At})
 	}
 	return ""
 }
 
-func (s *State) settle(index uint64, c Command) string {
+func (s mutation) settle(index uint64, c Command) string {
 	if s.Phase != PhasePromote || c.Epoch != s.Epoch {
 		return "nothing to settle"
 	}
@@ -272,7 +276,7 @@ func (s *State) settle(index uint64, c Command) string {
 	return ""
 }
 
-func (s *State) setIntent(c Command) string {
+func (s mutation) setIntent(c Command) string {
 	if s.Phase != PhaseSettled {
 		return "no settled primary"
 	}
@@ -287,7 +291,7 @@ func (s *State) setIntent(c Command) string {
 }
 
 // setAcks changes (A, k), one step at a time (R5).
-func (s *State) setAcks(c Command) string {
+func (s mutation) setAcks(c Command) string {
 	if s.Phase != PhaseSettled && s.Phase != PhasePromote {
 		return "no primary"
 	}
@@ -298,40 +302,40 @@ func (s *State) setAcks(c Command) string {
 		return why
 	}
 	if i := s.Intent; i != nil && i.Kind == IntentRemove && len(c.Ackers) < len(s.Ackers) {
-		s.Left = append(s.Left, Left{i.Node, s.AuthIndex}) // since the intent nobody told it to acknowledge
+		s.Left = append(s.Left, Left{i.Node, s.AuthIndex}) // no order since the intent has told it to acknowledge
 	}
 	for _, a := range c.Ackers {
 		if _, was := s.Acker(a.Node); !was {
-			s.change(a.Node, func(m *Member) { m.RebuildsFailed, m.FailedCode = 0, "" }) // it is well
+			s.updateMember(a.Node, func(m *Member) { m.RebuildsFailed, m.FailedCode = 0, "" }) // the node is healthy again
 		}
 	}
 	s.Ackers, s.K, s.Intent = sortAckers(c.Ackers), c.K, nil
 	s.Left = slices.DeleteFunc(s.Left, func(l Left) bool { _, acker := s.Acker(l.Node); return acker })
 	slices.SortFunc(s.Left, func(a, b Left) int { return strings.Compare(string(a.Node), string(b.Node)) })
-	// The barrier before a raise from 0 proved that the ackers hold all that was
-	// acknowledged without them.
+	// The barrier before a raise from 0 proved that the ackers hold everything that was committed without
+	// them.
 	s.History[len(s.History)-1].Async = c.K == 0
 	return ""
 }
 
-// checkStep is R5: what may lower need was announced by an intent, done and
-// proven by a barrier; without one A only grows and k only falls.
-func (s *State) checkStep(ackers []Acker, k int) string {
+// checkStep enforces R5: a change that may lower Need must have been announced by an intent, carried out and
+// proven by a barrier. Without an intent, A can only grow and k can only fall.
+func (s mutation) checkStep(ackers []Acker, k int) string {
 	lost := without(s.Ackers, "")
 	for _, a := range ackers {
 		lost = slices.DeleteFunc(lost, func(o Acker) bool { return o == a })
 	}
 	switch i := s.Intent; {
 	case k > s.K && (i == nil || i.Kind != IntentRaise || k != i.K || len(lost) > 0 || len(ackers) != len(s.Ackers)):
-		return "k is raised by an intent only"
+		return "only an intent can raise k"
 	case len(lost) > 0 && (i == nil || i.Kind != IntentRemove || len(lost) > 1 || lost[0].Node != i.Node || len(ackers) != len(s.Ackers)-1 || k != s.K):
-		return "an acker is removed by an intent only"
+		return "only an intent can remove an acker"
 	}
 	return ""
 }
 
-// checkAcks refuses an ack set that cannot be meant.
-func (s *State) checkAcks(primary NodeID, ackers []Acker, k int) string {
+// checkAcks rejects an invalid ack set.
+func (s mutation) checkAcks(primary NodeID, ackers []Acker, k int) string {
 	if k < 0 {
 		return "k is negative"
 	}
@@ -340,7 +344,7 @@ func (s *State) checkAcks(primary NodeID, ackers []Acker, k int) string {
 	}
 	for i, a := range ackers {
 		m, ok := s.Member(a.Node)
-		_, was := s.Acker(a.Node) // it may be configured not to keep the log any more
+		_, was := s.Acker(a.Node) // a witness may since have been configured not to keep the log
 		switch {
 		case slices.ContainsFunc(ackers[:i], func(o Acker) bool { return o.Node == a.Node }):
 			return "acker " + m.Name + " is named twice"
@@ -358,11 +362,11 @@ func (s *State) checkAcks(primary NodeID, ackers []Acker, k int) string {
 	return ""
 }
 
-func (s *State) forgetCheckpoint(id NodeID) {
+func (s mutation) dropCheckpoint(id NodeID) {
 	s.Checkpoints = slices.DeleteFunc(s.Checkpoints, func(p Checkpoint) bool { return p.Node == id })
 }
 
-func (s *State) checkpoint(ps []Checkpoint) {
+func (s mutation) addCheckpoints(ps []Checkpoint) {
 	for _, p := range ps {
 		if _, ok := s.Member(p.Node); !ok {
 			continue
@@ -370,7 +374,7 @@ func (s *State) checkpoint(ps []Checkpoint) {
 		i, ok := slices.BinarySearchFunc(s.Checkpoints, p.Node, func(c Checkpoint, id NodeID) int {
 			return strings.Compare(string(c.Node), string(id))
 		})
-		if ok { // a lower bound never falls: a node that lost its memory must not erase the proof
+		if ok { // a lower bound never falls: a node that lost data must not erase the evidence
 			s.Checkpoints[i].Set = s.Checkpoints[i].Set.Union(p.Set)
 		} else {
 			s.Checkpoints = slices.Insert(s.Checkpoints, i, p)
@@ -378,7 +382,8 @@ func (s *State) checkpoint(ps []Checkpoint) {
 	}
 }
 
-// sortAckers gives nil for none: a command loses the difference on its way.
+// sortAckers returns a sorted copy. It returns nil for an empty set, because encoding a command loses the
+// difference.
 func sortAckers(as []Acker) []Acker {
 	if len(as) == 0 {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// drawCommand makes a command that is often, but not always, one that fits.
+// drawCommand generates a command that is often, but not always, valid.
 func drawCommand(t *rapid.T, s *State) Command {
 	node := func(label string) NodeID {
 		return NodeID(rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, label))
@@ -81,7 +81,7 @@ func drawCommand(t *rapid.T, s *State) Command {
 	return c
 }
 
-// TestApplyKeepsItsInvariants applies any commands in any order.
+// TestApplyKeepsItsInvariants applies arbitrary commands in arbitrary order.
 func TestApplyKeepsItsInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var m, twin Machine

@@ -14,9 +14,8 @@ const (
 	uuidD = "dddddddd-0000-0000-0000-000000000000" // of a server that is gone
 )
 
-// reigning is a machine in which a reigns alone and settled, with b and c as
-// members.
-func reigning(t *testing.T) *tester {
+// settledAlone returns a machine in which a is the settled primary without ackers, and b and c are members.
+func settledAlone(t *testing.T) *tester {
 	t.Helper()
 	m := &tester{T: t}
 	p := DefaultPolicy()
@@ -36,7 +35,7 @@ type tester struct {
 	index uint64
 }
 
-// apply commits a command decided on the present version.
+// apply commits a command that was decided on the current version.
 func (m *tester) apply(c Command) string {
 	m.index++
 	if c.Kind != CmdMember {
@@ -63,9 +62,9 @@ var (
 	ackB, ackC = Acker{"b", uuidB}, Acker{"c", uuidC}
 )
 
-// A field of a member is its host's to configure, or noted by the group. One that were
-// neither would be lost when an agent is started, or have it join for ever.
-func TestMemberIsConfiguredOrNoted(t *testing.T) {
+// Each field of a member is either configured by its host or recorded by the cluster. A field that is neither
+// would be lost when an agent starts, or would make the agent rejoin forever.
+func TestMemberFieldsAreConfiguredOrRecorded(t *testing.T) {
 	var old, configured Member
 	for _, name := range []string{"ID", "Name", "Address", "Witness", "KeepsLog", "MySQLHost", "MySQLPort", "Priority", "NoPromote", "Follower", "Zone"} {
 		set(t, &configured, name)
@@ -78,7 +77,7 @@ func TestMemberIsConfiguredOrNoted(t *testing.T) {
 		t.Errorf("%+v, want %+v", got, old)
 	}
 	if got := (Member{}).Noted(old); got.ID != "" || got.Zone != "" {
-		t.Errorf("noted what is configured: %+v", got)
+		t.Errorf("took configured fields from the record: %+v", got)
 	}
 }
 
@@ -98,7 +97,7 @@ func set(t *testing.T, m *Member, name string) {
 }
 
 func TestNeedIsLoweredByIntentOnly(t *testing.T) {
-	m := reigning(t)
+	m := settledAlone(t)
 	m.must(Command{Kind: CmdAcks, Ackers: []Acker{ackB}})
 	m.refused(Command{Kind: CmdAcks, Ackers: nil}) // also while k is 0: it may be raised later
 	m.refused(Command{Kind: CmdAcks, Ackers: []Acker{ackB}, K: 1})
@@ -113,10 +112,10 @@ func TestNeedIsLoweredByIntentOnly(t *testing.T) {
 	m.must(Command{Kind: CmdAcks, Ackers: []Acker{ackC}, K: 0}) // raises need
 }
 
-// A founder reigns without acks at first. What it holds beyond its successor
-// after a failover from k = 1 is no last copy of anything.
-func TestReignThatBecameSynchronousIsNotAsync(t *testing.T) {
-	m := reigning(t)
+// The first primary starts without acknowledgements. After a failover from k = 1, the transactions that it
+// has beyond its successor are not the last copy of anything acknowledged.
+func TestEpochThatBecameSynchronousIsNotAsync(t *testing.T) {
+	m := settledAlone(t)
 	async := func(want bool) {
 		t.Helper()
 		if h := m.State.History; h[len(h)-1].Async != want {
@@ -134,7 +133,7 @@ func TestReignThatBecameSynchronousIsNotAsync(t *testing.T) {
 }
 
 func TestCheckpointNeverFalls(t *testing.T) {
-	m := reigning(t)
+	m := settledAlone(t)
 	at := func(s string) {
 		t.Helper()
 		if got := m.State.Checkpoint("b"); !got.Equal(gtid.MustParse(s)) {
@@ -150,7 +149,7 @@ func TestCheckpointNeverFalls(t *testing.T) {
 
 // A description that was decided on an older state does not undo a newer one.
 func TestMemberDecidedOnAnOlderVersion(t *testing.T) {
-	m := reigning(t)
+	m := settledAlone(t)
 	old := m.State.Version
 	m.must(Command{Kind: CmdMember, Member: &Member{ID: "b", Name: "b", Address: "new:1", ServerUUID: uuidB}})
 	if m.Apply(99, Command{Kind: CmdMember, On: old, Member: &Member{ID: "b", Name: "b", Address: "old:1", ServerUUID: uuidC}}).Dropped == "" {
@@ -159,7 +158,7 @@ func TestMemberDecidedOnAnOlderVersion(t *testing.T) {
 }
 
 func TestUnknownCommandPanics(t *testing.T) {
-	m := reigning(t)
+	m := settledAlone(t)
 	defer func() {
 		if recover() == nil {
 			t.Fatal("no panic")
@@ -168,17 +167,17 @@ func TestUnknownCommandPanics(t *testing.T) {
 	m.apply(Command{Kind: "of the future"})
 }
 
-// A note is an event and nothing else, whatever version it was made on, and once.
-func TestNote(t *testing.T) {
-	m := reigning(t)
+// A note adds exactly one event and changes nothing else, whatever version it was made on.
+func TestNoteOnlyAddsAnEvent(t *testing.T) {
+	m := settledAlone(t)
 	before := m.State.Clone()
 	note := Command{Kind: CmdNote, Node: "b", Why: "something happened", On: 99}
 	m.must(note)
 	if r := m.Machine.Apply(90, note); r.Dropped == "" {
-		t.Error("noted twice")
+		t.Error("a duplicate note was recorded")
 	}
 	if r := m.Machine.Apply(91, Command{Kind: CmdNote, Node: "z", Why: "x"}); r.Dropped == "" {
-		t.Error("a stranger's was noted")
+		t.Error("the note of a non-member was recorded")
 	}
 	last := m.State.Events[len(m.State.Events)-1]
 	if last.Text != m.State.Name("b")+": something happened" || len(m.State.Events) != len(before.Events)+1 {
@@ -190,24 +189,24 @@ func TestNote(t *testing.T) {
 	}
 }
 
-// Of reigns that are forgotten it is known that a loss was among them: a server that
-// comes back after a hundred more may hold the last copy of what was lost.
-func TestALossIsNotForgottenWithItsReign(t *testing.T) {
+// The state remembers a data loss after its epoch has left the history: a server that returns a hundred
+// epochs later may hold the last copy of the lost rows.
+func TestLossOutlivesItsHistoryEntry(t *testing.T) {
 	for name, tc := range map[string]struct {
 		lossy, async bool
-		reigns       int
+		epochs       int
 		want         bool
 	}{
-		"no loss":               {reigns: 2 * maxHistory},
-		"a loss that is known":  {lossy: true, reigns: maxHistory / 2}, // of others than this server's reign
-		"a loss, the last kept": {lossy: true, reigns: maxHistory, want: true},
-		"a loss":                {lossy: true, reigns: 2 * maxHistory, want: true},
-		"async":                 {async: true, reigns: 2 * maxHistory, want: true},
+		"no loss":               {epochs: 2 * maxHistory},
+		"a loss that is known":  {lossy: true, epochs: maxHistory / 2}, // in an epoch other than this server's
+		"a loss, the last kept": {lossy: true, epochs: maxHistory, want: true},
+		"a loss":                {lossy: true, epochs: 2 * maxHistory, want: true},
+		"async":                 {async: true, epochs: 2 * maxHistory, want: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := reigning(t)
+			m := settledAlone(t)
 			m.State.History[0].Async = tc.async
-			for range tc.reigns {
+			for range tc.epochs {
 				if tc.lossy && m.State.Epoch == 1 {
 					m.must(Command{Kind: CmdRequest, Request: &Request{Kind: RequestFailover, AllowLoss: true}})
 				}
@@ -216,9 +215,9 @@ func TestALossIsNotForgottenWithItsReign(t *testing.T) {
 					Lossy: tc.lossy && m.State.Epoch == 1})
 				m.must(Command{Kind: CmdSettle, Epoch: m.State.Epoch})
 			}
-			d := &decider{s: &m.State}
-			if got := d.lossyEnd(gtid.MustParse(uuidD + ":7")); got != tc.want {
-				t.Errorf("after %d reigns %v, want %v", tc.reigns, got, tc.want)
+			d := newJudge(&m.State, nil)
+			if got := d.mayBeAcknowledged(gtid.MustParse(uuidD + ":7")); got != tc.want {
+				t.Errorf("after %d epochs %v, want %v", tc.epochs, got, tc.want)
 			}
 		})
 	}

@@ -1,15 +1,17 @@
 package raftfsm
 
-import "ha/coded"
+import (
+	"ha/coded"
+)
 
-// A node under maintenance is a person's: its mysqld is neither started nor stopped, told
-// nothing and copied to from nowhere, until that person ends it. It leaves the ack set first; from
-// then on the coordinator treats it as one that is silent.
+// A node under maintenance belongs to the operator: until the maintenance ends, its mysqld is not started,
+// stopped, reconfigured or rebuilt. The node leaves the ack set first. From then on the coordinator treats it
+// as silent.
 
-// Maintained says that a person works on the node.
+// Maintained reports whether the node is under maintenance.
 func (m Member) Maintained() bool { return m.Maintenance != "" }
 
-// HandsOff says that nothing may be asked of a node any more.
+// HandsOff reports whether a node under maintenance must no longer get orders.
 func (s *State) HandsOff(id NodeID) bool {
 	m, ok := s.Member(id)
 	if !ok || !m.Maintained() || id == s.Primary {
@@ -19,19 +21,19 @@ func (s *State) HandsOff(id NodeID) bool {
 	return !acker
 }
 
-// maintain begins or ends it, as Member says.
-func (s *State) maintain(c Command) string {
+// setMaintenance begins the maintenance of a node, or ends it if c.Why is empty.
+func (s mutation) setMaintenance(c Command) string {
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.ID != c.Node {
 			continue
 		}
-		_, copied := s.Rebuild(m.ID)
+		_, rebuilding := s.Rebuild(m.ID)
 		switch {
 		case m.Maintenance == c.Why && m.MaintainedUntil == c.Until:
 			return "unchanged"
-		case c.Why != "" && (m.Witness || m.ID == s.Primary || copied):
-			return "it is the primary, is being copied to or has no mysqld"
+		case c.Why != "" && (m.Witness || m.ID == s.Primary || rebuilding):
+			return "it is the primary, is being rebuilt or has no mysqld"
 		}
 		m.Maintenance, m.MaintainedUntil = c.Why, c.Until
 		return ""
@@ -39,10 +41,10 @@ func (s *State) maintain(c Command) string {
 	return "no such member"
 }
 
-// RefuseMaintenance says why a person cannot have a node.
+// RefuseMaintenance returns why a node cannot be put under maintenance, or the zero Refusal.
 func RefuseMaintenance(s *State, m Member) Refusal {
-	_, copied := s.Rebuild(m.ID)
-	_, wanted := s.RebuildRequest(m.ID)
+	_, rebuilding := s.Rebuild(m.ID)
+	_, requested := s.RebuildRequest(m.ID)
 	others := 0
 	for _, o := range s.DataMembers() {
 		if o.ID != m.ID && !o.Maintained() && !o.Leaving {
@@ -56,7 +58,7 @@ func RefuseMaintenance(s *State, m Member) Refusal {
 		return Refusal{Code: coded.CodeNeeded, Text: m.Name + " is the last node with a mysqld that is not under maintenance"}
 	case m.ID == s.Primary:
 		return Refusal{Code: coded.CodeIsPrimary, Text: m.Name + " is the primary"}
-	case copied || wanted:
+	case rebuilding || requested:
 		return Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
 	}
 	return Refusal{}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A person's server is told nothing, whatever the phase, also where its acknowledgements count
-// still as nobody has sealed it.
+// A server under maintenance gets no orders in any phase, even if its acknowledgements still count because it
+// was not sealed.
 func TestMaintainedIsLeftAlone(t *testing.T) {
 	for name, change := range map[string]func(*State, *View){
 		"it runs":              func(*State, *View) {},
@@ -22,29 +22,29 @@ func TestMaintainedIsLeftAlone(t *testing.T) {
 			s, v := replicated(t)
 			s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}}, 1
 			m, _ := s.Member("c")
-			m.Maintenance = "by a person"
-			s.change("c", func(to *Member) { *to = m })
+			m.Maintenance = "by an operator"
+			s.updateMember("c", func(to *Member) { *to = m })
 			v.Nodes[2].Report.Blank = false
 			change(&s, &v)
 			for _, o := range Decide(s, v).Do {
 				if o.To == "c" {
-					t.Errorf("it is told: %+v", o)
+					t.Errorf("it got an order: %+v", o)
 				}
 			}
 		})
 	}
 }
 
-// Who is needed by the ones that remain can take over, whatever was asked for it.
+// An acker under maintenance still counts, and may take over, while the remaining members need it.
 func TestMaintainedAckerCounts(t *testing.T) {
 	s, v := replicated(t)
 	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}}, 1
-	s.change("b", func(m *Member) { m.Maintenance = "by a person" })
+	s.updateMember("b", func(m *Member) { m.Maintenance = "by an operator" })
 	if s.HandsOff("b") {
 		t.Error("an acker is out of reach")
 	}
 	v.Nodes[0].Age = time.Hour
-	if d := (&decider{s: &s, v: &v}); !d.fresh(&v.Nodes[1]) {
+	if d := newDecider(&s, &v); !d.fresh(&v.Nodes[1]) {
 		t.Error("it counts as silent")
 	}
 }

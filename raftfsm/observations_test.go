@@ -7,7 +7,7 @@ import (
 	"ha/coded"
 )
 
-func boardState() State {
+func observedState() State {
 	s := State{Cluster: "c", Policy: DefaultPolicy(), Epoch: 3, Primary: "a", PrimaryUUID: "ua", Phase: PhaseSettled, PhaseIndex: 9, AuthIndex: 9, K: 1}
 	for _, id := range []NodeID{"a", "b", "c"} {
 		s.Members = append(s.Members, Member{ID: id, Name: string(id), ServerUUID: "u" + string(id)})
@@ -21,12 +21,12 @@ func replicaReport(id NodeID, seq uint64) *Report {
 		Replica: &ReplicaReport{IORunning: true, SQLRunning: true, SourceUUID: "ua"}}
 }
 
-// A coordinator that was paused must not take its pause for others' silence.
-func TestBoardLeavesOutItsOwnPauses(t *testing.T) {
+// A coordinator that was paused must not mistake its own pause for the silence of other nodes.
+func TestObservationsSkipOwnPauses(t *testing.T) {
 	b := NewObservations("a", 0)
 	b.Reported(replicaReport("b", 1))
-	b.Tick(time.Minute) // one look after a minute: we slept
-	s := boardState()
+	b.Tick(time.Minute) // one tick after a minute: the coordinator was paused
+	s := observedState()
 	v := b.View(&s, nil)
 	if age := v.Node("b").Age; age > maxStep {
 		t.Errorf("after a pause of ours the report is %v old, want at most %v", age, maxStep)
@@ -40,17 +40,17 @@ func TestBoardLeavesOutItsOwnPauses(t *testing.T) {
 	}
 }
 
-func TestBoardDropsOvertakenReports(t *testing.T) {
+func TestObservationsDropOvertakenReports(t *testing.T) {
 	b := NewObservations("a", 0)
 	b.Reported(replicaReport("b", 5))
 	old := replicaReport("b", 4)
 	old.Mysqld = MysqldDown
 	b.Reported(old)
-	s := boardState()
+	s := observedState()
 	if v := b.View(&s, nil); v.Node("b").Report.Seq != 5 {
 		t.Errorf("report %d replaced 5", v.Node("b").Report.Seq)
 	}
-	again := replicaReport("b", 1) // the agent was started again: another run
+	again := replicaReport("b", 1) // the agent has restarted
 	again.Run = "s"
 	b.Reported(again)
 	if v := b.View(&s, nil); v.Node("b").Report.Run != "s" {
@@ -58,13 +58,13 @@ func TestBoardDropsOvertakenReports(t *testing.T) {
 	}
 }
 
-// Who is attached only the primary's agent says: while that is away nobody counts as detached, and a new
-// coordinator shuts none out that is between two connections when it is back.
+// Only the primary's agent reports which ackers are attached. While it is silent no acker counts as detached,
+// so a new coordinator does not lock out one that is reconnecting when the agent returns.
 func TestNobodyIsDetachedWhileThePrimaryIsSilent(t *testing.T) {
 	var now time.Duration
 	b := NewObservations("b", now)
-	s := boardState()
-	look := func(d time.Duration) time.Duration {
+	s := observedState()
+	advance := func(d time.Duration) time.Duration {
 		var v View
 		for range int(d / (100 * time.Millisecond)) {
 			now += 100 * time.Millisecond
@@ -73,19 +73,19 @@ func TestNobodyIsDetachedWhileThePrimaryIsSilent(t *testing.T) {
 		}
 		return v.Node("b").Detached
 	}
-	if d := look(5 * time.Second); d != 0 {
-		t.Errorf("nothing is heard of the primary, and b is detached for %s", d)
+	if d := advance(5 * time.Second); d != 0 {
+		t.Errorf("the primary is silent, and b is detached for %s", d)
 	}
 	b.Reported(&Report{Node: "a", Run: "r", Seq: 1, Mysqld: MysqldRunning})
-	if d := look(time.Second); d != time.Second {
+	if d := advance(time.Second); d != time.Second {
 		t.Errorf("the primary has said for 1 s that b is not attached: %s", d)
 	}
 }
 
-func TestBoardCountsDetachment(t *testing.T) {
+func TestObservationsCountDetachment(t *testing.T) {
 	var now time.Duration
 	b := NewObservations("a", now)
-	s := boardState()
+	s := observedState()
 	primary := &Report{Node: "a", Run: "r", Seq: 1, Mysqld: MysqldRunning, Attached: []string{"ub", "uc"}}
 	seq := uint64(1)
 	pass := func(d time.Duration) View {
@@ -104,7 +104,7 @@ func TestBoardCountsDetachment(t *testing.T) {
 	if v := pass(5 * time.Second); v.Node("b").Detached != 0 {
 		t.Errorf("attached, yet detached for %v", v.Node("b").Detached)
 	}
-	// c enters after 5 s: what was before does not count against it.
+	// c enters after 5 s. The time before that does not count against it.
 	s.Ackers = append(s.Ackers, Acker{Node: "c", ServerUUID: "uc"})
 	primary.Attached = []string{"ub"}
 	if v := b.View(&s, nil); v.Node("c").Detached != 0 {
@@ -113,53 +113,53 @@ func TestBoardCountsDetachment(t *testing.T) {
 	if v := pass(time.Second); v.Node("c").Detached != time.Second || v.Node("b").Detached != 0 {
 		t.Errorf("detached: b %v, c %v; want 0, 1s", v.Node("b").Detached, v.Node("c").Detached)
 	}
-	// A new phase starts to count anew.
+	// A new phase resets the count.
 	s.Epoch, s.PhaseIndex = 4, 20
 	if v := b.View(&s, nil); v.Node("c").Detached != 0 || v.PhaseAge != 0 {
 		t.Errorf("new phase: detached %v, age %v", v.Node("c").Detached, v.PhaseAge)
 	}
 }
 
-func TestBoardOrders(t *testing.T) {
+func TestObservationsTrackOrders(t *testing.T) {
 	b := NewObservations("a", 0)
-	s := boardState()
+	s := observedState()
 	o := Order{To: "b", Op: OpFollow, Token: Token{Epoch: 3, Index: 9, Step: 1}}
 	b.Sent(o)
-	look := func() OrderView { v := b.View(&s, nil); return v.Node("b").Orders[0] }
-	if ov := look(); !ov.Flight || ov.Failed != 0 {
+	view := func() OrderView { v := b.View(&s, nil); return v.Node("b").Orders[0] }
+	if ov := view(); !ov.Flight || ov.Failed != 0 {
 		t.Errorf("sent: %+v", ov)
 	}
 	for now := time.Duration(0); now <= OrderBound(OpFollow); now += 100 * time.Millisecond {
 		b.Tick(now)
 	}
-	if ov := look(); ov.Flight || ov.Failed != 1 {
+	if ov := view(); ov.Flight || ov.Failed != 1 {
 		t.Errorf("its deadline is over: flight %v failed %d, want lost once", ov.Flight, ov.Failed)
 	}
 	b.Answered(o, Answer{Code: coded.CodeFailed})
 	again := o
 	again.Token.Step = 2
 	b.Sent(again)
-	b.Answered(o, Answer{OK: true}) // late, of the order before: not the answer to this one
-	if ov := look(); ov.Answer != nil || ov.Failed != 1 {
+	b.Answered(o, Answer{OK: true}) // a late answer to the previous order
+	if ov := view(); ov.Answer != nil || ov.Failed != 1 {
 		t.Errorf("sent again: %+v", ov)
 	}
 	b.Answered(again, Answer{OK: true})
-	if ov := look(); !ov.Answer.OK || ov.Failed != 0 || ov.Flight {
+	if ov := view(); !ov.Answer.OK || ov.Failed != 0 || ov.Flight {
 		t.Errorf("answered: %+v", ov)
 	}
 }
 
-// The answer to follow was lost. When a newer order was carried out, the agent has
-// ended that: nothing waits a minute for it.
-func TestBoardLostAnswer(t *testing.T) {
+// The answer to OpFollow was lost. Once a newer order has succeeded, the agent has canceled the older one, so
+// nothing waits a minute for it.
+func TestNewerOrderEndsLostOne(t *testing.T) {
 	b := NewObservations("a", 0)
 	follow := Order{To: "c", Op: OpFollow, Token: Token{3, 10, 1}}
 	exclude := Order{To: "c", Op: OpExclude, Token: Token{3, 11, 1}}
-	s := boardState()
-	flies := func(want bool) {
+	s := observedState()
+	wantInFlight := func(want bool) {
 		t.Helper()
 		v := b.View(&s, nil)
-		if o := v.Node("c").last(OpFollow); o == nil || o.Flight != want || o.Answer != nil {
+		if o := v.Node("c").lastOrder(OpFollow); o == nil || o.Flight != want || o.Answer != nil {
 			t.Errorf("%+v, want in flight: %v", o, want)
 		}
 	}
@@ -167,21 +167,21 @@ func TestBoardLostAnswer(t *testing.T) {
 	b.Sent(exclude)
 	b.Tick(time.Second)
 	b.Answered(exclude, Answer{Code: coded.CodeBusy}) // it waited for the other one
-	flies(true)
+	wantInFlight(true)
 	b.Sent(exclude)
 	b.Answered(exclude, Answer{OK: true})
-	flies(false)
+	wantInFlight(false)
 }
 
-// An agent that was started anew answers nothing that its predecessor was told.
-func TestBoardNewRunEndsOrders(t *testing.T) {
+// A restarted agent does not answer the orders of its predecessor.
+func TestAgentRestartEndsOrders(t *testing.T) {
 	b := NewObservations("a", 0)
 	follow := Order{To: "c", Op: OpFollow, Token: Token{3, 10, 1}}
-	s := boardState()
-	flies := func(what string, want bool) {
+	s := observedState()
+	wantInFlight := func(what string, want bool) {
 		t.Helper()
 		v := b.View(&s, nil)
-		if o := v.Node("c").last(OpFollow); o == nil || o.Flight != want || o.Answer != nil {
+		if o := v.Node("c").lastOrder(OpFollow); o == nil || o.Flight != want || o.Answer != nil {
 			t.Errorf("%s: %+v, want in flight: %v", what, o, want)
 		}
 	}
@@ -189,20 +189,19 @@ func TestBoardNewRunEndsOrders(t *testing.T) {
 	b.Sent(follow)
 	b.Tick(50 * time.Millisecond)
 	b.Reported(&Report{Node: "c", Run: "1", Seq: 2})
-	flies("the same run", true)
+	wantInFlight("the same run", true)
 	b.Reported(&Report{Node: "c", Run: "2", Seq: 1})
-	flies("another one", false)
+	wantInFlight("another one", false)
 	b.Sent(follow)
 	b.Reported(&Report{Node: "c", Run: "2", Seq: 2})
-	flies("told to that", true)
+	wantInFlight("told to that", true)
 }
 
-// A phase that a new coordinator finds is as old as its lead, not younger: it did
-// not see it begin.
-func TestBoardFindsAPhase(t *testing.T) {
+// A new coordinator did not see the current phase begin, so the phase counts as old as its leadership.
+func TestPhaseAgeOfNewCoordinator(t *testing.T) {
 	b := NewObservations("a", 0)
 	b.Tick(100 * time.Millisecond)
-	s := boardState()
+	s := observedState()
 	if v := b.View(&s, nil); v.PhaseAge != v.Leading {
 		t.Errorf("found: %v old, leading for %v", v.PhaseAge, v.Leading)
 	}
@@ -213,19 +212,19 @@ func TestBoardFindsAPhase(t *testing.T) {
 	}
 }
 
-// An acker whose disk is full, or to which there is no way, stays in the primary's
-// list; what it says itself is believed where commits wait.
+// An acker with a full disk or a broken network stays in the primary's list. While commits wait, its own
+// report decides whether it is attached.
 func TestAckerThatHearsNothingIsNotAttached(t *testing.T) {
 	for _, c := range []struct {
 		waiting, silence time.Duration
 		want             bool
 	}{
-		{0, time.Minute, true}, // nobody is hurt
+		{0, time.Minute, true}, // no commit is affected
 		{900 * time.Millisecond, time.Minute, true},
-		{time.Second, time.Second, true}, // it hears, and writes slowly
+		{time.Second, time.Second, true}, // it receives, but writes slowly
 		{time.Second, 1500 * time.Millisecond, false},
 	} {
-		s := boardState()
+		s := observedState()
 		b := NewObservations("c", 0)
 		r := replicaReport("b", 1)
 		r.Replica.Silence = c.silence
@@ -238,10 +237,10 @@ func TestAckerThatHearsNothingIsNotAttached(t *testing.T) {
 	}
 }
 
-// How long an applier has stood counts from the last report without an error. A server
-// that is down says nothing of its applier.
-func TestBoardBroken(t *testing.T) {
-	b, s := NewObservations("a", 0), boardState()
+// The duration of an applier error counts from the last report without one. A server that is down reports
+// nothing about its applier.
+func TestApplierErrorDuration(t *testing.T) {
+	b, s := NewObservations("a", 0), observedState()
 	at, seq := time.Duration(0), uint64(0)
 	report := func(change func(r *Report)) {
 		seq++
@@ -253,18 +252,18 @@ func TestBoardBroken(t *testing.T) {
 		}
 		b.Reported(r)
 	}
-	stands := func(r *Report) { r.Replica.SQLError = "1062" }
+	stopped := func(r *Report) { r.Replica.SQLError = "1062" }
 	for i, step := range []struct {
 		change func(r *Report)
 		want   time.Duration
 	}{
-		{stands, 0}, {stands, time.Second}, {func(*Report) {}, 0}, {stands, time.Second},
-		{func(r *Report) { stands(r); r.Mysqld = MysqldDown }, 0}, {stands, time.Second}, {func(r *Report) { r.Replica = nil }, 0},
+		{stopped, 0}, {stopped, time.Second}, {func(*Report) {}, 0}, {stopped, time.Second},
+		{func(r *Report) { stopped(r); r.Mysqld = MysqldDown }, 0}, {stopped, time.Second}, {func(r *Report) { r.Replica = nil }, 0},
 	} {
 		report(step.change)
 		v := b.View(&s, nil)
 		if got := v.Node("b").Broken; got != step.want {
-			t.Errorf("report %d: it has stood for %s, want %s", i, got, step.want)
+			t.Errorf("report %d: stopped for %s, want %s", i, got, step.want)
 		}
 	}
 }

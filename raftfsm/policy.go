@@ -9,44 +9,44 @@ import (
 	"time"
 )
 
-// Availability says what happens when fewer ackers than wanted can be had.
+// Availability selects what happens when there are fewer ackers than wanted.
 type Availability string
 
 const (
-	// Available lowers k to the number of ackers that there are.
+	// Available lowers k to the number of ackers that remain.
 	Available Availability = "available"
 	// Strict keeps k: writes wait.
 	Strict Availability = "strict"
 )
 
-// SourceTLS says which sources replicas and copies take.
+// SourceTLS selects which sources replicas and rebuilds accept.
 type SourceTLS string
 
 const (
-	// TLSAuto verifies a source where it can be verified, and takes any that has TLS.
+	// TLSAuto verifies a source where that is possible, and otherwise accepts any source with TLS.
 	TLSAuto SourceTLS = "auto"
-	// TLSVerified takes verified sources only.
+	// TLSVerified accepts only verified sources.
 	TLSVerified SourceTLS = "verified"
-	// TLSAny takes whoever answers, with TLS if it has that.
+	// TLSAny accepts any source, and uses TLS if the source has it.
 	TLSAny SourceTLS = "any"
 )
 
-// AcksBy says who acknowledges on a host with data.
+// AcksBy selects which process acknowledges on a host with data.
 type AcksBy string
 
 const (
-	// AcksByMysqld is a replica's mysqld, as semi-sync has it.
+	// AcksByMysqld is the replica's mysqld, as in standard semi-sync replication.
 	AcksByMysqld AcksBy = "mysqld"
-	// AcksByAgent is the agent beside it, which needs a fraction of the syncs.
+	// AcksByAgent is the replica's agent, which needs far fewer disk syncs.
 	AcksByAgent AcksBy = "agent"
-	// AcksByAuto is the agent where its host's disk takes long to sync.
+	// AcksByAuto uses the agent on hosts whose disk is slow to sync.
 	AcksByAuto AcksBy = "auto"
 )
 
-// defaultMaxTakeover is MaxTakeover where nobody has said anything.
+// defaultMaxTakeover applies if MaxTakeover is not set.
 const defaultMaxTakeover = 5 * time.Second
 
-// MostTakeover is MaxTakeover, also of a policy that has none.
+// MostTakeover returns MaxTakeover, or its default.
 func (p *Policy) MostTakeover() time.Duration { return cmp.Or(p.MaxTakeover, defaultMaxTakeover) }
 
 // Policy is what operators may set. Durations are in nanoseconds in JSON.
@@ -54,40 +54,38 @@ type Policy struct {
 	// Acks is the wanted k; negative means half of the data members.
 	Acks         int           `json:"acks"`
 	Availability Availability  `json:"availability"`
-	DeadAfter    time.Duration `json:"dead_after"`    // silence after which a node is taken for dead
+	DeadAfter    time.Duration `json:"dead_after"`    // silence after which a node counts as dead
 	Lease        time.Duration `json:"lease"`         // how long a grant lasts
-	AckerGone    time.Duration `json:"acker_gone"`    // detached that long, an acker leaves the ack set
-	AcksShort    time.Duration `json:"acks_short"`    // fewer than k attached that long, k is lowered (available)
-	AckStalled   time.Duration `json:"ack_stalled"`   // a commit waits that long though ackers are attached: k is lowered (available)
-	HungAfter    time.Duration `json:"hung_after"`    // mysqld without an answer that long is hung
-	MaxAckerLag  time.Duration `json:"max_acker_lag"` // an acker that applies later than that leaves, if k remain
-	CoolDown     time.Duration `json:"cool_down"`     // a primary that lives is not replaced again that soon
+	AckerGone    time.Duration `json:"acker_gone"`    // an acker that is detached this long leaves the ack set
+	AcksShort    time.Duration `json:"acks_short"`    // k is lowered if fewer than k ackers are attached this long (available)
+	AckStalled   time.Duration `json:"ack_stalled"`   // k is lowered if a commit waits this long despite attached ackers (available)
+	HungAfter    time.Duration `json:"hung_after"`    // a mysqld that does not respond this long is hung
+	MaxAckerLag  time.Duration `json:"max_acker_lag"` // an acker that lags more than this leaves, if k others remain
+	CoolDown     time.Duration `json:"cool_down"`     // a live primary is not replaced again within this time
 	MaxVoters    int           `json:"max_voters"`
-	ForgetAfter  time.Duration `json:"forget_after"` // a voter dead that long is replaced
-	// RebuildDiverged lets a diverged node be copied anew without a person.
+	ForgetAfter  time.Duration `json:"forget_after"` // a voter that is dead this long is replaced
+	// RebuildDiverged allows a diverged node to be rebuilt automatically.
 	RebuildDiverged bool `json:"rebuild_diverged"`
-	// RebuildBroken is how long an applier may stand on an error before its node
-	// is copied anew, where RebuildDiverged lets it; 0: for ever.
+	// RebuildBroken is how long an applier may be stopped by an error before its node is rebuilt, if
+	// RebuildDiverged allows that. Zero means never.
 	RebuildBroken time.Duration `json:"rebuild_broken,omitempty"`
-	// RebuildKeepOld keeps the data that a copy replaced until the next copy,
-	// also where the copy holds all of them.
+	// RebuildKeepOld retains replaced data until the next rebuild, even if the new data contain all of them.
 	RebuildKeepOld bool `json:"rebuild_keep_old,omitempty"`
-	// MaxRebuilds is how many copies may be made at once; 0: the default.
+	// MaxRebuilds is how many rebuilds may run at once. Zero selects the default.
 	MaxRebuilds int  `json:"max_rebuilds,omitempty"`
-	Paused      bool `json:"paused,omitempty"` // opens no Revoke; leases go on
-	// CompressLog has the binary logs compressed where no server's configuration says anything.
+	Paused      bool `json:"paused,omitempty"` // no automatic failover; leases are still granted
+	// CompressLog enables binary log compression, unless a server's configuration sets it.
 	CompressLog bool `json:"compress_log,omitempty" level:"2"`
-	// AcksBy is empty for AcksByMysqld, which it was before it could be chosen.
+	// AcksBy is empty for AcksByMysqld, which was the behavior before the setting existed.
 	AcksBy AcksBy `json:"acks_by,omitempty" level:"2"`
-	// MaxTakeover is how long a replica whose agent acknowledges may come to need to take over: writers
-	// are slowed down before. 0: the default.
+	// MaxTakeover limits how long a replica whose agent acknowledges may need to be promoted. Writers are
+	// throttled before the limit is reached. Zero selects the default.
 	MaxTakeover time.Duration `json:"max_takeover,omitempty" level:"2"`
 	// SourceTLS is empty for TLSAuto.
 	SourceTLS SourceTLS `json:"source_tls,omitempty" level:"2"`
 }
 
-// DefaultPolicy is what a new cluster starts with; docs/DEFAULTS.md gives the
-// reasons.
+// DefaultPolicy returns the policy of a new cluster. The documentation gives the reasons for each value.
 func DefaultPolicy() Policy {
 	return Policy{
 		Acks:            -1,
@@ -108,7 +106,7 @@ func DefaultPolicy() Policy {
 	}
 }
 
-// rebuildCap is MaxRebuilds, also of a policy that was stored before there was one.
+// rebuildCap returns MaxRebuilds, or the default for a policy that was stored before the setting existed.
 func (p *Policy) rebuildCap() int {
 	if p.MaxRebuilds == 0 {
 		return DefaultPolicy().MaxRebuilds
@@ -116,7 +114,7 @@ func (p *Policy) rebuildCap() int {
 	return p.MaxRebuilds
 }
 
-// PolicyField is one setting under the name that people use.
+// PolicyField is one setting, under the name that operators use.
 type PolicyField struct {
 	Name string
 	Get  func(*Policy) string
@@ -132,7 +130,7 @@ var PolicyFields = []PolicyField{
 		return strconv.Itoa(p.Acks)
 	}, func(p *Policy, v string) (err error) {
 		if p.Acks = -1; v != "half" {
-			p.Acks, err = number(v, 0, 100)
+			p.Acks, err = parseInt(v, 0, 100)
 		}
 		return err
 	}},
@@ -152,9 +150,9 @@ var PolicyFields = []PolicyField{
 	durationField("max_acker_lag", func(p *Policy) *time.Duration { return &p.MaxAckerLag }, time.Second, 24*time.Hour),
 	durationField("cool_down", func(p *Policy) *time.Duration { return &p.CoolDown }, 0, 24*time.Hour),
 	{"max_voters", func(p *Policy) string { return strconv.Itoa(p.MaxVoters) }, func(p *Policy, v string) error {
-		n, err := number(v, 1, 9)
+		n, err := parseInt(v, 1, 9)
 		if err == nil && n%2 == 0 {
-			err = errors.New("an even number of voters survives no more failures than one less")
+			err = errors.New("an even number of voters tolerates no more failures than one voter fewer")
 		}
 		p.MaxVoters = n
 		return err
@@ -164,7 +162,7 @@ var PolicyFields = []PolicyField{
 	durationField("rebuild_broken", func(p *Policy) *time.Duration { return &p.RebuildBroken }, 0, 365*24*time.Hour),
 	boolField("rebuild_keep_old", func(p *Policy) *bool { return &p.RebuildKeepOld }),
 	{"max_rebuilds", func(p *Policy) string { return strconv.Itoa(p.rebuildCap()) }, func(p *Policy, v string) (err error) {
-		p.MaxRebuilds, err = number(v, 1, 100)
+		p.MaxRebuilds, err = parseInt(v, 1, 100)
 		return err
 	}},
 	{"source_tls", func(p *Policy) string {
@@ -179,7 +177,7 @@ var PolicyFields = []PolicyField{
 		case TLSVerified, TLSAny:
 			p.SourceTLS = t
 		default:
-			return fmt.Errorf("%q is none of %s, %s, %s", v, TLSAuto, TLSVerified, TLSAny)
+			return fmt.Errorf("%q is not one of %s, %s, %s", v, TLSAuto, TLSVerified, TLSAny)
 		}
 		return nil
 	}},
@@ -191,7 +189,7 @@ var PolicyFields = []PolicyField{
 		case AcksByAgent, AcksByAuto:
 			p.AcksBy = a
 		default:
-			return fmt.Errorf("%q is none of %s, %s, %s", v, AcksByMysqld, AcksByAgent, AcksByAuto)
+			return fmt.Errorf("%q is not one of %s, %s, %s", v, AcksByMysqld, AcksByAgent, AcksByAuto)
 		}
 		return nil
 	}},
@@ -207,11 +205,11 @@ var PolicyFields = []PolicyField{
 	boolField("paused", func(p *Policy) *bool { return &p.Paused }),
 }
 
-func durationField(name string, at func(*Policy) *time.Duration, least, most time.Duration) PolicyField {
+func durationField(name string, at func(*Policy) *time.Duration, lowest, highest time.Duration) PolicyField {
 	return PolicyField{name, func(p *Policy) string { return at(p).String() }, func(p *Policy, v string) error {
 		d, err := time.ParseDuration(v)
-		if err == nil && (d < least || d > most) {
-			err = fmt.Errorf("%s is not between %s and %s", d, least, most)
+		if err == nil && (d < lowest || d > highest) {
+			err = fmt.Errorf("%s is not between %s and %s", d, lowest, highest)
 		}
 		*at(p) = d
 		return err
@@ -225,16 +223,15 @@ func boolField(name string, at func(*Policy) *bool) PolicyField {
 	}}
 }
 
-func number(v string, least, most int) (int, error) {
+func parseInt(v string, lowest, highest int) (int, error) {
 	n, err := strconv.Atoi(v)
-	if err == nil && (n < least || n > most) {
-		err = fmt.Errorf("%d is not between %d and %d", n, least, most)
+	if err == nil && (n < lowest || n > highest) {
+		err = fmt.Errorf("%d is not between %d and %d", n, lowest, highest)
 	}
 	return n, err
 }
 
-// With gives the policy with settings changed, each as name=value. All that is
-// wrong is told at once.
+// With returns the policy with the given name=value settings changed. It reports all errors at once.
 func (p Policy) With(settings ...string) (Policy, error) {
 	var errs []error
 	for _, setting := range settings {
@@ -244,7 +241,7 @@ func (p Policy) With(settings ...string) (Policy, error) {
 		case !ok:
 			errs = append(errs, fmt.Errorf("%q: want name=value", setting))
 		case field == nil:
-			errs = append(errs, fmt.Errorf("%s: no such setting; there are %s", name, policyNames()))
+			errs = append(errs, fmt.Errorf("%s: no such setting; the settings are %s", name, policyNames()))
 		default:
 			if err := field.Set(&p, value); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, err))

@@ -25,7 +25,7 @@ func TestPolicyWith(t *testing.T) {
 	}
 }
 
-// What is shown can be set again, and every setting is in the table.
+// Every setting is in the table, and its displayed value can be set again.
 func TestPolicyFieldsRoundTrip(t *testing.T) {
 	want := DefaultPolicy()
 	var settings []string

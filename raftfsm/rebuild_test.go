@@ -12,9 +12,9 @@ import (
 
 const bigData = 5 << 30
 
-// replicated is a settled reign of a with a replica b, and c and d, which have nothing.
+// replicated returns a settled epoch with the primary a, the replica b, and the empty members c and d.
 func replicated(t *testing.T) (State, View) {
-	m := reigning(t)
+	m := settledAlone(t)
 	m.must(Command{Kind: CmdMember, Member: &Member{ID: "d", Name: "d", ServerUUID: "dddddddd-0000-0000-0000-000000000000"}})
 	rows, err := gtid.Parse(uuidA + ":1-100")
 	if err != nil {
@@ -33,76 +33,27 @@ func replicated(t *testing.T) (State, View) {
 		{ID: "a", Report: a}, {ID: "b", Report: b}, {ID: "c", Report: c}, {ID: "d", Report: d}}}
 }
 
-// Who has nothing gets a copy, where there is much to be copied and somebody to copy
-// from; else it replicates from the first binary log.
-func TestEmptyMemberIsFilled(t *testing.T) {
-	lease := func(to, from NodeID) func(s *State, v *View) {
-		return func(s *State, v *View) { s.Rebuilds = append(s.Rebuilds, Rebuild{Recipient: to, Donor: from}) }
-	}
-	for name, tc := range map[string]struct {
-		change func(s *State, v *View)
-		from   NodeID // a lease is granted
-		alone  bool   // it is left alone, though there is none yet
-	}{
-		"from the replica":              {func(*State, *View) {}, "b", false},
-		"from the primary, if alone":    {func(_ *State, v *View) { v.Nodes[1].Report.Replica = nil }, "a", false},
-		"little data":                   {func(_ *State, v *View) { v.Nodes[0].Report.DataSize = 70 << 20 }, "", false},
-		"it has something":              {func(_ *State, v *View) { v.Nodes[2].Report.Executed = v.Nodes[0].Report.Executed }, "", false},
-		"rows without GTIDs":            {func(_ *State, v *View) { v.Nodes[2].Report.Blank = false }, "", false},
-		"it has received something":     {func(_ *State, v *View) { v.Nodes[2].Report.Received = v.Nodes[0].Report.Executed }, "", false},
-		"of another cluster":            {func(_ *State, v *View) { v.Nodes[2].Report.ClusterOnDisk = "y" }, "", false},
-		"no account yet":                {func(_ *State, v *View) { v.Nodes[0].Report.Accounts = nil }, "", true},
-		"no place for a copy":           {func(_ *State, v *View) { v.Nodes[2].Report.NoCopy = "a mount point" }, "", false},
-		"no plugin":                     {func(_ *State, v *View) { v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, No: "x"}} }, "", false},
-		"no room":                       {func(_ *State, v *View) { v.Nodes[2].Report.DiskFree = 1 << 30 }, "", false},
-		"another series":                {func(_ *State, v *View) { v.Nodes[2].Report.Version = "8.4.3" }, "", false},
-		"copies failed":                 {func(s *State, _ *View) { s.change("c", func(m *Member) { m.RebuildsFailed = maxRebuilds }) }, "", false},
-		"acknowledges":                  {func(s *State, _ *View) { s.Ackers = []Acker{ackC} }, "", false},
-		"may acknowledge":               {func(_ *State, v *View) { v.Nodes[2].Report.Replica = &ReplicaReport{AckWanted: true} }, "", true},
-		"the replica copies already":    {lease("d", "b"), "", true}, // and the primary is spared
-		"all copies are in use":         {func(s *State, v *View) { s.Policy.MaxRebuilds = 1; lease("d", "a")(s, v) }, "", true},
-		"the primary alone, and busy":   {func(s *State, v *View) { v.Nodes[1].Report.Replica = nil; lease("d", "a")(s, v) }, "", true},
-		"the primary copies, b is free": {lease("d", "a"), "b", false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s, v := replicated(t)
-			tc.change(&s, &v)
-			d := &decider{s: &s, v: &v}
-			m, _ := s.Member("c")
-			alone := d.fill(&v.Nodes[0], &v.Nodes[2], m)
-			var from NodeID
-			if len(d.out.Commit) == 1 && d.out.Commit[0].Kind == CmdRebuild && d.out.Commit[0].Rebuild.Recipient == "c" {
-				from = d.out.Commit[0].Rebuild.Donor
-			}
-			if from != tc.from || alone != (tc.alone || tc.from != "") {
-				t.Errorf("copied from %q, left alone: %v; want %q, %v; %+v", from, alone, tc.from, tc.alone, d.out)
-			}
-		})
-	}
-}
-
-// The primary is spared until only one attempt is left: there may be no way from the
-// recipient to the replica that is best.
+// The primary is spared until only one attempt is left: the best replica may be unreachable from the
+// recipient.
 func TestDonorOfTheLastAttempt(t *testing.T) {
 	s, v := replicated(t)
-	d := &decider{s: &s, v: &v}
+	d := newDecider(&s, &v)
 	for failed, want := range []NodeID{"b", "b", "a"} {
-		s.change("c", func(m *Member) { m.RebuildsFailed = failed })
+		s.updateMember("c", func(m *Member) { m.RebuildsFailed = failed })
 		m, _ := s.Member("c")
 		w := RebuildRequest{Recipient: "c"}
 		if failed > 0 {
 			w.Failed = "b"
 		}
-		cands := d.donors(m, w)
-		if cands[0].m.ID != want || !slices.ContainsFunc(cands, func(c donor) bool { return c.m.ID == "d" && c.no.Code == coded.CodeNotFollowing }) {
+		cands := d.rebuilds.donors(m, w)
+		if cands[0].m.ID != want || !slices.ContainsFunc(cands, func(c donor) bool { return c.m.ID == "d" && c.refusal.Code == coded.CodeNotFollowing }) {
 			t.Errorf("after %d failures: %+v", failed, cands)
 		}
 	}
 }
 
-// A server that copies its data for a backup gives no other copy: another one does, and who
-// asks for it by name is told that it is busy.
-func TestDonorThatGivesABackup(t *testing.T) {
+// A server that is being backed up is not chosen as a donor. A request that names it is refused as busy.
+func TestDonorDuringBackup(t *testing.T) {
 	s, v := replicated(t)
 	v.Nodes[1].Report.Giving = true
 	if _, cands, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); no.Code != "" || cands[0].Node != "a" {
@@ -111,36 +62,36 @@ func TestDonorThatGivesABackup(t *testing.T) {
 	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c", From: "b"}); no.Code != coded.CodeDonorBusy {
 		t.Errorf("by name: %+v", no)
 	}
-	d := &decider{s: &s, v: &v}
+	d := newDecider(&s, &v)
 	m, _ := s.Member("c")
-	if alone := d.fill(&v.Nodes[0], &v.Nodes[2], m); !alone || len(d.out.Commit) > 0 {
+	if alone := d.rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m); !alone || len(d.out.Commit) > 0 {
 		t.Errorf("an empty member does not wait for it: %v, %+v", alone, d.out)
 	}
 }
 
-// Nor does it take one meanwhile: the copy would fail at once, and so would the next two.
-func TestRecipientThatGivesABackup(t *testing.T) {
+// A server that is being backed up is not rebuilt meanwhile: the copy would fail immediately, and so would
+// the next two.
+func TestRecipientDuringBackup(t *testing.T) {
 	s, v := replicated(t)
 	v.Nodes[2].Report.Giving = true
 	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); no.Code != coded.CodeDonorBusy {
 		t.Errorf("%+v", no)
 	}
-	d := &decider{s: &s, v: &v}
+	d := newDecider(&s, &v)
 	m, _ := s.Member("c")
-	if alone := d.fill(&v.Nodes[0], &v.Nodes[2], m); !alone || len(d.out.Commit) > 0 {
+	if alone := d.rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m); !alone || len(d.out.Commit) > 0 {
 		t.Errorf("an empty member does not wait for it: %v, %+v", alone, d.out)
 	}
 	s.RebuildRequests = []RebuildRequest{{Recipient: "c"}}
-	if d.requested(&v.Nodes[2], m); len(d.out.Commit) > 0 {
+	if d.rebuilds.handleRequest(&v.Nodes[2], m); len(d.out.Commit) > 0 {
 		t.Errorf("a request does not wait for it: %+v", d.out)
 	}
-	if donor, no := d.copyRefused(m, "has diverged"); donor != "" || no == "" {
-		t.Errorf("one that has diverged is copied anew from %q", donor)
+	if donor, no := d.rebuilds.autoRebuildRefusal(m, "has diverged"); donor != "" || no == "" {
+		t.Errorf("a diverged member is rebuilt from %q", donor)
 	}
 }
 
-// A copy that its node could not put in place, and would not again, ends its lease in
-// whichever phase the node is by now.
+// A swap that has failed for good ends the lease, whatever phase the node is in by then.
 func TestASwapThatFailedEndsTheLease(t *testing.T) {
 	for _, phase := range []string{CopyReady, "swap"} {
 		for code, ends := range map[string]bool{coded.CodeFailed: true, coded.CodeBusy: false} {
@@ -151,9 +102,9 @@ func TestASwapThatFailedEndsTheLease(t *testing.T) {
 			n.Report.Rebuild = &RebuildReport{Index: 9, Phase: phase}
 			o := Order{To: "c", Op: OpSwap, Lease: 9, Token: Token{Epoch: s.Epoch}}
 			n.Orders = []OrderView{{Order: o, Answer: &Answer{Op: OpSwap, Token: o.Token, Code: code, Err: "no space left"}, Age: time.Minute}}
-			d := &decider{s: &s, v: &v}
+			d := newDecider(&s, &v)
 			m, _ := s.Member("c")
-			d.rebuild(lease, n, m)
+			d.rebuilds.run(lease, n, m)
 			if got := len(d.out.Commit) == 1 && d.out.Commit[0].Kind == CmdRebuildEnd; got != ends {
 				t.Errorf("in phase %q, answered %s: %+v", phase, code, d.out)
 			}
@@ -161,8 +112,8 @@ func TestASwapThatFailedEndsTheLease(t *testing.T) {
 	}
 }
 
-// In place old data are looked at again before the first copy, not once they are gone.
-func TestInPlaceLooksAgain(t *testing.T) {
+// An in-place rebuild checks the old data again before the first attempt, but not once they are gone.
+func TestInPlaceRechecksOldData(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(s *State, v *View)
 		kind   Kind
@@ -174,13 +125,13 @@ func TestInPlaceLooksAgain(t *testing.T) {
 			v.Nodes[2].Report.Replica = v.Nodes[3].Report.Replica
 		}, ""},
 		"there after a failure, and errant": {func(s *State, v *View) {
-			s.change("c", func(m *Member) { m.RebuildsFailed = 1 })
+			s.updateMember("c", func(m *Member) { m.RebuildsFailed = 1 })
 			v.Nodes[2].FailedAge = time.Minute
 			v.Nodes[2].Report.Executed = gtid.MustParse(uuidC + ":1")
 		}, CmdRebuildEnd},
 		"gone already": {func(s *State, v *View) {
 			v.Nodes[2].Report.Mysqld = MysqldDown
-			s.change("c", func(m *Member) { m.RebuildsFailed = 1 })
+			s.updateMember("c", func(m *Member) { m.RebuildsFailed = 1 })
 			v.Nodes[2].FailedAge = time.Minute
 			s.Checkpoints = []Checkpoint{{Node: "c", Set: gtid.MustParse(uuidC + ":1")}}
 		}, CmdRebuild},
@@ -193,9 +144,9 @@ func TestInPlaceLooksAgain(t *testing.T) {
 				v.Nodes[3].Age = time.Hour
 			}
 			tc.change(&s, &v)
-			d := &decider{s: &s, v: &v}
+			d := newDecider(&s, &v)
 			m, _ := s.Member("c")
-			d.requested(&v.Nodes[2], m)
+			d.rebuilds.handleRequest(&v.Nodes[2], m)
 			var kind Kind
 			if len(d.out.Commit) == 1 {
 				kind = d.out.Commit[0].Kind
@@ -207,11 +158,11 @@ func TestInPlaceLooksAgain(t *testing.T) {
 	}
 }
 
-// A replica that may lack rows under the same GTIDs is no donor.
+// A replica that may lack rows despite equal GTIDs cannot be a donor.
 func TestDonorThatMayLackRows(t *testing.T) {
-	for _, code := range lackingProblems {
+	for _, code := range missingRowProblems {
 		s, v := replicated(t)
-		d := &decider{s: &s, v: &v}
+		d := newDecider(&s, &v)
 		b, _ := s.Member("b")
 		if no := d.fitness(b.ID, UseDonate); no.Code != "" {
 			t.Fatalf("%+v", no)
@@ -223,28 +174,13 @@ func TestDonorThatMayLackRows(t *testing.T) {
 	}
 }
 
-// A diverged acker waits for one that is being mended, and not for an empty one that cannot be.
-func TestWhoWillSoonAcknowledge(t *testing.T) {
-	s, v := replicated(t)
-	d := &decider{s: &s, v: &v}
-	c, _ := s.Member("c")
-	v.Nodes[2].Report.NoCopy = "no room"
-	if !d.comesBack(&v.Nodes[0], c) {
-		t.Error("an empty member that replicates will not acknowledge")
-	}
-	v.Nodes[0].Report.Problems = []Problem{{Code: "HA-BINLOG-FILTER"}}
-	if d.comesBack(&v.Nodes[0], c) {
-		t.Error("one that must not replicate and cannot be filled will")
-	}
-}
-
-// Who only asked for a copy of an acker and changed his mind has not forbidden any.
+// Canceling the rebuild of an acker before it has started does not block later automatic rebuilds.
 func TestCancelBeforeItBegan(t *testing.T) {
-	for id, want := range map[NodeID]int{"b": 0, "c": maxRebuilds} {
+	for id, want := range map[NodeID]int{"b": 0, "c": maxRebuildAttempts} {
 		s, _ := raised(t)
 		s.Level, s.RebuildRequests = LevelToday, []RebuildRequest{{Recipient: id}}
-		s.change(id, func(m *Member) { m.RebuildsFailed = 1 })
-		if why := s.cancelRebuild(Command{Node: id}); why != "" {
+		s.updateMember(id, func(m *Member) { m.RebuildsFailed = 1 })
+		if why := (mutation{&s}).cancelRebuild(Command{Node: id}); why != "" {
 			t.Fatal(why)
 		}
 		if m, _ := s.Member(id); m.RebuildsFailed != want {
@@ -253,7 +189,7 @@ func TestCancelBeforeItBegan(t *testing.T) {
 	}
 }
 
-// A tool has to be on both hosts, and who lacks it is named. CLONE asks for none.
+// A tool must be installed on both hosts, and the refusal names the host that lacks it. CLONE needs no tool.
 func TestEngineOfARebuild(t *testing.T) {
 	const tool = EngineXtraBackup
 	none, can := []EngineReport(nil), []EngineReport{{Engine: EngineMariaDBBackup, No: "other"}, {Engine: tool}}
@@ -268,7 +204,7 @@ func TestEngineOfARebuild(t *testing.T) {
 		"only the primary has":     {tool, can, can, missing, "a", "", "", ""},
 		"not on the recipient":     {tool, missing, can, can, "", coded.CodeNoEngine, "c cannot copy with xtrabackup: xbstream is not installed", ""},
 		"only there":               {tool, can, missing, missing, "", coded.CodeNoEngine, "b cannot copy with xtrabackup: xbstream is not installed; a cannot", ""},
-		"an agent that is old":     {tool, none, can, can, "", coded.CodeNoEngine, "c cannot copy with xtrabackup: its agent has not said", ""},
+		"an agent that is old":     {tool, none, can, can, "", coded.CodeNoEngine, "c cannot copy with xtrabackup: its agent does not report", ""},
 		"CLONE":                    {EngineClone, none, none, none, "b", "", "", ""},
 		"no such":                  {"tar", can, can, can, "", coded.CodeNoEngine, "there is no engine tar", ""},
 		"by CLONE, another series": {EngineClone, can, can, can, "", coded.CodeVersion, "CLONE needs the same series", "8.4.3"},
@@ -295,8 +231,8 @@ func TestEngineOfARebuild(t *testing.T) {
 	}
 }
 
-// Where no engine is asked for it is CLONE, or where that goes from nobody the first
-// tool that does. The refusal says of each why not, where it is about engines at all.
+// Without a requested engine CLONE is used or, if no donor supports it, the first tool that works. A refusal
+// that is about engines gives the reason for each.
 func TestEngineIsChosen(t *testing.T) {
 	can := []EngineReport{{Engine: EngineXtraBackup}}
 	old := func(v *View, versions ...string) {
@@ -333,7 +269,7 @@ func TestEngineIsChosen(t *testing.T) {
 		"no tool":                      {func(_ *State, v *View) { old(v, "8.0.30", "8.0.30", "8.0.36") }, "", "", coded.CodeVersion, []string{"CLONE needs equal", "c cannot copy with xtrabackup: its agent"}},
 		"another series":               {func(_ *State, v *View) { all(v); old(v, "8.4.6", "8.4.6") }, "", "", coded.CodeVersion, []string{"CLONE needs the same series", "cannot be prepared"}},
 		"one is late, the other older": {func(_ *State, v *View) { all(v); old(v, "8.0.30", "8.0.36", "8.0.36"); v.Nodes[1].Report.Replica = nil }, EngineXtraBackup, "a", "", nil},
-		"no engine helps":              {func(_ *State, v *View) { all(v); v.Nodes[2].Report.DiskFree = 1 << 20 }, "", "", coded.CodeNoSpace, []string{"make room"}},
+		"no engine helps":              {func(_ *State, v *View) { all(v); v.Nodes[2].Report.DiskFree = 1 << 20 }, "", "", coded.CodeNoSpace, []string{"free some disk space"}},
 		"mixed, and no engine helps": {func(_ *State, v *View) {
 			old(v, "8.0.30", "8.0.30", "8.0.36")
 			v.Nodes[1].Report.Replica = nil
@@ -356,23 +292,25 @@ func TestEngineIsChosen(t *testing.T) {
 	}
 }
 
-// An applier that stands on an error for as long as the policy says has its node copied
-// anew, but where that would do harm or come to nothing: there it goes on being started.
+// A node whose applier has been stopped by an error for as long as the policy says is rebuilt. If that would
+// be harmful or useless, the applier keeps being restarted instead.
 func TestBrokenMemberIsRebuilt(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(s *State, v *View)
 		from   NodeID
 		alone  bool
 	}{
-		"for long":              {func(*State, *View) {}, "b", true},
-		"not long enough":       {func(_ *State, v *View) { v.Nodes[2].Broken -= time.Second }, "", false},
-		"it goes on":            {func(_ *State, v *View) { v.Nodes[2].Report.Replica.SQLError = "" }, "", false},
-		"never by policy":       {func(s *State, _ *View) { s.Policy.RebuildBroken = 0 }, "", false},
-		"left to a person":      {func(s *State, _ *View) { s.Policy.RebuildDiverged = false }, "", false},
-		"it has failed":         {func(s *State, _ *View) { s.change("c", func(m *Member) { m.RebuildsFailed = maxRebuilds }) }, "", false},
-		"copies did not help":   {func(s *State, _ *View) { s.change("c", func(m *Member) { m.Mended = maxRebuilds }) }, "", false},
+		"for long":               {func(*State, *View) {}, "b", true},
+		"not long enough":        {func(_ *State, v *View) { v.Nodes[2].Broken -= time.Second }, "", false},
+		"the applier runs again": {func(_ *State, v *View) { v.Nodes[2].Report.Replica.SQLError = "" }, "", false},
+		"never by policy":        {func(s *State, _ *View) { s.Policy.RebuildBroken = 0 }, "", false},
+		"left to an operator":    {func(s *State, _ *View) { s.Policy.RebuildDiverged = false }, "", false},
+		"it has failed": {func(s *State, _ *View) {
+			s.updateMember("c", func(m *Member) { m.RebuildsFailed = maxRebuildAttempts })
+		}, "", false},
+		"copies did not help":   {func(s *State, _ *View) { s.updateMember("c", func(m *Member) { m.Mended = maxRebuildAttempts }) }, "", false},
 		"asked for already":     {func(s *State, _ *View) { s.RebuildRequests = []RebuildRequest{{Recipient: "c"}} }, "", false},
-		"in the ack set yet":    {func(s *State, _ *View) { s.Ackers = []Acker{ackC} }, "", false},
+		"still in the ack set":  {func(s *State, _ *View) { s.Ackers = []Acker{ackC} }, "", false},
 		"may acknowledge":       {func(_ *State, v *View) { v.Nodes[2].Report.Replica.AckWanted = true }, "", true},
 		"foreign data":          {func(_ *State, v *View) { v.Nodes[2].Report.ClusterOnDisk = "y" }, "", false},
 		"no room":               {func(_ *State, v *View) { v.Nodes[2].Report.DiskFree = 1 << 20 }, "", false},
@@ -385,9 +323,9 @@ func TestBrokenMemberIsRebuilt(t *testing.T) {
 			r.Blank, r.ClusterOnDisk, r.Executed, v.Nodes[2].Broken = false, "x", v.Nodes[1].Report.Executed, time.Minute
 			r.Replica = &ReplicaReport{SourceUUID: uuidA, IORunning: true, IOWanted: true, SQLError: "1062 duplicate"}
 			tc.change(&s, &v)
-			d := &decider{s: &s, v: &v}
+			d := newDecider(&s, &v)
 			m, _ := s.Member("c")
-			alone := d.broken(&v.Nodes[2], m)
+			alone := d.rebuilds.rebuildIfBroken(&v.Nodes[2], m)
 			var got Rebuild
 			if len(d.out.Commit) == 1 && d.out.Commit[0].Kind == CmdRebuild {
 				got = *d.out.Commit[0].Rebuild
@@ -395,43 +333,43 @@ func TestBrokenMemberIsRebuilt(t *testing.T) {
 			if got.Donor != tc.from || alone != tc.alone {
 				t.Errorf("copied from %q, left alone: %v; want %q, %v; %+v", got.Donor, alone, tc.from, tc.alone, d.out)
 			}
-			if tc.from != "" && (got.Recipient != "c" || !strings.Contains(got.Why, "for 1m0s its applier has stood on: 1062 duplicate")) {
+			if tc.from != "" && (got.Recipient != "c" || !strings.Contains(got.Why, "its applier has been stopped for 1m0s by this error: 1062 duplicate")) {
 				t.Errorf("%+v", got)
 			}
-			if name == "not long enough" && d.out.Recheck != time.Second {
-				t.Errorf("looked at again after %s", d.out.Recheck)
+			if name == "not long enough" && d.recheckIn != time.Second {
+				t.Errorf("rechecked after %s", d.recheckIn)
 			}
 		})
 	}
 }
 
-// In place the old data go before there is a copy: not those that may hold what nobody
-// else has, by what is reported or, where mysqld is down, by what was noted of them.
+// An in-place rebuild removes the old data before there is a copy. It is refused if they may hold rows that
+// no other member has, according to the report or, if mysqld is down, to the checkpoint.
 func TestInPlaceKeepsASurplus(t *testing.T) {
 	own, lost := gtid.MustParse(uuidC+":1"), gtid.MustParse(uuidD+":7")
 	down := func(v *View) { v.Nodes[2].Report.Mysqld = MysqldDown }
-	note := func(s *State, set gtid.Set) { s.Checkpoints = append(s.Checkpoints, Checkpoint{Node: "c", Set: set}) }
-	reigned := func(s *State, async bool) {
+	checkpoint := func(s *State, set gtid.Set) { s.Checkpoints = append(s.Checkpoints, Checkpoint{Node: "c", Set: set}) }
+	wasPrimary := func(s *State, async bool) {
 		s.History = append([]EpochRecord{{Epoch: s.Epoch - 1, UUID: uuidC, Async: async}}, s.History...)
 	}
 	for name, tc := range map[string]struct {
 		change func(s *State, v *View)
 		code   string
 	}{
-		"broken":                  {func(_ *State, v *View) { down(v) }, ""},
-		"errant":                  {func(_ *State, v *View) { v.Nodes[2].Report.Executed = own }, coded.CodeErrant},
-		"noted, and down":         {func(s *State, v *View) { down(v); note(s, own) }, coded.CodeErrant},
-		"the primary's own":       {func(s *State, v *View) { down(v); note(s, gtid.MustParse(uuidA+":1-200")) }, ""},
-		"lossy reign, and down":   {func(s *State, v *View) { down(v); reigned(s, true) }, coded.CodeNeeded},
-		"a reign that was closed": {func(s *State, v *View) { down(v); reigned(s, false) }, ""},
-		// Of an acker that applied no more, when a loss was accepted without it: its relay
-		// log has the last copy.
+		"broken":                      {func(_ *State, v *View) { down(v) }, ""},
+		"errant":                      {func(_ *State, v *View) { v.Nodes[2].Report.Executed = own }, coded.CodeErrant},
+		"in the checkpoint, and down": {func(s *State, v *View) { down(v); checkpoint(s, own) }, coded.CodeErrant},
+		"the primary's own":           {func(s *State, v *View) { down(v); checkpoint(s, gtid.MustParse(uuidA+":1-200")) }, ""},
+		"lossy epoch, and down":       {func(s *State, v *View) { down(v); wasPrimary(s, true) }, coded.CodeNeeded},
+		"an epoch that was closed":    {func(s *State, v *View) { down(v); wasPrimary(s, false) }, ""},
+		// An acker had stopped applying when data loss was accepted without it. Its relay log has the last
+		// copy.
 		"received, not applied": {func(_ *State, v *View) { v.Nodes[2].Report.Received = lost }, coded.CodeErrant},
 		"received from the primary": {func(_ *State, v *View) {
 			v.Nodes[2].Report.Received = gtid.MustParse(uuidA + ":1-200")
 			v.Nodes[2].Report.Replica = nil // not following
 		}, ""},
-		"a loss since it was noted, and down": {func(s *State, v *View) {
+		"a loss since its checkpoint, and down": {func(s *State, v *View) {
 			down(v)
 			s.History = append([]EpochRecord{{Epoch: s.Epoch - 1, UUID: uuidD, Lossy: true}}, s.History...)
 		}, coded.CodeNeeded},
@@ -441,7 +379,7 @@ func TestInPlaceKeepsASurplus(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := replicated(t)
-			s.change("c", func(m *Member) { m.ServerUUID = uuidC })
+			s.updateMember("c", func(m *Member) { m.ServerUUID = uuidC })
 			v.Nodes[2].Report.Blank = false
 			tc.change(&s, &v)
 			if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c", Copying: Copying{InPlace: true}}); no.Code != tc.code {
@@ -451,11 +389,10 @@ func TestInPlaceKeepsASurplus(t *testing.T) {
 	}
 }
 
-// Copies that were made for a broken applier are counted when they end well, until a
-// person asks for one.
-func TestMendedIsCounted(t *testing.T) {
+// Successful rebuilds for applier errors are counted until an operator requests a rebuild.
+func TestRepairRebuildsAreCounted(t *testing.T) {
 	s, _ := replicated(t)
-	mended := func() int { m, _ := s.Member("c"); return m.Mended }
+	repairs := func() int { m, _ := s.Member("c"); return m.Mended }
 	for i, r := range []struct {
 		lease Rebuild
 		err   string
@@ -464,14 +401,14 @@ func TestMendedIsCounted(t *testing.T) {
 		{Rebuild{Broken: true}, "", 1}, {Rebuild{Broken: true}, "no room", 1}, {Rebuild{}, "", 1}, {Rebuild{Broken: true}, "", 2},
 	} {
 		r.lease.Recipient, r.lease.Donor = "c", "b"
-		if no := s.startRebuild(uint64(100+i), Command{Rebuild: &r.lease}); no != "" {
+		if no := (mutation{&s}).startRebuild(uint64(100+i), Command{Rebuild: &r.lease}); no != "" {
 			t.Fatal(no)
 		}
-		if no := s.endRebuild(Command{Node: "c", Why: r.err}); no != "" || mended() != r.want {
-			t.Errorf("%d: %q, counted %d, want %d", i, no, mended(), r.want)
+		if no := (mutation{&s}).endRebuild(Command{Node: "c", Why: r.err}); no != "" || repairs() != r.want {
+			t.Errorf("%d: %q, counted %d, want %d", i, no, repairs(), r.want)
 		}
 	}
-	if no := s.requestRebuild(200, Command{RebuildRequest: &RebuildRequest{Recipient: "c"}}); no != "" || mended() != 0 {
-		t.Errorf("%q, counted %d", no, mended())
+	if no := (mutation{&s}).requestRebuild(200, Command{RebuildRequest: &RebuildRequest{Recipient: "c"}}); no != "" || repairs() != 0 {
+		t.Errorf("%q, counted %d", no, repairs())
 	}
 }

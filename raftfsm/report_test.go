@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A primary that has no accounts yet must not look like one whose accounts were
-// not looked at: nobody would create them.
+// A primary without accounts must not look like one whose accounts were not checked, or they would never be
+// created.
 func TestReportKeepsEmptyAccounts(t *testing.T) {
 	for _, accounts := range [][]string{nil, {}, {"ha_r_a"}} {
 		b, err := json.Marshal(Report{Accounts: accounts})
@@ -23,8 +23,8 @@ func TestReportKeepsEmptyAccounts(t *testing.T) {
 	}
 }
 
-// The founder is the first member, whoever joins in the same moment.
-func TestFoundedWithItsFounder(t *testing.T) {
+// The founder is the first member, even if another node joins at the same moment.
+func TestBootstrapIncludesFounder(t *testing.T) {
 	p := DefaultPolicy()
 	var m Machine
 	m.Apply(1, Command{Kind: CmdFound, Cluster: "c", Policy: &p, Member: &Member{ID: "b", Name: "n1"}})

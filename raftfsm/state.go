@@ -7,14 +7,14 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// NodeID names a node for ever: random, kept beside the node's Raft store. A
-// node that lost its disk comes back under a new one.
+// NodeID identifies a node permanently. It is random and stored next to the node's Raft store, so a node that
+// loses its disk comes back with a new one.
 type NodeID string
 
-// Phase says how far the reign of the current epoch is.
+// Phase is the stage that the current epoch has reached.
 type Phase string
 
-// The phases. Everything between them is recomputed by whoever coordinates.
+// The phases. Progress within a phase is not stored: each coordinator recomputes it.
 const (
 	PhaseNone    Phase = ""        // no epoch was ever opened
 	PhaseRevoke  Phase = "revoke"  // the current epoch is being closed
@@ -25,47 +25,47 @@ const (
 // Member is one node of the cluster.
 type Member struct {
 	ID      NodeID `json:"id"`
-	Name    string `json:"name"`    // what people call it; unique
+	Name    string `json:"name"`    // unique; shown to operators
 	Address string `json:"address"` // host:port of its agent
 	Witness bool   `json:"witness,omitempty"`
-	// KeepsLog: a witness that receives the primary's binary log and acknowledges it (witness.go).
+	// KeepsLog marks a witness that receives and acknowledges the primary's binary log (witness.go).
 	KeepsLog bool `json:"keeps_log,omitempty" level:"2"`
 
 	// MySQLHost and MySQLPort are where its mysqld listens.
 	MySQLHost string `json:"mysql_host,omitempty"`
 	MySQLPort int    `json:"mysql_port,omitempty"`
-	// ServerUUID is the data dir's server_uuid as last reported. It changes
-	// when the data are replaced.
+	// ServerUUID is the datadir's server_uuid as last reported. It changes when the data are replaced.
 	ServerUUID string `json:"server_uuid,omitempty"`
-	// ReplicationPassword belongs to ReplicationUser. One account per node,
-	// so that one node can be locked out.
+	// ReplicationPassword is the password of ReplicationUser. Each node has its own account, so that a single
+	// node can be locked out.
 	ReplicationPassword string `json:"replication_password,omitempty"`
 
 	Priority  int  `json:"priority,omitempty"` // higher is preferred
 	NoPromote bool `json:"no_promote,omitempty"`
-	// Follower: it only serves. It is delayed, filtered or far away, and never acknowledges nor
-	// takes over.
+	// Follower marks a replica that only serves reads, because it is delayed, filtered or remote. It never
+	// acknowledges and is never promoted.
 	Follower bool   `json:"follower,omitempty" level:"2"`
 	Zone     string `json:"zone,omitempty"`
-	// Leaving: a person wants it forgotten; it leaves the ack set first.
+	// Leaving is set when an operator removes the member. It leaves the ack set first.
 	Leaving bool `json:"leaving,omitempty"`
 
-	// Maintenance says who works on the node, and what for; empty: nobody. MaintainedUntil is when
-	// that should have ended, in Unix milliseconds; 0: not said.
+	// Maintenance says who is working on the node and why, and is empty otherwise. MaintainedUntil is the
+	// planned end in Unix milliseconds, or 0 if none was given.
 	Maintenance     string `json:"maintenance,omitempty" level:"2"`
 	MaintainedUntil int64  `json:"maintained_until,omitempty" level:"2"`
 
-	// RebuildsFailed counts copies onto this node that failed in a row: the pauses between
-	// them grow (pause.go), and after maxRebuilds what a person asked for has failed.
+	// RebuildsFailed counts consecutive failed rebuilds of this node. The delay between attempts grows
+	// (rebuild_backoff.go), and an operator's request fails after maxRebuildAttempts.
 	RebuildsFailed int `json:"rebuilds_failed,omitempty"`
-	// FailedCode is the reason of the last one, if it is one that passes.
+	// FailedCode is the error code of the last failed rebuild, if the cause is transient.
 	FailedCode string `json:"failed_code,omitempty" level:"2"`
-	// Mended counts the copies that were made as its applier stood on an error; after
-	// maxRebuilds of them, until a person asks for one, they are taken for no help.
+	// Mended counts the rebuilds that were caused by applier errors. After maxRebuildAttempts of them
+	// rebuilding is assumed not to help, until an operator requests a rebuild.
 	Mended int `json:"mended,omitempty"`
 }
 
-// Noted gives a member as its host configures it, with what the group has noted of it.
+// Noted returns m, which comes from a host's configuration, with the fields that the cluster has recorded in
+// of.
 func (m Member) Noted(of Member) Member {
 	m.ReplicationPassword, m.ServerUUID, m.Leaving = of.ReplicationPassword, of.ServerUUID, of.Leaving
 	m.Maintenance, m.MaintainedUntil = of.Maintenance, of.MaintainedUntil
@@ -73,28 +73,29 @@ func (m Member) Noted(of Member) Member {
 	return m
 }
 
-// aside says that no commit is to rest on the member: it leaves, only serves, or is a person's.
-func (m Member) aside() bool { return m.Leaving || m.Follower || m.Maintained() }
+// barredFromAcks reports whether commits must not depend on the member because it is leaving, is a follower
+// or is under maintenance.
+func (m Member) barredFromAcks() bool { return m.Leaving || m.Follower || m.Maintained() }
 
 // ReplicationUser is the MySQL account this node replicates with.
 func (m Member) ReplicationUser() string { return "ha_r_" + string(m.ID) }
 
-// Acker is a member of the ack set. The server_uuid at entry is part of it: a
-// node that lost its data is another acker.
+// Acker is a member of the ack set, identified together with the server_uuid that it entered with. A node
+// that has lost its data is a different acker.
 type Acker struct {
 	Node       NodeID `json:"node"`
 	ServerUUID string `json:"server_uuid"`
 }
 
-// Left is a member that left the ack set. Orders with a token of Index or later
-// do not tell it to acknowledge.
+// Left records that a member left the ack set. No order with a token of Index or later tells it to
+// acknowledge.
 type Left struct {
 	Node  NodeID `json:"node"`
 	Index uint64 `json:"index"`
 }
 
-// IntentKind is a change of (A, k) that lowers need and is therefore done and
-// proven by a barrier before it is committed (R5).
+// IntentKind is a kind of change to (A, k) that lowers [Need]. Such a change is carried out and proven by a
+// barrier before it is committed (R5).
 type IntentKind string
 
 // The intents.
@@ -103,59 +104,59 @@ const (
 	IntentRaise  IntentKind = "raise"  // k becomes K
 )
 
-// Intent is such a change under way. It has changed neither A nor k; the index
-// of its command is the token of the orders that carry it out.
+// Intent is an announced change to (A, k) that is in progress. Neither A nor k has changed yet. The index of
+// its command is in the token of the orders that carry it out.
 type Intent struct {
 	Kind IntentKind `json:"kind"`
 	Node NodeID     `json:"node,omitempty"`
 	K    int        `json:"k,omitempty"`
 }
 
-// EpochRecord is what is remembered of one epoch.
+// EpochRecord is the history entry of one epoch.
 type EpochRecord struct {
 	Epoch   uint64 `json:"epoch"`
 	Primary NodeID `json:"primary"`
 	UUID    string `json:"server_uuid"`
-	Async   bool   `json:"async,omitempty"` // k is 0, or was when it ended
-	Lossy   bool   `json:"lossy,omitempty"` // it ended by an operator who allowed loss
-	Why     string `json:"why,omitempty"`   // why it was ended
+	Async   bool   `json:"async,omitempty"` // k is 0, or was 0 when the epoch ended
+	Lossy   bool   `json:"lossy,omitempty"` // an operator ended the epoch and accepted data loss
+	Why     string `json:"why,omitempty"`   // why the epoch was ended
 	Cause   Cause  `json:"cause,omitempty" level:"2"`
-	// Target is the name of the member that a switchover ended it for.
+	// Target is the name of the switchover's target, if a switchover ended the epoch.
 	Target string `json:"target,omitempty" level:"3"`
 }
 
-// Checkpoint is a lower bound of what a node once held. It is never a position:
-// it shows lost memory and what a node that is down had.
+// Checkpoint is a lower bound of the transactions that a node once held. It never counts as a position: it
+// only reveals lost data, and shows what a node had before it went down.
 type Checkpoint struct {
 	Node NodeID   `json:"node"`
 	Set  gtid.Set `json:"set"`
 }
 
-// State is what the group agrees on. Slices are sorted, so that equal states
-// are equal in every byte.
+// State is the replicated state of the cluster. Slices are sorted, so that equal states have identical
+// encodings.
 type State struct {
-	Cluster string `json:"cluster"` // id, random; empty: not founded
-	// Level says what all agents understand (level.go); 0 is 1.
+	Cluster string `json:"cluster"` // a random ID; empty before bootstrap
+	// Level is the feature level that all agents support (level.go). Zero means 1.
 	Level int `json:"level,omitempty" level:"2"`
-	// Version counts changes of members, policy, tuple and leases. A command
-	// names the version it was decided on and is dropped if that has moved.
+	// Version counts changes to the members, the policy, the epoch and rebuild leases. A command carries the
+	// version that it was decided on, and is dropped if the version has changed.
 	Version uint64 `json:"version"`
-	// AuthIndex is the Raft index of the last command that authorises orders;
-	// it is the middle part of every token.
+	// AuthIndex is the Raft index of the last command that authorizes orders. It is the middle part of every
+	// token.
 	AuthIndex uint64 `json:"auth_index"`
 
 	Members []Member `json:"members"` // by ID
-	Founder NodeID   `json:"founder"` // first data member: it alone may be the first primary
+	Founder NodeID   `json:"founder"` // the first data member; only it can be the first primary
 	Policy  Policy   `json:"policy"`
 	// AgentPassword is the password of the agents' own local MySQL account.
 	AgentPassword string `json:"agent_password"`
 
-	// The tuple.
+	// The current epoch.
 	Epoch       uint64   `json:"epoch"`
 	Primary     NodeID   `json:"primary"`
 	PrimaryUUID string   `json:"primary_uuid"`
 	Ackers      []Acker  `json:"ackers"` // A, by node
-	K           int      `json:"k"`      // acks enforced now; 0 is async and nothing else is
+	K           int      `json:"k"`      // acknowledgements that a commit waits for; only 0 means async
 	Floor       gtid.Set `json:"floor"`  // exact executed set of the last promoted candidate
 	Phase       Phase    `json:"phase"`
 	PhaseIndex  uint64   `json:"phase_index"` // Raft index of the command that opened the phase
@@ -163,34 +164,34 @@ type State struct {
 	Why     string   `json:"why,omitempty"` // why the phase was opened
 	Cause   Cause    `json:"cause,omitempty" level:"2"`
 	Request *Request `json:"request,omitempty"`
-	// Targets are the members under which a switchover put ackers, or meant to:
-	// some may be there still.
+	// Targets are the members to which a switchover attached ackers, or tried to. Some ackers may still be
+	// attached there.
 	Targets []NodeID `json:"targets,omitempty"` // sorted
-	// Left are the members that left A in this reign. An order to acknowledge may
-	// be on its way to one of them still.
+	// Left lists the members that left A in this epoch. An order to acknowledge may still be on its way to
+	// one of them.
 	Left   []Left  `json:"left,omitempty"` // by node
 	Intent *Intent `json:"intent,omitempty"`
 
-	// Outside is the source that the cluster follows; nil: it has a primary of its own, or will.
+	// Outside is the external source that the cluster replicates from. It is nil if the cluster has, or is
+	// about to have, its own primary.
 	Outside *Outside `json:"outside,omitempty" level:"2"`
-	// Former is the one that it has followed.
+	// Former is the previous external source.
 	Former *Outside `json:"former,omitempty" level:"2"`
 
-	// Break is the last change of a primary that replication could not pass on; nil: there was none.
+	// Break is the last change on a primary that replication could not propagate, or nil.
 	Break *Break `json:"break,omitempty" level:"3"`
 	// Gaps are the members whose data differ from the primary's although their GTIDs do not.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
-	// UnloggedAt is when the last dump or reset on a primary was recorded, in milliseconds since 1970.
+	// UnloggedAt is when the last dump import or GTID reset on a primary was recorded, in Unix milliseconds.
 	// Earlier backups lack data that no archive has.
 	UnloggedAt int64 `json:"unlogged_at,omitempty" level:"3"`
 
 	Rebuilds        []Rebuild        `json:"rebuilds,omitempty"`    // leases, by recipient
-	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // rebuilds asked for, by recipient
-	Rebuilt         []Rebuilt        `json:"rebuilt,omitempty"`     // how the last ones ended, by recipient
+	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // requested rebuilds, by recipient
+	Rebuilt         []Rebuilt        `json:"rebuilt,omitempty"`     // the latest results, by recipient
 	Checkpoints     []Checkpoint     `json:"checkpoints,omitempty"` // by node
 	History         []EpochRecord    `json:"history,omitempty"`     // oldest first, capped
-	// LossForgotten: of the reigns that are not in History any more one was async, or
-	// ended with a loss.
+	// LossForgotten is true if an epoch that has been dropped from History was async or ended with data loss.
 	LossForgotten bool `json:"loss_forgotten,omitempty"`
 
 	Events []Event `json:"events,omitempty"` // oldest first, capped
@@ -198,7 +199,7 @@ type State struct {
 	Pages []Page `json:"pages,omitempty" level:"2"` // by key
 }
 
-// Member gives the member with this id.
+// Member returns the member with the given ID.
 func (s *State) Member(id NodeID) (Member, bool) {
 	i, ok := slices.BinarySearchFunc(s.Members, id, func(m Member, id NodeID) int {
 		return strings.Compare(string(m.ID), string(id))
@@ -209,7 +210,7 @@ func (s *State) Member(id NodeID) (Member, bool) {
 	return s.Members[i], true
 }
 
-// MemberByName gives the member that people call name.
+// MemberByName returns the member with the given name.
 func (s *State) MemberByName(name string) (Member, bool) {
 	for _, m := range s.Members {
 		if m.Name == name {
@@ -219,7 +220,7 @@ func (s *State) MemberByName(name string) (Member, bool) {
 	return Member{}, false
 }
 
-// Name is what people call the node, or its id if it is no member.
+// Name returns a member's name, or the ID itself if it is not a member.
 func (s *State) Name(id NodeID) string {
 	if m, ok := s.Member(id); ok {
 		return m.Name
@@ -227,9 +228,9 @@ func (s *State) Name(id NodeID) string {
 	return string(id)
 }
 
-// DataMembers are the members with a mysqld.
+// DataMembers returns the members that have a mysqld.
 func (s *State) DataMembers() []Member {
-	out := make([]Member, 0, len(s.Members)) // it is asked for all the time
+	out := make([]Member, 0, len(s.Members)) // preallocated: this is a hot path
 	for _, m := range s.Members {
 		if !m.Witness {
 			out = append(out, m)
@@ -238,8 +239,8 @@ func (s *State) DataMembers() []Member {
 	return out
 }
 
-// KPolicy is how many acks are wanted: the policy's number, or half of the members
-// in State (not of those alive) that hold the log and are to stay.
+// KPolicy returns the wanted number of acknowledgements: the policy's number, or half of the members that
+// hold the log and are staying. It counts the members in the state, not just the live ones.
 func (s *State) KPolicy() int {
 	n := 0
 	for _, m := range s.Members {
@@ -253,7 +254,7 @@ func (s *State) KPolicy() int {
 	return n / 2
 }
 
-// Acker gives the ack set's entry of a node.
+// Acker returns a node's entry in the ack set.
 func (s *State) Acker(id NodeID) (Acker, bool) {
 	for _, a := range s.Ackers {
 		if a.Node == id {
@@ -263,7 +264,7 @@ func (s *State) Acker(id NodeID) (Acker, bool) {
 	return Acker{}, false
 }
 
-// Checkpoint gives the lower bound known of a node.
+// Checkpoint returns the recorded lower bound of a node's transactions.
 func (s *State) Checkpoint(id NodeID) gtid.Set {
 	for _, c := range s.Checkpoints {
 		if c.Node == id {
@@ -273,13 +274,11 @@ func (s *State) Checkpoint(id NodeID) gtid.Set {
 	return gtid.Set{}
 }
 
-// Need is how many members of A have to be sealed to be sure that nothing can
-// be acknowledged any more and that every acknowledged row has been seen:
-// |A| - k + 1. With k = 0 it is more than there are.
+// Need returns |A| - k + 1: how many members of A must be sealed to guarantee that no further commit can be
+// acknowledged and that every acknowledged row has been seen. With k = 0 it exceeds the size of A.
 func Need(ackers []Acker, k int) int { return len(ackers) - k + 1 }
 
-// Clone copies the state deeply enough that Apply on the copy leaves the
-// original alone.
+// Clone copies the state deeply enough that applying commands to the copy does not affect the original.
 func (s State) Clone() State {
 	s.Members = slices.Clone(s.Members)
 	s.Ackers = slices.Clone(s.Ackers)
@@ -315,4 +314,17 @@ func (s State) Clone() State {
 		s.Intent = &i
 	}
 	return s
+}
+
+// wasSettled reports whether the primary of this epoch is known to have accepted writes.
+func (s *State) wasSettled() bool {
+	return slices.ContainsFunc(s.Events, func(e Event) bool { return e.Kind == CmdSettle && e.Epoch == s.Epoch })
+}
+
+func (s *State) updateMember(id NodeID, do func(m *Member)) {
+	for i := range s.Members {
+		if s.Members[i].ID == id {
+			do(&s.Members[i])
+		}
+	}
 }

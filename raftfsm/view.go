@@ -5,69 +5,68 @@ import (
 	"time"
 )
 
-// View is what a coordinator sees: observations with ages on its own clock
-// (from which its own pauses are taken), never a foreign wall clock.
+// View is what a coordinator has observed. Ages are measured on its own clock, without its own pauses, and
+// never on another host's wall clock.
 type View struct {
 	Self NodeID
-	// Leading is how long this coordinator has been leading.
+	// Leading is how long this coordinator has been the Raft leader.
 	Leading time.Duration
-	// PhaseAge is how long it has known the current phase.
+	// PhaseAge is how long the coordinator has known the current phase.
 	PhaseAge time.Duration
-	// RequestAge is how long it has known the present request.
+	// RequestAge is how long the coordinator has known the current request.
 	RequestAge time.Duration
-	Nodes      []NodeView // by id
-	// Subject is that of the last [Decision]. The status uses it; decisions do not.
+	Nodes      []NodeView // sorted by ID
+	// Subject is the subject of the last [Decision]. The status uses it; decisions do not.
 	Subject NodeID
 }
 
-// NodeView is what is seen of one node.
+// NodeView is what the coordinator has observed of one node.
 type NodeView struct {
 	ID     NodeID
-	Report *Report       // the last one; nil: none since this coordinator leads
-	Age    time.Duration // since it was last heard of; without a report, since this coordinator leads
-	Said   time.Duration // since its last report came: how old all is that is known of its mysqld
-	// Seen is the report's place in the order in which reports and answers
-	// came, so that two can be compared ("read after").
+	Report *Report       // the latest; nil if this coordinator has received none
+	Age    time.Duration // since the node was last seen; without a report, since this coordinator was elected
+	Said   time.Duration // since the latest report arrived: the age of everything known about its mysqld
+	// Seen is the report's sequence number among all reports and answers received. It shows which of two was
+	// read later.
 	Seen uint64
-	// Pause is the longest time for which nothing was heard of it of late, SourcePause that for which its source
-	// has sent it nothing; 0: not known yet.
+	// Pause is the longest recent silence of the node, and SourcePause that of its replication source. Zero
+	// means not known yet.
 	Pause, SourcePause time.Duration
-	// Detached is for how long the primary has not had the node attached as an
-	// acker; 0 while it is.
+	// Detached is how long the node has not been attached to the primary as an acker, or 0 while it is
+	// attached.
 	Detached time.Duration
-	// Broken is for how long its applier has stood on an error.
+	// Broken is how long the node's applier has been stopped by an error.
 	Broken time.Duration
-	// FailedAge is for how long this coordinator has known of the last copy onto the node
-	// that failed, FreeThen how many bytes were free on its disk then.
+	// FailedAge is how long this coordinator has known that the node's last rebuild failed. FreeThen is the
+	// node's free disk space at that time, in bytes.
 	FailedAge time.Duration
 	FreeThen  int64
-	// Refused is for how long the primary has not let it follow for want of transactions.
+	// Refused is how long the source has refused to serve the node because transactions are missing.
 	Refused time.Duration
-	// RunFor is for how long this coordinator has known the present run of its agent.
+	// RunFor is how long this coordinator has known the current process of the node's agent.
 	RunFor time.Duration
 	// CheckpointAge is how long ago a checkpoint of the node was committed.
 	CheckpointAge time.Duration
-	// Voter says that the node is a Raft voter.
+	// Voter is true if the node is a Raft voter.
 	Voter bool
-	// Orders are the last orders of each operation given to the node by this
-	// coordinator.
+	// Orders holds the latest order of each operation that this coordinator sent to the node.
 	Orders []OrderView
 	Applying
 }
 
-// OrderView is an order and what became of it.
+// OrderView is an order and its outcome.
 type OrderView struct {
 	Order  Order
-	Answer *Answer       // nil: in flight, or lost
-	Flight bool          // no answer yet and its deadline not over
-	Age    time.Duration // since it was sent; once answered, since the answer
-	Seen   uint64        // the answer's place in the order of things seen
-	Failed int           // how often in a row the same operation failed
+	Answer *Answer       // nil if the order is in flight or lost
+	Flight bool          // unanswered, and not yet timed out
+	Age    time.Duration // since the order was sent or, once it is answered, since the answer
+	Seen   uint64        // the answer's sequence number; see NodeView.Seen
+	Failed int           // consecutive failures of the same operation
 }
 
-// Node gives the view of one node; never nil.
+// Node returns the view of one node. It never returns nil.
 func (v *View) Node(id NodeID) *NodeView {
-	// As a rule they stand in the order of the members. A search by index copies none of them.
+	// Nodes is normally sorted like the members. Searching by index avoids copying the elements.
 	if i := sort.Search(len(v.Nodes), func(i int) bool { return v.Nodes[i].ID >= id }); i < len(v.Nodes) && v.Nodes[i].ID == id {
 		return &v.Nodes[i]
 	}
@@ -79,12 +78,11 @@ func (v *View) Node(id NodeID) *NodeView {
 	return &NodeView{ID: id, Age: v.Leading}
 }
 
-// inFlight says that some order is under way that o has to wait for: one at a
-// time per mysqld. The agent ends what it does for an older order when a newer
-// one comes, so nothing waits for the answer to an order of an earlier epoch; and
-// what others depend on waits for none of an earlier command.
+// inFlight reports whether an operation has to wait for another order: a mysqld gets one at a time. An agent
+// cancels an older order when a newer one arrives, so nothing waits for an order of an earlier epoch, and
+// urgent operations do not wait for an order of an earlier command.
 func (n *NodeView) inFlight(o Op, epoch, index uint64) bool {
-	// A rebuild does not wait for a start that hangs, nor its end for its swap.
+	// A rebuild does not wait for a start that hangs, and its cancellation does not wait for the swap.
 	urgent := o == OpPromote || o == OpSetAcks || o == OpExclude || o == OpLockOut || o == OpRebuild || o == OpEndRebuild
 	for i := range n.Orders {
 		t := n.Orders[i].Order.Token
@@ -95,19 +93,19 @@ func (n *NodeView) inFlight(o Op, epoch, index uint64) bool {
 	return false
 }
 
-// Decision is what Decide wants.
+// Decision is the result of Decide.
 type Decision struct {
-	// Commit is committed in this order before anything in Do is sent, and Do
-	// is then decided anew: a decision has one or the other.
+	// Commit lists commands to commit in order, after which Decide is called again. A decision has commands
+	// or orders (Do), never both.
 	Commit []Command
 	Do     []Order
-	// Ask are the nodes that are to look at their mysqld and report at once.
+	// Ask lists the nodes that must poll their mysqld and report immediately.
 	Ask []NodeID
-	// Handover asks to hand Raft leadership to this node.
+	// Handover is the node to which Raft leadership should be transferred.
 	Handover NodeID
-	// Recheck is when time alone may change the decision; 0: only events can.
+	// Recheck is the delay after which time alone may change the decision, or 0 if only events can.
 	Recheck time.Duration
-	// Why is for people: what is waited for or done, and why.
+	// Why tells the operator what is being done or waited for, and why.
 	Why string
 	// Subject is the member that Why is about, if it is about one.
 	Subject NodeID
@@ -115,8 +113,8 @@ type Decision struct {
 	NeedsOperator bool
 }
 
-// last gives the last order of this operation.
-func (n *NodeView) last(op Op) *OrderView {
+// lastOrder returns the latest order of an operation, or nil.
+func (n *NodeView) lastOrder(op Op) *OrderView {
 	for i := range n.Orders {
 		if n.Orders[i].Order.Op == op {
 			return &n.Orders[i]
@@ -125,8 +123,8 @@ func (n *NodeView) last(op Op) *OrderView {
 	return nil
 }
 
-// nextStep counts the orders to this node under one command: above what the
-// agent has stored and above what this coordinator has sent.
+// nextStep returns the step for the next order to this node under one command. It exceeds both the step that
+// the agent has stored and those that this coordinator has sent.
 func (n *NodeView) nextStep(epoch, index uint64) uint64 {
 	var step uint64
 	see := func(t Token) {
@@ -143,9 +141,19 @@ func (n *NodeView) nextStep(epoch, index uint64) uint64 {
 	return step + 1
 }
 
-// given is the order, if it was given while the present phase lasts.
-func (o *OrderView) given(s *State) *OrderView {
+// inPhase returns the order if it was sent during the current phase, and otherwise nil.
+func (o *OrderView) inPhase(s *State) *OrderView {
 	if o == nil || o.Order.Token.Epoch != s.Epoch || o.Order.Token.Index < s.PhaseIndex {
+		return nil
+	}
+	return o
+}
+
+// currentOrder returns the latest order of an operation if it was sent under the current authorization, and
+// otherwise nil.
+func (n *NodeView) currentOrder(op Op, s *State) *OrderView {
+	o := n.lastOrder(op)
+	if o == nil || o.Order.Token.Epoch != s.Epoch || o.Order.Token.Index != s.AuthIndex {
 		return nil
 	}
 	return o

@@ -17,48 +17,48 @@ const (
 	rolePrimary
 )
 
-// Agent is one node's agent: the token rules of R7, leases, the fence, and the
-// meaning of each Op (raftfsm/report.go) on its mysqld.
+// Agent models one node's agent: the token rules of R7, leases, the fence, and the effect of each Op
+// (raftfsm/order.go) on its mysqld.
 type Agent struct {
 	w       *World
 	id      raftfsm.NodeID
-	md      *Mysqld // nil: witness
+	md      *Mysqld // nil on a witness
 	up      bool
-	own     *owner
-	watcher *watcher // nil: it does not look for imports and resets
+	proc    *process
+	watcher *watcher // nil if the agent does not watch for imports and resets
 
 	// On disk.
 	token raftfsm.Token
 	last  *raftfsm.Order
 	role  role
-	reign uint64
+	epoch uint64
 
-	// Survives the agent, not the host.
+	// These survive a restart of the agent, but not of the host.
 	leaseEpoch uint64
 	leaseEnd   int64
-	proven     int64 // for the checkers: the end of the last lease, rightly counted
+	proven     int64 // for the checks: the true end of the last lease
 
 	run            int
 	seq            uint64
-	sent           *raftfsm.Report // the last one
-	rest           int64           // when the next is due after it, if there is no news
-	due            int64           // when the next is due
-	alert          int64           // until when there is no rest
+	sent           *raftfsm.Report // the last report
+	idleInterval   int64           // the interval until the next report if nothing changes
+	due            int64           // when the next report is due
+	alert          int64           // until when the agent reports at the full rate
 	upSince        int64
 	armed          bool
-	served         bool          // it opened the server, in this run of the agent
-	declined       raftfsm.Token // of the last gentle seal that was
+	served         bool          // this agent process made the server writable
+	declined       raftfsm.Token // of the last gentle seal that was declined
 	fencing        bool
 	cur            *task
 	ordered        bool // an order wants mysqld up
 	rebuild        *raftfsm.RebuildReport
-	image          *Mysqld // the copy, once it is ready
-	old            *kept   // the data that it replaced
-	kept           []*kept // and those before, as long as nobody else has all of them
-	besideUnlogged bool    // the data that the copy replaces may have rows under no GTID
+	image          *Mysqld    // the finished copy
+	old            *oldData   // the data that the last copy replaced
+	retained       []*oldData // older data, retained while the new data lack some of them
+	oldHasUnlogged bool       // the data being replaced may have rows without a GTID
 	held           bool
-	letGo          uint64 // the reign whose mysqld answered what nobody had acknowledged
-	left           bool   // mysqld was stopped as a replica, and has not been connected since
+	unackedEpoch   uint64 // the epoch in which mysqld returned OK for unacknowledged commits
+	left           bool   // mysqld was shut down as a replica, and has not connected since
 }
 
 // task is an order that is being carried out.
@@ -78,16 +78,16 @@ func (a *Agent) leaseHeld() uint64 {
 	return 0
 }
 
-// start is what an agent does first: it ends the sessions of an earlier one and
-// fences a server that may be writable without a lease.
+// start starts the agent. It kills the sessions of the previous agent, and fences a server that may be
+// writable without a lease.
 func (a *Agent) start() {
 	a.up, a.cur, a.armed, a.fencing, a.rebuild, a.held = true, nil, false, false, nil, false
 	a.image = nil
 	a.ordered, a.served = false, a.leaseHeld() != 0
 	a.run++
 	a.declined = raftfsm.Token{}
-	a.seq, a.upSince, a.rest, a.sent, a.alert = 0, a.w.now, 0, nil, 0
-	if a.md != nil && a.md.keeps != nil {
+	a.seq, a.upSince, a.idleInterval, a.sent, a.alert = 0, a.w.now, 0, nil, 0
+	if a.md != nil && a.md.witness != nil {
 		a.md.start()
 	} else if a.md != nil && a.md.up {
 		a.md.agentChanged()
@@ -97,60 +97,60 @@ func (a *Agent) start() {
 		}
 	}
 	run := a.run
-	a.w.after(a.w.jitter(1, 200), func() { a.beat(run) })
-	a.w.after(a.w.jitter(1, 20), func() { a.tend(run) })
+	a.w.after(a.w.jitter(1, 200), func() { a.reportLoop(run) })
+	a.w.after(a.w.jitter(1, 20), func() { a.supervise(run) })
 	if x := a.watcher; x != nil {
 		x.loading, x.lastLoader, x.checked, x.uuid, x.executed = x.found != nil, a.w.now, 0, "", gtid.Set{}
-		a.watch(run, a.w.now+lookEvery)
+		a.watch(run, a.w.now+watchInterval)
 	}
 }
 
 func (a *Agent) kill() {
 	a.up, a.cur = false, nil
 	a.run++
-	if a.md != nil && a.md.keeps != nil { // it is part of the agent
+	if a.md != nil && a.md.witness != nil { // a witness's log is part of the agent
 		a.md.kill()
 	} else if a.md != nil {
 		a.md.agentChanged()
 	}
 }
 
-// told is how the agent gets to know something: not while it is stopped.
-func (a *Agent) told(f func()) { a.w.tell(a.w.agentOf(a.id), 0, f) }
+// notify runs f in the agent's process, so not while the agent is frozen.
+func (a *Agent) notify(f func()) { a.w.schedule(a.w.agentOf(a.id), 0, f) }
 
-// beat reports.
-func (a *Agent) beat(run int) {
+// reportLoop sends a report and schedules the next one.
+func (a *Agent) reportLoop(run int) {
 	if !a.up || a.run != run {
 		return
 	}
 	last, next := a.sent, int64(200)
 	a.report(nil)
 	if last != nil && a.w.now > a.alert && !a.sent.IsNews(last) {
-		next = max(next, a.rest)
+		next = max(next, a.idleInterval)
 	}
 	due := a.w.now + a.w.jitter(next-10, next+10)
 	a.due = due
 	a.w.after(due-a.w.now, func() {
-		if a.due == due { // it was not asked
-			a.beat(run)
+		if a.due == due { // no report was requested meanwhile
+			a.reportLoop(run)
 		}
 	})
 }
 
-// ask has it report at once, and often for a while.
+// ask makes the agent report immediately, and at the full rate for a while.
 func (a *Agent) ask() {
 	if a.up {
 		a.alert = a.w.now + 1000
-		a.beat(a.run)
+		a.reportLoop(a.run)
 	}
 }
 
-// tend fences and supervises.
-func (a *Agent) tend(run int) {
+// supervise periodically fences and restarts mysqld as needed.
+func (a *Agent) supervise(run int) {
 	if !a.up || a.run != run {
 		return
 	}
-	if m := a.md; m != nil && m.keeps != nil {
+	if m := a.md; m != nil && m.witness != nil {
 		m.purgeLog()
 	} else if m != nil {
 		if m.up && !m.sro && !a.armed {
@@ -167,19 +167,19 @@ func (a *Agent) tend(run int) {
 		}
 		a.dropOld()
 	}
-	a.w.after(a.w.jitter(10, 30), func() { a.tend(run) })
+	a.w.after(a.w.jitter(10, 30), func() { a.supervise(run) })
 }
 
 func (a *Agent) startMysqld() {
 	m, run := a.md, a.run
 	m.starting = true
 	mrun := m.run
-	a.w.tell(a.w.mysqldOf(a.id), a.w.jitter(300, 1500), func() {
+	a.w.schedule(a.w.mysqldOf(a.id), a.w.jitter(300, 1500), func() {
 		if !m.starting || m.run != mrun {
 			return
 		}
 		m.start()
-		a.told(func() {
+		a.notify(func() {
 			if a.run == run {
 				a.ordered = false
 				a.report(nil)
@@ -188,7 +188,7 @@ func (a *Agent) startMysqld() {
 	})
 }
 
-// fence is on its own: whatever order is being carried out.
+// fence makes mysqld read-only or kills it, regardless of the order in progress.
 func (a *Agent) fence() {
 	a.fencing = true
 	m, run, mrun := a.md, a.run, a.md.run
@@ -198,7 +198,7 @@ func (a *Agent) fence() {
 	}
 	done := false
 	m.setReadOnly(func(ok bool) {
-		a.told(func() {
+		a.notify(func() {
 			if ok && a.run == run {
 				done, a.armed, a.fencing = true, false, false
 				a.report(nil)
@@ -221,14 +221,14 @@ func (a *Agent) fence() {
 		case a.mustKillToFence() && a.killMysqld(notFenced):
 			a.armed = false
 			a.report(nil)
-		default: // it tries again, unless it has a lease by now
+		default: // retry, unless the agent has a lease by now
 			m.killSet()
 		}
 	}
 	a.w.after(500, late)
 }
 
-// makeReport is a look at mysqld.
+// makeReport polls mysqld.
 func (a *Agent) makeReport() *raftfsm.Report {
 	a.seq++
 	r := &raftfsm.Report{Node: a.id, Run: fmt.Sprint(a.run), Seq: a.seq, Token: a.token, Level: raftfsm.LevelToday, Mysqld: raftfsm.MysqldNone,
@@ -257,7 +257,7 @@ func (a *Agent) makeReport() *raftfsm.Report {
 	return r
 }
 
-// report sends a report; then gets its grant, or ok=false.
+// report sends a report, and calls then with the grant, or with ok set to false.
 func (a *Agent) report(then func(g raftfsm.Grant, ok bool)) {
 	r, at, run := a.makeReport(), a.w.now, a.run
 	a.sent = r
@@ -272,8 +272,8 @@ func (a *Agent) report(then func(g raftfsm.Grant, ok bool)) {
 			at = a.w.now
 		}
 		if ok {
-			a.rest = g.Rest.Milliseconds()
-			a.take(g, at)
+			a.idleInterval = g.Rest.Milliseconds()
+			a.applyGrant(g, at)
 		}
 		if then != nil {
 			then(g, ok)
@@ -281,7 +281,7 @@ func (a *Agent) report(then func(g raftfsm.Grant, ok bool)) {
 	})
 }
 
-func (a *Agent) take(g raftfsm.Grant, sentAt int64) {
+func (a *Agent) applyGrant(g raftfsm.Grant, sentAt int64) {
 	switch {
 	case g.Epoch < a.token.Epoch:
 	case g.Primary != a.id:
@@ -296,7 +296,7 @@ func (a *Agent) take(g raftfsm.Grant, sentAt int64) {
 	}
 }
 
-// execute judges an order's token and carries the order out (R7).
+// execute checks an order's token and carries the order out (R7).
 func (a *Agent) execute(o raftfsm.Order, reply func(raftfsm.Answer)) {
 	ans := raftfsm.Answer{Token: o.Token, Op: o.Op}
 	refuse := func(code, err string) {
@@ -322,21 +322,21 @@ func (a *Agent) execute(o raftfsm.Order, reply func(raftfsm.Answer)) {
 	}
 	a.w.happened("token", string(o.Op), a.id)
 	if o.Op == raftfsm.OpPromote {
-		a.role, a.reign = rolePrimary, o.Token.Epoch
+		a.role, a.epoch = rolePrimary, o.Token.Epoch
 	}
 	if a.cur != nil {
-		a.cur.fail(coded.CodeStaleToken, "a newer order has come")
-		a.endSet()
+		a.cur.fail(coded.CodeStaleToken, "superseded by a newer order")
+		a.cancelReadOnly()
 	}
 	t := &task{a: a, order: o, ans: ans, reply: reply, until: a.w.now + 10000}
 	a.cur = t
 	t.later(func() { t.carryOut() })
 }
 
-// later goes on after a moment, unless the agent died or a newer order came.
+// later runs f after a short delay, unless the agent has died or a newer order has arrived.
 func (t *task) later(f func()) {
 	run, d := t.a.run, t.a.w.jitter(0, 6)
-	if t.a.w.chance(2) { // a statement that takes its time
+	if t.a.w.chance(2) { // an occasional slow statement
 		d = t.a.w.jitter(0, 1000)
 	}
 	t.a.w.after(d, func() {
@@ -366,9 +366,9 @@ func (t *task) ok() { t.ans.OK = true; t.finish() }
 
 func (t *task) fail(code, err string) { t.ans.Code, t.ans.Err = code, err; t.finish() }
 
-// wait polls until cond; at the bound it calls late.
-func (t *task) wait(bound int64, cond func() bool, then, late func()) {
-	end := t.a.w.now + bound
+// wait polls cond and calls then once it holds, or calls late after the timeout.
+func (t *task) wait(timeout int64, cond func() bool, then, late func()) {
+	end := t.a.w.now + timeout
 	var poll func()
 	poll = func() {
 		switch {
@@ -395,8 +395,8 @@ func (t *task) ensureUp(then func()) {
 
 func (t *task) carryOut() {
 	a, m, o := t.a, t.a.md, t.order
-	if m.keeps != nil {
-		t.onLog()
+	if m.witness != nil {
+		t.runOnWitness()
 		return
 	}
 	alive := func(then func()) {
@@ -410,7 +410,7 @@ func (t *task) carryOut() {
 	case raftfsm.OpSeal:
 		t.seal()
 	case raftfsm.OpPrepare:
-		t.complete(func() {
+		t.fetchLogEnd(func() {
 			m.sql = true
 			t.wait(30000, func() bool { return m.usable() && len(m.relay) == 0 || m.broken }, func() {
 				t.position(true)
@@ -423,14 +423,14 @@ func (t *task) carryOut() {
 			}, t.failed("not drained"))
 		})
 	case raftfsm.OpPromote:
-		alive(func() { t.level(func() { t.promote() }) })
+		alive(func() { t.catchUp(func() { t.promote() }) })
 	case raftfsm.OpBarrier:
 		alive(func() { t.barrier() })
 	case raftfsm.OpFollow:
 		t.ensureUp(func() { t.follow() })
 	case raftfsm.OpSetAcks:
 		alive(func() {
-			if a.role != rolePrimary || a.reign != o.Token.Epoch || a.leaseHeld() != o.Token.Epoch {
+			if a.role != rolePrimary || a.epoch != o.Token.Epoch || a.leaseHeld() != o.Token.Epoch {
 				if !a.w.Mutant("epoch-only-token") {
 					t.fail(coded.CodeFailed, "not the leased primary")
 					return
@@ -477,23 +477,23 @@ func (t *task) carryOut() {
 		t.ok()
 	case raftfsm.OpFillGaps:
 		alive(func() {
-			if a.role != rolePrimary || a.reign != o.Token.Epoch || a.leaseHeld() != o.Token.Epoch || m.sro || m.setting != nil {
+			if a.role != rolePrimary || a.epoch != o.Token.Epoch || a.leaseHeld() != o.Token.Epoch || m.sro || m.setting != nil {
 				t.fail(coded.CodeFailed, "not the leased primary")
 				return
 			}
 			for _, key := range o.Await.Minus(m.loggedS.Union(m.executed)).Each(1000) {
-				m.commitAs(key, voidBody, nil)
+				m.commitAs(key, noOpBody, nil)
 			}
 			t.ok()
 		})
 	case raftfsm.OpStart:
-		if o.Truncate && !m.up && !m.starting && a.role == rolePrimary && (a.reign < o.Token.Epoch || a.w.Mutant("cut-early")) {
-			_ = m.cutTail(o.Keep) // if it must not be cut, it is started and compared
+		if o.Truncate && !m.up && !m.starting && a.role == rolePrimary && (a.epoch < o.Token.Epoch || a.w.Mutant("cut-early")) {
+			_ = m.truncateTail(o.Keep) // if truncation is unsafe, the server is started and compared
 		}
 		t.ensureUp(func() {
 			t.position(true)
-			if a.role != rolePrimary || a.reign < o.Token.Epoch && m.sro {
-				a.role, a.reign = roleNone, 0
+			if a.role != rolePrimary || a.epoch < o.Token.Epoch && m.sro {
+				a.role, a.epoch = roleNone, 0
 			}
 			t.ok()
 		})
@@ -511,8 +511,9 @@ func (t *task) carryOut() {
 	}
 }
 
-// level has the target of a switchover execute the rest, and receive no more, before it opens.
-func (t *task) level(then func()) {
+// catchUp makes the target of a switchover execute the remaining transactions, and stop receiving, before it
+// opens.
+func (t *task) catchUp(then func()) {
 	m := t.a.md
 	if t.order.Await.IsEmpty() || t.a.w.Mutant("opens-early") {
 		then()
@@ -542,10 +543,10 @@ func (t *task) promote() {
 		}
 		a.armed, a.served = true, true
 		m.sro = false
-		a.w.opened(a, o.Token.Epoch)
+		a.w.checkOpened(a, o.Token.Epoch)
 		t.position(true)
 		t.ok()
-		a.tidy(o.Token)
+		a.resetChannelLater(o.Token)
 	}
 	if a.w.Mutant("no-grant") {
 		open()
@@ -570,11 +571,11 @@ func (t *task) failIf(why string) {
 	}
 }
 
-// tidy takes the old channel away a while after the promotion.
-func (a *Agent) tidy(tok raftfsm.Token) {
+// resetChannelLater removes the old replication channel shortly after a promotion.
+func (a *Agent) resetChannelLater(tok raftfsm.Token) {
 	run := a.run
 	a.w.after(500, func() {
-		if a.up && a.run == run && a.role == rolePrimary && a.reign == tok.Epoch && a.md.usable() && !a.md.sro && a.md.channel != "" {
+		if a.up && a.run == run && a.role == rolePrimary && a.epoch == tok.Epoch && a.md.usable() && !a.md.sro && a.md.channel != "" {
 			a.md.reset()
 		}
 	})
@@ -585,9 +586,9 @@ func (t *task) position(running bool) {
 	t.ans.Executed, t.ans.Received, t.ans.ServerUUID, t.ans.Running = m.executed, m.received, m.uuid, running
 }
 
-// positionOfLiving answers what SQL says: nothing of a server that has died meanwhile,
-// which holds more in its binary log than its engine has synced.
-func (t *task) positionOfLiving() {
+// answerOnline answers with the position as SQL returns it. It fails for a server that has died meanwhile,
+// whose binary log holds more than its engine has synced.
+func (t *task) answerOnline() {
 	if !t.a.md.usable() {
 		t.fail(coded.CodeFailed, "mysqld died")
 		return
@@ -598,11 +599,11 @@ func (t *task) positionOfLiving() {
 
 func (t *task) offline() {
 	m := t.a.md
-	t.ans.Executed, t.ans.Received, t.ans.ServerUUID, t.ans.Running = m.filed(), gtid.Set{}, m.uuid, false
+	t.ans.Executed, t.ans.Received, t.ans.ServerUUID, t.ans.Running = m.offlinePosition(), gtid.Set{}, m.uuid, false
 	t.ok()
 }
 
-func (t *task) reigned() bool {
+func (t *task) wasPrimary() bool {
 	return t.a.role == rolePrimary || t.a.armed || t.a.md.up && (!t.a.md.sro || t.a.md.sourceOn)
 }
 
@@ -612,11 +613,11 @@ func (t *task) seal() {
 		t.offline()
 		return
 	}
-	if t.reigned() && m.up && t.order.Gentle {
+	if t.wasPrimary() && m.up && t.order.Gentle {
 		t.sealGently()
 		return
 	}
-	if t.reigned() && m.up {
+	if t.wasPrimary() && m.up {
 		t.sealPrimary()
 		return
 	}
@@ -629,17 +630,17 @@ func (t *task) seal() {
 	})
 }
 
-// sealPrimary makes a server read-only that may have been open, or kills it.
+// sealPrimary makes a possibly writable server read-only, or kills it.
 func (t *task) sealPrimary() {
 	a, m := t.a, t.a.md
 	returned := t.beginReadOnly()
-	t.insist(returned, func() {
+	t.waitOrKill(returned, func() {
 		a.armed = false
 		m.stopIO()
-		t.later(func() { t.positionOfLiving() })
+		t.later(func() { t.answerOnline() })
 	}, func() {
 		needed := !m.up || !t.order.Former || a.role == rolePrimary || m.commitsWait()
-		a.endSet()
+		a.cancelReadOnly()
 		if !needed || !a.killMysqld(notFenced) {
 			t.fail(coded.CodeFailed, "not read-only")
 			return
@@ -649,7 +650,8 @@ func (t *task) sealPrimary() {
 	})
 }
 
-// stopReceiver seals a replica. Only one that a failover needs is killed if that does not return.
+// stopReceiver seals a replica. If STOP REPLICA does not return, mysqld is killed only if a failover needs
+// its position.
 func (t *task) stopReceiver() {
 	a, m := t.a, t.a.md
 	stops := func() bool { return !m.hung && !m.blocked() }
@@ -657,7 +659,7 @@ func (t *task) stopReceiver() {
 		t.wait(1000, stops, t.sealReplica, t.failed("its receiver does not stop"))
 		return
 	}
-	t.insist(stops, t.sealReplica, func() {
+	t.waitOrKill(stops, t.sealReplica, func() {
 		a.w.checkNeeded(a, t.order)
 		if !a.killMysqld(notSealed) {
 			t.fail(coded.CodeFailed, "its receiver does not stop")
@@ -687,9 +689,9 @@ func (t *task) sealGently() {
 		}
 		a.armed = false
 		m.stopIO()
-		t.later(func() { t.positionOfLiving() })
+		t.later(func() { t.answerOnline() })
 	}, func() {
-		a.endSet()
+		a.cancelReadOnly()
 		a.declined = t.order.Token
 		t.fail(coded.CodeBlocked, "commits wait")
 	})
@@ -717,20 +719,20 @@ func (t *task) sealReplica() {
 			if m.broken {
 				t.ans.ApplierError = "1062"
 			}
-			t.positionOfLiving()
+			t.answerOnline()
 		})
 	})
 }
 
-// endSet takes back an order's SET super_read_only. That of the fence has a session of its own.
-func (a *Agent) endSet() {
+// cancelReadOnly kills an order's pending SET super_read_only. The fence's SET has its own session.
+func (a *Agent) cancelReadOnly() {
 	if !a.fencing {
 		a.md.killSet()
 	}
 }
 
-// beginReadOnly returns a function to poll: it says whether SET super_read_only has returned, and
-// sends the SET when none is under way.
+// beginReadOnly returns a function to poll. It reports whether SET super_read_only has returned, and sends
+// the SET if none is in progress.
 func (t *task) beginReadOnly() (returned func() bool) {
 	m := t.a.md
 	var sent, done bool
@@ -743,11 +745,11 @@ func (t *task) beginReadOnly() (returned func() bool) {
 	}
 }
 
-// depose makes a former primary read-only before it follows.
+// depose makes a former primary read-only before it replicates.
 func (t *task) depose(then func()) {
 	a := t.a
 	t.wait(1000, t.beginReadOnly(), func() { a.armed = false; then() }, func() {
-		a.endSet()
+		a.cancelReadOnly()
 		if a.mustKillToFence() && a.killMysqld(notFenced) {
 			a.armed = false
 		}
@@ -789,7 +791,7 @@ func (t *task) barrier() {
 		answered := false
 		logged := !m.unlogged
 		done := func(ok bool) {
-			t.a.told(func() {
+			t.a.notify(func() {
 				if t.dead {
 					return
 				}
@@ -817,13 +819,13 @@ func (t *task) barrier() {
 
 func (t *task) follow() {
 	a, m, o := t.a, t.a.md, t.order
-	go1 := func() {
+	repoint := func() {
 		if !m.usable() {
 			t.fail(coded.CodeFailed, "mysqld died")
 			return
 		}
 		if o.Ack && o.UUID != "" && o.UUID != m.uuid {
-			t.fail(coded.CodeFailed, "the data are others than those that may acknowledge")
+			t.fail(coded.CodeFailed, "these data did not enter the ack set")
 			return
 		}
 		if m.sourceOn {
@@ -857,15 +859,15 @@ func (t *task) follow() {
 			}
 			m.sql = true
 			m.startIO()
-			a.role, a.reign = roleReplica, 0
+			a.role, a.epoch = roleReplica, 0
 			t.ok()
 		})
 	}
-	if t.reigned() || !m.sro {
-		t.depose(go1)
+	if t.wasPrimary() || !m.sro {
+		t.depose(repoint)
 		return
 	}
-	go1()
+	repoint()
 }
 
 func (t *task) accounts() {

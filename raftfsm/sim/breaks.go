@@ -10,14 +10,15 @@ import (
 	"ha/raftfsm"
 )
 
-// Imports and GTID resets on the primary, after which equal sets no longer mean equal data.
+// This file models imports and GTID resets on the primary, after which equal GTID sets no longer mean equal
+// data.
 //
-// The promise begins when the break is recorded, or when a switchover is asked for after it. A
-// failover before that may lose it: the new primary's data are the reference then.
+// The guarantee starts when the break is recorded, or when a switchover is requested after it. An earlier
+// failover may lose the change, and the new primary's data are then the reference.
 
 const (
-	lookEvery = 1000 // milliseconds between two looks of the agent at its server's history
-	loadPause = 2000 // for how long a load must have rested; the real one waits longer
+	watchInterval = 1000 // milliseconds between the agent's checks of its server's GTID history
+	loadPause     = 2000 // milliseconds of inactivity after which a load has ended; the real agent waits longer
 )
 
 // bypass is one import or reset.
@@ -27,18 +28,18 @@ type bypass struct {
 	node     raftfsm.NodeID
 	run      int      // of that mysqld
 	set      gtid.Set // added to gtid_purged
-	rows     []*Txn   // written so far; a reset has one that stands for its numbering
+	rows     []*Txn   // written so far; a reset has one row that represents its GTID numbering
 	until    int64    // when the load ends
 	promised bool
 }
 
-// loading says that the session of the load still writes.
+// loading reports whether the load's session is still writing.
 func (w *World) loading(b *bypass) bool {
 	m := w.mysqld(b.node)
 	return w.now < b.until && m.run == b.run && !m.sro
 }
 
-// watcher is the agent's part, as in agent/integrity.
+// watcher models the agent's detection of imports and resets.
 type watcher struct {
 	unseen     []*bypass
 	found      *raftfsm.Break // on disk, until the state has it
@@ -51,7 +52,7 @@ type watcher struct {
 	executed gtid.Set
 }
 
-// beginBypass returns nil unless the server is the primary, takes writes, and is watched.
+// beginBypass returns nil unless the server is the primary, accepts writes, and is watched.
 func (m *Mysqld) beginBypass(code string) *bypass {
 	w, a := m.w, m.w.agents[m.node]
 	s := &w.machine.State
@@ -84,7 +85,7 @@ func (m *Mysqld) importDump(d int64) {
 	b.set = gtid.MustParse(fmt.Sprintf("99999999-0000-0000-0000-%012x:1-100", m.w.bypassed))
 	m.executed, m.purged = m.executed.Union(b.set), m.purged.Union(b.set)
 	for at := int64(300); at < d; at += 300 {
-		m.w.tell(m.own, at, func() {
+		m.w.schedule(m.proc, at, func() {
 			if m.w.loading(b) {
 				m.loadRow(b)
 			}
@@ -107,18 +108,18 @@ func (m *Mysqld) resetGTIDs() {
 	m.numbering = m.w.bypassed
 	m.rows, m.logged, m.effects, m.acked = map[string]*Txn{}, map[string]*Txn{}, map[string]*Txn{}, map[string]int{}
 	m.binlog, m.lastFile, m.free = nil, 0, 1
-	m.executed, m.purged, m.loggedS, m.read, m.void = gtid.Set{}, gtid.Set{}, gtid.Set{}, gtid.Set{}, gtid.Set{}
+	m.executed, m.purged, m.loggedS, m.examined, m.noOps = gtid.Set{}, gtid.Set{}, gtid.Set{}, gtid.Set{}, gtid.Set{}
 }
 
-// filed is the position that is read from the files of a server that is down.
-func (m *Mysqld) filed() gtid.Set {
+// offlinePosition returns the position that is read from the files of a server that is down.
+func (m *Mysqld) offlinePosition() gtid.Set {
 	if m.misfiled {
 		return m.atStart.Union(m.loggedS)
 	}
 	return m.executed.Union(m.loggedS)
 }
 
-// watch looks at the server's history now and then, and afresh for a switchover.
+// watch checks the server's GTID history periodically, and again for a switchover.
 func (a *Agent) watch(run int, next int64) {
 	if !a.up || a.run != run {
 		return
@@ -127,7 +128,7 @@ func (a *Agent) watch(run int, next int64) {
 	r := s.Request
 	asked := r != nil && r.Kind == raftfsm.RequestSwitchover && r.Index != x.checked && s.Primary == a.id
 	if a.md.usable() && (asked || a.w.now >= next) {
-		next = a.w.now + lookEvery
+		next = a.w.now + watchInterval
 		news := a.noticeBreaks() || asked
 		a.followBreak()
 		if asked {
@@ -140,8 +141,8 @@ func (a *Agent) watch(run int, next int64) {
 	a.w.after(a.w.jitter(50, 250), func() { a.watch(run, next) })
 }
 
-// noticeBreaks is also called when mysqld ends: a process that dies before the next look is a
-// documented limit.
+// noticeBreaks detects new imports and resets. It is also called when mysqld exits: a process that dies
+// before the next check is a documented limitation.
 func (a *Agent) noticeBreaks() bool {
 	x, m := a.watcher, a.md
 	x.purged, x.uuid, x.executed = m.purged.Count(), m.uuid, m.executed
@@ -194,8 +195,8 @@ func (x *watcher) fill(r *raftfsm.Report) {
 
 // --- checkers.
 
-// misses returns the first promised bypass of which a server lacks rows.
-func (w *World) misses(m *Mysqld) *bypass {
+// missedBypass returns the first guaranteed import or reset whose rows a server lacks.
+func (w *World) missedBypass(m *Mysqld) *bypass {
 	for _, b := range w.bypasses {
 		if b.promised && m.lacksRowsOf(b) {
 			return b
@@ -208,20 +209,20 @@ func (m *Mysqld) lacksRowsOf(b *bypass) bool {
 	return slices.ContainsFunc(b.rows, func(t *Txn) bool { return !m.bare[t] })
 }
 
-// checkComplete is S5 for rows that bypassed the binary log.
+// checkComplete checks S5 for rows that bypassed the binary log.
 func (w *World) checkComplete(id raftfsm.NodeID, does string) {
-	if m := w.mysqld(id); m.keeps == nil {
-		if b := w.misses(m); b != nil {
+	if m := w.mysqld(id); m.witness == nil {
+		if b := w.missedBypass(m); b != nil {
 			w.violate("S5: %s %s with data from before break %s (%s)", id, does, b.id, b.code)
 		}
 	}
 }
 
-// checkBypasses looks at a committed command.
+// checkBypasses checks a committed command against the imports and resets.
 func (w *World) checkBypasses(before *raftfsm.State, c raftfsm.Command) {
 	s := &w.machine.State
 	switch c.Kind {
-	case raftfsm.CmdBreak: // with the earlier ones of that server, which it replaced in the report
+	case raftfsm.CmdBreak: // this includes the server's earlier breaks, which it replaced in the report
 		last := slices.IndexFunc(w.bypasses, func(b *bypass) bool { return b.id == c.Break.ID })
 		for _, b := range w.bypasses[:last+1] {
 			b.promised = true
@@ -250,7 +251,8 @@ func (w *World) checkBypasses(before *raftfsm.State, c raftfsm.Command) {
 	}
 }
 
-// checkDonor: no copy is made of incomplete data, and an import causes none before it has ended.
+// checkDonor checks that incomplete data are never copied, and that an import causes no rebuild before it has
+// ended.
 func (w *World) checkDonor(r *raftfsm.Rebuild) {
 	if donor, _ := w.machine.State.Member(r.Donor); w.mysqld(r.Donor).uuid == donor.ServerUUID {
 		w.checkComplete(r.Donor, "donates")
@@ -263,8 +265,8 @@ func (w *World) checkDonor(r *raftfsm.Rebuild) {
 	}
 }
 
-// adopt makes a new primary's data the reference. What was written under another numbering of
-// GTIDs is outside the promises.
+// adopt makes a new primary's data the reference. Rows written under another GTID numbering are not covered
+// by the guarantees.
 func (w *World) adopt(p *Mysqld) {
 	w.bypasses = slices.DeleteFunc(w.bypasses, func(b *bypass) bool {
 		if p.lacksRowsOf(b) && b.promised && b.code != coded.CodeGTIDReset {
@@ -279,7 +281,7 @@ func (w *World) adopt(p *Mysqld) {
 	}
 }
 
-// checkGivenUp is S7 for imported rows whose loss a person accepted.
+// checkGivenUp checks S7 for imported rows whose loss an operator accepted.
 func (w *World) checkGivenUp(old *Mysqld) {
 	for _, t := range w.givenUp {
 		if old.bare[t] && !slices.ContainsFunc(w.order, func(id raftfsm.NodeID) bool { return w.agents[id].hasBare(t, old) }) {
@@ -288,12 +290,12 @@ func (w *World) checkGivenUp(old *Mysqld) {
 	}
 }
 
-func (a *Agent) hasBare(t *Txn, but *Mysqld) bool {
-	has := func(k *kept) bool { return k != nil && k.data != but && k.data.bare[t] }
-	return a.md != nil && a.md.bare[t] || has(a.old) || slices.ContainsFunc(a.kept, has)
+func (a *Agent) hasBare(t *Txn, except *Mysqld) bool {
+	has := func(k *oldData) bool { return k != nil && k.data != except && k.data.bare[t] }
+	return a.md != nil && a.md.bare[t] || has(a.old) || slices.ContainsFunc(a.retained, has)
 }
 
-// differsSilently names a member that has other rows without a GTID than the primary.
+// differsSilently returns a member whose rows without a GTID differ from the primary's.
 func (w *World) differsSilently() raftfsm.NodeID {
 	s := &w.machine.State
 	for _, m := range s.DataMembers() {
@@ -304,8 +306,8 @@ func (w *World) differsSilently() raftfsm.NodeID {
 	return ""
 }
 
-// needsPerson returns a member whose data the cluster replaces only on request.
-func (w *World) needsPerson() raftfsm.NodeID {
+// needsOperator returns a member whose data the cluster replaces only on request.
+func (w *World) needsOperator() raftfsm.NodeID {
 	s := &w.machine.State
 	for _, m := range s.DataMembers() {
 		if m.ID != s.Primary && (w.mysqld(m.ID).unverified || s.Outdated(m.ID) && s.Break.Lost) {
@@ -315,9 +317,9 @@ func (w *World) needsPerson() raftfsm.NodeID {
 	return ""
 }
 
-// bypass is an import, a reset or both, and often something that makes the cluster act meanwhile.
+// bypass schedules an import, a reset or both, often with an event that makes the cluster act meanwhile.
 func (g *generator) bypass() {
-	g.t += 3000 // a cluster of the first release has been upgraded
+	g.t += 3000 // by then a cluster of the first release has been upgraded
 	switch g.rng.IntN(4) {
 	case 0:
 		g.at(g.t, "reset P")

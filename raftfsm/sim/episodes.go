@@ -3,15 +3,14 @@ package sim
 import (
 	"fmt"
 	"hash/fnv"
-	"math/rand/v2" //nolint:depguard // a package for tests: all chance comes from its seed
+	"math/rand/v2" //nolint:depguard // a package for tests: all randomness comes from its seed
 	"slices"
 
 	"ha/raftfsm"
 )
 
-// generator writes a schedule. It does not look at the world: who is meant and
-// when is said in words like "P" and "on commit:promote", so that an entry means
-// the same when others are left out.
+// generator writes a schedule without looking at the world. Entries name nodes and moments symbolically, as
+// in "P" and "on commit:promote", so that they keep their meaning when other entries are removed.
 type generator struct {
 	rng     *rand.Rand
 	s       *Schedule
@@ -20,11 +19,11 @@ type generator struct {
 	members int
 }
 
-// profiles are kinds of faults: general walks do not find everything. Each is a
-// weight for each kind of episode.
+// profiles are mixes of faults, because a general random walk does not find everything. Each assigns a weight
+// to each kind of episode.
 var profiles = []struct {
 	name  string
-	nodes []int // with a mysqld, one of these
+	nodes []int // the possible numbers of data members
 	gap   int64 // between episodes, at most
 	write int64 // between writes, on average
 	mix   map[string]int
@@ -52,10 +51,10 @@ var profiles = []struct {
 	{"breaks", []int{2, 3, 3, 4}, 3000, 40, map[string]int{"bypass": 8, "rebuild": 1, "lead": 1, "lag": 1, "mysqld": 1, "agent": 1, "step": 1, "switchover": 1}},
 	{"kills", []int{3, 4, 4}, 2500, 40, map[string]int{"blocked": 8, "maintain": 1, "lead": 1, "lag": 1, "step": 1}},
 	{"steady", []int{2, 3, 4}, 5000, 40, map[string]int{"handover": 1, "throttle": 1}},
-	{memoryProfile, []int{3}, 3000, 60, map[string]int{memoryProfile: 1}}, // last: no seed chooses it
+	{memoryProfile, []int{3}, 3000, 60, map[string]int{memoryProfile: 1}}, // must be last: no seed chooses it
 }
 
-// Generate makes the schedule of a seed; no profile: one by the seed.
+// Generate returns the schedule for a seed. If profile is empty, the seed chooses one.
 func Generate(seed uint64, profile string) (Schedule, string) {
 	i := int(seed % uint64(len(profiles)-1))
 	for j, p := range profiles {
@@ -73,7 +72,7 @@ func Generate(seed uint64, profile string) (Schedule, string) {
 	if n == 2 || g.chance(10) {
 		g.s.Witness = []raftfsm.NodeID{"w"}
 	}
-	if p.mix["astray"]+p.mix["relay"] > 0 { // two data hosts may be away
+	if p.mix["astray"]+p.mix["relay"] > 0 { // two data hosts may be down
 		g.s.Witness = []raftfsm.NodeID{"v", "w"}
 	}
 	if p.name == "log" {
@@ -86,9 +85,9 @@ func Generate(seed uint64, profile string) (Schedule, string) {
 		g.s.Spare = []raftfsm.NodeID{"e"}
 	}
 	g.s.Strict, g.s.Early = g.chance(20), g.chance(25) && !g.s.Steady
-	g.s.Mends = p.mix["stands"] > 0
+	g.s.RebuildsBroken = p.mix["stands"] > 0
 	g.s.For = g.span(8000, 35000)
-	if p.mix["relay"] > 0 { // it begins when the cluster is whole
+	if p.mix["relay"] > 0 { // the episode starts once the cluster is complete
 		g.s.For = g.span(28000, 40000)
 	}
 	for t := int64(0); t < g.s.For; t += g.span(1, 2*p.write) {
@@ -119,7 +118,7 @@ func (g *generator) of(words ...string) string { return words[g.rng.IntN(len(wor
 
 func (g *generator) node() raftfsm.NodeID { return g.s.Nodes[g.rng.IntN(len(g.s.Nodes))] }
 
-// any is some member, mostly one with a mysqld.
+// any returns a random member, usually one with a mysqld.
 func (g *generator) any() string {
 	if len(g.s.Witness) > 0 && g.chance(15) {
 		return "w"
@@ -135,7 +134,7 @@ func (g *generator) at(t int64, format string, args ...any) {
 	}
 }
 
-// on waits for an event from t on.
+// on adds an entry that waits for an event, starting at t.
 func (g *generator) on(t int64, event string, n int, delay int64, format string, args ...any) {
 	if t < g.s.For {
 		g.s.Entries = append(g.s.Entries, Entry{At: t, On: event, N: n, Delay: delay, Do: fmt.Sprintf(format, args...)})
@@ -151,7 +150,7 @@ func (g *generator) write(t int64, at string) {
 	g.at(t, "write T%d at %s", g.writes, at)
 }
 
-// burst writes n rows at P in a few milliseconds.
+// burst writes n rows on the primary within a few milliseconds.
 func (g *generator) burst(t int64, n int) {
 	for range n {
 		g.write(t, "P")
@@ -159,13 +158,13 @@ func (g *generator) burst(t int64, n int) {
 	}
 }
 
-// host kills a host, which comes back.
+// host kills a host and restarts it later.
 func (g *generator) host(t int64, who string) {
 	g.at(t, "kill host %s", who)
 	g.at(t+g.span(50, 9000), "start %s", who)
 }
 
-// step is some point in what the cluster does by itself.
+// step returns a random event among the cluster's own actions.
 func (g *generator) step() string {
 	return g.of("commit:revoke", "commit:promote", "commit:promote", "commit:settle", "commit:acks", "commit:intent",
 		"sent:seal", "sent:promote", "sent:follow", "sent:barrier", "sent:set_acks", "sent:prepare",
@@ -174,13 +173,13 @@ func (g *generator) step() string {
 		"answer:seal", "answer:promote", "answer:barrier", "answer:prepare", "answer:exclude", "answer:lock_out", "ok", "ack", "commit:rebuild", "commit:request")
 }
 
-// hit is a fault at once, at some point or at some time.
+// hit returns a random instantaneous fault for a node.
 func (g *generator) hit(who string) string {
 	return g.of("kill mysqld "+who, "kill agent "+who, "kill host "+who, "kill mysqld "+who, "drop "+who, "isolate "+who,
 		"freeze agent "+who, "lead "+string(g.node()), "lead "+string(g.node()))
 }
 
-// episodeOrder keeps a seed's choice the same.
+// episodeOrder fixes the iteration order, so that a seed always chooses the same episodes.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
 	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "stands", "relay", memoryProfile, "unlogged", "own", "shutdown", "maintain", "alone", "keeper", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
 	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked"}
@@ -257,7 +256,7 @@ var episodes = map[string]func(g *generator){
 			}
 		}
 	},
-	"again": func(g *generator) { // orders come again, or very late, after others of the same epoch
+	"again": func(g *generator) { // orders are duplicated, or arrive very late, after others of the same epoch
 		op := g.of("any", "set_acks", "follow", "exclude", "lock_out", "accounts", "barrier", "promote", "start", "seal")
 		g.at(g.t, "trap order %s any %s %d", op, g.of("again", "again", "late"), g.span(100, 8000))
 	},
@@ -286,7 +285,7 @@ var episodes = map[string]func(g *generator){
 		}
 		g.at(end, "heal")
 	},
-	"double": func(g *generator) { // the next failover before the last one is settled
+	"double": func(g *generator) { // a second failover starts before the first is settled
 		g.burst(g.t-3, 2)
 		if g.chance(50) {
 			g.at(g.t, "kill mysqld P")
@@ -328,7 +327,7 @@ var episodes = map[string]func(g *generator){
 			g.at(g.t+9000, "start %s", id)
 		}
 	},
-	"unapplied": func(g *generator) { // and loses power before it has applied them, as the primary does
+	"unapplied": func(g *generator) { // the only acker loses power before it has applied the last rows, and so does the primary
 		r := g.replica()
 		g.at(g.t, "slow %s 400", r)
 		for i := range g.members - 1 {
@@ -349,7 +348,7 @@ var episodes = map[string]func(g *generator){
 			g.at(off+9000, "start %s", id)
 		}
 	},
-	"deaf": func(g *generator) { // an acker without an agent acknowledges on
+	"deaf": func(g *generator) { // an acker keeps acknowledging without its agent
 		who := g.node()
 		g.at(g.t, "kill agent %s", who)
 		if g.chance(50) {
@@ -364,14 +363,14 @@ var episodes = map[string]func(g *generator){
 		g.at(g.t+g.span(5000, 12000), "start %s", who)
 		g.at(g.t+12000, "start F")
 	},
-	"unlogged": func(g *generator) { // settings of a server keep barriers out of its binary log
+	"unlogged": func(g *generator) { // server settings keep barriers out of the binary log
 		end := g.t + g.span(1000, 12000)
 		for _, id := range g.s.Nodes {
 			g.at(g.t, "unlogged %s", id)
 			g.at(end, "logged %s", id)
 		}
 	},
-	"away": func(g *generator) { // ackers go and come back: k falls and rises
+	"away": func(g *generator) { // ackers leave and return, so k falls and rises
 		n := 1 + g.rng.IntN(g.members-1)
 		for i := range n {
 			who := fmt.Sprintf("R%d", i)
@@ -422,7 +421,7 @@ var episodes = map[string]func(g *generator){
 	"maintain": func(g *generator) {
 		who := string(g.node())
 		g.at(g.t, "maintain %s", who)
-		if g.chance(60) { // what people do there
+		if g.chance(60) { // typical maintenance work
 			g.at(g.t+g.span(500, 3000), "kill %s %s", g.of("mysqld", "host", "agent"), who)
 		}
 		g.at(g.t+g.span(4000, 12000), "start %s", who)
@@ -453,10 +452,10 @@ var episodes = map[string]func(g *generator){
 		}
 	},
 	"failover": func(g *generator) { g.at(g.t, "failover %s", g.of("any", g.replica())) },
-	"tail": func(g *generator) { // the primary dies with commits that nobody, or too few, have
+	"tail": func(g *generator) { // the primary dies with commits that no replica, or too few, have
 		t := g.t
 		deaf := ""
-		if g.chance(40) { // one that has them is not heard of until much later
+		if g.chance(40) { // a replica that has them stays unreachable until much later
 			deaf = string(g.node())
 			g.at(t, "kill agent %s", deaf)
 			t += 20
@@ -484,14 +483,14 @@ var episodes = map[string]func(g *generator){
 			g.at(dead+g.span(100, 5000), "start F")
 		}
 		g.at(dead+5000, "start F")
-		if g.chance(60) { // and then it is the primary again
+		if g.chance(60) { // later it becomes the primary again
 			g.at(dead+g.span(4000, 7000), "switchover F")
 		}
 		if deaf != "" {
 			g.at(dead+g.span(500, 14000), "start %s", deaf)
 		}
 	},
-	"back": func(g *generator) { // a crashed primary is back in each phase
+	"back": func(g *generator) { // a crashed primary returns in each phase
 		g.burst(g.t-4, 3)
 		g.at(g.t, "kill %s P", g.of("host", "mysqld"))
 		g.on(g.t, g.of("commit:revoke", "sent:seal", "done:seal", "commit:promote", "done:promote", "commit:settle", "sent:start", "token:start"), 1, g.span(0, 500),
@@ -499,7 +498,7 @@ var episodes = map[string]func(g *generator){
 		g.at(g.t+6000, "start F")
 		g.at(g.t+6000, "start P")
 	},
-	"ghost": func(g *generator) { // a member without an agent is to be forgotten; its server follows on
+	"ghost": func(g *generator) { // a member without an agent is removed while its server keeps replicating
 		who := string(g.node())
 		g.at(g.t, "kill agent %s", who)
 		g.at(g.t+g.span(50, 2000), "kill mysqld P")
@@ -519,27 +518,27 @@ var episodes = map[string]func(g *generator){
 		g.at(g.t+9000, "start F")
 		g.at(g.t+9000, "start P")
 	},
-	"stale": func(g *generator) { // the last grants are long under way
+	"stale": func(g *generator) { // the last grants are delayed for a long time
 		g.at(g.t, "trap grant any P late %d for 2000", g.span(1000, 4000))
 		g.at(g.t+g.span(500, 2000), "%s P", g.of("mute", "mute", "isolate"))
 		g.at(g.t+g.span(6000, 9500), "heal")
 	},
-	"sleeper": func(g *generator) { // the candidate sleeps over its promotion, and has it in its socket
+	"sleeper": func(g *generator) { // the candidate freezes with the order to promote in its socket
 		g.at(g.t, "kill %s P", g.of("mysqld", "host"))
 		g.on(g.t, "sent:promote", 1, 0, "freeze agent it")
 		g.on(g.t, "sent:promote", 1, 0, "trap order seal it lose 0 for 9000")
 		g.on(g.t, "sent:promote", 1, g.span(200, 9000), "thaw agent it")
 		g.at(g.t+g.span(1000, 9000), "start F")
 	},
-	"astray": func(g *generator) { // an async primary goes away with rows of the reign before it, and those are given up
+	"astray": func(g *generator) { // an async primary disappears with rows of the previous epoch, and their loss is accepted
 		g.at(g.t, "kill host %s", g.replica())
-		g.burst(g.t+g.span(0, 1500), 2) // another one acknowledges them
+		g.burst(g.t+g.span(0, 1500), 2) // another replica acknowledges these
 		dead := g.t + g.span(2500, 5000)
 		for _, id := range g.s.Nodes {
 			g.at(dead, "lag %s", id)
 			g.at(dead+20, "catchup %s", id)
 		}
-		g.burst(dead+2, 2) // nobody does
+		g.burst(dead+2, 2) // no replica acknowledges these
 		g.on(dead+18, "commit:promote", 1, g.span(0, 500), "isolate P")
 		g.at(dead+19, "kill host P")
 		back := dead + g.span(2500, 6000)
@@ -550,7 +549,7 @@ var episodes = map[string]func(g *generator){
 		g.at(back, "failover any allow")
 		g.on(back, "commit:settle", 1, 0, "reinit F") // its disk is lost too
 	},
-	"relay": func(g *generator) { // who alone acknowledged the last rows has them in a relay log, and their loss is accepted
+	"relay": func(g *generator) { // the only acker of the last rows has them in its relay log, and their loss is accepted
 		who := g.replica()
 		t := g.t + 5000
 		g.at(t, "break %s", who)
@@ -573,12 +572,12 @@ var episodes = map[string]func(g *generator){
 		for _, id := range g.s.Nodes {
 			g.at(back, "start %s", id)
 		}
-		if g.chance(40) { // a person has one copied anew, which may be it
+		if g.chance(40) { // an operator rebuilds a node, possibly that acker
 			g.at(back+g.span(1500, 4000), "rebuild %s", g.node())
 		}
-		g.t = back // whoever is left is left alone
+		g.t = back // no further faults until then
 	},
-	"stands": func(g *generator) { // on an error, till it ends by itself or there is a copy
+	"stands": func(g *generator) { // an applier stops with an error, until that goes away or the node is rebuilt
 		who := g.of(g.replica(), string(g.node()))
 		g.at(g.t, "break %s", who)
 		if g.chance(30) {
@@ -590,7 +589,7 @@ var episodes = map[string]func(g *generator){
 			g.at(g.t+g.span(2500, 9000), "heal")
 		}
 	},
-	"rebuild": func(g *generator) { // asked for, often canceled or hit at one of its steps
+	"rebuild": func(g *generator) { // a requested rebuild, often canceled or hit by a fault at one of its steps
 		who := g.of(g.replica(), string(g.node()))
 		g.at(g.t, "rebuild %s %s", who, g.of("", "", "P", string(g.node())))
 		if g.chance(40) {
@@ -612,7 +611,7 @@ var episodes = map[string]func(g *generator){
 		if g.chance(20) {
 			g.at(g.t, "trap order %s any %s %d", g.of("swap", "rebuild", "end_rebuild"), g.of("late", "again", "lose"), g.span(100, 5000))
 		}
-		if g.chance(20) { // canceled when the copy is about to be put in place
+		if g.chance(20) { // canceled just before the swap
 			g.on(g.t, "commit:rebuild", 1, 0, "trap order swap it late %d", g.span(50, 2000))
 			g.on(g.t, "commit:rebuild", 1, 0, "trap order end_rebuild it late %d", g.span(50, 4000))
 			g.on(g.t, "sent:swap", 1, g.span(0, 50), "cancel it")
@@ -636,7 +635,7 @@ var episodes = map[string]func(g *generator){
 			g.at(g.t+9000, "start F")
 		}
 	},
-	"shutdown": func(g *generator) { // somebody stops one mysqld, some, or all, the primary first or last
+	"shutdown": func(g *generator) { // one, some or all servers are shut down, the primary first or last
 		t := g.t
 		for i := range g.rng.IntN(len(g.s.Nodes)) {
 			g.at(t, "shutdown R%d", i+1)
@@ -662,7 +661,7 @@ var episodes = map[string]func(g *generator){
 			g.at(dead+g.span(500, 9000), "start %s", id)
 		}
 	},
-	"purged": func(g *generator) { // the primary's binary logs are gone when the witness is back
+	"purged": func(g *generator) { // the primary has purged its binary logs when the witness returns
 		g.at(g.t, "kill %s w", g.of("agent", "host"))
 		r := g.replica()
 		if g.chance(70) {
@@ -679,7 +678,7 @@ var episodes = map[string]func(g *generator){
 			g.at(purge+g.span(2000, 9000), "start %s", id)
 		}
 	},
-	"overtaken": func(g *generator) { // the role goes and comes back before the witness hears of it
+	"overtaken": func(g *generator) { // the primary changes and changes back before the witness learns of it
 		g.at(g.t, "trap order any w late %d for 3000", g.span(3000, 12000))
 		g.at(g.t+20, "switchover R0")
 		g.on(g.t+20, "commit:settle", 1, g.span(0, 600), "kill mysqld P")
@@ -692,7 +691,7 @@ var episodes = map[string]func(g *generator){
 			g.at(g.t+10000, "start P")
 		}
 	},
-	"keeper": func(g *generator) { // the witness is away, or stands still
+	"keeper": func(g *generator) { // the witness is down or frozen
 		end := g.t + g.span(50, 9000)
 		if g.chance(20) {
 			g.at(g.t, "kill host %s", g.replica())
@@ -719,7 +718,7 @@ var episodes = map[string]func(g *generator){
 			g.at(g.t+9000, "start P")
 		}
 	},
-	"allow": func(g *generator) { // a loss is accepted
+	"allow": func(g *generator) { // an operator accepts data loss
 		g.at(g.t, "kill host P")
 		r := g.replica()
 		g.at(g.t+g.span(0, 50), "kill host %s", r)

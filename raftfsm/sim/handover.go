@@ -2,16 +2,16 @@ package sim
 
 import "ha/raftfsm"
 
-// Changes between mysqld and agent, and throttling, as in docs/ACKS.md.
+// This file models throttling, and handing acknowledgements over between mysqld and its agent.
 
 const (
-	yieldPause = 300  // milliseconds for which the agent holds acknowledgements back while mysqld catches up
-	mostDelay  = 1500 // of a commit, by a hand-over or by throttling
+	yieldPause     = 300  // milliseconds by which the agent delays acknowledgements while mysqld catches up
+	maxCommitDelay = 1500 // milliseconds by which a handover or throttling may delay a commit
 )
 
-// ackDelay says whether somebody on this node acknowledges now, and how much later that is sent.
+// ackDelay reports whether this node acknowledges now, and with what delay.
 func (m *Mysqld) ackDelay() (delay int64, acks bool) {
-	l := m.ownLog
+	l := m.agentLog
 	newOne := m.w.now >= l.caughtUp
 	oldOne := !newOne && !m.w.Mutant("old-acker-stops-first")
 	switch {
@@ -27,12 +27,13 @@ func (m *Mysqld) ackDelay() (delay int64, acks bool) {
 	return 0, true
 }
 
-// canAcknowledge says that a new connection is one that acknowledges.
-func (m *Mysqld) canAcknowledge() bool { return m.ownLog.byMysqld || m.agentWorks() }
+// canAcknowledge reports whether a new connection would acknowledge.
+func (m *Mysqld) canAcknowledge() bool { return m.agentLog.byMysqld || m.agentWorks() }
 
-// handOver has mysqld and agent change places. The new one needs d milliseconds for its backlog.
+// handOver switches the acknowledging process between mysqld and the agent. The new one needs d milliseconds
+// for its backlog.
 func (m *Mysqld) handOver(d int64) {
-	w, l := m.w, m.ownLog
+	w, l := m.w, m.agentLog
 	if l == nil || !m.usable() || !m.agentWorks() || m.stalled() || m.link == nil || !m.link.ack || w.now < l.caughtUp {
 		return
 	}
@@ -41,7 +42,7 @@ func (m *Mysqld) handOver(d int64) {
 		return
 	}
 	run := m.run
-	w.tell(w.agentOf(m.node), d, func() { // the node was sealed or excluded meanwhile
+	w.schedule(w.agentOf(m.node), d, func() { // the node was sealed or excluded meanwhile
 		if m.run == run && m.usable() && (!m.flag || !m.io) {
 			m.stopIO()
 			m.flag = true
@@ -50,28 +51,28 @@ func (m *Mysqld) handOver(d int64) {
 	})
 }
 
-// checkSteady: hand-overs and throttling alone cost no acker, no acknowledgement and no reign.
+// checkSteady checks that handovers and throttling alone remove no acker, do not lower k and end no epoch.
 func (w *World) checkSteady(before *raftfsm.State) {
 	if s := &w.machine.State; w.steady && (s.K < before.K || len(s.Ackers) < len(before.Ackers) || s.Phase != raftfsm.PhaseSettled) {
 		w.violate("steady: A=%s k=%d became A=%s k=%d, phase %s", ackText(before.Ackers), before.K, ackText(s.Ackers), s.K, s.Phase)
 	}
 }
 
-// checkDelay: nor do they hold a commit for long.
+// checkDelay checks that handovers and throttling do not delay a commit for long.
 func (w *World) checkDelay(r *Row) {
-	if w.steady && w.now-r.began > mostDelay {
+	if w.steady && w.now-r.began > maxCommitDelay {
 		w.violate("steady: the commit of %s took %d ms", r.Body, w.now-r.began)
 	}
 }
 
-// handOver is on all hosts at about the same time, as after a change of acks_by.
+// handOver schedules a handover on all hosts at about the same time, as after a change of acks_by.
 func (g *generator) handOver() {
 	for _, id := range g.s.Nodes {
 		g.at(g.t+g.span(0, 200), "handover %s %d", id, g.span(0, 6000))
 	}
 }
 
-// throttle holds acknowledgements back on most hosts.
+// throttle delays acknowledgements on most hosts.
 func (g *generator) throttle() {
 	end := g.t + g.span(1000, 15000)
 	for _, id := range g.s.Nodes {
@@ -82,7 +83,8 @@ func (g *generator) throttle() {
 	}
 }
 
-// dismissed: a node leaves the ack set in the middle of a hand-over, and then the others fall behind.
+// dismissed makes a node leave the ack set in the middle of a handover, after which the other replicas fall
+// behind.
 func (g *generator) dismissed() {
 	who, backlog := g.replica(), g.span(500, 3000)
 	g.at(g.t, "handover %s %d", who, backlog)

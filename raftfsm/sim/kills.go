@@ -5,29 +5,30 @@ import (
 	"ha/raftfsm"
 )
 
-// The agent's kills, as listed in docs/SAFETY.md. A schedule is too short for those after a timeout.
+// The reasons for which an agent kills mysqld, as listed in docs/SAFETY.md. Schedules are too short for the
+// kills that follow a timeout.
 const (
 	notFenced    = "not-fenced"
 	notSealed    = "not-sealed"
 	shuttingDown = "shutdown"
 )
 
-// sealPatience is for how many milliseconds a server that answers may fail to seal.
-const sealPatience = 5000
+// sealTimeout is how many milliseconds a responsive server may take to seal.
+const sealTimeout = 5000
 
 // handsOff reports whether the node is under maintenance. A server that this agent opened is fenced first.
 func (a *Agent) handsOff() bool {
 	return a.w.machine.State.HandsOff(a.id) && (!a.served || !a.armed)
 }
 
-// killMysqld ends a server that may have commits that wait. It says whether it did.
+// killMysqld kills a server that may have waiting commits. It reports whether it did.
 func (a *Agent) killMysqld(reason string) bool {
 	w := a.w
 	if a.handsOff() {
 		return false
 	}
 	if a.md.up {
-		w.say("  %s kills its mysqld (%s)", a.id, reason)
+		w.tracef("  %s kills its mysqld (%s)", a.id, reason)
 	}
 	if w.Mutant("sigterm") {
 		a.md.terminate()
@@ -37,24 +38,25 @@ func (a *Agent) killMysqld(reason string) bool {
 	return true
 }
 
-// block has a long statement hold up super_read_only and STOP REPLICA for d milliseconds, even
-// though its session is ended.
+// block simulates a long statement that blocks super_read_only and STOP REPLICA for d milliseconds, even
+// after its session is killed.
 func (m *Mysqld) block(d int64) {
-	if m.keeps == nil && m.usable() {
+	if m.witness == nil && m.usable() {
 		m.blockedUntil = m.w.now + d
-		m.w.tell(m.own, d, m.release)
+		m.w.schedule(m.proc, d, m.release)
 	}
 }
 
 func (m *Mysqld) blocked() bool { return m.w.now < m.blockedUntil }
 
-// commitsWait says that commits wait for acknowledgements.
+// commitsWait reports whether commits are waiting for acknowledgements.
 func (m *Mysqld) commitsWait() bool { return m.sourceOn && len(m.waiters) > 0 }
 
-// rollingBack says that only a statement that was ended keeps the server from becoming read-only.
+// rollingBack reports whether only the rollback of a killed statement keeps the server from becoming
+// read-only.
 func (m *Mysqld) rollingBack() bool { return m.usable() && m.blocked() && !m.commitsWait() }
 
-// mustKillToFence says whether a promise needs the kill of a server that does not become read-only.
+// mustKillToFence reports whether a guarantee requires killing a server that does not become read-only.
 func (a *Agent) mustKillToFence() bool {
 	m := a.md
 	if a.w.Mutant("unfenced-lives") {
@@ -64,18 +66,18 @@ func (a *Agent) mustKillToFence() bool {
 	return m.usable() && m.commitsWait() || a.role == rolePrimary && !alone && !m.rollingBack()
 }
 
-// insist waits until sealed, or until mysqld has to be killed. It gives up without a kill once the
-// agent knows that the next epoch has begun.
-func (t *task) insist(sealed func() bool, then, kill func()) {
+// waitOrKill waits until the server is sealed or has to be killed. It gives up without a kill once the agent
+// knows that the next epoch has begun.
+func (t *task) waitOrKill(sealed func() bool, then, kill func()) {
 	a, m, began := t.a, t.a.md, t.a.w.now
 	over := func() bool { return a.w.hearsLeader(a.id) && a.w.machine.State.Epoch > t.order.Token.Epoch }
 	tried := func() bool { return a.w.now-began >= 1000 }
-	t.wait(sealPatience, func() bool { return sealed() || !m.up || tried() && (m.hung || m.commitsWait() || over()) }, func() {
+	t.wait(sealTimeout, func() bool { return sealed() || !m.up || tried() && (m.hung || m.commitsWait() || over()) }, func() {
 		switch {
 		case sealed():
 			then()
 		case m.up && over() && (m.hung || !m.commitsWait()):
-			a.endSet()
+			a.cancelReadOnly()
 			t.fail(coded.CodeFailed, "not sealed, and the next epoch has begun")
 		default:
 			kill()
@@ -87,7 +89,7 @@ func (w *World) hearsLeader(id raftfsm.NodeID) bool {
 	return w.leader != nil && w.hears(id, w.leader.id)
 }
 
-// checkNeeded: a replica is killed for a seal only if the epoch's ack set has it.
+// checkNeeded checks that a replica is killed for a seal only if it is in the epoch's ack set.
 func (w *World) checkNeeded(a *Agent, o raftfsm.Order) {
 	s := &w.machine.State
 	if _, acker := s.Acker(a.id); !acker && a.md.up && a.role != rolePrimary && s.Phase == raftfsm.PhaseRevoke && s.Epoch == o.Token.Epoch && o.Token.Index >= s.PhaseIndex {
@@ -95,7 +97,7 @@ func (w *World) checkNeeded(a *Agent, o raftfsm.Order) {
 	}
 }
 
-// blocked: a server does not seal or become read-only for a while, and a failover comes meanwhile.
+// blocked keeps a server from sealing or becoming read-only for a while, and starts a failover meanwhile.
 func (g *generator) blocked() {
 	who := g.of("P", g.replica(), g.replica())
 	t := g.t

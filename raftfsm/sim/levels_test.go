@@ -16,13 +16,13 @@ import (
 	"ha/raftfsm"
 )
 
-var recordLevel = flag.String("record.level", "", "write what Apply does with the entries of some seeds to this file; done once for each level")
+var recordLevel = flag.String("record.level", "", "record the entries of some seeds and the resulting states in this file; done once per level")
 
-// applied is one entry of a stored log and what the state was after it.
+// applied is one entry of a stored log, with the state that resulted from it.
 type applied struct {
-	Index uint64          `json:"index"` // 1 begins another cluster
+	Index uint64          `json:"index"` // 1 starts a new cluster
 	Entry json.RawMessage `json:"entry"`
-	State string          `json:"state"` // the beginning of the sum of its snapshot
+	State string          `json:"state"` // a prefix of the snapshot's SHA-256
 }
 
 func sumOf(t *testing.T, m *raftfsm.Machine) string {
@@ -34,9 +34,9 @@ func sumOf(t *testing.T, m *raftfsm.Machine) string {
 	return fmt.Sprintf("%x", sha256.Sum256(b))[:12]
 }
 
-// TestStoredLogs applies logs that earlier releases have written: each entry has to
-// give the state, byte for byte, that it gave there. Agents of both releases apply the
-// same entries in a cluster that is being upgraded, and old stores are opened.
+// TestStoredLogs applies logs that earlier releases wrote. Each entry must produce exactly the state that it
+// produced then, because both releases apply the same entries during an upgrade, and because old stores are
+// reopened.
 func TestStoredLogs(t *testing.T) {
 	files, err := filepath.Glob("../testdata/levels/*.jsonl.gz")
 	if err != nil || len(files) == 0 {
@@ -71,7 +71,7 @@ func TestStoredLogs(t *testing.T) {
 				m.Apply(a.Index, c)
 				if got := sumOf(t, &m); got != a.State {
 					b, _ := m.Snapshot()
-					t.Fatalf("line %d: another state than the release had after %s:\n%s", n+1, a.Entry, b)
+					t.Fatalf("line %d: the state differs from the release's after %s:\n%s", n+1, a.Entry, b)
 				}
 			}
 			if lines.Err() != nil || n < 1000 {
@@ -81,10 +81,10 @@ func TestStoredLogs(t *testing.T) {
 	}
 }
 
-// TestRecordLevel writes such a log.
+// TestRecordLevel writes a log for TestStoredLogs.
 func TestRecordLevel(t *testing.T) {
 	if *recordLevel == "" {
-		t.Skip("records only if it is told where")
+		t.Skip("needs -record.level=FILE")
 	}
 	var out bytes.Buffer
 	z := gzip.NewWriter(&out)
@@ -113,7 +113,7 @@ func TestRecordLevel(t *testing.T) {
 		if err := sim.Play(false); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		if fresh { // it has what none before it had
+		if fresh { // this seed has a result that no earlier seed had
 			if _, err := z.Write(lines.Bytes()); err != nil {
 				t.Fatal(err)
 			}

@@ -9,7 +9,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Faults of the logs that witnesses and agents acknowledge from.
+// This file models faults of the logs from which witnesses and agents acknowledge.
 
 // stallAfter is how many milliseconds pass before an agent notices that its log's disk hangs.
 const stallAfter = 2000
@@ -18,14 +18,14 @@ const stallAfter = 2000
 func (m *Mysqld) logFault(word string) {
 	w := m.w
 	switch word {
-	case "unmount": // the volume of its data is gone, and its agent lives on
-		if m.keeps == nil {
+	case "unmount": // the data volume disappears while the agent keeps running
+		if m.witness == nil {
 			w.KillMysqld(m.node)
 			m.unmounted = true
 		}
 	case "mount":
 		m.unmounted = false
-	case "damage": // its host loses power, and its log the last transactions
+	case "damage": // the host loses power, and its log loses the last transactions
 		m.damage()
 	case "stall":
 		if m.stalledAt == 0 {
@@ -33,8 +33,8 @@ func (m *Mysqld) logFault(word string) {
 		}
 	case "unstall":
 		m.stalledAt = 0
-	case "unserve", "serve": // its log server speaks a protocol version that replicas do not
-		m.unserved = word == "unserve" && m.keeps != nil
+	case "unserve", "serve": // the log server uses a protocol version that replicas do not support
+		m.unserved = word == "unserve" && m.witness != nil
 	}
 }
 
@@ -42,53 +42,53 @@ func (m *Mysqld) damage() {
 	w := m.w
 	unnoticed := w.Mutant("damaged-log-counts")
 	switch {
-	case m.keeps != nil && unnoticed:
+	case m.witness != nil && unnoticed:
 		w.KillHost(m.node)
 		m.truncate(max(len(m.binlog)-3, 0))
-	case m.keeps != nil:
+	case m.witness != nil:
 		w.KillHost(m.node)
-		m.beginAnew()
-	case m.ownLog != nil && !m.ownLog.has.IsEmpty() && w.machine.State.Primary != m.node:
-		m.ownLog.has, m.ownLog.lost = gtid.Set{}, !unnoticed
+		m.startNewLog()
+	case m.agentLog != nil && !m.agentLog.has.IsEmpty() && w.machine.State.Primary != m.node:
+		m.agentLog.has, m.agentLog.lost = gtid.Set{}, !unnoticed
 		w.KillHost(m.node)
 	}
 }
 
-// lostLog says that the node may lack what its agent has acknowledged, and knows that.
-func (m *Mysqld) lostLog() bool { return m.ownLog != nil && m.ownLog.lost }
+// lostLog reports whether the node knows that it may lack what its agent has acknowledged.
+func (m *Mysqld) lostLog() bool { return m.agentLog != nil && m.agentLog.lost }
 
-// recoverLog ends that when the node has all that its source has, or is the primary.
+// recoverLog clears that condition once the node has everything that its source has, or is the primary.
 func (m *Mysqld) recoverLog() {
 	if m.lostLog() && (!m.sro || m.link != nil && m.position().Contains(m.linkTo.executed)) {
-		m.ownLog.lost = false
+		m.agentLog.lost = false
 	}
 }
 
-// stalled says that writes to the log do not return.
+// stalled reports whether writes to the log hang.
 func (m *Mysqld) stalled() bool { return m.stalledAt != 0 }
 
-// witnessStalls says that a witness takes in nothing, as it cannot sync it.
+// witnessStalls reports whether a witness receives nothing because it cannot sync its log.
 func (m *Mysqld) witnessStalls() bool {
-	return m.keeps != nil && m.stalled() && !m.w.Mutant("stalled-log-acknowledges")
+	return m.witness != nil && m.stalled() && !m.w.Mutant("stalled-log-acknowledges")
 }
 
-// stallNoticed says that the agent knows it.
+// stallNoticed reports whether the agent has noticed that its log hangs.
 func (m *Mysqld) stallNoticed() bool { return m.stalled() && m.w.now-m.stalledAt > stallAfter }
 
-// fillLogFaults adds to a report what the agent knows of them.
+// fillLogFaults adds the log faults that the agent knows about to a report.
 func (m *Mysqld) fillLogFaults(r *raftfsm.Report) {
 	if m.lostLog() {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeLogLost})
 	}
-	if m.keeps != nil && m.stallNoticed() && r.Replica != nil {
+	if m.witness != nil && m.stallNoticed() && r.Replica != nil {
 		r.Replica.IORunning, r.Replica.Ack = false, false
 	}
 }
 
-// receiveAlone is an agent that goes on acknowledging when its mysqld is gone. Only a mutant does.
+// receiveAlone models an agent that keeps acknowledging after its mysqld is gone. Only a mutant does that.
 func (m *Mysqld) receiveAlone() {
 	src := m.w.mysqld(m.channel)
-	if !m.w.Mutant("receiver-outlives-mysqld") || m.ownLog == nil || !m.unmounted || !m.flag || !m.io || !m.agentWorks() ||
+	if !m.w.Mutant("receiver-outlives-mysqld") || m.agentLog == nil || !m.unmounted || !m.flag || !m.io || !m.agentWorks() ||
 		src == nil || !src.usable() || !src.accounts[m.node] || !m.w.linked(m.node, src.node) {
 		return
 	}
@@ -102,10 +102,10 @@ func (m *Mysqld) receiveAlone() {
 		}
 	}
 	m.link.next = len(src.binlog)
-	m.syncOwn(m.link)
+	m.syncAgentLog(m.link)
 }
 
-// onlyAcker has all replicas but one receive nothing for a while. It returns when they go on.
+// onlyAcker stops all replicas but one from receiving for a while. It returns the time at which they resume.
 func (g *generator) onlyAcker(from int64, who string) (until int64) {
 	for i := range g.members - 1 {
 		if o := fmt.Sprintf("R%d", i); o != who {
@@ -127,7 +127,7 @@ func (g *generator) startAll(t int64) {
 	}
 }
 
-// logHolder is the witness if it keeps the log, or else a replica.
+// logHolder returns the witness if it keeps the log, or else a replica.
 func (g *generator) logHolder() string {
 	if g.s.Keeps {
 		return "w"
@@ -135,7 +135,7 @@ func (g *generator) logHolder() string {
 	return g.replica()
 }
 
-// unmounted: a replica's mysqld cannot start, and later the others fall behind for a moment.
+// unmounted keeps a replica's mysqld from starting, and later makes the others fall behind briefly.
 func (g *generator) unmounted() {
 	who := g.replica()
 	g.at(g.t, "unmount %s", who)
@@ -148,7 +148,7 @@ func (g *generator) unmounted() {
 	}
 }
 
-// damaged: the only log with the last rows is damaged, and the primary dies.
+// damaged damages the only log that has the last rows, and kills the primary.
 func (g *generator) damaged() {
 	who := g.logHolder()
 	g.at(g.t, "slow %s 400", who)
@@ -161,7 +161,7 @@ func (g *generator) damaged() {
 	g.startAll(off + g.span(4000, 9000))
 }
 
-// unserved: the witness alone has the last rows, and for a while no replica can read them from it.
+// unserved leaves the last rows only on the witness, from which no replica can read for a while.
 func (g *generator) unserved() {
 	g.at(g.t, "unserve w")
 	dead := g.onlyAcker(g.t, "w") - 5
@@ -172,7 +172,7 @@ func (g *generator) unserved() {
 	g.startAll(g.t + g.span(0, 3000))
 }
 
-// stalled: the disk of a log hangs. Rows come before or after that is noticed, and then power fails.
+// stalled hangs the disk of a log. Rows are written before or after that is noticed, and then power fails.
 func (g *generator) stalled() {
 	who := g.logHolder()
 	g.at(g.t, "stall %s", who)

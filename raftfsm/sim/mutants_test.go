@@ -15,17 +15,17 @@ import (
 )
 
 var (
-	runMutants = flag.Int("mutants", 0, "see that each mutant is caught within this number of seeds")
+	runMutants = flag.Int("mutants", 0, "check that each mutant is caught within this number of seeds")
 	oneMutant  = flag.String("mutant", "", "only the mutants whose name contains this")
 )
 
-// mutant is a rule switched off: changes of raftfsm's files, or rules of the
-// agents in this package by their names, or both.
+// mutant disables one safety rule, by patching raftfsm's files, by naming rules of the simulated agents, or
+// both.
 type mutant struct {
 	name    string
 	changes []change
 	agents  string
-	profile string // empty: all kinds of faults
+	profile string // empty means all profiles
 }
 
 type change struct{ file, old, new string }
@@ -33,81 +33,81 @@ type change struct{ file, old, new string }
 var mutants = []mutant{
 	// R1, closed.
 	{name: "closed by a mysqld that is gone", profile: "double", changes: []change{
-		{"revoke.go", "return closedBy(d.s, ids(f)) }", "p := d.v.Node(d.s.Primary).Report; return closedBy(d.s, ids(f)) || len(f) > 0 && p != nil && p.Mysqld == MysqldDown }"},
+		{"failover.go", "return closedBy(d.s, ids(f)) }", "p := d.v.Node(d.s.Primary).Report; return closedBy(d.s, ids(f)) || len(f) > 0 && p != nil && p.Mysqld == MysqldDown }"},
 		bareProof,
 	}},
 	{name: "closed by the end of the lease", profile: "agents", changes: []change{
-		{"revoke.go", "return closedBy(d.s, ids(f)) }", "return closedBy(d.s, ids(f)) || len(f) > 0 && d.v.PhaseAge > d.s.Policy.Lease+FenceSlack && !d.fresh(d.v.Node(d.s.Primary)) }"},
+		{"failover.go", "return closedBy(d.s, ids(f)) }", "return closedBy(d.s, ids(f)) || len(f) > 0 && d.v.PhaseAge > d.s.Policy.Lease+FenceSlack && !d.fresh(d.v.Node(d.s.Primary)) }"},
 		bareProof,
 	}},
 	{name: "need - 1", changes: []change{{"state.go", "return len(ackers) - k + 1", "return len(ackers) - k"}}},
-	{name: "committed target not closed", profile: "double", changes: []change{ // the reign before it is closed instead, as long as it has not settled
+	{name: "committed target not closed", profile: "double", changes: []change{ // the previous epoch is closed instead, until the new one has settled
 		{"state.go", "type State struct {", "type State struct {\n	Before *State `json:\"-\"`\n"},
-		{"machine.go", "	if n := len(s.History); n > 0 {\n		s.History[n-1].Why", "	if b := *s; s.Before == nil {\n		s.Before = &b\n	}\n	if n := len(s.History); n > 0 {\n		s.History[n-1].Why"},
+		{"machine.go", "	if n := len(s.History); n > 0 {\n		s.History[n-1].Why", "	if b := *s.State; s.Before == nil {\n		s.Before = &b\n	}\n	if n := len(s.History); n > 0 {\n		s.History[n-1].Why"},
 		{"machine.go", "	s.Phase, s.PhaseIndex, s.Why, s.Cause = PhaseSettled, index, \"\", \"\"\n	return", "	s.Phase, s.PhaseIndex, s.Why, s.Cause = PhaseSettled, index, \"\", \"\"\n	s.Before = nil\n	return"},
 		{"decide.go", "	case s.Phase == PhaseRevoke:\n", "	case s.Phase == PhaseRevoke:\n		if b := s.Before; b != nil && b.Primary != \"\" {\n			s.Primary, s.PrimaryUUID, s.Ackers, s.K = b.Primary, b.PrimaryUUID, b.Ackers, b.K\n		}\n"},
 	}},
-	{name: "A' and k' recorded after opening", profile: "double", changes: []change{ // k' = 1 stands there until they are counted
-		{"revoke.go", "if k == 0 && d.s.K > 0 && d.s.KPolicy() > 0 && d.s.Policy.Availability == Strict {", "if k == 0 && d.s.KPolicy() > 0 {"},
-		{"promote.go", "Op: OpPromote, K: d.s.K,", "Op: OpPromote, K: func() (n int) {\n		for _, a := range d.s.Ackers {\n			if d.fresh(d.v.Node(a.Node)) {\n				n++\n			}\n		}\n		return min(n, d.s.K)\n	}(),"},
+	{name: "A' and k' recorded after opening", profile: "double", changes: []change{ // k' = 1 is recorded until the ackers are counted
+		{"failover_ackers.go", "if k == 0 && d.s.K > 0 && d.s.KPolicy() > 0 && d.s.Policy.Availability == Strict {", "if k == 0 && d.s.KPolicy() > 0 {"},
+		{"promotion.go", "Op: OpPromote, K: d.s.K,", "Op: OpPromote, K: func() (n int) {\n		for _, a := range d.s.Ackers {\n			if d.fresh(d.v.Node(a.Node)) {\n				n++\n			}\n		}\n		return min(n, d.s.K)\n	}(),"},
 	}},
 	{name: "members not sealed are not counted", profile: "agents", changes: []change{
-		{"revoke.go", "	for _, a := range d.unsealed(c.m.ID, f) {", "	for _, a := range d.unsealed(c.m.ID, f)[:0] {"}}},
+		{"failover_ackers.go", "	for _, a := range d.unsealedAckers(c.m.ID, f) {", "	for _, a := range d.unsealedAckers(c.m.ID, f)[:0] {"}}},
 	{name: "ackers under a switchover's target are not counted", profile: "operator", changes: []change{
-		{"revoke.go", " && !slices.Contains(d.s.Targets, candidate) {", " {"}}},
+		{"failover_ackers.go", " && !slices.Contains(d.s.Targets, candidate) {", " {"}}},
 
 	// R2, candidate.
-	{name: "candidate need not hold what the ackers hold", changes: []change{{"revoke.go", "			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))", "			_ = x"}}},
+	{name: "candidate need not hold what the ackers hold", changes: []change{{"failover_catchup.go", "			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))", "			_ = x"}}},
 	{name: "floor ignored", profile: "double", changes: []change{
-		{"revoke.go", "	byAckers := d.s.Floor\n", "	byAckers := gtid.Set{}\n"},
-		{"revoke.go", "out = append(out, d.s.Floor.Union(x.a.Position()))", "out = append(out, x.a.Position())"},
+		{"failover_catchup.go", "	byAckers := d.s.Floor\n", "	byAckers := gtid.Set{}\n"},
+		{"failover_catchup.go", "out = append(out, d.s.Floor.Union(x.a.Position()))", "out = append(out, x.a.Position())"},
 		{"machine.go", "if !c.Lossy && !c.Floor.Contains(s.Floor) {", "if false {"},
 	}},
-	{name: "a difference is taken for a transaction that changes no row", agents: "difference-is-void", profile: "own"},
+	{name: "an errant transaction is mistaken for a no-op", agents: "difference-is-void", profile: "own"},
 	{name: "acker with other data counts", profile: "return", changes: []change{
-		{"revoke.go", "if acker, ok := d.s.Acker(m.ID); ok && a.ServerUUID != acker.ServerUUID {", "if false {"}}},
-	{name: "an empty member replays logs that do not hold all", profile: "return", changes: []change{
-		{"empty.go", "	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.No != \"\" }) &&", "	return true ||"}}},
-	{name: "one that was emptied follows a new primary", profile: "return", changes: []change{{"promote.go", "		case d.mustNotReplay(p, n): // the", "		case d.mustNotReplay(p, n) && false: // the"}}},
-	{name: "an acker that was emptied follows", profile: "return", changes: []change{{"follow.go", "	if d.mustNotReplay(p, n) {", "	if false {"}}},
+		{"fitness.go", "if acker, ok := d.s.Acker(m.ID); ok && a.ServerUUID != acker.ServerUUID {", "if false {"}}},
+	{name: "an empty member replays incomplete logs", profile: "return", changes: []change{
+		{"rebuild_empty.go", "	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.No != \"\" }) &&", "	return true ||"}}},
+	{name: "a wiped member follows a new primary", profile: "return", changes: []change{{"replication.go", "		case d.mustNotReplay(p, n): // it", "		case d.mustNotReplay(p, n) && false: // it"}}},
+	{name: "a wiped acker follows", profile: "return", changes: []change{{"replication.go", "	if d.mustNotReplay(p, n) {", "	if false {"}}},
 
 	// R3, final position.
 	{name: "position without what was received", changes: []change{
-		{"report.go", "func (a *Answer) Position() gtid.Set { return a.Executed.Union(a.Received) }", "func (a *Answer) Position() gtid.Set { return a.Executed }"}}},
+		{"order.go", "func (a *Answer) Position() gtid.Set { return a.Executed.Union(a.Received) }", "func (a *Answer) Position() gtid.Set { return a.Executed }"}}},
 	{name: "position from before the seal", agents: "position-before-seal"},
 	{name: "a report counts as a seal", profile: "agents", changes: []change{
-		{"revoke.go", "		case a == nil:\n", "		case a == nil && d.v.Node(m.ID).Report != nil && d.v.Node(m.ID).Report.Mysqld == MysqldRunning && m.ID != d.s.Primary:\n			r := d.v.Node(m.ID).Report\n			f = append(f, sealed{m: m, a: &Answer{OK: true, Executed: r.Executed, Received: r.Received, ServerUUID: r.ServerUUID, Running: true}})\n		case a == nil:\n"}}},
+		{"failover.go", "		case a == nil:\n", "		case a == nil && d.v.Node(m.ID).Report != nil && d.v.Node(m.ID).Report.Mysqld == MysqldRunning && m.ID != d.s.Primary:\n			r := d.v.Node(m.ID).Report\n			f = append(f, sealed{m: m, a: &Answer{OK: true, Executed: r.Executed, Received: r.Received, ServerUUID: r.ServerUUID, Running: true}})\n		case a == nil:\n"}}},
 	{name: "empty position of a dead server", profile: "slow", changes: []change{
-		{"revoke.go", "		case a == nil:\n", "		case a == nil && acker && d.v.Node(m.ID).Report != nil && d.v.Node(m.ID).Report.Mysqld != MysqldRunning:\n			f = append(f, sealed{m: m, a: &Answer{OK: true, ServerUUID: m.ServerUUID}})\n		case a == nil:\n"}}},
-	{name: "the variable is taken for fenced", agents: "variable-is-fenced"},
-	{name: "Connecting is taken for sealed", agents: "connecting-is-sealed", profile: "late"},
+		{"failover.go", "		case a == nil:\n", "		case a == nil && acker && d.v.Node(m.ID).Report != nil && d.v.Node(m.ID).Report.Mysqld != MysqldRunning:\n			f = append(f, sealed{m: m, a: &Answer{OK: true, ServerUUID: m.ServerUUID}})\n		case a == nil:\n"}}},
+	{name: "super_read_only=1 is mistaken for a completed fence", agents: "variable-is-fenced"},
+	{name: "Connecting is mistaken for sealed", agents: "connecting-is-sealed", profile: "late"},
 	{name: "SIGTERM for SIGKILL", agents: "sigterm"},
 
 	// R5 and R6, changes of (A, k).
 	{name: "k raised by commit first", profile: "members", changes: []change{
-		{"acks.go", "		if carriedOut(d.give(Order{To: d.s.Primary, Op: OpSetAcks, K: i.K})) == nil ||\n			carriedOut(d.give(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})) == nil {", "		if false {"}}},
+		{"ackset.go", "		if okAnswer(d.send(Order{To: d.s.Primary, Op: OpSetAcks, K: i.K})) == nil ||\n			okAnswer(d.send(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})) == nil {", "		if false {"}}},
 	{name: "k raised without a barrier", profile: "members", changes: []change{
-		{"acks.go", " ||\n			carriedOut(d.give(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})) == nil {", " {"}}},
+		{"ackset.go", " ||\n			okAnswer(d.send(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})) == nil {", " {"}}},
 	{name: "a barrier that was not logged", agents: "barrier-unproven", profile: "unlogged"},
-	{name: "removal without exclusion", profile: "members", changes: []change{{"acks.go", "if !d.excluded(i.Node) {", "if false {"}}},
+	{name: "removal without exclusion", profile: "members", changes: []change{{"ackset.go", "if !d.exclude(i.Node) {", "if false {"}}},
 	{name: "removal without a barrier", profile: "members", changes: []change{
-		{"acks.go", "if carriedOut(d.give(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(rest)})) == nil {", "if false {"}}},
+		{"ackset.go", "if okAnswer(d.send(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(remaining)})) == nil {", "if false {"}}},
 	{name: "flag off without a restart of the receiver", agents: "flag-without-restart", profile: "members"},
-	{name: "a server that hangs is harmless", profile: "frozen", changes: []change{{"strays.go", "n.Report.Mysqld != MysqldHung && ", ""}}},
-	{name: "let in while an order to acknowledge is under way", profile: "late", changes: []change{{"strays.go", " && !d.mayBeTold(n)\n", "\n"}}},
-	{name: "rebuilt though it may acknowledge", profile: "return", changes: []change{{"follow.go", "	case !d.harmless(m.ID): // nobody", "	case false: // nobody"}}},
-	{name: "let in while a copy may be put in place", profile: "copies", changes: []change{{"acks.go", "	if r.Rebuild.underWay() {", "	if false {"}}},
+	{name: "a server that hangs is harmless", profile: "frozen", changes: []change{{"ackset_strays.go", "n.Report.Mysqld != MysqldHung && ", ""}}},
+	{name: "let in while an order to acknowledge is under way", profile: "late", changes: []change{{"ackset_strays.go", " && !d.ackOrderPending(n)\n", "\n"}}},
+	{name: "rebuilt though it may acknowledge", profile: "return", changes: []change{{"rebuild_auto.go", "	case !d.cannotAcknowledge(m.ID): // a server that is being replaced must not acknowledge\n		d.explainFor(m.ID, \"%s and", "	case false:\n		d.explainFor(m.ID, \"%s and"}}},
+	{name: "enters the ack set while a copy may be swapped in", profile: "copies", changes: []change{{"ackset.go", "	if r.Rebuild.inProgress() {", "	if false {"}}},
 	{name: "old data removed with the swap", agents: "old-data-removed", profile: "relay"},
-	{name: "forgotten though it may acknowledge", profile: "members", changes: []change{{"settled.go", "if m.HoldsLog() && !d.harmless(m.ID) {", "if false {"}}},
+	{name: "forgotten though it may acknowledge", profile: "members", changes: []change{{"membership.go", "if m.HoldsLog() && !d.cannotAcknowledge(m.ID) {", "if false {"}}},
 	{name: "acker added after it acknowledges", changes: []change{
-		{"promote.go", "d.give(Order{To: m.ID, Op: OpFollow, Source: d.source(m), Discard: !d.s.Floor.Contains(n.Report.Received)})",
-			"d.give(Order{To: m.ID, Op: OpFollow, Source: d.source(m), Ack: true, Discard: !d.s.Floor.Contains(n.Report.Received)})"}}},
-	{name: "k lowered before it is recorded", profile: "members", changes: []change{ // done, then committed
-		{"promote.go", "	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: have,", "	if carriedOut(d.give(Order{To: d.s.Primary, Op: OpSetAcks, K: have})) == nil {\n		return true\n	}\n	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: have,"}}},
+		{"replication.go", "d.send(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)})",
+			"d.send(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Ack: true, Discard: !d.s.Floor.Contains(n.Report.Received)})"}}},
+	{name: "k lowered before it is recorded", profile: "members", changes: []change{ // carried out first, committed afterwards
+		{"ackset_waitcount.go", "	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: have,", "	if okAnswer(d.send(Order{To: d.s.Primary, Op: OpSetAcks, K: have})) == nil {\n		return true\n	}\n	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: have,"}}},
 
 	// R7, tokens.
 	{name: "answers of an earlier epoch count", changes: []change{
-		{"decide.go", "last.Order.Token.Epoch != d.s.Epoch || last.Order.Token.Index < since || !sameOrder(last.Order, o)", "since == 0 || !sameOrder(last.Order, o)"}}},
+		{"planner.go", "last.Order.Token.Epoch != d.s.Epoch || last.Order.Token.Index < since || !sameOrder(last.Order, o)", "since == 0 || !sameOrder(last.Order, o)"}}},
 	{name: "epoch-only token", agents: "epoch-only-token", profile: "late"},
 	{name: "abandoned statements go on", agents: "abandoned-sql"},
 
@@ -116,31 +116,31 @@ var mutants = []mutant{
 	{name: "a switchover's target opens before it has the last rows", agents: "opens-early"},
 	{name: "lease counted from the grant's receipt", agents: "lease-from-receipt", profile: "agents"},
 
-	// R9, the cut.
-	{name: "cut without a new server_uuid", agents: "cut-without-new-uuid", profile: "return"},
-	{name: "cut before the next reign", agents: "cut-early", profile: "return", changes: []change{
-		{"revoke.go", "	f, waitFor, declined := d.sealAll()\n", "	f, waitFor, declined := d.sealAll()\n	if p := d.v.Node(d.s.Primary).Report; p != nil && p.Mysqld == MysqldDown {\n		for _, x := range f {\n			if x.m.ID != d.s.Primary {\n				d.give(Order{To: d.s.Primary, Op: OpStart, Truncate: true, Keep: x.a.Position()})\n				break\n			}\n		}\n	}\n"}}},
-	{name: "cut after a lossy or async reign", profile: "loss", changes: []change{
-		{"follow.go", "	return reigned && !lossy &&", "	_ = lossy\n	return reigned &&"}}},
-	{name: "cut with a tail that is not transactional", agents: "cut-lasting", profile: "return"},
-	{name: "rebuilt after a lossy reign", agents: "old-data-removed", profile: "loss", changes: []change{{"rebuild.go", "	_, lossy := d.lossySince(uuid)\n	return lossy\n", "	return false\n"}}},
-	{name: "a loss takes no rows of earlier reigns", profile: "astray", changes: []change{{"follow.go", "		lossy = lossy || r.Lossy\n", "		lossy = r.Lossy\n"}}},
+	// R9, truncation.
+	{name: "truncated without a new server_uuid", agents: "cut-without-new-uuid", profile: "return"},
+	{name: "truncated before the next epoch", agents: "cut-early", profile: "return", changes: []change{
+		{"failover.go", "	f, waitFor, declined := d.sealAll()\n", "	f, waitFor, declined := d.sealAll()\n	if p := d.v.Node(d.s.Primary).Report; p != nil && p.Mysqld == MysqldDown {\n		for _, x := range f {\n			if x.m.ID != d.s.Primary {\n				d.send(Order{To: d.s.Primary, Op: OpStart, Truncate: true, Keep: x.a.Position()})\n				break\n			}\n		}\n	}\n"}}},
+	{name: "truncated after a lossy or async epoch", profile: "loss", changes: []change{
+		{"replication.go", "	return wasPrimary && !lossy &&", "	_ = lossy\n	return wasPrimary &&"}}},
+	{name: "truncated with a tail that is not transactional", agents: "cut-lasting", profile: "return"},
+	{name: "rebuilt after a lossy epoch", agents: "old-data-removed", profile: "loss", changes: []change{{"fitness_loss.go", "	_, lossy := d.lossySince(uuid)\n	return lossy\n", "	return false\n"}}},
+	{name: "a loss is assumed to spare rows of earlier epochs", profile: "astray", changes: []change{{"fitness_loss.go", "		lossy = lossy || r.Lossy\n", "		lossy = r.Lossy\n"}}},
 	{name: "received rows thrown away after a loss", profile: "relay", changes: []change{
-		{"follow.go", "	case d.lossyEnd(surplus): // once", "	case false: // once"},
-		{"promote.go", "		case d.lossyEnd(n.Report.Received.Minus(d.s.Floor)): // not", "		case false: // not"}}},
+		{"replication.go", "	case d.mayBeAcknowledged(surplus): // once", "	case false: // once"},
+		{"replication.go", "		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not", "		case false: // do not"}}},
 
 	// A witness that keeps the log.
 	{name: "the witness acknowledges before its sync", agents: "acks-before-the-sync", profile: "log"},
 	{name: "the witness serves the end of a log whose middle is missing", agents: "serves-a-gap", profile: "log", changes: []change{
-		{"witness.go", "!x.a.Position().Contains(r.Purged) || ", ""}}},
-	{name: "the witness serves what it has put aside", agents: "serves-what-was-put-aside", profile: "log"},
-	{name: "the witness puts aside what a late order of an earlier reign does not know", agents: "puts-aside-unasked", profile: "log"},
+		{"failover_catchup.go", "!x.a.Position().Contains(r.Purged) || ", ""}}},
+	{name: "the witness serves quarantined transactions", agents: "serves-what-was-put-aside", profile: "log"},
+	{name: "the witness quarantines transactions for a late order of an earlier epoch", agents: "puts-aside-unasked", profile: "log"},
 	{name: "the witness purges what a host lacks", agents: "purges-what-a-host-lacks", profile: "log"},
-	{name: "an empty member replays the log of the witness", profile: "log", changes: []change{{"witness.go", "	if !d.hasData(x, n.Report) {", "	if false {"}}},
-	{name: "the witness's word does not count", profile: "log", changes: []change{
-		{"revoke.go", "		if _, acker := d.s.Acker(x.m.ID); acker {\n			byAckers", "		if _, acker := d.s.Acker(x.m.ID); acker && !x.m.Witness {\n			byAckers"}}},
+	{name: "an empty member replays the log of the witness", profile: "log", changes: []change{{"failover_catchup.go", "	if !d.hasData(x, n.Report) {", "	if false {"}}},
+	{name: "the witness's position does not count", profile: "log", changes: []change{
+		{"failover_catchup.go", "		if _, acker := d.s.Acker(x.m.ID); acker {\n			byAckers", "		if _, acker := d.s.Acker(x.m.ID); acker && !x.m.Witness {\n			byAckers"}}},
 
-	// An agent that acknowledges beside its mysqld.
+	// An agent that acknowledges instead of its mysqld.
 	{name: "the agent acknowledges before its sync", agents: "agent-acks-before-the-sync", profile: "acks"},
 	{name: "nothing is received from the agent after a loss of power", agents: "relay-logs-are-all", profile: "acks"},
 	{name: "the agent's receiver outlives its mysqld", agents: "receiver-outlives-mysqld", profile: "acks"},
@@ -150,57 +150,57 @@ var mutants = []mutant{
 	{name: "the witness acknowledges while its log stalls", agents: "stalled-log-acknowledges", profile: "log"},
 	{name: "mysqld takes over from its agent without syncing its relay logs", agents: "hands-back-without-a-sync", profile: "acks"},
 	{name: "a candidate opens without what a log server does not serve", agents: "unserved-log-is-skipped", profile: "log", changes: []change{
-		{"revoke.go", "	case a != nil && required.metBy(a.Executed) && a.ServerUUID", "	case a != nil && a.ServerUUID"}}},
+		{"failover_catchup.go", "	case a != nil && required.metBy(a.Executed) && a.ServerUUID", "	case a != nil && a.ServerUUID"}}},
 	{name: "a hand-over goes on after a seal or an exclusion", agents: "hand-over-ignores-orders", profile: "acks"},
 	{name: "a hand-over does not wait for the backlog", agents: "old-acker-stops-first", profile: "steady"},
-	{name: "an acker that throttles is taken for stalled", profile: "steady", changes: []change{
-		{"stalled.go", "return waits >= d.s.Policy.AckStalled", "return waits >= d.s.Policy.AcksShort/2"}}},
+	{name: "an acker that throttles is mistaken for stalled", profile: "steady", changes: []change{
+		{"ackset_waitcount.go", "return waits >= d.s.Policy.AckStalled", "return waits >= d.s.Policy.AcksShort/2"}}},
 
 	// Imports and resets of GTIDs.
 	{name: "a member from before a break is promoted", profile: "breaks", changes: []change{
-		{"choice.go", "case !first && d.grade(x.m.ID, UsePromote) == unfit:", "case false:"}}},
+		{"failover_candidates.go", "case !first && d.grade(x.m.ID, UsePromote) == unfit:", "case false:"}}},
 	{name: "a member from before a break donates", profile: "breaks", changes: []change{
 		{"fitness_data.go", "grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit,", "grades{UseAck: unfit, UsePromote: unfit, UseCutover: unfit,"}}},
 	{name: "a member from before a break acknowledges", profile: "breaks", changes: []change{{"fitness_data.go", "grades{UseAck: unfit, ", "grades{"}}},
-	{name: "a copy from before a break counts", profile: "breaks", changes: []change{{"breaks.go", " || r.Index < s.Break.Index || ", " || "}}},
+	{name: "a copy from before a break counts", profile: "breaks", changes: []change{{"fitness_breaks.go", " || r.Index < s.Break.Index || ", " || "}}},
 	{name: "a copy is made while the load behind a break goes on", profile: "breaks", changes: []change{
-		{"breaks.go", "func (d *decider) loading() string {\n", "func (d *decider) loading() string {\n	if true {\n		return \"\"\n	}\n"}}},
-	{name: "a break is taken for a purge", profile: "breaks", changes: []change{{"follow.go", " || d.purgedUnexplained(p) {", " {"}}},
-	{name: "a switchover does not look afresh for a break", profile: "breaks", changes: []change{{"request.go", "!= nil && d.checkedFor(r)", "!= nil"}}},
+		{"fitness_breaks.go", "func (d *judge) loading() string {\n", "func (d *judge) loading() string {\n	if true {\n		return \"\"\n	}\n"}}},
+	{name: "a break is mistaken for a purge", profile: "breaks", changes: []change{{"replication.go", " || d.purgedUnexplained(p) {", " {"}}},
+	{name: "a switchover does not check again for a break", profile: "breaks", changes: []change{{"switchover.go", "!= nil && d.checkedFor(r)", "!= nil"}}},
 	{name: "data of a break that was given up are removed", agents: "old-data-removed", profile: "breaks", changes: []change{
 		{"fitness.go", "case d.s.Outdated(m.ID) && d.s.Break.Lost:", "case false:"}}},
 
 	// Kills.
 	{name: "a replica that no failover needs is killed", profile: "kills", changes: []change{
-		{"revoke.go", "Op: OpSeal, Former: !acker}", "Op: OpSeal, Former: !acker && m.ID == d.s.Primary}"}}},
+		{"failover.go", "Op: OpSeal, Former: !acker}", "Op: OpSeal, Former: !acker && m.ID == d.s.Primary}"}}},
 	{name: "a primary that is not fenced is not killed", agents: "unfenced-lives", profile: "kills"},
 
 	// Raft's own rules.
-	{name: "a voter without its memory votes", agents: "vote-without-memory", profile: memoryProfile},
+	{name: "a voter with a wiped store votes", agents: "vote-without-memory", profile: memoryProfile},
 	{name: "a voter with an old copy of its store votes", agents: "old-store-votes", profile: memoryProfile},
 
-	// Facts of MySQL.
-	{name: "a shutdown that lets commits go is kept quiet", agents: "stopped-in-silence", profile: "stopped"},
+	// Behavior of MySQL.
+	{name: "a shutdown that completes unacknowledged commits is not reported", agents: "stopped-in-silence", profile: "stopped"},
 	{name: "both threads stopped for CHANGE", agents: "both-threads-stopped"},
 }
 
-// bareProof: whoever has answered says what a candidate has to hold.
-var bareProof = change{"revoke.go", "	if d.s.Primary != \"\" && sealedAckers(d.s, ids(f)) >= Need(d.s.Ackers, d.s.K) {", "	if d.s.Primary != \"\" {"}
+// bareProof lets any member that has answered define what a candidate must hold.
+var bareProof = change{"failover_catchup.go", "	if d.s.Primary != \"\" && sealedAckers(d.s, ids(f)) >= Need(d.s.Ackers, d.s.K) {", "	if d.s.Primary != \"\" {"}
 
 var (
 	seedLine = regexp.MustCompile(`: seed (\d+) \((\w+)\), .*?: (.*)`)
 	violated = regexp.MustCompile(`: unsafe at \d+ ms: (.*)`)
 )
 
-// A mutant that does not fit the source any more would be found with the next long run only.
+// Without this test, a patch that no longer matches the source would be noticed only in the next long run.
 func TestMutantsFit(t *testing.T) {
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) { patched(t, m) })
 	}
 }
 
-// TestMutants switches each rule off in turn: the simulator must see it. The files
-// themselves stay as they are; the compiler is given others.
+// TestMutants disables each rule in turn and checks that the simulator notices. The source files stay
+// unchanged: the compiler gets patched copies.
 func TestMutants(t *testing.T) {
 	if *runMutants == 0 {
 		t.Skip("-mutants=SEEDS runs it")
@@ -221,7 +221,7 @@ func TestMutants(t *testing.T) {
 			case err == nil && len(schedules) == 0:
 				t.Fatalf("not caught within %d seeds", *runMutants)
 			case err == nil:
-				t.Logf("%d seeds of %s do not catch it: its schedule has to", *runMutants, cmp.Or(m.profile, "all"))
+				t.Logf("%d seeds of %s do not catch it: its saved schedule must", *runMutants, cmp.Or(m.profile, "all"))
 			case hit == nil || !strings.Contains(hit[0], "unsafe"):
 				t.Fatalf("it failed in another way:\n%s", out)
 			default:
@@ -232,17 +232,17 @@ func TestMutants(t *testing.T) {
 				t.Logf("%5s seeds of %-8s %4.0f s  %s", hit[1], cmp.Or(m.profile, "all"), time.Since(began).Seconds(), what)
 			}
 			for _, file := range schedules {
-				// Which seed meets the moment depends on all timing.
+				// Which seed hits the critical moment depends on all timing.
 				args := []string{"-test.run", "TestSchedules/^" + file + "$", "-sim.safety", "-sim.reseed=1000"}
 				if out, err := exec.Command(binary, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "unsafe") {
-					t.Errorf("its schedule %s does no harm any more: write another\n%s", file, out)
+					t.Errorf("its schedule %s no longer catches it: write a new one\n%s", file, out)
 				}
 			}
 		})
 	}
 }
 
-// schedulesOf are those in testdata/sim that say that they were made for this mutant.
+// schedulesOf returns the schedules in testdata/sim that name this mutant.
 func schedulesOf(t *testing.T, m mutant) []string {
 	t.Helper()
 	var out []string
@@ -262,7 +262,7 @@ func schedulesOf(t *testing.T, m mutant) []string {
 	return out
 }
 
-// patched gives the files of raftfsm as a mutant has them.
+// patched returns the files of raftfsm with a mutant's patches applied.
 func patched(t *testing.T, m mutant) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -276,7 +276,7 @@ func patched(t *testing.T, m mutant) map[string]string {
 			src = string(b)
 		}
 		if strings.Count(src, c.old) != 1 {
-			t.Fatalf("%s does not have the text once:\n%s", c.file, c.old)
+			t.Fatalf("%s does not contain this text exactly once:\n%s", c.file, c.old)
 		}
 		files[c.file] = strings.Replace(src, c.old, c.new, 1)
 	}

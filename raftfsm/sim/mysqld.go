@@ -11,27 +11,26 @@ import (
 	"ha/raftfsm"
 )
 
-// Txn is a transaction with its content. Two with the same GTID and different
-// bodies are what no GTID comparison can see.
+// Txn is a transaction with its content. Two with the same GTID and different bodies are a divergence that no
+// GTID comparison can detect.
 type Txn struct {
 	key  string // GTID
 	set  gtid.Set
 	Body string
-	// lasting: its effect is not rolled back when its record is cut off.
-	lasting bool
-	// numbering is that of the server that wrote it.
+	// nonTransactional means that its effect is not rolled back when it is truncated from the log.
+	nonTransactional bool
+	// numbering is the GTID numbering of the server that wrote it.
 	numbering int
 }
 
-// waiter is a commit that is in the binlog and visible to every replica, and not
-// yet in executed: it waits for its acknowledgements or, where it came to the
-// binlog with semi-sync off, only for its turn.
+// waiter is a commit that is in the binlog and visible to every replica, but not yet in gtid_executed. It
+// waits for its acknowledgements or, if it was logged with semi-sync off, only for earlier commits.
 type waiter struct {
-	at    int // place in the binlog
+	at    int // position in the binlog
 	t     *Txn
 	async bool
-	until int64         // its turn
-	done  func(ok bool) // nil: its client is gone
+	until int64         // when an async commit may complete
+	done  func(ok bool) // nil if its client is gone
 }
 
 // dump is a replica's connection as its source sees it.
@@ -41,17 +40,17 @@ type dump struct {
 	replica *Mysqld
 	uuid    string
 	ack     bool
-	next    int // place in the binlog
-	told    int // up to which the replica's agent has acknowledged, where that does
+	next    int // position in the binlog
+	told    int // the position up to which the replica's agent has acknowledged, if the agent acknowledges
 }
 
 // Mysqld is a model of one server with its data directory.
 type Mysqld struct {
-	w      *World
-	node   raftfsm.NodeID
-	own    *owner
-	keeps  *logOnly // nil: it is a server
-	ownLog *ownLog  // nil: it acknowledges by itself
+	w        *World
+	node     raftfsm.NodeID
+	proc     *process
+	witness  *witnessLog // nil unless this is a witness's log
+	agentLog *agentLog   // nil if mysqld itself acknowledges
 
 	// On disk.
 	uuid       string
@@ -63,23 +62,23 @@ type Mysqld struct {
 	purged     gtid.Set // executed and not in the binlog
 	relay      []*Txn   // received and not yet applied
 	received   gtid.Set
-	channel    raftfsm.NodeID          // source; empty: no channel
-	source     string                  // its uuid, as seen at the last connection
-	accounts   map[raftfsm.NodeID]bool // true: unlocked
+	channel    raftfsm.NodeID          // the source; empty if there is no channel
+	source     string                  // the source's server_uuid at the last connection
+	accounts   map[raftfsm.NodeID]bool // true means unlocked
 	cluster    bool
-	read       gtid.Set        // of what it wrote itself its agent knows what it is
-	void       gtid.Set        // that changes no row
-	free       uint64          // below it no number of uuid is free
+	examined   gtid.Set        // own transactions that the agent has examined
+	noOps      gtid.Set        // the no-ops among them
+	free       uint64          // all lower GTID numbers of uuid are in use
 	lastFile   int             // where the last binlog file begins
 	inUse      bool            // that file was not closed
-	effects    map[string]*Txn // what no rollback undoes, by GTID
-	noCopy     string          // the code with which copies of it fail
-	unlogged   bool            // barriers get their OK, and are in no binary log
-	older      bool            // it has the rows that are in no GTID and in no log
-	bare       map[*Txn]bool   // rows under no GTID: imported, or from before a reset
-	numbering  int             // the last reset of GTIDs that these data have seen; 0: none
+	effects    map[string]*Txn // non-transactional changes, by GTID
+	noCopy     string          // the error code with which copies from this server fail
+	unlogged   bool            // barriers succeed without being written to the binary log
+	older      bool            // it has the rows that predate the binary log and have no GTID
+	bare       map[*Txn]bool   // rows without a GTID: imported, or from before a reset
+	numbering  int             // the last GTID reset in these data, or 0
 	atStart    gtid.Set        // executed at the last start
-	misfiled   bool            // an import or a reset since then
+	misfiled   bool            // there was an import or a reset since the last start
 	unverified bool
 
 	// In memory.
@@ -92,22 +91,22 @@ type Mysqld struct {
 	sourceOn     bool
 	k            int
 	waiters      []waiter
-	acked        map[string]int // by replica uuid: all before this place; kept after disconnect
+	acked        map[string]int // by replica uuid, the acknowledged position; kept after a disconnect
 	dumps        []*dump
 	flag         bool // rpl_semi_sync_replica_enabled
-	flagAtStart  bool // as it was when the receiver was started
+	flagAtStart  bool // the flag's value when the receiver was started
 	io           bool // the receiver is on
 	ioErr        string
 	ioErrno      int
 	link         *dump
 	linkTo       *Mysqld
 	retryAt      int64
-	heard        int64
+	lastReceived int64
 	sql          bool
-	broken       bool  // the applier stands on an error
+	broken       bool  // the applier has stopped with an error
 	lagging      bool  // receives nothing
 	unmounted    bool  // it cannot be started
-	stalledAt    int64 // since when the disk of its agent's log hangs; 0: it does not
+	stalledAt    int64 // when the disk of its agent's log began to hang, or 0
 	blockedUntil int64
 	unserved     bool // replicas cannot read from its log server
 	applyTime    int64
@@ -118,7 +117,7 @@ type Mysqld struct {
 }
 
 func newMysqld(w *World, node raftfsm.NodeID) *Mysqld {
-	m := &Mysqld{w: w, node: node, own: w.owner("mysqld " + string(node)), accounts: map[raftfsm.NodeID]bool{}}
+	m := &Mysqld{w: w, node: node, proc: w.process("mysqld " + string(node)), accounts: map[raftfsm.NodeID]bool{}}
 	m.wipe()
 	return m
 }
@@ -131,7 +130,7 @@ func (m *Mysqld) wipe() {
 	m.relay, m.received, m.channel, m.source = nil, gtid.Set{}, "", ""
 	m.accounts, m.cluster, m.free = map[raftfsm.NodeID]bool{}, false, 1
 	m.effects = map[string]*Txn{}
-	m.read, m.void = gtid.Set{}, gtid.Set{}
+	m.examined, m.noOps = gtid.Set{}, gtid.Set{}
 	m.lastFile, m.inUse, m.broken, m.older = 0, false, false, false
 	m.bare, m.numbering, m.misfiled, m.unverified = map[*Txn]bool{}, 0, false, false
 	if x := m.w.agents[m.node].watcher; x != nil {
@@ -146,7 +145,7 @@ func (m *Mysqld) copyOf(d *Mysqld) {
 		m.rows[k] = t
 	}
 	for k, t := range d.effects {
-		if d.rows[k] != nil { // what is not transactional is outside of all promises
+		if d.rows[k] != nil { // non-transactional changes are not covered by any guarantee
 			m.effects[k] = t
 		}
 	}
@@ -159,39 +158,39 @@ func (m *Mysqld) copyOf(d *Mysqld) {
 
 // --- process.
 
-// start begins recovery: it commits what waits in the binlog.
+// start starts the server. Crash recovery commits the transactions that wait in the binlog.
 func (m *Mysqld) start() {
 	m.up, m.starting, m.hung = true, false, false
 	m.run++
 	m.sro, m.setting, m.sourceOn, m.k = true, nil, false, 1
-	m.read, m.void = gtid.Set{}, gtid.Set{}
+	m.examined, m.noOps = gtid.Set{}, gtid.Set{}
 	m.waiters, m.acked, m.dumps = nil, map[string]int{}, nil
 	m.flag, m.io, m.ioErr, m.ioErrno, m.sql = false, false, "", 0, false
-	if m.keeps == nil {
+	if m.witness == nil {
 		m.recover()
 	}
 }
 
-// recover commits what is in the binlog and opens a new file of it.
+// recover commits what is in the binlog, and rotates it.
 func (m *Mysqld) recover() {
 	for _, t := range m.binlog[m.lastFile:] {
-		m.engine(t)
+		m.commitInEngine(t)
 	}
 	m.lastFile, m.inUse = len(m.binlog), true
 	m.atStart, m.misfiled = m.executed, false
 }
 
 // kill is SIGKILL.
-func (m *Mysqld) kill() { m.end(false) }
+func (m *Mysqld) kill() { m.terminateProcess(false) }
 
-// end: those connected see a process that dies at once, and one whose host dies
-// only by its silence.
-func (m *Mysqld) end(host bool) {
+// terminateProcess ends the server. Its peers notice a dead process immediately, but a dead host only by its
+// silence.
+func (m *Mysqld) terminateProcess(host bool) {
 	if !m.up && !m.starting {
 		return
 	}
 	if m.starting && !m.up && m.w.chance(50) {
-		m.recover() // a start that fails may have come that far
+		m.recover() // a failed start may have got that far
 	}
 	if a := m.w.agents[m.node]; a.watcher != nil && m.up {
 		a.noticeBreaks()
@@ -199,12 +198,12 @@ func (m *Mysqld) end(host bool) {
 	m.blockedUntil = 0
 	m.thaw()
 	switch {
-	case m.keeps != nil:
+	case m.witness != nil:
 		m.loseUnsynced(host)
-	case host && m.ownLog != nil:
+	case host && m.agentLog != nil:
 		m.loseRelay()
 	case m.up && m.w.rng != nil:
-		m.unflushed(m.w.rng.IntN(4))
+		m.loseUnflushed(m.w.rng.IntN(4))
 	}
 	m.up, m.starting, m.hung = false, false, false
 	m.run++
@@ -225,9 +224,9 @@ func (m *Mysqld) end(host bool) {
 	}
 }
 
-// unflushed: the engine has not synced its last commits; only their place in the
-// binlog makes a recovery commit them.
-func (m *Mysqld) unflushed(n int) {
+// loseUnflushed drops the last n commits from the engine, which had not synced them. Crash recovery commits
+// them again from the binlog.
+func (m *Mysqld) loseUnflushed(n int) {
 	for at := len(m.binlog) - 1 - len(m.waiters); n > 0 && at >= m.lastFile; at, n = at-1, n-1 {
 		t := m.binlog[at]
 		delete(m.rows, t.key)
@@ -235,7 +234,7 @@ func (m *Mysqld) unflushed(n int) {
 	}
 }
 
-// reinit: somebody puts an empty data directory in place.
+// reinit replaces the datadir with an empty one.
 func (m *Mysqld) reinit() {
 	m.kill()
 	m.wipe()
@@ -250,18 +249,18 @@ func (m *Mysqld) reinit() {
 			}
 		}
 		if copies == 0 {
-			r.OK, r.Gone = false, true // it was async, or more than one host was lost
+			r.OK, r.Gone = false, true // the row was async, or more than one host was lost
 		}
 	}
 }
 
-// terminate is SIGTERM: it ends with an OK for every commit that waits.
+// terminate is SIGTERM: the server returns OK for every waiting commit, and exits.
 func (m *Mysqld) terminate() {
 	if m.up && !m.hung {
 		ws := m.waiters
 		m.waiters = nil
 		for _, x := range ws {
-			m.engine(x.t)
+			m.commitInEngine(x.t)
 			x.answer(true)
 		}
 		m.lastFile, m.inUse = len(m.binlog), false
@@ -285,10 +284,10 @@ func (m *Mysqld) usable() bool { return m.up && !m.hung }
 
 // --- source side.
 
-// commit is a client's or the agent's transaction.
+// commit commits a transaction of a client or of the agent.
 func (m *Mysqld) commit(body string, done func(ok bool)) *Txn {
 	if m.setting != nil || m.sro || !m.usable() {
-		panic("commit on a server that does not take writes")
+		panic("commit on a server that does not accept writes")
 	}
 	for m.logged[m.key(m.free)] != nil || m.rows[m.key(m.free)] != nil {
 		m.free++
@@ -296,49 +295,49 @@ func (m *Mysqld) commit(body string, done func(ok bool)) *Txn {
 	return m.commitAs(m.key(m.free), body, done)
 }
 
-// commitAs is commit under a GTID that was chosen.
+// commitAs is commit with a given GTID.
 func (m *Mysqld) commitAs(key, body string, done func(ok bool)) *Txn {
-	t := &Txn{key: key, Body: body, lasting: m.w.writing, numbering: m.numbering}
+	t := &Txn{key: key, Body: body, nonTransactional: m.w.writing, numbering: m.numbering}
 	t.set = gtid.MustParse(t.key)
 	m.log(t)
 	x := waiter{at: len(m.binlog), t: t, async: !m.sourceOn || m.k == 0, done: done}
 	if x.async && m.w.rng == nil && len(m.waiters) == 0 {
-		m.engine(t)
+		m.commitInEngine(t)
 		x.answer(true)
 		return t
 	}
 	if len(m.waiters) == 0 {
 		m.wasWaiting = m.w.now
 	}
-	if x.async { // whether it waits is settled when it is flushed; its OK comes a little later
+	if x.async { // whether a commit waits is decided at the flush; its OK comes slightly later
 		d := m.w.jitter(0, 3)
 		x.until = m.w.now + d
-		m.w.tell(m.w.mysqldOf(m.node), d, m.release)
+		m.w.schedule(m.w.mysqldOf(m.node), d, m.release)
 	}
 	m.waiters = append(m.waiters, x)
 	return t
 }
 
-// voidBody is that of a transaction that changes no row: all of them are the same.
-const voidBody = "flush"
+// noOpBody is the body of every transaction that changes no row.
+const noOpBody = "flush"
 
-// flush is FLUSH TABLES by somebody: a transaction also where super_read_only is on.
-func (m *Mysqld) flush() { m.stray(voidBody) }
+// flush is FLUSH TABLES, which is logged as a transaction even with super_read_only.
+func (m *Mysqld) flush() { m.writeErrant(noOpBody) }
 
-// examine looks what transactions are that the server made itself.
-func (m *Mysqld) examine(set gtid.Set) (void gtid.Set) {
+// examine returns the no-ops among the transactions in set that the server wrote itself.
+func (m *Mysqld) examine(set gtid.Set) (noOps gtid.Set) {
 	own := set.Only(m.uuid)
 	for _, t := range m.binlog {
-		if own.Contains(t.set) && (t.Body == voidBody || m.w.Mutant("difference-is-void")) {
-			void = void.Union(t.set)
+		if own.Contains(t.set) && (t.Body == noOpBody || m.w.Mutant("difference-is-void")) {
+			noOps = noOps.Union(t.set)
 		}
 	}
-	m.read, m.void = m.read.Union(set), m.void.Union(void)
-	return void
+	m.examined, m.noOps = m.examined.Union(set), m.noOps.Union(noOps)
+	return noOps
 }
 
-// stray is a transaction by somebody who may write to a server that is read-only.
-func (m *Mysqld) stray(body string) {
+// writeErrant commits a transaction even if the server is read-only.
+func (m *Mysqld) writeErrant(body string) {
 	if !m.usable() || m.setting != nil {
 		return
 	}
@@ -354,7 +353,7 @@ func (m *Mysqld) log(t *Txn) {
 	m.binlog = append(m.binlog, t)
 	m.logged[t.key] = t
 	m.loggedS = m.loggedS.Union(t.set)
-	if t.lasting {
+	if t.nonTransactional {
 		m.effects[t.key] = t
 	}
 	for _, d := range m.dumps {
@@ -362,8 +361,8 @@ func (m *Mysqld) log(t *Txn) {
 	}
 }
 
-// engine commits; some bodies mean something.
-func (m *Mysqld) engine(t *Txn) {
+// commitInEngine commits a transaction in the storage engine. Some bodies create accounts or the schema.
+func (m *Mysqld) commitInEngine(t *Txn) {
 	if m.rows[t.key] != nil {
 		return
 	}
@@ -382,7 +381,7 @@ func (m *Mysqld) engine(t *Txn) {
 	}
 }
 
-// release answers the waiters that have their acknowledgements, in order.
+// release completes, in order, the waiting commits that have their acknowledgements.
 func (m *Mysqld) release() {
 	for len(m.waiters) > 0 && !m.hung {
 		x := m.waiters[0]
@@ -397,7 +396,7 @@ func (m *Mysqld) release() {
 		}
 		m.waiters = m.waiters[1:]
 		m.wasWaiting = m.w.now
-		m.engine(x.t)
+		m.commitInEngine(x.t)
 		x.answer(true)
 	}
 	if set := m.setting; len(m.waiters) == 0 && set != nil && !m.blocked() {
@@ -406,7 +405,7 @@ func (m *Mysqld) release() {
 	}
 }
 
-// setReadOnly calls done when the SET has returned; the variable reads 1 at once.
+// setReadOnly calls done when the SET has returned. The variable reads 1 immediately.
 func (m *Mysqld) setReadOnly(done func(ok bool)) {
 	if m.setting != nil {
 		m.setting(false)
@@ -416,7 +415,7 @@ func (m *Mysqld) setReadOnly(done func(ok bool)) {
 	m.release()
 }
 
-// killSet ends the session of a SET that still waits.
+// killSet kills the session of a pending SET.
 func (m *Mysqld) killSet() {
 	if set := m.setting; set != nil {
 		m.sro, m.setting = false, nil
@@ -442,7 +441,7 @@ func (m *Mysqld) ackedUpTo(uuid string, at int) {
 
 // purgeLogs is FLUSH BINARY LOGS, and PURGE of all but the new one.
 func (m *Mysqld) purgeLogs() {
-	if m.usable() && m.keeps == nil && len(m.waiters) == 0 && len(m.relay) == 0 {
+	if m.usable() && m.witness == nil && len(m.waiters) == 0 && len(m.relay) == 0 {
 		m.lastFile, m.purged = len(m.binlog), m.executed
 	}
 }
@@ -458,7 +457,7 @@ func (m *Mysqld) killDump(uuid string) {
 
 // --- replica side.
 
-// dropped notes that the connection is gone; the receiver tries again.
+// dropped records that the connection is gone. The receiver will reconnect.
 func (m *Mysqld) dropped(d *dump) {
 	if m.link == d {
 		m.link, m.linkTo = nil, nil
@@ -466,8 +465,8 @@ func (m *Mysqld) dropped(d *dump) {
 	}
 }
 
-// disconnect ends the connection. The source lists it for a while longer.
-func (m *Mysqld) disconnect(most int64) {
+// disconnect closes the connection. The source keeps listing it for a while.
+func (m *Mysqld) disconnect(maxDelay int64) {
 	d, src := m.link, m.linkTo
 	if d == nil {
 		return
@@ -477,7 +476,7 @@ func (m *Mysqld) disconnect(most int64) {
 		src.forget(d)
 		return
 	}
-	m.w.tell(m.w.mysqldOf(src.node), m.w.jitter(0, most), func() { src.forget(d) })
+	m.w.schedule(m.w.mysqldOf(src.node), m.w.jitter(0, maxDelay), func() { src.forget(d) })
 }
 
 func (m *Mysqld) forget(d *dump) {
@@ -493,15 +492,14 @@ func (m *Mysqld) startIO() {
 	m.io, m.retryAt, m.flagAtStart = true, m.w.now, m.flag
 }
 
-// wake makes the replica look soon.
+// wake makes the replica poll its source soon.
 func (m *Mysqld) wake() {
 	if m.pumpAt > m.w.now+12 {
 		m.w.as(m.w.mysqldOf(m.node), func() { m.w.pumpIn(m, m.w.jitter(1, 12)) })
 	}
 }
 
-// change is CHANGE REPLICATION SOURCE: with the applier stopped as well it throws
-// away what was received.
+// change is CHANGE REPLICATION SOURCE. If the applier is stopped too, it discards the relay log.
 func (m *Mysqld) change(source raftfsm.NodeID) {
 	if m.io {
 		panic("CHANGE REPLICATION SOURCE with the receiver running")
@@ -531,7 +529,7 @@ func (m *Mysqld) connect() {
 	open, known := false, false
 	if src != nil {
 		open, known = src.accounts[m.node]
-		open, known = open || src.keeps != nil, known || src.keeps != nil
+		open, known = open || src.witness != nil, known || src.witness != nil
 	}
 	switch {
 	case src == nil || !src.usable() || !m.w.linked(m.node, m.channel):
@@ -539,33 +537,33 @@ func (m *Mysqld) connect() {
 	case src.unserved:
 		m.ioErr, m.ioErrno = "it speaks another version of the protocol", 1047
 	case !known:
-		m.ioErr, m.ioErrno = "who are you?", 1045
+		m.ioErr, m.ioErrno = "access denied", 1045
 	case !open:
 		m.ioErr, m.ioErrno = "account locked", 3118
 	case !src.loggedS.Union(src.executed).Contains(m.position().Only(src.uuid)):
-		m.io, m.ioErr, m.ioErrno = false, "you know more than I do", 13114
-	case m.keeps != nil && m.beginsAnew(src):
-		m.ioErr, m.ioErrno = "it begins anew", 0
-	case !m.position().Contains(src.purged) && !(src.keeps != nil && m.w.Mutant("serves-a-gap")):
-		m.io, m.ioErr, m.ioErrno = false, "that was long ago", 13114
+		m.io, m.ioErr, m.ioErrno = false, "replica has more GTIDs than the source", 13114
+	case m.witness != nil && m.restartsLog(src):
+		m.ioErr, m.ioErrno = "starting a new log", 0
+	case !m.position().Contains(src.purged) && !(src.witness != nil && m.w.Mutant("serves-a-gap")):
+		m.io, m.ioErr, m.ioErrno = false, "source has purged required binary logs", 13114
 	default:
 		m.ioErr, m.ioErrno = "", 0
 		m.w.conns++
-		for _, d := range slices.Clone(src.dumps) { // a new one takes the place of the old
+		for _, d := range slices.Clone(src.dumps) { // a new connection replaces the old one
 			if d.uuid == m.uuid {
 				src.forget(d)
 			}
 		}
 		ack := m.flagAtStart
-		if m.ownLog != nil {
+		if m.agentLog != nil {
 			ack = m.flag && m.canAcknowledge()
-		} else if m.flag != ack && m.w.chance(50) { // it may be looked at again
+		} else if m.flag != ack && m.w.chance(50) { // MySQL may read the variable again
 			ack = m.flag
 		}
 		m.link = &dump{conn: m.w.conns, run: src.run, replica: m, uuid: m.uuid, ack: ack}
 		m.linkTo = src
 		m.source = src.uuid
-		m.heard = m.w.now
+		m.lastReceived = m.w.now
 		src.dumps = append(src.dumps, m.link)
 	}
 }
@@ -578,10 +576,10 @@ func (m *Mysqld) pump(n int) (busy bool) {
 	}
 	m.recoverLog()
 	if d := m.link; d != nil && m.linkTo.up && m.linkTo.run != d.run && m.w.linked(m.node, m.linkTo.node) {
-		m.dropped(d) // its source was started anew and knows nothing of it
+		m.dropped(d) // the source has restarted and does not know the connection
 	}
 	if m.io && m.link != nil && (!m.w.linked(m.node, m.linkTo.node) || !m.linkTo.usable()) {
-		if m.w.now-m.heard > 2000 { // replica_net_timeout
+		if m.w.now-m.lastReceived > 2000 { // replica_net_timeout
 			m.disconnect(6000)
 			m.retryAt = m.w.now + 1000
 		}
@@ -589,7 +587,7 @@ func (m *Mysqld) pump(n int) (busy bool) {
 		m.connect()
 	}
 	if d := m.link; d != nil && m.io && m.linkTo.usable() && m.w.linked(m.node, m.linkTo.node) && !m.lagging && !m.witnessStalls() {
-		m.heard = m.w.now
+		m.lastReceived = m.w.now
 		for i := 0; i < n && m.link == d && d.next < len(m.linkTo.binlog); {
 			t := m.linkTo.binlog[d.next]
 			d.next++
@@ -598,21 +596,21 @@ func (m *Mysqld) pump(n int) (busy bool) {
 			}
 			i++
 			busy = true
-			if m.linkTo.keeps != nil {
+			if m.linkTo.witness != nil {
 				m.checkServed(m.linkTo, t)
 			}
-			if m.keeps != nil {
-				m.take(t)
+			if m.witness != nil {
+				m.store(t)
 			} else {
 				m.relay = append(m.relay, t)
 				m.received = m.received.Union(t.set)
 			}
-			if d.ack && m.ownLog == nil {
+			if d.ack && m.agentLog == nil {
 				m.acknowledge(d, m.linkTo, d.next, 0)
 			}
 		}
 		if m.link == d {
-			m.syncOwn(d)
+			m.syncAgentLog(d)
 		}
 	}
 	if m.sql && !m.broken && !(m.sourceOn && m.k > 0) {
@@ -623,30 +621,30 @@ func (m *Mysqld) pump(n int) (busy bool) {
 			m.relay = m.relay[1:]
 			if m.rows[t.key] == nil {
 				m.log(t)
-				m.engine(t)
+				m.commitInEngine(t)
 			}
 		}
 	}
 	return busy
 }
 
-// acknowledge sends an ack. It is lost if the source has died by then; an ack
-// that is in the socket when the receiver stops may still count.
+// acknowledge sends an acknowledgement. It is lost if the source has died by then. One that is in the socket
+// when the receiver stops may still count.
 func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int, held int64) {
 	if m.w.loseAcks {
 		return
 	}
 	f := m.w.fate("ack", "any", m.node)
-	if f.lost { // with its connection
+	if f.lost { // along with its connection
 		src.killDump(d.uuid)
 		return
 	}
 	m.w.happened("ack", "", m.node)
-	if m.keeps == nil {
+	if m.witness == nil {
 		m.w.checkOlder(m, "acknowledges")
 	}
 	run, numbering := src.run, src.numbering
-	m.w.tell(m.w.mysqldOf(src.node), m.w.ackDelay()+f.late+held, func() {
+	m.w.schedule(m.w.mysqldOf(src.node), m.w.ackDelay()+f.late+held, func() {
 		if held > 0 && m.link != d {
 			return // it was never sent
 		}
@@ -663,9 +661,9 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	r.Version, r.ServerUUID = "9.7.4", m.uuid
 	r.ReadOnly, r.SuperReadOnly = m.sro, m.sro
 	r.Executed, r.Received, r.Purged = m.executed, m.received, m.purged
-	read := m.read
-	r.Examined, r.Void = &read, m.void
-	if m.keeps != nil && m.keeps.full {
+	read := m.examined
+	r.Examined, r.Void = &read, m.noOps
+	if m.witness != nil && m.witness.full {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFull})
 	}
 	if m.unverified {
@@ -682,7 +680,7 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	r.Blank = !m.older && m.noSchemas()
 	if m.cluster {
 		r.ClusterOnDisk = clusterID
-		if m.w.older { // what every node's data say, whether or not they have such rows
+		if m.w.older { // every node's data say so, whether or not they have such rows
 			r.Engines = []raftfsm.EngineReport{{Engine: raftfsm.EngineReplay, No: "some data may be in no binary log"}}
 		}
 	}
@@ -717,8 +715,8 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	}
 	r.Replica = &raftfsm.ReplicaReport{Lag: ms(lag),
 		SourceHost: string(m.channel), SourcePort: 3306, SourceUUID: m.source,
-		IORunning: m.link != nil, IOWanted: m.io, SQLRunning: (m.sql || m.keeps != nil) && !m.broken, IOError: m.ioErr, IOErrno: m.ioErrno,
-		Silence: ms(m.w.now - m.heard), Ack: m.link != nil && m.link.ack, AckWanted: m.flag}
+		IORunning: m.link != nil, IOWanted: m.io, SQLRunning: (m.sql || m.witness != nil) && !m.broken, IOError: m.ioErr, IOErrno: m.ioErrno,
+		Silence: ms(m.w.now - m.lastReceived), Ack: m.link != nil && m.link.ack, AckWanted: m.flag}
 	if m.broken {
 		r.Replica.SQLError = "1062 duplicate key"
 	}

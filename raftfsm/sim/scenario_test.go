@@ -12,15 +12,14 @@ import (
 	"testing"
 )
 
-// TestScenarios plays raftfsm/testdata/scenarios/*.txt: the stories by which the
-// first draft of the rules lost rows. Each is a schedule (see ParseSchedule) with
-// some more words:
+// TestScenarios plays raftfsm/testdata/scenarios/*.txt, the interleavings in which the first draft of the
+// rules lost rows. Each is a schedule (see ParseSchedule) with additional keywords:
 //
 //	vary NAME x | y | z     played once with each value in place of $NAME; also 1..9
 //	writes FROM TO STEP at NODE
 //	burst AT N at NODE volatile|lasting
 //
-// Events that never happen, whatever varies, are errors: the story would not be told.
+// An event that occurs in no variant is an error, because the scenario would not be exercised.
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("../testdata/scenarios/*.txt")
 	if err != nil || len(files) < 10 {
@@ -39,20 +38,20 @@ func TestScenarios(t *testing.T) {
 
 func playScenario(t *testing.T, text string) {
 	variants := vary(text)
-	if raceEnabled { // the rules are the same: only the speed is not
+	if raceEnabled { // the race detector changes only the speed, not the rules
 		variants = variants[:min(len(variants), 4)]
 	}
 	var (
 		mu      sync.Mutex
 		wg      sync.WaitGroup
-		waiting = map[string]bool{} // for its event in every variant
+		waiting = map[string]bool{} // entries whose event did not occur in some variant
 		fired   = map[string]bool{}
-		turns   = make(chan struct{}, runtime.GOMAXPROCS(0))
+		slots   = make(chan struct{}, runtime.GOMAXPROCS(0))
 	)
 	for i, v := range variants {
 		wg.Go(func() {
-			turns <- struct{}{}
-			defer func() { <-turns }()
+			slots <- struct{}{}
+			defer func() { <-slots }()
 			s := v.schedule(t, uint64(i+1))
 			sim := NewSim(&s)
 			err := sim.Play(false)
@@ -77,7 +76,7 @@ func playScenario(t *testing.T, text string) {
 	wg.Wait()
 	for on := range waiting {
 		if !fired[on] && !raceEnabled {
-			t.Errorf("no variant ever came to event %s", on)
+			t.Errorf("no variant reached the event %s", on)
 		}
 	}
 	t.Logf("%d variants", len(variants))
@@ -89,7 +88,7 @@ type variant struct {
 	values string
 }
 
-// vary gives every combination of the values of the variables.
+// vary returns every combination of the variables' values.
 func vary(text string) []variant {
 	var rest strings.Builder
 	out := []variant{{}}
@@ -135,7 +134,7 @@ func values(list string) []string {
 	return out
 }
 
-// schedule spells the writes out.
+// schedule expands the writes into single entries.
 func (v variant) schedule(t *testing.T, seed uint64) Schedule {
 	t.Helper()
 	var b strings.Builder

@@ -10,30 +10,29 @@ import (
 	"ha/raftfsm"
 )
 
-// Schedule is all that is done to a cluster, in a form that can be printed, read
-// again, and run with some of it left out. What is not in it (how long a message
-// takes, how fast a server applies) comes from the seed, for each process alone.
+// Schedule is everything that is done to a cluster, in a form that can be printed, parsed, and run with
+// entries removed. The rest, such as message delays and applier speed, is derived from the seed, separately
+// for each process.
 type Schedule struct {
-	Seed    uint64
-	Nodes   []raftfsm.NodeID // with a mysqld; the first founds
-	Witness []raftfsm.NodeID
-	Keeps   bool             // the witnesses keep the log
-	Agents  bool             // the agents acknowledge in the place of their mysqlds
-	Watched bool             // the agents look for imports and resets
-	Steady  bool             // no entry may cost an acker or delay a commit for long
-	Spare   []raftfsm.NodeID // hosts that are no members at first
-	Strict  bool
-	Mends   bool // a member is rebuilt soon after its applier has broken
-	Acks    int  // the policy's; negative: half
-	Early   bool // do not wait for the cluster to settle first
-	Mutants []string
-	For     int64 // then all is healed
-	Entries []Entry
+	Seed           uint64
+	Nodes          []raftfsm.NodeID // the data members; the first bootstraps the cluster
+	Witness        []raftfsm.NodeID
+	Keeps          bool             // the witnesses keep the log
+	Agents         bool             // the agents acknowledge instead of their mysqlds
+	Watched        bool             // the agents watch for imports and resets
+	Steady         bool             // no entry may remove an acker or delay a commit for long
+	Spare          []raftfsm.NodeID // hosts that are not members at first
+	Strict         bool
+	RebuildsBroken bool // a member is rebuilt soon after its applier has broken
+	Acks           int  // the policy's acks; negative means half
+	Early          bool // do not wait for the cluster to settle first
+	Mutants        []string
+	For            int64 // the duration, after which all faults are healed
+	Entries        []Entry
 }
 
-// Entry is one thing that is done. At is in milliseconds after the cluster has
-// settled. With On it waits, from At on, for the Nth such event (World.happened)
-// and is done Delay after it. Do is in the words of (*World).do.
+// Entry is one action. At is in milliseconds after the cluster has settled. With On, the entry waits from At
+// for the Nth such event (World.happened) and runs Delay after it. Do uses the syntax of (*World).do.
 type Entry struct {
 	At    int64
 	On    string
@@ -86,7 +85,7 @@ func (s *Schedule) String() string {
 	if s.Strict {
 		b.WriteString("strict\n")
 	}
-	if s.Mends {
+	if s.RebuildsBroken {
 		b.WriteString("mends\n")
 	}
 	if s.Acks >= 0 {
@@ -134,7 +133,7 @@ func ParseSchedule(text string) (Schedule, error) {
 		case "strict":
 			s.Strict = true
 		case "mends":
-			s.Mends = true
+			s.RebuildsBroken = true
 		case "early":
 			s.Early = true
 		case "acks":
@@ -191,9 +190,9 @@ type trigger struct {
 
 // begin starts the schedule now.
 func (w *World) begin(s *Schedule) {
-	sim := w.owner("sim")
+	sim := w.process("sim")
 	for _, e := range s.Entries {
-		w.tell(sim, e.At, func() {
+		w.schedule(sim, e.At, func() {
 			if e.On != "" {
 				w.triggers = append(w.triggers, &trigger{e, max(e.N, 1)})
 				return
@@ -203,7 +202,7 @@ func (w *World) begin(s *Schedule) {
 	}
 }
 
-// happened fires what waits for this event.
+// happened fires the entries that wait for this event.
 func (w *World) happened(kind, what string, id raftfsm.NodeID) {
 	if len(w.triggers) == 0 {
 		return
@@ -216,15 +215,14 @@ func (w *World) happened(kind, what string, id raftfsm.NodeID) {
 		if t.left--; t.left > 0 {
 			return false
 		}
-		w.tell(w.owner("sim"), t.e.Delay, func() { w.do(t.e.Do, id) })
+		w.schedule(w.process("sim"), t.e.Delay, func() { w.do(t.e.Do, id) })
 		return true
 	})
 }
 
-// who says which node is meant: by its name, or P, the primary; L, the
-// coordinator; F, the primary before; A0, A1, ..., the ackers; R0, R1, ..., the
-// data members but the primary; X0, ..., those of them that are no ackers; it,
-// the one of the event.
+// who resolves a node reference. Apart from a name, it may be P (the primary), L (the coordinator), F (the
+// former primary), A0, A1, ... (the ackers), R0, R1, ... (the data members other than the primary), X0, ...
+// (those of them that are not ackers), or "it" (the node of the event).
 func (w *World) who(word string, it raftfsm.NodeID) raftfsm.NodeID {
 	s := &w.machine.State
 	nth := func(ids []raftfsm.NodeID) raftfsm.NodeID {
@@ -274,7 +272,7 @@ func (w *World) who(word string, it raftfsm.NodeID) raftfsm.NodeID {
 	return raftfsm.NodeID(word)
 }
 
-// do carries out one entry; what does not apply now does nothing.
+// do runs one entry. An entry that does not apply at this moment does nothing.
 func (w *World) do(text string, it raftfsm.NodeID) {
 	f := strings.Fields(text)
 	arg := func(i int) string {
@@ -295,7 +293,7 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 		return
 	}
 	if w.trace != nil && f[0] != "write" {
-		w.say("--- %s %s", text, it)
+		w.tracef("--- %s %s", text, it)
 	}
 	onMysqld := func(id raftfsm.NodeID, f func(m *Mysqld)) {
 		if m := w.mysqld(id); m != nil {
@@ -319,7 +317,7 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 				w.KillHost(id(2))
 			}
 		})
-	case "shutdown": // somebody stops the mysqld of NODE
+	case "shutdown": // the mysqld of NODE, cleanly
 		host(id(1), func() { w.stopMysqld(id(1)) })
 	case "start": // NODE's agent
 		host(id(1), func() { w.StartAgent(id(1)) })
@@ -349,7 +347,7 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 		}
 	case "lag", "catchup": // NODE receives nothing
 		onMysqld(id(1), func(m *Mysqld) { m.lagging = f[0] == "lag" })
-	case "slow": // NODE MS: so long it takes to apply one transaction
+	case "slow": // NODE MS: the time to apply one transaction
 		onMysqld(id(1), func(m *Mysqld) { m.applyTime = number(2) })
 	case "break", "mend": // the applier of NODE
 		onMysqld(id(1), func(m *Mysqld) { m.broken = f[0] == "break" })
@@ -357,27 +355,27 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 		onMysqld(id(1), func(m *Mysqld) { m.unlogged = f[0] == "unlogged" })
 	case "full": // the log of the witness NODE
 		onMysqld(id(1), func(m *Mysqld) {
-			if m.keeps != nil {
-				m.keeps.full = true
+			if m.witness != nil {
+				m.witness.full = true
 			}
 		})
 	case "unmount", "mount", "damage", "stall", "unstall", "unserve", "serve": // NODE
 		onMysqld(id(1), func(m *Mysqld) { m.logFault(f[0]) })
-	case "import": // NODE MS: a dump that sets gtid_purged is loaded for so long
+	case "import": // NODE MS: load a dump that sets gtid_purged, for that long
 		onMysqld(id(1), func(m *Mysqld) { m.importDump(number(2)) })
 	case "reset": // the binary logs and GTIDs of NODE
 		onMysqld(id(1), (*Mysqld).resetGTIDs)
-	case "block": // NODE MS: a statement holds up its seal for so long
+	case "block": // NODE MS: a statement blocks its seal for that long
 		onMysqld(id(1), func(m *Mysqld) { m.block(number(2)) })
-	case "handover": // NODE MS: between its mysqld and its agent, with a backlog of so long
+	case "handover": // NODE MS: between its mysqld and its agent, with a backlog of that duration
 		onMysqld(id(1), func(m *Mysqld) { m.handOver(number(2)) })
-	case "throttle": // NODE MS: its agent holds acknowledgements back, where that helps
+	case "throttle": // NODE MS: its agent delays acknowledgements where that helps
 		onMysqld(id(1), func(m *Mysqld) {
-			if m.ownLog != nil {
-				m.ownLog.pause = number(2)
+			if m.agentLog != nil {
+				m.agentLog.pause = number(2)
 			}
 		})
-	case "purge": // somebody purges the binary logs of NODE
+	case "purge": // the binary logs of NODE
 		onMysqld(id(1), (*Mysqld).purgeLogs)
 	case "drop": // the connection of the replica NODE
 		onMysqld(id(1), func(m *Mysqld) {
@@ -391,10 +389,10 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 				m.reinit()
 			}
 		})
-	case "flush": // somebody types FLUSH on NODE, which makes a transaction
+	case "flush": // run FLUSH on NODE, which logs a transaction
 		onMysqld(id(1), (*Mysqld).flush)
-	case "stray": // BODY: somebody writes that on NODE, though it is read-only
-		onMysqld(id(2), func(m *Mysqld) { m.stray("stray " + arg(1)) })
+	case "stray": // BODY NODE: write an errant transaction, although NODE is read-only
+		onMysqld(id(2), func(m *Mysqld) { m.writeErrant("stray " + arg(1)) })
 	case "lead": // NODE becomes the coordinator
 		host(id(1), func() {
 			if w.agents[id(1)].up && w.majority(id(1)) && w.elects(id(1)) {
@@ -402,7 +400,7 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 			}
 		})
 	case "forget": // NODE loses its Raft store
-		host(id(1), func() { w.forget(id(1)) })
+		host(id(1), func() { w.wipeStore(id(1)) })
 	case "rollback": // the Raft store of NODE is restored from a copy
 		host(id(1), func() { w.rollBack(id(1)) })
 	case "write": // BODY at NODE [lasting]
@@ -453,10 +451,10 @@ func (w *World) do(text string, it raftfsm.NodeID) {
 	}
 }
 
-// trap waits for a message: the next one that it fits, or all until its end.
+// trap intercepts messages: the next one that matches, or all until it expires.
 type trap struct {
 	kind, op string
-	id       raftfsm.NodeID // empty: any
+	id       raftfsm.NodeID // empty matches any node
 	effect   string
 	by       int64
 	until    int64
@@ -467,7 +465,7 @@ type trap struct {
 type fate struct {
 	lost  bool
 	late  int64
-	again int64 // that much later it comes once more
+	again int64 // the delay after which a duplicate arrives
 }
 
 func (w *World) fate(kind, op string, id raftfsm.NodeID) (f fate) {
@@ -492,15 +490,15 @@ func (w *World) fate(kind, op string, id raftfsm.NodeID) (f fate) {
 		return !t.all
 	})
 	if f != (fate{}) {
-		w.say("  %s %s %s: %+v", kind, op, id, f)
+		w.tracef("  %s %s %s: %+v", kind, op, id, f)
 	}
 	return f
 }
 
-// stop freezes or thaws what: an agent, a mysqld, or a host with both.
+// stop freezes or thaws an agent, a mysqld, or a host with both.
 func (w *World) stop(id raftfsm.NodeID, what string, freeze bool) {
-	if m := w.mysqld(id); m != nil && m.keeps != nil {
-		what = "host" // it is part of the agent
+	if m := w.mysqld(id); m != nil && m.witness != nil {
+		what = "host" // a witness's log is part of the agent
 	}
 	if what != "mysqld" && w.agents[id].up {
 		if freeze {

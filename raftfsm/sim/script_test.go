@@ -15,8 +15,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the output of the scripts into raftfsm/testdata")
 
-// TestScripts plays raftfsm/testdata/*.txt: commands, a line of dashes, what
-// happened. The commands are in (*script).do.
+// TestScripts plays raftfsm/testdata/*.txt. Each block has commands, a line of dashes, and the expected
+// trace. The commands are defined in (*script).do.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("../testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -66,7 +66,7 @@ type script struct {
 	out []string
 }
 
-// line takes what the world says, without what only makes a story longer.
+// line collects the world's trace, without lines that would only add noise.
 func (s *script) line(text string) {
 	if strings.Contains(text, " checkpoint ") || strings.HasPrefix(text, "  answer ") &&
 		!strings.Contains(text, "HA-") && !strings.Contains(text, "answer seal") && !strings.Contains(text, "answer prepare") {
@@ -75,7 +75,7 @@ func (s *script) line(text string) {
 	s.out = append(s.out, text)
 }
 
-// play runs each block's commands and puts what happened below its dashes.
+// play runs each block's commands and puts the trace below its dashes.
 func (s *script) play(text string) string {
 	var out strings.Builder
 	for i, block := range strings.Split(strings.TrimSpace(text), "\n\n") {
@@ -111,7 +111,7 @@ func (s *script) do(line string) {
 	id := func(i int) raftfsm.NodeID { return raftfsm.NodeID(arg(i)) }
 	w := s.w
 	switch f[0] {
-	case "cluster": // NODE... [strict]: founded by the first, and settled
+	case "cluster": // NODE... [strict]: bootstrap on the first node, and settle
 		p := raftfsm.DefaultPolicy()
 		var ids []raftfsm.NodeID
 		for _, n := range f[1:] {
@@ -126,14 +126,14 @@ func (s *script) do(line string) {
 		if quiet {
 			w.trace = nil
 		}
-		w.Found(ids[0], p)
+		w.Bootstrap(ids[0], p)
 		for _, n := range ids[1:] {
 			w.Join(n)
 		}
 		s.settle()
 		w.Run(10000)
 		w.trace = s.line
-	case "big": // the data are so many that an empty node is filled by a copy
+	case "big": // there is so much data that an empty node is cloned
 		w.big = true
 	case "node": // NODE [witness]
 		w.AddNode(id(1), arg(2) == "witness")
@@ -142,7 +142,7 @@ func (s *script) do(line string) {
 		if arg(2) == "strict" {
 			p.Availability = raftfsm.Strict
 		}
-		w.Found(id(1), p)
+		w.Bootstrap(id(1), p)
 	case "join":
 		w.Join(id(1))
 	case "settle":
@@ -153,7 +153,7 @@ func (s *script) do(line string) {
 		w.Run(n)
 	case "until": // revoke|promote|settled
 		began := w.machine.State.PhaseIndex
-		for end := w.now + 60000; w.now < end && w.bad == nil; w.Run(1) {
+		for end := w.now + 60000; w.now < end && w.violation == nil; w.Run(1) {
 			if st := &w.machine.State; st.PhaseIndex != began && string(st.Phase) == arg(1) {
 				return
 			}
@@ -168,12 +168,12 @@ func (s *script) do(line string) {
 			}
 		}
 		if _, ok := w.Write(id(3), arg(1)); !ok {
-			s.out = append(s.out, fmt.Sprintf("%s takes no writes", arg(3)))
+			s.out = append(s.out, fmt.Sprintf("%s accepts no writes", arg(3)))
 		}
 		w.Run(50)
 	case "lag": // NODE receives nothing
 		w.mysqld(id(1)).lagging = true
-	case "catchup": // all receive again
+	case "catchup": // all nodes receive again
 		for _, o := range w.order {
 			if m := w.mysqld(o); m != nil {
 				m.lagging = false
@@ -181,21 +181,21 @@ func (s *script) do(line string) {
 		}
 	case "hang", "thaw": // the mysqld of NODE
 		w.mysqld(id(1)).hung = f[0] == "hang"
-	case "stray": // at NODE: a semi-sync replica that is no member
+	case "stray": // at NODE: a semi-sync replica that is not a member
 		m := w.mysqld(id(2))
 		m.dumps = append(m.dumps, &dump{uuid: "stray", ack: true, replica: &Mysqld{w: w}})
-	case "break": // the applier of NODE stands on an error
+	case "break": // the applier of NODE stops with an error
 		w.mysqld(id(1)).broken = true
-	case "slow": // NODE MILLISECONDS: its applier takes so long for each transaction
+	case "slow": // NODE MILLISECONDS: the time to apply each transaction
 		n, err := strconv.ParseInt(arg(2), 10, 64)
 		s.must(err == nil, line)
 		w.mysqld(id(1)).applyTime = n
-	case "errant": // somebody writes at NODE, a replica
+	case "errant": // write an errant transaction on the replica NODE
 		m := w.mysqld(id(1))
 		m.sro = false
 		m.commit("errant", nil)
 		m.sro = true
-	case "nocopy": // NODE [CODE]: copies of it fail for that reason, or for none any more
+	case "nocopy": // NODE [CODE]: copies from it fail with CODE, or succeed again
 		w.mysqld(id(1)).noCopy = arg(2)
 	case "mend":
 		w.mysqld(id(1)).broken = false
@@ -210,7 +210,7 @@ func (s *script) do(line string) {
 		default:
 			s.must(false, line)
 		}
-	case "start": // the agent of NODE, which starts its mysqld as far as it may
+	case "start": // the agent of NODE, which starts its mysqld if it may
 		w.StartAgent(id(1))
 	case "cut": // NODE [NODE]
 		if arg(2) == "" {
@@ -221,9 +221,9 @@ func (s *script) do(line string) {
 		}
 	case "heal":
 		w.Heal()
-	case "hold": // OP to NODE: such orders stay under way
+	case "hold": // OP to NODE: delay such orders
 		w.holds = append(w.holds, hold{raftfsm.Op(arg(1)), id(3)})
-	case "release", "deliver", "drop": // the held orders; deliver goes on holding new ones
+	case "release", "deliver", "drop": // the held orders; deliver keeps holding new ones
 		h := hold{raftfsm.Op(arg(1)), id(3)}
 		held := w.held
 		w.held = nil
@@ -235,7 +235,7 @@ func (s *script) do(line string) {
 			case o.hold != h:
 				w.held = append(w.held, o)
 			case f[0] != "drop":
-				o.go1()
+				o.deliver()
 			}
 		}
 		w.Run(20)
@@ -265,7 +265,7 @@ func (s *script) do(line string) {
 		m.NoPromote = true
 		w.append(raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m})
 		w.Run(1000)
-	case "leave": // NODE is to be forgotten
+	case "leave": // remove NODE from the cluster
 		w.Leave(id(1))
 	case "state":
 		s.out = append(s.out, strings.Split(strings.TrimSpace(w.Describe()), "\n")...)
@@ -274,29 +274,29 @@ func (s *script) do(line string) {
 	default:
 		s.t.Fatalf("unknown command %q", line)
 	}
-	if w.bad != nil {
-		s.t.Fatalf("after %q: %v", line, w.bad)
+	if w.violation != nil {
+		s.t.Fatalf("after %q: %v", line, w.violation)
 	}
 }
 
 func (s *script) settle() {
-	for end := s.w.now + 60000; s.w.now < end && s.w.bad == nil; {
+	for end := s.w.now + 60000; s.w.now < end && s.w.violation == nil; {
 		s.w.Run(100)
 		if s.w.Unhealthy() == "" {
 			return
 		}
 	}
-	s.line("not well: " + s.w.text(s.w.Unhealthy()))
+	s.line("unhealthy: " + s.w.text(s.w.Unhealthy()))
 }
 
 func (s *script) must(ok bool, line string) {
 	s.t.Helper()
 	if !ok {
-		s.t.Errorf("%s: it is not so\n%s\n%s", line, strings.Join(s.out, "\n"), s.w.Describe())
+		s.t.Errorf("%s: expectation failed\n%s\n%s", line, strings.Join(s.out, "\n"), s.w.Describe())
 	}
 }
 
-// expect checks what no -rewrite can rewrite.
+// expect checks assertions that -rewrite cannot change.
 func (s *script) expect(f []string, line string) {
 	st := &s.w.machine.State
 	row := func(body string) *Row {
@@ -336,7 +336,7 @@ func (s *script) expect(f []string, line string) {
 		s.must(!slices.ContainsFunc(at(f[3]).dumps, func(d *dump) bool { return d.uuid == "stray" }), line)
 	case "well":
 		s.must(s.w.Unhealthy() == "", line)
-	case "idle": // decides nothing for a minute
+	case "idle": // nothing is decided for a minute
 		commits, orders := s.w.commits, s.w.orders
 		s.w.Run(60000)
 		s.must(s.w.commits == commits && s.w.orders == orders, line)

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// kindOf says what sort of failure an error is: a smaller schedule has to fail in
-// the same way.
+// kindOf classifies a failure. A shrunk schedule has to fail in the same way.
 func kindOf(err error) string {
 	switch {
 	case err == nil:
@@ -23,9 +22,9 @@ func kindOf(err error) string {
 	return text
 }
 
-// shrink leaves out what a failure does not need, within a bounded time: first of
-// the writes, then of all, in ever smaller pieces. As what is left out moves
-// everything after it, the seed of the small delays may change as well.
+// shrink removes the entries that a failure does not need, within a time budget: first writes, then any
+// entries, in ever smaller pieces. Removing an entry shifts all later timing, so it also tries other seeds
+// for the small delays.
 func shrink(s Schedule, fails func(s *Schedule) bool, budget time.Duration) Schedule {
 	end := time.Now().Add(budget)
 	try := func(entries []Entry) bool {

@@ -6,8 +6,8 @@ import (
 	"ha/raftfsm"
 )
 
-// All servers are stopped, the primary last, with commits under way. What it answered
-// then is everywhere in the end; where nobody tells the coordinator, it is lost.
+// All servers are shut down, the primary last, with commits in progress. The commits that it returned OK for
+// end up on every member. They are lost if the coordinator is not informed.
 func TestAllStopped(t *testing.T) {
 	const seeds = 100
 	lost := map[string]int{}
@@ -15,11 +15,11 @@ func TestAllStopped(t *testing.T) {
 		for seed := range uint64(seeds) {
 			s := NewSim(&Schedule{Seed: seed + 1, Nodes: []raftfsm.NodeID{"a", "b", "c"}, Acks: -1})
 			w := s.World
-			w.blunt, w.mutants[mutant] = true, true
+			w.actualLossOnly, w.mutants[mutant] = true, true
 			for _, id := range s.s.Nodes {
 				w.AddNode(id, false)
 			}
-			w.Found("a", raftfsm.DefaultPolicy())
+			w.Bootstrap("a", raftfsm.DefaultPolicy())
 			for _, id := range s.s.Nodes[1:] {
 				w.after(w.jitter(100, 1500), func() { w.Join(id) })
 			}
@@ -53,7 +53,7 @@ func TestAllStopped(t *testing.T) {
 		}
 	}
 	if lost["stopped-in-silence"] == 0 {
-		t.Errorf("%d times nothing was lost though the coordinator is not told: the test shows nothing", seeds)
+		t.Errorf("no rows were lost in %d seeds although the coordinator was not informed: the test proves nothing", seeds)
 	}
 	t.Logf("lost in %v of %d", lost, seeds)
 }

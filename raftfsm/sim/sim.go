@@ -13,16 +13,16 @@ import (
 type Sim struct {
 	World *World
 	s     *Schedule
-	rest  bool // clients rest
+	idle  bool // the clients are idle
 	// unfired are the entries whose events did not happen.
 	unfired []Entry
 }
 
-// NewSim prepares it.
+// NewSim prepares the simulation of a schedule.
 func NewSim(s *Schedule) *Sim {
 	sim := &Sim{World: New(s.Seed), s: s}
 	if s.Seed%8 == 3 && !s.Keeps {
-		sim.World.level = 0 // founded by the first release; its agents have been upgraded
+		sim.World.level = 0 // bootstrapped by the first release, and upgraded since
 	}
 	sim.World.watched = s.Watched
 	for _, m := range s.Mutants {
@@ -31,23 +31,22 @@ func NewSim(s *Schedule) *Sim {
 	return sim
 }
 
-// Play does all that is in the schedule, with the checkers at every step; then all
-// is healed, and the cluster has to become well, and then quiet. The error is the
-// first violation, or what did not become well.
+// Play runs the schedule, with the checks at every step. It then heals all faults, and the cluster must
+// become healthy and then idle. The error is the first violation, or says what stayed unhealthy.
 func (s *Sim) Play(safetyOnly bool) error {
 	w := s.World
 	p := raftfsm.DefaultPolicy()
 	if s.s.Strict {
 		p.Availability = raftfsm.Strict
 	}
-	if s.s.Mends {
+	if s.s.RebuildsBroken {
 		p.RebuildBroken = time.Second
 	}
 	p.Acks = s.s.Acks
 	for _, id := range slices.Concat(s.s.Nodes, s.s.Spare) {
 		w.AddNode(id, false)
 		if s.s.Agents {
-			w.mysqld(id).ownLog = &ownLog{}
+			w.mysqld(id).agentLog = &agentLog{}
 		}
 	}
 	for _, id := range s.s.Witness {
@@ -62,7 +61,7 @@ func (s *Sim) Play(safetyOnly bool) error {
 	if s.s.Seed%8 == 3 && len(s.s.Nodes) > 2 {
 		w.noPromote = s.s.Nodes[1]
 	}
-	w.Found(s.s.Nodes[0], p)
+	w.Bootstrap(s.s.Nodes[0], p)
 	for i, id := range slices.Concat(s.s.Nodes[1:], s.s.Witness) {
 		w.after(w.jitter(100, 1500)*int64(1+i%2), func() { w.Join(id) })
 	}
@@ -75,21 +74,21 @@ func (s *Sim) Play(safetyOnly bool) error {
 			return err
 		}
 	}
-	s.rest = true // the schedule writes
-	w.say("--- begin")
+	s.idle = true // the schedule does the writing
+	w.tracef("--- begin")
 	w.begin(s.s)
 	w.steady = s.s.Steady
 	w.Run(s.s.For)
 	w.steady = false
-	if w.bad != nil {
-		return w.bad
+	if w.violation != nil {
+		return w.violation
 	}
-	w.say("--- heal")
+	w.tracef("--- heal")
 	for _, t := range w.triggers {
 		s.unfired = append(s.unfired, t.e)
 	}
 	s.heal()
-	s.rest = false
+	s.idle = false
 	s.clients()
 	if err := s.settle("after healing", 180000); err != nil {
 		return err
@@ -107,8 +106,8 @@ func (s *Sim) Play(safetyOnly bool) error {
 	}
 	w.checkContents()
 	w.checkEffects()
-	if w.bad != nil || safetyOnly {
-		return w.bad
+	if w.violation != nil || safetyOnly {
+		return w.violation
 	}
 	switch s.s.Seed % 3 {
 	case 0:
@@ -135,8 +134,8 @@ func (s *Sim) heal() {
 			m.thaw()
 			m.lagging, m.broken, m.applyTime, m.unlogged = false, false, 0, false
 			m.unmounted, m.stalledAt, m.unserved = false, 0, false
-			if m.ownLog != nil {
-				m.ownLog.pause = 0
+			if m.agentLog != nil {
+				m.agentLog.pause = 0
 			}
 		}
 	}
@@ -146,27 +145,27 @@ func (s *Sim) heal() {
 	}
 }
 
-func (s *Sim) settle(when string, bound int64) error {
+func (s *Sim) settle(when string, timeout int64) error {
 	w := s.World
 	why := ""
-	operator := w.now + bound/2
-	for end := w.now + bound; w.now < end; {
+	operator := w.now + timeout/2
+	for end := w.now + timeout; w.now < end; {
 		w.Run(200)
-		if w.bad != nil {
-			return w.bad
+		if w.violation != nil {
+			return w.violation
 		}
 		if why = w.Unhealthy(); why == "" {
 			return nil
 		}
 		if w.now > operator {
-			w.person()
+			w.operate()
 		}
 	}
-	return fmt.Errorf("L1: not well %s: %s\n%s", when, why, w.Describe())
+	return fmt.Errorf("L1: unhealthy %s: %s\n%s", when, why, w.Describe())
 }
 
-// person looks at what the cluster leaves to people.
-func (w *World) person() {
+// operate does what the cluster leaves to an operator.
+func (w *World) operate() {
 	st := &w.machine.State
 	for _, m := range st.Members {
 		if m.RebuildsFailed >= 3 {
@@ -175,7 +174,7 @@ func (w *World) person() {
 		}
 	}
 	if p := st.Policy; p.Availability == raftfsm.Strict {
-		// Strict: a person decides when no acker can be had.
+		// Under strict availability an operator decides what happens when no acker is available.
 		p.Availability = raftfsm.Available
 		w.append(raftfsm.Command{Kind: raftfsm.CmdPolicy, On: st.Version, Policy: &p})
 	}
@@ -184,13 +183,13 @@ func (w *World) person() {
 		w.append(raftfsm.Command{Kind: raftfsm.CmdPolicy, On: st.Version, Policy: &p})
 		return
 	}
-	// A diverged node that may hold the last copy of acknowledged rows: the person
-	// has saved them and copies it anew. An acker that is needed leaves before.
+	// A diverged node may hold the last copy of acknowledged rows. The operator saves them and rebuilds the
+	// node. An acker that is needed has to leave the ack set first.
 	if st.Phase != raftfsm.PhaseSettled || len(st.Rebuilds) > 0 {
 		return
 	}
 	for _, m := range st.DataMembers() {
-		if m.ID == st.Primary || m.ID != w.manual && m.ID != w.needsPerson() {
+		if m.ID == st.Primary || m.ID != w.manual && m.ID != w.needsOperator() {
 			continue
 		}
 		if _, acker := st.Acker(m.ID); acker {
@@ -209,44 +208,43 @@ func (w *World) person() {
 	}
 }
 
-// upgrade is L3: an agent that is away for less than its lease changes nothing for
-// clients.
+// upgrade checks L3: an agent that is down for less than its lease does not affect clients.
 func (s *Sim) upgrade() error {
 	w := s.World
 	id := w.machine.State.Primary
 	if w.chance(50) {
 		id = w.order[w.rng.IntN(len(w.order))]
 	}
-	w.Run(1000) // it may have been away just now: let it have its lease renewed
+	w.Run(1000) // the agent may just have been down: let it renew its lease
 	epoch, from := w.machine.State.Epoch, len(w.rows)
 	w.KillAgent(id)
 	w.Run(w.jitter(50, 3000))
 	w.StartAgent(id)
 	w.Run(3000)
-	if w.bad != nil {
-		return w.bad
+	if w.violation != nil {
+		return w.violation
 	}
 	if w.machine.State.Epoch != epoch {
-		return fmt.Errorf("L3: the agent of %s was away for a moment, and another reign began: %s", id, w.machine.State.Why)
+		return fmt.Errorf("L3: the agent of %s was down briefly, and a new epoch began: %s", id, w.machine.State.Why)
 	}
 	for _, r := range w.rows[from:] {
 		if r.Gone {
-			return fmt.Errorf("L3: the agent of %s was away for a moment, and the client of %s got an error", id, r.Body)
+			return fmt.Errorf("L3: the agent of %s was down briefly, and the client of %s got an error", id, r.Body)
 		}
 	}
-	if err := s.settle("after an agent was away", 30000); err != nil {
+	if err := s.settle("after an agent restart", 30000); err != nil {
 		return err
 	}
 	return nil
 }
 
-// quiet is L4: a healthy idle cluster decides nothing.
+// quiet checks L4: a healthy idle cluster decides nothing.
 func (s *Sim) quiet() error {
 	w := s.World
-	s.rest = true
+	s.idle = true
 	w.Run(11000) // a last checkpoint is due
 	for end := w.now + 30000; !w.machine.State.At(raftfsm.LevelToday) && w.now < end; {
-		w.Run(1000) // the upgrade is done once
+		w.Run(1000) // the level is raised once
 	}
 	commits, orders, term := w.commits, w.orders, w.term
 	span := int64(6000)
@@ -255,26 +253,26 @@ func (s *Sim) quiet() error {
 	}
 	w.Run(span)
 	switch {
-	case w.bad != nil:
-		return w.bad
+	case w.violation != nil:
+		return w.violation
 	case w.commits != commits || w.orders != orders:
 		return fmt.Errorf("L4: an idle cluster made %d commits and %d orders: %s", w.commits-commits, w.orders-orders, w.lastWhy)
 	case w.term != term:
 		return errors.New("L4: an idle cluster changed its coordinator")
 	case w.Unhealthy() != "":
-		return fmt.Errorf("L4: an idle cluster became unwell: %s", w.Unhealthy())
+		return fmt.Errorf("L4: an idle cluster became unhealthy: %s", w.Unhealthy())
 	}
 	return nil
 }
 
-// clients write wherever a server takes writes, while no schedule does.
+// clients writes to every server that accepts writes, while no schedule is running.
 func (s *Sim) clients() {
 	w := s.World
-	o := w.owner("clients")
+	o := w.process("clients")
 	n := 0
 	var next func()
 	next = func() {
-		if s.rest {
+		if s.idle {
 			return
 		}
 		id := w.order[w.rng.IntN(len(w.order))]
@@ -284,5 +282,5 @@ func (s *Sim) clients() {
 		}
 		w.after(w.jitter(5, 60), next)
 	}
-	w.tell(o, 10, next)
+	w.schedule(o, 10, next)
 }

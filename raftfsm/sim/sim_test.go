@@ -21,14 +21,14 @@ var (
 	simSeed    = flag.Uint64("sim.seed", 0, "play this one seed")
 	simRuns    = flag.Int("sim.runs", 0, "number of seeds")
 	simFrom    = flag.Uint64("sim.from", 1, "first seed")
-	simMutant  = flag.String("sim.mutant", "", "rules of the agents switched off, with commas")
-	simProfile = flag.String("sim.profile", "", "kind of faults; empty: by the seed")
+	simMutant  = flag.String("sim.mutant", "", "comma-separated rules of the agents to disable")
+	simProfile = flag.String("sim.profile", "", "fault profile; by default the seed chooses")
 	simSafety  = flag.Bool("sim.safety", false, "look for violations of S1 to S7 only, and stop at the first")
-	simBlunt   = flag.Bool("sim.blunt", false, "see the loss of a row when it has come, not when it has become possible")
+	simBlunt   = flag.Bool("sim.blunt", false, "report the loss of a row only when it occurs, not when it becomes possible")
 	simTrace   = flag.Bool("sim.trace", false, "print what happens")
 	simReplay  = flag.String("sim.replay", "", "play the schedule in this file")
-	simReseed  = flag.Uint64("sim.reseed", 0, "play kept schedules with so many other seeds too")
-	simShrink  = flag.Duration("sim.shrink", 30*time.Second, "how long to make the schedule of a failure smaller; 0: not at all")
+	simReseed  = flag.Uint64("sim.reseed", 0, "also play saved schedules with this many other seeds")
+	simShrink  = flag.Duration("sim.shrink", 30*time.Second, "time budget for shrinking a failing schedule; 0 disables shrinking")
 )
 
 func play(s *Schedule) (err error) {
@@ -38,26 +38,26 @@ func play(s *Schedule) (err error) {
 		}
 	}()
 	sim := NewSim(s)
-	sim.World.blunt = *simBlunt
+	sim.World.actualLossOnly = *simBlunt
 	if *simTrace {
 		sim.World.trace = func(s string) { fmt.Fprintf(os.Stdout, "%8d %s\n", sim.World.now, s) }
 	}
 	return sim.Play(*simSafety)
 }
 
-// simMost is how many bytes a seed of make test may allocate on average. That tells, as processor
-// time does, whether decisions have become costly, and it is the same on every machine.
-const simMost = 13 << 20
+// maxAllocPerSeed is how many bytes a seed of make test may allocate on average. Like CPU time it shows
+// whether decisions have become expensive, but it is the same on every machine.
+const maxAllocPerSeed = 13 << 20
 
-// allocated is how many bytes this process has allocated so far.
+// allocated returns how many bytes this process has allocated so far.
 func allocated() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.TotalAlloc
 }
 
-// TestSim plays seeds: faults with the checkers at every step, then all is healed
-// and the cluster has to become well and then quiet.
+// TestSim plays random seeds. Each injects faults with the checks at every step and then heals them, after
+// which the cluster must become healthy and then idle.
 func TestSim(t *testing.T) {
 	if *simReplay != "" {
 		replay(t, *simReplay)
@@ -72,7 +72,7 @@ func TestSim(t *testing.T) {
 	if *simSeed != 0 {
 		from, runs = *simSeed, 1
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // much of it is waste at once
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // most allocations are short-lived
 	began, before := time.Now(), allocated()
 	type failure struct {
 		s       Schedule
@@ -115,8 +115,8 @@ func TestSim(t *testing.T) {
 	each := (allocated() - before) / max(done.Load(), 1)
 	t.Logf("%d seeds: %.1f s, %d kB allocated for each", done.Load(), time.Since(began).Seconds(), each>>10)
 	standard := *simRuns == 0 && *simSeed == 0 && *simProfile == "" && *simMutant == "" && !*simTrace
-	if standard && !raceEnabled && each > simMost {
-		t.Errorf("the seeds of make test cost too much: %d kB allocated for each, at most %d", each>>10, simMost>>10)
+	if standard && !raceEnabled && each > maxAllocPerSeed {
+		t.Errorf("the seeds of make test cost too much: %d kB allocated for each, at most %d", each>>10, maxAllocPerSeed>>10)
 	}
 	slices.SortFunc(failures, func(a, b failure) int { return cmp.Compare(a.s.Seed, b.s.Seed) })
 	for i, f := range failures {
@@ -125,7 +125,7 @@ func TestSim(t *testing.T) {
 		if i == 0 && *simShrink > 0 && !*simTrace {
 			kind := kindOf(f.err)
 			small := shrink(f.s, func(s *Schedule) bool { return kindOf(play(s)) == kind }, *simShrink)
-			t.Errorf("made smaller: %v\nkeep it in raftfsm/testdata/sim, and replay it with -sim.replay=FILE -sim.trace:\n%s", play(&small), &small)
+			t.Errorf("shrunk: %v\nkeep it in raftfsm/testdata/sim, and replay it with -sim.replay=FILE -sim.trace:\n%s", play(&small), &small)
 		}
 	}
 	if len(failures) > 0 {
@@ -133,7 +133,7 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// TestSchedules plays raftfsm/testdata/sim/*.txt: schedules that failed once.
+// TestSchedules plays raftfsm/testdata/sim/*.txt, the schedules that have failed in the past.
 func TestSchedules(t *testing.T) {
 	files, err := filepath.Glob("../testdata/sim/*.txt")
 	if err != nil {
@@ -154,7 +154,7 @@ func replay(t *testing.T, file string) {
 		t.Fatal(err)
 	}
 	if got, _ := ParseSchedule(s.String()); got.String() != s.String() {
-		t.Errorf("printed and read again it is another schedule:\n%s", &got)
+		t.Errorf("the schedule changes when it is printed and parsed:\n%s", &got)
 	}
 	err = play(&s)
 	for seed := uint64(1); seed <= *simReseed && err == nil; seed++ {

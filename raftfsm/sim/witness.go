@@ -8,41 +8,41 @@ import (
 	"ha/raftfsm"
 )
 
-// logOnly makes a Mysqld that of a witness that keeps the log: it receives and serves, and
-// has no rows. What it holds is its binary log, and what came before that.
-type logOnly struct {
-	aside []*Txn // what it received and the next primary lacked; it is kept, and not served
-	full  bool   // it has grown to its limit
-	late  int    // how much of it is acknowledged and not synced, with a rule switched off
+// witnessLog turns a Mysqld into the log of a witness. It receives and serves transactions, but has no rows.
+// It holds its binary log, and the GTID set that precedes it.
+type witnessLog struct {
+	quarantined []*Txn // received transactions that the next primary lacked; retained but not served
+	full        bool   // the log has reached its size limit
+	late        int    // transactions that are acknowledged but not synced, in a mutant
 }
 
-// keepLog makes a witness one that does.
+// keepLog makes a witness keep the log.
 func (w *World) keepLog(id raftfsm.NodeID) {
 	a := w.agents[id]
 	a.md = newMysqld(w, id)
-	a.md.keeps = &logOnly{}
+	a.md.witness = &witnessLog{}
 	a.md.start()
 	w.as(w.mysqldOf(id), func() { w.pump(a.md) })
 }
 
-// take stores a transaction, before it is acknowledged.
-func (m *Mysqld) take(t *Txn) {
-	m.keeps.aside = slices.DeleteFunc(m.keeps.aside, func(o *Txn) bool { return o == t }) // this reign has it after all
+// store stores a transaction before it is acknowledged.
+func (m *Mysqld) store(t *Txn) {
+	m.witness.quarantined = slices.DeleteFunc(m.witness.quarantined, func(o *Txn) bool { return o == t }) // this epoch has it after all
 	m.log(t)
 	m.executed = m.executed.Union(t.set)
 	m.received = m.executed
-	m.keeps.late = min(m.keeps.late+1, 3)
+	m.witness.late = min(m.witness.late+1, 3)
 }
 
-// loseUnsynced: a host that loses power keeps what was synced.
+// loseUnsynced drops what was not synced when the host loses power.
 func (m *Mysqld) loseUnsynced(host bool) {
 	if host && (m.w.Mutant("acks-before-the-sync") || m.stalled() && !m.witnessStalls()) {
-		m.truncate(len(m.binlog) - min(m.keeps.late, len(m.binlog)))
+		m.truncate(len(m.binlog) - min(m.witness.late, len(m.binlog)))
 	}
-	m.keeps.late = 0
+	m.witness.late = 0
 }
 
-// truncate leaves the first n transactions of the log.
+// truncate keeps the first n transactions of the log, and returns the others.
 func (m *Mysqld) truncate(n int) []*Txn {
 	cut := slices.Clone(m.binlog[n:])
 	for _, t := range cut {
@@ -54,17 +54,17 @@ func (m *Mysqld) truncate(n int) []*Txn {
 	return cut
 }
 
-// putAside takes the end of the log away that is not of this reign: neither the floor has
-// it, nor did its primary write it. An order of an earlier reign must not do so: somebody may
-// rest on what was received since.
-func (t *task) putAside(floor gtid.Set, primary string, then func()) {
+// quarantine removes the end of the log that does not belong to this epoch: transactions that are neither in
+// the floor nor written by its primary. An order of an earlier epoch must not do that, because commits may
+// depend on what was received since.
+func (t *task) quarantine(floor gtid.Set, primary string, then func()) {
 	m := t.a.md
-	if m.ofReign(floor, primary) == len(m.binlog) && !t.order.Discard {
+	if m.epochLength(floor, primary) == len(m.binlog) && !t.order.Discard {
 		then()
 		return
 	}
 	if t.a.w.Mutant("puts-aside-unasked") {
-		m.hide(m.ofReign(floor, primary))
+		m.hide(m.epochLength(floor, primary))
 		then()
 		return
 	}
@@ -72,9 +72,9 @@ func (t *task) putAside(floor gtid.Set, primary string, then func()) {
 		switch {
 		case t.dead:
 		case !ok || g.Epoch != t.order.Token.Epoch:
-			t.fail(coded.CodeNoGrant, "nobody says that this epoch lasts")
+			t.fail(coded.CodeNoGrant, "the epoch is not confirmed to be current")
 		default:
-			m.hide(m.ofReign(floor, primary))
+			m.hide(m.epochLength(floor, primary))
 			then()
 		}
 	})
@@ -85,8 +85,8 @@ func (t *task) putAside(floor gtid.Set, primary string, then func()) {
 	})
 }
 
-// ofReign is how much of the log is left then.
-func (m *Mysqld) ofReign(floor gtid.Set, primary string) int {
+// epochLength returns how many transactions of the log remain after a quarantine.
+func (m *Mysqld) epochLength(floor gtid.Set, primary string) int {
 	n := len(m.binlog)
 	for n > 0 && !floor.Contains(m.binlog[n-1].set) && m.binlog[n-1].set.Only(primary).IsEmpty() {
 		n--
@@ -94,41 +94,42 @@ func (m *Mysqld) ofReign(floor gtid.Set, primary string) int {
 	return n
 }
 
-// beginAnew makes it another log.
-func (m *Mysqld) beginAnew() {
-	m.keeps.aside = append(m.keeps.aside, m.truncate(0)...)
+// startNewLog replaces the log with an empty one under a new UUID.
+func (m *Mysqld) startNewLog() {
+	m.witness.quarantined = append(m.witness.quarantined, m.truncate(0)...)
 	m.uuid = m.w.newUUID(m.node)
 	m.executed, m.received, m.purged = gtid.Set{}, gtid.Set{}, gtid.Set{}
 }
 
-// hide puts all but the first n transactions aside.
+// hide quarantines all but the first n transactions.
 func (m *Mysqld) hide(n int) {
 	if m.w.Mutant("serves-what-was-put-aside") {
-		m.keeps.aside = append(m.keeps.aside, m.binlog[n:]...)
+		m.witness.quarantined = append(m.witness.quarantined, m.binlog[n:]...)
 		return
 	}
-	m.keeps.aside = append(m.keeps.aside, m.truncate(n)...)
+	m.witness.quarantined = append(m.witness.quarantined, m.truncate(n)...)
 }
 
-// beginsAnew says that the source does not have what comes next in the log any more, or
-// that there is none yet. The log begins then with what not all hosts have.
-func (m *Mysqld) beginsAnew(src *Mysqld) bool {
-	full := m.keeps.full && !m.flag
+// restartsLog starts a new log if the source has purged the next transaction, or if there is no log yet. The
+// new log begins with the transactions that some host lacks. The result is true if the witness has to
+// reconnect.
+func (m *Mysqld) restartsLog(src *Mysqld) bool {
+	full := m.witness.full && !m.flag
 	if !m.executed.IsEmpty() && m.executed.Contains(src.purged) && !full {
 		return false
 	}
 	if !m.executed.IsEmpty() {
-		m.beginAnew()
+		m.startNewLog()
 	}
 	m.executed = m.w.heldByAll().Union(src.purged)
 	if full {
-		m.executed, m.keeps.full = src.executed, false
+		m.executed, m.witness.full = src.executed, false
 	}
 	m.received, m.purged = m.executed, m.executed
 	return !m.executed.IsEmpty()
 }
 
-// heldByAll is what all hosts with a mysqld have, as far as the state says.
+// heldByAll returns what all data members have according to their checkpoints.
 func (w *World) heldByAll() (all gtid.Set) {
 	s := &w.machine.State
 	for i, m := range s.DataMembers() {
@@ -141,7 +142,7 @@ func (w *World) heldByAll() (all gtid.Set) {
 	return all
 }
 
-// purgeLog removes what all hosts have.
+// purgeLog removes the transactions that all hosts have.
 func (m *Mysqld) purgeLog() {
 	if !m.usable() || len(m.binlog) == 0 || !m.w.chance(5) {
 		return
@@ -169,38 +170,38 @@ func (m *Mysqld) purgeLog() {
 	}
 }
 
-// checkPurged: what the witness gives up is on each host whose data are as the state says.
-func (w *World) checkPurged(keeper *Mysqld, r *Row) {
+// checkPurged checks that a row that the witness purges is on every host whose data match the state.
+func (w *World) checkPurged(witness *Mysqld, r *Row) {
 	s := &w.machine.State
 	for _, m := range s.DataMembers() {
 		_, leased := s.Rebuild(m.ID)
-		if d := w.mysqld(m.ID); d.uuid == m.ServerUUID && !leased && !d.has(r) && d.numbering == r.t.numbering && !w.blunt {
-			w.violate("S2: %s purges %s, which %s lacks", keeper.node, r.Body, m.ID)
+		if d := w.mysqld(m.ID); d.uuid == m.ServerUUID && !leased && !d.has(r) && d.numbering == r.t.numbering && !w.actualLossOnly {
+			w.violate("S2: %s purges %s, which %s lacks", witness.node, r.Body, m.ID)
 		}
 	}
 }
 
-// checkServed: a witness gives nobody the end of a log whose middle he lacks, nor what was
-// put aside.
+// checkServed checks that a witness serves neither the end of a log to a replica that lacks its middle, nor
+// quarantined transactions.
 func (m *Mysqld) checkServed(by *Mysqld, t *Txn) {
 	if !m.position().Contains(by.purged) {
 		m.w.violate("S5: %s gets %s of %s, and lacks what came before", m.node, t.key, by.node)
 	}
-	if slices.Contains(by.keeps.aside, t) {
-		m.w.violate("S5: %s gets %s of %s, which was put aside", m.node, t.key, by.node)
+	if slices.Contains(by.witness.quarantined, t) {
+		m.w.violate("S5: %s gets %s of %s, which was quarantined", m.node, t.key, by.node)
 	}
 }
 
-// tells says that the server's position would have the row.
-func (m *Mysqld) tells(r *Row) bool {
-	if m.keeps != nil {
+// positionHas reports whether the server's position would include the row.
+func (m *Mysqld) positionHas(r *Row) bool {
+	if m.witness != nil {
 		return m.executed.Contains(r.t.set)
 	}
 	return m.has(r)
 }
 
-// logsKept says which witness does not keep the log as it should.
-func (w *World) logsKept(p *Mysqld) string {
+// unhealthyWitness describes a witness that does not keep the log as it should, or returns "".
+func (w *World) unhealthyWitness(p *Mysqld) string {
 	s := &w.machine.State
 	for _, m := range s.LogMembers() {
 		if !m.Witness {
@@ -214,8 +215,8 @@ func (w *World) logsKept(p *Mysqld) string {
 	return ""
 }
 
-// onLog is what a witness does with an order.
-func (t *task) onLog() {
+// runOnWitness carries out an order on a witness.
+func (t *task) runOnWitness() {
 	a, m, o := t.a, t.a.md, t.order
 	if m.stallNoticed() {
 		m.stopIO()
@@ -226,21 +227,21 @@ func (t *task) onLog() {
 	case raftfsm.OpSeal:
 		m.stopIO()
 		t.later(func() {
-			t.putAside(o.Keep, o.UUID, func() {
+			t.quarantine(o.Keep, o.UUID, func() {
 				t.position(true)
 				t.ok()
 			})
 		})
 	case raftfsm.OpFollow:
 		if o.Ack && o.UUID != m.uuid {
-			t.fail(coded.CodeFailed, "the log is another one than that which may acknowledge")
+			t.fail(coded.CodeFailed, "this log did not enter the ack set")
 			return
 		}
 		m.stopIO()
 		t.later(func() {
-			t.putAside(o.Keep, o.Source.UUID, func() {
+			t.quarantine(o.Keep, o.Source.UUID, func() {
 				if o.Discard {
-					m.beginAnew()
+					m.startNewLog()
 				}
 				m.channel, m.source, m.flag = o.Source.Node, "", o.Ack
 				m.startIO()
@@ -258,8 +259,9 @@ func (t *task) onLog() {
 	}
 }
 
-// complete has a candidate get the end of the log from a witness, if that is asked for.
-func (t *task) complete(then func()) {
+// fetchLogEnd makes a candidate fetch the end of the log from a witness or replica, if the order asks for
+// that.
+func (t *task) fetchLogEnd(then func()) {
 	m, o := t.a.md, t.order
 	t.ensureUp(func() {
 		if o.Source == nil {

@@ -1,0 +1,140 @@
+package raftfsm
+
+import (
+	"slices"
+	"time"
+)
+
+// accountPlanner creates and unlocks the replication accounts.
+type accountPlanner struct {
+	*planner
+}
+
+// loginRetryPeriod is how long an IO thread gets to log in again after its account was repaired.
+const loginRetryPeriod = 3 * time.Second
+
+// reconcile maintains the replication accounts of the members that may connect: ackers, and members that are
+// known not to acknowledge.
+func (d accountPlanner) reconcile(p *NodeView) {
+	if p.Report == nil || p.Report.Accounts == nil {
+		return
+	}
+	var ackers, others []Account
+	denied := map[string]bool{} // the account exists, but with a different password
+	last := p.lastOrder(OpAccounts)
+	repaired := okAnswer(last) != nil && last.Age < loginRetryPeriod
+	missing := func(as []Account) bool {
+		return slices.ContainsFunc(as, func(a Account) bool { return !slices.Contains(p.Report.Accounts, a.User) || denied[a.User] })
+	}
+	for _, m := range d.s.LogMembers() {
+		_, acker := d.s.Acker(m.ID)
+		account := Account{User: m.ReplicationUser(), Password: m.ReplicationPassword}
+		if n := d.v.Node(m.ID); d.fresh(n) && n.Report.Replica != nil {
+			r := n.Report.Replica
+			denied[account.User] = !repaired && r.IOWanted && !r.IORunning && r.ioClass() == ClassLoginDenied
+		}
+		if n := d.v.Node(m.ID); m.ID != d.s.Primary && d.fresh(n) && d.ackOrderPending(n) && d.follows(n.Report, false) {
+			d.ensure(Order{To: m.ID, Op: OpExclude}) // its configuration is correct; the order only delivers a newer token
+		}
+		if n := d.v.Node(m.ID); !acker && m.ID != d.s.Primary && d.fresh(n) && d.mayAckWithoutMysqld(n) {
+			d.ensure(Order{To: m.ID, Op: OpExclude})
+		}
+		switch {
+		case acker:
+			ackers = append(ackers, account)
+		case m.ID == d.s.Primary || d.cannotAcknowledge(m.ID):
+			others = append(others, account)
+		}
+	}
+	switch {
+	case missing(ackers): // ackers first and alone: creating an account is a commit that waits for an acker
+		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: ackers})
+	case missing(others) && d.s.Phase == PhaseSettled:
+		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: append(ackers, others...)})
+	}
+}
+
+// unlockReportDelay is how long a replica may take to report an unlock that it has executed.
+const unlockReportDelay = 3 * time.Second
+
+// unlockOnReplicas removes account locks that have outlived their epoch. OpLockOut locks an account only on
+// the primary of that time. As a replica that server cannot unlock it, and would keep the node out when it
+// becomes the next primary, the target of a switchover or a donor. The current primary therefore unlocks the
+// account through its binary log.
+func (d accountPlanner) unlockOnReplicas(p *NodeView) {
+	if p.Report == nil || p.Report.Locked == nil {
+		return // not checked yet, or an older agent that does not know this order
+	}
+	if !slices.ContainsFunc(d.v.Nodes, func(n NodeView) bool { return n.ID != d.s.Primary && n.Report != nil && len(n.Report.Locked) > 0 }) {
+		return
+	}
+	var locked []Account
+	for _, m := range d.s.LogMembers() {
+		user := m.ReplicationUser()
+		if _, acker := d.s.Acker(m.ID); !acker && m.ID != d.s.Primary && !d.cannotAcknowledge(m.ID) || slices.Contains(p.Report.Locked, user) {
+			continue // the account must stay locked, or has to be unlocked on the primary first
+		}
+		if slices.ContainsFunc(d.s.DataMembers(), func(o Member) bool { return o.ID != d.s.Primary && d.lockedOn(p, o.ID, user) }) {
+			locked = append(locked, Account{User: user, Password: m.ReplicationPassword})
+		}
+	}
+	if len(locked) > 0 {
+		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: locked, Everywhere: true})
+	}
+}
+
+// lockedOn reports whether an account is locked on a replica. It is false while the replica has yet to apply
+// or report an unlock that the primary has already executed.
+func (d accountPlanner) lockedOn(p *NodeView, id NodeID, user string) bool {
+	n := d.v.Node(id)
+	if !d.fresh(n) || n.Report.Mysqld != MysqldRunning || !slices.Contains(n.Report.Locked, user) {
+		return false
+	}
+	if c := n.Report.Replica; c == nil || !c.IORunning || !c.SQLRunning || c.SourceUUID != d.s.PrimaryUUID {
+		return false // the replica would not receive the unlock
+	}
+	last := p.lastOrder(OpAccounts)
+	if a := okAnswer(last); a != nil && last.Order.Everywhere && (!n.Report.Executed.Contains(a.Executed) || last.Age < unlockReportDelay) {
+		d.recheck(time.Second)
+		return false
+	}
+	return true
+}
+
+// createOnReceiver creates the accounts of the receiver's replicas on the receiver alone. The external source
+// does not have them.
+func (d accountPlanner) createOnReceiver(p *NodeView) {
+	if p.Report.Accounts == nil {
+		return
+	}
+	var missing []Account
+	for _, m := range d.s.DataMembers() {
+		if m.ID != p.ID && !slices.Contains(p.Report.Accounts, m.ReplicationUser()) {
+			missing = append(missing, Account{User: m.ReplicationUser(), Password: m.ReplicationPassword})
+		}
+	}
+	if len(missing) > 0 {
+		d.ensure(Order{To: p.ID, Op: OpAccounts, Accounts: missing, Here: true})
+	}
+}
+
+// replicateMissing has the primary write to its binary log the replication accounts that other members lack.
+// While the cluster had an external source they were created only on the receiver.
+func (d accountPlanner) replicateMissing(p *NodeView) {
+	if d.s.Former == nil || len(d.attached()) < d.s.K {
+		return
+	}
+	var lacking []Account
+	for _, m := range d.s.DataMembers() {
+		account := Account{User: m.ReplicationUser(), Password: m.ReplicationPassword}
+		if slices.Contains(p.Report.Accounts, account.User) && slices.ContainsFunc(d.s.DataMembers(), func(o Member) bool {
+			n := d.v.Node(o.ID)
+			return o.ID != p.ID && d.fresh(n) && n.Report.Mysqld == MysqldRunning && n.Report.Accounts != nil && !slices.Contains(n.Report.Accounts, account.User) && d.follows(n.Report, n.Report.Replica != nil && n.Report.Replica.AckWanted)
+		}) {
+			lacking = append(lacking, account)
+		}
+	}
+	if len(lacking) > 0 {
+		d.ensure(Order{To: p.ID, Op: OpAccounts, Accounts: lacking, Again: true})
+	}
+}

@@ -1,0 +1,217 @@
+package raftfsm
+
+import (
+	"slices"
+	"time"
+
+	"ha/coded"
+)
+
+// ackPlanner decides which members are in the ack set, and how many acknowledgements a commit
+// waits for.
+type ackPlanner struct {
+	*planner
+	rebuilds rebuildPlanner
+}
+
+// maxEntryBacklog is how many transactions a node may lack when it enters the ack set.
+const maxEntryBacklog = 1000
+
+// changeAcks moves (A, k) towards the policy, one step at a time (R5). It reports whether other work has to
+// wait.
+func (d ackPlanner) changeAcks(p *NodeView) bool {
+	raising := d.s.Intent != nil && d.s.Intent.Kind == IntentRaise
+	if k := d.wantedWaitCount(p); !raising && d.acksDiffer(p) && EnforcedAcks(p.Report) != k {
+		// The server waits for more acknowledgements than recorded, because a raise was aborted. Fix that
+		// first: the barrier of a removal would wait for acknowledgements that never come.
+		d.ensure(Order{To: d.s.Primary, Op: OpSetAcks, K: k})
+		return true
+	} else if have := len(d.attached()); k > d.s.K && have < k {
+		d.explainBlockedWrites(have, k)
+	}
+	if d.s.Intent != nil {
+		return d.continueIntent(p)
+	}
+	return d.addAcker(p) || d.removeAcker(p) || d.raiseK()
+}
+
+// addAcker adds one eligible member to the ack set. The change is committed first; the replica is then told
+// to acknowledge because its report shows that it does not.
+func (d ackPlanner) addAcker(p *NodeView) bool {
+	for _, m := range d.s.LogMembers() {
+		if _, acker := d.s.Acker(m.ID); acker || m.ID == d.s.Primary || m.barredFromAcks() || !d.mayEnter(p, m) {
+			continue
+		}
+		d.commit(Command{Kind: CmdAcks, K: d.s.K, Why: m.Name + " enters the ack set",
+			Ackers: append(slices.Clone(d.s.Ackers), Acker{Node: m.ID, ServerUUID: m.ServerUUID})})
+		return true
+	}
+	return false
+}
+
+// mayEnter reports whether a member may enter the ack set: it replicates from the primary, has no errant
+// transactions, its applier is healthy and not far behind, and its settings are correct.
+func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
+	n := d.v.Node(m.ID)
+	if d.fitness(m.ID, UseAck).Code != "" || d.redundant(p, m.ID) {
+		return false
+	}
+	r := n.Report
+	if r.Rebuild.inProgress() {
+		return false // even without a lease, until the end of the rebuild is confirmed
+	}
+	c := r.Replica
+	if m.ServerUUID == "" || r.ServerUUID != m.ServerUUID || !d.follows(r, false) || !c.IORunning || c.SQLError != "" {
+		return false
+	}
+	// A lagging applier slows a failover down but loses no row, so a lagging acker is better than none if
+	// there are too few. (An async primary can outrun its replicas' appliers forever.) Diverged ackers do not
+	// count, because they will have to leave.
+	healthy := slices.DeleteFunc(d.attached(), func(a Acker) bool {
+		n := d.v.Node(a.Node)
+		return n.Report != nil && d.needsRebuild(p, n)
+	})
+	if c.Lag > d.s.Policy.MaxAckerLag/2 && len(healthy) >= d.s.KPolicy() {
+		return false
+	}
+	return d.errantOf(p, r).IsEmpty() && p.Report.Executed.Minus(r.Position()).Count() <= maxEntryBacklog
+}
+
+// AckProblems are the codes of reported problems that make a node's acknowledgements unreliable: the node may
+// lose what it acknowledged in a power failure or a restart, or never store it.
+var AckProblems = []string{
+	coded.CodeSyncBinlog, coded.CodeFlushLog, coded.CodeDoublewrite, coded.CodeSyncRelay, coded.CodeRelayRecovery,
+	coded.CodeGTIDOff, coded.CodeBinlogOff, coded.CodeChannels, coded.CodeDelay, coded.CodeFilter, coded.CodeAutoPosition, coded.CodeNoSemisync,
+	coded.CodeUnverified, coded.CodeWitnessFull, coded.CodeLogLost,
+}
+
+// removeAcker starts to remove an acker that is detached, or whose applier has stopped or lags. It never
+// leaves fewer than k attached ackers.
+func (d ackPlanner) removeAcker(p *NodeView) bool {
+	for _, a := range d.s.Ackers {
+		if !d.shouldLeave(p, a) {
+			continue
+		}
+		remaining := d.attachedExcept(a.Node)
+		if remaining < d.s.K && d.blocksOwnRebuild(p, a) {
+			d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: remaining, Why: d.name(a.Node) + " has diverged and must be rebuilt"})
+			return true
+		}
+		if remaining < d.s.K && d.witnessFull(p, a) {
+			d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: remaining, Why: "the log of " + d.name(a.Node) + " is full"})
+			return true
+		}
+		if d.acknowledgingExcept(a.Node) >= d.wantedWaitCount(p) {
+			// An intent is needed even while k is 0. Once k is raised, an acknowledgement by a node that was
+			// not excluded would count on the primary but not in Need.
+			d.commit(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRemove, Node: a.Node}})
+			return true
+		}
+	}
+	return false
+}
+
+func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
+	n := d.v.Node(a.Node)
+	if m, ok := d.s.Member(a.Node); ok && m.barredFromAcks() {
+		return true
+	}
+	if _, requested := d.s.RebuildRequest(a.Node); requested {
+		return true
+	}
+	// An acker without an agent acknowledges but cannot be sealed. While it is in A, a dead primary could not
+	// be replaced.
+	if n.Detached >= d.s.Policy.AckerGone || n.Age > d.s.Policy.Lease {
+		return true
+	}
+	if !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.Replica == nil || d.v.PhaseAge < d.s.Policy.AckerGone {
+		return false
+	}
+	if !d.provenErrant(p, n).IsEmpty() && !d.awaitsOtherAcker(p, a.Node) {
+		return true
+	}
+	c := n.Report.Replica
+	// A lagging acker stays if there are too few. It would be allowed to enter again, and so would leave and
+	// enter forever.
+	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy()
+	return !c.SQLRunning && c.SQLError != "" || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
+}
+
+// redundant reports whether a member is a second choice as an acker, and enough better ones are attached and
+// staying.
+func (d ackPlanner) redundant(p *NodeView, id NodeID) bool {
+	if d.grade(id, UseAck) != avoid {
+		return false
+	}
+	better := slices.DeleteFunc(d.attached(), func(a Acker) bool { return d.grade(a.Node, UseAck) != fit || d.shouldLeave(p, a) })
+	return len(better) >= max(1, d.s.KPolicy())
+}
+
+// continueIntent carries out the current intent, proves it with a barrier, and then commits it (R5).
+func (d ackPlanner) continueIntent(p *NodeView) bool {
+	switch i := d.s.Intent; i.Kind {
+	case IntentRemove:
+		remaining := without(d.s.Ackers, i.Node)
+		d.explainFor(i.Node, "is leaving the ack set")
+		if d.acknowledgingExcept(i.Node) < d.wantedWaitCount(p) {
+			d.commit(Command{Kind: CmdIntent}) // abort: its acknowledgements are needed
+			return true
+		}
+		if !d.exclude(i.Node) {
+			return true
+		}
+		if okAnswer(d.send(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(remaining)})) == nil {
+			d.recheck(retryStep)
+			return true
+		}
+		d.commit(Command{Kind: CmdAcks, Ackers: remaining, K: d.s.K, Why: d.name(i.Node) + " left the ack set"})
+	case IntentRaise:
+		d.explain("raising the number of required acknowledgements to %d", i.K)
+		if len(d.attached()) < i.K {
+			d.commit(Command{Kind: CmdIntent}) // abort; the recorded k is then restored
+			return true
+		}
+		if okAnswer(d.send(Order{To: d.s.Primary, Op: OpSetAcks, K: i.K})) == nil ||
+			okAnswer(d.send(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})) == nil {
+			d.recheck(retryStep)
+			return true
+		}
+		d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: i.K})
+	}
+	return true
+}
+
+// exclude stops a node from acknowledging, and reports whether that is confirmed. Either its agent has
+// restarted the IO thread with semi-sync off, or the primary's agent has locked the node's account and seen
+// its dump thread end.
+func (d ackPlanner) exclude(id NodeID) bool {
+	if okAnswer(d.v.Node(id).currentOrder(OpExclude, d.s)) != nil || okAnswer(d.v.Node(d.s.Primary).currentOrder(OpLockOut, d.s)) != nil {
+		return true
+	}
+	n := d.v.Node(id)
+	if d.fresh(n) && n.Report.Mysqld == MysqldRunning {
+		o := d.send(Order{To: id, Op: OpExclude})
+		if o == nil || o.Answer == nil || o.Answer.OK || o.Failed < maxExcludeFailures {
+			return okAnswer(o) != nil
+		}
+	}
+	m, _ := d.s.Member(id)
+	a, _ := d.s.Acker(id)
+	d.recheck(time.Second)
+	return okAnswer(d.send(Order{To: d.s.Primary, Op: OpLockOut, Account: m.ReplicationUser(), UUID: a.ServerUUID})) != nil
+}
+
+// maxExcludeFailures is how often in a row a node may fail to exclude itself
+// before the primary locks it out.
+const maxExcludeFailures = 3
+
+func without(as []Acker, id NodeID) []Acker {
+	return slices.DeleteFunc(slices.Clone(as), func(a Acker) bool { return a.Node == id })
+}
+
+// witnessFull reports whether a witness has to start a new log although its acknowledgements are needed. A
+// policy that prefers availability lowers k for that moment.
+func (d ackPlanner) witnessFull(p *NodeView, a Acker) bool {
+	n := d.v.Node(a.Node)
+	return d.s.Policy.Availability != Strict && d.holdsLease(p) && d.fresh(n) && Says(n.Report, coded.CodeWitnessFull)
+}

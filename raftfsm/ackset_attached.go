@@ -1,0 +1,66 @@
+package raftfsm
+
+import (
+	"slices"
+)
+
+// attached returns the ackers that are attached to the primary, or have been detached for less than
+// acks_short.
+func (d *facts) attached() []Acker {
+	var out []Acker
+	for _, a := range d.s.Ackers {
+		if d.v.Node(a.Node).Detached < d.s.Policy.AcksShort {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// IsAttached reports whether the latest reports show an acker alive and attached to the primary. The dump
+// thread of a dead host stays listed. So while commits wait, an acker does not count if its agent is silent
+// too, or if it receives nothing (its disk is full, or the network between the servers is down).
+func IsAttached(s *State, v *View, a Acker) bool {
+	p := v.Node(s.Primary).Report
+	if p == nil || !slices.Contains(p.Attached, a.ServerUUID) {
+		return false
+	}
+	n, short := v.Node(a.Node), p.WaitingFor >= s.Policy.AcksShort
+	if n.Report != nil && n.Age <= s.Policy.DeadAfter {
+		r := n.Report.Replica
+		// The report of a hung server shows its earlier state.
+		return n.Report.Mysqld == MysqldRunning && r != nil && r.IORunning && r.SourceUUID == s.PrimaryUUID &&
+			(!short || r.Silence < s.Policy.DeadAfter)
+	}
+	return !short
+}
+
+// acknowledging returns the attached ackers, without those that have just entered and report that they do not
+// acknowledge yet. They are not told to while an acker is removed or a switchover is prepared, so code that
+// takes an acker away from the primary must count with this.
+func (d *facts) acknowledging() []Acker {
+	return slices.DeleteFunc(d.attached(), func(a Acker) bool {
+		n := d.v.Node(a.Node)
+		return d.fresh(n) && n.Report.Replica != nil && !n.Report.Replica.AckWanted
+	})
+}
+
+// attachedExcept counts the attached ackers other than id, which is about to leave.
+func (d *facts) attachedExcept(id NodeID) int { return d.countRemaining(d.attached(), id) }
+
+// acknowledgingExcept counts the ackers other than id that commits can rely on right now.
+func (d *facts) acknowledgingExcept(id NodeID) int { return d.countRemaining(d.acknowledging(), id) }
+
+// countRemaining counts the ackers other than the one that is leaving. Ackers that have been silent for
+// longer than a lease do not count.
+func (d *facts) countRemaining(ackers []Acker, leaves NodeID) int {
+	return len(slices.DeleteFunc(ackers, func(a Acker) bool {
+		return a.Node == leaves || d.v.Node(a.Node).Age > d.s.Policy.Lease
+	}))
+}
+
+// isReceiving reports whether an acker receives what the primary sends. One with a stalled disk is attached
+// but does not, and commits would wait for it again.
+func (d ackPlanner) isReceiving(id NodeID) bool {
+	n := d.v.Node(id)
+	return n.Report == nil || n.Report.Replica == nil || n.Report.Replica.Silence < d.s.Policy.DeadAfter
+}

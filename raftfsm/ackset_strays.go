@@ -1,0 +1,90 @@
+package raftfsm
+
+import (
+	"slices"
+
+	"ha/coded"
+)
+
+// A replica that acknowledges outside the ack set releases commits that a failover does not look for. Three
+// things prevent that: an agent stops its own receiver (Dismissed), the primary reports who is attached to it
+// (Strays), and the coordinator keeps accounts locked (cannotAcknowledge).
+
+// levelReceiverEnds is the first level at which an agent's receiver stops with its mysqld.
+const levelReceiverEnds = 3
+
+// Dismissed reports whether a node must not acknowledge, because it is not in the ack set of a settled
+// primary. The token is that of the node's last order; a state that is older than the token dismisses nobody.
+func (s *State) Dismissed(id NodeID, token Token) bool {
+	_, acker := s.Acker(id)
+	return !acker && id != s.Primary && s.Phase == PhaseSettled && s.Request == nil && s.AuthIndex >= token.Index
+}
+
+// Strays returns the server_uuids that acknowledge according to the primary's report, and are not
+// in the ack set.
+func (s *State) Strays(primary *Report) []string {
+	return slices.DeleteFunc(slices.Clone(primary.Attached), func(uuid string) bool {
+		return slices.ContainsFunc(s.Ackers, func(a Acker) bool { return a.ServerUUID == uuid })
+	})
+}
+
+// disconnectStrays disconnects replicas that acknowledge outside the ack set. It locks accounts that no
+// longer belong to a member, and the account of a stray member whose reports cannot show a receiver. Other
+// members get orders of their own. An unmanaged server reconnects, and the status reports it.
+func (d ackPlanner) disconnectStrays(p *NodeView) {
+	members := d.s.LogMembers()
+	for _, user := range p.Report.Accounts {
+		if !slices.ContainsFunc(members, func(m Member) bool { return m.ReplicationUser() == user }) {
+			d.ensure(Order{To: d.s.Primary, Op: OpLockOut, Account: user})
+			return
+		}
+	}
+	if o := p.lastOrder(OpBarrier); d.s.K == 0 || okAnswer(o) != nil && p.Seen < o.Seen {
+		return // the report predates their disconnection
+	}
+	strays := d.s.Strays(p.Report)
+	if len(strays) == 0 {
+		return
+	}
+	uuid := strays[0]
+	d.explain("server %s acknowledges commits of %s and is not in the ack set", uuid, d.name(d.s.Primary))
+	if i := slices.IndexFunc(members, func(m Member) bool { return m.ServerUUID == uuid }); i >= 0 {
+		n, user := d.v.Node(members[i].ID), members[i].ReplicationUser()
+		if !d.fresh(n) || n.Report.Mysqld != MysqldRunning && !slices.Contains(p.Report.Locked, user) {
+			d.ensure(Order{To: d.s.Primary, Op: OpLockOut, Account: user, UUID: uuid})
+			return
+		}
+	}
+	d.ensure(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})
+}
+
+// cannotAcknowledge reports whether a member is known not to acknowledge to any source. A hung server cannot
+// be inspected, and may acknowledge when it resumes.
+func (d *facts) cannotAcknowledge(id NodeID) bool {
+	n := d.v.Node(id)
+	return d.fresh(n) && n.Report.Mysqld != MysqldHung && (n.Report.Replica == nil || !n.Report.Replica.AckWanted) && !d.mayAckWithoutMysqld(n) && !d.ackOrderPending(n)
+}
+
+// mayAckWithoutMysqld reports whether an agent may acknowledge although its mysqld does not run, which its
+// reports would not show. Either the primary sees it attached, or it runs the release in which only an order
+// stops its receiver.
+func (d *facts) mayAckWithoutMysqld(n *NodeView) bool {
+	m, _ := d.s.Member(n.ID)
+	if m.Witness || n.Report.Mysqld == MysqldRunning {
+		return false
+	}
+	if p := d.v.Node(d.s.Primary); d.fresh(p) && slices.Contains(d.s.Strays(p.Report), m.ServerUUID) {
+		return true
+	}
+	if by := d.s.Policy.AcksBy; n.Report.Level >= levelReceiverEnds || by != AcksByAgent && by != AcksByAuto {
+		return false
+	}
+	o := n.currentOrder(OpExclude, d.s) // without a mysqld the order fails, but only after it has stopped the receiver
+	return o == nil || o.Answer == nil || !o.Answer.OK && o.Answer.Code != coded.CodeFailed
+}
+
+// ackOrderPending reports whether an order to acknowledge, sent before the member left the ack set, may still
+// reach it. That is possible until its agent has stored a later token.
+func (d *facts) ackOrderPending(n *NodeView) bool {
+	return slices.ContainsFunc(d.s.Left, func(l Left) bool { return l.Node == n.ID && n.Report.Token.Index < l.Index })
+}

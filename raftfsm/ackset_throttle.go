@@ -1,0 +1,24 @@
+package raftfsm
+
+// FewBehind is the number of unapplied transactions below which a replica has no real backlog.
+const FewBehind = 50
+
+// ThrottleHelps reports whether a failover gets shorter if this member's agent delays its acknowledgements.
+// It does not if commits do not wait for the member, or if the last checkpoints show another acker that could
+// be promoted immediately.
+func (s *State) ThrottleHelps(id NodeID) bool {
+	if _, acker := s.Acker(id); !acker {
+		return false
+	}
+	behind := func(id NodeID) uint64 { return s.Checkpoint(s.Primary).Minus(s.Checkpoint(id)).Count() }
+	witnesses := 0
+	for _, a := range s.Ackers {
+		switch m, _ := s.Member(a.Node); {
+		case m.Witness:
+			witnesses++
+		case m.ID != id && !m.NoPromote && behind(m.ID) < FewBehind && behind(id) >= FewBehind:
+			return false
+		}
+	}
+	return s.K > witnesses
+}

@@ -1,0 +1,255 @@
+package raftfsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+// Outside is an external source: a server that ha does not manage and that the cluster replicates from. All
+// members are read-only. One of them, the receiver, replicates from the source, and the others from the
+// receiver. No acknowledgement is counted, because the source has already answered its clients. So no epoch
+// is open, and none has to be closed before another member becomes the receiver.
+type Outside struct {
+	Host     string `json:"host"`
+	Port     int    `json:"port"`
+	User     string `json:"user"`
+	Password string `json:"password"`
+	Plain    bool   `json:"plain,omitempty"` // the source has no TLS
+	// Acks is true if the source's commits wait for replicas. The receiver then keeps acknowledging them.
+	Acks     bool   `json:"acks,omitempty"`
+	Receiver NodeID `json:"receiver,omitempty"`
+}
+
+// Address returns host:port, for display.
+func (o Outside) Address() string { return fmt.Sprintf("%s:%d", o.Host, o.Port) }
+
+// RequestCutover gives a cluster that has replicated from an external source its own primary. It is recorded
+// once the source is closed, and Floor is everything that the source ever committed.
+const RequestCutover RequestKind = "cutover"
+
+// RequestHandBack returns the writes to the former external source, and makes the cluster replicate from it
+// again.
+const RequestHandBack RequestKind = "handback"
+
+// setExternal chooses another receiver, or completes a handback. After a handback, the floor is everything
+// that the last epoch acknowledged.
+func (s mutation) setExternal(c Command) string {
+	back := s.handsBack()
+	if s.Outside == nil && !back || c.Outside == nil {
+		return "the cluster has no external source"
+	}
+	if m, ok := s.Member(c.Outside.Receiver); !ok || m.Witness {
+		return "the receiver is not a data member"
+	}
+	if !back && *s.Outside == *c.Outside {
+		return "unchanged"
+	}
+	o := *c.Outside
+	s.Outside = &o
+	if back {
+		s.History[len(s.History)-1].Why = s.Why
+		s.Phase, s.Why, s.Cause, s.Request = PhaseNone, "", "", nil
+		s.Primary, s.PrimaryUUID, s.Ackers, s.K, s.Left, s.Floor = "", "", nil, 0, nil, c.Floor
+	}
+	return ""
+}
+
+// handBack starts to close the epoch, so that the former external source can take the writes again.
+func (s mutation) handBack(index uint64, c Command) string {
+	if s.Phase != PhaseSettled || s.Former == nil || s.Request != nil || s.Intent != nil {
+		return "a handback needs a settled primary, a former external source, and no other operation in progress"
+	}
+	s.Phase, s.PhaseIndex, s.Why = PhaseRevoke, index, "handed back to "+s.Former.Address()
+	s.Request = &Request{Kind: RequestHandBack, Index: index}
+	return ""
+}
+
+func (s *State) handsBack() bool {
+	return s.Phase == PhaseRevoke && s.Request != nil && s.Request.Kind == RequestHandBack && s.Former != nil
+}
+
+// cutover starts the first epoch after replication from an external source.
+func (s mutation) cutover(index uint64, c Command) string {
+	if s.Outside == nil {
+		return "the cluster has no external source"
+	}
+	if m, ok := s.Member(c.Primary); !ok || m.Witness {
+		return "the next primary is not a data member"
+	}
+	s.Phase, s.PhaseIndex, s.Why = PhaseRevoke, index, "cutover from "+s.Outside.Address()
+	s.Floor = s.Floor.Union(c.Floor)
+	s.Request = &Request{Kind: RequestCutover, Target: c.Primary, Index: index}
+	if c.Request != nil {
+		s.Request.Chain = c.Request.Chain
+	}
+	s.Former, s.Outside = s.Outside, nil
+	if !slices.Contains(s.Targets, c.Primary) { // other members have already been told to acknowledge to it
+		s.Targets = append(s.Targets, c.Primary)
+		slices.Sort(s.Targets)
+	}
+	return ""
+}
+
+// cutsOver reports whether the epoch being closed belonged to an external source.
+func (s *State) cutsOver() bool {
+	return s.Phase == PhaseRevoke && s.Primary == "" && s.Former != nil
+}
+
+// Received returns the state with the receiver in the role of the primary. The same rules then apply to its
+// replicas.
+func (s State) Received() State {
+	if s.Outside != nil {
+		m, _ := s.Member(s.Outside.Receiver)
+		s.Primary, s.PrimaryUUID, s.Phase = m.ID, m.ServerUUID, PhaseSettled
+	}
+	return s
+}
+
+// reconcileExternal makes one member replicate from the external source, and the others from that member.
+func (d *decider) reconcileExternal() {
+	o := *d.s.Outside
+	if next := d.chooseReceiver(); next != o.Receiver {
+		o.Receiver = next
+		d.commit(Command{Kind: CmdOutside, Outside: &o, Why: d.name(next) + " receives from " + o.Address()})
+		return
+	}
+	if o.Receiver == "" {
+		d.explain("no member has a running mysqld yet")
+		return
+	}
+	if d.membership.recordUUIDs() || d.membership.recordCheckpoints() || d.membership.removeLeaving() || d.membership.raiseLevel() {
+		return
+	}
+	p := d.v.Node(o.Receiver)
+	switch {
+	case !d.fresh(p):
+		d.explain("waiting for a report from %s, which receives from %s", d.name(o.Receiver), o.Address())
+		d.recheck(retryStep)
+		return
+	case p.Report.Mysqld == MysqldDown:
+		d.ensure(Order{To: o.Receiver, Op: OpStart})
+		return
+	case p.Report.Mysqld != MysqldRunning:
+		d.explain("mysqld of %s is %s", d.name(o.Receiver), p.Report.Mysqld)
+		d.recheck(retryStep)
+		return
+	}
+	// A lagging receiver would acknowledge too late, and would catch up more slowly.
+	c := p.Report.Replica
+	acks := o.Acks && c != nil && c.IORunning && (c.AckWanted || c.Lag < time.Second)
+	if !followsExternal(p.Report, o, acks) {
+		d.ensure(Order{To: o.Receiver, Op: OpFollow, Ack: acks, Source: &Source{Host: o.Host, Port: o.Port, User: o.User, Password: o.Password}})
+	}
+	d.accounts.createOnReceiver(p)
+	received := d.s.Received()
+	below := newDecider(&received, d.v)
+	below.out, below.recheckIn = d.out, d.recheckIn
+	received.Ackers = below.futureAckers(p)
+	for _, m := range d.s.DataMembers() {
+		if m.ID != o.Receiver {
+			below.replication.reconcile(p, m)
+		}
+	}
+	d.out, d.recheckIn = below.out, below.recheckIn
+	d.membership.transferLeadership()
+}
+
+// futureAckers returns the receiver's replicas that will acknowledge once it is the primary. They are told to
+// in advance, while no client is waiting, so that its first commit finds them attached.
+func (d *decider) futureAckers(p *NodeView) []Acker {
+	var out []Acker
+	for _, m := range d.s.DataMembers() {
+		n := d.v.Node(m.ID)
+		_, leased := d.s.Rebuild(m.ID)
+		_, requested := d.s.RebuildRequest(m.ID)
+		if m.ID == p.ID || m.barredFromAcks() || leased || requested || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.noData() ||
+			n.Report.ServerUUID == "" || n.Report.ServerUUID != m.ServerUUID || !slices.Contains(p.Report.Accounts, m.ReplicationUser()) {
+			continue
+		}
+		c := n.Report.Replica
+		if c != nil && c.SQLError == "" && c.IOError == "" && !d.unreliableAcks(m.ID) && d.errantOf(p, n.Report).IsEmpty() {
+			out = append(out, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
+		}
+	}
+	return out
+}
+
+// PlanCutover returns the command that gives the cluster its own primary. The floor is everything that the
+// external source ever had.
+func PlanCutover(s *State, v *View, to NodeID, floor gtid.Set) Command {
+	with := s.Clone()
+	with.Request = &Request{Kind: RequestCutover, Target: to}
+	for _, m := range s.DataMembers() {
+		if m.ID != to && !m.Follower {
+			with.Request.Chain = append(with.Request.Chain, m.ID)
+		}
+	}
+	d := newDecider(&with, v)
+	chain := slices.DeleteFunc(slices.Clone(with.Request.Chain), func(id NodeID) bool { return !d.isChained(id) })
+	return Command{Kind: CmdCutover, Primary: to, Floor: floor, Request: &Request{Kind: RequestCutover, Target: to, Chain: chain}}
+}
+
+// HasMore returns a member, other than except, that holds transactions of the external source beyond set.
+func HasMore(s *State, v *View, except NodeID, set gtid.Set) (Member, bool) {
+	d := newDecider(s, v)
+	for _, m := range s.DataMembers() {
+		if n := v.Node(m.ID); m.ID != except && !m.NoPromote && d.fresh(n) {
+			if more := n.Report.Position().Minus(set); !more.Minus(d.writtenByMembers(more)).IsEmpty() {
+				return m, true
+			}
+		}
+	}
+	return Member{}, false
+}
+
+// chooseReceiver returns the member that should replicate from the external source: the current one while it
+// is alive, and otherwise the one with the most transactions.
+func (d *decider) chooseReceiver() NodeID {
+	current := d.s.Outside.Receiver
+	fit := func(m Member) bool {
+		n := d.v.Node(m.ID)
+		_, leased := d.s.Rebuild(m.ID)
+		return !m.barredFromAcks() && !leased && d.fresh(n) && n.Report.Mysqld == MysqldRunning && !n.Report.Position().IsEmpty()
+	}
+	m, member := d.s.Member(current)
+	n := d.v.Node(current)
+	others := slices.DeleteFunc(d.s.DataMembers(), func(m Member) bool { return !fit(m) })
+	if member && !m.barredFromAcks() && (n.Age <= d.s.Policy.DeadAfter && (n.Report == nil || n.Report.Mysqld != MysqldDown && !d.hangs(n))) {
+		// Replace a receiver whose data are unverified, because it could not be promoted, and one that
+		// receives nothing and has less than another member.
+		proven := func(o Member) bool { return m.NoPromote && !o.NoPromote }
+		more := func(o Member) bool {
+			r := n.Report
+			return r != nil && r.Mysqld == MysqldRunning && r.Replica != nil && !r.Replica.IORunning && r.Replica.IOError != "" &&
+				!d.v.Node(o.ID).Report.Position().Minus(d.writtenByMembers(d.v.Node(o.ID).Report.Position())).Minus(r.Position()).IsEmpty()
+		}
+		others = slices.DeleteFunc(others, func(o Member) bool { return !proven(o) && (!more(o) || o.NoPromote) })
+		if len(others) == 0 {
+			return current
+		}
+	}
+	if len(others) == 0 {
+		if current == "" {
+			return d.s.Founder
+		}
+		return current
+	}
+	return slices.MinFunc(others, func(a, b Member) int {
+		return cmp.Or(
+			trueFirst(!a.NoPromote, !b.NoPromote),
+			cmp.Compare(d.v.Node(b.ID).Report.Position().Count(), d.v.Node(a.ID).Report.Position().Count()),
+			strings.Compare(a.Name, b.Name))
+	}).ID
+}
+
+// followsExternal reports whether a read-only server replicates from the external source. An IO thread that
+// is still connecting counts.
+func followsExternal(r *Report, o Outside, acks bool) bool {
+	c := r.Replica
+	return r.SuperReadOnly && c != nil && c.SourceHost == o.Host && c.SourcePort == o.Port && c.IOWanted && c.SQLRunning && c.AckWanted == acks
+}

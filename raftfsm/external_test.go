@@ -1,0 +1,103 @@
+package raftfsm
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+// externalCluster returns a cluster in which a replicates from an external source, and b and c from a.
+func externalCluster(t *testing.T) (*tester, View) {
+	m := &tester{T: t}
+	policy := DefaultPolicy()
+	member := func(id NodeID, uuid string) *Member {
+		return &Member{ID: id, Name: string(id), MySQLHost: string(id), MySQLPort: 3306, ServerUUID: uuid, ReplicationPassword: "x"}
+	}
+	source := &Outside{Host: "old", Port: 3306, User: "repl", Receiver: "a"}
+	m.must(Command{Kind: CmdFound, Cluster: "x", Policy: &policy, Level: LevelToday, Member: member("a", uuidA), Outside: source})
+	m.must(Command{Kind: CmdMember, Member: member("b", uuidB)})
+	m.must(Command{Kind: CmdMember, Member: member("c", uuidC)})
+	rows := gtid.MustParse(uuidOld + ":1-100")
+	node := func(id NodeID, uuid, at string) NodeView {
+		return NodeView{ID: id, Voter: true, Report: &Report{Node: id, Mysqld: MysqldRunning, ServerUUID: uuid, SuperReadOnly: true, Executed: rows, Level: LevelToday,
+			Accounts: []string{Member{ID: "a"}.ReplicationUser(), Member{ID: "b"}.ReplicationUser(), Member{ID: "c"}.ReplicationUser()},
+			Replica:  &ReplicaReport{SourceHost: at, SourcePort: 3306, SourceUUID: uuidA, IORunning: true, IOWanted: true, SQLRunning: true, AckWanted: at == "a", Ack: at == "a"}}}
+	}
+	v := View{Self: "c", Leading: time.Hour, PhaseAge: time.Hour, Nodes: []NodeView{node("a", uuidA, "old"), node("b", uuidB, "a"), node("c", uuidC, "a")}}
+	v.Nodes[0].Report.Attached = []string{uuidB, uuidC}
+	return m, v
+}
+
+const uuidOld = "00000000-0000-0000-0000-00000000000f"
+
+func TestReplicationFromExternalSource(t *testing.T) {
+	m, v := externalCluster(t)
+	m.must(Command{Kind: CmdCheckpoint, Checkpoints: []Checkpoint{{"a", v.Nodes[0].Report.Executed}, {"b", v.Nodes[0].Report.Executed}, {"c", v.Nodes[0].Report.Executed}}})
+	if d := Decide(m.State, v); len(d.Commit)+len(d.Do) > 0 {
+		t.Errorf("a healthy cluster decides %+v", d)
+	}
+	if g := GrantFor(&m.State, "a"); g.Lease != 0 {
+		t.Errorf("the receiver may open: %+v", g)
+	}
+	// b has more of the source's rows than the receiver, which is not a divergence.
+	v.Nodes[1].Report.Executed = gtid.MustParse(uuidOld + ":1-120")
+	if d := Decide(m.State, v); slices.ContainsFunc(d.Commit, func(c Command) bool { return c.Kind == CmdRebuild }) {
+		t.Errorf("rebuilt for rows of the source: %+v", d)
+	}
+	// The receiver dies. The member with the most transactions replaces it, and the others replicate from
+	// that one.
+	v.Nodes[0].Age = time.Minute
+	d := Decide(m.State, v)
+	if len(d.Commit) != 1 || d.Commit[0].Kind != CmdOutside || d.Commit[0].Outside.Receiver != "b" {
+		t.Fatalf("%+v", d)
+	}
+	m.must(d.Commit[0])
+	d = Decide(m.State, v)
+	for _, o := range d.Do {
+		if o.Op == OpFollow && (o.To == "b") != (o.Source.Host == "old") {
+			t.Errorf("%s is pointed at %s", o.To, o.Source.Host)
+		}
+	}
+	if len(d.Do) == 0 {
+		t.Errorf("no member is repointed: %+v", d)
+	}
+}
+
+func TestCutoverAndBack(t *testing.T) {
+	m, v := externalCluster(t)
+	last := gtid.MustParse(uuidOld + ":1-100")
+	m.must(PlanCutover(&m.State, &v, "a", last))
+	if s := m.State; s.Outside != nil || s.Former == nil || !s.cutsOver() || !slices.Equal(s.Request.Chain, []NodeID{"b", "c"}) {
+		t.Fatalf("%+v", s)
+	}
+	// The receiver is sealed, and opens with the replicas that already acknowledge to it.
+	d := Decide(m.State, v)
+	if len(d.Do) != 1 || d.Do[0].To != "a" || d.Do[0].Op != OpSeal {
+		t.Fatalf("%+v", d)
+	}
+	v.Nodes[0].Orders = []OrderView{{Order: d.Do[0], Answer: &Answer{Token: d.Do[0].Token, Op: OpSeal, OK: true, Running: true, Executed: last, ServerUUID: uuidA}}}
+	d = Decide(m.State, v)
+	if len(d.Commit) != 1 || d.Commit[0].Kind != CmdPromote || d.Commit[0].Primary != "a" || len(d.Commit[0].Ackers) != 2 || d.Commit[0].K != 1 {
+		t.Fatalf("%+v", d)
+	}
+	m.must(d.Commit[0])
+	m.must(Command{Kind: CmdSettle, Epoch: 1})
+
+	// Handback: the epoch is closed with everything that it has acknowledged.
+	m.must(Command{Kind: CmdHandBack})
+	if why := m.apply(Command{Kind: CmdHandBack}); why == "" {
+		t.Error("handed back twice")
+	}
+	all := last.Union(gtid.MustParse(uuidA + ":1-5"))
+	o := *m.State.Former
+	o.Receiver = "b"
+	m.must(Command{Kind: CmdOutside, Outside: &o, Floor: all})
+	if s := m.State; s.Primary != "" || s.Phase != PhaseNone || len(s.Ackers)+s.K != 0 || !s.Floor.Equal(all) || s.Outside.Receiver != "b" || s.Request != nil {
+		t.Errorf("%+v", s)
+	}
+	if why := m.apply(Command{Kind: CmdPromote, Epoch: 2, Primary: "b", Floor: all}); why == "" {
+		t.Error("a primary beside the source")
+	}
+}

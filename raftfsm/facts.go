@@ -1,0 +1,99 @@
+package raftfsm
+
+import (
+	"slices"
+	"time"
+
+	"ha/coded"
+)
+
+// facts answers the questions that all decisions ask about the state and the reports. It changes
+// neither. It only tracks how soon the passing of time may change an answer.
+type facts struct {
+	s         *State
+	v         *View
+	recheckIn time.Duration // becomes Decision.Recheck
+}
+
+func (d *facts) name(id NodeID) string { return d.s.Name(id) }
+
+func (d *facts) recheck(after time.Duration) {
+	if after > 0 && (d.recheckIn == 0 || after < d.recheckIn) {
+		d.recheckIn = after
+	}
+}
+
+// fresh reports whether the node has been seen recently and may be given orders.
+func (d *facts) fresh(n *NodeView) bool {
+	return n.Report != nil && n.Age <= d.s.Policy.DeadAfter && !d.s.HandsOff(n.ID) && (n.ID != d.s.Primary || !d.primaryLost(n))
+}
+
+// running reports whether a node is fresh and its mysqld responds.
+func (d *facts) running(n *NodeView) bool { return d.fresh(n) && n.Report.Mysqld == MysqldRunning }
+
+// hangs reports whether a node's mysqld has been unresponsive for too long.
+func (d *facts) hangs(n *NodeView) bool {
+	return n.Report.Mysqld == MysqldHung && n.Report.HungFor >= d.s.Policy.HungAfter
+}
+
+// target returns the member that was requested as the next primary.
+func (d *facts) target() NodeID {
+	if d.s.Request == nil {
+		return ""
+	}
+	return d.s.Request.Target
+}
+
+// inChain reports whether a member replicates from the target of a switchover, or has been told to.
+func (d *facts) inChain(id NodeID) bool {
+	return d.s.Request != nil && slices.Contains(d.s.Request.Chain, id)
+}
+
+// isChained reports whether the latest reports show a member attached to the target as an acker.
+func (d *facts) isChained(id NodeID) bool {
+	n, t := d.v.Node(id), d.v.Node(d.target())
+	if !d.inChain(id) || !d.fresh(n) || !d.fresh(t) || n.Report.Replica == nil {
+		return false
+	}
+	c := n.Report.Replica
+	return c.IORunning && c.Ack && c.SourceUUID == t.Report.ServerUUID && slices.Contains(t.Report.Attached, n.Report.ServerUUID)
+}
+
+// follows reports whether the replication channel is configured and started as it should be. An IO thread
+// that is still connecting counts; the status reports it if it fails.
+func (d *facts) follows(r *Report, acker bool) bool {
+	p, _ := d.s.Member(d.s.Primary)
+	m, _ := d.s.Member(r.Node)
+	c := r.Replica
+	return r.SuperReadOnly && c != nil && c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort &&
+		(c.User == "" || c.User == m.ReplicationUser()) &&
+		c.IOWanted && c.SQLRunning && c.AckWanted == acker &&
+		(!c.IORunning || c.SourceUUID == d.s.PrimaryUUID)
+}
+
+// reconnecting reports whether a replica's IO thread is between two connections to the primary. The thread
+// restarts whenever the replica is told to start or stop acknowledging.
+func (d *facts) reconnecting(n *NodeView) bool {
+	p, _ := d.s.Member(d.s.Primary)
+	c, order := n.Report.Replica, n.lastOrder(OpFollow)
+	return c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort && !c.IORunning && c.IOError == "" &&
+		(c.IOWanted || order != nil && (order.Flight || order.Age < time.Second))
+}
+
+func (d *facts) isDonor(id NodeID) bool {
+	return slices.ContainsFunc(d.s.Rebuilds, func(r Rebuild) bool { return r.Donor == id })
+}
+
+// isCopySource reports whether a member is being copied, for a rebuild or a backup. A server takes part in
+// one copy at a time, as either its source or its recipient.
+func (d *facts) isCopySource(id NodeID) bool {
+	r := d.v.Node(id).Report
+	return d.isDonor(id) || r != nil && r.Giving
+}
+
+func reportsUnacked(r *Report) bool { return Says(r, coded.CodeLetGo) }
+
+// Says reports whether a node's report contains a problem with the given code.
+func Says(r *Report, code string) bool {
+	return r != nil && slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Code == code })
+}

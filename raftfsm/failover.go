@@ -1,0 +1,320 @@
+package raftfsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ha/coded"
+	"ha/mysqlctl/gtid"
+)
+
+// failoverPlanner detects a failed primary, closes its epoch and chooses the next primary. A
+// switchover takes the same path once it is prepared.
+type failoverPlanner struct {
+	*planner
+	switchover switchoverPlanner
+}
+
+const (
+	// sealGrace is how long a closed epoch waits for the positions of the remaining members. More ackers and
+	// the most advanced candidate are worth that delay.
+	sealGrace = 50 * time.Millisecond
+	// sealGraceLong replaces sealGrace when k would otherwise fall below the policy.
+	sealGraceLong = time.Second
+	// FenceSlack is the margin after which a lease has certainly expired.
+	FenceSlack = 1500 * time.Millisecond
+)
+
+// sealed is a member that has answered this epoch's seal order with a final position. The set of all such
+// members is called f.
+type sealed struct {
+	m         Member
+	a         *Answer
+	age       time.Duration // of the answer
+	logSource *sealed       // the member that has the end of the log that this one lacks (failover_catchup.go)
+}
+
+// closeEpoch closes the current epoch (R1), chooses and prepares a candidate
+// (R2) and commits the next one (R4).
+func (d failoverPlanner) closeEpoch() {
+	f, waitFor, declined := d.sealAll()
+	closed := d.fullyClosed(f)
+	lossy := !closed && len(f) > 0 && d.lossAllowed()
+	if d.s.cutsOver() && d.lossAllowed() { // the member with the source's last row is gone
+		lossy = !slices.ContainsFunc(f, func(x sealed) bool { return x.a.Position().Contains(d.s.Floor) })
+	}
+	if closed && !d.s.cutsOver() && d.lossAllowed() { // the members with the last rows may lack other rows, or be unable to apply them
+		lossy = d.deadEnd(f) || d.whyUnfit(f) != "" && !slices.ContainsFunc(d.candidates(f, d.required(f), false), func(c sealed) bool {
+			return !d.beingReplaced(c) && (d.target() == "" || c.m.ID == d.target() || d.grade(d.target(), UsePromote) < unfit)
+		})
+	}
+	if declined {
+		return
+	}
+	if len(waitFor) == 0 && d.startToSeal(f, closed) {
+		return
+	}
+	if !closed && !lossy {
+		d.explain("closing epoch %d (%s): sealed %s, need %s", d.s.Epoch, d.s.Why, orNobody(names(d.s, ids(f))), d.neededToClose(ids(f)))
+		d.recheck(retryStep)
+		return
+	}
+	required := d.required(f)
+	if lossy {
+		required = requirement{gtid.Set{}} // accept the best member that responds
+	}
+	cands := d.candidates(f, required, lossy)
+	if wait := d.waitForPrimary(f, cands); wait > 0 {
+		d.explain("epoch %d is closed; %s is only a last resort, so the failover waits for %s", d.s.Epoch, cands[0].m.Name, d.name(d.s.Primary))
+		d.recheck(min(wait, retryStep))
+		return
+	}
+	if wait := d.waitForSeals(f, cands, required, waitFor); wait > 0 {
+		d.explain("epoch %d is closed; waiting a moment for %s", d.s.Epoch, names(d.s, waitFor))
+		d.recheck(wait)
+		return
+	}
+	if len(cands) == 0 {
+		d.explain("epoch %d is closed, but no member of %s may be promoted: each lacks acknowledged rows or is errant; start %s%s",
+			d.s.Epoch, names(d.s, ids(f)), orNobody(names(d.s, d.unsealedMembers(f))), d.whyUnfit(f))
+		d.recheck(time.Second)
+		return
+	}
+	for _, c := range cands {
+		if wait := d.restartDelay(c.m.ID) - d.v.PhaseAge; wait > 0 {
+			d.explainFor(c.m.ID, "keeps crashing; it will be restarted in %s", wait)
+			d.recheck(wait)
+			return
+		}
+		executed, uuid, state := d.prepare(c, required)
+		switch state {
+		case prepareReady:
+			if d.s.handsBack() {
+				o := *d.s.Former
+				o.Receiver = c.m.ID
+				d.commit(Command{Kind: CmdOutside, Outside: &o, Floor: executed, Why: d.name(o.Receiver) + " receives from " + o.Address()})
+				return
+			}
+			d.promote(c, executed, uuid, f, lossy)
+			return
+		case prepareWaiting:
+			d.explain("epoch %d is closed; %s is applying its relay log", d.s.Epoch, c.m.Name)
+			return
+		case prepareFailed: // try the next candidate, if any
+		}
+	}
+	d.explain("epoch %d is closed, but no candidate could be prepared: %s", d.s.Epoch, d.prepareError(cands))
+	d.recheck(time.Second)
+}
+
+// sealAll orders every member that holds the log to seal. It returns those that have, and those that still
+// may. If done is true, nothing else may be done now, because the primary of a switchover is sealed first.
+func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
+	primarySeal, done := d.switchover.sealPrimaryGently()
+	if done {
+		return nil, nil, true
+	}
+	for _, m := range d.s.LogMembers() {
+		if _, leased := d.s.Rebuild(m.ID); leased {
+			continue // its data are incomplete
+		}
+		_, acker := d.s.Acker(m.ID)
+		if m.ID == d.s.Primary && d.skipDeadPrimary() || d.s.cutsOver() && d.isChained(m.ID) {
+			continue
+		}
+		ask := Order{To: m.ID, Op: OpSeal, Former: !acker}
+		if m.ID == d.s.Primary && d.startedToSeal() {
+			ask.Former = false
+		}
+		if d.s.At(levelNoOps) {
+			ask.Keep, ask.UUID = d.s.Floor, cmp.Or(d.s.PrimaryUUID, "none") // also in the first epoch
+		}
+		switch {
+		case primarySeal == nil:
+		case m.ID == d.s.Primary:
+			ask = d.v.Node(m.ID).lastOrder(OpSeal).Order
+		case m.ID == d.target():
+			if a := d.switchover.impliedSeal(m, primarySeal); a != nil {
+				f = append(f, sealed{m: m, a: a, age: d.v.Node(d.s.Primary).lastOrder(OpSeal).Age})
+				continue
+			}
+			ask.Await = primarySeal.Position()
+		case d.isChained(m.ID):
+			continue // it already acknowledges the target's commits
+		}
+		o := d.send(ask)
+		a := okAnswer(o)
+		switch {
+		case a == nil:
+			n := d.v.Node(m.ID)
+			failed := o != nil && !o.Flight // an answer may still come, but is not worth waiting for
+			// A newly elected coordinator cannot know which nodes are dead: after a power failure the others
+			// may start a moment later.
+			if starting := n.Report == nil && n.Age <= d.s.Policy.DeadAfter; starting || !failed && d.fresh(n) {
+				waitFor = append(waitFor, m.ID)
+			}
+		case d.lostData(m, a):
+		default:
+			f = append(f, sealed{m: m, a: a, age: o.Age})
+		}
+	}
+	return f, waitFor, false
+}
+
+// readDeadPrimaryAfter is how long the ackers get to close the epoch of a dead mysqld before its binary log
+// is read as well.
+const readDeadPrimaryAfter = 300 * time.Millisecond
+
+// skipDeadPrimary reports whether the primary's mysqld is down and its ackers are about to close the epoch.
+// Reading its position would take a fraction of a second and is unnecessary: no candidate is then required to
+// have that position, and a dead server cannot acknowledge.
+func (d failoverPlanner) skipDeadPrimary() bool {
+	p := d.v.Node(d.s.Primary)
+	return d.fresh(p) && p.Report.Mysqld == MysqldDown && d.closable() && !d.committedUnacked() && d.v.PhaseAge < readDeadPrimaryAfter && p.lastOrder(OpSeal).inPhase(d.s) == nil
+}
+
+// closed reports whether the sealed members close the epoch (R1). Nothing was acknowledged before the first
+// epoch, but only the founder may be the first primary.
+func (d failoverPlanner) closed(f []sealed) bool { return closedBy(d.s, ids(f)) }
+
+func closedBy(s *State, f []NodeID) bool {
+	if s.cutsOver() { // the source was closed before the cutover was recorded
+		return len(f) > 0
+	}
+	if s.Primary == "" {
+		return slices.Contains(f, s.Founder)
+	}
+	return slices.Contains(f, s.Primary) || sealedAckers(s, f) >= Need(s.Ackers, s.K)
+}
+
+func sealedAckers(s *State, f []NodeID) int {
+	n := 0
+	for _, a := range s.Ackers {
+		if slices.Contains(f, a.Node) {
+			n++
+		}
+	}
+	return n
+}
+
+// neededToClose names the members that must be sealed, in addition to f, to close the epoch.
+func (d failoverPlanner) neededToClose(f []NodeID) string {
+	if d.s.Primary == "" {
+		return d.name(d.s.Founder)
+	}
+	text := d.name(d.s.Primary)
+	if short := Need(d.s.Ackers, d.s.K) - sealedAckers(d.s, f); d.s.K > 0 && short > 0 && !d.committedUnacked() {
+		var others []NodeID
+		for _, a := range d.s.Ackers {
+			if !slices.Contains(f, a.Node) {
+				others = append(others, a.Node)
+			}
+		}
+		switch {
+		case len(others) == 1:
+			text += " or " + names(d.s, others)
+		case short == len(others):
+			text += " or all of " + names(d.s, others)
+		default:
+			text += " or " + countText(short) + " of " + names(d.s, others)
+		}
+	}
+	return text
+}
+
+// waitForSeals returns how much longer a closed epoch waits for the seals of live members.
+func (d failoverPlanner) waitForSeals(f, cands []sealed, required requirement, waitFor []NodeID) time.Duration {
+	if len(waitFor) == 0 || d.s.Primary == "" && !d.s.cutsOver() {
+		return 0
+	}
+	limit := sealGrace
+	if t := d.target(); len(cands) == 0 || required.stuck(cands[0].a) || t != "" && slices.Contains(waitFor, t) || len(d.initialAckers(cands[0], cands[0].reachable(), f)) < d.s.KPolicy() {
+		limit = sealGraceLong
+	}
+	return limit - d.closedFor(f)
+}
+
+// waitForPrimary returns how much longer to wait for the seal of a primary whose agent responds, if the best
+// candidate lacks data that the primary has. Restarting the primary is then the better choice.
+func (d failoverPlanner) waitForPrimary(f, cands []sealed) time.Duration {
+	if len(cands) == 0 || d.grade(cands[0].m.ID, UsePromote) != lastResort || d.s.Request != nil ||
+		slices.Contains(ids(f), d.s.Primary) || !d.fresh(d.v.Node(d.s.Primary)) {
+		return 0
+	}
+	return drainTimeout - d.closedFor(f)
+}
+
+// closedFor returns the age of the answer that closed the epoch.
+func (d failoverPlanner) closedFor(f []sealed) time.Duration {
+	f = slices.Clone(f)
+	slices.SortFunc(f, func(a, b sealed) int { return cmp.Compare(b.age, a.age) })
+	for i := range f {
+		if d.closed(f[:i+1]) {
+			return f[i].age
+		}
+	}
+	return 0
+}
+
+func (d failoverPlanner) unsealedMembers(f []sealed) []NodeID {
+	var out []NodeID
+	for _, m := range d.s.DataMembers() {
+		if !slices.Contains(ids(f), m.ID) {
+			out = append(out, m.ID)
+		}
+	}
+	return out
+}
+
+// lossAllowed reports whether the next epoch may start although this one is not closed. An operator must have
+// accepted data loss, and the last lease that may have been granted must have expired.
+func (d failoverPlanner) lossAllowed() bool {
+	return d.s.Request != nil && d.s.Request.AllowLoss && d.v.PhaseAge >= d.s.Policy.Lease+FenceSlack
+}
+
+// committedUnacked reports whether only the primary of the epoch being closed may know everything that was
+// committed in it. Either the primary has reported that, or so many ackers were shut down before it that its
+// own shutdown may have returned OK for all waiting commits.
+func (d failoverPlanner) committedUnacked() bool {
+	r := d.v.Node(d.s.Primary).Report
+	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && reportsUnacked(r) {
+		return true
+	}
+	left := 0
+	for _, a := range d.s.Ackers {
+		if Says(d.v.Node(a.Node).Report, coded.CodeLeftFirst) {
+			left++
+		}
+	}
+	return d.s.K > 0 && left >= Need(d.s.Ackers, d.s.K)
+}
+
+// startToSeal starts the primary's dead mysqld and seals it again if no other member can be promoted. A
+// position read from its files shows neither an import nor a reset since its last start, so it would be
+// rejected or never be reached. The result is true if the order was sent.
+func (d failoverPlanner) startToSeal(f []sealed, closed bool) bool {
+	o := d.v.Node(d.s.Primary).lastOrder(OpSeal).inPhase(d.s)
+	if a := okAnswer(o); a == nil || a.Running || !o.Order.Former || !d.hadBreak() {
+		return false
+	}
+	another := func(required requirement, lossy bool) bool {
+		return slices.ContainsFunc(d.candidates(f, required, lossy), func(c sealed) bool { return c.m.ID != d.s.Primary })
+	}
+	if closed && another(d.required(f), false) || d.lossAllowed() && another(requirement{gtid.Set{}}, true) {
+		return false
+	}
+	ask := o.Order
+	ask.Former = false
+	d.send(ask)
+	d.explain("closing epoch %d: mysqld of %s is being started to read its position", d.s.Epoch, d.name(d.s.Primary))
+	d.recheck(retryStep)
+	return true
+}
+
+// startedToSeal reports whether the order of startToSeal is still in effect. If mysqld does not start, its
+// files are read again, because another member may have become a candidate meanwhile.
+func (d failoverPlanner) startedToSeal() bool {
+	o := d.v.Node(d.s.Primary).lastOrder(OpSeal).inPhase(d.s)
+	return d.hadBreak() && o != nil && !o.Order.Former && !o.Order.Gentle && o.Failed <= persistentFailures
+}

@@ -1,0 +1,111 @@
+package raftfsm
+
+import (
+	"slices"
+
+	"ha/mysqlctl/gtid"
+)
+
+// promote commits the next epoch with its primary, ack set, k and floor in one command (R4).
+func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []sealed, lossy bool) {
+	var ackers []Acker
+	if d.s.Primary != "" || d.s.cutsOver() { // the first primary has no replication accounts yet; its ack set grows by R5
+		ackers = d.initialAckers(c, executed, f)
+	}
+	if c.m.ID == d.target() {
+		ackers = append(ackers, d.chainedAckers(f)...)
+	}
+	k := min(d.s.KPolicy(), len(ackers))
+	if k == 0 && d.s.K > 0 && d.s.KPolicy() > 0 && d.s.Policy.Availability == Strict {
+		ackers = d.fallbackAckers(c.m.ID, executed, f)
+		k = min(1, len(ackers))
+	}
+	for _, a := range d.unsealedAckers(c.m.ID, f) {
+		if !slices.ContainsFunc(ackers, func(o Acker) bool { return o.Node == a.Node }) {
+			ackers = append(ackers, a)
+		}
+	}
+	d.commit(Command{Kind: CmdPromote, Epoch: d.s.Epoch + 1, Primary: c.m.ID, PrimaryUUID: uuid,
+		Ackers: ackers, K: k, Floor: executed, Lossy: lossy})
+}
+
+// chainedAckers returns the ackers that were not sealed because they already replicate from the target of a
+// switchover. All their transactions came from the old primary or the target.
+func (d failoverPlanner) chainedAckers(f []sealed) []Acker {
+	var out []Acker
+	chain := ackerIDs(d.s.Ackers)
+	if d.s.cutsOver() {
+		chain = d.s.Request.Chain
+	}
+	for _, id := range chain {
+		if d.isChained(id) && !slices.Contains(ids(f), id) {
+			out = append(out, Acker{Node: id, ServerUUID: d.v.Node(id).Report.ServerUUID})
+		}
+	}
+	return out
+}
+
+// initialAckers returns the sealed members that can acknowledge the candidate's commits immediately: they
+// run, and hold nothing that the candidate lacks. An empty member may have no replication account yet, and
+// creating one is a commit that waits for an acknowledgement, so it enters later by R5. So does a member
+// whose acknowledgements are unreliable now.
+func (d failoverPlanner) initialAckers(c sealed, executed gtid.Set, f []sealed) []Acker {
+	var out []Acker
+	for _, x := range f {
+		p := d.rowChanges(x)
+		if r := d.v.Node(c.m.ID).Report; d.s.cutsOver() && (r == nil || !slices.Contains(r.Accounts, x.m.ReplicationUser())) {
+			continue
+		}
+		if d.unreliableAcks(x.m.ID) || d.s.Outdated(c.m.ID) {
+			continue
+		}
+		if x.m.ID != c.m.ID && !x.m.Follower && !x.m.Maintained() && x.a.Running && x.a.ServerUUID != "" && x.a.ApplierError == "" && executed.Contains(p) && !p.IsEmpty() {
+			out = append(out, Acker{Node: x.m.ID, ServerUUID: x.a.ServerUUID})
+		}
+	}
+	return out
+}
+
+// fallbackAckers returns all members that may eventually acknowledge. It returns those with transactions that
+// the primary lacks only if there are no others.
+func (d failoverPlanner) fallbackAckers(primary NodeID, executed gtid.Set, f []sealed) []Acker {
+	var out, last []Acker
+	for _, m := range d.s.LogMembers() {
+		diverged := slices.ContainsFunc(f, func(x sealed) bool { return x.m.ID == m.ID && !executed.Contains(d.rowChanges(x)) })
+		if _, leased := d.s.Rebuild(m.ID); m.ID == primary || m.ServerUUID == "" || leased || m.Follower || m.Maintained() {
+			continue
+		}
+		if a := (Acker{Node: m.ID, ServerUUID: m.ServerUUID}); diverged {
+			last = append(last, a)
+		} else {
+			out = append(out, a)
+		}
+	}
+	if len(out) == 0 {
+		return last
+	}
+	return out
+}
+
+// unsealedAckers returns the members that were not sealed but may be attached to the candidate, or attach
+// again, and acknowledge its commits. They were pointed at it in an earlier epoch or for a switchover, and
+// have been unreachable since. The server counts their acknowledgements, so they count in Need until they are
+// excluded. A primary that is known to have opened replicates from nobody.
+func (d failoverPlanner) unsealedAckers(candidate NodeID, f []sealed) []Acker {
+	wasPrimary := func(r EpochRecord) bool { return r.Primary == candidate }
+	if !slices.ContainsFunc(d.s.History, wasPrimary) && len(d.s.History) < maxHistory && !slices.Contains(d.s.Targets, candidate) {
+		return nil
+	}
+	var out []Acker
+	for _, m := range d.s.LogMembers() {
+		_, leased := d.s.Rebuild(m.ID)
+		uuid := m.ServerUUID
+		if r := d.v.Node(m.ID).Report; r != nil && r.ServerUUID != "" {
+			uuid = r.ServerUUID
+		}
+		if m.ID != candidate && (m.ID != d.s.Primary || !d.s.wasSettled()) && uuid != "" && !leased && !slices.Contains(ids(f), m.ID) {
+			out = append(out, Acker{Node: m.ID, ServerUUID: uuid})
+		}
+	}
+	return out
+}

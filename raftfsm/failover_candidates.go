@@ -1,0 +1,266 @@
+package raftfsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+const (
+	// drainTimeout is how long a candidate may take to apply its relay log while there is an alternative.
+	// Restarting a mysqld also takes seconds, and commits its unacknowledged transactions, so it is not done
+	// lightly.
+	drainTimeout = 5 * time.Second
+	// restartTimeout is how long a failover waits for one mysqld to start before it tries other candidates.
+	restartTimeout = 15 * time.Second
+)
+
+// prepared reports whether a candidate could be promoted immediately.
+func (d failoverPlanner) prepared(c sealed, required requirement) bool {
+	if c.a.Running && c.logSource == nil && required.metBy(c.a.Executed) && c.a.Executed.Contains(c.a.Received) {
+		return true
+	}
+	a := okAnswer(d.v.Node(c.m.ID).lastOrder(OpPrepare).inPhase(d.s))
+	return a != nil && required.metBy(a.Executed) && a.ServerUUID == c.a.ServerUUID
+}
+
+// slow reports whether a candidate is not expected to become writable within seconds, judging before anything
+// is done to it. It has a large backlog, is delayed on purpose, or is down and unlikely to start.
+func (d failoverPlanner) slow(c sealed, required requirement) bool {
+	n := d.v.Node(c.m.ID)
+	if d.prepared(c, required) {
+		return false
+	}
+	if c.a.Running {
+		return delayed(n.Report) || n.Drain() > drainTimeout
+	}
+	if d.beingReplaced(c) || d.diskUnhealthy(c) || d.restartDelay(c.m.ID) > d.v.PhaseAge {
+		return true
+	}
+	o := n.lastOrder(OpPrepare).inPhase(d.s)
+	return o != nil && (!o.Flight || o.Age > restartTimeout)
+}
+
+// promoteFirstReady runs while the epoch is closed and the best candidate is being prepared. If that one is
+// slow, it also prepares the next fast candidate and promotes whichever is ready first. A crashed primary
+// that has all transactions thus returns within seconds when its replicas are far behind. The choice is made
+// before anything is started.
+func (d failoverPlanner) promoteFirstReady() {
+	f := d.sealedSoFar()
+	if len(d.out.Commit) > 0 || d.s.Primary == "" || d.target() != "" || !d.closed(f) {
+		return
+	}
+	required := d.required(f)
+	cands := d.candidates(f, required, false)
+	if len(cands) == 0 || d.prepared(cands[0], required) {
+		return
+	}
+	late := d.slow(cands[0], required)
+	for _, c := range cands[1:] {
+		// A candidate with a drawback is not considered while a better one will soon be ready.
+		if !late && (d.beingReplaced(c) || d.diskUnhealthy(c) || d.secondChoice(c, required)) {
+			continue
+		}
+		if d.prepared(c, required) {
+			if executed, uuid, state := d.prepare(c, required); state == prepareReady {
+				d.promote(c, executed, uuid, f, false)
+				return
+			}
+		}
+	}
+	if !late {
+		return
+	}
+	d.recheck(time.Second) // preparation may take longer than estimated
+	for _, c := range cands[1:] {
+		if !d.slow(c, required) {
+			d.prepare(c, required)
+			d.explain("epoch %d is closed; %s has to apply %s, so %s is being prepared as well", d.s.Epoch,
+				cands[0].m.Name, d.v.Node(cands[0].m.ID).Backlogged(), c.m.Name)
+			return
+		}
+	}
+	d.explain("epoch %d is closed; %s is applying its relay log: %s", d.s.Epoch, cands[0].m.Name, d.v.Node(cands[0].m.ID).Backlogged())
+}
+
+// sealedSoFar returns the members that have answered this epoch's seal order.
+func (d failoverPlanner) sealedSoFar() []sealed {
+	var f []sealed
+	for _, m := range d.s.LogMembers() {
+		o := d.v.Node(m.ID).lastOrder(OpSeal).inPhase(d.s)
+		if _, leased := d.s.Rebuild(m.ID); leased {
+			continue
+		}
+		if a := okAnswer(o); a != nil && !d.lostData(m, a) {
+			f = append(f, sealed{m: m, a: a, age: o.Age})
+		}
+	}
+	return f
+}
+
+// secondChoice reports whether any other candidate is better, because this one has a defect, or is delayed on
+// purpose and has yet to apply what is required.
+func (d failoverPlanner) secondChoice(c sealed, required requirement) bool {
+	return d.grade(c.m.ID, UsePromote) != fit || delayed(d.v.Node(c.m.ID).Report) && !required.metBy(c.a.Executed)
+}
+
+// candidates returns the members that may be promoted, best first. If data loss was accepted, the best is the
+// one with the most transactions, whether or not it runs. A member whose applier stopped with an error comes
+// last. If no other member has what is required it is retried indefinitely, because the error may go away or
+// be repaired.
+func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool) []sealed {
+	var out, newer, errant, incomplete []sealed
+	first := d.s.Primary == "" && !d.s.cutsOver()
+	for _, x := range f {
+		if x.m.Witness || first && x.m.ID != d.s.Founder {
+			continue
+		}
+		x.logSource = d.logSourceFor(x, f, lossy)
+		switch {
+		case (x.m.NoPromote || x.m.Leaving || d.s.HandsOff(x.m.ID)) && x.m.ID != d.s.Primary && !first: // the founder must be the first primary
+		case !required.metBy(x.reachable()):
+		case !first && d.grade(x.m.ID, UsePromote) == unfit:
+			incomplete = append(incomplete, x)
+		case !d.errantSealed(x).IsEmpty():
+			errant = append(errant, x)
+		case x.m.ID != d.s.Primary && d.olderMember(x.m.ID, ids(f)) != "":
+			newer = append(newer, x)
+		default:
+			out = append(out, x)
+		}
+	}
+	// Accepting some data loss does not mean losing everything: a member with errant transactions is better
+	// than an empty one.
+	if holdsRows := func(x sealed) bool { return !x.reachable().IsEmpty() }; lossy && d.target() == "" && !slices.ContainsFunc(out, holdsRows) {
+		out = append(out, errant...)
+	}
+	// If the members with an older MySQL lack rows and the primary does not return, promote a newer one. The
+	// others must be upgraded before they can replicate from it.
+	if len(out) == 0 && (lossy || !d.fresh(d.v.Node(d.s.Primary)) || d.v.PhaseAge > restartTimeout) {
+		out = newer
+	}
+	if lossy {
+		for _, x := range incomplete {
+			if x.m.ID == d.target() || !slices.ContainsFunc(out, func(o sealed) bool { return !o.reachable().IsEmpty() && d.grade(o.m.ID, UsePromote) < unfit }) {
+				out = append(out, x)
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b sealed) int {
+		return cmp.Or(
+			trueFirst(!required.stuck(a.a), !required.stuck(b.a)),
+			trueFirst(a.m.ID == d.target(), b.m.ID == d.target()),
+			trueFirst(lossy && a.a.Position().Count() > b.a.Position().Count(), lossy && b.a.Position().Count() > a.a.Position().Count()),
+			trueFirst(d.grade(a.m.ID, UsePromote) < lastResort, d.grade(b.m.ID, UsePromote) < lastResort),
+			trueFirst(a.a.Running, b.a.Running),
+			trueFirst(!d.diskUnhealthy(a), !d.diskUnhealthy(b)),
+			trueFirst(!d.promotionFailed(a), !d.promotionFailed(b)),
+			// A primary that was sealed alive has not failed. It keeps its role unless an operator wants
+			// another one.
+			trueFirst(d.keepsRole(a), d.keepsRole(b)),
+			trueFirst(!d.beingReplaced(a), !d.beingReplaced(b)),
+			trueFirst(!d.secondChoice(a, required), !d.secondChoice(b, required)),
+			cmp.Compare(b.a.Position().Count(), a.a.Position().Count()),
+			cmp.Compare(b.a.Executed.Count(), a.a.Executed.Count()),
+			cmp.Compare(b.m.Priority, a.m.Priority),
+			cmp.Compare(d.strandedBy(a.m.ID), d.strandedBy(b.m.ID)),
+			cmp.Compare(d.purgedCount(a.m.ID), d.purgedCount(b.m.ID)),
+			strings.Compare(a.m.Name, b.m.Name),
+		)
+	})
+	return out
+}
+
+// beingReplaced reports whether x is the primary and an operator has requested a failover.
+func (d failoverPlanner) beingReplaced(x sealed) bool {
+	return x.m.ID == d.s.Primary && d.s.Request != nil && d.s.Request.Kind == RequestFailover
+}
+
+// diskUnhealthy reports whether x has had a disk problem for which a primary would be replaced.
+func (d failoverPlanner) diskUnhealthy(x sealed) bool {
+	problem, found := diskProblem(d.v.Node(x.m.ID).Report)
+	return found && problem.For >= d.s.Policy.HungAfter
+}
+
+// promotionFailed reports whether x could not be promoted in this epoch, so that another candidate should be
+// tried.
+func (d failoverPlanner) promotionFailed(x sealed) bool {
+	o := d.v.Node(x.m.ID).lastOrder(OpPromote)
+	return o != nil && o.Order.Token.Epoch == d.s.Epoch && (o.Failed >= maxPromoteFailures || missedAwait(o))
+}
+
+func (d failoverPlanner) keepsRole(x sealed) bool {
+	return x.m.ID == d.s.Primary && !d.beingReplaced(x)
+}
+
+// errantSealed returns the transactions that keep a sealed member from being promoted: those that it wrote
+// itself and that are not known to be no-ops. Transactions that the primary has executed do not count.
+func (d failoverPlanner) errantSealed(x sealed) gtid.Set {
+	if d.s.cutsOver() { // the floor is everything that the external source ever had
+		return d.rowChanges(x).Minus(d.s.Floor)
+	}
+	if x.m.ID == d.s.Primary || d.s.Primary == "" {
+		return gtid.Set{}
+	}
+	errant := Errant(x.a.Executed, x.a.Received, d.s.Floor.Union(d.s.Checkpoint(d.s.Primary)), d.s.PrimaryUUID)
+	return errant.Minus(d.noOps(x.a.ServerUUID, x.a.Void))
+}
+
+// rowChanges returns the transactions of a sealed member that may have changed a row.
+func (d failoverPlanner) rowChanges(x sealed) gtid.Set {
+	return x.a.Position().Minus(d.noOps(x.a.ServerUUID, x.a.Void))
+}
+
+// skipEmptyMembers keeps empty members from succeeding a primary that died before its first barrier. Without
+// any GTIDs their sets equal the primary's, although the cluster may have been bootstrapped on existing data.
+// Only an operator who names the successor may abandon those data. A member whose mysqld does not run may be
+// empty too: its agent may not have inspected it yet.
+func (d failoverPlanner) skipEmptyMembers() {
+	p := d.v.Node(d.s.Primary).Report
+	if d.s.Primary == "" || !d.s.Floor.IsEmpty() || p != nil && (p.noData() || p.ClusterOnDisk != "" && logsAreComplete(p)) {
+		return
+	}
+	d.s.Members = slices.Clone(d.s.Members)
+	for i, m := range d.s.Members {
+		if r := d.v.Node(m.ID).Report; m.ID != d.target() && (r == nil || r.noData() || r.Mysqld != MysqldRunning) {
+			d.s.Members[i].NoPromote = true
+		}
+	}
+}
+
+// whyUnfit lists the sealed members whose data rule out a promotion, each after a semicolon.
+func (d failoverPlanner) whyUnfit(f []sealed) (text string) {
+	for _, x := range f {
+		if refusal, g := d.defect(x.m.ID, UsePromote); g == unfit && !x.m.Witness && !x.m.NoPromote {
+			text += "; " + refusal.Text
+		}
+	}
+	return text
+}
+
+const (
+	immediateRestarts = 3 // consecutive crashes from which restarts are delayed
+	maxRestartDelay   = 30 * time.Second
+)
+
+// restartDelay returns how long a member must wait for its next epoch as the primary if its mysqld crashed in
+// each of the last ones.
+func (d failoverPlanner) restartDelay(id NodeID) time.Duration {
+	n := 0
+	for i, r := range slices.Backward(d.s.History) {
+		if i == len(d.s.History)-1 { // the epoch that is being closed
+			r.Cause, r.Why = d.s.Cause, d.s.Why
+		}
+		if r.Primary != id || !DecodeCause(r.Cause, r.Why).crash() {
+			break
+		}
+		n++
+	}
+	if n < immediateRestarts {
+		return 0
+	}
+	return min(time.Second<<min(n-immediateRestarts, 10), maxRestartDelay)
+}

@@ -1,0 +1,190 @@
+package raftfsm
+
+import (
+	"slices"
+	"strings"
+
+	"ha/coded"
+	"ha/mysqlctl/gtid"
+)
+
+// requirement is what a candidate must have executed (R2): any one of these sets.
+type requirement []gtid.Set
+
+func (r requirement) metBy(set gtid.Set) bool { return slices.ContainsFunc(r, set.Contains) }
+
+// stuck reports whether the applier had stopped with an error before it met the requirement.
+func (r requirement) stuck(a *Answer) bool { return a.ApplierError != "" && !r.metBy(a.Executed) }
+
+// required returns the floor plus every row that may have been acknowledged. Each proof that closes the epoch
+// gives its own bound: what the ackers hold, or what the primary holds. So a candidate needs neither a tail
+// that only the old primary has, nor what an acker has from an earlier epoch.
+func (d failoverPlanner) required(f []sealed) requirement {
+	if d.s.cutsOver() {
+		return requirement{d.s.Floor}
+	}
+	var out requirement
+	byAckers := d.s.Floor
+	for _, x := range f {
+		if _, acker := d.s.Acker(x.m.ID); acker {
+			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))
+		}
+		if x.m.ID == d.s.Primary || d.s.Primary == "" && x.m.ID == d.s.Founder {
+			out = append(out, d.s.Floor.Union(x.a.Position()))
+		}
+	}
+	if d.committedUnacked() {
+		return out // the ackers may not have every committed row
+	}
+	if d.s.Primary != "" && sealedAckers(d.s, ids(f)) >= Need(d.s.Ackers, d.s.K) {
+		out = append(out, byAckers)
+	}
+	return out
+}
+
+// formerTail returns the transactions of earlier primaries, including the server itself, that a server has
+// beyond the floor. They were not acknowledged at the time, or the next primary would have had them. They
+// were not acknowledged later, because the current primary does not have them either.
+func (d failoverPlanner) formerTail(a *Answer) gtid.Set {
+	tail := a.Executed.Only(a.ServerUUID).Minus(a.Received)
+	for _, r := range d.s.History {
+		if r.UUID != d.s.PrimaryUUID {
+			tail = tail.Union(a.Position().Only(r.UUID))
+		}
+	}
+	return tail.Minus(d.s.Floor)
+}
+
+type prepareState int
+
+const (
+	prepareWaiting prepareState = iota
+	prepareReady
+	prepareFailed
+)
+
+// prepare makes a candidate apply everything that it has received. Once the state is prepareReady, it returns
+// the executed set that was read afterwards.
+func (d failoverPlanner) prepare(c sealed, required requirement) (executed gtid.Set, uuid string, state prepareState) {
+	if c.a.Running && c.logSource == nil && required.metBy(c.a.Executed) && c.a.Executed.Contains(c.a.Received) {
+		return c.a.Executed, c.a.ServerUUID, prepareReady // nothing to apply
+	}
+	o := d.send(d.withLogSource(c, Order{To: c.m.ID, Op: OpPrepare}))
+	switch a := okAnswer(o); {
+	case a != nil && required.metBy(a.Executed) && a.ServerUUID == c.a.ServerUUID:
+		return a.Executed, a.ServerUUID, prepareReady
+	case a != nil, o != nil && o.Answer != nil && o.Failed > 0:
+		return gtid.Set{}, "", prepareFailed
+	case o != nil && !o.Flight && o.Failed > 0: // the order was lost
+		return gtid.Set{}, "", prepareFailed
+	}
+	if n := d.v.Node(c.m.ID); d.fresh(n) && d.hangs(n) {
+		return gtid.Set{}, "", prepareFailed // for now; another candidate may succeed
+	}
+	return gtid.Set{}, "", prepareWaiting
+}
+
+func (d failoverPlanner) prepareError(cands []sealed) string {
+	var out []string
+	for _, c := range cands {
+		text := "it does not answer"
+		if o := d.v.Node(c.m.ID).lastOrder(OpPrepare); o != nil && o.Answer != nil {
+			text = o.Answer.Err
+		}
+		out = append(out, c.m.Name+": "+text)
+	}
+	return strings.Join(out, "; ")
+}
+
+// logSourceFor returns the witness or replica that holds the end of the epoch's log that a sealed member
+// lacks, or nil. The source's log must begin within what the member has. If data loss was accepted and
+// fetching has failed, the member goes without.
+func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed {
+	n := d.v.Node(x.m.ID)
+	if !d.hasData(x, n.Report) { // it would have to replay everything, and some data may be in no binary log
+		return nil
+	}
+	o := n.lastOrder(OpPrepare).inPhase(d.s)
+	if lossy && o != nil && o.Order.Source != nil && o.Failed > 0 {
+		return nil
+	}
+	if lossy && okAnswer(o) != nil && o.Order.Source == nil {
+		return nil // it was prepared without the end of the log
+	}
+	var from *sealed
+	for i, w := range f {
+		r := d.v.Node(w.m.ID).Report
+		if _, acker := d.s.Acker(w.m.ID); !acker || r == nil || !x.a.Position().Contains(r.Purged) || x.a.Position().Contains(d.heldOfEpoch(w)) {
+			continue
+		}
+		if !w.m.Witness && !d.canRelay(w, x, f) {
+			continue
+		}
+		if from == nil || d.heldOfEpoch(w).Count() > d.heldOfEpoch(*from).Count() {
+			from = &f[i]
+		}
+	}
+	return from
+}
+
+// canRelay reports whether the sealed replica w, which cannot be promoted itself, may send x the end of the
+// epoch's log. A mysqld sends everything that x lacks, so w must hold nothing else.
+func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
+	if !d.s.At(levelRelay) || d.s.Outside != nil || d.s.Primary == "" {
+		return false
+	}
+	// A switchover whose target is behind goes back to the old primary.
+	if r := d.s.Request; r != nil && r.Kind == RequestSwitchover && slices.ContainsFunc(f, func(p sealed) bool { return p.m.ID == d.s.Primary && p.a.Running }) {
+		return false
+	}
+	// A replica logs the rows as it changed them, so one whose rows differ may leave out an update.
+	if !w.m.NoPromote && !w.m.Leaving || d.grade(w.m.ID, UsePromote) == unfit {
+		return false
+	}
+	if !d.errantSealed(w).IsEmpty() || !x.a.Position().Contains(d.formerTail(w.a)) || d.grade(w.m.ID, UseArchive) >= lastResort {
+		return false
+	}
+	if o := d.v.Node(x.m.ID).lastOrder(OpPrepare).inPhase(d.s); okAnswer(o) != nil && o.Order.Source != nil && o.Order.Source.Node == w.m.ID {
+		return true // x has received it, and needs w no longer
+	}
+	r := d.v.Node(w.m.ID).Report
+	stopped := r.Replica != nil && r.Replica.SQLError != "" && !r.Executed.Contains(d.heldOfEpoch(w))
+	return w.a.Running && !stopped && !w.m.Maintained() && d.fitness(w.m.ID, UseArchive).Code == "" &&
+		!Says(r, coded.CodeNoTLS) && !slices.Contains(r.Locked, x.m.ReplicationUser())
+}
+
+// heldOfEpoch returns what a sealed member holds, without the tails of earlier epochs.
+func (d failoverPlanner) heldOfEpoch(w sealed) gtid.Set {
+	return w.a.Position().Minus(d.formerTail(w.a))
+}
+
+// hasData reports whether a sealed member has real data, and is not just an empty server with local writes.
+// It must have been the primary, or hold transactions of another server.
+func (d failoverPlanner) hasData(x sealed, r *Report) bool {
+	if r == nil || r.noData() {
+		return false
+	}
+	has := x.a.Position()
+	return !has.Minus(has.Only(x.a.ServerUUID)).IsEmpty() ||
+		slices.ContainsFunc(d.s.History, func(e EpochRecord) bool { return e.UUID == x.a.ServerUUID })
+}
+
+// reachable returns what the member holds, or will hold once it has fetched the end of the log.
+func (x sealed) reachable() gtid.Set {
+	if x.logSource == nil {
+		return x.a.Position()
+	}
+	return x.a.Position().Union(x.logSource.a.Position())
+}
+
+// withLogSource extends an order so that the candidate first fetches the transactions that it lacks.
+func (d failoverPlanner) withLogSource(c sealed, o Order) Order {
+	if c.logSource != nil {
+		o.Source, o.Await = d.sourceFor(c.logSource.m, c.m), d.heldOfEpoch(*c.logSource)
+		// A replica's binary log has only what it has applied.
+		if a := c.logSource.a; !c.logSource.m.Witness && !a.Executed.Contains(a.Received) {
+			d.send(Order{To: c.logSource.m.ID, Op: OpPrepare})
+		}
+	}
+	return o
+}

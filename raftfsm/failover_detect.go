@@ -1,0 +1,169 @@
+package raftfsm
+
+import (
+	"slices"
+	"time"
+
+	"ha/coded"
+)
+
+// coolDown returns how much longer a live primary is protected from a failover after the last promotion. A
+// coordinator that did not see the promotion does not wait.
+func (d failoverPlanner) coolDown() time.Duration {
+	if len(d.s.History) < 2 || d.v.PhaseAge >= d.v.Leading {
+		return 0
+	}
+	return d.s.Policy.CoolDown - d.v.PhaseAge
+}
+
+// detectFailure returns why the primary has to be replaced, or the zero reason. If dead is true, the primary
+// no longer serves clients and will not recover.
+func (d failoverPlanner) detectFailure(p *NodeView) (why reason, dead bool) {
+	name := d.name(d.s.Primary)
+	r := p.Report
+	if d.primaryLost(p) {
+		return unreachable(name), p.Age > 2*d.s.Policy.DeadAfter
+	}
+	if r != nil && d.fresh(p) {
+		switch {
+		case r.Mysqld == MysqldDown && r.Token.Epoch == d.s.Epoch:
+			return mysqldDied(name, false, reportsUnacked(r)), true
+		case d.hangs(p):
+			return mysqldHangs(name, false), false
+		case r.Mysqld == MysqldRunning && r.SuperReadOnly && r.Token.Epoch == d.s.Epoch && d.v.PhaseAge > d.s.Policy.DeadAfter:
+			return fenced(name), true
+		}
+		return d.diskFailure(r), false
+	}
+	if p.Age <= d.s.Policy.DeadAfter {
+		return reason{}, false
+	}
+	switch hears := d.ackersHearPrimary(d.s.Policy.DeadAfter); {
+	case !d.closable():
+		d.explain("%s is not reporting, and its epoch cannot be closed: start %s", name, d.neededToClose(d.liveAckers()))
+		return reason{}, false
+	case !hears: // none of its commits is acknowledged, so a long silence is as bad as a crash
+		return unreachable(name), p.Age > 2*d.s.Policy.DeadAfter
+	case p.Age > d.s.Policy.Lease+FenceSlack:
+		return leaseExpired(name), true // it is fenced, or has no agent
+	}
+	d.explain("the agent of %s is not reporting, but replicas still receive from its mysqld", name)
+	d.recheck(retryStep)
+	return reason{}, false
+}
+
+// DiskProblems are the codes of the problems for which a primary is replaced if they persist and another
+// member does not have them.
+var DiskProblems = []string{coded.CodeDiskFull, coded.CodeReadOnlyFS, coded.CodeDiskStall, coded.CodeDiskWait}
+
+func diskProblem(r *Report) (Problem, bool) {
+	if r == nil {
+		return Problem{}, false
+	}
+	for _, p := range r.Problems {
+		if slices.Contains(DiskProblems, p.Code) {
+			return p, true
+		}
+	}
+	return Problem{}, false
+}
+
+// diskFailure returns a reason if the primary's disk has been full, read-only or stalled for too long.
+func (d failoverPlanner) diskFailure(r *Report) reason {
+	problem, found := diskProblem(r)
+	restartHelps := problem.Code == coded.CodeDiskWait
+	if !found || problem.For < d.s.Policy.HungAfter || !restartHelps && !d.closable() {
+		return reason{}
+	}
+	if restartHelps || d.hasHealthySuccessor() {
+		return diskFailed(d.name(d.s.Primary), problem.Code)
+	}
+	d.explain("the disk of %s is unhealthy (%s), and no other member could take over", d.name(d.s.Primary), problem.Code)
+	return reason{}
+}
+
+// hasHealthySuccessor reports whether a member with a healthy disk could take over.
+func (d failoverPlanner) hasHealthySuccessor() bool {
+	return slices.ContainsFunc(d.s.DataMembers(), func(m Member) bool {
+		_, unhealthy := diskProblem(d.v.Node(m.ID).Report)
+		return m.ID != d.s.Primary && d.checkTarget(m.ID).Code == "" && !unhealthy
+	})
+}
+
+// A host that has lost power or is frozen is silent, but so is a busy host for a moment. It counts as lost
+// only if two signals agree: its agent's reports have stopped, and no live replica receives anything from its
+// mysqld. Both must last twice as long as the host's longest recent pause, but never longer than dead_after.
+const (
+	// minLostAfter is the shortest wait. It leaves time to repeat a lost report and a lost replication
+	// heartbeat.
+	minLostAfter = 450 * time.Millisecond
+	// lostPollInterval is the poll interval while only a replica's confirmation is missing.
+	lostPollInterval = 20 * time.Millisecond
+)
+
+// lostAfter returns how long the primary must be silent, to both the coordinator and its replicas, to count
+// as lost.
+func (d *facts) lostAfter(p *NodeView) time.Duration {
+	if p.Pause == 0 {
+		return d.s.Policy.DeadAfter
+	}
+	longest := p.Pause
+	for _, a := range d.s.Ackers {
+		longest = max(longest, d.v.Node(a.Node).SourcePause)
+	}
+	return min(max(2*longest, minLostAfter), d.s.Policy.DeadAfter)
+}
+
+// primaryLost reports whether the primary's host is gone, as far as the members that would close its epoch
+// can tell.
+func (d *facts) primaryLost(p *NodeView) bool {
+	after := d.lostAfter(p)
+	if p.Report == nil || p.Age <= after/2 || !d.closable() {
+		return false
+	}
+	if wait := after - p.Age; wait > 0 {
+		d.recheck(wait)
+		return false
+	}
+	silent, heard := d.primarySilence()
+	if heard && silent > after/2 && silent < after { // the replica's next report will tell
+		d.recheck(max(after-silent, lostPollInterval))
+	}
+	return !heard || silent >= after
+}
+
+// ackersHearPrimary reports whether any acker has received something from the primary within the given time.
+func (d *facts) ackersHearPrimary(within time.Duration) bool {
+	silent, heard := d.primarySilence()
+	return heard && silent < within
+}
+
+// primarySilence returns how long no live acker has received anything from the primary. The second result is
+// false if no live acker is connected to it.
+func (d *facts) primarySilence() (shortest time.Duration, heard bool) {
+	for _, a := range d.s.Ackers {
+		n := d.v.Node(a.Node)
+		if !d.fresh(n) {
+			continue
+		}
+		if r := n.Report.Replica; r != nil && r.IORunning && r.SourceUUID == d.s.PrimaryUUID && (!heard || r.Silence < shortest) {
+			shortest, heard = r.Silence, true
+		}
+	}
+	return shortest, heard
+}
+
+// closable reports whether enough ackers are alive to close the epoch without the primary. Otherwise sealing
+// them would be pointless.
+func (d *facts) closable() bool { return closedBy(d.s, d.liveAckers()) }
+
+// liveAckers returns the ackers that are fresh.
+func (d *facts) liveAckers() []NodeID {
+	var live []NodeID
+	for _, a := range d.s.Ackers {
+		if n := d.v.Node(a.Node); d.fresh(n) {
+			live = append(live, a.Node)
+		}
+	}
+	return live
+}

@@ -1,0 +1,274 @@
+package raftfsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/coded"
+	"ha/mysqlctl/gtid"
+)
+
+// This file predicts how a failover will end, with the functions that decide it (closed,
+// required, candidates). The status and the plan of `ha failover` both use the prediction.
+
+const (
+	// StandsAfter is how long an applier may apply nothing before it counts as stalled.
+	StandsAfter = 10 * time.Second
+	// persistentFailures is how often in a row an order may fail before waiting is no longer advised.
+	persistentFailures = 2
+)
+
+// Impasse describes a failover that cannot finish without an operator.
+type Impasse struct {
+	// Closed is true if the epoch is closed and no member can be promoted, false if it cannot be closed.
+	Closed bool
+	Why    string
+	Do     string
+	// Heir is the member that `ha failover --allow-data-loss` would promote, or empty if there is none.
+	Heir NodeID
+	// Lost holds the possibly acknowledged transactions that this successor lacks. It is known only if Closed
+	// is true.
+	Lost gtid.Set
+}
+
+// FindImpasse reports whether the replacement of a failed primary is blocked. If data loss were accepted,
+// wanted would be preferred as the successor.
+func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
+	d := newDecider(s, v)
+	f, failures, pending := d.failover.expectedSeals()
+	if pending {
+		return Impasse{}, false
+	}
+	var out Impasse
+	successor := d.failover.lossySuccessor(f, wanted)
+	if successor != nil {
+		out.Heir = successor.m.ID
+	}
+	if !d.failover.fullyClosed(f) {
+		out.Why = fmt.Sprintf("epoch %d cannot be closed without %s", s.Epoch, d.failover.neededToClose(ids(f)))
+		if len(failures) > 0 {
+			out.Why += ": " + strings.Join(failures, "; ")
+		}
+		out.Do = "bring back " + d.failover.neededToClose(ids(f))
+		return out, true
+	}
+	if !d.failover.deadEnd(f) {
+		return Impasse{}, false
+	}
+	required := d.failover.required(f)
+	var reasons, remedies []string
+	for _, c := range d.failover.candidates(f, required, false) {
+		why, remedy := d.failover.blocked(c, required)
+		reasons, remedies = append(reasons, c.m.Name+" "+why), append(remedies, remedy)
+	}
+	if len(reasons) == 0 {
+		reasons = []string{"none of " + names(s, ids(f)) + " both has every acknowledged transaction and may be promoted" + d.failover.whyUnfit(f)}
+	}
+	if absent := d.failover.unsealedMembers(f); len(absent) > 0 {
+		remedies = append(remedies, "bring back "+names(s, absent))
+	}
+	out.Closed, out.Why = true, strings.Join(reasons, "; ")
+	out.Do = cmp.Or(strings.Join(remedies, ", or "), "see the issues of the nodes")
+	if successor != nil {
+		out.Lost = required.lackedBy(successor.reachable())
+	}
+	return out, true
+}
+
+// expectedSeals returns the final position of each member that will take part in closing the epoch:
+// its answer to the seal order or, before that is given, its last report. failures explain why
+// others do not take part. pending is true while the outcome is still open.
+func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending bool) {
+	closing := d.s.Phase == PhaseRevoke
+	if d.s.Primary == "" || d.s.Outside != nil || !closing && (d.s.Phase != PhaseSettled || d.ackersHearPrimary(d.s.Policy.DeadAfter)) {
+		return nil, nil, true
+	}
+	for _, m := range d.s.LogMembers() {
+		if _, leased := d.s.Rebuild(m.ID); leased || d.s.HandsOff(m.ID) {
+			continue
+		}
+		n := d.v.Node(m.ID)
+		var o *OrderView
+		if closing {
+			o = n.lastOrder(OpSeal).inPhase(d.s)
+		}
+		a := okAnswer(o)
+		switch r := n.Report; {
+		case a != nil:
+		case !d.fresh(n):
+			pending = pending || r == nil && n.Age <= d.s.Policy.DeadAfter // a new coordinator has no report from it yet
+			continue
+		case o != nil && o.Failed >= persistentFailures && !isStarting(r):
+			failures = append(failures, m.Name+" cannot be sealed"+lastError(o))
+			continue
+		case closing || m.ID == d.s.Primary || r.Mysqld != MysqldRunning:
+			pending = true
+			continue
+		default:
+			a = &Answer{OK: true, Running: true, ServerUUID: r.ServerUUID, Executed: r.Executed, Received: r.Received, Void: r.Void}
+		}
+		if d.lostData(m, a) {
+			failures = append(failures, m.Name+" no longer has the data that it had")
+			continue
+		}
+		f = append(f, sealed{m: m, a: a})
+	}
+	return f, failures, pending
+}
+
+// isStarting reports whether mysqld is starting and no earlier attempt has failed.
+func isStarting(r *Report) bool { return r.Mysqld == MysqldStarting && r.MysqldErr == "" }
+
+// fullyClosed is R1, and also requires the primary's seal if only the primary knows what was acknowledged.
+func (d failoverPlanner) fullyClosed(f []sealed) bool {
+	return d.closed(f) && (!d.committedUnacked() || slices.Contains(ids(f), d.s.Primary))
+}
+
+// deadEnd reports whether no member of a closed epoch can be promoted without a loss.
+func (d failoverPlanner) deadEnd(f []sealed) bool {
+	if d.s.Primary == "" {
+		return false
+	}
+	required := d.required(f)
+	return !slices.ContainsFunc(d.candidates(f, required, false), func(c sealed) bool {
+		why, _ := d.blocked(c, required)
+		return why == ""
+	})
+}
+
+// blocked returns why a candidate will not become ready by itself, and the remedy. Both are empty if it is
+// ready or making progress.
+func (d failoverPlanner) blocked(c sealed, required requirement) (why, remedy string) {
+	n := d.v.Node(c.m.ID)
+	switch o := n.lastOrder(OpPrepare).inPhase(d.s); {
+	case d.prepared(c, required):
+	case !d.fresh(n):
+		return "is silent", "start the agent on " + c.m.Name
+	case n.Report.Mysqld == MysqldRunning && n.Report.Replica != nil && n.Report.Replica.SQLError != "":
+		return "cannot apply what it has received: " + n.Report.Replica.SQLError,
+			"remove the cause of the error on " + c.m.Name + " (its applier is restarted automatically)"
+	case isStarting(n.Report), n.Backlog > 0 && n.Report.Replica != nil && n.Report.Replica.SQLRunning:
+	case o != nil && o.Order.Source != nil && c.logSource == nil: // the step that failed is no longer required
+	case o != nil && o.Failed >= persistentFailures:
+		return "cannot be prepared" + lastError(o), "see the log of the agent on " + c.m.Name
+	}
+	return "", ""
+}
+
+// lossySuccessor returns the member that would be promoted if data loss were accepted.
+func (d failoverPlanner) lossySuccessor(f []sealed, wanted NodeID) *sealed {
+	nothing := requirement{gtid.Set{}}
+	able := slices.DeleteFunc(d.candidates(f, nothing, true), func(c sealed) bool {
+		why, _ := d.blocked(c, nothing)
+		return why != ""
+	})
+	if len(able) == 0 {
+		return nil
+	}
+	return &able[max(slices.Index(ids(able), wanted), 0)]
+}
+
+// lackedBy returns the smallest set that has to be added to set for it to meet the requirement.
+func (r requirement) lackedBy(set gtid.Set) gtid.Set {
+	var least gtid.Set
+	for i, one := range r {
+		if lack := one.Minus(set); i == 0 || lack.Count() < least.Count() {
+			least = lack
+		}
+	}
+	return least
+}
+
+// lacksAcknowledged returns what keeps a member from succeeding a primary that has failed: the
+// transactions that may have been acknowledged and that it cannot get.
+func (d failoverPlanner) lacksAcknowledged(id NodeID) gtid.Set {
+	f, _, _ := d.expectedSeals()
+	i := slices.Index(ids(f), id)
+	if i < 0 || !d.fullyClosed(f) {
+		return gtid.Set{}
+	}
+	x := f[i]
+	x.logSource = d.logSourceFor(x, f, false)
+	return d.required(f).lackedBy(x.reachable())
+}
+
+// IncompleteSuccessor says what is missing from the data of the member that a failover with accepted data
+// loss would promote. It is empty if the wanted member, or any member if none is wanted, has complete data.
+func IncompleteSuccessor(s *State, v *View, wanted NodeID) string {
+	return newDecider(s, v).failover.noFitSuccessor(wanted).Text
+}
+
+// CannotSeal says why an acker whose agent responds would not help to close the epoch. It is empty if the
+// acker would help.
+func CannotSeal(s *State, v *View, a Acker) string {
+	r := v.Node(a.Node).Report
+	_, leased := s.Rebuild(a.Node)
+	switch {
+	case r == nil:
+		return ""
+	case leased:
+		return "is being rebuilt"
+	case Says(r, coded.CodeKeptDown):
+		return "has its mysqld stopped"
+	case Says(r, coded.CodeLogLost):
+		return "has lost the log of what it acknowledged"
+	case r.Mysqld == MysqldRunning && r.ServerUUID != a.ServerUUID:
+		return "no longer has the data that it entered the ack set with"
+	}
+	return ""
+}
+
+// FailingOrder describes an order that keeps failing on a node. It is empty if there is none.
+func FailingOrder(s *State, v *View, id NodeID) string {
+	for _, o := range v.Node(id).Orders {
+		if o.Order.Token.Epoch == s.Epoch && o.Failed > persistentFailures && (o.Flight || o.Age <= 2*retryMax) {
+			return fmt.Sprintf("the order %q has failed %d times%s", o.Order.Op, o.Failed, lastError(&o))
+		}
+	}
+	return ""
+}
+
+// TakeOver returns how soon a member could replace the primary, or why it could not. [Fitness] decides
+// whether it is fit; this adds whether it has the transactions, and how long it needs to apply them. The text
+// of a refusal does not begin with the member's name.
+func TakeOver(s *State, v *View, id NodeID) (time.Duration, Refusal) {
+	d := newDecider(s, v)
+	n, p := v.Node(id), v.Node(s.Primary)
+	refuse := func(code, format string, args ...any) (time.Duration, Refusal) {
+		return 0, Refusal{Code: code, Text: fmt.Sprintf(format, args...)}
+	}
+	unfit := d.fitness(id, UsePromote)
+	switch {
+	case unfit.Code == coded.CodeSilent && (n.Report == nil || n.Age > s.Policy.DeadAfter):
+		return refuse(coded.CodeSilent, "is silent")
+	case unfit.Code == coded.CodeSilent:
+		return refuse(coded.CodeSilent, "its mysqld is %s", n.Report.Mysqld)
+	case unfit.Code != "" && unfit.Code != coded.CodeNotFollowing:
+		return refuse(unfit.Code, "%s", cmp.Or(unfit.Predicate, unfit.Text))
+	}
+	c := n.Report.Replica
+	switch {
+	case c != nil && c.SQLError != "":
+		return refuse(coded.CodeBehind, "cannot apply")
+	case d.running(p) && s.Phase != PhaseRevoke:
+		switch unreceived := p.Report.Executed.Minus(n.Report.Position()).Count(); {
+		case c == nil || !c.IORunning || c.SourceUUID != s.PrimaryUUID || unreceived > 0 && c.Silence > StandsAfter:
+			return refuse(coded.CodeNotFollowing, "does not receive")
+		case unfit.Code != "":
+			return refuse(unfit.Code, "does not apply")
+		case unreceived > maxSwitchoverBacklog:
+			return refuse(coded.CodeBehind, "has not received %d transactions", unreceived)
+		}
+	default:
+		if lacks := d.failover.lacksAcknowledged(id); !lacks.IsEmpty() {
+			return refuse(coded.CodeBehind, "lacks transactions that may have been acknowledged: %s", lacks)
+		}
+	}
+	if n.Backlog > 0 && delayed(n.Report) {
+		return refuse(coded.CodeBehind, "is delayed on purpose and has to apply %s", n.Backlogged())
+	}
+	return n.Drain(), Refusal{}
+}

@@ -1,0 +1,222 @@
+package raftfsm
+
+import (
+	"slices"
+
+	"ha/coded"
+	"ha/mysqlctl/gtid"
+)
+
+// Equal GTID sets imply equal data only while every change goes through the primary's binary log under a new
+// GTID. RESET BINARY LOGS AND GTIDS and SET GLOBAL gtid_purged break that. The primary's agent reports the
+// break, and the coordinator records it. From then on every other member is outdated until it is rebuilt from
+// a member that is not.
+
+// levelBreaks is the first level at which breaks are recorded.
+const levelBreaks = 3
+
+// Integrity is an agent's report of changes that bypassed its server's binary log.
+type Integrity struct {
+	// Break is the latest break on this server while it was the primary. It is reported until
+	// the state has it.
+	Break *Break `json:"break,omitempty"`
+	// Loading says why the load that caused a break or a gap may still be running. It is empty once the load
+	// has ended.
+	Loading string `json:"loading,omitempty"`
+	// Purged is how many GTIDs of gtid_purged the agent has accounted for, or nil if it cannot tell.
+	Purged *uint64 `json:"purged,omitempty"`
+	// Gaps are the members that lack tables or rows of this primary.
+	Gaps []Gap `json:"gaps,omitempty"`
+	// Epoch is the epoch in which this primary took over State.Gaps. Gaps replaces them from then on.
+	Epoch uint64 `json:"epoch,omitempty"`
+	// Checked is the index of the last request for which the agent repeated these checks.
+	Checked uint64 `json:"checked,omitempty"`
+}
+
+// Break is a change on the primary that replication cannot propagate.
+type Break struct {
+	ID   string `json:"id"`
+	Code string `json:"code"` // coded.CodeGTIDReset or coded.CodeUnlogged
+	Text string `json:"text"` // what happened, and on which node
+
+	// The other fields are set in the state only.
+
+	// Loading is true while the data are still changing, so that a copy would be incomplete.
+	Loading bool `json:"loading,omitempty"`
+	// Index is the index of the last command about the break. Only a later copy is complete.
+	Index uint64 `json:"index,omitempty"`
+	// Outdated are the members, and their servers, whose data are from before the break.
+	Outdated []Acker `json:"outdated,omitempty"`
+	// Lost is true if an operator promoted an outdated member. Outdated then lists the members that hold the
+	// abandoned data.
+	Lost bool `json:"lost,omitempty"`
+	// Reset is the ID of the last break that was a reset, which may be an earlier one.
+	Reset string `json:"reset,omitempty"`
+}
+
+// Consequence says what the break means for an outdated member. The text follows the member's name.
+func (b *Break) Consequence() string {
+	switch {
+	case b.Lost:
+		return "holds data that the primary lacks (" + b.Text + "), and has to be rebuilt"
+	case b.Loading:
+		return "lacks data of the primary (" + b.Text + "), and has to be rebuilt once the load has ended"
+	}
+	return "lacks data of the primary (" + b.Text + "), and has to be rebuilt"
+}
+
+// Outdated reports whether a member's data predate the recorded break.
+func (s *State) Outdated(id NodeID) bool {
+	if s.Break == nil || len(s.Break.Outdated) == 0 {
+		return false
+	}
+	m, _ := s.Member(id)
+	return slices.ContainsFunc(s.Break.Outdated, m.isListedAs)
+}
+
+// isListedAs matches a member to an entry of Break.Outdated. Data stay outdated under a new node
+// ID, and under the new server_uuid that a truncation brings. A witness's new log is current.
+func (m Member) isListedAs(o Acker) bool {
+	return o.ServerUUID != "" && o.ServerUUID == m.ServerUUID || o.Node == m.ID && !m.Witness
+}
+
+// setBreak records a break, or the end of its load. After a reset, the GTIDs recorded for the primary refer
+// to different transactions, so its current set replaces them.
+func (s mutation) setBreak(index uint64, c Command) string {
+	if s.Primary == "" || c.Break == nil {
+		return "there is no primary"
+	}
+	b := Break{ID: c.Break.ID, Code: c.Break.Code, Text: c.Break.Text, Loading: c.Break.Loading, Index: index}
+	if s.Break != nil {
+		b.Reset, b.Lost = s.Break.Reset, s.Break.Lost && len(s.Break.Outdated) > 0
+	}
+	if b.Code == coded.CodeGTIDReset {
+		b.Reset, s.Floor = b.ID, c.Floor
+		s.dropCheckpoint(s.Primary)
+	}
+	for _, m := range s.LogMembers() {
+		// A witness has no tables. Its log is invalid only if GTIDs are issued twice.
+		if m.ID != s.Primary && (!m.Witness || b.Code == coded.CodeGTIDReset || s.Outdated(m.ID)) {
+			b.Outdated = append(b.Outdated, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
+		}
+	}
+	if s.Break = &b; !b.Loading {
+		s.UnloggedAt = c.At
+	}
+	return ""
+}
+
+// markRebuilt removes the recipient of a successful rebuild from the outdated members, if the copy is
+// complete.
+func (s mutation) markRebuilt(r Rebuild) {
+	if s.Break == nil || r.Index < s.Break.Index || s.Outdated(r.Donor) {
+		return
+	}
+	m, _ := s.Member(r.Recipient)
+	s.Break.Outdated = slices.DeleteFunc(s.Break.Outdated, m.isListedAs)
+	if len(s.Break.Outdated) == 0 {
+		s.Break.Outdated = nil // as in a restored snapshot
+	}
+}
+
+// adoptPrimary makes the data of a new primary the reference if they were outdated. GTIDs cannot compare the
+// other members with it, so all of them become outdated.
+func (s mutation) adoptPrimary(index uint64) {
+	if !s.Outdated(s.Primary) {
+		return
+	}
+	b := s.Break
+	b.Lost, b.Loading, b.Index, b.Outdated = true, false, index, nil
+	for _, m := range s.DataMembers() {
+		if m.ID != s.Primary {
+			b.Outdated = append(b.Outdated, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
+		}
+	}
+}
+
+// integrity returns what the primary's agent reports, or nil if it does not watch for breaks.
+func (d *judge) integrity() *Integrity {
+	if p := d.v.Node(d.s.Primary).Report; p != nil && d.s.Outside == nil {
+		return p.Integrity
+	}
+	return nil
+}
+
+// unrecordedBreak returns a break that the primary reports and the state does not have yet.
+func (d *judge) unrecordedBreak() *Break {
+	if i := d.integrity(); i != nil && i.Break != nil && (d.s.Break == nil || d.s.Break.ID != i.Break.ID) {
+		return i.Break
+	}
+	return nil
+}
+
+// breakAgainst returns the break that has made a member's data outdated, if any.
+func (d *judge) breakAgainst(id NodeID) *Break {
+	if d.s.Outdated(id) {
+		return d.s.Break
+	}
+	b := d.unrecordedBreak()
+	if m, _ := d.s.Member(id); b == nil || m.Witness && b.Code != coded.CodeGTIDReset {
+		return nil
+	}
+	return b
+}
+
+// loading returns why a copy of the primary would be incomplete now, or "" if it would not.
+func (d *judge) loading() string {
+	if i := d.integrity(); i != nil && i.Loading != "" {
+		return i.Loading
+	}
+	if b := d.s.Break; b != nil && b.Loading {
+		return b.Text
+	}
+	return ""
+}
+
+// recordBreak records the break that the primary reports. It reports whether there is a command to commit.
+func (d *decider) recordBreak() bool {
+	i := d.integrity()
+	if i == nil || !d.s.At(levelBreaks) {
+		return false
+	}
+	b := d.unrecordedBreak()
+	if b == nil && d.s.Break != nil && d.s.Break.Loading && i.Loading == "" {
+		b = d.s.Break
+	}
+	p := d.v.Node(d.s.Primary).Report
+	if b == nil || p.ServerUUID != d.s.PrimaryUUID {
+		return false
+	}
+	var floor gtid.Set
+	if b.Code == coded.CodeGTIDReset {
+		floor = p.Executed
+	}
+	d.commit(Command{Kind: CmdBreak, Break: &Break{ID: b.ID, Code: b.Code, Text: b.Text, Loading: i.Loading != ""}, Floor: floor})
+	return true
+}
+
+func (d *judge) hadBreak() bool { return d.s.Break != nil || d.unrecordedBreak() != nil }
+
+// purgedUnexplained reports whether the primary's gtid_purged has changed and its agent has not yet
+// determined whether a purge or an import caused that.
+func (d *judge) purgedUnexplained(p *NodeView) bool {
+	i := d.integrity()
+	return i != nil && i.Purged != nil && *i.Purged < p.Report.Purged.Count()
+}
+
+// checkedFor reports whether the primary's agent has checked again, for this request, for data that bypassed
+// the binary log. Older agents do not check, and count as done.
+func (d *judge) checkedFor(r *Request) bool {
+	i := d.integrity()
+	return i == nil || i.Checked == r.Index
+}
+
+func (s *State) breakEventText(before *State, c Command) string {
+	switch again := before.Break != nil && before.Break.ID == c.Break.ID; {
+	case again:
+		return "no session on " + s.Name(s.Primary) + " writes without the binary log any more: it can be a donor again"
+	case len(s.Break.Outdated) == 0:
+		return c.Break.Text
+	}
+	return c.Break.Text + ": the other members have to be rebuilt"
+}

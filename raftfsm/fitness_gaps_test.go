@@ -1,0 +1,128 @@
+package raftfsm
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ha/coded"
+)
+
+// gapsRecorded returns a cluster of three whose primary has found these gaps and then lost its host. The new
+// coordinator has no report from that primary.
+func gapsRecorded(t *testing.T, gaps ...Gap) *decisionLoop {
+	s, v := healthyThree(t)
+	s.Level = LevelToday
+	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}, {Node: "c", ServerUUID: uuidC}}, 1
+	v.Nodes[0].Report.Integrity = &Integrity{Epoch: s.Epoch, Gaps: gaps}
+	p := &decisionLoop{T: t, m: Machine{State: s}, v: v, index: 100}
+	p.apply(Decide(s, v).Commit[0])
+
+	if p.m.State.UnloggedAt == 0 {
+		t.Error("the state does not say that earlier backups lack data")
+	}
+
+	p.v.Nodes[0] = NodeView{ID: "a", Age: time.Hour}
+	p.apply(Command{Kind: CmdRevoke, Epoch: s.Epoch})
+	for _, o := range Decide(p.m.State, p.v).Do {
+		if n := p.v.Node(o.To); n.Report != nil {
+			n.Orders = []OrderView{{Order: o, Age: time.Minute, Answer: &Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed}}}
+		}
+	}
+	return p
+}
+
+func TestGapOutlivesThePrimaryThatFoundIt(t *testing.T) {
+	p := gapsRecorded(t, Gap{Node: "b", Text: "a dump", Kind: GapDump})
+	s := &p.m.State
+	if p.apply(Decide(*s, p.v).Commit[0]); s.Primary != "c" {
+		t.Fatalf("%s was promoted, and c has the rows", s.Primary)
+	}
+	c := p.v.Node("c").Report
+	for _, i := range []*Integrity{nil, {}} {
+		if c.Integrity = i; Fitness(s, &p.v, "b", UseBackup).Code != coded.CodeUnlogged {
+			t.Errorf("b may supply a backup while the new primary reports %+v", i)
+		}
+	}
+	if c.Integrity = (&Integrity{Epoch: s.Epoch}); Fitness(s, &p.v, "b", UseBackup).Code != "" {
+		t.Error("b is refused after the new primary has found it equal")
+	}
+}
+
+func TestPromotionWithoutTheRowsPutsOthersInDoubt(t *testing.T) {
+	p := gapsRecorded(t, Gap{Node: "b", Kind: GapDump}, Gap{Node: "c", Kind: GapDump})
+	s := &p.m.State
+	if d := Decide(*s, p.v); len(d.Commit) > 0 {
+		t.Fatalf("without an operator: %+v", d.Commit)
+	}
+	p.apply(Command{Kind: CmdRequest, Request: &Request{Kind: RequestFailover, AllowLoss: true}})
+	p.apply(Decide(*s, p.v).Commit[0])
+	if no := Defect(s, &p.v, "a"); no.Code != coded.CodeUnlogged || !strings.Contains(no.Text, "rows that the primary lacks") {
+		t.Errorf("the former primary: %+v", no)
+	}
+	if no := Defect(s, &p.v, s.Primary); no.Code != "" {
+		t.Errorf("the new primary: %+v", no)
+	}
+}
+
+// The primary's mysqld has crashed, and only it has some table.
+func TestCrashedPrimaryComesBeforeALastResort(t *testing.T) {
+	s, v := healthyThree(t)
+	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}, {Node: "c", ServerUUID: uuidC}}, 1
+	s.Gaps = []Gap{{Node: "b"}, {Node: "c"}}
+	v.Nodes[0].Report.Mysqld, v.PhaseAge = MysqldDown, 0
+	p := &decisionLoop{T: t, m: Machine{State: s}, v: v, index: 100}
+	p.apply(Command{Kind: CmdRevoke, Epoch: s.Epoch})
+	for range 10 {
+		d := Decide(p.m.State, p.v)
+		if len(d.Commit) > 0 {
+			if c := d.Commit[0]; c.Kind != CmdPromote || c.Primary != "a" {
+				t.Fatalf("committed %+v", c)
+			}
+			return
+		}
+		for _, o := range d.Do {
+			n := p.v.Node(o.To)
+			answer := &Answer{OK: true, Running: o.To != "a" || o.Op == OpPrepare, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed}
+			n.Orders = append(n.Orders, OrderView{Order: o, Age: time.Second, Answer: answer})
+		}
+		p.v.PhaseAge += 100 * time.Millisecond
+	}
+	t.Fatalf("nobody is promoted: %s", Decide(p.m.State, p.v).Why)
+}
+
+// A failover needs a successor that has the last commits, so a replica that lacks rows must not be
+// the only one to receive them. It acknowledges only while the others are too few.
+func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
+	b, c := Acker{Node: "b", ServerUUID: uuidB}, Acker{Node: "c", ServerUUID: uuidC}
+	for name, tc := range map[string]struct {
+		change func(s *State, c *NodeView)
+		needed bool
+	}{
+		"c is fit":         {func(*State, *NodeView) {}, false},
+		"c lacks rows too": {func(s *State, _ *NodeView) { s.Gaps = append(s.Gaps, Gap{Node: "c", Kind: GapDump}) }, true},
+		"c lacks rows too, and acks is 0": {func(s *State, _ *NodeView) {
+			s.Gaps, s.K, s.Policy.Acks = append(s.Gaps, Gap{Node: "c", Kind: GapDump}), 0, 0
+		}, true},
+		"c is detached":          {func(s *State, c *NodeView) { c.Detached = s.Policy.AcksShort }, true},
+		"c has no agent":         {func(_ *State, c *NodeView) { c.Age = time.Hour }, true},
+		"c is under maintenance": {func(s *State, _ *NodeView) { s.Members[2].Maintenance = "x" }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, v := healthyThree(t)
+			s.Ackers, s.K, s.Gaps = []Acker{b, c}, 1, []Gap{{Node: "b", Kind: GapDump}}
+			tc.change(&s, v.Node("c"))
+			d, p := newDecider(&s, &v), v.Node("a")
+			if leaves := d.acks.shouldLeave(p, b); leaves == tc.needed {
+				t.Errorf("b leaves the ack set: %v", leaves)
+			}
+			s.Ackers = []Acker{c}
+			m, _ := s.Member("b")
+			channel := v.Node("b").Report.Replica
+			channel.SourceHost, channel.SourcePort, channel.SQLRunning = s.Members[0].MySQLHost, s.Members[0].MySQLPort, true
+			if enters := d.acks.mayEnter(p, m); enters != tc.needed {
+				t.Errorf("b enters the ack set: %v", enters)
+			}
+		})
+	}
+}

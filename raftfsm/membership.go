@@ -1,0 +1,94 @@
+package raftfsm
+
+import (
+	"time"
+)
+
+// membershipPlanner keeps the records of the members current, removes members, raises the level
+// and moves the Raft leadership.
+type membershipPlanner struct {
+	*planner
+}
+
+const (
+	// checkpointInterval limits how often changing GTID sets are recorded.
+	checkpointInterval = 5 * time.Second
+)
+
+// removeLeaving removes a leaving member once nothing depends on it. One that may still acknowledge stays,
+// because it would be an uncounted acker of a later primary.
+func (d membershipPlanner) removeLeaving() bool {
+	for _, m := range d.s.Members {
+		if _, acker := d.s.Acker(m.ID); !m.Leaving || acker || m.ID == d.s.Primary {
+			continue
+		}
+		if m.HoldsLog() && !d.cannotAcknowledge(m.ID) {
+			d.explainFor(m.ID, "cannot be removed yet, because its server may still acknowledge commits: start its agent")
+			continue
+		}
+		d.commit(Command{Kind: CmdRemoveMember, Node: m.ID})
+		return true
+	}
+	return false
+}
+
+// recordUUIDs records the server_uuid that a member reports, if it has changed.
+func (d membershipPlanner) recordUUIDs() bool {
+	for _, m := range d.s.LogMembers() {
+		r := d.v.Node(m.ID).Report
+		if r == nil || r.ServerUUID == "" || r.ServerUUID == m.ServerUUID || r.Mysqld != MysqldRunning {
+			continue
+		}
+		if _, acker := d.s.Acker(m.ID); acker {
+			continue // it has to leave the ack set first, and will because its old server_uuid is detached
+		}
+		m.ServerUUID = r.ServerUUID
+		d.commit(Command{Kind: CmdMember, Member: &m})
+		return true
+	}
+	return false
+}
+
+// recordCheckpoints periodically records the members' progress. It commits only the new part of each set,
+// because sets can reach 100 kB and Raft retains thousands of commands.
+func (d membershipPlanner) recordCheckpoints() bool {
+	var ps []Checkpoint
+	for _, m := range d.s.DataMembers() {
+		n := d.v.Node(m.ID)
+		if !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.CheckpointAge < checkpointInterval {
+			continue
+		}
+		if _, leased := d.s.Rebuild(m.ID); leased {
+			continue
+		}
+		if more := n.Report.Executed.Minus(d.s.Checkpoint(m.ID)); !more.IsEmpty() {
+			ps = append(ps, Checkpoint{Node: m.ID, Set: more})
+		}
+	}
+	if len(ps) == 0 {
+		return false
+	}
+	d.commit(Command{Kind: CmdCheckpoint, Checkpoints: ps})
+	return true
+}
+
+// transferLeadership moves the coordinator away from the primary's host, so that losing that host needs no
+// election.
+func (d membershipPlanner) transferLeadership() {
+	if d.v.Self != d.s.Primary || len(d.out.Do) > 0 || d.v.Leading < 2*time.Second || d.v.PhaseAge < 2*time.Second {
+		return
+	}
+	for _, m := range d.s.Members {
+		n := d.v.Node(m.ID)
+		if m.ID == d.v.Self || !n.Voter || !d.fresh(n) {
+			continue
+		}
+		if own := d.v.Node(d.v.Self).Report; own != nil && n.Report.LastIndex+maxRaftLag >= own.LastIndex {
+			d.out.Handover = m.ID
+			return
+		}
+	}
+}
+
+// maxRaftLag is how many log entries a Raft follower may lack and still count as caught up.
+const maxRaftLag = 10

@@ -1,0 +1,77 @@
+package raftfsm
+
+import (
+	"slices"
+)
+
+// RaftServer is one server of the Raft configuration.
+type RaftServer struct {
+	ID    NodeID
+	Voter bool
+}
+
+// VoterChange is one step towards the wanted Raft configuration.
+type VoterChange struct {
+	Kind VoterKind
+	Node NodeID
+}
+
+// VoterKind is the type of a VoterChange.
+type VoterKind string
+
+// The kinds of changes. New servers enter as non-voters.
+const (
+	VoterAdd     VoterKind = "add"     // add a member as a non-voter
+	VoterPromote VoterKind = "promote" // a caught-up non-voter becomes a voter
+	VoterDemote  VoterKind = "demote"  // a voter that was replaced becomes a non-voter
+	VoterRemove  VoterKind = "remove"  // remove a server that is not a member
+)
+
+// DecideVoters returns the next single change to the Raft configuration. The goal is that every member is a
+// server, and that the number of voters is odd and at most max_voters. A voter that has been dead for
+// forget_after is first replaced and then demoted.
+func DecideVoters(s State, v View, servers []RaftServer, lastIndex uint64) (VoterChange, bool) {
+	// Remove former members first: a node that came back with a new ID has its old address, and Raft rejects
+	// duplicate addresses.
+	for _, r := range servers {
+		if _, member := s.Member(r.ID); !member && r.ID != v.Self {
+			return VoterChange{VoterRemove, r.ID}, true
+		}
+	}
+	for _, m := range s.Members {
+		if !slices.ContainsFunc(servers, func(r RaftServer) bool { return r.ID == m.ID }) {
+			return VoterChange{VoterAdd, m.ID}, true
+		}
+	}
+	var voters, ready, dead []NodeID
+	for _, r := range servers {
+		n := v.Node(r.ID)
+		live := n.Report != nil && n.Age <= s.Policy.DeadAfter
+		switch {
+		case r.Voter:
+			voters = append(voters, r.ID)
+			if !live && n.Age > s.Policy.ForgetAfter && r.ID != v.Self {
+				dead = append(dead, r.ID)
+			}
+		case live && n.Report.LastIndex+maxRaftLag >= lastIndex:
+			ready = append(ready, r.ID)
+		}
+	}
+	want := min(s.Policy.MaxVoters, len(voters)+len(ready))
+	if want%2 == 0 {
+		want--
+	}
+	switch {
+	case len(ready) > 0 && (len(voters) < want || len(dead) > 0 && len(voters)%2 == 1):
+		return VoterChange{VoterPromote, ready[0]}, true
+	case len(dead) > 0 && len(voters)%2 == 0 && len(voters) > 3:
+		return VoterChange{VoterDemote, dead[0]}, true
+	case len(voters)%2 == 0 && len(voters) > 3, len(voters) > max(want, 1) && len(voters) > s.Policy.MaxVoters:
+		for _, id := range slices.Backward(voters) {
+			if id != v.Self {
+				return VoterChange{VoterDemote, id}, true
+			}
+		}
+	}
+	return VoterChange{}, false
+}

@@ -1,0 +1,60 @@
+package raftfsm
+
+import (
+	"time"
+)
+
+const (
+	// pauseWarmup is how long a host is observed before its pauses count as known.
+	pauseWarmup = 10 * time.Second
+	// pauseWindow is the minimum time for which a pause is remembered.
+	pauseWindow = 5 * time.Minute
+	// pauseIgnorePeriod is how long pauses are ignored after a change of primary. They are not typical then,
+	// because servers start, attach and catch up.
+	pauseIgnorePeriod = 10 * time.Second
+)
+
+// pauseTracker remembers the longest recent pause.
+type pauseTracker struct {
+	since        time.Duration // when the newer of the two windows began
+	newer, older time.Duration // the longest pause in each window
+	known        time.Duration // when the first pause was recorded
+}
+
+func (p *pauseTracker) record(now, pause time.Duration) {
+	if p.known == 0 {
+		p.known = now
+	}
+	if now-p.since > pauseWindow {
+		p.since, p.older, p.newer = now, p.newer, 0
+	}
+	p.newer = max(p.newer, pause)
+}
+
+// longest returns the longest recent pause, or 0 during the warm-up.
+func (p *pauseTracker) longest(now time.Duration) time.Duration {
+	if p.known == 0 || now-p.known < pauseWarmup {
+		return 0
+	}
+	return max(p.newer, p.older)
+}
+
+// recordPauses records how long the agent and its replication source were silent before this report. A
+// silence of dead_after or more was an outage, not the pause of a busy host, and is ignored.
+func (obs *Observations) recordPauses(n *observedNode, before, r *Report) {
+	pause := max(n.paused, obs.clock-n.lastSeen())
+	n.paused = 0
+	if before == nil || before.Run != r.Run || obs.phaseSince > 0 && obs.clock-obs.phaseSince < pauseIgnorePeriod {
+		return
+	}
+	if pause < obs.deadAfter {
+		n.pauses.record(obs.clock, pause)
+	}
+	was, is := before.Replica, r.Replica
+	if was == nil || is == nil || !was.IORunning || !is.IORunning || was.SourceUUID != is.SourceUUID || was.Silence >= obs.deadAfter {
+		return
+	}
+	if is.Silence < was.Silence { // the silence has ended
+		n.source.record(obs.clock, was.Silence)
+	}
+}

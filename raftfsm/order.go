@@ -1,0 +1,181 @@
+package raftfsm
+
+import (
+	"fmt"
+	"time"
+
+	"ha/mysqlctl/gtid"
+)
+
+// Token puts orders in sequence. An agent stores the token durably before it acts, and rejects orders whose
+// token is not greater than the stored one (R7).
+type Token struct {
+	Epoch uint64 `json:"epoch"`
+	Index uint64 `json:"index"` // Raft index of the command that authorized the order
+	Step  uint64 `json:"step"`  // counts the orders to one agent under one command
+}
+
+// Compare returns -1, 0 or 1, comparing by epoch, then index, then step.
+func (t Token) Compare(u Token) int {
+	for _, p := range [][2]uint64{{t.Epoch, u.Epoch}, {t.Index, u.Index}, {t.Step, u.Step}} {
+		if p[0] < p[1] {
+			return -1
+		}
+		if p[0] > p[1] {
+			return 1
+		}
+	}
+	return 0
+}
+
+func (t Token) String() string { return fmt.Sprintf("%d.%d.%d", t.Epoch, t.Index, t.Step) }
+
+// Op is the operation that an order requests from an agent. Every operation is idempotent.
+type Op string
+
+// The operations.
+const (
+	// OpSeal stops all acknowledgements by a node and returns its final position (R3). A replica stops its IO
+	// thread and then reads received ∪ executed. On a primary, SET super_read_only must return with no commit
+	// waiting; otherwise mysqld gets SIGKILL and its binary log is read offline. A replica whose mysqld is
+	// down is first started without replication. A former primary that is down is not started.
+	//
+	// Gentle is for the primary of a switchover: if the SET does not return quickly, the server carries on as
+	// before and the answer is coded.CodeBlocked. EndBlockers first kills the sessions that block it. With
+	// Await, a replica seals once it has executed that set, or after one second. Keep and UUID are the floor
+	// and the primary of the epoch; the answer says which other transactions written by the node are no-ops.
+	OpSeal Op = "seal"
+	// OpReady prepares the target of a switchover: it waits until Await is executed, rotates its binary log,
+	// and catches up with the primary.
+	OpReady Op = "ready"
+	// OpPrepare prepares a candidate: it starts mysqld if necessary (super_read_only, without replication),
+	// applies everything received, and returns the executed set. With Source, it first fetches Await, the end
+	// of the log, from that witness or replica.
+	OpPrepare Op = "prepare"
+	// OpPromote opens the primary for writes. It enables and verifies the semi-sync source with K
+	// acknowledgements, obtains a grant for this epoch with a new report (R8), turns read-only off and takes
+	// the VIP. It then resets the old replication channel.
+	OpPromote Op = "promote"
+	// OpBarrier commits one row of ha's own table, after checking that only
+	// Allowed server_uuids are attached as semi-sync replicas (R6).
+	OpBarrier Op = "barrier"
+	// OpFollow makes the node replicate from Source, and acknowledge if and only if Ack is set. It starts
+	// mysqld if it is down. Discard drops received, unapplied transactions that are proven to be
+	// unacknowledged. A server whose server_uuid differs from UUID does not acknowledge.
+	OpFollow Op = "follow"
+	// OpSetAcks makes the primary wait for K acks (0: semi-sync off).
+	OpSetAcks Op = "set_acks"
+	// OpExclude makes a replica stop acknowledging: it clears the semi-sync flag, restarts the IO thread and
+	// checks that the status is off.
+	OpExclude Op = "exclude"
+	// OpLockOut makes the primary lock Account, kill the dump thread of UUID, and verify that the thread is
+	// gone.
+	OpLockOut Op = "lock_out"
+	// OpAccounts makes the primary create and unlock the replication accounts in Accounts, which undoes
+	// OpLockOut. With Everywhere the replicas unlock them too, and the answer has the GTID set that includes
+	// the change.
+	OpAccounts Op = "accounts"
+	// OpExamine makes a node read its binary log to find out which transactions of Await are no-ops. Its
+	// reports include the result from then on.
+	OpExamine Op = "examine"
+	// OpFillGaps makes the primary commit an empty transaction for each GTID of Await
+	// that it lacks.
+	OpFillGaps Op = "fill_gaps"
+	// OpEvents makes the primary enable the scheduled events that were disabled because it was a replica.
+	OpEvents Op = "events"
+	// OpStart starts the mysqld of a former primary, with super_read_only and without replication, so that
+	// its executed set can be compared. With Truncate, transactions that are not in Keep are first removed
+	// from its binary log if possible (R9).
+	OpStart Op = "start"
+	// OpRebuild copies the data of Source next to the node's own data. It is answered once the copy has
+	// started; reports show the progress. A copy that does not contain Keep is discarded.
+	OpRebuild Op = "rebuild"
+	// OpSwap replaces the node's data with the finished copy made under Lease, and starts mysqld on it. It is
+	// answered once the directories are swapped. The old data are removed when the new data contain all of
+	// them or, with KeepOld, at the next rebuild. Data that no other node has are kept permanently.
+	OpSwap Op = "swap"
+	// OpEndRebuild cancels the copy made under Lease, which has ended, and removes its files.
+	OpEndRebuild Op = "end_rebuild"
+)
+
+// Source holds the settings with which a replica connects to its source, or a recipient to its donor.
+type Source struct {
+	Node     NodeID `json:"node"`
+	Host     string `json:"host"`
+	Port     int    `json:"port"`
+	UUID     string `json:"uuid"`
+	User     string `json:"user"`
+	Password string `json:"password"`
+}
+
+// Account is a replication account.
+type Account struct {
+	User     string `json:"user"`
+	Password string `json:"password"`
+}
+
+// Order is one action that a coordinator requests from one agent.
+type Order struct {
+	Token Token  `json:"token"`
+	To    NodeID `json:"to"`
+	Op    Op     `json:"op"`
+
+	K        int       `json:"k,omitempty"`
+	Source   *Source   `json:"source,omitempty"`
+	Ack      bool      `json:"ack,omitempty"`
+	Discard  bool      `json:"discard,omitempty"`
+	Allowed  []string  `json:"allowed,omitempty"`
+	Accounts []Account `json:"accounts,omitempty"`
+	// Everywhere is sent only to an agent whose reports have Locked.
+	Everywhere bool `json:"everywhere,omitempty"`
+	// Again writes the accounts to the binary log even if they are already correct on this server.
+	Again bool `json:"again,omitempty"`
+	// Here creates the accounts only on this server, which is a replica.
+	Here    bool   `json:"here,omitempty"`
+	Account string `json:"account,omitempty"`
+	UUID    string `json:"uuid,omitempty"`
+	// Former means that the node is not an acker of the epoch being closed (it may be a former primary), so
+	// its mysqld is not started for the seal.
+	Former      bool     `json:"former,omitempty"`
+	Gentle      bool     `json:"gentle,omitempty"`
+	EndBlockers bool     `json:"end_blockers,omitempty"`
+	Await       gtid.Set `json:"await"`
+	Truncate    bool     `json:"cut,omitempty"`
+	Keep        gtid.Set `json:"keep"`
+	// Within limits how long OpReady spends catching up. Zero leaves that to the agent.
+	Within time.Duration `json:"within,omitempty"`
+	// Lease is the index of the rebuild lease that OpRebuild, OpSwap or OpEndRebuild refers to.
+	Lease uint64 `json:"lease,omitempty"`
+	Copying
+	KeepOld bool `json:"keep_old,omitempty"`
+	// Unlogged tells OpRebuild that nodes with equal GTID sets have different tables, so the old data may
+	// hold the only copy of some.
+	Unlogged bool `json:"unlogged,omitempty"`
+}
+
+// Answer is an agent's response to an order.
+type Answer struct {
+	Token Token `json:"token"`
+	Op    Op    `json:"op"`
+	OK    bool  `json:"ok"`
+	// Code is a stable error code (HA-STALE-TOKEN, HA-NO-GRANT, ...), and Err is the message for operators.
+	Code string `json:"code,omitempty"`
+	Err  string `json:"err,omitempty"`
+
+	// Executed and Received are the final position after OpSeal, the executed
+	// set after OpPrepare and OpPromote.
+	Executed gtid.Set `json:"executed"`
+	Received gtid.Set `json:"received"`
+	// Void holds the no-op transactions among those that the node wrote itself.
+	Void gtid.Set `json:"void,omitzero"`
+	// ServerUUID identifies the data that the position belongs to.
+	ServerUUID string `json:"server_uuid,omitempty"`
+	// Running is true if mysqld runs, so that the node could be prepared immediately. It is false for a
+	// position that was read offline.
+	Running bool `json:"running"`
+	// ApplierError is set if the applier has stopped with an error.
+	ApplierError string `json:"applier_error,omitempty"`
+}
+
+// Position returns all transactions that the node holds: received ∪ executed.
+func (a *Answer) Position() gtid.Set { return a.Executed.Union(a.Received) }

@@ -1,0 +1,109 @@
+package raftfsm
+
+import (
+	"time"
+
+	"ha/coded"
+	"ha/mysqlctl/gtid"
+)
+
+// open carries out a committed promotion. It opens the primary and repoints the other members in parallel.
+// The primary's first barrier settles the epoch.
+func (d *decider) open() {
+	p := d.v.Node(d.s.Primary)
+	if why := d.abortReason(p); why.text != "" {
+		d.revoke(why)
+		return
+	}
+	opened := okAnswer(d.send(Order{To: d.s.Primary, Op: OpPromote, K: d.s.K, Await: d.awaitedSet()})) != nil
+	if !d.chainSuffices() {
+		d.replication.repointAll()
+	}
+	if !opened {
+		d.explain("opening %s for epoch %d%s", d.name(d.s.Primary), d.s.Epoch, lastError(p.lastOrder(OpPromote)))
+		d.recheck(retryStep)
+		return
+	}
+	if d.acks.lowerK() {
+		return
+	}
+	if d.acksDiffer(p) {
+		d.ensure(Order{To: d.s.Primary, Op: OpSetAcks, K: d.s.K})
+		return
+	}
+	if p.Report != nil && p.Report.Token.Epoch == d.s.Epoch && d.acks.addAcker(p) {
+		return // members outside the initial ack set may be the first to attach
+	}
+	d.accounts.reconcile(p) // an acker may still be locked out here from an earlier epoch
+	if okAnswer(d.send(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})) == nil {
+		d.explain("waiting for the first acknowledged row of epoch %d on %s%s", d.s.Epoch, d.name(d.s.Primary), lastError(p.lastOrder(OpBarrier)))
+		d.recheck(retryStep)
+		return
+	}
+	d.commit(Command{Kind: CmdSettle, Epoch: d.s.Epoch})
+}
+
+// abortReason returns why a committed primary must be closed like any other, although it may never have
+// opened.
+func (d *decider) abortReason(p *NodeView) reason {
+	name := d.name(d.s.Primary)
+	o := p.lastOrder(OpPromote)
+	mine := o != nil && o.Order.Token.Epoch == d.s.Epoch
+	opened := mine && okAnswer(o) != nil && p.Seen > o.Seen && o.Age >= 2*retryStep
+	switch {
+	case p.Age > d.s.Policy.DeadAfter && d.v.PhaseAge > d.s.Policy.DeadAfter:
+		return lostInPromotion(name)
+	case p.Report != nil && p.Report.Token.Epoch == d.s.Epoch && p.Report.Mysqld == MysqldDown:
+		return mysqldDied(name, true, reportsUnacked(p.Report))
+	case d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch && d.hangs(p):
+		return mysqldHangs(name, true)
+	case opened && d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.SuperReadOnly:
+		return fenced(name)
+	case mine && !o.Flight && (o.Failed >= maxPromoteFailures || missedAwait(o)):
+		return reason{CausePromotionFailed, name + " could not be promoted" + lastError(o)}
+	}
+	if d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch {
+		return d.failover.diskFailure(p.Report)
+	}
+	return reason{}
+}
+
+// maxPromoteFailures is how often in a row a promotion may fail before another
+// candidate is tried.
+const maxPromoteFailures = 3
+
+// awaitedSet returns what the new primary must execute before it opens. A sealed candidate already has.
+func (d *decider) awaitedSet() gtid.Set {
+	if !d.s.At(levelAwaits) {
+		return gtid.Set{}
+	}
+	return d.s.Floor
+}
+
+// missedAwait reports whether a primary could not be opened because it did not get the transactions that it
+// had to execute first.
+func missedAwait(o *OrderView) bool { return o.Answer != nil && o.Answer.Code == coded.CodeBehind }
+
+// chainOnlyPeriod is how long a new primary relies only on the ackers that are already attached to it.
+const chainOnlyPeriod = 200 * time.Millisecond
+
+// chainSuffices reports whether the new primary needs no further ackers for its first rows, as in a
+// switchover with a chain. The other members are repointed afterwards: their logins would delay the opening,
+// and clients that the former primary disconnects should find the new one writable.
+func (d *decider) chainSuffices() bool {
+	left := chainOnlyPeriod - d.v.PhaseAge
+	if d.s.K == 0 || left <= 0 {
+		return false
+	}
+	unsealed := 0
+	for _, a := range d.s.Ackers {
+		if o := d.v.Node(a.Node).lastOrder(OpSeal); IsAttached(d.s, d.v, a) && (o == nil || o.Order.Token.Epoch+1 < d.s.Epoch) {
+			unsealed++
+		}
+	}
+	if unsealed < d.s.K {
+		return false
+	}
+	d.recheck(left)
+	return true
+}

@@ -1,0 +1,156 @@
+package raftfsm
+
+import (
+	"fmt"
+	"slices"
+
+	"ha/coded"
+)
+
+// rebuildIfBroken rebuilds a member whose applier has been stopped by an error for too long. It reports
+// whether the member must otherwise be left alone. Without a rebuild the applier keeps being restarted,
+// because the cause may go away.
+func (d rebuildPlanner) rebuildIfBroken(n *NodeView, m Member) bool {
+	limit, c := d.s.Policy.RebuildBroken, n.Report.Replica
+	if limit <= 0 || c == nil || c.SQLError == "" {
+		return false
+	}
+	if n.Broken < limit {
+		d.recheck(limit - n.Broken)
+		return false
+	}
+	if m.Mended >= maxRebuildAttempts {
+		d.explain("the applier of %s has stopped with an error again after %d rebuilds: check its error log", m.Name, m.Mended)
+		return false
+	}
+	return d.autoRebuild(m, Rebuild{Broken: true, Why: fmt.Sprintf("its applier has been stopped for %s by this error: %s", limit, c.SQLError)})
+}
+
+// rebuildDiverged rebuilds a member that can never replicate with its current data.
+func (d rebuildPlanner) rebuildDiverged(m Member, why string) { d.autoRebuild(m, Rebuild{Why: why}) }
+
+// autoRebuild grants a rebuild lease if the policy allows that without an operator. It reports whether a
+// rebuild is about to start.
+func (d rebuildPlanner) autoRebuild(m Member, lease Rebuild) bool {
+	what := "has diverged (" + lease.Why + ")"
+	if lease.Broken {
+		what = "cannot apply transactions (" + lease.Why + ")"
+	}
+	if _, acker := d.s.Acker(m.ID); acker {
+		if d.mayBeAcknowledged(d.notAtPrimary(d.v.Node(d.s.Primary), d.v.Node(m.ID).Report.Position())) {
+			d.explainFor(m.ID, "%s, may hold the last copy of acknowledged rows, and is in the ack set: only an operator can rebuild it", what)
+			d.out.NeedsOperator = true
+			return false
+		}
+		d.explainFor(m.ID, "%s and is in the ack set", what)
+		return false // it must leave the ack set first
+	}
+	if _, requested := d.s.RebuildRequest(m.ID); requested {
+		return false // handleRequest explains what the request is waiting for
+	}
+	donor, refusal := d.autoRebuildRefusal(m, what)
+	switch {
+	case refusal != "":
+		d.explainFor(m.ID, "%s", refusal)
+		code := d.fitness(m.ID, UseReplace).Code
+		d.out.NeedsOperator = code == coded.CodeNeeded || code == coded.CodeUnverified
+		return false
+	case !d.cannotAcknowledge(m.ID): // a server that is being replaced must not acknowledge
+		d.explainFor(m.ID, "%s and must first stop acknowledging", what)
+		d.ensure(Order{To: m.ID, Op: OpExclude})
+	default:
+		_, lease.Copying = d.autoDonors(m)
+		lease.Recipient, lease.Donor = m.ID, donor
+		d.commit(Command{Kind: CmdRebuild, Rebuild: &lease})
+	}
+	return true
+}
+
+// autoRebuildRefusal returns the donor of an automatic rebuild, or why a member that has diverged or cannot
+// apply gets none. The text follows the member's name.
+func (d rebuildPlanner) autoRebuildRefusal(m Member, what string) (donor NodeID, refusal string) {
+	donor, o := d.autoRebuildObstacle(m)
+	if o.text == "" {
+		return donor, ""
+	}
+	return "", what + o.text
+}
+
+// obstacle is what keeps an automatic rebuild from beginning.
+type obstacle struct {
+	text      string // continues a sentence such as "n2 has diverged"
+	permanent string // the reason by itself, if waiting does not remove it
+}
+
+// autoRebuildObstacle returns the donor of an automatic rebuild, or why there is no such rebuild now.
+func (d rebuildPlanner) autoRebuildObstacle(m Member) (NodeID, obstacle) {
+	replace := d.fitness(m.ID, UseReplace)
+	cands, _ := d.autoDonors(m)
+	wait, paused := d.backoff(m)
+	const noDonor = " and no donor is free"
+	switch {
+	case replace.Code != "":
+		return "", obstacle{" and " + replace.Predicate, replace.Text}
+	case !d.s.Policy.RebuildDiverged:
+		return "", obstacle{"; the policy disables automatic rebuilds", "rebuild_diverged is false"}
+	case d.loading() != "":
+		return "", obstacle{text: ", and is not rebuilt while the primary is loading data (" + d.loading() + ")"}
+	case wait == forever:
+		return "", obstacle{": " + paused, paused}
+	case wait > 0:
+		return "", obstacle{text: ": " + paused}
+	case d.isCopySource(m.ID):
+		return "", obstacle{text: " and is the source of a running copy"}
+	case len(cands) > 0 && cands[0].refusal.Code != "" && cands[0].refusal.Code != coded.CodeDonorBusy && len(d.s.Rebuilds) == 0:
+		return "", obstacle{noDonor, cands[0].refusal.Text}
+	case len(cands) == 0 || cands[0].refusal.Code != "" || len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
+		return "", obstacle{text: noDonor}
+	}
+	return cands[0].m.ID, obstacle{}
+}
+
+// autoRequest returns the request that corresponds to an automatic rebuild.
+func (d rebuildPlanner) autoRequest(m Member) RebuildRequest {
+	req := RebuildRequest{Recipient: m.ID}
+	if m.RebuildsFailed > 0 {
+		req.Failed = d.lastRebuild(m.ID).Donor
+	}
+	return req
+}
+
+// autoDonors returns the donors and options of an automatic rebuild. It uses CLONE or, if that is impossible,
+// the first tool that some donor supports.
+func (d rebuildPlanner) autoDonors(m Member) ([]donor, Copying) {
+	req := d.autoRequest(m)
+	byClone := d.donors(m, req)
+	if len(byClone) == 0 || byClone[0].refusal.Code == "" {
+		return byClone, Copying{}
+	}
+	for _, req.Engine = range Engines[1:] {
+		if cands := d.donors(m, req); cands[0].refusal.Code == "" {
+			return cands, req.Copying
+		}
+	}
+	return byClone, Copying{}
+}
+
+// NotRebuilt says why a replica will not be rebuilt until an operator acts. If commitsWait is true, no
+// rebuild can start: it needs a commit, and with availability=strict none completes while too few ackers are
+// attached. Otherwise why is set for an outdated member whose rebuild has to be requested.
+func NotRebuilt(s *State, v *View, id NodeID) (why string, commitsWait bool) {
+	d := newDecider(s, v)
+	m, _ := s.Member(id)
+	p := v.Node(s.Primary)
+	if id == s.Primary || m.Witness || !d.running(p) {
+		return "", false
+	}
+	detached := func(a Acker) bool { return !slices.Contains(p.Report.Attached, a.ServerUUID) }
+	if s.Policy.Availability == Strict && !p.Report.SuperReadOnly && len(slices.DeleteFunc(slices.Clone(s.Ackers), detached)) < s.K {
+		return "commits wait for an acknowledgement", true
+	}
+	if _, leased := s.Rebuild(id); leased || !s.Outdated(id) || v.Node(id).Report == nil {
+		return "", false
+	}
+	_, o := d.rebuilds.autoRebuildObstacle(m)
+	return o.permanent, false
+}

@@ -1,0 +1,111 @@
+package raftfsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/coded"
+	"ha/internal/size"
+)
+
+// minFreeSpace is the least free space that a copy needs beyond its size, in bytes. A fast copy is stopped at
+// up to twice the recipient's reserve.
+const minFreeSpace = 256 << 20
+
+// donor is a member that is considered as the source of a rebuild.
+type donor struct {
+	m           Member
+	refusal     Refusal
+	description string // its advantages and drawbacks
+	locked      bool   // the recipient's account is locked there
+	lag         time.Duration
+}
+
+// donors returns the possible donors for a recipient, best first: healthy, not the primary, not the one that
+// failed last, in the same zone, least lag. From the second-to-last attempt on, the primary is preferred to
+// the donor that failed, which may be unreachable from the recipient.
+func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
+	last := rec.RebuildsFailed >= maxRebuildAttempts-1
+	var out []donor
+	for _, m := range d.s.DataMembers() {
+		if m.ID == rec.ID || req.From != "" && m.ID != req.From {
+			continue
+		}
+		c := donor{m: m, refusal: d.fitness(m.ID, UseDonate)}
+		if c.refusal.Code == "" {
+			c.refusal = d.checkDonor(rec, m, req)
+		}
+		if c.description = "the primary, which is busy serving clients"; m.ID != d.s.Primary && c.refusal.Code == "" {
+			c.lag = d.v.Node(m.ID).Report.Replica.Lag
+			c.description = fmt.Sprintf("a healthy replica, %.1f s behind", c.lag.Seconds())
+		}
+		if r := d.v.Node(m.ID).Report; r != nil && slices.Contains(r.Locked, rec.ReplicationUser()) {
+			c.locked = true // until the pending unlock arrives
+			c.description += ", where the recipient's account is still locked"
+		}
+		if m.Zone != "" && m.Zone == rec.Zone {
+			c.description += ", in the same zone"
+		}
+		out = append(out, c)
+	}
+	slices.SortFunc(out, func(a, b donor) int {
+		return cmp.Or(trueFirst(a.refusal.Code == "", b.refusal.Code == ""), trueFirst(!a.locked, !b.locked), trueFirst(last && a.m.ID != req.Failed, last && b.m.ID != req.Failed),
+			trueFirst(a.m.ID != d.s.Primary, b.m.ID != d.s.Primary), trueFirst(a.m.ID != req.Failed, b.m.ID != req.Failed), trueFirst(a.m.Zone == rec.Zone, b.m.Zone == rec.Zone),
+			cmp.Compare(a.lag/time.Second, b.lag/time.Second), strings.Compare(a.m.Name, b.m.Name))
+	})
+	return out
+}
+
+// checkDonor returns why a donor is not compatible with a recipient.
+func (d rebuildPlanner) checkDonor(rec, m Member, req RebuildRequest) Refusal {
+	from, to := d.v.Node(m.ID).Report, d.v.Node(rec.ID).Report
+	if to == nil {
+		return Refusal{}
+	}
+	if refusal := checkDatadir(rec, to, req.Engine); refusal.Code != "" {
+		return refusal
+	}
+	if refusal := checkEngine(m, from, req.Engine); refusal.Code != "" {
+		return refusal
+	}
+	why := cloneIncompatibility(from.Version, to.Version)
+	if req.Engine.Streams() {
+		why = streamIncompatibility(from.Version, to.Version)
+	} else if refusal := checkCloneComplete(m, from); refusal.Code != "" {
+		refusal.Text += notClonedAdvice
+		return refusal
+	}
+	if why != "" {
+		return Refusal{Code: coded.CodeVersion, Text: fmt.Sprintf("%s runs MySQL %s and %s %s: %s", m.Name, from.Version, rec.Name, to.Version, why)}
+	}
+	free := to.DiskFree
+	if req.InPlace {
+		free += to.DataSize
+	}
+	if need := from.DataSize + max(minFreeSpace, 2*to.DiskReserve); from.DataSize > 0 && to.DiskFree > 0 && free < need {
+		text := fmt.Sprintf("%s has %s free and a copy of %s takes %s: free some disk space", rec.Name, size.Text(free), m.Name, size.Text(need))
+		if !req.InPlace {
+			text += ", or rebuild in place, which removes its old data first"
+		}
+		return Refusal{Code: coded.CodeNoSpace, Text: text}
+	}
+	return Refusal{}
+}
+
+// noDonorRefusal explains why no member can be the donor. It keeps the code if that is the same for all of
+// them.
+func noDonorRefusal(cands []donor) Refusal {
+	refusal := Refusal{Code: cands[0].refusal.Code}
+	var why []string
+	for _, c := range cands {
+		if c.refusal.Code != refusal.Code {
+			refusal.Code = coded.CodeNoCandidate
+		}
+		why = append(why, c.refusal.Text)
+	}
+	refusal.Text = "no donor is available: " + strings.Join(why, "; ")
+	return refusal
+}

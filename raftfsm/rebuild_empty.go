@@ -1,0 +1,119 @@
+package raftfsm
+
+import (
+	"slices"
+
+	"ha/coded"
+)
+
+// logsAreComplete reports whether an empty member gets all data by replaying the primary's binary logs. It
+// would never get data that are in no log, and the equal GTID sets would hide that.
+func logsAreComplete(p *Report) bool {
+	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.No != "" }) &&
+		!slices.ContainsFunc(p.Problems, func(p Problem) bool { return p.Code == coded.CodeBinlogFilter })
+}
+
+// replayable reports whether the primary's binary logs hold all data and have had no break.
+func (d *judge) replayable(p *Report) bool { return d.s.Break == nil && logsAreComplete(p) }
+
+// mustNotReplay reports whether a member is empty and would not get all data by replicating. It is cloned
+// instead, once the primary is settled and the member is not an acker. What a primary's logs hold is known
+// only once its data belong to the cluster, from its first barrier on.
+func (d *judge) mustNotReplay(p, n *NodeView) bool {
+	return n.Report != nil && n.Report.noData() && (p.Report == nil || p.Report.ClusterOnDisk == "" || !d.replayable(p.Report))
+}
+
+// noData reports whether the server has no schemas. Agents of level 1 report Blank as of the start of mysqld.
+func (r *Report) noData() bool { return r.Blank && r.ClusterOnDisk == "" }
+
+// NotFilled explains why an empty member stays empty: the primary's logs lack some data, and the primary
+// cannot be cloned. The code identifies the reason. The zero value means that the member has data or will get
+// them.
+func NotFilled(s *State, v *View, id NodeID) Refusal {
+	d := newDecider(s, v)
+	m, _ := s.Member(id)
+	p, n := v.Node(s.Primary), v.Node(id)
+	_, requested := s.RebuildRequest(id)
+	_, leased := s.Rebuild(id)
+	switch {
+	case s.Phase != PhaseSettled || id == s.Primary || requested || leased:
+		return Refusal{}
+	case !d.fresh(p) || p.Report.Mysqld != MysqldRunning || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || !d.rebuilds.isEmpty(p, n, m):
+		return Refusal{}
+	case d.replayable(p.Report) && p.Report.Purged.IsEmpty():
+		return Refusal{}
+	}
+	cands, _ := d.rebuilds.autoDonors(m)
+	if slices.ContainsFunc(cands, func(c donor) bool { return c.refusal.Code == "" || c.refusal.Code == coded.CodeDonorBusy }) {
+		return Refusal{}
+	}
+	for _, c := range cands {
+		switch {
+		case c.m.ID != s.Primary:
+		case c.refusal.Code == coded.CodeNotCloned: // the status gives its own advice
+			return checkCloneComplete(c.m, p.Report)
+		default:
+			return Refusal{Code: c.refusal.Code, Text: c.refusal.Text}
+		}
+	}
+	return Refusal{}
+}
+
+// minCloneSize is the data size of the primary from which an empty member is cloned, because replaying
+// everything ever written takes longer. A new server has 70 MB.
+const minCloneSize = 128 << 20
+
+// isEmpty reports whether a running member has no data to lose and acknowledges nothing.
+func (d rebuildPlanner) isEmpty(p, n *NodeView, m Member) bool {
+	_, acker := d.s.Acker(m.ID)
+	r := n.Report
+	switch {
+	case acker || !r.noData():
+		return false
+	case r.Position().IsEmpty():
+		return true
+	}
+	// A member that does not replicate may still have logged no-op transactions.
+	return !d.replayable(p.Report) && d.errantOf(p, r).IsEmpty() && d.notAtPrimary(p, r.Received).IsEmpty()
+}
+
+// provision clones the data onto an empty member. It reports whether the member must otherwise be left alone.
+// The result is false if the member can replay the binary logs instead, and there is little data or no donor.
+func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
+	mustClone := !d.replayable(p.Report)
+	if !d.isEmpty(p, n, m) {
+		return false
+	}
+	if !mustClone && (p.Report.DataSize < minCloneSize || m.RebuildsFailed >= maxRebuildAttempts) {
+		return false
+	}
+	if _, ok := d.s.RebuildRequest(m.ID); ok { // an operator has chosen the donor, and the request may have to wait
+		return mustClone
+	}
+	cands, copying := d.autoDonors(m)
+	wait, paused := d.backoff(m)
+	fit := len(cands) > 0 && cands[0].refusal.Code == ""
+	busy := slices.ContainsFunc(cands, func(c donor) bool { return c.refusal.Code == coded.CodeDonorBusy })
+	switch {
+	case wait > 0 && mustClone:
+		d.explainFor(m.ID, "is empty and must be cloned, because some data are in no binary log: %s", paused)
+	case wait > 0:
+		d.explainFor(m.ID, "is empty: %s", paused)
+	case !fit && !busy && !mustClone:
+		return false
+	case !fit && !busy:
+		d.explainFor(m.ID, "is empty and cannot be cloned: %s", noDonorRefusal(cands).Text)
+	case d.isCopySource(m.ID): // of the data that it had before
+		d.explainFor(m.ID, "is empty, but is still the source of a copy")
+	case busy && (!fit || cands[0].m.ID == d.s.Primary), len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
+		d.explainFor(m.ID, "is empty and is waiting for a donor")
+	case !d.cannotAcknowledge(m.ID): // it gets no account until then
+		d.explainFor(m.ID, "is empty and must first stop acknowledging")
+		d.ensure(Order{To: m.ID, Op: OpExclude})
+	case !slices.Contains(p.Report.Accounts, m.ReplicationUser()):
+		d.explainFor(m.ID, "is empty and is waiting for its replication account")
+	default:
+		d.commit(Command{Kind: CmdRebuild, Rebuild: &Rebuild{Recipient: m.ID, Donor: cands[0].m.ID, Why: "it is empty", Copying: copying}})
+	}
+	return true
+}

@@ -1,0 +1,203 @@
+package raftfsm
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"ha/mysqlctl/gtid"
+)
+
+// If some data may be in no binary log, an empty member is cloned however little data there is. It never
+// replicates from the first log, which would give it only the GTIDs.
+func TestEmptyMemberNeverReplaysWhatIsInNoLog(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(s *State, v *View)
+		from   NodeID // a lease is granted
+		why    string // it is left alone
+	}{
+		"little data":    {func(*State, *View) {}, "b", ""},
+		"no size yet":    {func(_ *State, v *View) { v.Nodes[0].Report.DataSize = 0 }, "b", ""},
+		"another series": {func(_ *State, v *View) { v.Nodes[2].Report.Version = "8.4.3" }, "", "CLONE needs the same series"},
+		"no plugin": {func(_ *State, v *View) {
+			v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, No: "its plugin is off"}}
+		},
+			"", "its plugin is off"},
+		"copies failed": {func(s *State, _ *View) {
+			s.updateMember("c", func(m *Member) { m.RebuildsFailed = maxRebuildAttempts })
+		}, "", "3 rebuilds failed"},
+		"an operator has named the donor": {func(s *State, _ *View) { s.RebuildRequests = []RebuildRequest{{Recipient: "c", From: "a"}} }, "", ""},
+		"rows that CLONE leaves behind": {func(_ *State, v *View) {
+			leaves := EngineReport{Engine: EngineClone, Leaves: "shop.log (MyISAM)"}
+			v.Nodes[0].Report.Engines = append(v.Nodes[0].Report.Engines, leaves)
+			v.Nodes[1].Report.Engines = append(v.Nodes[1].Report.Engines, leaves)
+		}, "", "shop.log (MyISAM)"},
+		"the same, and a tool that takes them": {func(_ *State, v *View) {
+			for i := range v.Nodes {
+				v.Nodes[i].Report.Engines = append(v.Nodes[i].Report.Engines, EngineReport{Engine: EngineXtraBackup},
+					EngineReport{Engine: EngineClone, Leaves: "shop.log (MyISAM)"})
+			}
+		}, "b", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, v := replicated(t)
+			v.Nodes[0].Report.Engines, v.Nodes[0].Report.DataSize = []EngineReport{{Engine: EngineReplay, No: "x"}}, 70<<20
+			tc.change(&s, &v)
+			d := newDecider(&s, &v)
+			m, _ := s.Member("c")
+			if !d.rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m) {
+				t.Fatalf("it is not left alone: %+v", d.out)
+			}
+			var from NodeID
+			if len(d.out.Commit) == 1 && d.out.Commit[0].Kind == CmdRebuild {
+				from = d.out.Commit[0].Rebuild.Donor
+			}
+			if from != tc.from || !strings.Contains(d.out.Why, tc.why) {
+				t.Errorf("copied from %q, want %q; said %q, want %q", from, tc.from, d.out.Why, tc.why)
+			}
+		})
+	}
+}
+
+// A copy must have the rows of all tables. Otherwise it is refused, and the tables are named. Another engine
+// may work.
+func TestCopyThatWouldLackRows(t *testing.T) {
+	s, v := replicated(t)
+	s.Rebuilds = nil
+	for i := range v.Nodes {
+		v.Nodes[i].Report.Engines = []EngineReport{{Engine: EngineClone, Leaves: "a.a (CSV), a.b (CSV)"}}
+	}
+	_, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"})
+	if no.Code == "" || !strings.Contains(no.Text, "a.a (CSV), a.b (CSV)") {
+		t.Errorf("refused: %+v", no)
+	}
+	for i := range v.Nodes {
+		v.Nodes[i].Report.Engines = append(v.Nodes[i].Report.Engines, EngineReport{Engine: EngineXtraBackup})
+	}
+	if w, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); no.Code != "" || w.Engine != EngineXtraBackup {
+		t.Errorf("with a tool that copies all tables: %+v, %+v", w, no)
+	}
+}
+
+// An empty member does not replicate while it cannot be cloned yet either: while a primary is being opened,
+// or as an acker whose disk was wiped. If the logs hold all data, it replicates immediately.
+func TestEmptyMemberWaitsForItsCopy(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change  func(s *State, v *View)
+		follows bool
+	}{
+		"an acker that was emptied": {func(s *State, _ *View) { s.Ackers = []Acker{ackC} }, false},
+		"the same, and the logs hold all": {func(s *State, v *View) {
+			s.Ackers = []Acker{ackC}
+			v.Nodes[0].Report.Engines = nil
+		}, true},
+		"a primary is being opened": {func(s *State, _ *View) { s.Phase, s.Epoch = PhasePromote, 3 }, false},
+		"the same, and nothing is known of it": {func(s *State, v *View) {
+			s.Phase, s.Epoch = PhasePromote, 3
+			v.Nodes[0].Report.Engines, v.Nodes[0].Report.ClusterOnDisk = nil, ""
+		}, false},
+		"the same, and its logs hold all": {func(s *State, v *View) {
+			s.Phase, s.Epoch = PhasePromote, 3
+			v.Nodes[0].Report.Engines = nil
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, v := replicated(t)
+			v.Nodes[0].Report.Engines, v.Nodes[0].Report.DataSize = []EngineReport{{Engine: EngineReplay, No: "x"}}, 70<<20
+			tc.change(&s, &v)
+			d := newDecider(&s, &v)
+			if m, _ := s.Member("c"); s.Phase == PhasePromote {
+				d.replication.repointAll()
+			} else {
+				d.replication.reconcile(&v.Nodes[0], m)
+			}
+			if got := slices.ContainsFunc(d.out.Do, func(o Order) bool { return o.To == "c" && o.Op == OpFollow }); got != tc.follows {
+				t.Errorf("follows %v: %+v, %q", got, d.out.Do, d.out.Why)
+			}
+		})
+	}
+}
+
+// A founder that died before its first barrier has no GTIDs, but may have data. An empty member does not
+// succeed it unless an operator names that member.
+func TestEmptyMemberSucceedsNoFounderWithData(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(s *State, p *Report)
+		passed bool
+	}{
+		"bootstrapped on data": {func(*State, *Report) {}, true},
+		"its data may be in no log": {func(_ *State, p *Report) {
+			p.ClusterOnDisk, p.Engines = "x", []EngineReport{{Engine: EngineReplay, No: "x"}}
+		}, true},
+		"bootstrapped empty":             {func(_ *State, p *Report) { p.Blank = true }, false},
+		"its logs hold all":              {func(_ *State, p *Report) { p.ClusterOnDisk = "x" }, false},
+		"an operator names it":           {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover, Target: "c"} }, false},
+		"an operator names another one":  {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover, Target: "b"} }, true},
+		"an operator names no successor": {func(s *State, _ *Report) { s.Request = &Request{Kind: RequestFailover, AllowLoss: true} }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, v := replicated(t)
+			p := v.Nodes[0].Report
+			s.Floor, p.Executed, p.ClusterOnDisk = gtid.Set{}, gtid.Set{}, ""
+			tc.change(&s, p)
+			before := slices.Clone(s.Members)
+			d := newDecider(&s, &v)
+			d.failover.skipEmptyMembers()
+			c, _ := s.Member("c")
+			b, _ := s.Member("b")
+			if c.NoPromote != tc.passed || b.NoPromote || slices.ContainsFunc(before, func(m Member) bool { return m.NoPromote }) {
+				t.Errorf("c is passed over %v, b %v", c.NoPromote, b.NoPromote)
+			}
+		})
+	}
+}
+
+// An empty member is cloned if there is a lot of data and a donor. Otherwise it replicates from the first
+// binary log.
+func TestEmptyMemberIsCloned(t *testing.T) {
+	lease := func(to, from NodeID) func(s *State, v *View) {
+		return func(s *State, v *View) { s.Rebuilds = append(s.Rebuilds, Rebuild{Recipient: to, Donor: from}) }
+	}
+	for name, tc := range map[string]struct {
+		change func(s *State, v *View)
+		from   NodeID // a lease is granted
+		alone  bool   // it is left alone although there is no lease yet
+	}{
+		"from the replica":           {func(*State, *View) {}, "b", false},
+		"from the primary, if alone": {func(_ *State, v *View) { v.Nodes[1].Report.Replica = nil }, "a", false},
+		"little data":                {func(_ *State, v *View) { v.Nodes[0].Report.DataSize = 70 << 20 }, "", false},
+		"it has something":           {func(_ *State, v *View) { v.Nodes[2].Report.Executed = v.Nodes[0].Report.Executed }, "", false},
+		"rows without GTIDs":         {func(_ *State, v *View) { v.Nodes[2].Report.Blank = false }, "", false},
+		"it has received something":  {func(_ *State, v *View) { v.Nodes[2].Report.Received = v.Nodes[0].Report.Executed }, "", false},
+		"of another cluster":         {func(_ *State, v *View) { v.Nodes[2].Report.ClusterOnDisk = "y" }, "", false},
+		"no account yet":             {func(_ *State, v *View) { v.Nodes[0].Report.Accounts = nil }, "", true},
+		"datadir cannot be replaced": {func(_ *State, v *View) { v.Nodes[2].Report.NoCopy = "a mount point" }, "", false},
+		"no plugin":                  {func(_ *State, v *View) { v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, No: "x"}} }, "", false},
+		"no room":                    {func(_ *State, v *View) { v.Nodes[2].Report.DiskFree = 1 << 30 }, "", false},
+		"another series":             {func(_ *State, v *View) { v.Nodes[2].Report.Version = "8.4.3" }, "", false},
+		"copies failed": {func(s *State, _ *View) {
+			s.updateMember("c", func(m *Member) { m.RebuildsFailed = maxRebuildAttempts })
+		}, "", false},
+		"acknowledges":                  {func(s *State, _ *View) { s.Ackers = []Acker{ackC} }, "", false},
+		"may acknowledge":               {func(_ *State, v *View) { v.Nodes[2].Report.Replica = &ReplicaReport{AckWanted: true} }, "", true},
+		"the replica copies already":    {lease("d", "b"), "", true}, // and the primary is spared
+		"all copies are in use":         {func(s *State, v *View) { s.Policy.MaxRebuilds = 1; lease("d", "a")(s, v) }, "", true},
+		"the primary alone, and busy":   {func(s *State, v *View) { v.Nodes[1].Report.Replica = nil; lease("d", "a")(s, v) }, "", true},
+		"the primary copies, b is free": {lease("d", "a"), "b", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, v := replicated(t)
+			tc.change(&s, &v)
+			d := newDecider(&s, &v)
+			m, _ := s.Member("c")
+			alone := d.rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m)
+			var from NodeID
+			if len(d.out.Commit) == 1 && d.out.Commit[0].Kind == CmdRebuild && d.out.Commit[0].Rebuild.Recipient == "c" {
+				from = d.out.Commit[0].Rebuild.Donor
+			}
+			if from != tc.from || alone != (tc.alone || tc.from != "") {
+				t.Errorf("copied from %q, left alone: %v; want %q, %v; %+v", from, alone, tc.from, tc.alone, d.out)
+			}
+		})
+	}
+}

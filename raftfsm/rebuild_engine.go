@@ -1,0 +1,120 @@
+package raftfsm
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"ha/coded"
+)
+
+// Engine is a method of making a physical copy.
+type Engine string
+
+// EngineClone is MySQL's CLONE: the recipient's server fetches the data from the donor's. With the other
+// engines a tool reads the data on the donor's host, and the agents stream its output.
+const (
+	EngineClone         Engine = "clone"
+	EngineXtraBackup    Engine = "xtrabackup"
+	EngineMariaDBBackup Engine = "mariadb-backup"
+)
+
+// EngineReplay is not a real engine: an empty member replicates from the first binary log. The primary
+// reports it if that would not give the member all data.
+const EngineReplay Engine = "replay"
+
+// Engines lists all engines in order of preference.
+var Engines = []Engine{EngineClone, EngineXtraBackup, EngineMariaDBBackup}
+
+// Streams reports whether the engine is a tool whose output the agents stream.
+func (e Engine) Streams() bool { return e != "" && e != EngineClone }
+
+// EngineReport says whether a host can copy with a tool.
+type EngineReport struct {
+	Engine Engine `json:"engine"`
+	No     string `json:"no,omitempty"` // why it cannot; empty if it can
+	// Leaves names the tables on this host whose rows the engine does not copy.
+	Leaves string `json:"leaves,omitempty"`
+}
+
+// checkDatadir returns why a recipient cannot receive a copy made with an engine.
+func checkDatadir(m Member, r *Report, e Engine) Refusal {
+	if r.NoCopy != "" {
+		return Refusal{Code: coded.CodePlace, Text: "cannot replace the data of " + m.Name + ": " + r.NoCopy}
+	}
+	return checkEngine(m, r, e)
+}
+
+// checkEngine returns why a host cannot copy with an engine.
+func checkEngine(m Member, r *Report, e Engine) Refusal {
+	why := "its agent does not report support for it"
+	if !e.Streams() {
+		e, why = EngineClone, ""
+	}
+	reported := false
+	for _, have := range r.Engines {
+		if have.Engine == e && (!reported || have.No != "") {
+			why, reported = have.No, true
+		}
+	}
+	if why == "" {
+		return Refusal{}
+	}
+	return Refusal{Code: coded.CodeNoEngine, Text: fmt.Sprintf("%s cannot copy with %s: %s", m.Name, e, why)}
+}
+
+// cloneIncompatibility returns why CLONE does not work between two versions. An unknown version is accepted,
+// because CLONE checks again.
+func cloneIncompatibility(from, to string) string {
+	switch {
+	case from == "" || to == "":
+		return ""
+	case CompareVersions(from, to) != 0:
+		return "CLONE needs the same series"
+	case CompareVersions(from, "8.0") < 0 || CompareVersions(from, "8.0") == 0 && min(patchVersion(from), patchVersion(to)) < 17:
+		return "CLONE needs 8.0.17"
+	case CompareVersions(from, "8.0") == 0 && min(patchVersion(from), patchVersion(to)) < 37 && patchVersion(from) != patchVersion(to):
+		return "before 8.0.37 CLONE needs equal versions"
+	}
+	return ""
+}
+
+// streamIncompatibility returns why one version cannot use a tool's copy of another version.
+func streamIncompatibility(from, to string) string {
+	switch {
+	case from == "" || to == "":
+		return ""
+	case CompareVersions(from, to) != 0:
+		return "a copy of another series cannot be prepared"
+	case patchVersion(to) < patchVersion(from) && cloneIncompatibility(from, to) != "":
+		return "an older server cannot open the data of a newer one"
+	}
+	return ""
+}
+
+// patchVersion returns the third number of a version.
+func patchVersion(v string) int {
+	parts := strings.SplitN(v, ".", 3)
+	if len(parts) < 3 {
+		return 0
+	}
+	digits := parts[2]
+	if i := strings.IndexFunc(digits, func(r rune) bool { return r < '0' || r > '9' }); i >= 0 {
+		digits = digits[:i]
+	}
+	n, _ := strconv.Atoi(digits)
+	return n
+}
+
+// notClonedAdvice tells the operator what to do about tables that CLONE skips.
+const notClonedAdvice = ". Convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or copy with a tool"
+
+// checkCloneComplete refuses CLONE if it would skip rows of the member's tables.
+func checkCloneComplete(m Member, r *Report) Refusal {
+	for _, e := range r.Engines {
+		if e.Engine == EngineClone && e.Leaves != "" {
+			return Refusal{Code: coded.CodeNotCloned, Text: fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.Leaves)}
+		}
+	}
+	return Refusal{}
+}

@@ -1,0 +1,255 @@
+package raftfsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Copying holds the options of a copy.
+type Copying struct {
+	// Engine may be empty. That means CLONE in a lease, and the first engine that works in a request.
+	Engine Engine `json:"engine,omitempty"`
+	// Throttle limits the copy's speed, in bytes per second. Zero means no limit.
+	Throttle int64 `json:"throttle,omitempty"`
+	// InPlace removes the old data before the copy is made, for a disk without space for both.
+	InPlace bool `json:"in_place,omitempty"`
+}
+
+// RebuildRequest is a pending rebuild that an operator has requested. It survives failed attempts. It is not
+// a lease: the recipient may still be in the ack set, which it leaves first.
+type RebuildRequest struct {
+	Recipient NodeID `json:"recipient"`
+	// From is the requested donor, or empty for the best one.
+	From NodeID `json:"from,omitempty"`
+	Copying
+	By    string `json:"by,omitempty"` // who made the request, for display
+	Index uint64 `json:"index"`        // of the command that recorded it
+	// Failed is the donor of the last failed attempt; another one is preferred. Err says why the attempt
+	// failed.
+	Failed NodeID `json:"failed,omitempty"`
+	Err    string `json:"err,omitempty" level:"2"`
+}
+
+// Rebuild is a lease for copying the data of Donor to Recipient. It lasts until the recipient reports the
+// result or stops reporting, or an operator cancels it.
+type Rebuild struct {
+	Recipient NodeID `json:"recipient"`
+	Donor     NodeID `json:"donor"`
+	Index     uint64 `json:"index"` // of the command that granted it
+	Why       string `json:"why,omitempty"`
+	// Request is the index of the request that the rebuild fulfills, or 0 for an automatic rebuild.
+	Request uint64 `json:"wish,omitempty"`
+	// Broken is true if an applier error caused the rebuild.
+	Broken bool `json:"broken,omitempty"`
+	Copying
+	At int64 `json:"at,omitempty"` // when it was granted, as Command.At
+}
+
+// Rebuilt is the result of a member's last rebuild.
+type Rebuilt struct {
+	Recipient NodeID `json:"recipient"`
+	Donor     NodeID `json:"donor,omitempty"` // empty if none was chosen
+	Index     uint64 `json:"index,omitempty"` // of the lease; 0 if none was granted
+	Request   uint64 `json:"wish,omitempty"`
+	OK        bool   `json:"ok,omitempty"`
+	Canceled  bool   `json:"canceled,omitempty"`
+	InPlace   bool   `json:"in_place,omitempty"` // the old data were removed first, if the rebuild got that far
+	Err       string `json:"err,omitempty"`
+	From      int64  `json:"from,omitempty"` // when the lease was granted
+	At        int64  `json:"at,omitempty"`   // when it ended
+}
+
+// Rebuild returns the lease under which a node is being rebuilt.
+func (s *State) Rebuild(recipient NodeID) (Rebuild, bool) {
+	for _, r := range s.Rebuilds {
+		if r.Recipient == recipient {
+			return r, true
+		}
+	}
+	return Rebuild{}, false
+}
+
+// RebuildRequest returns the pending request to rebuild a node.
+func (s *State) RebuildRequest(recipient NodeID) (RebuildRequest, bool) {
+	for _, w := range s.RebuildRequests {
+		if w.Recipient == recipient {
+			return w, true
+		}
+	}
+	return RebuildRequest{}, false
+}
+
+// inRebuild reports whether a node is the donor or the recipient of a rebuild.
+func (s *State) inRebuild(id NodeID) bool {
+	return slices.ContainsFunc(s.Rebuilds, func(r Rebuild) bool { return r.Donor == id || r.Recipient == id })
+}
+
+// requestRebuild records an operator's request. It resets the failure counts, since the operator is assumed
+// to have looked into earlier failures.
+func (s mutation) requestRebuild(index uint64, c Command) string {
+	req := *c.RebuildRequest
+	m, ok := s.Member(req.Recipient)
+	donor, known := s.Member(req.From)
+	_, requested := s.RebuildRequest(req.Recipient)
+	_, leased := s.Rebuild(req.Recipient)
+	switch {
+	case !ok || m.Witness:
+		return "the recipient is not a data member"
+	case req.Recipient == s.Primary:
+		return "the recipient is the primary"
+	case req.From != "" && (!known || donor.Witness || req.From == req.Recipient):
+		return "the donor must be another data member"
+	case requested || leased:
+		return "it is being rebuilt already"
+	}
+	req.Index = index
+	s.RebuildRequests = append(s.RebuildRequests, req)
+	slices.SortFunc(s.RebuildRequests, func(a, b RebuildRequest) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
+	s.updateMember(req.Recipient, func(m *Member) { m.RebuildsFailed, m.FailedCode, m.Mended = 0, "", 0 })
+	return ""
+}
+
+// cancelRebuild ends a request and its lease. No new rebuild starts until an operator requests one or the
+// node is healthy again.
+func (s mutation) cancelRebuild(c Command) string {
+	req, requested := s.RebuildRequest(c.Node)
+	r, leased := s.Rebuild(c.Node)
+	if !requested && !leased {
+		return "no such rebuild"
+	}
+	if leased {
+		s.dropRebuild(c.Node)
+	}
+	s.recordResult(Rebuilt{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: max(req.Index, r.Request), Canceled: true, InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
+	failed := maxRebuildAttempts
+	if _, acker := s.Acker(c.Node); acker && s.At(2) {
+		failed = 0 // no copy has started: the node is healthy, and may be rebuilt automatically later
+	}
+	s.updateMember(c.Node, func(m *Member) { m.RebuildsFailed, m.FailedCode = failed, "" })
+	return ""
+}
+
+func (s mutation) startRebuild(index uint64, c Command) string {
+	r := *c.Rebuild
+	if s.Phase != PhaseSettled && s.Outside == nil {
+		return "no settled primary"
+	}
+	m, ok := s.Member(r.Recipient)
+	if !ok || m.Witness {
+		return "the recipient is not a data member"
+	}
+	if d, ok := s.Member(r.Donor); !ok || d.Witness || r.Donor == r.Recipient {
+		return "the donor must be another data member"
+	}
+	if r.Recipient == s.Primary || s.Outside != nil && r.Recipient == s.Outside.Receiver {
+		return "the recipient is the primary"
+	}
+	if _, ok := s.Acker(r.Recipient); ok {
+		return "the recipient is in the ack set"
+	}
+	if s.inRebuild(r.Recipient) || s.inRebuild(r.Donor) {
+		return "the recipient or the donor is busy with another rebuild"
+	}
+	if w, _ := s.RebuildRequest(r.Recipient); w.Index != r.Request {
+		return "an operator has requested another rebuild of the recipient"
+	}
+	r.Index, r.At = index, c.At
+	s.Rebuilds = append(s.Rebuilds, r)
+	slices.SortFunc(s.Rebuilds, func(a, b Rebuild) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
+	return ""
+}
+
+// endRebuild ends a lease, or a request that cannot be fulfilled. A request survives a limited number of
+// failed attempts, and any number that fail for a transient reason.
+func (s mutation) endRebuild(c Command) string {
+	r, ok := s.Rebuild(c.Node)
+	req, requested := s.RebuildRequest(c.Node)
+	switch {
+	case !ok && requested && c.Why != "":
+		s.recordResult(Rebuilt{Recipient: req.Recipient, Donor: req.From, Request: req.Index, Err: c.Why, At: c.At})
+		return ""
+	case !ok:
+		return "no such rebuild"
+	}
+	s.dropRebuild(c.Node)
+	m, _ := s.Member(c.Node)
+	failed := m.RebuildsFailed + 1
+	if c.Why == "" {
+		failed = 0
+		s.markRebuilt(r)
+	}
+	s.updateMember(c.Node, func(m *Member) {
+		m.RebuildsFailed, m.FailedCode = failed, c.Code
+		if r.Broken && failed == 0 {
+			m.Mended++
+		}
+	})
+	if failed > 0 && (failed < maxRebuildAttempts || isTransient(c.Code)) && r.Request != 0 {
+		for i := range s.RebuildRequests {
+			if s.RebuildRequests[i].Recipient == c.Node {
+				s.RebuildRequests[i].Failed = r.Donor
+				if s.At(levelCodes) {
+					s.RebuildRequests[i].Err = c.Why
+				}
+			}
+		}
+		return ""
+	}
+	s.recordResult(Rebuilt{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: r.Request, OK: c.Why == "", InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
+	return ""
+}
+
+// dropRebuild removes a lease, and the recipient's checkpoint, which describes data that it may no longer
+// have.
+func (s mutation) dropRebuild(id NodeID) {
+	s.Rebuilds = slices.DeleteFunc(s.Rebuilds, func(r Rebuild) bool { return r.Recipient == id })
+	s.Checkpoints = slices.DeleteFunc(s.Checkpoints, func(p Checkpoint) bool { return p.Node == id })
+}
+
+// recordResult records the result of a rebuild, which completes or abandons its request.
+func (s mutation) recordResult(r Rebuilt) {
+	s.RebuildRequests = slices.DeleteFunc(s.RebuildRequests, func(w RebuildRequest) bool { return w.Recipient == r.Recipient })
+	s.Rebuilt = slices.DeleteFunc(s.Rebuilt, func(o Rebuilt) bool { return o.Recipient == r.Recipient })
+	s.Rebuilt = append(s.Rebuilt, r)
+	slices.SortFunc(s.Rebuilt, func(a, b Rebuilt) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
+}
+
+// removeRebuildsOf drops the leases, requests and results that involve a removed member.
+func (s mutation) removeRebuildsOf(id NodeID, at int64) {
+	for _, w := range slices.Clone(s.RebuildRequests) {
+		if w.From == id && w.Recipient != id {
+			s.recordResult(Rebuilt{Recipient: w.Recipient, Donor: id, Request: w.Index, Err: "the wanted donor was forgotten", At: at})
+		}
+	}
+	s.Rebuilds = slices.DeleteFunc(s.Rebuilds, func(r Rebuild) bool { return r.Recipient == id || r.Donor == id })
+	s.RebuildRequests = slices.DeleteFunc(s.RebuildRequests, func(w RebuildRequest) bool { return w.Recipient == id })
+	s.Rebuilt = slices.DeleteFunc(s.Rebuilt, func(r Rebuilt) bool { return r.Recipient == id })
+}
+
+func (s *State) rebuildEventText(c Command, because string) string {
+	switch c.Kind {
+	case CmdRebuildRequest:
+		text := "rebuild of " + s.Name(c.RebuildRequest.Recipient) + " asked for"
+		if c.RebuildRequest.From != "" {
+			text += " from " + s.Name(c.RebuildRequest.From)
+		}
+		if c.RebuildRequest.By != "" {
+			text += " by " + c.RebuildRequest.By
+		}
+		return text
+	case CmdCancel:
+		return "rebuild of " + s.Name(c.Node) + " canceled" + because
+	case CmdRebuild:
+		text := fmt.Sprintf("rebuilding %s from %s", s.Name(c.Rebuild.Recipient), s.Name(c.Rebuild.Donor))
+		if c.Rebuild.Request == 0 { // a request has an event of its own
+			text += ": " + c.Rebuild.Why
+		}
+		return text
+	}
+	switch {
+	case c.Why == "":
+		return s.Name(c.Node) + " was rebuilt"
+	}
+	return "rebuild of " + s.Name(c.Node) + " failed" + because
+}

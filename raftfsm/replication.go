@@ -1,0 +1,175 @@
+package raftfsm
+
+// replicationPlanner keeps the other members replicating from the primary.
+type replicationPlanner struct {
+	*planner
+	rebuilds rebuildPlanner
+}
+
+// reconcile makes a member replicate from the primary, or has it rebuilt if it cannot.
+func (d replicationPlanner) reconcile(p *NodeView, m Member) {
+	n := d.v.Node(m.ID)
+	if lease, ok := d.s.Rebuild(m.ID); ok {
+		d.rebuilds.run(lease, n, m)
+		return
+	}
+	if m.Maintained() {
+		return
+	}
+	if d.rebuilds.cancelOrphan(n, m) || d.rebuilds.handleRequest(n, m) {
+		return
+	}
+	if !d.fresh(n) {
+		return
+	}
+	switch r := n.Report; r.Mysqld {
+	case MysqldDown:
+		d.ensure(d.startOrder(p, n, m))
+	case MysqldRunning:
+		if r.ClusterOnDisk != "" && r.ClusterOnDisk != d.s.Cluster {
+			d.explain("mysqld of %s holds the data of cluster %s: it cannot replicate from the primary", m.Name, r.ClusterOnDisk)
+			return
+		}
+		if d.rebuilds.provision(p, n, m) {
+			return
+		}
+		a, acker := d.s.Acker(m.ID)
+		acker = acker && a.ServerUUID == r.ServerUUID
+		if d.s.Outdated(m.ID) && d.rebuilds.autoRebuild(m, Rebuild{Why: d.s.Break.Text}) {
+			return
+		}
+		if d.followsPeer(p, n, m) {
+			return
+		}
+		if lacks := d.cannotCatchUp(p, n); lacks != "" {
+			if !n.Report.Position().Contains(p.Report.Purged) && d.followPeer(p, n, m) {
+				return
+			}
+			d.rebuilds.rebuildDiverged(m, lacks)
+			return
+		}
+		if c := r.Replica; c != nil && c.Damaged && !acker && d.notAtPrimary(p, r.Received).IsEmpty() {
+			d.explainFor(m.ID, "cannot read its relay log, and is fetching it again")
+			d.ensure(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: true})
+			return
+		}
+		if d.rebuilds.rebuildIfBroken(n, m) || d.examine(p, n) {
+			return
+		}
+		switch errant := d.provenErrant(p, n); {
+		case !errant.IsEmpty():
+			d.rebuilds.rebuildDiverged(m, "errant transactions "+errant.String())
+		case d.follows(r, acker):
+		case !d.errantOf(p, r).IsEmpty():
+			d.recheck(retryStep) // the primary's report may just be out of date
+		default:
+			d.follow(p, n, m, acker)
+		}
+	}
+}
+
+// startOrder returns the order that starts a member's mysqld. If that is safe, the transactions that a former
+// primary did not replicate are truncated first (R9).
+func (d replicationPlanner) startOrder(p, n *NodeView, m Member) Order {
+	o := Order{To: m.ID, Op: OpStart}
+	if d.mayTruncate(m) {
+		o.Truncate, o.Keep = true, d.primaryExecuted(p)
+		if last := n.currentOrder(OpStart, d.s); last != nil && last.Order.Truncate {
+			o.Keep = last.Order.Keep // the set can only have grown since
+		}
+	}
+	return o
+}
+
+// mayTruncate reports whether the transactions that a former primary wrote in its last epoch, and that the
+// settled primary lacks, were never acknowledged. That holds if the epoch waited for acknowledgements until
+// its end, and it and all later epochs were closed without loss.
+func (d replicationPlanner) mayTruncate(m Member) bool {
+	if _, acker := d.s.Acker(m.ID); acker || d.s.Phase != PhaseSettled || d.s.Outdated(m.ID) {
+		return false
+	}
+	wasPrimary, lossy := d.lossySince(m.ServerUUID)
+	return wasPrimary && !lossy && m.ServerUUID != d.s.PrimaryUUID
+}
+
+func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
+	if d.mustNotReplay(p, n) {
+		d.explainFor(m.ID, "is empty and must be cloned, because some data are in no binary log")
+		return
+	}
+	// Received, unapplied transactions that the primary neither wrote nor has are proven to be
+	// unacknowledged, except after data loss.
+	switch surplus := d.notAtPrimary(p, n.Report.Received); {
+	case d.mayBeAcknowledged(surplus): // once applied, they are visible and retained like errant transactions
+		d.explainFor(m.ID, "has received rows that %s lacks and that may have been acknowledged: it is applying them", d.name(d.s.Primary))
+		d.ensure(Order{To: m.ID, Op: OpPrepare})
+	case acker && surplus.IsEmpty():
+		d.ensure(d.ackOrder(m, d.primarySource(m)))
+	case !acker:
+		d.ensure(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !surplus.IsEmpty()})
+	}
+}
+
+// refusedBySource reports whether the source refuses to serve this replica.
+func (r *Report) refusedBySource() bool {
+	return r.Mysqld == MysqldRunning && r.Replica != nil && !r.Replica.IORunning && r.Replica.ioClass() == ClassRefused
+}
+
+// WhyPurged is the reason for rebuilding a replica whose missing transactions were purged.
+const WhyPurged = "it needs transactions that the primary has purged"
+
+// cannotCatchUp returns why the primary's binary logs will never bring a node up to date, or "". A replica
+// that is refused for such a reason is refused every time. The primary must have reported its transactions
+// since the refusal.
+func (d replicationPlanner) cannotCatchUp(p, n *NodeView) string {
+	to, _ := d.s.Member(d.s.Primary)
+	r := n.Report
+	if !r.refusedBySource() || r.Replica.SourceHost != to.MySQLHost || r.Replica.SourcePort != to.MySQLPort {
+		return ""
+	}
+	if n.Refused < p.Said+retryStep || d.purgedUnexplained(p) {
+		d.recheck(retryStep)
+		return ""
+	}
+	switch {
+	case !r.Position().Contains(p.Report.Purged):
+		return WhyPurged
+	case !d.primaryExecuted(p).Contains(r.Position().Only(d.s.PrimaryUUID)):
+		return "it holds transactions of the primary that the primary lacks"
+	}
+	return ""
+}
+
+// repointAll repoints the other members while the new primary is being opened. A sealed member of the new ack
+// set is proven to hold nothing beyond the floor. For the others, the latest report decides whether they may
+// replicate yet.
+func (d replicationPlanner) repointAll() {
+	p := d.v.Node(d.s.Primary)
+	for _, m := range d.s.LogMembers() {
+		if m.ID == d.s.Primary {
+			continue
+		}
+		if m.Witness {
+			d.reconcileWitness(m)
+			continue
+		}
+		if _, leased := d.s.Rebuild(m.ID); leased || m.Maintained() {
+			continue
+		}
+		n := d.v.Node(m.ID)
+		a, acker := d.s.Acker(m.ID)
+		acker = acker && (n.Report == nil || n.Report.ServerUUID == a.ServerUUID || n.Report.Mysqld != MysqldRunning)
+		switch {
+		case !d.fresh(n):
+		case acker && n.Report.Mysqld == MysqldDown:
+			d.ensure(Order{To: m.ID, Op: OpStart})
+		case n.Report.Mysqld != MysqldRunning || !d.s.Floor.Contains(n.Report.Executed.Minus(d.noOps(n.Report.ServerUUID, n.Report.Void))):
+		case d.mustNotReplay(p, n): // it is cloned once the epoch is settled
+		case acker:
+			d.send(d.ackOrder(m, d.primarySource(m)))
+		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not discard them: they are handled once the epoch is settled
+		case d.s.Epoch > 1:
+			d.send(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)})
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package raftfsm
+
+import (
+	"ha/mysqlctl/gtid"
+)
+
+// Even a read-only replica logs some statements (FLUSH, REPAIR) under a GTID of its own. GTID sets cannot
+// tell these from rows that other members lack. So the node reads its own transactions in its binary log
+// (OpExamine) and reports which are no-ops, meaning that they change no row. A no-op neither disqualifies a
+// candidate nor causes a rebuild: the primary commits an empty transaction with the same GTID, and the sets
+// are equal again.
+//
+// The set that a candidate must hold (R2, required) makes no such exception: it counts no-ops as rows.
+
+// maxExamineFailures is how often a node may fail to examine its own transactions. After that all of them
+// count as errant, so that nothing waits forever.
+const maxExamineFailures = 3
+
+// examine makes a member examine the transactions that it wrote itself. It reports whether the result is
+// still pending.
+func (d replicationPlanner) examine(p, n *NodeView) bool {
+	pending := d.unexamined(p, n)
+	if pending.IsEmpty() {
+		return false
+	}
+	d.explainFor(n.ID, "is checking whether its own transactions changed any rows: %s", pending)
+	d.ensure(Order{To: n.ID, Op: OpExamine, Await: pending})
+	return true
+}
+
+// injectEmptyTransactions has the primary commit an empty transaction for each no-op that it lacks.
+func (d replicationPlanner) injectEmptyTransactions(p *NodeView) {
+	if !d.s.At(levelNoOps) || len(d.attached()) < d.s.K { // the commits would wait for acknowledgements
+		return
+	}
+	var gaps gtid.Set
+	for _, m := range d.s.DataMembers() {
+		n := d.v.Node(m.ID)
+		if _, leased := d.s.Rebuild(m.ID); m.ID == d.s.Primary || leased || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.Void.IsEmpty() || d.sharesUUID(m.ID) {
+			continue
+		}
+		noOps := n.Report.Void.Only(n.Report.ServerUUID)
+		gaps = gaps.Union(d.notAtPrimary(p, noOps.Intersect(n.Report.Executed)))
+	}
+	if !gaps.IsEmpty() {
+		d.ensure(Order{To: d.s.Primary, Op: OpFillGaps, Await: gaps})
+	}
+}
+
+// sharesUUID reports whether another member issues GTIDs with the same server_uuid, because a datadir was
+// copied. A no-op on one of them may be a row on the other.
+func (d replicationPlanner) sharesUUID(id NodeID) bool {
+	uuid := d.v.Node(id).Report.ServerUUID
+	for _, m := range d.s.DataMembers() {
+		if r := d.v.Node(m.ID).Report; m.ID != id && (m.ServerUUID == uuid || r != nil && r.ServerUUID == uuid) {
+			return true
+		}
+	}
+	return false
+}

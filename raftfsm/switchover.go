@@ -1,0 +1,156 @@
+package raftfsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/coded"
+)
+
+// switchoverPlanner prepares the planned replacement of a live primary.
+type switchoverPlanner struct {
+	*planner
+	accounts accountPlanner
+}
+
+// maxSwitchoverBacklog is how many transactions the target may lack when a switchover starts.
+const maxSwitchoverBacklog = 10 * maxEntryBacklog
+
+// PlanSwitchover returns the request for a switchover to a member, or to the best one if to is empty. The
+// caller sets Timeout and EndBlockers.
+func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
+	d := newDecider(s, v)
+	switch {
+	case s.Phase != PhaseSettled:
+		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "there is no settled primary to take over from"}
+	case to == s.Primary:
+		return Request{}, Refusal{Code: coded.CodeAlready, Text: s.Name(to) + " is the primary already"}
+	case s.Request != nil:
+		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "a " + string(s.Request.Kind) + " is under way"}
+	case s.Intent != nil:
+		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "the ack set is being changed; try again in a second"}
+	case !d.fresh(v.Node(s.Primary)) || v.Node(s.Primary).Report.Mysqld != MysqldRunning:
+		return Request{}, Refusal{Code: coded.CodeSilent, Text: "the primary " + s.Name(s.Primary) + " does not answer"}
+	}
+	if to == "" {
+		var why Refusal
+		if to, why = d.switchover.bestTarget(); why.Code != "" {
+			return Request{}, why
+		}
+	} else if why := d.checkTarget(to); why.Code != "" {
+		return Request{}, why
+	}
+	return Request{Kind: RequestSwitchover, Target: to, Chain: d.switchover.chooseChain(to)}, Refusal{}
+}
+
+// bestTarget picks the target of a switchover that names none.
+func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
+	var fit []Member
+	var why []string
+	for _, m := range d.s.DataMembers() {
+		if m.ID == d.s.Primary {
+			continue
+		}
+		if refusal := d.checkTarget(m.ID); refusal.Code != "" {
+			why = append(why, refusal.Text)
+			continue
+		}
+		fit = append(fit, m)
+	}
+	if len(fit) == 0 {
+		return "", Refusal{Code: coded.CodeNoCandidate, Text: "no member can take over: " + cmp.Or(strings.Join(why, "; "), "there is no other member with a mysqld")}
+	}
+	p, _ := d.s.Member(d.s.Primary)
+	behind := func(m Member) uint64 {
+		return d.v.Node(p.ID).Report.Executed.Minus(d.v.Node(m.ID).Report.Executed).Count() / 100
+	}
+	acks := func(m Member) bool { _, ok := d.s.Acker(m.ID); return ok }
+	receives := func(m Member) bool { return d.v.Node(m.ID).Report.Replica.IORunning }
+	return slices.MinFunc(fit, func(a, b Member) int {
+		return cmp.Or(cmp.Compare(d.grade(a.ID, UsePromote), d.grade(b.ID, UsePromote)),
+			trueFirst(acks(a), acks(b)), trueFirst(receives(a), receives(b)), cmp.Compare(b.Priority, a.Priority), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
+			cmp.Compare(d.strandedBy(a.ID), d.strandedBy(b.ID)), cmp.Compare(behind(a), behind(b)), cmp.Compare(d.purgedCount(a.ID), d.purgedCount(b.ID)), strings.Compare(a.Name, b.Name))
+	}).ID, Refusal{}
+}
+
+// chooseChain picks the ackers that replicate from the target in advance: as many as the target will wait
+// for, but never so many that fewer than k stay with the primary.
+func (d switchoverPlanner) chooseChain(target NodeID) []NodeID {
+	ackers := d.acknowledging()
+	var out []NodeID
+	for _, a := range ackers {
+		if a.Node != target && d.checkTarget(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {
+			out = append(out, a.Node)
+		}
+	}
+	return out
+}
+
+// prepare prepares a requested switchover, and starts to close the epoch once the target is ready. It reports
+// whether other work has to wait.
+func (d switchoverPlanner) prepare(p *NodeView) bool {
+	r := d.s.Request
+	if r == nil {
+		return false
+	}
+	to, _ := d.s.Member(r.Target)
+	if why := d.abortReason(p); why != "" {
+		d.commit(Command{Kind: CmdRequest, Why: why})
+		return true
+	}
+	await := p.Report.Executed
+	if last := d.v.Node(to.ID).currentOrder(OpReady, d.s); last != nil {
+		await = last.Order.Await // the set of the first order is enough
+	}
+	ready := okAnswer(d.send(Order{To: to.ID, Op: OpReady, Await: await, Within: r.Timeout / 2})) != nil && d.checkedFor(r)
+	if ready {
+		for _, id := range r.Chain { // chain ackers only to a target that has caught up
+			m, _ := d.s.Member(id)
+			if !d.isChained(id) {
+				ready = false
+				d.ensure(d.ackOrder(m, d.sourceFor(to, m)))
+			}
+		}
+	}
+	d.accounts.unlockOnReplicas(p) // a member of the chain may be locked out on the target
+	d.explain("preparing to hand over to %s", to.Name)
+	d.recheck(50 * time.Millisecond)
+	if ready {
+		d.out.Do = nil
+		d.revoke(switchoverTo(to.Name))
+	}
+	return true
+}
+
+// abortReason returns why a switchover must be aborted before the epoch is closed, or "".
+func (d switchoverPlanner) abortReason(p *NodeView) string {
+	r := d.s.Request
+	justElected := d.v.Leading <= d.s.Policy.DeadAfter // a new coordinator may lack reports
+	if refusal := d.checkTarget(r.Target); refusal.Code != "" && refusal.Code != coded.CodeBehind && !(refusal.Code == coded.CodeSilent && justElected) {
+		return refusal.Text
+	}
+	for _, id := range r.Chain { // a silent member cannot be told to acknowledge to the target
+		if n := d.v.Node(id); !justElected && n.Age > d.s.Policy.DeadAfter {
+			return d.name(id) + ", which was to replicate from " + d.name(r.Target) + ", does not answer"
+		}
+	}
+	stay := 0
+	for _, a := range d.attached() {
+		if !d.inChain(a.Node) {
+			stay++
+		}
+	}
+	switch {
+	case r.Timeout > 0 && d.v.RequestAge > r.Timeout && !d.checkedFor(r) && okAnswer(d.v.Node(r.Target).currentOrder(OpReady, d.s)) != nil:
+		return "preparation did not finish within " + r.Timeout.String() + ": the tables of " + d.name(r.Target) + " could not be compared with the primary's"
+	case r.Timeout > 0 && d.v.RequestAge > r.Timeout:
+		return "preparation did not finish within " + r.Timeout.String() + lastError(d.v.Node(r.Target).currentOrder(OpReady, d.s))
+	case stay < d.s.K:
+		return "too few ackers remain attached to " + d.name(d.s.Primary)
+	case d.acksDiffer(p):
+		return "the number of required acknowledgements is being changed"
+	}
+	return ""
+}

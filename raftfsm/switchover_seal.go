@@ -1,0 +1,61 @@
+package raftfsm
+
+import (
+	"ha/coded"
+)
+
+// sealPrimaryGently is the first step of closing an epoch for a switchover while the primary is alive. Only
+// the primary is asked to seal, and it may decline. The answer holds its final position. If done is true,
+// nothing else may be done now.
+func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
+	r, p := d.s.Request, d.v.Node(d.s.Primary)
+	if r == nil || r.Kind != RequestSwitchover && r.Kind != RequestHandBack {
+		return nil, false
+	}
+	o := Order{To: d.s.Primary, Op: OpSeal, Gentle: true, EndBlockers: r.EndBlockers}
+	last := p.lastOrder(OpSeal).inPhase(d.s)
+	if last != nil && last.Order.Gentle {
+		switch {
+		case okAnswer(last) != nil:
+			return last.Answer, false
+		case last.Answer != nil && last.Answer.Code != coded.CodeUnreachable && last.Answer.Code != coded.CodeStaleToken:
+			d.commit(Command{Kind: CmdResume, Epoch: d.s.Epoch, Why: last.Answer.Err})
+			return nil, true
+		case last.Answer != nil || !last.Flight:
+			return nil, false // the primary is unreachable: continue as a failover
+		}
+	}
+	if !d.fresh(p) || p.Report.Mysqld != MysqldRunning || last != nil && !last.Order.Gentle {
+		return nil, false
+	}
+	d.send(o)
+	to := d.name(r.Target)
+	if d.s.handsBack() {
+		to = d.s.Former.Address()
+	}
+	d.explainFor(d.s.Primary, "is being made read-only to hand over to %s", to)
+	d.recheck(retryStep)
+	return nil, true
+}
+
+// levelAwaits is the first level at which agents open a primary only after it has executed Order.Await.
+const levelAwaits = 2
+
+// impliedSeal returns the answer that the target of a switchover would give to a seal, or nil if it really
+// has to be sealed. It need not be if all that it receives comes from the primary, which is read-only at the
+// position last. The target is then promoted at once, and opens when it has executed that position.
+func (d switchoverPlanner) impliedSeal(m Member, last *Answer) *Answer {
+	n := d.v.Node(m.ID)
+	if !d.s.At(levelAwaits) || d.s.handsBack() || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.lastOrder(OpSeal).inPhase(d.s) != nil {
+		return nil
+	}
+	c := n.Report.Replica
+	if c == nil || !c.IORunning || !c.SQLRunning || c.SQLError != "" || c.SourceUUID != d.s.PrimaryUUID || !last.Position().Contains(n.Report.Position()) {
+		return nil
+	}
+	a := &Answer{Op: OpSeal, OK: true, ServerUUID: n.Report.ServerUUID, Running: true, Executed: last.Position()}
+	if d.lostData(m, a) {
+		return nil
+	}
+	return a
+}
