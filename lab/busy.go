@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// Busy runs loops that want a core each until stop is called or this process ends,
-// however it does, and gives their process ids.
+// Busy starts n CPU-bound processes and returns their ids. They run until stop is called or
+// this process exits.
 func Busy(n int) (pids []int, stop func(), err error) {
 	started, end, ended := make(chan error), make(chan struct{}), make(chan struct{})
 	go func() {
-		// They die with the thread that starts them: it does nothing else.
+		// The processes die with the thread that starts them, so reserve it.
 		runtime.LockOSThread()
 		defer close(ended)
 		var cmds []*exec.Cmd

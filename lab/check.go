@@ -18,27 +18,26 @@ import (
 	"ha/raftfsm"
 )
 
-// staleMost is the lease, and how late a fence may be (S4, S6).
+// maxStaleness is the lease plus the longest allowed delay of a fence (S4, S6).
 const staleMost = 5*time.Second + 1500*time.Millisecond
 
-// settleMost is how long settings may take to be right where the ack set changes.
+// settleTimeout is how long settings may take to follow a change of the ack set.
 const settleMost = 10 * time.Second
 
 // Verdict is what the checks found after a fault.
 type Verdict struct {
 	Rows    load.Verdict
 	Stalest time.Duration // of the reads through the virtual IP
-	Healthy time.Duration // from the end of the fault until all was well
+	Healthy time.Duration // from the end of the fault until the cluster was healthy
 	Status  api.Status
 }
 
-// Check stops the load and sees that after a fault all holds that has to: (i) each
-// acknowledged row is there once, everywhere; (ii) two servers never acknowledged,
-// (iii) nor did a deposed one; (iv) no errant GTID; (v) no read through the virtual
-// IP was staler than the lease allows; (vi) it is writable with the right number of
-// ackers within bound; (vii) the settings of semi-sync are right everywhere; (viii)
-// nothing is left over; and whenever the status said ok, that was true. The network
-// must be whole and all hosts on.
+// Check stops the load and checks the invariants after a fault: (i) every server has each
+// acknowledged row exactly once; (ii) two servers never acknowledged at the same time, (iii) nor
+// did a deposed primary; (iv) there is no errant GTID; (v) no read through the virtual IP was
+// staler than the lease allows; (vi) the cluster is writable with the right number of ackers
+// within bound; (vii) all semi-sync settings are correct; (viii) nothing is left over; and the
+// status was never falsely ok. The network must be healed and all hosts powered on.
 func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error) {
 	var v Verdict
 	var errs []error
@@ -69,7 +68,7 @@ func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error)
 	if err == nil && st.Primary != "" {
 		// A replica has a transaction before the primary has its acknowledgement.
 		errs = append(errs, Eventually(settleMost, func() error { return s.checkGTIDs(ctx, st) }), s.checkLeftovers(ctx), Eventually(settleMost, func() error {
-			// An acker that has a lot to catch up with leaves and enters again.
+			// An acker that lags far behind leaves the ack set and rejoins it.
 			now, err := s.AwaitHealthy(ctx, settleMost)
 			if err != nil {
 				return err
@@ -143,7 +142,7 @@ func (s *Scene) checkSettings(ctx context.Context, st api.Status) error {
 	return errors.Join(errs...)
 }
 
-// said is an error's text, or nothing.
+// errSuffix returns err's text in parentheses, or "" for nil.
 func said(err error) string {
 	if err == nil {
 		return ""
@@ -151,11 +150,11 @@ func said(err error) string {
 	return "(" + err.Error() + ")"
 }
 
-// stays are what may be beside the data of mysqld. A rebuild keeps what it replaced.
+// allowedFiles may exist next to mysqld's data directory. A rebuild keeps the data that it replaced.
 var stays = []string{"data", "data.old", "lost+found", "mysqld.sock", "mysqld.sock.lock", "mysqld.pid", "mysqld.log"}
 
-// checkLeftovers waits a moment: a virtual IP goes when its lease ends, and what
-// was rebuilt is cleaned up after.
+// checkLeftovers retries briefly: a virtual IP is removed only when its lease expires, and a
+// rebuild cleans up after it has finished.
 func (s *Scene) checkLeftovers(ctx context.Context) error {
 	err := Eventually(staleMost, func() error {
 		st, err := s.Status(ctx)
@@ -201,7 +200,7 @@ func (h *Host) leftovers(st api.Status) error {
 			return err
 		}
 		for _, e := range entries {
-			// What only those data hold is kept for good (S7), until a person removes it.
+			// Data that exists nowhere else is kept until an operator removes it (S7).
 			kept := strings.HasPrefix(e.Name(), "data.cut") || strings.HasPrefix(e.Name(), "data.kept-")
 			if !kept && !slices.Contains(stays, e.Name()) {
 				errs = append(errs, fmt.Errorf("%s in %s of %s", e.Name(), MySQLDisk, h.Name))
@@ -223,7 +222,7 @@ func (h *Host) leftovers(st api.Status) error {
 	return errors.Join(errs...)
 }
 
-// Addresses are those on the host's interfaces.
+// Addresses returns the addresses on the host's interfaces.
 func (h *Host) Addresses() ([]string, error) {
 	ns, err := h.netns()
 	if err != nil {

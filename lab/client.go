@@ -17,8 +17,7 @@ import (
 	"ha/wire"
 )
 
-// Client is a machine with nothing on it but connections of this process, and an
-// ARP cache.
+// Client is a client machine: a network namespace, with its own ARP cache, that this process dials from.
 type Client struct {
 	Name string
 	Addr string
@@ -35,14 +34,14 @@ func (l *Lab) addClient(name string, i int) error {
 	return l.net.plug(cable(name), ns, macOf(200+i), c.Addr+"/24")
 }
 
-// Enter is a command that gives a shell on the client.
+// Enter returns a command that opens a shell on the client.
 func (c *Client) Enter() string { return enterNS(c.ns) }
 
 func enterNS(ns netns.NsHandle) string {
 	return fmt.Sprintf("nsenter --net=/proc/%d/fd/%d bash", os.Getpid(), int(ns))
 }
 
-// EnterSwitch is a command that gives a shell where the cables end.
+// EnterSwitch returns a command that opens a shell in the switch's namespace.
 func (l *Lab) EnterSwitch() string { return enterNS(l.net.ns) }
 
 // Dial connects from the client.
@@ -54,8 +53,8 @@ func (c *Client) Dial(ctx context.Context, network, addr string) (conn net.Conn,
 	return conn, err
 }
 
-// The networks of DSNs: of a client, through the network; on a host, through its
-// socket. The lab's number is in them.
+// register registers a MySQL driver network for each client and host. Their names include the
+// lab's number.
 func (l *Lab) register() {
 	for _, c := range l.Clients {
 		mysql.RegisterDialContext(l.dialName(c.Name), func(ctx context.Context, addr string) (net.Conn, error) { return c.Dial(ctx, "tcp", addr) })
@@ -76,24 +75,23 @@ func (l *Lab) unregister() {
 
 func (l *Lab) dialName(name string) string { return fmt.Sprintf("lab%d-%s", l.number, name) }
 
-// DSN is how the application connects from a client to an address. An answer is
-// waited for that long; 0: for ever.
+// DSN returns the application's DSN from a client to addr. wait is the read timeout; 0 means none.
 func (l *Lab) DSN(client, addr string, wait time.Duration) string {
 	return fmt.Sprintf("%s:%s@%s(%s:3306)/%s?timeout=%s&readTimeout=%s", sandbox.AppUser, sandbox.AppPassword, l.dialName(client), addr, sandbox.AppSchema, min(wait, time.Second), wait)
 }
 
-// LocalDSN is how the application connects on the host itself.
+// LocalDSN returns the application's DSN on the host itself.
 func (l *Lab) LocalDSN(host string) string {
 	return fmt.Sprintf("%s:%s@%s(tcp)/%s?timeout=2s", sandbox.AppUser, sandbox.AppPassword, l.dialName(host), sandbox.AppSchema)
 }
 
-// Root connects to a host's server as its root, on the host. The caller closes it.
+// Root connects locally to a host's server as root. The caller closes the result.
 func (l *Lab) Root(host string) (*sql.DB, error) {
 	return sql.Open("mysql", fmt.Sprintf("root@%s(socket)/?timeout=2s", l.dialName(host)))
 }
 
-// dial connects on the host: through the socket, or (the driver gives passwords to
-// real sockets only) to its address.
+// dial connects locally, through the socket or to the host's address. TCP is needed for
+// passwords, which the driver sends only over real sockets.
 func (h *Host) dial(ctx context.Context, how string) (conn net.Conn, err error) {
 	if how == "socket" {
 		return (&net.Dialer{}).DialContext(ctx, "unix", h.Path(MySQLDisk+"/mysqld.sock"))
@@ -110,7 +108,7 @@ func (h *Host) dial(ctx context.Context, how string) (conn net.Conn, err error) 
 	return conn, err
 }
 
-// clientNetwork is what an identity on a client has: nothing of it goes out of the lab.
+// clientNetwork dials from a client, so that no traffic leaves the lab.
 type clientNetwork struct{ *Client }
 
 func (n clientNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
@@ -121,7 +119,7 @@ func (n clientNetwork) Listen(context.Context, string) (net.Listener, net.Packet
 	return nil, nil, fmt.Errorf("%s only asks", n.Name)
 }
 
-// agents asks them from a client.
+// agents returns an API client that connects from c.
 func (l *Lab) agents(c *Client) (*api.Client, error) {
 	id, err := wire.NewIdentity(wire.DeriveKeys(l.secret), "client")
 	if err != nil {
@@ -135,7 +133,7 @@ func (l *Lab) agents(c *Client) (*api.Client, error) {
 	return client, nil
 }
 
-// Status is the cluster's as agents tell a client, whichever answers first.
+// Status returns the cluster's status from the first agent that responds.
 func (l *Lab) Status(ctx context.Context) (api.Status, error) {
 	var st api.Status
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -144,7 +142,7 @@ func (l *Lab) Status(ctx context.Context) (api.Status, error) {
 	return st, err
 }
 
-// Self is what one host's agent knows.
+// Self returns the local view of one host's agent.
 func (l *Lab) Self(ctx context.Context, host string) (api.Self, error) {
 	var self api.Self
 	h, err := l.Host(host)
@@ -158,7 +156,7 @@ func (l *Lab) Self(ctx context.Context, host string) (api.Self, error) {
 	return self, err
 }
 
-// missing says what a healthy lab has and this one has not yet.
+// missing describes why the lab is not healthy yet.
 func (l *Lab) missing(st api.Status) string {
 	var silent, detached []string
 	data, voters := 0, 0
@@ -200,7 +198,7 @@ func (l *Lab) missing(st api.Status) string {
 	return ""
 }
 
-// AwaitHealthy waits until everybody is there, replicates and acknowledges.
+// AwaitHealthy waits until all nodes are up and the replicas replicate and acknowledge.
 func (l *Lab) AwaitHealthy(ctx context.Context, bound time.Duration) (api.Status, error) {
 	var st api.Status
 	err := Eventually(bound, func() error {

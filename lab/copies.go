@@ -14,10 +14,10 @@ import (
 	"ha/lab/load"
 )
 
-// fillMB is what a copy has to carry beside the writers' rows.
+// fillMB is the amount of filler data that a clone has to transfer.
 const fillMB = 96
 
-// AskRebuild asks the agents for a copy of a host's data.
+// AskRebuild requests a rebuild of a host.
 func (l *Lab) AskRebuild(ctx context.Context, ask api.AskRebuild) (api.RebuildBegun, error) {
 	var b api.RebuildBegun
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -26,7 +26,7 @@ func (l *Lab) AskRebuild(ctx context.Context, ask api.AskRebuild) (api.RebuildBe
 	return b, err
 }
 
-// Rebuild is how the copy of a host's data goes, or went.
+// Rebuild returns the status of a host's current or last rebuild.
 func (l *Lab) Rebuild(ctx context.Context, host string) (api.RebuildStatus, error) {
 	var all api.Rebuilds
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -42,7 +42,7 @@ func (l *Lab) Rebuild(ctx context.Context, host string) (api.RebuildStatus, erro
 	return api.RebuildStatus{}, fmt.Errorf("no agent knows of a rebuild of %s", host)
 }
 
-// FillTable sees that there is something to copy that takes some time.
+// FillTable adds enough data that a clone takes some time.
 func (l *Lab) FillTable(ctx context.Context, primary string) error {
 	db, err := l.app(primary)
 	if err != nil {
@@ -62,12 +62,12 @@ func (l *Lab) FillSum(ctx context.Context, host string) (string, error) {
 	return load.FillSum(ctx, db)
 }
 
-// app is a host's root in the application's schema.
+// app connects to the application's schema on a host as root.
 func (l *Lab) app(host string) (*sql.DB, error) {
 	return sql.Open("mysql", fmt.Sprintf("root@%s(socket)/%s?timeout=2s", l.dialName(host), sandbox.AppSchema))
 }
 
-// ServerUUID is that of a host's server: another one after each copy.
+// ServerUUID returns a host's server_uuid, which changes with each rebuild.
 func (l *Lab) ServerUUID(ctx context.Context, host string) (string, error) {
 	db, err := l.Root(host)
 	if err != nil {
@@ -79,8 +79,7 @@ func (l *Lab) ServerUUID(ctx context.Context, host string) (string, error) {
 	return uuid, err
 }
 
-// Copies are the directories beside a host's data, and the throw-away servers that
-// run there.
+// Copies lists the siblings of a host's data directory and the temporary servers that run in them.
 func (h *Host) Copies() []string {
 	var out []string
 	found, _ := filepath.Glob(h.Path(MySQLDisk + "/data.*"))

@@ -16,12 +16,12 @@ import (
 	"ha/commands/sandbox"
 )
 
-// Where a host's disks are. It is a directory that exists on every Linux and that
-// no build lives in: inside a host it is hidden.
+// Mount points of a host's disks. /srv is hidden inside a host; it exists on every Linux and
+// holds no builds.
 const (
 	disksAt   = "/srv"
-	AgentDisk = disksAt + "/ha"    // the agent's data dir is there
-	MySQLDisk = disksAt + "/mysql" // mysqld's data, socket and log are there
+	AgentDisk = disksAt + "/ha"    // holds the agent's data directory
+	MySQLDisk = disksAt + "/mysql" // holds mysqld's data, socket and log
 )
 
 // Sizes of the disks, in bytes. They are sparse files in memory.
@@ -30,8 +30,8 @@ const (
 	mysqlDiskSize = 1200 << 20
 )
 
-// newImage makes an ext4 file system with the contents of a directory, in a file
-// in memory that goes with the last process that has it open.
+// newImage creates an ext4 image with the contents of a directory. The image is a memory file,
+// freed when the last process closes it.
 func newImage(ctx context.Context, name string, size int64, from string) (*os.File, error) {
 	fd, err := unix.MemfdCreate(name, unix.MFD_CLOEXEC)
 	if err != nil {
@@ -52,7 +52,7 @@ func newImage(ctx context.Context, name string, size int64, from string) (*os.Fi
 	return f, nil
 }
 
-// copyImage copies an image, but for its holes.
+// copyImage copies an image, skipping its holes.
 func copyImage(from *os.File, name string) (*os.File, error) {
 	info, err := from.Stat()
 	if err != nil {
@@ -84,7 +84,7 @@ func copyImage(from *os.File, name string) (*os.File, error) {
 	return to, nil
 }
 
-// newMySQLImage is a disk with an initialised data directory on it.
+// newMySQLImage creates an image with an initialized data directory.
 func newMySQLImage(ctx context.Context, mysqld, tmp string) (*os.File, error) {
 	root := filepath.Join(tmp, "root")
 	if err := os.MkdirAll(root, 0o755); err != nil {
@@ -102,15 +102,14 @@ func newMySQLImage(ctx context.Context, mysqld, tmp string) (*os.File, error) {
 	return newImage(ctx, "lab-mysql", mysqlDiskSize, root)
 }
 
-// mountImage mounts an image. When it is unmounted, which the end of its mount
-// namespace does, the loop device is free again.
+// mountImage mounts an image. Its loop device is freed on unmount or with the mount namespace.
 func mountImage(image *os.File, at string) error {
 	if err := os.Mkdir(at, 0o755); err != nil {
 		return err
 	}
 	for end := time.Now().Add(10 * time.Second); ; {
 		err := tryMount(image, at)
-		// Somebody else may have taken the device that was free.
+		// Another process may have taken the free loop device.
 		if !errors.Is(err, unix.EBUSY) || time.Now().After(end) {
 			return err
 		}
@@ -142,7 +141,7 @@ func tryMount(image *os.File, at string) error {
 	return unix.Mount(path, at, "ext4", unix.MS_NOATIME, "")
 }
 
-// loopOf is the loop device that has an image; empty: none has it.
+// loopOf returns the loop device backed by image, or "" if there is none.
 func loopOf(image *os.File) (string, error) {
 	want := "memfd:" + image.Name()
 	found, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
@@ -163,24 +162,23 @@ const (
 	fiThaw   = 0xc0045878
 )
 
-// Freeze lets whoever writes to a disk wait, as a disk does that hangs, until
-// [Host.Thaw].
+// Freeze blocks all writes to a disk until [Host.Thaw], like a hung device.
 func (h *Host) Freeze(disk string) error {
 	return h.onDisk(disk, func(fd int) error { return unix.IoctlSetInt(fd, fiFreeze, 0) })
 }
 
-// Thaw ends Freeze.
+// Thaw undoes Freeze.
 func (h *Host) Thaw(disk string) error {
 	return h.onDisk(disk, func(fd int) error { return unix.IoctlSetInt(fd, fiThaw, 0) })
 }
 
-// EXT4_IOC_SHUTDOWN, and that not even the journal is written first.
+// EXT4_IOC_SHUTDOWN, and its flag that skips flushing the journal.
 const (
 	ext4Shutdown   = 0x8004587d
 	ext4NoLogFlush = 2
 )
 
-// losePower takes a disk away from its file system, with what was not synced.
+// losePower shuts a file system down and discards what was not synced.
 func (h *Host) losePower(disk string) error {
 	return h.onDisk(disk, func(fd int) error { return unix.IoctlSetPointerInt(fd, ext4Shutdown, ext4NoLogFlush) })
 }
@@ -194,24 +192,22 @@ func (h *Host) onDisk(disk string, do func(fd int) error) error {
 	return do(int(f.Fd()))
 }
 
-// ReadOnly makes the kernel believe that a disk is broken: the file system aborts
-// its journal and takes no more writes, as ext4 does on an I/O error. Only the
-// host's next boot ends it.
+// ReadOnly simulates an I/O error: ext4 aborts its journal and rejects writes until the host reboots.
 func (h *Host) ReadOnly(disk string) error {
 	return h.run("mount", "-o", "remount,abort", disk)
 }
 
-// fillFile is what fills a disk.
+// fillFile is the file that fills a disk.
 const fillFile = "lab.full"
 
-// Fill leaves no room on a disk.
+// Fill uses up all free space on a disk.
 func (h *Host) Fill(disk string) error {
 	f, err := os.OpenFile(h.Path(filepath.Join(disk, fillFile)), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	// Ever smaller pieces, until not even a block is left.
+	// Allocate ever smaller pieces until no block is left.
 	var size int64
 	for piece := int64(64 << 20); piece >= 4096; {
 		if err := unix.Fallocate(int(f.Fd()), 0, size, piece); errors.Is(err, unix.ENOSPC) {
@@ -225,5 +221,5 @@ func (h *Host) Fill(disk string) error {
 	return nil
 }
 
-// Free ends Fill.
+// Free undoes Fill.
 func (h *Host) Free(disk string) error { return os.Remove(h.Path(filepath.Join(disk, fillFile))) }

@@ -23,7 +23,7 @@ import (
 type Host struct {
 	Name    string
 	Addr    string // IPv4
-	Witness bool   // it has no mysqld
+	Witness bool   // a witness has no mysqld
 
 	lab    *Lab
 	mac    net.HardwareAddr
@@ -31,17 +31,17 @@ type Host struct {
 	images []*os.File // of boot.Disks
 	relay  *relay
 
-	pid     atomic.Int64 // of its first process; 0: it is off
-	mu      sync.Mutex   // of what follows, and of switching on and off
+	pid     atomic.Int64 // of the init process; 0 while the host is off
+	mu      sync.Mutex   // guards the fields below and serializes power changes
 	cmd     *exec.Cmd
 	control *net.UnixConn
 	answers *bufio.Reader
 }
 
-// Running tells whether the host is on.
+// Running reports whether the host is on.
 func (h *Host) Running() bool { return h.pid.Load() != 0 }
 
-// On switches a host on, and its agent.
+// On powers the host on and starts its agent.
 func (h *Host) On() error {
 	if err := h.switchOn(); err != nil {
 		return fmt.Errorf("switch %s on: %w", h.Name, err)
@@ -76,7 +76,7 @@ func (h *Host) switchOn() error {
 	cmd.Stderr = log
 	cmd.ExtraFiles = append([]*os.File{theirs, log}, h.images...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Setsid:     true, // Ctrl-C is for us
+		Setsid:     true, // only this process receives Ctrl-C
 		Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC,
 	}
 	if err := cmd.Start(); err != nil {
@@ -103,7 +103,7 @@ func (h *Host) switchOn() error {
 	return err
 }
 
-// ask gives the init process an order; the caller has the lock.
+// ask sends a command to the init process. The caller holds h.mu.
 func (h *Host) ask(order string) error {
 	if !h.Running() {
 		return fmt.Errorf("%s is off", h.Name)
@@ -130,20 +130,20 @@ func (h *Host) order(order string) error {
 	return h.ask(order)
 }
 
-// StartAgent starts the agent, now and whenever it ends.
+// StartAgent starts the agent and restarts it whenever it exits.
 func (h *Host) StartAgent() error { return h.order("start") }
 
-// HoldAgent lets the agent stay down when it ends next.
+// HoldAgent prevents the agent from being restarted after it exits.
 func (h *Host) HoldAgent() error { return h.order("hold") }
 
-// Mute stops reading what the agent logs: its pipe fills up.
+// Mute stops reading the agent's log, so that its pipe fills up.
 func (h *Host) Mute() error { return h.order("mute") }
 
-// Hear ends Mute.
+// Hear undoes Mute.
 func (h *Host) Hear() error { return h.order("hear") }
 
-// PowerOff takes the host away as a pulled plug does: nothing it might still say
-// leaves it, all processes die, and its disks keep what was synced.
+// PowerOff simulates a power failure: the host sends no more packets, all its processes die, and
+// its disks keep only what was synced.
 func (h *Host) PowerOff() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -152,7 +152,7 @@ func (h *Host) PowerOff() error {
 	}
 	errs := []error{h.lab.net.carrier(cable(h.Name), false)}
 	for _, d := range h.boot.Disks {
-		_ = h.Thaw(d) // it could not die
+		_ = h.Thaw(d) // a frozen disk keeps processes from dying
 		errs = append(errs, h.losePower(d))
 	}
 	h.off()
@@ -160,7 +160,7 @@ func (h *Host) PowerOff() error {
 	return errors.Join(errs...)
 }
 
-// off ends all that is there and waits for it; the caller has the lock.
+// off kills all processes of the host and waits for them. The caller holds h.mu.
 func (h *Host) off() {
 	if !h.Running() {
 		return
@@ -176,8 +176,7 @@ func (h *Host) off() {
 	h.lab.net.unplug(cable(h.Name))
 }
 
-// released waits until no loop device has the disks, which can be some time after
-// the last process.
+// released waits until no loop device uses the disks, which can outlast the last process.
 func (h *Host) released() error {
 	for _, image := range h.images {
 		if err := Eventually(20*time.Second, func() error {
@@ -192,18 +191,18 @@ func (h *Host) released() error {
 	return nil
 }
 
-// Path is where a path of the host is for us.
+// Path translates a path on the host to a path that this process can open.
 func (h *Host) Path(path string) string { return fmt.Sprintf("/proc/%d/root%s", h.pid.Load(), path) }
 
-// AgentLog is the file with what the agent said, of all its lives.
+// AgentLog returns the path of the agent's log, which spans restarts.
 func (h *Host) AgentLog() string { return filepath.Join(h.lab.Dir, h.Name+".log") }
 
-// Enter is a command that gives a shell on the host.
+// Enter returns a command that opens a shell on the host.
 func (h *Host) Enter() string {
 	return fmt.Sprintf("nsenter -t %d -m -u -i -n -p env HA_CONFIG=%s PATH=%s:$PATH bash", h.pid.Load(), configFile, h.lab.Dir)
 }
 
-// run runs a command among the host's mounts.
+// run runs a command in the host's mount namespace.
 func (h *Host) run(argv ...string) error {
 	args := append([]string{"-t", strconv.FormatInt(h.pid.Load(), 10), "-m", "--"}, argv...)
 	if out, err := exec.Command("nsenter", args...).CombinedOutput(); err != nil {
@@ -230,8 +229,8 @@ const (
 	Mysqld = "mysqld"
 )
 
-// PIDs are the host's processes of a kind, in this process's numbers; of all kinds
-// with an empty one.
+// PIDs returns the host's processes of a kind, or of all kinds if kind is empty. The ids are
+// those of the caller's PID namespace.
 func (h *Host) PIDs(kind string) []int {
 	if !h.Running() {
 		return nil
@@ -239,7 +238,7 @@ func (h *Host) PIDs(kind string) []int {
 	return PIDsBeside(int(h.pid.Load()), kind)
 }
 
-// PIDsBeside are the other processes of a kind in the PID namespace of a process.
+// PIDsBeside returns the other processes of a kind in first's PID namespace.
 func PIDsBeside(first int, kind string) []int { return pidsIn("pid", first, kind) }
 
 // pidsIn returns the other processes of a kind that share a namespace ("pid", "mnt") with first.
@@ -280,7 +279,7 @@ func kindOf(cmdline string) string {
 	return ""
 }
 
-// Signal sends a signal to the processes of a kind and says how many they were.
+// Signal signals the processes of a kind and returns their number.
 func (h *Host) Signal(kind string, sig unix.Signal) int {
 	n := 0
 	for _, pid := range h.PIDs(kind) {

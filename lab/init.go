@@ -15,20 +15,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// initName is the first argument of a process that is the first of a host.
+// initName is argv[0] of a host's init process.
 const initName = "lab-host"
 
-// What the init process of a host inherits.
+// File descriptors that a host's init process inherits.
 const (
-	fdControl = 3 + iota // a socket: orders in, answers out; its end is the host's
-	fdLog                // what the agent says
+	fdControl = 3 + iota // a socket for commands and replies; closing it stops the host
+	fdLog                // the agent's log
 	fdDisks              // the images of the disks, one file each
 )
 
 // restartDelay is RestartSec of deploy/systemd/ha.service.
 const restartDelay = 500 * time.Millisecond
 
-// boot is what a host is told when it is switched on.
+// boot is the configuration that a host receives at power-on.
 type boot struct {
 	Name  string
 	Disks []string          // where the disks are mounted
@@ -37,8 +37,8 @@ type boot struct {
 	Env   []string
 }
 
-// Main must be the first thing that a program does which uses this package, and in
-// TestMain: hosts are this program, started again. For a host it does not return.
+// Main must be called first in the main or TestMain of any program that uses this package,
+// because each host re-executes that program. In a host, Main does not return.
 func Main() {
 	if os.Args[0] != initName {
 		return
@@ -48,19 +48,18 @@ func Main() {
 	os.Exit(1)
 }
 
-// hostInit is the init process of a host: process 1 of namespaces of its own, so that
-// whatever ends it ends the host. It mounts the disks, starts the agent and starts
-// it again, as systemd would.
+// hostInit is a host's init process. It is PID 1 in its own namespaces, so the host dies with it.
+// It mounts the disks, and starts and restarts the agent as systemd would.
 type hostInit struct {
 	boot
 	control *os.File
 	disks   []*os.File // their roots
 
 	mu    sync.Mutex
-	hold  bool // the agent is not started again
-	agent int  // its process; 0: none
+	hold  bool // do not restart the agent
+	agent int  // the agent's PID, or 0
 	out   *os.File
-	gate  sync.Mutex // held while nobody reads what the agent says
+	gate  sync.Mutex // held while the agent's log is not read
 }
 
 func runHost() error {
@@ -95,8 +94,7 @@ func runHost() error {
 	}
 }
 
-// end ends the host and everything on it. A frozen disk would keep its processes
-// from dying, and this one with them.
+// end stops the host. It thaws the disks first, since a frozen disk keeps processes from dying.
 func (h *hostInit) end() {
 	for _, d := range h.disks {
 		_ = unix.IoctlSetInt(int(d.Fd()), fiThaw, 0)
@@ -108,7 +106,7 @@ func (h *hostInit) obey(order string) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch order {
-	case "start": // the agent, now and whenever it ends
+	case "start": // start the agent and keep restarting it
 		h.hold = false
 		if h.agent != 0 {
 			return "ok"
@@ -116,9 +114,9 @@ func (h *hostInit) obey(order string) string {
 		if err := h.start(); err != nil {
 			return "error: " + err.Error()
 		}
-	case "hold": // it is not started again
+	case "hold": // stop restarting the agent
 		h.hold = true
-	case "mute": // nobody reads what it says any more
+	case "mute": // stop reading the agent's log
 		h.gate.Lock()
 		if err := h.fillPipe(); err != nil {
 			return "error: " + err.Error()
@@ -131,8 +129,7 @@ func (h *hostInit) obey(order string) string {
 	return "ok"
 }
 
-// start starts the agent; the caller has the lock, so that it is known before it
-// can have ended.
+// start starts the agent. The caller holds h.mu, so the PID is recorded before it can be reaped.
 func (h *hostInit) start() error {
 	pid, err := syscall.ForkExec(h.Agent[0], h.Agent, &syscall.ProcAttr{
 		Dir: "/", Env: h.Env, Files: []uintptr{0, h.out.Fd(), h.out.Fd()}, Sys: &syscall.SysProcAttr{Setsid: true},
@@ -143,7 +140,7 @@ func (h *hostInit) start() error {
 	return err
 }
 
-// reap takes away what has ended, orphans too, and has the agent started again.
+// reap reaps exited processes, including orphans, and schedules the agent's restart.
 func (h *hostInit) reap(ended <-chan os.Signal) {
 	for range ended {
 		for {
@@ -158,7 +155,7 @@ func (h *hostInit) reap(ended <-chan os.Signal) {
 			h.mu.Lock()
 			if pid == h.agent {
 				h.agent = 0
-				// RestartPreventExitStatus: neither gets better by trying again.
+				// As with RestartPreventExitStatus: a restart does not help after these exit codes.
 				if code := status.ExitStatus(); code != 2 && code != 3 {
 					time.AfterFunc(restartDelay, h.again)
 				}
@@ -178,7 +175,7 @@ func (h *hostInit) again() {
 	}
 }
 
-// copyLog is the journal.
+// copyLog forwards the agent's log, as journald would.
 func (h *hostInit) copyLog(from io.Reader, to io.Writer) {
 	buf := make([]byte, 32<<10)
 	for {
@@ -192,10 +189,10 @@ func (h *hostInit) copyLog(from io.Reader, to io.Writer) {
 	}
 }
 
-// fillPipe leaves no room in the agent's pipe: it says too little to fill it. What
-// reads from the pipe takes a last piece, so it is filled until it stays full.
+// fillPipe fills the agent's log pipe, since the agent logs too little to do so. The reader
+// consumes one last chunk, so fillPipe writes until the pipe stays full.
 func (h *hostInit) fillPipe() error {
-	// A file of our own: the agent must wait.
+	// Reopen the pipe, so that the agent's descriptor stays blocking.
 	fd, err := unix.Open(fmt.Sprintf("/proc/self/fd/%d", h.out.Fd()), unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
@@ -215,7 +212,7 @@ func (h *hostInit) fillPipe() error {
 	return nil
 }
 
-// mounts makes what a host has of its own: its processes, /run and disks.
+// mounts sets up the host's private /proc, /run and disks.
 func (h *hostInit) mounts() error {
 	if err := unix.Sethostname([]byte(h.Name)); err != nil {
 		return err
@@ -247,17 +244,17 @@ func (h *hostInit) mounts() error {
 			return err
 		}
 	}
-	// A lease that was kept from before the boot must not look like one of now.
+	// A lease saved before the reboot must not appear current.
 	return unix.Mount(bootID, "/proc/sys/kernel/random/boot_id", "", unix.MS_BIND, "")
 }
 
-// bootID is a file that stands in for the kernel's, which is one for all hosts.
+// bootID replaces the kernel's boot id, which all hosts would share.
 const bootID = "/run/boot_id"
 
 func uuid() string {
 	text, err := os.ReadFile("/proc/sys/kernel/random/uuid")
 	if err != nil {
-		panic(err) // Linux has it
+		panic(err) // the file exists on every Linux
 	}
 	return string(text)
 }

@@ -1,12 +1,10 @@
-// Package lab is a cluster on machines of its own that break as real ones do, for
-// tests: hosts are namespaces (network, mounts, processes, names) joined by a
-// bridge, with disks of their own, the real ha and real mysqlds. Clients are on the
-// same network.
+// Package lab runs a test cluster on simulated machines and injects realistic faults. Each host
+// is a set of namespaces (network, mount, PID, UTS) with its own disks, the real ha and a real
+// mysqld. A bridge connects the hosts and the clients.
 //
-// Everything belongs to the process that made it and goes with it, however that
-// ends: the first process of each host ends when the socket to its maker does, and
-// with it all on that host; namespaces, mounts and disks, which are in memory, live
-// as long as somebody has them open.
+// Everything is freed when the creating process exits, for whatever reason. A host's init process
+// exits when its control socket closes, which kills the host. Namespaces, mounts and the
+// in-memory disks exist only while a process holds them open.
 package lab
 
 import (
@@ -29,24 +27,24 @@ import (
 	"ha/wire"
 )
 
-// Options are what [Up] makes.
+// Options describe the lab that [Up] creates.
 type Options struct {
 	Hosts     int    // with a mysqld
 	Witnesses int    // without
 	KeepLog   bool   // the witnesses keep the binary log and acknowledge it
-	ByAgents  bool   // agents acknowledge in the place of their mysqlds
+	ByAgents  bool   // agents acknowledge instead of mysqld
 	Clients   int    // on the network
-	Dir       string // for logs and the binary; it stays
+	Dir       string // for logs and the binary; not removed
 	Mysqld    string
-	// Faulty: the agents are those of lab/faulty, see [Lab.FaultFile].
+	// Faulty runs lab/faulty as the agent. See [Lab.FaultFile].
 	Faulty bool
 	// Config is added to each agent's configuration.
 	Config string
-	// Progress is told what is being done. May be nil.
+	// Progress receives progress messages. It may be nil.
 	Progress func(string)
 }
 
-// Lab is such a cluster. Hosts are n1, n2, …, witnesses w1, …, clients c1, ….
+// Lab is a running test cluster. Hosts are n1, n2, …, witnesses w1, …, clients c1, ….
 type Lab struct {
 	Dir     string
 	Binary  string
@@ -63,13 +61,13 @@ type Lab struct {
 
 var labs atomic.Int64
 
-// template is a disk with an initialised data directory: that takes 4 s.
+// template caches a disk with an initialized data directory, which takes 4 s to create.
 var template struct {
 	sync.Mutex
 	image *os.File
 }
 
-// Missing says what this machine lacks for a lab; empty: nothing.
+// Missing returns why this machine cannot run a lab, or "" if it can.
 func Missing() string {
 	if os.Geteuid() != 0 {
 		return "network namespaces and mounts need root"
@@ -92,7 +90,7 @@ func Missing() string {
 	return ""
 }
 
-// Up builds ha, makes a lab and waits until it is healthy.
+// Up builds ha, starts a lab and waits until it is healthy.
 func Up(ctx context.Context, o Options) (*Lab, error) {
 	if m := Missing(); m != "" {
 		return nil, errors.New(m)
@@ -149,7 +147,7 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	by := raftfsm.AcksByMysqld // whatever this disk is like
+	by := raftfsm.AcksByMysqld // regardless of this disk's speed
 	if o.ByAgents {
 		by = raftfsm.AcksByAgent
 	}
@@ -231,7 +229,7 @@ func (l *Lab) config(o Options, h *Host) string {
 	return b.String() + o.Config
 }
 
-// FaultFile is what faulty agents look at: the step at which one of them is to die.
+// FaultFile returns the file that names the step at which a faulty agent crashes.
 func (l *Lab) FaultFile() string { return filepath.Join(l.Dir, "fault") }
 
 // Host finds a host by its name.
@@ -244,7 +242,7 @@ func (l *Lab) Host(name string) (*Host, error) {
 	return nil, fmt.Errorf("the lab has no host %q", name)
 }
 
-// createAccount makes the application's account.
+// createAccount creates the application's account.
 func (l *Lab) createAccount(ctx context.Context, primary string) error {
 	db, err := l.Root(primary)
 	if err != nil {
@@ -263,7 +261,7 @@ func (l *Lab) createAccount(ctx context.Context, primary string) error {
 	return nil
 }
 
-// Down ends all of it. Logs stay in Dir.
+// Down stops the lab. Logs stay in Dir.
 func (l *Lab) Down() {
 	for _, h := range l.Hosts {
 		h.mu.Lock()
@@ -290,8 +288,8 @@ func (l *Lab) Down() {
 	}
 }
 
-// Eventually tries every 20 ms until there is no error, or one that says that nobody
-// waits (context.Canceled). After the bound the last error is given.
+// Eventually calls try every 20 ms until it returns nil or context.Canceled. After bound it
+// returns the last error.
 func Eventually(bound time.Duration, try func() error) error {
 	end := time.Now().Add(bound)
 	tick := time.NewTicker(20 * time.Millisecond)

@@ -13,8 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The network of every lab. It is in namespaces of its own, so that all labs can
-// have the same one.
+// The addresses of a lab. Each lab has its own namespaces, so all labs use the same addresses.
 const (
 	network = "10.77.0."
 	// VIP and ReaderVIP are the virtual IPs.
@@ -22,16 +21,15 @@ const (
 	ReaderVIP = network + "101"
 )
 
-// fabric is what hosts are plugged in: a network namespace with a bridge for each
-// segment. No process is in it; it goes with the last file that has it open.
+// fabric is the lab's switch: a network namespace with a bridge for each segment. It has no
+// process and exists until its last handle is closed.
 type fabric struct {
 	ns    netns.NsHandle
 	link  *netlink.Handle
-	spare int // bridges that were made
+	spare int // number of extra bridges created
 }
 
-// in does something on a thread that is in a network namespace: sockets and
-// processes that it makes are there.
+// in runs do on a thread in ns, so that the sockets and processes it creates belong to ns.
 func in(ns netns.NsHandle, do func() error) error {
 	done := make(chan error)
 	go func() {
@@ -45,7 +43,7 @@ func in(ns netns.NsHandle, do func() error) error {
 	return <-done
 }
 
-// newNS makes a network namespace.
+// newNS creates a network namespace.
 func newNS() (ns netns.NsHandle, err error) {
 	done := make(chan struct{})
 	go func() {
@@ -84,8 +82,7 @@ func (f *fabric) addBridge(name string) error {
 	return f.link.LinkSetUp(b)
 }
 
-// plug connects a namespace: its end of the cable is eth0 with the address, ours
-// has the name.
+// plug connects ns with a veth pair (a cable): eth0 with the address in ns, and name on the switch.
 func (f *fabric) plug(name string, ns netns.NsHandle, mac net.HardwareAddr, cidr string) error {
 	veth := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: name}, PeerName: "eth0", PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(ns)}
 	if err := f.link.LinkAdd(veth); err != nil {
@@ -118,7 +115,7 @@ func (f *fabric) plug(name string, ns netns.NsHandle, mac net.HardwareAddr, cidr
 	return f.join(name, "br0")
 }
 
-// join moves a cable to a bridge. Its other end notices nothing.
+// join moves a cable to a bridge without the host noticing.
 func (f *fabric) join(name, bridge string) error {
 	cable, err := f.link.LinkByName(name)
 	if err != nil {
@@ -134,7 +131,7 @@ func (f *fabric) join(name, bridge string) error {
 	return f.link.LinkSetUp(cable)
 }
 
-// carrier pulls a cable out, or puts it in again: its other end sees that.
+// carrier sets a cable's link up or down, which the host can see.
 func (f *fabric) carrier(name string, up bool) error {
 	cable, err := f.link.LinkByName(name)
 	if err != nil {
@@ -146,23 +143,22 @@ func (f *fabric) carrier(name string, up bool) error {
 	return f.link.LinkSetDown(cable)
 }
 
-// unplug removes a cable. That of a host that is gone would go too, but later.
+// unplug removes a cable. The kernel also removes a dead host's cable, but only later.
 func (f *fabric) unplug(name string) {
 	if cable, err := f.link.LinkByName(name); err == nil {
 		_ = f.link.LinkDel(cable)
 	}
 }
 
-// Loss is packets that do not arrive. ARP is not touched.
+// Loss selects packets to drop. ARP is not affected.
 type Loss struct {
 	From, To string  // hosts; empty: any
 	Port     int     // at either end; 0: all
 	UDP      bool    // not TCP; with a port
-	Share    float64 // of the packets, 0 to 1; 0 is all of them
+	Share    float64 // fraction to drop, up to 1; 0 means all
 }
 
-// Lose makes packets get lost, and nothing else: what was lost before is not any
-// more. Without an argument all arrives.
+// Lose replaces the current packet losses. Without arguments it removes them all.
 func (l *Lab) Lose(losses ...Loss) error {
 	for _, h := range l.Hosts {
 		if h.Running() {
@@ -223,8 +219,8 @@ func (l *Lab) filter(to *Host, losses []Loss) error {
 	})
 }
 
-// Split cuts the network into segments, each with the hosts and clients named.
-// Whoever is not named stays in the one that is left.
+// Split partitions the network into segments of the named hosts and clients. All others stay
+// in the original segment.
 func (l *Lab) Split(segments ...[]string) error {
 	for i, names := range segments {
 		bridge := fmt.Sprintf("br%d", i+1)
@@ -243,7 +239,7 @@ func (l *Lab) Split(segments ...[]string) error {
 	return nil
 }
 
-// Isolate cuts off hosts, each alone.
+// Isolate puts each named host in its own segment.
 func (l *Lab) Isolate(names ...string) error {
 	var segments [][]string
 	for _, name := range names {
@@ -252,14 +248,13 @@ func (l *Lab) Isolate(names ...string) error {
 	return l.Split(segments...)
 }
 
-// Unplug pulls a host's cable out, as the host can see. [Lab.Heal] and Plug put it
-// in again.
+// Unplug takes a host's link down, which the host can see. [Lab.Heal] and Plug restore it.
 func (l *Lab) Unplug(name string) error { return l.net.carrier(cable(name), false) }
 
-// Plug ends Unplug.
+// Plug undoes Unplug.
 func (l *Lab) Plug(name string) error { return l.net.carrier(cable(name), true) }
 
-// Heal makes the network whole.
+// Heal undoes all network faults.
 func (l *Lab) Heal() error {
 	errs := []error{l.Lose()}
 	for _, h := range l.Hosts {
@@ -273,8 +268,8 @@ func (l *Lab) Heal() error {
 	return errors.Join(errs...)
 }
 
-// cable is the switch's end of it.
+// cable returns the name of a host's interface on the switch.
 func cable(name string) string { return "to-" + name }
 
-// netns is the host's network namespace; whoever gets it closes it.
+// netns returns the host's network namespace. The caller closes it.
 func (h *Host) netns() (netns.NsHandle, error) { return netns.GetFromPid(int(h.pid.Load())) }

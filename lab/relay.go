@@ -11,19 +11,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// held is how much longer a frame takes that others overtake.
+// reorderDelay is the extra delay of a reordered frame.
 const held = 20 * time.Millisecond
 
-// relay is a box in a host's cable: two TAP devices with a program between them,
-// as there is no netem. It is only there while it does something.
+// relay delays a host's frames between two TAP devices, since netem is not available. It exists
+// only while a delay is set.
 type relay struct {
 	near, far *os.File
 	net       *fabric
-	links     []string // that were made
+	links     []string // the links to remove on close
 }
 
-// Delay lets each frame from and to the host take that much longer, and a share of
-// them (0 to 1) still longer, so that others overtake them. Twice zero ends it.
+// Delay delays each frame from and to the host, and reorders a fraction of them (0 to 1).
+// Delay(0, 0) removes the delay.
 func (h *Host) Delay(delay time.Duration, reordered float64) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -67,7 +67,7 @@ func (r *relay) open(name string) (err error) {
 func (r *relay) close() {
 	for _, f := range []*os.File{r.near, r.far} {
 		if f != nil {
-			f.Close() // the device goes with it
+			f.Close() // also removes the device
 		}
 	}
 	for _, name := range r.links {
@@ -75,7 +75,7 @@ func (r *relay) close() {
 	}
 }
 
-// tap makes a TAP device on a bridge.
+// tap creates a TAP device on a bridge.
 func (f *fabric) tap(name, bridge string) (*os.File, error) {
 	ifr, err := unix.NewIfreq(name)
 	if err != nil {
@@ -94,7 +94,7 @@ func (f *fabric) tap(name, bridge string) (*os.File, error) {
 	if err == nil {
 		var link netlink.Link
 		if link, err = f.link.LinkByName(name); err == nil {
-			// Long enough for what is under way for 300 ms.
+			// Long enough for 300 ms of traffic.
 			err = f.link.LinkSetTxQLen(link, 10000)
 		}
 	}
@@ -110,7 +110,7 @@ func (f *fabric) tap(name, bridge string) (*os.File, error) {
 	return file, nil
 }
 
-// forward copies frames, each later, until a file is closed.
+// forward copies frames with a delay until either file is closed.
 func forward(from, to *os.File, delay time.Duration, reordered float64) {
 	type frame struct {
 		data []byte
@@ -133,7 +133,7 @@ func forward(from, to *os.File, delay time.Duration, reordered float64) {
 			return
 		}
 		if err != nil {
-			continue // it is down
+			continue // the link is down
 		}
 		data := append([]byte(nil), buf[:n]...)
 		if rand.Float64() < reordered {
@@ -142,7 +142,7 @@ func forward(from, to *os.File, delay time.Duration, reordered float64) {
 		}
 		select {
 		case queue <- frame{data, time.Now().Add(delay)}:
-		default: // as a full queue does
+		default: // queue full: drop the frame
 		}
 	}
 }

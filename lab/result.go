@@ -15,8 +15,8 @@ type Result struct {
 	// that know all servers and of those that know the virtual IP.
 	Direct, VIP time.Duration
 	Verdict     Verdict
-	Note        string // what else was seen
-	Failed      string // what did not hold
+	Note        string // other observations
+	Failed      string // the checks that failed
 }
 
 // Groups are the headings, in order.
@@ -53,8 +53,7 @@ func (r Result) row() string {
 	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s |", r.Fault, ms(r.Direct), ms(r.VIP), ms(r.Verdict.Stalest), ms(r.Verdict.Healthy), note)
 }
 
-// WriteResults writes the page. Rows of faults that are not among results stay;
-// order has all faults.
+// WriteResults updates the page and keeps the rows of faults not in results. order lists all faults.
 func WriteResults(path string, results []Result, order []string) error {
 	rows := map[string]map[string]string{}
 	for _, g := range Groups {

@@ -14,16 +14,15 @@ import (
 	"ha/lab/truth"
 )
 
-// pace is how often each writer writes at most: appliers of three servers on two
-// cores have to keep up, as one that lags leaves the ack set.
+// pace is the least interval between a writer's rows. Three appliers on two cores must keep up,
+// since a lagging replica leaves the ack set.
 const pace = 10 * time.Millisecond
 
-// ViaVIP names a client's writer, which does not know what server it talks to.
+// ViaVIP returns the name of a client's writer that uses the virtual IP.
 func ViaVIP(client string) string { return "vip from " + client }
 
-// Scene is a lab under load: there is a writer on every host, one from the first
-// client to every host's address, and one from every client through the virtual
-// IP; and a reader from every client through that.
+// Scene is a lab under load. Writers run on every host, from the first client to every host, and
+// from every client through the virtual IP. Every client also reads through the virtual IP.
 type Scene struct {
 	*Lab
 	Load *load.Load
@@ -33,7 +32,7 @@ type Scene struct {
 	epoch   uint64        // before past began
 	reads   *readers
 	status  *truth.Watch // while the load runs
-	falseOK error        // what watches have found since the last check
+	falseOK error        // false oks of the status since the last check
 }
 
 // NewScene puts a healthy lab under load.
@@ -55,7 +54,7 @@ func (l *Lab) NewScene(ctx context.Context) (*Scene, error) {
 	return s, s.Resume(ctx)
 }
 
-// Resume begins to write and to read anew.
+// Resume restarts the writers and readers.
 func (s *Scene) Resume(ctx context.Context) error {
 	writers := slices.Clone(s.servers)
 	for _, h := range s.Hosts {
@@ -75,7 +74,7 @@ func (s *Scene) Resume(ctx context.Context) error {
 	return err
 }
 
-// Stop ends writers and readers.
+// Stop stops the writers and readers.
 func (s *Scene) Stop() {
 	if s.Load != nil {
 		s.past = append(s.past, s.Load.Stop()...)
@@ -85,19 +84,18 @@ func (s *Scene) Stop() {
 	}
 }
 
-// Acks are those of the load that runs, in order of time, of the writers that keep
-// says yes to.
+// Acks returns the current load's acknowledgements in time order, filtered by keep.
 func (s *Scene) Acks(keep func(server string) bool) []load.Ack {
 	acks := s.Load.Acks()
 	return slices.DeleteFunc(acks, func(a load.Ack) bool { return keep != nil && !keep(a.Server) })
 }
 
-// Direct is true for writers that have a list of servers to try.
+// Direct reports whether a writer connects to a server directly, not through the virtual IP.
 func (s *Scene) Direct(server string) bool {
 	return slices.ContainsFunc(s.servers, func(x load.Server) bool { return x.Name == server })
 }
 
-// Grow waits until that many more rows are acknowledged.
+// Grow waits until n more rows are acknowledged.
 func (s *Scene) Grow(n int64, bound time.Duration) error {
 	want := s.Load.Count() + n
 	return Eventually(bound, func() error {
@@ -108,7 +106,7 @@ func (s *Scene) Grow(n int64, bound time.Duration) error {
 	})
 }
 
-// readers read through the virtual IP what is newest of each writer.
+// readers read each writer's newest row through the virtual IP.
 type readers struct {
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -117,7 +115,7 @@ type readers struct {
 	samples []sample
 }
 
-// sample is what a read saw that was sent at a time: the newest row of each writer.
+// sample is the result of one read: when it was sent, and each writer's newest row.
 type sample struct {
 	at     time.Time
 	newest map[int64]int64
@@ -180,8 +178,7 @@ func read(ctx context.Context, db *sql.DB) (sample, error) {
 	return one, rows.Err()
 }
 
-// stalest is the age of the oldest row that was acknowledged before some read was
-// sent and that it did not see.
+// stalest returns the age of the oldest row that a read missed although it was already acknowledged.
 func stalest(samples []sample, acks []load.Ack) (worst time.Duration) {
 	by := map[int64][]load.Ack{} // in order of time, which is that of seq
 	for _, a := range acks {

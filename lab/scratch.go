@@ -7,19 +7,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownerFile is locked in a scratch directory by the process that it belongs to, for as
-// long as that lives.
+// ownerFile is locked by the process that owns a scratch directory until that process exits.
 const ownerFile = "owner"
 
-// Scratch makes a directory for logs and binaries that goes with this process: when
-// that ends without having removed it (a panic, Ctrl-C of a test) the next one that
-// wants a directory does.
+// Scratch creates a temporary directory for logs and binaries. If this process exits without
+// removing it (after a panic or Ctrl-C), the next call of Scratch in any process does.
 func Scratch() (dir string, err error) {
 	sweep()
 	if dir, err = os.MkdirTemp("", "ha-lab-"); err != nil {
 		return "", err
 	}
-	// Never closed, and locked before it has its name: else it looks like one of the dead.
+	// Never closed. Lock the file before renaming it, or sweep would take it for abandoned.
 	fd, err := unix.Open(filepath.Join(dir, ".owner"), unix.O_CREAT|unix.O_RDWR|unix.O_CLOEXEC, 0o600)
 	if err == nil {
 		err = unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB)
@@ -34,7 +32,7 @@ func Scratch() (dir string, err error) {
 	return dir, nil
 }
 
-// Keep lets a scratch directory outlive this process for good.
+// Keep exempts a scratch directory from cleanup.
 func Keep(dir string) { _ = os.Remove(filepath.Join(dir, ownerFile)) }
 
 // sweep removes the directories of processes that have ended.

@@ -1,6 +1,6 @@
 package lab
 
-// watched is a lab as package truth sees it.
+// watched adapts a Lab to truth.Cluster.
 type watched struct{ *Lab }
 
 // PIDs returns a host's processes of a kind.

@@ -15,15 +15,15 @@ import (
 	"ha/lab"
 )
 
-// blow is something that goes wrong. do begins it and gives what ends it; that may be
-// called after the host was switched off and on.
+// fault is a failure to inject. do injects it and returns its undo function, which may be
+// called after the host was rebooted.
 type blow struct {
 	name  string
-	lasts [2]time.Duration // at least and at most
+	lasts [2]time.Duration // minimum and maximum
 	do    func(ctx context.Context, c *chaos, t targets) (undo func() error, err error)
 }
 
-// targets are who is meant, as it was when the blow fell.
+// targets are the hosts by their roles at the time of the fault.
 type targets struct {
 	primary, replica, coordinator *lab.Host
 	others                        []*lab.Host // all but the primary
@@ -36,7 +36,7 @@ var (
 	while = [2]time.Duration{3 * time.Second, 9 * time.Second}
 )
 
-// kill strikes once.
+// kill sends SIGKILL once.
 func kill(kind string, whom func(targets) *lab.Host) func(context.Context, *chaos, targets) (func() error, error) {
 	return func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		whom(t).Signal(kind, unix.SIGKILL)
@@ -44,7 +44,7 @@ func kill(kind string, whom func(targets) *lab.Host) func(context.Context, *chao
 	}
 }
 
-// stop stops processes for a while.
+// stop suspends processes until the fault is undone.
 func stop(kind string, whom func(targets) *lab.Host) func(context.Context, *chaos, targets) (func() error, error) {
 	return func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		h := whom(t)
@@ -53,7 +53,7 @@ func stop(kind string, whom func(targets) *lab.Host) func(context.Context, *chao
 	}
 }
 
-// off takes the power away.
+// off powers a host off.
 func off(whom func(targets) *lab.Host) func(context.Context, *chaos, targets) (func() error, error) {
 	return func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		h := whom(t)
@@ -61,7 +61,7 @@ func off(whom func(targets) *lab.Host) func(context.Context, *chaos, targets) (f
 	}
 }
 
-// lose loses packets. What ends it makes the whole network well.
+// lose drops packets. Undoing it heals the whole network.
 func lose(losses func(targets) []lab.Loss) func(context.Context, *chaos, targets) (func() error, error) {
 	return func(_ context.Context, c *chaos, t targets) (func() error, error) {
 		return c.lab.Heal, c.lab.Lose(losses(t)...)
@@ -72,10 +72,10 @@ func primary(t targets) *lab.Host     { return t.primary }
 func replica(t targets) *lab.Host     { return t.replica }
 func coordinator(t targets) *lab.Host { return t.coordinator }
 
-// onDisk is what the names of blows to a disk begin with.
+// onDisk is the prefix of the names of disk faults.
 const onDisk = "disk of the primary"
 
-// blows are all that chaos knows.
+// faults lists every fault that chaos can inject.
 var blows = []blow{
 	{"mysqld of the primary killed", short, kill(lab.Mysqld, primary)},
 	{"mysqld of a replica killed", short, kill(lab.Mysqld, replica)},
@@ -144,19 +144,19 @@ var blows = []blow{
 	}},
 }
 
-// freed ends Fill, also if the host was off in between.
+// freed undoes Fill, even if the host was powered off meanwhile.
 func freed(h *lab.Host) error {
 	if !h.Running() {
-		return nil // its undo comes later, and the file with it: see heal
+		return nil // heal removes the file once the host is back
 	}
 	return h.Free(lab.MySQLDisk)
 }
 
-// strike is one entry of the sequence: a blow, or two that overlap.
+// step is one entry of the sequence: a fault, or two that overlap.
 type strike struct {
 	first, second *blow
 	lasts         time.Duration // of the first
-	after         time.Duration // the second comes that long after the first
+	after         time.Duration // delay between the first and the second
 	secondLasts   time.Duration
 }
 
@@ -167,8 +167,8 @@ func (s strike) name() string {
 	return s.first.name + " + " + s.second.name
 }
 
-// sequence gives the blows of a seed: each once in random order, alone, then pairs
-// at random, and so on.
+// sequence returns the fault generator for a seed: each fault alone in random order, then
+// random pairs, and so on.
 func sequence(seed uint64) func() strike {
 	r := rand.New(rand.NewPCG(seed, 1))
 	span := func(lasts [2]time.Duration) time.Duration {
@@ -191,8 +191,8 @@ func sequence(seed uint64) func() strike {
 	}
 }
 
-// other chooses what overlaps with a blow. A disk that is struck already bears no second
-// one: who fills a disk that hangs hangs with it.
+// other chooses a fault to overlap with b. It never combines two disk faults, because filling
+// a frozen disk would hang.
 func other(b *blow, r *rand.Rand) *blow {
 	for {
 		o := &blows[r.IntN(len(blows))]
@@ -202,7 +202,7 @@ func other(b *blow, r *rand.Rand) *blow {
 	}
 }
 
-// aim says who is who now.
+// findTargets returns the hosts by their current roles.
 func (c *chaos) aim(st api.Status) (targets, error) {
 	var t targets
 	for _, h := range c.lab.Hosts {

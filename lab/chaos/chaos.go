@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// wellBound is how long a cluster may need to be well when nothing is wrong any
-	// more: a copy anew is in that, where a tail cannot be cut.
+	// healthyTimeout limits recovery after a fault has ended. It allows for a rebuild, in case
+	// the binary log cannot be truncated.
 	wellBound = 90 * time.Second
-	// writeBound is how long after that clients may need to find the virtual IP.
+	// writeTimeout is how long clients may then take to write through the virtual IP.
 	writeBound = 20 * time.Second
-	// answerBound is what a client of a hot row waits for an answer.
+	// answerTimeout is how long a client of the hot rows waits for a response.
 	answerBound = 4 * time.Second
 )
 
-// chaos is one cluster, its clients and what they were told.
+// chaos is one cluster, its clients and their results.
 type chaos struct {
 	layout layout
 	lab    *lab.Lab
@@ -34,7 +34,7 @@ type chaos struct {
 	rand   *rand.Rand
 	seed   uint64
 	dir    string
-	kept   bool // dir is the caller's
+	kept   bool // dir belongs to the caller
 
 	history history
 	hot     []*sql.DB
@@ -105,9 +105,9 @@ func (c *chaos) startHeavy(ctx context.Context) error {
 	return nil
 }
 
-// fighters connects the clients of the hot rows: from every client through the
-// virtual IP, and to every host: whoever is cut off with a deposed primary talks to
-// that one. It gives the first that goes through the virtual IP.
+// connectHot connects the clients of the hot rows, from every client machine to the virtual IP
+// and to every host, so that a client partitioned with a deposed primary writes to it. It
+// returns the first connection through the virtual IP.
 func (c *chaos) fighters() (*sql.DB, error) {
 	to := []string{lab.VIP}
 	for _, h := range c.lab.Hosts {
@@ -128,8 +128,8 @@ func (c *chaos) fighters() (*sql.DB, error) {
 	return c.hot[0], nil
 }
 
-// quiet judges what the clients of the hot rows were told since it was called last.
-// The cluster is well: the primary knows what there is.
+// checkHistory checks the results of the hot rows' clients since the last call. The cluster must
+// be healthy, so that the primary has the final values.
 func (c *chaos) quiet(ctx context.Context, primary string) error {
 	db, err := sql.Open("mysql", c.lab.LocalDSN(primary))
 	if err != nil {
@@ -144,7 +144,7 @@ func (c *chaos) quiet(ctx context.Context, primary string) error {
 	return c.history.cut(func() ([]int64, error) { return readHot(ctx, db) })
 }
 
-// play strikes until the time is over, and judges then what only the whole shows.
+// play injects faults for the given time, then runs the checks that need the whole run.
 func (c *chaos) play(ctx context.Context, total time.Duration) error {
 	end := time.Now().Add(total)
 	next := sequence(c.seed)
@@ -165,7 +165,7 @@ func (c *chaos) play(ctx context.Context, total time.Duration) error {
 	return c.quiet(ctx, st.Primary)
 }
 
-// round strikes once, puts all right and looks whether all holds.
+// round injects one step's faults, undoes them and checks the invariants.
 func (c *chaos) round(ctx context.Context, s strike) error {
 	st, err := c.lab.AwaitHealthy(ctx, wellBound)
 	if err != nil {
@@ -175,7 +175,7 @@ func (c *chaos) round(ctx context.Context, s strike) error {
 	if err != nil {
 		return err
 	}
-	if err := c.written(ctx); err != nil { // else an outage would have no beginning
+	if err := c.written(ctx); err != nil { // an outage is measured from the last write
 		return err
 	}
 	c.strikes++
@@ -187,7 +187,7 @@ func (c *chaos) round(ctx context.Context, s strike) error {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
 	_, err = c.lab.AwaitHealthy(ctx, wellBound) // with the load on
-	gerr := c.written(ctx)                      // what has not ended would not be counted
+	gerr := c.written(ctx)                      // an outage is counted only once it has ended
 	gap := load.Gap(c.viaVIP(), began, time.Now())
 	v, verr := c.scene.Check(ctx, wellBound)
 	err = errors.Join(err, gerr, verr)
@@ -207,7 +207,7 @@ func (c *chaos) round(ctx context.Context, s strike) error {
 	return c.scene.Resume(ctx)
 }
 
-// viaVIP is what clients of the virtual IP were told.
+// viaVIP returns the acknowledgements received through the virtual IP.
 func (c *chaos) viaVIP() []load.Ack {
 	return c.scene.Acks(func(server string) bool { return !c.scene.Direct(server) })
 }
@@ -227,7 +227,7 @@ func (c *chaos) written(ctx context.Context) error {
 	})
 }
 
-// strike begins a blow, or two, and gives what ends them after their time.
+// inject injects a step's faults, waits for their duration and returns the undo function.
 func (c *chaos) strike(ctx context.Context, s strike, t targets) (undo func() error, err error) {
 	first, err := s.first.do(ctx, c, t)
 	if s.second == nil || err != nil {
@@ -236,7 +236,7 @@ func (c *chaos) strike(ctx context.Context, s strike, t targets) (undo func() er
 	}
 	pause(ctx, s.after)
 	second, impossible := s.second.do(ctx, c, t)
-	if impossible != nil { // the first left it nothing: a host is off, a disk takes no file
+	if impossible != nil { // the first fault prevents it: a host is off or a disk is unwritable
 		fmt.Printf("    %s was not possible: %v\n", s.second.name, impossible)
 	}
 	pause(ctx, max(s.lasts-s.after, s.secondLasts))
@@ -249,7 +249,7 @@ func (c *chaos) strike(ctx context.Context, s strike, t targets) (undo func() er
 	}, nil
 }
 
-// heal is for two blows that ended each other's half way.
+// heal cleans up after two overlapping faults that prevented each other's undo.
 func (c *chaos) heal() error {
 	var errs []error
 	for _, h := range c.lab.Hosts {
@@ -263,7 +263,7 @@ func (c *chaos) heal() error {
 	return errors.Join(append(errs, c.lab.Heal())...)
 }
 
-// switchover asks for one, which may be refused.
+// switchover requests a switchover and ignores a refusal.
 func (c *chaos) switchover(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
@@ -296,7 +296,7 @@ func (c *chaos) end(failed bool) {
 	}
 }
 
-// keepLogs copies what mysqld wrote beside what the agents said.
+// keepLogs copies mysqld's logs to the directory of the agents' logs.
 func (c *chaos) keepLogs() {
 	for _, h := range c.lab.Hosts {
 		for _, pattern := range []string{"mysqld.log", "data/binlog.*", "data/*relay*", "data/token", "data/ha.*"} {

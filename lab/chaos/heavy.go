@@ -11,7 +11,7 @@ import (
 const (
 	// heavyEvery is the pause between two heavy statements.
 	heavyEvery = 5 * time.Second
-	// heavyTimeout is how long the client waits for the answer to one.
+	// heavyTimeout is the client's timeout for a heavy statement.
 	heavyTimeout = 30 * time.Second
 	// largeRows rows of largeRowSize bytes make one large transaction.
 	largeRows    = 250
@@ -25,7 +25,7 @@ type heavy struct {
 
 	mu    sync.Mutex
 	acked []int // the large transactions that were acknowledged
-	long  int   // how many long statements were
+	long  int   // number of acknowledged long statements
 }
 
 func (h *heavy) createTables(ctx context.Context) error {

@@ -16,39 +16,37 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// hotRows is how many rows the compare-and-set clients fight for.
+// hotRows is the number of rows that the compare-and-set clients contend for.
 const hotRows = 3
 
-// checkBound is what the search for a linearization may take.
+// checkTimeout limits the search for a linearization.
 const checkBound = time.Minute
 
-// swap is a compare-and-set on one row: to New if it is Old. A read of what is there
-// at the end has no New.
+// swap is a compare-and-set of one row from Old to New. The final read of a row has no New.
 type swap struct {
 	Row      int
 	Old, New int64
 	Read     bool
 }
 
-// history is what clients of the hot rows were told. Refused swaps are not in it:
-// they are reads, which may be stale. One without an answer may have happened or
-// not, now or later, but not twice. It is judged and begun anew at moments at which
-// no client waits for an answer: no search has to look at all of it.
+// history records the results of the hot rows' clients. It omits rejected swaps, which are reads
+// and may be stale. An unanswered swap may take effect at any later time, at most once. To keep
+// the search small, the history is checked and reset at cuts, when no request is in flight.
 type history struct {
 	began time.Time
-	next  atomic.Int64 // value: each is written once
+	next  atomic.Int64 // source of unique values
 
 	gate sync.RWMutex // held by each client while it waits for answers
 
 	mu    sync.Mutex
 	ops   []porcupine.Operation // since the last cut
 	from  int64                 // the last cut
-	start [hotRows]int64        // what the rows were then
+	start [hotRows]int64        // the rows' values at the last cut
 
 	cuts, acked, unknown int
 }
 
-// model is a row: swaps that were answered OK form a chain.
+// model describes a row: acknowledged swaps form a chain.
 var model = porcupine.Model{
 	Init: func() any { return int64(0) },
 	Partition: func(h []porcupine.Operation) [][]porcupine.Operation {
@@ -67,7 +65,7 @@ var model = porcupine.Model{
 		case state.(int64) == in.Old:
 			return true, in.New
 		}
-		return !known, state // an unknown one that never happened comes last
+		return !known, state // an unanswered swap that never happened is ordered last
 	},
 	DescribeOperation: func(input, output any) string {
 		in := input.(swap)
@@ -92,7 +90,7 @@ func (h *history) add(client int, in swap, call int64, known bool) {
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Call: call, Output: known, Return: end})
 }
 
-// createHot makes the hot rows.
+// createHot creates the hot rows.
 func createHot(ctx context.Context, db *sql.DB) error {
 	if _, err := db.ExecContext(ctx, "CREATE TABLE hot (id INT PRIMARY KEY, v BIGINT NOT NULL)"); err != nil {
 		return err
@@ -105,13 +103,13 @@ func createHot(ctx context.Context, db *sql.DB) error {
 	return nil
 }
 
-// fight is one client: it reads a row and swaps what it saw.
+// runClient repeatedly reads a row and swaps the value that it read.
 func (h *history) fight(ctx context.Context, client int, db *sql.DB) {
 	for n := client; ctx.Err() == nil; n++ {
 		if h.attempt(ctx, client, n%hotRows, db) {
 			pause(ctx, 30*time.Millisecond)
 		} else {
-			pause(ctx, 100*time.Millisecond) // a replica says no all the time
+			pause(ctx, 100*time.Millisecond) // a replica rejects every write
 		}
 	}
 }
@@ -137,8 +135,8 @@ func (h *history) attempt(ctx context.Context, client, row int, db *sql.DB) bool
 	return err == nil
 }
 
-// cut waits until no client waits for an answer, has the rows read, and says whether
-// what was acknowledged since the last cut can have happened in some order.
+// cut waits until no request is in flight, reads the rows, and checks that the history since
+// the last cut is linearizable.
 func (h *history) cut(read func() ([]int64, error)) error {
 	h.gate.Lock()
 	defer h.gate.Unlock()
@@ -149,7 +147,7 @@ func (h *history) cut(read func() ([]int64, error)) error {
 	return h.check(final)
 }
 
-// check judges what was told since the last cut. final is what the rows are now.
+// check checks the history since the last cut against the rows' current values.
 func (h *history) check(final []int64) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -179,7 +177,7 @@ func judged(r porcupine.CheckResult) error {
 	return errors.New("NOT linearizable")
 }
 
-// value is one of a row: it is written once.
+// value is a value of a row. Each value is written once.
 type value struct {
 	row int
 	v   int64
@@ -188,9 +186,8 @@ type value struct {
 func (s swap) before() value { return value{s.Row, s.Old} }
 func (s swap) after() value  { return value{s.Row, s.New} }
 
-// mattering leaves away swaps of unknown outcome that cannot have happened: nobody
-// saw their value and it is not there now, and no swap leads back from it. Each of
-// them would double what a search has to look at.
+// relevant drops the unanswered swaps that cannot have happened: their value was never read, is
+// not current, and precedes no such value. Each of them would double the search space.
 func mattering(ops []porcupine.Operation, final []int64) (out []porcupine.Operation) {
 	seen := map[value]bool{}
 	for row, v := range final {
@@ -223,9 +220,8 @@ func mattering(ops []porcupine.Operation, final []int64) (out []porcupine.Operat
 	return out
 }
 
-// pending are the swaps of unknown outcome that may happen yet, at from or later: a
-// server may still be at them. No value comes back, so they swap what is there now
-// or what another one of them would make of it.
+// pending returns the unanswered swaps that a server may still execute, at from or later. Values
+// never repeat, so these start from the current value or from the result of another pending swap.
 func pending(ops []porcupine.Operation, final []int64, from int64) (out []porcupine.Operation) {
 	now := map[value]bool{}
 	for row, v := range final {
@@ -248,7 +244,7 @@ func pending(ops []porcupine.Operation, final []int64, from int64) (out []porcup
 	return out
 }
 
-// String tells what was judged.
+// String summarizes what was checked.
 func (h *history) String() string {
 	return fmt.Sprintf("%d compare-and-sets on %d rows acknowledged, %d of unknown outcome: linearizable, looked at %d times", h.acked, hotRows, h.unknown, h.cuts)
 }
@@ -264,8 +260,8 @@ func readHot(ctx context.Context, db *sql.DB) ([]int64, error) {
 	return out, nil
 }
 
-// refused says that the server told that it did nothing: it is read-only, has no
-// connection left, or rolled back. After any other error it may have happened.
+// refused reports whether err proves that the statement had no effect: the server is read-only,
+// has too many connections, or rolled back. After any other error the outcome is unknown.
 func refused(err error) bool {
 	var e *mysql.MySQLError
 	return errors.As(err, &e) && slices.Contains([]uint16{1290, 1836, 1040, 1205, 1213}, e.Number)

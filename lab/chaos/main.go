@@ -1,6 +1,5 @@
-// Command chaos breaks a cluster in the lab, again and again and by chance, while
-// clients write and read, and looks after each blow whether all that was promised
-// still holds. One seed gives one sequence of blows.
+// Command chaos injects random faults into a lab cluster while clients write and read, and checks
+// the guarantees after each fault. The seed determines the sequence of faults.
 package main
 
 import (
@@ -34,7 +33,7 @@ type layout struct {
 	name            string
 	data, witnesses int
 	keepLog         bool
-	agents          bool // acknowledge
+	agents          bool // agents acknowledge instead of mysqld
 	heavy           bool // the load has large transactions and long statements
 }
 

@@ -10,13 +10,13 @@ import (
 	"ha/lab/stage"
 )
 
-// outage is how long clients of the virtual IP waited for what a strike did.
+// outage is how long a step kept clients of the virtual IP waiting.
 type outage struct {
 	strike strike
 	gap    time.Duration
 }
 
-// report tells how it went with one cluster; err is what ended it.
+// report summarizes the run on one cluster. err is the error that ended it, if any.
 func (c *chaos) report(seed uint64, err error) string {
 	verdict := "none lost; " + c.history.String()
 	if c.heavy != nil {
@@ -28,8 +28,7 @@ func (c *chaos) report(seed uint64, err error) string {
 	return fmt.Sprintf("\n## %s\n\nSeed %d: %d blows, %d rows acknowledged, %s\n\n%s", c.layout.name, seed, c.strikes, c.rows, verdict, tables(c.outages))
 }
 
-// tables are the outages by blow, and by pair of blows that overlapped. What a pair
-// took counts for both.
+// tables formats the outages by fault and by overlapping pair. A pair's outage counts for both faults.
 func tables(all []outage) string {
 	alone, together, pairs := map[string][]time.Duration{}, map[string][]time.Duration{}, map[string][]time.Duration{}
 	names := map[string]bool{}
@@ -60,7 +59,7 @@ func tables(all []outage) string {
 	return b.String()
 }
 
-// cells are how often, the median and the longest.
+// cells formats the count, median and maximum.
 func cells(gaps []time.Duration) string {
 	if len(gaps) == 0 {
 		return "0 | – | –"

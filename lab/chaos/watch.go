@@ -13,12 +13,12 @@ import (
 
 const (
 	watchEvery = 20 * time.Millisecond
-	// watchBound is what a look may take: a server that is stopped answers nothing.
+	// watchTimeout limits one poll, since a suspended server never responds.
 	watchBound = 200 * time.Millisecond
 )
 
-// watch looks at every host again and again, for the report: who is writable, who
-// has the VIP. Nothing is judged by it: looks at two hosts are never at one time.
+// watch polls which hosts are writable and which hold the virtual IP. The result is only
+// reported, never checked, because two hosts are never polled at the same instant.
 type watch struct {
 	done sync.WaitGroup
 
@@ -32,7 +32,7 @@ type look struct {
 	writable, held bool
 }
 
-// seen counts what was seen since the last mark.
+// seen counts the observations since the last call of since.
 type seen struct {
 	looks, twoWritable, twoHolders int
 }
@@ -99,7 +99,7 @@ func (w *watch) note(name string, l look) {
 	}
 }
 
-// since tells what was seen since it was asked last.
+// since summarizes the observations since the last call and resets them.
 func (w *watch) since() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

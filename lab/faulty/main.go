@@ -1,12 +1,11 @@
-// Command faulty is the agent, for tests: it dies at a step that a file names.
-// Everything else is that of the real binary.
+// Command faulty is the real agent with fault injection: it crashes at the step named in a file.
 //
 //	HA_FAULT_FILE=FILE faulty agent --config CONFIG
 //
-// FILE holds a step (see [agent.Agent.Step]), or a step and "host": then mysqld dies
-// with its agent. Of several agents the first that gets there takes the file away,
-// leaves its name in FILE.taken, and dies. While there is a FILE.deaf, gossip opens no
-// streams: without packets too it calls every peer dead, and all else goes on.
+// FILE holds a step (see [agent.Agent.Step]), optionally followed by "host" to kill mysqld too.
+// The first agent to reach the step removes the file, writes its name to FILE.taken and crashes.
+// While FILE.deaf exists, gossip opens no streams. If its packets are dropped too, gossip
+// declares every peer dead while everything else keeps working.
 package main
 
 import (
@@ -68,7 +67,7 @@ func run(ctx context.Context) error {
 	return nil
 }
 
-// fault dies at the step that the file names.
+// fault returns a hook that crashes at the step named in file.
 func fault(file string, cfg config.Config) func(string) {
 	return func(step string) {
 		text, err := os.ReadFile(filepath.Clean(file))
@@ -85,6 +84,6 @@ func fault(file string, cfg config.Config) func(string) {
 			}
 		}
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-		select {} // not one step further
+		select {} // never run the next step
 	}
 }

@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// Verdict is what became of the acknowledged rows.
+// Verdict is the result of checking the acknowledged rows.
 type Verdict struct {
 	Acked   int
 	Missing map[string]int // rows that a server lacks, by its name
-	Differs []string       // servers that hold other rows than the first
+	Differs []string       // servers whose rows differ from the first server's
 	Reigns
 }
 
-// OK tells whether nothing was lost.
+// OK reports whether nothing was lost.
 func (v Verdict) OK() bool {
 	for _, n := range v.Missing {
 		if n > 0 {
@@ -43,9 +43,9 @@ func (v Verdict) String() string {
 	return s + "; " + v.Reigns.String()
 }
 
-// Check reads all rows from all servers, once they hold the same or bound is
-// over, and compares them with what was acknowledged, in order of time. The writers
-// must have stopped. epochs are those that began while they wrote; -1: not known.
+// Check waits up to bound for the servers to converge and compares their rows with acks, which
+// must be in time order. The writers must have stopped. epochs is the number of epochs that began
+// during the load, or -1 if unknown.
 func Check(ctx context.Context, servers []Server, acks []Ack, epochs int, bound time.Duration) (Verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
@@ -56,7 +56,7 @@ func Check(ctx context.Context, servers []Server, acks []Ack, epochs int, bound 
 		}
 		select {
 		case <-ctx.Done():
-			// The last look has a time of its own.
+			// The last attempt gets its own timeout.
 			last, stop := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 			defer stop()
 			return check(last, servers, acks, epochs)
@@ -88,8 +88,7 @@ func check(ctx context.Context, servers []Server, acks []Ack, epochs int) (Verdi
 	return v, nil
 }
 
-// AwaitCaughtUp waits until every server shows all rows that were acknowledged,
-// but for the last few.
+// AwaitCaughtUp waits until every server has all but the last few acknowledged rows.
 func AwaitCaughtUp(ctx context.Context, servers []Server, l *Load) error {
 	const few = 20
 	for _, s := range servers {

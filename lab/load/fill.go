@@ -9,15 +9,15 @@ import (
 // fillRow is the size of a row of Fill, in MiB.
 const fillRow = 2
 
-// Fill sees that there are so many MiB in the table filler, for copies to carry. db is a
-// connection of a person who may set session variables, with the schema chosen.
+// Fill grows the table filler to mib MiB, as data to clone. db must have the schema selected and
+// the privilege to set session variables.
 func Fill(ctx context.Context, db *sql.DB, mib int) error {
 	c, err := db.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	// The rows compress well: the binary logs, which copies do not carry, stay small.
+	// The rows compress well, which keeps the binary logs small. Clones do not include those.
 	for _, stmt := range []string{
 		"SET SESSION binlog_transaction_compression = ON",
 		"CREATE TABLE IF NOT EXISTS filler (id INT AUTO_INCREMENT PRIMARY KEY, b LONGBLOB)",
@@ -45,10 +45,9 @@ func FillSum(ctx context.Context, db *sql.DB) (string, error) {
 	return sum, err
 }
 
-// FillLog makes the binary logs of a primary and its replicas so many MiB longer, in
-// events of 8 KB, and waits for the replicas. The connections are of a person who may set
-// global variables, with the schema chosen: what replicas receive meanwhile they do not
-// sync, event by event.
+// FillLog adds mib MiB of 8 KB events to the binary logs of a primary and its replicas, and waits
+// for the replicas, with sync_relay_log off meanwhile. The connections must have the schema
+// selected and the privilege to set global variables.
 func FillLog(ctx context.Context, mib int, primary *sql.DB, replicas ...*sql.DB) error {
 	for _, r := range replicas {
 		if _, err := r.ExecContext(ctx, "SET GLOBAL sync_relay_log = 0"); err != nil {

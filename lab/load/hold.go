@@ -7,10 +7,10 @@ import (
 	"fmt"
 )
 
-// Lock lets no applier write rows on a server until end is called. db is a connection
-// of a person who may lock tables, with the schema chosen or named in front of table.
+// Lock blocks a server's applier from writing to table until end is called. db needs the LOCK
+// TABLES privilege, and table must be qualified unless the schema is selected.
 func Lock(ctx context.Context, db *sql.DB, table string) (end func(), err error) {
-	db.SetMaxIdleConns(-1) // closed is closed
+	db.SetMaxIdleConns(-1) // so that Close really closes the session
 	c, err := db.Conn(ctx)
 	if err != nil {
 		return nil, err
@@ -22,7 +22,7 @@ func Lock(ctx context.Context, db *sql.DB, table string) (end func(), err error)
 	return func() { _ = c.Close() }, nil
 }
 
-// EndDumps ends the connections of a server's replicas.
+// EndDumps kills a server's binlog dump threads.
 func EndDumps(ctx context.Context, db *sql.DB) error {
 	rows, err := db.QueryContext(ctx, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'")
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// logins are made at a time.
+// logins is the number of concurrent logins.
 const logins = 16
 
 // Idlers are clients that are logged in and do nothing.
@@ -23,7 +23,7 @@ type Idlers struct {
 	sessions []driver.Conn
 }
 
-// Idle logs so many in, without TLS.
+// Idle opens n idle sessions, without TLS.
 func Idle(ctx context.Context, dsn string, n int) (*Idlers, error) {
 	cfg, err := mysql.ParseDSN(dsn)
 	if err != nil {
@@ -66,14 +66,14 @@ func Idle(ctx context.Context, dsn string, n int) (*Idlers, error) {
 	return c, nil
 }
 
-// Close ends those that are still there.
+// Close closes the remaining sessions.
 func (c *Idlers) Close() {
 	for _, session := range c.sessions {
 		_ = session.Close()
 	}
 }
 
-// FilesFor lets this process, and the servers that it starts, have n files open.
+// FilesFor raises the open file limit of this process and its children to n.
 func FilesFor(n int) error {
 	var l unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &l); err != nil || l.Cur >= uint64(n) {

@@ -1,5 +1,5 @@
-// Package load writes rows to a MySQL cluster as an application does that tries
-// all its servers, and finds out afterwards what became of them.
+// Package load writes rows to a MySQL cluster like an application that tries every server, and
+// checks afterwards that no acknowledged row was lost.
 package load
 
 import (
@@ -17,27 +17,26 @@ import (
 )
 
 const (
-	refusedWait = 4 * time.Millisecond // before a server is asked again that refused a row
-	commitBound = 5 * time.Second      // a commit without an answer is given up, its outcome unknown
+	refusedWait = 4 * time.Millisecond // before retrying a server that rejected a row
+	commitBound = 5 * time.Second      // after this, a commit's outcome is unknown
 )
 
 // Server is one of the servers to write to.
 type Server struct {
 	Name string
 	DSN  string
-	// Commit has the writers of [Start] say BEGIN and COMMIT themselves, as an
-	// application does whose server may have autocommit off.
+	// Commit makes the writers of [Start] send BEGIN and COMMIT, for servers with autocommit off.
 	Commit bool
 }
 
-// insert writes a row; nil is the server's OK for its commit.
+// insert writes a row and returns nil if the server acknowledged the commit.
 func (s Server) insert(ctx context.Context, db *sql.DB, row Row) error {
 	statement := fmt.Sprintf("INSERT INTO load_rows VALUES (%d, %d)", row.Writer, row.Seq)
 	if !s.Commit {
 		_, err := db.ExecContext(ctx, statement)
 		return err
 	}
-	c, err := db.Conn(ctx) // the Commit of a Tx has no deadline, and one may wait for ever
+	c, err := db.Conn(ctx) // Tx.Commit takes no deadline and could block forever
 	if err != nil {
 		return err
 	}
@@ -51,19 +50,18 @@ func (s Server) insert(ctx context.Context, db *sql.DB, row Row) error {
 	return nil
 }
 
-// Row is a row; no two attempts write the same one.
+// Row identifies a row. No two attempts write the same row.
 type Row struct{ Writer, Seq int64 }
 
 // Ack is a server's OK for a row.
 type Ack struct {
 	Row      Row
 	Server   string
-	Sent, At time.Time // when the statement was given to the driver, and its OK came
-	First    time.Time // when the writer tried first to write since its last OK
+	Sent, At time.Time // when the statement was sent, and when its OK arrived
+	First    time.Time // the writer's first attempt since its previous OK
 }
 
-// Load is a set of writers, one for each server. All try all the time: only the
-// primary takes what they write.
+// Load is a set of writers, one for each server. All keep trying; only the primary accepts rows.
 type Load struct {
 	stop  context.CancelFunc
 	done  sync.WaitGroup
@@ -72,13 +70,13 @@ type Load struct {
 	mu   sync.Mutex
 	acks []Ack
 
-	gate   sync.RWMutex // held while nobody is to write
+	gate   sync.RWMutex // held while the writers are paused
 	paused atomic.Bool
 
 	warm func(ctx context.Context) error
 }
 
-// CreateTable makes an empty table for the rows on the server that takes it.
+// CreateTable creates an empty table for the rows on whichever server is writable.
 func CreateTable(ctx context.Context, servers []Server) error {
 	var errs []error
 	for _, s := range servers {
@@ -96,8 +94,7 @@ func CreateTable(ctx context.Context, servers []Server) error {
 	return errors.Join(errs...)
 }
 
-// Start begins to write: to every server one row after the other, each pace at
-// the most.
+// Start starts one writer for each server. Each writes at most one row per pace.
 func Start(ctx context.Context, servers []Server, pace time.Duration) (*Load, error) {
 	ctx, stop := context.WithCancel(ctx)
 	l := &Load{stop: stop}
@@ -116,8 +113,8 @@ func Start(ctx context.Context, servers []Server, pace time.Duration) (*Load, er
 	return l, nil
 }
 
-// Roam begins to write with that many writers, each to the server that took its
-// last row, and to the next one when that refuses. Each rests for pace between two rows, on average.
+// Roam starts writers that stay with a server until it rejects a row and then try the next.
+// Each waits pace between rows, on average.
 func Roam(ctx context.Context, servers []Server, writers int, pace time.Duration) (*Load, error) {
 	ctx, stop := context.WithCancel(ctx)
 	l := &Load{stop: stop}
@@ -144,8 +141,8 @@ func Roam(ctx context.Context, servers []Server, writers int, pace time.Duration
 	return l, nil
 }
 
-// Warm gives the writers of [Roam] a connection each to every server, as a pool of
-// an application has: servers end those of their clients when they are deposed.
+// Warm opens a connection to every server for each writer of [Roam], like an application's pool.
+// A deposed primary closes its clients' connections.
 func (l *Load) Warm(ctx context.Context) error { return l.warm(ctx) }
 
 func warm(ctx context.Context, dbs []*sql.DB, writers int) error {
@@ -154,7 +151,7 @@ func warm(ctx context.Context, dbs []*sql.DB, writers int) error {
 	for _, db := range dbs {
 		var held []*sql.Conn
 		var err error
-		// The writers have the rest of the server that takes their rows.
+		// On the primary, the writers hold the remaining connections.
 		for db.Stats().OpenConnections < writers && err == nil {
 			var c *sql.Conn
 			if c, err = db.Conn(ctx); err == nil {
@@ -172,7 +169,7 @@ func warm(ctx context.Context, dbs []*sql.DB, writers int) error {
 	return nil
 }
 
-// roam is one such writer: an application with a list of addresses.
+// roam runs one writer of [Roam].
 func (l *Load) roam(ctx context.Context, servers []Server, dbs []*sql.DB, writer int64, pace time.Duration) {
 	at := 0
 	var first time.Time
@@ -187,7 +184,7 @@ func (l *Load) roam(ctx context.Context, servers []Server, dbs []*sql.DB, writer
 		_, err := dbs[at].ExecContext(cctx, fmt.Sprintf("INSERT INTO load_rows VALUES (%d, %d)", row.Writer, row.Seq))
 		cancel()
 		l.gate.RUnlock()
-		wait := rand.N(2*pace + 1) // else all write at one moment, and nobody in between
+		wait := rand.N(2*pace + 1) // jitter, or all writers would write at once
 		if err == nil {
 			l.acked(Ack{row, servers[at].Name, sent, time.Now(), first})
 			first = time.Time{}
@@ -239,7 +236,7 @@ func (l *Load) write(ctx context.Context, db *sql.DB, server Server, writer int6
 	}
 }
 
-// accessDenied: the server has no such account (yet).
+// accessDenied is MySQL's error for an account that does not exist (yet).
 const accessDenied = 1045
 
 func (l *Load) acked(a Ack) {
@@ -249,10 +246,10 @@ func (l *Load) acked(a Ack) {
 	l.mu.Unlock()
 }
 
-// Count is how many rows were acknowledged so far.
+// Count returns the number of rows acknowledged so far.
 func (l *Load) Count() int64 { return l.count.Load() }
 
-// Pause has the writers rest, once what they have sent is answered, until Resume.
+// Pause waits for the statements in flight and pauses the writers until Resume.
 func (l *Load) Pause() {
 	if l.paused.CompareAndSwap(false, true) {
 		l.gate.Lock()
@@ -266,7 +263,7 @@ func (l *Load) Resume() {
 	}
 }
 
-// Continue counts what an earlier load wrote into the same table as this one's.
+// Continue adds the acknowledgements of an earlier load on the same table.
 func (l *Load) Continue(earlier []Ack) {
 	l.mu.Lock()
 	l.acks = slices.Concat(earlier, l.acks)
@@ -274,13 +271,13 @@ func (l *Load) Continue(earlier []Ack) {
 	l.count.Add(int64(len(earlier)))
 }
 
-// WroteSince is how many writers have had an OK since then.
+// WroteSince returns the number of writers that received an OK after t.
 func (l *Load) WroteSince(t time.Time) int {
 	writers := map[int64]bool{}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, a := range slices.Backward(l.acks) {
-		if a.At.Before(t.Add(-time.Second)) { // they stand almost in order of time
+		if a.At.Before(t.Add(-time.Second)) { // acks are only roughly in time order
 			break
 		}
 		if a.At.After(t) {
@@ -290,7 +287,7 @@ func (l *Load) WroteSince(t time.Time) int {
 	return len(writers)
 }
 
-// Stop ends the writers and returns what was acknowledged, in order of time.
+// Stop stops the writers and returns the acknowledgements in time order.
 func (l *Load) Stop() []Ack {
 	l.stop()
 	l.Resume()
@@ -298,7 +295,7 @@ func (l *Load) Stop() []Ack {
 	return l.Acks()
 }
 
-// Acks is what was acknowledged so far, in order of time.
+// Acks returns the acknowledgements so far, in time order.
 func (l *Load) Acks() []Ack {
 	l.mu.Lock()
 	acks := slices.Clone(l.acks)
@@ -307,8 +304,7 @@ func (l *Load) Acks() []Ack {
 	return acks
 }
 
-// AwaitOther waits until a server other than this one acknowledges a row after
-// since.
+// AwaitOther waits until any server except not acknowledges a row after since.
 func (l *Load) AwaitOther(ctx context.Context, not string, since time.Time) (Ack, error) {
 	next := 0
 	for {
@@ -330,15 +326,13 @@ func (l *Load) AwaitOther(ctx context.Context, not string, since time.Time) (Ack
 	}
 }
 
-// Gap is the longest time between two acknowledgements that follow each other,
-// of those that end after from and begin before to.
+// Gap returns the longest interval between consecutive acknowledgements that overlaps from..to.
 func Gap(acks []Ack, from, to time.Time) time.Duration {
 	longest, _ := LongestGap(acks, from, to)
 	return longest
 }
 
-// WorstWriter is the longest time that one writer waited for its OK, of those that waited
-// between from and to.
+// WorstWriter returns the longest wait of a single writer for an OK that overlaps from..to.
 func WorstWriter(acks []Ack, from, to time.Time) (worst time.Duration) {
 	for _, a := range acks {
 		if a.At.After(from) && a.First.Before(to) {
@@ -348,7 +342,7 @@ func WorstWriter(acks []Ack, from, to time.Time) (worst time.Duration) {
 	return worst
 }
 
-// LongestGap is [Gap], and when it began.
+// LongestGap is like [Gap] but also returns when the gap began.
 func LongestGap(acks []Ack, from, to time.Time) (longest time.Duration, began time.Time) {
 	for i := 1; i < len(acks); i++ {
 		if acks[i].At.Before(from) {
@@ -364,8 +358,7 @@ func LongestGap(acks []Ack, from, to time.Time) (longest time.Duration, began ti
 	return longest, began
 }
 
-// init keeps the driver quiet about broken connections: breaking them is what
-// this is about.
+// init silences the driver's log of broken connections, which are expected here.
 func init() { _ = mysql.SetLogger(quiet{}) }
 
 type quiet struct{}

@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// serveBound is how long an acknowledged row is waited for.
+// ackTimeout is how long to wait for an acknowledged row.
 const serveBound = 30 * time.Second
 
-// ErrNobody is that none came.
+// ErrNobody means that no server acknowledged a row in time.
 var ErrNobody = fmt.Errorf("no row is acknowledged for %s", serveBound)
 
 // Takeover is one change of the primary as the writers saw it.
 type Takeover struct {
 	Gap   time.Duration // the longest time without an acknowledged row around it
-	Began time.Duration // of the gap, since the strike
-	Took  time.Duration // from the strike to the successor's first OK
+	Began time.Duration // from the fault to the start of the gap
+	Took  time.Duration // from the fault to the successor's first OK
 	First Ack           // that OK
 }
 
-// Outage strikes the primary and waits for its successor.
+// Outage injects a fault into the primary and waits for its successor.
 func Outage(ctx context.Context, l *Load, old string, strike func() error) (Takeover, error) {
 	var f Takeover
 	at := time.Now()
@@ -36,7 +36,7 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 		}
 		return f, err
 	}
-	// What follows the first OK belongs to it: a successor that stops again.
+	// Include the time after the first OK, in case the successor stalls again.
 	if err := Settle(ctx, l); err != nil {
 		return f, err
 	}
@@ -45,7 +45,7 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 	return f, nil
 }
 
-// Settle lets the writers run for a moment and sees that they get somewhere.
+// Settle lets the writers run briefly and checks that they make progress.
 func Settle(ctx context.Context, l *Load) error {
 	before := l.Count()
 	deadline := time.After(serveBound)

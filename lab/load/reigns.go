@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// Reigns is what the acknowledgements say of who was the primary when.
+// Primaries summarizes the changes of primary that the acknowledgements show.
 type Reigns struct {
 	Changes int // of the server that acknowledges
-	Epochs  int // that began meanwhile, as the cluster says; -1: not known
-	// Late are OKs of deposed servers for statements that were sent before their
-	// successors' first OK: on the wire already, or waiting. Legal.
+	Epochs  int // begun meanwhile according to the cluster; -1 if unknown
+	// Late counts a deposed server's OKs for statements sent before its successor's first OK.
+	// They were already in flight or waiting, and are allowed.
 	Late int
-	// Double are OKs of two servers that both accepted and acknowledged: for
-	// statements sent after another server's first OK, which went on.
+	// Double counts OKs for statements sent after the first OK of another server that kept
+	// acknowledging: two primaries at once.
 	Double int
 }
 
-// OK tells whether there was one primary at a time. A change without an epoch is a
-// deposed server's OK, too.
+// OK reports whether there was one primary at a time. A change of primary without a new epoch
+// also means that a deposed server acknowledged.
 func (r Reigns) OK() bool { return r.Double == 0 && (r.Epochs < 0 || r.Changes <= r.Epochs) }
 
 func (r Reigns) String() string {
@@ -30,16 +30,15 @@ func (r Reigns) String() string {
 	return s + fmt.Sprintf("; acknowledged twice over: %d", r.Double)
 }
 
-// twoChanges is how long it takes at least until a primary is succeeded and is the
-// primary again: each change takes a request or a death, and several commits of the
-// group. Who acknowledges before and after another server within it was never deposed.
+// twoChanges is the least time in which a primary can be replaced and promoted again: each change
+// takes a request or a failure, and several Raft commits. A server that acknowledges before and
+// after another within this time was never deposed.
 const twoChanges = 100 * time.Millisecond
 
-// reigns goes through the acknowledgements in order of time. A server that was not
-// the last one to reign and gives an OK for a statement sent since reigns from then
-// on, unless the other one goes on. One that gives its first OK for a statement sent
-// before the other one's first has reigned before that, as its epoch says. Whose OKs came through an address that moves (a
-// writer that is none of servers) is not known: they tell nothing here.
+// primaries scans acks in time order. A server becomes the primary with an OK for a statement sent
+// after the current primary's first OK, unless that primary keeps acknowledging. If a server's
+// first OK is for an earlier statement, it was an earlier primary. OKs through a virtual IP (from
+// a writer not in servers) are ignored, since their server is unknown.
 func reigns(servers []Server, acks []Ack, epochs int) Reigns {
 	r := Reigns{Epochs: epochs}
 	acks = slices.DeleteFunc(slices.Clone(acks), func(a Ack) bool {
@@ -68,7 +67,7 @@ func reigns(servers []Server, acks []Ack, epochs int) Reigns {
 	return r
 }
 
-// goesOn says that a server accepts and acknowledges after an OK of another one.
+// keepsAcking reports whether server acknowledges a statement sent after since, within twoChanges.
 func goesOn(later []Ack, server string, since time.Time) bool {
 	for _, a := range later {
 		if a.At.Sub(since) > twoChanges {

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// Main is that of a benchmark: run has until somebody ends it, and time to take away what it
-// started. An error ends the program with 1.
+// Main runs a benchmark. On SIGINT or SIGTERM it cancels the context and lets run clean up. It
+// exits with status 1 on error.
 func Main(run func(ctx context.Context) error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx)

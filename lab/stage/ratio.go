@@ -7,19 +7,18 @@ import (
 	"time"
 )
 
-// Ratio is that of two medians that were measured in the same run. What the same programs
-// would give in other runs lies between Low and High, nine times out of ten.
+// Ratio is the ratio of two medians from the same run. Low and High are its 90% confidence interval.
 type Ratio struct{ Is, Low, High float64 }
 
-// resamples is how many other runs are made up of what was measured.
+// resamples is the number of bootstrap samples.
 const resamples = 2000
 
-// Compare gives the ratio of the median of a to that of b.
+// Compare returns the ratio of a's median to b's.
 func Compare[T ~int64 | ~float64](a, b []T) Ratio {
 	if len(a) == 0 || len(b) == 0 {
 		return Ratio{}
 	}
-	r := rand.New(rand.NewPCG(1, 2)) // the same figures give the same answer
+	r := rand.New(rand.NewPCG(1, 2)) // fixed seed, for reproducible results
 	again := func(all []T) T {
 		out := make([]T, len(all))
 		for i := range out {
@@ -35,7 +34,7 @@ func Compare[T ~int64 | ~float64](a, b []T) Ratio {
 	return Ratio{float64(Median(a)) / float64(Median(b)), others[resamples/20], others[resamples-1-resamples/20]}
 }
 
-// AtMost is an error if the ratio is greater, and chance does not explain that.
+// AtMost returns an error if the ratio's whole confidence interval is above most.
 func (r Ratio) AtMost(most float64, of string) error {
 	if r.Low <= most {
 		return nil
@@ -43,10 +42,10 @@ func (r Ratio) AtMost(most float64, of string) error {
 	return fmt.Errorf("too slow: %s times %s, and at most %.2f is promised", r, of, most)
 }
 
-// enough measurements have a p95 that is not their maximum.
+// enough is the least number of measurements whose p95 is not their maximum.
 const enough = 20
 
-// Steady is an error if the p95 is more than so many times the p50.
+// Steady returns an error if the p95 exceeds most times the p50.
 func Steady(d []time.Duration, most float64) error {
 	p50, p95 := Percentile(d, 50), Percentile(d, 95)
 	if r := float64(p95) / float64(p50); len(d) >= enough && r > most {
@@ -59,7 +58,7 @@ func (r Ratio) String() string {
 	return fmt.Sprintf("%.2f (other runs: %.2f to %.2f)", r.Is, r.Low, r.High)
 }
 
-// Median is the middle value, or the smaller one of two.
+// Median returns the middle value, or the smaller of the two middle values.
 func Median[T ~int64 | ~float64](all []T) T {
 	return slices.Sorted(slices.Values(all))[(len(all)-1)/2]
 }

@@ -1,4 +1,4 @@
-// Package stage sets up a sandbox for a benchmark and takes it away again.
+// Package stage sets up and tears down sandboxes for benchmarks.
 package stage
 
 import (
@@ -20,7 +20,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Stage is a sandbox of its own, in a directory of its own.
+// Stage is a sandbox in a temporary directory.
 type Stage struct {
 	*sandbox.Sandbox
 	Dir     string
@@ -32,7 +32,7 @@ func Up(ctx context.Context, binary, base string) (*Stage, error) {
 	return UpWith(ctx, binary, sandbox.Options{Base: base, Witnesses: -1})
 }
 
-// UpWith brings up another kind of sandbox.
+// UpWith is like Up with other sandbox options.
 func UpWith(ctx context.Context, binary string, o sandbox.Options) (*Stage, error) {
 	dir, err := os.MkdirTemp("", "ha-bench-")
 	if err != nil {
@@ -62,7 +62,7 @@ func UpWith(ctx context.Context, binary string, o sandbox.Options) (*Stage, erro
 	return st, nil
 }
 
-// mysqld is the one that `make deps` got, if nobody says otherwise.
+// mysqld returns the server installed by `make deps`, unless HA_MYSQLD is set.
 func mysqld() string {
 	if os.Getenv("HA_MYSQLD") != "" {
 		return ""
@@ -75,12 +75,12 @@ func mysqld() string {
 	return ""
 }
 
-// Down ends all of it and removes the files, whatever state it is in.
+// Down stops the sandbox, in whatever state, and removes its files.
 func (st *Stage) Down() {
 	if st.Sandbox != nil {
 		if err := st.Sandbox.Down(context.Background(), true, nil); err != nil {
 			fmt.Fprintln(os.Stderr, "sandbox down:", err)
-			return // the files may say why
+			return // keep the files for diagnosis
 		}
 	}
 	os.RemoveAll(st.Dir)
@@ -139,7 +139,7 @@ func (st *Stage) awaitUncompressed(ctx context.Context, node string) error {
 	}
 }
 
-// AcksBy has the replicas' mysqlds acknowledge, or the agents beside them, and waits until they do.
+// AcksBy sets whether the replicas' mysqlds or their agents acknowledge, and waits until they do.
 func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
 	if err := st.Set(ctx, "acks_by="+string(by)); err != nil {
 		return err
@@ -153,7 +153,7 @@ func (st *Stage) AcksBy(ctx context.Context, by raftfsm.AcksBy) error {
 	return st.AwaitAcksBy(ctx, want)
 }
 
-// AwaitAcksBy waits until so many agents acknowledge in the place of their mysqlds.
+// AwaitAcksBy waits until want agents acknowledge instead of their mysqlds.
 func (st *Stage) AwaitAcksBy(ctx context.Context, want int) error {
 	name, err := st.Primary(ctx)
 	if err != nil {
@@ -176,7 +176,7 @@ func (st *Stage) AwaitAcksBy(ctx context.Context, want int) error {
 	}
 }
 
-// Primary is the name of the primary.
+// Primary returns the primary's name.
 func (st *Stage) Primary(ctx context.Context) (string, error) {
 	s, err := st.Status(ctx)
 	if err == nil && s.Primary == "" {
@@ -185,12 +185,12 @@ func (st *Stage) Primary(ctx context.Context) (string, error) {
 	return s.Primary, err
 }
 
-// Root connects to a node's server as a person who may do everything.
+// Root connects to a node's server as root.
 func (st *Stage) Root(node string) (*sql.DB, error) {
 	return sql.Open("mysql", "root@unix("+filepath.Join(st.NodeDir(node), "mysqld.sock")+")/app?timeout=5s")
 }
 
-// Percentile of durations, by nearest rank.
+// Percentile returns the p-th percentile by nearest rank.
 func Percentile(d []time.Duration, p int) time.Duration {
 	if len(d) == 0 {
 		return 0

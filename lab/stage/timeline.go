@@ -11,13 +11,13 @@ import (
 	"ha/raftfsm"
 )
 
-// Timeline collects when the steps of changes of the primary were done.
+// Timeline collects the timing of the steps of failovers and switchovers.
 type Timeline struct {
-	steps []string // as they first came
+	steps []string // in order of first appearance
 	after map[string][]time.Duration
 }
 
-// Note adds the last change of a cluster.
+// Note records the cluster's last change of primary.
 func (t *Timeline) Note(ctx context.Context, st *Stage) error {
 	client, err := st.client()
 	if err != nil {

@@ -14,17 +14,17 @@ import (
 // ticksPerSec is USER_HZ, the same on every Linux.
 const ticksPerSec = 100
 
-// Settles is how long after a start, or the last write, rest begins: an agent stays watchful for ten seconds.
+// Settles is how long a cluster needs to become idle after a start or write. Agents poll faster for 10 s.
 const Settles = 15 * time.Second
 
-// Used is what a process has used of the machine.
+// Used is a process's resource usage so far.
 type Used struct {
 	CPU time.Duration // user and system time
 	RSS int           // MB
-	Own int           // those of them that are no pages of files, as the program's are
+	Own int           // MB of RSS not backed by files such as the binary
 }
 
-// Share is what a process takes for as long as it is looked at.
+// Share is a process's resource usage over a period.
 type Share struct {
 	CPU float64 // percent of a core
 	RSS int     // MB, at the end
@@ -35,7 +35,7 @@ func (s Share) String() string {
 	return fmt.Sprintf("%.2f %% of a core, %d MB resident (%d MB without the program's pages)", s.CPU, s.RSS, s.Own)
 }
 
-// Shares has used say twice what processes have used, and gives what they took in between.
+// Shares calls used before and after period and returns each process's usage in between.
 func Shares(ctx context.Context, period time.Duration, used func() (map[string]Used, error)) (map[string]Share, error) {
 	before, err := used()
 	if err != nil {
@@ -57,7 +57,7 @@ func Shares(ctx context.Context, period time.Duration, used func() (map[string]U
 	return shares, nil
 }
 
-// UsedBy tells it of a process.
+// UsedBy returns a process's resource usage.
 func UsedBy(pid int) (Used, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -85,7 +85,7 @@ func UsedBy(pid int) (Used, error) {
 	return Used{time.Duration(user+system) * time.Second / ticksPerSec, resident * page >> 20, (resident - files) * page >> 20}, nil
 }
 
-// UsedByAgents tells it of each node's agent.
+// UsedByAgents returns the resource usage of each node's agent.
 func (st *Stage) UsedByAgents() (map[string]Used, error) {
 	out := map[string]Used{}
 	for _, n := range st.Nodes {

@@ -15,7 +15,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// queryBound is how long one server may take to answer all queries of a look.
+// queryTimeout limits all queries of one poll of a server.
 const queryBound = time.Second
 
 // host is what was observed of one node.
@@ -25,7 +25,7 @@ type host struct {
 	server                *server // nil if it did not answer
 }
 
-// server is what a mysqld says of itself.
+// server is the state that a mysqld reports.
 type server struct {
 	uuid            string
 	readOnly        bool
@@ -45,7 +45,7 @@ type prober struct {
 	pids    map[process][]int // as last found: searching all processes is expensive
 }
 
-// look observes all nodes. The primary comes last, so that it has whatever a replica got from it.
+// poll observes all nodes. The primary comes last, so that it has whatever a replica got from it.
 func (p *prober) look(ctx context.Context, st api.Status) map[string]host {
 	hosts := map[string]host{}
 	for _, primary := range []bool{false, true} {

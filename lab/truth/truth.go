@@ -1,6 +1,6 @@
 // Package truth checks that `ha status` says ok only when that is true. It polls the status during
 // a test and compares each ok with the real processes and servers. It shares no code with
-// status, and takes from the status only who is meant to do what.
+// s|who is meant to do what|the nodes' intended roles.
 package truth
 
 import (
@@ -40,8 +40,8 @@ const (
 const (
 	pollEvery = 500 * time.Millisecond
 	// A status lags behind a fault: agents report once a second, and are missed after dead_after. An
-	// ok is false only if the same claim fails in at least minLooks looks in a row, over at least
-	// the time that grace gives.
+	// ok is false only if the same claim fails in at least minPolls polls in a row, over at least
+	// the grace period.
 	minLooks = 6
 )
 
@@ -52,21 +52,21 @@ func grace(c claim) time.Duration {
 	return 5 * time.Second
 }
 
-// streak is a run of looks in which the status said ok and a claim failed.
+// streak is a run of polls in which the status was ok and a claim failed.
 type streak struct {
 	since time.Time
 	looks int
 }
 
-// ledger turns single looks into findings.
+// ledger turns single polls into findings.
 type ledger struct {
 	epoch   uint64
 	streaks map[claim]streak
 	found   map[claim]error
 }
 
-// note takes the claims that failed in one look, with the evidence. It is empty if the status was
-// not ok.
+// record records the claims that failed in one poll, with the evidence. failed is empty if the
+// status was not ok.
 func (l *ledger) note(now time.Time, epoch uint64, failed map[claim]string) {
 	if l.found == nil {
 		l.found = map[claim]error{}

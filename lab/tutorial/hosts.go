@@ -19,7 +19,7 @@ import (
 
 const (
 	hosts   = 4
-	network = "10.0.0." // of db1 with a 1 behind it, and so on
+	network = "10.0.0." // db1 is 10.0.0.1, and so on
 )
 
 var (
@@ -29,8 +29,8 @@ var (
 	systemctl string
 )
 
-// world is the hosts of the page and the switch between them, each a process in namespaces of its
-// own. All of it ends with this process.
+// world is the tutorial's hosts and their switch, each a process in its own namespaces. All exit
+// with this process.
 type world struct {
 	dir   string
 	sw    *keeper
@@ -42,16 +42,16 @@ type host struct {
 	name string
 }
 
-// keeper is the first process in its namespaces.
+// initProcess is the first process in its namespaces.
 type keeper struct {
 	cmd  *exec.Cmd
 	life io.Closer
 }
 
-// keep starts one, which says "up" when it is ready.
+// startInit runs script as an init process. The script prints "up" when it is ready.
 func keep(flags uintptr, script string, args ...string) (*keeper, error) {
 	cmd := exec.Command("bash", append([]string{"-c", script, "bash"}, args...)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: flags, Setsid: true} // Ctrl-C is for us
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: flags, Setsid: true} // only this process receives Ctrl-C
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (k *keeper) end() {
 
 func (k *keeper) pid() string { return fmt.Sprint(k.cmd.Process.Pid) }
 
-// newWorld builds ha and makes the hosts, with nothing but ha and a mysqld on them.
+// newWorld builds ha and creates the hosts, with only ha and mysqld installed.
 func newWorld(ctx context.Context, dir, mysqld string) (w *world, err error) {
 	w = &world{dir: dir}
 	defer func() {
@@ -137,8 +137,8 @@ func (h *host) enter() []string {
 		"PATH=/usr/local/bin:/opt/bin:/opt/sbin:/usr/sbin:/usr/bin:/sbin:/bin", "bash"}
 }
 
-// typed is a shell on the host to which a person types commands. They are no arguments of it: else
-// it would be among what `pkill -f` finds.
+// typed returns a shell on the host that reads commands from stdin. As arguments, they would make
+// the shell itself match `pkill -f`.
 func (h *host) typed(ctx context.Context, commands string) *exec.Cmd {
 	line := h.enter()
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
@@ -149,7 +149,7 @@ func (h *host) typed(ctx context.Context, commands string) *exec.Cmd {
 
 func (h *host) run(ctx context.Context, commands string) (string, error) {
 	out, err := h.typed(ctx, commands).CombinedOutput()
-	if errors.Is(err, exec.ErrWaitDelay) { // what was started in the background keeps the pipe
+	if errors.Is(err, exec.ErrWaitDelay) { // a background process holds the pipe open
 		err = nil
 	}
 	return string(out), err

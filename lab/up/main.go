@@ -1,4 +1,4 @@
-// Command up makes a lab, says how to enter its hosts, and keeps it until Ctrl-C.
+// Command up starts a lab, prints how to enter its hosts, and runs until Ctrl-C.
 //
 //	sudo go run ./lab/up [--hosts 3] [--witnesses 0] [--clients 2]
 package main
