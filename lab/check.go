@@ -19,10 +19,10 @@ import (
 )
 
 // maxStaleness is the lease plus the longest allowed delay of a fence (S4, S6).
-const staleMost = 5*time.Second + 1500*time.Millisecond
+const maxStaleness = 5*time.Second + 1500*time.Millisecond
 
 // settleTimeout is how long settings may take to follow a change of the ack set.
-const settleMost = 10 * time.Second
+const settleTimeout = 10 * time.Second
 
 // Verdict is what the checks found after a fault.
 type Verdict struct {
@@ -50,7 +50,7 @@ func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error)
 		errs = append(errs, fmt.Errorf("(vi) not writable again: %w", err))
 	}
 	v.Stalest = s.stalest()
-	if v.Stalest > staleMost {
+	if v.Stalest > maxStaleness {
 		errs = append(errs, fmt.Errorf("(v) a read through the virtual IP was %s old", v.Stalest))
 	}
 	s.Stop()
@@ -67,9 +67,9 @@ func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error)
 	}
 	if err == nil && st.Primary != "" {
 		// A replica has a transaction before the primary has its acknowledgement.
-		errs = append(errs, Eventually(settleMost, func() error { return s.checkGTIDs(ctx, st) }), s.checkLeftovers(ctx), Eventually(settleMost, func() error {
+		errs = append(errs, Eventually(settleTimeout, func() error { return s.checkGTIDs(ctx, st) }), s.checkLeftovers(ctx), Eventually(settleTimeout, func() error {
 			// An acker that lags far behind leaves the ack set and rejoins it.
-			now, err := s.AwaitHealthy(ctx, settleMost)
+			now, err := s.AwaitHealthy(ctx, settleTimeout)
 			if err != nil {
 				return err
 			}
@@ -106,7 +106,7 @@ func (s *Scene) checkGTIDs(ctx context.Context, st api.Status) error {
 			err = primary.QueryRowContext(ctx, "SELECT GTID_SUBSET(?, @@global.gtid_executed)", set).Scan(&held)
 		}
 		if err != nil || !held {
-			errs = append(errs, fmt.Errorf("(iv) %s has GTIDs that %s lacks, and nobody says so: %s %s", server.Name, st.Primary, set, said(err)))
+			errs = append(errs, fmt.Errorf("(iv) %s has GTIDs that %s lacks, and nobody says so: %s %s", server.Name, st.Primary, set, errSuffix(err)))
 		}
 	}
 	return errors.Join(errs...)
@@ -136,14 +136,14 @@ func (s *Scene) checkSettings(ctx context.Context, st api.Status) error {
 		db.Close()
 		if err != nil || ro == primary || source != primary || replica == primary || primary && (!noReplica || k != int64(st.AcksWanted) || timeout < 4294967295000) {
 			errs = append(errs, fmt.Errorf("(vii) settings of %s (primary: %v): super_read_only %v, source %v, replica %v, wait_no_replica %v, count %d, timeout %d %s",
-				server.Name, primary, ro, source, replica, noReplica, k, timeout, said(err)))
+				server.Name, primary, ro, source, replica, noReplica, k, timeout, errSuffix(err)))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // errSuffix returns err's text in parentheses, or "" for nil.
-func said(err error) string {
+func errSuffix(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -151,12 +151,12 @@ func said(err error) string {
 }
 
 // allowedFiles may exist next to mysqld's data directory. A rebuild keeps the data that it replaced.
-var stays = []string{"data", "data.old", "lost+found", "mysqld.sock", "mysqld.sock.lock", "mysqld.pid", "mysqld.log"}
+var allowedFiles = []string{"data", "data.old", "lost+found", "mysqld.sock", "mysqld.sock.lock", "mysqld.pid", "mysqld.log"}
 
 // checkLeftovers retries briefly: a virtual IP is removed only when its lease expires, and a
 // rebuild cleans up after it has finished.
 func (s *Scene) checkLeftovers(ctx context.Context) error {
-	err := Eventually(staleMost, func() error {
+	err := Eventually(maxStaleness, func() error {
 		st, err := s.Status(ctx)
 		if err != nil {
 			return err
@@ -202,7 +202,7 @@ func (h *Host) leftovers(st api.Status) error {
 		for _, e := range entries {
 			// Data that exists nowhere else is kept until an operator removes it (S7).
 			kept := strings.HasPrefix(e.Name(), "data.cut") || strings.HasPrefix(e.Name(), "data.kept-")
-			if !kept && !slices.Contains(stays, e.Name()) {
+			if !kept && !slices.Contains(allowedFiles, e.Name()) {
 				errs = append(errs, fmt.Errorf("%s in %s of %s", e.Name(), MySQLDisk, h.Name))
 			}
 		}

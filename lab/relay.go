@@ -12,7 +12,7 @@ import (
 )
 
 // reorderDelay is the extra delay of a reordered frame.
-const held = 20 * time.Millisecond
+const reorderDelay = 20 * time.Millisecond
 
 // relay delays a host's frames between two TAP devices, since netem is not available. It exists
 // only while a delay is set.
@@ -137,7 +137,7 @@ func forward(from, to *os.File, delay time.Duration, reordered float64) {
 		}
 		data := append([]byte(nil), buf[:n]...)
 		if rand.Float64() < reordered {
-			time.AfterFunc(delay+held, func() { _, _ = to.Write(data) })
+			time.AfterFunc(delay+reorderDelay, func() { _, _ = to.Write(data) })
 			continue
 		}
 		select {

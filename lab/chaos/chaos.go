@@ -19,11 +19,11 @@ import (
 const (
 	// healthyTimeout limits recovery after a fault has ended. It allows for a rebuild, in case
 	// the binary log cannot be truncated.
-	wellBound = 90 * time.Second
+	healthyTimeout = 90 * time.Second
 	// writeTimeout is how long clients may then take to write through the virtual IP.
-	writeBound = 20 * time.Second
+	writeTimeout = 20 * time.Second
 	// answerTimeout is how long a client of the hot rows waits for a response.
-	answerBound = 4 * time.Second
+	answerTimeout = 4 * time.Second
 )
 
 // chaos is one cluster, its clients and their results.
@@ -44,7 +44,7 @@ type chaos struct {
 	stop    context.CancelFunc
 
 	outages []outage
-	strikes int
+	steps   int
 	rows    int
 }
 
@@ -68,7 +68,7 @@ func (c *chaos) begin(ctx context.Context) (err error) {
 	if c.scene, err = c.lab.NewScene(ctx); err != nil {
 		return err
 	}
-	db, err := c.fighters()
+	db, err := c.connectHot()
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (c *chaos) begin(ctx context.Context) (err error) {
 	ctx, c.stop = context.WithCancel(ctx)
 	c.history.began = time.Now()
 	for i, db := range c.hot {
-		c.clients.Go(func() { c.history.fight(ctx, i, db) })
+		c.clients.Go(func() { c.history.runClient(ctx, i, db) })
 	}
 	if c.layout.heavy {
 		if err := c.startHeavy(ctx); err != nil {
@@ -108,7 +108,7 @@ func (c *chaos) startHeavy(ctx context.Context) error {
 // connectHot connects the clients of the hot rows, from every client machine to the virtual IP
 // and to every host, so that a client partitioned with a deposed primary writes to it. It
 // returns the first connection through the virtual IP.
-func (c *chaos) fighters() (*sql.DB, error) {
+func (c *chaos) connectHot() (*sql.DB, error) {
 	to := []string{lab.VIP}
 	for _, h := range c.lab.Hosts {
 		if !h.Witness {
@@ -117,7 +117,7 @@ func (c *chaos) fighters() (*sql.DB, error) {
 	}
 	for _, addr := range to {
 		for _, client := range c.lab.Clients {
-			db, err := sql.Open("mysql", c.lab.DSN(client.Name, addr, answerBound))
+			db, err := sql.Open("mysql", c.lab.DSN(client.Name, addr, answerTimeout))
 			if err != nil {
 				return nil, err
 			}
@@ -130,7 +130,7 @@ func (c *chaos) fighters() (*sql.DB, error) {
 
 // checkHistory checks the results of the hot rows' clients since the last call. The cluster must
 // be healthy, so that the primary has the final values.
-func (c *chaos) quiet(ctx context.Context, primary string) error {
+func (c *chaos) checkHistory(ctx context.Context, primary string) error {
 	db, err := sql.Open("mysql", c.lab.LocalDSN(primary))
 	if err != nil {
 		return err
@@ -158,48 +158,48 @@ func (c *chaos) play(ctx context.Context, total time.Duration) error {
 	}
 	c.stop()
 	c.clients.Wait()
-	st, err := c.lab.AwaitHealthy(ctx, wellBound)
+	st, err := c.lab.AwaitHealthy(ctx, healthyTimeout)
 	if err != nil {
 		return err
 	}
-	return c.quiet(ctx, st.Primary)
+	return c.checkHistory(ctx, st.Primary)
 }
 
 // round injects one step's faults, undoes them and checks the invariants.
-func (c *chaos) round(ctx context.Context, s strike) error {
-	st, err := c.lab.AwaitHealthy(ctx, wellBound)
+func (c *chaos) round(ctx context.Context, s step) error {
+	st, err := c.lab.AwaitHealthy(ctx, healthyTimeout)
 	if err != nil {
 		return err
 	}
-	t, err := c.aim(st)
+	t, err := c.findTargets(st)
 	if err != nil {
 		return err
 	}
 	if err := c.written(ctx); err != nil { // an outage is measured from the last write
 		return err
 	}
-	c.strikes++
+	c.steps++
 	c.watch.since()
 	began := time.Now()
-	undo, err := c.strike(ctx, s, t)
+	undo, err := c.inject(ctx, s, t)
 	struck := time.Since(began)
 	if err = errors.Join(err, undo()); err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	_, err = c.lab.AwaitHealthy(ctx, wellBound) // with the load on
-	gerr := c.written(ctx)                      // an outage is counted only once it has ended
+	_, err = c.lab.AwaitHealthy(ctx, healthyTimeout) // with the load on
+	gerr := c.written(ctx)                           // an outage is counted only once it has ended
 	gap := load.Gap(c.viaVIP(), began, time.Now())
-	v, verr := c.scene.Check(ctx, wellBound)
+	v, verr := c.scene.Check(ctx, healthyTimeout)
 	err = errors.Join(err, gerr, verr)
 	if err == nil {
-		err = c.quiet(ctx, v.Status.Primary)
+		err = c.checkHistory(ctx, v.Status.Primary)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
 	c.outages = append(c.outages, outage{s, gap})
 	c.rows += v.Rows.Acked
-	fmt.Printf("%3d %-80s %5.1f s, %s → %s, VIP out for %s; %s; %s\n", c.strikes, s.name(), struck.Seconds(), st.Primary, v.Status.Primary,
+	fmt.Printf("%3d %-80s %5.1f s, %s → %s, VIP out for %s; %s; %s\n", c.steps, s.name(), struck.Seconds(), st.Primary, v.Status.Primary,
 		gap.Round(time.Millisecond), v.Rows, c.watch.since())
 	if err := c.scene.Forget(ctx); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (c *chaos) viaVIP() []load.Ack {
 // written waits until clients of the virtual IP write.
 func (c *chaos) written(ctx context.Context) error {
 	from := time.Now()
-	return lab.Eventually(writeBound, func() error {
+	return lab.Eventually(writeTimeout, func() error {
 		acks := c.viaVIP()
 		switch {
 		case len(acks) > 0 && acks[len(acks)-1].At.After(from):
@@ -228,7 +228,7 @@ func (c *chaos) written(ctx context.Context) error {
 }
 
 // inject injects a step's faults, waits for their duration and returns the undo function.
-func (c *chaos) strike(ctx context.Context, s strike, t targets) (undo func() error, err error) {
+func (c *chaos) inject(ctx context.Context, s step, t targets) (undo func() error, err error) {
 	first, err := s.first.do(ctx, c, t)
 	if s.second == nil || err != nil {
 		pause(ctx, s.lasts)

@@ -10,12 +10,12 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// One seed gives one sequence, and every blow comes once before one comes again.
+// One seed gives one sequence, and every fault comes once before one comes again.
 func TestSequence(t *testing.T) {
 	a, b := sequence(7), sequence(7)
 	seen := map[string]int{}
 	pairs := 0
-	for range 3 * len(blows) {
+	for range 3 * len(faults) {
 		x, y := a(), b()
 		if x != y {
 			t.Fatalf("the same seed gave %v and %v", x, y)
@@ -31,12 +31,12 @@ func TestSequence(t *testing.T) {
 			t.Errorf("%+v", x)
 		}
 	}
-	for _, blow := range blows {
-		if seen[blow.name] != 3 {
-			t.Errorf("%s came %d times", blow.name, seen[blow.name])
+	for _, f := range faults {
+		if seen[f.name] != 3 {
+			t.Errorf("%s came %d times", f.name, seen[f.name])
 		}
 	}
-	if pairs < len(blows)/2 || pairs > 2*len(blows) {
+	if pairs < len(faults)/2 || pairs > 2*len(faults) {
 		t.Errorf("%d pairs", pairs)
 	}
 	if c := sequence(8); c() == sequence(7)() {
@@ -44,12 +44,12 @@ func TestSequence(t *testing.T) {
 	}
 }
 
-// The report has each blow once, with what it took alone and with others.
+// The report lists each fault once, with its outages alone and combined with others.
 func TestReport(t *testing.T) {
-	a, b := &blow{name: "a"}, &blow{name: "b"}
+	a, b := &fault{name: "a"}, &fault{name: "b"}
 	got := tables([]outage{
-		{strike{first: a}, time.Second}, {strike{first: a}, 3 * time.Second}, {strike{first: a}, 2 * time.Second},
-		{strike{first: b, second: a}, 9 * time.Second}, {strike{first: b, second: b}, 4 * time.Second},
+		{step{first: a}, time.Second}, {step{first: a}, 3 * time.Second}, {step{first: a}, 2 * time.Second},
+		{step{first: b, second: a}, 9 * time.Second}, {step{first: b, second: b}, 4 * time.Second},
 	})
 	for _, want := range []string{
 		"| a | 3 | 2s | 3s | 1 | 9s | 9s |", "| b | 0 | – | – | 2 | 4s | 9s |", "| b + a | 1 | 9s | 9s |", "| b + b | 1 | 4s | 4s |",

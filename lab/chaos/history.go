@@ -20,7 +20,7 @@ import (
 const hotRows = 3
 
 // checkTimeout limits the search for a linearization.
-const checkBound = time.Minute
+const checkTimeout = time.Minute
 
 // swap is a compare-and-set of one row from Old to New. The final read of a row has no New.
 type swap struct {
@@ -104,7 +104,7 @@ func createHot(ctx context.Context, db *sql.DB) error {
 }
 
 // runClient repeatedly reads a row and swaps the value that it read.
-func (h *history) fight(ctx context.Context, client int, db *sql.DB) {
+func (h *history) runClient(ctx context.Context, client int, db *sql.DB) {
 	for n := client; ctx.Err() == nil; n++ {
 		if h.attempt(ctx, client, n%hotRows, db) {
 			pause(ctx, 30*time.Millisecond)
@@ -151,14 +151,14 @@ func (h *history) cut(read func() ([]int64, error)) error {
 func (h *history) check(final []int64) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	ops := mattering(h.ops, final)
+	ops := relevant(h.ops, final)
 	for row, v := range final {
 		ops = append(ops,
 			porcupine.Operation{ClientId: 1000 + row, Input: swap{Row: row, New: h.start[row]}, Call: h.from - 2, Output: true, Return: h.from - 1},
 			porcupine.Operation{ClientId: 1000 + row, Input: swap{Row: row, Old: v, Read: true}, Call: h.now(), Output: true, Return: h.now() + 1})
 	}
 	h.cuts++
-	if err := judged(porcupine.CheckOperationsTimeout(model, ops, checkBound)); err != nil {
+	if err := judged(porcupine.CheckOperationsTimeout(model, ops, checkTimeout)); err != nil {
 		return fmt.Errorf("compare-and-sets since the last of %d looks, %d to judge: %w", h.cuts, len(ops), err)
 	}
 	h.from = h.now()
@@ -172,7 +172,7 @@ func judged(r porcupine.CheckResult) error {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
-		return fmt.Errorf("undecided within %s whether they are linearizable", checkBound)
+		return fmt.Errorf("undecided within %s whether they are linearizable", checkTimeout)
 	}
 	return errors.New("NOT linearizable")
 }
@@ -188,7 +188,7 @@ func (s swap) after() value  { return value{s.Row, s.New} }
 
 // relevant drops the unanswered swaps that cannot have happened: their value was never read, is
 // not current, and precedes no such value. Each of them would double the search space.
-func mattering(ops []porcupine.Operation, final []int64) (out []porcupine.Operation) {
+func relevant(ops []porcupine.Operation, final []int64) (out []porcupine.Operation) {
 	seen := map[value]bool{}
 	for row, v := range final {
 		seen[value{row, v}] = true

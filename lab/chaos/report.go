@@ -12,8 +12,8 @@ import (
 
 // outage is how long a step kept clients of the virtual IP waiting.
 type outage struct {
-	strike strike
-	gap    time.Duration
+	step step
+	gap  time.Duration
 }
 
 // report summarizes the run on one cluster. err is the error that ended it, if any.
@@ -25,7 +25,7 @@ func (c *chaos) report(seed uint64, err error) string {
 	if err != nil {
 		verdict = "**FAILED**: " + err.Error()
 	}
-	return fmt.Sprintf("\n## %s\n\nSeed %d: %d blows, %d rows acknowledged, %s\n\n%s", c.layout.name, seed, c.strikes, c.rows, verdict, tables(c.outages))
+	return fmt.Sprintf("\n## %s\n\nSeed %d: %d blows, %d rows acknowledged, %s\n\n%s", c.layout.name, seed, c.steps, c.rows, verdict, tables(c.outages))
 }
 
 // tables formats the outages by fault and by overlapping pair. A pair's outage counts for both faults.
@@ -33,13 +33,13 @@ func tables(all []outage) string {
 	alone, together, pairs := map[string][]time.Duration{}, map[string][]time.Duration{}, map[string][]time.Duration{}
 	names := map[string]bool{}
 	for _, o := range all {
-		names[o.strike.first.name] = true
-		if o.strike.second == nil {
-			alone[o.strike.name()] = append(alone[o.strike.name()], o.gap)
+		names[o.step.first.name] = true
+		if o.step.second == nil {
+			alone[o.step.name()] = append(alone[o.step.name()], o.gap)
 			continue
 		}
-		pairs[o.strike.name()] = append(pairs[o.strike.name()], o.gap)
-		both := []string{o.strike.first.name, o.strike.second.name}
+		pairs[o.step.name()] = append(pairs[o.step.name()], o.gap)
+		both := []string{o.step.first.name, o.step.second.name}
 		for _, name := range slices.Compact(both) {
 			names[name] = true
 			together[name] = append(together[name], o.gap)

@@ -14,7 +14,7 @@ import (
 const (
 	watchEvery = 20 * time.Millisecond
 	// watchTimeout limits one poll, since a suspended server never responds.
-	watchBound = 200 * time.Millisecond
+	watchTimeout = 200 * time.Millisecond
 )
 
 // watch polls which hosts are writable and which hold the virtual IP. The result is only
@@ -23,11 +23,11 @@ type watch struct {
 	done sync.WaitGroup
 
 	mu    sync.Mutex
-	hosts map[string]look
+	hosts map[string]observation
 	seen  seen
 }
 
-type look struct {
+type observation struct {
 	at             time.Time
 	writable, held bool
 }
@@ -38,7 +38,7 @@ type seen struct {
 }
 
 func (w *watch) start(ctx context.Context, l *lab.Lab) error {
-	w.hosts = make(map[string]look)
+	w.hosts = make(map[string]observation)
 	for _, h := range l.Hosts {
 		if h.Witness {
 			continue
@@ -59,11 +59,11 @@ func (w *watch) start(ctx context.Context, l *lab.Lab) error {
 	return nil
 }
 
-func one(ctx context.Context, db *sql.DB, h *lab.Host) look {
-	ctx, cancel := context.WithTimeout(ctx, watchBound)
+func one(ctx context.Context, db *sql.DB, h *lab.Host) observation {
+	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
 	var ro bool
-	l := look{}
+	l := observation{}
 	if h.Running() {
 		l.writable = db.QueryRowContext(ctx, "SELECT @@global.super_read_only").Scan(&ro) == nil && !ro
 		if has, err := h.Addresses(); err == nil {
@@ -74,7 +74,7 @@ func one(ctx context.Context, db *sql.DB, h *lab.Host) look {
 	return l
 }
 
-func (w *watch) note(name string, l look) {
+func (w *watch) note(name string, l observation) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.hosts[name] = l

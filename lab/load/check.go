@@ -16,7 +16,7 @@ type Verdict struct {
 	Acked   int
 	Missing map[string]int // rows that a server lacks, by its name
 	Differs []string       // servers whose rows differ from the first server's
-	Reigns
+	Primaries
 }
 
 // OK reports whether nothing was lost.
@@ -26,7 +26,7 @@ func (v Verdict) OK() bool {
 			return false
 		}
 	}
-	return len(v.Differs) == 0 && v.Reigns.OK()
+	return len(v.Differs) == 0 && v.Primaries.OK()
 }
 
 // Lost is the greatest number of rows that one server lacks.
@@ -40,7 +40,7 @@ func (v Verdict) String() string {
 	if len(v.Differs) > 0 {
 		s += fmt.Sprintf("; other contents than the first: %v", v.Differs)
 	}
-	return s + "; " + v.Reigns.String()
+	return s + "; " + v.Primaries.String()
 }
 
 // Check waits up to bound for the servers to converge and compares their rows with acks, which
@@ -66,7 +66,7 @@ func Check(ctx context.Context, servers []Server, acks []Ack, epochs int, bound 
 }
 
 func check(ctx context.Context, servers []Server, acks []Ack, epochs int) (Verdict, error) {
-	v := Verdict{Acked: len(acks), Missing: map[string]int{}, Reigns: reigns(servers, acks, epochs)}
+	v := Verdict{Acked: len(acks), Missing: map[string]int{}, Primaries: primaries(servers, acks, epochs)}
 	var first map[Row]bool
 	for _, s := range servers {
 		rows, err := read(ctx, s)

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	refusedWait = 4 * time.Millisecond // before retrying a server that rejected a row
-	commitBound = 5 * time.Second      // after this, a commit's outcome is unknown
+	refusedWait   = 4 * time.Millisecond // before retrying a server that rejected a row
+	commitTimeout = 5 * time.Second      // after this, a commit's outcome is unknown
 )
 
 // Server is one of the servers to write to.
@@ -176,7 +176,7 @@ func (l *Load) roam(ctx context.Context, servers []Server, dbs []*sql.DB, writer
 	for row := (Row{Writer: writer}); ctx.Err() == nil; {
 		row.Seq++
 		l.gate.RLock()
-		cctx, cancel := context.WithTimeout(ctx, commitBound)
+		cctx, cancel := context.WithTimeout(ctx, commitTimeout)
 		sent := time.Now()
 		if first.IsZero() {
 			first = sent
@@ -210,7 +210,7 @@ func (l *Load) write(ctx context.Context, db *sql.DB, server Server, writer int6
 		}
 		row.Seq++
 		l.gate.RLock()
-		cctx, cancel := context.WithTimeout(ctx, commitBound)
+		cctx, cancel := context.WithTimeout(ctx, commitTimeout)
 		sent := time.Now()
 		if first.IsZero() {
 			first = sent

@@ -7,10 +7,10 @@ import (
 )
 
 // ackTimeout is how long to wait for an acknowledged row.
-const serveBound = 30 * time.Second
+const ackTimeout = 30 * time.Second
 
 // ErrNobody means that no server acknowledged a row in time.
-var ErrNobody = fmt.Errorf("no row is acknowledged for %s", serveBound)
+var ErrNobody = fmt.Errorf("no row is acknowledged for %s", ackTimeout)
 
 // Takeover is one change of the primary as the writers saw it.
 type Takeover struct {
@@ -27,7 +27,7 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 	if err := strike(); err != nil {
 		return f, err
 	}
-	wctx, cancel := context.WithTimeout(ctx, serveBound)
+	wctx, cancel := context.WithTimeout(ctx, ackTimeout)
 	defer cancel()
 	var err error
 	if f.First, err = l.AwaitOther(wctx, old, at); err != nil {
@@ -48,7 +48,7 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 // Settle lets the writers run briefly and checks that they make progress.
 func Settle(ctx context.Context, l *Load) error {
 	before := l.Count()
-	deadline := time.After(serveBound)
+	deadline := time.After(ackTimeout)
 	for pause := time.After(1500 * time.Millisecond); ; pause = time.After(100 * time.Millisecond) {
 		select {
 		case <-ctx.Done():

@@ -16,7 +16,7 @@ import (
 )
 
 // queryTimeout limits all queries of one poll of a server.
-const queryBound = time.Second
+const queryTimeout = time.Second
 
 // host is what was observed of one node.
 type host struct {
@@ -46,7 +46,7 @@ type prober struct {
 }
 
 // poll observes all nodes. The primary comes last, so that it has whatever a replica got from it.
-func (p *prober) look(ctx context.Context, st api.Status) map[string]host {
+func (p *prober) poll(ctx context.Context, st api.Status) map[string]host {
 	hosts := map[string]host{}
 	for _, primary := range []bool{false, true} {
 		for _, n := range st.Nodes {
@@ -85,7 +85,7 @@ func runs(pid int) bool {
 }
 
 func (p *prober) query(ctx context.Context, node string) (*server, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryBound)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	db, err := p.cluster.Root(node)
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package truth checks that `ha status` says ok only when that is true. It polls the status during
 // a test and compares each ok with the real processes and servers. It shares no code with
-// s|who is meant to do what|the nodes' intended roles.
+// status, and takes only the nodes' intended roles from the status.
 package truth
 
 import (
@@ -42,7 +42,7 @@ const (
 	// A status lags behind a fault: agents report once a second, and are missed after dead_after. An
 	// ok is false only if the same claim fails in at least minPolls polls in a row, over at least
 	// the grace period.
-	minLooks = 6
+	minPolls = 6
 )
 
 func grace(c claim) time.Duration {
@@ -55,7 +55,7 @@ func grace(c claim) time.Duration {
 // streak is a run of polls in which the status was ok and a claim failed.
 type streak struct {
 	since time.Time
-	looks int
+	polls int
 }
 
 // ledger turns single polls into findings.
@@ -67,7 +67,7 @@ type ledger struct {
 
 // record records the claims that failed in one poll, with the evidence. failed is empty if the
 // status was not ok.
-func (l *ledger) note(now time.Time, epoch uint64, failed map[claim]string) {
+func (l *ledger) record(now time.Time, epoch uint64, failed map[claim]string) {
 	if l.found == nil {
 		l.found = map[claim]error{}
 	}
@@ -77,9 +77,9 @@ func (l *ledger) note(now time.Time, epoch uint64, failed map[claim]string) {
 		if !ok || epoch != l.epoch {
 			s = streak{since: now}
 		}
-		s.looks++
+		s.polls++
 		next[c] = s
-		if lasted := now.Sub(s.since); s.looks >= minLooks && lasted >= grace(c) && l.found[c] == nil {
+		if lasted := now.Sub(s.since); s.polls >= minPolls && lasted >= grace(c) && l.found[c] == nil {
 			l.found[c] = fmt.Errorf("the status said ok for %s from %s on, but it is not true that %s: %s",
 				lasted.Round(time.Second), s.since.Format(time.TimeOnly), c, evidence)
 		}
@@ -108,10 +108,10 @@ func Start(c Cluster) *Watch {
 			var failed map[claim]string
 			st, err := c.Status(ctx)
 			if err == nil && st.Health == api.HealthOK && st.Follows == nil {
-				failed = check(st, p.look(ctx, st))
+				failed = check(st, p.poll(ctx, st))
 			}
 			w.mu.Lock()
-			w.ledger.note(asked, st.Epoch, failed)
+			w.ledger.record(asked, st.Epoch, failed)
 			w.mu.Unlock()
 		}
 	}()

@@ -29,7 +29,7 @@ func TestOnlyALastingContradictionCounts(t *testing.T) {
 				epoch++
 			}
 			now = now.Add(c.apart)
-			l.note(now, epoch, failed)
+			l.record(now, epoch, failed)
 		}
 		if len(l.found) != c.found {
 			t.Errorf("%s: %v", c.name, l.found)

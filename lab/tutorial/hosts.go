@@ -33,23 +33,23 @@ var (
 // with this process.
 type world struct {
 	dir   string
-	sw    *keeper
+	sw    *initProcess
 	hosts []*host
 }
 
 type host struct {
-	*keeper
+	*initProcess
 	name string
 }
 
 // initProcess is the first process in its namespaces.
-type keeper struct {
+type initProcess struct {
 	cmd  *exec.Cmd
 	life io.Closer
 }
 
 // startInit runs script as an init process. The script prints "up" when it is ready.
-func keep(flags uintptr, script string, args ...string) (*keeper, error) {
+func startInit(flags uintptr, script string, args ...string) (*initProcess, error) {
 	cmd := exec.Command("bash", append([]string{"-c", script, "bash"}, args...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: flags, Setsid: true} // only this process receives Ctrl-C
 	in, err := cmd.StdinPipe()
@@ -69,16 +69,16 @@ func keep(flags uintptr, script string, args ...string) (*keeper, error) {
 		_ = cmd.Wait()
 		return nil, fmt.Errorf("%w: %s", err, &said)
 	}
-	return &keeper{cmd, in}, nil
+	return &initProcess{cmd, in}, nil
 }
 
-func (k *keeper) end() {
+func (k *initProcess) end() {
 	_ = k.life.Close()
 	_ = k.cmd.Process.Kill()
 	_ = k.cmd.Wait()
 }
 
-func (k *keeper) pid() string { return fmt.Sprint(k.cmd.Process.Pid) }
+func (k *initProcess) pid() string { return fmt.Sprint(k.cmd.Process.Pid) }
 
 // newWorld builds ha and creates the hosts, with only ha and mysqld installed.
 func newWorld(ctx context.Context, dir, mysqld string) (w *world, err error) {
@@ -98,12 +98,12 @@ func newWorld(ctx context.Context, dir, mysqld string) (w *world, err error) {
 	if err := os.WriteFile(filepath.Join(tools, "systemctl"), []byte(systemctl), 0o755); err != nil { //nolint:gosec // a program
 		return w, err
 	}
-	if w.sw, err = keep(syscall.CLONE_NEWNET, "ip link add br0 type bridge && ip link set br0 up && echo up && while read -r; do :; done"); err != nil {
+	if w.sw, err = startInit(syscall.CLONE_NEWNET, "ip link add br0 type bridge && ip link set br0 up && echo up && while read -r; do :; done"); err != nil {
 		return w, fmt.Errorf("make a network: %w", err)
 	}
 	for i := 1; i <= hosts; i++ {
 		name := fmt.Sprintf("db%d", i)
-		k, err := keep(syscall.CLONE_NEWNET|syscall.CLONE_NEWNS|syscall.CLONE_NEWPID|syscall.CLONE_NEWUTS|syscall.CLONE_NEWIPC,
+		k, err := startInit(syscall.CLONE_NEWNET|syscall.CLONE_NEWNS|syscall.CLONE_NEWPID|syscall.CLONE_NEWUTS|syscall.CLONE_NEWIPC,
 			boot, name, filepath.Join(dir, name), tools, filepath.Dir(filepath.Dir(mysqld)))
 		if err != nil {
 			return w, fmt.Errorf("make %s: %w", name, err)

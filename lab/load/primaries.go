@@ -7,7 +7,7 @@ import (
 )
 
 // Primaries summarizes the changes of primary that the acknowledgements show.
-type Reigns struct {
+type Primaries struct {
 	Changes int // of the server that acknowledges
 	Epochs  int // begun meanwhile according to the cluster; -1 if unknown
 	// Late counts a deposed server's OKs for statements sent before its successor's first OK.
@@ -20,9 +20,9 @@ type Reigns struct {
 
 // OK reports whether there was one primary at a time. A change of primary without a new epoch
 // also means that a deposed server acknowledged.
-func (r Reigns) OK() bool { return r.Double == 0 && (r.Epochs < 0 || r.Changes <= r.Epochs) }
+func (r Primaries) OK() bool { return r.Double == 0 && (r.Epochs < 0 || r.Changes <= r.Epochs) }
 
-func (r Reigns) String() string {
+func (r Primaries) String() string {
 	s := fmt.Sprintf("changes of the primary: %d", r.Changes)
 	if r.Epochs >= 0 {
 		s += fmt.Sprintf(", of the epoch: %d", r.Epochs)
@@ -39,8 +39,8 @@ const twoChanges = 100 * time.Millisecond
 // after the current primary's first OK, unless that primary keeps acknowledging. If a server's
 // first OK is for an earlier statement, it was an earlier primary. OKs through a virtual IP (from
 // a writer not in servers) are ignored, since their server is unknown.
-func reigns(servers []Server, acks []Ack, epochs int) Reigns {
-	r := Reigns{Epochs: epochs}
+func primaries(servers []Server, acks []Ack, epochs int) Primaries {
+	r := Primaries{Epochs: epochs}
 	acks = slices.DeleteFunc(slices.Clone(acks), func(a Ack) bool {
 		return !slices.ContainsFunc(servers, func(s Server) bool { return s.Name == a.Server })
 	})
@@ -54,7 +54,7 @@ func reigns(servers []Server, acks []Ack, epochs int) Reigns {
 			over[a.Server] = since
 			r.Changes++
 			r.Late++
-		case current != "" && goesOn(acks[i+1:], current, a.At):
+		case current != "" && keepsAcking(acks[i+1:], current, a.At):
 			r.Double++
 		default:
 			if current != "" {
@@ -68,7 +68,7 @@ func reigns(servers []Server, acks []Ack, epochs int) Reigns {
 }
 
 // keepsAcking reports whether server acknowledges a statement sent after since, within twoChanges.
-func goesOn(later []Ack, server string, since time.Time) bool {
+func keepsAcking(later []Ack, server string, since time.Time) bool {
 	for _, a := range later {
 		if a.At.Sub(since) > twoChanges {
 			break

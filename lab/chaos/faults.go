@@ -17,7 +17,7 @@ import (
 
 // fault is a failure to inject. do injects it and returns its undo function, which may be
 // called after the host was rebooted.
-type blow struct {
+type fault struct {
 	name  string
 	lasts [2]time.Duration // minimum and maximum
 	do    func(ctx context.Context, c *chaos, t targets) (undo func() error, err error)
@@ -76,7 +76,7 @@ func coordinator(t targets) *lab.Host { return t.coordinator }
 const onDisk = "disk of the primary"
 
 // faults lists every fault that chaos can inject.
-var blows = []blow{
+var faults = []fault{
 	{"mysqld of the primary killed", short, kill(lab.Mysqld, primary)},
 	{"mysqld of a replica killed", short, kill(lab.Mysqld, replica)},
 	{"agent of the primary killed", short, kill(lab.Agent, primary)},
@@ -153,14 +153,14 @@ func freed(h *lab.Host) error {
 }
 
 // step is one entry of the sequence: a fault, or two that overlap.
-type strike struct {
-	first, second *blow
+type step struct {
+	first, second *fault
 	lasts         time.Duration // of the first
 	after         time.Duration // delay between the first and the second
 	secondLasts   time.Duration
 }
 
-func (s strike) name() string {
+func (s step) name() string {
 	if s.second == nil {
 		return s.first.name
 	}
@@ -169,19 +169,19 @@ func (s strike) name() string {
 
 // sequence returns the fault generator for a seed: each fault alone in random order, then
 // random pairs, and so on.
-func sequence(seed uint64) func() strike {
+func sequence(seed uint64) func() step {
 	r := rand.New(rand.NewPCG(seed, 1))
 	span := func(lasts [2]time.Duration) time.Duration {
 		return lasts[0] + time.Duration(r.Int64N(int64(lasts[1]-lasts[0]+1)))
 	}
 	var alone []int
-	return func() strike {
+	return func() step {
 		if len(alone) == 0 {
-			alone = r.Perm(len(blows))
+			alone = r.Perm(len(faults))
 		}
-		b := &blows[alone[0]]
+		b := &faults[alone[0]]
 		alone = alone[1:]
-		s := strike{first: b, lasts: span(b.lasts)}
+		s := step{first: b, lasts: span(b.lasts)}
 		if r.IntN(5) < 2 {
 			s.second = other(b, r)
 			s.after = time.Duration(r.Int64N(int64(s.lasts)))
@@ -193,9 +193,9 @@ func sequence(seed uint64) func() strike {
 
 // other chooses a fault to overlap with b. It never combines two disk faults, because filling
 // a frozen disk would hang.
-func other(b *blow, r *rand.Rand) *blow {
+func other(b *fault, r *rand.Rand) *fault {
 	for {
-		o := &blows[r.IntN(len(blows))]
+		o := &faults[r.IntN(len(faults))]
 		if !strings.HasPrefix(b.name, onDisk) || !strings.HasPrefix(o.name, onDisk) {
 			return o
 		}
@@ -203,7 +203,7 @@ func other(b *blow, r *rand.Rand) *blow {
 }
 
 // findTargets returns the hosts by their current roles.
-func (c *chaos) aim(st api.Status) (targets, error) {
+func (c *chaos) findTargets(st api.Status) (targets, error) {
 	var t targets
 	for _, h := range c.lab.Hosts {
 		switch {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestReigns(t *testing.T) {
+func TestPrimaries(t *testing.T) {
 	// ok is an OK of a server for a statement sent and acknowledged at these times.
 	ok := func(server string, sent, came int) Ack { return Ack{Server: server, Sent: at(sent), At: at(came)} }
 	// every is one each 10 ms.
@@ -45,15 +45,15 @@ func TestReigns(t *testing.T) {
 		{"through an address that moves", slices.Concat(change, every("vip", 0, 2000)), 1, 1, 0, 0, true},
 	} {
 		slices.SortStableFunc(tt.acks, func(a, b Ack) int { return a.At.Compare(b.At) })
-		r := reigns([]Server{{Name: "a"}, {Name: "b"}}, tt.acks, tt.epochs)
-		if want := (Reigns{tt.changes, tt.epochs, tt.late, tt.double}); r != want || r.OK() != tt.ok {
+		r := primaries([]Server{{Name: "a"}, {Name: "b"}}, tt.acks, tt.epochs)
+		if want := (Primaries{tt.changes, tt.epochs, tt.late, tt.double}); r != want || r.OK() != tt.ok {
 			t.Errorf("%s: %+v, OK %v; want %+v, OK %v", tt.name, r, r.OK(), want, tt.ok)
 		}
 	}
 }
 
 func TestVerdictNeedsOnePrimaryAtATime(t *testing.T) {
-	good := Verdict{Acked: 1, Missing: map[string]int{"a": 0}, Reigns: Reigns{Changes: 1, Epochs: 1, Late: 3}}
+	good := Verdict{Acked: 1, Missing: map[string]int{"a": 0}, Primaries: Primaries{Changes: 1, Epochs: 1, Late: 3}}
 	bad := good
 	bad.Double = 1
 	if !good.OK() || bad.OK() {
