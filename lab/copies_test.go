@@ -12,15 +12,14 @@ import (
 	"ha/raftfsm"
 )
 
-// What needs a network and disks to break in the middle of a copy; the other faults
-// of copies are in copies_test.go of the root.
-// The other faults get another lab: this one has many rows to recover and compare.
+// TestCopies injects network and disk faults during a rebuild; lab/e2e has the other rebuild faults.
+// Later faults get a new lab, because this one has many rows to recover and compare.
 func TestCopies(t *testing.T) {
 	strikeAll(t, "Copies")
 	endShared()
 }
 
-// slowly is so slow that a fault comes in between, in bytes per second.
+// slowly is a clone rate in bytes per second that leaves time for a fault.
 const slowly = 12 << 20
 
 func init() {
@@ -32,8 +31,8 @@ func init() {
 			s.must(err)
 		}
 		f.strike = func(s *scene, st api.Status) { s.duringCopy(st, percent, during) }
-		// The recipient is no acker any more: writers do not notice. The donor is the
-		// only one that is left: they wait until the group goes on without.
+		// The recipient is no longer an acker, so losing it does not affect writers. The donor is the
+		// only acker left, so losing it blocks them until the ack set changes.
 		if f.direct == 0 {
 			f.direct, f.vip = time.Second, time.Second
 		}
@@ -62,22 +61,21 @@ func init() {
 			s.must(s.Heal())
 		})
 	}
-	// Longer than the lease of the copy: the coordinator gives it up, and the
-	// recipient, which knows nothing of that, is told when it is back.
+	// Longer than the rebuild's lease: the coordinator aborts the rebuild, and the recipient learns
+	// of that when it is back.
 	add("recipient cut off for 75 s", 50, fault{}, func(s *scene, to, from string) {
 		s.must(s.Isolate(to))
 		s.wait(75 * time.Second)
 		s.must(s.Heal())
 	})
-	// At last it is copied from the primary, at a time of its own choosing.
+	// The recipient eventually clones from the primary instead.
 	add("no way between recipient and donor's mysqld", 50, fault{two: true, direct: 3 * time.Second, vip: 3 * time.Second}, func(s *scene, to, from string) {
 		s.must(s.Lose(both(to, []string{from}, mysqlPort)...))
 		s.copied(to, 8*time.Minute)
 	})
 }
 
-// duringCopy lets something happen in the middle of a copy, which has to come to a
-// good end in spite of it, and looks at what it leaves.
+// duringCopy injects a fault during a rebuild, and checks that the rebuild succeeds and cleans up.
 func (s *scene) duringCopy(st api.Status, percent int64, during func(s *scene, to, from string)) {
 	s.Helper()
 	ctx := s.Context()
@@ -88,7 +86,7 @@ func (s *scene) duringCopy(st api.Status, percent int64, during func(s *scene, t
 		}
 		return strings.Compare(a, b)
 	})
-	rs = append(rs, st.Primary) // where there is no other replica it gives the copy
+	rs = append(rs, st.Primary) // the donor if there is no other replica
 	to, from := rs[0], rs[1]
 	old, err := s.ServerUUID(ctx, to)
 	s.must(err)
@@ -109,8 +107,7 @@ func (s *scene) duringCopy(st api.Status, percent int64, during func(s *scene, t
 	}
 }
 
-// copied waits for the good end of a copy and sees that its rows are the primary's and
-// that nothing is left of it.
+// copied waits for a rebuild to succeed, and checks its rows and that it left nothing behind.
 func (s *scene) copied(to string, bound time.Duration) {
 	s.Helper()
 	ctx := s.Context()

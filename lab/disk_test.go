@@ -23,7 +23,7 @@ func init() {
 			s.takenOver(st.Primary, at, 30*time.Second)
 			s.must(s.host(st.Primary).Free(lab.MySQLDisk))
 		}},
-		// MySQL looks for room once a minute, however soon there is some.
+		// MySQL checks for free space only once a minute.
 		{name: "data disk of the primary full for a second", moves: moved, direct: 12 * time.Second, vip: 12 * time.Second, strike: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.host(st.Primary).Fill(lab.MySQLDisk))
@@ -31,8 +31,7 @@ func init() {
 			s.must(s.host(st.Primary).Free(lab.MySQLDisk))
 			s.takenOver(st.Primary, at, 30*time.Second)
 		}},
-		// MySQL looks for room once a minute, and appliers have to catch up with what
-		// was written without them.
+		// MySQL checks for free space once a minute, and the appliers then have to catch up.
 		{name: "data disks of all ackers full", direct: 5 * time.Second, well: 180 * time.Second, strike: func(s *scene, st api.Status) {
 			for _, r := range replicas(st) {
 				s.must(s.host(r).Fill(lab.MySQLDisk))
@@ -49,7 +48,7 @@ func init() {
 			s.must(h.ReadOnly(lab.MySQLDisk))
 			s.takenOver(st.Primary, at, 30*time.Second)
 			s.must(s.Grow(50, 10*time.Second))
-			s.must(h.PowerOff()) // a boot mounts it anew
+			s.must(h.PowerOff()) // a reboot remounts the disk
 		}},
 		{name: "file system of a replica read-only", direct: 4 * time.Second, strike: func(s *scene, st api.Status) {
 			h := s.replica(st)
@@ -131,7 +130,7 @@ func init() {
 	}
 }
 
-// slow lets a disk hang again and again.
+// slow freezes a disk repeatedly.
 func (s *scene) slow(h *lab.Host, disk string, hang, work, long time.Duration) {
 	s.Helper()
 	for began := time.Now(); time.Since(began) < long; {
@@ -167,8 +166,7 @@ func (s *scene) starve(h *lab.Host, long time.Duration) {
 	}
 }
 
-// storm takes every connection that a server has and whatever becomes free, for
-// some time.
+// storm holds all of a server's connections for a while, including those that become free.
 func (s *scene) storm(host string, long time.Duration) {
 	s.Helper()
 	h := s.host(host)

@@ -15,32 +15,28 @@ import (
 	"ha/lab/load"
 )
 
-// fault is something that goes wrong under load, and what has to hold after it.
+// fault is a failure injected under load, and the expected outcome.
 type fault struct {
 	name string
-	// quick ones are part of make test.
+	// quick faults also run without -all.
 	quick bool
-	// two: it needs two replicas.
+	// two faults need two replicas.
 	two bool
-	// faulty ones need agents that die at a given step.
+	// faulty faults need agents that crash at a given step.
 	faulty bool
-	// before is done before times are measured. May be nil.
+	// before runs before timing starts. It may be nil.
 	before func(s *scene, st api.Status)
-	// strike does it and puts it right again. What is still wrong with the network
-	// when it returns is healed.
+	// inject injects the fault and undoes it. The network is healed afterwards.
 	strike func(s *scene, before api.Status)
-	// moves says what becomes of the primary's role.
+	// moves is whether the primary must change.
 	moves moves
-	// follows: the old primary has to follow within 10 s after the end of the fault,
-	// with its own data.
+	// follows requires the old primary to replicate, without a rebuild, within 10 s after the fault.
 	follows bool
-	// direct is the longest that writers which know all servers may wait; vip those
-	// that know the virtual IP. 0: not bounded.
+	// direct and vip limit the outage of direct writers and of those using the virtual IP. 0: no limit.
 	direct, vip time.Duration
-	// well is how long it may take until all is well again; 0: 20 s.
+	// recovery limits the time until the cluster is healthy again. 0 means 20 s.
 	well time.Duration
-	// known is what is wrong with the product; the fault fails, and make test does
-	// without it.
+	// known describes a known bug that makes this fault fail.
 	known string
 }
 
@@ -66,7 +62,7 @@ func (s *scene) must(err error) {
 	}
 }
 
-// host finds one that exists.
+// host returns a host that must exist.
 func (s *scene) host(name string) *lab.Host {
 	s.Helper()
 	h, err := s.Host(name)
@@ -134,12 +130,11 @@ func strikeAll(t *testing.T, group string) {
 	}
 }
 
-// strike lets a fault happen and checks everything after it.
+// runFault injects a fault and checks all invariants afterwards.
 func strike(t *testing.T, group string, f fault) {
 	s := newSceneOf(t, f.faulty)
 	r := lab.Result{Group: group, Fault: f.name}
-	// Whatever happens, there is a row in the table, and the next fault has a lab
-	// that works.
+	// Even after a failure, record a result and leave a working lab for the next fault.
 	defer func() {
 		r.Note = s.note
 		if t.Failed() || t.Skipped() {
@@ -180,7 +175,7 @@ func strike(t *testing.T, group string, f fault) {
 	if well == 0 {
 		well = 20 * time.Second
 	}
-	if *keeps { // the witness acknowledges faster than a replica that was away applies
+	if *keeps { // the witness acknowledges faster than a returning replica applies
 		well += time.Minute
 	}
 	checked := time.Now()
@@ -209,7 +204,7 @@ func strike(t *testing.T, group string, f fault) {
 	}
 }
 
-// writes waits for a row from now on.
+// writes waits for a newly acknowledged row.
 func (s *scene) writes(who string, keep func(string) bool) {
 	s.Helper()
 	since := time.Now()
@@ -219,7 +214,7 @@ func (s *scene) writes(who string, keep func(string) bool) {
 	})
 }
 
-// seen adds to what the table says.
+// seen adds a note to the fault's result.
 func (s *scene) seen(format string, args ...any) {
 	if s.note != "" {
 		s.note += "; "
@@ -227,7 +222,7 @@ func (s *scene) seen(format string, args ...any) {
 	s.note += fmt.Sprintf(format, args...)
 }
 
-// plain keeps what needs no quotes in a path.
+// plain keeps only characters that need no quoting in a path.
 func plain(r rune) rune {
 	if r == '-' || r >= '0' && r <= '9' || r >= 'A' && r <= 'Z' || r >= 'a' && r <= 'z' {
 		return r
@@ -235,8 +230,7 @@ func plain(r rune) rune {
 	return '_'
 }
 
-// keep copies logs and binary logs to where they outlive the lab, and prints what
-// the agents said last.
+// keep saves the logs and binary logs outside the lab and prints the end of the agents' logs.
 func (s *scene) keep() {
 	dir := filepath.Join("..", "artifacts", "lab", strings.Map(plain, s.Name())+time.Now().Format("-150405"))
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -18,7 +18,7 @@ import (
 	"ha/raftfsm"
 )
 
-// others are the data hosts that are not this one.
+// others returns the data hosts other than name.
 func (s *scene) others(name string) (out []string) {
 	for _, h := range s.Hosts {
 		if h.Name != name && (!h.Witness || *keeps) {
@@ -28,7 +28,7 @@ func (s *scene) others(name string) (out []string) {
 	return out
 }
 
-// replica is one that does not coordinate, if there is one.
+// replica returns a replica, preferably not the coordinator.
 func (s *scene) replica(st api.Status) *lab.Host {
 	s.Helper()
 	name := ""
@@ -40,7 +40,7 @@ func (s *scene) replica(st api.Status) *lab.Host {
 	return s.host(name)
 }
 
-// wait is for what lasts a while: a fault.
+// wait sleeps for the duration of a fault.
 func (s *scene) wait(d time.Duration) {
 	s.Helper()
 	select {
@@ -50,7 +50,7 @@ func (s *scene) wait(d time.Duration) {
 	}
 }
 
-// root is a server's root, until the test's end.
+// root connects to a server as root until the test ends.
 func (s *scene) root(host string) *sql.DB {
 	s.Helper()
 	db, err := s.Root(host)
@@ -69,7 +69,7 @@ func (s *scene) exec(host string, stmts ...string) {
 	}
 }
 
-// kill sends SIGKILL to what is there.
+// kill sends SIGKILL to a host's processes of a kind.
 func (s *scene) kill(host, kind string) {
 	s.Helper()
 	if s.host(host).Signal(kind, unix.SIGKILL) == 0 {
@@ -77,7 +77,7 @@ func (s *scene) kill(host, kind string) {
 	}
 }
 
-// freeze stops processes until thaw or the test's end, and waits until they stand.
+// freeze suspends processes until thaw or the end of the test, and waits until they are stopped.
 func (s *scene) freeze(host string, kinds ...string) (thaw func()) {
 	s.Helper()
 	h := s.host(host)
@@ -98,7 +98,7 @@ func (s *scene) freeze(host string, kinds ...string) (thaw func()) {
 	return thaw
 }
 
-// count says how often the agents of all hosts have said it.
+// count returns how often what occurs in the agents' logs.
 func (s *scene) count(what string) (n int) {
 	s.Helper()
 	for _, h := range s.Hosts {
@@ -109,7 +109,7 @@ func (s *scene) count(what string) (n int) {
 	return n
 }
 
-// both is packets lost between one host and others, both ways.
+// both returns packet losses in both directions between one host and others.
 func both(one string, others []string, port int) (out []lab.Loss) {
 	for _, o := range others {
 		out = append(out, lab.Loss{From: one, To: o, Port: port}, lab.Loss{From: o, To: one, Port: port})
@@ -117,7 +117,7 @@ func both(one string, others []string, port int) (out []lab.Loss) {
 	return out
 }
 
-// replicas are all of them.
+// replicas returns the names of all replicas.
 func replicas(st api.Status) (out []string) {
 	for _, n := range st.Nodes {
 		if n.Role == "replica" {
@@ -127,7 +127,7 @@ func replicas(st api.Status) (out []string) {
 	return out
 }
 
-// noVIP waits until a host has lost the virtual IP with nobody's help.
+// noVIP waits until a host has dropped the virtual IP by itself.
 func (s *scene) noVIP(name string, since time.Time) {
 	s.Helper()
 	s.eventually(time.Until(since.Add(leaseOver)), name+" without virtual IP", func() (bool, string) {
@@ -137,8 +137,7 @@ func (s *scene) noVIP(name string, since time.Time) {
 	s.seen("virtual IP gone from there after %s", time.Since(since).Round(100*time.Millisecond))
 }
 
-// phase waits until the state is in it, as an agent sees it, and gives the node
-// that is or is to be the primary.
+// phase waits until an agent sees the given phase, and returns the primary or the candidate.
 func (s *scene) phase(want raftfsm.Phase, ask string) string {
 	s.Helper()
 	name := ""
@@ -151,7 +150,7 @@ func (s *scene) phase(want raftfsm.Phase, ask string) string {
 	return name
 }
 
-// status says what status does, or nothing.
+// status returns the cluster's status as text, if available.
 func (s *scene) status() string {
 	ctx, cancel := context.WithTimeout(s.Context(), 3*time.Second)
 	defer cancel()
@@ -159,7 +158,7 @@ func (s *scene) status() string {
 	return fmt.Sprint(st.Health, " ", st.Doing, " ", st.Issues, " ", err)
 }
 
-// codes are those of the issues that status names.
+// codes returns the codes of the issues in the status.
 func (s *scene) codes() string {
 	s.Helper()
 	st, err := s.Status(s.Context())

@@ -16,19 +16,19 @@ import (
 	"ha/raftfsm"
 )
 
-// What holds of a primary that is cut off from the others.
+// Time limits for an isolated primary.
 
 const (
 	lease = 5 * time.Second
-	// leaseOver is the lease, and what the virtual IP may be late (S4).
+	// leaseOver is the lease plus the allowed delay in dropping the virtual IP (S4).
 	leaseOver = lease + 1500*time.Millisecond
-	// closedBy is the lease, the 500 ms after which a SET of super_read_only that does
-	// not return becomes a kill, and as much for a look on a busy machine.
+	// closedBy is the lease, plus 500 ms until a hanging SET super_read_only leads to a kill, plus
+	// 500 ms for a poll on a busy machine.
 	closedBy = lease + time.Second
 )
 
-// followsWithin is how long after the end of a cut the old primary may take: what is
-// promised, and twice that in make test, on whatever machine that runs.
+// followsWithin is how long the old primary may take to replicate after a partition heals: the
+// documented limit with -all, and twice that otherwise, to allow for slow machines.
 func followsWithin() time.Duration {
 	if *all {
 		return 10 * time.Second
@@ -36,8 +36,7 @@ func followsWithin() time.Duration {
 	return 20 * time.Second
 }
 
-// closed waits until a host that was cut off serves no more, and says since when it
-// is read-only or stopped.
+// closed waits until an isolated host is read-only or stopped, and returns when that happened.
 func (s *scene) closed(name string, since time.Time) (at time.Time) {
 	s.Helper()
 	h := s.host(name)
@@ -59,9 +58,8 @@ func (s *scene) closed(name string, since time.Time) (at time.Time) {
 	return at
 }
 
-// silent sees that such a host acknowledged nothing that was sent after it had closed,
-// to nobody: all writers try all the time. Those of clients that are cut off with it
-// reach nobody else through the virtual IP.
+// silent checks that an isolated host acknowledged nothing sent after it was fenced. All writers
+// keep trying, and clients isolated with it can reach only that host through the virtual IP.
 func (s *scene) silent(name string, closed time.Time, with ...*lab.Client) {
 	s.Helper()
 	s.wait(2 * time.Second)
@@ -79,8 +77,8 @@ func (s *scene) silent(name string, closed time.Time, with ...*lab.Client) {
 // cutOff is the state of a host before it was cut off.
 type cutOff struct {
 	name  string
-	event uint64 // the last one
-	old   bool   // it had data from before a copy
+	event uint64 // the last event
+	old   bool   // it had old data from before a rebuild
 }
 
 func (s *scene) beforeCut(st api.Status) cutOff {
@@ -102,7 +100,7 @@ func (s *scene) oldData(host string) bool {
 	return err == nil
 }
 
-// follows waits until the old primary replicates: its cut has been healed.
+// follows waits until the old primary replicates after the partition has healed.
 func (s *scene) follows(name string, healed time.Time) {
 	s.Helper()
 	s.eventually(time.Until(healed.Add(followsWithin())), name+" follows the new primary", func() (bool, string) {
@@ -117,7 +115,7 @@ func (s *scene) follows(name string, healed time.Time) {
 	s.seen("it follows %s after the cut", time.Since(healed).Round(100*time.Millisecond))
 }
 
-// notRebuilt sees that it does so with its own data.
+// notRebuilt checks that the old primary rejoined without a rebuild.
 func (s *scene) notRebuilt(was cutOff) {
 	s.Helper()
 	for _, e := range s.events() {
@@ -130,8 +128,7 @@ func (s *scene) notRebuilt(was cutOff) {
 	}
 }
 
-// patient has a client that bounds nothing wait for an answer through the virtual IP,
-// and gives when it was told that there will be none.
+// blockedClient starts a client without timeouts on the virtual IP, and reports when it gets an error.
 func (s *scene) patient(client string) <-chan time.Time {
 	s.Helper()
 	db, err := sql.Open("mysql", s.DSN(client, lab.VIP, 0))
@@ -149,7 +146,7 @@ func (s *scene) patient(client string) <-chan time.Time {
 	return told
 }
 
-// toldOff waits until such a client does not wait any more: when the lease is over.
+// awaitDisconnect waits until a blockedClient gets its error, which is due when the lease expires.
 func (s *scene) toldOff(told <-chan time.Time, since time.Time) {
 	s.Helper()
 	select {

@@ -16,9 +16,8 @@ import (
 	"ha/lab"
 )
 
-// child makes a scratch directory, a busy loop and (for TestNothingStays) a small lab,
-// names the directory and the processes, and ends as it is told. It is this test
-// program, started again.
+// child runs in a re-executed test binary. It creates a scratch directory, a busy loop and (for
+// TestNothingStays) a small lab, prints the directory and the PIDs, and exits as how specifies.
 func child(how string) {
 	dir, err := lab.Scratch()
 	if err != nil {
@@ -41,7 +40,7 @@ func child(how string) {
 		panic(err)
 	}
 	for _, h := range l.Hosts {
-		if err := h.Freeze(lab.MySQLDisk); err != nil { // what dies worst
+		if err := h.Freeze(lab.MySQLDisk); err != nil { // the hardest case to clean up
 			panic(err)
 		}
 		for _, pid := range h.PIDs("") {
@@ -55,7 +54,7 @@ func child(how string) {
 	select {}
 }
 
-// However a program ends that made a lab, nothing of the lab stays.
+// A lab leaves nothing behind, however its program exits.
 func TestNothingStays(t *testing.T) {
 	needLab(t)
 	ends := []string{"SIGKILL"}
@@ -81,8 +80,7 @@ func TestNothingStays(t *testing.T) {
 	}
 }
 
-// swept waits until nothing is left of a process that had a directory and at least
-// that many processes.
+// swept waits until an exited process's directory and its children (no fewer than least) are gone.
 func swept(t *testing.T, maker int, had []string, least int) {
 	t.Helper()
 	dir, pids := had[0], had[1:]
@@ -109,7 +107,7 @@ func swept(t *testing.T, maker int, had []string, least int) {
 	}
 }
 
-// The same without a lab. Directories of those who live stay, and what is to be kept.
+// Cleanup also works without a lab, and spares kept directories and those of live processes.
 func TestScratchAndLoops(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	kept, err := lab.Scratch()
@@ -144,7 +142,7 @@ func TestScratchAndLoops(t *testing.T) {
 	}
 }
 
-// remains says what there is of the lab that a process had.
+// remains describes what is left of a process's lab.
 func remains(maker int, pids []string) string {
 	for _, pid := range pids {
 		if n, err := strconv.Atoi(pid); err != nil || syscall.Kill(n, 0) == nil {
@@ -160,8 +158,7 @@ func remains(maker int, pids []string) string {
 	return ""
 }
 
-// Ctrl-C ends the wait for a cluster that is not well, so that there is time to take
-// the hosts away.
+// Ctrl-C cancels the wait for an unhealthy cluster, which leaves time to remove the hosts.
 func TestCancelEndsTheWait(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -171,8 +168,7 @@ func TestCancelEndsTheWait(t *testing.T) {
 	}
 }
 
-// startChild starts this program as the one that is to end in some way, and gives the line in
-// which it says what it has.
+// startChild runs child in a new process and returns the line that it prints.
 func startChild(t *testing.T, how string) (*exec.Cmd, string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=none")

@@ -18,14 +18,13 @@ var (
 	keeps  = flag.Bool("witness", false, "strike two data hosts and a witness that keeps the log, not three data hosts")
 )
 
-// shared is the lab that faults strike one after the other; a fault that leaves it
-// broken has the next one make another.
+// shared is the lab that successive faults use. It is recreated after a fault that breaks it.
 var (
 	shared       *lab.Lab
 	sharedFaulty bool
 )
 
-// needLab skips the test where no lab can be.
+// needLab skips the test if this machine cannot run a lab.
 func needLab(t *testing.T) {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
@@ -41,7 +40,7 @@ func newScene(t *testing.T) *scene {
 	return newSceneOf(t, false)
 }
 
-// newSceneOf makes one with the real agents, or with those that tests let die.
+// newSceneOf returns a scene with real agents, or with those of lab/faulty.
 func newSceneOf(t *testing.T, faulty bool) *scene {
 	t.Helper()
 	needLab(t)

@@ -49,8 +49,7 @@ func init() {
 			s.takenOver(st.Primary, at, 20*time.Second)
 			s.silent(st.Primary, s.closed(st.Primary, at))
 		}},
-		// Nobody tells the primary that its replicas' connections are gone; they
-		// themselves hear no more.
+		// The primary is not notified that its replicas' connections are gone, and they receive nothing.
 		{name: "only the replication ports are cut", direct: 5 * time.Second, vip: 5 * time.Second, strike: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.Lose(both(st.Primary, s.others(st.Primary), mysqlPort)...))
@@ -124,7 +123,7 @@ func init() {
 				s.wait(time.Second)
 			}
 		}},
-		// Without packets memberlist asks through a stream: those are not opened either.
+		// Without UDP, memberlist falls back to streams, so those are blocked too.
 		{name: "gossip calls healthy peers dead", faulty: true, direct: time.Second, vip: time.Second, strike: func(s *scene, _ api.Status) {
 			deaf := s.FaultFile() + ".deaf"
 			s.must(os.WriteFile(deaf, nil, 0o600))
@@ -147,11 +146,11 @@ func init() {
 	}
 }
 
-// far lets everything between hosts take that long one way.
+// far sets the one-way latency between hosts.
 func (s *scene) far(way time.Duration) {
 	s.Helper()
 	for _, h := range s.Hosts {
-		s.must(h.Delay(way/2, 0)) // there is a box at either end
+		s.must(h.Delay(way/2, 0)) // each end has a relay
 	}
 	s.wait(15 * time.Second)
 }

@@ -12,14 +12,14 @@ import (
 	"ha/lab/load"
 )
 
-// Who decides or is promoted dies at a given step (see [agent.Agent.Step]), once for
-// each of some steps; with " host" its mysqld dies too.
+// The steps (see [agent.Agent.Step]) at which the coordinator or the candidate crashes. With
+// " host", its mysqld dies too.
 var (
 	coordinatorSteps = []string{"committed revoke", "answered seal", "committed promote", "answered promote", "committed settle"}
 	candidateSteps   = []string{"stored promote host", "done promote host", "stored barrier host"} // writable from the second on
 )
 
-// stepBound is how long a cluster may need to be well after such a death.
+// stepTimeout limits recovery from such a crash.
 const stepBound = 60 * time.Second
 
 var phaseFaults = []fault{
@@ -34,8 +34,8 @@ var phaseFaults = []fault{
 	}},
 }
 
-// eachStep has something begin that is to be finished by others than who dies, for
-// each step, and waits until all is well again.
+// eachStep starts an operation for each step, crashes an agent at that step, and waits until the
+// others have finished the operation and the cluster is healthy.
 func (s *scene) eachStep(steps []string, begin func(st api.Status) (end func())) {
 	s.Helper()
 	for _, step := range steps {
@@ -60,14 +60,14 @@ func (s *scene) eachStep(steps []string, begin func(st api.Status) (end func()))
 	}
 }
 
-// failover has one begin.
+// failover triggers a failover.
 func (s *scene) failover(st api.Status) (end func()) {
 	s.Helper()
 	s.kill(st.Primary, lab.Mysqld)
 	return func() {}
 }
 
-// handover asks for a switchover, which may be given up.
+// handover requests a switchover, which may be aborted.
 func (s *scene) handover(st api.Status) (end func()) {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), 30*time.Second)
@@ -79,7 +79,7 @@ func (s *scene) handover(st api.Status) (end func()) {
 	}
 }
 
-// arm names the step at which somebody dies.
+// arm sets the step at which an agent crashes.
 func (s *scene) arm(step string) {
 	s.Helper()
 	file := s.FaultFile()
@@ -89,7 +89,7 @@ func (s *scene) arm(step string) {
 	s.Cleanup(func() { _ = os.Remove(file) })
 }
 
-// died waits until somebody has, and gives its name.
+// died waits until an agent has crashed and returns its name.
 func (s *scene) died(step string, bound time.Duration) (who string) {
 	s.Helper()
 	s.eventually(bound, "the end of who is at "+step, func() (bool, string) {

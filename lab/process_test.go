@@ -19,7 +19,7 @@ func TestProcess(t *testing.T) { strikeAll(t, "Process") }
 
 func init() {
 	groups["Process"] = append([]fault{
-		// Its agent has it back within 2 s.
+		// The agent restarts mysqld within 2 s.
 		{name: "mysqld of the primary killed", quick: true, moves: moved, direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
@@ -84,7 +84,7 @@ func init() {
 		}},
 		{name: "host of the primary loses power", quick: true, moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, strike: func(s *scene, st api.Status) {
 			waits := s.patient(s.Clients[1].Name)
-			s.wait(3 * time.Second) // the others hear of that client
+			s.wait(3 * time.Second) // let the other agents learn of that client
 			at := time.Now()
 			s.must(s.host(st.Primary).PowerOff())
 			s.takenOver(st.Primary, at, 20*time.Second)
@@ -117,7 +117,7 @@ func init() {
 			s.wait(5 * time.Second)
 		}},
 		{name: "candidate's host loses power while it is promoted", moves: maybe, direct: 10 * time.Second, strike: func(s *scene, st api.Status) {
-			ask := st.Primary // its agent lives
+			ask := st.Primary // the primary's agent survives
 			s.kill(st.Primary, lab.Mysqld)
 			candidate := s.phase(raftfsm.PhasePromote, ask)
 			s.must(s.host(candidate).PowerOff())
@@ -133,8 +133,8 @@ func init() {
 	}, phaseFaults...)
 }
 
-// endLoser ends the mysqld that waits for another one's locks: of two that were
-// started at once, the one whose number is not in the file for it.
+// endLoser kills the second of two mysqlds started at once: the one that is not in the PID file
+// and waits for the other's locks.
 func (s *scene) endLoser(host string, argv []string) {
 	s.Helper()
 	h, path := s.host(host), ""
@@ -165,7 +165,7 @@ func (s *scene) endLoser(host string, argv []string) {
 	})
 }
 
-// commandLine is that of the server of a host.
+// commandLine returns the command line of a host's mysqld.
 func (s *scene) commandLine(host string) []string {
 	s.Helper()
 	pids := s.host(host).PIDs(lab.Mysqld)

@@ -22,7 +22,7 @@ func init() {
 	groups["Replication"] = []fault{
 		{name: "errant transaction on a replica", quick: true, direct: 3 * time.Second, well: 60 * time.Second, strike: func(s *scene, st api.Status) {
 			r := s.replica(st).Name
-			thaw := s.freeze(r, lab.Agent) // it would close the server and end the session
+			thaw := s.freeze(r, lab.Agent) // the agent would make the server read-only and kill the session
 			s.exec(r, "SET GLOBAL super_read_only=0", fmt.Sprintf("INSERT INTO app.load_rows VALUES (%d, 7)", -time.Now().UnixNano()), "SET GLOBAL super_read_only=1")
 			thaw()
 			s.eventually(10*time.Second, "it is flagged", func() (bool, string) {
@@ -71,8 +71,8 @@ func init() {
 			s.wait(5 * time.Second)
 		}},
 		{name: "an ack is dropped on a quiet system", two: true, direct: 5 * time.Second, strike: func(s *scene, st api.Status) {
-			// What is received before the connection breaks is not acknowledged by
-			// the next one: the commit waits for somebody else's.
+			// A new connection does not acknowledge what the broken one received, so the commit waits for
+			// another acknowledgement.
 			rs := replicas(st)
 			s.must(s.Lose(lab.Loss{From: rs[0], To: st.Primary, Port: mysqlPort}, lab.Loss{From: rs[1], To: st.Primary, Port: mysqlPort}))
 			s.wait(500 * time.Millisecond)
@@ -140,7 +140,7 @@ func init() {
 			}
 		}},
 		{name: "the old primary comes back ahead of the new one", quick: true, moves: moved, direct: 8 * time.Second, strike: func(s *scene, st api.Status) {
-			// For a moment nobody receives what it commits.
+			// For a moment no replica receives the primary's commits.
 			s.must(s.Lose(both(st.Primary, s.others(st.Primary), mysqlPort)...))
 			s.wait(300 * time.Millisecond)
 			s.must(s.host(st.Primary).PowerOff())
@@ -185,7 +185,7 @@ func init() {
 	}
 }
 
-// locked lets no applier write rows, on these hosts, until end is called.
+// locked blocks the appliers of these hosts until end is called.
 func (s *scene) locked(hosts ...string) (end func()) {
 	s.Helper()
 	var ends []func()
@@ -201,7 +201,7 @@ func (s *scene) locked(hosts ...string) (end func()) {
 	}
 }
 
-// account is the one with which a replica connects.
+// account returns the replication account.
 func (s *scene) account(st api.Status) string {
 	r := s.replica(st).Name
 	for _, n := range st.Nodes {
@@ -212,13 +212,13 @@ func (s *scene) account(st api.Status) string {
 	return ""
 }
 
-// endDumps ends the connections of a server's replicas.
+// endDumps kills a server's binlog dump threads.
 func (s *scene) endDumps(host string) {
 	s.Helper()
 	s.must(load.EndDumps(s.Context(), s.root(host)))
 }
 
-// holding keeps a session that has run statements until the test's end.
+// holding runs statements and keeps their session open until the test ends.
 func (s *scene) holding(host string, stmts ...string) {
 	s.Helper()
 	c, err := s.root(host).Conn(s.Context())
@@ -230,7 +230,7 @@ func (s *scene) holding(host string, stmts ...string) {
 	}
 }
 
-// ha runs the command line on a host, as a person would.
+// ha runs an ha command on a host, as an operator would.
 func (s *scene) ha(args ...string) (code int, said string) {
 	s.Helper()
 	cmd := exec.CommandContext(s.Context(), "sh", "-c", strings.TrimSuffix(s.Hosts[0].Enter(), "bash")+"ha "+strings.Join(args, " "))

@@ -21,14 +21,13 @@ const (
 	stopFor   = 200 * time.Millisecond
 	stopEvery = 2 * time.Second // at random, twice that at most
 	lostShare = 0.05
-	latency   = 300 * time.Millisecond // of a question and its answer
-	diskWaits = 2 * time.Second        // once in so many stops of an agent:
+	latency   = 300 * time.Millisecond // round trip
+	diskWaits = 2 * time.Second        // how long the disk freezes
 	diskEvery = 5
 )
 
-// TestStress lets other processes want every core several times over and agents be stopped for a
-// moment, while packets get lost, then while each takes long, then while the primary's disk stands
-// still now and then. It demands that nobody is taken for dead.
+// TestStress checks that no node is declared dead under CPU overload and briefly suspended agents,
+// combined in turn with packet loss, high latency and stalls of the primary's disk.
 func TestStress(t *testing.T) {
 	if *stress == 0 {
 		t.Skip("not asked for: make stress MINUTES=20")
@@ -68,7 +67,7 @@ func TestStress(t *testing.T) {
 		*stress, busyLoops, stops, stopFor, 100*lostShare, latency, diskWaits, v.Rows)
 }
 
-// weather stops agents for a moment, again and again, and says how often.
+// suspendAgents repeatedly suspends agents for a moment and returns how often it did.
 func (s *scene) weather(name string, before api.Status, long time.Duration, each func(stops int)) (stops int) {
 	s.Helper()
 	for end := time.Now().Add(long); time.Now().Before(end); stops++ {
@@ -85,7 +84,7 @@ func (s *scene) weather(name string, before api.Status, long time.Duration, each
 	return stops
 }
 
-// busy runs loops until the test's end.
+// busy runs n CPU-bound loops until the test ends.
 func (s *scene) busy(n int) {
 	s.Helper()
 	_, stop, err := lab.Busy(n)

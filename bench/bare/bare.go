@@ -1,6 +1,6 @@
-// Package bare is what a script could do at best with three semi-synchronous
-// servers: no agents, no agreement, nothing recorded; open connections, a pidfd, and
-// steps in parallel. It is the floor that ha is compared with, not something to use.
+// Package bare runs three semi-sync servers and fails over as fast as a script could: no agents,
+// no consensus and no records, with open connections, a pidfd and parallel steps. It is the
+// baseline for ha's benchmarks and is not meant for real use.
 package bare
 
 import (
@@ -22,17 +22,17 @@ import (
 	"ha/lab/load"
 )
 
-// semisync has a server acknowledge as a replica and wait for ever as a primary.
+// semisync makes a server acknowledge as a replica and wait indefinitely as a primary.
 var semisync = []string{
 	"--super-read-only=ON", "--sync-relay-log=1", "--relay-log-recovery=OFF",
 	"--plugin-load-add=semisync_source.so;semisync_replica.so", "--loose-rpl-semi-sync-replica-enabled=ON",
 	"--loose-rpl-semi-sync-source-timeout=4294967295000",
 }
 
-// attachBound is how long a replica may take to attach.
-const attachBound = 10 * time.Second
+// attachTimeout is how long a replica may take to attach.
+const attachTimeout = 10 * time.Second
 
-// Cluster is three servers; the first of them is the primary at the beginning.
+// Cluster is three servers. The first is the initial primary.
 type Cluster struct {
 	Servers []*Server
 	Dir     string // all files are below it
@@ -41,7 +41,7 @@ type Cluster struct {
 	programs []*Program
 }
 
-// Load gives the servers as those who write to them know them.
+// Load returns the servers as targets for package load.
 func (b *Cluster) Load() (servers []load.Server) {
 	for _, s := range b.Servers {
 		servers = append(servers, load.Server{Name: s.Name, DSN: fmt.Sprintf("app:app@tcp(%s:3306)/app?tls=preferred&timeout=2s", s.IP)})
@@ -49,7 +49,7 @@ func (b *Cluster) Load() (servers []load.Server) {
 	return servers
 }
 
-// New starts them on the addresses of the network after base, a sandbox's.
+// New starts a cluster in the network that follows base, a sandbox's base address.
 func New(ctx context.Context, base string) (*Cluster, error) {
 	b, err := Replicating(ctx, base, semisync)
 	if err == nil {
@@ -62,7 +62,7 @@ func New(ctx context.Context, base string) (*Cluster, error) {
 	return b, err
 }
 
-// Replicating is New with these options for the servers, for a manager that sets the rest by itself.
+// Replicating is like New with the given server options, for a manager that configures the rest.
 func Replicating(ctx context.Context, base string, options []string) (*Cluster, error) {
 	dir, err := os.MkdirTemp("", "ha-bare-")
 	if err != nil {
@@ -79,9 +79,9 @@ func Replicating(ctx context.Context, base string, options []string) (*Cluster, 
 	return b, nil
 }
 
-// Template makes the data of a new server, and says which mysqld that was.
+// Template initializes a data directory and returns the mysqld that it used.
 func Template(ctx context.Context, dir string) (mysqld string, err error) {
-	self, err := filepath.Abs("ha") // only its directory counts: .deps is beside it
+	self, err := filepath.Abs("ha") // only the directory matters: it contains .deps
 	if err == nil {
 		mysqld, err = sandbox.FindMysqld("", self)
 	}
@@ -138,8 +138,7 @@ func (s *Server) follow(ctx context.Context, p *Server) error {
 	return s.Exec(ctx, source(p), "START REPLICA")
 }
 
-// FailOver kills the primary, takes the replica that received more, and points
-// the other one at it.
+// FailOver kills the primary, promotes the replica that received more, and repoints the other.
 func (b *Cluster) FailOver(ctx context.Context, old *Server) (*Server, error) {
 	pidfd, err := unix.PidfdOpen(old.cmd.Process.Pid, 0)
 	if err != nil {
@@ -201,10 +200,10 @@ func (b *Cluster) FailOver(ctx context.Context, old *Server) (*Server, error) {
 	return next, next.barrier(ctx)
 }
 
-// barrier commits a row once an acker is attached: a commit from before is
-// acknowledged with the next one only.
+// barrier commits a row once an acker is attached. Earlier commits are acknowledged only with
+// the next one.
 func (s *Server) barrier(ctx context.Context) error {
-	err := s.await(ctx, attachBound, func(ctx context.Context) bool {
+	err := s.await(ctx, attachTimeout, func(ctx context.Context) bool {
 		var clients int
 		return s.DB.QueryRowContext(ctx, "SELECT VARIABLE_VALUE FROM performance_schema.global_status"+
 			" WHERE VARIABLE_NAME='Rpl_semi_sync_source_clients'").Scan(&clients) == nil && clients > 0
@@ -215,8 +214,8 @@ func (s *Server) barrier(ctx context.Context) error {
 	return s.Exec(ctx, "INSERT INTO app.barrier VALUES ()")
 }
 
-// Replace gives the killed server a clone of the primary, which it then follows.
-// (With its own data it might hold rows that nobody acknowledged.)
+// Replace rebuilds the killed server as a replica from a clone of the primary, because its own
+// data may hold unacknowledged rows.
 func (b *Cluster) Replace(ctx context.Context, old, primary *Server) error {
 	if err := old.Ended(ctx); err != nil {
 		return err
@@ -231,7 +230,7 @@ func (b *Cluster) Replace(ctx context.Context, old, primary *Server) error {
 		fmt.Sprintf("SET GLOBAL clone_valid_donor_list='%s:3306'", primary.IP),
 		fmt.Sprintf("CLONE INSTANCE FROM repl@'%s':3306 IDENTIFIED BY 'repl'", primary.IP))
 	var done *mysql.MySQLError
-	if !errors.As(err, &done) || done.Number != 3707 { // it cannot start itself again
+	if !errors.As(err, &done) || done.Number != 3707 { // the clone succeeded, but mysqld cannot restart itself
 		return fmt.Errorf("clone: %w", err)
 	}
 	if err := old.Ended(ctx); err != nil {
@@ -243,7 +242,7 @@ func (b *Cluster) Replace(ctx context.Context, old, primary *Server) error {
 	return old.follow(ctx, primary)
 }
 
-// Close ends the servers and removes their files.
+// Close stops the servers and removes their files.
 func (b *Cluster) Close() {
 	for _, p := range b.programs {
 		p.close()

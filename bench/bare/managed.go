@@ -13,10 +13,10 @@ import (
 	"ha/internal/wait"
 )
 
-// wellBound is how long a manager may take to change the primary, or to have all follow it.
-const wellBound = 2 * time.Minute
+// awaitTimeout is how long a manager may take to change the primary or repoint the replicas.
+const awaitTimeout = 2 * time.Minute
 
-// Whole says which server is open, if the two others follow it.
+// Whole returns the writable server if the other two replicate from it.
 func (b *Cluster) Whole(ctx context.Context) (*Server, error) {
 	primary, err := b.Open(ctx)
 	if err != nil {
@@ -40,7 +40,7 @@ func (b *Cluster) Whole(ctx context.Context) (*Server, error) {
 	return primary, nil
 }
 
-// Open gives the server that takes writes.
+// Open returns the writable server.
 func (b *Cluster) Open(ctx context.Context) (*Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -61,9 +61,9 @@ func (b *Cluster) Open(ctx context.Context) (*Server, error) {
 	return open, nil
 }
 
-// Await waits until there is no error.
+// Await retries try until it succeeds.
 func Await(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, wellBound)
+	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	for {
 		err := try(ctx)
@@ -76,14 +76,14 @@ func Await(ctx context.Context, try func(context.Context) error) error {
 	}
 }
 
-// Program is one that manages the servers.
+// Program is a running process that manages the servers.
 type Program struct {
 	cmd    *exec.Cmd
 	log    string
 	exited chan struct{}
 }
 
-// Run starts one in a directory, where its log is then. It ends with the servers.
+// Run starts a program in dir and logs there. The program is stopped with the servers.
 func (b *Cluster) Run(dir, path string, args ...string) (*Program, error) {
 	p := &Program{cmd: exec.Command(path, args...), log: filepath.Join(dir, "log"), exited: make(chan struct{})}
 	log, err := os.Create(p.log)
@@ -113,7 +113,7 @@ func (p *Program) Explain(err error) error {
 	return fmt.Errorf("%w\n%s", err, text[max(0, len(text)-2000):])
 }
 
-// Signal sends one to it.
+// Signal sends a signal to the program.
 func (p *Program) Signal(sig syscall.Signal) error { return p.cmd.Process.Signal(sig) }
 
 func (p *Program) close() {

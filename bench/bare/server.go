@@ -14,15 +14,15 @@ import (
 	_ "github.com/go-sql-driver/mysql" // the driver
 )
 
-// startBound is how long a server may take to start.
-const startBound = time.Minute
+// startTimeout is how long a server may take to start.
+const startTimeout = time.Minute
 
-// Server is one mysqld, with the settings that matter here as the sandbox's servers
-// have them. Its exported fields are set before Start; DB is there after it.
+// Server is one mysqld, configured like a sandbox's servers. Set the exported fields before
+// Start, except DB, which Start sets.
 type Server struct {
 	Name    string
 	Mysqld  string // the program
-	Dir     string // its own; its data are in Data
+	Dir     string // the server's own directory; see Data
 	IP      string // where it listens, on port 3306
 	ID      int    // server_id
 	Options []string
@@ -32,7 +32,7 @@ type Server struct {
 	exited chan struct{}
 }
 
-// Address is the i-th address of the network after base, a sandbox's.
+// Address returns the i-th address of the network that follows base, a sandbox's base address.
 func Address(base string, i int) (string, error) {
 	ip, err := netip.ParseAddr(base)
 	for range 256 + i {
@@ -41,10 +41,10 @@ func Address(base string, i int) (string, error) {
 	return ip.String(), err
 }
 
-// Data is its data directory.
+// Data returns the data directory.
 func (s *Server) Data() string { return filepath.Join(s.Dir, "data") }
 
-// Start starts it on the data it has, and waits until it answers.
+// Start starts the server on its existing data and waits until it responds.
 func (s *Server) Start(ctx context.Context) error {
 	socket := filepath.Join(s.Dir, "sock")
 	args := append([]string{
@@ -52,14 +52,14 @@ func (s *Server) Start(ctx context.Context) error {
 		"--log-error=" + filepath.Join(s.Dir, "log.err"), "--bind-address=" + s.IP, "--port=3306", fmt.Sprintf("--server-id=%d", s.ID),
 		"--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--log-bin=binlog", "--skip-replica-start",
 		"--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1", "--plugin-load-add=mysql_clone.so", "--loose-mysqlx=OFF", "--event-scheduler=OFF",
-		"--loose-innodb-log-writer-threads=ON", "--replica-parallel-workers=16", // as ha has it
+		"--loose-innodb-log-writer-threads=ON", "--replica-parallel-workers=16", // as ha sets them
 		"--innodb-buffer-pool-size=64M", "--loose-innodb-redo-log-capacity=48M", "--max-connections=100", "--table-open-cache=400",
 	}, s.Options...)
 	if os.Geteuid() == 0 {
 		args = append(args, "--user=root")
 	}
 	s.cmd = exec.Command(s.Mysqld, args...)
-	// It must not outlive this program, whatever ends it.
+	// mysqld must not outlive this program.
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if err := s.cmd.Start(); err != nil {
 		return err
@@ -74,13 +74,13 @@ func (s *Server) Start(ctx context.Context) error {
 		}
 		s.DB = db
 	}
-	return s.await(ctx, startBound, func(ctx context.Context) bool { return s.DB.PingContext(ctx) == nil })
+	return s.await(ctx, startTimeout, func(ctx context.Context) bool { return s.DB.PingContext(ctx) == nil })
 }
 
-// Signal sends one to it.
+// Signal sends a signal to mysqld.
 func (s *Server) Signal(sig syscall.Signal) error { return s.cmd.Process.Signal(sig) }
 
-// Ended waits until the server has ended.
+// Ended waits until the server has exited.
 func (s *Server) Ended(ctx context.Context) error {
 	select {
 	case <-s.exited:
@@ -116,7 +116,7 @@ func (s *Server) await(ctx context.Context, bound time.Duration, ok func(context
 	return nil
 }
 
-// Close kills it and removes its files.
+// Close kills the server and removes its files.
 func (s *Server) Close() {
 	if s.DB != nil {
 		s.DB.Close()

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// SwitchOver hands the primary's role to the next server: that catches up, the third
-// replicates from it beforehand, so that its first commit is acknowledged at once, the
-// old primary becomes read-only, and the next one opens when it has all of it.
+// SwitchOver promotes the next server. That server catches up, and the third is repointed to it
+// in advance so that its first commit is acknowledged at once. The old primary then becomes
+// read-only, and the new one becomes writable when it has applied everything.
 func (b *Cluster) SwitchOver(ctx context.Context, old *Server) (*Server, error) {
 	var rest []*Server
 	for _, s := range b.Servers {
@@ -40,8 +40,8 @@ func (b *Cluster) SwitchOver(ctx context.Context, old *Server) (*Server, error) 
 	if err != nil {
 		return nil, err
 	}
-	// Clients write again; what follows is housekeeping. The old primary receives at
-	// once: to switch its source side off takes a second, and it would stay behind.
+	// Clients write again; the rest is cleanup. Start the old primary's receiver first: disabling
+	// source-side semi-sync takes a second, during which it would fall behind.
 	if err := errors.Join(next.Exec(ctx, "STOP REPLICA", "RESET REPLICA ALL"), old.Exec(ctx, source(next), "START REPLICA IO_THREAD")); err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (b *Cluster) SwitchOver(ctx context.Context, old *Server) (*Server, error) 
 
 // attached waits until the receiver is connected.
 func (s *Server) attached(ctx context.Context) error {
-	return s.await(ctx, attachBound, func(ctx context.Context) bool {
+	return s.await(ctx, attachTimeout, func(ctx context.Context) bool {
 		var state string
 		return s.DB.QueryRowContext(ctx, "SELECT SERVICE_STATE FROM performance_schema.replication_connection_status").Scan(&state) == nil && state == "ON"
 	})

@@ -7,7 +7,7 @@ import (
 	"ha/lab/stage"
 )
 
-// Used says what each program that manages the servers has used of the machine.
+// Used returns the resource usage of each program that manages the servers.
 func (b *Cluster) Used() (map[string]stage.Used, error) {
 	used := map[string]stage.Used{}
 	count := map[string]int{}

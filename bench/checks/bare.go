@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// serveBare is a program that answers each question with the same words and does nothing else: what
-// that costs is the kernel's. It says on its standard output where it listens.
+// serveBare answers every request with a fixed response, which measures the kernel's cost alone.
+// It prints its address to standard output.
 func serveBare() error {
 	l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -38,7 +38,7 @@ func serveBare() error {
 	}
 }
 
-// bare starts it in a process of its own.
+// bare runs serveBare in a child process.
 func bare(ctx context.Context) (pid int, addr string, end func(), err error) {
 	cmd := exec.CommandContext(ctx, os.Args[0], "-bare")
 	out, err := cmd.StdoutPipe()

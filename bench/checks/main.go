@@ -1,5 +1,5 @@
-// Command checks asks an agent under load for its server's health, as many balancers do at once,
-// and says what that costs the agent and those who write.
+// Command checks sends an agent under load the health checks of many load balancers, and reports
+// the cost to the agent and to writers.
 package main
 
 import (
@@ -23,8 +23,7 @@ import (
 	"ha/lab/stage"
 )
 
-// maxRatio is what the agent may take, beside its work at rest, compared with a program that does
-// nothing but answer.
+// maxRatio limits the agent's CPU time above idle, relative to a program that only responds.
 const maxRatio = 1.5
 
 const (
@@ -98,7 +97,7 @@ func run(ctx context.Context) error {
 	return nil
 }
 
-// listening has the primary's agent answer balancers, and says where.
+// listening enables health checks on the primary's agent and returns their address.
 func listening(ctx context.Context, st *stage.Stage) (primary, addr string, err error) {
 	if primary, err = st.Primary(ctx); err != nil {
 		return "", "", err
@@ -142,7 +141,7 @@ func listening(ctx context.Context, st *stage.Stage) (primary, addr string, err 
 	}
 }
 
-// measure says what a process used of a core, how often it was asked, and how many rows were written.
+// measure returns a process's CPU usage, the checks sent and the rows written.
 func measure(ctx context.Context, pid int, period time.Duration, l *load.Load, ask func(context.Context) (int64, error)) (cpu, asked, rows float64, err error) {
 	if err := wait.For(ctx, calm); err != nil {
 		return 0, 0, 0, err
@@ -164,7 +163,7 @@ func measure(ctx context.Context, pid int, period time.Duration, l *load.Load, a
 	return 100 * float64(after.CPU-before.CPU) / float64(took), float64(n) / took.Seconds(), float64(written) / took.Seconds(), err
 }
 
-// ask asks rate times a second until ctx ends. An answer that is not 200 or late is an error.
+// ask sends rate checks per second until ctx is done. A late or non-200 response is an error.
 func ask(ctx context.Context, addr string, rate int, anew bool) (int64, error) {
 	var group errgroup.Group
 	var n atomic.Int64
@@ -199,7 +198,7 @@ func ask(ctx context.Context, addr string, rate int, anew bool) (int64, error) {
 	return n.Load(), err
 }
 
-// conn is a client that costs as little as can be.
+// conn is a minimal HTTP client.
 type conn struct {
 	net.Conn
 	in *bufio.Reader
@@ -210,7 +209,7 @@ func open(ctx context.Context, addr string) (conn, error) {
 	return conn{c, bufio.NewReaderSize(c, 512)}, err
 }
 
-// check gives the status code of an answer.
+// check sends one check and returns the status code.
 func (c conn) check() (string, error) {
 	if err := c.SetDeadline(time.Now().Add(slowest)); err != nil {
 		return "", err

@@ -12,21 +12,21 @@ import (
 	"ha/raftfsm"
 )
 
-// size is what a primary has.
+// size describes how large a primary is.
 type size struct{ logMB, memoryGB, clients int }
 
-// spareClients is what a sandbox allows anyway.
+// spareClients is a sandbox's default connection limit.
 const spareClients = 100
 
-// mostLarge is how long clients may wait for the successor of a large server.
-const mostLarge = time.Second
+// maxLargeGap is how long clients may wait for the successor of a large server.
+const maxLargeGap = time.Second
 
 func (s size) large() bool { return s.memoryGB > 0 || s.clients > 0 }
 
-// largeIn says in which rounds it is: in the others it is as usual.
+// largeIn reports whether the primary is large in this round.
 func (s size) largeIn(round int) bool { return s.large() && round%2 == 0 }
 
-// compareSizes kills a usual primary and a large one by turns.
+// compareSizes alternately kills a normal primary and a large one.
 func compareSizes(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration) error {
 	if err := load.FilesFor(has.clients + 5*spareClients); err != nil {
 		return err
@@ -46,13 +46,13 @@ func compareSizes(ctx context.Context, binary, base string, rounds int, has size
 	report("as usual", usual)
 	report(fmt.Sprintf("with %d GB more and %d idle clients", has.memoryGB, has.clients), large)
 	fmt.Printf("%s\nratio of p50: %s\n", verdict, stage.Compare(large, usual))
-	if p50 := stage.Percentile(large, 50); p50 > mostLarge {
-		return fmt.Errorf("too slow: clients of the large server wait for %s, and at most %s is promised", ms(p50), mostLarge)
+	if p50 := stage.Percentile(large, 50); p50 > maxLargeGap {
+		return fmt.Errorf("too slow: clients of the large server wait for %s, and at most %s is promised", ms(p50), maxLargeGap)
 	}
 	return nil
 }
 
-// enlarge has a node's mysqld be large, until it ends or free is called.
+// enlarge makes a node's mysqld large until it exits or free is called.
 func (s size) enlarge(ctx context.Context, st *stage.Stage, node string) (free func(), err error) {
 	db, err := st.Root(node)
 	if err != nil {
@@ -76,20 +76,20 @@ func (s size) enlarge(ctx context.Context, st *stage.Stage, node string) (free f
 	return func() { idlers.Close(); db.Close() }, nil
 }
 
-// What one session holds. What a variable takes is limited by max_allowed_packet.
+// The memory that one session holds. max_allowed_packet limits the size of a variable.
 const (
 	variables = 20
 	megabytes = 50 // each
 )
 
-// hold has mysqld hold that many GB of memory, until db is closed.
+// hold makes mysqld hold gb GB of memory until db is closed.
 func hold(ctx context.Context, db *sql.DB, gb int) error {
 	var set []string
 	for i := range variables {
 		set = append(set, fmt.Sprintf("@held%d = REPEAT('x', %d)", i, megabytes*1000*1000))
 	}
 	for range gb {
-		c, err := db.Conn(ctx) // not given back: its session has the memory
+		c, err := db.Conn(ctx) // never closed: the session holds the memory
 		if err == nil {
 			_, err = c.ExecContext(ctx, "SET "+strings.Join(set, ", "))
 		}

@@ -1,6 +1,5 @@
-// Command failover measures how long clients wait when the primary's mysqld is
-// killed, and whether a row is lost. Beside it, in the same run, it measures the
-// least that a script could do with bare semi-synchronous servers.
+// Command failover measures how long clients wait when the primary's mysqld is killed, and whether
+// a row is lost. The baseline, measured in the same run, is a script with bare semi-sync servers.
 package main
 
 import (
@@ -18,16 +17,16 @@ import (
 	"ha/raftfsm"
 )
 
-// What is promised.
+// Performance targets.
 const (
 	wantRatio = 1.0 // of the p50 to that of the script in the same run
 	wantLate  = 1.2 // of the p95 to that same p50
 )
 
-// explained is a gap that is so long that the agents' logs are printed.
-const explained = 1500 * time.Millisecond
+// explainAbove is the gap above which the agents' logs are printed.
+const explainAbove = 1500 * time.Millisecond
 
-// enough failovers have a p95 that is not their maximum.
+// enough is the least number of failovers whose p95 is not their maximum.
 const enough = 20
 
 func main() { stage.Main(run) }
@@ -102,8 +101,8 @@ func run(ctx context.Context) error {
 	return judge(gaps, s.gaps)
 }
 
-// judge compares with what is promised, by ratios: a slow day makes everything slower.
-// Without rounds of the script there is none to it.
+// judge checks the targets as ratios, since a busy machine slows both sides. The ratios to the
+// script are skipped if it ran no rounds.
 func judge(gaps, script []time.Duration) error {
 	if len(script) == 0 {
 		return nil
@@ -126,8 +125,8 @@ func report(what string, gaps []time.Duration) {
 
 func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
 
-// measure kills the primary again and again, with full recovery in between. Then it is the turn of
-// another cluster; nil: there is none.
+// measure kills the primary repeatedly, with full recovery in between. After each round it calls
+// other, if not nil, to give another cluster its turn.
 func measure(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, by raftfsm.AcksBy, other func(ctx context.Context, round int) error) ([]time.Duration, load.Verdict, error) {
 	var v load.Verdict
 	st, err := stage.Up(ctx, binary, base)
@@ -168,7 +167,7 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 			if free, err = has.enlarge(ctx, st, old); err != nil {
 				return nil, v, err
 			}
-			if err := load.Settle(ctx, l); err != nil { // that is no part of the failover
+			if err := load.Settle(ctx, l); err != nil { // not part of the failover
 				free()
 				return nil, v, err
 			}
@@ -182,7 +181,7 @@ func measure(ctx context.Context, binary, base string, rounds int, has size, pac
 			return nil, v, fmt.Errorf("round %d: %w", round, err)
 		}
 		gaps = append(gaps, f.Gap)
-		if f.Gap > explained {
+		if f.Gap > explainAbove {
 			at := f.First.At.Add(-f.Took)
 			st.Explain(at, at.Add(-time.Second), f.First.At.Add(2*time.Second))
 		}
@@ -228,8 +227,8 @@ const (
 	fullWriters = 16
 )
 
-// atFullSpeed kills the primary after writers have done for a minute what they can: replicas whose
-// agents acknowledge could be far behind by then, and are not to be.
+// atFullSpeed kills the primary after a minute of writes at full speed, to check that replicas
+// whose agents acknowledge do not fall far behind.
 func atFullSpeed(ctx context.Context, st *stage.Stage) ([]load.Ack, error) {
 	l, err := load.Roam(ctx, st.Servers, fullWriters, 0)
 	if err != nil {
@@ -256,7 +255,7 @@ func atFullSpeed(ctx context.Context, st *stage.Stage) ([]load.Ack, error) {
 	return l.Stop(), recovered(ctx, st, l)
 }
 
-// fillLogs makes all binary logs that long.
+// fillLogs grows all binary logs by mb MiB.
 func fillLogs(ctx context.Context, st *stage.Stage, mb int) error {
 	if mb == 0 {
 		return nil
@@ -292,8 +291,8 @@ func fillLogs(ctx context.Context, st *stage.Stage, mb int) error {
 	return nil
 }
 
-// recovered waits until the killed server is back, acknowledges, and no replica
-// is behind: a failover to servers that are busy catching up is another matter.
+// recovered waits until the killed server acknowledges again and no replica lags, since lag would
+// distort the next failover.
 func recovered(ctx context.Context, st *stage.Stage, l *load.Load) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()

@@ -9,13 +9,12 @@ import (
 	"ha/lab/load"
 )
 
-// script does to bare servers what is done to ha's, by turns with it. Its writers rest while
-// it is not its turn.
+// script fails over bare servers, alternating with ha. Its writers pause between its turns.
 type script struct {
-	wanted, every int // so many rounds, one after so many of ha
+	wanted, every int // total rounds, and rounds of ha between two of them
 	gaps          []time.Duration
 
-	cluster *bare.Cluster // nil: there is none, or not any more
+	cluster *bare.Cluster // nil if not running
 	servers []load.Server
 	load    *load.Load
 	primary *bare.Server
@@ -46,7 +45,7 @@ func (s *script) end() {
 	}
 }
 
-// turn has the script do a round after that one of ha, if it is time for one.
+// turn runs a round of the script if one is due after this round of ha.
 func (s *script) turn(ctx context.Context, round int) error {
 	if len(s.gaps) == s.wanted || round%s.every != 0 {
 		return nil

@@ -13,12 +13,11 @@ import (
 	"ha/lab/stage"
 )
 
-// wantStop is what clients may wait when somebody shuts the primary's mysqld down, by the
-// p50 of its crashes in the same run.
+// wantStop limits the outage of a clean shutdown of the primary's mysqld, relative to the p50 of
+// its crashes in the same run.
 const wantStop = 1.5
 
-// stops has the primary's mysqld killed and shut down by turns, and then all servers shut
-// down at once.
+// stops alternately kills and shuts down the primary's mysqld, then shuts down all servers at once.
 func stops(ctx context.Context, binary, base string, rounds, all int, pace time.Duration) error {
 	st, err := stage.Up(ctx, binary, base)
 	if err != nil {
@@ -57,7 +56,7 @@ func stops(ctx context.Context, binary, base string, rounds, all int, pace time.
 			return fmt.Errorf("round %d: %w", round, err)
 		}
 		*gaps = append(*gaps, f.Gap)
-		if f.Gap > explained {
+		if f.Gap > explainAbove {
 			at := f.First.At.Add(-f.Took)
 			st.Explain(at, at.Add(-time.Second), f.First.At.Add(2*time.Second))
 		}
@@ -104,13 +103,12 @@ func shutDown(ctx context.Context, st *stage.Stage, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	if _, err = db.ExecContext(ctx, "SHUTDOWN"); errors.Is(err, mysql.ErrInvalidConn) {
-		return nil // it was gone before it could answer
+		return nil // the server exited before it could respond
 	}
 	return err
 }
 
-// stopAll shuts the replicas down and, that much later, the primary, and waits until all
-// are back.
+// stopAll shuts down the replicas and, after a delay, the primary. It waits until all are back.
 func stopAll(ctx context.Context, st *stage.Stage, l *load.Load, later time.Duration) error {
 	primary, err := st.Primary(ctx)
 	if err != nil {

@@ -13,10 +13,10 @@ import (
 	"ha/lab/stage"
 )
 
-// What is promised, per agent.
+// Targets for each agent.
 const (
 	maxCPU      = 2.0 // percent of a core
-	coordinator = 4.0 // of the one that coordinates
+	coordinator = 4.0 // maxCPU for the coordinator
 	maxRSS      = 40  // MB
 )
 

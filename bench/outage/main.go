@@ -1,7 +1,7 @@
-// Command outage measures how long clients of the virtual IP wait when the primary's
-// mysqld is killed, at a switchover, and when its host loses power: in the lab, from
-// hosts of their own, with ARP caches. Beside them clients on the servers' hosts try all
-// servers: what they wait is no matter of the address. It looks for every row afterwards.
+// Command outage measures how long clients of the virtual IP wait when the primary's mysqld is
+// killed, at a switchover, and when its host loses power. The clients run on their own lab hosts,
+// with ARP caches. The baseline is clients on the servers' hosts that try every server directly.
+// Afterwards it checks that no row was lost.
 package main
 
 import (
@@ -31,16 +31,15 @@ const (
 	after = 1500 * time.Millisecond
 )
 
-// rest is how long the primary has reigned before something happens: for cool_down
-// after a change a host that is silent is given twice the time, and its last owner
-// has just come back.
+// rest is how long the primary must be stable before an event. For cool_down after a change, a
+// silent host gets twice the timeout, and the previous primary has only just returned.
 var rest = raftfsm.DefaultPolicy().CoolDown + time.Second
 
 // event is something that moves the virtual IP.
 type event struct {
 	name string
-	// What is promised: so many times the p50 of those that need no virtual IP. Where the
-	// agents' clocks decide, and not the machine, it is a time. 0: nothing is.
+	// Targets: a ratio to the p50 of direct clients, or a duration where the agents' timeouts
+	// dominate. Zero means no target.
 	wantRatio        float64
 	wantP50, wantMax time.Duration
 	do               func(ctx context.Context, h *lab.Host) error
@@ -155,7 +154,7 @@ func summary(gaps []time.Duration) string {
 	return fmt.Sprintf("%d times, p50 %d ms p95 %d ms max %d ms", len(gaps), ms(50), ms(95), ms(100))
 }
 
-// judge prints how long clients waited and compares that with what is promised.
+// judge prints how long clients waited and checks the targets.
 func (e event) judge(who string, gaps, others []time.Duration) error {
 	ratio := stage.Compare(gaps, others)
 	fmt.Printf("%s: %s: %s; ratio of p50 to those that try all servers: %s\n", e.name, who, summary(gaps), ratio)
@@ -172,7 +171,7 @@ func (e event) judge(who string, gaps, others []time.Duration) error {
 	return nil
 }
 
-// once has it happen to a healthy cluster, and gives when. All clients write again then.
+// once triggers e on a healthy cluster, waits until all clients write again, and returns e's time.
 func once(ctx context.Context, l *lab.Lab, w *load.Load, e event) (at time.Time, err error) {
 	st, err := l.AwaitHealthy(ctx, bound)
 	if err != nil {
@@ -192,7 +191,7 @@ func once(ctx context.Context, l *lab.Lab, w *load.Load, e event) (at time.Time,
 	return at, resumed(ctx, l, w, st.Primary)
 }
 
-// back gives all hosts their power again.
+// back powers all hosts on again.
 func back(l *lab.Lab) error {
 	var errs []error
 	for _, h := range l.Hosts {
@@ -219,8 +218,8 @@ func rested(ctx context.Context, l *lab.Lab, w *load.Load, primary string) error
 	})
 }
 
-// resumed waits until there is another primary and every client writes for a while:
-// one that waits still would have no end of its gap.
+// resumed waits for a new primary and for every client to write for a while, so that every gap
+// has an end.
 func resumed(ctx context.Context, l *lab.Lab, w *load.Load, old string) error {
 	var moved time.Time
 	return lab.Eventually(bound, func() error {
@@ -234,14 +233,14 @@ func resumed(ctx context.Context, l *lab.Lab, w *load.Load, old string) error {
 			}
 			moved = time.Now()
 		}
-		if time.Since(moved) <= after { // looking costs time
+		if time.Since(moved) <= after { // checking is expensive
 			return errors.New("there has just been another primary")
 		}
 		return allWrite(l, w, moved.Add(after))
 	})
 }
 
-// allWrite names what is missing until every client has had a row acknowledged since then.
+// allWrite returns an error until every client has had a row acknowledged after since.
 func allWrite(l *lab.Lab, w *load.Load, since time.Time) error {
 	writing := map[string]bool{}
 	for _, a := range w.Acks() {

@@ -1,6 +1,5 @@
-// Command overhead measures what agents cost the writes: rows acknowledged in a second by
-// three servers with semi-sync, with the agents beside them and with the same agents stopped,
-// by turns in one run.
+// Command overhead measures the agents' effect on write throughput. It alternates between running
+// and suspended agents on the same three semi-sync servers.
 package main
 
 import (
@@ -19,18 +18,18 @@ import (
 	"ha/raftfsm"
 )
 
-// least is how many rows are to be written with agents, of those without.
+// least is the minimum ratio of throughput with agents to throughput without.
 const least = 0.99
 
-// enough rounds tell how much other runs would differ: fewer are refused.
+// enough is the minimum number of rounds for a confidence interval.
 const enough = 5
 
 const (
-	// lease keeps the primary open while its agent is stopped.
+	// lease keeps the primary writable while its agent is suspended.
 	lease = time.Minute
-	// after a change the writers have as long to find their speed, and the agents to agree.
+	// after is the time for writers and agents to settle after a change.
 	after = 2 * time.Second
-	// calm is when agents that were stopped do again what they do all day.
+	// calm is the time for resumed agents to return to their steady state.
 	calm = 7 * time.Second
 )
 
@@ -62,7 +61,7 @@ func run(ctx context.Context) error {
 	for round := range *rounds {
 		turns := []bool{true, false}
 		if round%2 == 1 {
-			slices.Reverse(turns) // what changes with time changes nothing
+			slices.Reverse(turns) // cancel out drift over time
 		}
 		for _, agents := range turns {
 			rate, err := m.rate(ctx, agents, *period)
@@ -79,7 +78,7 @@ func run(ctx context.Context) error {
 	}
 	ratio := stage.Compare(with, without)
 	fmt.Printf("%d writers: %.0f rows/s with agents, %.0f without (medians); ratio %s\n", *writers, stage.Median(with), stage.Median(without), ratio)
-	// Rows a second vary by more than is looked for; this does not.
+	// Throughput varies by more than the effect being measured; CPU time does not.
 	taken := stage.Median(m.taken)
 	fmt.Printf("all agents together take %.1f %% of a core meanwhile, %.1f %% of this machine\n", taken, taken/float64(runtime.NumCPU()))
 	if ratio.High < least {
@@ -88,18 +87,18 @@ func run(ctx context.Context) error {
 	return nil
 }
 
-// meter is the cluster that writers write to.
+// meter is the cluster being measured.
 type meter struct {
 	*stage.Stage
 	primary string
 	load    *load.Load
-	taken   []float64 // by all agents in each of their turns, in percent of a core
+	taken   []float64 // CPU of all agents in each turn, in percent of a core
 
-	continued time.Time // when they last were
+	continued time.Time // when the agents were last resumed
 }
 
 func begin(ctx context.Context, st *stage.Stage, writers int) (*meter, error) {
-	// An agent that acknowledged could not be stopped.
+	// An agent that acknowledges cannot be suspended without blocking commits.
 	if err := st.Set(ctx, "lease="+lease.String(), "acks_by="+string(raftfsm.AcksByMysqld)); err != nil {
 		return nil, err
 	}
@@ -119,7 +118,7 @@ func begin(ctx context.Context, st *stage.Stage, writers int) (*meter, error) {
 	return m, nil
 }
 
-// rate is how many rows are acknowledged in a second, with the agents or without them.
+// rate returns the rows acknowledged per second, with or without the agents.
 func (m *meter) rate(ctx context.Context, agents bool, period time.Duration) (float64, error) {
 	if err := m.ready(ctx); err != nil {
 		return 0, err
@@ -156,8 +155,8 @@ func (m *meter) rate(ctx context.Context, agents bool, period time.Duration) (fl
 	return float64(rows) / time.Since(began).Seconds(), nil
 }
 
-// ready waits until all agents are well and the replicas have caught up, and sees that the
-// primary is the same.
+// ready waits until all agents are healthy and the replicas have caught up, and checks that the
+// primary has not changed.
 func (m *meter) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -171,7 +170,7 @@ func (m *meter) ready(ctx context.Context) error {
 	return load.AwaitCaughtUp(ctx, m.Servers, m.load)
 }
 
-// signal sends one to all agents.
+// signal sends s to all agents.
 func (m *meter) signal(s syscall.Signal) {
 	for _, n := range m.Nodes {
 		for _, pid := range m.PIDs(n.Name, "agent") {

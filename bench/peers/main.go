@@ -1,6 +1,6 @@
-// Command peers measures, in one run on one machine, what clients notice of ha and of others: when the
-// primary's mysqld is killed, when its host is frozen, and when the role is handed over; and how many
-// rows 16 writers get acknowledged.
+// Command peers compares ha with other tools in one run on one machine. It measures the outage when
+// the primary's mysqld is killed, when its host freezes and at a switchover, and the throughput
+// of 16 writers.
 package main
 
 import (
@@ -26,25 +26,25 @@ import (
 
 func main() { stage.Main(run) }
 
-// strike strikes the primary; back puts right again what that did.
-type strike func(ctx context.Context, primary string) (back func() error, err error)
+// fault injects a fault into the primary. back undoes it.
+type fault func(ctx context.Context, primary string) (back func() error, err error)
 
-// peer is one of those that are compared.
+// peer is one of the tools being compared.
 type peer struct {
 	name    string
 	servers []load.Server
-	// well waits until the cluster is whole, and names the primary.
-	well func(ctx context.Context) (primary string, err error)
-	// Each is nil where it cannot be done.
-	kill, freeze, switchOver strike
-	// used is what each program that looks after the servers has used so far; nil: there is none.
+	// awaitHealthy waits until the cluster is healthy and returns the primary.
+	awaitHealthy func(ctx context.Context) (primary string, err error)
+	// Each is nil if the tool does not support it.
+	kill, freeze, switchOver fault
+	// used returns the resource usage of the tool's processes. It is nil if there are none.
 	used  func() (map[string]stage.Used, error)
 	close func()
-	// again makes it anew: another manager's servers are, before each strike. nil: back does.
+	// again recreates the cluster before each fault. If nil, undoing the fault is enough.
 	again func() (*peer, error)
 }
 
-// renew begins with new servers, where that is how it is done.
+// renew recreates the cluster if the tool requires it.
 func (p *peer) renew(ctx context.Context) error {
 	if p.again == nil {
 		return nil
@@ -60,11 +60,11 @@ func (p *peer) renew(ctx context.Context) error {
 	return load.CreateTable(ctx, p.servers)
 }
 
-// candidate is a peer that is not there yet.
+// candidate is a peer that has not been started.
 type candidate struct {
-	name string
-	make func(ctx context.Context, base string) (*peer, error)
-	anew bool // before each strike
+	name     string
+	make     func(ctx context.Context, base string) (*peer, error)
+	recreate bool // recreate the cluster before each fault
 }
 
 const (
@@ -119,13 +119,13 @@ func run(ctx context.Context) error {
 		made, err := p.make(ctx, *base)
 		if err == nil {
 			made.name = p.name
-			if p.anew {
+			if p.recreate {
 				made.again = func() (*peer, error) { return p.make(ctx, *base) }
 			}
 			err = made.measure(ctx, *rounds, *by)
 			if err == nil && *rest > 0 && made.used != nil {
 				var cost string
-				cost, err = made.rest(ctx, *rest)
+				cost, err = made.idleUsage(ctx, *rest)
 				rests = append(rests, cost)
 			}
 			made.close()
@@ -147,8 +147,8 @@ func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 	line := "| " + p.name + " |"
 	for _, way := range []struct {
 		name   string
-		strike func(*peer) strike
-	}{{"killed", func(p *peer) strike { return p.kill }}, {"frozen", func(p *peer) strike { return p.freeze }}, {"switchover", func(p *peer) strike { return p.switchOver }}} {
+		strike func(*peer) fault
+	}{{"killed", func(p *peer) fault { return p.kill }}, {"frozen", func(p *peer) fault { return p.freeze }}, {"switchover", func(p *peer) fault { return p.switchOver }}} {
 		if way.strike(p) == nil || by != "" && by != way.name {
 			line += " – |"
 			continue
@@ -163,7 +163,7 @@ func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 			switch {
 			case err == nil:
 				gaps = append(gaps, gap)
-			case p.again != nil && errors.Is(err, load.ErrNobody): // that is a result, too
+			case p.again != nil && errors.Is(err, load.ErrNobody): // no failover is also a result
 				nobody++
 			default:
 				return err
@@ -180,7 +180,7 @@ func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 	if err := p.renew(ctx); err != nil {
 		return err
 	}
-	if _, err := p.well(ctx); err != nil {
+	if _, err := p.awaitHealthy(ctx); err != nil {
 		return err
 	}
 	l, err := load.Roam(ctx, p.servers, writers, 0)
@@ -199,9 +199,9 @@ func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 	return nil
 }
 
-// round strikes once, and says for how long no row was acknowledged.
-func (p *peer) round(ctx context.Context, do strike) (time.Duration, error) {
-	primary, err := p.well(ctx)
+// round injects one fault and returns how long no row was acknowledged.
+func (p *peer) round(ctx context.Context, do fault) (time.Duration, error) {
+	primary, err := p.awaitHealthy(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -232,11 +232,11 @@ func ofHA(ctx context.Context, base string, by raftfsm.AcksBy) (*peer, error) {
 	}
 	return &peer{servers: st.Servers, close: st.Down,
 		used: st.UsedByAgents,
-		well: func(ctx context.Context) (string, error) {
+		awaitHealthy: func(ctx context.Context) (string, error) {
 			if _, err := st.AwaitHealthy(ctx, nil); err != nil {
 				return "", err
 			}
-			// What a host does usually has to be known for a while.
+			// The agents need some time to learn a host's usual behavior.
 			if err := wait.For(ctx, 12*time.Second); err != nil {
 				return "", err
 			}
@@ -272,8 +272,8 @@ func ofGroup(ctx context.Context, base string, options []string) (*peer, error) 
 	}
 	var primary *bare.Server
 	return &peer{servers: g.Load(), close: g.Close,
-		well: func(ctx context.Context) (string, error) {
-			if err := g.Well(ctx); err != nil {
+		awaitHealthy: func(ctx context.Context) (string, error) {
+			if err := g.AwaitHealthy(ctx); err != nil {
 				return "", err
 			}
 			if primary = g.Primary(ctx); primary == nil {
@@ -283,7 +283,7 @@ func ofGroup(ctx context.Context, base string, options []string) (*peer, error) 
 		},
 		kill: func(ctx context.Context, _ string) (func() error, error) {
 			old := primary
-			return func() error { return g.Back(ctx, old) }, old.Signal(syscall.SIGKILL)
+			return func() error { return g.Rejoin(ctx, old) }, old.Signal(syscall.SIGKILL)
 		},
 		freeze: func(context.Context, string) (func() error, error) {
 			old := primary
@@ -292,12 +292,12 @@ func ofGroup(ctx context.Context, base string, options []string) (*peer, error) 
 		switchOver: func(ctx context.Context, _ string) (func() error, error) { return nothing, g.SwitchOver(ctx, primary) }}, nil
 }
 
-// managed are bare servers that another manager looks after.
+// managed is a cluster of bare servers that another tool manages.
 type managed interface {
 	Load() []load.Server
-	Well(ctx context.Context) (*bare.Server, error)
+	AwaitHealthy(ctx context.Context) (*bare.Server, error)
 	SwitchOver(ctx context.Context, old *bare.Server) error
-	// Signal sends one to all that runs on a server's host.
+	// Signal sends a signal to every process on a server's host.
 	Signal(s *bare.Server, sig syscall.Signal) error
 	Used() (map[string]stage.Used, error)
 	Close()
@@ -309,8 +309,8 @@ func ofManager(m managed, err error) (*peer, error) {
 	}
 	var primary *bare.Server
 	return &peer{servers: m.Load(), close: m.Close, used: m.Used,
-		well: func(ctx context.Context) (_ string, err error) {
-			if primary, err = m.Well(ctx); err != nil {
+		awaitHealthy: func(ctx context.Context) (_ string, err error) {
+			if primary, err = m.AwaitHealthy(ctx); err != nil {
 				return "", err
 			}
 			return primary.Name, nil
@@ -329,7 +329,7 @@ func ofScript(ctx context.Context, base string) (*peer, error) {
 	}
 	primary := b.Servers[0]
 	return &peer{servers: b.Load(), close: b.Close,
-		well: func(context.Context) (string, error) { return primary.Name, nil },
+		awaitHealthy: func(context.Context) (string, error) { return primary.Name, nil },
 		kill: func(ctx context.Context, _ string) (func() error, error) {
 			old := primary
 			next, err := b.FailOver(ctx, old)

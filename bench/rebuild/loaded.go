@@ -13,7 +13,7 @@ import (
 	"ha/lab/load"
 )
 
-// copying is something that clients are not to notice.
+// copying is a rebuild or backup that should not affect clients.
 type copying struct {
 	name string
 	run  func(ctx context.Context) (time.Duration, error)
@@ -31,10 +31,10 @@ func (b *bench) loaded(ctx context.Context) error {
 	rebuild := copying{"ha rebuild", func(ctx context.Context) (time.Duration, error) {
 		return b.rebuild(ctx, to, primary, "--throttle", b.throttle)
 	}}
-	return errors.Join(b.beside(ctx, rebuild), b.same(ctx, to, primary), b.beside(ctx, copying{"ha backup", b.backup}))
+	return errors.Join(b.measureImpact(ctx, rebuild), b.same(ctx, to, primary), b.measureImpact(ctx, copying{"ha backup", b.backup}))
 }
 
-// backup takes one and says how long that took.
+// backup takes a backup and returns its duration.
 func (b *bench) backup(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
 	out, err := exec.CommandContext(ctx, b.st.Binary, "backup", "--config", b.st.ClientConfig(), "--to", filepath.Join(b.st.Dir, "backups"), "--throttle", b.throttle).CombinedOutput()
@@ -44,8 +44,8 @@ func (b *bench) backup(ctx context.Context) (time.Duration, error) {
 	return time.Since(began), nil
 }
 
-// beside compares what clients see while something is copied with before and after it.
-func (b *bench) beside(ctx context.Context, c copying) error {
+// measureImpact compares the clients' performance during c with that before and after it.
+func (b *bench) measureImpact(ctx context.Context, c copying) error {
 	l, err := load.Roam(ctx, b.st.Servers, b.writers, b.pace)
 	if err != nil {
 		return err
@@ -67,8 +67,8 @@ func (b *bench) beside(ctx context.Context, c copying) error {
 	if err := b.well(ctx); err != nil {
 		return err
 	}
-	// How long clients wait at the longest depends on for how long one looks, most of
-	// all where three servers share a disk.
+	// The longest wait grows with the length of the observation, especially when three servers
+	// share a disk.
 	rested := time.Now()
 	if err := wait.For(ctx, took); err != nil {
 		return err

@@ -1,6 +1,5 @@
-// Command rebuild measures how long `ha rebuild` takes, beside a script that does as
-// much with CLONE and beside a plain copy of the files; and what clients notice of a
-// rebuild and of a backup with a throttle.
+// Command rebuild compares the duration of `ha rebuild` with a script that uses CLONE and with a
+// plain file copy. It also measures how a throttled rebuild and backup affect clients.
 package main
 
 import (
@@ -22,7 +21,7 @@ import (
 	"ha/lab/stage"
 )
 
-// What is promised.
+// Performance targets.
 const (
 	wantRatio = 0.9                    // of the script's speed
 	wantGap   = 100 * time.Millisecond // without an acknowledged row
@@ -52,7 +51,7 @@ func run(ctx context.Context) error {
 	flag.StringVar(&o.binary, "ha", "", "path of ha; built if empty")
 	flag.Parse()
 
-	// Three nodes, a copy beside one, a backup, and a copy more.
+	// Space for three nodes, a rebuild's clone, a backup and one more copy.
 	if err := enoughRoom(os.TempDir(), int64(o.size*6.5e9)+4<<30); err != nil {
 		return err
 	}
@@ -117,7 +116,7 @@ func (b *bench) well(ctx context.Context) error {
 	return err
 }
 
-// roles are the node to rebuild, and the one that it will be copied from.
+// roles returns the node to rebuild, its donor and the primary.
 func (b *bench) roles(ctx context.Context) (to, from, primary string, err error) {
 	st, err := b.st.Status(ctx)
 	if err != nil {
@@ -135,8 +134,7 @@ func (b *bench) roles(ctx context.Context) (to, from, primary string, err error)
 	return to, from, st.Primary, nil
 }
 
-// rebuild runs the command and gives what it took until the node acknowledges again
-// and holds all that the primary had by then.
+// rebuild runs `ha rebuild` and returns the time until the node acknowledges again and has caught up.
 func (b *bench) rebuild(ctx context.Context, to, primary string, more ...string) (time.Duration, error) {
 	began := time.Now()
 	args := append([]string{"rebuild", "--config", b.st.ClientConfig(), "--node", to, "--from", "best", "--wait", "30m"}, more...)
@@ -158,7 +156,7 @@ func (b *bench) rebuild(ctx context.Context, to, primary string, more ...string)
 	return time.Since(began), err
 }
 
-// quiet compares the three in turn, without load and throttle.
+// quiet compares the three methods in turn, without load or throttle.
 func (b *bench) quiet(ctx context.Context) error {
 	if b.rounds == 0 {
 		return nil
@@ -174,7 +172,7 @@ func (b *bench) quiet(ctx context.Context) error {
 			func() (err error) { s, err = b.script(ctx, from, primary); return err },
 			func() (err error) { h, err = b.rebuild(ctx, to, primary); return err },
 		}
-		if round%2 == 0 { // whoever comes second finds more of the files in memory
+		if round%2 == 0 { // the second method finds more files in the page cache
 			slices.Reverse(steps)
 		}
 		for _, step := range steps {
@@ -208,7 +206,7 @@ func (b *bench) quiet(ctx context.Context) error {
 	return nil
 }
 
-// same sees that the copy has the rows.
+// same checks that the nodes have the same rows.
 func (b *bench) same(ctx context.Context, nodes ...string) error {
 	var first string
 	for i, n := range nodes {
@@ -230,8 +228,7 @@ func (b *bench) same(ctx context.Context, nodes ...string) error {
 	return nil
 }
 
-// cleaned waits until the old data are gone, so that they are not removed while the next
-// one is measured.
+// cleaned waits until the old data is deleted, so that the deletion does not slow the next round.
 func (b *bench) cleaned(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

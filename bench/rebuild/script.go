@@ -17,15 +17,14 @@ import (
 	"ha/lab/load"
 )
 
-// Accounts of the script's own.
+// The script's accounts.
 const (
 	copyUser = "bench_copy"
 	copyPass = "bench"
 )
 
-// script does what people do by hand with an empty server that runs: CLONE from the
-// donor into its own data directory, start it again, CHANGE SOURCE. It takes no care of
-// anything. The time is from the CLONE to lag 0.
+// script provisions an empty, running server by hand, without any safety checks: CLONE, restart,
+// CHANGE REPLICATION SOURCE. It returns the time from CLONE to zero lag.
 func (b *bench) script(ctx context.Context, donor, primary string) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
 	defer cancel()
@@ -78,7 +77,7 @@ func (b *bench) script(ctx context.Context, donor, primary string) (time.Duratio
 	began := time.Now()
 	err = s.Exec(ctx, fmt.Sprintf("CLONE INSTANCE FROM %s@'%s':%s IDENTIFIED BY '%s' REQUIRE SSL", copyUser, donorHost, donorPort, copyPass))
 	var done *mysql.MySQLError
-	if !errors.As(err, &done) || done.Number != 3707 { // it is done, and cannot start itself again
+	if !errors.As(err, &done) || done.Number != 3707 { // the clone succeeded, but mysqld cannot restart itself
 		return 0, fmt.Errorf("clone: %w", err)
 	}
 	if err := s.Ended(ctx); err != nil {
@@ -95,7 +94,7 @@ func (b *bench) script(ctx context.Context, donor, primary string) (time.Duratio
 	return time.Since(began), err
 }
 
-// newServer is an empty one that runs, on the sandbox's disk.
+// newServer starts an empty server on the sandbox's disk.
 func (b *bench) newServer(ctx context.Context) (*bare.Server, error) {
 	ip, err := bare.Address(b.base, 1)
 	if err != nil {
@@ -116,8 +115,7 @@ func (b *bench) newServer(ctx context.Context) (*bare.Server, error) {
 	return s, nil
 }
 
-// files copies a data directory with cp and syncs it. What comes of it is no copy that
-// a server would start on: it is what the disk needs.
+// files copies a data directory with cp and syncs it. The copy is unusable; it only measures the disk.
 func (b *bench) files(ctx context.Context, from string) (time.Duration, error) {
 	to := filepath.Join(b.st.Dir, "files")
 	defer os.RemoveAll(to)

@@ -13,10 +13,10 @@ import (
 
 const (
 	usualClients = 100
-	looks        = 10 // of which the quickest counts
+	polls        = 10 // the fastest one counts
 )
 
-// measureClients looks at a server with few and with many idle connections, and ends them.
+// measureClients times polling and disconnecting with few and with many idle connections.
 func (b *bench) measureClients(ctx context.Context) error {
 	if b.clients == 0 {
 		return nil
@@ -38,7 +38,7 @@ func (b *bench) measureClients(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%d connections: %w", n, err)
 		}
-		if look[i], err = s.look(ctx); err != nil {
+		if look[i], err = s.poll(ctx); err != nil {
 			return err
 		}
 		if ended[i], err = s.cutOff(ctx, c); err != nil {
@@ -46,16 +46,16 @@ func (b *bench) measureClients(ctx context.Context) error {
 		}
 	}
 	b.count("connections", usualClients, b.clients)
-	b.took("a look at the server", look[0], look[1], maxLook)
+	b.took("a look at the server", look[0], look[1], maxPoll)
 	b.took("ending them", ended[0], ended[1], maxEnd)
 	return nil
 }
 
-// look is the quickest of some Status.
-func (s *server) look(ctx context.Context) (time.Duration, error) {
+// poll returns the fastest of several calls of Status.
+func (s *server) poll(ctx context.Context) (time.Duration, error) {
 	best := time.Duration(0)
-	for i := range looks {
-		limited, cancel := context.WithTimeout(ctx, patience)
+	for i := range polls {
+		limited, cancel := context.WithTimeout(ctx, setupTimeout)
 		began := time.Now()
 		_, err := s.Status(limited)
 		took := time.Since(began)
@@ -70,14 +70,14 @@ func (s *server) look(ctx context.Context) (time.Duration, error) {
 	return best, nil
 }
 
-// cutOff has the server's clients ended, as a fence does, and says when the last one was cut off.
+// cutOff disconnects the server's clients, as a fence does, and returns the time until the last is gone.
 func (s *server) cutOff(ctx context.Context, c *load.Idlers) (time.Duration, error) {
 	defer c.Close()
 	var cut sync.WaitGroup
 	for _, socket := range c.Sockets {
 		cut.Go(func() { _, _ = socket.Read(make([]byte, 1)) })
 	}
-	limited, cancel := context.WithTimeout(ctx, patience)
+	limited, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	began := time.Now()
 	err := s.KillClients(limited)

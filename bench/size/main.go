@@ -1,5 +1,5 @@
-// Command size measures what an agent does with one server at a usual size and at ten times
-// and more of it: looking at it, and ending its clients; starting it, and copying it.
+// Command size times an agent's operations on a normal server and on one at least ten times as
+// large: polling, disconnecting clients, starting and cloning.
 package main
 
 import (
@@ -15,11 +15,11 @@ import (
 	"ha/lab/stage"
 )
 
-// What is promised of the large server.
+// Targets for the large server.
 const (
-	maxLook  = 50 * time.Millisecond // a quarter of a core, at five looks a second
+	maxPoll  = 50 * time.Millisecond // a quarter of a core at five polls a second
 	maxEnd   = time.Second           // what a fence allows
-	maxQuiet = 30 * time.Second      // of a copy that goes on; it is given up after 2 minutes
+	maxQuiet = 30 * time.Second      // without progress in a clone, which is aborted after 2 minutes
 )
 
 type options struct {
@@ -66,7 +66,7 @@ func (b *bench) count(what string, usual, large int) {
 	fmt.Printf("%-32s %12d %12d %8s\n", what, usual, large, ratio(float64(usual), float64(large)))
 }
 
-// took prints how long something takes on both, and notes what is over its limit; 0: it has none.
+// took prints a duration for both servers and records it if it exceeds limit. 0 means no limit.
 func (b *bench) took(what string, usual, large, limit time.Duration) {
 	fmt.Printf("  %-30s %12s %12s %8s\n", what, short(usual), short(large), ratio(float64(usual), float64(large)))
 	if limit > 0 && large > limit {

@@ -21,17 +21,17 @@ const (
 	host     = "127.0.66.1"
 	account  = "copy"
 	password = "copy's own"
-	// patience is what anything but work may take.
-	patience = time.Minute
+	// setupTimeout limits everything except the work being measured.
+	setupTimeout = time.Minute
 )
 
-// server is one mysqld of its own, with an agent's hands on it.
+// server is a mysqld controlled as an agent would control it.
 type server struct {
 	*mysqlctl.Server
 	root *sql.DB
 }
 
-// open makes a server in a directory of its own and starts it. It ends with this process.
+// open creates and starts a server in its own directory. The server exits with this process.
 func (b *bench) open(ctx context.Context, name string, options ...string) (*server, error) {
 	mysqld, err := sandbox.FindMysqld("", "ha")
 	if err != nil {
@@ -63,7 +63,7 @@ func (b *bench) open(ctx context.Context, name string, options ...string) (*serv
 		return nil, err
 	}
 	s.root = sql.OpenDB(connector)
-	limited, cancel := context.WithTimeout(ctx, patience)
+	limited, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	if err := s.Initialize(limited); err != nil {
 		return nil, err
@@ -74,10 +74,10 @@ func (b *bench) open(ctx context.Context, name string, options ...string) (*serv
 	return s, s.OpenWrites(limited)
 }
 
-// end takes the server away.
+// end stops and removes the server.
 func (s *server) end() {
 	go s.root.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), setupTimeout)
 	defer cancel()
 	if err := errors.Join(s.Kill(ctx), s.Close()); err != nil {
 		fmt.Fprintln(os.Stderr, "end a server:", err)

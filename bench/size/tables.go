@@ -16,7 +16,7 @@ const (
 	partitions  = 200 // of a table
 )
 
-// measureTables starts and copies a server with few and with many tables.
+// measureTables times starting and cloning with few and with many tables.
 func (b *bench) measureTables(ctx context.Context) error {
 	if b.tables == 0 {
 		return nil
@@ -56,8 +56,8 @@ func (b *bench) measureTables(ctx context.Context) error {
 	return nil
 }
 
-// fill makes tablespaces until there are n, or the time for that is over: tables with many
-// partitions, which take a tenth of the time of as many tables.
+// fill creates tablespaces until there are n or time runs out. It uses partitions, which are ten
+// times faster to create than tables.
 func (b *bench) fill(ctx context.Context, s *server, have, n int) (int, error) {
 	if _, err := s.root.ExecContext(ctx, "SET GLOBAL innodb_flush_log_at_trx_commit = 0, GLOBAL sync_binlog = 0"); err != nil {
 		return 0, err
@@ -76,7 +76,7 @@ func (b *bench) fill(ctx context.Context, s *server, have, n int) (int, error) {
 	return have, nil
 }
 
-// restart ends the server cleanly and says how long it takes to start again.
+// restart shuts the server down cleanly and returns how long it takes to start.
 func (b *bench) restart(ctx context.Context, s *server) (time.Duration, error) {
 	limited, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
@@ -89,7 +89,7 @@ func (b *bench) restart(ctx context.Context, s *server) (time.Duration, error) {
 	return took, errors.Join(err, s.OpenWrites(ctx))
 }
 
-// clone copies one server by another, and says how long it was silent at most.
+// clone clones one server to another and returns the duration and the longest time without progress.
 func (b *bench) clone(ctx context.Context, from, by *server) (took, quiet time.Duration, err error) {
 	c := from.Config()
 	src := mysqlctl.Source{Host: c.Host, Port: c.Port, User: account, Password: password}

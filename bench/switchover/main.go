@@ -1,6 +1,6 @@
-// Command switchover measures how long clients wait when the primary is switched
-// over under load, plain and with an idle transaction open, and whether a row is
-// lost. By turns, in the same run, it does the same by a script with bare servers.
+// Command switchover measures how long clients wait during a switchover under load, with and
+// without an idle open transaction, and whether a row is lost. It alternates with a script that
+// does the same on bare servers.
 package main
 
 import (
@@ -20,15 +20,15 @@ import (
 	"ha/raftfsm"
 )
 
-// What is promised.
+// Performance targets.
 const (
 	wantRatio  = 1.0 // of the p50 to that of the script in the same run
 	wantSteady = 2.0 // of the p95 to the p50
 )
 
-// atRest is how long a primary has reigned before it is switched over, by ha and by the
-// script: half a second after the last time that a new one still tidies up.
-const atRest = 2 * time.Second
+// settleTime is the pause between switchovers, for ha and the script alike: half a second longer
+// than a new primary's cleanup.
+const settleTime = 2 * time.Second
 
 func main() { stage.Main(run) }
 
@@ -119,11 +119,11 @@ func numbers(list string) (out []int, err error) {
 	return out, nil
 }
 
-// verdict says that something is slower than promised.
+// verdict is the error for a missed target.
 type verdict struct{ error }
 
-// compare switches over by turns and prints how long clients waited. A [verdict] is what
-// is not as promised.
+// compare alternates switchovers and prints how long clients waited. It returns a [verdict] if a
+// target is missed.
 func compare(ctx context.Context, ha, script *side, writers, rounds, bareRounds int, pace time.Duration) error {
 	var plain, idle, bare waits
 	if err := ha.begin(ctx, writers, pace); err != nil {
@@ -163,7 +163,7 @@ func compare(ctx context.Context, ha, script *side, writers, rounds, bareRounds 
 	return nil
 }
 
-// errGivenUp: the old primary goes on, as it did not become read-only in time.
+// errGivenUp means that the old primary did not become read-only in time and remains the primary.
 var errGivenUp = errors.New("the switchover was given up")
 
 // ask runs `ha switchover`.

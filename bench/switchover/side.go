@@ -13,8 +13,7 @@ import (
 	"ha/lab/stage"
 )
 
-// side is a cluster under load whose primary is switched over. Its writers rest while it is
-// the other side's turn.
+// side is one of the two clusters being compared. Its writers pause during the other's turn.
 type side struct {
 	servers []load.Server
 	load    *load.Load // nil: none yet
@@ -23,18 +22,18 @@ type side struct {
 
 	// exec executes a statement on all servers.
 	exec func(ctx context.Context, statement string) error
-	// well waits until the primary can be switched over, and names it.
-	well func(ctx context.Context) (primary string, err error)
-	// switchOver hands its role to another server.
+	// awaitHealthy waits until a switchover is possible and returns the primary.
+	awaitHealthy func(ctx context.Context) (primary string, err error)
+	// switchOver makes another server the primary.
 	switchOver func(ctx context.Context, primary string) error
-	// explain prints what happened in a round that was given up, or had a longer gap than tooLong.
+	// explain prints what happened in a round that was aborted or had a gap above tooLong.
 	explain func(from, to time.Time)
 	tooLong time.Duration
 	// note adds the steps of the last switchover.
 	note func(context.Context, *stage.Timeline) error
 }
 
-// byAgents is a sandbox.
+// byAgents returns the side for an ha sandbox.
 func byAgents(st *stage.Stage, tooLong time.Duration) *side {
 	return &side{servers: st.Servers,
 		exec: func(ctx context.Context, statement string) error {
@@ -50,7 +49,7 @@ func byAgents(st *stage.Stage, tooLong time.Duration) *side {
 			}
 			return nil
 		},
-		well: func(ctx context.Context) (string, error) {
+		awaitHealthy: func(ctx context.Context) (string, error) {
 			if _, err := st.AwaitHealthy(ctx, nil); err != nil {
 				return "", err
 			}
@@ -63,7 +62,7 @@ func byAgents(st *stage.Stage, tooLong time.Duration) *side {
 	}
 }
 
-// byScript is bare servers: what the machine and MySQL alone take.
+// byScript returns the side for bare servers, which shows the cost of the machine and MySQL alone.
 func byScript(c *bare.Cluster) *side {
 	primary := c.Servers[0]
 	return &side{servers: c.Load(),
@@ -75,7 +74,7 @@ func byScript(c *bare.Cluster) *side {
 			}
 			return nil
 		},
-		well: func(context.Context) (string, error) { return primary.Name, nil },
+		awaitHealthy: func(context.Context) (string, error) { return primary.Name, nil },
 		switchOver: func(ctx context.Context, _ string) (err error) {
 			primary, err = c.SwitchOver(ctx, primary)
 			return err
@@ -87,11 +86,11 @@ func byScript(c *bare.Cluster) *side {
 
 func (b *side) prepare(ctx context.Context) error { return load.CreateTable(ctx, b.servers) }
 
-// begin has so many writers begin, which rest until it is their turn.
+// begin starts the writers, paused until their turn.
 func (b *side) begin(ctx context.Context, writers int, pace time.Duration) error {
 	earlier := b.stop()
 	b.writers = writers
-	// As many once more, as those of a session that was ended count for a moment.
+	// Allow twice as many connections, since killed sessions still count briefly.
 	if err := b.exec(ctx, fmt.Sprintf("SET GLOBAL max_connections = %d", 100+2*writers)); err != nil {
 		return err
 	}
@@ -105,7 +104,7 @@ func (b *side) begin(ctx context.Context, writers int, pace time.Duration) error
 	return nil
 }
 
-// stop ends the writers and gives all rows that were acknowledged.
+// stop stops the writers and returns all acknowledgements.
 func (b *side) stop() []load.Ack {
 	if b.load == nil {
 		return nil
@@ -116,11 +115,11 @@ func (b *side) stop() []load.Ack {
 // waits are how long clients waited, round by round.
 type waits struct {
 	gaps  []time.Duration // in which no row was acknowledged
-	worst []time.Duration // of the unluckiest writer
-	usual []time.Duration // of the unluckiest writer when nothing happens
+	worst []time.Duration // of the slowest writer
+	usual []time.Duration // of the slowest writer without a switchover
 	steps stage.Timeline
 
-	givenUp int // so many were, which changes nothing for clients
+	givenUp int // aborted switchovers, which do not affect clients
 }
 
 func (w *waits) String() string {
@@ -133,18 +132,18 @@ func (w *waits) String() string {
 	return text
 }
 
-// round waits until all is well, switches over and notes how long clients waited.
+// round waits for a healthy cluster, switches over and records how long clients waited.
 func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	old, err := b.well(ctx)
+	old, err := b.awaitHealthy(ctx)
 	if err != nil {
 		return err
 	}
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(time.Until(b.changed.Add(atRest))):
+	case <-time.After(time.Until(b.changed.Add(settleTime))):
 	}
 	if err := load.AwaitCaughtUp(ctx, b.servers, b.load); err != nil {
 		return err
@@ -165,7 +164,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	if err := b.allWrite(ctx, resumed); err != nil {
 		return err
 	}
-	quiet := time.Now() // from here on nobody has anything to make up for
+	quiet := time.Now() // no writer has a backlog from here on
 	if err := b.allWrite(ctx, quiet); err != nil {
 		return err
 	}
@@ -199,7 +198,7 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 	return b.note(ctx, &w.steps)
 }
 
-// allWrite waits until each writer has had an OK since then, and all of them a hundred.
+// allWrite waits until each writer has had an OK after since, and 100 rows were written in total.
 func (b *side) allWrite(ctx context.Context, since time.Time) error {
 	for before := b.load.Count(); b.load.WroteSince(since) < b.writers || b.load.Count() < before+100; {
 		select {

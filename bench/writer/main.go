@@ -1,7 +1,6 @@
-// Command writer is the application of the demonstration: it writes rows to
-// whichever server of a sandbox takes them, says each second how many were
-// acknowledged, and at its end (SIGINT or SIGTERM) looks for every one of them
-// on every server. It ends with 1 if one is missing.
+// Command writer is the demo application. It writes rows to whichever sandbox server accepts them
+// and prints the count every second. On SIGINT or SIGTERM it checks every acknowledged row on
+// every server, and exits with status 1 if one is missing.
 package main
 
 import (

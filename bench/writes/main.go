@@ -1,6 +1,6 @@
-// Command writes measures how many rows are acknowledged in a second, by how many writers: by semi-sync
-// with the binary log as MySQL writes it and with a compressed one, by the agents, and by nobody. It does
-// so on this disk and where a sync takes 1 ms, as on many a disk in a cloud.
+// Command writes measures throughput by number of writers: with semi-sync and a plain or compressed
+// binary log, with acknowledging agents, and without acknowledgements. It runs on this disk and
+// with a sync time of 1 ms, as on many cloud disks.
 package main
 
 import (
@@ -22,25 +22,25 @@ import (
 	"ha/raftfsm"
 )
 
-// A way to write is a setting of the writers' sessions and the number of acks.
-type way struct {
+// mode is a combination of session settings and acknowledgement policy.
+type mode struct {
 	name     string
 	compress bool
 	agents   bool
 	acks     string // of the policy
 }
 
-var ways = []way{
+var modes = []mode{
 	{"semi-sync, as MySQL has it", false, false, "half"},
 	{"with a compressed binary log", true, false, "half"},
 	{"acknowledged by the agents", true, true, "half"},
 	{"without acknowledgements", false, false, "0"},
 }
 
-// warm is for how long new sessions write before they are measured.
+// warm is the warm-up time of new sessions.
 const warm = time.Second
 
-// What the agents' acknowledgements are to give 16 writers, on this disk and where a sync takes 1 ms.
+// The least speedup of 16 writers from acknowledging agents, on this disk and with 1 ms syncs.
 const minHere, minSlow = 1.5, 5
 
 func main() { stage.Main(run) }
@@ -78,13 +78,13 @@ func run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// build gives an ha whose agents sync in that time, too.
+// build builds an ha whose agents' syncs also take us microseconds.
 func build(ctx context.Context, dir, us string) (string, error) {
 	binary := filepath.Join(dir, "ha")
 	return binary, stage.Build(ctx, binary, "-ldflags", fmt.Sprintf("-X ha/mysqlctl/logstore.syncTakes=%[1]sus -X ha/mysqlctl.syncTakes=%[1]sus", us), "ha")
 }
 
-// slowSync has all programs that are started from here on sync in that time.
+// slowSync makes syncs take us microseconds in all programs started from now on.
 func slowSync(ctx context.Context, us string) (end func(), err error) {
 	dir, err := os.MkdirTemp("", "ha-sync-")
 	if err != nil {
@@ -102,13 +102,13 @@ func slowSync(ctx context.Context, us string) (end func(), err error) {
 	return end, errors.Join(os.Setenv("SYNC_US", us), os.Setenv("LD_PRELOAD", library))
 }
 
-// figures of one way and number of writers.
+// figures are the results for one mode and number of writers.
 type figures struct {
 	rate     []float64
 	p50, p99 []time.Duration
 }
 
-// measure gives how much faster 16 writers are when the agents acknowledge.
+// measure returns the speedup of 16 writers when the agents acknowledge.
 func measure(ctx context.Context, us, base string, rounds int, period time.Duration) (ratio float64, err error) {
 	dir, err := os.MkdirTemp("", "ha-writes-")
 	if err != nil {
@@ -135,7 +135,7 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 	defer db.Close()
 	db.SetMaxIdleConns(0)
 	if us != "" {
-		if err := byThemselves(ctx, st); err != nil {
+		if err := awaitAgentAcks(ctx, st); err != nil {
 			return 0, err
 		}
 	}
@@ -144,9 +144,9 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 	}
 	writers := []int{1, 16, 64}
 	found := map[string]*figures{}
-	// Without acknowledgements the replicas fall behind: that comes last.
+	// Measure without acknowledgements last, because the replicas fall behind.
 	for i := range 2 * rounds {
-		for _, w := range ways {
+		for _, w := range modes {
 			if (w.acks == "0") != (i >= rounds) {
 				continue
 			}
@@ -165,8 +165,8 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 		}
 	}
 	for _, n := range writers {
-		first := median(found[fmt.Sprint(ways[0].name, n)].rate)
-		for _, w := range ways {
+		first := median(found[fmt.Sprint(modes[0].name, n)].rate)
+		for _, w := range modes {
 			f := found[fmt.Sprint(w.name, n)]
 			rate := median(f.rate)
 			fmt.Printf("  %2d writers, %-30s %5.0f commits/s, %.1f times; p50 %s, p99 %s\n", n, w.name, rate, rate/first, short(median(f.p50)), short(median(f.p99)))
@@ -178,8 +178,8 @@ func measure(ctx context.Context, us, base string, rounds int, period time.Durat
 	return ratio, nil
 }
 
-// byThemselves waits, under load, until the agents of a new cluster acknowledge since syncs take long.
-func byThemselves(ctx context.Context, st *stage.Stage) error {
+// awaitAgentAcks waits, under load, until slow syncs make a new cluster's agents acknowledge.
+func awaitAgentAcks(ctx context.Context, st *stage.Stage) error {
 	const bound = 2 * time.Minute
 	if err := load.CreateTable(ctx, st.Servers); err != nil {
 		return err
@@ -212,8 +212,8 @@ func median[T float64 | time.Duration](all []T) T {
 	return s[len(s)/2]
 }
 
-// set changes the policy, and waits until commits go by it.
-func (w way) set(ctx context.Context, st *stage.Stage) error {
+// set changes the policy and waits until it applies to commits.
+func (w mode) set(ctx context.Context, st *stage.Stage) error {
 	by, want := raftfsm.AcksByMysqld, 1
 	if w.agents {
 		by = raftfsm.AcksByAgent
@@ -237,7 +237,7 @@ func (w way) set(ctx context.Context, st *stage.Stage) error {
 	return st.AcksBy(ctx, by)
 }
 
-// add has n writers insert a row after the other.
+// add records the results of n writers that insert one row at a time.
 func (f *figures) add(ctx context.Context, db *sql.DB, compress bool, n int, period time.Duration) error {
 	var mu sync.Mutex
 	var took []time.Duration

@@ -1,4 +1,4 @@
-// Package group is three servers with MySQL's own Group Replication, to be compared with.
+// Package group runs three servers with MySQL Group Replication, for comparison.
 package group
 
 import (
@@ -17,23 +17,23 @@ import (
 	"ha/lab/load"
 )
 
-// Tuned are the settings with which a group notices earliest that a member has gone.
+// Tuned are the settings that detect a failed member soonest.
 var Tuned = []string{"--loose-group-replication-member-expel-timeout=0", "--loose-group-replication-paxos-single-leader=ON",
 	"--loose-group-replication-unreachable-majority-timeout=5"}
 
 const (
-	name      = "aaaaaaaa-aaaa-4aaa-8aaa-aaaaaaaaaaaa"
-	port      = 33160
-	joinBound = 2 * time.Minute
+	name        = "aaaaaaaa-aaaa-4aaa-8aaa-aaaaaaaaaaaa"
+	port        = 33160
+	joinTimeout = 2 * time.Minute
 )
 
-// Group is such a group.
+// Group is a running replication group.
 type Group struct {
 	Servers []*bare.Server
 	dir     string
 }
 
-// New starts one on the addresses of the network after base, a sandbox's.
+// New starts a group in the network that follows base, a sandbox's base address.
 func New(ctx context.Context, base string, options []string) (*Group, error) {
 	dir, err := os.MkdirTemp("", "ha-group-")
 	if err != nil {
@@ -62,7 +62,7 @@ func (g *Group) start(ctx context.Context, base string, options []string) error 
 		if err != nil {
 			return err
 		}
-		ips, seeds = append(ips, ip), append(seeds, fmt.Sprintf("127.0.0.1:%d", port+i)) // it takes the address of an interface only
+		ips, seeds = append(ips, ip), append(seeds, fmt.Sprintf("127.0.0.1:%d", port+i)) // Group Replication accepts only an interface's address
 	}
 	for i, ip := range ips {
 		s := &bare.Server{Name: fmt.Sprintf("g%d", i+1), Mysqld: mysqld, Dir: filepath.Join(g.dir, fmt.Sprintf("g%d", i+1)), IP: ip, ID: i + 1,
@@ -91,10 +91,10 @@ func (g *Group) start(ctx context.Context, base string, options []string) error 
 			return fmt.Errorf("%w\n%s", err, log[max(0, len(log)-2000):])
 		}
 	}
-	return g.Well(ctx)
+	return g.AwaitHealthy(ctx)
 }
 
-// Load gives the servers as those who write to them know them.
+// Load returns the servers as targets for package load.
 func (g *Group) Load() (servers []load.Server) {
 	for _, s := range g.Servers {
 		servers = append(servers, load.Server{Name: s.Name, DSN: fmt.Sprintf("app:app@tcp(%s:3306)/app?tls=preferred&timeout=2s", s.IP)})
@@ -102,7 +102,7 @@ func (g *Group) Load() (servers []load.Server) {
 	return servers
 }
 
-// members gives the state of each by its address, and the primary's.
+// members returns the addresses of the online members and of the primary, as s sees them.
 func (g *Group) members(ctx context.Context, s *bare.Server) (online []string, primary string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -126,7 +126,7 @@ func (g *Group) members(ctx context.Context, s *bare.Server) (online []string, p
 	return online, primary, rows.Err()
 }
 
-// Primary gives it; nil: nobody knows.
+// Primary returns the primary, or nil if no member knows one.
 func (g *Group) Primary(ctx context.Context) *bare.Server {
 	for _, s := range g.Servers {
 		if online, primary, err := g.members(ctx, s); err == nil && len(online) > 1 {
@@ -138,9 +138,9 @@ func (g *Group) Primary(ctx context.Context) *bare.Server {
 	return nil
 }
 
-// Well waits until all are online.
-func (g *Group) Well(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, joinBound)
+// AwaitHealthy waits until all members are online.
+func (g *Group) AwaitHealthy(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	for {
 		whole := 0
@@ -158,8 +158,8 @@ func (g *Group) Well(ctx context.Context) error {
 	}
 }
 
-// Back starts a server that was killed, and has it join again.
-func (g *Group) Back(ctx context.Context, s *bare.Server) error {
+// Rejoin restarts a killed server and adds it to the group again.
+func (g *Group) Rejoin(ctx context.Context, s *bare.Server) error {
 	if err := s.Ended(ctx); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (g *Group) Back(ctx context.Context, s *bare.Server) error {
 	return s.Exec(ctx, "START GROUP_REPLICATION")
 }
 
-// SwitchOver gives the role to another member.
+// SwitchOver makes another member the primary.
 func (g *Group) SwitchOver(ctx context.Context, old *bare.Server) error {
 	for _, s := range g.Servers {
 		if s != old {
@@ -180,7 +180,7 @@ func (g *Group) SwitchOver(ctx context.Context, old *bare.Server) error {
 	return errors.New("there is no other member")
 }
 
-// Close ends the servers and removes their files.
+// Close stops the servers and removes their files.
 func (g *Group) Close() {
 	for _, s := range slices.Backward(g.Servers) {
 		s.Close()

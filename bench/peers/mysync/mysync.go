@@ -1,5 +1,5 @@
-// Package mysync is three servers that mysync looks after, to be compared with. Neither its program nor
-// the ZooKeeper that it needs is built here. It asks for variables of semi-sync that MySQL 9 does not have.
+// Package mysync runs three servers managed by mysync, for comparison. It builds neither mysync nor
+// ZooKeeper. mysync needs semi-sync variables that MySQL 9 does not have.
 package mysync
 
 import (
@@ -18,28 +18,28 @@ import (
 
 const (
 	account = "mysync"
-	// askBound is how long its client may take.
-	askBound = 30 * time.Second
+	// requestTimeout limits one mysync command.
+	requestTimeout = 30 * time.Second
 )
 
-// options are what mysync asks for, and have a replica notice soon that its source is silent: until then
-// mysync takes ZooKeeper for the one that is broken. No relay log is synced for each event: mysync stops
-// a replica's receiver, and where it does so within a transaction, the applier waits a minute for the rest.
+// options are those that mysync requires, plus a short replica_net_timeout: until a replica notices
+// a silent source, mysync blames ZooKeeper. The relay log is not synced per event, because if mysync
+// stops a receiver in mid-transaction, the applier waits a minute for the rest.
 var options = []string{
 	"--super-read-only=ON", "--replica-net-timeout=1",
 	"--plugin-load-add=semisync_master.so;semisync_slave.so", "--loose-rpl-semi-sync-master-timeout=4294967295000",
 	"--default-authentication-plugin=mysql_native_password",
 }
 
-// Cluster is such servers.
+// Cluster is three servers managed by mysync.
 type Cluster struct {
 	*bare.Cluster
 	program  string
 	programs []*bare.Program
 }
 
-// New starts them on the addresses of the network after base, a sandbox's, each with a program beside it
-// that looks after it. zkServer is the script of that name that comes with ZooKeeper.
+// New starts the servers, each with a mysync process, in the network that follows base, a sandbox's
+// base address. zkServer is the path of ZooKeeper's zkServer script.
 func New(ctx context.Context, base, program, zkServer string) (*Cluster, error) {
 	program, err := exec.LookPath(program)
 	if err == nil {
@@ -64,7 +64,7 @@ func (c *Cluster) start(ctx context.Context, base, zkServer string) error {
 	if err := c.Servers[0].Exec(ctx, "CREATE USER "+account+"@'%' IDENTIFIED BY '"+account+"'", "GRANT ALL ON *.* TO "+account+"@'%' WITH GRANT OPTION"); err != nil {
 		return err
 	}
-	keeper, err := c.keeper(ctx, base, zkServer)
+	keeper, err := c.startZooKeeper(ctx, base, zkServer)
 	if err != nil {
 		return err
 	}
@@ -81,19 +81,19 @@ func (c *Cluster) start(ctx context.Context, base, zkServer string) error {
 		}
 	}
 	for _, s := range c.Servers {
-		p, err := c.Run(c.of(s), c.program, "--config", c.file(s))
+		p, err := c.Run(c.dirOf(s), c.program, "--config", c.file(s))
 		if err != nil {
 			return err
 		}
 		c.programs = append(c.programs, p)
 	}
-	_, err = c.Well(ctx)
+	_, err = c.AwaitHealthy(ctx)
 	return err
 }
 
-// ask gives mysync a command as somebody on a server's host does, and what it said.
+// ask runs a mysync command for a server's host and returns its output.
 func (c *Cluster) ask(ctx context.Context, s *bare.Server, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, c.program, append([]string{"--config", c.file(s)}, args...)...).CombinedOutput()
 	if err != nil {
@@ -102,8 +102,8 @@ func (c *Cluster) ask(ctx context.Context, s *bare.Server, args ...string) (stri
 	return string(out), nil
 }
 
-// Well waits until two servers follow the third, and mysync would let either take over; it gives the third.
-func (c *Cluster) Well(ctx context.Context) (primary *bare.Server, err error) {
+// AwaitHealthy waits until mysync could promote either of two replicas, and returns the primary.
+func (c *Cluster) AwaitHealthy(ctx context.Context) (primary *bare.Server, err error) {
 	active := "active_nodes:\n"
 	for _, s := range c.Servers {
 		active += "- " + s.IP + "\n"
@@ -124,13 +124,13 @@ func (c *Cluster) Well(ctx context.Context) (primary *bare.Server, err error) {
 	return primary, err
 }
 
-// SwitchOver has it hand the role over.
+// SwitchOver requests a switchover.
 func (c *Cluster) SwitchOver(ctx context.Context, old *bare.Server) error {
 	_, err := c.ask(ctx, old, "switch", "--from", old.IP, "--wait", "20s")
 	return err
 }
 
-// Signal sends one to a server and to the program beside it. ZooKeeper runs elsewhere.
+// Signal sends a signal to a server and its mysync process, but not to ZooKeeper.
 func (c *Cluster) Signal(s *bare.Server, sig syscall.Signal) error {
 	return errors.Join(c.programs[slices.Index(c.Servers, s)].Signal(sig), s.Signal(sig))
 }

@@ -8,15 +8,15 @@ import (
 	"ha/bench/bare"
 )
 
-// of is the directory of the program beside a server.
-func (c *Cluster) of(s *bare.Server) string { return filepath.Join(c.Dir, "mysync-"+s.Name) }
+// dirOf returns the directory of a server's mysync process.
+func (c *Cluster) dirOf(s *bare.Server) string { return filepath.Join(c.Dir, "mysync-"+s.Name) }
 
-func (c *Cluster) file(s *bare.Server) string { return filepath.Join(c.of(s), "mysync.yaml") }
+func (c *Cluster) file(s *bare.Server) string { return filepath.Join(c.dirOf(s), "mysync.yaml") }
 
-// configure writes the settings with which it takes over soonest. A shorter db_timeout has it give up on
-// statements of a busy server, and begin again.
+// configure writes the settings for the fastest failover. With a shorter db_timeout, mysync abandons
+// statements on a busy server and starts over.
 func (c *Cluster) configure(s *bare.Server, keeper string) error {
-	dir := c.of(s)
+	dir := c.dirOf(s)
 	settings, err := json.Marshal(map[string]any{ // which is YAML, too
 		"hostname": s.IP, "log": "/dev/stderr", "loglevel": "Warn",
 		"lockfile": filepath.Join(dir, "lock"), "info_file": filepath.Join(dir, "info"), "emergefile": filepath.Join(dir, "emerge"),
@@ -25,7 +25,7 @@ func (c *Cluster) configure(s *bare.Server, keeper string) error {
 			"random_host_provider": map[string]any{"retry_jitter": "100ms"}},
 		"mysql": map[string]any{"user": account, "password": account, "replication_user": "repl", "replication_password": "repl",
 			"replication_connect_retry": 1, "replication_heartbeat_period": 1, "pid_file": filepath.Join(s.Dir, "pid"), "error_log": filepath.Join(s.Dir, "log.err"),
-			"data_dir": "/"}, // it looks for a mount point, to see whether that can be written to
+			"data_dir": "/"}, // mysync checks that this mount point is writable
 		"critical_disk_usage": 100,
 		"semi_sync":           true,
 		"failover":            true, "failover_delay": "0s", "failover_cooldown": "0s",

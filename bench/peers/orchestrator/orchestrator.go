@@ -1,5 +1,5 @@
-// Package orchestrator is three servers with semi-sync that Orchestrator looks after, to be compared
-// with. Its program is not built here.
+// Package orchestrator runs three semi-sync servers managed by Orchestrator, for comparison. It does
+// not build Orchestrator.
 package orchestrator
 
 import (
@@ -21,19 +21,19 @@ import (
 const (
 	account = "orchestrator"
 	port    = 3306
-	// askBound is how long an answer may take.
-	askBound = 30 * time.Second
+	// requestTimeout limits one API request.
+	requestTimeout = 30 * time.Second
 )
 
-// Cluster is such servers.
+// Cluster is three servers managed by Orchestrator.
 type Cluster struct {
 	*bare.Cluster
 	api     string
 	program *bare.Program
 }
 
-// New starts them on the addresses of the network after base, a sandbox's, and the program beside them,
-// with the settings with which it takes over soonest.
+// New starts the servers in the network that follows base, a sandbox's base address, and starts
+// Orchestrator with the settings for the fastest failover.
 func New(ctx context.Context, base, program string) (*Cluster, error) {
 	b, err := bare.New(ctx, base)
 	if err != nil {
@@ -76,12 +76,12 @@ func (c *Cluster) start(ctx context.Context, program string) error {
 	if c.program, err = c.Run(c.Dir, program, "--config="+file, "http"); err != nil {
 		return err
 	}
-	_, err = c.Well(ctx)
+	_, err = c.AwaitHealthy(ctx)
 	return err
 }
 
-// tune has whoever becomes the primary wait for a replica, as soon as one is attached (an applier would
-// wait for its own replicas too), and a replica notice soon that its source is silent.
+// tune makes any new primary wait for acknowledgements only once a replica is attached (otherwise
+// appliers would wait too), and makes replicas detect a silent source quickly.
 func (c *Cluster) tune(ctx context.Context, primary *bare.Server) error {
 	var errs []error
 	for _, s := range c.Servers {
@@ -94,9 +94,9 @@ func (c *Cluster) tune(ctx context.Context, primary *bare.Server) error {
 	return errors.Join(errs...)
 }
 
-// ask has it do something.
+// ask sends an API request to Orchestrator.
 func (c *Cluster) ask(ctx context.Context, what string) error {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.api+what, nil)
 	if err != nil {
@@ -118,8 +118,8 @@ func (c *Cluster) ask(ctx context.Context, what string) error {
 	return nil
 }
 
-// Well waits until it knows that two servers follow the third, and gives that.
-func (c *Cluster) Well(ctx context.Context) (primary *bare.Server, err error) {
+// AwaitHealthy waits until Orchestrator sees a primary with two replicas, and returns the primary.
+func (c *Cluster) AwaitHealthy(ctx context.Context) (primary *bare.Server, err error) {
 	err = bare.Await(ctx, func(ctx context.Context) error {
 		if primary, err = c.Whole(ctx); err != nil {
 			return err
@@ -134,10 +134,10 @@ func (c *Cluster) Well(ctx context.Context) (primary *bare.Server, err error) {
 	return primary, c.program.Explain(err)
 }
 
-// SwitchOver has it hand the role over.
+// SwitchOver requests a graceful takeover.
 func (c *Cluster) SwitchOver(ctx context.Context, old *bare.Server) error {
 	return c.ask(ctx, fmt.Sprintf("graceful-master-takeover-auto/%s/%d", old.IP, port))
 }
 
-// Signal sends one to a server. Orchestrator runs elsewhere.
+// Signal sends a signal to a server, but not to Orchestrator.
 func (c *Cluster) Signal(s *bare.Server, sig syscall.Signal) error { return s.Signal(sig) }

@@ -1,5 +1,5 @@
-// Package xenon is three servers that Xenon looks after, to be compared with. Its programs are not
-// built here, and it knows MySQL up to 8.0.
+// Package xenon runs three servers managed by Xenon, for comparison. It does not build Xenon, which
+// supports MySQL up to 8.0.
 package xenon
 
 import (
@@ -23,9 +23,9 @@ import (
 const (
 	account = "xenon"
 	port    = "8801"
-	// askBound is how long its client may take.
-	askBound = 30 * time.Second
-	// switches is how often another one is asked to take the role over.
+	// requestTimeout limits one xenoncli command.
+	requestTimeout = 30 * time.Second
+	// switches is the number of attempts at a switchover.
 	switches = 20
 )
 
@@ -34,15 +34,15 @@ var options = []string{
 	"--default-authentication-plugin=mysql_native_password",
 }
 
-// Cluster is such servers.
+// Cluster is three servers managed by Xenon.
 type Cluster struct {
 	*bare.Cluster
 	client   string
 	programs []*bare.Program
 }
 
-// New starts them on the addresses of the network after base, a sandbox's, each with a program beside it
-// that looks after it. The program's client is to be in the same directory, named xenoncli.
+// New starts the servers, each with a Xenon process, in the network that follows base, a sandbox's
+// base address. xenoncli must be in the same directory as program.
 func New(ctx context.Context, base, program string) (*Cluster, error) {
 	b, err := bare.Replicating(ctx, base, options)
 	if err != nil {
@@ -70,7 +70,7 @@ func (c *Cluster) start(ctx context.Context, program string) error {
 		all = append(all, endpoint)
 		settings, err := json.Marshal(map[string]any{
 			"server": map[string]any{"endpoint": endpoint},
-			"raft": map[string]any{"meta-datadir": c.of(s), "heartbeat-timeout": 100, "election-timeout": 300, "admit-defeat-hearbeat-count": 3,
+			"raft": map[string]any{"meta-datadir": c.dirOf(s), "heartbeat-timeout": 100, "election-timeout": 300, "admit-defeat-hearbeat-count": 3,
 				"leader-start-command": "true", "leader-stop-command": "true"},
 			"mysql": map[string]any{"admin": account, "passwd": account, "host": s.IP, "port": 3306, "version": "mysql80", "monitor-disabled": true,
 				"ping-timeout": 100, "admit-defeat-ping-count": 2},
@@ -81,17 +81,17 @@ func (c *Cluster) start(ctx context.Context, program string) error {
 		if err != nil {
 			return err
 		}
-		if err := os.Mkdir(c.of(s), 0o700); err != nil {
+		if err := os.Mkdir(c.dirOf(s), 0o700); err != nil {
 			return err
 		}
-		file := filepath.Join(c.of(s), "xenon.json")
+		file := filepath.Join(c.dirOf(s), "xenon.json")
 		if err := os.WriteFile(file, settings, 0o600); err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(c.of(s), "config.path"), []byte(file), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(c.dirOf(s), "config.path"), []byte(file), 0o600); err != nil {
 			return err
 		}
-		p, err := c.Run(c.of(s), program, "-c", file, "-r", "FOLLOWER")
+		p, err := c.Run(c.dirOf(s), program, "-c", file, "-r", "FOLLOWER")
 		if err != nil {
 			return err
 		}
@@ -106,19 +106,19 @@ func (c *Cluster) start(ctx context.Context, program string) error {
 			return err
 		}
 	}
-	_, err := c.Well(ctx)
+	_, err := c.AwaitHealthy(ctx)
 	return err
 }
 
-// of is the directory of the program beside a server.
-func (c *Cluster) of(s *bare.Server) string { return filepath.Join(c.Dir, "xenon-"+s.Name) }
+// dirOf returns the directory of a server's Xenon process.
+func (c *Cluster) dirOf(s *bare.Server) string { return filepath.Join(c.Dir, "xenon-"+s.Name) }
 
-// ask gives the program beside a server a command, and what it said.
+// ask runs a xenoncli command for a server and returns its output.
 func (c *Cluster) ask(ctx context.Context, s *bare.Server, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.client, args...)
-	cmd.Dir = c.of(s)
+	cmd.Dir = c.dirOf(s)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("xenoncli %s: %w: %s", strings.Join(args, " "), err, out)
@@ -126,8 +126,8 @@ func (c *Cluster) ask(ctx context.Context, s *bare.Server, args ...string) (stri
 	return string(out), nil
 }
 
-// Well waits until two servers follow the third, whose program all take for their leader, and gives that.
-func (c *Cluster) Well(ctx context.Context) (primary *bare.Server, err error) {
+// AwaitHealthy waits until all nodes agree on a leader and replicate from it, and returns it.
+func (c *Cluster) AwaitHealthy(ctx context.Context) (primary *bare.Server, err error) {
 	err = bare.Await(ctx, func(ctx context.Context) error {
 		if primary, err = c.Whole(ctx); err != nil {
 			return err
@@ -145,8 +145,8 @@ func (c *Cluster) Well(ctx context.Context) (primary *bare.Server, err error) {
 	return primary, err
 }
 
-// SwitchOver has another one than the primary take the role. It is asked again and again: the others
-// do not vote for one that lacks a row.
+// SwitchOver asks a replica to become the leader. It retries, because the others do not vote for
+// a node that lacks a row.
 func (c *Cluster) SwitchOver(ctx context.Context, old *bare.Server) error {
 	for i := 0; ; i++ {
 		next := c.Servers[i%len(c.Servers)]
@@ -169,7 +169,7 @@ func (c *Cluster) SwitchOver(ctx context.Context, old *bare.Server) error {
 	}
 }
 
-// Signal sends one to a server and to the program beside it.
+// Signal sends a signal to a server and its Xenon process.
 func (c *Cluster) Signal(s *bare.Server, sig syscall.Signal) error {
 	return errors.Join(c.programs[slices.Index(c.Servers, s)].Signal(sig), s.Signal(sig))
 }

@@ -12,8 +12,8 @@ import (
 	"ha/lab/stage"
 )
 
-// rest says what each program that looks after the servers costs while nobody writes.
-func (p *peer) rest(ctx context.Context, period time.Duration) (string, error) {
+// idleUsage describes the resource usage of the tool's processes without writes.
+func (p *peer) idleUsage(ctx context.Context, period time.Duration) (string, error) {
 	if err := wait.For(ctx, stage.Settles); err != nil {
 		return "", err
 	}

@@ -11,8 +11,8 @@ import (
 	"ha/bench/bare"
 )
 
-// keeper starts a ZooKeeper on the address after the servers', and says where it listens.
-func (c *Cluster) keeper(ctx context.Context, base, zkServer string) (string, error) {
+// startZooKeeper starts ZooKeeper on the address after the servers' and returns its endpoint.
+func (c *Cluster) startZooKeeper(ctx context.Context, base, zkServer string) (string, error) {
 	zkServer, err := filepath.Abs(zkServer)
 	if err != nil {
 		return "", err
@@ -25,7 +25,7 @@ func (c *Cluster) keeper(ctx context.Context, base, zkServer string) (string, er
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
-	// It has a disk of its own elsewhere; here it must not slow that of the servers down.
+	// In production ZooKeeper has its own disk; here it must not slow the servers' disk.
 	settings := fmt.Sprintf("dataDir=%s\nclientPortAddress=%s\nclientPort=2181\ntickTime=100\nforceSync=no\nadmin.enableServer=false\n", filepath.Join(dir, "data"), ip)
 	file := filepath.Join(dir, "zoo.cfg")
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
@@ -40,7 +40,7 @@ func (c *Cluster) keeper(ctx context.Context, base, zkServer string) (string, er
 	err = bare.Await(ctx, func(ctx context.Context) error {
 		if ended = p.Signal(0); ended != nil {
 			ended = fmt.Errorf("ZooKeeper: %w", ended)
-			return nil // it is no use to wait
+			return nil // no point in waiting
 		}
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", endpoint)
 		if err == nil {
