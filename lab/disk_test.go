@@ -17,14 +17,14 @@ func TestDisk(t *testing.T) { strikeAll(t, "Disk and machine") }
 
 func init() {
 	groups["Disk and machine"] = []fault{
-		{name: "data disk of the primary full", quick: true, moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "data disk of the primary full", quick: true, moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.host(st.Primary).Fill(lab.MySQLDisk))
 			s.takenOver(st.Primary, at, 30*time.Second)
 			s.must(s.host(st.Primary).Free(lab.MySQLDisk))
 		}},
 		// MySQL checks for free space only once a minute.
-		{name: "data disk of the primary full for a second", moves: moved, direct: 12 * time.Second, vip: 12 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "data disk of the primary full for a second", moves: moved, direct: 12 * time.Second, vip: 12 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.host(st.Primary).Fill(lab.MySQLDisk))
 			s.wait(time.Second)
@@ -32,7 +32,7 @@ func init() {
 			s.takenOver(st.Primary, at, 30*time.Second)
 		}},
 		// MySQL checks for free space once a minute, and the appliers then have to catch up.
-		{name: "data disks of all ackers full", direct: 5 * time.Second, well: 180 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "data disks of all ackers full", direct: 5 * time.Second, recovery: 180 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, r := range replicas(st) {
 				s.must(s.host(r).Fill(lab.MySQLDisk))
 			}
@@ -42,7 +42,7 @@ func init() {
 				s.must(s.host(r).Free(lab.MySQLDisk))
 			}
 		}},
-		{name: "file system of the primary read-only", quick: true, moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "file system of the primary read-only", quick: true, moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.host(st.Primary)
 			at := time.Now()
 			s.must(h.ReadOnly(lab.MySQLDisk))
@@ -50,13 +50,13 @@ func init() {
 			s.must(s.Grow(50, 10*time.Second))
 			s.must(h.PowerOff()) // a reboot remounts the disk
 		}},
-		{name: "file system of a replica read-only", direct: 4 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "file system of a replica read-only", direct: 4 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.replica(st)
 			s.must(h.ReadOnly(lab.MySQLDisk))
 			s.wait(8 * time.Second)
 			s.must(h.PowerOff())
 		}},
-		{name: "data disk of the primary hangs", moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "data disk of the primary hangs", moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.host(st.Primary)
 			at := time.Now()
 			s.must(h.Freeze(lab.MySQLDisk))
@@ -64,22 +64,22 @@ func init() {
 			s.takenOver(st.Primary, at, 30*time.Second)
 			s.wait(2 * time.Second)
 		}},
-		{name: "data disk of the primary slow", moves: maybe, strike: func(s *scene, st api.Status) {
+		{name: "data disk of the primary slow", moves: maybe, inject: func(s *scene, st api.Status) {
 			s.slow(s.host(st.Primary), lab.MySQLDisk, 300*time.Millisecond, 100*time.Millisecond, 12*time.Second)
 		}},
-		{name: "data disk of a replica hangs for 6 s", direct: 4 * time.Second, vip: 4 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "data disk of a replica hangs for 6 s", direct: 4 * time.Second, vip: 4 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.replica(st)
 			s.must(h.Freeze(lab.MySQLDisk))
 			s.wait(6 * time.Second)
 			s.must(h.Thaw(lab.MySQLDisk))
 		}},
-		{name: "disk of the primary's agent full", direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "disk of the primary's agent full", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.host(st.Primary)
 			s.must(h.Fill(lab.AgentDisk))
 			s.wait(10 * time.Second)
 			s.must(h.Free(lab.AgentDisk))
 		}},
-		{name: "disk of the coordinator's agent full, and the primary dies", moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "disk of the coordinator's agent full, and the primary dies", moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.host(st.Coordinator)
 			s.must(h.Fill(lab.AgentDisk))
 			s.wait(2 * time.Second)
@@ -88,7 +88,7 @@ func init() {
 			s.takenOver(st.Primary, at, 20*time.Second)
 			s.must(h.Free(lab.AgentDisk))
 		}},
-		{name: "disk of the coordinator's agent hangs for 12 s", direct: 2 * time.Second, vip: 2 * time.Second, well: 30 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "disk of the coordinator's agent hangs for 12 s", direct: 2 * time.Second, vip: 2 * time.Second, recovery: 30 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.host(st.Coordinator)
 			s.must(h.Freeze(lab.AgentDisk))
 			s.wait(12 * time.Second)
@@ -96,28 +96,28 @@ func init() {
 			s.seen("coordinator %s, then %s", st.Coordinator, now.Coordinator)
 			s.must(h.Thaw(lab.AgentDisk))
 		}},
-		{name: "disk of the primary's agent hangs for 12 s", moves: maybe, direct: 8 * time.Second, well: 30 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "disk of the primary's agent hangs for 12 s", moves: maybe, direct: 8 * time.Second, recovery: 30 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.host(st.Primary)
 			s.must(h.Freeze(lab.AgentDisk))
 			s.wait(12 * time.Second)
 			s.must(h.Thaw(lab.AgentDisk))
 		}},
-		{name: "connection storm on the primary", quick: true, direct: 2 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "connection storm on the primary", quick: true, direct: 2 * time.Second, inject: func(s *scene, st api.Status) {
 			s.storm(st.Primary, 12*time.Second)
 		}},
-		{name: "connection storm on the primary, and it dies", moves: moved, direct: 5 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "connection storm on the primary, and it dies", moves: moved, direct: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			s.storm(st.Primary, 3*time.Second)
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "agent of the primary has 5 % of a processor", direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "agent of the primary has 5 % of a processor", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
 			s.starve(s.host(st.Primary), 12*time.Second)
 		}},
-		{name: "all agents have 5 % of a processor", direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, _ api.Status) {
+		{name: "all agents have 5 % of a processor", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, _ api.Status) {
 			s.starve(nil, 12*time.Second)
 		}},
-		{name: "nobody reads the agents' logs, and the primary dies", moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "nobody reads the agents' logs, and the primary dies", moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, h := range s.Hosts {
 				s.must(h.Mute())
 				defer func() { _ = h.Hear() }()

@@ -27,7 +27,7 @@ type fault struct {
 	// before runs before timing starts. It may be nil.
 	before func(s *scene, st api.Status)
 	// inject injects the fault and undoes it. The network is healed afterwards.
-	strike func(s *scene, before api.Status)
+	inject func(s *scene, before api.Status)
 	// moves is whether the primary must change.
 	moves moves
 	// follows requires the old primary to replicate, without a rebuild, within 10 s after the fault.
@@ -35,7 +35,7 @@ type fault struct {
 	// direct and vip limit the outage of direct writers and of those using the virtual IP. 0: no limit.
 	direct, vip time.Duration
 	// recovery limits the time until the cluster is healthy again. 0 means 20 s.
-	well time.Duration
+	recovery time.Duration
 	// known describes a known bug that makes this fault fail.
 	known string
 }
@@ -124,14 +124,14 @@ func strikeAll(t *testing.T, group string) {
 				if f.two && *keeps {
 					t.Skip("there is no second replica")
 				}
-				strike(t, group, f)
+				runFault(t, group, f)
 			})
 		}
 	}
 }
 
 // runFault injects a fault and checks all invariants afterwards.
-func strike(t *testing.T, group string, f fault) {
+func runFault(t *testing.T, group string, f fault) {
 	s := newSceneOf(t, f.faulty)
 	r := lab.Result{Group: group, Fault: f.name}
 	// Even after a failure, record a result and leave a working lab for the next fault.
@@ -158,7 +158,7 @@ func strike(t *testing.T, group string, f fault) {
 	s.writes("writers through the virtual IP", viaVIP)
 	was := s.beforeCut(before)
 	at := time.Now()
-	f.strike(s, before)
+	f.inject(s, before)
 	s.must(s.Heal())
 	healed := time.Now()
 	if f.follows {
@@ -171,7 +171,7 @@ func strike(t *testing.T, group string, f fault) {
 	s.writes("writers through the virtual IP", viaVIP)
 	r.Direct = load.Gap(s.Acks(s.Direct), at, time.Now())
 	r.VIP = load.Gap(s.Acks(viaVIP), at, time.Now())
-	well := f.well
+	well := f.recovery
 	if well == 0 {
 		well = 20 * time.Second
 	}

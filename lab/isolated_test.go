@@ -129,7 +129,7 @@ func (s *scene) notRebuilt(was cutOff) {
 }
 
 // blockedClient starts a client without timeouts on the virtual IP, and reports when it gets an error.
-func (s *scene) patient(client string) <-chan time.Time {
+func (s *scene) blockedClient(client string) <-chan time.Time {
 	s.Helper()
 	db, err := sql.Open("mysql", s.DSN(client, lab.VIP, 0))
 	s.must(err)
@@ -147,7 +147,7 @@ func (s *scene) patient(client string) <-chan time.Time {
 }
 
 // awaitDisconnect waits until a blockedClient gets its error, which is due when the lease expires.
-func (s *scene) toldOff(told <-chan time.Time, since time.Time) {
+func (s *scene) awaitDisconnect(told <-chan time.Time, since time.Time) {
 	s.Helper()
 	select {
 	case at := <-told:

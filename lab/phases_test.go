@@ -20,16 +20,16 @@ var (
 )
 
 // stepTimeout limits recovery from such a crash.
-const stepBound = 60 * time.Second
+const stepTimeout = 60 * time.Second
 
 var phaseFaults = []fault{
-	{name: "coordinator killed at each phase of a failover", faulty: true, moves: maybe, strike: func(s *scene, _ api.Status) {
+	{name: "coordinator killed at each phase of a failover", faulty: true, moves: maybe, inject: func(s *scene, _ api.Status) {
 		s.eachStep(coordinatorSteps, s.failover)
 	}},
-	{name: "coordinator killed at each phase of a switchover", faulty: true, moves: maybe, strike: func(s *scene, _ api.Status) {
+	{name: "coordinator killed at each phase of a switchover", faulty: true, moves: maybe, inject: func(s *scene, _ api.Status) {
 		s.eachStep(coordinatorSteps, s.handover)
 	}},
-	{name: "candidate killed during its promotion, before and after it is writable", faulty: true, moves: maybe, well: 30 * time.Second, strike: func(s *scene, _ api.Status) {
+	{name: "candidate killed during its promotion, before and after it is writable", faulty: true, moves: maybe, recovery: 30 * time.Second, inject: func(s *scene, _ api.Status) {
 		s.eachStep(candidateSteps, s.failover)
 	}},
 }
@@ -39,7 +39,7 @@ var phaseFaults = []fault{
 func (s *scene) eachStep(steps []string, begin func(st api.Status) (end func())) {
 	s.Helper()
 	for _, step := range steps {
-		before, err := s.AwaitHealthy(s.Context(), stepBound)
+		before, err := s.AwaitHealthy(s.Context(), stepTimeout)
 		s.must(err)
 		s.arm(step)
 		at := time.Now()
@@ -48,7 +48,7 @@ func (s *scene) eachStep(steps []string, begin func(st api.Status) (end func()))
 		s.writes("writers that know all servers, after "+step, s.Direct)
 		gap := load.Gap(s.Acks(s.Direct), at, time.Now())
 		end()
-		after, err := s.AwaitHealthy(s.Context(), stepBound)
+		after, err := s.AwaitHealthy(s.Context(), stepTimeout)
 		s.must(err)
 		s.seen("%s: %s died, direct %d ms, epoch %d to %d", step, who, gap.Milliseconds(), before.Epoch, after.Epoch)
 		if after.Epoch <= before.Epoch {

@@ -20,12 +20,12 @@ func TestProcess(t *testing.T) { strikeAll(t, "Process") }
 func init() {
 	groups["Process"] = append([]fault{
 		// The agent restarts mysqld within 2 s.
-		{name: "mysqld of the primary killed", quick: true, moves: moved, direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "mysqld of the primary killed", quick: true, moves: moved, direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "mysqld of the primary killed and started by a stranger", moves: moved, direct: 3 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "mysqld of the primary killed and started by a stranger", moves: moved, direct: 3 * time.Second, inject: func(s *scene, st api.Status) {
 			argv := s.commandLine(st.Primary)
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
@@ -33,7 +33,7 @@ func init() {
 			s.takenOver(st.Primary, at, 20*time.Second)
 			s.endLoser(st.Primary, argv)
 		}},
-		{name: "mysqld of the primary dies again and again", moves: moved, direct: 4 * time.Second, well: 60 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "mysqld of the primary dies again and again", moves: moved, direct: 4 * time.Second, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			for time.Since(at) < 10*time.Second {
 				s.host(st.Primary).Signal(lab.Mysqld, unix.SIGKILL)
@@ -41,11 +41,11 @@ func init() {
 			}
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "agent of the primary killed, systemd starts it", direct: time.Second, vip: time.Second, strike: func(s *scene, st api.Status) {
+		{name: "agent of the primary killed, systemd starts it", direct: time.Second, vip: time.Second, inject: func(s *scene, st api.Status) {
 			s.kill(st.Primary, lab.Agent)
 			s.wait(7 * time.Second)
 		}},
-		{name: "agent of the primary killed for good", quick: true, moves: moved, direct: 4 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "agent of the primary killed for good", quick: true, moves: moved, direct: 4 * time.Second, inject: func(s *scene, st api.Status) {
 			h := s.host(st.Primary)
 			at := time.Now()
 			s.must(h.HoldAgent())
@@ -55,7 +55,7 @@ func init() {
 			s.must(s.Grow(100, 20*time.Second))
 			s.must(h.StartAgent())
 		}},
-		{name: "agent of the primary frozen for good", moves: moved, direct: 4 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "agent of the primary frozen for good", moves: moved, direct: 4 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			thaw := s.freeze(st.Primary, lab.Agent)
 			s.noVIP(st.Primary, at)
@@ -63,43 +63,43 @@ func init() {
 			s.must(s.Grow(100, 20*time.Second))
 			thaw()
 		}},
-		{name: "agents of all killed at once", direct: time.Second, vip: time.Second, strike: func(s *scene, _ api.Status) {
+		{name: "agents of all killed at once", direct: time.Second, vip: time.Second, inject: func(s *scene, _ api.Status) {
 			for _, h := range s.Hosts {
 				h.Signal(lab.Agent, unix.SIGKILL)
 			}
 			s.wait(8 * time.Second)
 		}},
-		{name: "mysqld of the primary frozen", moves: moved, direct: 8 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "mysqld of the primary frozen", moves: moved, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			thaw := s.freeze(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 			thaw()
 		}},
-		{name: "host of the primary frozen", moves: moved, direct: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "host of the primary frozen", moves: moved, direct: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			thaw := s.freeze(st.Primary, lab.Mysqld, lab.Agent)
 			s.takenOver(st.Primary, at, 20*time.Second)
 			s.noVIP(st.Primary, at)
 			thaw()
 		}},
-		{name: "host of the primary loses power", quick: true, moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, strike: func(s *scene, st api.Status) {
-			waits := s.patient(s.Clients[1].Name)
+		{name: "host of the primary loses power", quick: true, moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, inject: func(s *scene, st api.Status) {
+			waits := s.blockedClient(s.Clients[1].Name)
 			s.wait(3 * time.Second) // let the other agents learn of that client
 			at := time.Now()
 			s.must(s.host(st.Primary).PowerOff())
 			s.takenOver(st.Primary, at, 20*time.Second)
-			s.toldOff(waits, at)
+			s.awaitDisconnect(waits, at)
 			s.must(s.Grow(100, 20*time.Second))
 		}},
-		{name: "host of the primary loses power for a moment", moves: moved, direct: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "host of the primary loses power for a moment", moves: moved, direct: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			s.must(s.host(st.Primary).PowerOff())
 			s.must(s.host(st.Primary).On())
 		}},
-		{name: "host of a replica loses power", direct: 3 * time.Second, vip: 3 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "host of a replica loses power", direct: 3 * time.Second, vip: 3 * time.Second, inject: func(s *scene, st api.Status) {
 			s.must(s.replica(st).PowerOff())
 			s.wait(5 * time.Second)
 		}},
-		{name: "all hosts lose power", moves: maybe, well: 60 * time.Second, strike: func(s *scene, _ api.Status) {
+		{name: "all hosts lose power", moves: maybe, recovery: 60 * time.Second, inject: func(s *scene, _ api.Status) {
 			done := make(chan error)
 			for _, h := range s.Hosts {
 				go func() { done <- h.PowerOff() }()
@@ -111,12 +111,12 @@ func init() {
 				s.must(h.On())
 			}
 		}},
-		{name: "coordinator's host loses power while the epoch is being closed", moves: maybe, direct: 8 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "coordinator's host loses power while the epoch is being closed", moves: maybe, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
 			s.kill(st.Primary, lab.Mysqld)
 			s.must(s.host(st.Coordinator).PowerOff())
 			s.wait(5 * time.Second)
 		}},
-		{name: "candidate's host loses power while it is promoted", moves: maybe, direct: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "candidate's host loses power while it is promoted", moves: maybe, direct: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			ask := st.Primary // the primary's agent survives
 			s.kill(st.Primary, lab.Mysqld)
 			candidate := s.phase(raftfsm.PhasePromote, ask)
@@ -124,7 +124,7 @@ func init() {
 			s.seen("%s was being promoted", candidate)
 			s.wait(5 * time.Second)
 		}},
-		{name: "a replica's agent restarted in the middle of a failover", moves: moved, direct: 8 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "a replica's agent restarted in the middle of a failover", moves: moved, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
 			s.kill(s.replica(st).Name, lab.Agent)

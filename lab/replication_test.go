@@ -20,7 +20,7 @@ func TestReplication(t *testing.T) { strikeAll(t, "Replication") }
 
 func init() {
 	groups["Replication"] = []fault{
-		{name: "errant transaction on a replica", quick: true, direct: 3 * time.Second, well: 60 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "errant transaction on a replica", quick: true, direct: 3 * time.Second, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
 			r := s.replica(st).Name
 			thaw := s.freeze(r, lab.Agent) // the agent would make the server read-only and kill the session
 			s.exec(r, "SET GLOBAL super_read_only=0", fmt.Sprintf("INSERT INTO app.load_rows VALUES (%d, 7)", -time.Now().UnixNano()), "SET GLOBAL super_read_only=1")
@@ -30,17 +30,17 @@ func init() {
 				return strings.Contains(said, "HA-ERRANT") || strings.Contains(said, "HA-DIVERGED") || strings.Contains(said, "rebuil"), said
 			})
 		}},
-		{name: "replication account dropped", direct: 3 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "replication account dropped", direct: 3 * time.Second, inject: func(s *scene, st api.Status) {
 			s.exec(st.Primary, "DROP USER '"+s.account(st)+"'@'%'")
 			s.endDumps(st.Primary)
 			s.wait(5 * time.Second)
 		}},
-		{name: "replication password wrong", direct: 3 * time.Second, well: 60 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "replication password wrong", direct: 3 * time.Second, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
 			s.exec(st.Primary, "ALTER USER '"+s.account(st)+"'@'%' IDENTIFIED BY 'another'")
 			s.endDumps(st.Primary)
 			s.wait(5 * time.Second)
 		}},
-		{name: "replication accounts dropped, and the primary dies", moves: moved, direct: 5 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "replication accounts dropped, and the primary dies", moves: moved, direct: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, n := range st.Nodes {
 				s.exec(st.Primary, "DROP USER IF EXISTS 'ha_r_"+n.ID+"'@'%'")
 			}
@@ -48,29 +48,29 @@ func init() {
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "connections of all replicas ended", direct: 3 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "connections of all replicas ended", direct: 3 * time.Second, inject: func(s *scene, st api.Status) {
 			s.endDumps(st.Primary)
 			s.wait(5 * time.Second)
 		}},
-		{name: "an acker hangs for 6 s", direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "an acker hangs for 6 s", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
 			thaw := s.freeze(s.replica(st).Name, lab.Mysqld)
 			s.wait(6 * time.Second)
 			thaw()
 		}},
-		{name: "all ackers hang for 15 s", direct: 13 * time.Second, well: 30 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "all ackers hang for 15 s", direct: 13 * time.Second, recovery: 30 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, r := range replicas(st) {
 				defer s.freeze(r, lab.Mysqld)()
 			}
 			s.wait(15 * time.Second)
 			s.seen("status says %s", s.codes())
 		}},
-		{name: "all ackers killed", direct: 4 * time.Second, well: 30 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "all ackers killed", direct: 4 * time.Second, recovery: 30 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, r := range replicas(st) {
 				s.kill(r, lab.Mysqld)
 			}
 			s.wait(5 * time.Second)
 		}},
-		{name: "an ack is dropped on a quiet system", two: true, direct: 5 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "an ack is dropped on a quiet system", two: true, direct: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			// A new connection does not acknowledge what the broken one received, so the commit waits for
 			// another acknowledgement.
 			rs := replicas(st)
@@ -86,14 +86,14 @@ func init() {
 			}
 			s.wait(5 * time.Second)
 		}},
-		{name: "SQL thread stopped on a replica, and the primary dies", moves: moved, direct: 5 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "SQL thread stopped on a replica, and the primary dies", moves: moved, direct: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			s.exec(s.replica(st).Name, "STOP REPLICA SQL_THREAD")
 			s.wait(100 * time.Millisecond)
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "SQL threads stopped on all replicas, and the primary loses power", moves: moved, direct: 8 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "SQL threads stopped on all replicas, and the primary loses power", moves: moved, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, r := range replicas(st) {
 				s.exec(r, "STOP REPLICA SQL_THREAD")
 			}
@@ -101,7 +101,7 @@ func init() {
 			s.must(s.host(st.Primary).PowerOff())
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "appliers of all replicas 4 s behind, and the primary dies", moves: moved, direct: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "appliers of all replicas 4 s behind, and the primary dies", moves: moved, direct: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			end := s.locked(replicas(st)...)
 			s.wait(4 * time.Second)
 			at := time.Now()
@@ -109,29 +109,29 @@ func init() {
 			end()
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "a session holds up the applier of a replica, and the primary dies", moves: moved, direct: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "a session holds up the applier of a replica, and the primary dies", moves: moved, direct: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			defer s.locked(s.replica(st).Name)()
 			s.wait(2 * time.Second)
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "sessions hold up the appliers of all replicas, and the primary dies", moves: moved, direct: 10 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "sessions hold up the appliers of all replicas, and the primary dies", moves: moved, direct: 10 * time.Second, inject: func(s *scene, st api.Status) {
 			defer s.locked(replicas(st)...)()
 			s.wait(2 * time.Second)
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "replication stopped by hand on a replica", direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "replication stopped by hand on a replica", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
 			s.exec(s.replica(st).Name, "STOP REPLICA")
 			s.wait(3 * time.Second)
 		}},
-		{name: "semi-sync switched off by hand", direct: 3 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "semi-sync switched off by hand", direct: 3 * time.Second, inject: func(s *scene, st api.Status) {
 			s.exec(st.Primary, "SET GLOBAL rpl_semi_sync_source_enabled=OFF")
 			s.wait(3 * time.Second)
 		}},
-		{name: "the others purged what a replica lacks", direct: 3 * time.Second, well: 60 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "the others purged what a replica lacks", direct: 3 * time.Second, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
 			r := s.replica(st)
 			s.must(r.PowerOff())
 			s.must(s.Grow(200, 20*time.Second))
@@ -139,7 +139,7 @@ func init() {
 				s.exec(h, "FLUSH BINARY LOGS", "PURGE BINARY LOGS BEFORE NOW(6)")
 			}
 		}},
-		{name: "the old primary comes back ahead of the new one", quick: true, moves: moved, direct: 8 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "the old primary comes back ahead of the new one", quick: true, moves: moved, direct: 8 * time.Second, inject: func(s *scene, st api.Status) {
 			// For a moment no replica receives the primary's commits.
 			s.must(s.Lose(both(st.Primary, s.others(st.Primary), mysqlPort)...))
 			s.wait(300 * time.Millisecond)
@@ -148,18 +148,18 @@ func init() {
 			at := time.Now()
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "switchover", quick: true, moves: moved, direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, _ api.Status) {
+		{name: "switchover", quick: true, moves: moved, direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, _ api.Status) {
 			s.switchover(coded.ExitOK)
 		}},
-		{name: "switchover during a long transaction", moves: moved, direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "switchover during a long transaction", moves: moved, direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
 			s.holding(st.Primary, "BEGIN", fmt.Sprintf("INSERT INTO app.load_rows VALUES (%d, 1)", -time.Now().UnixNano()))
 			s.switchover(coded.ExitOK)
 		}},
-		{name: "switchover during FLUSH TABLES WITH READ LOCK", moves: moved, direct: 5 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "switchover during FLUSH TABLES WITH READ LOCK", moves: moved, direct: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			s.holding(st.Primary, "FLUSH TABLES WITH READ LOCK")
 			s.switchover(coded.ExitOK)
 		}},
-		{name: "switchover during DDL", direct: 2 * time.Second, vip: 2 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "switchover during DDL", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
 			s.exec(st.Primary, "DROP TABLE IF EXISTS app.slow", "CREATE TABLE IF NOT EXISTS app.one (i INT PRIMARY KEY)", "REPLACE INTO app.one VALUES (1)")
 			done := make(chan struct{})
 			db := s.root(st.Primary)
@@ -171,7 +171,7 @@ func init() {
 			s.switchover(coded.ExitBusy)
 			<-done
 		}},
-		{name: "switchover while commits wait for acks", moves: maybe, direct: 13 * time.Second, well: 30 * time.Second, strike: func(s *scene, st api.Status) {
+		{name: "switchover while commits wait for acks", moves: maybe, direct: 13 * time.Second, recovery: 30 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, r := range replicas(st) {
 				defer s.freeze(r, lab.Mysqld)()
 			}

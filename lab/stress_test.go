@@ -55,7 +55,7 @@ func TestStress(t *testing.T) {
 		}},
 	} {
 		w.begins()
-		stops += s.weather(w.name, before, *stress/3, w.each)
+		stops += s.suspendAgents(w.name, before, *stress/3, w.each)
 		s.must(s.Heal())
 	}
 	v, err := s.Check(context.WithoutCancel(t.Context()), 2*time.Minute)
@@ -68,7 +68,7 @@ func TestStress(t *testing.T) {
 }
 
 // suspendAgents repeatedly suspends agents for a moment and returns how often it did.
-func (s *scene) weather(name string, before api.Status, long time.Duration, each func(stops int)) (stops int) {
+func (s *scene) suspendAgents(name string, before api.Status, long time.Duration, each func(stops int)) (stops int) {
 	s.Helper()
 	for end := time.Now().Add(long); time.Now().Before(end); stops++ {
 		h := s.Hosts[rand.IntN(len(s.Hosts))]

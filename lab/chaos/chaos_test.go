@@ -123,8 +123,7 @@ func TestHistoryGoesOnAfterACut(t *testing.T) {
 	}
 }
 
-// Many clients that hear nothing of swaps of the same value leave nothing to search
-// for; and what cannot be decided is no success.
+// Many unanswered swaps of one value keep the search small, and an undecided check fails.
 func TestHistoryIsDecided(t *testing.T) {
 	var ops []porcupine.Operation
 	for i := range int64(200) {

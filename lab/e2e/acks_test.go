@@ -10,8 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Agents begin and cease to acknowledge whenever their disks or the policy say so: also while the primary
-// changes.
+// Agents start and stop acknowledging as their disks or the policy require, even during a switchover.
 func TestAckersChangeInSwitchovers(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.159.0")

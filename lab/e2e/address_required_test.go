@@ -11,7 +11,7 @@ import (
 	"ha/coded"
 )
 
-// A server that a required address cannot be led to does not open, and another one does.
+// A server that cannot acquire a required address stays read-only, and another one is promoted.
 func TestRequiredAddress(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("NOT TESTED: the commands of this test need bash")

@@ -22,19 +22,19 @@ import (
 	"ha/coded"
 )
 
-// routed is an address that no network holds: the router has a route to it, and hosts may
-// change that. The clients are on the router.
+// routed is an address outside every subnet. The hosts can change the router's route to it, and
+// the clients run on the router.
 const routed = "10.99.0.1"
 
 const routerAPI = "10.77.0.254:7000"
 
-// router answers hosts that have something to say about the route.
+// router serves the hosts' requests to query or change the route.
 type router struct {
 	l    *lan
 	mu   sync.Mutex
 	to   string // "" none
 	deny bool
-	only string // whom it serves; "" everybody
+	only string // the only host that it serves; "" for all
 }
 
 func newRouter(l *lan) *router {
@@ -89,7 +89,7 @@ func (r *router) answer(order, from string) string {
 	return "ok"
 }
 
-// lead changes the route; the caller has the lock.
+// lead changes the route. The caller holds r.mu.
 func (r *router) lead(to string) error {
 	err := r.l.here.RouteReplace(route(to))
 	if err == nil {
@@ -108,13 +108,13 @@ func (r *router) leadsTo(name string) bool {
 	return r.to == r.l.hosts[name].addr
 }
 
-// asks is a command that says something to the router and wants that answer.
+// asks returns a command that sends order to the router and expects answer.
 func asks(order, answer string) string {
 	return fmt.Sprintf(`["bash", "-c", '''exec 3<>/dev/tcp/%s && echo %s >&3 && read -r r <&3 && echo "the router says: $r" && [ "$r" = %s ]''']`,
 		strings.Replace(routerAPI, ":", "/", 1), order, answer)
 }
 
-// client does one thing after the other through an address, as fast as it gets them done.
+// client runs statements through an address as fast as it can.
 type client struct {
 	addr string
 	stop func()
@@ -128,10 +128,10 @@ const (
 	reads  = "SELECT n FROM t.rows WHERE n = ?"
 )
 
-// writes begins to write rows from a number on.
+// writes starts writing rows, numbered from from.
 func (l *lan) writes(addr string, from int) *client { return l.does(writes, addr+":3306", from) }
 
-// does begins to carry out a statement with one number after the other.
+// does starts running a statement with increasing numbers.
 func (l *lan) does(statement, addr string, from int) *client {
 	c := &client{addr: addr, from: from}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -151,7 +151,7 @@ func (l *lan) does(statement, addr string, from int) *client {
 			one, end := context.WithTimeout(ctx, 500*time.Millisecond)
 			_, err := db.ExecContext(one, statement, row)
 			end()
-			if err != nil { // look for the primary anew
+			if err != nil { // reconnect to find the primary
 				_ = db.Close()
 				db = nil
 				time.Sleep(5 * time.Millisecond)
@@ -175,7 +175,7 @@ func (c *client) count() int {
 	return len(c.at)
 }
 
-// waited is the longest time without a row since then.
+// waited returns the longest gap between rows after since.
 func (c *client) waited(since time.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +189,7 @@ func (c *client) waited(since time.Time) time.Duration {
 	return longest
 }
 
-// ask runs a command of ha as somebody who has no agent, and may ask any of them.
+// ask runs an ha command as a remote client that may use any agent.
 func (l *lan) ask(args ...string) (string, int) {
 	l.Helper()
 	cmd := exec.Command(l.ha, append(args, "--config", l.clientConfig())...)
@@ -200,7 +200,7 @@ func (l *lan) ask(args ...string) (string, int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// killMysqld ends a host's server and leaves its agent.
+// killMysqld kills a host's mysqld but not its agent.
 func (l *lan) killMysqld(name string) {
 	l.Helper()
 	text, err := os.ReadFile(filepath.Join(l.hosts[name].dir, "mysqld.pid"))
@@ -222,7 +222,7 @@ func (l *lan) cable(name string, in bool) {
 	}
 }
 
-// primary is who ha says it is.
+// primary returns the primary according to `ha status`.
 func (l *lan) primary() string {
 	out, _ := l.ask("status")
 	_, after, _ := strings.Cut(out, "primary ")
@@ -243,8 +243,8 @@ func (l *lan) global(name, variable string) (value string) {
 	return value
 }
 
-// Clients reach the primary by a route that a command changes, whatever becomes of the one
-// before. Beside it a virtual IP does the same, for comparison.
+// Clients reach the primary through a route that a command changes, however the old primary fails.
+// A virtual IP serves as the baseline.
 func TestRoutedAddress(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("NOT TESTED: the commands of this test need bash")
@@ -296,7 +296,7 @@ func TestRoutedAddress(t *testing.T) {
 		before := l.primary()
 		began := time.Now()
 		c.do(before)
-		more100() // and nothing else is done meanwhile, which would cost time
+		more100() // do nothing else meanwhile, which would distort the timing
 		now := l.primary()
 		if now == before || l.hosts[now] == nil || !r.leadsTo(now) {
 			t.Fatalf("%s: %s is the primary after %s, and the route leads to %s", c.what, now, before, r.to)
@@ -312,7 +312,7 @@ func TestRoutedAddress(t *testing.T) {
 		})
 	}
 
-	// Somebody else changes the route, and the primary changes it back.
+	// The primary restores a route that was changed externally.
 	now := l.primary()
 	r.mu.Lock()
 	l.must(r.lead("10.77.0.99"))
@@ -320,7 +320,7 @@ func TestRoutedAddress(t *testing.T) {
 	l.eventually(10*time.Second, "mended", func() bool { return r.leadsTo(now) })
 	more100()
 
-	// The router refuses: the primary opens all the same, people are told, and it is tried again.
+	// If the router refuses, the primary still becomes writable, reports the problem and retries.
 	r.mu.Lock()
 	r.deny = true
 	r.mu.Unlock()
@@ -341,7 +341,7 @@ func TestRoutedAddress(t *testing.T) {
 	l.hasRows(byRoute, byVIP)
 }
 
-// hasRows ends clients that write, and looks for their rows.
+// hasRows stops the writers and checks their rows.
 func (l *lan) hasRows(clients ...*client) {
 	l.Helper()
 	db, err := sql.Open("mysql", "root@unix("+filepath.Join(l.hosts[l.primary()].dir, "mysqld.sock")+")/")

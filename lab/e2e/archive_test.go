@@ -13,7 +13,7 @@ import (
 	"ha/commands/sandbox"
 )
 
-// archives has a node's agent keep binary logs in a directory, from now on.
+// archives configures a node's agent to archive binary logs in dir.
 func (e *e2e) archives(node, dir string) {
 	e.Helper()
 	f, err := os.OpenFile(filepath.Join(e.NodeDir(node), "ha.toml"), os.O_APPEND|os.O_WRONLY, 0)
@@ -31,7 +31,7 @@ func (e *e2e) archives(node, dir string) {
 	e.start(node)
 }
 
-// archived waits until status says that a node's archive holds what was committed then.
+// archived waits until the status shows that a node's archive has reached then.
 func (e *e2e) archived(node string, then time.Time) {
 	e.Helper()
 	e.eventually(30*time.Second, "the archive of "+node, func() (bool, string) {
@@ -44,8 +44,8 @@ func (e *e2e) archived(node string, then time.Time) {
 	})
 }
 
-// A replica's archive holds what was acknowledged before and after a failover: with a
-// backup it brings all of it back, up to a DROP TABLE, when every host has lost all.
+// A replica's archive holds all commits from before and after a failover. With a backup, it
+// restores a completely lost cluster to just before a DROP TABLE.
 func TestArchive(t *testing.T) {
 	e := newE2E(t, "127.0.104.0")
 	st := e.healthy()
@@ -58,7 +58,7 @@ func TestArchive(t *testing.T) {
 	path, _ := e.taken(filepath.Join(t.TempDir(), "backups"))
 	before := int64(len(e.load.Acks()))
 	e.grow(100)
-	// A copy has none of the binary logs: they are archived before they go.
+	// A rebuild discards the binary logs, so they are archived first.
 	if code, out := e.try("rebuild", "--node", keeper, "--from", "best"); code != coded.ExitOK {
 		t.Fatalf("rebuild: exit %d\n%s", code, out)
 	}

@@ -18,7 +18,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// local runs a command that asks no agent, and gives its exit code and all it said.
+// local runs a command that needs no agent and returns its exit code and output.
 func (e *e2e) local(args ...string) (int, string) {
 	e.Helper()
 	ctx, cancel := context.WithTimeout(e.Context(), 2*time.Minute)
@@ -31,7 +31,7 @@ func (e *e2e) local(args ...string) (int, string) {
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// taken takes a backup into dir and gives its path.
+// taken takes a backup into dir and returns its path.
 func (e *e2e) taken(dir string, more ...string) (string, backup.Entry) {
 	e.Helper()
 	if code, out := e.try(append([]string{"backup", "--to", dir}, more...)...); code != 0 {
@@ -63,8 +63,8 @@ func (e *e2e) noLeftover() {
 	})
 }
 
-// A backup under load comes from a replica, holds what its manifest says, and clients
-// see nothing of it. One flipped bit is found.
+// A backup under load comes from a replica, matches its manifest and does not affect clients.
+// A single flipped bit is detected.
 func TestBackup(t *testing.T) {
 	e := newE2E(t, "127.0.100.0")
 	st := e.healthy()
@@ -118,8 +118,8 @@ type running struct {
 	said *bytes.Buffer
 }
 
-// begun begins a backup of n2 and returns when it says so: "copy", "prepare", "send".
-// An agent that was just started may still be busy with what the last one left.
+// begun starts a backup of n2 and returns when it reports phase: "copy", "prepare" or "send".
+// An agent that has just started may still be cleaning up after its previous run.
 func (e *e2e) begun(dir, phase string) running {
 	e.Helper()
 	var r running
@@ -156,7 +156,7 @@ func (e *e2e) begin(dir, phase string) (r running, ok bool) {
 	return r, true
 }
 
-// end gives the exit code.
+// end waits for the backup and returns its exit code.
 func (r running) end() int {
 	r.e.Helper()
 	done := make(chan struct{})
@@ -169,7 +169,7 @@ func (r running) end() int {
 	return r.cmd.ProcessState.ExitCode()
 }
 
-// Whoever is killed in the middle, nothing is left under a good name nor on the donor.
+// An interrupted backup leaves nothing under a final name or on the donor, whichever process dies.
 func TestBackupInterrupted(t *testing.T) {
 	e := newE2E(t, "127.0.101.0")
 	dir := filepath.Join(t.TempDir(), "backups")
@@ -188,7 +188,7 @@ func TestBackupInterrupted(t *testing.T) {
 		{"agent while it prepares", "prepare", func(running) { e.kill("n2", sandbox.KillAgent); e.start("n2") }, coded.ExitFailed},
 		{"agent while it sends", "send", func(running) { e.kill("n2", sandbox.KillAgent); e.start("n2") }, coded.ExitFailed},
 		{"Ctrl-C", "send", func(r running) { _ = r.cmd.Process.Signal(os.Interrupt) }, coded.ExitInterrupted},
-		{"client", "send", func(r running) { _ = r.cmd.Process.Kill() }, -1}, // last: it leaves something
+		{"client", "send", func(r running) { _ = r.cmd.Process.Kill() }, -1}, // last, because it leaves files behind
 	}
 	if os.Getenv("HA_COPIES") != "all" {
 		all = append(ofToday(all[:4], 2), all[4])
@@ -207,7 +207,7 @@ func TestBackupInterrupted(t *testing.T) {
 		}
 		e.noLeftover()
 	}
-	// What the killed client left is told, and goes when it is asked for.
+	// The killed client's files are reported, and removed on request.
 	if _, out := e.try("backup", "--to", dir); !strings.Contains(out, "is left of an interrupted backup") {
 		t.Errorf("the leftover is not told:\n%s", out)
 	}

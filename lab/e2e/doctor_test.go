@@ -14,7 +14,7 @@ import (
 	"ha/commands/sandbox"
 )
 
-// doctor gives the codes that `ha doctor` finds on a node's host, each with what it has fixed.
+// doctor returns the codes that `ha doctor` reports on a node, each with the fix it applied.
 func (e *e2e) doctor(node string, flags ...string) map[string]string {
 	e.Helper()
 	ctx, cancel := context.WithTimeout(e.Context(), time.Minute)
@@ -30,15 +30,15 @@ func (e *e2e) doctor(node string, flags ...string) map[string]string {
 	}
 	found := map[string]string{}
 	for _, f := range d.Findings {
-		if f.Code != "HA-CLOCK" { // the machine's own
+		if f.Code != "HA-CLOCK" { // depends on the test machine
 			found[f.Code] = f.Fixed
 		}
 	}
 	return found
 }
 
-// The doctor finds nothing on the hosts of a cluster that works, under load; through the agent it
-// knows what the cluster knows, and without one it asks mysqld by itself.
+// `ha doctor` finds nothing on a healthy cluster under load. It uses the agent's view of the
+// cluster, or queries mysqld directly if there is no agent.
 func TestDoctor(t *testing.T) {
 	e := newE2E(t, "127.0.79.0")
 	st := e.healthy()

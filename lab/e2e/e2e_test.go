@@ -18,13 +18,11 @@ import (
 	"ha/raftfsm"
 )
 
-// These tests run the released binary with three real MySQL servers under a
-// writer for each server, kill what can be killed, and look for every
-// acknowledged row on every server afterwards.
+// These tests run the release binary with three real MySQL servers and a writer for each. They
+// kill processes and then check every acknowledged row on every server.
 
-// pace leaves the appliers of three servers on one disk room to catch up: a
-// replica that applies late does not enter the ack set, and these tests wait for
-// that. At full speed the benchmarks write.
+// pace lets three appliers on one disk catch up: a lagging replica does not join the ack set,
+// which these tests wait for. Only the benchmarks write at full speed.
 const pace = 4 * time.Millisecond
 
 // e2e is a sandbox under load.
@@ -33,7 +31,7 @@ type e2e struct {
 	*stage.Stage
 	load   *load.Load
 	epoch  uint64 // when the load began
-	client string // path of ha, where the agents' binary is another
+	client string // path of ha, if it differs from the agents' binary
 }
 
 func newE2E(t *testing.T, base string) *e2e {
@@ -44,7 +42,7 @@ func newE2E(t *testing.T, base string) *e2e {
 	return loaded(t, up(t, "", base))
 }
 
-// up brings up three servers with data, or what HA_LAYOUT wants: make faults sets it.
+// up starts three data nodes, or the layout in HA_LAYOUT, which make faults sets.
 func up(t *testing.T, binary, base string) *stage.Stage {
 	t.Helper()
 	o := sandbox.Options{Base: base, Witnesses: -1}
@@ -56,7 +54,7 @@ func up(t *testing.T, binary, base string) *stage.Stage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	by := raftfsm.AcksByMysqld // whatever this disk is like
+	by := raftfsm.AcksByMysqld // regardless of this disk's speed
 	if strings.Contains(layout, "agents") {
 		by = raftfsm.AcksByAgent
 	}
@@ -102,8 +100,7 @@ func loaded(t *testing.T, st *stage.Stage) *e2e {
 	return e
 }
 
-// needsTwoReplicas skips a test where HA_LAYOUT has one, and a witness that acknowledges whatever becomes
-// of that.
+// needsTwoReplicas skips the test if HA_LAYOUT has only one replica and an acknowledging witness.
 func needsTwoReplicas(t *testing.T) {
 	t.Helper()
 	if strings.Contains(os.Getenv("HA_LAYOUT"), "witness") {
@@ -111,7 +108,7 @@ func needsTwoReplicas(t *testing.T) {
 	}
 }
 
-// ofToday gives n of them, others each day: make test plays a sample, and a make target all.
+// ofToday returns a sample of n cases that changes daily. With HA_COPIES=all, callers run every case.
 func ofToday[T any](all []T, n int) []T {
 	day := time.Now().YearDay()
 	var out []T
@@ -121,7 +118,7 @@ func ofToday[T any](all []T, n int) []T {
 	return out
 }
 
-// grow waits until that many more rows are acknowledged.
+// grow waits until n more rows are acknowledged.
 func (e *e2e) grow(n int64) {
 	e.Helper()
 	want := e.load.Count() + n
@@ -188,7 +185,7 @@ func (e *e2e) start(node string) {
 	}
 }
 
-// check stops the writers and looks for every acknowledged row.
+// check stops the writers and checks every acknowledged row.
 func (e *e2e) check() {
 	e.Helper()
 	acks := e.load.Stop()
@@ -218,8 +215,8 @@ func (e *e2e) takenOver(old string, since time.Time, bound time.Duration) load.A
 	return first
 }
 
-// mysqld of the primary is killed, three times in a row, with full recovery in
-// between; then the primary's whole host, for which there is no exit to be seen.
+// Kills the primary's mysqld three times, with full recovery in between, and then its whole host,
+// which leaves no agent to see the exit.
 func TestPrimaryKilled(t *testing.T) {
 	e := newE2E(t, "127.0.50.0")
 	for _, what := range []string{sandbox.KillMysqld, sandbox.KillMysqld, sandbox.KillMysqld, sandbox.KillHost} {
@@ -243,8 +240,8 @@ func TestPrimaryKilled(t *testing.T) {
 	e.check()
 }
 
-// Agents die, mysqld lives: MySQL's clients see nothing of it. The bound is that
-// of the longest gap in an equal quiet stretch of the same run.
+// Killing agents does not affect MySQL's clients. The limit is the longest gap in an equally long
+// quiet period of the same run.
 func TestAgentsKilled(t *testing.T) {
 	e := newE2E(t, "127.0.51.0")
 	st := e.healthy()
@@ -259,7 +256,7 @@ func TestAgentsKilled(t *testing.T) {
 	})
 	took := time.Since(at)
 	t.Logf("coordinator replaced after %v", took.Round(time.Millisecond))
-	if took > 3*time.Second { // up to 1.2 s until it is missed, and once more where two stand for election
+	if took > 3*time.Second { // up to 1.2 s to detect the loss, and again after a split vote
 		t.Errorf("the coordinator was replaced after %v, more than 3 s", took)
 	}
 	calm.unnoticed("agent of the coordinator killed", at)
@@ -276,8 +273,8 @@ func TestAgentsKilled(t *testing.T) {
 		t.Errorf("epoch %d with %s became %d with %s", st.Epoch, st.Primary, now.Epoch, now.Primary)
 	}
 
-	// For good: for the length of the lease nothing happens; then another
-	// server takes over, though mysqld runs on with nobody to fence it.
+	// The agent stays down. Nothing happens until the lease expires; then another server takes over,
+	// although the old mysqld keeps running with no agent to fence it.
 	at = time.Now()
 	e.kill(st.Primary, sandbox.KillAgent)
 	first := e.takenOver(st.Primary, at, 20*time.Second)

@@ -18,8 +18,8 @@ import (
 	"ha/commands/sandbox"
 )
 
-// standIn behaves towards agents as xtrabackup and xbstream do, by their documentation;
-// the copy itself is made by CLONE and tar. Its position is that of before the copy.
+// standIn imitates xtrabackup and xbstream as documented, using CLONE and tar. It reports the
+// position from before the copy.
 const standIn = `#!/bin/sh
 set -e
 for a; do case $a in --target-dir=*) dir=${a#--target-dir=} ;; esac; done
@@ -41,7 +41,7 @@ case "$*" in
 esac
 `
 
-// standIns puts them where agents that are started from now on look for them.
+// standIns installs the imitations where newly started agents find them.
 func standIns(t *testing.T) (install func()) {
 	t.Helper()
 	mysqld := os.Getenv("HA_MYSQLD")
@@ -69,8 +69,8 @@ func standIns(t *testing.T) (install func()) {
 	}
 }
 
-// A replica is rebuilt by a tool, under load, also where its mysqld does not start; and
-// refused where the tool is missing, or not for this server.
+// An external tool rebuilds a replica under load, even if its mysqld cannot start. The rebuild is
+// refused if the tool is missing or does not support this server.
 func TestCopyByATool(t *testing.T) {
 	install := standIns(t)
 	c := newCopies(t, "127.0.114.0")
@@ -79,7 +79,7 @@ func TestCopyByATool(t *testing.T) {
 	ask := func(engine string, more ...string) []string {
 		return append([]string{"rebuild", "--node", node, "--from", "best", "--engine", engine}, more...)
 	}
-	// The agents have looked which tools there are.
+	// The agents have already detected the installed tools.
 	var said string
 	c.eventually(20*time.Second, "a reason", func() (bool, string) {
 		_, said = c.try(ask("xtrabackup", "--dry-run")...)
@@ -113,7 +113,7 @@ func TestCopyByATool(t *testing.T) {
 		at := time.Now()
 		said := c.must(0, ask("xtrabackup", "--wait", "90s")...)
 		t.Logf("%s: %s after %s", state, strings.TrimSpace(said), time.Since(at).Round(10*time.Millisecond))
-		c.well(node)
+		c.awaitClean(node)
 		if c.value(node, "SELECT @@server_uuid") == uuid {
 			t.Error("the copy has the server_uuid of the old data")
 		}
@@ -135,8 +135,7 @@ func TestCopyByATool(t *testing.T) {
 	c.check()
 }
 
-// toolFaults happen to copies by tools only, or elsewhere in them; the first two are
-// the fast choice.
+// toolFaults are specific to rebuilds by a tool. Without HA_COPIES=all, one of the first two runs.
 var toolFaults = []copyFault{
 	{"donor's tool killed", func(c copies, _, from string) { c.killAt(toolDir(c, from)) }, true, 0},
 	{"recipient's agent killed while the copy is opened", func(c copies, to, _ string) {
@@ -154,7 +153,7 @@ func unfinished(c copies, node string) string {
 	return filepath.Join(c.NodeDir(node), "data.clone", "data")
 }
 
-// killAt kills what has that directory in its command line.
+// killAt kills the processes with dir in their command line.
 func (c copies) killAt(dir string) {
 	c.Helper()
 	found := processes(dir)

@@ -18,8 +18,8 @@ import (
 // replicationFaults are those of receivers and appliers, and of commits that wait.
 var replicationFaults = []fault{
 	{"an ack is dropped on a quiet system", func(e *e2e, st api.Status) {
-		// What was received by one that does not acknowledge is not acknowledged when
-		// it does again: the commit waits for somebody else's.
+		// A replica that resumes acknowledging does not acknowledge what it received before, so the
+		// commit waits for the next acknowledgement.
 		row, answer, held := e.unacknowledged(st)
 		began := time.Now()
 		select {
@@ -27,7 +27,7 @@ var replicationFaults = []fault{
 			if err != nil {
 				e.Errorf("a commit whose ack was lost: %v", err)
 			}
-		case <-time.After(3 * time.Second): // sooner than the load gives up its commit and writes another one
+		case <-time.After(3 * time.Second): // before the load times out and sends another commit
 			e.Errorf("a commit whose ack was lost still waits, row %d", row)
 		}
 		e.Logf("held by both replicas after %s, acknowledged %s after they acknowledge again", held.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
@@ -36,7 +36,7 @@ var replicationFaults = []fault{
 		for _, r := range replicasOf(st) {
 			e.asRoot(r, "STOP REPLICA SQL_THREAD")
 		}
-		e.grow(20) // which nobody applies
+		e.grow(20) // no replica applies these rows
 		at := time.Now()
 		e.kill(st.Primary, sandbox.KillMysqld)
 		e.takenOver(st.Primary, at, 20*time.Second)
@@ -73,7 +73,7 @@ var replicationFaults = []fault{
 				e.Fatal(err)
 			}
 			begins := 4
-			for range 2 { // the description of the file, and what came before it
+			for range 2 { // skip the format description and previous GTIDs events
 				begins += int(binary.LittleEndian.Uint32(text[begins+9:]))
 			}
 			clear(text[begins:])
@@ -113,7 +113,7 @@ func replicasOf(st api.Status) (out []string) {
 	return out
 }
 
-// asRoot has a server do something.
+// asRoot runs statements on a server as root.
 func (e *e2e) asRoot(node string, stmts ...string) {
 	e.Helper()
 	db := e.root(node)
@@ -124,8 +124,8 @@ func (e *e2e) asRoot(node string, stmts ...string) {
 	}
 }
 
-// unacknowledged has a row received by replicas that do not acknowledge for a moment.
-// When it returns they are back, and answer tells what becomes of the commit.
+// unacknowledged commits a row while the replicas briefly do not acknowledge. On return they
+// acknowledge again, and answer delivers the commit's result.
 func (e *e2e) unacknowledged(st api.Status) (row int64, answer <-chan error, held time.Duration) {
 	e.Helper()
 	db, receive := e.root(st.Primary), func(flag string) {
@@ -154,8 +154,8 @@ func (e *e2e) unacknowledged(st api.Status) (row int64, answer <-chan error, hel
 	return row, done, held
 }
 
-// endLoser ends the mysqld that waits for another one's locks: of two that were
-// started at once, the one whose number is not in the file for it.
+// endLoser kills the second of two mysqlds started at once: the one that is not in the PID file
+// and waits for the other's locks.
 func (e *e2e) endLoser(node string, args []string) {
 	e.Helper()
 	path := ""

@@ -35,7 +35,7 @@ var faultSteps = []string{
 	"stored seal host", "done seal host", "stored promote host", "done promote host", "stored follow host", "stored barrier host", "done barrier host",
 }
 
-// make faults plays every test of these files that has a cluster.
+// make faults runs every test in these files that uses a cluster.
 func TestMakeFaultsPlaysThemAll(t *testing.T) {
 	makefile, err := os.ReadFile("../../Makefile")
 	if err != nil {
@@ -63,7 +63,7 @@ func TestMakeFaultsPlaysThemAll(t *testing.T) {
 	}
 }
 
-// newFaulty is a sandbox whose agents die where the file says.
+// newFaulty returns a sandbox whose agents crash at the step named in the returned file.
 func newFaulty(t *testing.T, base string) (*e2e, string) {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
@@ -92,8 +92,7 @@ func arm(t *testing.T, file, step string) {
 	}
 }
 
-// died waits until somebody died there, and gives the node's name; empty: nobody
-// came by.
+// died waits for an agent to crash and returns its node, or "" if none reached the step.
 func (e *e2e) died(file string, bound time.Duration) string {
 	e.Helper()
 	for end := time.Now().Add(bound); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
@@ -106,9 +105,8 @@ func (e *e2e) died(file string, bound time.Duration) string {
 	return ""
 }
 
-// The primary's mysqld is killed, and in the failover somebody else dies between
-// two steps, alone or with his mysqld. Whoever coordinates then goes on: one
-// primary, and no acknowledged row is lost. HA_FAULTS=all tries every step.
+// During a failover, a second agent crashes between two steps, with or without its mysqld. The
+// next coordinator finishes with one primary and no lost row. HA_FAULTS=all tries every step.
 func TestDeathBetweenTwoSteps(t *testing.T) {
 	e, file := newFaulty(t, "127.0.55.0")
 	steps := faultSteps
@@ -169,8 +167,8 @@ func (e *e2e) frozen(node, kind string) (thaw func()) {
 	return thaw
 }
 
-// writeOnReplica makes a replica writable for some statements of one session. Its agent stands meanwhile: it
-// would close the server and end the session.
+// writeOnReplica makes a replica writable and runs statements in one session. It suspends the agent,
+// which would make the server read-only and kill the session.
 func (e *e2e) writeOnReplica(node string, statements ...string) {
 	e.Helper()
 	one, err := e.root(node).Conn(e.Context())
@@ -186,7 +184,7 @@ func (e *e2e) writeOnReplica(node string, statements ...string) {
 	}
 }
 
-// endDumps ends the connections of a server's replicas.
+// endDumps kills a server's binlog dump threads.
 func (e *e2e) endDumps(db *sql.DB) {
 	e.Helper()
 	if err := load.EndDumps(e.Context(), db); err != nil {
@@ -244,12 +242,12 @@ func loggedNotCommitted(ctx context.Context, db *sql.DB) (int, error) {
 	return n, errors.Join(logs.Err(), events.Err())
 }
 
-// A primary dies with commits that nobody acknowledged. It comes back, follows and
-// acknowledges within seconds, without a rebuild, whatever their number.
+// A primary that dies with any number of unacknowledged commits rejoins as an acker within
+// seconds, without a rebuild.
 func TestOldPrimaryComesBackWithATail(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.56.0")
-	e.ha("config", "set", "availability=strict") // they wait for as long as it takes to have them all
+	e.ha("config", "set", "availability=strict") // so that commits wait indefinitely
 	for _, tail := range []int{1, 1000} {
 		st := e.healthy()
 		db := e.root(st.Primary)
@@ -272,7 +270,7 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 				thaw = append(thaw, e.frozen(n.Name, "mysqld"))
 			}
 		}
-		e.endDumps(db) // what is in the sockets of frozen servers arrives
+		e.endDumps(db) // frozen servers would still receive what is in their sockets
 		writer := time.Now().UnixNano()
 		var sent sync.WaitGroup
 		for i, c := range conns {
@@ -321,15 +319,13 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 	e.check()
 }
 
-// startOrders are those of three hosts, the last of which comes late.
+// startOrders are the orders in which three hosts restart. The last host is late.
 var startOrders = [][]int{{0, 1, 2}, {2, 0, 1}, {1, 2, 0}, {0, 2, 1}, {2, 1, 0}, {1, 0, 2}}
 
-// allDied is how often TestAllDieAtEachPhase was played: with -count each phase has
-// another order each time.
+// allDied counts the runs of TestAllDieAtEachPhase, so that -count varies each phase's order.
 var allDied int
 
-// startOrder is the order of a phase: as many rounds as there are orders show all of
-// them at each phase.
+// startOrder returns a phase's order. Successive rounds cycle through all orders.
 func startOrder(phase, round int) []int { return startOrders[(phase+round)%len(startOrders)] }
 
 func TestStartOrdersDiffer(t *testing.T) {
@@ -344,8 +340,8 @@ func TestStartOrdersDiffer(t *testing.T) {
 	}
 }
 
-// All hosts die at a phase of a failover and come back in some order, one of them
-// late: what opens has every row, or status says whom it waits for.
+// All hosts die in a phase of a failover and restart in some order, one of them late. Either the
+// new primary has every row, or the status names the host that the cluster waits for.
 func TestAllDieAtEachPhase(t *testing.T) {
 	e, file := newFaulty(t, "127.0.57.0")
 	round := allDied
@@ -457,12 +453,12 @@ func (e *e2e) ha(args ...string) string {
 	return string(out)
 }
 
-// fault is something that goes wrong under load, and what has to hold after it.
+// fault is a failure injected under load, and the expected outcome.
 type fault struct {
 	name string
-	// strike does it and puts it right again; it may look at what happens meanwhile.
-	strike func(e *e2e, st api.Status)
-	moves  moves // what becomes of the primary's role
+	// inject injects the fault, may check its effects, and undoes it.
+	inject func(e *e2e, st api.Status)
+	moves  moves // whether the primary must change
 }
 
 type moves int
@@ -473,7 +469,7 @@ const (
 	maybe
 )
 
-// replicaOf gives one that does not coordinate, if there is one.
+// replicaOf returns a replica, preferably not the coordinator.
 func replicaOf(st api.Status) (name string) {
 	for _, n := range st.Nodes {
 		if n.Role == "replica" && (name == "" || n.Name != st.Coordinator) {
@@ -511,9 +507,9 @@ var faults = []fault{
 		one()
 		two()
 	}, moved},
-	{"mysqld of the primary killed and started by a stranger", func(e *e2e, st api.Status) { e.stranger(st, 0) }, moved},
-	{"mysqld of the primary killed, and a stranger starts one after 1 s", func(e *e2e, st api.Status) { e.stranger(st, time.Second) }, moved},
-	{"mysqld of the primary killed, and a stranger starts one after 2.5 s", func(e *e2e, st api.Status) { e.stranger(st, 2500*time.Millisecond) }, moved},
+	{"mysqld of the primary killed and started by a stranger", func(e *e2e, st api.Status) { e.startUnmanaged(st, 0) }, moved},
+	{"mysqld of the primary killed, and a stranger starts one after 1 s", func(e *e2e, st api.Status) { e.startUnmanaged(st, time.Second) }, moved},
+	{"mysqld of the primary killed, and a stranger starts one after 2.5 s", func(e *e2e, st api.Status) { e.startUnmanaged(st, 2500*time.Millisecond) }, moved},
 	{"mysqld of the primary killed, and a stranger starts one before anybody else hears of it", func(e *e2e, st api.Status) {
 		for _, n := range st.Nodes {
 			if n.Name != st.Primary {
@@ -611,9 +607,9 @@ var faults = []fault{
 	}, stays},
 }
 
-// stranger starts the primary's mysqld a while after its death, which another one
-// succeeds.
-func (e *e2e) stranger(st api.Status, after time.Duration) {
+// startUnmanaged kills the primary's mysqld and later starts it without its agent, while another
+// server takes over.
+func (e *e2e) startUnmanaged(st api.Status, after time.Duration) {
 	e.Helper()
 	at := time.Now()
 	args := e.restarted(st.Primary, after)
@@ -621,8 +617,7 @@ func (e *e2e) stranger(st api.Status, after time.Duration) {
 	e.endLoser(st.Primary, args)
 }
 
-// restarted kills a node's mysqld, and somebody who is not its agent starts it again
-// after a while.
+// restarted kills a node's mysqld and, after a delay, starts it without its agent.
 func (e *e2e) restarted(node string, after time.Duration) (args []string) {
 	e.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", e.PIDs(node, "mysqld")[0]))
@@ -640,7 +635,7 @@ func (e *e2e) restarted(node string, after time.Duration) (args []string) {
 	return args
 }
 
-// purge has a server begin a new binary log and delete those before it.
+// purge rotates a server's binary log and purges the older files.
 func (e *e2e) purge(node string) {
 	e.Helper()
 	db := e.root(node)
@@ -679,7 +674,7 @@ func (e *e2e) wait(d time.Duration) {
 	}
 }
 
-// settings checks that semi-sync and read-only are everywhere as they must be.
+// settings checks the semi-sync and read-only settings of every server.
 func (e *e2e) settings(st api.Status) {
 	e.Helper()
 	for _, n := range st.Nodes {
@@ -702,14 +697,14 @@ func (e *e2e) settings(st api.Status) {
 	}
 }
 
-// quickFaults are a choice of each kind, for make test; make faults plays them all.
+// quickFaults selects the default sample, with faults of each kind. make faults runs all of them.
 const quickFaults = "^mysqld of the primary frozen|until another took over|one after 1 s|others purged|errant|account dropped|threads stopped by hand|switched off by hand|ack is dropped|commits wait"
 
-// replicasOnly are the faults in which nobody is to acknowledge but replicas.
+// replicasOnly matches the faults that require replicas to be the only ackers.
 var replicasOnly = regexp.MustCompile("^an ack is dropped|^switchover while commits wait")
 
-// TestFaults strikes with each fault in turn, under load (HA_FAULTS=all), with a
-// choice of them, or with those whose names match HA_FAULT_ONLY.
+// TestFaults injects faults under load: a sample, all of them (HA_FAULTS=all), or those whose
+// names match HA_FAULT_ONLY.
 func TestFaults(t *testing.T) {
 	e := newE2E(t, "127.0.59.0")
 	choice := os.Getenv("HA_FAULT_ONLY")
@@ -726,7 +721,7 @@ func TestFaults(t *testing.T) {
 		}
 		before := e.healthy()
 		at := time.Now()
-		f.strike(e, before)
+		f.inject(e, before)
 		e.grow(50)
 		struck := time.Now()
 		after := e.healthy()

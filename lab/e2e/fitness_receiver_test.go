@@ -43,7 +43,7 @@ func (r *receiver) must(err error) {
 	}
 }
 
-// renew begins again with two new servers: nobody could rebuild the only member.
+// renew starts over with two new servers, since the only member has no donor.
 func (r *receiver) renew() {
 	r.end()
 	r.source, r.server, r.dir = mysqltest.Start(r, 1)[0], mysqltest.Start(r, 1)[0], r.TempDir()
@@ -115,7 +115,7 @@ func (r *receiver) set(statement string) {
 	r.server.Exec("STOP REPLICA SQL_THREAD", statement, "START REPLICA SQL_THREAD")
 }
 
-// write stops the agent meanwhile: it would close the server and end the session.
+// write suspends the agent, which would make the server read-only and kill the session.
 func (r *receiver) write(statement string) {
 	r.must(r.agent.Process.Signal(syscall.SIGSTOP))
 	mysqltest.Eventually(r, 10*time.Second, "the agent is stopped", func() bool { return mysqltest.Stands(r.agent.Process.Pid) })

@@ -49,12 +49,12 @@ type replica interface {
 	reports(code string)
 	// memberReports is reports for what is noticed only by comparison with a primary.
 	memberReports(code string)
-	// renew gives it good data again.
+	// renew restores good data.
 	renew()
 }
 
-// A probe says whether the server is used, and what was said. It is told what to expect, so that it
-// changes as little as possible where the server is fit.
+// A probe reports whether the server is used, and the command's output. It receives the expected
+// result, so that it can change as little as possible on a fit server.
 type probe[T replica] func(server T, fit bool) (used bool, said string)
 
 // unfitColumns are the uses. Replacing comes last, because it cures the server.
@@ -111,11 +111,11 @@ var unfitRows = []struct {
 	{"its source's GTIDs were reset", "no no no no no no no yes",
 		func(r replica) { r.onSource("RESET BINARY LOGS AND GTIDS"); r.memberReports("HA-GTID-RESET") },
 		replica.renew},
-	// The last row: from now on, a reset would leave the replicas with rows of that reign which the
-	// primary cannot be shown to have, and they would not be replaced.
+	// This row must be last: afterwards, a reset would leave the replicas with rows of that epoch that
+	// the primary cannot be shown to have, and they would not be replaced.
 	{"errant, and once a primary without acknowledgements", "no - no no no yes no no",
 		func(r replica) {
-			r.(*member).reign()
+			r.(*member).promoteBriefly()
 			r.write("INSERT INTO app.fit VALUES (998)")
 			r.reports("HA-ERRANT")
 		},
@@ -141,7 +141,7 @@ func TestUnfitServers(t *testing.T) {
 	t.Run("receiver", func(t *testing.T) { playUnfit(t, newReceiver(t), receiverProbes) })
 }
 
-// playUnfit plays the columns for which there are probes.
+// playUnfit runs the columns that have probes.
 func playUnfit[T replica](t *testing.T, server T, probes map[raftfsm.Use]probe[T]) {
 	cure := func(replica) {}
 	for _, row := range unfitRows {
@@ -183,7 +183,7 @@ func newMember(t *testing.T) *member {
 	m := &member{e, st.Primary, replicas[0], replicas[1]}
 	e.load.Stop()
 	e.archives(m.node, t.TempDir())
-	e.ha("config", "set", "acks=0", "rebuild_diverged=false") // no replica is needed, and none is cured unasked
+	e.ha("config", "set", "acks=0", "rebuild_diverged=false") // no replica is needed, and none is rebuilt automatically
 	m.onSource(createFit)
 	return m
 }
@@ -201,8 +201,8 @@ func (m *member) succeeds(args ...string) (bool, string) {
 	return code == 0, said
 }
 
-// reign makes the node the primary for a moment.
-func (m *member) reign() {
+// promoteBriefly switches over to the node and back.
+func (m *member) promoteBriefly() {
 	for _, to := range []string{m.node, m.primary} {
 		m.eventually(time.Minute, "a switchover to "+to, func() (bool, string) { return m.succeeds("switchover", "--to", to) })
 	}
@@ -220,7 +220,7 @@ func (m *member) renew() {
 		})
 		m.eventually(time.Minute, node+" is fit again", fit)
 		kept, _ := filepath.Glob(filepath.Join(m.NodeDir(node), "data.kept-*"))
-		for _, dir := range kept { // with three of them no further copy is made
+		for _, dir := range kept { // three kept directories block further rebuilds
 			if err := os.RemoveAll(dir); err != nil {
 				m.Fatal(err)
 			}
@@ -261,7 +261,7 @@ func (m *member) promoted(fit bool) (bool, string) {
 	return done || !fit && !aboutData.MatchString(said), said
 }
 
-// replaced allows automatic rebuilds for a while, and says whether the node got one.
+// replaced allows automatic rebuilds for a while and reports whether the node was rebuilt.
 func (m *member) replaced(fit bool) (bool, string) {
 	last := m.lastRebuild()
 	m.ha("config", "set", "rebuild_diverged=true")
@@ -322,7 +322,7 @@ func TestImportEndsWithCompleteReplicas(t *testing.T) {
 	load("SET sql_log_bin = 0", "SET GLOBAL gtid_purged = '+11111111-1111-1111-1111-111111111111:1-500'",
 		"CREATE DATABASE shop", "CREATE TABLE shop.orders (id INT PRIMARY KEY)", "INSERT INTO shop.orders VALUES (1)")
 	e.issue("HA-LOADING", "has sql_log_bin=0", true)
-	e.endDumps(e.root(st.Primary)) // the replicas are sent away when they connect again
+	e.endDumps(e.root(st.Primary)) // the source rejects the replicas when they reconnect
 	time.Sleep(15 * time.Second)   // longer than the pause that ends a load
 	if code, said := e.try("switchover"); code == 0 {
 		t.Fatalf("a switchover during the load: %s", said)

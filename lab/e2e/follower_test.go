@@ -11,12 +11,12 @@ import (
 	"ha/commands/sandbox"
 )
 
-// A server that only serves never acknowledges nor takes over, and stays late and filtered
-// through a failover and a copy.
+// A follower never acknowledges or is promoted, and keeps its delay and filters through a failover
+// and a rebuild.
 func TestFollower(t *testing.T) {
 	e := newE2E(t, "127.0.121.0")
 	st := e.healthy()
-	follower := "n3" // n1 has founded the cluster, and joins none
+	follower := "n3" // n1 bootstrapped the cluster and has no join list
 	if st.Primary == follower {
 		follower = "n2"
 	}
@@ -40,7 +40,7 @@ func TestFollower(t *testing.T) {
 					break
 				}
 			}
-			delay := int64(-1) // not known while it is being copied
+			delay := int64(-1) // unknown during the rebuild
 			_ = db.QueryRowContext(t.Context(), "SELECT DESIRED_DELAY FROM performance_schema.replication_applier_configuration").Scan(&delay)
 			return n.Role == "follower" && !n.Acker && !n.Attached && delay == 2 && n.LagSeconds != nil, n.Role + ", late by " + strconv.FormatInt(delay, 10) + " s"
 		})

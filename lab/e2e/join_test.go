@@ -15,10 +15,9 @@ import (
 	"ha/lab/load"
 )
 
-// Hosts with empty disks join, under load: nothing is done but starting their agents
-// (ha agent with a join list). Each is filled from a replica, follows, acknowledges and
-// votes where an odd number allows it. `make join SIZE=5` (HA_JOIN_GB) does it with so
-// much data, first with one host, and prints what it took.
+// Empty hosts join under load by just starting their agents with a join list. Each is cloned from
+// a replica, replicates, acknowledges, and votes if the number of voters stays odd. `make join
+// SIZE=5` (HA_JOIN_GB) uses that many GB, adds a single host first, and prints the times.
 func TestEmptyHostsJoin(t *testing.T) {
 	gb, _ := strconv.ParseFloat(os.Getenv("HA_JOIN_GB"), 64)
 	c := copies{newE2E(t, "127.0.112.0")}
@@ -46,7 +45,7 @@ func TestEmptyHostsJoin(t *testing.T) {
 	c.check()
 }
 
-// fill writes so many MB.
+// fill writes mb MB.
 func (c copies) fill(mb int) {
 	c.Helper()
 	ctx, cancel := context.WithTimeout(c.Context(), 15*time.Minute)
@@ -57,7 +56,7 @@ func (c copies) fill(mb int) {
 	c.healthy()
 }
 
-// sized waits until an agent has counted that there is a lot of data.
+// sized waits until an agent has measured the large data directory.
 func (c copies) sized(node string) {
 	c.Helper()
 	cluster, err := c.Cluster()
@@ -82,7 +81,7 @@ func (c copies) sized(node string) {
 	})
 }
 
-// added is one more host, whose agent has been started.
+// added adds a host and starts its agent.
 func (c copies) added() sandbox.Node {
 	c.Helper()
 	n, err := c.Add(c.Context())
@@ -127,6 +126,6 @@ func (c copies) joined(before api.Status, nodes ...sandbox.Node) {
 		c.Logf("%s: filled from %s in %.1f s, acknowledges %.1f s after its agent was started; %d MB", n.Name, end.Donor, float64(end.TookMS)/1000, took.Seconds(), size>>20)
 	}
 	for _, n := range nodes {
-		c.well(n.Name)
+		c.awaitClean(n.Name)
 	}
 }

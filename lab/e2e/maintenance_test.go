@@ -12,8 +12,8 @@ import (
 	"ha/raftfsm"
 )
 
-// What a person does with a mysqld under maintenance is that person's business: it stays down
-// through a failover, and the others go on without it.
+// The agent leaves a mysqld under maintenance alone: it stays down through a failover, and the
+// others continue without it.
 func TestMaintenance(t *testing.T) {
 	e := newE2E(t, "127.0.122.0")
 	st := e.healthy()

@@ -14,8 +14,8 @@ import (
 	"ha/commands/sandbox"
 )
 
-// mount gives a dead node a data directory that is a mount point, as /var/lib/mysql is on
-// many hosts, with what a new disk and people have there.
+// mount makes a stopped node's data directory a mount point, as /var/lib/mysql often is, with the
+// files that a new file system and operators leave there.
 func (c copies) mount(node string) (data string) {
 	c.Helper()
 	data = filepath.Join(c.NodeDir(node), "data")
@@ -39,8 +39,7 @@ func (c copies) mount(node string) (data string) {
 	return data
 }
 
-// tidy waits until copies have left nothing on the disk but what they are to keep, and
-// sees that what is somebody's is there.
+// tidy waits until rebuilds have left only keeps behind, and checks that the operator's files remain.
 func (c copies) tidy(data string, keeps ...string) {
 	c.Helper()
 	c.eventually(60*time.Second, "nothing left in "+data, func() (bool, string) {
@@ -59,7 +58,7 @@ func (c copies) tidy(data string, keeps ...string) {
 	}
 }
 
-// copied has a node rebuilt, and waits until it has other data and all is well.
+// copied rebuilds a node and waits until it has new data and the cluster is healthy.
 func (c copies) copied(node string, flags ...string) {
 	c.Helper()
 	uuid := c.value(node, "SELECT @@server_uuid")
@@ -69,10 +68,10 @@ func (c copies) copied(node string, flags ...string) {
 		_ = c.root(node).QueryRowContext(c.Context(), "SELECT @@server_uuid").Scan(&got)
 		return got != "unreachable" && got != uuid, got
 	})
-	c.well(node)
+	c.awaitClean(node)
 }
 
-// forgetAgent deletes what a dead node's agent remembers.
+// forgetAgent deletes the state of a stopped node's agent.
 func (c copies) forgetAgent(node string) {
 	c.Helper()
 	marks, _ := filepath.Glob(filepath.Join(c.NodeDir(node), "mark-*"))
@@ -94,7 +93,7 @@ func TestMountPoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := newCopies(t, "127.0.115.0")
-	node := "n3" // n1 has no join in its configuration: a restore there would found
+	node := "n3" // n1 has no join list, so a restore there would bootstrap a cluster
 	if c.healthy().Primary == node {
 		node = "n2"
 	}
@@ -111,11 +110,11 @@ func TestMountPoint(t *testing.T) {
 		t.Errorf("mysqld takes directories for schemas: %s", got)
 	}
 
-	// In place it would go with the data.
+	// An in-place rebuild would delete the operator's file.
 	if said := c.must(coded.ExitFailed, "rebuild", "--node", node, "--from", "best", "--in-place", "--wait", "50s"); !strings.Contains(said, "dump.sql") {
 		t.Errorf("said %s", said)
 	}
-	c.well(node)
+	c.awaitClean(node)
 	dump := filepath.Join(data, "dump.sql")
 	if err := os.Rename(dump, filepath.Join(data, ".dump")); err != nil {
 		t.Fatal(err)
@@ -147,7 +146,7 @@ func TestMountPoint(t *testing.T) {
 		text := c.ha("events", "-n", "5")
 		return strings.Contains(text, node+" was rebuilt"), text
 	})
-	c.well(node)
+	c.awaitClean(node)
 	c.tidy(data)
 
 	path, _ := c.taken(filepath.Join(t.TempDir(), "backups"), "--from", node)
@@ -175,6 +174,6 @@ func TestMountPoint(t *testing.T) {
 		t.Error(err)
 	}
 	c.start(node)
-	c.well(node)
+	c.awaitClean(node)
 	c.check()
 }

@@ -17,7 +17,7 @@ import (
 	"ha/commands/sandbox"
 )
 
-// shutDown says it to each of them, all at once: SHUTDOWN, as `mysqladmin shutdown` does, or RESTART.
+// shutDown sends SHUTDOWN (as `mysqladmin shutdown` does) or RESTART to all nodes at once.
 func (e *e2e) shutDown(how string, nodes ...string) {
 	e.Helper()
 	done := make(chan error, len(nodes))
@@ -40,8 +40,8 @@ func (e *e2e) shutDown(how string, nodes ...string) {
 	}
 }
 
-// Somebody stops one mysqld after the other, the replicas, and all of them: it is never
-// taken for a hang, they come back by themselves, and no acknowledged row is lost.
+// Shuts down each mysqld in turn, then the replicas, then all. A shutdown is never mistaken for a
+// hang, the servers restart automatically, and no acknowledged row is lost.
 func TestMysqldStopped(t *testing.T) {
 	e := newE2E(t, "127.0.77.0")
 	replicas := func(st api.Status) (names []string) {
@@ -88,8 +88,8 @@ func TestMysqldStopped(t *testing.T) {
 	e.check()
 }
 
-// The right way: the role is handed over first, and what was stopped stays down, whoever
-// starts its agent, until it is started.
+// `ha mysqld stop` switches over first. mysqld then stays down, even across a restart of its
+// agent, until `ha mysqld start`.
 func TestMysqldCommand(t *testing.T) {
 	e := newE2E(t, "127.0.78.0")
 	before := e.healthy()

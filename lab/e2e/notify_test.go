@@ -25,7 +25,7 @@ type inbox struct {
 	all []notify.Message
 }
 
-// notified has all agents tell a webhook of this test.
+// notified configures all agents to notify this test's webhook.
 func (e *e2e) notified(more string) *inbox {
 	e.Helper()
 	in := &inbox{e2e: e}
@@ -53,7 +53,7 @@ func (e *e2e) notified(more string) *inbox {
 		e.start(n.Name)
 		e.healthy()
 	}
-	// What happened before anybody looked is no news.
+	// Events from before notifications began are not sent.
 	e.eventually(30*time.Second, "the coordinator has begun to tell", func() (bool, string) {
 		self, err := e.self()
 		if err != nil {
@@ -65,7 +65,7 @@ func (e *e2e) notified(more string) *inbox {
 	return in
 }
 
-// self is what an agent says of itself and of the cluster's state.
+// self returns an agent's view of itself and of the cluster's state.
 func (e *e2e) self() (self api.Self, err error) {
 	cluster, err := e.Cluster()
 	if err != nil {
@@ -100,7 +100,7 @@ func (in *inbox) await(event notify.Event, code, node string) notify.Message {
 		if len(in.messages(event, code, node)) > 0 || time.Since(began) < bound-time.Second {
 			return len(in.messages(event, code, node)) > 0, ""
 		}
-		self, err := in.self() // what the agents know, where they have told nobody
+		self, err := in.self() // the agents' state, to explain a missing notification
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		return false, fmt.Sprintf("%v; phase %s, leader %s, events %+v, page %s (%v)", in.all, self.State.Phase, self.Leader, self.State.Events, self.State.Page("notify").Text, err)
@@ -108,7 +108,7 @@ func (in *inbox) await(event notify.Event, code, node string) notify.Message {
 	return in.messages(event, code, node)[0]
 }
 
-// A failover, and a mysqld that stays down while the coordinator dies: people are told once of each.
+// A failover, and a mysqld that stays down while the coordinator dies, are each notified once.
 func TestNotify(t *testing.T) {
 	e := newE2E(t, "127.0.131.0")
 	e.healthy()
@@ -159,7 +159,7 @@ func TestNotify(t *testing.T) {
 			t.Errorf("%s was told as %s and as %s", what, id, m.ID)
 		}
 	}
-	if again > 1 { // the coordinator may die before it has noted that a message has arrived
+	if again > 1 { // the coordinator may die before it records a delivery
 		t.Errorf("%d messages came again", again)
 	}
 	if t.Failed() {

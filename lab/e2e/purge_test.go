@@ -21,7 +21,7 @@ func (e *e2e) binlogs(node string) []string {
 	return found
 }
 
-// aged has a node begin a binary log and makes those before it as old as that.
+// aged rotates a node's binary log and backdates the older files by age.
 func (e *e2e) aged(node string, age time.Duration) {
 	e.Helper()
 	if _, err := e.root(node).ExecContext(e.Context(), "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS"); err != nil {
@@ -36,9 +36,8 @@ func (e *e2e) aged(node string, age time.Duration) {
 	}
 }
 
-// Binary logs whose time is over are kept on primary and replicas for a member that is
-// down, status says so, and go when it has caught up; then any of them can lead the
-// others on.
+// The primary and the replicas keep expired binary logs for a member that is down, and the status
+// reports it. The logs are purged once it has caught up; any member can then be the source.
 func TestPurge(t *testing.T) {
 	e := newE2E(t, "127.0.105.0")
 	st := e.healthy()
@@ -86,7 +85,7 @@ func TestPurge(t *testing.T) {
 	e.check()
 }
 
-// Somebody purges what a member that is away lacks. Another member has it still: nothing is copied.
+// An operator purges logs that an absent member needs. Another member has them, so there is no rebuild.
 func TestPurgedByHand(t *testing.T) {
 	e := newE2E(t, "127.0.123.0")
 	st := e.healthy()

@@ -16,9 +16,8 @@ import (
 	"ha/lab/load"
 )
 
-// The disk of the Raft store beside the primary is full: the primary stays, also
-// when its agent is started again on that disk; status says what is wrong; its
-// agent still obeys, so that a failover from it works; with room all is well.
+// When the Raft store's disk on the primary is full, the primary stays, even if its agent restarts.
+// The status reports the problem, a failover still works, and freeing space restores health.
 func TestRaftDiskFullBesideThePrimary(t *testing.T) {
 	e := newE2E(t, "127.0.77.0")
 	before := e.healthy()

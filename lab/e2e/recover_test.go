@@ -19,14 +19,14 @@ import (
 	"ha/lab/stage"
 )
 
-// Most hosts are lost at once under load, and one that is left recovers the cluster. Writes go on, and every
-// acknowledged row is where it was promised. The lost ones come back together, with their old directories: they
-// would be a majority of the old cluster, and end. As new nodes they are welcome.
+// A majority of hosts is lost under load, and a survivor recovers the cluster. Writes resume, and no
+// guaranteed row is lost. If the lost hosts return together with their old directories, they exit
+// although they would be a majority of the old cluster. They can join as new nodes.
 func TestRecover(t *testing.T) {
 	for _, c := range []struct {
 		name, base  string
 		nodes, lost int
-		primary     bool // is lost: then a loss has to be accepted
+		primary     bool // the primary is lost, so data loss must be accepted
 	}{
 		{"two of three, with the primary", "127.0.186.0", 3, 2, true},
 		{"three of five replicas", "127.0.187.0", 5, 3, false},
@@ -67,7 +67,7 @@ func TestRecover(t *testing.T) {
 			}
 
 			for _, n := range lost {
-				e.joinAnew(n, up)
+				e.joinAsNew(n, up)
 			}
 			if c.primary { // it may hold rows that were given up, and is then rebuilt only on request
 				rebuild := []string{"rebuild", "--config", e.configOf(on), "--node", before.Primary, "--from", on}
@@ -128,7 +128,7 @@ func newWide(t *testing.T, base string, nodes int) *e2e {
 	return loaded(t, st)
 }
 
-// split says which hosts are to be lost, and which are left.
+// split chooses the hosts to lose and those that survive.
 func (e *e2e) split(st api.Status, lost int, primary bool) (gone, up []string) {
 	for _, n := range st.Nodes {
 		if n.Name == st.Primary == primary {
@@ -179,7 +179,7 @@ func (e *e2e) recovers(up, lost []string) string {
 	return ""
 }
 
-// comeBack starts the agents of lost hosts at once, as they were. All have to end, and their servers with them.
+// comeBack starts the lost hosts' agents with their old state. All must exit and stop their servers.
 func (e *e2e) comeBack(lost []string) {
 	e.Helper()
 	ctx, cancel := context.WithTimeout(e.Context(), time.Minute)
@@ -214,8 +214,8 @@ func (e *e2e) comeBack(lost []string) {
 	}
 }
 
-// joinAnew makes a given-up host a new node, as the hint says: MySQL's data stay.
-func (e *e2e) joinAnew(node string, up []string) {
+// joinAsNew joins a lost host as a new node, as the hint describes. MySQL's data is kept.
+func (e *e2e) joinAsNew(node string, up []string) {
 	e.Helper()
 	if err := os.RemoveAll(filepath.Join(e.NodeDir(node), "agent")); err != nil {
 		e.Fatal(err)
@@ -224,7 +224,7 @@ func (e *e2e) joinAnew(node string, up []string) {
 	if err != nil {
 		e.Fatal(err)
 	}
-	if !strings.Contains(string(text), "\njoin = ") { // it has founded the cluster
+	if !strings.Contains(string(text), "\njoin = ") { // this node bootstrapped the cluster
 		var seeds []string
 		for _, n := range e.Nodes {
 			if slices.Contains(up, n.Name) {

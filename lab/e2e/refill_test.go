@@ -50,8 +50,8 @@ func (e *e2e) memoryWriter() (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-// A restart empties the MEMORY tables of a replica, and of a primary that was succeeded.
-// They get the rows of the primary again, while clients write to them, and nothing is copied.
+// A restart empties the MEMORY tables of a replica or a former primary. They are refilled from the
+// primary while clients write to them, without a rebuild.
 func TestMemoryTablesRefilled(t *testing.T) {
 	e := newE2E(t, "127.0.140.0")
 	c := copies{e}

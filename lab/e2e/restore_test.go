@@ -16,7 +16,7 @@ import (
 	"ha/commands/sandbox"
 )
 
-// lost kills all nodes and deletes all that they had.
+// lost kills all nodes and deletes all their data.
 func (e *e2e) lost() {
 	e.Helper()
 	e.killAll()
@@ -25,7 +25,7 @@ func (e *e2e) lost() {
 	}
 }
 
-// forget deletes a dead node's data and its agent's memory, as with its disk.
+// forget deletes a stopped node's data and its agent's state, as if its disk were lost.
 func (e *e2e) forget(node string) {
 	e.Helper()
 	left := []string{filepath.Join(e.NodeDir(node), "data"), filepath.Join(e.NodeDir(node), "agent")}
@@ -43,7 +43,7 @@ func (e *e2e) restore(node, path string, more ...string) (int, string) {
 	return e.local(append([]string{"restore", path, "--config", filepath.Join(e.NodeDir(node), "ha.toml")}, more...)...)
 }
 
-// number asks a server for one.
+// number runs a query that returns one integer.
 func (e *e2e) number(node, query string) (n int64) {
 	e.Helper()
 	dsn, err := e.DSN(node)
@@ -63,7 +63,7 @@ func (e *e2e) number(node, query string) (n int64) {
 	return n
 }
 
-// nothingLeft sees that a restore that did not come about left nothing.
+// nothingLeft checks that a failed restore left no files.
 func (e *e2e) nothingLeft(node string) {
 	e.Helper()
 	left, _ := filepath.Glob(filepath.Join(e.NodeDir(node), "*.restore*"))
@@ -165,7 +165,7 @@ func TestRestore(t *testing.T) {
 	t.Logf("%d rows were acknowledged before the backup, %d at the end, %d are back on each node", before, len(acks), all)
 }
 
-// exec has a server do something.
+// exec runs statements on a server.
 func (e *e2e) exec(node string, statements ...string) {
 	e.Helper()
 	dsn, err := e.DSN(node)
@@ -204,14 +204,13 @@ func flip(t *testing.T, name string) {
 	}
 }
 
-// A node whose data are gone comes back to its own cluster from a backup: nobody
-// gives it a copy.
+// A node that lost its data rejoins its cluster from a backup, without a clone.
 func TestRestoreMember(t *testing.T) {
 	if os.Getenv("HA_COPIES") != "all" {
 		t.Skip("HA_COPIES=all (make copies-all) asks for it")
 	}
 	e := newE2E(t, "127.0.103.0")
-	node := "n3" // n1 has no join in its configuration: it would found
+	node := "n3" // n1 has no join list, so it would bootstrap a cluster
 	if e.healthy().Primary == node {
 		node = "n2"
 	}

@@ -18,7 +18,7 @@ import (
 	"ha/commands/sandbox"
 )
 
-// configured adds to the configuration of a node's agent, and starts it anew.
+// configured appends to the configuration of a node's agent and restarts it.
 func (e *e2e) configured(node, text string) {
 	e.Helper()
 	f, err := os.OpenFile(filepath.Join(e.NodeDir(node), "ha.toml"), os.O_APPEND|os.O_WRONLY, 0)
@@ -35,7 +35,7 @@ func (e *e2e) configured(node, text string) {
 	e.start(node)
 }
 
-// whole are the whole backups in a directory.
+// whole returns the complete backups in a directory.
 func (e *e2e) whole(dir string) []backup.Entry {
 	e.Helper()
 	return slices.DeleteFunc(e.backups(dir), func(b backup.Entry) bool { return b.State != "whole" })
@@ -51,8 +51,8 @@ func (e *e2e) more(dir string) {
 	})
 }
 
-// Two nodes take backups by themselves, one at a time, delete old ones and try one. When
-// all hosts have lost all, the cluster comes back as it was at three moments.
+// Two nodes take scheduled backups one at a time, delete old ones and run a restore test. After all
+// hosts lose their data, the cluster is restored to three points in time.
 func TestSchedule(t *testing.T) {
 	e := newE2E(t, "127.0.141.0")
 	e.healthy()
@@ -121,8 +121,7 @@ func TestSchedule(t *testing.T) {
 	}
 }
 
-// Backups and logs that are in a store of objects only bring the cluster back when all
-// hosts have lost all.
+// Backups and logs in object storage alone can restore a cluster whose hosts all lost their data.
 func TestScheduleStore(t *testing.T) {
 	e := newE2E(t, "127.0.143.0")
 	c := s3test.Start(t, "127.0.142.2")
@@ -190,7 +189,7 @@ func TestScheduleStore(t *testing.T) {
 	}
 }
 
-// oneAtATime sees that no two backups of the cluster were taken at once.
+// oneAtATime checks that no two backups overlapped.
 func (e *e2e) oneAtATime(all []backup.Entry) {
 	e.Helper()
 	slices.SortFunc(all, func(a, b backup.Entry) int { return a.Began.Compare(b.Began) })
@@ -202,7 +201,7 @@ func (e *e2e) oneAtATime(all []backup.Entry) {
 	e.Logf("%d backups are kept", len(all))
 }
 
-// reaches sees that the list promises those moments.
+// reaches checks that `ha backup list` shows the moments as restorable.
 func (e *e2e) reaches(config string, moments []time.Time) {
 	e.Helper()
 	code, out := e.local("backup", "list", "--config", config, "-o", "json")

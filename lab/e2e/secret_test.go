@@ -16,7 +16,7 @@ import (
 	"ha/commands/sandbox"
 )
 
-// rotate calls `ha secret rotate`; with a line's beginning it is killed once it has said that.
+// rotate runs `ha secret rotate`. If killAt is set, it kills the command at a line with that prefix.
 func (e *e2e) rotate(killAt string) (exit int, said string) {
 	e.Helper()
 	ctx, cancel := context.WithTimeout(e.Context(), 30*time.Second)
@@ -42,8 +42,8 @@ func (e *e2e) rotate(killAt string) (exit int, said string) {
 	return cmd.ProcessState.ExitCode(), said
 }
 
-// The cluster's secret is changed under load: nobody is failed over, no agent is lost, and the old secret is good for
-// nothing afterwards. With an agent down nothing is begun; a change that died half way, with an agent, is ended by the next.
+// Rotating the secret under load causes no failover, loses no agent and invalidates the old secret.
+// A rotation does not start while an agent is down, and the next one completes an interrupted one.
 func TestSecretRotate(t *testing.T) {
 	e := newE2E(t, "127.0.69.0")
 	before := e.healthy()

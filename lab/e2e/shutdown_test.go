@@ -24,8 +24,7 @@ import (
 // read, their order of stopping is worked out as systemd.unit(5) says, and their
 // stop commands are run in that order.
 
-// unit is a unit file: "Section.Key" and its values. A list directive has them
-// word by word.
+// unit maps a unit file's "Section.Key" to its values. List directives are split into words.
 type unit map[string][]string
 
 func readUnit(t *testing.T, name string) unit {
@@ -121,9 +120,8 @@ func TestUnits(t *testing.T) {
 	}
 }
 
-// stopHost does what systemd does with the two units when a host is stopped, in
-// their order, and then what it does to all that is left. It gives what step-down
-// said.
+// stopHost imitates systemd at shutdown: it stops the two units in order, then all remaining
+// processes. It returns the output of step-down.
 func (e *e2e) stopHost(node string, timeout time.Duration) string {
 	e.Helper()
 	// Units that are ordered are stopped in the reverse order: what comes After is
@@ -164,8 +162,7 @@ func (e *e2e) stopHost(node string, timeout time.Duration) string {
 	return said
 }
 
-// signal signals the processes and waits, for SIGTERM, for their end and, for SIGSTOP,
-// until they stand.
+// signal signals the processes and waits until they have exited (SIGTERM) or stopped (SIGSTOP).
 func (e *e2e) signal(node, kind string, sig unix.Signal) {
 	e.Helper()
 	for _, pid := range e.PIDs(node, kind) {
@@ -179,8 +176,8 @@ func (e *e2e) signal(node, kind string, sig unix.Signal) {
 			return mysqltest.Stands(e.PIDs(node, kind)...), ""
 		})
 	case unix.SIGTERM:
-		// As long as systemd: an applier that has half of a transaction waits for up to
-		// 60 s for the rest, which a receiver that has ended does not bring.
+		// Wait as long as systemd: an applier with half a transaction waits up to 60 s for the rest,
+		// which a stopped receiver never delivers.
 		e.eventually(90*time.Second, kind+" of "+node+" gone", func() (bool, string) {
 			left := e.PIDs(node, kind)
 			return len(left) == 0, fmt.Sprint(left)
@@ -235,13 +232,13 @@ func TestHostStopped(t *testing.T) {
 	e.check()
 }
 
-// Nobody can acknowledge, and nobody can take over, when the primary's host is
-// stopped: commits that wait get no OK, as a SIGTERM to mysqld would give them.
+// The primary's host is stopped while no node can acknowledge or take over. Waiting commits must
+// not get the OK that a SIGTERM to mysqld would give them.
 func TestHostStoppedWhileCommitsWait(t *testing.T) {
 	e := newE2E(t, "127.0.76.0")
 	ways := []string{"mysqld", "host", "no agent"}
 	if os.Getenv("HA_LAYOUT") != "" {
-		ways = ways[1:] // agents acknowledge there, whatever becomes of the other mysqlds
+		ways = ways[1:] // agents acknowledge there even if the other mysqlds are frozen
 	}
 	for _, what := range ways {
 		before := e.healthy()
@@ -298,7 +295,7 @@ func TestHostStoppedWhileCommitsWait(t *testing.T) {
 	e.check()
 }
 
-// commit writes a row on a connection of its own and says what became of it.
+// commit writes a row on a new connection and delivers the result.
 func (e *e2e) commit(node string) <-chan error {
 	e.Helper()
 	dsn, err := e.DSN(node)

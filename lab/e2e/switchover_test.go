@@ -16,7 +16,7 @@ import (
 	"ha/lab/load"
 )
 
-// try runs the command line and gives its exit code and all that it said.
+// try runs an ha command and returns its exit code and output.
 func (e *e2e) try(args ...string) (int, string) {
 	e.Helper()
 	ctx, cancel := context.WithTimeout(e.Context(), time.Minute)
@@ -32,8 +32,8 @@ func (e *e2e) try(args ...string) (int, string) {
 	return 0, string(out)
 }
 
-// Whatever holds up a switchover is named within its time, and the primary goes on
-// in its epoch; told so, ha ends it.
+// A blocked switchover names the blocker in time and leaves the primary in its epoch. On request,
+// ha kills the blocker.
 func TestSwitchoverBlocked(t *testing.T) {
 	e := newE2E(t, "127.0.76.0")
 	for _, tc := range []struct {
@@ -111,7 +111,7 @@ func TestSwitchoverBlocked(t *testing.T) {
 	e.check()
 }
 
-// A script may give the role back at once, though a former primary does not apply yet.
+// A script can switch back at once, even before the former primary's applier runs.
 func TestThereAndBack(t *testing.T) {
 	e := newE2E(t, "127.0.201.0")
 	first := e.healthy().Primary
@@ -128,8 +128,7 @@ func TestThereAndBack(t *testing.T) {
 	e.check()
 }
 
-// Somebody dies between two steps of a switchover: it is done or given up, and
-// nobody has lost a row.
+// If an agent crashes between two steps, the switchover completes or aborts, and no row is lost.
 func TestDeathInASwitchover(t *testing.T) {
 	e, file := newFaulty(t, "127.0.77.0")
 	steps := []string{"committed request", "stored ready", "done follow", "committed revoke", "stored seal", "done seal", "answered seal",

@@ -19,8 +19,8 @@ import (
 	"ha/commands/sandbox"
 )
 
-// companyCertificate puts certificates of a new CA in the place of those that a node's mysqld has made for itself,
-// as a company's that name its address, and has them loaded.
+// companyCertificate replaces mysqld's self-generated certificates with ones from a new CA that name
+// the node's address, and reloads them.
 func (e *e2e) companyCertificate(node string, until time.Time) {
 	e.Helper()
 	now := time.Now()
@@ -59,7 +59,7 @@ func (e *e2e) companyCertificate(node string, until time.Time) {
 	e.asRoot(node, "ALTER INSTANCE RELOAD TLS")
 }
 
-// knows reads by what a replica knows its source: its CA, and whether that has to name its address.
+// knows returns a replica's SSL_CA_FILE and SSL_VERIFY_SERVER_CERTIFICATE.
 func (e *e2e) knows(replica string) (ca, named string) {
 	e.Helper()
 	err := e.root(replica).QueryRowContext(e.Context(), "SELECT SSL_CA_FILE, SSL_VERIFY_SERVER_CERTIFICATE FROM performance_schema.replication_connection_configuration WHERE CHANNEL_NAME = ''").Scan(&ca, &named)
@@ -69,7 +69,7 @@ func (e *e2e) knows(replica string) (ca, named string) {
 	return ca, named
 }
 
-// reconnect has a replica lose its connection, and connect anew by itself.
+// reconnect kills a replica's connection and lets it reconnect.
 func (e *e2e) reconnect(primary, replica string) {
 	e.Helper()
 	var id int64
@@ -107,9 +107,9 @@ func (e *e2e) issue(code, text string, want bool) {
 	})
 }
 
-// Replicas know their source, whoever it is: by the CA that its mysqld has made for itself, or by a company's. One
-// that shows other certificates than its agent tells of is refused, and the status says so; where they were replaced
-// they are known by themselves soon. One whose certificate is over is followed all the same, and that is said.
+// Replicas verify their source against its self-generated CA or a company's CA. A source whose
+// certificates differ from those its agent publishes is rejected and reported, until the agent picks
+// up the new ones. An expired certificate is reported but does not stop replication.
 func TestSourcesVerified(t *testing.T) {
 	e := newE2E(t, "127.0.67.0")
 	st := e.healthy()
@@ -137,7 +137,7 @@ func TestSourcesVerified(t *testing.T) {
 	e.ha("rebuild", "--node", replica, "--from", st.Primary)
 	st = e.healthy()
 
-	over := time.Now().Add(20 * time.Second) // mysqld loads none that is over already
+	over := time.Now().Add(20 * time.Second) // mysqld does not load an expired certificate
 	e.companyCertificate(st.Primary, over)
 	e.eventually(time.Minute, "the certificate's end", func() (bool, string) { return time.Now().After(over), "" })
 	e.reconnect(st.Primary, replica)

@@ -11,9 +11,9 @@ import (
 	"ha/commands/sandbox"
 )
 
-// A cluster with rows that are in no binary log. An acker that lost its disk gets a copy,
-// and does not replay the logs. Old data are removed only when the copy in their place is the
-// primary's, row by row; and one that is not does not acknowledge.
+// With rows that are in no binary log, an acker that lost its disk is cloned instead of replaying
+// the logs. Old data is removed only once the clone matches the primary row by row, and a clone
+// that differs does not acknowledge.
 func TestRowsThatAreInNoLog(t *testing.T) {
 	e := newE2E(t, "127.0.119.0")
 	c := copies{e}
@@ -33,7 +33,7 @@ func TestRowsThatAreInNoLog(t *testing.T) {
 			}
 		}
 	}
-	if _, err := e.root(st.Primary).ExecContext(t.Context(), "DROP TABLE ha.whole"); err != nil { // as founded by an earlier release
+	if _, err := e.root(st.Primary).ExecContext(t.Context(), "DROP TABLE ha.whole"); err != nil { // as if bootstrapped by an earlier release
 		t.Fatal(err)
 	}
 	e.exec(st.Primary, "CREATE TABLE early (id INT PRIMARY KEY)")
@@ -72,7 +72,7 @@ func TestRowsThatAreInNoLog(t *testing.T) {
 	e.check()
 }
 
-// The comparison of a copy breaks off, as the primary's agent dies: the old data stay, and go after the next one.
+// If the primary's agent dies while a clone is verified, the old data stays until the next comparison.
 func TestComparisonOfACopyBreaksOff(t *testing.T) {
 	e := newE2E(t, "127.0.160.0")
 	c := copies{e}
@@ -97,7 +97,7 @@ func TestComparisonOfACopyBreaksOff(t *testing.T) {
 			return bytes.Contains(log, []byte(text)), fmt.Sprint("agents: ", e.PIDs(node, "agent"))
 		})
 	}
-	do("DROP TABLE ha.whole") // as founded by an earlier release
+	do("DROP TABLE ha.whole") // as if bootstrapped by an earlier release
 	do("LOCK TABLES app.held WRITE")
 	e.grow(200)
 	c.must(0, "rebuild", "--node", node, "--from", other, "--wait", "50s")

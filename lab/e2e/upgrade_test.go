@@ -17,7 +17,7 @@ import (
 	"ha/lab/stage"
 )
 
-// The releases whose agents run in one cluster with today's.
+// The releases whose agents can run in one cluster with this version.
 const (
 	firstRelease = "d7daf90"
 	lastRelease  = "05f16fe"
@@ -43,9 +43,8 @@ func TestUpgrade(t *testing.T) { testUpgrade(t, firstRelease) }
 
 func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 
-// testUpgrade upgrades a cluster of a release agent by agent under load, takes that back
-// half way, and upgrades in the other order. Clients notice nothing of it; what is new
-// is in force once all agents know it, and not before.
+// testUpgrade upgrades a cluster agent by agent under load, rolls back halfway, and upgrades in the
+// opposite order. Clients are not affected, and new features activate only once all agents have them.
 func testUpgrade(t *testing.T, release string) {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
@@ -105,21 +104,21 @@ func testUpgrade(t *testing.T, release string) {
 	e.check()
 }
 
-// inForce tells whether the cluster has left the first release behind.
+// inForce reports whether the cluster has activated features newer than the first release.
 func (e *e2e) inForce() bool {
 	e.Helper()
 	return strings.Contains(e.ha("events", "-n", "30"), "is in force")
 }
 
-// calm compares how long clients wait when something happens that they should not notice
-// with how long they wait where nothing does: the machine is shared and its disk has moods.
+// calm compares client waits during an event that should be invisible with those in quiet periods,
+// because the machine is shared and its disk latency varies.
 type calm struct {
 	e           *e2e
 	stretch     time.Duration
 	with, quiet []time.Duration // the longest gap of each stretch
 }
 
-// calm looks at a quiet stretch of the same run first.
+// calm starts by measuring a quiet period.
 func (e *e2e) calm(stretch time.Duration) *calm {
 	e.Helper()
 	c := &calm{e: e, stretch: stretch}
@@ -127,14 +126,14 @@ func (e *e2e) calm(stretch time.Duration) *calm {
 	return c
 }
 
-// from is the longest gap in the stretch that began then.
+// from returns the longest gap in the period that starts at the given time.
 func (c *calm) from(at time.Time) time.Duration {
 	c.e.Helper()
 	c.e.eventually(2*c.stretch, "the stretch", func() (bool, string) { return time.Since(at) > c.stretch, "" })
 	return load.Gap(c.e.load.Acks(), at, time.Now())
 }
 
-// beside gives the longest gap while an agent is started that has nothing to do with the cluster.
+// beside returns the longest gap while an unrelated agent starts.
 func (c *calm) beside() time.Duration {
 	c.e.Helper()
 	dir := c.e.TempDir()
@@ -146,8 +145,8 @@ func (c *calm) beside() time.Duration {
 	return c.from(time.Now())
 }
 
-// unnoticed fails if clients were held up by what happened then. One gap alone says little:
-// the disk has some of its own. [calm.nothing] judges them all.
+// unnoticed fails if the event at the given time stalled clients. A single gap is weak evidence,
+// since the disk causes some too; [calm.nothing] checks them all together.
 func (c *calm) unnoticed(what string, at time.Time) {
 	c.e.Helper()
 	gap := c.from(at)
@@ -158,8 +157,7 @@ func (c *calm) unnoticed(what string, at time.Time) {
 	}
 }
 
-// nothing fails if the median of all that happened is more than 50 ms and more than half
-// above the median without it.
+// nothing fails if the events' median gap exceeds the quiet median by both 50 ms and 50%.
 func (c *calm) nothing() {
 	c.e.Helper()
 	with, quiet := median(c.with), median(c.quiet)
@@ -173,8 +171,8 @@ func median(of []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(of))[len(of)/2]
 }
 
-// An agent that ends by a fault of its own is started again by systemd: only exit codes
-// 2 and 3 say that this is no use, and Go's own code for a panic is 2.
+// systemd must restart a crashed agent. Exit codes 2 and 3 prevent a restart, and Go's default
+// for a panic is 2.
 func TestCrashedAgentIsStartedAgain(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary")
@@ -199,7 +197,7 @@ func TestCrashedAgentIsStartedAgain(t *testing.T) {
 	if err := agent.Process.Signal(syscall.SIGQUIT); err != nil { // ends it as a panic does
 		t.Fatal(err)
 	}
-	go func() { // else it waits for its reader
+	go func() { // drain the log, or the agent blocks
 		for err == nil {
 			_, err = log.Read(text)
 		}

@@ -30,7 +30,7 @@ import (
 const (
 	lanVIP    = "10.77.0.100"
 	lanReader = "10.77.0.101"
-	// vipLease is the default lease, and what the kernel may be late.
+	// vipLease is the default lease plus the kernel's allowed delay.
 	vipLease = 5*time.Second + 1500*time.Millisecond
 )
 
@@ -77,7 +77,7 @@ func newLAN(t *testing.T, names ...string) *lan {
 	return l
 }
 
-// clientConfig is the file of somebody who has no agent, and may ask any of them.
+// clientConfig returns the configuration file of a remote client that may use any agent.
 func (l *lan) clientConfig() string { return filepath.Join(l.dir, "client.toml") }
 
 func (l *lan) must(err error) {
@@ -131,7 +131,7 @@ func (l *lan) addHost(name string, i int) {
 	l.Cleanup(func() { l.end(h) })
 }
 
-// start starts the agent of a host with this much more of a configuration.
+// start starts a host's agent, with more appended to its configuration.
 func (l *lan) start(name, more string) {
 	l.Helper()
 	h := l.hosts[name]
@@ -198,7 +198,7 @@ func data(vips string) string {
 
 const bothVIPs = "[[vip]]\naddress = \"" + lanVIP + "\"\n[[vip]]\naddress = \"" + lanReader + "\"\ninterface = \"eth0\"\nrole = \"reader\"\n"
 
-// has says whether a host has an address.
+// has reports whether a host has an address.
 func (l *lan) has(name, addr string) bool {
 	l.Helper()
 	list, err := l.hosts[name].net.AddrList(nil, netlink.FAMILY_V4)
@@ -271,7 +271,7 @@ func TestVirtualIP(t *testing.T) {
 		t.Errorf("it says %s", log)
 	}
 
-	// One tells what it is told, the other hangs, which stops nothing.
+	// One hook prints its environment. The other hangs, which must block nothing.
 	hooks := "[hooks]\non_promote = \"echo $HA_EVENT $HA_NODE $HA_ROLE $HA_EPOCH $HA_VIP\"\non_demote = [\"sleep\", \"100\"]\ntimeout = \"3s\"\n"
 	l.start("n1", data(bothVIPs+hooks))
 	l.start("n2", data(bothVIPs+hooks))
@@ -288,7 +288,7 @@ func TestVirtualIP(t *testing.T) {
 		t.Errorf("status:\n%s", out)
 	}
 
-	// A new host that is not told to join founds no second cluster on the addresses.
+	// A new host without a join list does not bootstrap a second cluster on the same addresses.
 	l.start("alone", data(bothVIPs))
 	if err := l.hosts["alone"].agent.Wait(); err == nil || l.hosts["alone"].agent.ProcessState.ExitCode() != coded.ExitRefused {
 		t.Errorf("a second founder: %v", err)
@@ -317,7 +317,7 @@ func TestVirtualIP(t *testing.T) {
 	t.Logf("written through the virtual IP %s after a switchover was asked for", time.Since(began).Round(time.Millisecond))
 	l.eventually(10*time.Second, "the readers' goes to the replica", func() bool { return l.has("n1", lanReader) && !l.has("n2", lanReader) })
 
-	// The agent dies for good: the address goes by itself, and to the next primary.
+	// The agent stays down: the address expires and moves to the next primary.
 	l.eventually(time.Minute, "healthy", func() bool { _, code := l.cli("status"); return code == coded.ExitOK })
 	l.must(l.hosts["n2"].agent.Process.Kill())
 	took := l.eventually(vipLease, "gone from n2", func() bool { return !l.has("n2", lanVIP) })

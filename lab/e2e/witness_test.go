@@ -44,8 +44,8 @@ func TestWitnessedHostsKilled(t *testing.T) {
 	e.check()
 }
 
-// One server is away, and writes go on acknowledged; then the primary's host dies, and the other one
-// comes back: it gets from the witness what it never received.
+// One server is down while acknowledged writes continue. Then the primary's host dies, and the other
+// server returns and gets the missing transactions from the witness.
 func TestWitnessHasTheLastRows(t *testing.T) {
 	e := newWitnessed(t, "127.0.146.0")
 	before := e.healthy()

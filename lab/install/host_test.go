@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// patience is for one step; a newcomer's would end sooner.
+// patience limits one step.
 const patience = 3 * time.Minute
 
 //go:embed systemctl.sh
@@ -94,7 +94,7 @@ func newNetwork(t *testing.T) *network {
 	return n
 }
 
-// host starts one with an address; change is done to its disk before.
+// host starts a host with an address and runs the commands in change on it.
 func (n *network) host(root, name, addr, change string) *host {
 	n.Helper()
 	h := &host{network: n, name: name}
@@ -126,7 +126,7 @@ func (h *host) copyIn(from, to string) {
 	}
 }
 
-// command is one that root types on the host.
+// command returns a command that runs as root on the host.
 func (h *host) command(text string, bound time.Duration) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(context.Background(), bound)
 	h.Cleanup(cancel)
@@ -144,7 +144,7 @@ func (h *host) try(text string) (string, error) {
 	return string(out), err
 }
 
-// run types commands, which have to succeed.
+// run runs commands that must succeed.
 func (h *host) run(text string) string {
 	h.Helper()
 	began := time.Now()

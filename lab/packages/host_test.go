@@ -32,7 +32,7 @@ type host struct {
 	disk string // the directory of this machine with the files that it has written
 }
 
-// newSwitch gives a process in the namespace where the hosts' cables end.
+// newSwitch returns the PID of a process in the switch's namespace.
 func newSwitch(t *testing.T) int {
 	t.Helper()
 	cmd := exec.Command("bash", "-c", "ip link add br0 type bridge && ip link set br0 up && echo up && read -r")
@@ -56,7 +56,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// cgroup is a control group of the test's own: systemd takes it for that of a whole machine.
+// cgroup creates a control group for the test, which systemd treats as a machine's root.
 func cgroup(t *testing.T, name string) *os.File {
 	t.Helper()
 	at, err := exec.Command("findmnt", "-n", "-t", "cgroup2", "-o", "TARGET").Output()
@@ -121,7 +121,7 @@ func newHost(t *testing.T, sw int, name, addr string) *host {
 	return h
 }
 
-// command is one that root types on the host.
+// command returns a command that runs as root on the host.
 func (h *host) command(text string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(context.Background(), forEver)
 	h.Cleanup(cancel)
@@ -136,7 +136,7 @@ func (h *host) try(text string) (string, error) {
 	return string(out), err
 }
 
-// run types commands, which have to succeed.
+// run runs commands that must succeed.
 func (h *host) run(text string) string {
 	h.Helper()
 	began := time.Now()
@@ -148,7 +148,7 @@ func (h *host) run(text string) string {
 	return strings.TrimSpace(out)
 }
 
-// says has the output of commands contain a text.
+// says checks that the commands' output contains want.
 func (h *host) says(want, text string) {
 	h.Helper()
 	if out := h.run(text); !strings.Contains(out, want) {

@@ -19,13 +19,13 @@ import (
 
 const token = "t0ken"
 
-// agent serves the page and what a test has it say.
+// agent serves the page and the responses that a test sets.
 type agent struct {
 	t      *testing.T
 	addr   string
 	status atomic.Pointer[api.Status]
 	events atomic.Pointer[[]raftfsm.Event]
-	// wrap stands before what is served, if it is set.
+	// wrap, if set, wraps the handler.
 	wrap func(http.Handler) http.Handler
 	stop func()
 }
@@ -40,7 +40,7 @@ func serve(t *testing.T, st api.Status, events []raftfsm.Event) *agent {
 	return a
 }
 
-// start serves at the address of before, if there was one.
+// start starts serving, on the previous address if there was one.
 func (a *agent) start() {
 	a.t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(a.t.Context(), "tcp", a.addr)

@@ -19,10 +19,10 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// patience bounds each wait, and a test as a whole is bounded by testBound.
+// waitTimeout limits each wait, and testTimeout a whole test.
 const (
-	patience  = 30 * time.Second
-	testBound = 3 * time.Minute
+	waitTimeout = 30 * time.Second
+	testTimeout = 3 * time.Minute
 )
 
 // browser is one process for all tests; each gets a profile of its own in it.
@@ -68,16 +68,16 @@ type tab struct {
 	ctx context.Context
 
 	mu     sync.Mutex
-	faults []string // what the page's own code did wrong
+	faults []string // errors in the page's own code
 }
 
-// open shows a page of that size. What its code does wrong fails the test.
+// open opens a page at the given size. Errors in its code fail the test.
 func open(t *testing.T, url string, width, height int64, scheme string) *tab {
 	t.Helper()
 	if browser == nil {
 		t.Skip("NOT TESTED: the page in a browser; apt-get install chromium")
 	}
-	ctx, end := context.WithTimeout(browser, testBound)
+	ctx, end := context.WithTimeout(browser, testTimeout)
 	t.Cleanup(end)
 	ctx, stop := chromedp.NewContext(ctx, chromedp.WithTargetID(window(ctx, t)))
 	t.Cleanup(stop)
@@ -107,7 +107,7 @@ func open(t *testing.T, url string, width, height int64, scheme string) *tab {
 	return p
 }
 
-// window makes one in a new profile. What chromedp makes itself has no window, which Chromium refuses.
+// window creates a window in a new profile. Chromium refuses chromedp's own targets, which have none.
 func window(ctx context.Context, t *testing.T) target.ID {
 	t.Helper()
 	ctx = cdp.WithExecutor(ctx, chromedp.FromContext(browser).Browser)
@@ -122,7 +122,7 @@ func window(ctx context.Context, t *testing.T) target.ID {
 	return id
 }
 
-// device has the screen of a phone, or of a desk.
+// device emulates a phone or desktop screen.
 func device(width, height int64) chromedp.Action {
 	options := []chromedp.EmulateViewportOption{chromedp.EmulateScale(2)}
 	if width < 600 {
@@ -149,18 +149,18 @@ func get[T any](p *tab, script string) T {
 // await waits until JavaScript is true.
 func (p *tab) await(script string) {
 	p.t.Helper()
-	end := time.Now().Add(patience)
+	end := time.Now().Add(waitTimeout)
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for !get[bool](p, "!!("+script+")") {
 		if time.Now().After(end) {
-			p.t.Fatalf("not within %s: %s\nthe page says:\n%s", patience, script, get[string](p, "document.body.innerText"))
+			p.t.Fatalf("not within %s: %s\nthe page says:\n%s", waitTimeout, script, get[string](p, "document.body.innerText"))
 		}
 		<-tick.C
 	}
 }
 
-// says waits until the headline is that.
+// says waits for the given headline.
 func (p *tab) says(title, text string) {
 	p.t.Helper()
 	p.await(fmt.Sprintf("document.querySelector('#title').textContent === %q && document.querySelector('#text').textContent.includes(%q)", title, text))

@@ -21,7 +21,7 @@ import (
 
 var shots = flag.String("shots", "", "directory for pictures of the page")
 
-// situation is what somebody may find at night.
+// situation is a cluster state that an operator may find.
 type situation struct {
 	name        string
 	status      api.Status
@@ -53,8 +53,8 @@ func situations(t *testing.T) []situation {
 	}
 }
 
-// The headline says whether clients can write. On the way each situation is looked at as a person
-// sees it: nothing is cut off on a small phone, and all texts have enough contrast.
+// The headline states whether clients can write. In each situation, nothing is clipped on a small
+// phone and all text has enough contrast.
 func TestSituations(t *testing.T) {
 	for _, s := range situations(t) {
 		t.Run(s.name, func(t *testing.T) {
@@ -89,7 +89,7 @@ func (p *tab) picture(name string, width, height int64) {
 	}
 }
 
-// contrasts gives the visible texts whose colour is too near to what is behind them (WCAG: 4.5:1).
+// contrasts returns the visible texts with too little contrast (WCAG: 4.5:1).
 const contrasts = `(() => {
 	const rgb = c => c.match(/[\d.]+/g).map(Number);
 	const light = c => { const [r, g, b] = rgb(c).map(v => v / 255).map(v => v <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4); return 0.2126 * r + 0.7152 * g + 0.0722 * b; };
@@ -127,7 +127,7 @@ func TestKeyboard(t *testing.T) {
 	p.await("document.activeElement.parentElement.innerText.includes('Cluster e77b1ad2890d34a2 founded')")
 }
 
-// What changes is shown and said, and who is in the middle of something keeps his place.
+// Changes are shown and announced without losing the user's focus or selection.
 func TestLive(t *testing.T) {
 	a := serve(t, recorded(t, "degraded"), history(26*time.Hour))
 	p := open(t, a.url(), 390, 844, "light")
@@ -169,7 +169,7 @@ func TestLive(t *testing.T) {
 	}
 }
 
-// An agent that goes away leaves no page that claims to be of now.
+// When the agent disappears, the page no longer claims to be current.
 func TestAgentGone(t *testing.T) {
 	a := serve(t, recorded(t, "ok"), history(26*time.Hour))
 	p := open(t, a.url(), 390, 844, "light")
@@ -191,7 +191,7 @@ func TestAgentGone(t *testing.T) {
 	}
 }
 
-// A tab in the background asks seldom, and does not take that for silence.
+// A background tab polls less often and does not mistake that for an unresponsive agent.
 func TestHidden(t *testing.T) {
 	p := open(t, serve(t, recorded(t, "ok"), history(26*time.Hour)).url(), 390, 844, "light")
 	p.says("Clients can write", "Nothing is wrong")
@@ -204,7 +204,7 @@ func TestHidden(t *testing.T) {
 	}
 }
 
-// However slow the agent is, each path is asked once at a time.
+// However slow the agent is, each path has at most one request in flight.
 func TestSlowAgent(t *testing.T) {
 	a := serve(t, recorded(t, "ok"), history(26*time.Hour))
 	a.stop()
@@ -235,7 +235,7 @@ func TestSlowAgent(t *testing.T) {
 	}
 }
 
-// Whatever people call their hosts, it is text.
+// Host names are rendered as text, never as HTML.
 func TestHostileNames(t *testing.T) {
 	const name = `<img src=x onerror="window.hurt=1">`
 	st, events := recorded(t, "vip"), history(time.Hour)

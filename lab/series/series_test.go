@@ -1,5 +1,5 @@
-// Package series_test runs ha on the older series of MySQL that most people have, as far as
-// `make deps-mysql` has got them, and upgrades a cluster from one to the next.
+// Package series_test runs ha on the older MySQL series that `make deps-mysql` has installed, and
+// upgrades a cluster from one series to the next.
 package series_test
 
 import (
@@ -142,7 +142,7 @@ func (c *cluster) down() {
 	}
 }
 
-// ha runs a command that has to end with a code, and returns what it says.
+// ha runs a command that must exit with want, and returns its output.
 func (c *cluster) ha(want int, args ...string) string {
 	c.Helper()
 	ctx, cancel := context.WithTimeout(c.Context(), 2*time.Minute)
@@ -274,7 +274,7 @@ func (c *cluster) again(node string) {
 	_, _ = c.Start(ctx, node) // waits for its mysqld as well, which stays down
 }
 
-// mixed gives what the status says of an upgrade of MySQL.
+// mixed returns the status's message about a MySQL upgrade.
 func (c *cluster) mixed() string {
 	c.Helper()
 	st := c.healthy()

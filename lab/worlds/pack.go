@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// pack puts settings into worlds of at most size, in an order of r. Two that set the
-// same variable never share one, nor does one that is to be alone.
+// pack randomly groups settings into worlds of at most size. Settings that set the same variable
+// or are marked Alone never share a world.
 func pack(all []Setting, size int, r *rand.Rand) [][]Setting {
 	var out [][]Setting
 	for _, i := range r.Perm(len(all)) {
@@ -22,9 +22,8 @@ func pack(all []Setting, size int, r *rand.Rand) [][]Setting {
 	return out
 }
 
-// shrink finds out which of the settings make a world fail: the fewest that still do
-// and of which none can be left away. fails has said so of all of them together. It is
-// asked for halves first, so one guilty setting among 16 takes 4 to 8 worlds.
+// shrink reduces a failing set of settings to a minimal one that still fails. It tries halves
+// first, so finding one setting among 16 takes 4 to 8 worlds.
 func shrink(guilty []Setting, fails func([]Setting) bool) []Setting {
 	for parts := 2; len(guilty) > 1; {
 		smaller := false
@@ -35,7 +34,7 @@ func shrink(guilty []Setting, fails func([]Setting) bool) []Setting {
 				break
 			}
 		}
-		// Of two halves each is the rest of the other.
+		// With two chunks, each is the other's complement.
 		for i := 0; !smaller && len(chunks) > 2 && i < len(chunks); i++ {
 			if rest := slices.Concat(append(slices.Clone(chunks[:i]), chunks[i+1:]...)...); fails(rest) {
 				guilty, parts, smaller = rest, max(parts-1, 2), true

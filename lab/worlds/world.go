@@ -19,7 +19,7 @@ import (
 	"ha/lab/truth"
 )
 
-// journey is what happens to a cluster in its life.
+// journey is one operation in a cluster's life, such as a failover.
 type journey int
 
 const (
@@ -38,15 +38,15 @@ func (j journey) String() string {
 }
 
 const (
-	bound    = 3 * time.Minute       // for a journey, on a machine that does a lot besides
+	bound    = 3 * time.Minute       // for one journey on a busy machine
 	pace     = 10 * time.Millisecond // of the writers
 	enough   = 20                    // rows before and after each journey
 	behind   = 90 * time.Second      // for replicas to hold what was acknowledged
 	lastSaid = 12                    // lines of each log in a report of a failure
 )
 
-// order is that of the journeys. Three servers are needed to copy one anew, as the
-// only acker may not leave.
+// order returns the order of the journeys. A rebuild needs three servers, since the only acker
+// may not leave.
 func order(r *rand.Rand) []journey {
 	out := []journey{form}
 	for _, i := range r.Perm(int(journeys) - 1) {
@@ -59,20 +59,20 @@ func order(r *rand.Rand) []journey {
 	return out
 }
 
-// leg is a journey that went well.
+// leg is a journey that succeeded.
 type leg struct {
 	journey journey
 	gap     time.Duration // the longest that clients waited
 }
 
-// trip is what became of a world.
+// trip is the result of one world.
 type trip struct {
 	legs   []leg
 	failed journey
 	err    error
 	lost   int
 	rows   int
-	detail string // for whoever looks for the reason
+	detail string // diagnostics for a failure
 }
 
 func (t trip) String() string {
@@ -101,8 +101,7 @@ type world struct {
 	acks     []load.Ack
 }
 
-// play makes a world and has it go through the journeys in the seed's order, up to the
-// one of that name if there is one.
+// play creates a world and runs the journeys in the seed's order, stopping after last if it is set.
 func play(ctx context.Context, o Options, settings []Setting, seed uint64, last string) (t trip) {
 	dir, err := os.MkdirTemp("", "ha-world-")
 	if err != nil {
@@ -129,13 +128,12 @@ func play(ctx context.Context, o Options, settings []Setting, seed uint64, last 
 	return t
 }
 
-// lostError says that acknowledged rows are missing, or that two servers acknowledged.
+// lostError means that acknowledged rows are missing or that two servers acknowledged.
 type lostError struct{ load.Verdict }
 
 func (e lostError) Error() string { return "rows were lost, or differ: " + e.String() }
 
-// travel has one journey take place under load, and looks for every row that was
-// acknowledged since the world began.
+// travel runs one journey under load and checks every row acknowledged since the world began.
 func (w *world) travel(ctx context.Context, j journey) (leg, error) {
 	ctx, cancel := context.WithTimeout(ctx, w.told.Bound)
 	defer cancel()
@@ -209,8 +207,7 @@ func grow(ctx context.Context, l *load.Load) error {
 	return nil
 }
 
-// form writes the my.cnf, brings up two servers and a witness, and says what people say
-// to servers that run.
+// form writes my.cnf, starts two servers and a witness, and runs the settings' statements.
 func (w *world) form(ctx context.Context) error {
 	cnf := filepath.Join(w.dir, "company.cnf")
 	var text strings.Builder
@@ -258,7 +255,7 @@ func (w *world) form(ctx context.Context) error {
 	return w.say(ctx, st.Primary, schema)
 }
 
-// meet says to a server what people say to each, and has clients know it.
+// meet runs the settings' per-server statements on a node and adds it to the clients' servers.
 func (w *world) meet(ctx context.Context, n sandbox.Node) error {
 	if n.Witness {
 		return nil
@@ -273,12 +270,12 @@ func (w *world) meet(ctx context.Context, n sandbox.Node) error {
 	return err
 }
 
-// schema is an application's. Names are of mixed case, rows are changed and removed,
-// and what is computed has to be the same everywhere.
+// schema imitates an application: mixed-case names, updated and deleted rows, and computed values
+// that must be equal on all servers.
 const schema = `CREATE TABLE app.load_rows (writer BIGINT, seq BIGINT, PRIMARY KEY (writer, seq)) ENGINE=InnoDB;
 CREATE TABLE app.Orders (id INT AUTO_INCREMENT PRIMARY KEY, Customer VARCHAR(40) CHARACTER SET utf8mb4, made TIMESTAMP DEFAULT CURRENT_TIMESTAMP, price DECIMAL(9,2), doc JSON, token CHAR(36)) ENGINE=InnoDB`
 
-// sessions is what sessions set, as a part of a DSN.
+// sessions returns the session settings as DSN parameters.
 func (w *world) sessions() (params string) {
 	for _, s := range w.settings {
 		if s.App != "" {
@@ -288,7 +285,7 @@ func (w *world) sessions() (params string) {
 	return params
 }
 
-// say runs a person's statements on a server.
+// say runs an operator's statements on a server.
 func (w *world) say(ctx context.Context, node, statements string) error {
 	if strings.TrimSpace(statements) == "" {
 		return nil
@@ -314,7 +311,7 @@ func (w *world) say(ctx context.Context, node, statements string) error {
 	return nil
 }
 
-// business is what an application does besides: rows that are changed and removed.
+// business runs an application's other work: updates and deletes.
 func (w *world) business(ctx context.Context, j journey) error {
 	st, err := w.Status(ctx)
 	if err != nil {
@@ -362,7 +359,7 @@ func checksum(ctx context.Context, s load.Server) (sum string, err error) {
 	return sum, err
 }
 
-// take has the journey take place.
+// take performs the journey.
 func (w *world) take(ctx context.Context, j journey) error {
 	st, err := w.Status(ctx)
 	if err != nil {
@@ -399,7 +396,7 @@ func (w *world) take(ctx context.Context, j journey) error {
 	return err
 }
 
-// ha runs the program as a person does.
+// ha runs an ha command.
 func (w *world) ha(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, w.told.Binary, args...)
 	cmd.Env = append(os.Environ(), "HA_CONFIG="+w.ClientConfig())
@@ -410,13 +407,13 @@ func (w *world) ha(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// healthy waits until all is well.
+// healthy waits until the cluster is healthy.
 func (w *world) healthy(ctx context.Context) error {
 	_, err := w.AwaitHealthy(ctx, nil)
 	return err
 }
 
-// detail is what the cluster and its logs say.
+// detail returns the cluster's status and the end of its logs.
 func (w *world) detail() string {
 	if w.Sandbox == nil {
 		return ""
@@ -435,7 +432,7 @@ func (w *world) detail() string {
 		text, _ = os.ReadFile(filepath.Join(w.NodeDir(n.Name), "mysqld.log"))
 		var errs []string
 		for line := range strings.Lines(string(text)) {
-			// Logs in tables cannot be written on a replica; it says so each time.
+			// A replica logs an error each time it cannot write to the log tables.
 			if strings.Contains(line, "[ERROR]") && !strings.Contains(line, "MY-013483") {
 				errs = append(errs, line)
 			}
@@ -452,12 +449,12 @@ func tail(text string, n int) string {
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
-// end stops all and removes it.
+// end stops the world and removes its files.
 func (w *world) end() {
 	if w.Sandbox != nil {
 		if err := w.Down(context.Background(), true, nil); err != nil {
 			fmt.Fprintln(w.told.Out, "sandbox down:", err)
-			return // the files may say why
+			return // keep the files for diagnosis
 		}
 	}
 	os.RemoveAll(w.dir)

@@ -1,7 +1,6 @@
-// Package worlds sees that the promises hold on servers as companies have them: it
-// takes a table of settings, puts them into the my.cnf of small clusters (several to
-// one), and has each go through all that happens to a cluster, in an order of a seed,
-// while an application writes. A cluster that fails is shrunk to the guilty setting.
+// Package worlds checks the guarantees on servers with realistic settings. It packs a table of
+// settings into the my.cnf of small clusters (worlds) and runs each through every operation
+// (journey) in a seeded order under load. A failure is reduced to the settings that cause it.
 package worlds
 
 import (
@@ -17,14 +16,14 @@ import (
 	"ha/lab/stage"
 )
 
-// Setting is how a company has its servers, in one respect.
+// Setting is one aspect of a site's server configuration.
 type Setting struct {
 	Cnf string // lines of my.cnf, below [mysqld]
-	SQL string // what a person says to the primary, once there is one: it is replicated
-	On  string // what a person says to each server: it is not replicated
-	// App is what the sessions of the application set themselves, and people's.
+	SQL string // statements run on the primary, and replicated
+	On  string // statements run on each server, and not replicated
+	// App holds the session settings of the application and of operators.
 	App string
-	// Alone keeps others out of its world.
+	// Alone gives the setting a world of its own.
 	Alone bool
 }
 
@@ -64,28 +63,28 @@ func (s Setting) variables() (names []string) {
 	return names
 }
 
-// touches tells whether two settings cannot share a world.
+// touches reports whether two settings cannot share a world.
 func (s Setting) touches(other Setting) bool {
 	return s.Alone || other.Alone || slices.ContainsFunc(s.variables(), func(name string) bool {
 		return slices.Contains(other.variables(), name)
 	})
 }
 
-// Options are what [Run] is told.
+// Options configure [Run].
 type Options struct {
 	Settings []Setting
 	Size     int           // most settings in one world
 	Seed     uint64        // of how they are packed, and of the order of the journeys
-	Worlds   int           // only so many; 0: all
-	Journeys int           // only so many in each world, that of forming it among them; 0: all
+	Worlds   int           // maximum number; 0: all
+	Journeys int           // maximum per world, including its bootstrap; 0: all
 	Bound    time.Duration // for each journey; 0: 3 minutes
-	Agents   bool          // they acknowledge, however quick the disk is
+	Agents   bool          // agents acknowledge, regardless of the disk's speed
 	Binary   string        // ha
 	Mysqld   string
-	Out      io.Writer // is told how it goes
+	Out      io.Writer // receives progress
 }
 
-// Report is how it went.
+// Report is the result of [Run].
 type Report struct {
 	Settings, Worlds int
 	Lost             int     // acknowledged rows that a server lacks
@@ -94,7 +93,7 @@ type Report struct {
 	passed           [journeys]int // settings
 }
 
-// Fault is what a world failed for.
+// Fault describes why a world failed.
 type Fault struct {
 	Guilty  []Setting // the fewest that fail
 	Journey string
@@ -114,7 +113,7 @@ func (f Fault) String() string {
 	return fmt.Sprintf("%s: %s%s: %s", f.Journey, strings.Join(said, " + "), again, f.Err)
 }
 
-// Run has the settings go through all journeys.
+// Run runs all journeys with the settings.
 func Run(ctx context.Context, o Options) (Report, error) {
 	var r Report
 	packed := pack(o.Settings, o.Size, rand.New(rand.NewPCG(o.Seed, 1))) //nolint:gosec // repeatable
@@ -163,7 +162,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	return r, ctx.Err()
 }
 
-// Table prints the end of it: a line for each journey, and the sum.
+// Table prints a line for each journey and a total.
 func (r Report) Table(w io.Writer) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "journey\tsettings\tclients waited: p50\tmax")

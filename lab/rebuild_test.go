@@ -30,7 +30,7 @@ func init() {
 			_, err := s.AwaitHealthy(s.Context(), 30*time.Second)
 			s.must(err)
 		}
-		f.strike = func(s *scene, st api.Status) { s.duringCopy(st, percent, during) }
+		f.inject = func(s *scene, st api.Status) { s.duringCopy(st, percent, during) }
 		// The recipient is no longer an acker, so losing it does not affect writers. The donor is the
 		// only acker left, so losing it blocks them until the ack set changes.
 		if f.direct == 0 {

@@ -22,8 +22,8 @@ import (
 	"ha/status/explain"
 )
 
-// A primary crashes, and `ha explain` says why and who was chosen; a drill moves the role there and
-// back; the mysql client finds the primary. Somebody follows the events all the while.
+// After a crash of the primary, `ha explain` gives the cause and the successor, a drill switches
+// over and back, and `ha connect` finds the primary. A client follows the events throughout.
 func TestHands(t *testing.T) {
 	e := newE2E(t, "127.0.186.0")
 	followed := e.followed()
@@ -55,7 +55,7 @@ func TestHands(t *testing.T) {
 	_, text := e.try("explain")
 	t.Logf("writes waited %s:\n%s", gap.Round(time.Millisecond), text)
 
-	e.kill(after.Coordinator, sandbox.KillAgent) // the events come from another one
+	e.kill(after.Coordinator, sandbox.KillAgent) // another agent must serve the events
 	e.start(after.Coordinator)
 	e.drilled(e.healthy().Primary)
 	e.connected()
@@ -71,7 +71,7 @@ func TestHands(t *testing.T) {
 	e.check()
 }
 
-// drilled moves the role there and back, with a client that measures.
+// drilled runs a drill with a measuring client.
 func (e *e2e) drilled(primary string) {
 	e.Helper()
 	login := filepath.Join(e.TempDir(), "my.cnf")
@@ -92,7 +92,7 @@ func (e *e2e) drilled(primary string) {
 	}
 }
 
-// connected has MySQL's own client, which is beside mysqld, say where it is.
+// connected checks which server the mysql client, found next to mysqld, connects to.
 func (e *e2e) connected() {
 	e.Helper()
 	if _, err := os.Stat(filepath.Join(filepath.Dir(os.Getenv("HA_MYSQLD")), "mysql")); err != nil {
@@ -124,15 +124,15 @@ func (e *e2e) connected() {
 	if _, code := app("SELECT nothing"); code != 1 {
 		e.Errorf("the client's exit code is 1, and ha connect gave %d", code)
 	}
-	// With the configuration of the primary's own agent it is on that host.
+	// With the configuration of the primary's agent, the client connects locally.
 	own := filepath.Join(e.NodeDir(e.status().Primary), "ha.toml")
 	if out, code := run(own, nil, "-uroot", "-e", "SELECT CURRENT_USER()"); out != "root@localhost" || code != 0 {
 		e.Errorf("ha connect on the primary's host: %q, exit %d", out, code)
 	}
 }
 
-// followed follows the events until the function that it gives is called: that wants to have seen
-// that many changes of the primary, each event once.
+// followed follows the events until the returned function is called, which checks the number of
+// changes of primary and that no event was repeated.
 func (e *e2e) followed() func(changes int) {
 	e.Helper()
 	file := filepath.Join(e.TempDir(), "events")

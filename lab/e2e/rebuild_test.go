@@ -21,11 +21,11 @@ import (
 	"ha/raftfsm"
 )
 
-// Copies under load, on real servers, with whatever can happen to one in the middle.
+// These tests rebuild real servers under load and inject faults during the rebuild.
 // `make copies-all` (HA_COPIES=all) tries each fault at 10, 50 and 90 %.
 
 const (
-	// fillMB is what a copy has to carry beside the writers' rows, at slowRate.
+	// fillMB is the amount of filler data that a clone transfers at slowRate.
 	fillMB   = 96
 	slowRate = "12MiB"
 )
@@ -51,7 +51,7 @@ func (c copies) value(node, query string) string {
 	return s.String
 }
 
-// must runs the command line, which has to end with that code.
+// must runs an ha command that must exit with code.
 func (c copies) must(code int, args ...string) string {
 	c.Helper()
 	got, said := c.try(args...)
@@ -61,7 +61,7 @@ func (c copies) must(code int, args ...string) string {
 	return said
 }
 
-// rebuild gives the state of a node's rebuild.
+// rebuild returns the status of a node's rebuild.
 func (c copies) rebuild(node string) api.RebuildStatus {
 	code, said := c.try("rebuild", "status", "--node", node, "-o", "json")
 	var all api.Rebuilds
@@ -71,7 +71,7 @@ func (c copies) rebuild(node string) api.RebuildStatus {
 	return all.Rebuilds[0]
 }
 
-// copying waits until so much percent are copied.
+// copying waits until a rebuild has reached percent.
 func (c copies) copying(node string, percent int64) api.RebuildStatus {
 	c.Helper()
 	var st api.RebuildStatus
@@ -85,7 +85,7 @@ func (c copies) copying(node string, percent int64) api.RebuildStatus {
 	return st
 }
 
-// ended waits for the end.
+// ended waits for a rebuild to finish.
 func (c copies) ended(node string) api.RebuildStatus {
 	c.Helper()
 	var st api.RebuildStatus
@@ -96,7 +96,7 @@ func (c copies) ended(node string) api.RebuildStatus {
 	return st
 }
 
-// replicas are the names of the others, the coordinator's last.
+// replicas returns the replicas' names, with the coordinator last.
 func (c copies) replicas(st api.Status) (names []string) {
 	c.Helper()
 	for _, n := range st.Nodes {
@@ -113,9 +113,9 @@ func (c copies) replicas(st api.Status) (names []string) {
 	return names
 }
 
-// well waits until all is well and nothing is left: no lease, process or directory,
-// and the node's data are the primary's.
-func (c copies) well(node string) {
+// awaitClean waits until the cluster is healthy, no lease, process or directory is left over, and
+// the node's data matches the primary's.
+func (c copies) awaitClean(node string) {
 	c.Helper()
 	st := c.healthy()
 	if n, err := c.Stage.Status(c.Context()); err != nil || len(n.Issues) > 0 && n.Issues[0].Code == "HA-REBUILD" {
@@ -148,12 +148,12 @@ func (c copies) sum(node string) string {
 	return sum
 }
 
-// scratchServers are throw-away servers beside these data that run still.
+// scratchServers lists the temporary servers still running next to data.
 func scratchServers(data string) string {
 	return strings.Join(slices.Collect(maps.Values(processes(data+".clone"))), "\n")
 }
 
-// processes are those with this in their command lines, by pid.
+// processes returns the command lines that contain word, by PID.
 func processes(word string) map[int]string {
 	found := map[int]string{}
 	lines, _ := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -166,8 +166,7 @@ func processes(word string) map[int]string {
 	return found
 }
 
-// A healthy replica, and one whose data are garbage: mysqld does not start on them.
-// And what is refused.
+// Rebuilds a healthy replica and one whose mysqld cannot start, and checks the refusals.
 func TestCopy(t *testing.T) {
 	c := newCopies(t, "127.0.110.0")
 	st := c.healthy()
@@ -188,7 +187,7 @@ func TestCopy(t *testing.T) {
 		t.Errorf("a persisted 177 is %s after the rebuild", got)
 	}
 	t.Logf("healthy: %s after %s", strings.TrimSpace(said), time.Since(at).Round(10*time.Millisecond))
-	c.well(node)
+	c.awaitClean(node)
 	if c.value(node, "SELECT @@server_uuid") == uuid {
 		t.Error("the copy has the server_uuid of the old data")
 	}
@@ -197,9 +196,9 @@ func TestCopy(t *testing.T) {
 	at = time.Now()
 	said = c.must(0, "rebuild", "--node", node, "--from", "best", "--wait", "50s")
 	t.Logf("garbage: %s after %s", strings.TrimSpace(said), time.Since(at).Round(10*time.Millisecond))
-	c.well(node)
+	c.awaitClean(node)
 
-	// An applier that stands on an error: copied anew without anybody's asking.
+	// A replica whose applier stopped on an error is rebuilt automatically.
 	c.exec(st.Primary, "CREATE TABLE missed (id INT PRIMARY KEY)", "INSERT INTO missed VALUES (1)")
 	c.eventually(30*time.Second, "the row at "+node, func() (bool, string) {
 		return c.value(node, "SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'missed'") == "1" && c.value(node, "SELECT COUNT(*) FROM missed") == "1", ""
@@ -214,7 +213,7 @@ func TestCopy(t *testing.T) {
 		_ = c.root(node).QueryRowContext(c.Context(), "SELECT @@server_uuid").Scan(&got)
 		return got != "unreachable" && got != uuid, got
 	})
-	c.well(node)
+	c.awaitClean(node)
 	t.Logf("broken: copied again and well after %s", time.Since(at).Round(10*time.Millisecond))
 	if said := c.must(0, "events"); !strings.Contains(said, "for 2s its applier has stood on: ") {
 		t.Errorf("said %s", said)
@@ -231,11 +230,11 @@ func TestCopy(t *testing.T) {
 		t.Errorf("said %s", said)
 	}
 	c.start(other)
-	c.well(node)
+	c.awaitClean(node)
 	c.check()
 }
 
-// garble ruins the data of a node while nothing runs there.
+// garble stops a node and corrupts its data.
 func (c copies) garble(node string) {
 	c.Helper()
 	c.kill(node, sandbox.KillHost)
@@ -262,11 +261,11 @@ func (c copies) garble(node string) {
 	})
 }
 
-// copyFault is something that happens in the middle of a copy.
+// copyFault is a fault injected during a rebuild.
 type copyFault struct {
 	name string
 	do   func(c copies, recipient, donor string)
-	ok   bool // it is rebuilt in spite of it
+	ok   bool // the rebuild still succeeds
 	fast int64
 }
 
@@ -320,7 +319,7 @@ func TestCopyFaults(t *testing.T) {
 	c.check()
 }
 
-// fault has one happen to a rebuild.
+// fault injects f into a rebuild.
 func (c copies) fault(f copyFault, percent int64, engine string) {
 	c.Helper()
 	st := c.healthy()
@@ -334,7 +333,7 @@ func (c copies) fault(f copyFault, percent int64, engine string) {
 	}
 	f.do(c, to, from)
 	end := c.ended(to)
-	c.well(to)
+	c.awaitClean(to)
 	c.Logf("%s at %d %%: %+v after %s", f.name, percent, end, time.Since(at).Round(100*time.Millisecond))
 	same := c.value(to, "SELECT @@server_uuid") == uuid
 	if end.OK != f.ok || same == f.ok {
@@ -342,8 +341,8 @@ func (c copies) fault(f copyFault, percent int64, engine string) {
 	}
 }
 
-// Two rebuilds ask for one donor: the second is told that it is busy, and finds another
-// one if it may. Five nodes: two of four ackers can be spared.
+// Of two rebuilds that want the same donor, the second finds it busy and picks another if allowed.
+// With five nodes, two of the four ackers can be spared.
 func TestCopyTwoAskForOneDonor(t *testing.T) {
 	if os.Getenv("HA_COPIES") != "all" {
 		t.Skip("part of make copies-all")
@@ -370,8 +369,8 @@ func TestCopyTwoAskForOneDonor(t *testing.T) {
 				t.Errorf("%s: %+v", node, end)
 			}
 		}
-		c.well(one)
-		c.well(two)
+		c.awaitClean(one)
+		c.awaitClean(two)
 	}
 	c.check()
 }
