@@ -12,52 +12,52 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// A log that ends in a transaction of gigabytes takes longer to read than whoever asks for a position waits. He
-// asks again, and gets what the first question has found out.
-var reads onceRead
+// reads caches results because a log that ends in a transaction of gigabytes takes longer to read
+// than a request for the position waits. The retry gets the result of the first attempt.
+var reads readCache
 
-// onceRead reads each log once while it stays as it is, and remembers the last two: a binary log and a relay log.
-type onceRead struct {
+// readCache reads an unchanged log only once. It holds two results: a binary log and a relay log.
+type readCache struct {
 	calls singleflight.Group
 
 	mu    sync.Mutex
-	known []readLog // the newest first
+	known []cachedRead // the newest first
 }
 
-type readLog struct {
+type cachedRead struct {
 	id    string
 	set   gtid.Set
 	begun bool
 }
 
-// read is readBinlog for the log of a server that does not run.
-func (o *onceRead) read(name string) (gtid.Set, bool, error) {
+// read is a cached readBinlog for the log of a stopped server.
+func (o *readCache) read(name string) (gtid.Set, bool, error) {
 	id, err := fileState(name)
 	if err != nil {
 		return gtid.Set{}, false, err
 	}
-	if r, ok := o.last(id); ok {
+	if r, ok := o.lookup(id); ok {
 		return r.set, r.begun, nil
 	}
 	found, err, _ := o.calls.Do(id, func() (any, error) {
-		if r, ok := o.last(id); ok {
+		if r, ok := o.lookup(id); ok {
 			return r, nil
 		}
 		set, begun, err := readBinlog(name)
-		r := readLog{id, set, begun}
+		r := cachedRead{id, set, begun}
 		if after, stateErr := fileState(name); err == nil && stateErr == nil && after == id {
-			o.keep(r)
+			o.store(r)
 		}
 		return r, err
 	})
 	if err != nil {
 		return gtid.Set{}, false, err
 	}
-	r, _ := found.(readLog)
+	r, _ := found.(cachedRead)
 	return r.set, r.begun, nil
 }
 
-func (o *onceRead) last(id string) (readLog, bool) {
+func (o *readCache) lookup(id string) (cachedRead, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, r := range o.known {
@@ -65,16 +65,16 @@ func (o *onceRead) last(id string) (readLog, bool) {
 			return r, true
 		}
 	}
-	return readLog{}, false
+	return cachedRead{}, false
 }
 
-func (o *onceRead) keep(r readLog) {
+func (o *readCache) store(r cachedRead) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.known = append([]readLog{r}, o.known[:min(1, len(o.known))]...)
+	o.known = append([]cachedRead{r}, o.known[:min(1, len(o.known))]...)
 }
 
-// fileState changes when a file does: each write and each cut moves its times.
+// fileState returns a key that changes whenever the file is written or truncated.
 func fileState(name string) (string, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(name, &st); err != nil {
@@ -83,8 +83,8 @@ func fileState(name string) (string, error) {
 	return fmt.Sprint(name, " ", st.Dev, st.Ino, st.Size, st.Mtim, st.Ctim), nil
 }
 
-// LastSet reads the last of some logs. A file that was only just begun has no
-// Previous_gtids yet: then the one before it is the last.
+// LastSet returns the GTID set at the end of the last file. It skips a newly created file that has
+// no Previous_gtids event yet.
 func LastSet(files []string) (gtid.Set, error) {
 	for _, name := range slices.Backward(files) {
 		found, begun, err := reads.read(name)

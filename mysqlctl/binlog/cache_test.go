@@ -15,7 +15,7 @@ import (
 
 var largeMB = flag.Int("large", 64, "MB that the large transaction has where a log is read; 4000 at most")
 
-// largeLog writes a log that ends in one transaction with one event of so many bytes.
+// largeLog writes a log whose last transaction has one event of the given size.
 func largeLog(t *testing.T, name string, size int) {
 	t.Helper()
 	log := crashedLog(t)[:crashedBefore]
@@ -61,11 +61,11 @@ func largeLog(t *testing.T, name string, size int) {
 	}
 }
 
-// Who asks again for the position of a server that is down does not have its log read again.
-func TestALogIsReadOnce(t *testing.T) {
+// A repeated request for a stopped server's position does not read the log again.
+func TestUnchangedLogIsReadOnce(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "binlog.000001")
 	largeLog(t, name, *largeMB*1e6)
-	var o onceRead
+	var o readCache
 	var took [2]time.Duration
 	for i := range took {
 		began := time.Now()
@@ -77,7 +77,7 @@ func TestALogIsReadOnce(t *testing.T) {
 	}
 	t.Logf("%d MB: %s, and asked again %s", *largeMB, took[0], took[1])
 	if took[1] > took[0]/2 {
-		t.Errorf("%s, and asked again %s", took[0], took[1])
+		t.Errorf("first read took %s, second %s", took[0], took[1])
 	}
 
 	st, err := os.Stat(name)
@@ -88,6 +88,6 @@ func TestALogIsReadOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if set, begun, err := o.read(name); err != nil || !begun || set.Has("30313233-3435-3637-3839-616263646566", "", 7) {
-		t.Errorf("a part of a transaction was taken for all of it: %s, %v", set, err)
+		t.Errorf("a partial transaction counts as complete: %s, %v", set, err)
 	}
 }

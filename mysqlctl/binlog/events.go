@@ -8,21 +8,21 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// Sent is one event that a dump sends, as it is in the server's binary log, or a piece of a large one.
+// Sent is an event from a binlog dump, exactly as the server logged it, or a piece of a large event.
 type Sent struct {
 	Raw    []byte // valid until the call returns
-	Format bool   // it describes those that follow
-	Idle   bool   // the server has no more at the moment
-	Begins *Begun // it is the first of a transaction
+	Format bool   // a Format_description event
+	Idle   bool   // a heartbeat: the server has nothing to send
+	Begins *Begun // set for the first event of a transaction
 }
 
-// Begun says which transaction begins.
+// Begun describes a transaction, as its GTID event does.
 type Begun struct {
 	UUID   string // in lower case
 	Tag    string
 	Number uint64
-	At     time.Time // when it was committed where it was first
-	Length int64     // of all its events, this one included
+	At     time.Time // the original commit time
+	Length int64     // of all events, including the GTID event
 }
 
 func (b *Begun) String() string {
@@ -32,47 +32,47 @@ func (b *Begun) String() string {
 	return fmt.Sprintf("%s:%d", b.UUID, b.Number)
 }
 
-// Events tells apart what a server sends of its binary logs.
+// Events classifies and verifies the events of a binlog dump.
 type Events struct {
-	parser *replication.BinlogParser
-	sums   bool   // events end with a checksum
-	ours   bool   // the one that is coming
-	sum    uint32 // of what has come of it
+	parser    *replication.BinlogParser
+	checksums bool   // events end with a checksum
+	wanted    bool   // the caller needs the current event
+	sum       uint32 // CRC32 of the current event so far
 }
 
-// NewEvents begins with a connection: its first event describes the others.
+// NewEvents returns a decoder for a new connection, which starts with a Format_description event.
 func NewEvents() *Events { return &Events{parser: replication.NewBinlogParser()} }
 
-// Read says what an event is; not ours: it is of the server's files, and of no transaction. The last piece of one
-// whose checksum is wrong is an error.
-func (e *Events) Read(p Piece) (sent Sent, ours bool, err error) {
+// Read classifies a piece of an event. wanted is false for events that only delimit the server's
+// files. A wrong checksum is reported with the event's last piece.
+func (e *Events) Read(p Piece) (sent Sent, wanted bool, err error) {
 	sent.Raw = p.Raw
 	if p.First {
-		e.ours, e.sum = true, 0
+		e.wanted, e.sum = true, 0
 		if err := e.begin(&sent); err != nil {
 			return sent, false, err
 		}
 	}
-	if e.sums && e.ours && !sent.Idle {
+	if e.checksums && e.wanted && !sent.Idle {
 		if err := e.check(p); err != nil {
 			return sent, false, err
 		}
 	}
-	return sent, e.ours, nil
+	return sent, e.wanted, nil
 }
 
-// begin looks at the header of an event. Those that are parsed are small, and come whole.
+// begin classifies an event by its header. The events that it parses are small and come in one piece.
 func (e *Events) begin(sent *Sent) error {
 	switch replication.EventType(sent.Raw[4]) {
 	case replication.FORMAT_DESCRIPTION_EVENT:
 		sent.Format = true
-		e.sums = hasChecksums(sent.Raw)
+		e.checksums = hasChecksums(sent.Raw)
 		_, err := e.parser.Parse(sent.Raw)
 		return err
 	case replication.HEARTBEAT_EVENT, replication.HEARTBEAT_LOG_EVENT_V2:
 		sent.Idle = true
 	case replication.ROTATE_EVENT, replication.PREVIOUS_GTIDS_EVENT, replication.STOP_EVENT:
-		e.ours = false
+		e.wanted = false
 	case replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT:
 		parsed, err := e.parser.Parse(sent.Raw)
 		if err != nil {
@@ -83,23 +83,23 @@ func (e *Events) begin(sent *Sent) error {
 		if err != nil {
 			return err
 		}
-		sent.Begins = &Begun{UUID: uuidText(g.SID), Tag: g.Tag.String(), Number: uint64(g.GNO), At: committed(g), Length: int64(g.TransactionLength)}
+		sent.Begins = &Begun{UUID: uuidText(g.SID), Tag: g.Tag.String(), Number: uint64(g.GNO), At: commitTime(g), Length: int64(g.TransactionLength)}
 	}
 	return nil
 }
 
-// check goes on with the checksum of an event, which its last four bytes have. They may be in two pieces: of the
-// sum of all, its own included, the remainder is always the same.
+// check adds a piece to the event's checksum. The stored checksum, the last four bytes, may span two
+// pieces, so check relies on the CRC32 of data followed by their own CRC32 being a constant.
 func (e *Events) check(p Piece) error {
 	const whole = 0x2144df1c
 	e.sum = crc32.Update(e.sum, crc32.IEEETable, p.Raw)
 	if p.Last && e.sum != whole {
-		return fmt.Errorf("%w: the checksum of an event that was sent is wrong", ErrUnreadable)
+		return fmt.Errorf("%w: wrong checksum in a received event", ErrUnreadable)
 	}
 	return nil
 }
 
-// gtidOf gives the GTID of the event that begins a transaction.
+// gtidOf returns the content of a tagged or untagged GTID event.
 func gtidOf(parsed replication.Event) (replication.GTIDEvent, error) {
 	switch e := parsed.(type) {
 	case *replication.GTIDEvent:
@@ -107,5 +107,5 @@ func gtidOf(parsed replication.Event) (replication.GTIDEvent, error) {
 	case *replication.GtidTaggedLogEvent:
 		return e.GTIDEvent, nil
 	}
-	return replication.GTIDEvent{}, fmt.Errorf("%w: %T where a transaction begins", ErrUnreadable, parsed)
+	return replication.GTIDEvent{}, fmt.Errorf("%w: %T instead of a GTID event", ErrUnreadable, parsed)
 }

@@ -14,19 +14,18 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// LogHead is how a binary log begins.
+// LogHead describes the start of a binary log.
 type LogHead struct {
-	Before gtid.Set  // what the logs before it hold
-	First  time.Time // when its first transaction was committed; zero: it has none yet
+	Before gtid.Set  // the GTIDs in earlier logs
+	First  time.Time // commit time of the first transaction, or zero if there is none
 }
 
 const (
 	firstRead = 64 << 10
-	mostRead  = 64 << 20 // a GTID set can be long
+	maxRead   = 64 << 20 // a GTID set can be long
 )
 
-// ReadLogHead reads the begin of a log, which PackLog has compressed or not, and not much
-// more than that.
+// ReadLogHead reads just enough of a log to return its head. packed means that the log is compressed.
 func ReadLogHead(in io.Reader, packed bool) (LogHead, error) {
 	if packed {
 		z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
@@ -40,24 +39,24 @@ func ReadLogHead(in io.Reader, packed bool) (LogHead, error) {
 	for want := firstRead; ; want *= 4 {
 		more, err := io.ReadAll(io.LimitReader(in, int64(want-len(text))))
 		if err != nil {
-			return LogHead{}, unpackError(err)
+			return LogHead{}, decompressError(err)
 		}
 		text = append(text, more...)
-		h, begun, err := headOf(text)
-		all := len(text) < want || want >= mostRead
+		h, begun, err := parseHead(text)
+		all := len(text) < want || want >= maxRead
 		switch {
 		case err != nil:
 			return h, err
 		case begun && (all || !h.First.IsZero()):
 			return h, nil
 		case all:
-			return h, fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
+			return h, fmt.Errorf("%w: no Previous_gtids event", ErrUnreadable)
 		}
 	}
 }
 
-// headOf reads a head as far as text goes.
-func headOf(text []byte) (h LogHead, begun bool, err error) {
+// parseHead parses a prefix of a log. begun reports whether it includes Previous_gtids.
+func parseHead(text []byte) (h LogHead, begun bool, err error) {
 	r := &binlogReader{file: bytes.NewReader(text), size: int64(len(text)), parser: replication.NewBinlogParser()}
 	r.parser.SetVerifyChecksum(true)
 	if !bytes.HasPrefix(text, replication.BinLogFileHeader) {
@@ -82,24 +81,20 @@ func headOf(text []byte) (h LogHead, begun bool, err error) {
 			return h, r.begun, err
 		}
 		g, err := gtidOf(parsed)
-		return LogHead{r.previous, committed(g)}, r.begun, err
+		return LogHead{r.previous, commitTime(g)}, r.begun, err
 	}
 	return LogHead{Before: r.previous}, r.begun, nil
 }
 
-// ReadLogEnd says what a log and those before it hold, and when the last transaction was
-// committed; zero: it has none. The log may be written to meanwhile.
+// ReadLogEnd returns the GTID set at the end of a log and the last commit time, which is zero if the
+// log has no transaction. The log may be written concurrently.
 func ReadLogEnd(name string) (set gtid.Set, at time.Time, err error) {
-	f, err := os.Open(name)
+	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return set, at, err
 	}
 	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return set, at, err
-	}
-	r := &binlogReader{file: f, size: st.Size(), parser: replication.NewBinlogParser()}
+	r := &binlogReader{file: f, size: size, parser: replication.NewBinlogParser()}
 	r.each = func(t transaction) error {
 		at = t.at
 		return nil

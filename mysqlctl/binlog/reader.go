@@ -23,19 +23,19 @@ const (
 	headerSize   = replication.EventHeaderSize
 	checksumSize = replication.BinlogChecksumLength
 	sizeOffset   = 9  // in the header
-	flagsOffset  = 17 // there too
-	inUse        = 1  // the flag of a file that is open, or was when mysqld died
+	flagsOffset  = 17 // in the header
+	inUse        = 1  // header flag: the file is open, or was when mysqld died
 	windowSize   = 1 << 20
-	// verifyTail is how much of the end of a file has its checksums verified: what
-	// lies before was followed by more that mysqld wrote.
+	// verifyTail is how many bytes at the end of a file have their checksums verified. Earlier data
+	// are trusted because mysqld went on writing after them.
 	verifyTail = 16 << 20
 )
 
 // ErrUnreadable means that a binary log is encrypted, damaged or in an unknown format.
 var ErrUnreadable = errors.New("binary log not readable")
 
-// errTorn ends the reading of a file whose last transaction was written in part.
-var errTorn = errors.New("written in part")
+// errTorn stops reading a file whose last transaction is only partly written.
+var errTorn = errors.New("partly written")
 
 // binlogReader walks the events of one binary log file.
 type binlogReader struct {
@@ -46,41 +46,50 @@ type binlogReader struct {
 	parser    *replication.BinlogParser
 	checksums bool     // events end with a CRC32
 	skim      bool     // the checksums within transactions are left to the caller
-	inUse     bool     // the flag: nobody has closed the file, nor recovered it
+	inUse     bool     // mysqld has neither closed nor recovered the file
 	begun     bool     // Previous_gtids was seen
 	previous  gtid.Set // Previous_gtids
 	closed    bool     // a Rotate or Stop event was seen
-	head      int64    // where Previous_gtids end
-	torn      int64    // where a part that is no whole transaction begins; 0 if there is none
-	stray     event    // the last event that is in no transaction and belongs to none of the above
+	head      int64    // offset after Previous_gtids
+	torn      int64    // offset of a trailing incomplete transaction, or 0
+	stray     event    // the last unexpected event outside a transaction
 	gtids     gtidCollector
-	databases []string // that transactions create which lasts has looked at
+	databases []string // created by the transactions that rollbackObstacle has examined
 	// each is called for each complete transaction, if it is not nil.
 	each func(transaction) error
 }
 
-// transaction is one of those in a file: its GTID, and from where to where it is.
+// transaction is the GTID and the offsets of a transaction in a file.
 type transaction struct {
 	sid      []byte
 	tag      string
 	number   uint64
 	off, end int64
-	at       time.Time // when it was committed where it was first
+	at       time.Time // the original commit time
+}
+
+// openFile opens an existing file and returns its size.
+func openFile(name string, flag int) (*os.File, int64, error) {
+	f, err := os.OpenFile(name, flag, 0)
+	if err != nil {
+		return nil, 0, err
+	}
+	st, err := f.Stat()
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, st.Size(), nil
 }
 
 // readBinlog returns the GTIDs in a binary log file: Previous_gtids and those of all
 // complete transactions. begun is false if the file ends before Previous_gtids.
 func readBinlog(name string) (set gtid.Set, begun bool, err error) {
-	f, err := os.Open(name)
+	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return set, false, err
 	}
 	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return set, false, err
-	}
-	return readEvents(f, st.Size())
+	return readEvents(f, size)
 }
 
 func readEvents(file io.ReaderAt, size int64) (set gtid.Set, begun bool, err error) {
@@ -122,14 +131,14 @@ type event struct {
 
 func (e event) end() int64 { return e.off + e.size }
 
-// header reads the event at off. errTorn if the file ends within it.
+// header reads the header at off. It returns errTorn if the file ends within the event.
 func (r *binlogReader) header(off int64) (event, error) {
 	h, err := r.at(off, headerSize)
 	if err != nil {
 		return event{}, err
 	}
 	e := event{kind: replication.EventType(h[4]), off: off, size: int64(binary.LittleEndian.Uint32(h[9:]))}
-	if e.size == 0 && r.zeros(off+sizeOffset) {
+	if e.size == 0 && r.onlyZeros(off+sizeOffset) {
 		return e, errTorn
 	}
 	if e.size < headerSize {
@@ -214,7 +223,7 @@ func (r *binlogReader) step(off int64) (int64, error) {
 // transaction reads the transaction that begins with the GTID event e.
 func (r *binlogReader) transaction(e event) (int64, error) {
 	parsed, err := r.parse(e)
-	if err != nil && r.zeros(e.end()-checksumSize) {
+	if err != nil && r.onlyZeros(e.end()-checksumSize) {
 		return 0, errTorn
 	}
 	if err != nil {
@@ -226,13 +235,13 @@ func (r *binlogReader) transaction(e event) (int64, error) {
 	}
 	sid, tag, number := bytes.Clone(g.SID), g.Tag.String(), g.GNO
 	end := e.off + int64(g.TransactionLength)
-	if g.TransactionLength == 0 { // MySQL 5.7 does not say
+	if g.TransactionLength == 0 { // MySQL 5.7 does not log the length
 		if end, err = r.findEnd(e.end()); err != nil {
 			return 0, err
 		}
 	}
 	if end < e.end() {
-		return 0, fmt.Errorf("%w: the transaction at %d says it has %d bytes", ErrUnreadable, e.off, g.TransactionLength)
+		return 0, fmt.Errorf("%w: the transaction at %d has an invalid length of %d bytes", ErrUnreadable, e.off, g.TransactionLength)
 	}
 	if end > r.size {
 		return 0, errTorn
@@ -243,29 +252,28 @@ func (r *binlogReader) transaction(e event) (int64, error) {
 		}
 	}
 	if r.each != nil {
-		if err := r.each(transaction{sid, tag, uint64(number), e.off, end, committed(g)}); err != nil {
+		if err := r.each(transaction{sid, tag, uint64(number), e.off, end, commitTime(g)}); err != nil {
 			return 0, err
 		}
 	}
-	r.gtids.add(sid, tag, uint64(number), uint64(number)) // not one that each has found damaged
+	r.gtids.add(sid, tag, uint64(number), uint64(number)) // only after the callback has accepted the transaction
 	return end, nil
 }
 
-// committed is when a transaction was committed where it was first or, where that
-// server did not say, on the one that wrote the file.
-func committed(g replication.GTIDEvent) time.Time {
+// commitTime returns the original commit time or, if that is unknown, the immediate commit time.
+func commitTime(g replication.GTIDEvent) time.Time {
 	if g.OriginalCommitTimestamp == 0 {
 		return g.ImmediateCommitTime()
 	}
 	return g.OriginalCommitTime()
 }
 
-// verify checks that whole events with right checksums fill off to end, which is in
-// the file, and returns the last of them.
+// verify checks that complete events with valid checksums fill the range from off to end, which must
+// lie within the file. It returns the last event.
 func (r *binlogReader) verify(off, end int64) (last event, err error) {
 	for off < end {
 		e, err := r.header(off)
-		if errors.Is(err, errTorn) && !r.zeros(off+sizeOffset) {
+		if errors.Is(err, errTorn) && !r.onlyZeros(off+sizeOffset) {
 			return e, fmt.Errorf("%w: an event of %d bytes at %d", ErrUnreadable, e.size, off)
 		}
 		if err != nil {
@@ -286,7 +294,7 @@ func (r *binlogReader) verify(off, end int64) (last event, err error) {
 				return e, err
 			}
 			if sum != binary.LittleEndian.Uint32(want) {
-				if r.zeros(e.end() - checksumSize) {
+				if r.onlyZeros(e.end() - checksumSize) {
 					return e, errTorn
 				}
 				return e, fmt.Errorf("%w: checksum of the event at %d", ErrUnreadable, e.off)
@@ -295,14 +303,13 @@ func (r *binlogReader) verify(off, end int64) (last event, err error) {
 		off, last = e.end(), e
 	}
 	if off != end {
-		return last, fmt.Errorf("%w: the transaction at %d has not the length it says", ErrUnreadable, off)
+		return last, fmt.Errorf("%w: the transaction at %d does not match its declared length", ErrUnreadable, off)
 	}
 	return last, nil
 }
 
-// zeros reports whether nothing but zeros follow, which a file system leaves behind
-// after a power loss where data had not been synced.
-func (r *binlogReader) zeros(off int64) bool {
+// onlyZeros reports whether the file has only zeros from off on, as unsynced data may after a power loss.
+func (r *binlogReader) onlyZeros(off int64) bool {
 	for off < r.size {
 		rest, err := r.at(off, int(min(windowSize, r.size-off)))
 		if err != nil || bytes.Count(rest, []byte{0}) != len(rest) {
@@ -313,7 +320,7 @@ func (r *binlogReader) zeros(off int64) bool {
 	return true
 }
 
-// findEnd looks for the event that ends a transaction.
+// findEnd returns the end offset of a transaction by scanning its events.
 func (r *binlogReader) findEnd(off int64) (int64, error) {
 	for {
 		e, err := r.header(off)
@@ -328,7 +335,7 @@ func (r *binlogReader) findEnd(off int64) (int64, error) {
 			if err != nil {
 				return 0, err
 			}
-			if q, ok := parsed.(*replication.QueryEvent); ok && !opens(string(q.Query)) {
+			if q, ok := parsed.(*replication.QueryEvent); ok && !keepsOpen(string(q.Query)) {
 				return e.end(), nil
 			}
 		case replication.GTID_EVENT, replication.ROTATE_EVENT, replication.STOP_EVENT:
@@ -338,8 +345,8 @@ func (r *binlogReader) findEnd(off int64) (int64, error) {
 	}
 }
 
-// opens reports whether a statement begins a transaction or is one step in it.
-func opens(query string) bool {
+// keepsOpen reports whether a transaction is still open after a statement.
+func keepsOpen(query string) bool {
 	for _, word := range []string{"BEGIN", "XA START", "XA END", "SAVEPOINT", "ROLLBACK TO"} {
 		if strings.HasPrefix(query, word) {
 			return true
@@ -350,7 +357,7 @@ func opens(query string) bool {
 
 // parse hands one event to go-mysql, and returns nil for one that it skips.
 func (r *binlogReader) parse(e event) (parsed replication.Event, err error) {
-	defer func() { // it trusts lengths
+	defer func() { // go-mysql panics on invalid lengths
 		if p := recover(); p != nil {
 			parsed, err = nil, fmt.Errorf("%w: event at %d: %v", ErrUnreadable, e.off, p)
 		}
@@ -360,7 +367,7 @@ func (r *binlogReader) parse(e event) (parsed replication.Event, err error) {
 		return nil, err
 	}
 	if e.kind == replication.FORMAT_DESCRIPTION_EVENT {
-		// mysqld sets the flag "in use" behind the back of the checksum.
+		// mysqld sets the in-use flag without updating the checksum.
 		raw = bytes.Clone(raw)
 		raw[flagsOffset] &^= inUse
 	}
@@ -375,12 +382,12 @@ func (r *binlogReader) parse(e event) (parsed replication.Event, err error) {
 	return parsed, nil
 }
 
-// gtidCollector gathers GTIDs, of which the next is mostly one more than the last.
+// gtidCollector builds a GTID set. It is optimized for consecutive numbers.
 type gtidCollector struct {
 	runs map[string][][2]uint64 // first and last, by "uuid:tag" or "uuid"
 }
 
-// uuidText is how MySQL prints a uuid.
+// uuidText formats a UUID as MySQL does.
 func uuidText(sid []byte) string {
 	h := hex.EncodeToString(sid)
 	return strings.Join([]string{h[:8], h[8:12], h[12:16], h[16:20], h[20:]}, "-")
@@ -416,15 +423,15 @@ func (c *gtidCollector) set() (gtid.Set, error) {
 	return gtid.Parse(strings.TrimPrefix(text.String(), ","))
 }
 
-// addPrevious decodes a Previous_gtids event. go-mysql 1.16 loses the uuid of a
-// source that has tagged GTIDs only, and so counts them to another source.
+// addPrevious decodes a Previous_gtids event. go-mysql 1.16 loses the UUID of a source that has
+// only tagged GTIDs, and attributes them to another source.
 func (c *gtidCollector) addPrevious(body []byte) error {
 	bad := fmt.Errorf("%w: Previous_gtids", ErrUnreadable)
 	if len(body) < 8 {
 		return bad
 	}
-	// The last byte is the format: 0 without tags; with tags (1) it is at both
-	// ends of the number, and the number of sources between them.
+	// The last of the first eight bytes is the format: 0 without tags, 1 with tags. With tags, the first
+	// byte repeats the format, and the six bytes between are the number of sources.
 	head := binary.LittleEndian.Uint64(body)
 	tagged := body[7] == 1
 	sources := head

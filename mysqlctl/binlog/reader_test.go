@@ -12,9 +12,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Previous_gtids are written as they are read. What a server makes of them is tested by
-// each dump.
-func TestPreviousGTIDs(t *testing.T) {
+// Previous_gtids survives encoding and decoding. Every dump tests that a server accepts the encoding.
+func TestPreviousGTIDsRoundTrip(t *testing.T) {
 	const a, b = "3e11fa47-71ca-11e1-9e33-c80aa9429562", "4e11fa47-71ca-11e1-9e33-c80aa9429562"
 	for _, text := range []string{"", a + ":1", a + ":1-5:7-9," + b + ":3", a + ":tag:4-5", a + ":1-3:tag:4-5:zag:1," + b + ":_x:9"} {
 		set := gtid.MustParse(text)
@@ -51,7 +50,7 @@ func previous(tagged bool, sources ...[]any) []byte {
 	return b
 }
 
-func TestPreviousGtids(t *testing.T) {
+func TestDecodePreviousGTIDs(t *testing.T) {
 	a, b := "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa", "bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb"
 	for want, body := range map[string][]byte{
 		"":                                  previous(false),
@@ -69,7 +68,7 @@ func TestPreviousGtids(t *testing.T) {
 		if err != nil || !got.Equal(gtid.MustParse(want)) {
 			t.Errorf("%s, %v, want %s", got, err, want)
 		}
-		for n := range body { // cut anywhere: an error, and no panic
+		for n := range body { // any truncation gives an error, not a panic
 			if err := new(gtidCollector).addPrevious(body[:n]); !errors.Is(err, ErrUnreadable) && n < len(body) {
 				t.Errorf("%s cut at %d: %v", want, n, err)
 			}
@@ -79,7 +78,7 @@ func TestPreviousGtids(t *testing.T) {
 
 // The last log of a server that was killed: Previous_gtids with tags, one source with
 // tags only; DDL, XA, and two commits at its end that waited for an acknowledgement.
-const crashed = "testdata/crashed.binlog"
+const crashed = "../testdata/crashed.binlog"
 
 func TestReadBinlogOfACrashedServer(t *testing.T) {
 	set, begun, err := readBinlog(crashed)
@@ -93,7 +92,7 @@ func TestReadBinlogOfACrashedServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Cut anywhere it is a log with less in it, and never an error.
+	// Truncated anywhere, the log has fewer transactions and gives no error.
 	var last gtid.Set
 	for n := range whole {
 		got, _, err := readEvents(bytes.NewReader(whole[:n]), int64(n))
@@ -117,9 +116,9 @@ func FuzzReadBinlog(f *testing.F) {
 	})
 }
 
-func TestOpens(t *testing.T) {
+func TestKeepsOpen(t *testing.T) {
 	for query, want := range map[string]bool{"BEGIN": true, "XA START X'78',X'',1": true, "COMMIT": false, "DROP TABLE x": false, "SAVEPOINT a": true} {
-		if opens(query) != want {
+		if keepsOpen(query) != want {
 			t.Errorf("%s: %v", query, !want)
 		}
 	}

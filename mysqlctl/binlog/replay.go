@@ -16,14 +16,14 @@ import (
 )
 
 var (
-	// ErrLogGap says that binary logs do not follow on what is there.
+	// ErrLogGap means that transactions are missing between the data and the binary logs.
 	ErrLogGap = errors.New("transactions are missing")
-	// ErrPast says that the data hold what was to be left out.
-	ErrPast = errors.New("the data hold it already")
+	// ErrPast means that the data already contain a transaction that the replay must exclude.
+	ErrPast = errors.New("already contained in the data")
 )
 
-// Until is where a replay ends: before the transaction with this GTID, or before the
-// first one that was committed at this time or later. Zero: with the last one.
+// Until is where a replay stops: before this GTID, or before the first transaction committed at or
+// after this time. The zero value replays everything.
 type Until struct {
 	GTID gtid.Set // one transaction
 	Time time.Time
@@ -38,9 +38,9 @@ const copyStep = 4 << 20
 
 var errReached = errors.New("reached")
 
-// Unfollowed names what is missing between the transactions that are there and the first that a
-// log has of the same server. Previous_gtids do not tell of it where the server was a copy: what
-// came with that is in no log. What only fills a gap (see mysqlctl.Server.FillGaps) follows on nothing.
+// Unfollowed describes the gap between have and a log's first transaction of the same server, or
+// returns "". Previous_gtids does not reveal the gap on a cloned server, whose initial data are in no
+// log. The empty transactions in filled (see mysqlctl.Server.FillGaps) need no predecessor.
 func Unfollowed(have, found, filled, logged gtid.Set) string {
 	for _, uuid := range found.UUIDs() {
 		first := found.Minus(filled).Only(uuid).Each(1)
@@ -53,38 +53,34 @@ func Unfollowed(have, found, filled, logged gtid.Set) string {
 			n--
 		}
 		if err != nil || n <= 1 || have.Has(uuid, "", n-1) || logged.Has(uuid, "", n-1) || !have.Only(uuid).IsEmpty() && have.Has(uuid, "", n) {
-			continue // one with a tag has no number alone
+			continue // err is set for a tagged GTID
 		}
 		return fmt.Sprintf("%s:%d and maybe others before it", uuid, n-1)
 	}
 	return ""
 }
 
-// CopyLog copies a log up to where the replay ends, if it holds anything that have
-// lacks. before is what there is once the logs before it are replayed. torn: it ends
-// within a transaction. last is set to the commit time of each wanted transaction.
+// CopyLog copies a log up to until, unless have contains all its transactions. before is the GTID set
+// after the earlier logs are replayed. torn reports that the log ends within a transaction. last is
+// set to the commit time of the last wanted transaction.
 func CopyLog(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (found, filled gtid.Set, reached, torn bool, err error) {
 	if strings.HasSuffix(from, PackedSuffix) {
 		unpacked := to + ".unpacked"
-		if err := unpackLog(from, unpacked); err != nil {
+		if err := decompressFile(from, unpacked); err != nil {
 			return found, filled, false, false, err
 		}
 		from = unpacked
 		defer os.Remove(unpacked)
 	}
-	in, err := os.Open(from)
+	in, fileSize, err := openFile(from, os.O_RDONLY)
 	if err != nil {
 		return found, filled, false, false, err
 	}
 	defer in.Close()
-	st, err := in.Stat()
-	if err != nil {
-		return found, filled, false, false, err
-	}
-	r := &binlogReader{file: in, size: st.Size(), parser: replication.NewBinlogParser()}
+	r := &binlogReader{file: in, size: fileSize, parser: replication.NewBinlogParser()}
 	r.parser.SetVerifyChecksum(true)
 	var set, fills gtidCollector
-	begun := map[string]bool{} // servers of which there is more than what fills gaps
+	begun := map[string]bool{} // servers with a transaction that is not a gap filler
 	end := int64(0)            // of the last transaction that is wanted
 	r.each = func(t transaction) error {
 		if err := ctx.Err(); err != nil {
@@ -119,7 +115,7 @@ func CopyLog(ctx context.Context, from, to string, have, before gtid.Set, until 
 	}
 	torn = r.torn != 0
 	if !r.begun {
-		return found, filled, false, false, fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
+		return found, filled, false, false, fmt.Errorf("%w: no Previous_gtids event", ErrUnreadable)
 	}
 	if gap := r.previous.Minus(before); !gap.IsEmpty() {
 		return found, filled, false, false, fmt.Errorf("%w before it: %s", ErrLogGap, gap)
@@ -134,7 +130,7 @@ func CopyLog(ctx context.Context, from, to string, have, before gtid.Set, until 
 	if err != nil {
 		return found, filled, false, false, err
 	}
-	// What closes a log is left out: it names the next one of another server.
+	// Omit the closing Rotate event, which names the next file of another server.
 	for off, size := int64(0), max(end, r.head); off < size && err == nil; off += copyStep {
 		if err = ctx.Err(); err == nil {
 			_, err = io.Copy(out, io.NewSectionReader(in, off, min(copyStep, size-off)))

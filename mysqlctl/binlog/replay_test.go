@@ -6,7 +6,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// The logs of a server that was a copy begin behind what came with that.
+// The logs of a cloned server start after the cloned transactions.
 func TestUnfollowed(t *testing.T) {
 	const a, b = "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa", "bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb"
 	have := gtid.MustParse(a + ":1-500")
@@ -31,6 +31,6 @@ func TestUnfollowed(t *testing.T) {
 		}
 	}
 	if got := Unfollowed(have, gtid.MustParse(a+":601-700"), gtid.Set{}, gtid.MustParse(a+":450-700")); got != "" {
-		t.Errorf("behind another log: %q", got)
+		t.Errorf("after another log: %q", got)
 	}
 }

@@ -18,37 +18,32 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// tornGTID is more than a GTID event has: what is longer and torn is no event.
-const tornGTID = 4096
+// maxGTIDEventSize exceeds the size of any GTID event. A longer torn event is damage.
+const maxGTIDEventSize = 4096
 
-// createsDatabase matches the statement, behind comments too.
+// createsDatabase matches CREATE DATABASE, also after leading comments.
 var createsDatabase = regexp.MustCompile(`(?is)^\s*(/\*.*?\*/\s*)*create\s+(database|schema)\s`)
 
-// Tail is the end of a binary log file that keep lacks.
+// Tail describes the transactions at the end of a binary log file that are not to be kept.
 type Tail struct {
 	Begun        bool
 	Lacking      gtid.Set
 	Transactions int
 	Torn         bool
 	Head         int64    // the end of Previous_gtids
-	Offset, Size int64    // where it begins, and the size of the file
-	Refused      error    // why it must not be cut off
-	Databases    []string // that it creates
+	Offset, Size int64    // the start of the tail, and the size of the file
+	Refused      error    // why truncating the tail is unsafe
+	Databases    []string // created by the tail
 }
 
-// ReadTail looks for what keep lacks in a file. The error is about a file that cannot
-// be read.
+// ReadTail finds the transactions in a file that are not in keep. It fails only if it cannot read the file.
 func ReadTail(ctx context.Context, name string, keep gtid.Set, inMemory func(schema, table string) bool) (Tail, error) {
-	f, err := os.Open(name)
+	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return Tail{}, err
 	}
 	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return Tail{}, err
-	}
-	return findTail(ctx, f, st.Size(), keep, inMemory)
+	return findTail(ctx, f, size, keep, inMemory)
 }
 
 func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, inMemory func(schema, table string) bool) (Tail, error) {
@@ -62,11 +57,11 @@ func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, 
 		}
 		if keep.Has(uuidText(trx.sid), trx.tag, trx.number) {
 			if t.Transactions > 0 && t.Refused == nil {
-				t.Refused = fmt.Errorf("%s:%d stands behind them", uuidText(trx.sid), trx.number)
+				t.Refused = fmt.Errorf("%s:%d comes after them and must be kept", uuidText(trx.sid), trx.number)
 			}
 			return nil
 		}
-		why, err := r.lasts(trx, inMemory)
+		why, err := r.rollbackObstacle(trx, inMemory)
 		if err != nil {
 			return err
 		}
@@ -84,7 +79,7 @@ func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, 
 		return Tail{}, err
 	}
 	if r.torn > 0 && !r.tornAtEnd() {
-		return Tail{}, fmt.Errorf("%w: what stands at %d is no transaction", ErrUnreadable, r.torn)
+		return Tail{}, fmt.Errorf("%w: the data at %d are not a transaction", ErrUnreadable, r.torn)
 	}
 	var err error
 	if t.Lacking, err = lacking.set(); err != nil {
@@ -95,19 +90,18 @@ func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, 
 	t.Lacking = t.Lacking.Union(earlier)
 	switch {
 	case !r.inUse:
-		t.Refused = errors.New("it was closed, or recovered by a start: all in it is committed")
+		t.Refused = errors.New("the file was closed, or recovered at startup: all its transactions are committed")
 	case r.closed:
-		t.Refused = errors.New("it ends in a rotation or a shutdown: all in it is committed")
+		t.Refused = errors.New("the file ends in a rotation or a shutdown: all its transactions are committed")
 	case !earlier.IsEmpty():
-		t.Refused = errors.New("earlier logs have some: they are committed")
+		t.Refused = errors.New("earlier logs contain some of the transactions, so they are committed")
 	case r.stray.size > 0:
-		t.Refused = fmt.Errorf("a %s at %d is in no transaction", r.stray.kind, r.stray.off)
+		t.Refused = fmt.Errorf("a %s at %d is outside any transaction", r.stray.kind, r.stray.off)
 	}
 	return t, nil
 }
 
-// tornAtEnd reports whether the part that is no whole transaction looks like the
-// beginning of one, and nothing is behind it.
+// tornAtEnd reports whether the incomplete part looks like the start of a last transaction.
 func (r *binlogReader) tornAtEnd() bool {
 	if r.size-r.torn < headerSize {
 		return true
@@ -117,14 +111,13 @@ func (r *binlogReader) tornAtEnd() bool {
 		return false
 	}
 	if e.size == 0 {
-		return true // zeros, says header
+		return true // header has checked that only zeros follow
 	}
-	return (e.kind == replication.GTID_EVENT || e.kind == replication.GTID_TAGGED_LOG_EVENT) && e.size <= tornGTID
+	return (e.kind == replication.GTID_EVENT || e.kind == replication.GTID_TAGGED_LOG_EVENT) && e.size <= maxGTIDEventSize
 }
 
-// lasts returns why mysqld does not roll back a transaction that is cut off; "" if it
-// does.
-func (r *binlogReader) lasts(trx transaction, inMemory func(schema, table string) bool) (string, error) {
+// rollbackObstacle returns why mysqld would not roll back a truncated transaction, or "" if it would.
+func (r *binlogReader) rollbackObstacle(trx transaction, inMemory func(schema, table string) bool) (string, error) {
 	last, err := r.verify(trx.off, trx.end)
 	if err != nil {
 		return "", err
@@ -154,21 +147,20 @@ func (r *binlogReader) lasts(trx transaction, inMemory func(schema, table string
 		}
 		return fmt.Sprintf("ends in %.10q without an XID: it is not rolled back", q.Query), nil
 	case replication.TRANSACTION_PAYLOAD_EVENT:
-		kind, err := r.lastPacked(last)
+		kind, err := r.lastCompressedEvent(last)
 		if err != nil {
 			return "", fmt.Errorf("%w: event at %d: %w", ErrUnreadable, last.off, err)
 		}
 		if kind != replication.XID_EVENT && kind != replication.XA_PREPARE_LOG_EVENT {
-			return fmt.Sprintf("ends in a packed %s", kind), nil
+			return fmt.Sprintf("ends in a compressed %s", kind), nil
 		}
 		return "", nil
 	}
 	return fmt.Sprintf("ends in a %s", last.kind), nil
 }
 
-// hasXID reports whether the status variables of a Query event say that it was
-// logged with an XID, which is how mysqld marks atomic DDL. It does not know
-// variables of later versions: what stands behind one is not seen.
+// hasXID reports whether the status variables of a Query event include an XID, which is how mysqld
+// marks atomic DDL. It stops at an unknown variable of a later version, and so misses an XID after it.
 func hasXID(vars []byte) bool {
 	const flags2, sqlMode, catalog, autoIncrement, charset, timeZone, catalogNZ, lcTime, charsetDB, tableMap, dataWritten, invoker, dbNames, micros = 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
 	const explicitTimestamp, ddlXID, defaultCollation, requireKey, tableEncryption = 16, 17, 18, 19, 20
@@ -216,9 +208,9 @@ func hasXID(vars []byte) bool {
 	return false
 }
 
-// lastPacked returns the type of the last event in a compressed transaction. It
-// unpacks as it goes: the transaction may be of any size.
-func (r *binlogReader) lastPacked(e event) (kind replication.EventType, err error) {
+// lastCompressedEvent returns the type of the last event in a compressed transaction. It streams,
+// because the transaction may be of any size.
+func (r *binlogReader) lastCompressedEvent(e event) (kind replication.EventType, err error) {
 	end := e.end()
 	if r.checksums {
 		end -= checksumSize
@@ -256,7 +248,7 @@ func (r *binlogReader) lastPacked(e event) (kind replication.EventType, err erro
 		defer unpacked.Close()
 		events = bufio.NewReaderSize(unpacked, windowSize)
 	default:
-		return 0, fmt.Errorf("compression of type %d", compression)
+		return 0, fmt.Errorf("unknown compression type %d", compression)
 	}
 	for {
 		var h [headerSize]byte
@@ -268,7 +260,7 @@ func (r *binlogReader) lastPacked(e event) (kind replication.EventType, err erro
 		kind = replication.EventType(h[4])
 		size := int64(binary.LittleEndian.Uint32(h[sizeOffset:]))
 		if size < headerSize {
-			return 0, fmt.Errorf("an event of %d bytes in it", size)
+			return 0, fmt.Errorf("invalid compressed event of %d bytes", size)
 		}
 		if _, err := io.CopyN(io.Discard, events, size-headerSize); err != nil {
 			return 0, err
@@ -297,8 +289,8 @@ func packedInt(r io.ByteReader) (uint64, error) {
 	return value, nil
 }
 
-// changesMemory reports whether a transaction changes rows of MEMORY tables and nothing
-// else: those are gone with the server, and need nobody to roll them back.
+// changesMemory reports whether a transaction changes only rows of MEMORY tables. These are lost when
+// the server stops, so they need no rollback.
 func (r *binlogReader) changesMemory(trx transaction, inMemory func(schema, table string) bool) (bool, error) {
 	tables := 0
 	for off := trx.off; off < trx.end; {

@@ -15,7 +15,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Where what stands in the crashed log.
+// Offsets in the crashed log.
 const (
 	crashedUUID   = "4fafe504-e6cd-11f1-a1e0-02fc00000001"
 	crashedBefore = 298  // the first transaction
@@ -32,7 +32,7 @@ func crashedLog(t *testing.T) []byte {
 	return text
 }
 
-// appended is an event with a right checksum behind a log.
+// appended returns log followed by an event with a valid checksum.
 func appended(log []byte, kind replication.EventType, body int) []byte {
 	e := make([]byte, headerSize+body, headerSize+body+checksumSize)
 	e[4] = byte(kind)
@@ -46,8 +46,8 @@ func tailOf(t *testing.T, log []byte, keep gtid.Set) (Tail, error) {
 	return findTail(t.Context(), bytes.NewReader(log), int64(len(log)), keep, func(string, string) bool { return false })
 }
 
-// What whoever reads a log has found damaged is not taken for read.
-func TestADamagedTransactionIsNotThere(t *testing.T) {
+// A transaction that the callback rejects as damaged is not added to the GTID set.
+func TestDamagedTransactionIsNotCounted(t *testing.T) {
 	log := crashedLog(t)
 	r := &binlogReader{file: bytes.NewReader(log), size: int64(len(log)), parser: replication.NewBinlogParser()}
 	r.each = func(trx transaction) error {
@@ -87,16 +87,16 @@ func TestFindTail(t *testing.T) {
 		{what: "two", log: log, keep: without("41-42"), off: crashedTail, transactions: 2},
 		{what: "one", log: log, keep: without("42"), off: crashedLast, transactions: 1},
 		{what: "XA, its end and DDL", log: log, keep: without("37-42"), off: crashedBefore, transactions: 6},
-		{what: "one is kept behind it", log: log, keep: without("41"), off: crashedTail, transactions: 1, refused: "stands behind"},
+		{what: "a later transaction is kept", log: log, keep: without("41"), off: crashedTail, transactions: 1, refused: "must be kept"},
 		{what: "Previous_gtids", log: log, keep: without("3:42"), off: crashedLast, transactions: 1, refused: "earlier logs"},
 		{what: "only Previous_gtids", log: log, keep: without("3"), refused: "earlier logs"},
 		{what: "closed", log: closed, keep: without("41-42"), off: crashedTail, transactions: 2, refused: "closed"},
 		{what: "closed, and nothing to do", log: closed, keep: all, refused: "closed"},
 		{what: "rotated", log: appended(log, replication.ROTATE_EVENT, 20), keep: without("42"), off: crashedLast, transactions: 1, refused: "rotation"},
 		{what: "shut down", log: appended(log, replication.STOP_EVENT, 0), keep: without("42"), off: crashedLast, transactions: 1, refused: "shutdown"},
-		{what: "without a GTID", log: appended(log, replication.ANONYMOUS_GTID_EVENT, 42), keep: without("42"), off: crashedLast, transactions: 1, refused: "in no transaction"},
-		{what: "half a one behind", log: log[:len(log)-5], keep: without("41-42"), off: crashedTail, transactions: 1, torn: true},
-		{what: "half a one alone", log: log[:len(log)-5], keep: without("42"), torn: true},
+		{what: "without a GTID", log: appended(log, replication.ANONYMOUS_GTID_EVENT, 42), keep: without("42"), off: crashedLast, transactions: 1, refused: "outside any transaction"},
+		{what: "followed by a torn transaction", log: log[:len(log)-5], keep: without("41-42"), off: crashedTail, transactions: 1, torn: true},
+		{what: "only a torn transaction", log: log[:len(log)-5], keep: without("42"), torn: true},
 		{what: "half a header", log: log[:crashedLast+7], keep: without("41-42"), off: crashedTail, transactions: 1, torn: true},
 		{what: "zeros", log: append(slices.Clone(log[:crashedLast+60]), make([]byte, 3<<20)...), keep: without("41-42"), off: crashedTail, transactions: 1, torn: true},
 		{what: "zeros in a header", log: append(slices.Clone(log[:crashedLast+3]), make([]byte, 100)...), keep: without("41-42"), off: crashedTail, transactions: 1, torn: true},
@@ -123,8 +123,7 @@ func TestFindTail(t *testing.T) {
 	}
 }
 
-// Whatever becomes of the bytes, it is cut where the first lacking one begins, or not
-// at all.
+// Whatever the damage, the log is truncated at the first unwanted transaction or not at all.
 func TestFindTailInDamagedLogs(t *testing.T) {
 	log := crashedLog(t)
 	all, _, err := readBinlog(crashed)

@@ -8,22 +8,18 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// CutTorn ends a log behind its last whole event. It returns how much that took away.
+// CutTorn truncates a log after its last complete event and returns the number of bytes removed.
 func CutTorn(name string) (int64, error) {
-	f, err := os.OpenFile(name, os.O_RDWR, 0)
+	f, fileSize, err := openFile(name, os.O_RDWR)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
-	r := &binlogReader{file: f, size: st.Size(), parser: replication.NewBinlogParser()}
+	r := &binlogReader{file: f, size: fileSize, parser: replication.NewBinlogParser()}
 	if err := r.walk(); err != nil || r.torn == 0 {
 		return 0, err
 	}
-	off := r.torn // the events of a transaction that was received in part stay
+	off := r.torn // keep the complete events of a partly received transaction
 	for off < r.size {
 		e, err := r.header(off)
 		if errors.Is(err, errTorn) {

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// Wherever a log ends: what is cut off is less than one event, and a second time nothing is.
+// Wherever a log ends, less than one event is removed, and a second call removes nothing.
 func TestCutTorn(t *testing.T) {
-	whole, err := os.ReadFile("testdata/crashed.binlog")
+	whole, err := os.ReadFile("../testdata/crashed.binlog")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestCutTorn(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%d bytes: %v", size, err)
 		}
-		left := sizeOnDisk(name)
+		left, _ := LogSize(name)
 		if again, err := CutTorn(name); err != nil || again != 0 || left+cut != int64(size) {
 			t.Fatalf("%d bytes: cut %d, left %d; then cut %d, %v", size, cut, left, again, err)
 		}

@@ -22,7 +22,7 @@ const (
 	TimeZoneTables = "time zone data"
 )
 
-// accounts returns a checksum for each account, except those that every server has of its own.
+// accounts returns a checksum for each account, except those that each server creates for itself.
 func (r *Reader) accounts(ctx context.Context) (map[string]string, error) {
 	lines := map[string][]string{"schema": nil}
 	collect := func(kind, query string) error {

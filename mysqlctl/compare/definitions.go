@@ -15,8 +15,7 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Schemas lists the schemas that people made, each with how many tables it has and a sum of
-// their names. It opens no table.
+// Schemas maps each user schema to its table count and a checksum of the names. It opens no table.
 func (r *Reader) Schemas(ctx context.Context) (map[string]string, error) {
 	all := make(map[string]string)
 	err := r.Rows(ctx, func(v []string) { all[v[0]] = v[1] + " " + v[2] },
@@ -25,25 +24,24 @@ func (r *Reader) Schemas(ctx context.Context) (map[string]string, error) {
 	return all, err
 }
 
-// definitions are queries for what a schema holds beside tables and routines: a kind and a
-// name, then what defines it. Neither when it was made, nor what differs between a primary
-// and a replica by design, as whether an event is on.
+// definitions are the queries for objects other than tables and routines. Each returns a kind, a name
+// and the defining columns. They omit creation times and whatever differs between a primary and a
+// replica by design, such as whether an event is enabled.
 var definitions = []string{
 	"SELECT 'schema', '', DEFAULT_CHARACTER_SET_NAME, DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?",
 	"SELECT 'view', TABLE_NAME, VIEW_DEFINITION, CHECK_OPTION, DEFINER, SECURITY_TYPE FROM information_schema.VIEWS WHERE TABLE_SCHEMA = ?",
 	"SELECT 'trigger', TRIGGER_NAME, EVENT_OBJECT_TABLE, ACTION_TIMING, EVENT_MANIPULATION, ACTION_ORDER, ACTION_STATEMENT, DEFINER, SQL_MODE FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = ?",
 	"SELECT 'event', EVENT_NAME, EVENT_DEFINITION, EVENT_TYPE, EXECUTE_AT, INTERVAL_VALUE, INTERVAL_FIELD, STARTS, ENDS, ON_COMPLETION, DEFINER, SQL_MODE, TIME_ZONE FROM information_schema.EVENTS WHERE EVENT_SCHEMA = ?",
-	// To open a MEMORY table after a restart writes a transaction, and SHOW CREATE TABLE opens it.
+	// SHOW CREATE TABLE opens the table, and opening a MEMORY table after a restart logs a transaction.
 	`SELECT 'table', c.TABLE_NAME, c.ORDINAL_POSITION, c.COLUMN_NAME, c.COLUMN_TYPE, c.IS_NULLABLE, c.COLUMN_DEFAULT, c.COLLATION_NAME, c.EXTRA
  FROM information_schema.TABLES t JOIN information_schema.COLUMNS c ON c.TABLE_SCHEMA = t.TABLE_SCHEMA AND c.TABLE_NAME = t.TABLE_NAME
  WHERE t.TABLE_SCHEMA = ? AND t.ENGINE = 'MEMORY' ORDER BY c.TABLE_NAME, c.ORDINAL_POSITION`,
 }
 
-// nextNumber is how far the numbering of a table has come: a replica may be behind or ahead.
-var nextNumber = regexp.MustCompile(` AUTO_INCREMENT=\d+`)
+// autoIncrement matches a table's counter, which may legitimately differ on a replica.
+var autoIncrement = regexp.MustCompile(` AUTO_INCREMENT=\d+`)
 
-// Definitions returns what there is in a schema, by kind and name ("table orders"), each as a
-// sum of what defines it.
+// Definitions returns a checksum of each object in a schema, keyed by kind and name ("table orders").
 func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]string, error) {
 	if schema == AccountSchema && r.complete {
 		return r.accounts(ctx)
@@ -70,12 +68,12 @@ func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]str
 		switch {
 		case flavor.Is(err, flavor.NoSuchTable, flavor.NoSuchRoutine):
 			continue // dropped just now
-		case errors.As(err, &my): // it is damaged, perhaps on each node
+		case errors.As(err, &my): // the object is damaged, perhaps on every node
 			statement = my.Error()
 		case err != nil:
 			return nil, err
 		}
-		text[m[0]+" "+m[1]] = nextNumber.ReplaceAllString(statement, "")
+		text[m[0]+" "+m[1]] = autoIncrement.ReplaceAllString(statement, "")
 	}
 	if r.complete {
 		if err := r.normalize(ctx, schema, text); err != nil {
@@ -130,7 +128,7 @@ func (r *Reader) normalize(ctx context.Context, schema string, text map[string]s
 // QuoteName quotes an identifier.
 func QuoteName(s string) string { return "`" + strings.ReplaceAll(s, "`", "``") + "`" }
 
-// Rows hands each row of a query to f; NULL is "\x00".
+// Rows calls f with each row of a query. NULL is "\x00".
 func (r *Reader) Rows(ctx context.Context, f func([]string), query string, args ...any) error {
 	return (&conn.Session{Conn: r.conn}).Read(ctx, func(rows *sql.Rows) error { return flavor.ScanText(rows, f) }, query, args...)
 }

@@ -18,8 +18,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Reader is a session that reads data to compare them with another server's. Its statements
-// end with the context that it was made with, in the server too. It is for one goroutine.
+// Reader is a session that reads data for a comparison. When the context that it was created with ends,
+// its statements are also killed in the server. It is not safe for concurrent use.
 type Reader struct {
 	conn     *sql.Conn
 	close    func()
@@ -52,10 +52,10 @@ func (r *Reader) ShowAll(ctx context.Context) error {
 	return r.Exec(ctx, r.sql.ShowAll)
 }
 
-// Version is the server's version, like 8.4.2.
+// Version returns the server's version, such as 8.4.2.
 func (r *Reader) Version() string { return r.version }
 
-// Close ends the session, and with it what it holds.
+// Close ends the session, which releases its locks and its snapshot.
 func (r *Reader) Close() { r.close() }
 
 // Exec runs a statement on the session.
@@ -64,15 +64,14 @@ func (r *Reader) Exec(ctx context.Context, statement string) error {
 	return conn.OrDeadline(ctx, err)
 }
 
-// Table is what has to be known of a table to compare its rows. Another server that has the
-// same definition of it understands it.
+// Table describes how to read a table's rows. It is valid on any server with the same table definition.
 type Table struct {
 	Schema  string   `json:"schema"`
 	Name    string   `json:"name"`
 	Engine  string   `json:"engine"`
 	Columns []Column `json:"columns"`       // except virtual ones
-	Index   string   `json:"index"`         // by which it is read in pieces; empty: it is read whole
-	Key     []Column `json:"key,omitempty"` // the first columns of that; they need not be unique
+	Index   string   `json:"index"`         // for reading in chunks; if empty, the table is read at once
+	Key     []Column `json:"key,omitempty"` // the leading columns of Index, not necessarily unique
 }
 
 // Column is a column and how it is read.
@@ -81,11 +80,11 @@ type Column struct {
 	Type      string `json:"type"` // without a length
 	Charset   string `json:"charset,omitempty"`
 	Collation string `json:"collation,omitempty"`
-	Long      bool   `json:"long,omitempty"` // more than some hundred bytes
+	Long      bool   `json:"long,omitempty"` // may exceed longColumn bytes
 }
 
-// Snapshots says whether the engine keeps what a transaction has seen: then a table is
-// compared as it was at one moment, however long it takes.
+// Snapshots reports whether the engine supports consistent reads, so that a comparison of any duration
+// sees the table as of one moment.
 func (t Table) Snapshots() bool { return strings.EqualFold(t.Engine, "InnoDB") }
 
 func (t Table) String() string { return t.Schema + "." + t.Name }
@@ -98,9 +97,8 @@ func (t Table) from() string {
 	return text
 }
 
-// Tables lists the tables of a schema whose rows can be compared, by name and engine. Those of
-// MEMORY are left out: a server empties them when it starts, and the first to read one then
-// writes a transaction.
+// Tables returns the names and engines of a schema's comparable tables. It omits MEMORY tables: a server
+// empties them at startup, and the first read then logs a transaction.
 func (r *Reader) Tables(ctx context.Context, schema string) ([]Table, error) {
 	var tables []Table
 	err := r.Rows(ctx, func(v []string) { tables = append(tables, Table{Schema: schema, Name: v[0], Engine: v[1]}) },
@@ -108,11 +106,10 @@ func (r *Reader) Tables(ctx context.Context, schema string) ([]Table, error) {
 	return tables, err
 }
 
-// longColumn is how many bytes a text may have to be read as it is: of longer ones a sum
-// is taken.
+// longColumn is the length in bytes above which a string column is hashed instead of read in full.
 const longColumn = 1024
 
-// Describe adds columns and key. A table that is not there has no columns.
+// Describe fills in the columns and the key. A missing table has no columns.
 func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 	all := make(map[string]Column)
 	t.Columns, t.Index, t.Key = nil, "", nil
@@ -128,13 +125,13 @@ func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 	if err != nil {
 		return t, err
 	}
-	open := false // the last index may be given further columns
+	open := false // more columns of the chosen index may be added to the key
 	err = r.Rows(ctx, func(v []string) {
 		c := all[strings.Trim(v[1], "\x00")]
 		switch first := v[2] == "1"; {
 		case first && t.Index != "", !first && (!open || v[0] != t.Index):
 			open = false
-		case v[3] == "1" && c.ordered(): // not a part of the column, and never NULL
+		case v[3] == "1" && c.ordered(): // indexed in full, and never NULL
 			t.Index, t.Key, open = v[0], append(t.Key, c), true
 		default:
 			open = false
@@ -143,20 +140,20 @@ func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 	return t, err
 }
 
-// kinds of columns, by type.
+// Column types by kind.
 var (
 	numbers = []string{"tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "year"}
 	times   = []string{"date", "datetime", "timestamp", "time"}
 	texts   = []string{"char", "varchar", "binary", "varbinary"}
 )
 
-// ordered says that values of the column can be named so that an index finds them. The order of
-// an ENUM is not that of its words, and a FLOAT is not what it is written as.
+// ordered reports whether the column can bound an index range. An ENUM does not sort by its labels, and
+// a FLOAT does not survive conversion to text.
 func (c Column) ordered() bool {
 	return c.Name != "" && (slices.Contains(numbers, c.Type) || slices.Contains(times, c.Type) || slices.Contains(texts, c.Type))
 }
 
-// value reads a column of a key for literal.
+// value returns the expression that reads a key column in the form that literal takes.
 func (c Column) value() string {
 	if slices.Contains(texts, c.Type) {
 		return "HEX(" + QuoteName(c.Name) + ")"
@@ -166,7 +163,7 @@ func (c Column) value() string {
 
 var word, number10 = regexp.MustCompile(`^\w+$`), regexp.MustCompile(`^-?[0-9.]+$`)
 
-// literal writes such a value for a comparison by the index.
+// literal returns the SQL literal for a key value, in a form that lets MySQL use the index.
 func (c Column) literal(value string) (string, error) {
 	switch {
 	case slices.Contains(texts, c.Type):
@@ -177,19 +174,19 @@ func (c Column) literal(value string) (string, error) {
 			return "_binary X'" + value + "'", nil
 		}
 		if !word.MatchString(c.Charset) || !word.MatchString(c.Collation) {
-			return "", fmt.Errorf("character set %q, collation %q of %s", c.Charset, c.Collation, c.Name)
+			return "", fmt.Errorf("invalid character set %q or collation %q of %s", c.Charset, c.Collation, c.Name)
 		}
 		return "_" + c.Charset + " X'" + value + "' COLLATE " + c.Collation, nil
 	case slices.Contains(numbers, c.Type):
 		if !number10.MatchString(value) {
-			return "", fmt.Errorf("value of %s: %q is no number", c.Name, value)
+			return "", fmt.Errorf("value of %s: %q is not a number", c.Name, value)
 		}
 		return value, nil
 	}
 	return flavor.Quote(value), nil
 }
 
-// digest is what a column adds to the sum of its row: plain ASCII, whatever the type.
+// digest returns the expression that the column adds to its row's checksum. It yields ASCII for any type.
 func (c Column) digest() string {
 	n := QuoteName(c.Name)
 	switch {
@@ -208,17 +205,16 @@ func (c Column) digest() string {
 	return "COALESCE(" + n + ", '~')"
 }
 
-// Bound is a place in the order of a table's key, a value for each of its columns. nil is
-// before the first row, or behind the last.
+// Bound is a position in a table's key order, with one value per key column. nil means unbounded.
 type Bound []string
 
-// Range is the rows behind From and up to To.
+// Range is the rows after From, up to and including To.
 type Range struct {
 	From Bound `json:"from,omitempty"`
 	To   Bound `json:"to,omitempty"`
 }
 
-// where selects the rows of a range. Written with OR, for MySQL does not use an index for (a, b) > (1, 2).
+// where returns the WHERE clause for a range. It uses OR, because MySQL uses no index for (a, b) > (1, 2).
 func (t Table) where(g Range) (string, error) {
 	var both []string
 	for _, side := range []struct {
@@ -254,7 +250,7 @@ func (t Table) where(g Range) (string, error) {
 	return " WHERE " + strings.Join(both, " AND "), nil
 }
 
-// Bound returns where the next n rows of a range end; nil if it has no more than that.
+// Bound returns the key of the nth row of a range, or nil if the range ends by then.
 func (r *Reader) Bound(ctx context.Context, t Table, g Range, n int64) (Bound, error) {
 	if len(t.Key) == 0 {
 		return nil, nil
@@ -275,13 +271,13 @@ func (r *Reader) Bound(ctx context.Context, t Table, g Range, n int64) (Bound, e
 	return at, err
 }
 
-// Sum is what a range of a table holds. The order of rows does not matter, their number does.
+// Sum is the row count and the order-independent checksum of a range.
 type Sum struct {
 	Rows int64  `json:"rows"`
 	Sum  string `json:"sum"`
 }
 
-// Sum reads a range.
+// Sum computes the checksum of a range.
 func (r *Reader) Sum(ctx context.Context, t Table, g Range) (Sum, error) {
 	where, err := t.where(g)
 	if err != nil {
@@ -300,13 +296,13 @@ func (r *Reader) Sum(ctx context.Context, t Table, g Range) (Sum, error) {
 	return sum, err
 }
 
-// Snapshot has all that is read from now on be as it is now, in engines that can.
+// Snapshot starts a consistent snapshot, for the engines that support one.
 func (r *Reader) Snapshot(ctx context.Context) error {
 	return r.Exec(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT")
 }
 
-// Hold keeps the rows of a range, and that there are no others, as they are until the session is closed:
-// whoever writes there waits. Where the table has no key, or an engine without locks on rows, it is all of it.
+// Hold blocks changes and inserts in a range until the session is closed. It locks the whole table if
+// the table has no key or its engine has no row locks.
 func (r *Reader) Hold(ctx context.Context, t Table, g Range) error {
 	if !t.Snapshots() || len(t.Key) == 0 {
 		return r.Exec(ctx, "LOCK TABLES "+QuoteName(t.Schema)+"."+QuoteName(t.Name)+" READ")
@@ -321,12 +317,12 @@ func (r *Reader) Hold(ctx context.Context, t Table, g Range) error {
 	return r.Rows(ctx, func([]string) {}, "SELECT COUNT(*)"+t.from()+where+r.sql.ShareLock)
 }
 
-// Executed is what the server has executed.
+// Executed returns the server's executed GTID set.
 func (r *Reader) Executed(ctx context.Context) (gtid.Set, error) {
 	return r.flavor.Executed(ctx, (&conn.Session{Conn: r.conn}).Read)
 }
 
-// BoundText is a bound as people read it.
+// BoundText formats a bound for display.
 func (t Table) BoundText(b Bound) string {
 	var values []string
 	for i, v := range b {

@@ -11,7 +11,7 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// connector gives connections that begin with a statement.
+// connector runs a setup statement on each new connection.
 type connector struct {
 	driver.Connector
 	first string
@@ -25,12 +25,12 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	}
 	if _, err := conn.(driver.ExecerContext).ExecContext(ctx, c.first, nil); err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("begin a session: %w", err)
+		return nil, fmt.Errorf("set up session: %w", err)
 	}
 	return conn, nil
 }
 
-// NewConnector returns what opens sessions that inherit nothing; agent: of the agent's account.
+// NewConnector returns a connector that applies [flavor.SessionSetup]. agent is true for the agent's account.
 func NewConnector(cfg *mysql.Config, agent bool) (driver.Connector, error) {
 	c, err := mysql.NewConnector(cfg)
 	if err != nil {
@@ -39,8 +39,7 @@ func NewConnector(cfg *mysql.Config, agent bool) (driver.Connector, error) {
 	return connector{c, flavor.SessionSetup(agent)}, nil
 }
 
-// OpenDB is sql.Open of go-sql-driver for an ordinary account, with sessions that inherit
-// nothing that would change what ordinary statements do.
+// OpenDB is like sql.Open for an ordinary account, but its sessions apply [flavor.SessionSetup].
 func OpenDB(dsn string) (*sql.DB, error) {
 	cfg, err := mysql.ParseDSN(dsn)
 	if err != nil {

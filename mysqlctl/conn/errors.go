@@ -16,18 +16,18 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Reusable says that a session is in order after a statement failed with err. It is kept then: the
+// Reusable reports whether a session is still usable after err. Such a session is kept, because the
 // server may refuse the next login.
 func Reusable(err error) bool { return errors.Is(err, sql.ErrNoRows) || Answered(err) }
 
-// LostConnection tells a connection that broke from an error the server sent.
+// LostConnection reports whether err means that the connection broke.
 func LostConnection(err error) bool {
 	return errors.Is(err, driver.ErrBadConn) || errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, io.EOF) ||
 		errors.Is(err, sql.ErrConnDone)
 }
 
-// OrDeadline says "deadline exceeded" where the driver says "invalid connection"
-// because the deadline closed it.
+// OrDeadline adds the context's error to err. The driver reports only "invalid connection" when a
+// deadline closes the connection.
 func OrDeadline(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
 		return fmt.Errorf("%w (%w)", ctx.Err(), err)
@@ -35,7 +35,7 @@ func OrDeadline(ctx context.Context, err error) error {
 	return err
 }
 
-// Denied says that the server does not let the agent's account in.
+// Denied reports whether the server rejected the user name or password.
 func Denied(err error) bool { return flavor.Is(err, flavor.AccessDenied) }
 
 // Refused reports that mysqld has answered with an error, or that the agent cannot use its socket.
@@ -55,12 +55,12 @@ func AccountRefused(err error) bool {
 		flavor.PasswordMustChange, flavor.PrivilegeMissing, flavor.TableDenied)
 }
 
-// Exhausted reports that the server has no room for another session.
+// Exhausted reports whether the server cannot accept another session.
 func Exhausted(err error) bool {
 	return flavor.Is(err, flavor.TooManyConnections, flavor.OutOfResources, flavor.UserLimit)
 }
 
-// Answered says that an error is what the server answered, not that it could not be asked.
+// Answered reports whether the server sent err, as opposed to being unreachable.
 func Answered(err error) bool {
 	return flavor.Classify(err) != flavor.NoError
 }

@@ -14,11 +14,11 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// killBatch is how many sessions one statement ends. More of our sessions would not be
-// quicker: the server turns in a loop until the thread that is ended has woken up.
+// killBatch is how many sessions are killed per round trip. Using several connections would not be
+// faster: the server spins until the killed thread has woken up.
 const killBatch = 100
 
-// KillSessions ends sessions. Those that are gone already count as ended.
+// KillSessions kills sessions, and ignores those that no longer exist.
 func (p *Pool) KillSessions(ctx context.Context, ids []uint64) error {
 	if len(ids) == 0 {
 		return nil
@@ -35,11 +35,11 @@ func (p *Pool) KillSessions(ctx context.Context, ids []uint64) error {
 		}
 		_, err = c.Conn.ExecContext(ctx, strings.Join(all, ";"))
 		done := len(batch)
-		if flavor.Is(err, flavor.NoSuchSession) { // the server has not looked at the rest of the statement
-			done, err = unknown(err, batch)+1, nil
+		if flavor.Is(err, flavor.NoSuchSession) { // the server skipped the rest of the batch
+			done, err = unknownIndex(err, batch)+1, nil
 		}
 		if err != nil {
-			err = fmt.Errorf("%d sessions of %d are not ended: %w", len(left), len(ids), err)
+			err = fmt.Errorf("%d sessions of %d were not killed: %w", len(left), len(ids), err)
 		}
 		left = left[done:]
 	}
@@ -49,9 +49,8 @@ func (p *Pool) KillSessions(ctx context.Context, ids []uint64) error {
 
 var digits = regexp.MustCompile(`\d+`)
 
-// unknown is the place of the session that a NoSuchSession error names, in whatever language; the
-// first if it names none.
-func unknown(err error, ids []uint64) int {
+// unknownIndex returns the index of the ID that a NoSuchSession error names, in any language, or 0.
+func unknownIndex(err error, ids []uint64) int {
 	var my *mysql.MySQLError
 	if errors.As(err, &my) {
 		for _, text := range digits.FindAllString(my.Message, -1) {

@@ -21,10 +21,10 @@ import (
 
 // Limits of a pool.
 const (
-	maxSessions    = 12                    // of ours in one mysqld, beside the emergency one
-	ReadySessions  = 4                     // opened at the start, beside those of barriers: a waiting CREATE USER blocks every new login
+	maxSessions    = 12                    // per mysqld, not counting the emergency session
+	ReadySessions  = 4                     // opened at startup, plus those for barriers: a waiting CREATE USER blocks every new login
 	ConnectTimeout = 2 * time.Second       // for one connection
-	borrowWait     = 50 * time.Millisecond // for a session in use, when no new one can be had
+	borrowWait     = 50 * time.Millisecond // for a busy session, if the server refuses a new one
 )
 
 // Session is one connection with its id in the server, which is what KILL needs.
@@ -46,7 +46,7 @@ func (c *Session) Close() {
 	c.Pool.mu.Unlock()
 }
 
-// Alive looks at the socket, without a round trip.
+// Alive reports whether the socket is still open, without a round trip.
 func (c *Session) Alive(ctx context.Context) bool {
 	return c.Conn.Raw(func(dc any) error {
 		if r, ok := dc.(driver.SessionResetter); ok {
@@ -58,7 +58,7 @@ func (c *Session) Alive(ctx context.Context) bool {
 
 // Pool keeps sessions to one mysqld open.
 type Pool struct {
-	Proc           *process.Process // the mysqld that the ids are good for
+	Proc           *process.Process // the mysqld in which the session IDs are valid
 	socket         string
 	user, password string
 	db             *sql.DB
@@ -99,11 +99,11 @@ func NewPool(proc *process.Process, socket, user, password string) (*Pool, error
 	return &Pool{Proc: proc, socket: socket, user: user, password: password, db: db, bare: bare, slots: make(chan struct{}, maxSessions), ids: make(map[uint64]bool)}, nil
 }
 
-// Open makes a new session, whatever the number of those that exist.
+// Open opens a session, regardless of the pool's limit.
 func (p *Pool) Open(ctx context.Context) (*Session, error) { return p.openOn(ctx, p.db) }
 
-// GetBare makes a new session without a schema, for one use. What is logged as a
-// statement is logged with the schema of its session, and binlog-ignore-db goes by it.
+// GetBare opens a single-use session without a default schema. Statement-based events are logged with
+// their session's schema, and binlog-ignore-db filters by that schema.
 func (p *Pool) GetBare(ctx context.Context) (*Session, error) {
 	select {
 	case p.slots <- struct{}{}:
@@ -193,7 +193,7 @@ func (p *Pool) takeFree(ctx context.Context) *Session {
 	}
 }
 
-// Put gives a session back; keep is false where its state is not known.
+// Put returns a session to the pool. Pass keep=false to close a session whose state is unknown.
 func (p *Pool) Put(c *Session, keep bool) {
 	p.mu.Lock()
 	keep = keep && !p.closed
@@ -224,7 +224,7 @@ func (p *Pool) Ready(ctx context.Context, n int) error {
 	return err
 }
 
-// CloseFree closes the sessions that nobody uses now.
+// CloseFree closes the idle sessions.
 func (p *Pool) CloseFree() {
 	p.mu.Lock()
 	free, trackers := p.free, p.trackers
@@ -244,7 +244,7 @@ func (p *Pool) Close() {
 	p.closed = true
 	p.mu.Unlock()
 	p.CloseFree()
-	// database/sql would wait here for statements that run: let them be.
+	// Close in the background, because database/sql waits for running statements.
 	go p.db.Close()
 	go p.bare.Close()
 }

@@ -13,14 +13,13 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Tracker is a session that is told the GTID of what it commits, which go-sql-driver
-// does not ask for.
+// Tracker is a session that learns the GTID of each commit, which go-sql-driver does not support.
 type Tracker struct {
 	conn *client.Conn
 	id   uint64
 }
 
-// Commit runs one statement.
+// Commit runs one statement and returns the GTID that it committed.
 func (t *Tracker) Commit(statement string) (gtid string, err error) {
 	r, err := t.conn.Execute(statement)
 	if err != nil {
@@ -33,7 +32,7 @@ func (t *Tracker) Commit(statement string) (gtid string, err error) {
 	return gtid, nil
 }
 
-// driverError makes an error of the server one of go-sql-driver.
+// driverError converts a server error from go-mysql to go-sql-driver's type.
 func driverError(err error) error {
 	var my *gomysql.MyError
 	if errors.As(err, &my) {
@@ -42,8 +41,8 @@ func driverError(err error) error {
 	return err
 }
 
-// openTracker makes a session, whatever the number of those that exist. A login may hang:
-// the end of ctx closes its connection.
+// openTracker opens a session, regardless of the pool's limit. A login may hang, so the connection is
+// closed when ctx ends.
 func (p *Pool) openTracker(ctx context.Context) (*Tracker, error) {
 	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
@@ -66,7 +65,7 @@ func (p *Pool) openTracker(ctx context.Context) (*Tracker, error) {
 	}
 	if err != nil {
 		_ = c.Close()
-		return nil, OrDeadline(ctx, fmt.Errorf("begin a session: %w", driverError(err)))
+		return nil, OrDeadline(ctx, fmt.Errorf("set up session: %w", driverError(err)))
 	}
 	t := &Tracker{c, uint64(c.GetConnectionID())}
 	p.mu.Lock()
@@ -75,7 +74,7 @@ func (p *Pool) openTracker(ctx context.Context) (*Tracker, error) {
 	return t, nil
 }
 
-// GetTracker returns a free session that answers, or a new one.
+// GetTracker returns a free session that responds to a ping, or a new one.
 func (p *Pool) GetTracker(ctx context.Context) (*Tracker, error) {
 	for {
 		p.mu.Lock()
@@ -87,21 +86,21 @@ func (p *Pool) GetTracker(ctx context.Context) (*Tracker, error) {
 		t := p.trackers[n-1]
 		p.trackers = p.trackers[:n-1]
 		p.mu.Unlock()
-		if t.answers(ctx) {
+		if t.ping(ctx) {
 			return t, nil
 		}
 		p.closeTracker(t)
 	}
 }
 
-// answers asks, as a session may have been killed.
-func (t *Tracker) answers(ctx context.Context) bool {
+// ping reports whether the session still works. It may have been killed.
+func (t *Tracker) ping(ctx context.Context) bool {
 	stop := context.AfterFunc(ctx, func() { _ = t.conn.Conn.Conn.Close() })
 	err := t.conn.Ping()
 	return stop() && err == nil
 }
 
-// PutTracker gives a session back; keep is false where its state is not known.
+// PutTracker is like [Pool.Put] for a Tracker.
 func (p *Pool) PutTracker(t *Tracker, keep bool) {
 	p.mu.Lock()
 	keep = keep && !p.closed

@@ -10,9 +10,8 @@ import (
 	"strings"
 )
 
-// Contents names what is in a data directory, but for what mysqld takes no notice of and
-// makes a new server beside: hidden files, and what ext4 has on each disk. None for a
-// directory that does not exist.
+// Contents lists a data directory, except for hidden files and lost+found, which do not keep mysqld
+// from initializing it. A missing directory is empty.
 func Contents(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -27,8 +26,8 @@ func Contents(dir string) ([]string, error) {
 	return names, err
 }
 
-// MakeOpenDir makes a directory, and those missing above it, that everybody on the host
-// may pass through whatever the umask is: mysqld is often another user than the agent.
+// MakeOpenDir creates a directory and its missing parents with mode 0755, regardless of the umask,
+// because mysqld often runs as a different user than the agent.
 func MakeOpenDir(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -36,10 +35,10 @@ func MakeOpenDir(dir string) error {
 	if err := MakeOpenDir(filepath.Dir(dir)); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec // to pass through
+	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec //nolint:gosec // mysqld's user needs access
 		return err
 	}
-	return os.Chmod(dir, 0o755) //nolint:gosec // to pass through
+	return os.Chmod(dir, 0o755) //nolint:gosec //nolint:gosec // mysqld's user needs access
 }
 
 // WriteDurably replaces a file atomically, and syncs it and its directory.

@@ -160,7 +160,7 @@ func replaceInDataDir(name string, text []byte) error {
 // PersistedFile is where SET PERSIST keeps variables.
 const PersistedFile = "mysqld-auto.cnf"
 
-// ReplacePersisted writes text to the file name, and keeps old beside it for [RestorePersisted].
+// ReplacePersisted writes text to the file name, and saves old for [RestorePersisted].
 func ReplacePersisted(name string, old, text []byte) error {
 	if err := replaceInDataDir(name+".before-ha", old); err != nil {
 		return err
@@ -168,7 +168,7 @@ func ReplacePersisted(name string, old, text []byte) error {
 	return replaceInDataDir(name, text)
 }
 
-// PersistedValue finds a variable on whatever level mysqld-auto.cnf has it.
+// PersistedValue finds a variable at any nesting level of mysqld-auto.cnf.
 func PersistedValue(m map[string]any, variable string) (string, bool) {
 	for name, v := range m {
 		value, plain := v.(string)
@@ -197,7 +197,7 @@ func RestorePersisted(dataDir string) error {
 	return editPersisted(dataDir, PersistedVariables.RemoveStartReadOnly)
 }
 
-// SameValue compares two values of an option; one that is only named is on.
+// SameValue reports whether two option values are equivalent. An empty value means ON.
 func SameValue(a, b string) bool {
 	word := func(v string) string {
 		switch v = strings.ToUpper(v); v {

@@ -9,7 +9,7 @@ import (
 
 // Binlog reads the settings of the binary log. A parameter user is the agent's account.
 type Binlog interface {
-	// PreviousGTIDs returns what was logged before a file. found is false if the file does not say.
+	// PreviousGTIDs returns what was logged before a file. found is false if the file has no Previous_gtids event.
 	PreviousGTIDs(ctx context.Context, q Querier, file string) (set gtid.Set, found bool, err error)
 	// Retention returns when the server would purge binary logs by itself.
 	Retention(ctx context.Context, q Querier, user string) (Retention, error)

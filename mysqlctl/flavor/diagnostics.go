@@ -23,7 +23,7 @@ type Diagnostics interface {
 }
 
 const (
-	// MaxNames is how many names a message lists. One more is read, to tell whether there are others.
+	// MaxNames is how many names a message lists. One more is read, to detect that there are others.
 	MaxNames = 5
 	// DiagnosticTimeout limits each diagnostic query. Listing 100,000 tables takes a second.
 	DiagnosticTimeout = 10 * time.Second

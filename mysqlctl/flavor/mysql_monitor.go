@@ -20,7 +20,7 @@ func (d mysqlMonitor) statusQuery() string {
 		queueing = "QUEUEING_TRANSACTION"
 	}
 	return d.showReplica() + `;
-SELECT 'receiver' AS kind, CHANNEL_NAME AS channel, ` + queueing + ` AS queueing, ` + d.heard() + `
+SELECT 'receiver' AS kind, CHANNEL_NAME AS channel, ` + queueing + ` AS queueing, ` + d.arrivalColumns() + `
  FROM performance_schema.replication_connection_status;
 SELECT 'thread' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_USER AS "user", t.PROCESSLIST_HOST AS host,
  t.PROCESSLIST_STATE AS state, t.PROCESSLIST_TIME AS seconds, e.TIMER_WAIT AS picoseconds, u.VARIABLE_NAME AS name, u.VARIABLE_VALUE AS value
@@ -100,15 +100,15 @@ func (st *Status) addChannel(channels, receivers []Row) {
 	if c["Seconds_Behind_Source"] != "" {
 		r.Lag = time.Duration(number(c["Seconds_Behind_Source"])) * time.Second
 	}
-	var heard Row
+	var arrival Row
 	for _, rc := range receivers {
 		if rc["channel"] == c["Channel_Name"] {
-			r.QueueingGTID, heard = rc["queueing"], rc
+			r.QueueingGTID, arrival = rc["queueing"], rc
 		}
 	}
 	st.Replica, st.IgnoresTables = r, c["Replicate_Ignore_Table"] != ""
 	st.Progress = Progress{
-		Arrival: arrivalOf(heard),
+		Arrival: arrivalOf(arrival),
 		Place:   strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"]}, " "),
 		Writing: strings.HasPrefix(c["Replica_IO_State"], "Queueing"),
 	}
@@ -149,9 +149,9 @@ func (st *Status) addThreads(rows []Row) {
 	}
 }
 
-// heard returns the columns for arrivalOf. It uses SYSDATE because NOW is the start of the statement,
+// arrivalColumns returns the columns for arrivalOf. It uses SYSDATE because NOW is the start of the statement,
 // and a busy source has sent more since then.
-func (d dialect) heard() string {
+func (d dialect) arrivalColumns() string {
 	arrived, whole := "LAST_HEARTBEAT_TIMESTAMP", "0"
 	if d.hasQueueTimes() {
 		arrived = "GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP)"
@@ -164,9 +164,9 @@ func (d dialect) heard() string {
 // start of the statement too. Anything beyond means that the clock was set back.
 const maxFutureArrival = time.Second
 
-func arrivalOf(heard Row) Arrival {
-	a := Arrival{Heartbeats: heard["beats"], Age: -1, Complete: heard["whole"] == "1"}
-	if age := time.Duration(number(heard["age"])) * time.Microsecond; heard["age"] != "" && age > -maxFutureArrival {
+func arrivalOf(arrival Row) Arrival {
+	a := Arrival{Heartbeats: arrival["beats"], Age: -1, Complete: arrival["whole"] == "1"}
+	if age := time.Duration(number(arrival["age"])) * time.Microsecond; arrival["age"] != "" && age > -maxFutureArrival {
 		a.Age = max(age, 0)
 	}
 	return a
@@ -181,7 +181,7 @@ func (d mysqlMonitor) Summary(ctx context.Context, q Querier) (Summary, error) {
 		}
 	}
 	sets, err := q.Sets(ctx, `SELECT 'sign' AS kind, @@global.gtid_executed AS executed, c.RECEIVED_TRANSACTION_SET AS received,
- CONCAT_WS(' ', `+state+`, c.SERVICE_STATE, a.SERVICE_STATE, c.LAST_ERROR_NUMBER, c.SOURCE_UUID) AS state, `+d.heard()+`
+ CONCAT_WS(' ', `+state+`, c.SERVICE_STATE, a.SERVICE_STATE, c.LAST_ERROR_NUMBER, c.SOURCE_UUID) AS state, `+d.arrivalColumns()+`
  FROM (SELECT 1) server LEFT JOIN (performance_schema.replication_connection_status c
  JOIN performance_schema.replication_applier_status a USING (CHANNEL_NAME)) ON TRUE`)
 	if err != nil {

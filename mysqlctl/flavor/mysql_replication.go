@@ -76,14 +76,14 @@ func (mysqlReplication) SavedSource(ctx context.Context, q Querier) (src Source,
 	err = q.One(ctx, []any{&src.Host, &src.Port, &src.User, &src.Password, &tls, &autoPosition},
 		"SELECT Host, Port, User_name, User_password, Enabled_ssl, Enabled_auto_position FROM mysql.slave_master_info WHERE Channel_name = ''")
 	if err != nil {
-		return src, false, fmt.Errorf("read where this replica replicates from: %w", err)
+		return src, false, fmt.Errorf("read the replica's source: %w", err)
 	}
 	src.NoTLS = !tls
 	src.Also = map[string]string{}
 	for _, o := range alsoKept {
 		var value sql.NullString
 		if err := q.One(ctx, []any{&value}, "SELECT "+o.column+" FROM mysql.slave_master_info WHERE Channel_name = ''"); err != nil {
-			return src, false, fmt.Errorf("read how this replica replicates: %w", err)
+			return src, false, fmt.Errorf("read the replica's channel options: %w", err)
 		}
 		if value.String != "" {
 			src.Also[o.name] = value.String

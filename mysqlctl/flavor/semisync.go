@@ -15,7 +15,7 @@ type SemiSync interface {
 	// Poison keeps every commit, waiting or new, from being acknowledged, until RequireAcks undoes it.
 	// It must not need a lock that a waiting commit holds.
 	Poison(ctx context.Context, q Querier, exec Execer) error
-	// TrackingSetup returns the first statement of a session that is told the GTID of each commit.
+	// TrackingSetup returns the first statement of a session that learns the GTID of each commit.
 	TrackingSetup() string
 	// CommitEvidence returns whether a GTID is executed, and how the server waits for acknowledgements.
 	CommitEvidence(ctx context.Context, q Querier, gtid string) (CommitEvidence, error)

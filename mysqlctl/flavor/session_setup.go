@@ -28,20 +28,19 @@ type setting struct {
 var settings = []setting{
 	{name: "autocommit", value: "1"},
 	{name: "completion_type", value: "0"}, // else a COMMIT may end the session
-	// Barriers must not lock gaps. It can be written to a binary log of rows only.
+	// Barriers must not lock gaps, and READ COMMITTED requires row-based logging.
 	{name: "binlog_format", value: "'ROW'", agent: true},
 	{name: "transaction_isolation", value: "'READ-COMMITTED'"},
 	{name: "transaction_read_only", value: "0"},
 	{name: "sql_mode", value: "'ANSI_QUOTES'"},
-	{name: "character_set_client", value: "utf8mb4"}, // what the client says of itself may be skipped
+	{name: "character_set_client", value: "utf8mb4"}, // the server may ignore the handshake's character set
 	{name: "character_set_results", value: "utf8mb4"},
 	{name: "collation_connection", value: "utf8mb4_general_ci"},
 	{name: "time_zone", value: "'+00:00'"},
 	{name: "lc_messages", value: "'en_US'"},
 	{name: "terminology_use_previous", value: "'NONE'", since: 80026}, // else threads have other names
 
-	// Whoever waits has a deadline of its own. A connection that is open must stay open:
-	// there may be no other later.
+	// Callers have their own deadlines. An open connection must stay open, because a later login may fail.
 	{name: "wait_timeout", value: "31536000"},
 	{name: "net_read_timeout", value: "60"},
 	{name: "net_write_timeout", value: "60"},
@@ -49,14 +48,14 @@ var settings = []setting{
 	{name: "innodb_lock_wait_timeout", value: "1", agent: true},
 	{name: "max_execution_time", value: "0"},
 
-	// Tables of ours.
+	// Settings for ha's own tables.
 	{name: "default_storage_engine", value: "'InnoDB'"},
 	{name: "explicit_defaults_for_timestamp", value: "1", since: 80000, agent: true},
 	{name: "sql_require_primary_key", value: "0", since: 80013, agent: true},
 	{name: "sql_generate_invisible_primary_key", value: "0", since: 80030, agent: true},
 
-	// What keeps people from large or wrong statements. Results are to be whole, in their
-	// order, and made in memory: the disk may be full.
+	// Safeguards against large or mistaken statements. Results must be complete, correctly sorted, and
+	// built in memory, because the disk may be full.
 	{name: "sql_safe_updates", value: "0"},
 	{name: "max_join_size", value: "18446744073709551615"},
 	{name: "sql_big_selects", value: "1"}, // after max_join_size, which changes it

@@ -2,8 +2,7 @@ package gtid
 
 import "strconv"
 
-// Each returns the GTIDs of s one by one, as MySQL takes them for gtid_next: the first
-// ones, if there are more than limit.
+// Each returns at most limit GTIDs of s, lowest first, in the format of gtid_next.
 func (s Set) Each(limit int) []string {
 	var all []string
 	for _, src := range s.sources {

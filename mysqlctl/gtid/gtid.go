@@ -5,8 +5,7 @@
 // disjoint, non-adjacent intervals per (uuid, tag), so that equal sets have one
 // form only and every operation is one linear merge.
 //
-// It knows MySQL's sets only. MariaDB's domain-server-number GTIDs are another
-// thing and do not parse.
+// Only MySQL's sets are supported. MariaDB's domain-server-number GTIDs do not parse.
 package gtid
 
 import (
@@ -91,7 +90,7 @@ func (s Set) Equal(t Set) bool {
 
 // Union returns the GTIDs that are in s, in t or in both.
 func (s Set) Union(t Set) Set {
-	switch { // as a rule one position is further on than the other
+	switch { // usually one set contains the other
 	case s.Contains(t):
 		return s
 	case t.Contains(s):
@@ -180,8 +179,8 @@ func (s Set) appendText(b []byte) []byte {
 	return b
 }
 
-// Binary returns the set as MySQL has it in Previous_gtids events and in the request
-// for a dump: as servers before tags write it where the set has none.
+// Binary encodes the set as in Previous_gtids events and dump requests. A set without tags uses the
+// format of servers that predate tags.
 func (s Set) Binary() []byte {
 	tagged := slices.ContainsFunc(s.sources, func(src source) bool { return src.tag != "" })
 	head := uint64(len(s.sources))
@@ -190,7 +189,7 @@ func (s Set) Binary() []byte {
 	}
 	b := binary.LittleEndian.AppendUint64(nil, head)
 	for _, src := range s.sources {
-		uuid, _ := hex.DecodeString(strings.ReplaceAll(src.uuid, "-", "")) // Parse has seen it
+		uuid, _ := hex.DecodeString(strings.ReplaceAll(src.uuid, "-", "")) // validated by Parse
 		b = append(b, uuid...)
 		if tagged {
 			b = append(b, byte(len(src.tag)<<1))
@@ -209,8 +208,7 @@ func (s Set) Binary() []byte {
 // string. It never fails.
 func (s Set) MarshalText() ([]byte, error) { return s.appendText([]byte{}), nil }
 
-// UnmarshalText sets s to what Parse makes of the text. On error, which is
-// Parse's, s keeps its value.
+// UnmarshalText sets s to the result of Parse. On error, s is unchanged.
 func (s *Set) UnmarshalText(text []byte) error {
 	parsed, err := Parse(string(text))
 	if err != nil {

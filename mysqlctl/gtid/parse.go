@@ -16,8 +16,8 @@ const (
 	maxTagLength = 32
 )
 
-// Parse reads a set as in @@gtid_executed, SHOW REPLICA STATUS or what a person
-// types: spaces and newlines between the parts, upper case, empty parts between
+// Parse reads a set as in @@gtid_executed, SHOW REPLICA STATUS or as an operator
+// types it: spaces and newlines between the parts, upper case, empty parts between
 // commas, and intervals in any order, overlapping, adjacent or repeated are
 // allowed. "" is the empty set. After a tag, intervals belong to this tag up to
 // the next tag or uuid.
@@ -124,7 +124,7 @@ func parseNumber(s string) (uint64, error) {
 	if s == "" || s[0] < '1' || s[0] > '9' {
 		return 0, errors.New("a GTID number is decimal, from 1, without sign or leading zeros")
 	}
-	// A base given, ParseUint takes digits only: no sign, no underscore.
+	// With an explicit base, ParseUint accepts only digits: no sign, no underscore.
 	n, err := strconv.ParseUint(s, 10, 64)
 	if errors.Is(err, strconv.ErrSyntax) {
 		return 0, errors.New("a GTID number is decimal")
@@ -135,7 +135,7 @@ func parseNumber(s string) (uint64, error) {
 	return n, nil
 }
 
-// isUUID wants lower case.
+// isUUID reports whether its argument is a lower-case UUID.
 func isUUID(s string) bool {
 	if len(s) != uuidLength {
 		return false
@@ -159,7 +159,7 @@ func startsTag(s string) bool {
 	return s != "" && (s[0] == '_' || s[0] >= 'a' && s[0] <= 'z' || s[0] >= 'A' && s[0] <= 'Z')
 }
 
-// isTag wants lower case.
+// isTag reports whether its argument is a lower-case tag.
 func isTag(s string) bool {
 	if len(s) > maxTagLength || !startsTag(s) {
 		return false
@@ -172,7 +172,7 @@ func isTag(s string) bool {
 	return true
 }
 
-// quote shortens what may be a whole file given by mistake.
+// quote quotes and shortens input for an error: it may be a whole file passed by mistake.
 func quote(s string) string {
 	if len(s) > 60 {
 		s = s[:60] + "..."

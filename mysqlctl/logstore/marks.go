@@ -72,8 +72,8 @@ func (m *Marks) format(log string, at Extent) string {
 	return fmt.Sprintf("%s %08x\n", text, crc32.ChecksumIEEE([]byte(text)))
 }
 
-// Durable returns how much the store must hold. It returns mysqlctl.ErrUnreadable if the
-// store that was marked has been removed or replaced.
+// Durable returns how much the store must hold. It returns binlog.ErrUnreadable if the marked
+// store has been removed or replaced.
 func (m *Marks) Durable() (Extent, error) {
 	if m.other {
 		return Extent{}, fmt.Errorf("%w: its directory was emptied or replaced", binlog.ErrUnreadable)
@@ -89,7 +89,7 @@ func (m *Marks) Advance(at Extent) {
 	}
 }
 
-// Reset durably moves the marks back, before the store is cut or after it has got a new identity.
+// Reset durably moves the marks back, before the store is truncated or after its identity changes.
 func (m *Marks) Reset(log string, at Extent) error {
 	unused := m.at == Extent{} && !m.other
 	m.log, m.at, m.other = log, at, false

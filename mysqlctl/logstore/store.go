@@ -1,5 +1,5 @@
-// Package logstore keeps binary logs that an agent receives: files that follow on each other
-// without a gap, whole transactions only, whatever the agent died of.
+// Package logstore stores the binary logs that an agent receives. Even after a crash, the files
+// have no gaps and hold only complete transactions.
 package logstore
 
 import (
@@ -16,36 +16,36 @@ import (
 	"time"
 
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
-	"ha/xtra"
 )
 
-// prefix is what the files are named with: they have numbers, as a server's have.
+// prefix precedes the number in a file name, as on a server.
 const prefix = "binlog."
 
-// Store is the files. The last is written to; the others may be compressed.
+// Store is a directory of logs. Only the last file is written; the others may be compressed.
 type Store struct {
-	dir      string
-	size     int64 // of a file, before the next is begun
-	packs    bool  // the others are compressed
-	log      *slog.Logger
-	last     *binlog.LogFile // nil: there is none yet
-	number   int             // of it
-	format   []byte          // describes what the dump sends
-	anew     bool            // a log of the server has begun since
-	Before   gtid.Set        // what an empty store begins behind
-	syncedAt time.Time
-	at       time.Time // of the last transaction that is durable
+	dir       string
+	size      int64 // file size at which to rotate
+	compress  bool  // compress files after rotation
+	log       *slog.Logger
+	last      *binlog.LogFile // nil in an empty store
+	number    int             // of the last file
+	format    []byte          // the current Format_description event
+	newFormat bool            // the server has begun a new log since the last file was created
+	Before    gtid.Set        // the GTIDs that precede an empty store
+	syncedAt  time.Time
+	at        time.Time // commit time of the last durable transaction
 }
 
-// Open finds the end of the archive, cuts off what was being written when its
-// agent died, and finishes what that had begun.
+// Open opens a store. After a crash it truncates a partly written transaction and finishes any
+// pending compression.
 func Open(dir string, size int64, pack bool, log *slog.Logger) (*Store, error) {
-	return open(&Store{dir: dir, size: size, packs: pack, log: log}, Extent{})
+	return open(&Store{dir: dir, size: size, compress: pack, log: log}, Extent{})
 }
 
 // OpenSynced opens an uncompressed store that is known to have been synced up to durable.
-// It returns mysqlctl.ErrUnreadable if the store ends before that. Only the last file is
+// It returns binlog.ErrUnreadable if the store ends before that. Only the last file is
 // read: see [Verify].
 func OpenSynced(dir string, size int64, durable Extent, log *slog.Logger) (*Store, error) {
 	return open(&Store{dir: dir, size: size, log: log}, durable)
@@ -70,35 +70,35 @@ func open(s *Store, durable Extent) (*Store, error) {
 	l, cut, err := binlog.OpenSyncedLog(name, durable.Size)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("the last file, %s, is compressed: the one behind it is gone; put that back, or `zstd -d --rm` this one", name)
+		return nil, fmt.Errorf("the last file, %s, is compressed: the next file is missing; restore it, or run `zstd -d --rm` on this one", name)
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", name, err)
 	case cut > 0:
-		s.log.Info("unfinished end of the log cut off", "file", name, "bytes", cut)
+		s.log.Info("truncated an incomplete transaction at the end of the log", "file", name, "bytes", cut)
 	}
 	s.last, s.at = l, l.At()
-	if err := xtra.SyncDir(s.dir); err != nil {
+	if err := datadir.SyncDir(s.dir); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	for _, n := range numbers {
-		if !s.packs {
+		if !s.compress {
 			break
 		}
-		if err := s.pack(n); err != nil {
+		if err := s.compressFile(n); err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
 	}
 	return s, nil
 }
 
-// Name is the path of the file with a number.
+// Name returns the path of the file with the given number.
 func Name(dir string, number int) string {
 	return filepath.Join(dir, fmt.Sprintf("%s%06d", prefix, number))
 }
 
 func (s *Store) name(number int) string { return Name(s.dir, number) }
 
-// Files are the numbers that there are, each once, in their order.
+// Files returns the numbers of the files in dir, sorted and without duplicates.
 func Files(dir string) ([]int, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -115,7 +115,7 @@ func Files(dir string) ([]int, error) {
 	return slices.Compact(out), nil
 }
 
-// Set is what the store holds, or begins behind.
+// Set returns the GTIDs in the store and before it.
 func (s *Store) Set() (gtid.Set, error) {
 	if s.last == nil {
 		return s.Before, nil
@@ -123,34 +123,34 @@ func (s *Store) Set() (gtid.Set, error) {
 	return s.last.Set()
 }
 
-// Describe takes what the server says of the events that follow, at the begin of each
-// of its logs and of each dump. They need a file of their own: each log numbers its
-// transactions anew, and by that an applier knows which may be applied at once.
-func (s *Store) Describe(format []byte) { s.format, s.anew = bytes.Clone(format), true }
+// Describe sets the Format_description event that starts each dump and each of the server's logs. The
+// next transaction starts a new file, because the logical timestamps by which a parallel applier
+// schedules transactions restart in each log.
+func (s *Store) Describe(format []byte) { s.format, s.newFormat = bytes.Clone(format), true }
 
-// Begin takes the first event of a transaction, in a new file where it is time for one.
+// Begin writes the first event of a transaction, and rotates first if that is due.
 func (s *Store) Begin(b *binlog.Begun, event []byte) error {
 	if s.format == nil {
-		return fmt.Errorf("%s begins before the server has described its events", b)
+		return fmt.Errorf("%s begins before any Format_description event", b)
 	}
-	if s.last == nil || s.last.Whole() && (s.anew || s.last.Size() >= s.size) {
-		if err := s.next(); err != nil {
+	if s.last == nil || s.last.Whole() && (s.newFormat || s.last.Size() >= s.size) {
+		if err := s.rotate(); err != nil {
 			return err
 		}
 	}
 	return s.last.Begin(b, event)
 }
 
-// More takes a further event of it.
+// More writes the next event of the current transaction.
 func (s *Store) More(event []byte) error {
 	if s.last == nil {
-		return errors.New("an event of no transaction")
+		return errors.New("event outside any transaction")
 	}
 	return s.last.Append(event)
 }
 
-// next begins a file, and compresses the one before when that is no longer the last.
-func (s *Store) next() error {
+// rotate starts a new file and then compresses the previous one.
+func (s *Store) rotate() error {
 	before, old := s.Before, s.number
 	if s.last != nil {
 		var err error
@@ -165,29 +165,29 @@ func (s *Store) next() error {
 	if err != nil {
 		return err
 	}
-	if err := xtra.SyncDir(s.dir); err != nil {
-		return errors.Join(err, l.Close()) // the next opening goes on with it
+	if err := datadir.SyncDir(s.dir); err != nil {
+		return errors.Join(err, l.Close()) // the next Open continues with the new file
 	}
 	was := s.last
-	s.last, s.number, s.anew = l, s.number+1, false
+	s.last, s.number, s.newFormat = l, s.number+1, false
 	if was == nil {
 		return nil
 	}
-	if err := was.Close(); err != nil || !s.packs {
+	if err := was.Close(); err != nil || !s.compress {
 		return err
 	}
-	return s.pack(old)
+	return s.compressFile(old)
 }
 
-// pack compresses a file that is not the last, if it is not yet.
-func (s *Store) pack(number int) error {
+// compressFile compresses a file other than the last, unless it is compressed already.
+func (s *Store) compressFile(number int) error {
 	name := s.name(number)
 	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	err := binlog.PackLog(name)
 	if err == nil {
-		err = xtra.SyncDir(s.dir)
+		err = datadir.SyncDir(s.dir)
 	}
 	if err == nil {
 		err = os.Remove(name)
@@ -195,10 +195,10 @@ func (s *Store) pack(number int) error {
 	return err
 }
 
-// syncTakes is how much longer a sync takes: `make bench-writes` links a slower disk in.
+// syncTakes is an extra delay per sync. `make bench-writes` sets it at link time to simulate a slow disk.
 var syncTakes string
 
-// Sync makes what was taken durable.
+// Sync makes all writes durable.
 func (s *Store) Sync() error {
 	s.syncedAt = time.Now()
 	if s.last == nil {
@@ -216,7 +216,7 @@ func (s *Store) Sync() error {
 	return nil
 }
 
-// End is where the last whole transaction ends.
+// End returns the position after the last complete transaction.
 func (s *Store) End() Extent {
 	if s.last == nil {
 		return Extent{}
@@ -224,13 +224,13 @@ func (s *Store) End() Extent {
 	return Extent{s.number, s.last.Size()}
 }
 
-// Whole tells whether no transaction is half written.
+// Whole reports whether no transaction is partly written.
 func (s *Store) Whole() bool { return s.last == nil || s.last.Whole() }
 
-// SyncedAt is when that was done last.
+// SyncedAt returns the time of the last call to Sync.
 func (s *Store) SyncedAt() time.Time { return s.syncedAt }
 
-// At is when the last transaction was committed that is durable.
+// At returns the commit time of the last durable transaction.
 func (s *Store) At() time.Time { return s.at }
 
 // Close syncs and closes the last file.

@@ -10,7 +10,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Verify reads an uncompressed store up to durable. It returns mysqlctl.ErrUnreadable if a
+// Verify reads an uncompressed store up to durable. It returns binlog.ErrUnreadable if a
 // checksum is wrong or transactions are missing. The store may be written and purged meanwhile.
 func Verify(ctx context.Context, dir string, durable Extent) error {
 	numbers, err := Files(dir)

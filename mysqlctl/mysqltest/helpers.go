@@ -35,7 +35,7 @@ func Eventually(t testing.TB, d time.Duration, what string, ok func() bool) {
 	}
 }
 
-// Exec runs statements as root, in the words of the server.
+// Exec runs statements as root, translated for the server's version.
 func (n *Node) Exec(statements ...string) {
 	n.t.Helper()
 	version := n.Version()
@@ -92,7 +92,7 @@ func (n *Node) Rows(query string) string {
 	return all.String()
 }
 
-// Source returns what a replica of this node follows.
+// Source returns the connection settings for a replica of this node.
 func (n *Node) Source() mysqlctl.Source {
 	return mysqlctl.Source{Host: n.Config.Host, Port: n.Config.Port, User: ReplUser, Password: ReplPassword}
 }
@@ -119,16 +119,15 @@ func (n *Node) Signal(sig syscall.Signal) {
 	}
 }
 
-// Freeze stops mysqld until the test ends or Thaw, and waits until each of its
-// threads stands.
+// Freeze suspends mysqld until Thaw or the end of the test, and waits until all its threads have stopped.
 func (n *Node) Freeze() {
 	n.t.Helper()
 	n.Signal(syscall.SIGSTOP)
 	Eventually(n.t, 10*time.Second, "mysqld stands", func() bool { return Stands(n.PID()) })
 }
 
-// Stands says whether each thread of the processes is stopped. SIGSTOP only begins it:
-// on a busy machine a server of 44 threads acknowledged for 80 ms after the signal.
+// Stands reports whether all threads of the processes have stopped. SIGSTOP is asynchronous: on a busy
+// machine, a server with 44 threads kept acknowledging for 80 ms after the signal.
 func Stands(pids ...int) bool {
 	for _, pid := range pids {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
@@ -141,7 +140,7 @@ func Stands(pids ...int) bool {
 	return true
 }
 
-// Thaw lets it go on.
+// Thaw resumes a frozen mysqld.
 func (n *Node) Thaw() { n.Signal(syscall.SIGCONT) }
 
 // Log returns the error log.
@@ -201,8 +200,8 @@ func CaughtUp(t testing.TB, from, to *Node) {
 	Eventually(t, 30*time.Second, "replica catches up", func() bool { return to.MustStatus().Executed.Contains(want) })
 }
 
-// ApplierStands waits until the applier stands on an error, and returns that. It tells the error
-// while it ends still, when a START would do nothing.
+// ApplierStands waits until the applier has stopped with an error, and returns the error. The error is
+// visible before the thread has exited, when START REPLICA would still do nothing.
 func (n *Node) ApplierStands() mysqlctl.ReplicaError {
 	n.t.Helper()
 	var found mysqlctl.ReplicaError
@@ -228,13 +227,12 @@ func (n *Node) InsertWaiting(v string) <-chan error {
 	answer := make(chan error, 1)
 	go func() { answer <- n.Insert(context.Background(), v) }()
 	Eventually(n.t, 10*time.Second, "a commit waits", func() bool {
-		return n.MustStatus().Waiting > before && n.binlogSize() > logged // a commit is said to wait before it is written
+		return n.MustStatus().Waiting > before && n.binlogSize() > logged // a commit shows as waiting before it is written
 	})
 	return answer
 }
 
-// binlogSize is that of all binary logs, as they are on disk: no statement tells it while
-// commits wait.
+// binlogSize returns the total size of the binary logs on disk. No statement reports it while commits wait.
 func (n *Node) binlogSize() int64 {
 	n.t.Helper()
 	names, err := filepath.Glob(filepath.Join(n.Config.DataDir, "binlog.0*"))
@@ -248,7 +246,7 @@ func (n *Node) binlogSize() int64 {
 	return sum
 }
 
-// ErrorNumber returns the server's number of an error, 0 if it is none of the server's.
+// ErrorNumber returns the MySQL error number of err, or 0 if err is not a server error.
 func ErrorNumber(err error) uint16 {
 	var my *mysql.MySQLError
 	if errors.As(err, &my) {

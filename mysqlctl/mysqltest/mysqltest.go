@@ -30,23 +30,22 @@ import (
 	"ha/mysqlctl"
 )
 
-// AppUser may do anything to the data of every server and nothing to the server.
-// root@localhost is there too, without a password.
+// AppUser has all data privileges and no administrative ones. root@localhost also exists, without a password.
 const AppUser = "app"
 
-// AppPassword is that of AppUser.
+// AppPassword is the password of AppUser.
 const AppPassword = "app"
 
 // ReplUser replicates and clones, over TLS.
 const ReplUser = "repl"
 
-// ReplPassword is that of ReplUser.
+// ReplPassword is the password of ReplUser.
 const ReplPassword = "repl"
 
 // agent is the agent's own account on the servers.
 var agent = mysqlctl.Account{User: "ha_agent", Password: "agent's 'own\\ one", Extra: []string{"ALL ON app.*"}}
 
-// templateVersion changes when what is in the template does.
+// templateVersion must change whenever the template's content does.
 const templateVersion = "3"
 
 // startTime is how long a server may take for anything but work.
@@ -54,7 +53,7 @@ const startTime = 60 * time.Second
 
 var nodes atomic.Uint32
 
-// Node is one server and ways to it that do not go through Server's connections.
+// Node is a server, with connections that bypass those of Server.
 type Node struct {
 	*mysqlctl.Server
 	Config mysqlctl.Config
@@ -131,8 +130,7 @@ func New(t testing.TB, edit ...func(*mysqlctl.Config)) *Node {
 	return Wrap(t, c)
 }
 
-// Wrap makes a Node of a configuration, and sees to it that its server ends with
-// the test.
+// Wrap returns a Node for a configuration, and kills its server when the test ends.
 func Wrap(t testing.TB, c mysqlctl.Config) *Node {
 	t.Helper()
 	n := &Node{Server: mysqlctl.New(c, Logger(t)), Config: c, t: t}
@@ -150,7 +148,7 @@ func End(c mysqlctl.Config) {
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	last := mysqlctl.New(c, nil)
-	_, _ = last.Adopt(ctx) // also a frozen one: it cannot connect, and can be killed
+	_, _ = last.Adopt(ctx) // connecting to a frozen server fails, but it can still be killed
 	wait, cancel := context.WithTimeout(context.Background(), startTime)
 	defer cancel()
 	_ = last.Kill(wait)
@@ -296,7 +294,7 @@ func makeTemplate(t testing.TB, dir string) error {
 	return n.Stop(ctx)
 }
 
-// copyDir copies a data directory as a new server's: without its uuid.
+// copyDir copies a data directory without its server UUID.
 func copyDir(from, to string) error {
 	if out, err := exec.Command("cp", "-a", "--reflink=auto", from, to).CombinedOutput(); err != nil {
 		return fmt.Errorf("copy template: %w: %s", err, out)

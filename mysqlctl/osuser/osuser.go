@@ -1,6 +1,6 @@
 // Package osuser finds operating system users, including those from LDAP or SSSD.
 //
-// Without cgo, os/user reads only /etc/passwd and /etc/group. What is not there is asked of getent(1)
+// Without cgo, os/user reads only /etc/passwd and /etc/group. Other users are looked up with getent(1)
 // and id(1), which use the name service switch.
 package osuser
 

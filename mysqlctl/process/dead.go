@@ -14,28 +14,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A mysqld that is killed is dead at once, but its process ends when all its memory has been given back:
-// a tenth of a second later for half a gigabyte, many seconds for a hundred. Its connections stay open for
-// as long.
+// A killed mysqld is dead at once, but its process exits, and its connections close, only when all its
+// memory is freed: after a tenth of a second for half a gigabyte, and many seconds for a hundred.
 
 const (
 	pidfdThread = unix.O_EXCL // PIDFD_THREAD, since Linux 6.9
-	// Two threads are watched: the last one of a process tells its end when that has its memory back.
+	// Two threads are watched, because the last thread of a process exits only after the memory is freed.
 	threadsWatched = 2
-	// deadWithin is how long a process that was killed may take to look so, once a thread has ended.
+	// deadWithin is how long a killed process may take to appear dead after one of its threads exits.
 	deadWithin = 50 * time.Millisecond
-	// threadsPause is how long after the end of one of its threads a living mysqld is watched again.
+	// threadsPause is the delay before a live mysqld is watched again after a watched thread exits.
 	threadsPause = 100 * time.Millisecond
 )
 
-// die tells once that the process is dead.
-func (p *Process) die() { p.died.Do(func() { close(p.Dead) }) }
+// markDead closes Dead once.
+func (p *Process) markDead() { p.died.Do(func() { close(p.Dead) }) }
 
-// WatchThreads has the process's death seen before its end. A mysqld that has just come up has
-// started those threads first that it keeps.
+// WatchThreads makes Dead close before the process has exited. It watches the earliest threads, which
+// in a newly started mysqld are the permanent ones.
 func (p *Process) WatchThreads() {
 	p.watched.Do(func() {
-		if runsNoMore(p.PID) { // it answers: this kernel describes processes in another way
+		if isDead(p.PID) { // mysqld is responding, so this kernel's /proc has another format
 			return
 		}
 		for nth := range threadsWatched {
@@ -48,7 +47,7 @@ func (p *Process) awaitDeath(nth int) {
 	for p.Alive() {
 		thread, err := openPidfd(p.thread(nth), pidfdThread)
 		switch {
-		case errors.Is(err, unix.ESRCH): // it has just ended
+		case errors.Is(err, unix.ESRCH): // the thread has just exited
 		case err != nil || thread == nil:
 			return
 		default:
@@ -56,8 +55,8 @@ func (p *Process) awaitDeath(nth int) {
 			thread.Close()
 		}
 		for end := time.Now().Add(deadWithin); time.Now().Before(end); time.Sleep(time.Millisecond) {
-			if runsNoMore(p.PID) {
-				p.die()
+			if isDead(p.PID) {
+				p.markDead()
 				return
 			}
 		}
@@ -65,13 +64,13 @@ func (p *Process) awaitDeath(nth int) {
 	}
 }
 
-// thread gives the id of a thread that was started early, but not the first: that one ends last.
+// thread returns the ID of an early thread other than the main thread, which exits last.
 func (p *Process) thread(nth int) int {
 	ids := p.threads()
 	return ids[min(nth+1, len(ids)-1)]
 }
 
-// threads gives the ids of all as they were started.
+// threads returns all thread IDs in start order.
 func (p *Process) threads() (ids []int) {
 	found, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.PID))
 	for _, t := range found {
@@ -79,12 +78,11 @@ func (p *Process) threads() (ids []int) {
 			ids = append(ids, id)
 		}
 	}
-	return inOrder(p.PID, ids)
+	return inStartOrder(p.PID, ids)
 }
 
-// inOrder has a process's first thread before the others, and those as they were started: ids rise, and
-// begin anew when they have come to the end.
-func inOrder(pid int, ids []int) []int {
+// inStartOrder sorts thread IDs in start order, main thread first. IDs increase and wrap around.
+func inStartOrder(pid int, ids []int) []int {
 	ids = append(slices.DeleteFunc(ids, func(id int) bool { return id == pid }), pid)
 	slices.SortFunc(ids, func(a, b int) int {
 		if (a < pid) != (b < pid) {
@@ -95,8 +93,8 @@ func inOrder(pid int, ids []int) []int {
 	return ids
 }
 
-// runsNoMore says that a process has ended, has been killed, or gives its memory back.
-func runsNoMore(pid int) bool {
+// isDead reports whether a process has exited, has been killed, or is freeing its memory.
+func isDead(pid int) bool {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH)
@@ -123,7 +121,7 @@ func runsNoMore(pid int) bool {
 
 // CheckDead closes Dead if no thread of the process will run again.
 func (p *Process) CheckDead() {
-	if p.Alive() && runsNoMore(p.PID) {
-		p.die()
+	if p.Alive() && isDead(p.PID) {
+		p.markDead()
 	}
 }

@@ -14,8 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// big is a process with as much memory as has to be given back for a while, and threads that come and go. It
-// does not return.
+// big runs forever with short-lived threads and enough memory that freeing it takes a while.
 func big() {
 	pages := make([]byte, 1<<29)
 	for i := 0; i < len(pages); i += os.Getpagesize() {
@@ -29,19 +28,19 @@ func big() {
 	}
 }
 
-// A killed process is known to be dead before it has given its memory back. One whose threads end lives.
-func TestDeadBeforeItsEnd(t *testing.T) {
+// A killed process is reported dead before its memory is freed. An exiting thread does not count as death.
+func TestDeadBeforeExit(t *testing.T) {
 	if os.Getenv("HA_TEST_BIG") != "" {
 		big()
 	}
 	if fd, err := unix.PidfdOpen(os.Getpid(), pidfdThread); errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) {
-		t.Skip("this kernel does not tell of threads")
+		t.Skip("this kernel has no pidfds for threads")
 	} else if err == nil {
 		unix.Close(fd)
 	}
 	early := 0
-	for try := 0; try < 5 && early == 0; try++ { // a busy machine may look too late
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDeadBeforeItsEnd$") //nolint:gosec // this very program
+	for try := 0; try < 5 && early == 0; try++ { // a busy machine may check too late
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDeadBeforeExit$") //nolint:gosec // this very program
 		cmd.Env = append(os.Environ(), "HA_TEST_BIG=1")
 		out, err := cmd.StdoutPipe()
 		if err != nil {
@@ -60,7 +59,7 @@ func TestDeadBeforeItsEnd(t *testing.T) {
 		p.WatchThreads()
 		select {
 		case <-p.Dead:
-			t.Fatal("dead while it lives")
+			t.Fatal("a live process is reported dead")
 		case <-time.After(300 * time.Millisecond):
 		}
 		killed := time.Now()
@@ -75,38 +74,38 @@ func TestDeadBeforeItsEnd(t *testing.T) {
 		}
 	}
 	if early == 0 {
-		t.Error("it is known to be dead only when its process has ended")
+		t.Error("Dead was not closed before the process exited")
 	}
 }
 
-// Where the kernel does not tell of threads a look finds it.
-func TestRunsNoMore(t *testing.T) {
+// Polling detects death on kernels without pidfds for threads.
+func TestIsDead(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "/bin/sleep", "60")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	pid := cmd.Process.Pid
-	if runsNoMore(pid) {
-		t.Error("it runs")
+	if isDead(pid) {
+		t.Error("a running process is reported dead")
 	}
 	if err := unix.Kill(pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(10 * time.Millisecond)
-	if runsNoMore(pid) {
-		t.Error("it was only frozen")
+	if isDead(pid) {
+		t.Error("a frozen process is reported dead")
 	}
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(20 * time.Second); !runsNoMore(pid); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); !isDead(pid); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("it was killed")
+			t.Fatal("a killed process is not reported dead")
 		}
 	}
 	_ = cmd.Wait()
-	if !runsNoMore(pid) {
-		t.Error("it is gone")
+	if !isDead(pid) {
+		t.Error("an exited process is not reported dead")
 	}
 }
 
@@ -115,7 +114,7 @@ func TestThreadsInOrder(t *testing.T) {
 		100:   {100, 101, 102, 1000},
 		32767: {32767, 100, 101, 102, 1000},
 	} {
-		got := inOrder(pid, []int{1000, 102, 100, 101})
+		got := inStartOrder(pid, []int{1000, 102, 100, 101})
 		if !slices.Equal(got, want) {
 			t.Errorf("threads of %d: %v, want %v", pid, got, want)
 		}

@@ -12,35 +12,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stopLine is what mysqld writes to its error log first of all when it is told to end,
-// before it closes anything. It begins with a whole time stamp: no name that a client
-// gives has room for all of it.
+// stopLine matches the first line that mysqld logs at shutdown, before it closes anything. It requires
+// a full timestamp, which does not fit into any name that a client can choose.
 var stopLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d+ \[(?:System|Note)\] (?:\[MY-\d+\] \[Server\] )?Received (SHUTDOWN|RESTART) from user (.+?)\. +(?:Shutting|Restarting) `)
 
-// startLine is how mysqld begins: what is before it was said by an earlier one.
+// startLine matches the start of a mysqld. Earlier lines come from an earlier process.
 var startLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\S+ \d+ \[(?:System|Note)\] .* starting as process (\d+)`)
 
 const (
-	// signalled is what the log names as the user where it was SIGTERM.
+	// signalled is the user that the log names for SIGTERM.
 	signalled = "<via user signal>"
-	// logTail is how much of the log's end may have been written by a mysqld that was found.
+	// logTail is how much of the end of the log is searched for the lines of a running mysqld.
 	logTail = 1 << 20
-	// logAgain is how often the log is looked at where the kernel tells nothing of it,
-	// as when it has been rotated.
-	logAgain = time.Second
+	// logPollInterval covers changes that inotify misses, such as a rotation.
+	logPollInterval = time.Second
 )
 
-// AwaitStop returns who has told the process to shut down as soon as its error log shows it. It
-// returns "" if the process exits without that, ctx ends, or ownUser sent SHUTDOWN.
+// AwaitStop returns who requested a shutdown, as soon as the error log shows the request. It returns
+// "" if the process exits without one, ctx ends, or ownUser sent SHUTDOWN.
 func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by string) {
 	l := &errorLog{path: logFile}
 	defer l.close()
 	l.open()
-	text := saidBy(p.PID, l.read())
-	again := time.NewTicker(logAgain)
+	text := loggedBy(p.PID, l.read())
+	again := time.NewTicker(logPollInterval)
 	defer again.Stop()
 	for {
-		if by := stopIn(text); by != "" {
+		if by := stopRequester(text); by != "" {
 			if by == "SHUTDOWN by "+ownUser {
 				return ""
 			}
@@ -51,7 +49,7 @@ func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by st
 		case <-again.C:
 			l.follow()
 		case <-p.Exited:
-			return stopIn(l.read())
+			return stopRequester(l.read())
 		case <-ctx.Done():
 			return ""
 		}
@@ -59,12 +57,12 @@ func (p *Process) AwaitStop(ctx context.Context, logFile, ownUser string) (by st
 	}
 }
 
-// letGo is what a mysqld that is stopping writes before it answers OK to all commits that
-// wait, as fewer ackers are attached than they wait for.
-var letGo = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d+ \[Warning\] (?:\[MY-\d+\] \[Repl\] )?SEMISYNC: Forced shutdown`)
+// forcedShutdownLine matches what a stopping mysqld logs before it answers OK to all waiting commits,
+// because fewer ackers are attached than they need.
+var forcedShutdownLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}\S* \d+ \[Warning\] (?:\[MY-\d+\] \[Repl\] )?SEMISYNC: Forced shutdown`)
 
-// lastWords is what the last mysqld has written to its error log.
-func lastWords(logFile string) []byte {
+// lastRunLog returns what the most recent mysqld wrote to the error log.
+func lastRunLog(logFile string) []byte {
 	l := &errorLog{path: logFile}
 	defer l.close()
 	l.open()
@@ -75,9 +73,8 @@ func lastWords(logFile string) []byte {
 	return text
 }
 
-// saidBy gives what the process has said of a log's text. One that logs elsewhere has said
-// nothing.
-func saidBy(pid int, text []byte) []byte {
+// loggedBy returns the part of text that the process wrote, or nil if it logs elsewhere.
+func loggedBy(pid int, text []byte) []byte {
 	starts := startLine.FindAllSubmatchIndex(text, -1)
 	if len(starts) == 0 {
 		return nil
@@ -89,8 +86,8 @@ func saidBy(pid int, text []byte) []byte {
 	return text[last[0]:]
 }
 
-// stopIn finds who is said to have told mysqld to end.
-func stopIn(text []byte) string {
+// stopRequester returns who requested a shutdown according to text, or "".
+func stopRequester(text []byte) string {
 	found := stopLine.FindSubmatch(text)
 	switch {
 	case found == nil:
@@ -101,16 +98,16 @@ func stopIn(text []byte) string {
 	return string(found[1]) + " by " + string(found[2])
 }
 
-// errorLog is the file that mysqld writes to, whatever it is replaced by.
+// errorLog follows mysqld's error log across rotations.
 type errorLog struct {
 	path    string
 	f       *os.File
-	half    []byte // of a line
+	half    []byte // an incomplete last line
 	notify  *os.File
 	changed chan struct{}
 }
 
-// open begins to read a little before the end.
+// open starts reading logTail bytes before the end.
 func (l *errorLog) open() {
 	f, err := os.Open(l.path)
 	if err != nil {
@@ -122,7 +119,7 @@ func (l *errorLog) open() {
 	}
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
-		return // the ticker has to do
+		return // fall back to polling
 	}
 	l.notify = os.NewFile(uintptr(fd), "inotify")
 	if _, err := unix.InotifyAddWatch(fd, l.path, unix.IN_MODIFY); err != nil {
@@ -144,7 +141,7 @@ func (l *errorLog) open() {
 	}()
 }
 
-// follow goes on in the file that has taken the place of the one that is read.
+// follow reopens the log if it was replaced or truncated.
 func (l *errorLog) follow() {
 	now, err := os.Stat(l.path)
 	if err != nil {
@@ -161,7 +158,7 @@ func (l *errorLog) follow() {
 	l.open()
 }
 
-// read returns the whole lines that have come.
+// read returns the new complete lines.
 func (l *errorLog) read() []byte {
 	if l.f == nil {
 		return nil
@@ -188,13 +185,15 @@ func (l *errorLog) close() {
 
 // ForcedSemiSyncShutdown reports whether the last mysqld in an error log released commits without
 // an acknowledgement when it shut down.
-func ForcedSemiSyncShutdown(logFile string) bool { return letGo.Match(lastWords(logFile)) }
+func ForcedSemiSyncShutdown(logFile string) bool {
+	return forcedShutdownLine.Match(lastRunLog(logFile))
+}
 
-// StoppedBy returns who told the last mysqld in an error log to shut down, or "".
-func StoppedBy(logFile string) string { return stopIn(lastWords(logFile)) }
+// StoppedBy returns who requested the shutdown of the last mysqld in an error log, or "".
+func StoppedBy(logFile string) string { return stopRequester(lastRunLog(logFile)) }
 
 // StartLogged reports whether the last start in an error log is that of pid.
-func StartLogged(logFile string, pid int) bool { return saidBy(pid, lastWords(logFile)) != nil }
+func StartLogged(logFile string, pid int) bool { return loggedBy(pid, lastRunLog(logFile)) != nil }
 
 // LastErrorsSince is [LastErrors] for a file, from an offset on.
 func LastErrorsSince(path string, from int64) string {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestStopIn(t *testing.T) {
+func TestStopRequester(t *testing.T) {
 	const at = "2026-12-17T21:26:25.946492Z"
 	for _, c := range []struct{ text, want string }{
 		{at + " 19 [System] [MY-013172] [Server] Received SHUTDOWN from user root. Shutting down mysqld (Version: 9.7.4).\n", "SHUTDOWN by root"},
@@ -13,18 +13,18 @@ func TestStopIn(t *testing.T) {
 		{at + " 9 [System] [MY-013173] [Server] Received RESTART from user ops.  Restarting mysqld (Version: 9.7.4).\n", "RESTART by ops"},
 		{"2026-12-17T22:26:25.946492+01:00 19 [System] [MY-013172] [Server] Received SHUTDOWN from user a.b. Shutting down mysqld (Version: 9.7.4).\n", "SHUTDOWN by a.b"},
 		{at + " 7 [Note] Received SHUTDOWN from user root. Shutting down mysqld (Version: 5.7).\n", "SHUTDOWN by root"},
-		// Names that clients give are in the log too.
+		// Names chosen by clients also appear in the log.
 		{at + " 5 [Note] [MY-010926] [Server] Access denied for user 'Received SHUTDOWN from user x. Shutting '@'localhost'\n", ""},
 		{at + " 5 [Note] [MY-010926] [Server] Access denied for user '\n9 [System] [MY-013172] [Server] Received SHUTDOWN from user x. Shutting down'\n", ""},
 		{at + " 0 [System] [MY-010910] [Server] mysqld: Shutdown complete (mysqld 9.7.4)\n", ""},
 	} {
-		if by := stopIn([]byte(c.text)); by != c.want {
-			t.Errorf("%q: told by %q, not %q", c.text, by, c.want)
+		if by := stopRequester([]byte(c.text)); by != c.want {
+			t.Errorf("%q: requested by %q, want %q", c.text, by, c.want)
 		}
 	}
 	log := at + " 0 [System] [MY-010116] [Server] /usr/sbin/mysqld (mysqld 9.7.4) starting as process 12\n" + at + " 1 [System] [MY-013172] [Server] Received SHUTDOWN from user root. Shutting down mysqld (Version: 9.7.4).\n"
-	if stopIn(saidBy(12, []byte(log))) == "" || stopIn(saidBy(1, []byte(log))) != "" {
-		t.Error("what is said of the process, or of an earlier one")
+	if stopRequester(loggedBy(12, []byte(log))) == "" || stopRequester(loggedBy(1, []byte(log))) != "" {
+		t.Error("lines are attributed to the wrong process")
 	}
 }
 

@@ -18,20 +18,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process is one mysqld process, held by its pidfd: a pid alone may be given to
-// somebody else at any time.
+// Process is a mysqld process. It is held by a pidfd, because a pid can be reused at any time.
 type Process struct {
 	PID    int
-	fd     *os.File  // nil where there are no pidfds: then it is polled
+	fd     *os.File  // nil without pidfd support: the process is then polled
 	start  string    // start time, field 22 of /proc/PID/stat
-	child  *exec.Cmd // if it is a child of this process: to reap it
+	child  *exec.Cmd // set for a child process, which must be reaped
 	Exited chan struct{}
 
-	Dead          chan struct{} // closed before that
+	Dead          chan struct{} // closed before Exited
 	died, watched sync.Once
 }
 
-// Watch opens pid and closes exited when it has ended. A zombie has ended.
+// Watch opens pid and closes Exited when the process exits. A zombie counts as exited.
 func Watch(pid int, child *exec.Cmd) (*Process, error) {
 	p := &Process{PID: pid, child: child, Exited: make(chan struct{}), Dead: make(chan struct{})}
 	start, state, err := procStat(pid)
@@ -53,13 +52,13 @@ func Watch(pid int, child *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
-// openPidfd returns nil where there is no such thing: before Linux 5.3, and where a
-// container's rules forbid the call. PIDFD_NONBLOCK is as young as 5.10.
+// openPidfd returns nil if pidfds are unavailable: before Linux 5.3, or in a container that forbids
+// the call. It avoids PIDFD_NONBLOCK, which needs 5.10.
 func openPidfd(pid, flags int) (*os.File, error) {
 	fd, err := unix.PidfdOpen(pid, flags)
 	switch {
 	case errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EPERM):
-		return nil, nil //nolint:nilnil // polled then
+		return nil, nil //nolint:nilnil //nolint:nilnil // the caller polls instead
 	case err != nil:
 		return nil, err
 	}
@@ -69,10 +68,10 @@ func openPidfd(pid, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "pidfd"), nil
 }
 
-// wait waits for the end.
+// wait blocks until the process exits, and then closes Dead and Exited.
 func (p *Process) wait() {
 	defer close(p.Exited)
-	defer p.die()
+	defer p.markDead()
 	if p.fd == nil || !awaitPidfd(p.fd) {
 		for {
 			start, state, err := procStat(p.PID)
@@ -113,7 +112,7 @@ func (p *Process) Alive() bool {
 	}
 }
 
-// Kill sends SIGKILL to this very process, and waits for its end.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill(ctx context.Context) error {
 	if p.Alive() {
 		if err := p.Signal(unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
@@ -124,11 +123,11 @@ func (p *Process) Kill(ctx context.Context) error {
 	case <-p.Exited:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("mysqld %d has not ended after SIGKILL: %w", p.PID, ctx.Err())
+		return fmt.Errorf("mysqld %d has not exited after SIGKILL: %w", p.PID, ctx.Err())
 	}
 }
 
-// Signal sends a signal to this very process.
+// Signal sends a signal to the process, and never to another one that has reused its pid.
 func (p *Process) Signal(sig unix.Signal) error {
 	if p.fd == nil {
 		if now, _, err := procStat(p.PID); err != nil || now != p.start {
@@ -159,8 +158,8 @@ func procStat(pid int) (start string, state byte, err error) {
 	return fields[19], fields[0][0], nil
 }
 
-// IsServer reports whether pid is a live mysqld, and if dataDir is not "", one
-// on this data directory: mysqld's working directory is its data directory.
+// IsServer reports whether pid is a live mysqld. Unless dataDir is "", it must also be the process's
+// working directory, which mysqld sets to its data directory.
 func IsServer(pid int, dataDir string) bool {
 	_, state, err := procStat(pid)
 	if err != nil || state == 'Z' {

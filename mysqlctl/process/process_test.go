@@ -12,15 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// forbid has this process's pidfd_open answer with an error, as an older kernel or a
-// container does: always, or where it is given flags.
+// forbid makes pidfd_open fail in this process, as an older kernel or a container does: always, or
+// only when it is called with flags.
 func forbid(t *testing.T, errno unix.Errno, onlyFlags bool) {
 	t.Helper()
 	stmt := func(code uint16, k uint32) unix.SockFilter { return unix.SockFilter{Code: code, K: k} }
 	jump := func(k uint32, yes, no uint8) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: k, Jt: yes, Jf: no}
 	}
-	flags := jump(0, 0, 0) // goes on with the error, whatever they are
+	flags := jump(0, 0, 0) // falls through to the error for any flags
 	if onlyFlags {
 		flags = jump(0, 1, 0)
 	}
@@ -42,9 +42,9 @@ func forbid(t *testing.T, errno unix.Errno, onlyFlags bool) {
 	}
 }
 
-// The end of a process is seen on every kernel: before 5.10 pidfd_open takes no flags,
-// before 5.3 there is none, and containers may forbid it.
-func TestEndIsSeenOnOldKernels(t *testing.T) {
+// An exit is detected on every kernel: before 5.10 pidfd_open takes no flags, before 5.3 it does not
+// exist, and containers may forbid it.
+func TestExitIsDetectedOnOldKernels(t *testing.T) {
 	if how := os.Getenv("HA_TEST_PIDFD"); how != "" {
 		errno, err := strconv.Atoi(how[1:])
 		if err != nil {
@@ -68,7 +68,7 @@ func TestEndIsSeenOnOldKernels(t *testing.T) {
 		select {
 		case <-p.Exited:
 		case <-time.After(20 * time.Second):
-			t.Error("its end was not seen")
+			t.Error("the exit was not detected")
 		}
 		return
 	}
@@ -78,7 +78,7 @@ func TestEndIsSeenOnOldKernels(t *testing.T) {
 		"forbidden":     "a" + strconv.Itoa(int(unix.EPERM)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestEndIsSeenOnOldKernels$") //nolint:gosec // this very program
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestExitIsDetectedOnOldKernels$") //nolint:gosec // this very program
 			cmd.Env = append(os.Environ(), "HA_TEST_PIDFD="+how)
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v: %s", err, out)

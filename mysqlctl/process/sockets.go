@@ -11,16 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// KernelCanHangUp reports whether the kernel has pidfd_getfd (Linux 5.6), with which the connections
-// of all clients are closed at once.
+// KernelCanHangUp reports whether the kernel has pidfd_getfd (Linux 5.6), which CloseSockets needs.
 func KernelCanHangUp() bool {
 	_, err := unix.PidfdGetfd(-1, 0, 0)
 	return !errors.Is(err, unix.ENOSYS)
 }
 
-// shutAll ends connections in one go. All threads that wait for them wake up, and would
-// keep this one from going on: it goes before them, where it may.
-func shutAll(sockets []int) {
+// shutdownAll shuts down and closes sockets. It takes real-time priority if permitted, because the
+// threads that it wakes would otherwise preempt it.
+func shutdownAll(sockets []int) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if before, err := unix.SchedGetAttr(0, 0); err == nil {
@@ -35,8 +34,8 @@ func shutAll(sockets []int) {
 	}
 }
 
-// eachSocket gives keep the sockets that a process has open, one after the other, and closes
-// what it does not keep. It calls full when no more can be open here.
+// eachSocket calls keep with a duplicate of each socket of a process, and closes the duplicate if keep
+// returns false. It calls full when this process runs out of file descriptors.
 func eachSocket(ctx context.Context, pid, pidfd int, full func(), keep func(socket int) bool) error {
 	dir, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
 	if err != nil {
@@ -78,7 +77,7 @@ func eachSocket(ctx context.Context, pid, pidfd int, full func(), keep func(sock
 	return nil
 }
 
-// peerPort is where a TCP connection to port comes from; -1: it is none.
+// peerPort returns the client port of a TCP connection to port, or -1 for any other socket.
 func peerPort(socket, port int) int {
 	portOf := func(a unix.Sockaddr, err error) int {
 		switch a := a.(type) {
@@ -103,7 +102,7 @@ func (p *Process) HasPidfd() bool { return p.fd != nil }
 func (p *Process) CloseSockets(ctx context.Context, port int, match func(clientPort int) bool) error {
 	var sockets []int
 	hang := func() {
-		shutAll(sockets)
+		shutdownAll(sockets)
 		sockets = sockets[:0]
 	}
 	defer hang()

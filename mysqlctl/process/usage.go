@@ -10,20 +10,20 @@ import (
 )
 
 const (
-	// A mysqld that only waits uses less than this share of a processor, and of bytes a second.
+	// An idle mysqld uses less than this share of a processor, and fewer bytes of I/O per second.
 	busyShare = 0.05
 	busyBytes = 16 << 10
-	// userHZ is that of /proc, the same on every Linux.
+	// userHZ is the clock tick rate in /proc, which is the same on every Linux.
 	userHZ = 100
 )
 
-// Work is what a process has done so far, as the kernel counts it.
+// Work is the cumulative resource usage of a process, as the kernel counts it.
 type Work struct {
 	CPU   time.Duration
-	Bytes int64 // read from disks and written to them
+	Bytes int64 // disk reads and writes
 }
 
-// WorkOf reads that of a process. What cannot be read is 0.
+// WorkOf returns the resource usage of a process. Values that cannot be read are 0.
 func WorkOf(pid int) Work {
 	var w Work
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -42,8 +42,7 @@ func WorkOf(pid int) Work {
 	return w
 }
 
-// Busy says that a process that had done before at the beginning of d and w at its end did
-// something meanwhile, and not only waited.
+// Busy reports whether the usage since before, over the interval d, exceeds that of an idle mysqld.
 func (w Work) Busy(before Work, d time.Duration) bool {
 	return float64(w.CPU-before.CPU) > busyShare*float64(d) || float64(w.Bytes-before.Bytes) > busyBytes*d.Seconds()
 }

@@ -18,23 +18,21 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// LogFile is a binary log that is being written, of what a dump sends: the transactions
-// are byte for byte the server's, the rest says what comes before them. Its methods
-// are for one goroutine.
+// LogFile writes the transactions of a binlog dump, byte for byte, to a file with a head of its
+// own. It is not safe for concurrent use.
 type LogFile struct {
 	file   *os.File
 	out    *bufio.Writer
 	gtids  gtidCollector
-	at     time.Time // of the last whole transaction
-	end    int64     // of it
-	synced int64     // that much is durable
+	at     time.Time // commit time of the last complete transaction
+	end    int64     // offset after the last complete transaction
+	synced int64     // bytes that are durable
 	begun  *Begun    // the transaction that is being written
-	left   int64     // so much of it is to come
+	left   int64     // bytes of that transaction still to come
 }
 
-// CreateLog makes a log that follows on before; it has its name when its head is whole,
-// and is durable when its directory is synced. format is the event with which a dump
-// describes those that follow it.
+// CreateLog creates a log with before as its Previous_gtids and format as its Format_description
+// event. The file appears once its head is complete, and is durable once its directory is synced.
 func CreateLog(name string, format []byte, before gtid.Set) (*LogFile, error) {
 	head := append(bytes.Clone(replication.BinLogFileHeader), format...)
 	head = append(head, previousGTIDs(format, before, int64(len(head)))...)
@@ -53,8 +51,7 @@ func CreateLog(name string, format []byte, before gtid.Set) (*LogFile, error) {
 	return l, err
 }
 
-// previousGTIDs makes the event that says what is in the logs before, which is to
-// stand at off.
+// previousGTIDs builds a Previous_gtids event for offset off.
 func previousGTIDs(format []byte, before gtid.Set, off int64) []byte {
 	body := before.Binary()
 	size := headerSize + len(body)
@@ -63,7 +60,7 @@ func previousGTIDs(format []byte, before gtid.Set, off int64) []byte {
 		size += checksumSize
 	}
 	e := make([]byte, headerSize, size)
-	copy(e, format[:headerSize]) // when, by which server
+	copy(e, format[:headerSize]) // timestamp and server ID
 	e[4] = byte(replication.PREVIOUS_GTIDS_EVENT)
 	binary.LittleEndian.PutUint32(e[sizeOffset:], uint32(size))
 	binary.LittleEndian.PutUint32(e[sizeOffset+4:], uint32(off)+uint32(size))
@@ -75,15 +72,14 @@ func previousGTIDs(format []byte, before gtid.Set, off int64) []byte {
 	return e
 }
 
-// hasChecksums tells whether the events that format describes end with one: it says so
-// before its own.
+// hasChecksums reports whether a Format_description event announces checksums. The algorithm is the
+// byte before the event's own checksum.
 func hasChecksums(format []byte) bool {
 	return replication.BinlogChecksum(format[len(format)-checksumSize-1]) == replication.BINLOG_CHECKSUM_ALG_CRC32
 }
 
-// OpenLog opens a log for appending, and cuts off what follows its last whole transaction:
-// what was being written when the writer died. cut is how much that was.
-// ErrUnreadable means that it is not a log, or that its head is damaged; it is left as it is.
+// OpenLog opens a log for appending and truncates it after the last complete transaction. cut is the
+// number of bytes removed. It returns ErrUnreadable, and changes nothing, if the head is invalid.
 func OpenLog(name string) (l *LogFile, cut int64, err error) { return OpenSyncedLog(name, 0) }
 
 // OpenSyncedLog is OpenLog for a log whose first synced bytes are known to have been durable.
@@ -108,27 +104,22 @@ func openLog(f *os.File, synced int64) (*LogFile, int64, error) {
 	if err := r.verifyAll(context.Background(), synced); err != nil {
 		return nil, 0, err
 	}
-	l := &LogFile{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.whole()}
-	return l, st.Size() - l.end, l.toEnd()
+	l := &LogFile{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd()}
+	return l, st.Size() - l.end, l.truncate()
 }
 
-// VerifyLog checks that the first size bytes of a log, or all of it if size is negative, are
-// whole transactions with right checksums. It returns what the log holds at its start and
-// at that point.
+// VerifyLog checks that the first size bytes of a log, or all if size is negative, are complete
+// transactions with valid checksums. It returns the GTID sets at the start and at that offset.
 func VerifyLog(ctx context.Context, name string, size int64) (before, after gtid.Set, err error) {
-	f, err := os.Open(name)
+	f, fileSize, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return before, after, err
 	}
 	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return before, after, err
-	}
 	if size < 0 {
-		size = st.Size()
+		size = fileSize
 	}
-	r := newLogReader(f, min(size, st.Size()))
+	r := newLogReader(f, min(size, fileSize))
 	if err := r.verifyAll(ctx, size); err != nil {
 		return before, after, err
 	}
@@ -136,20 +127,15 @@ func VerifyLog(ctx context.Context, name string, size int64) (before, after gtid
 	return r.previous, after, err
 }
 
-// ReadLog calls each for the whole transactions of a log, in their order, with where they begin
-// and end in the file. It returns what the log holds after them. Only the first event of each
-// transaction is read, so a large one causes no delay.
+// ReadLog calls each, in order, with every complete transaction and its offsets, and returns the GTID
+// set at the end. It reads only the GTID events, so a large transaction causes no delay.
 func ReadLog(name string, each func(b Begun, off, end int64) error) (gtid.Set, error) {
-	f, err := os.Open(name)
+	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return gtid.Set{}, err
 	}
 	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return gtid.Set{}, err
-	}
-	r := newLogReader(f, st.Size())
+	r := newLogReader(f, size)
 	err = r.transactions(func(t transaction) error {
 		return each(Begun{UUID: uuidText(t.sid), Tag: t.tag, Number: t.number, At: t.at, Length: t.end - t.off}, t.off, t.end)
 	})
@@ -159,11 +145,11 @@ func ReadLog(name string, each func(b Begun, off, end int64) error) (gtid.Set, e
 	return r.gtids.set()
 }
 
-// logReader reads what a LogFile wrote: a head, and then nothing but transactions.
+// logReader reads a file that this package wrote: a head followed only by transactions.
 type logReader struct {
 	binlogReader
-	end       int64     // of the last whole transaction
-	committed time.Time // of that transaction
+	end       int64     // offset after the last complete transaction
+	committed time.Time // commit time of that transaction
 }
 
 func newLogReader(file io.ReaderAt, size int64) *logReader {
@@ -172,13 +158,13 @@ func newLogReader(file io.ReaderAt, size int64) *logReader {
 	return r
 }
 
-// whole is where the intact part of the file ends.
-func (r *logReader) whole() int64 { return max(r.end, r.head) }
+// intactEnd returns the offset at which the intact part of the file ends.
+func (r *logReader) intactEnd() int64 { return max(r.end, r.head) }
 
 func (r *logReader) transactions(each func(transaction) error) error {
 	r.each = func(t transaction) error {
-		if t.off != r.whole() { // a damaged GTID event was taken for another kind
-			return fmt.Errorf("%w: no transaction begins at %d", ErrUnreadable, r.whole())
+		if t.off != r.intactEnd() { // a damaged GTID event was taken for another kind
+			return fmt.Errorf("%w: no transaction begins at %d", ErrUnreadable, r.intactEnd())
 		}
 		if err := each(t); err != nil {
 			return err
@@ -200,18 +186,18 @@ func (r *logReader) verifyAll(ctx context.Context, synced int64) error {
 		return err
 	}
 	if !r.begun {
-		return fmt.Errorf("%w: it has no Previous_gtids", ErrUnreadable)
+		return fmt.Errorf("%w: no Previous_gtids event", ErrUnreadable)
 	}
 	if _, err := r.verify(int64(len(replication.BinLogFileHeader)), r.head); err != nil {
-		return fmt.Errorf("%w: its head: %w", ErrUnreadable, err)
+		return fmt.Errorf("%w: file head: %w", ErrUnreadable, err)
 	}
-	if r.whole() < synced {
-		return fmt.Errorf("%w: %d bytes were synced, and only the first %d are intact", ErrUnreadable, synced, r.whole())
+	if r.intactEnd() < synced {
+		return fmt.Errorf("%w: %d bytes were synced, and only the first %d are intact", ErrUnreadable, synced, r.intactEnd())
 	}
 	return nil
 }
 
-// DecodeSet reads a set as a replica sends it, and as Previous_gtids has it.
+// DecodeSet decodes the binary GTID set of a dump request or a Previous_gtids event.
 func DecodeSet(text []byte) (gtid.Set, error) {
 	var c gtidCollector
 	if err := c.addPrevious(text); err != nil {
@@ -220,8 +206,8 @@ func DecodeSet(text []byte) (gtid.Set, error) {
 	return c.set()
 }
 
-// toEnd makes the end of the last whole transaction that of the file.
-func (l *LogFile) toEnd() error {
+// truncate discards everything after the last complete transaction, and syncs the file.
+func (l *LogFile) truncate() error {
 	l.begun, l.left = nil, 0
 	l.out.Reset(l.file)
 	err := l.file.Truncate(l.end)
@@ -235,19 +221,19 @@ func (l *LogFile) toEnd() error {
 	return err
 }
 
-// Begin writes the first event of a transaction. It must not be in the log.
+// Begin writes the first event of a transaction, which must not be in the log already.
 func (l *LogFile) Begin(b *Begun, event []byte) error {
 	if l.begun != nil {
-		return fmt.Errorf("%s begins in %s", b, l.begun)
+		return fmt.Errorf("%s begins inside transaction %s", b, l.begun)
 	}
 	if b.Length < int64(len(event)) {
-		return fmt.Errorf("%s does not say how long it is", b)
+		return fmt.Errorf("%s has no valid transaction length", b)
 	}
 	l.begun, l.left = b, b.Length
 	return l.Append(event)
 }
 
-// Append writes a further event of it.
+// Append writes the next event of the current transaction.
 func (l *LogFile) Append(event []byte) error {
 	if l.begun == nil || int64(len(event)) > l.left {
 		return fmt.Errorf("an event of %d bytes belongs to no transaction (last: %v)", len(event), l.begun)
@@ -264,20 +250,20 @@ func (l *LogFile) Append(event []byte) error {
 	return nil
 }
 
-// Whole tells whether no transaction is half written.
+// Whole reports whether no transaction is partly written.
 func (l *LogFile) Whole() bool { return l.begun == nil }
 
-// Size is where the last whole transaction ends.
+// Size returns the offset after the last complete transaction.
 func (l *LogFile) Size() int64 { return l.end }
 
-// At is when the last whole transaction was committed; zero if there is none.
+// At returns the commit time of the last complete transaction, or the zero time.
 func (l *LogFile) At() time.Time { return l.at }
 
-// Set is what the log and those before it hold.
+// Set returns the GTIDs in this log and all earlier logs.
 func (l *LogFile) Set() (gtid.Set, error) { return l.gtids.set() }
 
-// Sync makes all that was written durable. After an error nothing can be said of what
-// was written since the last time: the log has to be closed.
+// Sync makes all writes durable. After an error, the writes since the last Sync are in an unknown
+// state and the log must be closed.
 func (l *LogFile) Sync() error {
 	if l.synced == l.end && l.begun == nil {
 		return nil
@@ -292,15 +278,15 @@ func (l *LogFile) Sync() error {
 	return err
 }
 
-// Close syncs and closes it, without a transaction that is half written. After an error
-// the log ends where it was durable.
+// Close syncs and closes the log, and discards a partly written transaction. If the sync fails, the
+// log is truncated to its durable part.
 func (l *LogFile) Close() error {
 	err := l.Sync()
 	if err != nil {
 		l.end = l.synced
 	}
 	if err != nil || l.begun != nil {
-		err = errors.Join(err, l.toEnd())
+		err = errors.Join(err, l.truncate())
 	}
 	return errors.Join(err, l.file.Close())
 }

@@ -10,28 +10,24 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// PackedSuffix is what the name of a compressed log ends with.
+// PackedSuffix is the file name suffix of a compressed log.
 const PackedSuffix = ".zst"
 
-// PackLog compresses a log that nobody writes to, under its name and PackedSuffix. It is
-// durable when the directory is synced; the log itself is left.
+// PackLog writes a compressed copy of a closed log next to the original, which it keeps. The copy is
+// durable once the directory is synced.
 func PackLog(name string) error {
-	in, err := os.Open(name)
+	in, fileSize, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	st, err := in.Stat()
-	if err != nil {
-		return err
-	}
 	part := name + PackedSuffix + ".part"
 	err = WriteFile(part, os.O_TRUNC, func(out io.Writer) error {
 		z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 		if err != nil {
 			return err
 		}
-		z.ResetContentSize(out, st.Size()) // for LogSize
+		z.ResetContentSize(out, fileSize) // lets readers get the size from the frame header
 		_, err = io.Copy(z, in)
 		return errors.Join(err, z.Close())
 	})
@@ -44,21 +40,21 @@ func PackLog(name string) error {
 	return nil
 }
 
-// unpackLog writes what PackLog made of a log to a file that does not exist.
-func unpackLog(from, to string) error {
+// decompressFile decompresses a log into a new file.
+func decompressFile(from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 	return WriteFile(to, os.O_EXCL, func(out io.Writer) error {
-		_, err := unpack(out, in)
+		_, err := decompress(out, in)
 		return err
 	})
 }
 
-// unpack says also how much it was.
-func unpack(out io.Writer, in io.Reader) (int64, error) {
+// decompress copies in to out and returns the uncompressed size.
+func decompress(out io.Writer, in io.Reader) (int64, error) {
 	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return 0, err
@@ -66,13 +62,13 @@ func unpack(out io.Writer, in io.Reader) (int64, error) {
 	defer z.Close()
 	n, err := io.Copy(out, z)
 	if err != nil {
-		return n, unpackError(err)
+		return n, decompressError(err)
 	}
 	return n, nil
 }
 
-// unpackError tells damage from a disk that fails.
-func unpackError(err error) error {
+// decompressError wraps err in ErrUnreadable, unless it is an I/O error.
+func decompressError(err error) error {
 	var path *os.PathError
 	if errors.As(err, &path) {
 		return err
@@ -80,7 +76,7 @@ func unpackError(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnreadable, err)
 }
 
-// WriteFile makes a durable file of what write writes, or none.
+// WriteFile creates and syncs a file with the output of write. It removes the file on failure.
 func WriteFile(name string, flag int, write func(io.Writer) error) error {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|flag, 0o640)
 	if err != nil {
@@ -95,11 +91,14 @@ func WriteFile(name string, flag int, write func(io.Writer) error) error {
 	return nil
 }
 
-// LogSize is how large a log is when it is not compressed, in bytes.
+// LogSize returns the uncompressed size of a log in bytes.
 func LogSize(name string) (int64, error) {
 	st, err := os.Stat(name)
-	if err != nil || !strings.HasSuffix(name, PackedSuffix) {
-		return sizeOnDisk(name), err
+	if err != nil {
+		return 0, err
+	}
+	if !strings.HasSuffix(name, PackedSuffix) {
+		return st.Size(), nil
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -117,18 +116,9 @@ func LogSize(name string) (int64, error) {
 	if h.HasFCS {
 		return int64(h.FrameContentSize), nil
 	}
-	// Under 256 bytes the format has no room for it.
+	// The frame header omits sizes below 256 bytes.
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return 0, err
 	}
-	return unpack(io.Discard, f)
-}
-
-// sizeOnDisk returns the size of a file, or 0.
-func sizeOnDisk(name string) int64 {
-	st, err := os.Stat(name)
-	if err != nil {
-		return 0
-	}
-	return st.Size()
+	return decompress(io.Discard, f)
 }

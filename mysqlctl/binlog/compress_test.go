@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// The format leaves the size of a file under 256 bytes out, and a log that was switched
-// at once is as small as that.
+// The zstd header omits sizes below 256 bytes, and a log that was rotated at once is that small.
 func TestSizeOfACompressedLog(t *testing.T) {
 	for _, size := range []int64{0, 1, 157, 255, 256, 65536, 1<<20 + 1} {
 		name := filepath.Join(t.TempDir(), "binlog.000001")
@@ -19,7 +18,7 @@ func TestSizeOfACompressedLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := LogSize(name + PackedSuffix); got != size || err != nil {
-			t.Errorf("a log of %d bytes is said to have %d (%v)", size, got, err)
+			t.Errorf("a log of %d bytes is reported as %d (%v)", size, got, err)
 		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// words are those of today and the older ones, the last renamed first. Before 8.3 GTIDs
-// have no tags, and there is no type VECTOR before 9.
+// words maps current SQL terms to older ones, most recently renamed first. GTID tags need 8.3, and the
+// VECTOR type needs 9.
 var words = []struct {
 	major, minor, patch int
 	old                 *strings.Replacer
@@ -21,8 +21,7 @@ var words = []struct {
 	{8, 0, 22, strings.NewReplacer("REPLICATION", "REPLICATION", "REPLICA", "SLAVE")},
 }
 
-// Words returns a statement as a server of that version understands it: tests are
-// written in the words of today.
+// Words translates a statement from current syntax for a server of the given version.
 func Words(version, statement string) string {
 	for _, w := range words {
 		if mysqlctl.AtLeast(version, w.major, w.minor, w.patch) {
