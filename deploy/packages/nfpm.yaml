@@ -1,4 +1,4 @@
-# Read by scripts/packages.sh, which sets the variables and makes the files.
+# Read by scripts/packages.sh, which sets the variables and builds the files.
 name: ha
 arch: ${GOARCH}
 platform: linux
@@ -9,10 +9,10 @@ maintainer: the maintainers of ha <maintainers@ha.invalid>
 license: none chosen yet
 description: |
   keeps MySQL available
-  An agent beside each mysqld: the agents agree on a primary, and replace it within
-  a fraction of a second when it fails. No acknowledged transaction is lost.
+  An agent runs next to each mysqld. The agents agree on a primary and replace it
+  within a fraction of a second when it fails. No acknowledged transaction is lost.
 
-# A witness has no mysqld, and others come from packages with other names.
+# Not a dependency: a witness has no mysqld, and MySQL packages have various names.
 suggests: [mysql-server]
 
 contents:

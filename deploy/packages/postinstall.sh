@@ -1,9 +1,9 @@
 #!/bin/sh
-# dpkg says "configure" and the version that was there before, rpm how many there are.
+# dpkg passes "configure" and the previous version. rpm passes the number of installed versions.
 set -e
 case $1 in
 configure) upgraded=$2 ;;
-abort-*) # the removal did not come about
+abort-*) # the removal was aborted
 	if [ -d /run/systemd/system ] && systemctl -q is-enabled ha.service 2>/dev/null; then systemctl --no-block start ha.service; fi
 	exit 0
 	;;
@@ -23,8 +23,8 @@ if [ -z "$upgraded" ]; then
 	exit 0
 fi
 
-# The agent alone is restarted: mysqld goes on, the lease lasts 5 s, and MySQL's clients notice
-# nothing. An agent that runs this very binary stays.
+# Restart only the agent. mysqld keeps running and the lease lasts 5 s, so clients are not
+# affected. An agent that already runs this binary is not restarted.
 [ -d /run/systemd/system ] && [ ! -f /etc/systemd/system/ha.service ] || exit 0
 agent=$(systemctl show --value -p MainPID ha.service)
 if [ "${agent:-0}" = 0 ] || cmp -s "/proc/$agent/exe" /usr/bin/ha; then

@@ -1,9 +1,9 @@
 #!/bin/sh
-# dpkg says "remove", "purge" or "upgrade", rpm how many are left.
+# dpkg passes "remove", "purge" or "upgrade". rpm passes the number of remaining versions.
 set -e
 case $1 in
 purge | 0)
-	# The links of `systemctl enable`, which lead nowhere now. Data and secrets stay.
+	# Remove the dangling links made by `systemctl enable`. Data and secrets are kept.
 	for unit in ha ha-step-down; do
 		link=/etc/systemd/system/multi-user.target.wants/$unit.service
 		if [ -L "$link" ] && [ ! -e "$link" ]; then rm "$link"; fi

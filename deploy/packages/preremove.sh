@@ -1,18 +1,18 @@
 #!/bin/sh
-# dpkg says "remove" or "upgrade", rpm how many are left.
+# dpkg passes "remove" or "upgrade". rpm passes the number of remaining versions.
 set -e
 case $1 in
 remove | 0) ;;
 *) exit 0 ;;
 esac
 [ -d /run/systemd/system ] || exit 0
-# An agent that waits for its cluster, or is started again and again, is "activating".
+# An agent that waits for its cluster, or is in a restart loop, is "activating".
 case $(systemctl show --value -p ActiveState ha.service) in
 inactive | failed | "") exit 0 ;;
 esac
 
-# What it refuses keeps the package on the host.
+# If this check fails, the package stays installed.
 /usr/bin/ha removable
-# ha-step-down.service is left alone: to stop it is to take the primary off this host.
+# Do not stop ha-step-down.service: that would move the primary role off this host.
 systemctl stop ha.service
 echo "ha: the agent has ended. mysqld runs on, and its data and /etc/ha stay"

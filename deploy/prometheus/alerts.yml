@@ -1,17 +1,17 @@
-# Alerts for clusters that ha keeps available. docs/METRICS.md says how to scrape them: one job for
-# each cluster. The severity is critical where clients cannot write or data are at stake, warning
-# where the next fault may be critical.
+# Alerts for clusters that ha keeps available. docs/METRICS.md explains how to scrape them, with
+# one job per cluster. An alert is critical if clients cannot write or data are at risk, and a
+# warning if one more fault could make it critical.
 groups:
   - name: ha
     rules:
       - alert: HaAgentNotScraped
-        # A job is a cluster if it is named so, or if any of its agents has answered within a day.
+        # A job counts as a cluster if it is named ha or ha-NAME, or if one of its agents responded within a day.
         expr: up == 0 and on (job) (up{job=~"ha([-_].*)?"} or last_over_time(ha_epoch[1d]))
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: 'The agent at {{ $labels.instance }} does not answer Prometheus'
-          description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again. If it runs, check the token and the certificate in the scrape configuration.'
+          description: 'If the agent is down, run `systemctl start ha`. mysqld keeps running without the agent, but is not restarted if it exits. If the agent is running, check the token and the certificate in the scrape configuration.'
       - alert: HaNoQuorum
         expr: max by (job) (ha_raft_leader_known) == 0
         for: 15s
@@ -25,26 +25,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} servers of {{ $labels.job }} take writes'
-          description: 'See whether the job scrapes more than one cluster. If not, keep clients away from all but the primary that `ha status` names.'
+          description: 'Check whether the job scrapes more than one cluster. If it does not, route clients only to the primary that `ha status` names.'
       - alert: HaFailover
         expr: sum by (job) (increase(ha_outage_seconds_count{kind="failover"}[10m])) > 0
         labels: {severity: warning}
         annotations:
           summary: 'The primary of {{ $labels.job }} failed and was replaced'
-          description: '`ha events` says why. See that the former primary is back: `ha status`.'
+          description: 'Run `ha events` for the cause. Check with `ha status` that the former primary has rejoined.'
       - alert: HaDiskFullSoon
         expr: predict_linear(ha_disk_free_bytes[6h], 86400) < 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: 'The disk of {{ $labels.node }} will be full within a day'
-          description: 'Make room on the file system of `mysql.data_dir`.'
+          description: 'Free up space on the file system of `mysql.data_dir`.'
       - alert: HaBackupOld
         expr: time() - max by (job) (max_over_time(ha_backup_last_timestamp_seconds[30d])) > 2 * 86400
         labels: {severity: warning}
         annotations:
           summary: 'The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old'
-          description: 'See why the job that runs `ha backup` fails, or take one.'
+          description: 'Find out why the job that runs `ha backup` fails, or take a backup manually.'
 
   # The alerts below are made from coded/codes: go test ./agent/metrics -rewrite
   - name: "ha: The cluster"

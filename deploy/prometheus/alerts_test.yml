@@ -16,7 +16,7 @@ tests:
           - exp_labels: {severity: warning, job: ha}
             exp_annotations:
               summary: 'The primary of ha failed and was replaced'
-              description: '`ha events` says why. See that the former primary is back: `ha status`.'
+              description: 'Run `ha events` for the cause. Check with `ha status` that the former primary has rejoined.'
       - {eval_time: 2m30s, alertname: HaNoPrimary}
       - {eval_time: 14m, alertname: HaFailover}
 
@@ -75,7 +75,7 @@ tests:
           - exp_labels: {severity: warning, job: ha, instance: b}
             exp_annotations:
               summary: 'The agent at b does not answer Prometheus'
-              description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again. If it runs, check the token and the certificate in the scrape configuration.'
+              description: 'If the agent is down, run `systemctl start ha`. mysqld keeps running without the agent, but is not restarted if it exits. If the agent is running, check the token and the certificate in the scrape configuration.'
 
   - name: agents of which the last day has no sample
     interval: 1m
@@ -92,11 +92,11 @@ tests:
           - exp_labels: {severity: warning, job: ha-shop, instance: a}
             exp_annotations:
               summary: 'The agent at a does not answer Prometheus'
-              description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again. If it runs, check the token and the certificate in the scrape configuration.'
+              description: 'If the agent is down, run `systemctl start ha`. mysqld keeps running without the agent, but is not restarted if it exits. If the agent is running, check the token and the certificate in the scrape configuration.'
           - exp_labels: {severity: warning, job: orders, instance: c}
             exp_annotations:
               summary: 'The agent at c does not answer Prometheus'
-              description: 'Start it if it is down: `systemctl start ha`. mysqld runs without it, but nothing starts that again. If it runs, check the token and the certificate in the scrape configuration.'
+              description: 'If the agent is down, run `systemctl start ha`. mysqld keeps running without the agent, but is not restarted if it exits. If the agent is running, check the token and the certificate in the scrape configuration.'
 
   - name: a code without an alert of its own
     interval: 15s
@@ -125,7 +125,7 @@ tests:
           - exp_labels: {severity: critical, job: ha}
             exp_annotations:
               summary: '2 servers of ha take writes'
-              description: 'See whether the job scrapes more than one cluster. If not, keep clients away from all but the primary that `ha status` names.'
+              description: 'Check whether the job scrapes more than one cluster. If it does not, route clients only to the primary that `ha status` names.'
 
   - name: a disk fills up, and backups have ended
     interval: 10m
@@ -140,7 +140,7 @@ tests:
           - exp_labels: {severity: warning, job: ha, instance: a, node: db1}
             exp_annotations:
               summary: 'The disk of db1 will be full within a day'
-              description: 'Make room on the file system of `mysql.data_dir`.'
+              description: 'Free up space on the file system of `mysql.data_dir`.'
       - {eval_time: 1h, alertname: HaBackupOld}
       - eval_time: 2h
         alertname: HaBackupOld
@@ -148,4 +148,4 @@ tests:
           - exp_labels: {severity: warning, job: ha}
             exp_annotations:
               summary: 'The last backup of ha is 2d 1h 0m 0s old'
-              description: 'See why the job that runs `ha backup` fails, or take one.'
+              description: 'Find out why the job that runs `ha backup` fails, or take a backup manually.'
