@@ -1,5 +1,5 @@
-// Package coordinator leads a cluster while its node leads the Raft group: it hears
-// reports, decides, has that committed and gives orders. What people ask for comes here.
+// Package coordinator runs the cluster while its node is the Raft leader. It receives reports, commits
+// decisions, sends orders, and handles operators' requests.
 package coordinator
 
 import (
@@ -18,32 +18,31 @@ import (
 )
 
 const (
-	// tickEvery is how often time alone is looked at while leading and something is to be done or waited
-	// for; else it is done each [wait.Beat].
+	// tickEvery is the interval between decisions while work is pending. Otherwise it is [wait.Beat].
 	tickEvery = 100 * time.Millisecond
-	// renewEvery is how often a primary's lease is prolonged: a majority has to be asked for that.
+	// renewEvery is how often a primary's lease is renewed. Each renewal needs an answer from a majority.
 	renewEvery = 500 * time.Millisecond
-	// renewsInLease is how often a short lease is within its time.
+	// renewsInLease is the least number of renewals per lease period, which matters for short leases.
 	renewsInLease = 10
-	// votersEvery is how often the Raft configuration is looked at.
-	votersEvery = time.Second
-	commitBound = 5 * time.Second
-	// proofLasts is how long a commit or a verification proves leadership well
-	// enough to give orders: agents check the token anyway.
-	proofLasts = 500 * time.Millisecond
+	// votersEvery is how often the Raft configuration is checked.
+	votersEvery   = time.Second
+	commitTimeout = 5 * time.Second
+	// proofValidFor is how long a commit or a verification proves leadership well enough to send
+	// orders. Agents check the token anyway.
+	proofValidFor = 500 * time.Millisecond
 )
 
-// group is what a coordinator needs of Raft.
+// group is the part of Raft that a coordinator uses.
 type group interface {
 	Apply(ctx context.Context, cmd []byte) (index uint64, resp any, err error)
 	Barrier(ctx context.Context) error
-	VerifyLeader(ctx context.Context) error // at once
-	Leads(ctx context.Context) error        // with the next heartbeats
+	VerifyLeader(ctx context.Context) error // asks a majority at once
+	Leads(ctx context.Context) error        // waits for the next heartbeats
 	LastIndex() uint64
 	TransferLeadership(ctx context.Context, id, addr string) error
 }
 
-// Config is what a coordinator works with.
+// Config configures a [Coordinator].
 type Config struct {
 	Self    raftfsm.NodeID
 	FSM     *state.FSM
@@ -51,42 +50,42 @@ type Config struct {
 	Servers func() []raftfsm.RaftServer
 	Change  func(context.Context, raftfsm.VoterChange, raftfsm.State) error
 	Order   func(context.Context, raftfsm.Order) (raftfsm.Answer, error)
-	Answers func(context.Context, raftfsm.Member) bool // its agent, when asked who it is
-	News    func(context.Context, raftfsm.Member)      // has its agent report at once
-	// Twin gives the address of another agent than at now that lives with a member's id.
+	Answers func(context.Context, raftfsm.Member) bool // whether the member's agent answers an identity request
+	News    func(context.Context, raftfsm.Member)      // asks the member's agent to report at once
+	// Twin returns the address, other than now, of a live agent that has the member's ID, or "".
 	Twin func(ctx context.Context, m raftfsm.Member, now string) string
 	Log  *slog.Logger
 	Now  func() time.Time
-	Step func(step string) // nil but in tests
-	// Changed is told for how long nobody took writes when the primary was changed; nil: nobody is.
+	Step func(step string) // nil except in tests
+	// Changed, if set, receives the length of the write outage after each change of the primary.
 	Changed func(took time.Duration, switchover bool)
 }
 
-// Coordinator turns what is seen into decisions while this node leads the Raft
-// group: gather, decide, commit, order, again.
+// Coordinator turns reports into decisions while this node is the Raft leader. It loops: observe,
+// decide, commit, send orders.
 type Coordinator struct {
 	Config
 	kick chan struct{}
 
 	mu      sync.Mutex
 	seen    *raftfsm.Observations // nil while this node does not lead
-	began   time.Time             // zero of their clock
+	began   time.Time             // zero point of the observations' clock
 	doing   string
 	subject raftfsm.NodeID // the member that doing is about
-	reign   reign
+	tracker outageTracker
 	proven  time.Time // when leadership was last proven
-	renewed time.Time // when the primary's lease last was
+	renewed time.Time // when the primary's lease was last renewed
 	asking  map[raftfsm.NodeID]bool
 	orderWG sync.WaitGroup
 }
 
-// New returns one that does not lead yet.
+// New returns a coordinator that is not leading yet.
 func New(c Config) *Coordinator { return &Coordinator{Config: c, kick: make(chan struct{}, 1)} }
 
 // Lead coordinates until ctx ends (leadership lost, or the agent stops).
 func (c *Coordinator) Lead(ctx context.Context) {
-	bctx, cancel := context.WithTimeout(ctx, commitBound)
-	err := c.Raft.Barrier(bctx) // State holds all that was committed before us
+	bctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	err := c.Raft.Barrier(bctx) // afterwards the state includes everything that earlier leaders committed
 	cancel()
 	if err != nil {
 		c.Log.Warn("cannot coordinate yet", "op", "barrier", "err", err)
@@ -95,8 +94,8 @@ func (c *Coordinator) Lead(ctx context.Context) {
 	first := c.FSM.State()
 	c.mu.Lock()
 	c.began = c.Now()
-	c.seen, c.proven, c.doing, c.subject, c.reign = raftfsm.NewObservations(c.Self, 0), c.began, "", "", reign{}
-	c.reign.of(first.Primary, c.began)
+	c.seen, c.proven, c.doing, c.subject, c.tracker = raftfsm.NewObservations(c.Self, 0), c.began, "", "", outageTracker{}
+	c.tracker.setPrimary(first.Primary, c.began)
 	c.mu.Unlock()
 	c.Log.Info("coordinating")
 	ctx, cancel = context.WithCancel(ctx)
@@ -114,7 +113,7 @@ func (c *Coordinator) Lead(ctx context.Context) {
 	for {
 		again, next := c.step(ctx)
 		if now := c.Now(); now.Sub(votersAt) >= votersEvery {
-			if !c.voters(ctx) { // else look again at the next tick
+			if !c.adjustVoters(ctx) { // after a change, check again at the next tick
 				votersAt = now
 			}
 		}
@@ -131,7 +130,7 @@ func (c *Coordinator) Lead(ctx context.Context) {
 	}
 }
 
-// wake makes the coordinator look again.
+// wake triggers a decision.
 func (c *Coordinator) wake() {
 	select {
 	case c.kick <- struct{}{}:
@@ -139,7 +138,7 @@ func (c *Coordinator) wake() {
 	}
 }
 
-// Look gives the state and the view of it.
+// Look returns the state, the current view, and whether this node is leading.
 func (c *Coordinator) Look() (raftfsm.State, raftfsm.View, bool) {
 	s := c.FSM.State()
 	servers := c.Servers()
@@ -152,26 +151,26 @@ func (c *Coordinator) Look() (raftfsm.State, raftfsm.View, bool) {
 	v := c.seen.View(&s, servers)
 	for i := range v.Nodes {
 		if hasFullRaftDisk(v.Nodes[i].Report) {
-			v.Nodes[i].Voter = false // a vote, but nobody to hand coordination to
+			v.Nodes[i].Voter = false // it votes, but cannot take over coordination
 		}
 	}
 	return s, v, true
 }
 
-// step decides once and does what was decided. It says whether to decide again
-// at once, because something was committed, or when at the latest.
+// step makes one decision and acts on it. It returns whether to decide again at once, because something
+// was committed, and otherwise the longest time to wait.
 func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration) {
 	s, v, ok := c.Look()
 	if !ok || ctx.Err() != nil {
 		return false, tickEvery
 	}
 	d := raftfsm.Decide(s, v)
-	c.say(s, d.Why, d.Subject)
+	c.setActivity(s, d.Why, d.Subject)
 	if len(d.Commit) > 0 {
 		return c.commit(ctx, d.Commit), commitPause
 	}
 	for _, id := range d.Ask {
-		c.askNews(ctx, &s, id)
+		c.requestReport(ctx, &s, id)
 	}
 	if len(d.Do) > 0 && c.prove(ctx) {
 		for _, o := range d.Do {
@@ -190,8 +189,8 @@ func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration)
 	return false, wait.Next()
 }
 
-// askNews has a node report at once, unless it was asked already.
-func (c *Coordinator) askNews(ctx context.Context, s *raftfsm.State, id raftfsm.NodeID) {
+// requestReport asks a node to report at once, unless such a request is pending.
+func (c *Coordinator) requestReport(ctx context.Context, s *raftfsm.State, id raftfsm.NodeID) {
 	m, ok := s.Member(id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,7 +209,7 @@ func (c *Coordinator) askNews(ctx context.Context, s *raftfsm.State, id raftfsm.
 	})
 }
 
-// Alive notes that another node has answered a heartbeat of Raft.
+// Alive records that another node has answered a Raft heartbeat.
 func (c *Coordinator) Alive(id raftfsm.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -220,12 +219,11 @@ func (c *Coordinator) Alive(id raftfsm.NodeID) {
 	}
 }
 
-// commitPause is how long after a command that was not committed the next try comes: while coordination is
-// handed over Raft refuses each at once.
+// commitPause is the delay before retrying a failed commit. During a leadership transfer Raft refuses
+// every command at once.
 const commitPause = 20 * time.Millisecond
 
-// commit commits commands in order until one cannot be, or is dropped. It says
-// whether to decide again.
+// commit commits commands in order until one fails or is dropped. It reports whether to decide again.
 func (c *Coordinator) commit(ctx context.Context, cmds []raftfsm.Command) bool {
 	for _, cmd := range cmds {
 		_, dropped, err := c.Apply(ctx, cmd)
@@ -242,11 +240,11 @@ func (c *Coordinator) commit(ctx context.Context, cmds []raftfsm.Command) bool {
 	return true
 }
 
-// errLevel keeps back what an older agent would not understand.
+// errLevel rejects a command that an older agent would not understand.
 var errLevel = errors.New("not before all agents are upgraded")
 
-// Apply commits one command; dropped says why it changed nothing. After an error
-// it may be committed yet.
+// Apply commits one command. dropped is the reason if it changed nothing. After an error the command
+// may still be committed.
 func (c *Coordinator) Apply(ctx context.Context, cmd raftfsm.Command) (index uint64, dropped string, err error) {
 	began := c.Now()
 	cmd.At = began.UnixMilli()
@@ -258,7 +256,7 @@ func (c *Coordinator) Apply(ctx context.Context, cmd raftfsm.Command) (index uin
 	if !s.At(cmd.Needs()) {
 		return 0, "", fmt.Errorf("%s: %w", cmd.Kind, errLevel)
 	}
-	cctx, cancel := context.WithTimeout(ctx, commitBound)
+	cctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	index, resp, err := c.Raft.Apply(cctx, cmd.Encode())
 	if err != nil {
@@ -286,7 +284,7 @@ func (c *Coordinator) reached(step string) {
 	}
 }
 
-// announce logs what changed: a person reads these lines.
+// announce logs a committed change for operators.
 func (c *Coordinator) announce(cmd raftfsm.Command, index uint64) {
 	s := c.FSM.State()
 	at := []any{"epoch", s.Epoch, "index", index}
@@ -320,8 +318,8 @@ func ackNames(s *raftfsm.State) []string {
 	return out
 }
 
-// say keeps what the coordinator is doing for status.
-func (c *Coordinator) say(s raftfsm.State, why string, subject raftfsm.NodeID) {
+// setActivity records what the coordinator is doing, for `ha status`.
+func (c *Coordinator) setActivity(s raftfsm.State, why string, subject raftfsm.NodeID) {
 	c.mu.Lock()
 	changed := why != c.doing
 	c.doing, c.subject = why, subject
@@ -331,12 +329,12 @@ func (c *Coordinator) say(s raftfsm.State, why string, subject raftfsm.NodeID) {
 	}
 }
 
-// prove makes sure that this node still leads, before it gives orders.
+// prove reports whether this node is still the leader. It is called before sending orders.
 func (c *Coordinator) prove(ctx context.Context) bool {
 	c.mu.Lock()
 	at := c.proven
 	c.mu.Unlock()
-	if c.Now().Sub(at) < proofLasts {
+	if c.Now().Sub(at) < proofValidFor {
 		return true
 	}
 	return c.verify(ctx, c.Raft.VerifyLeader) == nil
@@ -357,7 +355,7 @@ func (c *Coordinator) verify(ctx context.Context, leads func(context.Context) er
 	return nil
 }
 
-// send gives an order and notes its answer when it comes.
+// send sends an order and records its answer in the background.
 func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 	bound := raftfsm.OrderBound(o.Op)
 	c.mu.Lock()
@@ -367,7 +365,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 	}
 	c.seen.Sent(o)
 	if o.Op == raftfsm.OpSeal && o.Gentle {
-		c.reign.handed = c.Now()
+		c.tracker.handed = c.Now()
 	}
 	c.mu.Unlock()
 	c.Log.Debug("order", "op", o.Op, "to", o.To, "token", o.Token.String())
@@ -391,7 +389,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 			c.seen.Answered(o, a)
 		}
 		if a.OK {
-			c.reign.answered(o, c.Now())
+			c.tracker.answered(o, c.Now())
 		}
 		c.mu.Unlock()
 		c.wake()
@@ -412,22 +410,22 @@ func (c *Coordinator) Handover(ctx context.Context, s raftfsm.State, to raftfsm.
 	}
 }
 
-// voters makes one step towards the wanted Raft configuration; false: it is as
-// wanted, or cannot be changed now.
-func (c *Coordinator) voters(ctx context.Context) bool {
+// adjustVoters makes one change towards the desired Raft configuration. It returns false if none is
+// needed or possible now.
+func (c *Coordinator) adjustVoters(ctx context.Context) bool {
 	s, v, ok := c.Look()
 	if !ok || s.Cluster == "" {
 		return false
 	}
 	if _, member := s.Member(c.Self); !member {
-		c.standAside(ctx)
+		c.resign(ctx)
 		return false
 	}
 	ch, ok := raftfsm.DecideVoters(s, v, c.Servers(), c.Raft.LastIndex())
 	if !ok {
 		return false
 	}
-	cctx, cancel := context.WithTimeout(ctx, commitBound)
+	cctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	c.Log.Info("Raft configuration", "op", ch.Kind, "node", s.Name(ch.Node))
 	if err := c.Change(cctx, ch, s); err != nil {
@@ -439,12 +437,12 @@ func (c *Coordinator) voters(ctx context.Context) bool {
 	return true
 }
 
-// ErrNot is the answer of a node that does not coordinate.
+// ErrNot is returned by a node that is not the coordinator.
 var ErrNot = errors.New("not the coordinator")
 
-// Report takes a node's report and gives the lease that it earns.
-func (c *Coordinator) Report(ctx context.Context, said raftfsm.Report) (raftfsm.Grant, error) {
-	r := &said
+// Report records a node's report and returns its grant.
+func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfsm.Grant, error) {
+	r := &report
 	c.mu.Lock()
 	if c.seen == nil {
 		c.mu.Unlock()
@@ -462,17 +460,17 @@ func (c *Coordinator) Report(ctx context.Context, said raftfsm.Report) (raftfsm.
 	s := c.FSM.State()
 	g := raftfsm.GrantFor(&s, r.Node)
 	c.mu.Lock()
-	c.reign.reported(&s, r, c.Now())
+	c.tracker.reported(&s, r, c.Now())
 	if c.seen != nil {
 		g.Rest = c.seen.Rest(&s, r.Node)
 	}
 	c.mu.Unlock()
 	if g.Lease == 0 {
-		g.Reader = c.reader(ctx, r)
+		g.Reader = c.readerLease(ctx, r)
 		return g, nil
 	}
 	began, leads := c.Now(), c.Raft.VerifyLeader
-	if r.LeaseEpoch == s.Epoch && !r.GrantOnly { // it has one still
+	if r.LeaseEpoch == s.Epoch && !r.GrantOnly { // the primary still holds a lease
 		c.mu.Lock()
 		long := began.Sub(c.renewed) < min(renewEvery, s.Policy.Lease/renewsInLease)
 		c.mu.Unlock()
@@ -482,8 +480,8 @@ func (c *Coordinator) Report(ctx context.Context, said raftfsm.Report) (raftfsm.
 		}
 		leads = c.Raft.Leads
 	}
-	// The proof has to begin after the report came, and the state has to be
-	// looked at after that: a deposed leader must not prolong a lease.
+	// The leadership check must start after the report arrived, and the state must be read
+	// after the check: a deposed leader must not renew a lease.
 	if err := c.verify(ctx, leads); err != nil {
 		return raftfsm.Grant{}, err
 	}
@@ -497,8 +495,8 @@ func (c *Coordinator) Report(ctx context.Context, said raftfsm.Report) (raftfsm.
 	return g, nil
 }
 
-// reader is the lease of the readers' address that a replica's report earns.
-func (c *Coordinator) reader(ctx context.Context, r *raftfsm.Report) time.Duration {
+// readerLease returns the lease on the reader address for the reporting replica, or 0.
+func (c *Coordinator) readerLease(ctx context.Context, r *raftfsm.Report) time.Duration {
 	if _, configured := readerVIP(r); !configured || !c.prove(ctx) {
 		return 0
 	}
@@ -509,7 +507,7 @@ func (c *Coordinator) reader(ctx context.Context, r *raftfsm.Report) time.Durati
 	return s.Policy.Lease
 }
 
-// notable says that a report is worth a look before the next tick.
+// notable reports whether r warrants a decision before the next tick.
 func notable(old, r *raftfsm.Report) bool {
 	if old == nil || old.Mysqld != r.Mysqld || old.Token != r.Token || old.SuperReadOnly != r.SuperReadOnly ||
 		(old.Replica == nil) != (r.Replica == nil) || len(old.Attached) != len(r.Attached) {
@@ -521,7 +519,7 @@ func notable(old, r *raftfsm.Report) bool {
 	return r.Replica != nil && (old.Replica.IORunning != r.Replica.IORunning || old.Replica.SQLRunning != r.Replica.SQLRunning)
 }
 
-// Status gives what the coordinator sees, for `ha status`.
+// Status returns the coordinator's state, view and current activity, for `ha status`.
 func (c *Coordinator) Status() (s raftfsm.State, v raftfsm.View, doing string, leading bool) {
 	s, v, leading = c.Look()
 	c.mu.Lock()
@@ -530,7 +528,7 @@ func (c *Coordinator) Status() (s raftfsm.State, v raftfsm.View, doing string, l
 	return s, v, c.doing, leading
 }
 
-// Join makes a node a member, or tells why not.
+// Join adds a node to the cluster, or replies with the reason why it cannot.
 func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinReply {
 	s, v, leading := c.Look()
 	switch {
@@ -543,7 +541,7 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 			Err: "this node belongs to cluster " + req.Cluster + ", not to " + s.Cluster}
 	case max(req.Level, 1) < s.Level:
 		return api.JoinReply{Refused: true, Code: coded.CodeOldRelease,
-			Err: "the cluster uses what this agent's release does not know yet: install the one that the others have"}
+			Err: "the cluster uses features that this agent's release lacks: install the release that the other nodes run"}
 	}
 	ok := api.JoinReply{OK: true, Cluster: s.Cluster, AgentPassword: s.AgentPassword}
 	m := req.Member
@@ -552,11 +550,11 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 	if _, known := s.Member(m.ID); req.Was && !known {
 		return refuseRemoved(m.Name)
 	}
-	if old, taken := formerSelf(&s, m); taken {
+	if old, taken := conflictingMember(&s, m); taken {
 		if reply, gone := c.replaceMember(ctx, s, v, old); !gone {
 			return reply
 		}
-		return api.JoinReply{Err: "the dead node of that name or address was forgotten; joining"} // and again at once
+		return api.JoinReply{Err: "the dead node of that name or address was forgotten; joining"} // the node retries at once
 	}
 	if old, known := s.Member(m.ID); known {
 		if m = m.Noted(old); m == old {
@@ -579,10 +577,9 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 	return ok
 }
 
-// formerSelf is another member with the name or the address that a node brings: Raft
-// takes no address twice, so that a host that was installed anew under another name would
-// never become a part of the group.
-func formerSelf(s *raftfsm.State, m raftfsm.Member) (raftfsm.Member, bool) {
+// conflictingMember returns another member with the joining node's name or address. Raft rejects duplicate
+// addresses, so a host that was reinstalled under another name could otherwise never join.
+func conflictingMember(s *raftfsm.State, m raftfsm.Member) (raftfsm.Member, bool) {
 	if old, taken := s.MemberByName(m.Name); taken && old.ID != m.ID {
 		return old, true
 	}
@@ -594,8 +591,8 @@ func formerSelf(s *raftfsm.State, m raftfsm.Member) (raftfsm.Member, bool) {
 	return raftfsm.Member{}, false
 }
 
-// replaceMember forgets a dead member whose name or address a new node brings. A live one's
-// is refused.
+// replaceMember removes a dead member whose name or address a new node uses. It refuses if the member
+// is alive.
 func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raftfsm.View, old raftfsm.Member) (api.JoinReply, bool) {
 	n := v.Node(old.ID)
 	_, acker := s.Acker(old.ID)
@@ -611,7 +608,7 @@ func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raft
 		return api.JoinReply{Err: "the dead " + old.Name + " is still the primary or in the ack set"}, false
 	}
 	if err := c.stillSeen(&s, &v, old); err != nil {
-		return api.JoinReply{Err: err.Error()}, false // it may acknowledge yet
+		return api.JoinReply{Err: err.Error()}, false // it may still acknowledge
 	}
 	return api.JoinReply{}, c.commit(ctx, []raftfsm.Command{{Kind: raftfsm.CmdRemoveMember, Node: old.ID, On: s.Version}})
 }

@@ -8,8 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Cutover records that the outside source is closed: the cluster has a primary of its own
-// from then on. Asked again it says that it was recorded.
+// Cutover records that the external source is closed, after which the cluster has its own primary.
+// A repeated request succeeds with Already set.
 func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun, error) {
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
@@ -19,7 +19,7 @@ func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun,
 			return nil, raftfsm.Refusal{}, nil
 		}
 		if m, ok := raftfsm.HasMore(s, v, in.Node, in.Floor); in.Off && ok {
-			return nil, raftfsm.Refusal{Code: coded.CodeBehind, Text: m.Name + " has received rows that " + b.Name + " lacks: it will be the one that goes on, within seconds"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeBehind, Text: m.Name + " has received rows that " + b.Name + " lacks: it will take over within seconds"}, nil
 		}
 		cmd := raftfsm.PlanCutover(s, v, in.Node, in.Floor)
 		return &cmd, raftfsm.Refusal{}, nil
@@ -28,15 +28,15 @@ func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun,
 	return b, err
 }
 
-// HandBack begins to close the reign of a primary whose cluster was taken over from an outside
-// source, for that to take the writes again. Without an error the cluster has no primary, or
-// will have none: that source may be opened.
+// HandBack starts closing the primary's epoch, so that the external source that the cluster took over from
+// can accept writes again. On success the cluster has no primary, or soon will have none, and that
+// source may be made writable.
 func (c *Coordinator) HandBack(ctx context.Context, in api.CutoverAt) (api.Begun, error) {
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
 		b = api.Begun{Epoch: s.Epoch, Seen: s.LastEvent(), Plan: []string{}}
 		switch {
-		case s.Outside != nil && s.Outside.Receiver == in.Node: // it follows, for sure
+		case s.Outside != nil && s.Outside.Receiver == in.Node: // the cluster is confirmed to follow the source
 			b.Already = true
 			return nil, raftfsm.Refusal{}, nil
 		case in.Confirm:

@@ -9,8 +9,7 @@ func hasFullRaftDisk(r *raftfsm.Report) bool {
 	return raftfsm.Says(r, coded.CodeRaftDisk)
 }
 
-// OtherVoter is a living voter to hand coordination to, off the primary's host if
-// there is one; empty: none.
+// OtherVoter returns a live voter to hand coordination to, preferably not the primary, or "".
 func OtherVoter(s *raftfsm.State, v *raftfsm.View) (to raftfsm.NodeID) {
 	for _, n := range v.Nodes {
 		if n.ID == v.Self || !n.Voter || n.Report == nil || n.Age > s.Policy.DeadAfter {

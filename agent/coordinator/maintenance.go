@@ -8,7 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Maintain gives a node to a person, who works on its mysqld, or ends that.
+// Maintain starts or ends maintenance of a node, during which an operator controls its mysqld.
 func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.Begun, error) {
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
@@ -52,5 +52,5 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 // switchover is possible.
 func beingReplaced(m raftfsm.Member) error {
 	return coded.Refused(coded.CodeIsPrimary, "%s was the last primary, and has no successor yet", m.Name).
-		WithHint("try again when there is a new primary; `ha status` says what the failover waits for")
+		WithHint("try again when there is a new primary; `ha status` shows what the failover waits for")
 }

@@ -7,31 +7,30 @@ import (
 	"ha/raftfsm"
 )
 
-// reign is what this coordinator has seen of the present primary, so that it can say for how long
-// nobody took writes when that is replaced.
-type reign struct {
-	primary raftfsm.NodeID
-	known   time.Time // since when this coordinator knows of it
-	alive   time.Time // its last sign of life, to the coordinator or to a replica; zero: none is known
-	lost    time.Time // since when its server takes no writes; zero: it does
-	sick    time.Time // since when its disk has had a problem for which a primary is replaced
-	// closed is the epoch whose closing began the outage, and gone how long its primary had been out then.
+// outageTracker records what this coordinator has seen of the current primary, in order to measure the
+// write outage when that primary is replaced.
+type outageTracker struct {
+	primary    raftfsm.NodeID
+	known      time.Time // when this coordinator learned of the primary
+	alive      time.Time // its last sign of life, to the coordinator or a replica; zero if unknown
+	lost       time.Time // when its server stopped accepting writes; zero while it accepts them
+	diskFailed time.Time // when its disk developed a problem that causes a failover
+	// closed is the epoch whose closing began the outage. gone is how long its primary was already down.
 	closed uint64
 	gone   time.Duration
-	// handed is when its primary was told last to end its reign for a switchover: until then it
-	// took writes.
+	// handed is when the primary was last ordered to seal for a switchover. It accepted writes until then.
 	handed time.Time
 	steps  []step // since the last epoch was closed
 }
 
-// step is one on the way to a new primary, and when it was done.
+// step is a completed step of a failover or switchover.
 type step struct {
 	what string
 	at   time.Time
 }
 
-// answered notes that an order on that way was carried out.
-func (g *reign) answered(o raftfsm.Order, now time.Time) {
+// answered records the step that a successful order has completed.
+func (g *outageTracker) answered(o raftfsm.Order, now time.Time) {
 	switch {
 	case o.Op == raftfsm.OpSeal && o.Gentle:
 		g.steps = append(g.steps, step{"the old primary is read-only", now})
@@ -44,8 +43,8 @@ func (g *reign) answered(o raftfsm.Order, now time.Time) {
 	}
 }
 
-// since gives the steps after the moment from which on nobody took writes.
-func (g *reign) since(began time.Time) []raftfsm.Step {
+// since returns the steps completed after the outage began.
+func (g *outageTracker) since(began time.Time) []raftfsm.Step {
 	var out []raftfsm.Step
 	for _, s := range g.steps {
 		if d := s.at.Sub(began); d >= 0 {
@@ -55,45 +54,45 @@ func (g *reign) since(began time.Time) []raftfsm.Step {
 	return out
 }
 
-func (g *reign) of(primary raftfsm.NodeID, now time.Time) {
+func (g *outageTracker) setPrimary(primary raftfsm.NodeID, now time.Time) {
 	if g.primary != primary {
-		g.primary, g.known, g.alive, g.lost, g.sick = primary, now, time.Time{}, time.Time{}, time.Time{}
+		g.primary, g.known, g.alive, g.lost, g.diskFailed = primary, now, time.Time{}, time.Time{}, time.Time{}
 	}
 }
 
-// sign notes a sign of life of the primary.
-func (g *reign) sign(at time.Time) {
+// markAlive records a sign of life of the primary.
+func (g *outageTracker) markAlive(at time.Time) {
 	if at.After(g.alive) {
 		g.alive = at
 	}
 }
 
 const (
-	// signsApart is how far the signs of a living primary may be apart. A longer silence is part of
+	// maxSignGap is the longest normal gap between a primary's signs of life. A longer one is part of
 	// the outage.
-	signsApart = 300 * time.Millisecond
-	// silenceKnown is the longest silence of a source that is a measurement. Replicas report a
-	// longer one if they have never heard it.
-	silenceKnown = 30 * 24 * time.Hour
+	maxSignGap = 300 * time.Millisecond
+	// maxSilence is the longest silence of a source that is a real measurement. Replicas report a
+	// longer one if they have never received anything from it.
+	maxSilence = 30 * 24 * time.Hour
 )
 
-// reported notes a report of any node.
-func (g *reign) reported(s *raftfsm.State, r *raftfsm.Report, now time.Time) {
-	g.of(s.Primary, now)
+// reported records a report from any node.
+func (g *outageTracker) reported(s *raftfsm.State, r *raftfsm.Report, now time.Time) {
+	g.setPrimary(s.Primary, now)
 	if r.Node != s.Primary {
-		// Replicas hear a primary whose agent is dead, and know since when one has been silent that
-		// died together with the former coordinator.
-		if c := r.Replica; c != nil && !r.GrantOnly && r.Mysqld == raftfsm.MysqldRunning && c.SourceUUID == s.PrimaryUUID && c.Silence < silenceKnown {
-			g.sign(now.Add(-c.Silence))
+		// Replicas still receive from a primary whose agent is dead. They also know when a primary fell
+		// silent that died together with the previous coordinator.
+		if c := r.Replica; c != nil && !r.GrantOnly && r.Mysqld == raftfsm.MysqldRunning && c.SourceUUID == s.PrimaryUUID && c.Silence < maxSilence {
+			g.markAlive(now.Add(-c.Silence))
 		}
 		return
 	}
-	g.sign(now)
+	g.markAlive(now)
 	if !r.GrantOnly {
-		g.sick = time.Time{}
+		g.diskFailed = time.Time{}
 		for _, p := range r.Problems {
 			if slices.Contains(raftfsm.DiskProblems, p.Code) {
-				g.sick = now.Add(-p.For)
+				g.diskFailed = now.Add(-p.For)
 			}
 		}
 	}
@@ -106,26 +105,26 @@ func (g *reign) reported(s *raftfsm.State, r *raftfsm.Report, now time.Time) {
 	}
 }
 
-// closing notes that the epoch of s is being closed.
-func (g *reign) closing(s *raftfsm.State, now time.Time) {
-	g.of(s.Primary, now)
+// closing records that the epoch of s is being closed.
+func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
+	g.setPrimary(s.Primary, now)
 	if first := firstClosing(s); first >= 0 && s.Events[first].Epoch < s.Epoch {
 		g.handed = time.Time{}
-		return // its primary was never settled: the outage goes on
+		return // this epoch's primary never settled, so the outage continues
 	}
 	g.closed, g.gone, g.handed, g.steps = s.Epoch, 0, time.Time{}, nil
-	last, usual := g.alive, signsApart
+	last, usual := g.alive, maxSignGap
 	if last.IsZero() {
 		last = g.known
 	}
 	if s.Request != nil {
-		usual = s.Policy.DeadAfter // it is not replaced for its silence
+		usual = s.Policy.DeadAfter // the change was requested, not caused by silence
 	}
 	switch silent := now.Sub(last); {
 	case !g.lost.IsZero():
 		g.gone = now.Sub(g.lost)
-	case !g.sick.IsZero() && s.Request == nil:
-		g.gone = now.Sub(g.sick)
+	case !g.diskFailed.IsZero() && s.Request == nil:
+		g.gone = now.Sub(g.diskFailed)
 	case silent > usual:
 		g.gone = silent
 	}
@@ -146,10 +145,10 @@ func firstClosing(s *raftfsm.State) int {
 	return first
 }
 
-// outage says for how long nobody took writes until the primary of s was settled, and whether a
-// person had asked for the change. Another coordinator may have begun it: the events tell when.
+// outage returns how long writes were unavailable until the primary of s settled, and whether the change
+// was a switchover. It takes the start from the events, because another coordinator may have begun it.
 // ok is false for a cluster's first primary.
-func (g *reign) outage(s *raftfsm.State, now time.Time) (took time.Duration, switchover, ok bool) {
+func (g *outageTracker) outage(s *raftfsm.State, now time.Time) (took time.Duration, switchover, ok bool) {
 	first := firstClosing(s)
 	if s.Epoch < 2 || first < 0 || s.Events[first].At == 0 {
 		return 0, false, false
@@ -163,7 +162,7 @@ func (g *reign) outage(s *raftfsm.State, now time.Time) (took time.Duration, swi
 	took = max(now.Sub(time.UnixMilli(s.Events[first].At)), 0)
 	if g.closed == s.Events[first].Epoch {
 		took += g.gone
-		switchover = switchover && g.gone == 0 // else it died before its turn
+		switchover = switchover && g.gone == 0 // otherwise the primary died before the switchover
 		if switchover && !g.handed.IsZero() {
 			took = max(now.Sub(g.handed), 0)
 		}
@@ -171,26 +170,26 @@ func (g *reign) outage(s *raftfsm.State, now time.Time) (took time.Duration, swi
 	return took, switchover, true
 }
 
-// levelOutage is from when on events say how long nobody took writes.
+// levelOutage is the state level from which events include the length of the outage.
 const levelOutage = 2
 
-// outageOf is for how long nobody has taken writes when the primary of s is settled, and what that went
-// into; 0: not known.
+// outageOf returns the length and the steps of the outage that ends as the primary of s settles, or 0
+// if they are unknown.
 func (c *Coordinator) outageOf(s *raftfsm.State, now time.Time) (time.Duration, []raftfsm.Step) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	took, _, ok := c.reign.outage(s, now)
+	took, _, ok := c.tracker.outage(s, now)
 	if !ok {
 		return 0, nil
 	}
-	return took, c.reign.since(now.Add(-took))
+	return took, c.tracker.since(now.Add(-took))
 }
 
-// timeOutage notes what a committed command means for those who write.
+// timeOutage updates the outage measurement for a committed command.
 func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 	if cmd.Kind == raftfsm.CmdPromote {
 		c.mu.Lock()
-		c.reign.steps = append(c.reign.steps, step{"the next reign is recorded", c.Now()})
+		c.tracker.steps = append(c.tracker.steps, step{"the next reign is recorded", c.Now()})
 		c.mu.Unlock()
 	}
 	if cmd.Kind == raftfsm.CmdRevoke {
@@ -198,11 +197,11 @@ func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		now := c.Now()
-		c.reign.of(s.Primary, now)
+		c.tracker.setPrimary(s.Primary, now)
 		if p := v.Node(s.Primary); p.Report != nil {
-			c.reign.sign(now.Add(-p.Age)) // it includes Raft's heartbeats, which are more frequent than reports
+			c.tracker.markAlive(now.Add(-p.Age)) // it includes Raft's heartbeats, which are more frequent than reports
 		}
-		c.reign.closing(&s, now)
+		c.tracker.closing(&s, now)
 		return
 	}
 	if c.Changed == nil || cmd.Kind != raftfsm.CmdSettle {
@@ -210,8 +209,8 @@ func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 	}
 	s, now := c.FSM.State(), c.Now()
 	c.mu.Lock()
-	took, switchover, ok := c.reign.outage(&s, now)
-	c.reign.steps = nil // what is done from now on is on no way to a new primary
+	took, switchover, ok := c.tracker.outage(&s, now)
+	c.tracker.steps = nil // later orders are not part of the change
 	c.mu.Unlock()
 	if ok {
 		c.Changed(took, switchover)

@@ -64,8 +64,8 @@ func TestOutage(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := raftfsm.State{Epoch: 3, Primary: "a", Phase: raftfsm.PhaseSettled, Policy: raftfsm.DefaultPolicy(), Events: append([]raftfsm.Event{event(raftfsm.CmdSettle, 0, 3)}, c.events...)}
-			var g reign
-			g.of("a", began)
+			var g outageTracker
+			g.setPrimary("a", began)
 			for _, r := range c.reports {
 				g.reported(&s, &r.r, at(r.ms))
 			}
@@ -85,7 +85,7 @@ func TestOutage(t *testing.T) {
 		})
 	}
 	first := raftfsm.State{Epoch: 1, Primary: "a", Events: []raftfsm.Event{event(raftfsm.CmdRevoke, 0, 0), event(raftfsm.CmdSettle, 50, 1)}}
-	if _, _, ok := new(reign).outage(&first, at(50)); ok {
+	if _, _, ok := new(outageTracker).outage(&first, at(50)); ok {
 		t.Error("the first primary of a cluster ended no outage")
 	}
 }
@@ -94,7 +94,7 @@ func TestOutage(t *testing.T) {
 func TestSteps(t *testing.T) {
 	began := time.Now()
 	at := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
-	var g reign
+	var g outageTracker
 	g.answered(raftfsm.Order{Op: raftfsm.OpBarrier}, at(-2)) // of the reign before
 	g.answered(raftfsm.Order{Op: raftfsm.OpPrepare}, at(-1))
 	g.answered(raftfsm.Order{Op: raftfsm.OpSeal}, at(1))
@@ -117,7 +117,7 @@ func TestOutageSpansFailedPromotions(t *testing.T) {
 	add := func(kind raftfsm.Kind, ms int64) {
 		s.Events = append(s.Events, raftfsm.Event{Kind: kind, At: at(ms).UnixMilli(), Epoch: s.Epoch})
 	}
-	var g reign
+	var g outageTracker
 	add(raftfsm.CmdSettle, 0)
 	g.reported(&s, &raftfsm.Report{Node: "a", Mysqld: raftfsm.MysqldDown}, at(900))
 	for i, next := range []raftfsm.NodeID{"b", "c"} {

@@ -8,9 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Outcome says what became of the request recorded at index: the first primary
-// that settled after it, or why it was given up. Target is the wanted primary;
-// empty: any but the one before.
+// Outcome returns the result of the request recorded at index: the first primary that settled after it,
+// or why it was abandoned. target is the requested primary, or "" for any but the previous one.
 func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string) api.Outcome {
 	o := api.Outcome{Doing: doing, Events: []raftfsm.Event{}, Primary: s.Name(s.Primary), Epoch: s.Epoch}
 	first := slices.IndexFunc(s.Events, func(e raftfsm.Event) bool { return e.Index >= index })
@@ -20,17 +19,17 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		return o
 	case s.Events[first].Index != index:
 		o.Done, o.Exit = true, coded.ExitTimeout
-		o.Text, o.Next = "its outcome is no longer recorded", "`ha status` says who is the primary"
+		o.Text, o.Next = "its outcome is no longer recorded", "`ha status` shows the current primary"
 		return o
 	}
-	before := "" // the primary then
+	before := "" // the primary at the time of the request
 	for _, r := range s.History {
 		if r.Epoch == s.Events[first].Epoch {
 			before = s.Name(r.Primary)
 		}
 	}
 	o.Events = append(o.Events, s.Events[first+1:]...)
-	lost := "" // by the promotion
+	lost := "" // what the promotion may have lost
 	for _, e := range o.Events {
 		o.TookMS = max(e.At-s.Events[first].At, 0)
 		end := func(exit int, code, text, next string) api.Outcome {
@@ -39,12 +38,12 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		}
 		switch e.Kind {
 		case raftfsm.CmdResume:
-			return end(coded.ExitBusy, coded.CodeBlocked, e.Text, "nothing has changed; end the sessions that hold it up, or have them ended: ha switchover --end-blockers")
+			return end(coded.ExitBusy, coded.CodeBlocked, e.Text, "nothing has changed; end the blocking sessions, or let ha kill them: ha switchover --end-blockers")
 		case raftfsm.CmdRequest:
 			if !e.EndsRequest() {
-				continue // another one in its place: a loss was accepted, say
+				continue // a new request replaced it, for example to accept a loss
 			}
-			return end(coded.ExitFailed, coded.CodeGivenUp, e.Text, "nothing has changed; `ha status` says how the nodes are")
+			return end(coded.ExitFailed, coded.CodeGivenUp, e.Text, "nothing has changed; `ha status` shows the state of the nodes")
 		case raftfsm.CmdPromote:
 			lost = e.Loses()
 		case raftfsm.CmdSettle:
@@ -67,13 +66,13 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 			if target != "" {
 				want = s.Name(target)
 			}
-			return end(coded.ExitFailed, coded.CodeOtherPrimary, text+", and not "+want, "`ha events` tells what happened; `ha switchover --to NODE` moves it again")
+			return end(coded.ExitFailed, coded.CodeOtherPrimary, text+", and not "+want, "`ha events` shows what happened; `ha switchover --to NODE` moves it again")
 		}
 	}
 	return o
 }
 
-// Removal says how far the removal of a node is that was recorded at index.
+// Removal returns the progress of the node removal recorded at index.
 func Removal(s *raftfsm.State, index uint64, id raftfsm.NodeID, doing string) api.Outcome {
 	o := api.Outcome{Doing: doing, Events: []raftfsm.Event{}, Primary: s.Name(s.Primary), Epoch: s.Epoch}
 	for _, e := range s.Events {
@@ -88,7 +87,7 @@ func Removal(s *raftfsm.State, index uint64, id raftfsm.NodeID, doing string) ap
 		o.Done, o.OK, o.Doing, o.Text = true, true, "", "it was forgotten"
 	case !m.Leaving:
 		o.Done, o.Doing, o.Exit, o.Code = true, "", coded.ExitFailed, coded.CodeGivenUp
-		o.Text = m.Name + " is not to leave any more"
+		o.Text = m.Name + " is no longer being removed"
 	}
 	return o
 }

@@ -14,7 +14,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Settings are all settings of a policy.
+// Settings lists every setting of a policy with its value and default.
 func Settings(p raftfsm.Policy) []api.Setting {
 	normal := raftfsm.DefaultPolicy()
 	out := []api.Setting{}
@@ -24,7 +24,7 @@ func Settings(p raftfsm.Policy) []api.Setting {
 	return out
 }
 
-// SetPolicy changes settings: all or none.
+// SetPolicy changes settings atomically.
 func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Policy, error) {
 	var out api.Policy
 	_, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
@@ -52,8 +52,8 @@ func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Poli
 	return out, err
 }
 
-// CheckSettings says all that is wrong with settings, each name=value, as far as
-// that can be said without the cluster.
+// CheckSettings validates name=value settings as far as is possible without the cluster, and reports
+// all errors at once.
 func CheckSettings(set []string) error {
 	var wrong []string
 	var known []string
@@ -90,7 +90,7 @@ func CheckSettings(set []string) error {
 	return coded.Usage("%d settings are wrong:\n  - %s", len(wrong), strings.Join(wrong, "\n  - ")).WithHint("`ha config show` lists the settings.")
 }
 
-// valueError puts what Go's parsers say into words.
+// valueError turns an error from Go's parsers into a message for operators.
 func valueError(value string, err error) string {
 	var number *strconv.NumError
 	switch {

@@ -7,9 +7,9 @@ import (
 	"ha/status"
 )
 
-// Reader chooses the replica that holds the address of the readers: the one that
-// has it, as long as it is healthy, else the one that lags least, by whole seconds,
-// then by id. Empty: there is none, or nobody is configured with such an address.
+// Reader chooses the replica for the reader address: the current holder while it is healthy, otherwise the
+// one with the least lag in whole seconds, then the lowest ID. It returns "" if no replica qualifies or
+// has such an address configured.
 func Reader(s *raftfsm.State, v *raftfsm.View) raftfsm.NodeID {
 	var best raftfsm.NodeID
 	var least time.Duration
@@ -30,13 +30,13 @@ func Reader(s *raftfsm.State, v *raftfsm.View) raftfsm.NodeID {
 	return best
 }
 
-// mayRead says that what a node's server shows is not older than that of an acker. One
-// whose connection is up and that hears nothing does not know how much it lags.
+// mayRead reports whether a replica is as up to date as an acker must be. A replica that is connected
+// but receives nothing does not know its lag.
 func mayRead(s *raftfsm.State, n *raftfsm.NodeView) bool {
 	return n.Report != nil && n.Age <= s.Policy.DeadAfter && Reads(s, n.ID, n.Report) && n.Report.Replica.Lag <= s.Policy.MaxAckerLag
 }
 
-// Reads says of a replica that it gets all that the primary writes, however late it applies that.
+// Reads reports whether a replica receives everything that the primary writes, whatever its apply lag.
 func Reads(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report) bool {
 	_, copied := s.Rebuild(id)
 	return id != s.Primary && !copied && r.Mysqld == raftfsm.MysqldRunning &&

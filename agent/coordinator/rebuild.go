@@ -9,7 +9,7 @@ import (
 	"ha/raftfsm"
 )
 
-// AskRebuild records a rebuild, or says what it would do.
+// AskRebuild records a rebuild request, or only returns its plan for a dry run.
 func (c *Coordinator) AskRebuild(ctx context.Context, in api.AskRebuild) (api.RebuildBegun, error) {
 	var b api.RebuildBegun
 	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
@@ -38,7 +38,7 @@ func (c *Coordinator) AskRebuild(ctx context.Context, in api.AskRebuild) (api.Re
 			return nil, no, nil
 		}
 		b.Donor = s.Name(cands[0].Node)
-		b.Plan = copyWords(s, request, b.Donor)
+		b.Plan = describeRebuild(s, request, b.Donor)
 		if in.DryRun {
 			return nil, raftfsm.Refusal{}, nil
 		}
@@ -50,20 +50,20 @@ func (c *Coordinator) AskRebuild(ctx context.Context, in api.AskRebuild) (api.Re
 	return b, err
 }
 
-// copyWords says what a rebuild does, step by step.
-func copyWords(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) []string {
+// describeRebuild returns the steps of a rebuild for the operator.
+func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) []string {
 	name := s.Name(w.Recipient)
 	var plan []string
-	say := func(format string, args ...any) { plan = append(plan, fmt.Sprintf(format, args...)) }
+	add := func(format string, args ...any) { plan = append(plan, fmt.Sprintf(format, args...)) }
 	if _, acker := s.Acker(w.Recipient); acker {
-		say("%s leaves the ack set", name)
+		add("%s leaves the ack set", name)
 	}
 	if w.InPlace {
-		say("mysqld of %s is stopped and its data are removed: until the copy is whole it has none", name)
+		add("mysqld of %s is stopped and its data are removed: until the copy is complete it has none", name)
 	}
-	beside := "beside its own, which are not touched"
+	where := "next to its own, which are not touched"
 	if w.InPlace {
-		beside = "by a server that nobody else reaches"
+		where = "by a temporary server"
 	}
 	slow := ""
 	if w.Throttle > 0 {
@@ -72,24 +72,24 @@ func copyWords(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) []strin
 	by := ""
 	if w.Engine.Streams() {
 		by = " by " + string(w.Engine)
-		if beside = "beside its own, which are not touched"; w.InPlace {
-			beside = "in their place"
+		if where = "next to its own, which are not touched"; w.InPlace {
+			where = "in their place"
 		}
 	}
-	say("the data of %s are copied to %s%s, %s%s", donor, name, by, beside, slow)
-	say("mysqld of %s is stopped, the copy is put in place by renaming it, and mysqld is started on it under a new server_uuid", name)
-	say("it follows %s and acknowledges again", s.Name(s.Primary))
+	add("the data of %s are copied to %s%s, %s%s", donor, name, by, where, slow)
+	add("mysqld of %s is stopped, the copy is put in place by renaming it, and mysqld is started on it under a new server_uuid", name)
+	add("it follows %s and acknowledges again", s.Name(s.Primary))
 	switch {
 	case w.InPlace:
 	case s.Policy.RebuildKeepOld:
-		say("its old data are kept until the next copy (rebuild_keep_old)")
+		add("its old data are kept until the next copy (rebuild_keep_old)")
 	default:
-		say("its old data are removed once the copy holds all of them; what nobody else has is kept")
+		add("its old data are removed once the copy holds all of them; data that no other node has are kept")
 	}
 	return plan
 }
 
-// CancelRebuild ends what was asked for, or is done by itself.
+// CancelRebuild cancels a requested or automatic rebuild.
 func (c *Coordinator) CancelRebuild(ctx context.Context, in api.AskRebuild) (api.RebuildBegun, error) {
 	var b api.RebuildBegun
 	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {

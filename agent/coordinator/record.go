@@ -14,21 +14,20 @@ import (
 )
 
 const (
-	// momentTries and momentPause are how often and how soon is looked again at
-	// what may be over in a moment: longer than a former primary takes to apply,
-	// and shorter than a client waits for its answer.
-	momentTries = 42
-	momentPause = 100 * time.Millisecond
-	// reignBegins is how long the others may need to follow a new primary.
-	reignBegins = 5 * time.Second
+	// retryCount and retryPause control retries after a transient refusal. The total is longer than a
+	// former primary takes to catch up, and shorter than a client's timeout.
+	retryCount = 42
+	retryPause = 100 * time.Millisecond
+	// followGrace is how long the replicas may need to follow a new primary.
+	followGrace = 5 * time.Second
 )
 
-// ErrNone says that nobody coordinates.
+// ErrNone means that the cluster has no coordinator.
 var ErrNone = coded.NoQuorum("no coordinator is elected: a majority of the agents has to be up").
-	WithHint("`ha status` says which agents are silent")
+	WithHint("`ha status` shows which agents are silent")
 
-// surely gives state and view of a coordinator that has just been verified.
-func (c *Coordinator) surely(ctx context.Context) (raftfsm.State, raftfsm.View, error) {
+// verifiedView verifies leadership and then returns the state and the view.
+func (c *Coordinator) verifiedView(ctx context.Context) (raftfsm.State, raftfsm.View, error) {
 	if _, _, leading := c.Look(); !leading {
 		return raftfsm.State{}, raftfsm.View{}, ErrNot
 	}
@@ -42,11 +41,11 @@ func (c *Coordinator) surely(ctx context.Context) (raftfsm.State, raftfsm.View, 
 	return s, v, nil
 }
 
-// record makes a command of the state and commits it. A command that is dropped
-// as the state has moved meanwhile is made anew. plan gives none to end early.
+// record commits the command that plan derives from the state. If the state has changed meanwhile and the
+// command is dropped, it plans again. plan returns a nil command if there is nothing to commit.
 func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error)) (uint64, error) {
 	for try := 1; ; try++ {
-		s, v, err := c.surely(ctx)
+		s, v, err := c.verifiedView(ctx)
 		if err != nil {
 			return 0, err
 		}
@@ -54,10 +53,10 @@ func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v 
 		switch {
 		case err != nil:
 			return 0, err
-		case no.Code != "" && (try == momentTries || !overInAMoment(&s, &v, no)):
+		case no.Code != "" && (try == retryCount || !isTransient(&s, &v, no)):
 			return 0, refusal(no)
 		case no.Code != "":
-			if wait.For(ctx, momentPause) != nil {
+			if wait.For(ctx, retryPause) != nil {
 				return 0, refusal(no)
 			}
 			continue
@@ -68,35 +67,34 @@ func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v 
 		index, dropped, err := c.Apply(ctx, *cmd)
 		switch {
 		case err != nil:
-			return 0, coded.NoQuorum("not recorded for sure: %w", err).WithHint("`ha events` shows whether it was")
+			return 0, coded.NoQuorum("the request may not have been recorded: %w", err).WithHint("`ha events` shows whether it was")
 		case dropped == "":
 			c.wake()
 			return index, nil
-		case try == momentTries || wait.For(ctx, momentPause/10) != nil:
+		case try == retryCount || wait.For(ctx, retryPause/10) != nil:
 			return 0, coded.Busy("the cluster is changing: %s", dropped).WithHint("try again in a second")
 		}
 	}
 }
 
-// overInAMoment says that a refusal may be none when one looks again: the ack set
-// is being changed, a reign has only just begun, or this coordinator to hear
-// reports.
-func overInAMoment(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
+// isTransient reports whether a refusal may soon no longer apply: the ack set is changing, an epoch has
+// just begun, or this coordinator has only just started to receive reports.
+func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 	switch no.Code {
 	case coded.CodeInProgress:
 		return s.Request == nil
 	case coded.CodeCannotClose, coded.CodeNeeded:
 		return v.Leading <= s.Policy.DeadAfter
-	case coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, // of a primary that has just taken over
-		coded.CodeSilent: // the former one answers no look while its applier starts
-		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= reignBegins
+	case coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, // under a primary that has just taken over
+		coded.CodeSilent: // the former primary answers no poll while its applier starts
+		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= followGrace
 	case coded.CodeNotSettled:
 		return s.Phase == raftfsm.PhasePromote
 	}
 	return false
 }
 
-// refusal gives a refusal its exit code, and says what to do: which command, and which flag.
+// refusal converts a refusal to an error with an exit code and a hint.
 func refusal(no raftfsm.Refusal) error {
 	e := coded.Refused(no.Code, "%s", no.Text)
 	switch no.Code {
@@ -109,7 +107,7 @@ func refusal(no raftfsm.Refusal) error {
 	return e
 }
 
-// FindNode gives the member that a person means, by name or id.
+// FindNode returns the member with the given name or ID.
 func FindNode(s *raftfsm.State, word string) (raftfsm.Member, error) {
 	if m, ok := s.MemberByName(word); ok {
 		return m, nil

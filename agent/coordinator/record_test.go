@@ -14,7 +14,7 @@ func TestRefusalsOfANewReign(t *testing.T) {
 	for _, code := range []string{coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, coded.CodeSilent} {
 		for age, want := range map[time.Duration]bool{3 * time.Second: true, time.Minute: false} {
 			v := raftfsm.View{Leading: time.Hour, PhaseAge: age}
-			if got := overInAMoment(&s, &v, raftfsm.Refusal{Code: code}); got != want {
+			if got := isTransient(&s, &v, raftfsm.Refusal{Code: code}); got != want {
 				t.Errorf("%s after %s: looked at again: %v", code, age, got)
 			}
 		}

@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Remove marks a node as leaving. For a host that is gone for good it is asked
-// again until the node is forgotten.
+// Remove marks a node as leaving. If its host is permanently gone, the caller repeats the request until
+// the node has been removed.
 func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error) {
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
@@ -38,7 +38,7 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 			b.Index, b.Text = s.LastEvent(), m.Name+" is leaving already"
 			return nil, raftfsm.Refusal{}, nil
 		}
-		if no, err := c.needed(s, v, m, silent && !in.Gone); no.Code != "" || err != nil {
+		if no, err := c.checkRemovable(s, v, m, silent && !in.Gone); no.Code != "" || err != nil {
 			return nil, no, err
 		}
 		if in.DryRun {
@@ -51,13 +51,13 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 		b.Index = index
 	}
 	if err == nil && b.Index != 0 && b.Target == c.Self {
-		c.standAside(ctx) // who coordinates cannot be taken out of the Raft group
+		c.resign(ctx) // the leader cannot be removed from the Raft group
 	}
 	return b, err
 }
 
-// needed says why a node cannot be removed.
-func (c *Coordinator) needed(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, silent bool) (raftfsm.Refusal, error) {
+// checkRemovable returns a refusal or an error if the node cannot be removed.
+func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, silent bool) (raftfsm.Refusal, error) {
 	needed := func(format string, args ...any) (raftfsm.Refusal, error) {
 		return raftfsm.Refusal{Code: coded.CodeNeeded, Text: fmt.Sprintf(format, args...)}, nil
 	}
@@ -68,11 +68,11 @@ func (c *Coordinator) needed(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member
 		return raftfsm.Refusal{}, beingReplaced(m)
 	case m.ID == s.Primary:
 		return raftfsm.Refusal{}, coded.Refused(coded.CodeIsPrimary, "%s is the primary", m.Name).
-			WithHint("make another one the primary first: ha switchover, then ha remove %s", m.Name)
+			WithHint("make another node the primary first: ha switchover, then ha remove %s", m.Name)
 	case silent && m.HoldsLog() && v.Leading <= s.Policy.DeadAfter:
 		return raftfsm.Refusal{Code: coded.CodeSilent, Text: "nothing is known of " + m.Name + " yet"}, nil
 	case silent && m.HoldsLog():
-		return raftfsm.Refusal{}, coded.Refused(coded.CodeSilent, "%s does not answer: nobody knows whether its mysqld runs and acknowledges", m.Name).
+		return raftfsm.Refusal{}, coded.Refused(coded.CodeSilent, "%s does not answer: its mysqld may still be running and acknowledging", m.Name).
 			WithHint("start its agent and remove it then; if its host is gone for good: ha remove %s --gone", m.Name)
 	}
 	// Raft changes its members by a majority of those that remain.
@@ -105,12 +105,12 @@ func (c *Coordinator) needed(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member
 		}
 	}
 	if _, acker := s.Acker(m.ID); acker && attached < min(s.K, after.KPolicy()) {
-		return needed("commits wait for acknowledgements of %s: nobody else gives them now", m.Name)
+		return needed("commits wait for acknowledgements of %s: no other replica can give them now", m.Name)
 	}
 	return raftfsm.Refusal{}, nil
 }
 
-// stillSeen says that the mysqld of a node that is said to be gone was seen.
+// stillSeen returns an error if the mysqld of a supposedly gone node is still replicating.
 func (c *Coordinator) stillSeen(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) error {
 	for _, o := range s.DataMembers() {
 		r := v.Node(o.ID).Report
@@ -122,8 +122,8 @@ func (c *Coordinator) stillSeen(s *raftfsm.State, v *raftfsm.View, m raftfsm.Mem
 	return nil
 }
 
-// standAside hands coordination over as this node leaves.
-func (c *Coordinator) standAside(ctx context.Context) {
+// resign hands coordination over because this node is leaving.
+func (c *Coordinator) resign(ctx context.Context) {
 	s, v, leading := c.Look()
 	if !leading {
 		return
@@ -137,7 +137,7 @@ func (c *Coordinator) standAside(ctx context.Context) {
 	}
 }
 
-// refuseRemoved answers a node that believes to be a member and is none.
+// refuseRemoved answers a node that does not know that it was removed.
 func refuseRemoved(name string) api.JoinReply {
 	return api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: name + " was removed from the cluster"}
 }

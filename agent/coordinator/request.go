@@ -12,12 +12,12 @@ import (
 	"ha/status"
 )
 
-// Switchover records one, or says what it would do.
+// Switchover records a switchover request, or only returns its plan for a dry run.
 func (c *Coordinator) Switchover(ctx context.Context, in api.Ask) (api.Begun, error) {
 	return c.ask(ctx, raftfsm.RequestSwitchover, in)
 }
 
-// Failover records one, or says what it would do.
+// Failover records a failover request, or only returns its plan for a dry run.
 func (c *Coordinator) Failover(ctx context.Context, in api.Ask) (api.Begun, error) {
 	return c.ask(ctx, raftfsm.RequestFailover, in)
 }
@@ -33,7 +33,7 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 			}
 		}
 		b = api.Begun{Target: to.ID, Name: to.Name, Primary: s.Name(s.Primary), Epoch: s.Epoch, Seen: s.LastEvent()}
-		if b.Index = asked(s, kind, to, in.Seen); b.Index != 0 {
+		if b.Index = findRequest(s, kind, to, in.Seen); b.Index != 0 {
 			return nil, raftfsm.Refusal{}, nil // the first answer was lost
 		}
 		var r raftfsm.Request
@@ -54,7 +54,7 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 		if r.Target != "" {
 			b.Target, b.Name = r.Target, s.Name(r.Target)
 		}
-		b.Plan, b.Loss = words(s, v, r)
+		b.Plan, b.Loss = describeRequest(s, v, r)
 		if no := planImpasse(s, v, r, &b); no.Code != "" {
 			return nil, no, nil
 		}
@@ -69,8 +69,8 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 	return b, err
 }
 
-// asked finds the same request, recorded after the asker had looked.
-func asked(s *raftfsm.State, kind raftfsm.RequestKind, to raftfsm.Member, seen uint64) uint64 {
+// findRequest returns the index of an identical request recorded after event seen, or 0.
+func findRequest(s *raftfsm.State, kind raftfsm.RequestKind, to raftfsm.Member, seen uint64) uint64 {
 	for _, e := range s.Events {
 		if seen != 0 && e.Index > seen && e.Asks(s, kind, to.ID) {
 			return e.Index
@@ -79,7 +79,7 @@ func asked(s *raftfsm.State, kind raftfsm.RequestKind, to raftfsm.Member, seen u
 	return 0
 }
 
-// answering picks those whose agents were heard of lately.
+// answering returns the sorted names of the nodes whose agents have reported recently.
 func answering(s *raftfsm.State, v *raftfsm.View, ids []raftfsm.NodeID) []string {
 	out := []string{}
 	for _, id := range ids {
@@ -91,9 +91,9 @@ func answering(s *raftfsm.State, v *raftfsm.View, ids []raftfsm.NodeID) []string
 	return out
 }
 
-// words says what a request would do, and what may be lost by it.
-func words(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan []string, loss string) {
-	say := func(format string, args ...any) { plan = append(plan, fmt.Sprintf(format, args...)) }
+// describeRequest returns the steps of a request for the operator, and what it may lose.
+func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan []string, loss string) {
+	add := func(format string, args ...any) { plan = append(plan, fmt.Sprintf(format, args...)) }
 	var ackers, others []raftfsm.NodeID
 	for _, a := range s.Ackers {
 		ackers = append(ackers, a.Node)
@@ -105,41 +105,41 @@ func words(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan []string,
 	}
 	old, need := s.Name(s.Primary), raftfsm.Need(s.Ackers, s.K)
 	up := answering(s, v, ackers)
-	closing := "nobody else could close it: commits wait for no replica"
+	closing := "no other node could close it: commits wait for no replica"
 	if s.K > 0 {
 		closing = fmt.Sprintf("%d of its %d ackers (%s) would have to be closed, and %d answer now",
 			need, len(ackers), strings.Join(namesOf(s, ackers), ", "), len(up))
 	}
 	to := s.Name(r.Target)
 	if r.Kind == raftfsm.RequestSwitchover {
-		say("%s is made ready: it applies all that %s has, and begins a new binary log", to, old)
+		add("%s is made ready: it applies all that %s has, and begins a new binary log", to, old)
 		if len(r.Chain) > 0 {
-			say("%s replicates from %s beforehand, so that the first commit there finds its acknowledgement", strings.Join(namesOf(s, r.Chain), " and "), to)
+			add("%s replicates from %s beforehand, so that the first commit there finds its acknowledgement", strings.Join(namesOf(s, r.Chain), " and "), to)
 		}
 		if r.EndBlockers {
-			say("%s is made read-only, which closes epoch %d; sessions that hold it up are ended", old, s.Epoch)
+			add("%s is made read-only, which closes epoch %d; sessions that block this are killed", old, s.Epoch)
 		} else {
-			say("%s is made read-only, which closes epoch %d; where a session holds it up, %s goes on as before and nothing has changed (--end-blockers ends such sessions)", old, s.Epoch, old)
+			add("%s is made read-only, which closes epoch %d; if a session blocks this, %s stays the primary and nothing has changed (--end-blockers ends such sessions)", old, s.Epoch, old)
 		}
 		if p := v.Node(s.Primary).Report; p != nil && p.Waiting > 0 {
-			say("%s on %s for acknowledgements now: they come first", status.Plural(p.Waiting, "commit waits", "commits wait"), old)
+			add("%s on %s for acknowledgements now: they come first", status.Plural(p.Waiting, "commit waits", "commits wait"), old)
 		}
-		say("without %s, should it die meanwhile, %s", old, closing)
-		say("%s is opened as the primary of epoch %d, and the others follow it", to, s.Epoch+1)
+		add("without %s, should it die meanwhile, %s", old, closing)
+		add("%s is opened as the primary of epoch %d, and the others follow it", to, s.Epoch+1)
 		return plan, ""
 	}
 	primaryUp := len(answering(s, v, []raftfsm.NodeID{s.Primary})) > 0
 	if primaryUp {
-		say("%s is made read-only, or killed if it does not become so in time: its position closes epoch %d", old, s.Epoch)
+		add("%s is made read-only, or killed if it does not become so in time: its position closes epoch %d", old, s.Epoch)
 	} else {
-		say("epoch %d is closed without %s, which does not answer: %s", s.Epoch, old, closing)
+		add("epoch %d is closed without %s, which does not answer: %s", s.Epoch, old, closing)
 	}
 	live := answering(s, v, others)
 	if !primaryUp && (s.K == 0 || len(up) < need) {
 		wait := s.Policy.Lease + raftfsm.FenceSlack
-		say("it cannot be closed by those that answer: after the lease and a moment (%s) it is given up, and the best of those that answer (%s) goes on without it", wait, strings.Join(live, ", "))
+		add("it cannot be closed by those that answer: after the lease and a moment (%s) it is given up, and the best of those that answer (%s) takes over without it", wait, strings.Join(live, ", "))
 		silent := slices.DeleteFunc(namesOf(s, ackers), func(name string) bool { return slices.Contains(up, name) })
-		loss = "rows that " + old + " wrote and nobody else has"
+		loss = "rows that " + old + " wrote and no other node has"
 		if len(silent) > 0 {
 			loss = fmt.Sprintf("rows that %s wrote and, of the others, only %s may have", old, strings.Join(silent, ", "))
 		}
@@ -147,11 +147,11 @@ func words(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan []string,
 	}
 	switch {
 	case to == "" && len(live) == 1:
-		say("%s is opened as the primary of epoch %d", live[0], s.Epoch+1)
+		add("%s is opened as the primary of epoch %d", live[0], s.Epoch+1)
 	case to == "":
-		say("the most advanced of %s is opened as the primary of epoch %d, and the others follow it", strings.Join(live, ", "), s.Epoch+1)
+		add("the most advanced of %s is opened as the primary of epoch %d, and the others follow it", strings.Join(live, ", "), s.Epoch+1)
 	default:
-		say("%s is opened as the primary of epoch %d if it has every row that can have been acknowledged, else the best one that has; the others follow it", to, s.Epoch+1)
+		add("%s is opened as the primary of epoch %d if it has every row that can have been acknowledged, else the best one that has; the others follow it", to, s.Epoch+1)
 	}
 	return plan, loss
 }
@@ -175,7 +175,7 @@ func (c *Coordinator) TakeHandOver(ctx context.Context, req api.HandOver) (struc
 		if no.Code != "" {
 			return nil, no, nil
 		}
-		// The clients of a host that is being stopped lose their sessions anyhow.
+		// The clients of a host that is shutting down lose their sessions anyway.
 		r.Timeout, r.EndBlockers = req.Timeout, true
 		return &raftfsm.Command{Kind: raftfsm.CmdRequest, Request: &r}, raftfsm.Refusal{}, nil
 	})

@@ -297,7 +297,7 @@ func TestSwitchoverRefused(t *testing.T) {
 		}
 		wantCode(t, ask(api.Ask{Node: "bb"}), coded.ExitUsage, "")
 		wantCode(t, ask(api.Ask{Node: "w"}), coded.ExitRefused, coded.CodeNoData)
-		time.Sleep(reignBegins)
+		time.Sleep(followGrace)
 		policy := raftfsm.DefaultPolicy()
 		policy.RebuildDiverged = false
 		srv.commit(t, raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: &policy})

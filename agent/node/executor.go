@@ -16,9 +16,9 @@ import (
 	"ha/raftfsm"
 )
 
-// executor lets one order at a time touch mysqld. A newer order cancels the one
-// that is being carried out and waits until that has returned: mysqlctl returns
-// when its SQL session is gone from the server, or else holds back what that could undo.
+// executor runs one order at a time against mysqld. A newer order cancels the running one and waits
+// for it to return. mysqlctl returns only once its SQL session has left the server, or else delays
+// any statement that the session could undo.
 type executor struct {
 	cfg     *Config
 	md      Mysqld
@@ -33,19 +33,19 @@ type executor struct {
 
 	inMaintenance func() bool
 
-	examined   examined       // transactions that this server wrote by itself
-	tidy       chan struct{}  // there is something to tidy up
-	background sync.WaitGroup // work that continues after its order is answered
+	examined     examined       // transactions that this server wrote by itself
+	housekeeping chan struct{}  // requests housekeeping
+	background   sync.WaitGroup // work that continues after its order is answered
 
 	runMu sync.Mutex      // not mu, which is held while a token is written to disk
 	run   context.Context // nil while orders are refused
 
-	turn     chan struct{} // holds one value while an order is being carried out
-	sealed   bool          // it receives nothing since it was sealed; whose turn it is has it
-	declined raftfsm.Token // of the last gentle seal that was; whose turn it is has it
+	orderLock chan struct{} // the order lock: holds one value while an order runs
+	sealed    bool          // mysqld has received nothing since it was sealed; guarded by orderLock
+	declined  raftfsm.Token // token of the last gentle seal that was declined; guarded by orderLock
 
 	mu     sync.Mutex
-	token  raftfsm.Token // of the newest order, whose contexts are ended by cancel; none yet: what the first one ends
+	token  raftfsm.Token // of the newest order; cancel ends ctx, which is valid even before the first order
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 }
@@ -72,32 +72,32 @@ func (e *executor) running() context.Context {
 	return e.run
 }
 
-// lockTurn keeps orders from running until unlockTurn. It returns false if ctx ends first.
-func (e *executor) lockTurn(ctx context.Context) bool {
+// lockOrders keeps orders from running until unlockOrders. It returns false if ctx ends first.
+func (e *executor) lockOrders(ctx context.Context) bool {
 	select {
-	case e.turn <- struct{}{}:
+	case e.orderLock <- struct{}{}:
 		return true
 	case <-ctx.Done():
 		return false
 	}
 }
 
-func (e *executor) unlockTurn() { <-e.turn }
+func (e *executor) unlockOrders() { <-e.orderLock }
 
-// errSuperseded ends the context of an order when a newer one has come.
-var errSuperseded = errors.New("a newer order has come")
+// errSuperseded cancels an order's context when a newer order arrives.
+var errSuperseded = errors.New("superseded by a newer order")
 
-// limits are the upper bounds of the operations; the caller's context is the
-// other one. Those that may start mysqld have StartTimeout on top.
-var limits = map[raftfsm.Op]time.Duration{
+// orderTimeouts limits each operation, in addition to the caller's context. Operations that may start
+// mysqld also get StartTimeout.
+var orderTimeouts = map[raftfsm.Op]time.Duration{
 	raftfsm.OpSeal:     30 * time.Second,
 	raftfsm.OpReady:    10 * time.Second,
 	raftfsm.OpEvents:   10 * time.Second,
-	raftfsm.OpPrepare:  time.Hour, // an applier far behind
+	raftfsm.OpPrepare:  time.Hour, // the applier may be far behind
 	raftfsm.OpPromote:  10 * time.Second,
 	raftfsm.OpBarrier:  10 * time.Second,
 	raftfsm.OpFollow:   10 * time.Second,
-	raftfsm.OpExamine:  time.Minute, // logs of any size
+	raftfsm.OpExamine:  time.Minute, // the binary logs may be large
 	raftfsm.OpFillGaps: 10 * time.Second,
 	raftfsm.OpSetAcks:  5 * time.Second,
 	raftfsm.OpExclude:  5 * time.Second,
@@ -105,7 +105,7 @@ var limits = map[raftfsm.Op]time.Duration{
 	raftfsm.OpAccounts: 10 * time.Second,
 	raftfsm.OpStart:    30 * time.Second,
 	raftfsm.OpRebuild:  30 * time.Second,
-	raftfsm.OpSwap:     time.Minute, // mysqld's clean end
+	raftfsm.OpSwap:     time.Minute, // includes a clean shutdown
 
 	raftfsm.OpEndRebuild: 10 * time.Second,
 }
@@ -114,19 +114,19 @@ var mayStart = map[raftfsm.Op]bool{
 	raftfsm.OpSeal: true, raftfsm.OpPrepare: true, raftfsm.OpFollow: true, raftfsm.OpStart: true,
 }
 
-// hurryFor is for how long clients are taken to wait after a step of a change of the primary.
+// hurryFor is how long clients are assumed to be waiting after a step of a failover or switchover.
 const hurryFor = 150 * time.Millisecond
 
-// lookAfter has mysqld looked at after an order. While clients wait, it is asked nothing that the next step
-// does not need: the answer of a seal has said it all, and a new primary has just reported.
-func (e *executor) lookAfter(op raftfsm.Op, ok bool) {
+// pollAfter requests a poll after an order. While clients wait, it avoids queries that the next step
+// does not need: a seal's answer is already complete, and a new primary has just reported.
+func (e *executor) pollAfter(op raftfsm.Op, ok bool) {
 	e.obs.Refresh()
 	switch {
 	case ok && (op == raftfsm.OpSeal || op == raftfsm.OpPromote):
 		e.obs.PostponeRefresh(e.clock.Boottime() + hurryFor)
 		time.AfterFunc(hurryFor, e.obs.Trigger)
 		return
-	case op == raftfsm.OpBarrier: // rows are acknowledged again
+	case op == raftfsm.OpBarrier: // commits are acknowledged again
 		e.obs.PostponeRefresh(0)
 	}
 	e.obs.Trigger()
@@ -134,7 +134,7 @@ func (e *executor) lookAfter(op raftfsm.Op, ok bool) {
 
 func (e *executor) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	run := e.running()
-	limit, known := limits[o.Op]
+	limit, known := orderTimeouts[o.Op]
 	switch {
 	case o.To != e.cfg.ID:
 		return coded.Refused(coded.CodeFailed, "the order is for %s, this is %s", o.To, e.cfg.ID)
@@ -160,9 +160,9 @@ func (e *executor) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	defer release()
 	e.cfg.Step("stored " + string(o.Op))
 	if e.cfg.Keeper != nil {
-		err = e.onLog(ctx, o, a)
+		err = e.dispatchWitness(ctx, o, a)
 	} else {
-		err = e.carryOut(ctx, o, a)
+		err = e.dispatch(ctx, o, a)
 	}
 	e.cfg.Step("done " + string(o.Op))
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
@@ -171,8 +171,8 @@ func (e *executor) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	return err
 }
 
-// admit stores the token, ends what an older order does, and waits until that is
-// gone. The context it gives ends when a newer order comes.
+// admit stores the token, cancels any older order and waits for it to return. The returned context
+// is cancelled when a newer order arrives.
 func (e *executor) admit(ctx context.Context, o raftfsm.Order) (context.Context, func(), error) {
 	e.mu.Lock()
 	verdict, err := e.tokens.Accept(o)
@@ -182,7 +182,7 @@ func (e *executor) admit(ctx context.Context, o raftfsm.Order) (context.Context,
 		return nil, nil, err
 	case verdict == lease.Stale:
 		e.mu.Unlock()
-		return nil, nil, coded.Refused(coded.CodeStaleToken, "token %s: %s was given already", o.Token, e.tokens.Now().Token)
+		return nil, nil, coded.Refused(coded.CodeStaleToken, "token %s is stale: already accepted %s", o.Token, e.tokens.Now().Token)
 	case e.token != o.Token:
 		e.cancel(errSuperseded)
 		e.token = o.Token
@@ -197,24 +197,24 @@ func (e *executor) admit(ctx context.Context, o raftfsm.Order) (context.Context,
 		stop()
 		cancel(nil)
 	}
-	if err := e.takeTurn(ctx); err != nil {
+	if err := e.awaitOrderLock(ctx); err != nil {
 		done()
 		return nil, nil, err
 	}
 	return ctx, func() {
-		<-e.turn
+		<-e.orderLock
 		done()
 	}, nil
 }
 
-// takeTurn waits until no order is being carried out. The one before has been told to end. It does
-// so within mysqlctl.KillGrace, or within seconds if its statement must not be interrupted.
-func (e *executor) takeTurn(ctx context.Context) error {
+// awaitOrderLock takes the order lock. The previous order has been cancelled, and returns within
+// mysqlctl.KillGrace, or within seconds if its statement must not be interrupted.
+func (e *executor) awaitOrderLock(ctx context.Context) error {
 	for {
 		select {
-		case e.turn <- struct{}{}:
+		case e.orderLock <- struct{}{}:
 			if ctx.Err() != nil { // both were ready
-				<-e.turn
+				<-e.orderLock
 				continue
 			}
 			return nil
@@ -222,7 +222,7 @@ func (e *executor) takeTurn(ctx context.Context) error {
 			if errors.Is(context.Cause(ctx), errSuperseded) {
 				return coded.Refused(coded.CodeStaleToken, "%w", errSuperseded)
 			}
-			return coded.Refused(coded.CodeBusy, "another order is being carried out")
+			return coded.Refused(coded.CodeBusy, "another order is in progress")
 		}
 	}
 }

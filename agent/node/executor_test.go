@@ -115,8 +115,8 @@ func TestAbandonedStatementDoesNotKill(t *testing.T) {
 func TestSealBehindASlowOrder(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.n.exec.turn <- struct{}{}
-		time.AfterFunc(4*sealTimeout, func() { <-b.n.exec.turn })
+		b.n.exec.orderLock <- struct{}{}
+		time.AfterFunc(4*sealTimeout, func() { <-b.n.exec.orderLock })
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
 		if b.md.did("Kill") {
 			t.Errorf("did %s", b.md.effects())
@@ -135,7 +135,7 @@ func TestPrepareEndsBlockers(t *testing.T) {
 			t.Errorf("ended for nothing: %s", b.md.effects())
 		}
 		b.md.set(func(f *fakeMysqld) { f.hang["Drain"] = true })
-		ctx, cancel := context.WithTimeout(b.t.Context(), 2*drainPatience)
+		ctx, cancel := context.WithTimeout(b.t.Context(), 2*blockersAfter)
 		defer cancel()
 		if a := b.n.Execute(ctx, raftfsm.Order{Token: tok(1, 10, 3), To: "n1", Op: raftfsm.OpPrepare}); a.OK || !b.md.did("KillClients") {
 			t.Errorf("%+v, %s", a, b.md.effects())
@@ -350,12 +350,12 @@ func TestSealReplicaThatDoesNotStop(t *testing.T) {
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
 		b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = true })
 		go func() {
-			b.within(2*sealPatience, "killed", func() bool { return b.md.did("Kill") })
+			b.within(2*sealKillAfter, "killed", func() bool { return b.md.did("Kill") })
 			b.md.set(func(f *fakeMysqld) { f.hang["SealReplica"] = false })
 		}()
 		began := time.Now()
 		a := b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal})
-		if took := time.Since(began); took < sealPatience || took > sealPatience+sealTimeout+b.md.startFor || !b.md.did("KillClients") {
+		if took := time.Since(began); took < sealKillAfter || took > sealKillAfter+sealTimeout+b.md.startFor || !b.md.did("KillClients") {
 			t.Errorf("took %s", took)
 		}
 		if !a.Running || b.md.io {
@@ -393,7 +393,7 @@ func TestSealPrimary(t *testing.T) {
 				tc.change(b)
 				began := time.Now()
 				a := b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Former: true})
-				if took := time.Since(began); took > closeTimeout+supervisor.PoisonTimeout+3*killGrace {
+				if took := time.Since(began); took > readOnlyTimeout+supervisor.PoisonTimeout+3*killGrace {
 					t.Errorf("took %s", took)
 				}
 				if a.Running != tc.running || a.ServerUUID != ownUUID || a.Executed.IsEmpty() {

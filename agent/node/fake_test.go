@@ -578,10 +578,6 @@ func (f *fakeMysqld) Drain(ctx context.Context) (gtid.Set, error) {
 	return f.executed, err
 }
 
-func (f *fakeMysqld) StopApplier(ctx context.Context) error {
-	return f.changes(ctx, "StopApplier", func() error { return nil })
-}
-
 func (f *fakeMysqld) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	return f.changes(ctx, "Follow", func() error {
 		f.superRO, f.k, f.channel, f.io, f.ack = true, 0, src.Host, true, ack

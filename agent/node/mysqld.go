@@ -38,7 +38,7 @@ type unmanaged interface {
 type memoryTables interface {
 	MemoryTables() ([]mysqlctl.MemoryTable, error)
 	RefillNext(r *mysqlctl.Refill)        // sets the rows for the next start
-	Unfilled() (why string)               // "" unless the tables are still empty
+	Unfilled() (why string)               // why the tables are still empty, or ""
 	SayEmptied(ctx context.Context) error // makes a primary log that they are empty
 }
 
@@ -50,8 +50,8 @@ type binlogs interface {
 	TruncateBinlog(ctx context.Context, keep gtid.Set) (mysqlctl.Truncation, error) // removes unacknowledged transactions
 }
 
-// primary makes the server one, and writes to the binary log. Its commits wait for
-// acknowledgements like any.
+// primary promotes the server and writes to its binary log. These commits wait for
+// acknowledgements like any others.
 type primary interface {
 	ConfigureSource(ctx context.Context, k int) error
 	OpenWrites(ctx context.Context) error
@@ -62,31 +62,30 @@ type primary interface {
 	NoteEvents(ctx context.Context) error
 }
 
-// replicaSide is about what the server receives and applies.
+// replicaSide controls the receiver and the applier.
 type replicaSide interface {
 	Follow(ctx context.Context, src mysqlctl.Source, ack bool) error
 	SetReplicaAck(ctx context.Context, ack bool) error
 	Drain(ctx context.Context) (gtid.Set, error)
-	WaitReceived(ctx context.Context, set gtid.Set) error // by mysqld itself
+	WaitReceived(ctx context.Context, set gtid.Set) error // waits inside mysqld
 	WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, error)
-	StopApplier(ctx context.Context) error
 	FlushBinlog(ctx context.Context) error
-	ResetReplica(ctx context.Context) error    // of a new primary
-	DiscardReceived(ctx context.Context) error // what was never acknowledged
+	ResetReplica(ctx context.Context) error    // on a new primary
+	DiscardReceived(ctx context.Context) error // drops transactions that were never acknowledged
 }
 
 // sessions finds and kills client and replica sessions.
 type sessions interface {
-	Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) // of a switchover
+	Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) // sessions that block a switchover
 	KillReadLocks(ctx context.Context) ([]uint64, error)
 	KillDump(ctx context.Context, replicaUUID, account string) error
 }
 
-// accounts are those of replicas.
+// accounts manages the replication accounts.
 type accounts interface {
 	EnsureReplicationAccount(ctx context.Context, user, password string) error
 	LogReplicationAccount(ctx context.Context, user, password string) error // for replicas that lack it
-	EnsureAccountHere(ctx context.Context, user, password string) error     // the same of a replica's, on this server alone
+	EnsureAccountHere(ctx context.Context, user, password string) error     // on this server only, which is a replica
 	LockAccount(ctx context.Context, user string, locked bool) error        // on this server alone
 	UnlockEverywhere(ctx context.Context, user string) error
 }

@@ -1,14 +1,13 @@
-// Package node does everything that one agent does to its own mysqld: it watches
-// it and reports, carries out orders, holds the lease and fences, starts mysqld
-// again, and copies its data anew.
+// Package node manages one agent's mysqld: it monitors and restarts the server, executes orders, holds
+// the lease, fences, and rebuilds the data.
 //
 // The state is split among the packages below this one: lease, supervisor, fence,
 // observer and rebuild. Each owns its locks and imports only those named before it.
 // This package wires them together and executes the orders.
 //
 // It acts on orders and grants only, never on the agent's copy of the replicated
-// state. What must survive the agent lies in two small files: the token of the
-// last order, and the deadline of the lease.
+// state. Two small files hold what must survive a restart of the agent: the token
+// of the last order, and the deadline of the lease.
 package node
 
 import (
@@ -34,102 +33,93 @@ import (
 	"ha/xtra"
 )
 
-// Config is what a node is made from.
+// Config configures a [Node].
 type Config struct {
 	ID      raftfsm.NodeID
 	Version string // of the agent
 	// DataDir holds the token file, RuntimeDir the lease.
 	DataDir, RuntimeDir string
 
-	// Keeper is that of a witness which keeps the binary log; nil: it does not.
+	// Keeper is nil unless the node is a witness that stores the binary log.
 	Keeper LogKeeper
 	// Mysqld is nil for a witness. MysqlDir is its data directory.
 	Mysqld   Mysqld
 	MysqlDir string
-	// Scratch makes a throw-away server on an empty data directory, to copy
-	// with when the node's own does not start; nil: that is not possible. The
-	// server must not listen where the own one does.
+	// Scratch, if set, creates a temporary server on an empty data directory, to run CLONE when the
+	// node's own server does not start. The two must not listen on the same address.
 	Scratch func(dataDir string) Mysqld
-	// Engines tells of the tools that copies can be made with here. Stream makes the
-	// copy that an order asks for with one in dir, which does not exist but whose
-	// parent does, and has mysqld on it know which transactions are in it; a server that
-	// it starts for that is as Scratch's. The stage of its progress is "verify" when
-	// nothing more comes from the donor. nil: only CLONE makes copies.
+	// Engines reports the copy tools installed here. Stream uses the order's tool to copy the donor into
+	// dir, and sets the copy's gtid_executed. Only the parent of dir exists. A server that Stream starts
+	// follows the rules for Scratch. The progress stage is "verify" once the transfer is complete.
+	// If they are nil, only CLONE is available.
 	Engines func() []raftfsm.EngineReport
 	Stream  func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error
-	// AwaitArchived, if set, waits until an archive of binary logs holds that set, or
-	// will not: a copy has none of them.
+	// AwaitArchived, if set, waits until the binary log archive holds set, or is known not to get it.
+	// A copy has no binary logs.
 	AwaitArchived func(ctx context.Context, set gtid.Set)
-	// Refill, if set, reads the MEMORY tables of the primary, for a node that has those
-	// tables and was last given that order. It fails where this is the primary.
+	// Refill, if set, reads the given MEMORY tables from the primary. order is the token of this
+	// node's last order. It fails if this node is the primary.
 	Refill func(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error)
-	// MayRestart, if set, says that the cluster can do without this replica for a moment.
+	// MayRestart, if set, reports whether the cluster can spare this replica for a moment.
 	MayRestart func(ctx context.Context) bool
-	// Giving, if set, says that the data are being copied for a backup.
+	// Giving, if set, reports whether a backup is reading the data.
 	Giving func() bool
-	// NoCopy, if set, says why no copy can be put in the place of the data, beyond what
-	// the node sees by itself; "": it can.
+	// NoCopy, if set, returns any further reason why a copy cannot replace the data, or "".
 	NoCopy func() string
-	// HandsOff, if set, says that a person works on this node: its mysqld is neither started nor
-	// ended.
+	// HandsOff, if set, reports whether the node is under maintenance: mysqld is neither started nor killed.
 	HandsOff func() bool
-	// Alone, if set, says that no other member has a mysqld or acknowledges: nobody could take over.
+	// Alone, if set, reports whether no other member has a mysqld or acknowledges, so none could take over.
 	Alone func() bool
-	// Record, if set, adds an event about this node to those of the cluster.
+	// Record, if set, records a cluster event about this node.
 	Record func(ctx context.Context, text string) error
-	// StartTimeout bounds a start of mysqld, crash recovery included. Default
-	// 10 minutes.
+	// StartTimeout limits a start of mysqld, including crash recovery. The default is 10 minutes.
 	StartTimeout time.Duration
 
 	// Cluster is the id of the cluster, LastIndex the node's last Raft index.
 	Cluster   func() string
 	LastIndex func() uint64
-	// Problems, if set, are those of the agent itself: they go into each report.
+	// Problems, if set, returns the agent's own problems, which go into each report.
 	Problems func() []raftfsm.Problem
-	// Archived, if set, is the report's.
+	// Archived, if set, supplies Report.Archived.
 	Archived func() time.Time
-	// Integrity, if set, tells of changes that bypassed the binary log.
+	// Integrity, if set, reports changes that bypassed the binary log.
 	Integrity func() *raftfsm.Integrity
-	// Send gives a report to the coordinator and returns its grant. It is
-	// called from several goroutines.
+	// Send delivers a report to the coordinator and returns its grant. It is called concurrently.
 	Send func(context.Context, raftfsm.Report) (raftfsm.Grant, error)
-	// Opened and Closed, if set, are called when the node begins and ceases to
-	// serve as primary: for the VIP. Opened gets the epoch and the end of the lease
-	// on the boottime clock, and is called again with each grant. They must return
-	// at once. Where Closed is called with succession the server is read-only or
-	// gone, and the group may be about to have another one: until that is there,
-	// clients are better refused here than not answered at all.
-	// Closed is called at the start as well, if the node does not serve then.
+	// Opened and Closed, if set, move the VIP when the node starts and stops serving as primary. Neither
+	// may block. Opened gets the epoch and the lease deadline on the boot clock, and is called again
+	// for each grant. succession means that the server is read-only or dead and a new primary may follow
+	// soon: until then, refusing clients here is better than not answering them.
+	// Closed is also called at startup if the node is not serving.
 	Opened func(epoch uint64, until time.Duration)
 	Closed func(succession bool)
-	// HangUp, if set, ends the connections to a dead mysqld whose process lasts. It must return soon.
+	// HangUp, if set, closes the connections to a dead mysqld that is still exiting. It must return soon.
 	HangUp func()
-	// Lead and Leave, if set, have clients come here, and end that. Lead is called when there is
-	// a lease for an epoch and the server is about to be opened: held says whether that lease
-	// lasts, and the opening waits for what is returned. Both must return at once, and are called
-	// again and again.
+	// Lead and Leave, if set, route clients to this node and away from it. Lead is called once the lease
+	// for epoch is granted, before the server becomes writable. held reports whether that lease is still
+	// valid, and the promotion waits for await. Both are called repeatedly and must not block.
 	Lead  func(epoch uint64, held func() bool) (await func(context.Context) error)
 	Leave func()
-	// Beside are run as long as the node is.
+	// Beside holds background tasks that run for as long as the node does.
 	Beside []func(context.Context) error
-	// Reader, if set, is called with the time until which this node may hold the
-	// address of the readers; 0: it may not. It must return at once.
+	// Reader, if set, receives the time until which this node may hold the reader address, or 0 if it
+	// may not. It must not block.
 	Reader func(until time.Duration)
-	// VIPs, if set, are the virtual IPs for the reports.
+	// VIPs, if set, returns the state of the virtual IPs for the reports.
 	VIPs func() []raftfsm.VIPReport
 
 	// Step, if set, is called when an order's token is stored ("stored OP") and
-	// when it was carried out ("done OP"): tests die there.
+	// when the order has run ("done OP"). Tests inject crashes there.
 	Step func(step string)
 
 	Clock lease.Clock // default SystemClock
 	Log   *slog.Logger
 }
 
-// Node is one agent's hold on its mysqld. It wires the parts together, and does what involves several.
+// Node manages one agent's mysqld. It wires the parts together and does the work that spans several.
 type Node struct {
 	cfg    Config
-	id     string // of this run of the agent; random
+	id     string // random ID of this run of the agent
 	log    *slog.Logger
 	md     Mysqld
 	place  xtra.Place
@@ -167,7 +157,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Log, md: cfg.Mysqld,
 		place: xtra.Place{DataDir: cfg.MysqlDir, Aside: func(was, is string) {
-			cfg.Log.Warn("something was in the way of the data, and is put aside", "was", was, "is", is)
+			cfg.Log.Warn("moved a file that conflicts with the data directory", "was", was, "is", is)
 		}},
 		id: rand.Text(),
 	}
@@ -220,7 +210,7 @@ func (n *Node) wire() {
 	n.exec = &executor{
 		cfg: cfg, md: n.md, clock: cfg.Clock, log: n.log, tokens: n.tokens, lease: n.lease,
 		sup: n.sup, fence: n.fence, obs: n.obs, rebuild: n.rebuild, inMaintenance: n.inMaintenance,
-		tidy: tidy, turn: make(chan struct{}, 1),
+		housekeeping: tidy, orderLock: make(chan struct{}, 1),
 	}
 	n.exec.ctx, n.exec.cancel = context.WithCancelCause(context.Background())
 }
@@ -231,27 +221,27 @@ func (n *Node) Close() error {
 	return errors.Join(n.tokens.Close(), n.lease.Close())
 }
 
-// Stored is what the node keeps of the orders it was given.
+// Stored returns the persisted token and role.
 func (n *Node) Stored() lease.Stored { return n.tokens.Now() }
 
-// Run takes mysqld over, or starts it, and looks after it until ctx ends. mysqld
-// goes on running then. The start-up fence comes before anything else.
+// Run adopts or starts mysqld and manages it until ctx ends, leaving it running. The startup fence
+// comes before anything else.
 func (n *Node) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	if n.md != nil {
-		n.takeCharge(ctx)
+		n.takeOverMysqld(ctx)
 		group.Go(func() error { return n.sup.Run(ctx) })
 		group.Go(func() error { return n.fence.Run(ctx) })
 		group.Go(func() error {
-			// On the only server no commit waits for a replica, and nobody could take over.
+			// On a single server no commit waits for a replica, and no other server could take over.
 			return n.sup.WatchShutdown(ctx, n.restartUnmanaged, func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() })
 		})
 		group.Go(func() error { return n.sup.WatchManualStart(ctx) })
 		group.Go(func() error { return n.obs.RunPolls(ctx) })
 		group.Go(func() error { return n.obs.RunDiskProbes(ctx) })
-		group.Go(func() error { return n.exec.keepTidy(ctx) })
+		group.Go(func() error { return n.exec.runHousekeeping(ctx) })
 		group.Go(func() error { return n.rebuild.RunCleanup(ctx) })
-		group.Go(func() error { return n.keepRefilled(ctx) })
+		group.Go(func() error { return n.runRefill(ctx) })
 		group.Go(func() error { return n.obs.RunChecks(ctx) })
 	}
 	if n.cfg.Record != nil {
@@ -322,16 +312,15 @@ func (n *Node) invalidate() {
 	n.obs.Invalidate()
 }
 
-// Execute carries out an order and answers it. Its token is stored before
-// anything is done (R7); the same order again is carried out again, as each is
-// idempotent. It returns soon after ctx ends.
+// Execute runs an order and returns its answer. The token is stored first (R7). A repeated order runs
+// again, because every order is idempotent. Execute returns soon after ctx ends.
 func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
 	began := time.Now()
 	a := raftfsm.Answer{Token: o.Token, Op: o.Op}
 	err := n.exec.execute(ctx, o, &a)
 	if err == nil {
 		a.OK = true
-		n.log.Info("order carried out", "op", o.Op, "token", o.Token, "took", time.Since(began).Round(time.Millisecond))
+		n.log.Info("order executed", "op", o.Op, "token", o.Token, "took", time.Since(began).Round(time.Millisecond))
 	} else {
 		a.Code, a.Err = coded.CodeFailed, err.Error()
 		if word := coded.Word(err); word != "" {
@@ -339,6 +328,6 @@ func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
 		}
 		n.log.Debug("order failed", "op", o.Op, "token", o.Token, "code", a.Code, "err", err)
 	}
-	n.exec.lookAfter(o.Op, a.OK)
+	n.exec.pollAfter(o.Op, a.OK)
 	return a
 }

@@ -19,22 +19,22 @@ import (
 )
 
 const (
-	// drainPatience is how long clients of a candidate may hold up its applier;
-	// drainAgain is when those are ended that came after.
-	drainPatience = time.Second
-	drainAgain    = 3 * time.Second
+	// blockersAfter is how long a candidate's clients may block its applier before they are
+	// disconnected. blockersEvery is how often that is repeated for new clients.
+	blockersAfter = time.Second
+	blockersEvery = 3 * time.Second
 )
 
-// carryOut is one order, its token stored and its turn come.
-func (e *executor) carryOut(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+// dispatch runs one order. The caller has stored its token and holds the order lock.
+func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	switch o.Op {
 	case raftfsm.OpSeal:
 		if o.Gentle {
-			e.noteEvents(ctx)
+			e.recordDisabledEvents(ctx)
 		}
 		err := e.seal(ctx, o, a)
 		if err == nil {
-			e.sealVoid(ctx, o, a)
+			e.answerNoOps(ctx, o, a)
 		}
 		return err
 	case raftfsm.OpExamine:
@@ -43,7 +43,7 @@ func (e *executor) carryOut(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 		return e.fillGaps(ctx, o)
 	case raftfsm.OpPrepare:
 		if o.Source != nil {
-			if err := e.complete(ctx, o); err != nil {
+			if err := e.fetchMissing(ctx, o); err != nil {
 				return err
 			}
 		}
@@ -70,7 +70,7 @@ func (e *executor) carryOut(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	case raftfsm.OpEvents:
 		return e.md.EnableEvents(ctx)
 	case raftfsm.OpStart:
-		return e.startFormer(ctx, o, a)
+		return e.startFormerPrimary(ctx, o, a)
 	case raftfsm.OpRebuild:
 		return e.rebuild.Begin(o)
 	case raftfsm.OpSwap:
@@ -81,27 +81,27 @@ func (e *executor) carryOut(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	return coded.Refused(coded.CodeFailed, "operation %q is not known to this agent", o.Op)
 }
 
-// noteTime is what the primary of a switchover has to note its events once more.
-const noteTime = 200 * time.Millisecond
+// recordEventsTimeout limits the last update of the disabled events before a switchover.
+const recordEventsTimeout = 200 * time.Millisecond
 
-// noteEvents notes for the next primary which events are off, while this one can write.
-func (e *executor) noteEvents(ctx context.Context) {
+// recordDisabledEvents records the disabled scheduled events for the next primary, while this one can write.
+func (e *executor) recordDisabledEvents(ctx context.Context) {
 	if e.tokens.Now().Role != lease.RolePrimary || !e.sup.IsUp() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, noteTime)
+	ctx, cancel := context.WithTimeout(ctx, recordEventsTimeout)
 	defer cancel()
 	if err := e.md.NoteEvents(ctx); err != nil {
 		e.log.Warn("events that were disabled in the last seconds may run on the next primary", "err", err)
 	}
 }
 
-// prepare makes the candidate apply all that it received.
+// prepare makes the candidate apply everything that it has received.
 func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
-	stop := e.endBlockers(ctx)
+	stop := e.killBlockers(ctx)
 	executed, err := e.md.Drain(ctx)
 	stop()
 	if err != nil {
@@ -118,30 +118,28 @@ func (e *executor) prepare(ctx context.Context, a *raftfsm.Answer) error {
 	return nil
 }
 
-// endBlockers ends the clients' sessions, again and again, where replication takes
-// long: a LOCK TABLES or a transaction that somebody forgot may hold it up for ever,
-// and the cluster has no primary meanwhile.
-func (e *executor) endBlockers(ctx context.Context) (stop func()) {
+// killBlockers repeatedly disconnects clients until stop is called. A forgotten LOCK TABLES or open
+// transaction could block replication forever, while the cluster has no primary.
+func (e *executor) killBlockers(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for wait := drainPatience; nodeutil.Sleep(ctx, wait); wait = drainAgain {
-			e.log.Warn("replication takes long: ending the clients' sessions, which may hold it up")
+		for wait := blockersAfter; nodeutil.Sleep(ctx, wait); wait = blockersEvery {
+			e.log.Warn("replication is slow: killing client sessions that may block it")
 			e.fence.DisconnectClients(ctx)
 		}
 	}()
 	return func() { cancel(); <-done }
 }
 
-// promote opens the server for writes. Read-only off is the last step, and is
-// not taken without a lease for the order's epoch that was asked for after the
-// order had come (R8).
+// promote makes the server writable. Turning off read-only is the last step. It requires a lease for the
+// order's epoch that was requested after the order arrived (R8).
 func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
-	// All at once: clients wait.
+	// The steps run in parallel because clients are waiting.
 	group, all := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		if err := e.requestGrant(all, o.Token.Epoch); err != nil {
@@ -151,14 +149,14 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	})
 	group.Go(func() error { return e.sealAfter(all, o.Await) })
 	group.Go(func() error {
-		// Before the source is on: what is applied then waits for acknowledgements too.
+		// Catch up first: once semi-sync is on, applied transactions wait for acknowledgements too.
 		if err := e.catchUp(all, o.Await); err != nil {
 			return err
 		}
 		return e.md.ConfigureSource(all, o.K)
 	})
 	if err := group.Wait(); err != nil {
-		if !e.sup.IsUp() { // it died meanwhile, and that was told before clients were led here
+		if !e.sup.IsUp() { // mysqld died, and its exit was handled before clients were routed here
 			e.fence.Leave()
 		}
 		return err
@@ -168,9 +166,9 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		return err
 	}
 	e.obs.ReportNow(ctx)
-	// Only now, so that the usual failover does not wait for it.
+	// This comes last so that a normal failover does not wait for it.
 	if ids, err := e.md.KillReadLocks(ctx); err != nil || len(ids) > 0 {
-		e.log.Warn("ending the sessions whose read locks would stop writes", "sessions", ids, "err", err)
+		e.log.Warn("killing sessions whose read locks would stop writes", "sessions", ids, "err", err)
 	}
 	pos, err := e.md.Position(ctx)
 	if err != nil {
@@ -180,8 +178,7 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	return nil
 }
 
-// requestGrant asks for the lease of an epoch, without waiting for a look at mysqld,
-// and notes it.
+// requestGrant requests and applies the lease for an epoch, without waiting for a poll.
 func (e *executor) requestGrant(ctx context.Context, epoch uint64) error {
 	g, err := e.obs.RequestGrant(ctx)
 	switch {
@@ -190,28 +187,28 @@ func (e *executor) requestGrant(ctx context.Context, epoch uint64) error {
 	case g.Primary != e.cfg.ID || g.Epoch != epoch || g.Lease <= 0:
 		return coded.Refused(coded.CodeNoGrant, "no lease for epoch %d: the coordinator answered epoch %d, primary %q, lease %s", epoch, g.Epoch, g.Primary, g.Lease)
 	case e.lease.Held() != epoch:
-		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d was over when it came", epoch)
+		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d arrived expired", epoch)
 	}
 	return nil
 }
 
-// openWrites is the last step. The fence watches from before it, and whatever
-// goes wrong after its statement was sent closes the server again.
+// openWrites turns off read-only. The fence is armed first, and any failure after the statement was
+// sent fences the server again.
 func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if e.lease.Held() != epoch { // what came before took too long, or this agent was stopped
-		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d was over before the server was opened", epoch)
+	if e.lease.Held() != epoch { // the earlier steps took too long, or the agent was paused
+		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d expired before the server became writable", epoch)
 	}
 	e.fence.Arm()
-	e.fence.Lead(epoch) // a fence may have led clients away; whatever fails from here on does so again
+	e.fence.Lead(epoch) // a fence may have routed clients away; any failure below does so again
 	err := e.md.OpenWrites(ctx)
 	if err == nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	if err == nil && e.lease.Held() != epoch { // this agent was stopped in between
-		err = coded.Refused(coded.CodeNoGrant, "the lease for epoch %d ended while the server was being opened", epoch)
+	if err == nil && e.lease.Held() != epoch { // the agent was paused meanwhile
+		err = coded.Refused(coded.CodeNoGrant, "the lease for epoch %d expired while the server was being made writable", epoch)
 	}
 	if err != nil {
 		e.fence.Arm() // a fence that came before the statement has disarmed it
@@ -223,8 +220,8 @@ func (e *executor) openWrites(ctx context.Context, epoch uint64) error {
 	return nil
 }
 
-// barrier commits one row, and proves with its OK that the attached ackers hold
-// all before it. So only the allowed ones may be attached, before and after.
+// barrier commits one row. Its success proves that the attached ackers hold all earlier transactions,
+// so only allowed ackers may be attached, both before and after the commit.
 func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	st, err := e.md.Status(ctx)
 	if err != nil {
@@ -232,13 +229,13 @@ func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	}
 	strays := strays(&st, o.Allowed)
 	for _, uuid := range strays {
-		e.log.Warn("ending the connection of a replica that acknowledges and is not in the ack set", "server_uuid", uuid)
+		e.log.Warn("disconnecting a semi-sync replica that is not in the ack set", "server_uuid", uuid)
 		if err := e.md.KillDump(ctx, uuid, ""); err != nil {
-			return coded.Refused(coded.CodeStrayAcker, "%s is attached and cannot be ended: %w", uuid, err)
+			return coded.Refused(coded.CodeStrayAcker, "%s is attached and cannot be disconnected: %w", uuid, err)
 		}
 	}
 	if len(strays) > 0 {
-		if err := e.noStrays(ctx, o.Allowed); err != nil {
+		if err := e.checkAckers(ctx, o.Allowed); err != nil {
 			return err
 		}
 	}
@@ -248,20 +245,19 @@ func (e *executor) barrier(ctx context.Context, o raftfsm.Order) error {
 	if err := e.md.Barrier(ctx, o.Token.Epoch, o.Token.Index); err != nil {
 		return err
 	}
-	// One that was being committed when the source was told to wait is counted as let
-	// go when it is done, with no ack (tried on 9.7.4). All of those are done now, and
-	// whoever acknowledged the barrier has them.
-	if err := e.noStrays(ctx, o.Allowed); err != nil {
+	// A transaction that was committing when semi-sync was enabled is counted as unacknowledged when
+	// it completes (seen on 9.7.4). All such transactions are complete now, and the replicas that
+	// acknowledged the barrier have them.
+	if err := e.checkAckers(ctx, o.Allowed); err != nil {
 		return err
 	}
 	e.obs.ResetUnacked(e.clock.Boottime())
 	return nil
 }
 
-// noStrays sees that those who can have acknowledged are the allowed ones, and that
-// the server waits for them: where MySQL switched semi-sync off by itself a row that
-// was committed is perhaps nowhere else.
-func (e *executor) noStrays(ctx context.Context, allowed []string) error {
+// checkAckers verifies that only allowed replicas can have acknowledged, and that the server waits for
+// them. If MySQL has turned semi-sync off by itself, a committed row may exist nowhere else.
+func (e *executor) checkAckers(ctx context.Context, allowed []string) error {
 	st, err := e.md.Status(ctx)
 	switch strays := strays(&st, allowed); {
 	case err != nil:
@@ -269,12 +265,12 @@ func (e *executor) noStrays(ctx context.Context, allowed []string) error {
 	case len(strays) > 0:
 		return coded.Refused(coded.CodeStrayAcker, "attached and not in the ack set: %v", strays)
 	case st.Source.Enabled && !st.Source.On:
-		return coded.Refused(coded.CodeFailed, "semi-sync is off, though it is enabled: the server let commits go by itself")
+		return coded.Refused(coded.CodeFailed, "semi-sync is off, though it is enabled: the server committed without acknowledgements")
 	}
 	return nil
 }
 
-// strays are the attached semi-sync replicas that may not acknowledge.
+// strays returns the attached semi-sync replicas that are not allowed to acknowledge.
 func strays(st *mysqlctl.Status, allowed []string) []string {
 	acking, _ := observer.AttachedReplicas(st)
 	return slices.DeleteFunc(acking, func(uuid string) bool { return slices.Contains(allowed, uuid) })
@@ -286,8 +282,8 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 		return coded.Refused(coded.CodeFailed, "the order names no source")
 	}
 	if e.tokens.Now().Role == lease.RolePrimary && !e.sup.IsUp() {
-		// To start it would make its last rows its own, which may be cut off before (R9).
-		return coded.Refused(coded.CodeFailed, "mysqld of a former primary is down: it is started by an order of its own")
+		// Starting it would recover its last transactions, which may have to be truncated first (R9).
+		return coded.Refused(coded.CodeFailed, "mysqld of a former primary is down: it needs a start order")
 	}
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
@@ -313,8 +309,8 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	return e.tokens.SetRole(o.Token, lease.RoleReplica)
 }
 
-// checkAckerData keeps data that have taken the place of an acker's (somebody emptied the
-// directory) from acknowledging rows that only the old ones held.
+// checkAckerData keeps a server whose data were replaced, as when an operator has emptied the data
+// directory, from acknowledging rows that only the old data held.
 func (e *executor) checkAckerData(o raftfsm.Order) error {
 	if !o.Ack || o.UUID == "" {
 		return nil
@@ -324,22 +320,21 @@ func (e *executor) checkAckerData(o raftfsm.Order) error {
 		return err
 	}
 	if uuid != "" && uuid != o.UUID {
-		return coded.Refused(coded.CodeFailed, "the data are of server_uuid %s, and those of %s may acknowledge", uuid, o.UUID)
+		return coded.Refused(coded.CodeFailed, "the data have server_uuid %s, but only %s may acknowledge", uuid, o.UUID)
 	}
 	return nil
 }
 
-// depose closes a server that was a primary, before it follows another. If it has to be
-// killed for that it stays down: its waiting commits are rows that nobody else has, and
-// what becomes of them is not decided here.
+// depose fences a former primary before it follows another. If that takes a kill, mysqld stays down:
+// its waiting commits exist nowhere else, and a later order decides what happens to them.
 func (e *executor) depose(ctx context.Context) error {
 	gen := e.fence.Armed()
-	if err := e.fence.MakeReadOnly(ctx, closeTimeout); err != nil {
-		// A refusal by a server that is known to be read-only endangers nothing.
+	if err := e.fence.MakeReadOnly(ctx, readOnlyTimeout); err != nil {
+		// An error from a server that is known to be read-only is harmless.
 		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && mysqlctl.Refused(err) {
 			return err
 		}
-		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("it is to follow another primary: %w", err)); killed != nil {
+		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("it must follow another primary: %w", err)); killed != nil {
 			return errors.Join(err, killed)
 		}
 		e.fence.Disarm(gen)
@@ -352,8 +347,8 @@ func (e *executor) depose(ctx context.Context) error {
 	return nil
 }
 
-// setAcks changes how many acks commits wait for. Fewer let waiting commits go:
-// only on a primary that reigns for sure.
+// setAcks changes how many acknowledgements a commit waits for. Lowering the number releases waiting
+// commits, so it requires the current primary with a valid lease.
 func (e *executor) setAcks(ctx context.Context, o raftfsm.Order) error {
 	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != o.Token.Epoch {
 		return coded.Refused(coded.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
@@ -370,7 +365,7 @@ func (e *executor) setAcks(ctx context.Context, o raftfsm.Order) error {
 	return nil
 }
 
-// accounts makes the replication accounts and takes the locks off.
+// accounts creates and unlocks the replication accounts.
 func (e *executor) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if o.Everywhere {
 		return e.unlockEverywhere(ctx, o, a)
@@ -399,7 +394,7 @@ func (e *executor) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	return nil
 }
 
-// unlockEverywhere takes locks off this server and off all that replicate from it.
+// unlockEverywhere unlocks the accounts on this server and all its replicas.
 func (e *executor) unlockEverywhere(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	for _, acc := range o.Accounts {
 		if err := e.md.UnlockEverywhere(ctx, acc.User); err != nil {
@@ -413,11 +408,11 @@ func (e *executor) unlockEverywhere(ctx context.Context, o raftfsm.Order, a *raf
 	return err
 }
 
-// startFormer starts the mysqld of a former primary. Its last transactions are
-// recovered then; from now on the agent may start it again by itself.
-func (e *executor) startFormer(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+// startFormerPrimary starts a former primary's mysqld, which recovers its last transactions. From then
+// on the agent may restart it without an order.
+func (e *executor) startFormerPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if o.Truncate {
-		if err := e.cut(ctx, o); err != nil {
+		if err := e.truncateBinlog(ctx, o); err != nil {
 			return err
 		}
 	}
@@ -430,16 +425,15 @@ func (e *executor) startFormer(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	}
 	a.Executed, a.Received, a.ServerUUID, a.Running = st.Executed, st.Received, st.ServerUUID, true
 	if s := e.tokens.Now(); s.Role == lease.RolePrimary && (s.Reign >= o.Token.Epoch || !st.SuperReadOnly) {
-		return nil // it reigns, or is open still: that does not end here
+		return nil // it is the current primary or still writable, so it keeps its role
 	}
 	return e.tokens.SetRole(o.Token, lease.RoleNone)
 }
 
-// cut removes the transactions that were never acknowledged from the binary log of
-// a former primary that is down (R9). Where that must not be, the server is started
-// as it is: what it then has too much is seen by comparing.
-func (e *executor) cut(ctx context.Context, o raftfsm.Order) error {
-	if err := e.sup.Hold(ctx); err != nil { // nobody starts it meanwhile
+// truncateBinlog removes unacknowledged transactions from the binary log of a former primary that is
+// down (R9). If that is unsafe the log is left alone, and comparing GTID sets finds the extra ones later.
+func (e *executor) truncateBinlog(ctx context.Context, o raftfsm.Order) error {
+	if err := e.sup.Hold(ctx); err != nil { // prevents a start meanwhile
 		return err
 	}
 	defer e.sup.Release()
@@ -449,7 +443,7 @@ func (e *executor) cut(ctx context.Context, o raftfsm.Order) error {
 	done, err := e.md.TruncateBinlog(ctx, o.Keep)
 	switch {
 	case errors.Is(err, mysqlctl.ErrNoTruncation):
-		e.log.Warn("the tail of the binary log stays", "why", err)
+		e.log.Warn("binary log not truncated", "why", err)
 		return nil
 	case err != nil:
 		return err

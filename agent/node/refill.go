@@ -10,21 +10,20 @@ import (
 )
 
 const (
-	// refillBound is how long a start of mysqld waits for the rows of its MEMORY tables.
-	refillBound = 3 * time.Second
-	// unfilledEvery is how often it is looked whether such tables are empty still;
-	// refillMost the most between two questions for their rows.
-	unfilledEvery = 2 * time.Second
-	refillMost    = 10 * time.Minute
-	// mostRestarts is how often mysqld is restarted for that: a server that does not take the
-	// rows will not take them the next time.
-	mostRestarts = 4
-	restartBound = 2 * time.Minute
+	// refillTimeout is how long a start of mysqld waits for the rows of its MEMORY tables.
+	refillTimeout = 3 * time.Second
+	// unfilledEvery is how often to check whether the tables are still empty.
+	// refillMaxPause is the longest interval between two requests for their rows.
+	unfilledEvery  = 2 * time.Second
+	refillMaxPause = 10 * time.Minute
+	// maxRefillRestarts limits the restarts for a refill: a server that rejects the rows will do so again.
+	maxRefillRestarts = 4
+	restartTimeout    = 2 * time.Minute
 )
 
-// fetchRows has the start that comes now fill the MEMORY tables, which it would find
-// empty. Nothing is asked where there are none; a copy does not tell. Without an answer mysqld starts anyway, and
-// leaves these tables out until keepRefilled has got them.
+// fetchRows gets the rows that the next start loads into the MEMORY tables. It skips the request if there
+// are no such tables, which cannot be known for a fresh copy. If the request fails, mysqld starts anyway
+// and leaves these tables out until runRefill has their rows.
 func (n *Node) fetchRows(ctx context.Context, copied bool) {
 	if n.cfg.Refill == nil {
 		return
@@ -32,13 +31,13 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 	n.md.RefillNext(nil)
 	tables, err := n.md.MemoryTables()
 	if err != nil {
-		n.log.Warn("MEMORY tables are not known: they stay empty", "err", err)
+		n.log.Warn("cannot list the MEMORY tables: they stay empty", "err", err)
 	}
 	copied = copied && !n.rebuild.Blank()
 	if len(tables) == 0 && !copied {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, refillBound)
+	ctx, cancel := context.WithTimeout(ctx, refillTimeout)
 	defer cancel()
 	rows, err := n.cfg.Refill(ctx, n.tokens.Now().Token, tables)
 	if err != nil {
@@ -48,7 +47,7 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 	n.md.RefillNext(rows)
 }
 
-// mayRestart says that nobody needs this mysqld now.
+// mayRestart reports whether mysqld can be spared for a restart.
 func (n *Node) mayRestart(ctx context.Context) bool {
 	if n.rebuild.Active() || n.cfg.Giving != nil && n.cfg.Giving() {
 		return false
@@ -56,20 +55,20 @@ func (n *Node) mayRestart(ctx context.Context) bool {
 	return n.cfg.MayRestart == nil || n.cfg.MayRestart(ctx)
 }
 
-// keepRefilled restarts a replica's mysqld whose MEMORY tables could not be filled when it
-// was started, once the primary gives their rows: a read-only server takes none later. Where
-// this node has become the primary they are empty for all.
-func (n *Node) keepRefilled(ctx context.Context) error {
+// runRefill restarts a replica whose MEMORY tables were not filled at startup, once the primary can supply
+// the rows: a read-only server cannot load them later. If this node has become the primary, the tables
+// are emptied on all servers.
+func (n *Node) runRefill(ctx context.Context) error {
 	if n.cfg.Refill == nil {
 		return nil
 	}
 	pause, restarts := unfilledEvery, 0
-	next := n.cfg.Clock.Boottime() // before it nothing is asked: each question holds up the primary's writers
+	next := n.cfg.Clock.Boottime() // earliest next request; each request blocks the primary's writers
 	for wait.Idle(ctx, unfilledEvery) == nil {
 		if n.md.Unfilled() != "" && n.fence.IsOpen() {
-			limited, cancel := context.WithTimeout(ctx, refillBound)
+			limited, cancel := context.WithTimeout(ctx, refillTimeout)
 			if err := n.md.SayEmptied(limited); err != nil {
-				n.log.Debug("replicas are not told yet that MEMORY tables are empty", "err", err)
+				n.log.Debug("cannot log yet that MEMORY tables are empty", "err", err)
 			}
 			cancel()
 		}
@@ -77,14 +76,14 @@ func (n *Node) keepRefilled(ctx context.Context) error {
 			pause, restarts = unfilledEvery, 0
 			continue
 		}
-		if n.cfg.Clock.Boottime() < next || restarts == mostRestarts || !n.obs.Receiving() || n.obs.MayBePrimary() || !n.mayRestart(ctx) {
+		if n.cfg.Clock.Boottime() < next || restarts == maxRefillRestarts || !n.obs.Receiving() || n.obs.MayBePrimary() || !n.mayRestart(ctx) {
 			continue
 		}
-		pause = min(2*pause, refillMost)
+		pause = min(2*pause, refillMaxPause)
 		next = n.cfg.Clock.Boottime() + pause
 		tables, err := n.md.MemoryTables()
 		if err == nil {
-			limited, cancel := context.WithTimeout(ctx, refillBound)
+			limited, cancel := context.WithTimeout(ctx, refillTimeout)
 			_, err = n.cfg.Refill(limited, raftfsm.Token{}, tables)
 			cancel()
 		}
@@ -94,7 +93,7 @@ func (n *Node) keepRefilled(ctx context.Context) error {
 		}
 		restarts++
 		n.log.Info("restarting mysqld to refill its MEMORY tables", "why", n.md.Unfilled())
-		limited, cancel := context.WithTimeout(ctx, restartBound)
+		limited, cancel := context.WithTimeout(ctx, restartTimeout)
 		if err = n.StopMysqld(limited, ""); err == nil {
 			err = n.startAgain(limited)
 		}

@@ -73,7 +73,7 @@ func TestRefill(t *testing.T) {
 		b.md.crash()
 		time.Sleep(time.Millisecond)
 		b.within(10*time.Second, "started", b.n.sup.IsUp)
-		if took := time.Since(began); took > refillBound+2*time.Second || md.Unfilled() == "" {
+		if took := time.Since(began); took > refillTimeout+2*time.Second || md.Unfilled() == "" {
 			t.Errorf("it was up after %s, not refilled: %q", took, md.Unfilled())
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2")})
@@ -83,7 +83,7 @@ func TestRefill(t *testing.T) {
 			t.Errorf("started %d times though nobody gives rows", first-1)
 		}
 		answers = true
-		b.within(refillMost, "refilled", func() bool { return md.Unfilled() == "" && b.n.sup.IsUp() })
+		b.within(refillMaxPause, "refilled", func() bool { return md.Unfilled() == "" && b.n.sup.IsUp() })
 		time.Sleep(time.Hour)
 		if n := runs(); n != first+1 {
 			t.Errorf("restarted %d times, want once", n-first)
@@ -93,11 +93,11 @@ func TestRefill(t *testing.T) {
 		first = runs()
 		b.md.set(func(*fakeMysqld) { md.refuse = true })
 		b.md.crash()
-		for i := range uint64(3 * mostRestarts) {
+		for i := range uint64(3 * maxRefillRestarts) {
 			time.Sleep(15 * time.Minute)
 			b.mustOrder(raftfsm.Order{Token: tok(1, 10, 2+i), Op: raftfsm.OpFollow, Source: source("n2")})
 		}
-		if n := runs(); n != first+1+mostRestarts || !b.n.sup.IsUp() {
+		if n := runs(); n != first+1+maxRefillRestarts || !b.n.sup.IsUp() {
 			t.Errorf("restarted %d times in vain", n-first-1)
 		}
 		b.md.set(func(*fakeMysqld) { md.refuse = false })

@@ -19,34 +19,31 @@ import (
 )
 
 const (
-	// sealTimeout is one attempt of a server to end its acknowledgements.
+	// sealTimeout limits one attempt to stop a server from acknowledging.
 	sealTimeout = time.Second
-	// sealPatience is how long a server that answers may fail to seal while a failover waits for it.
-	sealPatience = 5 * time.Second
-	sealAgain    = 50 * time.Millisecond // between two attempts
-	// closeTimeout is sealTimeout for a primary with commits on their way: their
-	// acks may take a second where the only acker has just reconnected, and a
-	// healthy server is not killed for that.
-	closeTimeout = 1200 * time.Millisecond
-	// gentleTimeout is what the primary of a switchover has to become read-only,
-	// and again after the sessions in the way were ended. New writes queue
-	// behind it meanwhile.
+	// sealKillAfter is how long a responsive server may fail to seal while a failover waits for it.
+	sealKillAfter = 5 * time.Second
+	sealRetry     = 50 * time.Millisecond // between two attempts
+	// readOnlyTimeout replaces sealTimeout for a primary with commits in flight. Their acknowledgements can
+	// take a second if the only acker has just reconnected, which is no reason to kill a healthy server.
+	readOnlyTimeout = 1200 * time.Millisecond
+	// gentleTimeout limits each attempt to make the primary read-only in a switchover: before and after
+	// the blocking sessions are killed. New writes queue meanwhile.
 	gentleTimeout = 300 * time.Millisecond
 	// awaitTimeout is for the target of a switchover to receive and apply the
 	// primary's last transactions before it seals.
 	awaitTimeout = time.Second
-	// successorOpens is how long the clients of a primary that has handed over stay at the most. As a rule they
-	// are sent away when it is told to follow: before, they would find nobody open and come back.
+	// successorOpens is the longest that clients stay connected to the old primary after a switchover. Usually
+	// its follow order disconnects them. Any earlier, they would find no writable server and come back.
 	successorOpens = 300 * time.Millisecond
-	// maxBlockers are named at most.
+	// maxBlockers is how many blocking sessions an error lists.
 	maxBlockers = 5
 )
 
 var errDumping = errors.New("it has crashed, and a failover does not wait for its core file")
 
-// seal ends every acknowledgement by this node and answers its final position
-// (R3). Nothing unseals the node but an order: mysqld always starts read-only
-// and without replication.
+// seal stops this node from acknowledging and answers with its final position (R3). Only an order
+// unseals the node, because mysqld always starts read-only and without replication.
 func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if e.md.Alive() && (e.sup.IsDead() || e.md.CoreDumping()) { // do not wait for the dump
 		if err := e.sup.KillFor(ctx, supervisor.KillCrashed, errDumping); err != nil {
@@ -55,7 +52,7 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 	}
 	state, _ := e.sup.State()
 	if state == raftfsm.MysqldDown && o.Former {
-		return e.offline(a)
+		return e.answerOffline(a)
 	}
 	if e.obs.MayBePrimary() {
 		switch {
@@ -65,7 +62,7 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 			return e.sealPrimary(ctx, o, a)
 		}
 	}
-	if e.sup.RefusedFromStart() == nil { // else it does not come up by waiting
+	if e.sup.RefusedFromStart() == nil { // waiting would not help a server that refuses the agent
 		if err := e.sup.EnsureUp(ctx); err != nil {
 			return err
 		}
@@ -77,18 +74,18 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 		if err != nil && ctx.Err() != nil {
 			return err
 		}
-		// What it lacks is seen in its position.
+		// The position in the answer shows what is still missing.
 	}
 	return e.sealReplica(ctx, o, a)
 }
 
-// insist repeats an attempt to seal until it succeeds or mysqld has to be killed. It gives up without
+// retrySeal repeats an attempt to seal until it succeeds or mysqld has to be killed. It gives up without
 // a kill as soon as the epoch has been closed without this node.
-func (e *executor) insist(ctx context.Context, o raftfsm.Order, attempt func() error) (kill bool, err error) {
+func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func() error) (kill bool, err error) {
 	for began := e.clock.Boottime(); ; {
-		look := time.AfterFunc(fence.BlockersAfter, e.obs.Trigger) // to know in time whether it hangs
+		poll := time.AfterFunc(fence.BlockersAfter, e.obs.Trigger) // polls early, to detect a hang in time
 		err = attempt()
-		look.Stop()
+		poll.Stop()
 		switch {
 		case err == nil, ctx.Err() != nil, coded.Word(err) != "": // a kill would not help
 			return false, err
@@ -100,16 +97,16 @@ func (e *executor) insist(ctx context.Context, o raftfsm.Order, attempt func() e
 			return true, fmt.Errorf("it does not answer: %w", err)
 		case errors.Is(err, fence.ErrRollingBack) && e.cfg.Alone():
 			return false, err
-		case e.clock.Boottime()-began >= sealPatience:
+		case e.clock.Boottime()-began >= sealKillAfter:
 			return true, err
-		case !nodeutil.Sleep(ctx, sealAgain):
+		case !nodeutil.Sleep(ctx, sealRetry):
 			return false, err
 		}
 	}
 }
 
-// sealReplica stops the receiver. An acker where that keeps failing is killed and started again:
-// what it had received survives, and it comes up without replication. No failover waits for others.
+// sealReplica stops the receiver. If that keeps failing on an acker, mysqld is killed and restarted: it keeps
+// what it has received and starts without replication. Other replicas are spared, as no failover needs them.
 func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	var pos mysqlctl.Position
 	attempt := func() (err error) {
@@ -123,8 +120,8 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	if o.Former && e.tokens.Now().Role != lease.RolePrimary {
 		err = attempt()
 	} else {
-		stop := e.endBlockers(ctx)
-		kill, err = e.insist(ctx, o, attempt)
+		stop := e.killBlockers(ctx)
+		kill, err = e.retrySeal(ctx, o, attempt)
 		stop()
 	}
 	if err != nil {
@@ -149,7 +146,7 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	return nil
 }
 
-// applierError answers why an applier that has not executed all does not go on.
+// applierError adds the applier's error to the answer if received transactions remain unapplied.
 func (e *executor) applierError(ctx context.Context, pos mysqlctl.Position, a *raftfsm.Answer) error {
 	if pos.Executed.Contains(pos.Received) {
 		return nil
@@ -168,13 +165,13 @@ func answerPosition(a *raftfsm.Answer, pos mysqlctl.Position) {
 	a.Executed, a.Received, a.ServerUUID, a.Running = pos.Executed, pos.Received, pos.ServerUUID, true
 }
 
-// sealPrimary makes the server read-only, with no commit on its way. Nothing but SIGKILL ends a
-// commit that waits without acknowledging it.
+// sealPrimary makes the server read-only, with no commit in flight. Only SIGKILL ends a waiting commit
+// without reporting success to its client.
 func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	gen := e.fence.Armed()
 	reason := supervisor.KillNotFenced
-	kill, err := e.insist(ctx, o, func() error {
-		if err := e.fence.MakeReadOnly(ctx, closeTimeout); err != nil {
+	kill, err := e.retrySeal(ctx, o, func() error {
+		if err := e.fence.MakeReadOnly(ctx, readOnlyTimeout); err != nil {
 			return err
 		}
 		reason = supervisor.KillNotSealed
@@ -185,7 +182,7 @@ func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		return nil
 	}
 	needed := !o.Former || e.tokens.Now().Role == lease.RolePrimary || errors.Is(err, mysqlctl.ErrWaitingCommits)
-	if !kill || !needed { // as for a replica that a person has opened
+	if !kill || !needed { // for example, a replica that an operator made writable
 		return err
 	}
 	if err := e.sup.PoisonAndKill(ctx, reason, fmt.Errorf("its epoch is being closed: %w", err)); err != nil {
@@ -193,28 +190,28 @@ func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	}
 	e.fence.Disarm(gen)
 	e.fence.NotifyClosed(true)
-	return e.offline(a)
+	return e.answerOffline(a)
 }
 
-// sealGently makes the primary of a switchover read-only, or leaves it as it was
-// and says who is in the way.
+// sealGently makes the primary read-only for a switchover, or leaves it writable and names the
+// blocking sessions.
 func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	if !e.sup.IsUp() {
 		return coded.Refused(coded.CodeFailed, "mysqld is not running")
 	}
-	if o.Token == e.declined { // it comes late once more: the switchover was given up
-		return coded.Refused(coded.CodeBlocked, "it was declined already")
+	if o.Token == e.declined { // a late duplicate: the switchover was abandoned
+		return coded.Refused(coded.CodeBlocked, "the order was already declined")
 	}
 	gen := e.fence.Armed()
 	err := e.fenceWithin(ctx, gentleTimeout)
-	inTheWay := ""
+	blocking := ""
 	if err != nil && ctx.Err() == nil && !errors.Is(err, mysqlctl.ErrAbandoned) {
-		inTheWay = e.blockers(ctx)
+		blocking = e.blockers(ctx)
 		if o.EndBlockers {
-			e.log.Warn("ending the sessions that hold up a switchover", "sessions", inTheWay)
+			e.log.Warn("killing the sessions that block a switchover", "sessions", blocking)
 			e.fence.DisconnectClients(ctx)
 			if err = e.fenceWithin(ctx, gentleTimeout); err != nil {
-				inTheWay = e.blockers(ctx) // others than those that were ended
+				blocking = e.blockers(ctx) // new blockers, since the first ones were killed
 			}
 		}
 	}
@@ -224,13 +221,13 @@ func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.A
 			return nil
 		}
 	}
-	reopen, cancel := context.WithTimeout(context.WithoutCancel(ctx), sealPatience)
+	reopen, cancel := context.WithTimeout(context.WithoutCancel(ctx), sealKillAfter)
 	defer cancel()
-	if back := e.goOn(reopen); back != nil {
+	if back := e.resumeWrites(reopen); back != nil {
 		return errors.Join(err, back)
 	}
 	e.declined = o.Token
-	return coded.Refused(coded.CodeBlocked, "it does not become read-only within %s: %s", gentleTimeout, cmp.Or(inTheWay, err.Error()))
+	return coded.Refused(coded.CodeBlocked, "it does not become read-only within %s: %s", gentleTimeout, cmp.Or(blocking, err.Error()))
 }
 
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
@@ -239,9 +236,8 @@ func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
 	return e.fence.SetReadOnly(ctx)
 }
 
-// goOn makes sure that a primary that is not switched over after all is open, as
-// long as it holds its lease.
-func (e *executor) goOn(ctx context.Context) error {
+// resumeWrites makes the primary writable again after an abandoned switchover, if it still holds its lease.
+func (e *executor) resumeWrites(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
 	st, err := e.md.Status(limited) // a SET that was abandoned has to be undone too
@@ -250,12 +246,12 @@ func (e *executor) goOn(ctx context.Context) error {
 	}
 	s := e.tokens.Now()
 	if s.Role != lease.RolePrimary || e.lease.Held() != s.Reign {
-		return coded.Refused(coded.CodeNoGrant, "it stays read-only: its lease is over")
+		return coded.Refused(coded.CodeNoGrant, "mysqld stays read-only: its lease has expired")
 	}
 	return e.openWrites(ctx, s.Reign)
 }
 
-// blockers names who keeps the server from becoming read-only.
+// blockers describes the sessions that keep the server from becoming read-only.
 func (e *executor) blockers(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
@@ -274,8 +270,8 @@ func (e *executor) blockers(ctx context.Context) string {
 	return strings.Join(out, "; ")
 }
 
-// deposed notes that a primary is closed for good and ends its clients' sessions,
-// after whoever waits for that has his answer: they cannot write any more.
+// deposed records that the primary is permanently read-only. Its clients can no longer write, so they
+// are disconnected in the background, without delaying the answer.
 func (e *executor) deposed(gen uint64, within time.Duration) {
 	e.fence.Disarm(gen)
 	e.fence.NotifyClosed(true)
@@ -289,8 +285,7 @@ func (e *executor) deposed(gen uint64, within time.Duration) {
 	}
 }
 
-// sealFenced reads the position of a server that is read-only. A channel that it
-// may have is sealed too.
+// sealFenced reads the position of a read-only server, and seals its replication channel if it has one.
 func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
@@ -302,8 +297,8 @@ func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 	return nil
 }
 
-// offline answers the position of a server that is down, from its binary log.
-func (e *executor) offline(a *raftfsm.Answer) error {
+// answerOffline answers with the position of a server that is down, read from its binary log.
+func (e *executor) answerOffline(a *raftfsm.Answer) error {
 	set, err := e.md.OfflinePosition()
 	if err != nil {
 		return fmt.Errorf("read the position offline: %w", err)

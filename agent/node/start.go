@@ -13,15 +13,15 @@ import (
 	"ha/xtra"
 )
 
-// takeCharge is what an agent does first: it ends what an earlier agent left in
-// the server, and fences a server that may be writable without a valid lease.
-func (n *Node) takeCharge(ctx context.Context) {
+// takeOverMysqld runs first. It kills the sessions and temporary servers of the previous agent, and fences a
+// server that may be writable without a valid lease.
+func (n *Node) takeOverMysqld(ctx context.Context) {
 	defer func() {
 		if n.fence.IsOpen() {
 			return
 		}
 		if n.cfg.Closed != nil {
-			n.cfg.Closed(false) // what an earlier agent left
+			n.cfg.Closed(false) // removes a VIP that the previous agent left
 		}
 		n.fence.Leave()
 	}()
@@ -35,18 +35,18 @@ func (n *Node) takeCharge(ctx context.Context) {
 	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	switch {
 	case err == nil && st.SuperReadOnly:
-		// The variable reads 1 while its SET still waits, but then that SET was
-		// an earlier agent's and its session has been ended: it reads 0.
+		// The variable also reads 1 while its SET is waiting. Such a SET would be the previous
+		// agent's, whose session has been killed, so this value is real.
 	case err != nil && role != lease.RolePrimary:
-		// It may be in its crash recovery. Once it answers it is looked at.
+		// mysqld may be in crash recovery. A poll checks it once it answers.
 	case left > 0:
 		n.fence.Arm()
-		n.log.Info("mysqld goes on serving under the lease", "epoch", epoch, "left", left)
+		n.log.Info("mysqld keeps serving under the lease", "epoch", epoch, "left", left)
 		n.fence.NotifyOpened(n.lease.Deadline())
 		n.fence.Lead(epoch)
 	case n.inMaintenance():
 	default:
-		n.log.Warn("mysqld may be writable and no lease lasts: fencing", "epoch", epoch)
+		n.log.Warn("mysqld may be writable without a valid lease: fencing", "epoch", epoch)
 		n.fence.Arm()
 		n.fence.Enforce(ctx, false)
 	}
@@ -54,15 +54,15 @@ func (n *Node) takeCharge(ctx context.Context) {
 
 // tryStart prepares the data directory and starts mysqld. copying is true during a rebuild.
 func (n *Node) tryStart(ctx context.Context, copying bool) error {
-	// No copy is being made while one is half in place. What is there may look like a
-	// directory for a new server then.
+	// Finish an interrupted swap first. No copy runs in that state, and the directory could be
+	// mistaken for that of a new server.
 	if !copying || n.place.Interrupted() {
 		swapped, err := n.place.Recover()
 		if errors.Is(err, xtra.ErrAway) {
-			return fmt.Errorf("%s: nothing is started: %w", coded.CodeNotMounted, err)
+			return fmt.Errorf("%s: mysqld is not started: %w", coded.CodeNotMounted, err)
 		}
 		if err != nil {
-			return fmt.Errorf("nothing is started before the data are in order: %w", err)
+			return fmt.Errorf("cannot recover the data directory, so mysqld is not started: %w", err)
 		}
 		if swapped {
 			n.log.Info("an interrupted swap of the data was finished")
@@ -91,7 +91,7 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 	}
 	n.fetchRows(ctx, uuid == "")
 	err = n.md.Start(ctx)
-	if errors.Is(err, mysqlctl.ErrRunning) { // started by somebody else meanwhile
+	if errors.Is(err, mysqlctl.ErrRunning) { // something else started it meanwhile
 		_, err = n.md.Adopt(ctx)
 	} else if err != nil {
 		return supervisor.StartFailed(err)
@@ -124,10 +124,10 @@ func (n *Node) inMaintenance() bool {
 // onDead informs the cluster and withdraws the node from clients, without waiting for the dead process to
 // free its memory. onExit does the rest.
 func (n *Node) onDead() {
-	if !n.md.Alive() { // it was quick
+	if !n.md.Alive() { // the process has already exited
 		return
 	}
-	n.log.Debug("mysqld is dead, and its process ends")
+	n.log.Debug("mysqld is dead, and its process is exiting")
 	n.obs.SetCoreDumping(n.md.CoreDumping())
 	n.fence.NotifyClosed(true)
 	n.fence.DropReader()

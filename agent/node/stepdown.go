@@ -9,15 +9,13 @@ import (
 	"ha/agent/node/supervisor"
 )
 
-// Reigns says that this node's server may be writable, or may have commits that
-// wait for their acknowledgement.
+// Reigns reports whether the server may be writable, or may have commits that wait for acknowledgement.
 func (n *Node) Reigns() bool {
 	return n.md != nil && (n.tokens.Now().Role == lease.RolePrimary && n.md.Alive() || n.fence.Armed() != 0)
 }
 
-// EndForGood sees to it that this server acknowledges nothing any more, without
-// answering those that wait: poison, SIGKILL, and nothing starts it again as long
-// as this agent runs. SIGTERM would answer OK to commits that nobody else has.
+// EndForGood poisons and kills mysqld, and keeps it down for as long as this agent runs. Waiting commits
+// get no answer. SIGTERM would answer OK to commits that no replica has.
 func (n *Node) EndForGood(ctx context.Context, reason supervisor.KillReason, cause error) error {
 	if n.md == nil {
 		return nil
@@ -33,17 +31,16 @@ func (n *Node) EndForGood(ctx context.Context, reason supervisor.KillReason, cau
 	return nil
 }
 
-// StopMysqld ends mysqld in an orderly way, for somebody who has made sure that this is no
-// primary that others could succeed. It stays down until StartMysqld, also when the agent
-// is started anew, but where by is "".
+// StopMysqld shuts mysqld down cleanly. The caller must have checked that it is not a primary that another
+// server could succeed. It stays down until StartMysqld, even across agent restarts unless by is "".
 func (n *Node) StopMysqld(ctx context.Context, by string) error {
 	if n.md == nil {
 		return errors.New("there is no mysqld here")
 	}
-	if !n.exec.lockTurn(ctx) { // no order may see a half-stopped server
-		return fmt.Errorf("another order is being carried out: %w", ctx.Err())
+	if !n.exec.lockOrders(ctx) { // no order may see a half-stopped server
+		return fmt.Errorf("another order is in progress: %w", ctx.Err())
 	}
-	defer n.exec.unlockTurn()
+	defer n.exec.unlockOrders()
 	var gen uint64
 	if err := n.sup.Stop(ctx, by, func() { gen = n.fence.Armed() }); err != nil {
 		return err
@@ -65,21 +62,20 @@ func (n *Node) StopForShutdown(ctx context.Context) error {
 	return nil
 }
 
-// StartMysqld takes StopMysqld back and waits until mysqld runs. A former primary is
-// started by the group's order, when it is clear what of its last rows stays.
+// StartMysqld undoes StopMysqld and waits until mysqld runs. A former primary starts only on the
+// coordinator's order, once it is known which of its last transactions are kept.
 func (n *Node) StartMysqld(ctx context.Context) error { return n.sup.Resume(ctx) }
 
-// startAgain is StartMysqld for whoever has stopped mysqld for a moment, unless a person
-// has stopped it since.
+// startAgain starts mysqld after the agent has stopped it briefly, unless an operator has stopped it since.
 func (n *Node) startAgain(ctx context.Context) error {
-	if !n.exec.lockTurn(ctx) {
+	if !n.exec.lockOrders(ctx) {
 		return context.Cause(ctx)
 	}
 	by, failed := n.sup.StoppedBy(), uint64(0)
 	if by == "" {
 		failed = n.sup.AllowStart()
 	}
-	n.exec.unlockTurn()
+	n.exec.unlockOrders()
 	if by != "" {
 		return fmt.Errorf("it was stopped by %s meanwhile", by)
 	}

@@ -10,17 +10,17 @@ import (
 	"ha/raftfsm"
 )
 
-// What the target of a switchover does: while its primary serves still, and while clients wait for it.
+// This file holds the steps that the target of a switchover runs.
 
 const (
-	// levelEnough is how soon an applier that is level executes what it has received: with its next commit.
-	levelEnough = 20 * time.Millisecond
-	// readyWithin is when a target stops drawing level, unless the order has less time. The coordinator waits 10 s for it.
+	// caughtUpWithin is how fast an applier without lag executes what it has received: one commit.
+	caughtUpWithin = 20 * time.Millisecond
+	// readyWithin limits catching up, unless the order allows less. The coordinator waits 10 s.
 	readyWithin = 8 * time.Second
 )
 
-// ready prepares a replica for a switchover to it, while its primary serves still.
-// In a new binary log the others find their places at once.
+// ready prepares the target of a switchover while the primary is still serving. It rotates the binary
+// log, so that the other replicas find their positions quickly.
 func (e *executor) ready(ctx context.Context, o raftfsm.Order) error {
 	limited, cancel := context.WithTimeout(ctx, min(readyWithin, cmp.Or(o.Within, readyWithin)))
 	defer cancel()
@@ -30,13 +30,13 @@ func (e *executor) ready(ctx context.Context, o raftfsm.Order) error {
 	if err := e.md.FlushBinlog(ctx); err != nil {
 		return err
 	}
-	e.drawLevel(limited)
+	e.reduceLag(limited)
 	return context.Cause(ctx)
 }
 
-// drawLevel waits for the applier for as long as it gains on the primary: what it still lacks when that
-// becomes read-only, clients wait for.
-func (e *executor) drawLevel(ctx context.Context) {
+// reduceLag waits for as long as the applier gains on the primary. Clients have to wait for any lag that
+// remains when the primary becomes read-only.
+func (e *executor) reduceLag(ctx context.Context) {
 	for before := readyWithin; ; {
 		began := time.Now()
 		pos, err := e.md.Position(ctx)
@@ -44,15 +44,15 @@ func (e *executor) drawLevel(ctx context.Context) {
 			_, err = e.md.WaitExecuted(ctx, pos.Received)
 		}
 		took := time.Since(began)
-		if err != nil || took <= levelEnough || took >= before {
+		if err != nil || took <= caughtUpWithin || took >= before {
 			return
 		}
 		before = took
 	}
 }
 
-// sealAfter has a server that was not sealed stop receiving once it has the last rows of the primary before
-// it. That takes as long as to execute them, so it is done meanwhile.
+// sealAfter stops the receiver of an unsealed server once it has the old primary's last transactions.
+// That takes as long as applying them, so it runs in parallel with catchUp.
 func (e *executor) sealAfter(ctx context.Context, last gtid.Set) error {
 	if last.IsEmpty() || e.sealed {
 		return nil
@@ -64,7 +64,7 @@ func (e *executor) sealAfter(ctx context.Context, last gtid.Set) error {
 	return err
 }
 
-// catchUp has a server that was not sealed execute the last rows of the primary before it.
+// catchUp waits until an unsealed server has applied the old primary's last transactions.
 func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	if last.IsEmpty() {
 		return nil
@@ -76,7 +76,7 @@ func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
-		return coded.Refused(coded.CodeBehind, "it has not executed the last rows within %s: %v", awaitTimeout, err)
+		return coded.Refused(coded.CodeBehind, "the target has not applied the last transactions within %s: %v", awaitTimeout, err)
 	}
 	return nil
 }

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// unmanagedShutdown is how long a mysqld that somebody else has started may take to shut down.
+	// unmanagedShutdown limits the shutdown of a mysqld that the agent did not start.
 	unmanagedShutdown = time.Minute
-	// unmanagedRetry is how often it is checked whether such a mysqld can be restarted now.
+	// unmanagedRetry is how often to check whether an unmanaged mysqld can be restarted.
 	unmanagedRetry = 250 * time.Millisecond
 )
 
@@ -20,7 +20,7 @@ const (
 // mysqld is the agent's own, has exited, or serves as the primary.
 func (n *Node) restartUnmanaged(ctx context.Context) {
 	for pid := n.md.PID(); pid != 0 && n.md.PID() == pid && !n.md.Ours() && !n.fence.IsOpen(); {
-		// A server that does not let the agent in is not a member's, unless the role says so.
+		// A server that refuses the agent's login belongs to the cluster only if the stored role is replica.
 		member := n.sup.IsUp() || n.tokens.Now().Role == lease.RoleReplica
 		if member && !n.inMaintenance() && n.terminateUnmanaged(ctx) || !nodeutil.Sleep(ctx, unmanagedRetry) {
 			return
@@ -32,13 +32,13 @@ func (n *Node) restartUnmanaged(ctx context.Context) {
 // yet.
 func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 	up := n.sup.IsUp()
-	if up { // otherwise an order may hold the turn while it waits for mysqld
-		if !n.exec.lockTurn(ctx) {
+	if up { // otherwise an order may hold the lock while it waits for mysqld
+		if !n.exec.lockOrders(ctx) {
 			return false
 		}
-		defer n.exec.unlockTurn()
+		defer n.exec.unlockOrders()
 	}
-	if n.md.Ours() || n.fence.IsOpen() { // changed while it waited for its turn
+	if n.md.Ours() || n.fence.IsOpen() { // changed while waiting for the lock
 		return true
 	}
 	if up && n.obs.MayBePrimary() { // a shutdown would answer OK to commits that wait
@@ -48,7 +48,7 @@ func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 			return false
 		}
 	}
-	n.log.Warn("mysqld was started by somebody else: it is restarted, with the settings that ha needs", "pid", n.md.PID())
+	n.log.Warn("mysqld was not started by the agent: restarting it with the settings that ha needs", "pid", n.md.PID())
 	// A former primary needs no order for this start: its last transactions are recovered already.
 	n.sup.ExpectRestart()
 	ctx, cancel := context.WithTimeout(ctx, unmanagedShutdown)

@@ -9,23 +9,23 @@ import (
 	"ha/raftfsm"
 )
 
-// LogKeeper is what a witness has that keeps the primary's binary log. It takes one order at a time.
+// LogKeeper is a witness's copy of the primary's binary log. It handles one order at a time.
 type LogKeeper interface {
 	Run(ctx context.Context) error
 	Fill(r *raftfsm.Report)
-	Position() (set gtid.Set, uuid string) // all that is durable
-	Seal() error                           // ends every acknowledgement
-	Verified(ctx context.Context) error    // fails until the position is known to be true
+	Position() (set gtid.Set, uuid string) // the durable transactions
+	Seal() error                           // stops acknowledging
+	Verified(ctx context.Context) error    // fails until the position has been verified
 	Follow(ctx context.Context, from raftfsm.Source, ack bool) error
-	// PutAside takes away what is of an earlier reign, once sure says that the order's lasts.
+	// PutAside quarantines transactions of earlier epochs, once sure confirms that the order's epoch is current.
 	PutAside(floor gtid.Set, primary string, sure func() error) error
 	BeginAnew(has gtid.Set) error
 }
 
-// onLog carries out an order with the log of a witness.
-func (e *executor) onLog(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+// dispatchWitness runs an order against a witness's log.
+func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	l := e.cfg.Keeper
-	sure := func() error { return e.lasts(ctx, o.Token.Epoch) }
+	sure := func() error { return e.checkEpoch(ctx, o.Token.Epoch) }
 	switch o.Op {
 	case raftfsm.OpSeal:
 		if err := l.Seal(); err != nil {
@@ -47,7 +47,7 @@ func (e *executor) onLog(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer
 			return coded.Refused(coded.CodeFailed, "the order names no source")
 		}
 		if _, uuid := l.Position(); o.Ack && uuid != o.UUID {
-			return coded.Refused(coded.CodeFailed, "the log is %s, and that of %s may acknowledge", uuid, o.UUID)
+			return coded.Refused(coded.CodeFailed, "the log has UUID %s, but only %s may acknowledge", uuid, o.UUID)
 		}
 		if err := l.Seal(); err != nil {
 			return err
@@ -73,20 +73,20 @@ func (e *executor) onLog(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer
 		if r.Replica == nil || !r.Replica.AckWanted {
 			return nil
 		}
-		return l.Seal() // the next order has it follow again
+		return l.Seal() // the next order restarts replication
 	}
 	return coded.Refused(coded.CodeFailed, "a witness has no mysqld")
 }
 
-// lasts asks whether an epoch is still the last one. An order that was long under way must not take
-// away what a later reign rests on.
-func (e *executor) lasts(ctx context.Context, epoch uint64) error {
+// checkEpoch asks the coordinator whether epoch is still current. A delayed order must not remove
+// transactions that a later epoch depends on.
+func (e *executor) checkEpoch(ctx context.Context, epoch uint64) error {
 	g, err := e.obs.RequestGrant(ctx)
 	if err != nil {
-		return coded.Refused(coded.CodeNoGrant, "ask whether epoch %d lasts: %w", epoch, err)
+		return coded.Refused(coded.CodeNoGrant, "ask whether epoch %d is current: %w", epoch, err)
 	}
 	if g.Epoch != epoch {
-		return coded.Refused(coded.CodeNoGrant, "the order is of epoch %d, and there is epoch %d", epoch, g.Epoch)
+		return coded.Refused(coded.CodeNoGrant, "the order is for epoch %d, but the current epoch is %d", epoch, g.Epoch)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func TestLateOrderKeepsTheLog(t *testing.T) {
 		defer n.Close()
 		b.co.grant.Epoch = 2
 		o := raftfsm.Order{Token: raftfsm.Token{Epoch: 1}, Op: raftfsm.OpFollow, Source: &raftfsm.Source{}, Discard: true}
-		if err := n.exec.onLog(b.t.Context(), o, &raftfsm.Answer{}); err == nil || log.reset {
+		if err := n.exec.dispatchWitness(b.t.Context(), o, &raftfsm.Answer{}); err == nil || log.reset {
 			b.t.Errorf("the log was reset: %t (%v)", log.reset, err)
 		}
 	})

@@ -18,13 +18,11 @@ import (
 )
 
 const (
-	// Timeout is what the SET of super_read_only may take, with the sessions in its way ended.
+	// Timeout limits setting super_read_only, including killing the sessions that block it.
 	Timeout = 500 * time.Millisecond
-	// cutTimeout is what ending the clients' sessions may take. They cannot
-	// write any more by then.
-	cutTimeout = time.Second
-	// Tick bounds how late a suspended machine's timers fire, as they
-	// stand still in suspend and the lease does not.
+	// disconnectTimeout limits killing the client sessions, which can no longer write by then.
+	disconnectTimeout = time.Second
+	// Tick limits how late the fence fires after a suspend, during which timers stop but the lease runs on.
 	Tick = 250 * time.Millisecond
 )
 
@@ -76,11 +74,11 @@ type Fence struct {
 	closing closing
 	read    reader
 
-	epoch atomic.Uint64 // the newest that a coordinator has named
-	cuts  atomic.Uint64 // how often clients were sent away
-	// unfinished says that a fence has begun, and the server is neither read-only nor killed.
+	epoch       atomic.Uint64 // the newest that a coordinator has named
+	disconnects atomic.Uint64 // how often clients were disconnected
+	// unfinished is true while fencing has begun, and the server is neither read-only nor killed.
 	unfinished atomic.Bool
-	// served says that this agent opened the server as a primary, and has not closed it since.
+	// served is true if this agent made the server writable as a primary, and has not fenced it since.
 	served atomic.Bool
 
 	mu    sync.Mutex
@@ -90,9 +88,9 @@ type Fence struct {
 	wake  chan struct{}
 	open  bool // Opened was called, Closed not yet
 
-	// telling keeps Opened and Closed in order: a grant that is being noted must
-	// not put the VIP back on a server that has just been closed.
-	telling sync.Mutex
+	// notifyMu orders the calls of Opened and Closed: a concurrent grant must not put the VIP back on a
+	// server that has just been fenced.
+	notifyMu sync.Mutex
 }
 
 // New returns a disarmed fence.
@@ -108,7 +106,7 @@ func (f *Fence) Served() bool { return f.served.Load() }
 func (f *Fence) Unfinished() bool { return f.unfinished.Load() }
 
 // Disconnects returns how often the clients' sessions were killed.
-func (f *Fence) Disconnects() uint64 { return f.cuts.Load() }
+func (f *Fence) Disconnects() uint64 { return f.disconnects.Load() }
 
 // NewestEpoch returns the newest epoch that a coordinator has named.
 func (f *Fence) NewestEpoch() uint64 { return f.epoch.Load() }
@@ -173,7 +171,7 @@ func (f *Fence) Run(ctx context.Context) error {
 				left = Tick
 			case left == 0:
 				if !f.unfinished.Load() {
-					f.log.Warn("mysqld may be writable and no lease lasts: fencing", "epoch", epoch)
+					f.log.Warn("mysqld may be writable without a valid lease: fencing", "epoch", epoch)
 				}
 				if !f.Enforce(ctx, true) {
 					nodeutil.Sleep(ctx, Tick)
@@ -197,17 +195,17 @@ func (f *Fence) Run(ctx context.Context) error {
 }
 
 // Enforce removes the VIP and makes the server read-only, or kills it if a guarantee requires that, as
-// when commits wait. If patient, it waits for the rollback of the statements that it has killed. It
+// when commits wait. If waitRollback is set, it waits for the rollback of the statements that it has killed. It
 // returns false if the server is neither read-only nor dead.
-func (f *Fence) Enforce(ctx context.Context, patient bool) bool {
+func (f *Fence) Enforce(ctx context.Context, waitRollback bool) bool {
 	gen := f.Armed()
 	if gen == 0 {
 		return true
 	}
-	f.NotifyClosed(false) // who reaches this server from now on may read what is stale
+	f.NotifyClosed(false) // clients that reach this server from now on could read stale data
 	attempt := f.beginReadOnly(ctx)
 	attempt.wait(ctx, Timeout)
-	if patient && attempt.rollingBack() {
+	if waitRollback && attempt.rollingBack() {
 		f.log.Warn("fenced: no client can write, and mysqld becomes read-only when a rollback has ended")
 		f.unfinished.Store(true)
 		attempt.waitForRollback(ctx)
@@ -237,19 +235,19 @@ func (f *Fence) Enforce(ctx context.Context, patient bool) bool {
 
 // DisconnectClients kills the clients' sessions, so that they look for the new primary.
 func (f *Fence) DisconnectClients(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	ctx, cancel := context.WithTimeout(ctx, disconnectTimeout)
 	defer cancel()
 	if err := f.md.KillClients(ctx); err != nil {
-		f.log.Warn("client sessions not ended", "err", err)
+		f.log.Warn("cannot kill client sessions", "err", err)
 		return
 	}
-	f.cuts.Add(1)
+	f.disconnects.Add(1)
 }
 
 // NotifyOpened announces that the server accepts writes, which brings up the VIP.
 func (f *Fence) NotifyOpened(epoch uint64, until time.Duration) {
-	f.telling.Lock()
-	defer f.telling.Unlock()
+	f.notifyMu.Lock()
+	defer f.notifyMu.Unlock()
 	f.mu.Lock()
 	f.open = true
 	f.served.Store(f.gen != 0)
@@ -261,8 +259,8 @@ func (f *Fence) NotifyOpened(epoch uint64, until time.Duration) {
 
 // NotifyClosed announces that the server no longer accepts writes, and routes clients away.
 func (f *Fence) NotifyClosed(succession bool) {
-	f.telling.Lock()
-	defer f.telling.Unlock()
+	f.notifyMu.Lock()
+	defer f.notifyMu.Unlock()
 	f.mu.Lock()
 	was := f.open
 	f.open = false
@@ -274,8 +272,8 @@ func (f *Fence) NotifyClosed(succession bool) {
 }
 
 func (f *Fence) renewed(epoch uint64, until time.Duration) {
-	f.telling.Lock()
-	defer f.telling.Unlock()
+	f.notifyMu.Lock()
+	defer f.notifyMu.Unlock()
 	if f.IsOpen() && until > 0 && f.cfg.Opened != nil {
 		f.cfg.Opened(epoch, until)
 	}
@@ -294,9 +292,9 @@ func (f *Fence) ApplyGrant(g raftfsm.Grant, sentAt time.Duration) {
 		known = f.epoch.Load()
 	}
 	switch {
-	case g.Epoch < f.tokens.Now().Token.Epoch: // of a reign that is over
+	case g.Epoch < f.tokens.Now().Token.Epoch: // a grant for a past epoch
 	case g.Primary != f.cfg.ID:
-		// Another reigns in a later epoch: nothing is left to wait for.
+		// Another node is the primary of a later epoch, so do not wait for the lease to expire.
 		if epoch, _ := f.lease.Deadline(); g.Epoch > epoch {
 			f.EndLease()
 		}

@@ -13,11 +13,11 @@ import (
 )
 
 // SET GLOBAL super_read_only waits for every statement that writes and for every table lock. New writes
-// queue behind it. So once it is queued and the clients' sessions are ended, nobody can write or be
-// answered any more, even if the SET itself waits for a rollback that takes an hour.
+// queue behind it. So once it is queued and the client sessions are killed, no client can write or get
+// an answer, even if the SET itself waits for a rollback that takes an hour.
 
 const (
-	// BlockersAfter is how long the SET waits before the sessions in its way are ended.
+	// BlockersAfter is how long the SET waits before the sessions that block it are killed.
 	BlockersAfter = 100 * time.Millisecond
 	// blockersEvery is how often the server is checked from then on, and rollbackEvery how often while
 	// only a rollback is left.
@@ -25,17 +25,17 @@ const (
 	rollbackEvery = 250 * time.Millisecond
 )
 
-// ErrRollingBack says that only statements that were ended keep the server from becoming read-only.
-var ErrRollingBack = errors.New("the statements in the way were ended and are still rolling back")
+// ErrRollingBack means that only the rollback of killed statements keeps the server from becoming read-only.
+var ErrRollingBack = errors.New("the blocking statements were killed and are still rolling back")
 
 // closing tracks the agent's own SET GLOBAL super_read_only. MySQL 9 shows the variable as ON while that
-// statement waits for its lock, although clients can still commit and the statement may be taken back.
+// statement waits for its lock, although clients can still commit and the statement may be cancelled.
 type closing struct {
 	mu        sync.Mutex
 	running   int    // statements that have not returned
-	returned  uint64 // counts those that have
+	returned  uint64 // statements that have returned
 	abandoned bool   // the last one may still be running in the server
-	// writable and readOnly say that super_read_only was OFF and read_only ON when last read with no
+	// writable and readOnly record that super_read_only was OFF and read_only ON when last read with no
 	// statement under way.
 	writable, readOnly bool
 }
@@ -92,8 +92,8 @@ type readOnlyAttempt struct {
 	done   chan struct{}
 	err    error // of the SET, once done is closed
 
-	cut     bool // the clients' sessions were ended while the SET was queued
-	waiting bool // commits waited for acknowledgements at the last check
+	disconnected bool // the client sessions were killed while the SET was queued
+	waiting      bool // commits waited for acknowledgements at the last check
 }
 
 // MakeReadOnly makes the server read-only within limit, and kills the sessions that block it. The error is
@@ -114,7 +114,7 @@ func (f *Fence) beginReadOnly(ctx context.Context) *readOnlyAttempt {
 	return a
 }
 
-// running waits for d, and says whether the SET and ctx still last then.
+// running waits for d, and reports whether the SET is still running and ctx is still live.
 func (a *readOnlyAttempt) running(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -136,8 +136,8 @@ func (a *readOnlyAttempt) wait(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// waitForRollback leaves the SET queued for as long as nothing but a rollback is in its way, and the
-// node has no lease. With a new lease nobody takes over, and every write would wait behind the SET.
+// waitForRollback leaves the SET queued while only a rollback blocks it and the node has no lease.
+// With a new lease there is no failover, and every write would wait behind the SET.
 func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
 	for a.rollingBack() && a.fence.lease.Held() == 0 && a.running(ctx, rollbackEvery) {
 		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
@@ -146,20 +146,20 @@ func (a *readOnlyAttempt) waitForRollback(ctx context.Context) {
 	}
 }
 
-// check ends the clients' sessions once. It does not while commits wait: their acknowledgements may
-// still come, and ending a session does not end such a wait.
+// check kills the client sessions once, but not while commits wait: their acknowledgements may still
+// arrive, and killing a session does not end that wait.
 func (a *readOnlyAttempt) check(ctx context.Context) {
 	st, err := a.fence.md.Status(ctx)
 	if err != nil {
 		return
 	}
 	a.waiting = st.Waiting > 0 && st.Source.On
-	if a.cut || a.waiting {
+	if a.disconnected || a.waiting {
 		return
 	}
 	if queued, _ := a.fence.md.FenceQueued(ctx); queued {
-		a.fence.log.Warn("ending the clients' sessions, which keep mysqld from becoming read-only")
-		a.cut = a.fence.md.KillClients(ctx) == nil
+		a.fence.log.Warn("killing client sessions that keep mysqld from becoming read-only")
+		a.disconnected = a.fence.md.KillClients(ctx) == nil
 	}
 }
 
@@ -168,11 +168,11 @@ func (a *readOnlyAttempt) rollingBack() bool {
 	case <-a.done:
 		return false
 	default:
-		return a.cut && !a.waiting
+		return a.disconnected && !a.waiting
 	}
 }
 
-// end takes the SET back if it has not returned, and gives the result.
+// end cancels the SET if it is still running, and returns its result.
 func (a *readOnlyAttempt) end() error {
 	rollingBack := a.rollingBack()
 	a.cancel()
@@ -191,7 +191,7 @@ func (a *readOnlyAttempt) end() error {
 }
 
 // MustKill reports whether a guarantee requires killing a server that failed with err to become read-only.
-// None does if it is not a primary, as when an operator has opened a replica, or if no other server could
+// None does if it is not a primary, as when an operator has made a replica writable, or if no other server could
 // take over.
 func (f *Fence) MustKill(err error) bool {
 	if errors.Is(err, mysqlctl.ErrWaitingCommits) {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// leadTimeout is what the required ones of the addresses that commands move may take of a
-// promotion. The coordinator waits 10 s for that.
+// leadTimeout is how long a promotion waits for the required addresses that external commands move.
+// The coordinator waits 10 s for the promotion.
 const leadTimeout = 8 * time.Second
 
 // Lead routes clients to this node, and returns a function that waits for that. It needs the lease (R8),
@@ -32,12 +32,12 @@ func (f *Fence) Leave() {
 	}
 }
 
-// reader is the lease of the readers' address. The coordinator gives it to one
-// healthy replica, from report to report.
+// reader is the lease on the reader address. The coordinator grants it to one healthy replica, and
+// renews it with each report.
 type reader struct {
 	mu     sync.Mutex
 	sentAt time.Duration // of the report that was answered last
-	known  bool          // whether this node is the one is known
+	known  bool          // whether it is known if this node holds the lease
 	on     bool
 }
 

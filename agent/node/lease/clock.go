@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Clock gives the time since boot, suspend included: Go's own monotonic clock
-// stands still while the machine sleeps, and a lease must not.
+// Clock returns the time since boot, including suspend. Go's monotonic clock stops while the
+// machine sleeps, and a lease must not.
 type Clock interface {
 	Boottime() time.Duration
 }
@@ -19,7 +19,7 @@ type SystemClock struct{}
 // Boottime implements Clock.
 func (SystemClock) Boottime() time.Duration {
 	var ts unix.Timespec
-	// Go need not be told of a call that never waits: it would wake a thread each time.
+	// The call never blocks, so bypass the Go scheduler, which would wake a thread each time.
 	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
 		panic("clock_gettime(CLOCK_BOOTTIME): " + err.Error()) // exists since Linux 2.6.39
 	}

@@ -15,11 +15,11 @@ import (
 	"ha/raftfsm"
 )
 
-// Lease is how long this node may serve as primary. It is courtesy: it bounds
-// stale reads and the VIP, and no promise to keep rows rests on it (R10).
+// Lease is how long this node may serve as primary. It only limits stale reads and
+// the VIP: no durability guarantee depends on it (R10).
 //
-// Its deadline lies in a file as well, so that an agent that was killed and
-// started again changes nothing for clients while the lease lasts.
+// The deadline is also stored in a file, so that clients do not notice a restart of
+// the agent within the lease.
 type Lease struct {
 	clock Clock
 	boot  string
@@ -30,19 +30,18 @@ type Lease struct {
 	deadline time.Duration // since boot
 	renewed  chan struct{} // closed and replaced at each grant
 
-	writing sync.Mutex // the file; never held together with mu
+	writing sync.Mutex // guards the file; never held together with mu
 	file    *os.File
 }
 
-// leaseFile is the content of the file. The boot id makes a deadline of another
-// boot worthless.
+// leaseFile is the content of the lease file. The boot ID invalidates a deadline from an earlier boot.
 type leaseFile struct {
 	Boot     string        `json:"boot"`
 	Epoch    uint64        `json:"epoch"`
 	Deadline time.Duration `json:"deadline"`
 }
 
-// leaseFileSize: the file is written over in one piece, padded with blanks.
+// leaseFileSize is fixed, so that one write, padded with spaces, replaces the whole file.
 const leaseFileSize = 256
 
 // BootID returns the ID of the current boot of the host.
@@ -59,7 +58,7 @@ func Open(dir string, id raftfsm.NodeID, boot string, clock Clock) (*Lease, erro
 		return nil, fmt.Errorf("read lease: %w", err)
 	}
 	var f leaseFile
-	// What cannot be read is no lease: the start-up fence follows.
+	// An unreadable file counts as no lease, so the startup fence applies.
 	if json.Unmarshal(b, &f) == nil && f.Boot == boot && f.Boot != "" {
 		l.epoch, l.deadline = f.Epoch, f.Deadline
 	}
@@ -87,8 +86,8 @@ func (l *Lease) Grant(epoch uint64, sentAt, d time.Duration) {
 	l.save()
 }
 
-// save writes what holds now. If another write is stuck (the runtime dir may lie
-// on a disk) the next grant does it: only a restarted agent needs the file.
+// save writes the current lease. If another write is stuck, as the runtime directory may be on a disk,
+// the next grant saves it instead: only a restarted agent needs the file.
 func (l *Lease) save() {
 	if !l.writing.TryLock() {
 		return

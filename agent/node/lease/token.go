@@ -20,40 +20,38 @@ import (
 	"ha/xtra"
 )
 
-// Role is what the last order that gave this node one made of it.
+// Role is the role that the node was last ordered to take.
 type Role string
 
-// The roles. They say what the agent may do to a mysqld that is down: only one
-// that was never opened as primary is started without an order.
+// The roles. They determine whether the agent may start mysqld: a former primary needs an order.
 const (
 	RoleNone    Role = "none"
 	RoleReplica Role = "replica"
 	RolePrimary Role = "primary"
 )
 
-// Stored is what an agent keeps of the orders it was given.
+// Stored is the persistent record of the orders that the agent has accepted.
 type Stored struct {
 	Token raftfsm.Token `json:"token"`
-	// Digest of the order with that token: the same token with another
-	// content is no repetition.
+	// Digest identifies the order's content. The same token with different content is not a retry.
 	Digest string `json:"digest,omitempty"`
 	Role   Role   `json:"role"`
 	// Reign is the epoch of the promotion that gave RolePrimary.
 	Reign uint64 `json:"reign,omitempty"`
 }
 
-// Verdict is what becomes of an order's token.
+// Verdict is the result of checking an order's token.
 type Verdict int
 
 // The verdicts.
 const (
 	Stale Verdict = iota // refused
 	Fresh                // greater than the stored one, and stored now
-	Again                // the stored order once more
+	Again                // a retry of the stored order
 )
 
-// ErrTokenFile says that no slot of the token file can be trusted. Nothing may be
-// obeyed then: to start again from zero would be to obey old orders.
+// ErrTokenFile means that no slot of the token file is valid. No order may run then, because starting
+// from zero would accept stale orders.
 var ErrTokenFile = errors.New("token file damaged")
 
 // Each slot has a block of its own, so that a torn write hits one slot only.
@@ -63,7 +61,7 @@ const (
 	slotHead  = len(slotMagic) + 8 + 4 + 4 // magic, sequence, length, checksum
 )
 
-// File is what the store needs of a file; tests break it.
+// File is the storage for the tokens. Tests replace it to inject faults.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
@@ -73,8 +71,7 @@ type File interface {
 
 type osTokenFile struct{ *os.File }
 
-// Datasync may be under way when the file is closed: it has the descriptor kept
-// until it returns.
+// Datasync keeps the descriptor open until it returns, because Close may be called meanwhile.
 func (f osTokenFile) Datasync() error {
 	raw, err := f.SyscallConn()
 	if err != nil {
@@ -89,12 +86,11 @@ func (f osTokenFile) Datasync() error {
 	return errors.Join(err, synced)
 }
 
-// Tokens is the durable memory of one agent's orders (R7): two slots in a file
-// that is written in full when it is made, so that a full disk stops no seal.
-// The older slot is the one that is written.
+// Tokens durably stores the agent's last token (R7). The file has two slots, and each write goes to the
+// older one. It is preallocated, so that a full disk cannot block a seal.
 type Tokens struct {
-	// writing is held while the file is written, mu never: a disk that hangs
-	// must stop neither reports nor the fence.
+	// writing is held during file writes, and mu never is: a hung disk must block neither
+	// reports nor the fence.
 	writing sync.Mutex
 	file    File
 	seq     uint64
@@ -103,17 +99,16 @@ type Tokens struct {
 	now Stored
 }
 
-// TokenFile is the name of the file.
+// TokenFile is the name of the token file.
 const TokenFile = "token"
 
-// OpenTokens opens the token file in dir, or makes it: dir is then a new
-// node's.
+// OpenTokens opens the token file in dir, or creates it for a new node.
 func OpenTokens(dir string) (*Tokens, error) {
 	path := filepath.Join(dir, TokenFile)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := makeTokens(dir, path); err != nil {
-			return nil, fmt.Errorf("make token file: %w", err)
+		if err := createTokenFile(dir, path); err != nil {
+			return nil, fmt.Errorf("create token file: %w", err)
 		}
 		f, err = os.OpenFile(path, os.O_RDWR, 0)
 	}
@@ -127,9 +122,8 @@ func OpenTokens(dir string) (*Tokens, error) {
 	return t, nil
 }
 
-// makeTokens appears whole or not at all: a file with two empty slots would be
-// a damaged one for ever.
-func makeTokens(dir, path string) error {
+// createTokenFile creates the file atomically: one with two empty slots would count as damaged forever.
+func createTokenFile(dir, path string) error {
 	f, err := os.CreateTemp(dir, "token.*")
 	if err != nil {
 		return err
@@ -152,7 +146,7 @@ func loadTokens(f File) (*Tokens, error) {
 	buf := make([]byte, SlotSize)
 	for i := range int64(2) {
 		if _, err := f.ReadAt(buf, i*SlotSize); err != nil {
-			continue // a file cut short: the other slot decides
+			continue // the file is truncated, so use the other slot
 		}
 		if seq, s, ok := decodeSlot(buf); ok && seq > t.seq {
 			t.seq, t.now = seq, s
@@ -167,16 +161,16 @@ func loadTokens(f File) (*Tokens, error) {
 // Close closes the file.
 func (t *Tokens) Close() error { return t.file.Close() }
 
-// Now is what is stored.
+// Now returns the stored token and role.
 func (t *Tokens) Now() Stored {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.now
 }
 
-// Accept judges an order and stores the token of a fresh one, durably, before it
-// returns. An order to promote makes the node a primary here already: it may be
-// open from the moment it is obeyed. On an error nothing may be obeyed.
+// Accept checks an order's token, and stores a fresh one durably before it returns. A promote order sets
+// RolePrimary here, because the server may be writable from the moment it runs. After an error the
+// order must not run.
 func (t *Tokens) Accept(o raftfsm.Order) (Verdict, error) {
 	digest, err := digestOf(o)
 	if err != nil {
@@ -204,8 +198,7 @@ func (t *Tokens) Accept(o raftfsm.Order) (Verdict, error) {
 	return Fresh, nil
 }
 
-// SetRole stores what became of the node by the order with this token; it does
-// nothing if a newer order has come since.
+// SetRole stores the role that results from the order with token by, unless a newer order has arrived.
 func (t *Tokens) SetRole(by raftfsm.Token, role Role) error {
 	t.writing.Lock()
 	defer t.writing.Unlock()
@@ -257,7 +250,7 @@ func encodeSlot(seq uint64, s Stored) []byte {
 	binary.BigEndian.PutUint64(b[n:], seq)
 	binary.BigEndian.PutUint32(b[n+8:], uint32(len(body)))
 	copy(b[slotHead:], body)
-	// The checksum's own place is zero when it is computed.
+	// The checksum field is zero while the checksum is computed.
 	binary.BigEndian.PutUint32(b[n+12:], crc32.Checksum(b, castagnoli))
 	return b
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Defaults implements the methods of node.Mysqld that most fakes do not simulate. It answers as a
-// healthy server that the agent has started and nobody shuts down.
+// healthy server that the agent has started and that is never shut down.
 type Defaults struct{}
 
 // Starting allows a start exactly d.

@@ -66,7 +66,7 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 				}
 			}
 			cancel()
-			o.endDeadlock(ctx)
+			o.killIfDeadlocked(ctx)
 			problems = append(problems, tablespaces.problems(ctx, o.md, o.clock.Boottime())...)
 		}
 		o.checks.mu.Lock()
@@ -79,13 +79,13 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// accountRefused says that mysqld does not let the agent's account log in.
+// accountRefused reports whether mysqld refuses the login of the agent's account.
 func (o *Observer) accountRefused() bool {
 	_, err := o.refusal()
 	return mysqlctl.AccountRefused(err) || o.checks.loginError(o.md.PID()) != nil
 }
 
-// offerRepair writes or removes the repair file, and says whether that is done.
+// offerRepair writes or removes the repair file, and reports whether it succeeded.
 func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	file := filepath.Join(o.cfg.DataDir, repairFile)
 	if !wanted {
@@ -98,16 +98,16 @@ func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	return err == nil && nodeutil.WriteDurably(file, script) == nil
 }
 
-// endDeadlock kills a replica that has stopped answering in the middle of one of the agent's statements:
-// it would never follow again. A stalled disk explains such a silence, and a kill would not cure it.
+// killIfDeadlocked kills a replica that stopped answering during one of the agent's statements: it would
+// never replicate again. It spares one with a stalled disk, which a kill would not cure.
 // For a primary the coordinator decides.
-func (o *Observer) endDeadlock(ctx context.Context) {
+func (o *Observer) killIfDeadlocked(ctx context.Context) {
 	o.mu.Lock()
 	diskIsWell := o.disk == nil
 	o.mu.Unlock()
 	if silent := o.silentFor(); silent >= DeadlockedAfter && diskIsWell && o.md.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
 		if err := o.sup.KillFor(ctx, supervisor.KillHung, fmt.Errorf("it has not answered for %s, and a statement of the agent is stuck in it", silent.Round(time.Second))); err != nil {
-			o.log.Error("mysqld not ended", "err", err)
+			o.log.Error("cannot kill mysqld", "err", err)
 		}
 	}
 }
@@ -131,8 +131,8 @@ func (c *checks) loginError(pid int) error {
 	return c.login
 }
 
-// controlProblems are the problems that the agent has in controlling mysqld. refusal is the error
-// with which mysqld has refused the last status query, if it has.
+// controlProblems returns the agent's problems in controlling mysqld. refusal is mysqld's error for the
+// last status query, if any.
 func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
 	pid := o.md.PID()
 	if refusal == nil {

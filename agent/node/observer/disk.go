@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// ProbeEvery is how often the disk is tried.
+	// ProbeEvery is how often the disk is probed.
 	ProbeEvery = time.Second
-	// busyProbeEvery is the same while transactions come. mysqld has just synced the disk then, and commits
-	// would wait for the probe. But who acknowledges goes by how long probes take.
+	// busyProbeEvery replaces ProbeEvery under load, when mysqld has just synced the disk and commits would wait
+	// for the probe. Probes cannot stop altogether, because their latency decides which replicas acknowledge.
 	busyProbeEvery = 10 * time.Second
 )
 
@@ -25,7 +25,7 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 	var executed gtid.Set
 	var probed time.Duration
 	for wait.Idle(ctx, ProbeEvery) == nil {
-		if !o.sup.IsUp() { // the probe's file would make an empty directory a used one
+		if !o.sup.IsUp() { // the probe file would make an empty data directory look used
 			continue
 		}
 		o.mu.Lock()
@@ -49,7 +49,7 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 		o.mu.Unlock()
 		if (before == nil) != (problem == nil) || before != nil && before.Code != problem.Code {
 			if problem != nil {
-				o.log.Warn("disk of mysqld is not well", "code", problem.Code, "err", err)
+				o.log.Warn("disk of mysqld is unhealthy", "code", problem.Code, "err", err)
 			} else {
 				o.log.Info("disk of mysqld works again")
 			}

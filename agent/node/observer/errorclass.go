@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
 )
 
@@ -18,10 +19,10 @@ func classifyErrors(r *raftfsm.Report) {
 		return
 	}
 	if c.IOErrno != 0 || c.IOError != "" {
-		switch c.IOErrno {
-		case 1236, 13114: // fatal error reading the source's binary log
+		switch class := flavor.ClassifyNumber(c.IOErrno); {
+		case c.IOErrno == 1236, c.IOErrno == 13114: // fatal error reading the source's binary log
 			c.IOClass = raftfsm.ClassRefused
-		case 1045, 1820, 1862: // wrong or expired password, but not a locked account
+		case class == flavor.AccessDenied, class == flavor.PasswordExpired, class == flavor.PasswordMustChange: // but not a locked account
 			c.IOClass = raftfsm.ClassLoginDenied
 		default:
 			c.IOClass = raftfsm.ClassOther

@@ -44,7 +44,7 @@ type Server interface {
 	ClusterID(ctx context.Context) (string, error)
 	ReplicationAccounts(ctx context.Context) ([]string, error)
 	LockedAccounts(ctx context.Context) ([]string, error)
-	LockedOutAccounts(ctx context.Context) ([]mysqlctl.LockedOut, error) // those that lack their authentication plugin
+	LockedOutAccounts(ctx context.Context) ([]mysqlctl.LockedOut, error) // accounts whose authentication plugin is missing
 	DisabledEvents(ctx context.Context) (int, error)
 	ProbeDisk(ctx context.Context) error // writes and syncs one block
 	SyncTime() time.Duration             // 0 until there were enough probes
@@ -88,44 +88,44 @@ type Observer struct {
 	// writable is the time until which a poll may find the server writable without arming the fence.
 	writable atomic.Int64
 
-	mu       sync.Mutex
-	seen     bool // there was a good look at this mysqld
-	status   mysqlctl.Status
-	at       time.Duration // of the last answer
-	asked    time.Duration // when the first look after that was asked for
-	awaited  bool          // one was
-	err      error         // of the last one
-	refused  error         // how mysqld refused the last one: it does not hang then
-	timedOut bool          // a look has got no answer since the last good one
-	dumping  bool          // mysqld dumps its core
-	accounts []string
-	locked   []string          // accounts, too
-	logins   []raftfsm.Problem // accounts that cannot log in
-	cluster  string
-	asleep   int           // scheduled events that are off
-	acked    int64         // commits acknowledged so far
-	ackedAt  time.Duration // when that last moved, or nothing waited
-	noTx     int64         // commits let go when the source was last told to wait; -1: to be read
-	recount  time.Duration // looks that began before do not count
-	slowAt   time.Duration // accounts and cluster were looked at; 0: never
-	stale    bool          // an order may have changed them since
-	hurried  time.Duration // until when they are not looked at again
-	stood    string        // the error with which the applier last stood still
-	stoodAt  time.Duration // when it was last seen to
-	disk     *raftfsm.Problem
-	diskAt   time.Duration // when it was first seen
-	progress receiving
-	run      uint64 // counts the mysqlds seen
-	seq      uint64
-	last     raftfsm.Report
-	due      time.Duration // when the next report is
-	rest     time.Duration // how long after a report without news the next one is due; 0: as usual
-	alert    time.Duration // until when there is no rest
-	news     bool          // the last report was
-	resumed  time.Duration // the agent itself came back from a pause
+	mu             sync.Mutex
+	seen           bool // a poll of this mysqld has succeeded
+	status         mysqlctl.Status
+	at             time.Duration // time of the last answer
+	asked          time.Duration // when the first poll after that answer was requested
+	awaited        bool          // such a poll was requested
+	err            error         // error of the last poll
+	refused        error         // mysqld's refusal of the last poll, which shows that it is not hung
+	timedOut       bool          // a poll has timed out since the last successful one
+	dumping        bool          // mysqld is writing a core file
+	accounts       []string
+	locked         []string          // locked accounts
+	logins         []raftfsm.Problem // accounts that cannot log in
+	cluster        string
+	disabledEvents int           // disabled scheduled events
+	acked          int64         // commits acknowledged so far
+	ackedAt        time.Duration // when acked last grew, or no commit was waiting
+	noTx           int64         // unacknowledged commits when semi-sync was last configured; -1 until read
+	recount        time.Duration // polls that began before this time do not set noTx
+	slowAt         time.Duration // when the slow facts (accounts, cluster) were read; 0 if never
+	stale          bool          // an order may have changed the slow facts
+	slowPostponed  time.Duration // the slow facts are not reread before this time
+	applierErr     string        // the last error that stopped the applier
+	applierErrAt   time.Duration // when that error was last seen
+	disk           *raftfsm.Problem
+	diskAt         time.Duration // when the disk problem was first seen
+	progress       receiving
+	run            uint64 // counts the mysqlds seen
+	seq            uint64
+	last           raftfsm.Report
+	due            time.Duration // when the next report is due
+	idleInterval   time.Duration // report interval while idle; 0 for the default
+	alert          time.Duration // the idle interval does not apply before this time
+	news           bool          // the last report contained a change
+	resumed        time.Duration // when the agent itself resumed after a pause
 
-	exact bool          // the next look is to see all that there is
-	next  chan struct{} // closed when the next look is done
+	exact bool          // the next poll must read everything
+	next  chan struct{} // closed when the next poll is done
 	ask   chan struct{}
 	slots chan struct{}
 	sends sync.WaitGroup
@@ -146,8 +146,8 @@ func (o *Observer) Invalidate() {
 	o.refused, o.timedOut = nil, false
 	o.accounts, o.locked, o.logins, o.cluster = nil, nil, nil, ""
 	o.ackedAt, o.noTx = 0, -1
-	o.stood = ""
-	if o.disk != nil && o.disk.Code == coded.CodeDiskWait { // that was the other mysqld
+	o.applierErr = ""
+	if o.disk != nil && o.disk.Code == coded.CodeDiskWait { // the problem belonged to the previous process
 		o.disk = nil
 	}
 }
@@ -171,7 +171,7 @@ func (o *Observer) Refresh() {
 func (o *Observer) PostponeRefresh(until time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.hurried = until
+	o.slowPostponed = until
 }
 
 // requestPoll asks for a poll that begins now, and returns a channel that is closed when it is done. A
@@ -235,7 +235,7 @@ func (o *Observer) poll(ctx context.Context, exact bool) {
 	}
 	o.err, o.dumping = err, dumping
 	now := o.clock.Boottime()
-	o.noteRefusal(err, stopping, now)
+	o.recordRefusal(err, stopping, now)
 	if err == nil {
 		o.seen, o.status, o.at, o.awaited = true, st, now, false
 		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {
@@ -246,17 +246,17 @@ func (o *Observer) poll(ctx context.Context, exact bool) {
 		}
 	}
 	every := RefreshEvery
-	if len(o.locked) > 0 && st.SuperReadOnly { // until the primary's unlocking has come
+	if len(o.locked) > 0 && st.SuperReadOnly { // until the primary's unlock has been replicated
 		every = lockedEvery
 	}
-	slow := err == nil && (o.slowAt == 0 || (o.stale || now-o.slowAt > every) && now >= o.hurried)
+	slow := err == nil && (o.slowAt == 0 || (o.stale || now-o.slowAt > every) && now >= o.slowPostponed)
 	if slow {
 		o.slowAt, o.stale = now, false
 	}
 	o.mu.Unlock()
 
 	if err == nil && !st.SuperReadOnly && int64(began) >= o.writable.Load() {
-		o.fence.FoundWritable(closings) // whoever opened it: without a lease it is closed
+		o.fence.FoundWritable(closings) // without a lease it is fenced, whoever made it writable
 		if st.Replica != nil || st.ReplicaAckWanted {
 			o.cfg.OnReplicaLeftovers()
 		}
@@ -266,14 +266,14 @@ func (o *Observer) poll(ctx context.Context, exact bool) {
 	}
 }
 
-// noteRefusal takes the result of a look. A refusal is an answer. But a server that hangs runs out of
-// connections too, so after a timeout only a refusal of the account counts as one.
-func (o *Observer) noteRefusal(err error, stopping bool, now time.Duration) {
+// recordRefusal classifies a poll's error. A refusal shows that mysqld is not hung. But a hung server also
+// runs out of connections, so after a timeout only a refusal of the account counts.
+func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 	o.refused = nil
 	switch {
 	case err == nil:
 		o.timedOut = false
-	case stopping: // it has removed its socket
+	case stopping: // mysqld has removed its socket
 	case mysqlctl.AccountRefused(err), mysqlctl.Refused(err) && !o.timedOut:
 		o.refused, o.at, o.awaited, o.timedOut = err, now, false, false
 	case errors.Is(err, context.DeadlineExceeded):
@@ -281,8 +281,8 @@ func (o *Observer) noteRefusal(err error, stopping bool, now time.Duration) {
 	}
 }
 
-// silence is how long mysqld has not answered, if that is long enough to say that it hangs. While
-// this node rested nobody asked.
+// silence returns how long mysqld has not answered, if that is long enough to count as hung. Idle time
+// without a poll does not count.
 func (o *Observer) silence(now, upSince time.Duration) time.Duration {
 	if silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed); o.awaited && silent > nodeutil.QueryTimeout {
 		return silent
@@ -298,7 +298,7 @@ func (o *Observer) Hangs() bool {
 	return o.silentFor() > 0
 }
 
-// silentFor is for how long a mysqld that has been up has not answered; 0 if it does.
+// silentFor returns how long a mysqld that was up has not answered, or 0 if it answers.
 func (o *Observer) silentFor() time.Duration {
 	upSince := o.sup.UpSince()
 	o.mu.Lock()
@@ -306,7 +306,7 @@ func (o *Observer) silentFor() time.Duration {
 	return o.silence(o.clock.Boottime(), upSince)
 }
 
-// lockedEvery is how often a replica looks whether accounts are locked here still.
+// lockedEvery is how often a replica checks whether accounts are still locked.
 const lockedEvery = time.Second
 
 // pollSlowFacts reads the facts that rarely change.
@@ -343,7 +343,7 @@ func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.St
 		o.logins = logins
 	}
 	if asleepErr == nil {
-		o.asleep = asleep
+		o.disabledEvents = asleep
 	}
 }
 

@@ -7,17 +7,17 @@ import (
 	"ha/raftfsm"
 )
 
-// receiving sees a replica take in a transaction that takes long: with each of its events
-// synced, 80 MB of one are on their way for 10 s. Many short ones are no progress: that
-// they come does not say that they are acknowledged.
+// receiving tracks a replica's progress within one large transaction: with each event synced, 80 MB
+// take 10 s. Many small transactions do not count, because receiving them does not show that they
+// are acknowledged.
 type receiving struct {
 	seen time.Duration // time of the last poll
-	gtid string        // of the transaction that was coming at the last look
-	at   time.Duration // when a part of one last came that had been coming before
+	gtid string        // the transaction being received at the last poll
+	at   time.Duration // when more of an already started transaction last arrived
 }
 
-// look notes what a look at mysqld has seen.
-func (r *receiving) look(c *mysqlctl.ReplicaStatus, now time.Duration) {
+// update records the result of a poll.
+func (r *receiving) update(c *mysqlctl.ReplicaStatus, now time.Duration) {
 	if c == nil {
 		r.gtid, r.at = "", 0
 		return
@@ -28,14 +28,14 @@ func (r *receiving) look(c *mysqlctl.ReplicaStatus, now time.Duration) {
 	r.gtid = c.QueueingGTID
 }
 
-// tell puts it into a report.
-func (r *receiving) tell(c *raftfsm.ReplicaReport, now time.Duration) {
+// fill adds the progress to a report.
+func (r *receiving) fill(c *raftfsm.ReplicaReport, now time.Duration) {
 	if c != nil && r.at > 0 {
 		c.Progress = max(now-r.at, 1)
 	}
 }
 
-// withProgress adds it to a report, which others may be reading.
+// withProgress adds the progress to a report that other goroutines may be reading.
 func (o *Observer) withProgress(r raftfsm.Report) raftfsm.Report {
 	if r.Replica == nil {
 		return r
@@ -43,12 +43,12 @@ func (o *Observer) withProgress(r raftfsm.Report) raftfsm.Report {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c, at, t := o.status.Replica, o.at, &o.progress
-	if at != t.seen { // there was another look
+	if at != t.seen { // there has been another poll
 		t.seen = at
-		t.look(c, at)
+		t.update(c, at)
 	}
 	told := *r.Replica
-	t.tell(&told, o.clock.Boottime())
+	t.fill(&told, o.clock.Boottime())
 	r.Replica = &told
 	return r
 }

@@ -13,9 +13,9 @@ func TestOnlyALongTransactionIsProgress(t *testing.T) {
 	now := time.Hour
 	progress := func(gtid string, age time.Duration) time.Duration {
 		now += 200 * time.Millisecond
-		r.look(&mysqlctl.ReplicaStatus{QueueingGTID: gtid, HeartbeatAge: age}, now)
+		r.update(&mysqlctl.ReplicaStatus{QueueingGTID: gtid, HeartbeatAge: age}, now)
 		var c raftfsm.ReplicaReport
-		r.tell(&c, now)
+		r.fill(&c, now)
 		return c.Progress
 	}
 	for _, gtid := range []string{"u:1", "u:2", "", "u:3", "u:4"} {

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// hush is longer than a source that lives is silent: it sends a heartbeat four times a second.
-	hush = 270 * time.Millisecond
-	// SilenceEvery is how often is reported meanwhile, until it has lasted for hushMost: its host may be lost.
+	// silenceMin is longer than any silence of a live source, which sends four heartbeats a second.
+	silenceMin = 270 * time.Millisecond
+	// SilenceEvery is the report interval while the source is silent, up to silenceMax: its host may be down.
 	SilenceEvery = 50 * time.Millisecond
-	hushMost     = 2 * time.Second
+	silenceMax   = 2 * time.Second
 )
 
 // sourceSilent reports whether the source has just fallen silent.
@@ -27,14 +27,14 @@ func (o *Observer) sourceSilent() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c := o.status.Replica
-	return o.seen && c != nil && c.IOState == "Yes" && c.HeartbeatAge > hush && c.HeartbeatAge < hushMost
+	return o.seen && c != nil && c.IOState == "Yes" && c.HeartbeatAge > silenceMin && c.HeartbeatAge < silenceMax
 }
 
-// AlertFor is for how long a node does not rest after it was asked for news.
+// AlertFor is how long a node reports at the full rate after an Alert.
 const AlertFor = time.Second
 
-// Alert has it look at mysqld and report at once, and neither rest nor miss anything for a moment: the
-// coordinator misses somebody.
+// Alert makes the observer poll and report at once, and stay at the full rate with exact polls for a
+// moment. The coordinator asks for this when it has lost contact with a node.
 func (o *Observer) Alert() {
 	o.mu.Lock()
 	o.alert = o.clock.Boottime() + AlertFor
@@ -48,7 +48,7 @@ func (o *Observer) alerted() bool {
 	return o.clock.Boottime() <= o.alert
 }
 
-// pause is the time until the next report, if nobody wants one before.
+// pause returns the time until the next report, unless one is triggered earlier.
 func (o *Observer) pause() time.Duration {
 	pause, hushed, now := wait.Next(), o.sourceSilent(), o.clock.Boottime()
 	o.mu.Lock()
@@ -56,8 +56,8 @@ func (o *Observer) pause() time.Duration {
 	switch {
 	case hushed:
 		pause = min(pause, SilenceEvery)
-	case o.rest > Heartbeat && !o.news && !o.awaited && now > o.alert:
-		pause = wait.About(o.rest)
+	case o.idleInterval > Heartbeat && !o.news && !o.awaited && now > o.alert:
+		pause = wait.About(o.idleInterval)
 	}
 	o.due = now + pause
 	return pause
@@ -102,8 +102,8 @@ func (o *Observer) push(ctx context.Context) {
 	}
 	r, at := o.report()
 	if r.Mysqld == raftfsm.MysqldRunning && r.ServerUUID == "" {
-		// It was not looked at since it runs, or since this agent does: the report
-		// would say that it waits for nobody. Without an answer it hangs soon.
+		// No poll has succeeded since mysqld or the agent started, so the report would wrongly show
+		// that commits wait for no replica. If no answer comes, mysqld soon counts as hung.
 		<-o.slots
 		return
 	}
@@ -119,14 +119,14 @@ func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration)
 	defer cancel()
 	g, err := o.cfg.Send(ctx, o.withProgress(r))
 	o.mu.Lock()
-	rested := o.rest > 0
-	o.rest = 0
+	rested := o.idleInterval > 0
+	o.idleInterval = 0
 	if err == nil {
-		o.rest = g.Rest
+		o.idleInterval = g.Rest
 	}
 	o.mu.Unlock()
 	if err != nil {
-		if rested { // there may be another coordinator
+		if rested { // the coordinator may have changed
 			o.Trigger()
 		}
 		return g, err
@@ -163,7 +163,7 @@ func (o *Observer) ReportNow(ctx context.Context) {
 		return
 	}
 	r, at := o.report()
-	_, _ = o.send(ctx, r, at) // else the next report does
+	_, _ = o.send(ctx, r, at) // on failure the next report carries the same facts
 }
 
 // LastReport returns the last report that was made.
@@ -173,7 +173,7 @@ func (o *Observer) LastReport() raftfsm.Report {
 	return o.last
 }
 
-// report makes a report; the time is that from which its grant counts.
+// report builds a report, and returns the time from which its grant counts.
 func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	r := o.cfg.NewReport()
 	var stateErr error
@@ -185,7 +185,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		upSince = o.sup.UpSince()
 		unseen, refusal := o.refusal()
 		if unseen {
-			r.Mysqld, stateErr = raftfsm.MysqldStarting, refusal // nothing is known of it, but it does not hang
+			r.Mysqld, stateErr = raftfsm.MysqldStarting, refusal // its state is unknown, but it is not hung
 		}
 		r.Problems = append(slices.Clip(r.Problems), o.controlProblems(refusal)...)
 	}
@@ -197,7 +197,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	}
 	o.seq++
 	r.Seq = o.seq
-	if r.Mysqld == raftfsm.MysqldHung { // since it was found
+	if r.Mysqld == raftfsm.MysqldHung { // it has not answered since it was adopted
 		r.HungFor = now - max(upSince, o.resumed)
 	}
 	if r.Mysqld == raftfsm.MysqldStarting {
@@ -235,7 +235,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		r.Problems = append(slices.Clip(r.Problems), o.logins...)
 	}
 	if !r.SuperReadOnly && o.seen {
-		r.SleepingEvents = o.asleep
+		r.SleepingEvents = o.disabledEvents
 	}
 	if o.cfg.FillWitness != nil {
 		o.cfg.FillWitness(&r)
@@ -251,8 +251,8 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	return r, now
 }
 
-// refusal is the error with which mysqld refuses the agent now, if it does. unseen says that it has
-// never let this agent read its status.
+// refusal returns the error with which mysqld currently refuses the agent, if any. unseen is true if
+// this agent has never been able to read its status.
 func (o *Observer) refusal() (unseen bool, err error) {
 	if err := o.sup.RefusedFromStart(); err != nil {
 		return true, err
@@ -265,22 +265,21 @@ func (o *Observer) refusal() (unseen bool, err error) {
 	return o.refused != nil && !o.seen, o.refused
 }
 
-// standsAgain is how soon an applier that is started after an error meets it again, at
-// the longest.
-const standsAgain = 5 * time.Second
+// applierErrorHold is the longest that a restarted applier takes to hit the same error again.
+const applierErrorHold = 5 * time.Second
 
-// remember keeps telling an applier's error while it is not known whether that is over:
-// each START makes it run for a moment.
+// remember keeps reporting an applier error until it is known to be resolved: each START REPLICA
+// lets the applier run for a moment.
 func (o *Observer) remember(c *raftfsm.ReplicaReport, now time.Duration) {
 	switch {
 	case c == nil:
-		o.stood = ""
+		o.applierErr = ""
 	case c.SQLError != "":
-		o.stood, o.stoodAt = c.SQLError, now
-	case now-o.stoodAt < standsAgain:
-		c.SQLError = o.stood
+		o.applierErr, o.applierErrAt = c.SQLError, now
+	case now-o.applierErrAt < applierErrorHold:
+		c.SQLError = o.applierErr
 	default:
-		o.stood = ""
+		o.applierErr = ""
 	}
 }
 
@@ -313,10 +312,10 @@ func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	}
 }
 
-// never is the silence of a source that never said anything.
+// never is the silence of a source that has never sent anything.
 const never = 365 * 24 * time.Hour
 
-// AttachedReplicas gives the server_uuids of the attached semi-sync replicas, and of all.
+// AttachedReplicas returns the server_uuids of the attached semi-sync replicas, and of all replicas.
 func AttachedReplicas(st *mysqlctl.Status) (acking, all []string) {
 	for _, d := range st.DumpThreads {
 		all = append(all, d.ReplicaUUID)

@@ -18,7 +18,7 @@ type tablespaceCheck struct {
 	due       time.Duration
 	clean     bool
 	last      string // what the last check found
-	confirmed bool   // by the one before it: DDL makes a tablespace unreadable for a moment
+	confirmed bool   // the previous check found a problem too; DDL can make a tablespace unreadable briefly
 }
 
 func (c *tablespaceCheck) problems(ctx context.Context, md Checkable, now time.Duration) []raftfsm.Problem {

@@ -19,54 +19,53 @@ import (
 )
 
 const (
-	// CleanEvery is how often the directories beside the data are looked at.
+	// CleanEvery is how often the directories next to the data directory are checked.
 	CleanEvery = 10 * time.Second
-	// sizeEvery is how often files are counted at least. Where the free room has changed
-	// by sizeMoved since, that is done at once, but never for more than a hundredth of
-	// the time: it takes a while where there are many.
+	// sizeEvery is the longest interval between two measurements of the data. A change in free space of
+	// sizeMoved triggers one earlier. Measuring many files is slow, so it gets at most 1/sizeShare of the time.
 	sizeEvery = 10 * time.Minute
 	sizeMoved = 32 << 20 // bytes
 	sizeShare = 100
 )
 
-// room is what is known of the disk: for reports.
-type room struct {
+// diskSpace is what reports say about the data directory and its disk.
+type diskSpace struct {
 	mu              sync.Mutex
 	data, old, free int64
-	reserve         int64         // the part of free that a copy leaves
-	sizedAt         time.Duration // 0: not yet, or they have changed
+	reserve         int64         // the part of free that a copy must leave unused
+	sizedAt         time.Duration // 0 if the data have not been measured, or have changed
 	sizeTook        time.Duration
-	sizeFree        int64  // what was free then
-	blank           bool   // there were no schemas at the last look, and none came before
-	why             string // old data are kept
-	no              string // copy can be put in place
-	dir             string // of the data, once mysqld was found or started
+	sizeFree        int64  // free space at that time
+	blank           bool   // no check so far has found a schema
+	why             string // why the old data are kept
+	no              string // why a copy cannot replace the data
+	dir             string // the data directory, once mysqld was found or started
 	uncloned        string // tables whose rows a copy of this server would lack
 }
 
-// forget has the files counted again.
-func (r *room) forget() {
+// forget forces a new measurement.
+func (r *diskSpace) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sizedAt = 0
 }
 
-func (r *room) kept(why string) {
+func (r *diskSpace) kept(why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.why = why
 }
 
-func (r *room) place(no string) {
+func (r *diskSpace) place(no string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.no = no
 }
 
-func (r *room) fill(rep *raftfsm.Report) {
+func (r *diskSpace) fill(rep *raftfsm.Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.blank && r.dir != "" { // it may have got some since: it is not to be filled then
+	if r.blank && r.dir != "" { // if it has schemas by now, it must not be overwritten
 		schemas, err := xtra.Schemas(r.dir)
 		r.blank = err == nil && len(schemas) == 0
 	}
@@ -81,26 +80,26 @@ func (r *room) fill(rep *raftfsm.Report) {
 }
 
 // FillSpace adds to a report what is known about the data directory and its disk.
-func (rb *Rebuilder) FillSpace(r *raftfsm.Report) { rb.room.fill(r) }
+func (rb *Rebuilder) FillSpace(r *raftfsm.Report) { rb.space.fill(r) }
 
 // Blank reports whether the data directory has had no schemas so far.
 func (rb *Rebuilder) Blank() bool {
-	rb.room.mu.Lock()
-	defer rb.room.mu.Unlock()
-	return rb.room.blank
+	rb.space.mu.Lock()
+	defer rb.space.mu.Unlock()
+	return rb.space.blank
 }
 
 // InspectData checks whether the data directory has any schemas. Call it before mysqld is reported as
 // running.
 func (rb *Rebuilder) InspectData() {
 	schemas, err := xtra.Schemas(rb.place.DataDir)
-	rb.room.mu.Lock()
-	defer rb.room.mu.Unlock()
-	rb.room.blank, rb.room.dir = err == nil && len(schemas) == 0, rb.place.DataDir
+	rb.space.mu.Lock()
+	defer rb.space.mu.Unlock()
+	rb.space.blank, rb.space.dir = err == nil && len(schemas) == 0, rb.place.DataDir
 }
 
-// lookForRows sees what a copy of this server would lack.
-func (rb *Rebuilder) lookForRows(ctx context.Context) {
+// findUncloned finds the tables whose rows a clone of this server would lack.
+func (rb *Rebuilder) findUncloned(ctx context.Context) {
 	if !rb.sup.IsUp() {
 		return
 	}
@@ -108,18 +107,18 @@ func (rb *Rebuilder) lookForRows(ctx context.Context) {
 	defer cancel()
 	tables, err := rb.md.Uncloned(limited)
 	if err != nil {
-		rb.log.Debug("tables that CLONE does not copy are not known", "err", err)
+		rb.log.Debug("cannot list the tables that CLONE does not copy", "err", err)
 		return
 	}
-	rb.room.mu.Lock()
-	defer rb.room.mu.Unlock()
-	rb.room.uncloned = someOf(tables)
+	rb.space.mu.Lock()
+	defer rb.space.mu.Unlock()
+	rb.space.uncloned = someOf(tables)
 }
 
 // tablesNamed is how many tables a report names.
 const tablesNamed = 5
 
-// someOf names tables, and how many there are beside them.
+// someOf lists the first few tables and counts the rest.
 func someOf(tables []string) string {
 	if more := len(tables) - tablesNamed; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(tables[:tablesNamed], ", "), more)
@@ -127,7 +126,7 @@ func someOf(tables []string) string {
 	return strings.Join(tables, ", ")
 }
 
-// RunCleanup removes leftovers of rebuilds and old data that nobody needs, and measures the free space.
+// RunCleanup removes leftovers of rebuilds and obsolete old data, and measures the free space.
 func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
 	said := ""
 	for {
@@ -136,21 +135,21 @@ func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
 			rb.dirs.Unlock()
 			if err != nil && err.Error() != said {
 				said = err.Error()
-				rb.log.Warn("what copies left behind is not removed", "err", err)
+				rb.log.Warn("cannot remove leftovers of earlier rebuilds", "err", err)
 			}
 		}
 		rb.measure()
-		rb.lookForRows(ctx)
-		rb.room.place(rb.noCopy())
+		rb.findUncloned(ctx)
+		rb.space.place(rb.noCopy())
 		if err := wait.Idle(ctx, CleanEvery); err != nil {
 			return err
 		}
 	}
 }
 
-// clean is called while no copy is made and mysqld runs: its data are in place.
+// clean removes leftovers. It is called while mysqld runs and no rebuild does, so the data are in place.
 func (rb *Rebuilder) clean(ctx context.Context) error {
-	// Commits wait for the same disk. A rebuild that begins removes the rest itself.
+	// Commits compete for the same disk. A new rebuild removes the rest itself.
 	more := func() bool {
 		rb.measure()
 		return !rb.Active() && nodeutil.Sleep(ctx, xtra.FreePause)
@@ -164,8 +163,8 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	if there && why == "" {
 		why = doubt(rb.place, old)
 	}
-	rb.room.kept(why)
-	if !there || old.Keep || ctx.Err() != nil || r.Replica == nil || !r.Replica.IORunning || !rb.mayGo(old) {
+	rb.space.kept(why)
+	if !there || old.Keep || ctx.Err() != nil || r.Replica == nil || !r.Replica.IORunning || !rb.mayRemove(old) {
 		return nil
 	}
 	if done, err := rb.md.DropLogs(rb.place.Old(), more); err != nil || !done {
@@ -173,14 +172,14 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	}
 	done, err := rb.place.DropOld(more)
 	if err == nil && done {
-		rb.room.forget()
+		rb.space.forget()
 		rb.log.Info("old data removed: the copy holds all of them", "dir", rb.place.Old())
 	}
 	return err
 }
 
-// whyKept says why old data stay, if that will not end by itself. What the present
-// primary wrote comes yet.
+// whyKept returns why the old data are kept, unless that will resolve itself: the current primary's
+// transactions will still arrive.
 func whyKept(old xtra.Replaced, there bool, r *raftfsm.Report) string {
 	position, err := gtid.Parse(old.Position)
 	switch {
@@ -198,7 +197,7 @@ func whyKept(old xtra.Replaced, there bool, r *raftfsm.Report) string {
 	return "they hold transactions that the copy lacks: " + lacks.String()
 }
 
-// holdsAll says that this server has executed all that replaced data held.
+// holdsAll reports whether this server has executed every transaction of the replaced data.
 func (rb *Rebuilder) holdsAll(old xtra.Replaced) bool {
 	position, err := gtid.Parse(old.Position)
 	if err != nil || !old.Known {
@@ -208,13 +207,13 @@ func (rb *Rebuilder) holdsAll(old xtra.Replaced) bool {
 	return r.Mysqld == raftfsm.MysqldRunning && r.Executed.Contains(position)
 }
 
-// noCopy says why no copy could be put in the place of the data: before one is made.
+// noCopy returns why a copy could not replace the data, so that this is known before one is made.
 func (rb *Rebuilder) noCopy() string {
 	if err := rb.place.Check(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err.Error()
 	}
-	// As makeWay does when there is a copy.
-	if old, there := rb.place.Replaced(); there && !rb.mayGo(old) {
+	// This mirrors what makeWay does during a swap.
+	if old, there := rb.place.Replaced(); there && !rb.mayRemove(old) {
 		if err := rb.place.MayKeep(); err != nil {
 			return err.Error()
 		}
@@ -229,38 +228,38 @@ func (rb *Rebuilder) measure() {
 	now := rb.clock.Boottime()
 	space, err := rb.place.Space()
 	free := space.Free
-	rb.room.mu.Lock()
-	due := rb.room.due(now, free)
-	rb.room.mu.Unlock()
+	rb.space.mu.Lock()
+	due := rb.space.due(now, free)
+	rb.space.mu.Unlock()
 	var data, old int64
 	var took time.Duration
 	if due {
 		data, old = rb.place.DataSize(), rb.place.OldSize()
 		took = rb.clock.Boottime() - now
 	}
-	rb.room.mu.Lock()
-	defer rb.room.mu.Unlock()
+	rb.space.mu.Lock()
+	defer rb.space.mu.Unlock()
 	if err == nil {
-		rb.room.sawFree(free)
-		rb.room.reserve = space.Reserve
+		rb.space.recordFree(free)
+		rb.space.reserve = space.Reserve
 	}
 	if due {
-		rb.room.data, rb.room.old, rb.room.sizedAt, rb.room.sizeTook, rb.room.sizeFree = data, old, now, took, free
+		rb.space.data, rb.space.old, rb.space.sizedAt, rb.space.sizeTook, rb.space.sizeFree = data, old, now, took, free
 	}
 }
 
-// sawFree notes what is free, if the difference is noticeable. None at all is a byte in
-// a report: 0 is not known there.
-func (r *room) sawFree(free int64) {
+// recordFree records the free space if it has changed noticeably. A full disk is reported as one byte,
+// because 0 means unknown.
+func (r *diskSpace) recordFree(free int64) {
 	free = max(free, 1)
 	if free-r.free > r.free/50 || r.free-free > r.free/50 {
 		r.free = free
 	}
 }
 
-// due says that files are to be counted now. What is free tells whether they may have
-// changed a lot: a new member is filled by a copy if there is much to be copied.
-func (r *room) due(now time.Duration, free int64) bool {
+// due reports whether to measure the data now. Free space hints at large changes, which matter because
+// the size decides whether a new member is cloned.
+func (r *diskSpace) due(now time.Duration, free int64) bool {
 	since := now - r.sizedAt
 	moved := max(free-r.sizeFree, r.sizeFree-free) >= sizeMoved
 	return r.sizedAt == 0 || since > sizeEvery || moved && since > sizeShare*r.sizeTook

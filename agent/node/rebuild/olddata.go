@@ -9,22 +9,22 @@ import (
 	"ha/xtra"
 )
 
-// doubt says why data that a copy replaced may hold rows that it lacks, though it has all
-// their transactions; empty: GTIDs tell all of them. Such data are removed only once the copy
-// has been compared with the primary's, and never if they are known to be others.
+// doubt returns why the replaced data may hold rows that the copy lacks although it has all their GTIDs,
+// or "". Such data are removed only after the copy has been compared with the primary, and never if
+// they are known to differ.
 func doubt(p xtra.Place, old xtra.Replaced) string {
-	why := others(p, old)
+	why := knownDifference(p, old)
 	if why == "" && AwaitsComparison(p.DataDir) {
-		why = "some of their rows may be in no binary log: they go once the copy was compared with the primary's data and is equal"
+		why = "some of their rows may be in no binary log: they are removed once the copy is verified to match the primary"
 	}
 	if why != "" {
-		why += "; if nobody needs them: rm -r " + p.Old()
+		why += "; if they are not needed: rm -r " + p.Old()
 	}
 	return why
 }
 
-// others says that replaced data are known to hold what the copy lacks.
-func others(p xtra.Place, old xtra.Replaced) string {
+// knownDifference describes what the replaced data are known to hold and the copy lacks, or returns "".
+func knownDifference(p xtra.Place, old xtra.Replaced) string {
 	if text, err := os.ReadFile(filepath.Join(p.Old(), xtra.UnverifiedFile)); err == nil {
 		return "they were never proven to be the primary's (" + strings.TrimSpace(string(text)) + ")"
 	}
@@ -36,14 +36,14 @@ func others(p xtra.Place, old xtra.Replaced) string {
 	return ""
 }
 
-// AwaitsComparison says that data which a copy replaced are kept until it was compared.
+// AwaitsComparison reports whether replaced data are being kept until the copy has been compared.
 func AwaitsComparison(dataDir string) bool {
 	p := xtra.Place{DataDir: dataDir}
 	old, there := p.Replaced()
-	return there && !p.Compared() && (old.Unlogged || mysqlctl.UnloggedHistory(p.Old())) && others(p, old) == ""
+	return there && !p.Compared() && (old.Unlogged || mysqlctl.UnloggedHistory(p.Old())) && knownDifference(p, old) == ""
 }
 
-// mayGo says that this server has all that replaced data held.
-func (rb *Rebuilder) mayGo(old xtra.Replaced) bool {
+// mayRemove reports whether this server has everything that the replaced data held.
+func (rb *Rebuilder) mayRemove(old xtra.Replaced) bool {
 	return rb.holdsAll(old) && doubt(rb.place, old) == ""
 }

@@ -25,17 +25,16 @@ import (
 const (
 	// progressEvery bounds how often progress causes a report of its own.
 	progressEvery = time.Second
-	// copyStall ends a copy of which nothing has come for that long, and for which nothing
-	// was done here: CLONE itself waits for a frozen donor for ever. DDL on the donor may
-	// hold it up for a while.
+	// copyStall is how long a copy may make no progress, in the transfer or locally. CLONE itself waits
+	// forever for a frozen donor. DDL on the donor may delay it for a while.
 	copyStall = 2 * time.Minute
-	// DeniedFor is how long a donor may not know the recipient's account yet, or have it
-	// locked: that of a new member is made at the primary and replicated.
+	// DeniedFor is how long a donor may reject the recipient's account as unknown or locked: a new
+	// member's account is created on the primary and has to replicate first.
 	DeniedFor   = 10 * time.Second
 	deniedPause = 300 * time.Millisecond
 )
 
-// Phases of a rebuild beside raftfsm's.
+// Phases of a rebuild, in addition to those in raftfsm.
 const (
 	phasePrepare = "prepare"
 	PhaseVerify  = "verify"
@@ -63,10 +62,10 @@ type Server interface {
 	SealReplica(ctx context.Context) (mysqlctl.Position, error)
 	OfflinePosition() (gtid.Set, error)
 	OfflineReceived() (gtid.Set, error)
-	Uncloned(ctx context.Context) (tables []string, err error) // those whose rows CLONE leaves out
-	// HandOn makes the copy in a directory keep its logs where the present data keep theirs.
+	Uncloned(ctx context.Context) (tables []string, err error) // tables whose rows CLONE omits
+	// HandOn configures the copy in a directory to use the same log locations as the current data.
 	HandOn(to string) error
-	// DropLogs removes the logs that the data in dir have outside of it.
+	// DropLogs removes the logs that belong to the data in dir but are stored elsewhere.
 	DropLogs(dir string, pause func() bool) (done bool, err error)
 }
 
@@ -107,13 +106,13 @@ type Rebuilder struct {
 	clock  lease.Clock
 	log    *slog.Logger
 
-	room room
+	space diskSpace
 
-	// dirs is held while the directories beside the data belong to a copy.
+	// dirs is held while a rebuild uses the directories next to the data directory.
 	dirs sync.Mutex
 
 	mu      sync.Mutex
-	state   *raftfsm.RebuildReport // nil: none in this run of the agent
+	state   *raftfsm.RebuildReport // nil if this agent has run no rebuild
 	running bool
 	floor   gtid.Set // what the copy must hold
 	beside  bool     // some nodes had tables that are in no binary log
@@ -171,7 +170,7 @@ func (rb *Rebuilder) Active() bool {
 
 var errEnded = errors.New("the rebuild was ended")
 
-// end ends the copy that is being made.
+// end cancels the running copy.
 func (rb *Rebuilder) end(why error) {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
@@ -204,7 +203,7 @@ func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 		return coded.Refused(coded.CodeFailed, "engine %q is not known to this agent", o.Engine)
 	}
 	if now := rb.Report(); now != nil && now.Index == o.Lease {
-		return nil // its report says how it goes, or went
+		return nil // the report shows its progress or result
 	}
 	_ = rb.Stop(context.Background())
 	if err := rb.mayReplace(o.Token.Epoch); err != nil {
@@ -239,8 +238,8 @@ func (rb *Rebuilder) Cancel(ctx context.Context, o raftfsm.Order) error {
 	return rb.Stop(ctx)
 }
 
-// mayReplace refuses where the node's own data must not go: it reigns in the
-// epoch of the order or a later one, or its server is open.
+// mayReplace returns an error if the data must not be replaced: the node is the primary of the order's
+// epoch or a later one, or its server is writable.
 func (rb *Rebuilder) mayReplace(epoch uint64) error {
 	if s := rb.tokens.Now(); s.Role == lease.RolePrimary && s.Reign >= epoch {
 		return coded.Refused(coded.CodeFailed, "the primary of epoch %d is not rebuilt", s.Reign)
@@ -269,14 +268,14 @@ func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
 	} else {
 		rb.log.Info("rebuild done", "lease", o.Lease, "took", time.Since(began).Round(time.Millisecond))
 	}
-	rb.room.forget()
+	rb.space.forget()
 	if err != nil {
-		rb.measure() // the report that tells of it says how much room there is without the copy
+		rb.measure() // so that the report of the result shows the free space without the copy
 	}
 	rb.mu.Lock()
 	rb.running = false
 	if rb.state.Rate = 0; err != nil {
-		rb.state.Err, rb.state.Code = err.Error(), passing(err)
+		rb.state.Err, rb.state.Code = err.Error(), transientCode(err)
 	} else {
 		rb.state.Done = true
 	}
@@ -284,8 +283,8 @@ func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
 	rb.cfg.Trigger()
 }
 
-// passing gives the code of a reason that passes for which a copy failed; empty: another.
-func passing(err error) string {
+// transientCode returns the error code if a copy failed for a temporary reason, or "".
+func transientCode(err error) string {
 	for _, r := range []struct {
 		err  error
 		code string
@@ -301,8 +300,7 @@ func passing(err error) string {
 	return ""
 }
 
-// discard removes an unfinished copy, or finishes a swap that stopped half way,
-// when mysqld is not about to be started on the data.
+// discard removes an unfinished copy, or completes an interrupted swap, while mysqld cannot be starting.
 func (rb *Rebuilder) discard() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
@@ -316,7 +314,7 @@ func (rb *Rebuilder) discard() error {
 
 // tryRebuild makes the copy and waits for the order that puts it in place.
 func (rb *Rebuilder) tryRebuild(ctx context.Context, o raftfsm.Order) error {
-	if rb.place.Lease() == o.Lease { // an agent before this one had it put in place
+	if rb.place.Lease() == o.Lease { // a previous agent has already swapped it in
 		old, _ := rb.place.Replaced()
 		floor, err := gtid.Parse(old.Floor)
 		if err != nil {
@@ -349,12 +347,12 @@ func (rb *Rebuilder) tryRebuild(ctx context.Context, o raftfsm.Order) error {
 	return rb.startCopy(ctx, o, o.Keep)
 }
 
-// cloner gives what copies: the node's own mysqld, or a throw-away one if that does not
-// start, or its data go first, or the copy has to be in its data directory: CLONE refuses
-// to write there, and looks at that of the server which copies only.
+// cloner returns the function that runs CLONE. It uses a temporary server if the node's own does not
+// start, if its data are removed first, or if the copy must go inside its data directory: CLONE refuses
+// to write inside the data directory of the server that runs it.
 func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
 	by, own, cleanUp := Cloner(rb.md), true, func() {}
-	err := errors.New("its data go first")
+	err := errors.New("its data are removed first")
 	if !o.InPlace {
 		err = rb.upForCopy(ctx)
 	}
@@ -367,10 +365,10 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 			return nil, nil, scratchErr
 		}
 		if scratchErr != nil && err != nil {
-			return nil, nil, fmt.Errorf("mysqld does not start (%w), and no other can copy: %w", err, scratchErr)
+			return nil, nil, fmt.Errorf("mysqld does not start (%w), and no temporary server can run the clone: %w", err, scratchErr)
 		}
 		if scratchErr != nil {
-			return nil, nil, fmt.Errorf("start a throw-away server, which makes the copy as the data directory is a mount point: %w", scratchErr)
+			return nil, nil, fmt.Errorf("start a temporary server, which makes the copy as the data directory is a mount point: %w", scratchErr)
 		}
 		by, own, cleanUp = scratch, false, end
 	}
@@ -388,8 +386,8 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 			}
 		}
 		if own {
-			// A frozen donor holds it, and every later copy. It serves nobody: it is
-			// under a lease.
+			// A frozen donor blocks this clone and every later one. The server has no clients to
+			// lose, because it is under a rebuild lease.
 			err = rb.endAbandonedClone(ctx, err)
 		}
 		if ctx.Err() != nil && err != nil {
@@ -400,11 +398,11 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 	}, cleanUp, nil
 }
 
-// scratch starts a throw-away server below the unfinished copy. The node's own goes on
-// beside it if it runs; else it is not tried again meanwhile.
+// scratch starts a temporary server inside the unfinished copy's directory. The node's own server keeps
+// running if it is up, and otherwise is not restarted meanwhile.
 func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, beside bool) (Cloner, func(), error) {
 	if rb.cfg.Scratch == nil {
-		return nil, nil, errors.New("no throw-away server is configured")
+		return nil, nil, errors.New("no temporary server is configured")
 	}
 	release := func() {}
 	if !beside {
@@ -424,7 +422,7 @@ func (rb *Rebuilder) scratch(ctx context.Context, o raftfsm.Order, beside bool) 
 	end := func() {
 		err := errors.Join(supervisor.KillTemporary(context.Background(), md), md.Close(), os.RemoveAll(dir))
 		if err != nil {
-			rb.log.Warn("throw-away server not ended", "err", err)
+			rb.log.Warn("cannot kill the temporary server", "err", err)
 		}
 		release()
 	}
@@ -463,16 +461,16 @@ func (rb *Rebuilder) KillLeftoverServers(ctx context.Context) {
 		}
 		cancel()
 		if err != nil {
-			rb.log.Warn("throw-away server of an earlier agent not ended", "err", err)
+			rb.log.Warn("cannot kill the temporary server of an earlier agent", "err", err)
 		}
 	}
 }
 
-// errStillStarting is about a start that takes longer than a copy of the data waits for it.
-var errStillStarting = errors.New("it starts for too long, and its data are to be replaced")
+// errStillStarting means that mysqld takes longer to start than a rebuild waits.
+var errStillStarting = errors.New("it takes too long to start, and its data are to be replaced")
 
-// upForCopy has mysqld started to make a copy. A start may take hours; the copy takes the
-// place of what it recovers, and does not wait for that.
+// upForCopy starts mysqld to run CLONE. It does not wait for a long crash recovery, which can take
+// hours and whose result the copy replaces anyway.
 func (rb *Rebuilder) upForCopy(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, rb.cfg.StartTimeout)
 	defer cancel()
@@ -483,8 +481,8 @@ func (rb *Rebuilder) upForCopy(ctx context.Context) error {
 	return errors.Join(errStillStarting, rb.sup.KillFor(ctx, supervisor.KillReplaced, errStillStarting))
 }
 
-// holdForCopy keeps mysqld from being started on data that are to be replaced. A start that
-// has taken longer than a copy waits for it is ended.
+// holdForCopy keeps mysqld from starting on data that will be replaced. It kills a start that has
+// taken too long.
 func (rb *Rebuilder) holdForCopy(ctx context.Context) error {
 	if rb.sup.StartingFor() > rb.cfg.StartTimeout {
 		if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errStillStarting); err != nil {
@@ -494,8 +492,8 @@ func (rb *Rebuilder) holdForCopy(ctx context.Context) error {
 	return rb.sup.Hold(ctx)
 }
 
-// endAbandonedClone kills mysqld if err says that its CLONE cannot be ended otherwise. That holds up
-// every later copy.
+// endAbandonedClone kills mysqld if err shows that its CLONE cannot be cancelled otherwise, because that
+// statement would block every later clone.
 func (rb *Rebuilder) endAbandonedClone(ctx context.Context, err error) error {
 	if !errors.Is(err, mysqlctl.ErrAbandoned) {
 		return err

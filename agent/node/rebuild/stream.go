@@ -11,9 +11,8 @@ import (
 	"ha/xtra"
 )
 
-// streamer gives what copies with a tool. The node's own mysqld has no part in it, be
-// it up or not. What it has made can be opened and names its transactions, like what
-// CLONE makes: all that comes after is the same.
+// streamer returns the function that copies with an external tool, without the node's own mysqld. Like
+// a clone, the result is ready to start and has its gtid_executed set, so the later steps are the same.
 func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneFunc, func(), error) {
 	cleanUp := func() {}
 	if o.InPlace {
@@ -32,7 +31,7 @@ func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneF
 		defer cancel(nil)
 		watch := rb.newCopyWatch(cancel)
 		err := rb.cfg.Stream(ctx, o, dir, func(p mysqlctl.CloneProgress) {
-			if p.Stage == PhaseVerify { // all has come, whatever the donor does now
+			if p.Stage == PhaseVerify { // the transfer is complete, so the donor no longer matters
 				rb.phase(PhaseVerify)
 				return
 			}
@@ -46,20 +45,20 @@ func (rb *Rebuilder) streamer(ctx context.Context, o raftfsm.Order) (xtra.CloneF
 	}, cleanUp, nil
 }
 
-// copyWatch follows one copy: how fast it is, whether anything comes, whether it fits.
+// copyWatch monitors one copy: its rate, whether it has stalled, and whether it fits on the disk.
 type copyWatch struct {
-	rb     *Rebuilder
-	cancel context.CancelCauseFunc
-	told   time.Duration // of the last report
-	moved  time.Duration // when something last came
-	at     time.Duration // of the last rate
-	bytes  int64         // then
-	last   mysqlctl.CloneProgress
+	rb       *Rebuilder
+	cancel   context.CancelCauseFunc
+	reported time.Duration // time of the last report
+	moved    time.Duration // when data last arrived
+	at       time.Duration // when the rate was last computed
+	bytes    int64         // bytes copied at that time
+	last     mysqlctl.CloneProgress
 }
 
 func (rb *Rebuilder) newCopyWatch(cancel context.CancelCauseFunc) *copyWatch {
 	now := rb.clock.Boottime()
-	return &copyWatch{rb: rb, cancel: cancel, told: now, moved: now, at: now}
+	return &copyWatch{rb: rb, cancel: cancel, reported: now, moved: now, at: now}
 }
 
 func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
@@ -85,10 +84,10 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 			r.Rate = rate
 		}
 	})
-	if now-w.told <= progressEvery && !first {
+	if now-w.reported <= progressEvery && !first {
 		return
 	}
-	w.told = now
+	w.reported = now
 	w.rb.cfg.Trigger()
 	if now-w.moved > copyStall {
 		w.cancel(fmt.Errorf("nothing has come from the donor for %s", copyStall))
@@ -100,7 +99,7 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 	}
 }
 
-// cloned is progress of a copy by CLONE, whose threads may do much before more comes.
+// cloned records the progress of CLONE, whose threads may work for long without receiving data.
 func (w *copyWatch) cloned(p mysqlctl.CloneProgress) {
 	if p.Work != w.last.Work {
 		w.moved = w.rb.clock.Boottime()

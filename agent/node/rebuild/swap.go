@@ -17,19 +17,17 @@ import (
 	"ha/xtra"
 )
 
-// stopTimeout is what a clean end of mysqld may take before the swap; it is
-// killed then. Its data are kept beside the new ones either way.
+// stopTimeout limits the clean shutdown before a swap, after which mysqld is killed. The old data are
+// kept either way.
 const stopTimeout = 20 * time.Second
 
-// archiveTimeout is how long a swap waits for an archive, which takes what the primary's
-// checkpoint has.
+// archiveTimeout is how long a swap waits for the binary log archive, which follows the primary's checkpoint.
 const archiveTimeout = 15 * time.Second
 
-// judgeTimeout bounds the first question to mysqld on a copy; judgeAgain is when it is
-// asked again that could not answer.
+// verifyTimeout limits reading the position of a newly started copy. verifyRetry is the retry interval.
 const (
-	judgeTimeout = time.Minute
-	judgeAgain   = time.Second
+	verifyTimeout = time.Minute
+	verifyRetry   = time.Second
 )
 
 // Swap stops mysqld and replaces its data by the copy. It is a separate order, so that a copy whose lease
@@ -57,16 +55,16 @@ func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
 	err := rb.finishSwap()
 	switch {
 	case err != nil:
-	case rb.place.Lease() == o.Lease: // an earlier turn of the order has put it in place
+	case rb.place.Lease() == o.Lease: // an earlier attempt of this order has swapped it in
 		rb.cfg.OnReplaced()
 		err = rb.tokens.SetRole(o.Token, lease.RoleNone)
 	default:
 		err = rb.putInPlace(ctx, o, old)
 	}
 	if err != nil {
-		if ctx.Err() != nil { // a newer order came: this one may come again
+		if ctx.Err() != nil { // superseded, but this order may be sent again
 			rb.phase(raftfsm.CopyReady)
-		} else { // a full disk, say: nobody asks again, and the lease ends with the copy
+		} else { // a full disk, for example: the order is not retried, and the lease ends with the copy
 			rb.end(err)
 		}
 		return err
@@ -75,8 +73,8 @@ func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
 	return nil
 }
 
-// finishSwap ends one that an earlier turn of the order has begun: what the data hold cannot
-// be seen while they are half way, nor what is to be kept.
+// finishSwap completes a swap that an earlier attempt of the order began. Half-moved data cannot be
+// inspected for what they hold or what must be kept.
 func (rb *Rebuilder) finishSwap() error {
 	if !rb.place.Interrupted() || rb.md.Alive() {
 		return nil
@@ -85,7 +83,7 @@ func (rb *Rebuilder) finishSwap() error {
 	return err
 }
 
-// mayCopyOver refuses to replace the data of a server that is open, or may be.
+// mayCopyOver refuses to replace the data of a server that is or may be writable.
 func (rb *Rebuilder) mayCopyOver(ctx context.Context, o raftfsm.Order) error {
 	if rb.sup.IsUp() {
 		st, err := rb.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
@@ -109,8 +107,8 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 		return err
 	}
 	if !known {
-		if held, err = rb.lastOnDisk(); err != nil { // then they are kept
-			rb.log.Warn("what the old data hold is not known", "err", err)
+		if held, err = rb.lastOnDisk(); err != nil { // data with an unknown position are kept
+			rb.log.Warn("cannot read the position of the old data", "err", err)
 		}
 	}
 	if err == nil {
@@ -130,7 +128,7 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 	return rb.tokens.SetRole(o.Token, lease.RoleNone)
 }
 
-// awaitArchived gives an archive the time to take what the data hold, before they go.
+// awaitArchived gives the archive time to fetch these transactions before the data are replaced.
 func (rb *Rebuilder) awaitArchived(ctx context.Context, held gtid.Set) {
 	if rb.cfg.AwaitArchived == nil {
 		return
@@ -140,7 +138,7 @@ func (rb *Rebuilder) awaitArchived(ctx context.Context, held gtid.Set) {
 	rb.cfg.AwaitArchived(ctx, held)
 }
 
-// lastPosition is all that the data hold: nothing comes to them after it.
+// lastPosition returns the final position of the data. The server receives nothing after it.
 func (rb *Rebuilder) lastPosition(ctx context.Context) (gtid.Set, error) {
 	if !rb.sup.IsUp() {
 		return gtid.Set{}, errors.New("mysqld does not run")
@@ -151,10 +149,10 @@ func (rb *Rebuilder) lastPosition(ctx context.Context) (gtid.Set, error) {
 	return position.All(), err
 }
 
-// lastOnDisk is the same of a server that is down.
+// lastOnDisk is lastPosition for a server that is down.
 func (rb *Rebuilder) lastOnDisk() (gtid.Set, error) {
 	if ok, err := rb.md.Initialized(); err == nil && !ok {
-		return gtid.Set{}, nil // there are none
+		return gtid.Set{}, nil // there are no data
 	}
 	executed, err := rb.md.OfflinePosition()
 	if err != nil {
@@ -164,46 +162,46 @@ func (rb *Rebuilder) lastOnDisk() (gtid.Set, error) {
 	return executed.Union(received), err
 }
 
-// makeWay puts the data that an earlier copy replaced out of the way of the ones
-// that are replaced now: for good if they may hold what this server has not.
+// makeWay clears away the old data of an earlier rebuild. It keeps them permanently if they may hold
+// something that this server lacks.
 func (rb *Rebuilder) makeWay() error {
 	old, there := rb.place.Replaced()
 	if !there {
 		return nil
 	}
-	if rb.mayGo(old) { // Swap removes them
+	if rb.mayRemove(old) { // Swap removes them
 		_, err := rb.md.DropLogs(rb.place.Old(), nil)
 		return err
 	}
-	rb.log.Warn("data that a copy replaced may hold what nobody else has: kept", "position", old.Position, "known", old.Known)
+	rb.log.Warn("keeping replaced data that may hold rows found nowhere else", "position", old.Position, "known", old.Known)
 	return rb.place.KeepOld()
 }
 
-// startCopy has mysqld started on the copy that is in place, and the old data put back
-// where it does not start or lacks what the copy must hold.
+// startCopy starts mysqld on the installed copy. It restores the old data if mysqld does not start, or
+// lacks part of floor.
 func (rb *Rebuilder) startCopy(ctx context.Context, o raftfsm.Order, floor gtid.Set) error {
 	rb.phase(phaseStart)
 	err := rb.sup.EnsureUp(ctx)
 	if err != nil {
 		err = fmt.Errorf("mysqld does not start on the copy: %w", err)
 	} else {
-		err = rb.judge(ctx, floor)
+		err = rb.verifyCopy(ctx, floor)
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		err = errors.Join(err, rb.putBack(o))
+		err = errors.Join(err, rb.rollBack(o))
 	}
 	return err
 }
 
-// judge says what the running copy lacks.
-func (rb *Rebuilder) judge(ctx context.Context, floor gtid.Set) error {
-	limited, cancel := context.WithTimeout(ctx, judgeTimeout)
+// verifyCopy returns an error if the running copy lacks part of floor.
+func (rb *Rebuilder) verifyCopy(ctx context.Context, floor gtid.Set) error {
+	limited, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	position, err := rb.md.Position(limited)
-	for err != nil && nodeutil.Sleep(limited, judgeAgain) { // it has only just started
+	for err != nil && nodeutil.Sleep(limited, verifyRetry) { // it has only just started
 		position, err = rb.md.Position(limited)
 	}
 	if err != nil {
@@ -215,8 +213,8 @@ func (rb *Rebuilder) judge(ctx context.Context, floor gtid.Set) error {
 	return nil
 }
 
-// putBack undoes a swap: the copy is no good.
-func (rb *Rebuilder) putBack(o raftfsm.Order) error {
+// rollBack undoes the swap of an unusable copy.
+func (rb *Rebuilder) rollBack(o raftfsm.Order) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout+supervisor.KillTimeout)
 	defer cancel()
 	if err := rb.sup.Hold(ctx); err != nil {
@@ -232,23 +230,23 @@ func (rb *Rebuilder) putBack(o raftfsm.Order) error {
 	rb.log.Warn("the copy is unusable: the old data are put back")
 	if _, there := rb.place.Replaced(); there {
 		if _, err := rb.md.DropLogs(rb.place.DataDir, nil); err != nil {
-			rb.log.Warn("logs of the copy are left", "err", err)
+			rb.log.Warn("cannot remove the logs of the copy", "err", err)
 		}
 	}
 	err := rb.place.Undo()
 	rb.cfg.OnReplaced()
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // there were none
+		return nil // there were no old data
 	}
 	return err
 }
 
-// empty removes the data before there is a copy: a person asked for that.
+// empty removes the data before the copy is made, at an operator's request.
 func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	if err := rb.mayCopyOver(ctx, o); err != nil {
 		return err
 	}
-	if err := rb.place.MayEmpty(); err != nil { // before mysqld is stopped for it
+	if err := rb.place.MayEmpty(); err != nil { // check before stopping mysqld
 		return err
 	}
 	if held, err := rb.lastPosition(ctx); err == nil {
@@ -269,10 +267,10 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	return errors.Join(err, rb.tokens.SetRole(o.Token, lease.RoleNone))
 }
 
-// handOnLogs is called before a copy is put in place. Where it fails, because the disk of the
-// logs is gone, say, the copy has its logs where my.cnf says now.
+// handOnLogs gives the copy the current log locations before the swap. If that fails, for example
+// because the log disk is gone, the copy uses the locations in my.cnf.
 func (rb *Rebuilder) handOnLogs() {
 	if err := rb.md.HandOn(rb.place.Beside(".new")); err != nil {
-		rb.log.Warn("the copy has its logs where my.cnf says, and not where those of the data are", "err", err)
+		rb.log.Warn("cannot keep the current log locations: the copy uses those in my.cnf", "err", err)
 	}
 }

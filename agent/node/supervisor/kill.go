@@ -11,7 +11,7 @@ import (
 )
 
 // This file is the only place that sends SIGKILL to a member's mysqld. A kill costs a crash recovery
-// and a cold cache, so it needs one of the reasons below. A slow statement or a refused login is none.
+// and a cold cache, so it needs one of the reasons below. A slow statement or a refused login is not a reason.
 
 // KillTimeout is how long a killed mysqld may take to free its memory.
 const KillTimeout = 10 * time.Second
@@ -25,7 +25,7 @@ type Killable interface {
 	Kill(ctx context.Context) error
 }
 
-// KillReason says why a promise needs mysqld dead. docs/SAFETY.md explains each one.
+// KillReason identifies the guarantee that requires a kill. docs/SAFETY.md explains each one.
 type KillReason string
 
 // The reasons.
@@ -44,7 +44,7 @@ const (
 	KillCrashed KillReason = "crashed"
 	// KillStartTimeout is for a mysqld that has not come up within mysql.start_timeout.
 	KillStartTimeout KillReason = "start-timeout"
-	// KillReplaced is for a mysqld that is in the way of the rebuild that replaces its data.
+	// KillReplaced is for a mysqld that blocks the rebuild that replaces its data.
 	KillReplaced KillReason = "replaced"
 )
 
@@ -102,7 +102,7 @@ func (s *Supervisor) KillUntilGone(ctx context.Context, reason KillReason, cause
 		if !starting && !s.md.Alive() {
 			return nil
 		}
-		select { // a start was under way: it may bring one up yet
+		select { // a start was in progress and may still succeed
 		case <-changed:
 		case <-time.After(PoisonTimeout):
 		case <-ctx.Done():
@@ -122,7 +122,7 @@ func KillWithoutAgent(ctx context.Context, md Killable, dataDir string, cause er
 	return nil
 }
 
-// KillTemporary ends a temporary server, which serves nobody and whose data are deleted. That is no event.
+// KillTemporary kills a temporary server, which has no clients and whose data are deleted. It records no event.
 func KillTemporary(ctx context.Context, md Killable) error { return sendKill(ctx, md) }
 
 func sendKill(ctx context.Context, md Killable) error {
@@ -131,7 +131,7 @@ func sendKill(ctx context.Context, md Killable) error {
 	return md.Kill(ctx)
 }
 
-// killText is the text of the event. It has the time, because the event may be recorded much later.
+// killText returns the event's text. It includes the time, because the event may be recorded much later.
 func killText(pid int, reason KillReason, cause error) string {
 	why := strings.ReplaceAll(cause.Error(), "\n", "; ")
 	return fmt.Sprintf("mysqld was killed (%s) at %s, process %d: %s", reason, time.Now().UTC().Format(time.RFC3339), pid, why)

@@ -14,14 +14,13 @@ import (
 )
 
 const (
-	// killFilePrefix begins the name of each file in the agent's data directory that holds a kill which
-	// is not an event yet.
+	// killFilePrefix starts the names of the files, in the agent's data directory, of unrecorded kills.
 	killFilePrefix = "killed-"
-	// recordPause comes before each attempt to record a kill: a failover that it is part of goes first.
+	// recordPause precedes each attempt to record a kill, so that the related failover goes first.
 	recordPause = time.Second
 	// maxUnrecorded kills are kept while no coordinator answers. Later ones are in the log only.
 	maxUnrecorded = 100
-	// saveWait is how long an agent that stops waits for its disk to store a kill.
+	// saveWait is how long a stopping agent waits for a kill to be written to disk.
 	saveWait = time.Second
 )
 
@@ -39,7 +38,7 @@ type killLog struct {
 
 type unrecorded struct {
 	text, file string
-	saved      chan struct{} // closed when the write of the file has ended, well or not
+	saved      chan struct{} // closed when the file write has succeeded or failed
 }
 
 func killFile(dir string) string {
@@ -99,7 +98,7 @@ func (k *killLog) oldest() (unrecorded, bool) {
 	return k.queue[0], true
 }
 
-// run gives the kills to record, in order, until ctx ends.
+// run passes the kills to record, in order, until ctx ends.
 func (k *killLog) run(ctx context.Context, record func(context.Context, string) error) error {
 	for ctx.Err() == nil {
 		u, ok := k.oldest()

@@ -12,24 +12,24 @@ import (
 )
 
 const (
-	// StopReportedFor is how long reports tell of it.
+	// StopReportedFor is how long reports mention an external shutdown of mysqld.
 	StopReportedFor = time.Minute
-	// poisonQuickly is for the try to keep a server that is stopping from answering those
-	// that wait: it does so 2 ms after it was told to stop where no acker is attached.
-	poisonQuickly = 20 * time.Millisecond
-	// lastWords is what it has then to answer whoever told it.
-	lastWords = 2 * time.Millisecond
+	// shutdownPoisonTimeout limits the attempt to keep a stopping server from answering waiting commits.
+	// With no acker attached, it answers them 2 ms after the shutdown request.
+	shutdownPoisonTimeout = 20 * time.Millisecond
+	// shutdownReplyDelay then gives mysqld time to answer the client that requested the shutdown.
+	shutdownReplyDelay = 2 * time.Millisecond
 )
 
-// stopped is what is known of the last time that somebody told mysqld to end.
+// stopped describes the last shutdown request that mysqld received.
 type stopped struct {
-	mu    sync.Mutex
-	by    string
-	at    time.Duration
-	ends  bool   // it has been told, and is not gone yet
-	left  bool   // it was stopped as a replica, and has not been connected since
-	reign uint64 // the last one whose mysqld has ended
-	letGo bool   // it answered commits then that nobody had acknowledged
+	mu      sync.Mutex
+	by      string
+	at      time.Duration
+	ends    bool   // the shutdown is in progress
+	left    bool   // mysqld was stopped as a replica, and has not reconnected since
+	epoch   uint64 // the last epoch in which the primary's mysqld exited
+	unacked bool   // that shutdown completed unacknowledged commits
 }
 
 func (s *stopped) note(by string, at time.Duration) {
@@ -54,7 +54,7 @@ func (s *Supervisor) ShuttingDown() bool {
 	return stopping || s.stopped.ends
 }
 
-// leaves notes that mysqld ends before its source.
+// leaves records that a replica is stopping before its source.
 func (s *stopped) leaves() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,10 +82,10 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 		}
 		return out
 	}
-	if s.stopped.reign != stored.Reign && s.IsDead() { // a reign ends with its mysqld
-		s.stopped.reign, s.stopped.letGo = stored.Reign, s.md.LetGo()
+	if s.stopped.epoch != stored.Reign && s.IsDead() { // an epoch's primary does not outlive its mysqld
+		s.stopped.epoch, s.stopped.unacked = stored.Reign, s.md.LetGo()
 	}
-	if s.stopped.reign == stored.Reign && s.stopped.letGo { // also when it has been started again
+	if s.stopped.epoch == stored.Reign && s.stopped.unacked { // even if mysqld has been restarted
 		out = append(out, raftfsm.Problem{Code: coded.CodeLetGo, Text: "when it was stopped mysqld answered commits that no replica had acknowledged"})
 	}
 	return out
@@ -97,7 +97,7 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 // process.
 func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.Context), mustKill func() bool) error {
 	defer s.poisoning.Wait()
-	if !s.md.Alive() && s.md.WasStopped() != "" { // with the whole host, perhaps
+	if !s.md.Alive() && s.md.WasStopped() != "" { // perhaps as part of a host shutdown
 		s.NoteReplicaStopped()
 	}
 	for ctx.Err() == nil {
@@ -119,7 +119,7 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 				s.killStopping(ctx, by)
 			} else {
 				s.NoteReplicaStopped()
-				s.log.Warn("somebody stops mysqld", "how", by)
+				s.log.Warn("mysqld received a shutdown request", "how", by)
 				s.cfg.Trigger()
 			}
 		}
@@ -142,19 +142,19 @@ func (s *Supervisor) NoteReplicaStopped() {
 
 // killStopping kills a primary that has begun to shut down.
 func (s *Supervisor) killStopping(ctx context.Context, by string) {
-	quick, cancel := context.WithTimeout(ctx, poisonQuickly)
+	quick, cancel := context.WithTimeout(ctx, shutdownPoisonTimeout)
 	poisoned := make(chan error, 1)
 	s.poisoning.Go(func() { poisoned <- s.md.Poison(quick) })
 	select {
 	case err := <-poisoned:
 		if err == nil {
-			time.Sleep(lastWords)
+			time.Sleep(shutdownReplyDelay)
 		}
-	case <-quick.Done(): // it ends with its server
+	case <-quick.Done(): // the attempt ends when the server dies
 	}
 	cancel()
-	cause := fmt.Errorf("a primary that stops (%s) would answer commits that nobody has acknowledged", by)
+	cause := fmt.Errorf("a primary that stops (%s) would answer commits that no replica has acknowledged", by)
 	if err := s.KillFor(ctx, KillShutdown, cause); err != nil {
-		s.log.Error("mysqld not ended", "err", err)
+		s.log.Error("cannot kill mysqld", "err", err)
 	}
 }

@@ -16,20 +16,19 @@ import (
 )
 
 const (
-	// keptFile in the agent's data directory says who has stopped mysqld. It is not
-	// started before that is taken back, by this agent or the next.
+	// keptFile, in the agent's data directory, records who stopped mysqld. No agent starts mysqld while
+	// it exists.
 	keptFile = "mysqld-stopped"
-	// ManualStartEvery is how often somebody else's start of a mysqld that is kept down is
-	// looked for.
+	// ManualStartEvery is how often to check whether a mysqld that is kept down was started by other means.
 	ManualStartEvery = 2 * time.Second
 )
 
-// ErrStays is why a mysqld that somebody wants to stop goes on.
-var ErrStays = errors.New("it goes on running")
+// ErrStays means that Stop failed and mysqld is still running.
+var ErrStays = errors.New("mysqld is still running")
 
 func (s *Supervisor) stopFile() string { return filepath.Join(s.cfg.DataDir, keptFile) }
 
-// StoppedBy returns who has stopped mysqld, or "" if nobody has.
+// StoppedBy returns who stopped mysqld, or "" if it was not stopped.
 func (s *Supervisor) StoppedBy() string {
 	text, err := os.ReadFile(s.stopFile())
 	if err != nil {
@@ -47,9 +46,9 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 	kept, down := s.StoppedBy() != "", false
 	s.change(func() { down, s.down, s.ordered = s.down, true, false })
 	alive := false
-	err := s.betweenStarts(ctx, func() { // one that comes up now would be taken for somebody's
+	err := s.betweenStarts(ctx, func() { // a start that finished now would look like a manual one
 		alive = s.md.Alive()
-		s.stopping = alive // else there is no end of it that would be noticed
+		s.stopping = alive // if mysqld is already down, no exit will clear the flag
 	})
 	if err == nil && by != "" {
 		err = nodeutil.WriteDurably(s.stopFile(), by+"\n")
@@ -59,7 +58,7 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 		err = s.md.Stop(ctx)
 	}
 	if err != nil {
-		if !kept { // else it stays down, as it was
+		if !kept { // otherwise it stays down, as before
 			_ = os.Remove(s.stopFile())
 		}
 		s.change(func() { s.down, s.stopping = down, false })
@@ -70,11 +69,11 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 }
 
 // MarkHostShutdown records that mysqld was stopped because its host is shutting down.
-func (s *Supervisor) MarkHostShutdown() { s.change(func() { s.ended = true }) }
+func (s *Supervisor) MarkHostShutdown() { s.change(func() { s.hostShutdown = true }) }
 
 // KeepDown prevents any further start of mysqld by this agent.
 func (s *Supervisor) KeepDown() {
-	s.change(func() { s.down, s.ended, s.ordered = true, true, false })
+	s.change(func() { s.down, s.hostShutdown, s.ordered = true, true, false })
 	nodeutil.Signal(s.wake)
 }
 
@@ -93,7 +92,7 @@ func (s *Supervisor) Resume(ctx context.Context) error {
 
 // AllowStart lets mysqld start again. It returns the number of failed starts so far, for AwaitUp.
 func (s *Supervisor) AllowStart() (failed uint64) {
-	s.change(func() { s.down, s.ended, failed = false, false, s.failed })
+	s.change(func() { s.down, s.hostShutdown, failed = false, false, s.failed })
 	nodeutil.Signal(s.wake)
 	s.cfg.Trigger()
 	return failed
@@ -133,7 +132,7 @@ func (s *Supervisor) WatchManualStart(ctx context.Context) error {
 			found, _ = s.md.Adopt(ctx)
 		}
 		if found {
-			s.log.Warn("somebody has started mysqld, which was kept down", "pid", s.md.PID())
+			s.log.Warn("mysqld was kept down, but has been started manually", "pid", s.md.PID())
 			_ = os.Remove(s.stopFile())
 			s.change(func() { s.down = false })
 			nodeutil.Signal(s.wake)
@@ -146,16 +145,16 @@ func (s *Supervisor) WatchManualStart(ctx context.Context) error {
 func (s *Supervisor) stoppedProblem() (raftfsm.Problem, bool) {
 	by := s.StoppedBy()
 	s.mu.Lock()
-	ended := s.ended
+	ended := s.hostShutdown
 	s.mu.Unlock()
 	if by == "" && ended {
-		return raftfsm.Problem{Code: coded.CodeKeptDown, Text: "mysqld was ended for a shutdown of this host, and stays down until `ha mysqld start` or until the agent is restarted"}, true
+		return raftfsm.Problem{Code: coded.CodeKeptDown, Text: "mysqld was stopped for a shutdown of this host, and stays down until `ha mysqld start` or until the agent is restarted"}, true
 	}
 	return raftfsm.Problem{Code: coded.CodeKeptDown, Text: "mysqld was stopped by " + by + " and stays down until `ha mysqld start`"}, by != ""
 }
 
-// errKeptDown is why mysqld is not started.
-var errKeptDown = errors.New("mysqld is kept down, as somebody has stopped it or this host is being stopped")
+// errKeptDown is returned for a start while mysqld is kept down.
+var errKeptDown = errors.New("mysqld is kept down: an operator stopped it, or this host is shutting down")
 
 // StopForReplace shuts down a mysqld whose data will be replaced, and kills it after timeout.
 func (s *Supervisor) StopForReplace(ctx context.Context, timeout time.Duration) error {

@@ -18,14 +18,14 @@ import (
 
 const (
 	restartFirst = time.Second      // before the first restart that follows a failed one
-	restartMost  = 30 * time.Second // between two
+	restartMax   = 30 * time.Second // the longest backoff between two restarts
 	// RestartReset is how long mysqld must stay up not to count as crash-looping.
 	RestartReset = time.Minute
 	// maintenanceDelay is how long a node may take to learn of maintenance in which an operator stops mysqld.
 	maintenanceDelay = 300 * time.Millisecond
 	// AdoptTimeout limits connecting to a mysqld that is already running.
 	AdoptTimeout = 5 * time.Second
-	ownSessions  = time.Second // to end the sessions of an earlier agent
+	ownSessions  = time.Second // for killing the sessions of an earlier agent
 )
 
 // Server is the part of mysqld that the supervisor uses.
@@ -37,7 +37,7 @@ type Server interface {
 	Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 
 	Alive() bool
-	Dead() <-chan struct{} // closed when the server does nothing any more, which may be before Exited
+	Dead() <-chan struct{} // closed when the server has stopped working, which may be before Exited
 	CheckDead()
 	Exited() <-chan struct{}
 	CoreDumping() bool
@@ -87,21 +87,21 @@ type Supervisor struct {
 	stopped   stopped
 	poisoning sync.WaitGroup
 
-	mu       sync.Mutex
-	up       bool // SQL has answered since this mysqld was started or found
-	starting bool
-	held     bool   // nobody may start it: its data are being swapped
-	down     bool   // nor ever again: somebody has stopped it, or the host is being stopped
-	ended    bool   // for that latter reason
-	ordered  bool   // an order wants it up, whatever the role
-	failed   uint64 // attempts that failed, ever
-	inRow    uint64 // and since the last that did not
-	err      error  // why it is not up; while it starts, why the last attempt failed
-	upSince  time.Duration
-	began    time.Duration // the attempt that lasts
-	stopping bool          // its end is wanted: no news
-	changed  chan struct{}
-	wake     chan struct{}
+	mu           sync.Mutex
+	up           bool // SQL has answered since this mysqld was started or found
+	starting     bool
+	held         bool   // no start is allowed while the data are being swapped
+	down         bool   // no start is allowed: an operator stopped it, or the host is shutting down
+	hostShutdown bool   // the host is shutting down
+	ordered      bool   // an order requires it to run, whatever the role
+	failed       uint64 // total failed starts
+	inRow        uint64 // consecutive failed starts
+	err          error  // why it is not up; while it starts, why the last attempt failed
+	upSince      time.Duration
+	began        time.Duration // when the current attempt began
+	stopping     bool          // the next exit is expected
+	changed      chan struct{}
+	wake         chan struct{}
 }
 
 // New returns a supervisor. It does not touch mysqld.
@@ -112,7 +112,7 @@ func New(cfg Config) *Supervisor {
 	return s
 }
 
-// change changes the state and tells all who wait for it.
+// change updates the state and wakes all waiters.
 func (s *Supervisor) change(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,11 +188,11 @@ func ReportError(r *raftfsm.Report, err error) {
 	}
 }
 
-// unmanagedError is about a mysqld that was there before its agent, with its process id.
+// unmanagedError is the process ID of a mysqld that was running before its agent.
 type unmanagedError int
 
 func (e unmanagedError) Error() string {
-	return fmt.Sprintf("one that somebody else has started runs on its data already (process %d): stop it, and keep the init system from starting it (systemctl disable --now mysql)", int(e))
+	return fmt.Sprintf("a mysqld that the agent did not start already runs on this data directory (process %d): stop it, and keep the init system from starting it (systemctl disable --now mysql)", int(e))
 }
 
 // Adopt connects to a mysqld that is already running, if there is one.
@@ -239,19 +239,19 @@ func (s *Supervisor) Run(ctx context.Context) error {
 			select {
 			case <-s.md.Exited():
 				fails = s.exited(fails)
-				if fails == 0 { // else it is waited anyway
+				if fails == 0 { // otherwise the backoff already waits
 					s.waitFor(ctx, nil, maintenanceDelay)
 				}
 			case <-ctx.Done():
 			}
-		case s.cfg.InMaintenance(): // a person may start it, and ends that some day
+		case s.cfg.InMaintenance(): // an operator may start it, or end the maintenance
 			s.waitFor(ctx, nil, ManualStartEvery)
 			_, _ = s.md.Adopt(ctx)
 		case !s.mayStart():
 			s.waitFor(ctx, nil, 0)
 		case s.backoff(fails) > 0 && !s.orderedUp():
 			if woken := s.waitFor(ctx, nil, s.backoff(fails)); woken && !s.orderedUp() || s.cfg.InMaintenance() || !s.mayStart() {
-				continue // it may be another matter now whether it may start
+				continue // check again whether it may start
 			}
 			fallthrough
 		default:
@@ -268,10 +268,10 @@ func (s *Supervisor) backoff(fails int) time.Duration {
 	if fails == 0 {
 		return 0
 	}
-	return min(restartFirst<<min(fails-1, 10), restartMost)
+	return min(restartFirst<<min(fails-1, 10), restartMax)
 }
 
-// waitFor waits for a wake, for ch or for d (0: for ever); true if woken.
+// waitFor waits for a wake-up, for ch, or for d (forever if 0). It returns true if it was woken.
 func (s *Supervisor) waitFor(ctx context.Context, ch <-chan struct{}, d time.Duration) bool {
 	var after <-chan time.Time
 	if d > 0 {
@@ -295,9 +295,8 @@ func (s *Supervisor) orderedUp() bool {
 	return s.ordered
 }
 
-// mayStart: a mysqld that was never opened as primary is started by the agent
-// itself; a former primary only by an order, as its last transactions may have
-// to be cut off before they are recovered.
+// mayStart reports whether mysqld may start. A former primary starts only on an order, because its last
+// transactions may have to be truncated before crash recovery commits them.
 func (s *Supervisor) mayStart() bool {
 	role := s.tokens.Now().Role
 	s.mu.Lock()
@@ -305,8 +304,7 @@ func (s *Supervisor) mayStart() bool {
 	return !s.held && !s.down && (s.ordered || role != lease.RolePrimary)
 }
 
-// exited takes note of mysqld's end. One that was up for long, or was ended by
-// the agent itself, is no failure to be backed off from.
+// exited records that mysqld has exited. No backoff follows if it was up for long, or if the agent stopped it.
 func (s *Supervisor) exited(fails int) int {
 	now := s.clock.Boottime()
 	var wanted bool
@@ -325,16 +323,16 @@ func (s *Supervisor) exited(fails int) int {
 	return fails
 }
 
-// start makes one attempt, and says whether it did not fail.
+// start makes one attempt, and returns false if it failed.
 func (s *Supervisor) start(ctx context.Context) bool {
 	held := false
 	s.change(func() {
-		if held = s.held; held { // since it was looked at
+		if held = s.held; held { // Hold was called since the last check
 			return
 		}
 		s.starting, s.up, s.stopping = true, false, false
 		s.began = s.clock.Boottime()
-		if s.inRow == 0 { // else it says why the last attempt failed, until one does not
+		if s.inRow == 0 { // otherwise keep the last error until a start succeeds
 			s.err = nil
 		}
 	})
@@ -359,8 +357,7 @@ func (s *Supervisor) start(ctx context.Context) bool {
 		}
 		s.failed++
 		s.inRow++
-		// A mysqld that never starts is announced each time the number of
-		// attempts doubles.
+		// Log repeated failures only each time the number of attempts doubles.
 		if bits.OnesCount64(s.inRow) == 1 && ctx.Err() == nil {
 			s.log.Warn("mysqld does not start", "attempts", s.inRow, "err", err)
 		}
@@ -420,7 +417,7 @@ func (s *Supervisor) Hold(ctx context.Context) error {
 	return s.betweenStarts(ctx, func() { s.held = true })
 }
 
-// betweenStarts waits until no start of mysqld is under way, and changes the state then.
+// betweenStarts waits until no start of mysqld is in progress, and then changes the state.
 func (s *Supervisor) betweenStarts(ctx context.Context, change func()) error {
 	for {
 		s.mu.Lock()

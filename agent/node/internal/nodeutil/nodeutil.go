@@ -26,12 +26,12 @@ func Signal(ch chan struct{}) {
 	}
 }
 
-// Sleep waits for d; false if ctx ended first.
+// Sleep waits for d. It returns false if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	return wait.For(ctx, d) == nil
 }
 
-// WriteDurably makes a small file that survives a loss of power.
+// WriteDurably writes a small file so that it survives a power loss.
 func WriteDurably(path, text string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {

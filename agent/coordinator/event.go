@@ -8,10 +8,10 @@ import (
 	"ha/raftfsm"
 )
 
-// MaxNote is the most bytes of one.
+// MaxNote is the maximum length of a node's event text, in bytes.
 const MaxNote = 600
 
-// TakeNote records what happened on a node.
+// TakeNote records an event that a node has reported.
 func (c *Coordinator) TakeNote(ctx context.Context, n api.Note) (struct{}, error) {
 	if _, _, _, leading := c.Status(); !leading {
 		return struct{}{}, ErrNot

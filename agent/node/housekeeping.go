@@ -13,22 +13,22 @@ import (
 	"ha/raftfsm"
 )
 
-// keepTidy does what is left to do when no order is being carried out. A primary: it
-// takes away the replication channel of a server that is open. That is not in the
-// promotion itself, where it would cost clients 30 ms. A look at the server asks for it,
-// so that nothing is forgotten. A replica: it keeps its binary log short. Each MB of it
-// would cost clients a millisecond of the failover to it: the other replicas acknowledge
-// nothing until the server has looked through the log for their places. It also switches off
-// the source side of semi-sync where somebody has switched it on.
-func (e *executor) keepTidy(ctx context.Context) error {
-	said, events := "", e.clock.Boottime()
+// runHousekeeping does deferred work while no order runs.
+//
+// On a writable primary it removes the old replication channel, which would cost clients 30 ms during
+// the promotion. Polls trigger this, so it cannot be missed.
+//
+// On a replica it turns off the source side of semi-sync and keeps the binary log short. Each MB adds a
+// millisecond to a failover: no replica acknowledges until the new primary has found its position in the log.
+func (e *executor) runHousekeeping(ctx context.Context) error {
+	lastErr, events := "", e.clock.Boottime()
 	tick := time.NewTimer(wait.About(binlogEvery))
 	defer tick.Stop()
 	for {
 		select {
-		case <-e.tidy:
+		case <-e.housekeeping:
 			// A barrier follows a promotion at once; let it pass.
-			if !nodeutil.Sleep(ctx, tidyAfter) {
+			if !nodeutil.Sleep(ctx, housekeepingDelay) {
 				return ctx.Err()
 			}
 		case <-tick.C:
@@ -43,13 +43,13 @@ func (e *executor) keepTidy(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		err := e.tidyUp(ctx)
+		err := e.housekeep(ctx)
 		if err == nil || errors.Is(err, errSuperseded) || !e.md.Alive() {
 			continue
 		}
-		if err.Error() != said && ctx.Err() == nil {
-			said = err.Error()
-			e.log.Warn("not tidied up", "err", err)
+		if err.Error() != lastErr && ctx.Err() == nil {
+			lastErr = err.Error()
+			e.log.Warn("housekeeping failed", "err", err)
 		}
 		if !nodeutil.Sleep(ctx, observer.RefreshEvery) {
 			return ctx.Err()
@@ -58,17 +58,17 @@ func (e *executor) keepTidy(ctx context.Context) error {
 }
 
 const (
-	tidyAfter   = 500 * time.Millisecond
-	binlogEvery = time.Second // a replica's is measured
-	binlogLong  = 32 << 20    // bytes
-	// eventsEvery is how often a primary notes which events are off: one that is
-	// disabled within as long before a crash is on again at the next primary.
+	housekeepingDelay = 500 * time.Millisecond
+	binlogEvery       = time.Second // how often a replica's binary log is measured
+	binlogLong        = 32 << 20    // bytes
+	// eventsEvery is how often a primary records the disabled scheduled events. An event that is disabled
+	// less than this before a crash is enabled again on the next primary.
 	eventsEvery = 2 * time.Second
-	// flushTimeout is long: where the disk stalls the statement cannot be ended. An order does not wait for it.
+	// flushTimeout is long because FLUSH cannot be killed on a stalled disk. Orders do not wait for it.
 	flushTimeout = time.Minute
 )
 
-// binlogIsLong says that a replica should begin a new binary log.
+// binlogIsLong reports whether a replica should rotate its binary log.
 func (e *executor) binlogIsLong() bool {
 	if e.tokens.Now().Role != lease.RoleReplica || !e.sup.IsUp() {
 		return false
@@ -77,19 +77,19 @@ func (e *executor) binlogIsLong() bool {
 	return err == nil && size > binlogLong
 }
 
-// appliesAsSource says that a replica's applier waits for acknowledgements, which nobody gives.
+// appliesAsSource reports whether a replica's applier would wait for acknowledgements that never come.
 func appliesAsSource(role lease.Role, st mysqlctl.Status) bool {
 	return role == lease.RoleReplica && st.Source.Enabled && st.SuperReadOnly && st.Waiting == 0 && st.Replica != nil && st.Replica.SQLState == "Yes"
 }
 
-// tidyUp does it, if the server is what it was taken for. A new order ends it.
-func (e *executor) tidyUp(ctx context.Context) error {
+// housekeep rechecks the server's state and does one round of housekeeping. A new order cancels it.
+func (e *executor) housekeep(ctx context.Context) error {
 	select {
-	case e.turn <- struct{}{}:
+	case e.orderLock <- struct{}{}:
 	default:
 		return errSuperseded
 	}
-	defer func() { <-e.turn }()
+	defer func() { <-e.orderLock }()
 	if !e.mu.TryLock() { // an order is being stored: it goes first
 		return errSuperseded
 	}
@@ -98,20 +98,20 @@ func (e *executor) tidyUp(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(newest, func() { cancel(errSuperseded) })()
-	limited, stop := context.WithTimeout(ctx, limits[raftfsm.OpFollow])
+	limited, stop := context.WithTimeout(ctx, orderTimeouts[raftfsm.OpFollow])
 	defer stop()
-	st, err := e.statusToTidy(limited)
+	st, err := e.housekeepingStatus(limited)
 	switch {
 	case err != nil:
 	case e.tokens.Now().Role == lease.RolePrimary && !st.SuperReadOnly:
-		err = e.tidyPrimary(limited, st)
+		err = e.housekeepPrimary(limited, st)
 	case appliesAsSource(e.tokens.Now().Role, st) && !e.inMaintenance():
 		e.log.Warn("switching off the source side of semi-sync: on a replica it blocks the applier")
 		if err = e.md.Fence(limited); err == nil { // no client's commit may be released by it
 			err = e.md.ConfigureSource(limited, 0)
 		}
 	case e.binlogIsLong() && st.SuperReadOnly && st.Replica != nil && st.Replica.IOState == "Yes":
-		// One that does not receive may be about to be promoted.
+		// A replica whose receiver is stopped may be about to be promoted, so it is skipped.
 		flushing, stop := context.WithTimeout(ctx, flushTimeout)
 		defer stop()
 		err = e.md.FlushBinlog(flushing)
@@ -122,8 +122,8 @@ func (e *executor) tidyUp(ctx context.Context) error {
 	return err
 }
 
-// statusToTidy makes do with the last look at an open primary that has nothing left to remove.
-func (e *executor) statusToTidy(ctx context.Context) (mysqlctl.Status, error) {
+// housekeepingStatus returns the server's status. It reuses the last poll for a primary with nothing to remove.
+func (e *executor) housekeepingStatus(ctx context.Context) (mysqlctl.Status, error) {
 	st, seen := e.obs.LastStatus()
 	if seen && e.fence.Armed() != 0 && !st.SuperReadOnly && st.Replica == nil && !st.ReplicaAckWanted {
 		return st, nil
@@ -131,9 +131,9 @@ func (e *executor) statusToTidy(ctx context.Context) (mysqlctl.Status, error) {
 	return e.md.Status(ctx)
 }
 
-// tidyPrimary removes what an open primary has of its time as a replica, the channel
-// and the flag to acknowledge, and notes which events are off for the one after it.
-func (e *executor) tidyPrimary(ctx context.Context, st mysqlctl.Status) error {
+// housekeepPrimary removes the primary's old replication channel and semi-sync replica setting, and records
+// the disabled scheduled events for its successor.
+func (e *executor) housekeepPrimary(ctx context.Context, st mysqlctl.Status) error {
 	if st.Replica != nil {
 		if err := e.md.ResetReplica(ctx); err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 // than a hundredth of the time.
 func TestRoomDue(t *testing.T) {
 	const free = 10 << 30
-	r := room{sizedAt: time.Hour, sizeTook: 300 * time.Millisecond, sizeFree: free}
+	r := diskSpace{sizedAt: time.Hour, sizeTook: 300 * time.Millisecond, sizeFree: free}
 	for _, tc := range []struct {
 		after time.Duration
 		free  int64
@@ -30,14 +30,14 @@ func TestRoomDue(t *testing.T) {
 			t.Errorf("%s later, %d free: %v", tc.after, tc.free, got)
 		}
 	}
-	if !(&room{}).due(time.Second, free) {
+	if !(&diskSpace{}).due(time.Second, free) {
 		t.Error("never counted, and not due")
 	}
 }
 
 // A server is empty for as long as it has no schemas, and no longer.
 func TestBlankIsAsOfNow(t *testing.T) {
-	r := room{blank: true, dir: t.TempDir()}
+	r := diskSpace{blank: true, dir: t.TempDir()}
 	for i, want := range []bool{true, false} {
 		var rep raftfsm.Report
 		if r.fill(&rep); rep.Blank != want {
@@ -52,8 +52,8 @@ func TestBlankIsAsOfNow(t *testing.T) {
 // A disk without any room is not one of which nothing is known.
 func TestRoomOfAFullDisk(t *testing.T) {
 	for _, before := range []int64{0, 10 << 30} {
-		r := room{free: before}
-		r.sawFree(0)
+		r := diskSpace{free: before}
+		r.recordFree(0)
 		var sent, got raftfsm.Report
 		r.fill(&sent)
 		text, err := json.Marshal(sent)
@@ -64,8 +64,8 @@ func TestRoomOfAFullDisk(t *testing.T) {
 			t.Errorf("after %d: %d, %v", before, got.DiskFree, err)
 		}
 	}
-	r := room{free: 10 << 30}
-	if r.sawFree(10<<30 - 1); r.free != 10<<30 {
+	r := diskSpace{free: 10 << 30}
+	if r.recordFree(10<<30 - 1); r.free != 10<<30 {
 		t.Error("a byte is reported")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"ha/raftfsm"
 )
 
-// TakePage writes a page if it is still as the writer knows it. The answer is what it is now.
+// TakePage writes a shared record unless it has changed since the writer read it. It returns the current record.
 func (c *Coordinator) TakePage(ctx context.Context, p raftfsm.Page) (raftfsm.Page, error) {
 	if _, _, _, leading := c.Status(); !leading {
 		return p, ErrNot

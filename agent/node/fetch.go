@@ -1,0 +1,87 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+const (
+	// fetchStall is how long the receiver may be idle between two transactions.
+	fetchStall = 5 * time.Second
+	// fetchPause is how long the receiver may be idle within a transaction. It reads nothing while
+	// it syncs a large relay log, and a retry would fetch the whole transaction again.
+	fetchPause = time.Minute
+	// fetchCheck is how often the receiver's state is read.
+	fetchCheck = 250 * time.Millisecond
+	fetchPoll  = 2 * time.Millisecond
+)
+
+// fetchMissing makes a candidate receive the transactions that it lacks from a witness or a replica.
+func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
+	if err := e.sup.EnsureUp(ctx); err != nil {
+		return err
+	}
+	began := time.Now()
+	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
+	e.sealed = false
+	if err := Fetch(ctx, e.md, src, o.Await); err != nil {
+		return err
+	}
+	e.sealed = true
+	e.log.Info("received the missing transactions", "from", o.Source.Host, "took", time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// Fetch makes md receive set from src, and then stops the receiver. It waits as long as data arrives.
+// After an error the receiver keeps running, so another call for the same source resumes the transfer.
+func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) error {
+	if err := md.Follow(ctx, src, false); err != nil {
+		return err
+	}
+	left := set.Count()
+	began := time.Now()
+	for moved, checked := began, began; ; {
+		pos, err := md.Position(ctx)
+		if err != nil {
+			return err
+		}
+		missing := set.Minus(pos.All())
+		if missing.IsEmpty() {
+			_, err := md.SealReplica(ctx)
+			return err
+		}
+		if missing.Count() != left {
+			left, moved = missing.Count(), time.Now()
+		}
+		if time.Since(checked) >= fetchCheck {
+			st, err := md.Status(ctx)
+			if err != nil {
+				return err
+			}
+			checked = time.Now()
+			r := st.Replica
+			if r != nil && r.IOState == "Yes" && r.QueueingGTID != "" && r.HeartbeatAge < fetchPause {
+				moved = checked
+			}
+			if r == nil || r.IOState == "No" || checked.Sub(moved) > fetchStall {
+				return notSent(missing, r)
+			}
+		}
+		if !nodeutil.Sleep(ctx, min(fetchPoll+time.Since(began)/20, fetchCheck)) {
+			return ctx.Err()
+		}
+	}
+}
+
+func notSent(missing gtid.Set, r *mysqlctl.ReplicaStatus) error {
+	if r != nil && r.IOError.Number != 0 {
+		return coded.Refused(coded.CodeFailed, "the source does not send %s: %s", missing, r.IOError.Text)
+	}
+	return coded.Refused(coded.CodeFailed, "the source does not send %s", missing)
+}

@@ -1,0 +1,110 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"ha/agent/node/internal/nodeutil"
+	"ha/agent/node/lease"
+	"ha/coded"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// examineTimeout limits a seal's search for no-op transactions, because clients are waiting. Most have
+// been examined earlier.
+const examineTimeout = 500 * time.Millisecond
+
+// examined caches what the binary log shows about this server's errant transactions.
+type examined struct {
+	mu         sync.Mutex
+	generation int // counts starts of mysqld: a GTID can be reused after a crash
+	read       gtid.Set
+	void       gtid.Set // the subset of read that changes no row
+}
+
+func (e *examined) forget() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.generation++
+	e.read, e.void = gtid.Set{}, gtid.Set{}
+}
+
+func (e *examined) fill(r *raftfsm.Report) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	read := e.read
+	r.Examined, r.Void = &read, e.void
+}
+
+func (e *examined) known(set gtid.Set) (void gtid.Set, all bool, generation int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return set.Intersect(e.void), e.read.Contains(set), e.generation
+}
+
+// add caches a result, unless mysqld has restarted since it was read.
+func (e *examined) add(generation int, read, void gtid.Set) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.generation == generation {
+		e.read, e.void = e.read.Union(read), e.void.Union(void)
+	}
+}
+
+// examine finds the no-op transactions in set. Any that cannot be read within the order's timeout
+// count as real changes, so that the coordinator stops waiting for them.
+func (e *executor) examine(ctx context.Context, set gtid.Set) error {
+	_, all, generation := e.examined.known(set)
+	if all {
+		return nil
+	}
+	void, err := e.md.Void(ctx, set)
+	if err != nil && ctx.Err() != nil && !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		return err // the order was cancelled
+	}
+	if err != nil {
+		e.log.Warn("cannot examine errant transactions: assuming that they change rows", "gtid", set, "err", err)
+		void = gtid.Set{}
+	}
+	e.log.Info("examined errant transactions", "gtid", set, "changes_no_row", void)
+	e.examined.add(generation, set, void)
+	return nil
+}
+
+// answerNoOps adds the node's errant no-op transactions to the answer of a seal.
+func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) {
+	if o.UUID == "" { // the first epoch, or a coordinator that does not ask for them yet
+		return
+	}
+	errant := raftfsm.Errant(a.Executed, a.Received, o.Keep, o.UUID).Only(a.ServerUUID)
+	void, all, _ := e.examined.known(errant)
+	if !all {
+		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+		defer cancel()
+		var err error
+		if void, err = e.md.Void(ctx, errant); err != nil { // if in doubt, assume that they change rows
+			e.log.Warn("cannot examine errant transactions", "gtid", errant, "err", err)
+			return
+		}
+	}
+	a.Void = void
+}
+
+// fillGaps commits empty transactions. It checks the role and the lease first, because a read-only
+// server would accept them too.
+func (e *executor) fillGaps(ctx context.Context, o raftfsm.Order) error {
+	if s := e.tokens.Now(); s.Role != lease.RolePrimary || s.Reign != o.Token.Epoch || e.lease.Held() != o.Token.Epoch {
+		return coded.Refused(coded.CodeFailed, "not the primary of epoch %d", o.Token.Epoch)
+	}
+	st, err := e.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
+	if err != nil {
+		return err
+	}
+	if st.SuperReadOnly || st.ReadOnly {
+		return coded.Refused(coded.CodeFailed, "mysqld is read-only")
+	}
+	return e.md.FillGaps(ctx, o.Await.Minus(st.Executed))
+}
