@@ -116,8 +116,7 @@ func up(id string, seq uint64) *raftfsm.Report {
 	return &raftfsm.Report{Node: raftfsm.NodeID(id), Run: "r", Seq: seq, Mysqld: raftfsm.MysqldRunning, ServerUUID: "u" + id, SuperReadOnly: true}
 }
 
-// Founding one node: each order is given under a command that is in the log
-// already, and the reign ends settled.
+// Bootstrapping one node: each order follows a committed command, and the epoch settles.
 func TestCoordinatorRecordsThenActs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ok := func(o raftfsm.Order) (raftfsm.Answer, error) {
@@ -207,8 +206,8 @@ func TestCoordinatorProvesLeadershipBeforeOrders(t *testing.T) {
 	})
 }
 
-// A dead member's name is taken over; a live one's is refused, and that of a
-// node on which something rests has to wait.
+// A new node can take a dead member's name, but not a live one's. It waits while the cluster still
+// depends on the dead member.
 func TestCoordinatorTakesOverNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newTestCoordinator(t, func(raftfsm.Order) (raftfsm.Answer, error) { return raftfsm.Answer{}, errors.New("no") }, "a", "b")
@@ -241,7 +240,7 @@ func TestCoordinatorTakesOverNames(t *testing.T) {
 }
 
 // A lease is prolonged well before it ends, and not with each report: a majority is asked for that.
-func TestLeaseIsProlongedNowAndThen(t *testing.T) {
+func TestLeaseRenewalIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ok := func(o raftfsm.Order) (raftfsm.Answer, error) {
 			return raftfsm.Answer{Token: o.Token, Op: o.Op, OK: true, ServerUUID: "ua", Running: true}, nil

@@ -9,8 +9,8 @@ import (
 	"ha/raftfsm"
 )
 
-// What an older agent does not know is not committed while there may be one, and none
-// joins once it was.
+// A command that older agents do not know is not committed while one may be a member. Afterwards
+// none can join.
 func TestCoordinatorKeepsToTheLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, g := newTestCoordinator(t, func(raftfsm.Order) (raftfsm.Answer, error) { return raftfsm.Answer{}, errors.New("no") }, "a")

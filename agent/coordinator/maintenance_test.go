@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// A switchover is no advice while there is no primary.
+// The hint does not suggest a switchover while there is no primary.
 func TestLastPrimaryWithoutASuccessor(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		srv.mu.Lock()

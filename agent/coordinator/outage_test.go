@@ -8,8 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// A change of the primary took from when that stopped to take writes, as far as reports tell, until
-// the next one was settled. Who coordinated only the end goes by the events.
+// An outage lasts from when the primary stopped accepting writes until its successor settled. A
+// coordinator that saw only the end uses the events.
 func TestOutage(t *testing.T) {
 	began := time.UnixMilli(1_000_000)
 	at := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
@@ -90,7 +90,7 @@ func TestOutage(t *testing.T) {
 	}
 }
 
-// The steps to a new primary are told from when nobody took writes; what came before is none of them.
+// Steps are timed from the start of the outage, and earlier ones are omitted.
 func TestSteps(t *testing.T) {
 	began := time.Now()
 	at := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }

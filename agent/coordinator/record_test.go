@@ -8,8 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// What a former primary is for its first seconds as a replica refuses nothing at once; later it does.
-func TestRefusalsOfANewReign(t *testing.T) {
+// Refusals caused by a former primary are transient only during its first seconds as a replica.
+func TestRefusalsInNewEpochAreTransient(t *testing.T) {
 	s := raftfsm.State{Policy: raftfsm.DefaultPolicy()}
 	for _, code := range []string{coded.CodeNotFollowing, coded.CodeBehind, coded.CodeNoCandidate, coded.CodeSilent} {
 		for age, want := range map[time.Duration]bool{3 * time.Second: true, time.Minute: false} {

@@ -254,8 +254,7 @@ func TestSwitchoverThereAndBack(t *testing.T) {
 	}, "a", "b", "c")
 }
 
-// Whoever lost the answer asks again, and is told of the same request, under way
-// or done.
+// A client that repeats a request after losing the answer gets the same request, running or done.
 func TestAnswerLost(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		plan, err := c.Switchover(t.Context(), api.Ask{DryRun: true})
@@ -471,8 +470,8 @@ func TestRemoveSilent(t *testing.T) {
 	}, "a", "b", "c", "w")
 }
 
-// The name of a silent node whose mysqld is seen to live is not given away: it may
-// acknowledge, and nobody would count it any more.
+// A silent node keeps its name while its mysqld is seen replicating: it could acknowledge without
+// being counted.
 func TestNameOfALivingServer(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		c.Answers = func(context.Context, raftfsm.Member) bool { return false }
@@ -502,8 +501,7 @@ func TestRemoveKeepsQuorum(t *testing.T) {
 	}, "a", "b", "w")
 }
 
-// What a node says of itself does not make it stay, and one that was removed does
-// not come back by itself.
+// A join request does not cancel a removal, and a removed node cannot rejoin by itself.
 func TestJoinAndLeaving(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		m, _ := srv.state().Member("w")

@@ -28,7 +28,7 @@ func (c *testClock) Boottime() time.Duration {
 	return time.Hour + time.Since(c.began) + time.Duration(c.jump.Load())
 }
 
-// coordinator is the far end of Send.
+// coordinator is a fake that receives the node's reports.
 type coordinator struct {
 	mu      sync.Mutex
 	grant   raftfsm.Grant
@@ -60,7 +60,7 @@ func (c *coordinator) set(change func(*coordinator)) {
 	change(c)
 }
 
-// all gives the reports so far and when they were sent.
+// all returns the reports so far and when they were sent.
 func (c *coordinator) all() ([]raftfsm.Report, []time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +116,7 @@ func (b *bench) note(s string) {
 	}
 }
 
-// noteClosed is not for what every node says at its start.
+// noteClosed records calls of Closed, except the one that every node makes at startup.
 func (b *bench) noteClosed(bool) {
 	if b.hooked() != "" {
 		b.note("closed")
@@ -166,7 +166,7 @@ func (b *bench) up() {
 	b.begin()
 }
 
-// order executes one with a generous deadline.
+// order executes an order with a generous deadline.
 func (b *bench) order(o raftfsm.Order) raftfsm.Answer {
 	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
 	defer cancel()
@@ -174,7 +174,7 @@ func (b *bench) order(o raftfsm.Order) raftfsm.Answer {
 	return b.n.Execute(ctx, o)
 }
 
-// mustOrder is an order that has to be carried out.
+// mustOrder executes an order that must succeed.
 func (b *bench) mustOrder(o raftfsm.Order) raftfsm.Answer {
 	b.t.Helper()
 	a := b.order(o)

@@ -17,7 +17,7 @@ import (
 	"ha/raftfsm"
 )
 
-// cell is some nodes on real servers, and what a coordinator would do for them.
+// cell is a set of nodes on real servers. The test plays the coordinator.
 type cell struct {
 	t     *testing.T
 	nodes []*cellNode
@@ -105,7 +105,7 @@ func (m *cellNode) report() raftfsm.Report {
 	return m.last
 }
 
-// order gives one under the cell's epoch and a fresh index.
+// order sends an order with the cell's epoch and a new index.
 func (m *cellNode) order(o raftfsm.Order) raftfsm.Answer {
 	m.cell.mu.Lock()
 	m.cell.index++

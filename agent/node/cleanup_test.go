@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// What forbids to put a copy in place, or to make one, is reported before it is tried.
+// An obstacle to making or installing a copy is reported before a rebuild is tried.
 func TestNoCopyIsReported(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(b *bench)
@@ -56,8 +56,8 @@ func (b *bench) link() {
 	}
 }
 
-// What a copy left that ended while mysqld could not be stopped for the removal goes at
-// any later time, and not only with the next start: it takes the room of the next copy.
+// Leftovers of a rebuild are removed while mysqld runs, not only at its next start: they use space
+// that the next copy needs.
 func TestLeftoversGoWhileMysqldRuns(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()

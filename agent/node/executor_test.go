@@ -48,7 +48,7 @@ func TestStaleOrdersDoNothing(t *testing.T) {
 	})
 }
 
-// A newer order ends the older one and waits until its statement is gone.
+// A newer order cancels the older one and waits until its statement has ended.
 func TestSealSupersedesHangingFollow(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -99,7 +99,7 @@ func TestOnlyTheNewestOrderWaits(t *testing.T) {
 	})
 }
 
-// A statement that cannot be ended fails its order, and nothing more.
+// A statement that cannot be killed fails its order, but mysqld is not killed.
 func TestAbandonedStatementDoesNotKill(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -124,8 +124,7 @@ func TestSealBehindASlowOrder(t *testing.T) {
 	})
 }
 
-// Clients that hold up a candidate's applier are ended; where it does not take long
-// nobody is.
+// Clients are disconnected only if they block a candidate's applier for long.
 func TestPrepareEndsBlockers(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -204,9 +203,9 @@ func TestNoGrantNoOpening(t *testing.T) {
 	}
 }
 
-// Clients wait for no look at mysqld. But the coordinator knows what it has executed
-// before it hears that it is open: an earlier look may lack rows that others have.
-func TestPromoteTellsAfterItOpened(t *testing.T) {
+// Clients do not wait for a poll. But the coordinator gets a fresh position before the promotion is
+// answered, because an earlier poll may lack transactions that replicas have.
+func TestPromoteReportsBeforeAnswering(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		late := gtid.MustParse(otherUUID + ":1-9")
@@ -238,9 +237,8 @@ func TestPromoteTellsAfterItOpened(t *testing.T) {
 	})
 }
 
-// A grant that came before the order is none: it must answer a report that was
-// sent after it.
-func TestPromoteAsksAfresh(t *testing.T) {
+// A promotion needs a grant for a report that was sent after the order arrived.
+func TestPromoteRequestsNewGrant(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease} })
 		b.up()
@@ -298,8 +296,7 @@ func (b *bench) grantOnce(epoch uint64) {
 	})
 }
 
-// The lease ends while the statement that opens is on its way, as when the
-// agent is stopped between its check and its statement.
+// The lease expires during OpenWrites, as when the agent is paused after its check.
 func TestLeaseEndsWhileOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -440,8 +437,7 @@ func TestFormerPrimaryComesBack(t *testing.T) {
 	})
 }
 
-// A primary that cannot be closed does not follow: what waits there is nobody
-// else's.
+// A primary that cannot be fenced does not follow: its waiting commits exist nowhere else.
 func TestFollowOfAZombie(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -497,7 +493,7 @@ func TestBarrierWithStrays(t *testing.T) {
 		if got := b.md.effects(); got != "KillDump EnsureSchema Barrier" {
 			t.Errorf("did %s", got)
 		}
-		// One that comes back at once, or while the row is written, is no proof.
+		// The barrier fails if a stray acker reconnects at once, or during the commit.
 		attach := func(f *fakeMysqld) { f.attached = []string{otherUUID, stray} }
 		b.md.set(func(f *fakeMysqld) { attach(f); f.after["KillDump"] = attach })
 		o.Token.Step++
@@ -589,8 +585,7 @@ func TestDamagedTokenFile(t *testing.T) {
 	})
 }
 
-// A replica that is received from keeps its binary log short; nobody else's is touched,
-// and an order does not wait for it.
+// Only a replica that is receiving rotates its binary log, and orders do not wait for that.
 func TestReplicaKeepsItsBinlogShort(t *testing.T) {
 	const long, short = binlogLong + 1, binlogLong - 1
 	follow := raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true}

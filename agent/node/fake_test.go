@@ -25,8 +25,8 @@ const (
 	killGrace = 20 * time.Millisecond // of a fake's statement that is KILLed
 )
 
-// fakeMysqld is a server with a memory. A method named in hang does not return
-// before its context ends, and a little later; one named in fail fails.
+// fakeMysqld is an in-memory server. A method named in hang returns shortly after its context
+// ends. A method named in fail returns an error.
 type fakeMysqld struct {
 	nodetest.Defaults
 	t *testing.T
@@ -122,7 +122,7 @@ func (f *fakeMysqld) die() {
 	}
 }
 
-// doom kills the process, which goes on giving its memory back.
+// doom kills the server, but its process remains while it frees memory.
 func (f *fakeMysqld) doom() {
 	select {
 	case <-f.dead:

@@ -12,8 +12,8 @@ import (
 	"ha/raftfsm"
 )
 
-// A node rests as long as its coordinator allows it, nothing happens and nobody asks.
-func TestRests(t *testing.T) {
+// An idle node reports less often if the coordinator allows it.
+func TestIdleNodeReportsLessOften(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		reports := func(d time.Duration) int {
@@ -61,9 +61,8 @@ func TestRests(t *testing.T) {
 	})
 }
 
-// A server is not silent while nobody asks it: one that takes a moment to answer after a rest does not hang.
-// One that does is said to as soon as it has been asked in vain for long enough.
-func TestRestIsNoSilenceOfMysqld(t *testing.T) {
+// Idle time does not count as silence: mysqld is hung only once a poll has gone unanswered for long enough.
+func TestIdleTimeIsNotAHang(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.co.set(func(c *coordinator) { c.grant.Rest = time.Second })
@@ -85,8 +84,8 @@ func TestRestIsNoSilenceOfMysqld(t *testing.T) {
 	})
 }
 
-// While transactions come the disk is known to work, and a probe would hold up commits. How long a
-// sync takes is found out all the same: that matters most where writers never rest.
+// Under load the disk is known to work, and a probe would delay commits. The sync time is still
+// measured, because it matters most under constant load.
 func TestDiskIsSeldomProbedUnderLoad(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()

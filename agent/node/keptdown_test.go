@@ -15,7 +15,7 @@ func (f told) Stop(ctx context.Context) error {
 	return f.changes(ctx, "Stop", func() error { f.die(); return nil })
 }
 
-// What a person has stopped nobody starts but a person: no order, and no later agent.
+// Neither an order nor a later agent starts a mysqld that an operator has stopped.
 func TestStoppedMysqldIsKeptDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.Mysqld = told{fakeMysqld: b.md, by: make(chan string)}
@@ -57,8 +57,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 	})
 }
 
-// A mysqld that was down already when it was stopped is found all the same, and starts that
-// failed before somebody mended their cause do not count.
+// A manual start is noticed even if mysqld was already down when stopped. Earlier failed starts do not count.
 func TestStoppedWhileItIsDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.Mysqld = told{fakeMysqld: b.md, by: make(chan string)}

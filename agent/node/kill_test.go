@@ -316,7 +316,7 @@ func TestDeadlockedReplicaIsKilled(t *testing.T) {
 	})
 }
 
-// A kill that no coordinator has heard of is recorded once, by the next agent if need be.
+// A kill that no coordinator has recorded is recorded once, by the next agent if necessary.
 func TestKillIsRecordedLater(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		events := recorder{away: true}

@@ -12,7 +12,7 @@ import (
 	"ha/raftfsm"
 )
 
-// led notes where clients are led, and waits for ready.
+// led records where clients are routed, and waits for ready.
 type led struct {
 	said  []string
 	held  func() bool
@@ -49,8 +49,8 @@ func (l *led) all(b *bench) string {
 	return strings.Join(l.said, " ")
 }
 
-// Clients are led here with the lease and before the server opens, and away once it closes;
-// an agent that is started again leads them here still.
+// Clients are routed here after the lease is granted and before the server is writable, and away when
+// it is fenced. A restarted agent keeps routing them here.
 func TestLead(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var l led
@@ -100,8 +100,7 @@ func TestLeadAgainAfterADeclinedSwitchover(t *testing.T) {
 	})
 }
 
-// What is required and does not come holds the server closed, for a time that the coordinator
-// waits.
+// A required address that does not come up keeps the server read-only, within the coordinator's timeout.
 func TestLeadFails(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var l led
@@ -131,7 +130,7 @@ func TestLeadFails(t *testing.T) {
 	})
 }
 
-// An order that comes late takes clients away from nobody: there is no lease for it.
+// A late order does not reroute clients, because it gets no lease.
 func TestLeadNeedsTheLease(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var l led

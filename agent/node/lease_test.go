@@ -111,7 +111,7 @@ func TestFenceWhenDeposed(t *testing.T) {
 	})
 }
 
-// Whoever opens a server that holds no lease: it is closed.
+// A writable server without a lease is fenced, whoever made it writable.
 func TestFenceOfAServerOpenedByHand(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -182,9 +182,8 @@ func TestStartUp(t *testing.T) {
 	}
 }
 
-// One that is killed before it has tidied up after a promotion does it in its next
-// life, though nobody orders anything.
-func TestRestartTidiesUp(t *testing.T) {
+// If the agent is killed before the housekeeping after a promotion, the next agent does it without an order.
+func TestRestartDoesHousekeeping(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 5, 1), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})

@@ -9,8 +9,8 @@ import (
 	"ha/raftfsm"
 )
 
-// What a server wrote by itself is read once for each life of mysqld, and what cannot be
-// read in time is a difference: nobody waits for ever.
+// Errant transactions are examined once per start of mysqld. Those that cannot be read in time count
+// as real changes.
 func TestExamine(t *testing.T) {
 	void, row, late := gtid.MustParse(ownUUID+":5"), gtid.MustParse(ownUUID+":6"), gtid.MustParse(ownUUID+":7")
 	inBubble(t, func(b *bench) {
@@ -32,7 +32,7 @@ func TestExamine(t *testing.T) {
 		b.mustOrder(examine(void.Union(row)))
 		reported("two were", void.Union(row), void)
 
-		// Something else is wanted: it says nothing of what it has not read.
+		// A cancelled order reports nothing about unread transactions.
 		b.md.set(func(f *fakeMysqld) { f.hang["Void"] = true })
 		old := make(chan raftfsm.Answer)
 		go func() { old <- b.order(examine(late)) }()
@@ -54,7 +54,7 @@ func TestExamine(t *testing.T) {
 }
 
 // A sealed node says which of its own transactions change no row, and soon.
-func TestSealSaysWhatIsVoid(t *testing.T) {
+func TestSealReportsNoOpTransactions(t *testing.T) {
 	void, others := gtid.MustParse(ownUUID+":5"), gtid.MustParse("00000000-0000-0000-0000-00000000000c:5")
 	for name, c := range map[string]struct {
 		order raftfsm.Order
@@ -86,8 +86,7 @@ func TestSealSaysWhatIsVoid(t *testing.T) {
 	}
 }
 
-// Gaps are filled by the primary that reigns, and by nobody else: a read-only server would
-// take the transactions.
+// Only the current primary fills gaps, although a read-only server would accept the transactions.
 func TestFillGaps(t *testing.T) {
 	gap := gtid.MustParse(otherUUID + ":500")
 	inBubble(t, func(b *bench) {

@@ -9,8 +9,7 @@ import (
 	"ha/raftfsm"
 )
 
-// A long statement does not make its commit a long wait, nor does a queue that
-// moves: what counts is for how long nothing was acknowledged.
+// The wait is measured from the last acknowledgement, so a long statement or a moving queue does not count.
 func TestWaitingIsCountedFromTheLastAck(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -32,9 +31,8 @@ func TestWaitingIsCountedFromTheLastAck(t *testing.T) {
 	})
 }
 
-// Commits that MySQL lets go by itself are told, those from before it was told to
-// wait are not.
-func TestUnackedCommitsAreTold(t *testing.T) {
+// Unacknowledged commits are reported, except those from before semi-sync was enabled.
+func TestUnackedCommitsAreReported(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.no = 7 })
@@ -70,8 +68,8 @@ func TestUnackedCommitsAreTold(t *testing.T) {
 	})
 }
 
-// Events that sleep are told on a primary only, and woken by order.
-func TestSleepingEvents(t *testing.T) {
+// Disabled scheduled events are reported on a primary only, and enabled by an order.
+func TestDisabledEvents(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.events = 2 })
@@ -92,9 +90,8 @@ func TestSleepingEvents(t *testing.T) {
 	})
 }
 
-// Nobody is told of a server that was not looked at yet: it would seem to wait for
-// no acknowledgement, and that would be recorded.
-func TestNoReportBeforeTheFirstLook(t *testing.T) {
+// No report is sent before the first poll: it would wrongly show that commits wait for no replica.
+func TestNoReportBeforeFirstPoll(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.md.set(func(f *fakeMysqld) { f.lookFor = 10 * observer.PollWait })
 		b.up()
@@ -113,7 +110,7 @@ func TestNoReportBeforeTheFirstLook(t *testing.T) {
 }
 
 // While clients wait for the next primary, mysqld is not asked for what rarely changes. It is soon after.
-func TestNoSlowLookWhileClientsWait(t *testing.T) {
+func TestNoSlowPollWhileClientsWait(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.events = 2 })

@@ -11,8 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
-// GTIDs do not tell of all rows: old data that may have others than the copy stay until
-// somebody has compared it, and for good where they are known to have.
+// GTIDs do not cover all rows. Old data that may differ from the copy are kept until it has been
+// compared, and permanently if they are known to differ.
 func TestOldDataWithRowsThatAreInNoLog(t *testing.T) {
 	lay := func(b *bench, files ...string) {
 		for _, name := range files {

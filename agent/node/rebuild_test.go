@@ -75,8 +75,8 @@ func (b *bench) leftovers() []string {
 	return found
 }
 
-// A copy that cannot be put in place ends there, whether or not its coordinator hears how
-// the order went: the lease, its donor and its room are for others.
+// A rebuild whose swap fails ends even if the coordinator misses the answer, which frees its lease,
+// donor and disk space.
 func TestACopyThatCannotBePutInPlace(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
@@ -381,8 +381,8 @@ func TestRebuildOfBrokenDataWithoutHelp(t *testing.T) {
 	})
 }
 
-// A copy that lacks what its donor had, or that mysqld does not start on, is taken back;
-// also by an agent that was started after it was put in place.
+// The swap is undone if the copy lacks transactions or mysqld does not start on it, even by an agent
+// that started after the swap.
 func TestCopyIsTakenBack(t *testing.T) {
 	good, more := gtid.MustParse(otherUUID+":1-10"), gtid.MustParse(otherUUID+":1-11")
 	for name, tc := range map[string]struct {
@@ -481,8 +481,8 @@ func TestOldDataOfADeadServer(t *testing.T) {
 	}
 }
 
-// An order to put the copy in place that ended half way is finished, by the start of mysqld
-// or when it comes again. What was moved is not taken for older data.
+// An interrupted swap is completed when mysqld starts or the order is repeated. The moved files are not
+// mistaken for older data.
 func TestSwapComesAgain(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()

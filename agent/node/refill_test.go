@@ -89,7 +89,7 @@ func TestRefill(t *testing.T) {
 			t.Errorf("restarted %d times, want once", n-first)
 		}
 
-		// One that never takes them is not restarted for ever.
+		// A server that always rejects the rows is not restarted forever.
 		first = runs()
 		b.md.set(func(*fakeMysqld) { md.refuse = true })
 		b.md.crash()
@@ -102,7 +102,7 @@ func TestRefill(t *testing.T) {
 		}
 		b.md.set(func(*fakeMysqld) { md.refuse = false })
 
-		// It becomes the primary with empty tables: they are for all.
+		// It becomes the primary with empty tables, so they are emptied on all servers.
 		answers = false
 		b.md.crash()
 		time.Sleep(time.Millisecond)

@@ -16,8 +16,7 @@ import (
 	"ha/raftfsm"
 )
 
-// The life of a cell: founded, grown, failed over under load, and the old
-// primary, which has diverged, copied anew.
+// A cluster is bootstrapped, grown and failed over under load. Then the diverged old primary is rebuilt.
 func TestRealFailover(t *testing.T) {
 	c := newCell(t, 3)
 	a, b, d := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -325,7 +324,7 @@ func TestRealAgentRestart(t *testing.T) {
 	}
 }
 
-// What watching costs when nothing happens.
+// The cost of monitoring an idle server.
 func TestRealIdleCost(t *testing.T) {
 	c := newCell(t, 1)
 	a := c.nodes[0]

@@ -8,15 +8,15 @@ import (
 	"ha/raftfsm"
 )
 
-// patientMysqld does something all the time while it starts.
+// patientMysqld keeps making progress while it starts.
 type patientMysqld struct{ *fakeMysqld }
 
 func (patientMysqld) Starting(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
-// A start that goes on is not ended when its time is over, and reports say how long it lasts.
-func TestStartThatGoesOn(t *testing.T) {
+// A start that makes progress may outlast its timeout, and reports show its duration.
+func TestStartWithProgressOutlastsTimeout(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.StartTimeout = 10 * time.Second
 		b.cfg.Mysqld = patientMysqld{b.md}

@@ -11,7 +11,7 @@ import (
 	"ha/raftfsm"
 )
 
-// told is a fake that somebody can tell to end: it takes 10 s for that.
+// told is a fake that takes 10 s to shut down after an external request.
 type told struct {
 	*fakeMysqld
 	by    chan string
@@ -36,8 +36,8 @@ func problem(r raftfsm.Report, code string) bool {
 	return slices.ContainsFunc(r.Problems, func(p raftfsm.Problem) bool { return p.Code == code })
 }
 
-// A primary that somebody stops is dead at once, and never answers who waits; a replica
-// ends in its own time.
+// A primary that receives a shutdown request is killed at once and never answers waiting commits.
+// A replica shuts down normally.
 func TestStoppedPrimaryIsKilled(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		by := make(chan string)
@@ -69,7 +69,7 @@ func TestStoppedPrimaryIsKilled(t *testing.T) {
 		if r.Mysqld != raftfsm.MysqldDown || !problem(r, coded.CodeStopped) || !problem(r, coded.CodeLetGo) {
 			t.Errorf("reported %s %+v", r.Mysqld, r.Problems)
 		}
-		// Started as a candidate it still says what its reign ended with.
+		// Restarted as a candidate, it still reports how its epoch ended.
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpPrepare})
 		time.Sleep(time.Second)
 		if !problem(b.co.last(), coded.CodeLetGo) {

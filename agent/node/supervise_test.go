@@ -35,7 +35,7 @@ func TestEmptyDataDirIsInitialised(t *testing.T) {
 	})
 }
 
-func TestPrimarysDataAreNotMadeAnew(t *testing.T) {
+func TestPrimaryIsNotReinitialized(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
@@ -47,9 +47,8 @@ func TestPrimarysDataAreNotMadeAnew(t *testing.T) {
 	})
 }
 
-// While a copy is half in place the data directory looks empty: Recover comes first, also
-// where the rebuild goes on, and without it nothing is made there or started, and why is
-// told.
+// During a swap the data directory looks empty. Recover runs first, even during a rebuild. If it fails,
+// nothing is initialized or started, and the reason is reported.
 func TestNoServerIsMadeAmongMovedData(t *testing.T) {
 	for _, mounted := range []bool{false, true} {
 		t.Run(fmt.Sprint("mount point ", mounted), func(t *testing.T) {
@@ -74,7 +73,7 @@ func TestNoServerIsMadeAmongMovedData(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer n.Close()
-				if err := n.tryStart(b.t.Context(), true); err == nil || !strings.Contains(err.Error(), "nothing is started") {
+				if err := n.tryStart(b.t.Context(), true); err == nil || !strings.Contains(err.Error(), "mysqld is not started") {
 					t.Errorf("got %v", err)
 				}
 				if got := b.md.effects(); got != "" {
@@ -167,9 +166,8 @@ func TestRestartBacksOff(t *testing.T) {
 	})
 }
 
-// Why it does not start is told at each look, also while the next attempt lasts; of one
-// that has only crashed there is nothing to tell while it starts.
-func TestStartErrorIsToldUntilItStarts(t *testing.T) {
+// A start error stays in the reports during the next attempt. A mere crash is not a start error.
+func TestStartErrorIsReportedUntilStarted(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.StartTimeout = 5 * time.Second
 		b.up()
@@ -312,7 +310,7 @@ func TestExitIsReportedAtOnce(t *testing.T) {
 	})
 }
 
-// Whoever hears nothing of his source says so soon, whatever the silence is that the coordinator waits for.
+// A replica reports a silent source quickly, whatever the coordinator's timeout.
 func TestSilentSourceIsReportedSoon(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -367,7 +365,7 @@ func TestHungMysqld(t *testing.T) {
 }
 
 // An agent that was stopped itself does not blame mysqld for the time.
-func TestPausedAgentBlamesNobody(t *testing.T) {
+func TestAgentPauseIsNotAHang(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * observer.PollWait }) // starved, as it will be
 		b.up()
@@ -439,7 +437,7 @@ func TestDiskProblems(t *testing.T) {
 	})
 }
 
-// A replica whose mysqld waits for room that there is goes on by itself within a minute.
+// A replica that waits for disk space resumes by itself within a minute once there is some.
 func TestReplicaThatWaitsForRoomIsLeftRunning(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -474,7 +472,7 @@ func TestTheNextMysqldDoesNotWaitForRoom(t *testing.T) {
 	})
 }
 
-// A coordinator that does not answer keeps the next reports from nobody.
+// An unresponsive coordinator does not block later reports.
 func TestSlowCoordinator(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()

@@ -11,7 +11,7 @@ import (
 	"ha/raftfsm"
 )
 
-// The primary of a switchover is closed, or goes on as before: it is never killed.
+// A switchover makes the primary read-only or leaves it writable, but never kills it.
 func TestSealGently(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*fakeMysqld)
@@ -139,9 +139,8 @@ func TestSealAwaits(t *testing.T) {
 	})
 }
 
-// A former primary's tail is cut before it starts; that of a server that runs, or
-// that still reigns, is not.
-func TestCutBeforeStart(t *testing.T) {
+// A former primary's binary log is truncated before it starts, unless it runs or is still the primary.
+func TestTruncateBeforeStart(t *testing.T) {
 	keep := gtid.MustParse(otherUUID + ":1-10")
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -166,7 +165,7 @@ func TestCutBeforeStart(t *testing.T) {
 	})
 }
 
-// Clients that are sent away before the next primary is open find nobody else, and come back.
+// Clients that are disconnected before the next primary is writable would just reconnect.
 func TestClientsAreSentAwayOnceAfterAHandOver(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()

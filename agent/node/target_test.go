@@ -29,8 +29,8 @@ func TestReady(t *testing.T) {
 	})
 }
 
-// A target is ready when its applier is level, or comes no nearer.
-func TestReadyDrawsLevel(t *testing.T) {
+// A target is ready when its applier has caught up, or has stopped gaining.
+func TestReadyReducesLag(t *testing.T) {
 	const step, writes = 10 * time.Millisecond, 10
 	for name, tc := range map[string]struct {
 		behind, applies int // transactions, and so many in a step

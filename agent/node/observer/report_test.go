@@ -7,8 +7,8 @@ import (
 	"ha/raftfsm"
 )
 
-// An applier that stands on an error runs for a moment after each START: the error is
-// told until it has run for a while.
+// A failed applier runs for a moment after each START REPLICA. The error is reported until it has run
+// for a while.
 func TestApplierErrorOutlastsAStart(t *testing.T) {
 	var o Observer
 	told := func(now time.Duration, running bool, err string) string {

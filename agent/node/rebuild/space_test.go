@@ -9,9 +9,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Files are counted when the free room says that they have changed, and never for more
-// than a hundredth of the time.
-func TestRoomDue(t *testing.T) {
+// The data are measured when free space has changed, but for at most 1% of the time.
+func TestMeasurementDue(t *testing.T) {
 	const free = 10 << 30
 	r := diskSpace{sizedAt: time.Hour, sizeTook: 300 * time.Millisecond, sizeFree: free}
 	for _, tc := range []struct {
@@ -49,8 +48,8 @@ func TestBlankIsAsOfNow(t *testing.T) {
 	}
 }
 
-// A disk without any room is not one of which nothing is known.
-func TestRoomOfAFullDisk(t *testing.T) {
+// A full disk is distinguished from unknown free space.
+func TestFreeSpaceOfFullDisk(t *testing.T) {
 	for _, before := range []int64{0, 10 << 30} {
 		r := diskSpace{free: before}
 		r.recordFree(0)
