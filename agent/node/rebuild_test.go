@@ -360,7 +360,7 @@ func TestRebuildOfBrokenData(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 		if got := scratch.effects(); got != "Initialize Start Clone Kill" || !strings.HasPrefix(at, b.md.dir+".clone") {
-			t.Errorf("the throw-away server on %s did %s", at, got)
+			t.Errorf("the temporary server on %s did %s", at, got)
 		}
 		if b.data() != "new" || !b.n.sup.IsUp() || len(b.leftovers()) != 1 {
 			t.Errorf("data %q, beside them %v", b.data(), b.leftovers())

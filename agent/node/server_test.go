@@ -125,7 +125,7 @@ func (m *cellNode) rebuilt(lease uint64) {
 	})
 }
 
-// Data that mysqld does not start on are replaced by way of a throw-away server.
+// Data that mysqld does not start on are replaced by way of a temporary server.
 func TestRealRebuildOfBrokenData(t *testing.T) {
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

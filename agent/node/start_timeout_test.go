@@ -55,7 +55,7 @@ func TestCopyDoesNotWaitForALongStart(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 		if b.data() != "new" || !scratch.did("Clone") {
-			t.Errorf("data %q, the throw-away server did %s", b.data(), scratch.effects())
+			t.Errorf("data %q, the temporary server did %s", b.data(), scratch.effects())
 		}
 	})
 }

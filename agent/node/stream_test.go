@@ -21,7 +21,7 @@ func TestRebuildByATool(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.oldData()
-				b.cfg.Scratch = func(string) Mysqld { t.Error("a throw-away server was started"); return newFake(t) }
+				b.cfg.Scratch = func(string) Mysqld { t.Error("a temporary server was started"); return newFake(t) }
 				b.cfg.Stream = func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error {
 					b.md.set(func(f *fakeMysqld) { delete(f.fail, "Start") }) // the copy is sound
 					if o.Engine != raftfsm.EngineXtraBackup || o.Source.Node != "n2" {
