@@ -88,6 +88,8 @@ type Command struct {
 	Break *Break `json:"break,omitempty" level:"3"`
 	// Gaps replace those of the state.
 	Gaps []Gap `json:"gaps,omitempty" level:"3"`
+	// Unverified marks the promotion of a member that reports that it may lack rows.
+	Unverified bool `json:"unverified,omitempty" level:"3"`
 	// Level is the level that CmdLevel enables, or that a new cluster starts with.
 	Level int `json:"level,omitempty" level:"2"`
 }

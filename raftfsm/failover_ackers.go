@@ -25,8 +25,9 @@ func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []s
 			ackers = append(ackers, a)
 		}
 	}
+	unverified := lossy && d.s.At(levelBreaks) && c.m.ID != d.s.Primary && d.reportsMissingRows(c.m.ID)
 	d.commit(Command{Kind: CmdPromote, Epoch: d.s.Epoch + 1, Primary: c.m.ID, PrimaryUUID: uuid,
-		Ackers: ackers, K: k, Floor: executed, Lossy: lossy})
+		Ackers: ackers, K: k, Floor: executed, Lossy: lossy, Unverified: unverified})
 }
 
 // chainedAckers returns the ackers that were not sealed because they already replicate from the target of a

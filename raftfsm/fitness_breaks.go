@@ -23,8 +23,8 @@ type Integrity struct {
 	// Loading says why the load that caused a break or a gap may still be running. It is empty once the load
 	// has ended.
 	Loading string `json:"loading,omitempty"`
-	// Purged is how many GTIDs of gtid_purged the agent has accounted for, or nil if it cannot tell.
-	Purged *uint64 `json:"purged,omitempty"`
+	// Purged is the value of gtid_purged that the agent has accounted for, or nil if it cannot tell.
+	Purged *gtid.Set `json:"purged,omitempty"`
 	// Gaps are the members that lack tables or rows of this primary.
 	Gaps []Gap `json:"gaps,omitempty"`
 	// Epoch is the epoch in which this primary took over State.Gaps. Gaps replaces them from then on.
@@ -201,7 +201,7 @@ func (d *judge) hadBreak() bool { return d.s.Break != nil || d.unrecordedBreak()
 // determined whether a purge or an import caused that.
 func (d *judge) purgedUnexplained(p *NodeView) bool {
 	i := d.integrity()
-	return i != nil && i.Purged != nil && *i.Purged < p.Report.Purged.Count()
+	return i != nil && i.Purged != nil && !i.Purged.Equal(p.Report.Purged)
 }
 
 // checkedFor reports whether the primary's agent has checked again, for this request, for data that bypassed

@@ -47,9 +47,9 @@ func (s mutation) setGaps(gaps []Gap) {
 
 // rebaseGaps makes the gaps relative to a new primary. If its own rows were in doubt, any other member may
 // differ from it.
-func (s mutation) rebaseGaps() {
+func (s mutation) rebaseGaps(unverified bool) {
 	own := func(g Gap) bool { return g.Node == s.Primary }
-	if !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return own(g) && g.AffectsRows() }) {
+	if !unverified && !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return own(g) && g.AffectsRows() }) {
 		s.setGaps(slices.DeleteFunc(s.Gaps, own))
 		return
 	}
@@ -96,4 +96,10 @@ func (d *judge) describeGap(g Gap) (code, text string) {
 		return coded.CodeUnverified, "does not have the primary's data: " + g.Text + ". Repair it and run `ha verify --data` again, or rebuild it with: " + rebuild
 	}
 	return coded.CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild
+}
+
+// reportsMissingRows reports whether a member's agent has reported a problem that rules out its promotion.
+func (d *judge) reportsMissingRows(id NodeID) bool {
+	r := d.v.Node(id).Report
+	return r != nil && slices.ContainsFunc(r.Problems, func(p Problem) bool { return replicaProblems[p.Code][UsePromote] == unfit })
 }

@@ -259,7 +259,7 @@ func (s mutation) promote(index uint64, c Command) string {
 		}
 	}
 	s.adoptPrimary(index)
-	s.rebaseGaps()
+	s.rebaseGaps(c.Unverified)
 	s.Phase, s.PhaseIndex = PhasePromote, index
 	s.Request = nil
 	if w, ok := s.RebuildRequest(s.Primary); ok {

@@ -101,7 +101,7 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 	defer w.mu.Unlock()
 	out := &raftfsm.Integrity{Break: w.ledger.Break, Loading: w.loading, Checked: w.checked, Epoch: w.epoch}
 	if w.watching {
-		purged := w.ledger.Position.Purged.Count()
+		purged := w.ledger.Position.Purged
 		out.Purged = &purged
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.tables)) {

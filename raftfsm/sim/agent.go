@@ -252,6 +252,7 @@ func (a *Agent) makeReport() *raftfsm.Report {
 		}
 		if a.watcher != nil {
 			a.watcher.fill(r)
+			a.compareWithReplicas(r.Integrity)
 		}
 	}
 	return r

@@ -45,7 +45,7 @@ type watcher struct {
 	found      *raftfsm.Break // on disk, until the state has it
 	lastLoader int64
 	loading    bool
-	purged     uint64
+	purged     gtid.Set
 	checked    uint64
 	// The server as last seen running by this run of the agent.
 	uuid     string
@@ -145,7 +145,7 @@ func (a *Agent) watch(run int, next int64) {
 // before the next check is a documented limitation.
 func (a *Agent) noticeBreaks() bool {
 	x, m := a.watcher, a.md
-	x.purged, x.uuid, x.executed = m.purged.Count(), m.uuid, m.executed
+	x.purged, x.uuid, x.executed = m.purged, m.uuid, m.executed
 	unseen := x.unseen
 	x.unseen = nil
 	for _, b := range unseen {
@@ -299,18 +299,36 @@ func (a *Agent) hasBare(t *Txn, except *Mysqld) bool {
 func (w *World) differsSilently() raftfsm.NodeID {
 	s := &w.machine.State
 	for _, m := range s.DataMembers() {
-		if !maps.Equal(w.mysqld(m.ID).bare, w.mysqld(s.Primary).bare) {
+		if w.differs(m.ID) && !w.hasGap(m.ID) {
 			return m.ID
 		}
 	}
 	return ""
 }
 
+// differs reports whether a member and the primary differ in rows that have no GTID.
+func (w *World) differs(id raftfsm.NodeID) bool {
+	return !maps.Equal(w.mysqld(id).bare, w.mysqld(w.machine.State.Primary).bare)
+}
+
+// hasGap reports whether the state records that a member differs from the primary.
+func (w *World) hasGap(id raftfsm.NodeID) bool {
+	return slices.ContainsFunc(w.machine.State.Gaps, func(g raftfsm.Gap) bool { return g.Node == id })
+}
+
+// compareWithReplicas makes the primary report those of the recorded gaps that a comparison confirms.
+func (a *Agent) compareWithReplicas(i *raftfsm.Integrity) {
+	if s := &a.w.machine.State; s.Primary == a.id && len(s.Gaps) > 0 {
+		i.Epoch = s.Epoch
+		i.Gaps = slices.DeleteFunc(slices.Clone(s.Gaps), func(g raftfsm.Gap) bool { return !a.w.differs(g.Node) })
+	}
+}
+
 // needsOperator returns a member whose data the cluster replaces only on request.
 func (w *World) needsOperator() raftfsm.NodeID {
 	s := &w.machine.State
 	for _, m := range s.DataMembers() {
-		if m.ID != s.Primary && (w.mysqld(m.ID).unverified || s.Outdated(m.ID) && s.Break.Lost) {
+		if m.ID != s.Primary && (w.mysqld(m.ID).unverified || w.hasGap(m.ID) || s.Outdated(m.ID) && s.Break.Lost) {
 			return m.ID
 		}
 	}

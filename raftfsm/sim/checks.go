@@ -218,7 +218,7 @@ func (w *World) Unhealthy() string {
 		return "a rebuild is under way or requested: " + w.lastWhy
 	}
 	for _, m := range s.LogMembers() {
-		if m.ID != s.Primary && (s.Outdated(m.ID) || w.mysqld(m.ID).unverified) {
+		if m.ID != s.Primary && (s.Outdated(m.ID) || w.hasGap(m.ID) || w.mysqld(m.ID).unverified) {
 			return fmt.Sprintf("%s has to be rebuilt: %s", m.ID, w.lastWhy)
 		}
 	}

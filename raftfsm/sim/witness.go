@@ -171,11 +171,12 @@ func (m *Mysqld) purgeLog() {
 }
 
 // checkPurged checks that a row that the witness purges is on every host whose data match the state.
+// An outdated host needs no log: it is rebuilt.
 func (w *World) checkPurged(witness *Mysqld, r *Row) {
 	s := &w.machine.State
 	for _, m := range s.DataMembers() {
 		_, leased := s.Rebuild(m.ID)
-		if d := w.mysqld(m.ID); d.uuid == m.ServerUUID && !leased && !d.has(r) && d.numbering == r.t.numbering && !w.actualLossOnly {
+		if d := w.mysqld(m.ID); d.uuid == m.ServerUUID && !leased && !s.Outdated(m.ID) && !d.has(r) && d.numbering == r.t.numbering && !w.actualLossOnly {
 			w.violate("S2: %s purges %s, which %s lacks", witness.node, r.Body, m.ID)
 		}
 	}
