@@ -17,12 +17,11 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// EnsureReplicationAccount makes the account 'user'@'%' that a replica, or a clone,
-// of this primary uses: REPLICATION SLAVE and BACKUP_ADMIN, TLS required where the
-// server has it, and free of what the server asks of people's accounts. It writes
-// nothing, no GTID either, if the account is right: the password is tried by logging in. It goes into the binary log, and so waits for
-// acknowledgements like any commit, and while it waits nobody can log in. ErrReadOnly
-// where the server is read-only and something is missing.
+// EnsureReplicationAccount creates the account 'user'@'%' for replicas and clones of this primary:
+// with REPLICATION SLAVE and BACKUP_ADMIN, requiring TLS if the server supports it, and exempt from
+// the server's account limits. If the account is correct (the password is tested by logging in) it
+// writes nothing, not even a GTID. A change is logged and waits for acknowledgements like any commit,
+// and all logins block while it waits. It returns ErrReadOnly if a read-only server needs a change.
 func (s *accountManager) EnsureReplicationAccount(ctx context.Context, user, password string) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -53,8 +52,8 @@ func (s *accountManager) grant(ctx context.Context, user string, grants []string
 	return nil
 }
 
-// ensureUser makes the account, or gives it the password if that does not fit. ours: it
-// needs TLS, where the server has it, and is to be free of limits.
+// ensureUser creates the account, or resets a wrong password. If ours is set, the account requires
+// TLS where the server supports it and has no limits.
 func (s *accountManager) ensureUser(ctx context.Context, user, password string, ours bool) (made bool, err error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -87,8 +86,8 @@ func (s *accountManager) ensureUser(ctx context.Context, user, password string, 
 	return !exists, nil
 }
 
-// login reports whether the password fits. A locked account answers only to the
-// right one. TLS here is for accounts that require it; the socket is safe as it is.
+// login reports whether the password is correct. MySQL reports an account as locked only after a
+// correct password. TLS is used for accounts that require it; the socket itself is safe.
 func (s *accountManager) login(ctx context.Context, user, password string) (bool, error) {
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "unix", s.cfg.Socket, user, password
@@ -109,13 +108,12 @@ func (s *accountManager) login(ctx context.Context, user, password string) (bool
 	case flavor.Is(err, flavor.AccessDenied, flavor.PasswordExpired):
 		return false, nil
 	}
-	return false, fmt.Errorf("try the password of %s: %w", user, conn.OrDeadline(ctx, err))
+	return false, fmt.Errorf("test the password of %s: %w", user, conn.OrDeadline(ctx, err))
 }
 
-// LockAccount locks or unlocks 'user'@'%', outside the binary log. A locked account
-// cannot log in; sessions that it has stay (KillDump). Works in 15 ms while commits
-// wait. Nothing to do if it is so already; otherwise ErrReadOnly on a read-only
-// server, where MySQL has no way to do it: unlock after OpenWrites.
+// LockAccount locks or unlocks 'user'@'%' without writing to the binary log. Existing sessions stay
+// connected (see KillDump). It takes 15 ms, even while commits wait. MySQL cannot change the lock on a
+// read-only server (ErrReadOnly, unless it is already as wanted), so unlock after OpenWrites.
 func (s *accountManager) LockAccount(ctx context.Context, user string, locked bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -128,7 +126,7 @@ func (s *accountManager) LockAccount(ctx context.Context, user string, locked bo
 	case !exists && !locked:
 		return fmt.Errorf("unlock account: there is no '%s'@'%%'", user)
 	case !exists, is == locked:
-		return nil // nobody logs in as who is not there
+		return nil // a missing account cannot log in either
 	}
 	word := "unlock"
 	if locked {

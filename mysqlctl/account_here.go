@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// replicaAccount are the statements that make the account with which a replica follows this
-// server, whether or not it is there.
+// replicaAccount returns the statements that create or repair a replication account.
 func (s *accountManager) replicaAccount(ctx context.Context, user, password string) ([]string, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -21,8 +20,8 @@ func (s *accountManager) replicaAccount(ctx context.Context, user, password stri
 	return fl.ReplicationAccount(hashedLogin(fl, user, password), tls), nil
 }
 
-// LogReplicationAccount writes a replica's account into the binary log also where it is right
-// here: others lack it.
+// LogReplicationAccount writes a replication account to the binary log even if it is correct on this
+// server, for servers that lack it.
 func (s *accountManager) LogReplicationAccount(ctx context.Context, user, password string) error {
 	statements, err := s.replicaAccount(ctx, user, password)
 	if err != nil {
@@ -36,15 +35,14 @@ func (s *accountManager) LogReplicationAccount(ctx context.Context, user, passwo
 	return nil
 }
 
-// errLongApply: to close the server again would wait for its applier.
-var errLongApply = errors.New("the applier works on a long transaction")
+// errLongApply means that restoring super_read_only would have to wait for the applier.
+var errLongApply = errors.New("the applier is applying a long transaction")
 
-// closeAgain is what super_read_only may take to be set again.
+// refenceTimeout limits the statement that restores super_read_only.
 const closeAgain = 5 * time.Second
 
-// EnsureAccountHere makes the account with which a replica follows this server, which is a
-// replica itself, on this server alone: its source does not have it. Only who may write to a
-// read_only server could meanwhile.
+// EnsureAccountHere creates a replication account on this replica only, because its source lacks the
+// account. Meanwhile super_read_only is off, so users who are exempt from read_only could write.
 func (s *accountManager) EnsureAccountHere(ctx context.Context, user, password string) error {
 	statements, err := s.replicaAccount(ctx, user, password)
 	if err != nil {
@@ -65,7 +63,7 @@ func (s *accountManager) EnsureAccountHere(ctx context.Context, user, password s
 		err = errors.Join(err, s.conn.exec(closing, fl.Fence()))
 	}
 	if err != nil {
-		return fmt.Errorf("account %s on this server alone: %w", user, err)
+		return fmt.Errorf("account %s on this server only: %w", user, err)
 	}
 	return nil
 }

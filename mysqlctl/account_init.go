@@ -12,17 +12,16 @@ import (
 
 func initFileOf(socket string) string { return socket + ".init" }
 
-// writeInitFile writes the statements that mysqld runs before it listens: they make and
-// repair the agent's own account, without a GTID. Behind them come those of the init_file
-// that the server is configured with, as mysqld takes one file only, and the rows of
-// MEMORY tables.
+// writeInitFile writes the statements that mysqld runs before it listens. They create or repair the
+// agent's account without a GTID. The statements of the user's init_file follow, because mysqld
+// accepts only one file, and then the rows of MEMORY tables.
 func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
 	theirs, err := s.configuredInitFile(ctx)
 	if err != nil {
 		return "", err
 	}
 	file := initFileOf(s.cfg.Socket)
-	_ = os.Remove(file) // of a start that was killed
+	_ = os.Remove(file) // left by a start that was killed
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return "", err
@@ -36,10 +35,9 @@ func (s *startOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 	return file, err
 }
 
-// configuredInitFile returns the statements of the server's own init_file. They run as
-// they would without ha, but for the binary log: on a replica a GTID of its own would
-// make it differ from its primary at each start. An error in them ends the rows of MEMORY
-// tables behind them as well. One that cannot be read keeps no server down.
+// configuredInitFile returns the statements of the user's init_file. They run as they would without
+// ha, but are not logged: a replica would otherwise gain an errant GTID at each start. An error in
+// them also skips the MEMORY table rows that follow. An unreadable file does not prevent the start.
 func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
 	options, err := configured(ctx, s.cfg)
 	name := options["init_file"]
@@ -51,14 +49,14 @@ func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {
-		s.log.Warn("the server's init_file is left out", "err", err)
+		s.log.Warn("cannot read the server's init_file; skipping it", "err", err)
 		return "", nil
 	}
 	return flavor.SessionDefaults() + ";\n" + ended(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
 }
 
-// ended puts an end to the last statement of an init_file: mysqld takes it without, where
-// nothing follows. One that has an end is followed by an empty one.
+// terminateInitFile terminates the last statement of an init_file, which mysqld does not require
+// at the end of a file. If it was already terminated, this adds an empty statement.
 func ended(text string) string {
 	return text + "\nDELIMITER " + statementEnd + "\n" + statementEnd + "\nDELIMITER ;\n"
 }

@@ -7,9 +7,8 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// LockedAccounts returns the replication accounts that are locked here. A lock is
-// made outside the binary log, on the primary of its day, and stays on that server
-// when it is a replica. Sorted, never nil without an error.
+// LockedAccounts returns the locked replication accounts, sorted, and never nil without an error.
+// Locks are set on the primary without being logged, so they stay when that server becomes a replica.
 func (s *accountManager) LockedAccounts(ctx context.Context) ([]string, error) {
 	return s.replicationAccounts(ctx, flavor.LockedAccounts)
 }
@@ -31,9 +30,9 @@ func (s *accountManager) replicationAccounts(ctx context.Context, filter flavor.
 	return append([]string{}, users...), err
 }
 
-// UnlockEverywhere unlocks 'user'@'%' on the writable primary and, through the binary
-// log, on all that replicate from it: a read-only server has no other way. It waits for
-// acknowledgements like any commit. ErrReadOnly where the server cannot write.
+// UnlockEverywhere unlocks 'user'@'%' on the writable primary and, through the binary log, on its
+// replicas, which is the only way to unlock on a read-only server. It waits for acknowledgements like
+// any commit, and returns ErrReadOnly if this server is read-only.
 func (s *accountManager) UnlockEverywhere(ctx context.Context, user string) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -48,7 +47,7 @@ func (s *accountManager) UnlockEverywhere(ctx context.Context, user string) erro
 // LockedOut is a group of accounts whose authentication plugin is not active.
 type LockedOut = flavor.LockedOut
 
-// LockedOutAccounts returns them by plugin. Accounts that are locked on purpose do not count.
+// LockedOutAccounts groups the unlocked accounts that cannot log in by their inactive plugin.
 func (s *accountManager) LockedOutAccounts(ctx context.Context) ([]LockedOut, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {

@@ -13,16 +13,15 @@ import (
 )
 
 const (
-	// dumpServerID is that of a dump, which is no server.
+	// dumpServerID is the server_id that Dump presents to the server.
 	dumpServerID = 1<<32 - 2
-	// dumpBeat is how often a server that has nothing to send says so.
+	// dumpHeartbeat is the heartbeat interval of an idle dump.
 	dumpBeat = time.Second
-	// dumpSilence ends a dump of which nothing is heard.
+	// dumpReadTimeout ends a dump that receives nothing.
 	dumpSilence = 30 * time.Second
 )
 
-// History returns what the server has executed, and what of that is in its binary
-// logs no longer.
+// History returns the server's gtid_executed and gtid_purged.
 func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, err error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -31,11 +30,10 @@ func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, er
 	return fl.History(ctx, s.conn.read)
 }
 
-// Dump has the server send its binary logs without the transactions of have, as to a
-// replica that does not acknowledge, and calls each for every event, in one goroutine,
-// until ctx ends or an error. The server waits while each does: it may take its time,
-// but for net_write_timeout. The connection is one of the agent's account, which
-// whoever ends that account's sessions ends as well.
+// Dump streams the binary logs, except the transactions in have, like an asynchronous replica. It
+// calls each for every event, in one goroutine, until ctx ends or an error occurs. The server waits
+// for a slow callback, up to net_write_timeout. The connection uses the agent's account, so killing
+// that account's sessions ends the dump.
 func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Sent) error) error {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection

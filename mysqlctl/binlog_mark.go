@@ -24,14 +24,14 @@ type BinlogMark struct {
 // BinlogFate is what has become of a marked file.
 type BinlogFate int
 
-// The fates.
+// Values of BinlogFate.
 const (
 	BinlogKept     BinlogFate = iota
 	BinlogRemoved             // from the index and the disk, by a purge or a reset
 	BinlogReplaced            // another file has its name
 )
 
-// BinlogSpan returns the path of the oldest binary log, and a mark of the newest. No SQL.
+// BinlogSpan returns the path of the oldest binary log, and a mark of the newest. It runs no SQL.
 func (s *binaryLogs) BinlogSpan() (oldest string, newest BinlogMark, err error) {
 	files, err := s.files.binlogFiles()
 	if err != nil {
@@ -44,8 +44,8 @@ func (s *binaryLogs) BinlogSpan() (oldest string, newest BinlogMark, err error) 
 	return files[0], newest, err
 }
 
-// FateOf says what has become of a marked file. One that somebody removed by hand is still in
-// the index, and counts as kept. No SQL.
+// FateOf returns what has become of a marked file. A file that was deleted by hand is still in
+// the index and counts as kept. It runs no SQL.
 func (s *binaryLogs) FateOf(mark BinlogMark) (BinlogFate, error) {
 	now, err := markBinlog(mark.Path)
 	switch {
@@ -78,7 +78,7 @@ func markBinlog(path string) (BinlogMark, error) {
 		return BinlogMark{}, err
 	}
 	mark := BinlogMark{Path: path, Created: hex.EncodeToString(head[:]), Size: info.Size()}
-	const encryptedMagic = 0xfd // such a file does not show the time
+	const encryptedMagic = 0xfd // an encrypted file hides the timestamp
 	var st unix.Statx_t
 	if head[0] == encryptedMagic && unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st) == nil && st.Mask&unix.STATX_BTIME != 0 {
 		mark.Created = fmt.Sprint(st.Btime.Sec)

@@ -17,20 +17,20 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// baseFile keeps the executed set at the last start. The binary log alone does not
-// tell what a server has executed: what came with a clone, or by SET gtid_purged, is
-// in no binary log of its own, nor in their Previous_gtids.
+// baseFile stores the executed set at the last start. The binary log alone is not enough:
+// transactions that came from a clone or SET gtid_purged are neither in the server's binary logs
+// nor in their Previous_gtids.
 const baseFile = ".ha_gtid_base"
 
-// base is the content of baseFile. Data is a mark of the data directory's life: a
-// restore into the same place leaves hidden files behind, and must not inherit them.
+// base is the content of baseFile. Data is the dataMark: a restore into the same directory leaves
+// hidden files behind and must not inherit them.
 type base struct {
 	Data     string   `json:"data"`
 	Executed gtid.Set `json:"executed"`
 }
 
-// dataMark tells one life of the data directory from the next: the system tablespace
-// is made once, at its birth, and never replaced while it lives.
+// dataMark identifies one incarnation of the data directory by its system tablespace, which is
+// created once and never replaced.
 func (s *dataFiles) dataMark() (string, error) {
 	var st unix.Statx_t
 	name := filepath.Join(s.cfg.DataDir, "ibdata1")
@@ -59,8 +59,7 @@ func (s *binaryLogs) saveBase(ctx context.Context) error {
 		return nil
 	}
 	if err := datadir.WriteDurably(name, text); err != nil {
-		// A full disk must not keep a server from starting. Without the file the
-		// position cannot be read offline, which OfflinePosition says.
+		// A full disk must not prevent the start. Without the file, OfflinePosition returns an error.
 		s.log.Warn("executed set not saved", "err", err)
 		_ = os.Remove(name)
 	}
@@ -89,12 +88,11 @@ func (s *dataFiles) readBase() (gtid.Set, error) {
 	return b.Executed, nil
 }
 
-// OfflinePosition reads from the disk what the server would have executed if it were
-// started now: what it had at its last start, and the last binary log with every
-// complete transaction in it. Those that waited for an acknowledgement are in, as a
-// start commits them; one that was written in part is not, as a start drops it.
-// ErrRunning while mysqld runs; ErrUnreadable if the log is encrypted or damaged, or
-// the last start is not known: then only a start of the server tells.
+// OfflinePosition reads from disk what the server would have executed if it were started now: the
+// set at its last start plus every complete transaction in the last binary log. That includes
+// transactions that waited for an acknowledgement, which recovery commits, but not a partly written
+// one, which recovery drops. It returns ErrRunning while mysqld runs, and ErrUnreadable if the log is
+// encrypted or damaged or the last start is unknown; only starting the server gives the answer then.
 func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("offline position: %w", ErrRunning)
@@ -114,8 +112,8 @@ func (s *dataFiles) OfflinePosition() (gtid.Set, error) {
 	return set.Union(found), nil
 }
 
-// OfflineReceived reads from the disk what the server had received in whole, be it
-// executed or not, since its channel was made.
+// OfflineReceived reads from disk the complete transactions, executed or not, that the server has
+// received since its channel was created.
 func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("offline received: %w", ErrRunning)
@@ -147,7 +145,7 @@ func (s *dataFiles) binlogFiles() ([]string, error) {
 	return s.logFiles(s.indexOf(w.Binary, w.ID))
 }
 
-// binlogDir is where they are.
+// binlogDir returns the directory of the binary logs.
 func (s *dataFiles) binlogDir() (string, error) {
 	w, err := s.where()
 	return filepath.Dir(s.inDir(w.Binary.Base)), err

@@ -20,34 +20,33 @@ import (
 	"ha/mysqlctl/osuser"
 )
 
-// ErrLogPlace says that the log of a server cannot be where it is to be. The text says what to do.
+// ErrLogPlace means that a log cannot use its location. The wrapping error explains the fix.
 var ErrLogPlace = errors.New("cannot be used")
 
-// logPlace is where a log is: its files are Base.000001 and so on. Paths in the data
-// directory are relative to it, so that they stay right when it is renamed.
+// logLocation locates a binary or relay log, whose files are Base.000001 and so on. Paths inside the
+// data directory are relative, so that they survive renaming it.
 type logPlace struct {
 	Base  string `json:"base"`
 	Index string `json:"index"`
-	Take  string `json:"take,omitempty"` // see takesLog; empty: done
-	bad   error  // it cannot be there, whatever is on disk
+	Take  string `json:"take,omitempty"` // takesLog or beginsLog; empty once claimed
+	bad   error  // the configured name is invalid
 }
 
-// outside says that the log does not come and go with the data directory.
+// outside reports whether the log is outside the data directory.
 func (p logPlace) outside() bool { return filepath.IsAbs(p.Base) || filepath.IsAbs(p.Index) }
 
-// owner stands beside an index outside of data directories, and says whose log it lists.
+// owner is stored next to an index outside the data directory, and names the data that own the log.
 type owner struct {
 	ID  string `json:"id"`
 	Dir string `json:"dir"`
 }
 
-// A log outside the data directory is found by its index. Of data that were replaced the
-// index has a name of its own, and their files stay where they are: mysqld gives its new
-// files higher numbers.
+// A log outside the data directory is found through its index. When the data are replaced, the old
+// index is renamed and its files stay in place: mysqld gives new files higher numbers.
 func ownerFile(index string) string      { return index + ".ha" }
 func asideIndex(index, id string) string { return index + ".of-" + id }
 
-// inDir is the whole path of a file in the data directory, or beside it.
+// inDir resolves a path relative to the data directory.
 func (s *dataFiles) inDir(name string) string {
 	if filepath.IsAbs(name) {
 		return name
@@ -55,8 +54,8 @@ func (s *dataFiles) inDir(name string) string {
 	return filepath.Join(s.cfg.DataDir, name)
 }
 
-// wantedBinary is where my.cnf and Options put the binary log, by MySQL's own rules. Where
-// they name none it is DATADIR/binlog, also for versions that would have none then.
+// wantedBinary returns where my.cnf and Options put the binary log, by MySQL's rules. The default is
+// DATADIR/binlog, even for versions that have no binary log by default.
 func (s *dataFiles) wantedBinary(theirs map[string]string) logPlace {
 	name, named := theirs["log_bin"]
 	if !named {
@@ -65,7 +64,7 @@ func (s *dataFiles) wantedBinary(theirs map[string]string) logPlace {
 	return s.namedLog("log_bin", cmp.Or(strings.TrimSpace(name), hostName()+"-bin"), theirs["log_bin_index"])
 }
 
-// wantedRelay is the same of the relay logs.
+// wantedRelay returns where my.cnf and Options put the relay log.
 func (s *dataFiles) wantedRelay(theirs map[string]string) logPlace {
 	name, named := theirs["relay_log"]
 	index, indexed := theirs["relay_log_index"]
@@ -75,7 +74,7 @@ func (s *dataFiles) wantedRelay(theirs map[string]string) logPlace {
 	return s.namedLog("relay_log", cmp.Or(strings.TrimSpace(name), hostName()+"-relay-bin"), index)
 }
 
-// hostName is the host's in names of logs.
+// hostName returns the host name as mysqld uses it in log names.
 func hostName() string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -89,9 +88,9 @@ func (s *dataFiles) namedLog(option, name, index string) (p logPlace) {
 	base := strings.TrimSuffix(name, filepath.Ext(name)) // as mysqld does
 	switch last := filepath.Base(base); {
 	case strings.HasSuffix(name, "/") || last == "" || last == "." || last == "..":
-		p.bad = fmt.Errorf("%s=%s %w: it is a directory; add the name of the files", option, name, ErrLogPlace)
-	case strings.Contains(last, "."): // mysqld takes it for the name of the only file
-		p.bad = fmt.Errorf("%s=%s %w: with two dots in its name MySQL can begin no second file; take one out", option, name, ErrLogPlace)
+		p.bad = fmt.Errorf("%s=%s %w: it is a directory; add a file name prefix", option, name, ErrLogPlace)
+	case strings.Contains(last, "."): // mysqld would treat it as the name of a single file
+		p.bad = fmt.Errorf("%s=%s %w: MySQL cannot rotate a log with two dots in its name; remove one", option, name, ErrLogPlace)
 	}
 	if index == "" {
 		index = base
@@ -103,7 +102,7 @@ func (s *dataFiles) namedLog(option, name, index string) (p logPlace) {
 	return p
 }
 
-// relative gives a path in the data directory as one that is relative to it.
+// relative makes a path relative to the data directory if it is inside it.
 func (s *dataFiles) relative(path string) string {
 	path = s.inDir(path)
 	dir := followed(filepath.Dir(path))
@@ -113,19 +112,19 @@ func (s *dataFiles) relative(path string) string {
 	return filepath.Clean(path)
 }
 
-// ownerOf says whose log is in place; nobody's if it is in the data directory.
+// ownerOf returns the recorded owner of the log at p. A log in the data directory has none.
 func (s *dataFiles) ownerOf(p logPlace) (o owner) {
 	if !p.outside() {
 		return o
 	}
 	if text, err := os.ReadFile(ownerFile(s.inDir(p.Index))); err == nil {
-		_ = json.Unmarshal(text, &o) // then nobody is known
+		_ = json.Unmarshal(text, &o) // a damaged file means an unknown owner
 	}
 	return o
 }
 
-// livesElsewhere says that the data which own a log are in another directory, where they
-// were when a server was started on them last.
+// ownerIsElsewhere reports whether the data that own a log are still in the other directory where
+// they were last started.
 func (s *dataFiles) livesElsewhere(o owner) bool {
 	if o.ID == "" || filepath.Clean(o.Dir) == filepath.Clean(s.cfg.DataDir) {
 		return false
@@ -134,7 +133,7 @@ func (s *dataFiles) livesElsewhere(o owner) bool {
 	return err == nil && known && w.ID == o.ID
 }
 
-// indexOf is the index of a log of these data, wherever that is now.
+// indexOf returns the path of the log index of the data with this ID, which may be quarantined.
 func (s *dataFiles) indexOf(p logPlace, id string) string {
 	index := s.inDir(p.Index)
 	if !p.outside() || s.ownerOf(p).ID == id {
@@ -146,7 +145,7 @@ func (s *dataFiles) indexOf(p logPlace, id string) string {
 	return index
 }
 
-// lastWritten is when the last of some logs was written to; zero: there is none.
+// lastWritten returns the modification time of the last existing file, or the zero time.
 func lastWritten(files []string, err error) (at time.Time) {
 	if err != nil {
 		return at
@@ -159,8 +158,8 @@ func lastWritten(files []string, err error) (at time.Time) {
 	return at
 }
 
-// claim sees to it that the log in place outside the data directory is that of these data:
-// what is there of others is put aside, and what is aside of these is put back.
+// claim assigns the log location p, outside the data directory, to the data with this ID. It
+// quarantines the index of other data and restores a quarantined index of these data.
 func (s *dataFiles) claim(p logPlace, id string) error {
 	index := s.inDir(p.Index)
 	for _, dir := range []string{filepath.Dir(s.inDir(p.Base)), filepath.Dir(index)} {
@@ -172,13 +171,13 @@ func (s *dataFiles) claim(p logPlace, id string) error {
 	switch {
 	case now.ID == id:
 	case s.livesElsewhere(now):
-		return fmt.Errorf("%w: it is that of the data in %s; give one of them another log_bin and relay_log", ErrLogPlace, now.Dir)
+		return fmt.Errorf("%w: it belongs to the data in %s; give one of the servers another log_bin and relay_log", ErrLogPlace, now.Dir)
 	case p.Take == takesLog && now.ID != "":
-		return fmt.Errorf("%w: it was that of other data in %s. If it is of those that are there now: rm %s; if not, move %s away", ErrLogPlace, now.Dir, ownerFile(index), index)
+		return fmt.Errorf("%w: it belonged to other data in %s. If it belongs to the current data: rm %s; if not, move %s away", ErrLogPlace, now.Dir, ownerFile(index), index)
 	case p.Take == "" && !exists(asideIndex(index, id)):
-		return fmt.Errorf("%w: it is not there. Mount its disk, or put its files back; if they are lost: rm %s, and a new log is begun", ErrLogPlace, filepath.Join(s.cfg.DataDir, settingsFile))
+		return fmt.Errorf("%w: it is missing. Mount its disk or restore its files; if they are lost: rm %s to start a new log", ErrLogPlace, filepath.Join(s.cfg.DataDir, settingsFile))
 	case now.ID == "" && p.Take != takesLog && exists(index):
-		return fmt.Errorf("%w: a log is there, and nobody has noted whose. If another mysqld writes it: give one of them another log_bin and relay_log; if not, move %s and its files away", ErrLogPlace, index)
+		return fmt.Errorf("%w: a log with an unknown owner is there. If another mysqld writes it: give one of the servers another log_bin and relay_log; if not, move %s and its files away", ErrLogPlace, index)
 	case now.ID != "":
 		if err := s.putAside(index, now.ID); err != nil {
 			return err
@@ -198,18 +197,18 @@ func (s *dataFiles) claim(p logPlace, id string) error {
 		return nil
 	}
 	if exists(index) {
-		return fmt.Errorf("%w: there are two indexes of it, %s and %s; move one away", ErrLogPlace, index, aside)
+		return fmt.Errorf("%w: it has two indexes, %s and %s; move one away", ErrLogPlace, index, aside)
 	}
 	return errors.Join(os.Rename(aside, index), datadir.SyncDir(filepath.Dir(index)))
 }
 
-// putAside gives an index a name of its own. mysqld would take what it has beside it, after
-// a crash, for its own.
+// quarantineIndex renames the index of the data with this ID. It also clears the index's crash
+// recovery files, which the next mysqld would take for its own.
 func (s *dataFiles) putAside(index, id string) error {
 	safe := index + "_crash_safe"
 	if exists(safe) {
 		to := index
-		if exists(index) { // it was being replaced, and is whole
+		if exists(index) { // the index was being replaced and is intact
 			to = asideIndex(safe, id)
 		}
 		if err := os.Rename(safe, to); err != nil {
@@ -217,7 +216,7 @@ func (s *dataFiles) putAside(index, id string) error {
 		}
 	}
 	if purging := strings.TrimSuffix(index, filepath.Ext(index)) + ".~rec~"; exists(purging) {
-		if err := os.Remove(purging); err != nil { // files that were to be removed stay
+		if err := os.Remove(purging); err != nil { // the files that were being purged stay
 			return err
 		}
 	}
@@ -226,12 +225,12 @@ func (s *dataFiles) putAside(index, id string) error {
 		if exists(to) {
 			return nil
 		}
-		return errors.Join(datadir.WriteDurably(to, nil), s.cfg.chown(to)) // there are no files yet; without it they would be missed
+		return errors.Join(datadir.WriteDurably(to, nil), s.cfg.chown(to)) // no files yet; without an index the log would count as missing
 	}
 	if exists(to) {
-		return fmt.Errorf("%w: %s is there already; move it away", ErrLogPlace, to)
+		return fmt.Errorf("%w: %s already exists; move it away", ErrLogPlace, to)
 	}
-	s.log.Info("a log of other data is put aside", "index", index, "now", to)
+	s.log.Info("renamed the log index of other data", "index", index, "now", to)
 	return errors.Join(os.Rename(index, to), datadir.SyncDir(filepath.Dir(index)))
 }
 
@@ -268,32 +267,32 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// writable says why mysqld cannot write into a directory, where that can be seen.
+// writable returns an error if mysqld evidently cannot write to dir.
 func (s *dataFiles) writable(dir string) error {
 	who := cmp.Or(s.cfg.User, "the agent's user")
 	var st unix.Stat_t
 	switch err := unix.Stat(dir, &st); {
 	case errors.Is(err, unix.ENOENT):
-		return fmt.Errorf("%w: there is no directory %s. Mount its disk, or make it for %s", ErrLogPlace, dir, who)
+		return fmt.Errorf("%w: there is no directory %s. Mount its disk, or create it for %s", ErrLogPlace, dir, who)
 	case err != nil:
 		return fmt.Errorf("%w: %s: %w", ErrLogPlace, dir, err)
 	case st.Mode&unix.S_IFMT != unix.S_IFDIR:
-		return fmt.Errorf("%w: %s is no directory", ErrLogPlace, dir)
+		return fmt.Errorf("%w: %s is not a directory", ErrLogPlace, dir)
 	}
 	if unix.Access(dir, unix.W_OK|unix.X_OK) == nil && (s.mayWrite(&st) || hasACL(dir)) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s may not write into %s. Give it to them (chown)", ErrLogPlace, who, dir)
+	return fmt.Errorf("%w: %s may not write into %s. Change its owner (chown)", ErrLogPlace, who, dir)
 }
 
-// mayWrite goes by the mode of a directory, for a mysqld that runs as another user.
+// mayWrite checks a directory's mode bits for a mysqld that runs as another user.
 func (s *dataFiles) mayWrite(st *unix.Stat_t) bool {
 	if s.cfg.User == "" || s.cfg.User == "root" || os.Geteuid() != 0 {
 		return true
 	}
 	u, err := osuser.Lookup(s.cfg.User)
 	if err != nil {
-		return true // mysqld says it
+		return true // mysqld reports an unknown user
 	}
 	const write = 0o3
 	if u.UID == int(st.Uid) {
@@ -305,7 +304,7 @@ func (s *dataFiles) mayWrite(st *unix.Stat_t) bool {
 	return st.Mode&write == write
 }
 
-// hasACL says that more than the mode tells who may write.
+// hasACL reports whether dir has a POSIX ACL.
 func hasACL(dir string) bool {
 	n, err := unix.Getxattr(dir, "system.posix_acl_access", nil)
 	return err == nil && n > 0 && !errors.Is(err, syscall.ENODATA)

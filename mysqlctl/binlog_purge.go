@@ -23,8 +23,8 @@ type Binlog struct {
 	Closed time.Time // when it was last written to
 }
 
-// Binlogs lists the binary logs, the oldest first; the last is being written to. No
-// SQL: SHOW BINARY LOGS hangs behind a rotation that waits for commits.
+// Binlogs lists the binary logs, oldest first; the last is the active one. It runs no SQL, because
+// SHOW BINARY LOGS blocks behind a rotation that waits for commits.
 func (s *binaryLogs) Binlogs() ([]Binlog, error) {
 	names, err := s.files.binlogFiles()
 	if err != nil {
@@ -34,7 +34,7 @@ func (s *binaryLogs) Binlogs() ([]Binlog, error) {
 	for _, name := range names {
 		st, err := os.Stat(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // somebody has removed it by hand: the index has it still
+			continue // deleted by hand, but still in the index
 		}
 		if err != nil {
 			return nil, err
@@ -44,7 +44,7 @@ func (s *binaryLogs) Binlogs() ([]Binlog, error) {
 	return files, nil
 }
 
-// BinlogSize is how long the binary log is that is being written to, in bytes. No SQL.
+// BinlogSize returns the size of the active binary log in bytes. It runs no SQL.
 func (s *binaryLogs) BinlogSize() (int64, error) {
 	names, err := s.files.binlogFiles()
 	if err != nil || len(names) == 0 {
@@ -57,8 +57,7 @@ func (s *binaryLogs) BinlogSize() (int64, error) {
 	return st.Size(), nil
 }
 
-// BinlogRoom is how large the file system of the binary logs is, and what of it is
-// free, in bytes.
+// BinlogRoom returns the size and the free space of the binary logs' file system in bytes.
 func (s *binaryLogs) BinlogRoom() (size, free int64, err error) {
 	var st unix.Statfs_t
 	dir, err := s.files.binlogDir()
@@ -71,8 +70,8 @@ func (s *binaryLogs) BinlogRoom() (size, free int64, err error) {
 	return int64(st.Blocks) * st.Bsize, int64(st.Bavail) * st.Bsize, nil
 }
 
-// BinlogBefore returns what is in the binary logs before this one, and was before them.
-// The server is asked, as the file may be encrypted.
+// BinlogBefore returns the Previous_gtids of a binary log. It asks the server, because the file may
+// be encrypted.
 func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -88,10 +87,10 @@ func (s *binaryLogs) BinlogBefore(ctx context.Context, name string) (gtid.Set, e
 	return set, nil
 }
 
-// TakePurging sees to it that the server purges no binary logs by itself, and returns
-// after how long it would: 0 is never. ErrUnsupported before 8.0.29: it goes on then.
-// ErrBusy: an earlier statement hangs in the server, as a PURGE does on a full disk,
-// where no KILL ends it; more would pile up.
+// TakePurging disables the server's automatic purging of binary logs and returns the configured
+// retention; 0 means forever. Before 8.0.29 it returns ErrUnsupported and the server keeps purging.
+// It returns ErrBusy if an earlier statement is stuck, so that no more pile up: a PURGE on a full
+// disk hangs and ignores KILL.
 func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -113,8 +112,8 @@ func (s *binaryLogs) TakePurging(ctx context.Context) (after time.Duration, err 
 	return r.After, nil
 }
 
-// PurgeTo removes the binary logs before this one, but for the first that a replica is
-// reading and those after it. What happens late harms nobody.
+// PurgeTo removes the binary logs before name, stopping at the first that a replica is reading.
+// It is harmless if it takes effect late.
 func (s *binaryLogs) PurgeTo(ctx context.Context, name string) error {
 	return s.conn.exec(ctx, "PURGE BINARY LOGS TO "+flavor.Quote(name))
 }

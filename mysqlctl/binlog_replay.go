@@ -12,25 +12,24 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// ReplayServerID is what a server has to have as its server_id to replay: mysqld
-// leaves out what carries its own.
+// ReplayServerID is the server_id for a server that replays logs: mysqld skips events that carry
+// its own server_id.
 const ReplayServerID = 1<<32 - 1
 
-// Replayed says what PrepareReplay found.
+// Replayed is the result of PrepareReplay.
 type Replayed struct {
-	Set     gtid.Set  // what the server has when it has replayed
-	Files   int       // that it reads for that
-	Reached bool      // a transaction at which it ends was found
+	Set     gtid.Set  // the executed set after the replay
+	Files   int       // number of logs to replay
+	Reached bool      // the stop point was found
 	Last    time.Time // when the last wanted transaction was committed
-	Torn    string    // the last log, if that ends within a transaction: it is left out
+	Torn    string    // the last log, if it ends in a partial transaction, which is skipped
 }
 
-// PrepareReplay lays binary logs, in their order, compressed by PackLog or not, into the data directory of a server
-// that has executed have and does not run, as its relay logs: then its own applier
-// replays them, with all that it knows of formats, compression and parallel work, and
-// leaves out what it has. What is not wanted is not copied, nor is a log of which it
-// has all. ErrLogGap: they do not follow on have, or on each other; ErrPast: have is
-// past until; ErrUnreadable: a log is damaged.
+// PrepareReplay copies binary logs, in order and packed or not, into the data directory of a stopped
+// server as relay logs. The server's own applier then handles formats, compression and parallelism,
+// and skips what is in have, its executed set. Transactions past until and logs that have covers are
+// not copied. It returns ErrLogGap if the logs do not continue have or each other, ErrPast if have is
+// past until, and ErrUnreadable if a log is damaged.
 func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until binlog.Until) (Replayed, error) {
 	r := Replayed{Set: have}
 	if !until.GTID.IsEmpty() && have.Contains(until.GTID) {
@@ -74,11 +73,9 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 	return r, s.cfg.chown(name)
 }
 
-// Replay applies what PrepareReplay has laid into the data directory before this
-// server was started, and returns when all of want is executed. progress is told how
-// many transactions are not yet. ErrApplier with its reason where one cannot be
-// applied, or the applier has had none in work for as long as stall: one alone may
-// take hours.
+// Replay applies the logs that PrepareReplay copied before this server started, and returns when
+// want is executed. It calls progress with the number of remaining transactions. It returns ErrApplier
+// if a transaction fails or the applier is idle for stall. A single transaction may take hours.
 func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -125,7 +122,7 @@ func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Durat
 	return s.conn.execWhole(ctx, fl.ResetReplica())
 }
 
-// reason says why an applier stands.
+// applierStopReason describes why the applier has stopped.
 func reason(r *ReplicaStatus) string {
 	if r == nil {
 		return "replication is not set up"

@@ -20,74 +20,64 @@ import (
 )
 
 const (
-	cutPrefix = ".ha_cut." // of copies; mysqld takes no file of this name for a log
-	cutCopies = 2          // that are kept
+	cutPrefix = ".ha_cut." // prefix of saved tails; mysqld never takes such a file for a log
+	cutCopies = 2          // number of saved tails to keep
 )
 
-// Truncation says what TruncateBinlog removed. Nothing if Removed is empty.
+// Truncation describes what TruncateBinlog removed, which is nothing if Removed is empty.
 type Truncation struct {
 	Removed      gtid.Set `json:"removed"`
 	Transactions int      `json:"transactions"`
-	// Torn: after them stood a part of one more, which went with them.
+	// Torn means that a partial transaction followed them and was removed too.
 	Torn  bool   `json:"torn"`
 	File  string `json:"file"`  // the binary log
-	Bytes int64  `json:"bytes"` // that it lost
-	// Copy is a binary log file of its own, beside File, with the head of File and
-	// the bytes that were removed: mysqlbinlog reads it, and appended to File
-	// without the head they are what was there. The newest two are kept.
+	Bytes int64  `json:"bytes"` // bytes removed
+	// Copy is a binary log next to File that holds File's header and the removed bytes. mysqlbinlog
+	// reads it, and appending it without the header restores File. The newest two copies are kept.
 	Copy string `json:"copy"`
 }
 
-// TruncateBinlog removes from the end of the last binary log the transactions that keep
-// lacks, before mysqld is started: it then rolls them back, for recovery commits what
-// is in the log and rolls back what is not. The server gets a new server_uuid, since
-// it will give the removed GTIDs out again, for other content. keep is what the
-// settled primary has executed, read now; that nobody was told OK for what it lacks
-// is for the caller to know, no file says it.
+// TruncateBinlog removes the transactions that are not in keep from the end of the last binary log
+// before mysqld starts. Recovery then rolls them back, because it commits only what is in the log.
+// The server gets a new server_uuid, since it would reuse the removed GTIDs for other content. keep
+// is the current executed set of the settled primary. The caller must know that no client received
+// OK for the removed transactions; no file records that.
 //
-// No error and nothing removed: keep has all that is there. ErrNoTruncation: keep lacks
-// something which a cut would not undo, or it cannot be seen whether it would;
-// nothing was touched, and a start shows the divergence in its executed set. Any
-// other error: it was not finished, and may be tried again. ErrRunning while mysqld
-// runs.
+// If keep contains everything, nothing is removed. ErrNoTruncation means that truncating would not,
+// or not provably, undo what keep lacks; nothing was changed, and a start shows the divergence in the
+// executed set. It returns ErrRunning while mysqld runs. After any other error it may be retried.
 //
-// It cuts only if
-//   - the last log was never closed, nor recovered: its flag "in use" stands, and no
-//     Rotate or Stop event is in it. Otherwise the engine has committed it all.
-//   - what keep lacks is in the last log. A rotation waits for prepared commits, so
-//     what waits never spans files: all in earlier files is committed.
-//     Previous_gtids of the last log say what was logged before it. What came with a
-//     clone or by gtid_purged is not in them; that is in the executed set at the
-//     last start ([Server.OfflinePosition] uses it too), which keep must have as well,
-//     for it is committed also where it stands in the last log.
-//   - keep lacks all of the rest, from the first that it lacks.
-//   - mysqld rolls back each of them: it ends in an XID event or XA PREPARE, or is a
-//     statement that is logged with an XID (atomic DDL), or XA COMMIT, which leaves
-//     the transaction prepared. A compressed one is unpacked to see. Or there is nothing to
-//     roll back: it changes no row (FLUSH), or only MEMORY tables, which the start empties.
-//   - everything from there on can be read, to the end of the file or into a last
-//     transaction that was written in part. That one went to no replica: dump threads
-//     read what is synced.
+// It truncates only if all of these hold:
+//   - The last log was never closed or recovered: its "in use" flag is set and it has no Rotate or
+//     Stop event. Otherwise the engine has committed all of it.
+//   - Everything that keep lacks is in the last log. A rotation waits for prepared commits, so all
+//     earlier files, which Previous_gtids describes, are committed. keep must also contain the executed
+//     set at the last start (see OfflinePosition): it adds what came from a clone or gtid_purged, and
+//     is committed even where it appears in the last log.
+//   - keep lacks every transaction after the first that it lacks.
+//   - mysqld rolls back each of them: it ends in an XID event or XA PREPARE, is logged with an XID
+//     (atomic DDL), or is an XA COMMIT, which leaves the transaction prepared. A compressed one is
+//     unpacked to check. A transaction with nothing to roll back also qualifies: it changes no row
+//     (FLUSH), or only MEMORY tables, which the start empties.
+//   - The rest of the file is readable, except for a partly written last transaction. No replica has
+//     received that one, because dump threads read only what is synced.
 //
-// The flag "in use" is never written: with it gone mysqld would take the
-// transactions for committed, without their rows.
+// The "in use" flag is never changed: without it mysqld would treat the transactions as committed,
+// without their rows.
 //
-// A power loss at any point leaves a state from which it can be run again, or mysqld
-// started: first the copy is made durable, then the uuid removed (a new uuid with an
-// uncut log is a server that has diverged, no more), and only then the log cut.
-//
-// It reads the last log, and writes what it removes; the size of the data does not
-// matter.
+// After a power loss at any point it can be rerun, or mysqld started. The copy is made durable first,
+// then the UUID is removed (a new UUID with an intact log is merely a diverged server), and only then
+// is the log truncated. The time depends on the size of the last log, not of the data.
 func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation, error) {
 	for !s.starting.TryLock() { // no Start meanwhile
 		if !sleep(ctx, time.Millisecond) {
-			return Truncation{}, fmt.Errorf("cut binary log: %w", ctx.Err())
+			return Truncation{}, fmt.Errorf("truncate binary log: %w", ctx.Err())
 		}
 	}
 	defer s.starting.Unlock()
 	cut, err := s.cutTail(ctx, keep)
 	if err != nil {
-		return Truncation{}, fmt.Errorf("cut binary log: %w", err)
+		return Truncation{}, fmt.Errorf("truncate binary log: %w", err)
 	}
 	return cut, nil
 }
@@ -117,8 +107,7 @@ func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, er
 	inMemory := func(schema, table string) bool {
 		return slices.ContainsFunc(memory, func(t MemoryTable) bool { return t.Schema == schema && t.Name == table })
 	}
-	// A file that was only just begun has no Previous_gtids yet: then the one before
-	// it tells what there is, and has been closed.
+	// A file that was just created has no Previous_gtids yet. The closed file before it decides then.
 	for i := len(files) - 1; i >= 0; i-- {
 		t, err := binlog.ReadTail(ctx, files[i], keep, inMemory)
 		switch {
@@ -140,7 +129,7 @@ func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, er
 	return Truncation{}, fmt.Errorf("%w: no binary log", ErrNoTruncation)
 }
 
-// noCut: what cannot be read is not cut.
+// refuseUnreadable wraps a read error as ErrNoTruncation and ErrUnreadable.
 func noCut(err error) error {
 	if !errors.Is(err, binlog.ErrUnreadable) {
 		err = fmt.Errorf("%w: %w", binlog.ErrUnreadable, err)
@@ -148,20 +137,20 @@ func noCut(err error) error {
 	return fmt.Errorf("%w: %w", ErrNoTruncation, err)
 }
 
-// dataLocked reports whether a process has InnoDB's files open: one that cannot be
-// seen otherwise, as it is in another pid namespace.
+// dataLocked reports whether a process holds InnoDB's file lock. This also detects a mysqld in
+// another PID namespace.
 func (s *dataFiles) dataLocked() bool {
 	f, err := os.Open(filepath.Join(s.cfg.DataDir, "ibdata1"))
 	if err != nil {
 		return false
 	}
-	defer f.Close() // would drop our own locks on it: we have none
+	defer f.Close() // closing drops this process's locks on the file, but it holds none
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock)
 	return err == nil && lock.Type != unix.F_UNLCK
 }
 
-// cut does it. Each step is durable before the next begins.
+// truncate saves the tail, removes the UUID and truncates the log, making each step durable in turn.
 func (s *binaryLogs) cut(name string, t binlog.Tail) (Truncation, error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -170,7 +159,7 @@ func (s *binaryLogs) cut(name string, t binlog.Tail) (Truncation, error) {
 	defer f.Close()
 	aside := filepath.Join(filepath.Dir(name), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(name), t.Offset))
 	if err := s.copyAside(f, t, aside); err != nil {
-		return Truncation{}, fmt.Errorf("copy aside: %w", err)
+		return Truncation{}, fmt.Errorf("save the removed transactions: %w", err)
 	}
 	if err := os.Remove(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Truncation{}, err
@@ -188,12 +177,12 @@ func (s *binaryLogs) cut(name string, t binlog.Tail) (Truncation, error) {
 	s.unmade = t.Databases
 	s.unmadeMu.Unlock()
 	cut := Truncation{Removed: t.Lacking, Transactions: t.Transactions, Torn: t.Torn, File: name, Bytes: t.Size - t.Offset, Copy: aside}
-	s.log.Warn("binary log cut", "removed", cut.Removed, "transactions", cut.Transactions, "file", name, "copy", aside)
+	s.log.Warn("binary log truncated", "removed", cut.Removed, "transactions", cut.Transactions, "file", name, "copy", aside)
 	pruneCopies(aside)
 	return cut, nil
 }
 
-// copyAside writes the head of a binary log and its tail to a file of its own.
+// saveTail writes the header and the tail of a binary log to a separate file.
 func (s *binaryLogs) copyAside(f *os.File, t binlog.Tail, aside string) error {
 	part := aside + ".new"
 	to, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -217,7 +206,7 @@ func (s *binaryLogs) copyAside(f *os.File, t binlog.Tail, aside string) error {
 	return datadir.SyncDir(filepath.Dir(aside))
 }
 
-// pruneCopies removes all copies but the newest, of which last is one.
+// pruneCopies removes all but the newest saved tails, and always keeps last.
 func pruneCopies(last string) {
 	names, err := filepath.Glob(filepath.Join(filepath.Dir(last), cutPrefix+"*"))
 	if err != nil {
@@ -236,7 +225,7 @@ func pruneCopies(last string) {
 	}
 }
 
-// schemaDir is the directory of a schema; "" for a name with letters that are not in ASCII.
+// schemaDir returns the directory name of a schema, or "" if the name is not ASCII.
 func schemaDir(name string) string {
 	var b strings.Builder
 	for _, c := range name {
@@ -252,10 +241,9 @@ func schemaDir(name string) string {
 	return b.String()
 }
 
-// removeUnmade removes what a CREATE DATABASE leaves behind that was cut off the binary
-// log: before MySQL 9 its directory stays, and the next CREATE DATABASE of that name fails,
-// which would stop the applier. Only an empty directory goes, and only if there is no such
-// schema.
+// removeOrphanSchemaDirs cleans up after a truncated CREATE DATABASE. Before MySQL 9 its directory
+// remains, so the next CREATE DATABASE of that name fails and stops the applier. Only an empty
+// directory without a schema is removed.
 func (s *binaryLogs) removeUnmade(ctx context.Context) {
 	s.unmadeMu.Lock()
 	names := s.unmade
@@ -268,7 +256,7 @@ func (s *binaryLogs) removeUnmade(ctx context.Context) {
 			err = os.Remove(filepath.Join(s.cfg.DataDir, dir))
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.log.Warn("a database that was never made may have left its directory behind", "database", name, "err", err)
+			s.log.Warn("cannot remove the directory of a rolled-back CREATE DATABASE", "database", name, "err", err)
 		}
 	}
 }

@@ -15,20 +15,18 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Void returns those of the transactions that change no row. mysqld logs FLUSH, REPAIR
-// TABLE and ANALYZE TABLE ... UPDATE HISTOGRAM under a GTID of its own also where it is
-// read-only, and whoever compares sets takes that for a row that others lack.
+// Void returns the no-op transactions in set: those that change no row. mysqld logs FLUSH, REPAIR
+// TABLE and ANALYZE TABLE ... UPDATE HISTOGRAM under its own GTID even when it is read-only, which
+// looks like divergence when sets are compared.
 //
-// Only its own binary log is believed, and only about what this server made itself: an
-// empty transaction of another server may stand where somebody skipped a row. What is in
-// no log any more, or cannot be read, is not among those returned; nor what has a tag, as
-// the primary's account may not write that ([Server.FillGaps]). It reads the files
-// that have what is asked for, and of the others the beginning. mysqld has to run only if
-// they are encrypted.
+// Only transactions that originated on this server and are readable in its binary log qualify: an
+// empty transaction from another server may replace a skipped change. Tagged GTIDs are excluded,
+// because the agent's account may not write them (see FillGaps). It reads the files that contain set
+// and the headers of the others. mysqld must be running only if the logs are encrypted.
 func (s *binaryLogs) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	void, err := s.findVoid(ctx, set)
 	if err != nil {
-		return gtid.Set{}, fmt.Errorf("look for what changes no row: %w", err)
+		return gtid.Set{}, fmt.Errorf("find no-op transactions: %w", err)
 	}
 	return void, nil
 }
@@ -67,14 +65,13 @@ func (s *binaryLogs) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, erro
 	return found, nil
 }
 
-// maxGaps are filled at a time.
+// maxGaps is the number of GTIDs that one call of FillGaps commits.
 const maxGaps = 100
 
-// FillGaps commits an empty transaction for each of these GTIDs on the writable primary:
-// the first hundred, if there are more. They are known to change no row, and with them all
-// sets are equal again. It is for the caller to know that this is the primary: a server
-// that is read-only takes them as well. What it has already stays as it is. Each waits for
-// acknowledgements like any commit.
+// FillGaps commits an empty transaction for each of the first maxGaps GTIDs in set, which must be
+// no-op transactions, so that all executed sets become equal again. The caller must know that this is
+// the writable primary, because a read-only server accepts them too. Executed GTIDs are skipped. Each
+// commit waits for acknowledgements.
 func (s *binaryLogs) FillGaps(ctx context.Context, set gtid.Set) error {
 	gaps := set.Each(maxGaps)
 	if len(gaps) == 0 {
@@ -95,8 +92,8 @@ const voidServerID = dumpServerID - 7
 
 var errAllSeen = errors.New("all transactions were seen")
 
-// dumpVoid is readVoid for encrypted logs: the running server decrypts them, and sends only
-// the transactions that are asked for.
+// dumpVoid is binlog.ReadVoid for encrypted logs: the running server decrypts them and sends only
+// the requested transactions.
 func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set, err error) {
 	executed, purged, err := s.History(ctx)
 	left := set.Intersect(executed).Minus(purged)
@@ -114,8 +111,8 @@ func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set,
 		stream, err = binlog.Subscription{ServerID: voidServerID, Have: executed.Minus(left), Beat: dumpBeat, Silence: dumpSilence}.Begin(c)
 	}
 	events, unseen := binlog.NewEvents(), left.Count()
-	var begun *binlog.Begun // waits for its second event
-	var rest int64          // of its length
+	var begun *binlog.Begun // the transaction whose second event is next
+	var rest int64          // its length after the GTID event
 	each := func(p binlog.Piece) error {
 		sent, ours, err := events.Read(p)
 		switch {

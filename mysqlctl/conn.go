@@ -50,8 +50,7 @@ func (s *connections) flavorWith(loaded flavor.Feature, plugin string) (flavor.F
 	return fl, err
 }
 
-// read runs a statement that changes nothing and hands its rows to scan. A lost
-// connection is tried once more, as reading twice does no harm.
+// read runs a read-only statement and passes its rows to scan. It retries once on a lost connection.
 func (s *connections) read(ctx context.Context, scan func(*sql.Rows) error, query string, args ...any) error {
 	p, err := s.connected()
 	if err != nil {
@@ -75,7 +74,7 @@ func (s *connections) readOne(ctx context.Context, dest []any, query string, arg
 	return flavor.Querier(s.read).One(ctx, dest, query, args...)
 }
 
-// sleep waits for d; false if ctx ended first.
+// sleep waits for d and reports false if ctx ended first.
 func sleep(ctx context.Context, d time.Duration) bool { return wait.For(ctx, d) == nil }
 
 // textRows returns all rows of a query; NULL is "\x00".
@@ -99,8 +98,8 @@ func (s *connections) setProcess(p *process.Process) {
 	}
 }
 
-// connect opens the sessions that have to be there before there is trouble, and
-// reads what does not change while mysqld runs.
+// connect opens the reserved sessions, which may be impossible to open during a failure, and reads
+// the server properties that do not change while mysqld runs.
 func (s *connections) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*conn.ConnectTimeout)
 	defer cancel()
@@ -129,14 +128,14 @@ func (s *connections) connect(ctx context.Context) error {
 		old.Close()
 	}
 	proc.WatchThreads()
-	_ = os.Remove(initFileOf(s.cfg.Socket)) // of a Start that ended too early for it
+	_ = os.Remove(initFileOf(s.cfg.Socket)) // left by a Start that returned early
 	s.emergency.reset(p)
 	err = s.emergency.do(ctx, func(*conn.Session) error { return nil })
 	if err == nil {
 		err = errors.Join(p.Ready(ctx, conn.ReadySessions), p.ReadyTrackers(ctx, maxBarriers))
 	}
-	if conn.Exhausted(err) { // upkeep opens the others when there is room
-		s.log.Warn("max_connections or max_user_connections leaves fewer sessions to the agent than it wants: raise it", "err", err)
+	if conn.Exhausted(err) { // replenishSessions opens the rest later
+		s.log.Warn("max_connections or max_user_connections leaves too few sessions for the agent: raise it", "err", err)
 		return nil
 	}
 	return err
@@ -151,7 +150,7 @@ func readInfo(ctx context.Context, p *conn.Pool) (flavor.Info, error) {
 	return flavor.Inspect(ctx, c.Read, checkedNames)
 }
 
-// Close closes the connections. mysqld goes on running.
+// Close closes the connections and leaves mysqld running.
 func (s *connections) Close() error {
 	s.mu.Lock()
 	p := s.pool
@@ -164,9 +163,9 @@ func (s *connections) Close() error {
 	return nil
 }
 
-// lockedOut reports that a statement failed with err because the agent's account is refused.
+// lockedOut reports whether a statement failed with err because the agent's account is refused.
 func (s *connections) lockedOut(ctx context.Context, err error) bool {
-	if errors.Is(err, ErrNotRunning) { // it never got in
+	if errors.Is(err, ErrNotRunning) { // the agent has never connected
 		err = s.connect(ctx)
 	}
 	return conn.AccountRefused(err)

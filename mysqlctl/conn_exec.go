@@ -18,9 +18,8 @@ const (
 	upkeepTime  = 100 * time.Millisecond
 )
 
-// exec runs a statement whose late effect would do harm. It returns when the
-// statement has: or, past the deadline of ctx, when the statement was KILLed and
-// its session is gone from the server. If that cannot be seen: ErrAbandoned.
+// exec runs a statement that would be harmful if it took effect late. If ctx ends first, it kills
+// the statement and waits until its session is gone. It returns ErrAbandoned if it cannot confirm that.
 func (s *connections) exec(ctx context.Context, query string, args ...any) error {
 	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
@@ -38,15 +37,14 @@ func (s *connections) exec(ctx context.Context, query string, args ...any) error
 	return err
 }
 
-// wholeTime is how long a statement has, once it has begun, that is not to be ended. One
-// for a channel takes 10 to 30 ms, semi-sync is off after a second.
+// uninterruptedTimeout limits a statement of execUninterrupted. Changing a channel takes 10 to 30 ms,
+// and disabling semi-sync takes a second.
 const wholeTime = 5 * time.Second
 
-// execWhole is exec for a statement that is not ended when ctx is, but takes its time. A
-// KILL in the midst of one that makes, repoints or removes a channel leaves a channel that
-// the server cannot open any more (errors 1201, 1872), or none, where none can be made before
-// the server is started again (error 1794). One that switches the source off is not ended
-// by a KILL: it would seem to be abandoned.
+// execUninterrupted is exec for a statement that must finish even if ctx ends. Killing a statement
+// that creates, repoints or removes a channel leaves a channel that the server cannot open (errors
+// 1201, 1872), or prevents creating one until a restart (error 1794). Disabling the semi-sync source
+// ignores KILL, and would be reported as abandoned.
 func (s *connections) execWhole(ctx context.Context, query string, args ...any) error {
 	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
@@ -80,13 +78,13 @@ func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 	markReturned()
 	s.changed()
 	if stop() {
-		// An error may have left half of a multi-statement behind it: a session
-		// with sql_log_bin=0 for one. Such a session is not used again.
+		// An error can leave a multi-statement half done, for example with sql_log_bin=0, so such a
+		// session is not reused.
 		return err == nil || conn.Reusable(err) && !strings.Contains(query, ";"), err
 	}
 	abandoned := <-gone
 	switch {
-	case err == nil: // it was done before the KILL came
+	case err == nil: // it finished before the KILL
 		return false, nil
 	case abandoned != nil:
 		s.pending.add(c.Pool.Proc, c.ID, query)
@@ -95,8 +93,7 @@ func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 	return false, conn.OrDeadline(ctx, err)
 }
 
-// endSession sees to it that a session of ours is gone: by a KILL, if the server that
-// it is in still lives.
+// endSession kills one of the agent's sessions, unless its server has exited.
 func (s *connections) endSession(c *conn.Session, grace time.Duration) error {
 	if !c.Pool.Proc.Alive() {
 		return nil
@@ -107,8 +104,8 @@ func (s *connections) endSession(c *conn.Session, grace time.Duration) error {
 	return s.killSession(c.ID, grace)
 }
 
-// commit runs a statement that may wait for an acknowledgement, where nothing
-// ends it, and whose late effect does no harm. It returns at the deadline.
+// commit runs a statement that may wait for an acknowledgement, cannot be killed while it does, and
+// is harmless if it takes effect late. It returns at the deadline.
 func (s *connections) commit(ctx context.Context, query string, args ...any) error {
 	p, err := s.connected()
 	if err != nil {
@@ -123,9 +120,8 @@ func (s *connections) commit(ctx context.Context, query string, args ...any) err
 	return conn.OrDeadline(ctx, err)
 }
 
-// emergency is the connection that KILLs. It is opened when there is time, since
-// in a connection storm, or while a CREATE USER waits for an acknowledgement, no
-// new one can be had.
+// emergency is the connection reserved for KILL. It is opened in advance, because logins fail during
+// a connection storm and while a CREATE USER waits for an acknowledgement.
 type emergency struct {
 	mu   sync.Mutex // guards c
 	use  sync.Mutex // held while c is in use
@@ -133,7 +129,7 @@ type emergency struct {
 	pool *conn.Pool
 }
 
-// reset closes the connection and makes p the place to open the next one.
+// reset closes the connection. The next one is opened from p.
 func (e *emergency) reset(p *conn.Pool) {
 	e.mu.Lock()
 	old := e.c
@@ -214,13 +210,13 @@ func (s *connections) killSession(id uint64, grace time.Duration) error {
 			return err
 		}
 		if !sleep(ctx, killPoll) {
-			return fmt.Errorf("session %d is still there after KILL", id)
+			return fmt.Errorf("session %d still exists after KILL", id)
 		}
 	}
 }
 
-// upkeep opens again what was lost of the connections that have to be there before
-// there is trouble. It must not hold up its caller: a login may hang.
+// replenishSessions reopens lost reserved connections. It has a short timeout, because a login may
+// hang and must not delay the caller.
 func (s *connections) upkeep(ctx context.Context, waitingBarriers int) {
 	p, err := s.connected()
 	if err != nil || !p.NeedsSessions(maxBarriers) {

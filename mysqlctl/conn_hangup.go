@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hangUp closes the TCP connections of sessions from outside the server, and gives the
-// sessions that are left: they came over the socket, or it is not clear whose a connection
-// is. It gives all where the agent may not look into mysqld.
+// hangUp closes the TCP connections of sessions from outside the server. It returns the sessions that
+// remain: those on the Unix socket or with an ambiguous port, or all if the agent may not access
+// mysqld's file descriptors.
 func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) {
 	proc := s.proc.current.Load()
 	if proc == nil || !proc.HasPidfd() || s.cfg.Port == 0 || len(ids) == 0 {
@@ -21,7 +21,7 @@ func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) 
 	}
 	from, err := s.clientPorts(ctx)
 	if err != nil {
-		s.log.Debug("clients' ports not known", "err", err)
+		s.log.Debug("cannot read client ports", "err", err)
 		return ids
 	}
 	open := setOf(ids)
@@ -34,15 +34,14 @@ func (s *connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) 
 		return true
 	})
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
-		s.log.Warn("clients' sessions are ended one by one: closing them at once needs Linux 5.6 and CAP_SYS_PTRACE", "sessions", len(open), "err", err)
+		s.log.Warn("killing client sessions one by one: closing them at once needs Linux 5.6 and CAP_SYS_PTRACE", "sessions", len(open), "err", err)
 	} else if err != nil {
-		s.log.Debug("clients' connections not closed", "err", err)
+		s.log.Debug("cannot close client connections", "err", err)
 	}
 	return slices.DeleteFunc(ids, func(id uint64) bool { return !open[id] })
 }
 
-// clientPorts says which session came from which port. Where two hosts use the same one,
-// it is nobody's.
+// clientPorts maps client ports to session IDs. A port that two hosts use maps to 0.
 func (s *connections) clientPorts(ctx context.Context) (map[int]uint64, error) {
 	var from map[int]uint64
 	err := s.read(ctx, func(rows *sql.Rows) error {

@@ -102,7 +102,7 @@ func (s *connections) awaitPending(ctx context.Context, e flavor.Effect) error {
 	return nil
 }
 
-// HasAbandoned reports whether an abandoned statement may still be running. It asks the server nothing.
+// HasAbandoned reports whether an abandoned statement may still be running. It runs no SQL.
 func (s *connections) HasAbandoned() bool { return len(s.pending.with(^flavor.Effect(0))) > 0 }
 
 // StuckStatements reports the abandoned statements that have been running for a while.

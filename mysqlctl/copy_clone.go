@@ -11,13 +11,13 @@ import (
 
 const (
 	clonePoll   = 200 * time.Millisecond
-	workStep    = 10 * time.Millisecond // a thread that only waits takes hours for as much
-	cloneAnswer = 2 * time.Second       // bounds each question how far it is
+	workStep    = 10 * time.Millisecond // minimum CPU time that counts as work; an idle thread needs hours for it
+	cloneAnswer = 2 * time.Second       // timeout of each progress query
 	cloneGrace  = 5 * time.Second       // a clone whose donor is dead takes 2.6 s to end after a KILL
-	cloneStart  = 3 * time.Second       // bounds how long one that has just begun is not KILLed
+	cloneStart  = 3 * time.Second       // longest delay before a clone that has just started is killed
 )
 
-// clonePacket is the least max_allowed_packet of a donor and of a recipient.
+// clonePacket is the minimum max_allowed_packet of a donor and a recipient.
 const clonePacket = 2 << 20
 
 // allowClonePackets raises max_allowed_packet where CLONE would refuse to work with it.
@@ -35,19 +35,17 @@ func allowClonePackets(ctx context.Context, p *conn.Pool) error {
 	return err
 }
 
-// CloneProgress is how far a clone has come.
+// CloneProgress is the progress of a clone.
 type CloneProgress = flavor.CloneProgress
 
-// Clone copies the data of src into dataDir, a directory that does not exist yet
-// and whose parent mysqld may write to. This server only drives it: it goes on, and
-// may be read-only and replicating. src.User needs BACKUP_ADMIN there. limit bounds
-// the copy, in bytes per second, to whole MiB; 0: it is not bounded. progress, if not
-// nil, is called about every 200 ms.
+// Clone copies the data of src into dataDir, which must not exist and whose parent mysqld must be
+// able to write to. This server only drives the clone: it keeps running, and may be read-only and
+// replicating. src.User needs BACKUP_ADMIN. limit is in bytes per second, rounded to whole MiB; 0
+// means unlimited. progress, if not nil, is called about every 200 ms.
 //
-// A clone that was ended leaves its files: to remove them is the caller's. If ctx
-// ends, the statement is KILLed, though not before data have come, or 3 s are over. That
-// takes up to 3 s more with a dead donor; a frozen donor holds it (ErrAbandoned), and
-// with it every later clone on this server.
+// The caller must remove the files of an interrupted clone. If ctx ends, the statement is killed once
+// data has arrived or 3 s have passed. With a dead donor that takes up to 3 s more. A frozen donor
+// blocks it (ErrAbandoned), and with it every later clone on this server.
 func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit int64, progress func(CloneProgress)) error {
 	p, err := s.conn.connected()
 	if err != nil {
@@ -96,9 +94,8 @@ var cloneFailures = map[flavor.Class]error{
 	flavor.DiskFull:           ErrDiskFull,
 }
 
-// onceItFlows ends when ctx does, but not before the clone that runs under it has got data.
-// One that is KILLed while its threads are being started may never end, and leaves the
-// donor waiting for minutes.
+// cancelAfterFirstData returns a context that ends after ctx, but not before the clone has received
+// data. A clone that is killed while its threads start may hang, and keeps the donor waiting for minutes.
 func (s *cloner) onceItFlows(ctx context.Context) (context.Context, context.CancelFunc) {
 	begun, end := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -118,8 +115,8 @@ func (s *cloner) onceItFlows(ctx context.Context) (context.Context, context.Canc
 	}
 }
 
-// watchClone tells how a clone goes until it is done. A server that does not answer has
-// the last that it said told again: who watches sees that nothing comes.
+// watchClone reports progress until the clone is done. If the server does not answer, it repeats the
+// last value, so that the caller sees the stall.
 func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress func(CloneProgress)) error {
 	if progress == nil {
 		return <-done

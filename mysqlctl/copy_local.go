@@ -8,13 +8,10 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// CloneLocal copies this server's own data into dataDir on its own disk: a
-// consistent copy of all committed rows, while the server goes on, read-only or not,
-// replicating or not. dataDir must not exist, and mysqld must be able to write to its
-// parent. progress, if not nil, is called about every 200 ms.
-//
-// A clone that failed or was ended leaves its files: to remove them is the caller's.
-// A server makes one clone at a time. MySQL has no throttle for it.
+// CloneLocal makes a consistent copy of this server's committed data in dataDir while the server
+// keeps running, in any role. dataDir must not exist, and mysqld must be able to write to its parent.
+// progress, if not nil, is called about every 200 ms. The caller must remove the files of a failed or
+// interrupted clone. A server runs one clone at a time, and MySQL cannot throttle a local one.
 func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(CloneProgress)) error {
 	fl := s.conn.lastInfo().Flavor
 	if fl == nil || !fl.Has(flavor.CloneLoaded) {
@@ -41,9 +38,8 @@ func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	return nil
 }
 
-// CopyOptions are what a server must be told to start on a copy of this one's data,
-// as --name=value: mysqld refuses to start with other values than the data were made
-// with.
+// CopyOptions returns the options, as --name=value, that a server needs to start on a clone of this
+// one: mysqld refuses values other than those that the data were initialized with.
 func (s *cloner) CopyOptions(ctx context.Context) ([]string, error) {
 	names := []string{"lower_case_table_names", "innodb_page_size", "innodb_data_file_path"}
 	values := make([]string, len(names))
@@ -60,9 +56,8 @@ func (s *cloner) CopyOptions(ctx context.Context) ([]string, error) {
 	return values, nil
 }
 
-// ForgetCluster removes from the data what names the cluster that they come from: the
-// schema ha and the accounts of its replicas. It writes no GTID. It opens the server
-// for a moment, and so is for one that nobody else can reach.
+// ForgetCluster drops the ha schema and the replication accounts without writing a GTID. It briefly
+// makes the server writable, so use it only on a server that clients cannot reach.
 func (s *cloner) ForgetCluster(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {

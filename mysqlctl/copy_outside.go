@@ -9,12 +9,11 @@ import (
 	"strings"
 )
 
-// placed are the options that say where InnoDB keeps files of the data.
+// innodbDirOptions are the options that set the directories of InnoDB's files.
 var placed = []string{"innodb_data_home_dir", "innodb_undo_directory", "innodb_log_group_home_dir", "innodb_doublewrite_dir"}
 
-// InsideOptions keep all files of a server in its data directory, whatever its my.cnf
-// says: for one on a copy, which is to touch no file of the real one. Its init_file is not
-// for such a server either.
+// InsideOptions returns options that override my.cnf to keep all files in dataDir and skip init_file.
+// They are for a temporary server on a clone, which must not touch the live server's files.
 func InsideOptions(dataDir string) []string {
 	var out []string
 	for _, name := range append(slices.Clip(placed), "innodb_temp_tablespaces_dir") {
@@ -23,8 +22,7 @@ func InsideOptions(dataDir string) []string {
 	return append(out, "--log-bin=binlog", "--log-bin-index=binlog.index", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index", "--init-file=/dev/null")
 }
 
-// Outside names an option by which files of the data are not in the data directory, and
-// would not come and go with it; "": none.
+// Outside returns an option that puts data files outside the data directory, or "" if there is none.
 func Outside(ctx context.Context, c Config) (string, error) {
 	dirs, err := configured(ctx, c)
 	if err != nil {
@@ -43,15 +41,14 @@ func Outside(ctx context.Context, c Config) (string, error) {
 	return "", nil
 }
 
-// ConfiguredUser is who runs mysqld by its my.cnf; "": nobody is named.
+// ConfiguredUser returns the user option of my.cnf, or "" if it is not set.
 func ConfiguredUser(ctx context.Context, c Config) (string, error) {
 	c.Options = nil
 	all, err := configured(ctx, c)
 	return all["user"], err
 }
 
-// ConfiguredPlaces are those of the socket, the pid file and the error log by my.cnf; empty:
-// none is named.
+// ConfiguredPlaces returns the socket, PID file and error log that my.cnf sets, or "" for each it omits.
 func ConfiguredPlaces(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
 	c.Options = nil
 	all, err := configured(ctx, c)
@@ -76,9 +73,9 @@ func placesOf(all map[string]string, dataDir string) (socket, pidFile, logFile s
 	return place("socket", ""), place("pid_file", ""), place("log_error", ".err")
 }
 
-// PackagedPlaces are those of a server that its package has made and that runs without a my.cnf
-// of its own. A package's unit, its clients, logrotate and the AppArmor profile agree on them.
-// Where the data directory is another one there is only the socket, at which clients look.
+// PackagedPlaces returns the paths that a distribution package uses by default, on which its systemd
+// unit, clients, logrotate and AppArmor profile agree. If the data directory is not the package's, it
+// returns only the socket, where clients connect by default.
 func PackagedPlaces(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
 	args := []string{"--verbose", "--help"}
 	if c.User != "" {
@@ -101,7 +98,7 @@ func PackagedPlaces(ctx context.Context, c Config) (socket, pidFile, logFile str
 	if err != nil {
 		return "", "", "", fmt.Errorf("%s --print-defaults: %w", c.Mysqld, err)
 	}
-	socket, pidFile, logFile = placesOf(printed(out), c.DataDir)
+	socket, pidFile, logFile = placesOf(options(printedArgs(out)), c.DataDir)
 	if socket == "" {
 		socket = built["socket"]
 	}
@@ -114,7 +111,7 @@ func PackagedPlaces(ctx context.Context, c Config) (socket, pidFile, logFile str
 // printed are the options that --print-defaults has printed, as the names of variables.
 func printed(out []byte) map[string]string { return options(printedArgs(out)) }
 
-// options are those of a command line, as the names of variables.
+// options parses command-line options into a map keyed by variable name.
 func options(args []string) map[string]string {
 	out := map[string]string{}
 	for _, arg := range args {
@@ -124,7 +121,7 @@ func options(args []string) map[string]string {
 	return out
 }
 
-// followed is where a path leads if there are links in it.
+// resolveLinks resolves symbolic links, or returns path unchanged if that fails.
 func followed(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real

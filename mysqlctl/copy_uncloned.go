@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// tableFile is what mysqld writes beside the data of a table that InnoDB does not keep.
+// tableFile is the .sdi file that mysqld writes for a table that is not InnoDB.
 type tableFile struct {
 	Object struct {
 		Name   string `json:"name"`
@@ -22,13 +22,13 @@ type tableFile struct {
 	} `json:"dd_object"`
 }
 
-// rowFiles are the endings of the files in which engines keep rows. One that is empty has
-// none; an ARCHIVE file always has a head.
+// rowFiles maps engines to the extension of their data files. An empty file has no rows; an ARCHIVE
+// file always has a header.
 var rowFiles = map[string]string{"MyISAM": ".MYD", "CSV": ".CSV", "ARCHIVE": ".ARZ"}
 
-// Uncloned returns the tables with rows that CLONE does not copy, as schema.table (engine):
-// it takes all tables along, and of other engines than InnoDB no row. To look for them
-// opens none: the first look at a MEMORY table after a restart writes a transaction.
+// Uncloned returns the tables whose rows CLONE does not copy, as "schema.table (engine)". CLONE copies
+// all definitions but only InnoDB rows. No table is opened, because the first access to a MEMORY table
+// after a restart logs a transaction.
 func (s *dataFiles) Uncloned(context.Context) ([]string, error) {
 	var found []string
 	err := s.otherTables(func(base string, t tableFile) error {
@@ -42,8 +42,8 @@ func (s *dataFiles) Uncloned(context.Context) ([]string, error) {
 	return found, err
 }
 
-// otherTables hands over each table that InnoDB does not keep, and the path of its
-// description without the ending. It opens none.
+// otherTables calls f for each table that is not InnoDB, with the path of its .sdi file without the
+// extension. It opens no table.
 func (s *dataFiles) otherTables(f func(base string, t tableFile) error) error {
 	files, err := filepath.Glob(filepath.Join(s.cfg.DataDir, "*", "*.sdi"))
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *dataFiles) otherTables(f func(base string, t tableFile) error) error {
 	for _, name := range files {
 		switch filepath.Base(filepath.Dir(name)) {
 		case "mysql", "sys", "performance_schema":
-			continue // its logs, if they are tables, are each server's own
+			continue // log tables are local to each server
 		}
 		text, err := os.ReadFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -72,13 +72,12 @@ func (s *dataFiles) otherTables(f func(base string, t tableFile) error) error {
 	return nil
 }
 
-// hasRows looks at the files of a table. base is that of its description, which ends in a
-// number that the others lack.
+// hasRows checks a table's data files. base, from the .sdi file, ends in a number that they lack.
 func hasRows(base string, t tableFile) (bool, error) {
 	ending, keeps := rowFiles[t.Object.Engine]
 	if !keeps {
-		// BLACKHOLE, MERGE, FEDERATED: their rows, if any, are elsewhere. MEMORY: each start
-		// needs them anew, that of a copy, too (memory_refill.go).
+		// BLACKHOLE, MERGE and FEDERATED store no rows themselves. MEMORY tables are refilled at every
+		// start, also of a clone (see Refill).
 		return false, nil
 	}
 	if i := strings.LastIndexByte(base, '_'); i > 0 {
@@ -96,7 +95,7 @@ func hasRows(base string, t tableFile) (bool, error) {
 	return false, nil
 }
 
-// globQuoted makes a path match itself only.
+// globQuoted escapes the glob metacharacters in path.
 func globQuoted(path string) string {
 	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(path)
 }

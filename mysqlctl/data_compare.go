@@ -24,7 +24,7 @@ func (s *tableData) Reader(ctx context.Context) (*compare.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A mysqld that an older agent has started hides tables from it, and says nothing.
+	// A mysqld started by an older agent silently hides tables from the agent's account.
 	var may int
 	err = c.Conn.QueryRowContext(ctx, `SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES
  WHERE PRIVILEGE_TYPE = 'SELECT' AND GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''')`).Scan(&may)

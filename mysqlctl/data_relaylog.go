@@ -7,10 +7,9 @@ import (
 	"ha/mysqlctl/binlog"
 )
 
-// relayLogName names the relay logs where no my.cnf does. By default the host's name is in
-// theirs, and after it has changed, as it does with each new container, mysqld begins new
-// ones: what was received and acknowledged, and not applied yet, is forgotten. So they keep
-// the name they have.
+// relayLogName returns the relay log name to use if my.cnf sets none: the existing one. MySQL's default
+// contains the host name. When that changes, as with each new container, mysqld starts new relay logs
+// and loses transactions that were acknowledged but not yet applied.
 func (s *dataFiles) relayLogName() string {
 	found, err := filepath.Glob(filepath.Join(s.cfg.DataDir, "*relay-bin.index"))
 	switch {
@@ -22,14 +21,13 @@ func (s *dataFiles) relayLogName() string {
 	return "relay-bin"
 }
 
-// mendRelayLog cuts an event that was written in part off the last relay log: mysqld died
-// over it, or found no room. The source sends its transaction again, from the beginning,
-// and what was received in whole stays. Until 8.4 the applier stands at such an event for
-// good.
+// repairRelayLog truncates a partial event, left by a crash or a full disk, from the last relay log.
+// Complete transactions stay, and the source resends the partial one from its start. Until 8.4 the
+// applier stops permanently at such an event.
 func (s *dataFiles) mendRelayLog(index string) {
 	files, err := s.logFiles(s.inDir(index))
 	if err != nil || len(files) == 0 {
-		return // it receives nothing yet
+		return // nothing was received yet
 	}
 	last := files[len(files)-1]
 	cut, err := binlog.CutTorn(last)
@@ -37,6 +35,6 @@ func (s *dataFiles) mendRelayLog(index string) {
 	case err != nil:
 		s.log.Warn("the end of the relay log cannot be read", "file", last, "err", err)
 	case cut > 0:
-		s.log.Warn("an event that was received in part is cut off the relay log", "file", last, "bytes", cut)
+		s.log.Warn("truncated a partial event from the relay log", "file", last, "bytes", cut)
 	}
 }

@@ -29,10 +29,10 @@ func (s *tableData) ClusterID(ctx context.Context) (string, error) {
 	return id, err
 }
 
-// EnsureSchema makes the schema ha with the barrier table and the cluster id, on
-// the writable primary, and notes there whether all data came through the log. It writes nothing, no GTID either, if all is there. Its
-// statements wait for acknowledgements like any commit. ErrForeignCluster if the
-// data name another cluster, ErrReadOnly where it cannot write.
+// EnsureSchema creates the ha schema, with the barrier table and the cluster ID, on the writable
+// primary, and records whether all data came through the binary log. If everything exists it writes
+// nothing, not even a GTID. Its commits wait for acknowledgements. It returns ErrForeignCluster if the
+// data belong to another cluster, and ErrReadOnly on a read-only server.
 func (s *tableData) EnsureSchema(ctx context.Context, clusterID string) error {
 	id, err := s.ClusterID(ctx)
 	if err != nil {
@@ -80,7 +80,7 @@ func (s *tableData) EnsureSchema(ctx context.Context, clusterID string) error {
 	return nil
 }
 
-// readOnly marks an error that came because the server is read-only.
+// readOnly wraps err in ErrReadOnly if the server refused because it is read-only.
 func readOnly(err error) error {
 	if flavor.Is(err, flavor.ServerReadOnly) {
 		return fmt.Errorf("%w: %w", ErrReadOnly, err)
@@ -88,15 +88,13 @@ func readOnly(err error) error {
 	return err
 }
 
-// wholeTable is in schema ha where all data of the cluster came through the binary log,
-// from the first row and account on: equal GTID sets mean equal data there, and a new
-// server that replays all logs has all of them. It is a table, and not a row, so that it
-// can be seen without a server; it travels with each copy and by replication.
+// wholeTable exists in the ha schema if every row and account of the cluster came through the binary
+// log. Equal GTID sets then mean equal data, and replaying all logs gives a new server everything. It
+// is a table rather than a row so that it is visible without a server. Clones and replicas inherit it.
 const wholeTable = "whole"
 
-// UnloggedHistory says whether data belong to a cluster, and it is not known that all of
-// them came through the binary log from the beginning: rows may be older than
-// gtid_mode=ON, or than the first log. No SQL.
+// UnloggedHistory reports whether the data belong to a cluster and may include rows that predate
+// gtid_mode=ON or the first binary log. It runs no SQL.
 func UnloggedHistory(dataDir string) bool {
 	schema := filepath.Join(dataDir, "ha")
 	if _, err := os.Stat(schema); err != nil {
@@ -106,8 +104,8 @@ func UnloggedHistory(dataDir string) bool {
 	return err != nil
 }
 
-// untouched says that there is nothing in the server but what a new one has, and ha's own:
-// no schema, no account, no password of root's. What comes from now on is in the log.
+// untouched reports whether the server is as initialized, apart from ha's own objects: no schema, no
+// account and no root password. Everything written from now on is in the binary log.
 func (s *tableData) untouched(ctx context.Context) bool {
 	names, err := datadir.Contents(s.cfg.DataDir)
 	if err != nil || slices.ContainsFunc(names, func(name string) bool {

@@ -19,41 +19,39 @@ import (
 	"ha/mysqlctl/datadir"
 )
 
-// settingsFile in the data directory has what data keep once ha has started a server on
-// them, whatever my.cnf says later: where their logs are, and their server_id.
+// settingsFile in the data directory stores the log locations and the server_id. The data keep them
+// once ha has started a server on them, even if my.cnf changes.
 const settingsFile = ".ha_settings"
 
 // ownSettings is the content of settingsFile.
 type ownSettings struct {
-	// ID tells these data from others, for logs that are not in the data directory.
+	// ID identifies these data as the owner of logs outside the data directory.
 	ID string `json:"id"`
-	// Data is the mark of the data directory's life. Another one: it was copied.
+	// Data is the dataMark. If it no longer matches, the directory was copied.
 	Data     string   `json:"data"`
 	Binary   logPlace `json:"binary"`
 	Relay    logPlace `json:"relay"`
 	ServerID uint32   `json:"server_id"`
-	// Open: no server was started with them yet, and my.cnf may still change them.
+	// Open means that no server has started with these settings yet, so my.cnf may still change them.
 	Open bool `json:"open,omitempty"`
 }
 
 // What the first start does with a log outside the data directory.
 const (
-	takesLog  = "take"  // what is there is of these data, and nobody has noted that yet
-	beginsLog = "begin" // what is there is of others, and put aside
+	takesLog  = "take"  // adopt the existing log, whose owner is not recorded yet
+	beginsLog = "begin" // quarantine the existing log, which belongs to other data
 )
 
-// boundConfigured is what mysqld's binary may take to print the options of a my.cnf.
+// printDefaultsTimeout limits a run of mysqld --print-defaults.
 const boundConfigured = 10 * time.Second
 
-// settings says where the logs of the data directory are, and its server_id: the one place
-// that decides it, from what is on disk. It changes nothing. theirs are the options that
-// my.cnf and Options give.
+// settings is the only place that decides the log locations and the server_id. It only reads the
+// disk. theirs are the options from my.cnf and Options.
 //
-//   - Data that ha has run keep theirs. Releases before settingsFile had all binary logs in
-//     DATADIR/binlog.
-//   - Other data, and new ones, have them where my.cnf says.
-//   - A directory that was copied from elsewhere has only the logs that are in it.
-//   - A person may move them: see [Server.keepsLog].
+//   - Data that ha has run keep their settings. Releases before settingsFile used DATADIR/binlog.
+//   - Other data, including new data, follow my.cnf.
+//   - A directory that was copied from elsewhere has only the logs inside it.
+//   - An operator may move the logs: see currentBinaryLog.
 func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 	wanted := s.wanted(theirs)
 	wanted.ID = newSettingsID()
@@ -69,7 +67,7 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 		now, known = s.beforeSettings(wanted)
 	}
 	if !known {
-		// A copy has no identity yet. Whatever is where its logs will be is of others.
+		// A clone has no UUID yet, so any log at its log locations belongs to other data.
 		take := takesLog
 		if uuid, err := s.ServerUUIDOnDisk(); err != nil || uuid == "" {
 			take = beginsLog
@@ -105,7 +103,7 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 	return now, nil
 }
 
-// wanted is what my.cnf and Options say.
+// wanted returns the settings that my.cnf and Options ask for.
 func (s *dataFiles) wanted(theirs map[string]string) ownSettings {
 	w := ownSettings{Binary: s.wantedBinary(theirs), Relay: s.wantedRelay(theirs), ServerID: s.cfg.ServerID}
 	if id, err := strconv.ParseUint(theirs["server_id"], 0, 32); err == nil && id > 0 && s.cfg.ServerIDFound {
@@ -114,7 +112,7 @@ func (s *dataFiles) wanted(theirs map[string]string) ownSettings {
 	return w
 }
 
-// beforeSettings are those of data that an earlier release has run.
+// legacySettings returns the settings of data that a release without settingsFile has run.
 func (s *dataFiles) beforeSettings(wanted ownSettings) (ownSettings, bool) {
 	if _, err := os.Stat(filepath.Join(s.cfg.DataDir, "binlog.index")); err != nil {
 		return ownSettings{}, false
@@ -125,9 +123,9 @@ func (s *dataFiles) beforeSettings(wanted ownSettings) (ownSettings, bool) {
 		}
 		now := wanted
 		now.Binary, now.ServerID = logPlace{Base: "binlog", Index: "binlog.index"}, s.cfg.ServerID
-		now.Relay.Take, now.Relay.bad = takesLog, nil // it was there already
+		now.Relay.Take, now.Relay.bad = takesLog, nil // the log already exists
 		if first := "relay-bin.index"; !exists(s.inDir(now.Relay.Index)) && exists(s.inDir(first)) {
-			now.Relay.Index = first // the first release named it so, whatever Options say of the files
+			now.Relay.Index = first // the first release used this name regardless of Options
 		}
 		if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, baseFile)); err == nil {
 			var b base
@@ -140,8 +138,8 @@ func (s *dataFiles) beforeSettings(wanted ownSettings) (ownSettings, bool) {
 	return ownSettings{}, false
 }
 
-// keepsLog says where the binary log of data is that were not copied: where it was, unless a
-// person has moved it to where my.cnf says, or has started a server on these data without ha.
+// currentBinaryLog locates the binary log of data that were not copied. It stays at now, unless an
+// operator has moved it to the configured location or has run mysqld on these data without ha.
 func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
 	if now.Index == wanted.Index || wanted.bad != nil || !exists(s.inDir(wanted.Index)) {
 		return now
@@ -159,7 +157,7 @@ func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
 		return now
 	}
 	there, err := binlog.LastSet(files)
-	if err != nil { // encrypted, say
+	if err != nil { // for example, it is encrypted
 		return now
 	}
 	base, _ := s.readBase()
@@ -167,8 +165,8 @@ func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
 		wanted.Take = takesLog
 		return wanted
 	}
-	// Only these data give out GTIDs with their uuid. Those that no log of ha's knows were
-	// given without it, and are what a start has to recover.
+	// Only these data generate GTIDs with their UUID. Any that ha's logs lack were generated without
+	// ha, and the start has to recover them.
 	uuid, err := s.ServerUUIDOnDisk()
 	known, unread := binlog.LastSet(old)
 	if err == nil && unread == nil && uuid != "" && !there.Only(uuid).Minus(base.Union(known)).IsEmpty() {
@@ -178,8 +176,8 @@ func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
 	return now
 }
 
-// cameAlong says of a directory that was copied, maybe to another disk of the same host,
-// that its logs outside are still its own.
+// ownsOutsideLogs reports whether a copied directory, perhaps moved to another disk of this host,
+// still owns its logs outside the data directory.
 func (s *dataFiles) cameAlong(now ownSettings) bool {
 	for _, log := range []logPlace{now.Binary, now.Relay} {
 		if !log.outside() {
@@ -192,7 +190,7 @@ func (s *dataFiles) cameAlong(now ownSettings) bool {
 	return true
 }
 
-// where is settings of the server that runs, or would run now.
+// currentSettings returns the settings of the running server, or those that a start would use.
 func (s *dataFiles) where() (ownSettings, error) {
 	if w := s.placed.Load(); w != nil && s.proc.Alive() {
 		return *w, nil
@@ -210,8 +208,8 @@ func (s *dataFiles) where() (ownSettings, error) {
 	return w, err
 }
 
-// ServerID is that of the server that runs, or would be started now; kept says that the data
-// have had it before.
+// ServerID returns the server_id of the running server, or the one that a start would use. kept
+// reports whether the data already had it.
 func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
 	w, err := s.where()
 	if err != nil {
@@ -224,8 +222,8 @@ func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
 	return w.ServerID, known && !now.Open && now.ServerID == w.ServerID, err
 }
 
-// keep makes settings those of the data: before a server is started on them. Interrupted
-// at any point it can be done again.
+// commitSettings stores the settings and claims the logs before a start. It can be repeated after an
+// interruption at any point.
 func (s *dataFiles) keep(w ownSettings) error {
 	if err := cmp.Or(w.Binary.bad, w.Relay.bad); err != nil {
 		return err
@@ -241,7 +239,7 @@ func (s *dataFiles) keep(w ownSettings) error {
 			if err := s.claim(*log.at, w.ID); err != nil {
 				cure := "or change my.cnf"
 				if !w.Open {
-					cure = "my.cnf does not move it, as these data have it there"
+					cure = "changing my.cnf does not move the log of existing data"
 				}
 				return fmt.Errorf("%s %s: %w (%s)", log.what, log.at.Base, err, cure)
 			}
@@ -256,8 +254,8 @@ func (s *dataFiles) keep(w ownSettings) error {
 	return nil
 }
 
-// beginSettings is for a server that was made just now: logs that are where its own will be
-// are of others.
+// beginSettings writes the settings of a newly initialized server. Existing logs at its log
+// locations belong to other data.
 func (s *dataFiles) beginSettings(ctx context.Context) error {
 	theirs, err := configured(ctx, s.cfg)
 	if err != nil {
@@ -280,16 +278,15 @@ func readSettings(dir string) (w ownSettings, known bool, err error) {
 		err = json.Unmarshal(text, &w)
 	}
 	if err == nil && (w.ID == "" || w.Binary.Index == "" || w.Relay.Index == "") {
-		err = errors.New("it is not whole")
+		err = errors.New("the file is incomplete")
 	}
 	if err != nil {
-		return w, false, fmt.Errorf("where the logs of the data are is not known: %s: %w", filepath.Join(dir, settingsFile), err)
+		return w, false, fmt.Errorf("cannot read the log locations: %s: %w", filepath.Join(dir, settingsFile), err)
 	}
 	return w, true, nil
 }
 
-// writeSettings needs no room on the disk where nothing has changed, or where the logs are
-// in the data directory anyway.
+// writeSettings succeeds on a full disk if nothing has changed or the logs are in the data directory.
 func (s *dataFiles) writeSettings(dir string, w ownSettings) error {
 	text, err := json.Marshal(w)
 	if err != nil {
@@ -300,7 +297,7 @@ func (s *dataFiles) writeSettings(dir string, w ownSettings) error {
 		return nil
 	}
 	if err = datadir.WriteDurably(name, text); err != nil && !w.Binary.outside() && !w.Relay.outside() {
-		s.log.Warn("where the logs of the data are is not noted", "err", err)
+		s.log.Warn("cannot record the log locations", "err", err)
 		return nil
 	}
 	return err
@@ -312,12 +309,12 @@ func newSettingsID() string {
 	return hex.EncodeToString(b)
 }
 
-// HandOn has a copy, which is about to replace the data, keep its logs where theirs are.
-// Those of the data stay theirs: they are put aside when a server is started on the copy,
-// and are back when one is started on the data again. No mysqld runs.
+// HandOn passes the log locations to a clone that is about to replace the data. The old logs still
+// belong to the old data: they are quarantined when the clone starts, and restored if the old data
+// start again. mysqld must be stopped.
 func (s *dataFiles) HandOn(to string) error {
 	s.persistReadOnly(to)
-	now := s.handed.Load() // of data that went before there was a copy
+	now := s.handed.Load() // set if the data were removed before the clone was made
 	if ok, err := s.Initialized(); err != nil {
 		return err
 	} else if ok {
@@ -346,9 +343,9 @@ func (s *dataFiles) HandOn(to string) error {
 	return s.cfg.chown(filepath.Join(to, settingsFile))
 }
 
-// DropLogs removes the logs outside a data directory that is about to be removed, with what
-// is listed in their indexes. pause is called between two files, if it is not nil; false ends
-// it there, and it can be done again.
+// DropLogs removes the outside logs, as listed in their indexes, of a data directory that is about to
+// be removed. pause, if not nil, is called between files. If it returns false, DropLogs stops and can
+// be called again.
 func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err error) {
 	if filepath.Clean(dir) == filepath.Clean(s.cfg.DataDir) {
 		if w, err := s.where(); err == nil {
@@ -385,8 +382,8 @@ func (s *dataFiles) Initialized() (bool, error) {
 	return false, nil
 }
 
-// ServerUUIDOnDisk returns the server_uuid in auto.cnf, "" if there is no such
-// file: mysqld makes a new uuid at its next start then.
+// ServerUUIDOnDisk returns the server_uuid in auto.cnf, or "" if the file is missing, in which case
+// mysqld generates a new one at its next start.
 func (s *dataFiles) ServerUUIDOnDisk() (string, error) {
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, "auto.cnf"))
 	if errors.Is(err, os.ErrNotExist) {

@@ -20,7 +20,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Foreign is a server that ha does not manage, by a person's account.
+// Foreign is a connection to a server that ha does not manage, using an operator's account.
 type Foreign struct {
 	src    Source
 	conn   *sql.Conn
@@ -28,17 +28,16 @@ type Foreign struct {
 	flavor flavor.Flavor
 }
 
-// ErrCutover is that another session of ours works on that server.
+// ErrCutover means that another ha session holds the cutover lock on the server.
 var ErrCutover = errors.New("another cutover of this server is under way")
 
-// ErrHeldOpen is that a session keeps a server from becoming read-only.
+// ErrHeldOpen means that a session prevents the server from becoming read-only.
 var ErrHeldOpen = errors.New("a session keeps it from becoming read-only")
 
-// closeWait is how long closing a server to writes may wait for a session. New writes wait
-// as long.
+// closeWait is the lock_wait_timeout for making the server read-only. New writes block for as long.
 const closeWait = 1 // s
 
-// ConnectForeign logs in there.
+// ConnectForeign logs in to src.
 func ConnectForeign(ctx context.Context, src Source) (*Foreign, error) {
 	c := mysql.NewConfig()
 	c.Net, c.Addr, c.User, c.Passwd = "tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password
@@ -84,7 +83,7 @@ func (f *Foreign) exec(ctx context.Context, statement string, args ...any) error
 	return err
 }
 
-// Take keeps others of ours from opening or closing it, for as long as this session lasts.
+// Take acquires the cutover lock for the life of this session, which excludes other ha sessions.
 func (f *Foreign) Take(ctx context.Context) error {
 	var got sql.NullInt64
 	if err := f.conn.QueryRowContext(ctx, "SELECT GET_LOCK('ha.cutover', 0)").Scan(&got); err != nil {
@@ -96,30 +95,30 @@ func (f *Foreign) Take(ctx context.Context) error {
 	return nil
 }
 
-// Sources are those that it replicates from itself, as host:port.
+// Sources returns the sources that the server replicates from, as host:port.
 func (f *Foreign) Sources(ctx context.Context) ([]string, error) {
 	return f.flavor.ActiveSources(ctx, f.read)
 }
 
-// Closed says that it takes no writes.
+// Closed reports whether the server is read-only.
 func (f *Foreign) Closed(ctx context.Context) (closed bool, err error) {
 	return f.flavor.IsReadOnly(ctx, f.read)
 }
 
-// Executed is all that it has committed.
+// Executed returns all transactions that the server has committed.
 func (f *Foreign) Executed(ctx context.Context) (gtid.Set, error) {
 	return f.flavor.Committed(ctx, f.read)
 }
 
-// Waits says for how many acknowledgements its commits wait, and how many replicas give
-// some, under the old names or the new; 0: for none.
+// Waits returns how many acknowledgements a commit waits for (0 for none) and how many replicas
+// acknowledge. It supports both the old and the new semi-sync variable names.
 func (f *Foreign) Waits(ctx context.Context) (acks, replicas int, err error) {
 	return f.flavor.RequiredAcks(ctx, f.read)
 }
 
-// CloseWrites makes it read-only for everybody, also after a restart where the version can
-// keep that (durable). Whoever commits has done so before it returns. After an error it
-// may be closed, or half so: OpenWrites takes that back.
+// CloseWrites makes the server read-only for all users. durable reports whether that survives a
+// restart, which depends on the version. Commits in progress finish before it returns. After an error
+// the server may be fully or partly read-only, which OpenWrites undoes.
 func (f *Foreign) CloseWrites(ctx context.Context) (durable bool, err error) {
 	if durable, err = f.flavor.MakeReadOnly(ctx, f.exec); flavor.Is(err, flavor.LockTimeout) {
 		err = fmt.Errorf("%w: see SHOW PROCESSLIST for a long statement or LOCK TABLES", ErrHeldOpen)
@@ -127,7 +126,7 @@ func (f *Foreign) CloseWrites(ctx context.Context) (durable bool, err error) {
 	return durable, err
 }
 
-// OpenWrites takes CloseWrites back. Where the session is gone it logs in again.
+// OpenWrites undoes CloseWrites, and reconnects if the session was lost.
 func (f *Foreign) OpenWrites(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), openAgain)
 	defer cancel()
@@ -146,11 +145,10 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 	}
 }
 
-// openAgain is how long it is tried to open a server again.
+// reopenTimeout is how long OpenWrites retries.
 const openAgain = 15 * time.Second
 
-// FollowFor makes it a replica of src for the time that it is to catch up. It acknowledges
-// nothing: nobody counts that.
+// FollowFor makes the server an asynchronous replica of src while it catches up.
 func (f *Foreign) FollowFor(ctx context.Context, src Source) error {
 	if err := f.Leave(ctx); err != nil {
 		return err
@@ -166,7 +164,7 @@ func (f *Foreign) FollowFor(ctx context.Context, src Source) error {
 	return nil
 }
 
-// Leave makes it a replica of nobody.
+// Leave stops replication and removes the channel.
 func (f *Foreign) Leave(ctx context.Context) error {
 	for _, statement := range []string{f.flavor.StopReplica(flavor.BothThreads), f.flavor.ResetReplica()} {
 		if err := f.exec(ctx, statement); err != nil {
@@ -176,8 +174,7 @@ func (f *Foreign) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Await waits until it has executed a set, or ctx ends. An applier that stands on an error
-// ends it at once.
+// Await waits until the server has executed set, ctx ends, or the applier stops with an error.
 func (f *Foreign) Await(ctx context.Context, set gtid.Set) error {
 	for looked := time.Now(); ; {
 		has, err := f.Executed(ctx)
@@ -196,7 +193,7 @@ func (f *Foreign) Await(ctx context.Context, set gtid.Set) error {
 	}
 }
 
-// replicationError says what went wrong last, and whether nothing more will come.
+// replicationError returns the last replication error and whether replication has stopped.
 func (f *Foreign) replicationError(ctx context.Context) (why string, stands bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -70,7 +70,7 @@ var protections = []string{"require_secure_transport", "default_table_encryption
 var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "character_set_server", "collation_server", "transaction_isolation",
 	"autocommit", "init_connect", "auto_increment_increment", "max_connections", "max_allowed_packet", "sql_generate_invisible_primary_key"}
 
-// Profile reads it from this server.
+// Profile reads the profile of the managed server.
 func (s *statusMonitor) Profile(ctx context.Context) (Profile, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -79,7 +79,7 @@ func (s *statusMonitor) Profile(ctx context.Context) (Profile, error) {
 	return readProfile(ctx, fl, s.conn.read)
 }
 
-// Profile reads it from that server.
+// Profile reads the profile of the external server.
 func (f *Foreign) Profile(ctx context.Context) (Profile, error) {
 	return readProfile(ctx, f.flavor, f.read)
 }
@@ -101,7 +101,7 @@ func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profi
 		p.Logins[v[0]] = ""
 	}
 	users, err := fl.PluginUsers(ctx, q)
-	if err != nil && !flavor.Is(err, flavor.TableDenied) { // a small account cannot check this
+	if err != nil && !flavor.Is(err, flavor.TableDenied) { // an account with few privileges cannot check this
 		return p, err
 	}
 	for plugin, account := range users {
@@ -121,9 +121,9 @@ func (p Profile) Set(v Variable) {
 	p.Variables[v.Name] = value
 }
 
-// HandOver says what clients would lose, by the name of the variable or plugin, and what else would
-// change for them, if a server with the profile next took the writes from this one. The event
-// scheduler matters only if events are enabled. What discard names counts as a change.
+// HandOver compares p with the profile of the server that would take over its writes. It returns what
+// clients would lose, keyed by variable or plugin, and what else would change. The event scheduler
+// matters only if events are enabled. Losses named in discard count as changes.
 func (p Profile) HandOver(next Profile, enabledEvents bool, discard []string) (lost map[string]string, changed []string) {
 	lost = make(map[string]string)
 	differs := func(name string) bool {

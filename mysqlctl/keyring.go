@@ -50,7 +50,7 @@ type Keyring struct {
 	local map[string][]byte // files for its data directory
 }
 
-// SharedKeyring has a temporary server use the live server's keyring itself, for a copy that
+// SharedKeyring lets a temporary server use the live server's keyring directly, for a copy that
 // replaces the live data: CLONE encrypts that with a key that the recipient creates.
 func SharedKeyring(live Config) (Keyring, error) {
 	k := Keyring{live: New(live, nil), local: map[string][]byte{}}
@@ -198,7 +198,7 @@ func replaceOwned(path string, text []byte) error {
 	return ownLikeParent(path)
 }
 
-// ownLikeParent gives path to the owner of its directory, who is mysqld's user.
+// ownLikeParent chowns path to the owner of its directory, which is mysqld's user.
 func ownLikeParent(path string) error {
 	var parent unix.Stat_t
 	if err := unix.Stat(filepath.Dir(path), &parent); err != nil || int(parent.Uid) == os.Geteuid() {
@@ -241,7 +241,7 @@ func localKeyringFiles(dataDir string) []string {
 	return paths
 }
 
-// defaultPluginDir asks the binary; it is empty if that does not say.
+// defaultPluginDir returns the default plugin_dir of the mysqld binary, or "" if it prints none.
 func (s *startOptions) defaultPluginDir(ctx context.Context, basedir string) string {
 	args := []string{"--no-defaults", "--verbose", "--help"}
 	if basedir != "" {

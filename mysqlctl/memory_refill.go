@@ -18,25 +18,22 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// A server that starts finds its MEMORY tables empty. On a replica that is a difference
-// from the primary: changes of rows that are not there cannot be applied. So it gets the
-// primary's rows while it starts, where it may still write: before it listens, and without
-// the binary log. They are newer than all else that it has, so its applier leaves these
-// tables out until it is where the rows were read, and stops exactly there.
+// A restart empties MEMORY tables, so a replica could no longer apply changes to their rows. It
+// therefore loads the primary's rows from the init file, before it listens and without logging them.
+// Those rows are newer than its other data, so the applier ignores these tables until it reaches the
+// position at which the rows were read, and stops exactly there.
 //
-// What is to be left out, and until when, is in a file in the data directory: it has to be
-// known to the next agent, too.
+// The ignored tables and that position are stored in the data directory, to survive an agent restart.
 
-// Refill is what MEMORY tables hold, as [Server.MemoryRows] has read it on a primary.
+// Refill is the content of a primary's MEMORY tables, as read by [Server.MemoryRows].
 type Refill struct {
 	At     gtid.Set      `json:"at"` // what the primary had executed
 	Tables []MemoryTable `json:"tables"`
-	// Why there are no rows. The tables stay empty then, and are left out.
+	// Why is the reason if the rows are unavailable. The tables then stay empty and are not replicated.
 	Why string `json:"why,omitempty"`
 }
 
-// MemoryTable is a table, and the statements that make it anew. Without any it is only
-// left out.
+// MemoryTable is a table with the statements that recreate it. Without statements it is only ignored.
 type MemoryTable struct {
 	Schema     string   `json:"schema"`
 	Name       string   `json:"name"`
@@ -52,12 +49,12 @@ func (t MemoryTable) quoted() string {
 // refillFile is in the data directory.
 const refillFile = "ha.refill"
 
-// refillNote says which tables the applier leaves out. It is gone when there are none.
+// refillNote lists the tables that the applier ignores. Its file is removed when there are none.
 type refillNote struct {
-	PID    int           `json:"pid"` // the mysqld that has the rows; 0: it was being started
-	At     gtid.Set      `json:"at"`  // up to there
+	PID    int           `json:"pid"` // the mysqld that has the rows; 0 while it starts
+	At     gtid.Set      `json:"at"`  // ignore the tables up to this position
 	Tables []MemoryTable `json:"tables"`
-	Why    string        `json:"why,omitempty"` // they have no rows: until they are refilled
+	Why    string        `json:"why,omitempty"` // why the tables are empty; they are ignored until refilled
 }
 
 func (n refillNote) names() string {
@@ -68,7 +65,7 @@ func (n refillNote) names() string {
 	return strings.Join(names, ", ")
 }
 
-// CodeNotRefilled is the problem that a restart has emptied tables, and that they are empty still.
+// CodeNotRefilled is the code for MEMORY tables that are still empty after a restart.
 const CodeNotRefilled = coded.CodeNotRefilled
 
 // MemoryTables lists this server's MEMORY tables. It opens none, and mysqld need not run.
@@ -84,15 +81,14 @@ func (s *dataFiles) MemoryTables() ([]MemoryTable, error) {
 	return found, err
 }
 
-// RefillNext has the next Start put these rows into the MEMORY tables; nil: it leaves them
-// as mysqld finds them.
+// RefillNext sets the rows that the next Start loads into the MEMORY tables; nil loads none.
 func (s *tableData) RefillNext(r *Refill) { s.refill.Store(r) }
 
-// statementEnd ends a statement of an init file: a trigger has semicolons of its own. mysqld
-// knows no other word for it there.
+// statementEnd is the delimiter in the init file, because triggers contain semicolons. mysqld accepts
+// no other delimiter there.
 const statementEnd = "$$"
 
-// refillStatements are the last in the init file, for the server's own may fill these tables, too.
+// refillStatements come last in the init file, because the user's init_file may fill these tables too.
 func refillStatements(r *Refill) string {
 	if r == nil || r.Why != "" || len(r.Tables) == 0 {
 		return ""
@@ -112,10 +108,10 @@ func refillStatements(r *Refill) string {
 	return b.String()
 }
 
-// refillMode takes rows as they are, also those that a stricter mode would refuse today.
+// refillMode accepts existing rows that a stricter sql_mode would reject.
 const refillMode = "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
 
-// noteRefill notes before a start what that puts into which tables.
+// recordRefill records, before a start, which tables the start refills.
 func (s *dataFiles) noteRefill(r *Refill) error {
 	if r == nil || len(r.Tables) == 0 {
 		return s.forgetRefill()
@@ -143,8 +139,8 @@ func (s *dataFiles) forgetRefill() error {
 	return nil
 }
 
-// checkRefill sees after the start whether the rows are there: mysqld goes on without the
-// rest of its init file where a statement fails.
+// checkRefill verifies the row counts after the start: if a statement fails, mysqld skips the rest
+// of its init file and starts anyway.
 func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 	n, ok := s.files.refilled()
 	if r == nil || !ok {
@@ -158,7 +154,7 @@ func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 		var rows int64
 		err := s.conn.readOne(ctx, []any{&rows}, "SELECT COUNT(*) FROM "+t.quoted())
 		if err == nil && rows != t.Rows {
-			err = fmt.Errorf("%d of %d rows are there", rows, t.Rows)
+			err = fmt.Errorf("%d of %d rows were loaded", rows, t.Rows)
 		}
 		if err != nil {
 			n.Why = fmt.Sprintf("%s.%s: %v: see mysqld's error log", t.Schema, t.Name, err)
@@ -170,7 +166,7 @@ func (s *tableData) checkRefill(ctx context.Context, r *Refill) error {
 	return s.files.writeRefill(n)
 }
 
-// refilled returns the note, if there are tables to be left out.
+// refilled returns the refill record and whether it lists tables to ignore.
 func (s *dataFiles) refilled() (refillNote, bool) {
 	var n refillNote
 	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, refillFile))
@@ -183,8 +179,7 @@ func (s *dataFiles) refilled() (refillNote, bool) {
 	return n, true
 }
 
-// Unfilled says why MEMORY tables that a restart has emptied are empty still; "": there
-// are none.
+// Unfilled returns why MEMORY tables are still empty after a restart, or "" if none are.
 func (s *dataFiles) Unfilled() string {
 	n, ok := s.refilled()
 	if !ok || !s.proc.Alive() {
@@ -193,8 +188,8 @@ func (s *dataFiles) Unfilled() string {
 	return n.Why
 }
 
-// SayEmptied has the replicas of this writable primary empty the tables that a restart has
-// emptied here: the first to open one logs that. They are as they are from then on.
+// SayEmptied makes the replicas of this writable primary empty the MEMORY tables that a restart
+// emptied here. mysqld logs that when a table is first opened. The empty tables are authoritative then.
 func (s *tableData) SayEmptied(ctx context.Context) error {
 	n, ok := s.files.refilled()
 	if !ok {
@@ -208,8 +203,8 @@ func (s *tableData) SayEmptied(ctx context.Context) error {
 	return s.files.forgetRefill()
 }
 
-// startApplier starts the applier. It leaves out the MEMORY tables that have no rows, or
-// newer ones: then it stops where these were read, and is to be started once more.
+// startApplier starts the applier, ignoring MEMORY tables that are unfilled or ahead of it. If they
+// are ahead, the applier stops at the position where they were read and must be started again.
 func (s *replicaRole) startApplier(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -240,7 +235,7 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 		quoted = append(quoted, t.quoted())
 	}
 	if err := s.conn.exec(ctx, fl.IgnoreTables(quoted)); err != nil {
-		return fmt.Errorf("leave out MEMORY tables: %w", err)
+		return fmt.Errorf("ignore MEMORY tables: %w", err)
 	}
 	if n.Why == "" {
 		return s.conn.exec(ctx, fl.StartApplierUntil(n.At))
@@ -248,12 +243,11 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 	return s.conn.exec(ctx, fl.StartReplica(flavor.ApplierThread))
 }
 
-// passBound is how long passRefill waits.
+// passRefillTimeout is how long passRefill waits.
 const passBound = 2 * time.Second
 
-// passRefill sees a replica that is near its primary past the place up to which it leaves
-// out MEMORY tables, so that nobody finds its applier stopped there. One that takes longer
-// is started again by whoever sees it stand.
+// passRefill waits for a nearly caught-up replica to stop at the refill position, and restarts the
+// applier at once. If that takes longer, a later caller that finds the applier stopped restarts it.
 func (s *replicaRole) passRefill(ctx context.Context) error {
 	for end := time.Now().Add(passBound); time.Now().Before(end); {
 		if n, ok := s.files.refilled(); !ok || n.Why != "" {
@@ -273,18 +267,18 @@ func (s *replicaRole) passRefill(ctx context.Context) error {
 	return nil
 }
 
-// refillProblems is what status says of it.
+// refillProblems reports unfilled MEMORY tables for Status.
 func (s *dataFiles) refillProblems(r *ReplicaStatus) []Problem {
 	n, ok := s.refilled()
 	if r == nil || !ok || n.Why == "" {
 		return nil
 	}
-	return []Problem{{CodeNotRefilled, "a restart emptied MEMORY tables, which have not got the primary's rows yet and are not replicated meanwhile: " +
+	return []Problem{{CodeNotRefilled, "a restart emptied MEMORY tables, which are not replicated until they are refilled from the primary: " +
 		n.names() + " (" + n.Why + ")"}}
 }
 
-// fitting leaves out tables in schemas that this server does not have yet: they are made by
-// what it has yet to apply, with all rows.
+// applicableRefill omits tables in schemas that this server does not have yet. Replication will
+// create those tables with all their rows.
 func (s *tableData) fitting(r *Refill) (*Refill, error) {
 	if r == nil {
 		return nil, nil
@@ -302,7 +296,7 @@ func (s *tableData) fitting(r *Refill) (*Refill, error) {
 		if slices.ContainsFunc(own, func(o MemoryTable) bool { return o.Schema == t.Schema }) {
 			return false
 		}
-		_, err := os.Stat(filepath.Join(s.cfg.DataDir, t.Schema)) // of another form if its name has special signs
+		_, err := os.Stat(filepath.Join(s.cfg.DataDir, t.Schema)) // the directory name differs if the schema name has special characters
 		return err != nil
 	})
 	return &out, nil

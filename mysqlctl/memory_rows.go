@@ -15,23 +15,21 @@ import (
 )
 
 const (
-	// memoryHold is how long those who write to MEMORY tables of the primary may have to
-	// wait while these are read, memoryPause what they have before it is tried again.
+	// memoryHold limits how long writes to the primary's MEMORY tables are blocked by one attempt to
+	// read them. memoryPause is the pause between attempts.
 	memoryHold  = 500 * time.Millisecond
 	memoryPause = 300 * time.Millisecond
-	// mostMemory bounds the statements that hold the rows, in bytes.
+	// maxRefillBytes limits the total size of the rows as statements.
 	mostMemory = 64 << 20
-	// statementSize is about how long one of them gets: mysqld 9.7 takes 60 kB from an init
-	// file, and not 120.
+	// statementSize is the target size of one statement: mysqld 9.7 accepts 60 kB in an init file, not 120.
 	statementSize = 32 << 10
 )
 
-// ErrTooMuch says that the rows of MEMORY tables take more room than is given to them.
+// ErrTooMuch means that the rows of the MEMORY tables exceed the size limit.
 var ErrTooMuch = errors.New("too many rows")
 
-// MemoryRows reads all MEMORY tables of this primary as they are at one moment, for another
-// server that has those named. Whoever writes to them waits meanwhile, for half a second at
-// most: where that is not enough it is tried until ctx ends.
+// MemoryRows reads a consistent snapshot of this primary's MEMORY tables, for a server that has the
+// tables in also. Each attempt blocks writes to them for at most half a second. It retries until ctx ends.
 func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	for {
 		r, err := s.memoryRows(ctx, also)
@@ -62,7 +60,7 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 		locks = append(locks, t.quoted()+" READ")
 	}
 	if len(locks) > 0 {
-		// Whoever wrote to one has its GTID in the executed set before it lets go of the table.
+		// A writer's GTID is in the executed set before it releases the table.
 		if err := r.Exec(ctx, "LOCK TABLES "+strings.Join(locks, ", ")); err != nil {
 			return out, err
 		}
@@ -84,7 +82,7 @@ func (s *tableData) memoryRows(ctx context.Context, also []MemoryTable) (Refill,
 		if err := r.Rows(ctx, func([]string) { there = true }, "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?", t.Schema, t.Name); err != nil {
 			return out, err
 		}
-		if !there { // else it has another engine now, and the applier is to change that
+		if !there { // otherwise its engine has changed, which the applier will replicate
 			tables = append(tables, MemoryTable{Schema: t.Schema, Name: t.Name, Gone: true})
 		}
 	}
@@ -99,8 +97,7 @@ func memoryTables(ctx context.Context, r *compare.Reader) ([]MemoryTable, error)
 	return tables, err
 }
 
-// memoryTable adds the statements that make a table with its rows and triggers. Triggers
-// come last: they have done their work.
+// memoryTable adds the statements that recreate a table. Triggers come last, so that they do not fire.
 func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size int) (int, error) {
 	create := ""
 	if err := r.Rows(ctx, func(v []string) { create = v[1] }, "SHOW CREATE TABLE "+t.quoted()); err != nil {
@@ -145,7 +142,7 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 	}, "SELECT CONCAT_WS(', ', "+strings.Join(values, ", ")+") FROM "+t.quoted())
 	flush()
 	if err == nil && size > mostMemory {
-		err = fmt.Errorf("%w: they take more than %d MB with those of the tables before", ErrTooMuch, mostMemory>>20)
+		err = fmt.Errorf("%w: they take more than %d MB together with the preceding tables", ErrTooMuch, mostMemory>>20)
 	}
 	if err != nil {
 		return size, err
@@ -153,11 +150,11 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 	return size, triggers(ctx, r, t)
 }
 
-// longText is a text as written gives it.
+// longText matches a long hexadecimal literal from literalExpr.
 var longText = regexp.MustCompile("X'[0-9A-F]{20,}'")
 
-// inParts lays the texts of a long row into variables, piece by piece, and returns the row
-// with these.
+// inParts adds statements that build the long literals of a row in user variables, and returns the
+// row with those variables in their place.
 func (t *MemoryTable) inParts(row string) string {
 	n := 0
 	return longText.ReplaceAllStringFunc(row, func(text string) string {
@@ -171,15 +168,15 @@ func (t *MemoryTable) inParts(row string) string {
 	})
 }
 
-// written gives a value as it is written in a statement, in plain ASCII.
+// literalExpr returns an SQL expression that formats a column's value as an ASCII literal.
 func written(c compare.Column) string {
 	n := compare.QuoteName(c.Name)
 	switch {
 	case c.IsNumber():
 	case c.Type == "bit", c.Type == "enum", c.Type == "set":
-		n = "CAST(" + n + " AS UNSIGNED)" // an ENUM may hold what is none of its words
+		n = "CAST(" + n + " AS UNSIGNED)" // an ENUM may hold a value outside its list
 	case c.Type == "double":
-		// All digits, which a DOUBLE has as a column only; and -0 is a number in quotes only.
+		// A DOUBLE prints all its digits only as a column, and -0 survives only in quotes.
 		n = "IF(" + n + " IS NULL, NULL, CONCAT('''', COALESCE(" + n + ", ''), ''''))"
 	case c.Type == "float":
 		n = "CONCAT('''', CAST(" + n + " AS DOUBLE), '''')" // enough digits

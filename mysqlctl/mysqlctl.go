@@ -1,20 +1,15 @@
-// Package mysqlctl reads and changes one mysqld: each method is one idempotent
-// effect on the server, with a deadline (its ctx).
+// Package mysqlctl inspects and controls one mysqld. Each method is one idempotent operation whose
+// deadline is that of its context. Three rules hold for every method:
 //
-// Three rules hold for every method:
-//
-//   - A method that only reads returns at its deadline, also on a frozen server.
-//     A method that changes something returns at most [KillGrace] after it, for
-//     it does not leave its statement behind: go-sql-driver's cancel closes the
-//     client's end only, and an abandoned SET takes effect seconds later. So the
-//     statement is KILLed by connection id over a connection that is already
-//     open, and seen gone. Where that fails the error is [ErrAbandoned], and
-//     whatever the statement could undo waits until it is gone ([ErrPending]).
-//   - Commits (Barrier, EnsureSchema, accounts) are the exception: one that waits
-//     for an acknowledgement cannot be ended by anything but SIGKILL, and its
-//     late effect harms nobody. They return at their deadline, outcome unknown.
-//   - Nothing here releases a commit that waits for an acknowledgement unless
-//     its comment says so: ConfigureSource is the only one that may.
+//   - A read returns at its deadline, even on a frozen server. A change returns at most [KillGrace]
+//     later, because it must not leave its statement running: cancelling in go-sql-driver closes only
+//     the client side, and an abandoned SET can take effect seconds later. The statement is therefore
+//     killed over a reserved connection and confirmed gone. If that fails the error is [ErrAbandoned],
+//     and operations that the statement could undo wait until it is gone ([ErrPending]).
+//   - Commits (Barrier, EnsureSchema, accounts) are the exception. Only SIGKILL ends one that waits for
+//     an acknowledgement, and its late effect is harmless. They return at their deadline with an
+//     unknown outcome.
+//   - Only ConfigureSource may release a commit that waits for an acknowledgement.
 //
 // Whatever depends on the server's flavor or version is in package flavor. The tests run on
 // MySQL 9.7, 8.4 and 8.0; 5.7 has unit tests only.
@@ -27,8 +22,7 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Errors to be told apart with errors.Is. Server errors are *mysql.MySQLError of
-// go-sql-driver and can be had with errors.As.
+// Errors for errors.Is. Server errors are a *mysql.MySQLError of go-sql-driver; use errors.As.
 var (
 	// ErrNotRunning: there is no mysqld, or none that this Server knows of.
 	ErrNotRunning = errors.New("mysqld is not running")
@@ -38,24 +32,23 @@ var (
 	ErrNotEmpty = errors.New("data directory is not empty")
 	// ErrExited: mysqld ended while it was being started.
 	ErrExited = errors.New("mysqld exited")
-	// ErrAbandoned: a statement went past its deadline, was KILLed and could not
-	// be seen to be gone: it may take effect later.
+	// ErrAbandoned: a statement timed out and was killed but not confirmed gone, so it may take effect later.
 	ErrAbandoned = errors.New("statement abandoned, may still take effect")
 	// ErrPending: nothing was done, because an abandoned statement still runs and could undo it.
 	ErrPending = errors.New("an earlier statement has not finished")
 	// ErrNotFenced: the server may still commit.
 	ErrNotFenced = errors.New("not fenced")
-	// ErrWaitingCommits: refused as a commit waits for an acknowledgement.
+	// ErrWaitingCommits: refused because a commit waits for an acknowledgement.
 	ErrWaitingCommits = errors.New("a commit waits for an acknowledgement")
 	// ErrReadOnly: needs a writable server.
 	ErrReadOnly = errors.New("server is read-only")
-	// ErrApplier: the applier stands on an error, or does not run.
-	ErrApplier = errors.New("applier stands")
+	// ErrApplier: the applier has failed or is not running.
+	ErrApplier = errors.New("replication SQL thread stopped")
 	// ErrChannels: more than one replication channel.
 	ErrChannels = errors.New("several replication channels")
 	// ErrNotSealed: a receiver still runs.
 	ErrNotSealed = errors.New("not sealed")
-	// ErrNotConnected: the receiver is set up and tries, but is not connected yet.
+	// ErrNotConnected: the receiver is configured and retrying, but not connected yet.
 	ErrNotConnected = errors.New("receiver not connected")
 	// ErrNotAcking: the receiver is connected but does not acknowledge.
 	ErrNotAcking = errors.New("replica does not acknowledge")
@@ -64,35 +57,34 @@ var (
 	// ErrForeignCluster: the ha schema names another cluster.
 	ErrForeignCluster = errors.New("data belongs to another cluster")
 	// ErrBusy: too many calls of this kind still wait in the server.
-	ErrBusy = errors.New("too many waiting")
-	// ErrNoTruncation: the end of the binary log must not be cut off; the text says why.
-	// Nothing was touched.
-	ErrNoTruncation = errors.New("binary log must not be cut")
+	ErrBusy = errors.New("too many pending statements")
+	// ErrNoTruncation: truncating the binary log is unsafe, for the reason given. Nothing was changed.
+	ErrNoTruncation = errors.New("unsafe to truncate the binary log")
 	// ErrDenied: the donor of a clone does not know the account.
 	ErrDenied = errors.New("the donor denies access")
-	// ErrLocked: the donor of a clone knows the account, and has it locked.
+	// ErrLocked: the account is locked on the donor of a clone.
 	ErrLocked = errors.New("the account is locked on the donor")
 	// ErrExpired: the account's password has expired on the donor of a clone.
 	ErrExpired = errors.New("the account's password has expired on the donor")
-	// ErrTaken: a server makes a copy already, or takes no further connection.
+	// ErrTaken: a server is already running a clone, or has no free connection.
 	ErrTaken = errors.New("a server is busy")
 	// ErrDataRemoved: mysqld runs on files that are no longer in its data directory.
 	ErrDataRemoved = errors.New("the data directory no longer holds the files that mysqld has open")
-	// ErrDiskWait: the file system of the data was full. It is not any more, but mysqld
-	// waits up to a minute before it tries again, and all commits with it.
-	ErrDiskWait = errors.New("mysqld waits for room on its disk, where there is some again")
+	// ErrDiskWait: the data's file system was full and has space again, but mysqld blocks all commits
+	// for up to a minute before it retries.
+	ErrDiskWait = errors.New("mysqld is still waiting for disk space that has been freed")
 	// ErrDiskFull: no space is left on the file system of the data.
 	ErrDiskFull = errors.New("disk full")
 	// ErrDiskReadOnly: the file system of the data is mounted read-only.
 	ErrDiskReadOnly = errors.New("file system is read-only")
 	// ErrDiskHung: a write to the file system of the data does not return.
 	ErrDiskHung = errors.New("disk does not answer")
-	// ErrUnsupported: this server version cannot do it.
+	// ErrUnsupported: this server version does not support the operation.
 	ErrUnsupported = flavor.ErrUnsupported
 )
 
-// KillGrace is how long after its deadline a changing method may return: the time
-// to KILL its statement and to see it gone.
+// KillGrace is how long after its deadline a method that changes the server may return: the time to
+// kill its statement and confirm that it is gone.
 const KillGrace = 300 * time.Millisecond
 
 // Account is a MySQL account and its password.
@@ -104,7 +96,7 @@ type Account struct {
 	Extra []string
 }
 
-// Config says where one mysqld lives. All paths are absolute.
+// Config describes one mysqld. All paths are absolute.
 type Config struct {
 	Mysqld   string // path of the mysqld binary
 	DataDir  string
@@ -114,26 +106,25 @@ type Config struct {
 	Host     string // bind-address
 	Port     int
 	ServerID uint32
-	// ServerIDFound: nobody has configured ServerID. What the data have had, or my.cnf says,
-	// goes before it.
+	// ServerIDFound means that ServerID is only a default: the data's previous ID and my.cnf take precedence.
 	ServerIDFound bool
 	User          string   // --user, when the agent runs as root; "" = none
 	DefaultsFile  string   // a my.cnf, given first; "" = --no-defaults
 	Options       []string // further --name=value, before the ones that ha needs
 	Account       Account  // the agent's own account, made at each start, @localhost only
-	Founding      string   // a file of statements that a new server begins with; "" = none
+	Founding      string   // a file of statements to run when a new server is initialized; "" = none
 	// BindAddress lists more addresses to listen on than Host. ReportHost is the default of report_host.
 	BindAddress, ReportHost string
 	// Inherited are settings that were kept at a takeover. They come after Options.
 	Inherited []Inherited
-	// Delay is how late a replica applies on purpose; 0: as somebody has set it.
+	// Delay is the replication delay. 0 leaves the channel's setting unchanged.
 	Delay time.Duration
 	// DieWithParent kills mysqld when this process dies. For tests: in
 	// production mysqld outlives its agent. It needs User "root" or "" to work.
 	DieWithParent bool
-	// Patient lets a start take as long as mysqld does something: see Starting.
+	// Patient extends the start timeout while mysqld makes progress: see Starting.
 	Patient bool
-	// Visit leaves the server's own files as they are: it is only looked at.
+	// Visit means that the server is only inspected, and its files are not changed.
 	Visit bool
 }
 

@@ -22,23 +22,23 @@ var guarded = []string{
 	"binlog_expire_logs_auto_purge", "transaction_read_only", "binlog_format", "replica_net_timeout", "slave_net_timeout", "performance_schema",
 }
 
-// harmless are values of theirs that are ha's own. super_read_only is none: a value from
-// SET PERSIST takes effect before the init file has made ha's account. See [PersistReadOnly].
+// harmless lists the values of guarded variables that match ha's. super_read_only is not among them:
+// a value from SET PERSIST applies before the init file creates ha's account. See [datadir.PersistReadOnly].
 var harmless = map[string]string{
 	"read_only": "ON", "gtid_mode": "ON", "enforce_gtid_consistency": "ON", "sync_binlog": "1", "innodb_flush_log_at_trx_commit": "1",
 	"sync_relay_log": "1", "log_replica_updates": "ON", "transaction_read_only": "OFF", "binlog_format": "ROW", "performance_schema": "ON",
 }
 
-// ownPersisted takes variables that ha sets out of mysqld-auto.cnf, as RESET PERSIST does,
-// and leaves the others there. The file as it was stays beside it.
+// resetGuardedPersisted removes the variables that ha sets from mysqld-auto.cnf, as RESET PERSIST
+// does, and keeps a backup of the file next to it.
 func (s *dataFiles) ownPersisted() {
 	names := s.persisted(true)
 	if len(names) > 0 {
-		s.log.Warn("taken out of mysqld-auto.cnf, as ha sets them", "variables", strings.Join(names, ", "), "before", datadir.PersistedFile+".before-ha")
+		s.log.Warn("removed variables that ha sets from mysqld-auto.cnf", "variables", strings.Join(names, ", "), "before", datadir.PersistedFile+".before-ha")
 	}
 }
 
-// persisted names the guarded variables that mysqld-auto.cnf sets, and takes them out of it.
+// persisted returns the guarded variables that mysqld-auto.cnf sets, and removes them if out is true.
 func (s *dataFiles) persisted(out bool) []string {
 	name := filepath.Join(s.cfg.DataDir, datadir.PersistedFile)
 	text, err := os.ReadFile(name)
@@ -47,7 +47,7 @@ func (s *dataFiles) persisted(out bool) []string {
 	}
 	all, err := datadir.ParsePersisted(text)
 	if err != nil {
-		return nil // mysqld says so itself
+		return nil // mysqld reports a damaged file
 	}
 	readOnly := all.RemoveStartReadOnly()
 	found := withoutGuarded(all)
@@ -62,14 +62,13 @@ func (s *dataFiles) persisted(out bool) []string {
 		err = datadir.ReplacePersisted(name, text, changed)
 	}
 	if err != nil {
-		s.log.Warn("mysqld-auto.cnf is not read", "why", fmt.Sprintf("it sets %s, and is not changed: %v", strings.Join(found, ", "), err))
+		s.log.Warn("mysqld-auto.cnf is ignored", "why", fmt.Sprintf("it sets %s, and is not changed: %v", strings.Join(found, ", "), err))
 		return nil
 	}
 	return found
 }
 
-// withoutGuarded removes guarded variables from what mysqld-auto.cnf says, on whatever level
-// its format has them.
+// withoutGuarded removes guarded variables from a parsed mysqld-auto.cnf, at any nesting level.
 func withoutGuarded(m map[string]any) (names []string) {
 	for name, v := range m {
 		value, plain := v.(string)

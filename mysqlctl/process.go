@@ -14,10 +14,9 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// Adopt finds a mysqld that runs on this data directory, started by whomever, and
-// takes it over. False if there is none. An error with true means that it runs
-// but SQL does not answer, or not to the agent's account: it can still be killed,
-// and Exited works.
+// Adopt takes over any mysqld that runs on this data directory, and reports whether there is one.
+// True with an error means that it runs but does not answer SQL or refuses the agent's account. Kill
+// and Exited still work then.
 func (s *Server) Adopt(ctx context.Context) (bool, error) {
 	s.starting.Lock()
 	defer s.starting.Unlock()
@@ -36,7 +35,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 		if !process.IsServer(pid, s.cfg.DataDir) {
 			return false, nil
 		}
-		s.placed.Store(nil) // somebody else may have started it
+		s.placed.Store(nil) // it may have been started without ha
 		s.setProcess(proc)
 	}
 	if err := s.connect(ctx); err != nil {
@@ -50,9 +49,8 @@ func (s *serverProcess) findRunning() int {
 	return process.Find(s.cfg.DataDir, s.cfg.PidFile, s.cfg.Socket+".lock")
 }
 
-// removeStaleLock removes the socket's lock file if its owner is no live mysqld:
-// mysqld itself takes a zombie, or whoever has got the pid since, for the owner
-// and refuses to start.
+// removeStaleLock removes the socket's lock file unless a live mysqld owns it. mysqld would take a
+// zombie, or a process that has reused the PID, for the owner and refuse to start.
 func (s *serverProcess) removeStaleLock() {
 	lock := s.cfg.Socket + ".lock"
 	if pid := process.ReadPIDFile(lock); pid > 0 && process.IsServer(pid, "") {
@@ -62,7 +60,7 @@ func (s *serverProcess) removeStaleLock() {
 	_ = os.Remove(s.cfg.Socket)
 }
 
-// none is the end of a process that never was.
+// alreadyExited is a closed channel, returned when there is no process.
 var none = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
@@ -111,8 +109,8 @@ func (s *serverProcess) CoreDumping() bool {
 	return false
 }
 
-// Kill sends SIGKILL to mysqld and waits until it is gone. It is the only end of
-// a commit that waits which acknowledges nothing. Nothing to do if none runs.
+// Kill sends SIGKILL to mysqld, if it runs, and waits until it is gone. This is the only way to end a
+// waiting commit without returning OK to its client.
 func (s *Server) Kill(ctx context.Context) error {
 	proc := s.current.Load()
 	if proc == nil {
@@ -125,23 +123,21 @@ func (s *Server) Kill(ctx context.Context) error {
 	return err
 }
 
-// StopFast is [Server.Stop] of a server whose data are to be replaced: it leaves its
-// changed pages to crash recovery, if ever there is one. To flush them may take minutes,
-// and commits of others on the same disk wait meanwhile.
+// StopFast is [Server.Stop] for a server whose data will be replaced. It leaves dirty pages to crash
+// recovery, because flushing them can take minutes and stalls other commits on the same disk.
 func (s *Server) StopFast(ctx context.Context) error {
 	if s.Alive() {
 		if err := s.exec(ctx, "SET GLOBAL innodb_fast_shutdown = 2"); err != nil {
-			s.log.Debug("mysqld flushes its pages before it ends", "err", err)
+			s.log.Debug("cannot set innodb_fast_shutdown; mysqld will flush dirty pages", "err", err)
 		}
 	}
 	return s.Stop(ctx)
 }
 
-// Stop makes the server read-only, ends replication and shuts it down cleanly: 1 s,
-// up to 12 s with replicas attached. A clean shutdown answers OK to commits that
-// wait for an acknowledgement, so where one waits it refuses (ErrWaitingCommits);
-// the server is left running then, but may be read-only. Nothing to do if no
-// server runs. A server that refuses the agent's account gets SIGTERM instead: the next
+// Stop makes a running server read-only, stops replication and shuts it down cleanly, which takes 1 s,
+// or up to 12 s with replicas attached. A clean shutdown returns OK to commits that wait for an
+// acknowledgement, so Stop refuses if there are any (ErrWaitingCommits) and leaves the server running,
+// possibly read-only. A server that refuses the agent's account gets SIGTERM instead, and the next
 // start repairs the account.
 func (s *Server) Stop(ctx context.Context) error {
 	if !s.Alive() {
@@ -160,7 +156,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	if _, err := s.SealReplica(ctx); err != nil {
 		return fmt.Errorf("stop mysqld: %w", err)
 	}
-	if err := s.StopApplier(ctx); err != nil { // else the shutdown waits a minute for half a transaction
+	if err := s.StopApplier(ctx); err != nil { // otherwise the shutdown waits a minute for a partial transaction
 		return fmt.Errorf("stop mysqld: %w", err)
 	}
 	if p, err := s.connected(); err == nil { // mysqld gives each open connection 2 s to close by itself
@@ -180,9 +176,8 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 }
 
-// Dead returns a channel that is closed when mysqld does nothing any more, for whatever reason: no thread
-// of it will run again, though its process may still be there (Exited). Where the kernel does not tell, it
-// is closed by CheckDead.
+// Dead returns a channel that is closed when no thread of mysqld will run again, though the process
+// may still exist (see Exited). If the kernel does not signal that, CheckDead closes the channel.
 func (s *serverProcess) Dead() <-chan struct{} {
 	if proc := s.current.Load(); proc != nil {
 		return proc.Dead
@@ -190,7 +185,7 @@ func (s *serverProcess) Dead() <-chan struct{} {
 	return none
 }
 
-// CheckDead looks whether mysqld is dead.
+// CheckDead polls whether mysqld is dead.
 func (s *serverProcess) CheckDead() {
 	if proc := s.current.Load(); proc != nil {
 		proc.CheckDead()
@@ -205,21 +200,20 @@ func (s *serverProcess) ProcessID() string {
 	return ""
 }
 
-// Ours says that the running mysqld was started by a Server like this, and not by a
-// person, a package or an init system, with whatever settings those give it.
+// Ours reports whether ha started the running mysqld, as opposed to an operator, a package or an init
+// system, which may have used other settings.
 func (s *serverProcess) Ours() bool {
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID()))
 	return err != nil || StartedFor(string(args), s.cfg.Socket)
 }
 
-// StartedFor says that a mysqld with these arguments, as /proc has them, was started by a
-// Server with this socket.
+// StartedFor reports whether a command line from /proc is that of a mysqld that ha started for socket.
 func StartedFor(args, socket string) bool {
 	return slices.Contains(strings.Split(args, "\x00"), "--init-file="+initFileOf(socket))
 }
 
-// Terminate tells mysqld to end in an orderly way, also where it cannot be logged in to,
-// and waits until it is gone. Commits that wait are answered OK: it is for no primary.
+// Terminate sends SIGTERM, which needs no login, and waits until mysqld is gone. Waiting commits
+// return OK, so it must not be used on a primary.
 func (s *Server) Terminate(ctx context.Context) error {
 	p := s.current.Load()
 	if p == nil || !p.Alive() {

@@ -20,7 +20,7 @@ const (
 	warningsVerbosity = 2
 )
 
-// ErrErrorLog says that mysqld does not write what the agent needs to the file that the agent reads.
+// ErrErrorLog means that mysqld does not write what the agent needs to the file that the agent reads.
 var ErrErrorLog = errors.New("the agent would not see a shutdown in mysqld's error log")
 
 // KeepErrorLog makes mysqld write what [Server.AwaitStop] and [Server.LetGo] look for: it adds the
@@ -77,17 +77,16 @@ func (s *serverProcess) markStart() error {
 	return errors.Join(err, f.Close())
 }
 
-// LetGo says that the last mysqld on these data, which has ended, answered OK to commits
-// that nobody had acknowledged, as somebody had told it to end. They are in its binary log.
+// LetGo reports whether the last mysqld on these data was shut down and returned OK to unacknowledged
+// commits as a result. Those commits are in its binary log.
 func (s *serverProcess) LetGo() bool { return process.ForcedSemiSyncShutdown(s.cfg.LogFile) }
 
-// WasStopped says that the last mysqld on these data was told to end, and by whom.
+// WasStopped returns who shut down the last mysqld on these data, or "" if it was not shut down.
 func (s *serverProcess) WasStopped() string { return process.StoppedBy(s.cfg.LogFile) }
 
-// AwaitStop returns as soon as somebody has told mysqld to end, within a millisecond of
-// SHUTDOWN, RESTART or SIGTERM, and says who. mysqld takes seconds to end then, and may
-// answer OK meanwhile to commits that nobody has acknowledged. "" where mysqld is gone
-// without that, ctx has ended, or it was this Server that has told it.
+// AwaitStop returns who requested a shutdown, within a millisecond of SHUTDOWN, RESTART or SIGTERM.
+// mysqld then takes seconds to exit and may return OK to unacknowledged commits meanwhile. It returns
+// "" if mysqld exits without a request, ctx ends, or this Server made the request.
 func (s *serverProcess) AwaitStop(ctx context.Context) (by string) {
 	p := s.current.Load()
 	if p == nil || !p.Alive() {

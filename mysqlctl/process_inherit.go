@@ -31,7 +31,7 @@ type Loss struct{ Name, What, Fix string }
 
 func (l Loss) String() string { return l.Name + " (" + l.What + ": " + l.Fix + ")" }
 
-// shownLength is where SHOW VARIABLES cuts a value off.
+// shownLength is the length at which SHOW VARIABLES truncates a value.
 const shownLength = 1024
 
 // setOnly are the global variables that have no option, with their defaults.
@@ -55,8 +55,8 @@ func inheritable(name string) bool {
 	return slices.Contains(placements, name) || why(name) == "" && !notInherited.MatchString(name)
 }
 
-// Inheritance compares the server that is visited with the configuration of the visit. args and
-// env are those of its process. Settings named in discard are left out.
+// Inheritance compares a server opened by Visit with the Config given there. args and env are those
+// of its process. Settings named in discard are omitted.
 func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []string) (Inheritance, error) {
 	var in Inheritance
 	c := s.cfg
@@ -106,7 +106,7 @@ func (in *Inheritance) lose(name, what, fix string) { in.Lost = append(in.Lost, 
 func (in *Inheritance) keep(option string, own []string, dynamic bool) {
 	i := Inherited{Option: option, Dynamic: dynamic}
 	if option == maskedOption {
-		in.lose(i.Name(), "options that begin so, such as password_history, cannot be read from an option file", "set mysql.defaults_file to that file")
+		in.lose(i.Name(), "options with this prefix, such as password_history, cannot be read from an option file", "set mysql.defaults_file to that file")
 		return
 	}
 	if IsSecretOption(option) {
@@ -255,14 +255,14 @@ func sameSetting(a, b string) bool {
 	return a == b || a != "" && b != "" && datadir.SameValue(trailingZeros.ReplaceAllString(a, "$1$2"), trailingZeros.ReplaceAllString(b, "$1$2"))
 }
 
-// addRest looks at what no option can keep.
+// addRest records the losses that no option can prevent.
 func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map[string]string, env []string) error {
 	installed, err := s.installed(ctx)
 	if err != nil {
 		return err
 	}
 	if now, next := s.conn.lastInfo().Flavor.Series(), installed.Series(); now != next {
-		in.lose("version", fmt.Sprintf("it is MySQL %s, and %s would convert its data to %s for good", now, s.cfg.Mysqld, next), "set mysql.mysqld")
+		in.lose("version", fmt.Sprintf("it is MySQL %s, and %s would convert its data to %s irreversibly", now, s.cfg.Mysqld, next), "set mysql.mysqld")
 	}
 	if port := running["port"]; running["skip_networking"] != "ON" && port != fmt.Sprint(s.cfg.Port) {
 		in.lose("port", fmt.Sprintf("it listens on port %s, and would on %d", port, s.cfg.Port), "set mysql.port")

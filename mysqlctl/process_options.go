@@ -12,9 +12,8 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// relayLogSize is that of a relay log file, in bytes, unless Options say otherwise. When
-// the applier is through with one it removes it, and the receiver acknowledges nothing
-// meanwhile: 0.4 ms for each MB. The default is that of a binary log: 1 GB.
+// relayLogSize is the default max_relay_log_size. The receiver acknowledges nothing while the applier
+// deletes a finished file, which takes 0.4 ms per MB. MySQL's default is the binary log's size, 1 GB.
 const relayLogSize = 32 << 20
 
 // installed returns the flavor of the installed binary, which is asked each time:
@@ -27,7 +26,7 @@ func (s *startOptions) installed(ctx context.Context) (flavor.Flavor, error) {
 	return flavor.ForVersion(version)
 }
 
-// InstalledVersion asks a mysqld binary for its version. Words may follow it.
+// InstalledVersion asks a mysqld binary for its version. A description may follow the number.
 func InstalledVersion(ctx context.Context, mysqld string) (string, error) {
 	out, err := exec.CommandContext(ctx, mysqld, "--no-defaults", "--version").Output()
 	if err != nil {
@@ -51,22 +50,22 @@ func (s *startOptions) firstArgs() []string {
 func (s *startOptions) initCommand(ctx context.Context) *exec.Cmd {
 	args, piped := s.userInitArgs()
 	args = append(args, "--initialize-insecure", "--loose-mysqlx=OFF",
-		"--skip-log-bin", // what it begins with is no transaction of its own
-		"--init-file="+cmp.Or(s.cfg.Founding, "/dev/null"), // the first start runs the my.cnf's
+		"--skip-log-bin", // the initial content gets no GTID
+		"--init-file="+cmp.Or(s.cfg.Founding, "/dev/null"), // the init_file of my.cnf runs at the first start
 		"--log-error="+s.cfg.LogFile,                       // the my.cnf may name one that cannot be written yet
-		"--innodb-fast-shutdown=1",                         // no server starts on what was initialised with 2
+		"--innodb-fast-shutdown=1",                         // a data directory initialized with 2 does not start
 	)
 	return mysqldCommand(ctx, s.cfg.Mysqld, args, piped)
 }
 
-// startArgs is the command line. What ha's promises rest on comes last, so that
-// neither my.cnf nor Options can take it back.
+// startArgs returns the command line. The options that ha's guarantees depend on come last, so that
+// neither my.cnf nor Options can override them.
 func (s *startOptions) startArgs(fl flavor.Flavor, initFile string, w ownSettings) []string {
 	c := s.cfg
 	args := s.firstArgs()
 	if c.DefaultsFile == "" {
 		if fl.Has(flavor.Persist) {
-			args[0] = "--defaults-file=" + os.DevNull // with --no-defaults persisted variables do not hold
+			args[0] = "--defaults-file=" + os.DevNull // --no-defaults would ignore persisted variables
 		}
 		args = append(args, fl.TuningOptions()...)
 	}

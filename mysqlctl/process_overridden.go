@@ -11,14 +11,13 @@ import (
 	"ha/mysqlctl/datadir"
 )
 
-// ownBusiness are options that are never the user's: ha changes them while mysqld runs, or
-// adds what they say to its own.
+// agentManaged are options that ha changes while mysqld runs, or merges with its own values.
 var ownBusiness = []string{"init_file", "plugin_load_add", "super_read_only", "read_only"}
 
-// reasons say which promise needs an option of ha's, or where a person sets it.
+// overrideReasons explains, for each option that ha overrides, why it does or where to set it instead.
 var reasons = map[string]string{
-	"super_read_only": "a server that starts may not serve before it is told to", "read_only": "a server that starts may not serve before it is told to",
-	"skip_replica_start": "nor may it replicate before", "skip_slave_start": "nor may it replicate before",
+	"super_read_only": "a server must not accept writes until it is promoted", "read_only": "a server must not accept writes until it is promoted",
+	"skip_replica_start": "the agent decides when replication starts", "skip_slave_start": "the agent decides when replication starts",
 	"gtid_mode": "any replica can become the primary", "enforce_gtid_consistency": "any replica can become the primary",
 	"log_replica_updates": "any replica can become the primary", "log_slave_updates": "any replica can become the primary",
 	"binlog_format":                  "replicas have the same rows",
@@ -26,48 +25,48 @@ var reasons = map[string]string{
 	"innodb_flush_log_at_trx_commit": "acknowledged commits survive a power loss",
 	"sync_relay_log":                 "what a replica has acknowledged survives a power loss",
 	"relay_log_recovery":             "a replica that starts keeps what it has acknowledged",
-	"master_info_repository":         "a replica knows after a crash where it is",
-	"relay_log_info_repository":      "a replica knows after a crash where it is",
-	"transaction_read_only":          "with it a replica cannot note where it is, and stops",
-	"binlog_expire_logs_auto_purge":  "the agent purges: no log goes that a member needs",
+	"master_info_repository":         "a replica's position survives a crash",
+	"relay_log_info_repository":      "a replica's position survives a crash",
+	"transaction_read_only":          "with it a replica cannot record its position, and stops",
+	"binlog_expire_logs_auto_purge":  "the agent purges logs, and keeps those that a member needs",
 	"replica_net_timeout":            "a replica notices a dead source in 4 s", "slave_net_timeout": "a replica notices a dead source in 4 s",
 	"replicate_same_server_id": "a server restored from a backup gets its own rows back",
-	"performance_schema":       "the agent sees there whether commits wait", "mysqlx": "nobody but the agent opens the server",
-	"persisted_globals_load": "persisted variables would open the server",
+	"performance_schema":       "the agent uses it to detect waiting commits", "mysqlx": "only the agent may open the server to clients",
+	"persisted_globals_load": "persisted variables would make the server writable",
 	"ignore_db_dir":          "copies may be in the data directory",
 	"log_bin":                "any replica can become the primary; data that ha has run keep the log that they have",
 	"log_bin_index":          "data that ha has run keep the log that they have",
-	"relay_log":              "what was received and not applied is in the log that the data have",
-	"relay_log_index":        "what was received and not applied is in the log that the data have",
+	"relay_log":              "the existing relay log may hold unapplied transactions",
+	"relay_log_index":        "the existing relay log may hold unapplied transactions",
 	"server_id":              "data that ha has run keep theirs: see mysql.server_id",
 	"datadir":                "the agent replaces it in a rebuild: see mysql.data_dir",
 	"socket":                 "the agent connects there: see mysql.socket", "pid_file": "the agent finds mysqld by it: see mysql.pid_file",
-	"log_error": "the agent says from it why mysqld ends: see mysql.log_file", "user": "see mysql.user",
+	"log_error": "the agent reads it to report why mysqld exited: see mysql.log_file", "user": "see mysql.user",
 	"port": "members find each other there: see mysql.port", "bind_address": "members find each other there: see mysql.host, and mysql.bind_address for more addresses",
 }
 
-// why is the reason of one.
+// overrideReason returns why ha sets an option, or "" if it does not.
 func why(name string) string {
 	if strings.HasPrefix(name, "rpl_semi_sync_") {
-		return "ha decides who acknowledges, and no commit goes without"
+		return "ha decides which replicas acknowledge, and every commit waits for them"
 	}
 	return reasons[name]
 }
 
-// sayOverridden names each option of the user's that the command line sets otherwise.
+// logOverridden logs each of the user's options that the command line overrides.
 func (s *startOptions) sayOverridden(theirs map[string]string, args []string) {
 	for _, o := range overridden(s.asPlaced(theirs), args) {
 		name, _, _ := strings.Cut(o[0], "=")
-		s.log.Warn("ha sets this option of mysqld otherwise", "configured", o[0], "used", o[1], "why", why(name))
+		s.log.Warn("ha overrides a configured mysqld option", "configured", o[0], "used", o[1], "why", why(name))
 	}
 }
 
 // Started is what a mysqld was started with, or would be now.
 type Started struct {
 	Running bool `json:"running"`
-	// Args are those of its command line. Among them is the my.cnf, whose options come first.
+	// Args is the command line. It names the my.cnf, whose options come first.
 	Args []string `json:"args"`
-	// Otherwise are options that my.cnf, or mysql.options, give another value.
+	// Otherwise lists the options of my.cnf or mysql.options that ha overrides.
 	Otherwise []Otherwise `json:"otherwise"`
 }
 
@@ -79,7 +78,7 @@ type Otherwise struct {
 	Why        string `json:"why"`
 }
 
-// Started tells it of this one.
+// Started returns the command line of the running server, or the one that a start would use.
 func (s *startOptions) Started(ctx context.Context) (Started, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
@@ -97,7 +96,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.proc.PID())); err == nil && s.proc.PID() != 0 {
 		all := strings.Split(strings.TrimRight(string(line), "\x00"), "\x00")
 		first := slices.IndexFunc(all, func(arg string) bool { return strings.HasPrefix(arg, "--defaults-file=") || arg == "--no-defaults" })
-		st.Running, st.Args = true, all[max(first, 0):] // before them is the program, and who runs it
+		st.Running, st.Args = true, all[max(first, 0):] // skip the program and its loader
 	}
 	for _, o := range differing(s.asPlaced(theirs), st.Args) {
 		name, was, _ := strings.Cut(o[0], "=")
@@ -109,7 +108,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 	return st, nil
 }
 
-// Overridden returns them in pairs: as it is configured, and as mysqld would be started.
+// Overridden returns each overridden option as a pair: the configured and the effective setting.
 func (s *startOptions) Overridden(ctx context.Context) ([][2]string, error) {
 	fl, err := s.installed(ctx)
 	if err != nil {
@@ -126,7 +125,7 @@ func (s *startOptions) Overridden(ctx context.Context) ([][2]string, error) {
 	return overridden(s.asPlaced(theirs), s.startArgs(fl, "", w)), nil
 }
 
-// asPlaced has the options about logs in the form that ha gives them.
+// normalizeLogOptions rewrites the user's log options in the form that ha passes them.
 func (s *startOptions) asPlaced(theirs map[string]string) map[string]string {
 	out := maps.Clone(theirs)
 	wanted := s.files.wanted(theirs)
@@ -137,7 +136,7 @@ func (s *startOptions) asPlaced(theirs map[string]string) map[string]string {
 			out[name] = value
 		}
 	}
-	if theirs["server_id"] == "0" { // none
+	if theirs["server_id"] == "0" { // 0 means unset
 		delete(out, "server_id")
 	}
 	for _, off := range []string{"skip_log_bin", "disable_log_bin"} {
@@ -149,7 +148,7 @@ func (s *startOptions) asPlaced(theirs map[string]string) map[string]string {
 	return out
 }
 
-// overridden returns pairs: an option as it is configured, and as args have it in the end.
+// overridden is differing without the options that the agent manages.
 func overridden(theirs map[string]string, args []string) [][2]string {
 	return slices.DeleteFunc(differing(theirs, args), func(o [2]string) bool {
 		name, _, _ := strings.Cut(o[0], "=")
@@ -157,7 +156,7 @@ func overridden(theirs map[string]string, args []string) [][2]string {
 	})
 }
 
-// differing returns all of them, also those that are ha's own business.
+// differing returns a pair of configured and effective setting for each option that args override.
 func differing(theirs map[string]string, args []string) [][2]string {
 	used := options(args)
 	var found [][2]string

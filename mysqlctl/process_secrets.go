@@ -9,7 +9,7 @@ import (
 
 var (
 	secretName = regexp.MustCompile(`(?i)(password|pwd|secret|token|secret_key|secret_id)$`)
-	// switchValue tells options like mysql_native_password=ON from those that hold a password.
+	// switchValue distinguishes options like mysql_native_password=ON from those that hold a password.
 	switchValue = regexp.MustCompile(`(?i)^(|0|1|on|off|true|false|force|force_plus_permanent)$`)
 )
 

@@ -17,13 +17,12 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// readyPoll is how often Start looks whether SQL answers.
+// readyPoll is how often Start tries to connect.
 const readyPoll = 15 * time.Millisecond
 
-// Initialize makes a new, empty server in the data directory, which has to be
-// empty or missing (ErrNotEmpty). It takes about 3 s. root@localhost has no
-// password then: giving it one is for the person who wants it.
-// If it fails or ctx ends, what it has written is removed again.
+// Initialize creates a new server in the data directory, which must be empty or missing (ErrNotEmpty).
+// It takes about 3 s and leaves root@localhost without a password, for the operator to set. If it fails
+// or ctx ends, it removes what it has written.
 func (s *Server) Initialize(ctx context.Context) error {
 	names, err := datadir.Contents(s.cfg.DataDir)
 	if err != nil {
@@ -48,11 +47,11 @@ func (s *Server) Initialize(ctx context.Context) error {
 	defer log.Close()
 	logEnd := fileSize(s.cfg.LogFile)
 	cmd := s.initCommand(ctx)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // half a data dir is of no use
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // a partial data directory is useless
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		said := process.LastErrorsSince(s.cfg.LogFile, logEnd)
-		if said == "" || fileSize(s.cfg.LogFile) == logEnd { // it ended before it had a log
+		if said == "" || fileSize(s.cfg.LogFile) == logEnd { // mysqld exited before it opened its log
 			said = process.LastErrors(bytes.NewReader(out))
 		}
 		left, _ := datadir.Contents(s.cfg.DataDir)
@@ -67,12 +66,12 @@ func (s *Server) Initialize(ctx context.Context) error {
 // Start starts mysqld and returns when SQL answers and the agent's account works.
 // mysqld comes up super_read_only, with replication stopped and semi-sync off,
 // in its own session, and outlives this process. ErrRunning if there is one
-// already. If mysqld ends meanwhile the error is ErrExited and quotes the error
+// already. If mysqld exits meanwhile the error is ErrExited and quotes the error
 // log. If ctx ends first, mysqld goes on starting: Adopt, Start or Kill it.
 //
-// The agent's account is made, and repaired after a clone, by an init file: it
-// runs before the server listens and before super_read_only takes hold, and it
-// makes no GTID (tried on 9.7), so there is no moment at which a client could write.
+// An init file creates the agent's account, or repairs it after a clone. It runs before the server
+// listens and before super_read_only applies, and writes no GTID (tested on 9.7), so clients can
+// never write.
 func (s *Server) Start(ctx context.Context) error {
 	s.starting.Lock()
 	defer s.starting.Unlock()
@@ -122,7 +121,7 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("start mysqld: %w: %s", err, process.LastErrorsSince(s.cfg.LogFile, logEnd))
 	}
 	runRepairs(s.repairsAfterStart(ctx, fill))
-	// Before anybody can write: what a client makes later is in the log.
+	// Check this before clients can write: everything later is in the binary log.
 	s.began.Store(s.untouched(ctx))
 	info := s.lastInfo()
 	s.log.Info("mysqld started", "pid", proc.PID, "server_uuid", info.UUID, "version", info.Version)
@@ -168,7 +167,7 @@ func (s *serverProcess) spawn(args []string) (*process.Process, error) {
 	return proc, nil
 }
 
-// becomeReady waits until SQL answers, then connects for good.
+// becomeReady waits until SQL answers and opens the agent's connections.
 func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 	var last error
 	for {
@@ -176,7 +175,7 @@ func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 		case <-proc.Exited:
 			_ = os.Remove(initFileOf(s.cfg.Socket))
 			if other := s.findRunning(); other != 0 {
-				return cameFirst(other) // ours met its locks: it waits for some files and ends at others
+				return cameFirst(other) // the new mysqld hit the other's file locks, some of which are fatal
 			}
 			return ErrExited
 		default:
@@ -184,8 +183,8 @@ func (s *Server) becomeReady(ctx context.Context, proc *process.Process) error {
 		// The socket of an earlier mysqld may still answer "refused" at once.
 		if last = s.connect(ctx); last == nil {
 			if other := process.ReadPIDFile(s.cfg.PidFile); other != proc.PID && other > 0 && process.IsServer(other, s.cfg.DataDir) {
-				// Somebody else has started one too, and that has the locks. Ours waits
-				// for them, and would come up when that one dies.
+				// Another mysqld was started too and holds the locks. Ours waits for them, and would come
+				// up when the other dies.
 				return errors.Join(cameFirst(other), s.Kill(ctx))
 			}
 			return s.saveBase(ctx)

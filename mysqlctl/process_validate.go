@@ -22,7 +22,7 @@ var unknownOption = regexp.MustCompile(`unknown (?:variable|option) '(?:--)?([^=
 
 // ValidateConfig runs the installed mysqld with --validate-config and the options of the next start.
 // The server must be running: validation loads neither components nor installed plugins, so only the
-// running server can tell their options from misspelt ones.
+// running server can distinguish their options from misspelt ones.
 func (s *startOptions) ValidateConfig(ctx context.Context) error {
 	fl, err := s.installed(ctx)
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// startLooks is how often a patient start is looked at before it is ended.
+// startChecks is the number of consecutive checks without progress that cancel a start.
 const startLooks = 20
 
-// Starting gives a context for a start of this server, which ends after d. Where it is to be
-// patient it goes on while mysqld does something, and ends when that has done nothing for d:
-// recovery, an upgrade and many tablespaces take as long as they take.
+// Starting returns a context for starting this server that times out after d. With Config.Patient it
+// times out only after mysqld has been idle for d, because recovery, an upgrade or many tablespaces
+// can take arbitrarily long.
 func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if !s.cfg.Patient {
 		return context.WithTimeout(ctx, d)
@@ -39,7 +39,7 @@ func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.
 	return ctx, func() { cancel(nil) }
 }
 
-// withWork adds to the progress of a clone what the threads of its session have done.
+// withWork wraps progress to add the CPU time of the clone's threads.
 func (s *cloner) withWork(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
 	if progress == nil {
 		return nil
@@ -62,7 +62,7 @@ func (s *cloner) withWork(ctx context.Context, session uint64, progress func(Clo
 	}
 }
 
-// workOf is the processor time of a session's thread, and of those that it has begun.
+// workOf returns the CPU time of a session's thread and of the threads that it has started.
 func (s *cloner) workOf(ctx context.Context, session uint64) (time.Duration, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {

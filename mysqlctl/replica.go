@@ -15,12 +15,11 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// drainSlice is how long one wait for the applier lasts before its health is
-// looked at again.
+// drainSlice is how long Drain waits between checks of the applier's health.
 const drainSlice = 50 * time.Millisecond
 
-// stopPatience is how long an applier may take to stop before its threads are KILLed.
-// Without half a transaction it takes 2 to 4 ms.
+// applierStopGrace is how long the applier may take to stop before its threads are killed. Without a
+// partial transaction it takes 2 to 4 ms.
 const stopPatience = 40 * time.Millisecond
 
 // Position reads what the server has received and executed, in this order. It is
@@ -34,9 +33,9 @@ func (s *replicaRole) Position(ctx context.Context) (Position, error) {
 	return pos, err
 }
 
-// SealReplica stops the receiver of every channel, sees that it is stopped, and
-// then reads the position. Nothing is acknowledged after it returned: the position
-// is final. The applier goes on. Takes 5 ms. ErrNotSealed if a receiver still runs.
+// SealReplica stops the receiver of every channel, confirms that, and then reads the position. Nothing
+// is acknowledged afterwards, so the position is final. The applier keeps running. It takes 5 ms, and
+// returns ErrNotSealed if a receiver still runs.
 func (s *replicaRole) SealReplica(ctx context.Context) (Position, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -68,10 +67,9 @@ func (s *replicaRole) applier(ctx context.Context) (flavor.ApplierStatus, error)
 	return fl.ApplierStatus(ctx, s.conn.read)
 }
 
-// Drain waits until everything that was received when it began is executed, and
-// returns the executed set. It starts an applier that is stopped without an error.
-// A transaction that was received in part does not hold it up. ErrApplier if the
-// applier stands on an error. 1 ms where there is nothing to drain.
+// Drain waits until everything received before the call is executed, and returns the executed set. It
+// starts a stopped applier and does not wait for a partly received transaction. It returns ErrApplier
+// if the applier stops with an error, and takes 1 ms if there is nothing to drain.
 func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -117,23 +115,22 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 	}
 }
 
-// noLongerSource switches the source side of semi-sync off: the applier would wait for ever for an
-// acknowledgement. It is on if somebody set it, or if a seal overtook a former primary's Follow.
+// disableSemiSyncSource disables the semi-sync source, which would make the applier wait forever for
+// an acknowledgement. It is enabled if an operator set it or a seal overtook a former primary's Follow.
 func (s *replicaRole) noLongerSource(ctx context.Context) error {
 	st, err := s.monitor.Status(ctx)
 	if err != nil || !st.Source.Enabled {
 		return err
 	}
-	if err := s.source.Fence(ctx); err != nil { // no client's commit may be let go by it
+	if err := s.source.Fence(ctx); err != nil { // disabling must not release a client's commit
 		return err
 	}
 	return s.source.ConfigureSource(ctx, 0)
 }
 
-// StopApplier stops the applier without a wait for the rest of a transaction that
-// was received in part: STOP REPLICA waits a minute for it. So the threads that have
-// such a transaction open are KILLed, which rolls it back; it is applied anew when it
-// is complete. The receiver has to be stopped.
+// StopApplier stops the applier without waiting for the rest of a partly received transaction, for
+// which STOP REPLICA waits a minute. It kills the threads that have such a transaction open, which rolls
+// it back; it is applied again once it is complete. The receiver must be stopped.
 func (s *replicaRole) StopApplier(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -162,18 +159,17 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 			}
 			return nil
 		case <-patience.C:
-			// Not only what performance_schema calls half received: after a restart it
-			// does not know that any more.
+			// Do not rely on performance_schema to report a partial transaction: it forgets at a restart.
 			if err := s.killApplier(ctx, fl); err != nil && ctx.Err() == nil {
-				s.log.Warn("applier threads not ended", "err", err)
+				s.log.Warn("cannot kill applier threads", "err", err)
 			}
 			patience.Reset(max(stopPatience, time.Since(began)/4)) // a long statement may take hours
 		}
 	}
 }
 
-// killApplier KILLs the coordinator, and the workers that apply what is not received
-// completely. The others end by themselves, at the end of their transactions.
+// killApplier kills the coordinator thread and the workers that apply a partly received transaction.
+// The other workers stop at the end of their transactions.
 func (s *replicaRole) killApplier(ctx context.Context, fl flavor.Flavor) error {
 	pos, err := s.Position(ctx)
 	if err != nil {
@@ -185,15 +181,14 @@ func (s *replicaRole) killApplier(ctx context.Context, fl flavor.Flavor) error {
 	}
 	for _, id := range ids {
 		if err := s.conn.killSession(id, 0); err != nil {
-			return fmt.Errorf("end applier thread %d: %w", id, err)
+			return fmt.Errorf("kill applier thread %d: %w", id, err)
 		}
 	}
 	return nil
 }
 
-// ResetReplica removes the replication channels of a server that is a primary now:
-// housekeeping after writes are open. 30 ms. Refused (ErrApplier) while something
-// received is not executed: it would be lost.
+// ResetReplica removes the replication channels of a new primary after it has opened for writes, in
+// 30 ms. It returns ErrApplier rather than lose received transactions that are not executed yet.
 func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -215,14 +210,13 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	if err := s.conn.execWhole(ctx, fl.ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
 	}
-	return s.files.forgetRefill() // a primary's tables are as they are
+	return s.files.forgetRefill() // a primary's tables are authoritative
 }
 
-// SetReplicaAck makes the receiver acknowledge, or not, and verifies it: the flag
-// alone does nothing while the receiver runs, so that is restarted. As long as it
-// is the only acknowledger, commits wait for up to a second meanwhile: do not do
-// it then. A receiver that is stopped stays so. Nothing to do if one runs that is so already.
-// Off holds for one that cannot connect too: it was started with the flag off.
+// SetReplicaAck turns the receiver's acknowledgements on or off and verifies the result. The flag has
+// no effect on a running receiver, so that is restarted unless it is already as wanted. If it is the only
+// acker, commits wait for up to a second, so avoid that case. A stopped receiver stays stopped. Turning
+// off succeeds even if the receiver cannot connect, because it was started with the flag off.
 func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -260,13 +254,12 @@ func (s *replicaRole) SetReplicaAck(ctx context.Context, on bool) error {
 	return err
 }
 
-// lazyRelaySync lets a receiver that does not acknowledge leave syncing its relay
-// log to the kernel: with one fdatasync an event it is slower than a busy source
-// that waits for nobody, and would never come near enough to be let in.
+// lazyRelaySync is the sync_relay_log of a receiver that does not acknowledge. With one fdatasync per
+// event it would be slower than a busy asynchronous source, and never catch up to join the ack set.
 const lazyRelaySync = 10000
 
-// setAckFlag sets the flag; the receiver is stopped. What it acknowledges from
-// then on is on disk, with all that it received before.
+// setAckFlag sets the flag while the receiver is stopped. Whatever the receiver acknowledges
+// afterwards is on disk, along with everything that it received earlier.
 func (s *replicaRole) setAckFlag(ctx context.Context, on bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -297,8 +290,7 @@ func (s *replicaRole) syncRelayLogs(ctx context.Context) error {
 	if err := s.conn.readOne(ctx, []any{&base}, "SELECT @@global.relay_log_basename"); err != nil {
 		return err
 	}
-	// It may be 1 because the server was started a moment ago, and have been another while
-	// it received: so the files are synced whatever it was.
+	// Sync the files even if the variable is 1: a restart may have reset it since they were written.
 	if err := s.conn.exec(ctx, "SET GLOBAL sync_relay_log = 1"); err != nil {
 		return err
 	}
@@ -322,13 +314,12 @@ func syncFile(name string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// receiverPoll is how often awaitReceiver looks.
+// receiverPoll is the poll interval of awaitReceiver.
 const receiverPoll = 2 * time.Millisecond
 
-// awaitReceiver waits until the receiver is connected and acknowledges, or not, as
-// wanted. An error it stands on, or has met while connecting, is returned at once.
-// It asks for no more than that: Status costs the server ten times as much, and more
-// than one of them waits here while clients wait for a new primary.
+// awaitReceiver waits until the receiver is connected and acknowledges according to ack. It returns a
+// receiver or connection error at once. It avoids Status, which costs ten times as much, because
+// several replicas wait here while clients wait for a new primary.
 func (s *replicaRole) awaitReceiver(ctx context.Context, ack bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {

@@ -10,9 +10,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// WorkerError puts the error that a worker stands on, with its own number and the table,
-// in the place of what the applier's coordinator says in Status: only that one of them failed. It keeps that
-// where the workers say nothing.
+// WorkerError returns the error of a failed applier worker, with its own number and table, to replace
+// the coordinator thread's generic error e from Status. It returns e if no worker has an error.
 func (s *replicaRole) WorkerError(ctx context.Context, e ReplicaError) ReplicaError {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -21,9 +20,9 @@ func (s *replicaRole) WorkerError(ctx context.Context, e ReplicaError) ReplicaEr
 	return fl.WorkerError(ctx, s.conn.read, e)
 }
 
-// removeLoadFile removes what an applier left that was ended while it started: an applier
-// tries the directory for its files with one of this name, and applies nothing where there is
-// one already (seen in 9.7.4: "Can't create/write to file", error 17).
+// removeLoadFile removes the SQL_LOAD file left by an applier that was killed while it started. The
+// applier tests its temporary directory by creating that file, and fails if the file exists (seen in
+// 9.7.4: "Can't create/write to file", error 17).
 func (s *replicaRole) removeLoadFile(ctx context.Context, fl flavor.Flavor) error {
 	file, err := fl.LoadFile(ctx, s.conn.read)
 	if err != nil {
@@ -31,16 +30,15 @@ func (s *replicaRole) removeLoadFile(ctx context.Context, fl flavor.Flavor) erro
 	}
 	switch err := os.Remove(file); {
 	case err == nil:
-		s.log.Info("removed what an applier left in its own way", "file", file)
+		s.log.Info("removed stale SQL_LOAD file", "file", file)
 	case !errors.Is(err, os.ErrNotExist):
-		s.log.Warn("a file is in the applier's way and cannot be removed", "file", file, "err", err)
+		s.log.Warn("cannot remove stale SQL_LOAD file", "file", file, "err", err)
 	}
 	return nil
 }
 
-// DiscardReceived throws away what was received and is not applied, and the
-// channel with it. The caller knows that it was never acknowledged to a client.
-// Nothing to do where there is no channel.
+// DiscardReceived removes the channel, if any, with its unapplied transactions. The caller must know
+// that no client received OK for them.
 func (s *replicaRole) DiscardReceived(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -61,9 +59,8 @@ func (s *replicaRole) DiscardReceived(ctx context.Context) error {
 	return nil
 }
 
-// AddExecuted has the server take transactions for executed whose rows it has: those of
-// set that it does not know of yet. It writes no GTID of its own and may be read-only.
-// To add what is there is no error.
+// AddExecuted marks the transactions in set as executed, for a server that already has their rows. It
+// skips those that are executed, writes no GTID of its own, and works on a read-only server.
 func (s *replicaRole) AddExecuted(ctx context.Context, set gtid.Set) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -78,7 +75,7 @@ func (s *replicaRole) AddExecuted(ctx context.Context, set gtid.Set) error {
 		return nil
 	}
 	if err := fl.AddExecuted(ctx, s.conn.exec, missing); err != nil {
-		return fmt.Errorf("add %s to what was executed: %w", missing, err)
+		return fmt.Errorf("add %s to the executed set: %w", missing, err)
 	}
 	return nil
 }

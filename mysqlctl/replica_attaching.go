@@ -12,27 +12,27 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// netTimeout is after how many seconds without a word from its source a receiver connects anew.
+// netTimeout is the normal replica_net_timeout in seconds.
 const netTimeout = 4
 
-// attachTimeouts are those that a receiver gets, one after the other, whose source talks and then sends nothing: it
-// opens its binary logs one by one to find what comes next. A terabyte of them may take minutes from a cold disk,
-// and each new connection had it begin anew. Nobody else sets numbers like these: an agent knows by them what the one
-// before it has left, and leaves a server alone that is not ha's.
+// attachTimeouts are the successive values of replica_net_timeout for a source that accepts the
+// connection but sends nothing, because it is scanning its binary logs for the replica's position. A
+// terabyte on a cold disk can take minutes, and each reconnect restarts the scan. The values are unusual
+// so that an agent recognizes those of its predecessor and leaves unmanaged servers alone.
 var attachTimeouts = []int{netTimeout, 61, 601}
 
-// attachSoon is how long a source that has little to look through needs.
+// attachSoon is how long a source with few binary logs needs for the scan.
 const attachSoon = 2 * time.Second
 
-// attaching sees a receiver connect. Its numbers are indexes of attachTimeouts.
+// attaching tracks a connecting receiver. Its integers are indexes into attachTimeouts.
 type attaching struct {
 	mu     sync.Mutex
 	source string
-	since  time.Time // it has been connected; zero: it is not
-	has    int       // this connection
-	next   int       // the one after it
-	known  bool      // the server was asked what it has
-	told   int       // that; -1: it is none of ours
+	since  time.Time // when it connected; zero if it is not connected
+	has    int       // timeout of this connection
+	next   int       // timeout for the next connection
+	known  bool      // serverValue has been read
+	told   int       // the server's setting; -1 if it is not in attachTimeouts
 }
 
 // adjustNetTimeout gives a receiver more time if its source is connected but sends nothing.
@@ -52,17 +52,17 @@ func (s *statusMonitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, 
 	}
 	seconds := attachTimeouts[next]
 	if err := s.conn.exec(ctx, fmt.Sprintf("SET %s = %d", name, seconds)); err != nil {
-		s.log.Debug("a receiver is not given its timeout", "seconds", seconds, "err", err)
+		s.log.Debug("cannot set replica_net_timeout", "seconds", seconds, "err", err)
 		return
 	}
 	s.attaching.note(next)
 	if next > 0 {
-		s.log.Info("the source looks through its binary logs for what this replica lacks, and gets more time", "from", r.SourceHost, "seconds", seconds)
+		s.log.Info("raised replica_net_timeout while the source scans its binary logs", "from", r.SourceHost, "seconds", seconds)
 	}
 }
 
-// see says what the next connection of the receiver is to have, and whether the server has to be told. A source that
-// is dead does not let it log in again, and gets no more time.
+// observe returns the timeout for the receiver's next connection and whether the server's setting must
+// change. A dead source accepts no new login, so it gets no more time.
 func (a *attaching) see(r *ReplicaStatus, now time.Time) (next int, change bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

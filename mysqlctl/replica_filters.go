@@ -12,20 +12,20 @@ import (
 	"ha/mysqlctl/conn"
 )
 
-// filterBound is how long the server has to say what it leaves out.
+// filterTimeout limits the query for the server's filters.
 const filterBound = 2 * time.Second
 
-// filters remembers what a mysqld leaves out of its binary log, and of what it applies: it is
-// no variable, and does not change while mysqld runs.
+// filters caches the binary log and replication filters of a mysqld. They are not system variables,
+// and do not change while it runs.
 type filters struct {
 	mu    sync.Mutex
-	of    *conn.Pool // of which mysqld it is known
+	of    *conn.Pool // identifies the mysqld that found describes
 	asked time.Time
 	found []Problem
 }
 
-// filterProblems says what is left out, as far as it is known. The question may hang behind
-// commits that wait, so it is asked where there are none, and not waited for.
+// filterProblems returns the cached filter problems. The query can block behind waiting commits, so it
+// runs in the background and only when there are none.
 func (s *statusMonitor) filterProblems(st *Status) []Problem {
 	p, err := s.conn.connected()
 	if err != nil {
@@ -49,18 +49,18 @@ func (s *statusMonitor) readFilters(of *conn.Pool) {
 	defer cancel()
 	f, err := of.Flavor.Filters(ctx, s.conn.read, s.cfg.Account.User)
 	if err != nil {
-		s.log.Debug("filters not known", "err", err)
+		s.log.Debug("cannot read replication filters", "err", err)
 		return
 	}
 	var found []Problem
 	for option, schemas := range map[string]string{"binlog-do-db": f.BinlogDoDB, "binlog-ignore-db": f.BinlogIgnoreDB} {
 		if schemas != "" && (option == "binlog-do-db" || namesData(schemas)) {
-			found = append(found, Problem{coded.CodeBinlogFilter, fmt.Sprintf("%s=%s keeps changes out of the binary log: their commits wait for nobody, and the rows are on this host only. "+
-				"Take it out of its configuration, restart mysqld, and copy the others again from this one (ha rebuild --node NODE --from THIS)", option, schemas)})
+			found = append(found, Problem{coded.CodeBinlogFilter, fmt.Sprintf("%s=%s keeps changes out of the binary log: their commits are not acknowledged by a replica, and the rows are on this host only. "+
+				"Remove it from the configuration, restart mysqld, and rebuild the other members from this one (ha rebuild --node NODE --from THIS)", option, schemas)})
 		}
 	}
 	if len(f.Applier) > 0 {
-		found = append(found, Problem{coded.CodeFilter, strings.Join(f.Applier, ", ") + " leaves out data when this server is a replica: take it out of its configuration, and restart mysqld"})
+		found = append(found, Problem{coded.CodeFilter, strings.Join(f.Applier, ", ") + " leaves out data when this server is a replica: remove it from the configuration and restart mysqld"})
 	}
 	slices.SortFunc(found, func(a, b Problem) int { return strings.Compare(a.Text, b.Text) })
 	s.filters.mu.Lock()
@@ -68,7 +68,7 @@ func (s *statusMonitor) readFilters(of *conn.Pool) {
 	s.filters.of, s.filters.found = of, found
 }
 
-// namesData says that a list of schemas has one that holds rows. Many a my.cnf ignores the others.
+// namesData reports whether the list has a schema that stores rows. Ignoring the others is common.
 func namesData(schemas string) bool {
 	return slices.ContainsFunc(strings.Split(schemas, ","), func(name string) bool {
 		return name != "information_schema" && name != "performance_schema"

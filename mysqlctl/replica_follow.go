@@ -10,25 +10,21 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Follow makes the server a replica of src: read-only, semi-sync source off, one
-// channel with auto-positioning, the receiver connected, acknowledging if ack says
-// so, and the applier running. Nothing is touched that is so already.
+// Follow makes the server a replica of src: read-only, semi-sync source off, one channel with
+// auto-positioning, the receiver connected and acknowledging according to ack, and the applier running.
+// It changes only what differs.
 //
-// A channel that exists is repointed receiver-only, in 20 to 30 ms: the receiver
-// stops, the applier goes on. What was received and not applied is kept: with both
-// threads stopped CHANGE REPLICATION SOURCE would throw it away, so a stopped
-// applier is started first, and one that stands on an error with something left to
-// apply is ErrApplier.
+// An existing channel is repointed in 20 to 30 ms by stopping only the receiver. With both threads
+// stopped, CHANGE REPLICATION SOURCE would discard unapplied transactions, so a stopped applier is
+// started first. If it has failed with transactions left to apply, the error is ErrApplier.
 //
-// A channel that the server cannot open any more (its repository and relay logs do not
-// fit) is set up anew, where the server is not to acknowledge: an acker may hold in it
-// what nobody else has.
+// A channel that the server cannot open (its repository and relay logs disagree) is recreated only if
+// ack is false, because an acker may hold the only copy of a transaction.
 //
-// ErrNotFenced and ErrWaitingCommits where the server may be a primary with commits
-// on their way; ErrNotConnected where all is set up and the receiver tries on, as
-// the source does not answer, or not within ctx.
+// It returns ErrNotFenced and ErrWaitingCommits if the server may be a primary with commits in
+// progress, and ErrNotConnected if the channel is set up but the source has not answered within ctx.
 func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
-	// Switching the source side off lets waiting commits go: there must be none.
+	// Disabling the semi-sync source releases waiting commits, so there must be none.
 	if err := s.source.Fence(ctx); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
@@ -43,12 +39,12 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	if err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
-	// Replication's own threads heed it: with it they cannot write down where they are.
+	// This variable also applies to replication threads, which then cannot record their position.
 	if err := s.conn.exec(ctx, "SET GLOBAL "+fl.Name(flavor.TransactionReadOnly)+" = OFF"); err != nil {
 		return fmt.Errorf("follow: %w", err)
 	}
 	known := true
-	if st.Replica != nil && follows(st.Replica, src) { // else it is told anyway
+	if st.Replica != nil && follows(st.Replica, src) { // otherwise the channel is reconfigured anyway
 		if known, err = s.verifies(ctx); err != nil {
 			return fmt.Errorf("follow: %w", err)
 		}
@@ -58,8 +54,8 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 		err = s.followFirst(ctx, src, ack)
 	case r.Channels > 1:
 		err = fmt.Errorf("%w: %d", ErrChannels, r.Channels)
-	case !r.AutoPos && !ack: // as of a server that had no GTIDs once
-		st.Replica = nil // and so is its applier
+	case !r.AutoPos && !ack: // left from a time without GTIDs
+		st.Replica = nil // the applier is removed with the channel
 		if err = s.DiscardReceived(ctx); err == nil {
 			err = s.followFirst(ctx, src, ack)
 		}
@@ -70,13 +66,13 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	default:
 		err = s.repoint(ctx, src, ack)
 	}
-	if !ack && flavor.Is(err, flavor.ChannelUnreadable) { // what was received counts for nobody
+	if !ack && flavor.Is(err, flavor.ChannelUnreadable) { // no commit depends on this replica's relay log
 		st.Replica = nil
 		if err = s.DiscardReceived(ctx); err == nil {
 			err = s.followFirst(ctx, src, ack)
 		}
 	}
-	if err == nil || errors.Is(err, ErrNotConnected) && ctx.Err() == nil { // what is there is applied anyway
+	if err == nil || errors.Is(err, ErrNotConnected) && ctx.Err() == nil { // apply what was received even if the source is unreachable
 		err = errors.Join(err, s.delay(ctx, &st), s.startApplying(ctx, st))
 	}
 	if err != nil {
@@ -85,8 +81,7 @@ func (s *replicaRole) Follow(ctx context.Context, src Source, ack bool) error {
 	return nil
 }
 
-// delay has the applier wait as long as is configured. A new channel has no delay, nor have data
-// that were copied.
+// delay sets the configured replication delay, which a new channel or a clone lacks.
 func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 	if s.cfg.Delay == 0 || st.Replica != nil && st.Replica.Delay == s.cfg.Delay {
 		return nil
@@ -106,7 +101,7 @@ func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 	return nil
 }
 
-// KeepDelay has a replica that replicates already wait as long as is configured.
+// KeepDelay applies the configured replication delay to a running replica.
 func (s *replicaRole) KeepDelay(ctx context.Context) error {
 	if s.cfg.Delay == 0 {
 		return nil
@@ -122,11 +117,11 @@ const (
 	// ackersLeave is how long a source may list an acker that has gone.
 	ackersLeave = 1500 * time.Millisecond
 	ackersPoll  = 50 * time.Millisecond
-	// listensOn is how long it listens for acknowledgements after that.
+	// ackListenerLinger is how long the source keeps listening for acknowledgements after that.
 	listensOn = 1050 * time.Millisecond
 )
 
-// awaitUnheard waits until a former primary listens for no acknowledgement any more, unless an acker stays.
+// awaitAckListenerIdle waits until a former primary stops listening for acks, unless an acker stays.
 func (s *replicaRole) awaitUnheard(ctx context.Context) error {
 	for end := time.Now().Add(ackersLeave); time.Now().Before(end); {
 		st, err := s.monitor.Status(ctx)
@@ -146,9 +141,9 @@ func (st *Status) hasAckers() bool {
 	return slices.ContainsFunc(st.DumpThreads, func(d DumpThread) bool { return d.SemiSync })
 }
 
-// startApplying starts the applier, which must not wait for acks. To switch the source side of a former
-// primary off takes up to a second while it listens for them, and whoever logs in or reads a global
-// variable would wait for as long: clients that look for the next primary do.
+// startApplying starts the applier, which must not wait for acks. Disabling the semi-sync source on a
+// former primary takes up to a second while it listens for acks, and meanwhile blocks logins and reads
+// of global variables, such as those of clients that search for the new primary.
 func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 	if st.Source.Enabled {
 		if st.hasAckers() {
@@ -207,7 +202,7 @@ func (s *replicaRole) followFirst(ctx context.Context, src Source, ack bool) err
 	return s.awaitReceiver(ctx, ack)
 }
 
-// followOn starts what is stopped of a channel that is right.
+// followOn starts the stopped receiver of a correctly configured channel.
 func (s *replicaRole) followOn(ctx context.Context, st Status, ack bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -225,7 +220,7 @@ func (s *replicaRole) followOn(ctx context.Context, st Status, ack bool) error {
 	return nil
 }
 
-// repoint leads an existing channel to another source.
+// repoint points an existing channel at another source.
 func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -249,7 +244,7 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 		return err
 	}
 	if lost := before.All().Minus(after.All()); !lost.IsEmpty() {
-		// The applier died within the last millisecond. It must not acknowledge.
+		// The applier died within the last millisecond. This replica must not acknowledge.
 		return errors.Join(fmt.Errorf("%w: %s", ErrReceivedLost, lost), s.setAckFlag(ctx, false))
 	}
 	if err := s.conn.exec(ctx, fl.StartReplica(flavor.ReceiverThread)); err != nil {
@@ -258,8 +253,8 @@ func (s *replicaRole) repoint(ctx context.Context, src Source, ack bool) error {
 	return s.awaitReceiver(ctx, ack)
 }
 
-// keepReceived makes sure that CHANGE REPLICATION SOURCE throws away nothing that
-// is received only: the applier runs, or has executed all.
+// keepReceived ensures that CHANGE REPLICATION SOURCE discards no received transaction: the applier
+// is running or has executed everything.
 func (s *replicaRole) keepReceived(ctx context.Context) error {
 	a, err := s.applier(ctx)
 	if err != nil || a.Running > 0 || a.Drained() {

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// arrivingAfter is how long nothing else is seen of an event until the kernel is asked about its bytes.
+	// arrivingAfter is how long the receiver shows no progress before the kernel's byte count is checked.
 	arrivingAfter = 300 * time.Millisecond
-	// slowestDisk is how many bytes a replica's disk takes in a second at least. An event that has come is written and
-	// synced at once, and nothing is seen of that either.
+	// slowestDisk is the assumed minimum write speed of a replica, in bytes per second. A received event
+	// is written and synced in one step, which shows no progress either.
 	slowestDisk = 20 << 20
 )
 
@@ -43,7 +43,7 @@ func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
 	p.event.see(r, seen.Writing, now, received)
 }
 
-// again returns the time since anything came, assuming the position of the last Status.
+// currentAge returns the time since anything arrived, assuming the position of the last Status.
 func (p *progress) again(a flavor.Arrival) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,7 +72,7 @@ type largeEvent struct {
 	at    time.Time // when it last grew
 }
 
-// see lowers r.HeartbeatAge while bytes arrive. writing means that the receiver has the whole event.
+// observe lowers r.HeartbeatAge while bytes arrive. writing means that the receiver has the whole event.
 func (a *largeEvent) see(r *ReplicaStatus, writing bool, now time.Time, received func(host string, port int) uint64) {
 	if r.QueueingGTID == "" || r.IOState != "Yes" || r.HeartbeatAge < arrivingAfter {
 		a.gtid = ""
@@ -95,7 +95,7 @@ func (a *largeEvent) see(r *ReplicaStatus, writing bool, now time.Time, received
 	r.HeartbeatAge = min(r.HeartbeatAge, age)
 }
 
-// received is how many bytes have come on this host's connections to a port of another one; 0: not known.
+// received returns the bytes received on this host's connections to host:port, or 0 if unknown.
 func received(host string, port int) uint64 {
 	ip := net.ParseIP(host)
 	var sum uint64

@@ -8,11 +8,10 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// ErrNoGTIDs is that the source of a replica gives its transactions no GTIDs.
+// ErrNoGTIDs means that a replica's source does not assign GTIDs.
 var ErrNoGTIDs = errors.New("the source gives its transactions no GTIDs")
 
-// Origin gives the source that this server replicates from, with the account that it does so
-// with: they are in the server's own tables.
+// Origin reads this replica's source and replication credentials from the server's own tables.
 func (s *replicaRole) Origin(ctx context.Context) (Source, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -47,8 +46,8 @@ func (s *replicaRole) sourceHasGTIDs(ctx context.Context, src Source) error {
 	return nil
 }
 
-// Rejoin leads the server to a source by an account of its own, as before an agent came. Its
-// receiver starts when the server is started the next time.
+// Rejoin restores the channel to src with the account that it used before ha took over. The receiver
+// starts at the server's next start.
 func (s *replicaRole) Rejoin(ctx context.Context, src Source) error {
 	fl, err := s.conn.flavor()
 	if err != nil {

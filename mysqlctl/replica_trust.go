@@ -22,15 +22,15 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Certificates are what a running server proves with who it is. It tells others, by a way
-// that they trust, before they connect: MySQL makes each server a CA of its own.
+// Certificates are the TLS certificates of a running server. MySQL generates a separate CA for each
+// server, so agents exchange these over a trusted channel before they connect.
 type Certificates struct {
-	Off   bool   `json:"off,omitempty"` // it has no TLS
-	Chain string `json:"chain"`         // what it shows, in PEM, its own first
-	CA    string `json:"ca,omitempty"`  // its ssl_ca
+	Off   bool   `json:"off,omitempty"` // the server has no TLS
+	Chain string `json:"chain"`         // the presented chain in PEM, leaf first
+	CA    string `json:"ca,omitempty"`  // the content of ssl_ca
 }
 
-// Certificates asks the server for them, by a login.
+// Certificates logs in to the server to obtain its certificates.
 func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
 	var ca, dir string
 	if err := s.conn.readOne(ctx, []any{&ca, &dir}, "SELECT COALESCE(@@ssl_ca, ''), @@datadir"); err != nil {
@@ -40,7 +40,7 @@ func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password
 	cfg.Timeout, cfg.Logger = conn.ConnectTimeout, log.New(io.Discard, "", 0)
-	cfg.TLS = &tls.Config{InsecureSkipVerify: true, //nolint:gosec // it is looked at, over this host's own socket
+	cfg.TLS = &tls.Config{InsecureSkipVerify: true, //nolint:gosec // only reads the certificate, over the local socket
 		VerifyPeerCertificate: func(raw [][]byte, _ [][]*x509.Certificate) error {
 			c.Chain = encodePEM(raw...)
 			return nil
@@ -73,7 +73,7 @@ func (s *replicaRole) Certificates(ctx context.Context) (Certificates, error) {
 func encodePEM(certificates ...[]byte) string {
 	var b strings.Builder
 	for _, der := range certificates {
-		_ = pem.Encode(&b, &pem.Block{Type: "CERTIFICATE", Bytes: der}) // a Builder takes everything
+		_ = pem.Encode(&b, &pem.Block{Type: "CERTIFICATE", Bytes: der}) // writing to a Builder cannot fail
 	}
 	return b.String()
 }
@@ -91,28 +91,27 @@ func decodePEM(text string) []*x509.Certificate {
 	}
 }
 
-// Trust is by what a replica, or a clone, knows its source.
+// Trust is how a replica or a clone verifies its source.
 type Trust struct {
-	// CA are the certificates, in PEM, up to the one that signed itself. None: any source
-	// that has TLS is taken.
+	// CA holds the signing certificates in PEM, up to the root. If empty, any source with TLS is accepted.
 	CA string
-	// Named: the source's certificate names its address, and has to.
+	// Named means that the source's certificate contains its address, which is then verified.
 	Named bool
 	// Plain: the source has no TLS.
 	Plain bool
-	// Source is a word for it that stays the same when its certificates change, good for a file's name.
+	// Source is an ID of the source that is stable across certificate changes and valid in a file name.
 	Source string
 }
 
 // minRSA is the shortest key that OpenSSL accepts as Debian and others set it up.
 const minRSA = 2048
 
-// Trust works out how MySQL verifies a source with these certificates at host. An error says
-// why it cannot be verified at all: MySQL would turn it down as well. So it is rather too strict.
+// Trust determines how MySQL can verify a source with these certificates at host. It returns an error
+// if MySQL would reject them, and errs on the strict side.
 func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 	chain := decodePEM(c.Chain)
 	if len(chain) == 0 {
-		return Trust{}, errors.New("it shows no certificate")
+		return Trust{}, errors.New("it presents no certificate")
 	}
 	roots, between := x509.NewCertPool(), x509.NewCertPool()
 	for _, ca := range append(decodePEM(c.CA), chain...) {
@@ -144,7 +143,7 @@ func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 
 type trustKey struct{}
 
-// WithTrust has [Server.Follow] verify its source. Without it it asks for TLS and takes whoever has it.
+// WithTrust makes [Server.Follow] verify its source. Otherwise Follow uses TLS without verification.
 func WithTrust(ctx context.Context, t Trust) context.Context {
 	return context.WithValue(ctx, trustKey{}, t)
 }
@@ -165,8 +164,8 @@ func (t Trust) file() string {
 	return caPrefix + t.Source + ".pem"
 }
 
-// Keep writes the CA where mysqld finds it. A receiver reads it each time it connects, so that one whose
-// source has got new certificates needs no word of it.
+// Keep writes the source's CA file. A receiver rereads it at each connection, so new certificates
+// need no change to the channel.
 func (s *replicaRole) Keep(t Trust) error {
 	if t.CA == "" {
 		return nil
@@ -175,21 +174,21 @@ func (s *replicaRole) Keep(t Trust) error {
 	if have, err := os.ReadFile(path); err == nil && string(have) == t.CA {
 		return nil
 	}
-	f, err := os.CreateTemp(s.cfg.DataDir, "."+caPrefix) // mysqld's user may write there: no name that it could have put a link at
+	f, err := os.CreateTemp(s.cfg.DataDir, "."+caPrefix) // a random name, because mysqld's user could plant a link
 	if err != nil {
-		return fmt.Errorf("the CA of the source: %w", err)
+		return fmt.Errorf("write the source's CA: %w", err)
 	}
 	_, err = f.WriteString(t.CA)
-	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err == nil { // it is no secret, and for mysqld's user
+	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err == nil { // not secret, and mysqld's user must read it
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("the CA of the source: %w", err), os.Remove(f.Name()))
+		return errors.Join(fmt.Errorf("write the source's CA: %w", err), os.Remove(f.Name()))
 	}
 	return nil
 }
 
-// Kept gives what [Server.Keep] wrote of a source last; without a CA: nothing.
+// Kept returns the CA that [Server.Keep] last wrote for a source. CA is empty if there is none.
 func (s *replicaRole) Kept(source string) Trust {
 	t := Trust{Source: source, CA: "?"}
 	text, _ := os.ReadFile(filepath.Join(s.cfg.DataDir, t.file()))
@@ -202,27 +201,27 @@ func (t Trust) settings() flavor.TLS {
 	return flavor.TLS{Enabled: !t.Plain, CAFile: t.file(), VerifyName: t.Named}
 }
 
-// Channel is how a replica's channel goes about its source.
+// Channel is the connection and TLS state of a replication channel.
 type Channel struct {
 	Host       string
 	Port       int
-	Connecting bool // it tries to
+	Connecting bool // the receiver is trying to connect
 	Verifies   bool
 	Error      ReplicaError // why it does not connect
 	tls        flavor.TLS
 }
 
-// Refuses says that the channel does not take who answers for its source.
+// Refuses reports whether TLS verification of the source failed.
 func (c Channel) Refuses() bool {
 	return c.Connecting && c.Verifies && c.Error.Class() == flavor.TLSFailed
 }
 
-// Fits says whether the channel knows its source by that.
+// Fits reports whether the channel's TLS settings match t.
 func (c Channel) Fits(t Trust) bool {
 	return c.tls == t.settings()
 }
 
-// Channel reads it; no Host: there is none.
+// Channel reads the channel's state. Host is empty if there is no channel.
 func (s *replicaRole) Channel(ctx context.Context) (Channel, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -232,7 +231,7 @@ func (s *replicaRole) Channel(ctx context.Context) (Channel, error) {
 	return Channel{Host: c.Host, Port: c.Port, Connecting: c.Connecting, Verifies: c.TLS.Enabled && c.TLS.CAFile != "", Error: c.Error, tls: c.TLS}, err
 }
 
-// verifies says whether the channel knows its source as it should.
+// verifies reports whether the channel's TLS settings match the Trust in ctx.
 func (s *replicaRole) verifies(ctx context.Context) (bool, error) {
 	t, ok := trustOf(ctx)
 	if !ok {
@@ -242,8 +241,8 @@ func (s *replicaRole) verifies(ctx context.Context) (bool, error) {
 	return err == nil && c.Fits(t), errors.Join(err, s.Keep(t))
 }
 
-// KnowDonor sets by what the donor of the next clone is known. A clone_ssl_ca of somebody else's stays
-// where there is nothing to know it by.
+// KnowDonor sets the CA that verifies the donor of the next clone. If t has no CA, a clone_ssl_ca set
+// by the user is kept.
 func (s *replicaRole) KnowDonor(ctx context.Context, t Trust) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -260,7 +259,7 @@ func (s *replicaRole) KnowDonor(ctx context.Context, t Trust) error {
 	return s.conn.exec(ctx, "SET GLOBAL "+variable+" = DEFAULT")
 }
 
-// RequireTLS has the accounts of replicas and copies need TLS, or do without. It writes nothing where that is so.
+// RequireTLS sets whether the replication accounts require TLS. It writes nothing if they match.
 func (s *accountManager) RequireTLS(ctx context.Context, on bool) error {
 	want, others := "NONE", flavor.AccountsWithTLS
 	if on {

@@ -62,7 +62,7 @@ func New(cfg Config, log *slog.Logger) *Server {
 	return s
 }
 
-// Config returns what the Server was made with.
+// Config returns the configuration that was passed to New.
 func (s *Server) Config() Config { return s.cfg }
 
 // serverProcess finds, spawns and watches the mysqld process.
@@ -79,7 +79,7 @@ type dataFiles struct {
 	proc *serverProcess
 
 	placed atomic.Pointer[ownSettings] // of the running mysqld
-	handed atomic.Pointer[ownSettings] // of data that was removed to make room for a copy
+	handed atomic.Pointer[ownSettings] // of data that were removed to free space for a clone
 }
 
 // connections holds the agent's sessions and runs statements on them.
@@ -96,7 +96,7 @@ type connections struct {
 
 	emergency emergency
 	pending   pendingStatements
-	upkept    atomic.Int64 // time of the last upkeep, in Unix nanoseconds
+	upkept    atomic.Int64 // time of the last replenishSessions, in Unix nanoseconds
 }
 
 // startOptions builds and checks mysqld's command line and init file.

@@ -12,16 +12,15 @@ import (
 )
 
 const (
-	// letGoTime is how long a session may take to end that a fence has let go.
+	// releaseTimeout is how long a session may take to finish after its commit was released.
 	letGoTime = 500 * time.Millisecond
 	letGoPoll = 2 * time.Millisecond
 )
 
-// Fence makes the server read-only. nil means that the SET has returned and that
-// no commit waits for an acknowledgement: nothing is committed or acknowledged by
-// clients from then on. Otherwise the error is ErrNotFenced, and the SET was taken
-// back (or ErrAbandoned too): commits that wait hold it up, and it lets every new
-// write queue behind it meanwhile. Takes 0.1 ms on an idle server.
+// Fence makes the server read-only, in 0.1 ms if it is idle. nil means that the SET has returned and no
+// commit waits for an acknowledgement, so no client can commit or receive OK from then on. Otherwise the
+// error is ErrNotFenced and the SET was cancelled (or the error is also ErrAbandoned). Waiting commits
+// block the SET, and new writes queue behind it meanwhile.
 func (s *sourceRole) Fence(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err == nil {
@@ -30,8 +29,7 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotFenced, err)
 	}
-	// Whoever waits is there at each look. Sessions that were let go, or that read, are in
-	// the same states for a moment.
+	// A waiting commit appears in every poll. Released and reading sessions show the same states briefly.
 	var waiting []uint64
 	for end := time.Now().Add(letGoTime); ; {
 		now, err := fl.WaitingCommits(ctx, s.conn.read)
@@ -61,10 +59,9 @@ func (s *sourceRole) FenceQueued(ctx context.Context) (bool, error) {
 	return fl.FenceQueued(ctx, s.conn.read, s.cfg.Account.User)
 }
 
-// Poison makes a living server unable to acknowledge anything, old or new, by
-// asking for more acknowledgements than there can be: 1 ms, and no lock that a
-// waiting commit holds is needed. ConfigureSource undoes it. Without semi-sync on
-// it does nothing for commits: see Fence.
+// Poison prevents a running server from completing any commit, waiting or new, by requiring more
+// acknowledgements than are possible. It takes 1 ms and needs no lock that a waiting commit holds.
+// ConfigureSource undoes it. It has no effect on commits while semi-sync is off: see Fence.
 func (s *sourceRole) Poison(ctx context.Context) error {
 	fl, err := s.conn.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
 	if err != nil {
@@ -83,10 +80,10 @@ func (s *sourceRole) OpenWrites(ctx context.Context) error {
 	return s.conn.exec(ctx, fl.OpenWrites())
 }
 
-// ConfigureSource sets how many acknowledgements a commit waits for, and verifies
-// it: k > 0 with AFTER_SYNC, the endless timeout, wait_no_replica ON and the status
-// ON. k = 0 switches waiting off, which takes a second with replicas attached. A
-// lower k, and 0, let commits that wait for more go: the caller has recorded that.
+// ConfigureSource sets how many acknowledgements a commit waits for, and verifies the result. k > 0
+// implies AFTER_SYNC, an infinite timeout, wait_no_replica ON and the status ON. k = 0 disables waiting,
+// which takes a second with replicas attached. Lowering k releases commits that wait for more
+// acknowledgements, so the caller must have recorded that first.
 func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 	fl, err := s.conn.flavorWith(flavor.SemiSyncSourceLoaded, "semi-sync source")
 	if err != nil {
@@ -116,14 +113,12 @@ func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 	}
 }
 
-// KillClients ends all client sessions and running events: not ours, not the system's, not those of
-// replicas and clones, and none that runs START REPLICA (see flavor.StartsThread). It returns when all have
-// been told; clients are cut off then, though the thread of a commit that waits stays in the
-// server, unacknowledged.
+// KillClients kills all client sessions and running events. It spares the sessions of the agent, the
+// system, replicas and clones, and any that runs START REPLICA (see flavor.StartsThread). On return all
+// clients are disconnected, though the thread of a waiting commit stays in the server, unacknowledged.
 //
-// The server takes as long over each KILL as the thread that it is for needs to wake up:
-// many seconds for thousands of them on a busy host. So the connections of idle sessions
-// are closed from outside, where that can be done, and they end by themselves.
+// Each KILL takes as long as its target thread needs to wake up, which adds up to many seconds for
+// thousands of sessions on a busy host. Idle connections are therefore closed from outside if possible.
 func (s *sourceRole) KillClients(ctx context.Context) error {
 	p, err := s.conn.connected()
 	if err != nil {
@@ -139,11 +134,10 @@ func (s *sourceRole) KillClients(ctx context.Context) error {
 	return conn.OrDeadline(ctx, err)
 }
 
-// KillOwnSessions ends all other sessions of the agent's own account, those of an
-// agent that was here before, and sees them gone: its abandoned SETs would take
-// effect later. Commits that wait for an acknowledgement stay: nothing ends them,
-// and ours carry nothing but barriers and accounts. A statement that ignores KILL is
-// remembered as abandoned; ErrAbandoned if it sets super_read_only, which cannot be read then.
+// KillOwnSessions kills the sessions that a previous agent left and waits until they are gone, because
+// their abandoned SETs could take effect later. Waiting commits cannot be killed and stay; the agent's
+// hold only barriers and accounts. A statement that ignores KILL is remembered as abandoned. If it sets
+// super_read_only, which makes that variable unreliable, the error is ErrAbandoned.
 func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
 	p, err := s.conn.connected()
 	if err != nil {
@@ -186,10 +180,9 @@ func (s *sourceRole) KillOwnSessions(ctx context.Context) error {
 	return nil
 }
 
-// KillDump ends the connections of the replica with this server uuid, and all of account
-// unless that is empty, and sees them gone, which takes up to a second. A replica that has
-// logged in and asks for no binary log yet is known by its account only. It comes back by
-// itself: LockAccount first keeps it out.
+// KillDump kills the connections of the replica with this server UUID, and all connections of account
+// if that is not empty. It waits until they are gone, for up to a second. A replica that has not yet
+// requested the binary log is known only by its account. Call LockAccount first, or it will reconnect.
 func (s *sourceRole) KillDump(ctx context.Context, replicaUUID, account string) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -214,11 +207,11 @@ func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uin
 			}
 			told[id] = true
 			if err := s.conn.killSession(id, 0); err != nil {
-				return fmt.Errorf("end session %d: %w", id, err)
+				return fmt.Errorf("kill session %d: %w", id, err)
 			}
 		}
 		if !sleep(ctx, killPoll) {
-			return fmt.Errorf("%d %s: still there: %w", len(ids), what, ctx.Err())
+			return fmt.Errorf("%d %s: still connected: %w", len(ids), what, ctx.Err())
 		}
 	}
 }

@@ -13,27 +13,26 @@ import (
 
 const (
 	barrierRows = 64 // a barrier that waits holds its row: the next one takes another
-	maxBarriers = 4  // that wait in the server at a time
-	// remindEvery is how often a barrier that waits looks for replicas that have connected since.
+	maxBarriers = 4  // limit on barriers waiting in the server
+	// remindEvery is how often a waiting barrier checks for newly connected replicas.
 	remindEvery = 400 * time.Millisecond
 )
 
-// ErrUnproven says that a barrier got its OK and proves nothing.
+// ErrUnproven means that a barrier returned OK without proof that it was acknowledged.
 var ErrUnproven = errors.New("the barrier proves nothing")
 
-// barriers counts those that still wait.
+// barriers counts the barriers that are waiting.
 type barriers struct {
 	next      atomic.Uint64
 	waiting   atomic.Int64
-	reminders atomic.Int64 // that wait
+	reminders atomic.Int64 // reminders that are waiting
 }
 
-// Barrier commits one row of ha's own table. That it returns without an error proves
-// that as many of the replicas attached now as a commit waits for hold everything
-// before it: the server has named the GTID under which the row is in the binary log and
-// executed, and did not stop waiting for acknowledgements meanwhile. Else: ErrUnproven.
-// If ctx ends first the row goes on waiting in the server, where nothing can end it; with
-// 4 of them waiting the answer is ErrBusy. ErrReadOnly on a read-only server.
+// Barrier commits one row to ha.barrier. Success proves that the required number of attached replicas
+// hold every earlier transaction: the server returned the row's GTID, has executed it, and waited for
+// acknowledgements throughout. Otherwise the error is ErrUnproven. If ctx ends first, the commit keeps
+// waiting in the server and cannot be killed; with maxBarriers waiting, the error is ErrBusy. It returns
+// ErrReadOnly on a read-only server.
 func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 	if s.barriers.waiting.Add(1) > maxBarriers {
 		s.barriers.waiting.Add(-1)
@@ -135,7 +134,7 @@ func (s *sourceRole) evidence(ctx context.Context, gtid string) (flavor.CommitEv
 	return fl.CommitEvidence(ctx, s.conn.read, gtid)
 }
 
-// proves compares what the server says before and after a commit with that GTID.
+// proves checks the server's state before and after the commit with this GTID.
 func proves(before, after flavor.CommitEvidence, gtid string) error {
 	switch {
 	case gtid == "":
@@ -143,7 +142,7 @@ func proves(before, after flavor.CommitEvidence, gtid string) error {
 	case !after.Executed:
 		return fmt.Errorf("%w: %s is not executed", ErrUnproven, gtid)
 	case !before.Enabled && !after.Enabled:
-		return nil // nobody is to acknowledge
+		return nil // no acknowledgement is required
 	case !before.Enabled || !after.Enabled || !before.On || !after.On || before.Fallbacks != after.Fallbacks || before.Acks != after.Acks:
 		return fmt.Errorf("%w: the server did not wait for acknowledgements all the time", ErrUnproven)
 	}

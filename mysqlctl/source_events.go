@@ -28,7 +28,7 @@ import (
 //  2. the previous primary's notes (NoteEvents),
 //  3. the CREATE EVENT or ALTER EVENT statement in the binary log.
 //
-// Without evidence the event stays disabled, and the caller is told.
+// Without evidence the event stays disabled, and is reported to the caller.
 
 // replicaSideStatuses are the statuses of a replicated event, as an SQL list.
 const replicaSideStatuses = "('REPLICA_SIDE_DISABLED', 'SLAVESIDE_DISABLED')"
@@ -291,7 +291,7 @@ func eventsByName(states []EventState) map[eventName]EventState {
 	return all
 }
 
-// EventStates returns the states of its events. Without the EVENT privilege there are none.
+// EventStates returns the states of the external server's events, or none without the EVENT privilege.
 func (f *Foreign) EventStates(ctx context.Context) ([]EventState, error) {
 	events, err := listEvents(ctx, f, "TRUE")
 	var states []EventState
@@ -301,7 +301,7 @@ func (f *Foreign) EventStates(ctx context.Context) ([]EventState, error) {
 	return states, err
 }
 
-// RestoreEvents gives its events the states that they have in the cluster. It must be writable.
+// RestoreEvents gives the external server's events their states in the cluster. It must be writable.
 func (f *Foreign) RestoreEvents(ctx context.Context, cluster []EventState) error {
 	events, err := listEvents(ctx, f, "TRUE")
 	states := eventsByName(cluster)

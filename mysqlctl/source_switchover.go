@@ -9,7 +9,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// positionPoll is how often a server is asked how far it is, while clients may wait for that.
+// positionPoll is the poll interval for a server's position while clients may be waiting.
 const positionPoll = 2 * time.Millisecond
 
 // WaitReceived waits until the server has received or executed the set, or ctx ends.
@@ -43,14 +43,13 @@ func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set,
 	}
 }
 
-// flushRoom is what must be free for a new binary log: the applier goes on writing.
+// flushMinFree is the free space that a rotation requires, because the applier keeps writing.
 const flushRoom = 16 << 20
 
-// FlushBinlog begins a new binary log on a replica. One that attaches from then on
-// finds its place at once: in a long file the server has to look for it from the
-// beginning. It is not tried where the statement would hang and could not be ended:
-// on a server whose commits may wait for acknowledgements (ErrWaitingCommits), and
-// where there is hardly room (ErrDiskFull).
+// FlushBinlog rotates the binary log on a replica, so that replicas that attach later find their
+// position at once instead of scanning a long file. It refuses where the statement could hang and
+// ignore KILL: if commits may wait for acknowledgements (ErrWaitingCommits) or the disk is nearly full
+// (ErrDiskFull).
 func (s *binaryLogs) FlushBinlog(ctx context.Context) error {
 	st, err := s.monitor.Status(ctx)
 	if err != nil {
@@ -68,20 +67,18 @@ func (s *binaryLogs) FlushBinlog(ctx context.Context) error {
 // Blocker is a session that keeps the server from becoming read-only.
 type Blocker = flavor.Blocker
 
-// Words for what a blocker does.
+// Kinds of Blocker.
 const (
 	BlockerTableLock = flavor.BlockerTableLock
 	BlockerCommit    = flavor.BlockerCommit
 	BlockerStatement = flavor.BlockerStatement
 )
 
-// Blockers are the sessions behind which SET GLOBAL super_read_only waits: that SET
-// takes the global lock for writes, and then that for commits, so it is those that
-// hold one of them. They are locked tables, statements that run or hang themselves
-// (changes of data or tables, SELECT FOR UPDATE), commits that wait for an
-// acknowledgement. Not those that wait for that SET, nor transactions that are open
-// and idle, nor a global read lock, nor what only reads: they do not hold it up. Ours
-// and the threads of replication are left out. The longest comes first.
+// Blockers returns the sessions that would block SET GLOBAL super_read_only, longest first. That SET
+// takes the global write lock and then the commit lock, so it waits for locked tables, running or blocked
+// statements (DML, DDL, SELECT FOR UPDATE) and commits that wait for an acknowledgement. It does not wait
+// for sessions queued behind it, idle open transactions, a global read lock or plain reads. The agent's
+// sessions and replication threads are omitted.
 func (s *sourceRole) Blockers(ctx context.Context) ([]Blocker, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Status is what a server says of itself at one moment.
+// Status is a snapshot of a server's state.
 type Status struct {
 	ServerUUID string `json:"server_uuid"`
 	Version    string `json:"version"`
@@ -28,14 +28,14 @@ type Status struct {
 	// ReplicaAckWanted is that flag (rpl_semi_sync_replica_enabled).
 	ReplicaAckWanted bool         `json:"replica_ack_wanted"`
 	Source           SourceStatus `json:"source"`
-	// Waiting counts sessions that wait for an acknowledgement, those behind them
-	// in the commit queue, and KILLed ones that wait on.
+	// Waiting counts the sessions that wait for an acknowledgement, including killed ones, and those
+	// behind them in the commit queue.
 	Waiting     int           `json:"waiting"`
 	WaitingFor  time.Duration `json:"waiting_for"` // the longest of them, since its statement began
 	DumpThreads []DumpThread  `json:"dump_threads,omitempty"`
 	Problems    []Problem     `json:"problems,omitempty"`
 	Uptime      time.Duration `json:"uptime"` // whole seconds
-	// NoClone: it could give and make copies by CLONE, but the plugin is not active.
+	// NoClone means that the version supports CLONE but the plugin is not active.
 	NoClone bool `json:"no_clone,omitempty"`
 }
 
@@ -51,7 +51,7 @@ type SourceStatus = flavor.SourceStatus
 // DumpThread is an attached replica.
 type DumpThread = flavor.DumpThread
 
-// Problem is a setting that breaks a promise. Code is stable.
+// Problem is a setting that breaks one of ha's guarantees. Code is stable.
 type Problem struct {
 	Code string `json:"code"`
 	Text string `json:"text"`
@@ -88,7 +88,7 @@ func (s *statusMonitor) readStatus(ctx context.Context) (Status, error) {
 		s.adjustNetTimeout(ctx, fl, r)
 	}
 	semiSync := fl.Has(flavor.SemiSyncSourceLoaded) && fl.Has(flavor.SemiSyncReplicaLoaded)
-	// One of our own account is no replica's: see Dump.
+	// A dump thread of the agent's own account is not a replica: see Dump.
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
 	s.glance.sawReplicas(st.DumpThreads)
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)

@@ -7,11 +7,11 @@ import (
 	"ha/coded"
 )
 
-// check is a variable that a promise rests on.
+// check is a variable that one of ha's guarantees depends on.
 type check struct {
 	code string
-	name string // as it is called now
-	old  string // as it was called before 8.0.26, if otherwise
+	name string // current name
+	old  string // name before 8.0.26, if different
 	want []string
 	why  string
 }
@@ -22,23 +22,23 @@ var checks = []check{
 	{coded.CodeBinlogOff, "log_bin", "", []string{"ON"}, "it cannot become primary"},
 	{coded.CodeBinlogOff, "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary it could not serve what it applied"},
 	{coded.CodeBinlogFormat, "binlog_format", "", []string{"ROW"}, "replicas may compute other rows"},
-	{coded.CodeSyncBinlog, "sync_binlog", "", []string{"1"}, "a power loss takes acknowledged commits"},
-	{coded.CodeFlushLog, "innodb_flush_log_at_trx_commit", "", []string{"1"}, "a power loss takes acknowledged commits"},
+	{coded.CodeSyncBinlog, "sync_binlog", "", []string{"1"}, "a power loss can lose acknowledged commits"},
+	{coded.CodeFlushLog, "innodb_flush_log_at_trx_commit", "", []string{"1"}, "a power loss can lose acknowledged commits"},
 	{coded.CodeDoublewrite, "innodb_doublewrite", "", []string{"ON", "DETECT_AND_RECOVER"}, "a power loss may tear pages"},
-	{coded.CodeSyncRelay, "sync_relay_log", "", []string{"1"}, "a power loss takes what it has acknowledged"},
+	{coded.CodeSyncRelay, "sync_relay_log", "", []string{"1"}, "a power loss can lose transactions that it has acknowledged"},
 	{coded.CodeRelayRecovery, "relay_log_recovery", "", []string{"OFF"}, "a restart throws away what it has acknowledged"},
 	{coded.CodeCommitOrder, "replica_preserve_commit_order", "slave_preserve_commit_order", []string{"ON"}, "its executed set has gaps while it applies"},
 	{coded.CodeOfflineMode, "offline_mode", "", []string{"OFF"}, "replicas and applications are kept out"},
 	{coded.CodeRefusesWrites, "transaction_read_only", "", []string{"OFF"}, "new sessions cannot write"},
 	{coded.CodeRefusesWrites, "innodb_force_recovery", "", []string{"0"}, "InnoDB refuses changes to rows"},
 	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "others see rows that no replica has"},
-	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that it cannot apply are left out, and nobody is told. Take it out of its configuration, restart mysqld, and see what differs: ha verify --data"},
-	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "rows that it lacks are passed over, and nobody is told. SET GLOBAL replica_exec_mode=STRICT, also in its configuration, and see what differs: ha verify --data"},
+	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that it cannot apply are skipped silently. Remove it from the configuration, restart mysqld, and see what differs: ha verify --data"},
+	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "changes to missing rows are skipped silently. SET GLOBAL replica_exec_mode=STRICT, also in its configuration, and see what differs: ha verify --data"},
 	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"}, "once its binary log cannot be written it goes on without one, and no replica gets anything. SET GLOBAL binlog_error_action=ABORT_SERVER, also in its configuration"},
 	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting when replicas leave"},
 }
 
-// checkedNames are the variables that problems looks at.
+// checkedNames are the variables that problems needs.
 var checkedNames = func() []string {
 	names := []string{"replica_parallel_workers", "slave_parallel_workers", "default_storage_engine"}
 	for _, c := range checks {
@@ -50,7 +50,7 @@ var checkedNames = func() []string {
 	return names
 }()
 
-// problems compares the variables with what the promises need.
+// problems compares the variables with the values that ha's guarantees require.
 func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Problem {
 	var found []Problem
 	for _, c := range checks {
@@ -59,7 +59,7 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 			value, ok = globals[c.old]
 		}
 		if c.code == coded.CodeCommitOrder && (globals["replica_parallel_workers"] == "0" || globals["slave_parallel_workers"] == "0") {
-			continue // one applier keeps it: the default before 8.0.27
+			continue // a single applier thread preserves the order: the default before 8.0.27
 		}
 		if !ok { // not in this version, or its plugin is not loaded: reported below
 			continue
@@ -79,7 +79,7 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 		return found
 	}
 	if r.Channels > 1 {
-		found = append(found, Problem{coded.CodeChannels, fmt.Sprintf("%d replication channels: one is right", r.Channels)})
+		found = append(found, Problem{coded.CodeChannels, fmt.Sprintf("%d replication channels: only one is supported", r.Channels)})
 	}
 	if r.Delay > 0 {
 		found = append(found, Problem{coded.CodeDelay, fmt.Sprintf("the applier is delayed by %s on purpose", r.Delay)})

@@ -15,34 +15,32 @@ import (
 
 const (
 	probeSize = 4096
-	// fullBelow is the free space at which a disk is called full: mysqld stops
-	// committing before the last byte is gone.
+	// fullBelow is the free space below which a disk counts as full: mysqld stops committing before it is 0.
 	fullBelow = 1 << 20
-	// heldUpFor is how long a commit takes that is asked about.
+	// heldUpFor is how long a commit must be stalled before the error log is checked for a full disk.
 	heldUpFor = time.Second
-	// heldUpSlack: the second question comes after the first, and a commit meets the disk
-	// a moment after its beginning.
+	// heldUpSlack allows for the time between the two queries, and between a commit's start and its write.
 	heldUpSlack = time.Second
-	// fullRetry is when mysqld looks for room again.
+	// fullRetry is how long mysqld waits before it retries a write to a full disk.
 	fullRetry = time.Minute
 )
 
-// syncTakes is how much longer a sync takes: `make bench-writes` links a slower disk in.
+// syncTakes is an extra delay per sync. `make bench-writes` sets it at link time to simulate a slow disk.
 var syncTakes string
 
-// diskProbe lets one probe run at a time: one that hangs would pile up.
+// diskProbe allows one probe at a time, so that hung probes do not pile up.
 type diskProbe struct {
 	mu    sync.Mutex
 	hung  bool
-	syncs []time.Duration // how long they took, the last syncsKept
+	syncs []time.Duration // durations of the last syncsKept syncs
 }
 
 const (
 	syncsKept  = 120
-	syncsKnown = 30 // with fewer nothing is said
+	syncsKnown = 30 // minimum number of samples for SyncTime
 )
 
-// SyncTime is how long a sync takes as a rule, by the probes of the last minutes; 0: not known yet.
+// SyncTime returns the median sync time of the recent probes, or 0 if there are too few.
 func (s *statusMonitor) SyncTime() time.Duration {
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
@@ -53,16 +51,14 @@ func (s *statusMonitor) SyncTime() time.Duration {
 	return sorted[len(sorted)/2]
 }
 
-// ProbeDisk writes a block to a scratch file on the data's file system, and on that
-// of the binary log if it is another, and syncs it: ErrDiskHung if that does not
-// return before ctx ends, ErrDiskFull, ErrDiskReadOnly. The block is preallocated,
-// so a probe needs no space. ErrDiskWait: the disk is well, and mysqld does not know yet.
-// ErrDataRemoved: the data are gone.
+// ProbeDisk writes and syncs a block in a scratch file on the file systems of the data and of the binary
+// log. The block is preallocated, so a probe needs no space. It returns ErrDiskHung if ctx ends first,
+// ErrDiskFull, ErrDiskReadOnly, ErrDataRemoved, or ErrDiskWait if mysqld still waits on a healthy disk.
 func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 	s.disk.mu.Lock()
 	if s.disk.hung {
 		s.disk.mu.Unlock()
-		return fmt.Errorf("%w: an earlier probe still writes", ErrDiskHung)
+		return fmt.Errorf("%w: an earlier probe is still writing", ErrDiskHung)
 	}
 	s.disk.hung = true
 	s.disk.mu.Unlock()
@@ -94,11 +90,10 @@ func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 	}
 }
 
-// waitsForRoom is ErrDiskWait while commits, or the receiver, are held up that have met a
-// full disk. mysqld looks for room again a minute later, however soon there is some, and
-// nothing ends that but its death. Commits that wait for acknowledgements have one of
-// them that says so. A server that cannot be asked, or is older than 8.0.22 and keeps no
-// log that can be, is taken for well.
+// checkDiskWait returns ErrDiskWait while commits or the receiver are stalled after hitting a full disk.
+// mysqld retries only after a minute, however soon space is freed, and only killing it ends the wait.
+// Commits are not counted if one of them reports waiting for an acknowledgement. A server that cannot be
+// queried, or is older than 8.0.22 and so has no error log table, counts as healthy.
 func (s *statusMonitor) waitsForRoom(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -126,7 +121,7 @@ func otherDevice(a, b string) bool {
 	return unix.Stat(a, &sa) == nil && unix.Stat(b, &sb) == nil && sa.Dev != sb.Dev
 }
 
-// probeDisk says how long the sync took.
+// probeDisk writes a block in dir and returns how long the sync took.
 func probeDisk(dir string) (took time.Duration, err error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
@@ -154,7 +149,7 @@ func probeDisk(dir string) (took time.Duration, err error) {
 	return time.Since(began), diskError(dir, err)
 }
 
-// diskError names what can be named.
+// diskError wraps err in ErrDiskReadOnly or ErrDiskFull where one applies.
 func diskError(dir string, err error) error {
 	switch {
 	case err == nil:

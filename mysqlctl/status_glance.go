@@ -11,39 +11,39 @@ import (
 )
 
 const (
-	// glanceLasts is how old what a glance does not read may be; replicaLasts is that of a replica, where
-	// less of it matters.
+	// cacheMaxAge is how long a cached status is used; replicaCacheMaxAge applies on a replica, where
+	// staleness matters less.
 	glanceLasts  = 1500 * time.Millisecond
 	replicaLasts = 3 * time.Second
-	// stirredFor is for how long after a change everything is read again and again.
+	// fullPollPeriod is how long every poll reads the full status after a change.
 	stirredFor = 5 * time.Second
-	// soundless is for how long nothing may come from the source: a large event may be on its way, or it
-	// is dead.
+	// maxSourceSilence is how long the source may be silent before the full status is read: it may be
+	// sending a large event, or be dead.
 	soundless = 400 * time.Millisecond
 )
 
-// A Status reads some two hundred values. A glance reads the few that change whenever anything does: which
-// transactions there are, and in what state the server is. Only if that changes everything is read.
+// statusCache implements the fast poll. A full Status reads some two hundred values. A fast poll reads
+// only a summary, the GTID sets and the server's state, and reuses the cached status if that allows.
 type glance struct {
 	mu      sync.Mutex
 	status  Status
-	at      time.Time      // when all of status was read; zero: not since something changed
-	signs   flavor.Summary // as they were before that, or at the last glance
-	flows   bool           // transactions came between the last two glances
-	stirred time.Time      // when something but transactions last changed
+	at      time.Time      // when status was read in full; zero if invalidated
+	signs   flavor.Summary // from the last poll
+	flows   bool           // transactions arrived between the last two polls
+	stirred time.Time      // when anything other than the GTID sets last changed
 
-	replicas []DumpThread // as last read, by whomever
+	replicas []DumpThread // from the last full status
 }
 
-// stir says that something is changing which the signs may not show.
+// invalidate drops the cache after a change that the summary may not show.
 func (g *glance) stir() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.at, g.stirred = time.Time{}, time.Now()
 }
 
-// sawReplicas takes who replicates from the server, whenever that was read. It is in none of the signs, and
-// one that has just left is often back in a moment.
+// observeReplicas invalidates the cache if the attached replicas have changed. The summary does not show
+// them, and a replica that has just left often returns a moment later.
 func (g *glance) sawReplicas(now []DumpThread) {
 	g.mu.Lock()
 	same := slices.Equal(now, g.replicas)
@@ -56,11 +56,11 @@ func (g *glance) sawReplicas(now []DumpThread) {
 
 type glancing struct{}
 
-// Glancing has [Server.Status] make do with a glance, for those who ask again and again: what this agent
-// did not change, and comes with no transaction, may be up to two seconds old.
+// Glancing lets [Server.Status] use a fast poll, for frequent callers. A change that this agent did not
+// make and that involves no transaction may be seen up to two seconds late.
 func Glancing(ctx context.Context) context.Context { return context.WithValue(ctx, glancing{}, true) }
 
-// Glances says that it was asked for with [Glancing].
+// Glances reports whether ctx comes from [Glancing].
 func Glances(ctx context.Context) bool { return ctx.Value(glancing{}) != nil }
 
 func (s *statusMonitor) glanceAt(ctx context.Context) (Status, error) {
@@ -77,7 +77,7 @@ func (s *statusMonitor) glanceAt(ctx context.Context) (Status, error) {
 	}
 	now, err := fl.Summary(ctx, s.conn.read)
 	if err != nil {
-		return s.readStatus(ctx) // which says what is wrong
+		return s.readStatus(ctx) // the full query reports the error
 	}
 	if st, ok := g.with(now, s.progress.again); ok {
 		return st, nil
@@ -95,7 +95,7 @@ func (s *statusMonitor) glanceAt(ctx context.Context) (Status, error) {
 	return st, nil
 }
 
-// with gives the last status with what a glance has seen since, and whether that is all that there is to say.
+// update returns the cached status updated from a summary, and whether it may be used.
 func (g *glance) with(now flavor.Summary, again func(flavor.Arrival) time.Duration) (Status, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -126,6 +126,6 @@ func (g *glance) with(now flavor.Summary, again func(flavor.Arrival) time.Durati
 		}
 		st.Replica = &c
 	}
-	// Commits that wait are in none of the signs: they may be what stops others from coming.
+	// The summary does not show waiting commits, which may be why no transactions arrive.
 	return st, time.Since(g.at) <= lasts && (flows || !flowed && st.Waiting == 0)
 }

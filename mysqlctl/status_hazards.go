@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// certificateLeft is how long before its end a certificate is spoken of.
+	// certificateLeft is how long before its expiry a certificate is reported.
 	certificateLeft = 30 * 24 * time.Hour
 	// fewConnections is what the agent (12 sessions, those of barriers, one for
 	// emergencies), comparisons, copies and five replicas that reconnect may have open.
@@ -37,8 +37,8 @@ var hazards = []struct {
 	{coded.CodeOldSemisync, flavor.DeprecatedSemiSync},
 }
 
-// Hazards returns what breaks no promise today and will hurt later: in tables, accounts and
-// plugins. What could not be looked at is in the error, beside what was found.
+// Hazards returns problems in tables, accounts and plugins that break no guarantee yet but may later.
+// If some checks fail, it returns their errors along with the other findings.
 func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
@@ -64,7 +64,7 @@ func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
 	return found, errors.Join(errs...)
 }
 
-// listed writes names, and that there are more.
+// listed joins up to flavor.MaxNames names, and mentions if there are more.
 func listed(names []string) string {
 	if len(names) > flavor.MaxNames {
 		return strings.Join(names[:flavor.MaxNames], ", ") + " and others"
@@ -72,7 +72,7 @@ func listed(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// globalGrant finds the privileges on everything in a statement for the agent's account.
+// globalGrant matches the global privileges in a GRANT statement.
 var globalGrant = regexp.MustCompile(`^GRANT (.+) ON \*\.\* TO `)
 
 // missingPrivileges compares the agent's account with what a start gives it.
@@ -81,7 +81,7 @@ func (s *statusMonitor) missingPrivileges(ctx context.Context, fl flavor.Flavor)
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
 	have, err := flavor.Column[string](ctx, s.conn.read, "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE GRANTEE = ?", "'"+agents+"'@'localhost'")
-	if err != nil || len(have) == 0 { // no agent has been here
+	if err != nil || len(have) == 0 { // no agent has run on this server
 		return nil, err
 	}
 	var lacks []string
@@ -97,7 +97,7 @@ func (s *statusMonitor) missingPrivileges(ctx context.Context, fl flavor.Flavor)
 	if len(lacks) == 0 {
 		return nil, nil
 	}
-	return []Problem{{coded.CodePrivileges, "the agent's account " + agents + "@localhost lacks " + listed(lacks) + ": what needs them fails, a failover among it"}}, nil
+	return []Problem{{coded.CodePrivileges, "the agent's account " + agents + "@localhost lacks " + listed(lacks) + ": operations that need them fail, including failover"}}, nil
 }
 
 // sharedID finds a source or a replica with this server's server_id, or two replicas with one.
@@ -113,28 +113,28 @@ func (s *statusMonitor) sharedID(ctx context.Context, fl flavor.Flavor) ([]Probl
 		case again:
 			return []Problem{{coded.CodeServerID, "its replica " + ids.Unlisted + " has the same server_id as another one"}}, nil
 		}
-		if !sleep(ctx, time.Second) { // it may just be coming, or going
+		if !sleep(ctx, time.Second) { // the replica may be connecting or disconnecting
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// certificate says that mysqld's own ends soon: replicas and clients that verify it go.
+// certificate reports a server certificate that expires soon.
 func (s *statusMonitor) certificate(ctx context.Context, fl flavor.Flavor) ([]Problem, error) {
 	end, err := fl.CertificateExpiry(ctx, s.conn.read)
 	if err != nil || end.IsZero() || time.Until(end) > certificateLeft {
 		return nil, err
 	}
-	return []Problem{{coded.CodeCertificate, "mysqld's certificate ends on " + end.Format(time.DateOnly) + ": replicas and clients that verify it do not connect after that"}}, nil
+	return []Problem{{coded.CodeCertificate, "mysqld's certificate expires on " + end.Format(time.DateOnly) + ": replicas and clients that verify it do not connect after that"}}, nil
 }
 
-// connectionHazards says that replicas may find no place.
+// connectionHazards reports a max_connections that may be too low for the replicas.
 func (s *statusMonitor) connectionHazards(ctx context.Context, _ flavor.Flavor) ([]Problem, error) {
 	values, err := s.Globals(ctx, "max_connections")
 	if n, _ := strconv.Atoi(values["max_connections"]); err != nil || n >= fewConnections {
 		return nil, err
 	}
-	return []Problem{{coded.CodeConnections, fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d, beside the applications", values["max_connections"], fewConnections)}}, nil
+	return []Problem{{coded.CodeConnections, fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d, in addition to the applications", values["max_connections"], fewConnections)}}, nil
 }
 
 // Globals reads global variables that every version has.

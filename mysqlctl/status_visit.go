@@ -14,8 +14,8 @@ import (
 	"ha/mysqlctl/conn"
 )
 
-// Visit logs in to the mysqld at the configured socket, whoever has started it, to look at
-// it: with one session, and no file of the server is touched. Close ends it.
+// Visit logs in to any mysqld at the configured socket to inspect it. It uses one session and changes
+// none of the server's files. The caller must Close the result.
 func Visit(ctx context.Context, cfg Config) (*Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*conn.ConnectTimeout)
 	defer cancel()
@@ -32,7 +32,7 @@ func Visit(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	p.Flavor = info.Flavor
 	s.pool, s.info = p, info
-	s.upkept.Store(math.MaxInt64) // a visitor needs no connections for bad times
+	s.upkept.Store(math.MaxInt64) // inspection needs no reserved connections
 	return s, nil
 }
 
@@ -50,12 +50,11 @@ func (s *statusMonitor) VisitChecks(ctx context.Context) (Status, error) {
 	return s.Status(ctx)
 }
 
-// settable are the checked variables that can be set right while mysqld runs, without any
-// effect on what clients and replicas see.
+// settable are the checked variables that can be corrected at run time without affecting clients or replicas.
 var settable = []string{"sync_binlog", "innodb_flush_log_at_trx_commit", "binlog_error_action"}
 
-// SetRight gives the variables that a Problem's code is about the value that ha starts
-// mysqld with, and returns the statement; "": that is not for a server that runs.
+// SetRight corrects the variables behind a Problem's code to the values that ha starts mysqld with. It
+// returns the statement, or "" if they cannot be changed at run time.
 func (s *statusMonitor) SetRight(ctx context.Context, code string) (string, error) {
 	var set []string
 	for _, c := range checks {
@@ -75,7 +74,7 @@ func (s *statusMonitor) SetRight(ctx context.Context, code string) (string, erro
 		return "", err
 	}
 	statement := "SET " + strings.Join(set, ", ")
-	_, err = c.Conn.ExecContext(ctx, statement) // late it does no harm either
+	_, err = c.Conn.ExecContext(ctx, statement) // harmless if it takes effect late
 	p.Put(c, err == nil)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", statement, conn.OrDeadline(ctx, err))
@@ -83,8 +82,8 @@ func (s *statusMonitor) SetRight(ctx context.Context, code string) (string, erro
 	return statement, s.syncBinlog(ctx)
 }
 
-// syncBinlog writes to the disk what the binary log has got so far, which with sync_binlog=1
-// only the next commit would do. InnoDB does it each second by itself.
+// syncBinlog syncs the binary log, which sync_binlog=1 would do only at the next commit. InnoDB syncs
+// its own log every second.
 func (s *statusMonitor) syncBinlog(ctx context.Context) error {
 	v, err := s.Globals(ctx, "log_bin_basename")
 	if err != nil || v["log_bin_basename"] == "" {
@@ -94,7 +93,7 @@ func (s *statusMonitor) syncBinlog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range files[max(0, len(files)-2):] { // it may have begun another one just now
+	for _, name := range files[max(0, len(files)-2):] { // the log may just have been rotated
 		if err := syncFile(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("sync the binary log: %w", err)
 		}
@@ -102,12 +101,12 @@ func (s *statusMonitor) syncBinlog(ctx context.Context) error {
 	return nil
 }
 
-// Settable says that SetRight can do something about a Problem.
+// Settable reports whether SetRight can correct the Problem with this code.
 func Settable(code string) bool {
 	return slices.ContainsFunc(checks, func(c check) bool { return c.code == code && slices.Contains(settable, c.name) })
 }
 
-// RightAtStart says that a Problem is gone once an agent has started mysqld.
+// RightAtStart reports whether the Problem with this code disappears when an agent starts mysqld.
 func RightAtStart(code string) bool {
 	return slices.Contains([]string{
 		coded.CodeGTIDOff, coded.CodeBinlogOff, coded.CodeBinlogFormat, coded.CodeSyncBinlog, coded.CodeFlushLog, coded.CodeSyncRelay,

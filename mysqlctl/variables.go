@@ -22,7 +22,7 @@ type Variable struct {
 
 var variablePattern = regexp.MustCompile(`^[a-z][a-z0-9_]*(\.[a-z][a-z0-9_]*)?$`)
 
-// VariableName spells a name as SET wants it: people write it as an option, too. "" is none.
+// VariableName converts a variable or option name to the form that SET uses, or "" if it is invalid.
 func VariableName(name string) string {
 	name = strings.ToLower(strings.ReplaceAll(name, "-", "_"))
 	scope, _, _ := strings.Cut(name, ".")
@@ -32,31 +32,30 @@ func VariableName(name string) string {
 	return name
 }
 
-// kept are variables that can be changed while mysqld runs, with what rests on them. Those of
-// reasons are kept, too.
+// reserved lists, with the reason, variables that users may not change. So does overrideReasons.
 var kept = map[string]string{
-	"read_only": "ha opens and closes servers by it", "super_read_only": "ha opens and closes servers by it",
-	"tx_read_only":          "with it a replica cannot note where it is, and stops",
+	"read_only": "ha uses it to allow and stop writes", "super_read_only": "ha uses it to allow and stop writes",
+	"tx_read_only":          "with it a replica cannot record its position, and stops",
 	"offline_mode":          "it keeps replicas and applications out",
 	"innodb_force_recovery": "with it InnoDB refuses changes to rows",
 	"sql_log_bin":           "replicas have all rows", "binlog_error_action": "replicas have all rows",
 	"gtid_purged": "ha compares servers by it", "gtid_next": "ha compares servers by it", "gtid_executed": "ha compares servers by it",
 	"server_uuid":        "ha compares servers by it",
 	"innodb_doublewrite": "a power loss tears no pages",
-	"replica_exec_mode":  "a replica passes over no change", "slave_exec_mode": "a replica passes over no change",
-	"replica_skip_errors": "a replica passes over no change", "slave_skip_errors": "a replica passes over no change",
-	"sql_replica_skip_counter": "a replica passes over no change", "sql_slave_skip_counter": "a replica passes over no change",
+	"replica_exec_mode":  "a replica must not skip changes", "slave_exec_mode": "a replica must not skip changes",
+	"replica_skip_errors": "a replica must not skip changes", "slave_skip_errors": "a replica must not skip changes",
+	"sql_replica_skip_counter": "a replica must not skip changes", "sql_slave_skip_counter": "a replica must not skip changes",
 	"replica_preserve_commit_order": "what a replica has executed has no gaps", "slave_preserve_commit_order": "what a replica has executed has no gaps",
 }
 
-// KeptVariable says what rests on a variable that is not the user's to change; "" if it is.
+// KeptVariable returns why users may not change a variable, or "" if they may.
 func KeptVariable(name string) string { return cmp.Or(kept[name], why(name)) }
 
-// ErrFixed says that a variable cannot be changed while mysqld runs.
+// ErrFixed means that a variable cannot be changed while mysqld runs.
 var ErrFixed = errors.New("it cannot be changed while mysqld runs: name it in mysql.options or in your my.cnf")
 
-// SetVariable sets a variable of the running server, until that ends, and returns the value
-// that it has then. The string DEFAULT is the server's own default.
+// SetVariable sets a global variable until mysqld exits, and returns the resulting value. The string
+// DEFAULT selects the server's default.
 func (s *statusMonitor) SetVariable(ctx context.Context, v Variable) (string, error) {
 	if VariableName(v.Name) != v.Name || v.Name == "" {
 		return "", fmt.Errorf("%q is not the name of a variable", v.Name)
@@ -80,7 +79,7 @@ func (s *statusMonitor) SetVariable(ctx context.Context, v Variable) (string, er
 	case float64:
 		err = s.conn.exec(ctx, set+strconv.FormatFloat(value, 'f', -1, 64))
 	default:
-		err = fmt.Errorf("%v is no value for a variable", value)
+		err = fmt.Errorf("%v is not a valid value for a variable", value)
 	}
 	if flavor.Is(err, flavor.StaticVariable) {
 		err = fmt.Errorf("%w (%w)", ErrFixed, err)
@@ -105,7 +104,7 @@ func (s *statusMonitor) ReadVariable(ctx context.Context, name string) (string, 
 
 var numberPattern = regexp.MustCompile(`^(-?[0-9]+)(?:([KMGTPE])|(\.[0-9]+))?$`)
 
-// asNumber reads a number as it may stand in a my.cnf, 128M say, and writes it as SQL does.
+// asNumber converts a number in my.cnf notation, such as 128M, to an SQL literal.
 func asNumber(text string) (string, bool) {
 	m := numberPattern.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(text)))
 	switch {
