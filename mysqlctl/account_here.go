@@ -39,7 +39,7 @@ func (s *accountManager) LogReplicationAccount(ctx context.Context, user, passwo
 var errLongApply = errors.New("the applier is applying a long transaction")
 
 // refenceTimeout limits the statement that restores super_read_only.
-const closeAgain = 5 * time.Second
+const refenceTimeout = 5 * time.Second
 
 // EnsureAccountHere creates a replication account on this replica only, because its source lacks the
 // account. Meanwhile super_read_only is off, so users who are exempt from read_only could write.
@@ -58,7 +58,7 @@ func (s *accountManager) EnsureAccountHere(ctx context.Context, user, password s
 	}
 	if err == nil {
 		err = s.conn.exec(ctx, fl.WriteLocally(statements))
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeAgain)
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), refenceTimeout)
 		defer cancel()
 		err = errors.Join(err, s.conn.exec(closing, fl.Fence()))
 	}

@@ -52,12 +52,12 @@ func (s *startOptions) configuredInitFile(ctx context.Context) (string, error) {
 		s.log.Warn("cannot read the server's init_file; skipping it", "err", err)
 		return "", nil
 	}
-	return flavor.SessionDefaults() + ";\n" + ended(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
+	return flavor.SessionDefaults() + ";\n" + terminateInitFile(string(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")))), nil
 }
 
 // terminateInitFile terminates the last statement of an init_file, which mysqld does not require
 // at the end of a file. If it was already terminated, this adds an empty statement.
-func ended(text string) string {
+func terminateInitFile(text string) string {
 	return text + "\nDELIMITER " + statementEnd + "\n" + statementEnd + "\nDELIMITER ;\n"
 }
 

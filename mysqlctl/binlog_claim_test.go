@@ -13,12 +13,12 @@ import (
 func TestClaimAfterCrashes(t *testing.T) {
 	for name, crash := range map[string]func(index string) error{
 		"before":          func(string) error { return nil },
-		"index put aside": func(index string) error { return os.Rename(index, asideIndex(index, "old")) },
+		"index put aside": func(index string) error { return os.Rename(index, quarantinedIndex(index, "old")) },
 		"aside, and claimed": func(index string) error {
-			return errors.Join(os.Rename(index, asideIndex(index, "old")), own(index, "new"))
+			return errors.Join(os.Rename(index, quarantinedIndex(index, "old")), own(index, "new"))
 		},
 		"begun": func(index string) error {
-			return errors.Join(os.Rename(index, asideIndex(index, "old")), own(index, "new"), os.WriteFile(index, []byte("new"), 0o600))
+			return errors.Join(os.Rename(index, quarantinedIndex(index, "old")), own(index, "new"), os.WriteFile(index, []byte("new"), 0o600))
 		},
 	} {
 		for _, next := range []string{"old", "new"} {
@@ -30,8 +30,8 @@ func TestClaimAfterCrashes(t *testing.T) {
 					t.Fatal(err)
 				}
 				for _, id := range []string{next, "new", "old", "new", "old"} {
-					place := logPlace{Base: filepath.Join(dir, "bin"), Index: index}
-					if _, err := os.Stat(asideIndex(index, "new")); id == "new" && errors.Is(err, fs.ErrNotExist) {
+					place := logLocation{Base: filepath.Join(dir, "bin"), Index: index}
+					if _, err := os.Stat(quarantinedIndex(index, "new")); id == "new" && errors.Is(err, fs.ErrNotExist) {
 						place.Take = beginsLog
 					}
 					if err := s.claim(place, id); err != nil {

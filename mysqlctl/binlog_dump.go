@@ -16,9 +16,9 @@ const (
 	// dumpServerID is the server_id that Dump presents to the server.
 	dumpServerID = 1<<32 - 2
 	// dumpHeartbeat is the heartbeat interval of an idle dump.
-	dumpBeat = time.Second
+	dumpHeartbeat = time.Second
 	// dumpReadTimeout ends a dump that receives nothing.
-	dumpSilence = 30 * time.Second
+	dumpReadTimeout = 30 * time.Second
 )
 
 // History returns the server's gtid_executed and gtid_purged.
@@ -37,13 +37,13 @@ func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, er
 func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Sent) error) error {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
-	c, err := client.ConnectWithDialer(inner, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpSilence))
+	c, err := client.ConnectWithDialer(inner, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpReadTimeout))
 	if err == nil {
 		_, err = c.Execute(flavor.SessionSetup(true))
 	}
 	var stream *binlog.Stream
 	if err == nil {
-		stream, err = binlog.Subscription{ServerID: dumpServerID, Have: have, Beat: dumpBeat, Silence: dumpSilence}.Begin(c)
+		stream, err = binlog.Subscription{ServerID: dumpServerID, Have: have, Beat: dumpHeartbeat, Silence: dumpReadTimeout}.Begin(c)
 	}
 	for events := binlog.NewEvents(); err == nil; {
 		err = stream.Next(func(p binlog.Piece) error {

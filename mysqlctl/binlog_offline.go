@@ -118,7 +118,7 @@ func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 {
 		return gtid.Set{}, fmt.Errorf("offline received: %w", ErrRunning)
 	}
-	w, err := s.where()
+	w, err := s.currentSettings()
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("offline received: %w", err)
 	}
@@ -138,7 +138,7 @@ func (s *dataFiles) OfflineReceived() (gtid.Set, error) {
 
 // binlogFiles lists the binary logs in the index, oldest first.
 func (s *dataFiles) binlogFiles() ([]string, error) {
-	w, err := s.where()
+	w, err := s.currentSettings()
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func (s *dataFiles) binlogFiles() ([]string, error) {
 
 // binlogDir returns the directory of the binary logs.
 func (s *dataFiles) binlogDir() (string, error) {
-	w, err := s.where()
+	w, err := s.currentSettings()
 	return filepath.Dir(s.inDir(w.Binary.Base)), err
 }
 

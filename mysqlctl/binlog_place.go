@@ -25,7 +25,7 @@ var ErrLogPlace = errors.New("cannot be used")
 
 // logLocation locates a binary or relay log, whose files are Base.000001 and so on. Paths inside the
 // data directory are relative, so that they survive renaming it.
-type logPlace struct {
+type logLocation struct {
 	Base  string `json:"base"`
 	Index string `json:"index"`
 	Take  string `json:"take,omitempty"` // takesLog or beginsLog; empty once claimed
@@ -33,7 +33,7 @@ type logPlace struct {
 }
 
 // outside reports whether the log is outside the data directory.
-func (p logPlace) outside() bool { return filepath.IsAbs(p.Base) || filepath.IsAbs(p.Index) }
+func (p logLocation) outside() bool { return filepath.IsAbs(p.Base) || filepath.IsAbs(p.Index) }
 
 // owner is stored next to an index outside the data directory, and names the data that own the log.
 type owner struct {
@@ -43,8 +43,8 @@ type owner struct {
 
 // A log outside the data directory is found through its index. When the data are replaced, the old
 // index is renamed and its files stay in place: mysqld gives new files higher numbers.
-func ownerFile(index string) string      { return index + ".ha" }
-func asideIndex(index, id string) string { return index + ".of-" + id }
+func ownerFile(index string) string            { return index + ".ha" }
+func quarantinedIndex(index, id string) string { return index + ".of-" + id }
 
 // inDir resolves a path relative to the data directory.
 func (s *dataFiles) inDir(name string) string {
@@ -56,7 +56,7 @@ func (s *dataFiles) inDir(name string) string {
 
 // wantedBinary returns where my.cnf and Options put the binary log, by MySQL's rules. The default is
 // DATADIR/binlog, even for versions that have no binary log by default.
-func (s *dataFiles) wantedBinary(theirs map[string]string) logPlace {
+func (s *dataFiles) wantedBinary(theirs map[string]string) logLocation {
 	name, named := theirs["log_bin"]
 	if !named {
 		name = "binlog"
@@ -65,7 +65,7 @@ func (s *dataFiles) wantedBinary(theirs map[string]string) logPlace {
 }
 
 // wantedRelay returns where my.cnf and Options put the relay log.
-func (s *dataFiles) wantedRelay(theirs map[string]string) logPlace {
+func (s *dataFiles) wantedRelay(theirs map[string]string) logLocation {
 	name, named := theirs["relay_log"]
 	index, indexed := theirs["relay_log_index"]
 	if !named && !indexed {
@@ -84,7 +84,7 @@ func hostName() string {
 	return host
 }
 
-func (s *dataFiles) namedLog(option, name, index string) (p logPlace) {
+func (s *dataFiles) namedLog(option, name, index string) (p logLocation) {
 	base := strings.TrimSuffix(name, filepath.Ext(name)) // as mysqld does
 	switch last := filepath.Base(base); {
 	case strings.HasSuffix(name, "/") || last == "" || last == "." || last == "..":
@@ -105,15 +105,15 @@ func (s *dataFiles) namedLog(option, name, index string) (p logPlace) {
 // relative makes a path relative to the data directory if it is inside it.
 func (s *dataFiles) relative(path string) string {
 	path = s.inDir(path)
-	dir := followed(filepath.Dir(path))
-	if rel, err := filepath.Rel(followed(s.cfg.DataDir), filepath.Join(dir, filepath.Base(path))); err == nil && filepath.IsLocal(rel) {
+	dir := resolveLinks(filepath.Dir(path))
+	if rel, err := filepath.Rel(resolveLinks(s.cfg.DataDir), filepath.Join(dir, filepath.Base(path))); err == nil && filepath.IsLocal(rel) {
 		return rel
 	}
 	return filepath.Clean(path)
 }
 
 // ownerOf returns the recorded owner of the log at p. A log in the data directory has none.
-func (s *dataFiles) ownerOf(p logPlace) (o owner) {
+func (s *dataFiles) ownerOf(p logLocation) (o owner) {
 	if !p.outside() {
 		return o
 	}
@@ -125,7 +125,7 @@ func (s *dataFiles) ownerOf(p logPlace) (o owner) {
 
 // ownerIsElsewhere reports whether the data that own a log are still in the other directory where
 // they were last started.
-func (s *dataFiles) livesElsewhere(o owner) bool {
+func (s *dataFiles) ownerIsElsewhere(o owner) bool {
 	if o.ID == "" || filepath.Clean(o.Dir) == filepath.Clean(s.cfg.DataDir) {
 		return false
 	}
@@ -134,12 +134,12 @@ func (s *dataFiles) livesElsewhere(o owner) bool {
 }
 
 // indexOf returns the path of the log index of the data with this ID, which may be quarantined.
-func (s *dataFiles) indexOf(p logPlace, id string) string {
+func (s *dataFiles) indexOf(p logLocation, id string) string {
 	index := s.inDir(p.Index)
 	if !p.outside() || s.ownerOf(p).ID == id {
 		return index
 	}
-	if aside := asideIndex(index, id); p.Take != takesLog || exists(aside) {
+	if aside := quarantinedIndex(index, id); p.Take != takesLog || exists(aside) {
 		return aside
 	}
 	return index
@@ -160,7 +160,7 @@ func lastWritten(files []string, err error) (at time.Time) {
 
 // claim assigns the log location p, outside the data directory, to the data with this ID. It
 // quarantines the index of other data and restores a quarantined index of these data.
-func (s *dataFiles) claim(p logPlace, id string) error {
+func (s *dataFiles) claim(p logLocation, id string) error {
 	index := s.inDir(p.Index)
 	for _, dir := range []string{filepath.Dir(s.inDir(p.Base)), filepath.Dir(index)} {
 		if err := s.writable(dir); err != nil {
@@ -170,16 +170,16 @@ func (s *dataFiles) claim(p logPlace, id string) error {
 	now := s.ownerOf(p)
 	switch {
 	case now.ID == id:
-	case s.livesElsewhere(now):
+	case s.ownerIsElsewhere(now):
 		return fmt.Errorf("%w: it belongs to the data in %s; give one of the servers another log_bin and relay_log", ErrLogPlace, now.Dir)
 	case p.Take == takesLog && now.ID != "":
 		return fmt.Errorf("%w: it belonged to other data in %s. If it belongs to the current data: rm %s; if not, move %s away", ErrLogPlace, now.Dir, ownerFile(index), index)
-	case p.Take == "" && !exists(asideIndex(index, id)):
+	case p.Take == "" && !exists(quarantinedIndex(index, id)):
 		return fmt.Errorf("%w: it is missing. Mount its disk or restore its files; if they are lost: rm %s to start a new log", ErrLogPlace, filepath.Join(s.cfg.DataDir, settingsFile))
 	case now.ID == "" && p.Take != takesLog && exists(index):
 		return fmt.Errorf("%w: a log with an unknown owner is there. If another mysqld writes it: give one of the servers another log_bin and relay_log; if not, move %s and its files away", ErrLogPlace, index)
 	case now.ID != "":
-		if err := s.putAside(index, now.ID); err != nil {
+		if err := s.quarantineIndex(index, now.ID); err != nil {
 			return err
 		}
 	}
@@ -192,7 +192,7 @@ func (s *dataFiles) claim(p logPlace, id string) error {
 			return err
 		}
 	}
-	aside := asideIndex(index, id)
+	aside := quarantinedIndex(index, id)
 	if !exists(aside) {
 		return nil
 	}
@@ -204,12 +204,12 @@ func (s *dataFiles) claim(p logPlace, id string) error {
 
 // quarantineIndex renames the index of the data with this ID. It also clears the index's crash
 // recovery files, which the next mysqld would take for its own.
-func (s *dataFiles) putAside(index, id string) error {
+func (s *dataFiles) quarantineIndex(index, id string) error {
 	safe := index + "_crash_safe"
 	if exists(safe) {
 		to := index
 		if exists(index) { // the index was being replaced and is intact
-			to = asideIndex(safe, id)
+			to = quarantinedIndex(safe, id)
 		}
 		if err := os.Rename(safe, to); err != nil {
 			return err
@@ -220,7 +220,7 @@ func (s *dataFiles) putAside(index, id string) error {
 			return err
 		}
 	}
-	to := asideIndex(index, id)
+	to := quarantinedIndex(index, id)
 	if !exists(index) {
 		if exists(to) {
 			return nil
@@ -237,7 +237,7 @@ func (s *dataFiles) putAside(index, id string) error {
 var logNumber = regexp.MustCompile(`^\.[0-9]{6,}$`)
 
 // dropLog removes the files of a log, and its index last.
-func (s *dataFiles) dropLog(p logPlace, id string, pause func() bool) (done bool, err error) {
+func (s *dataFiles) dropLog(p logLocation, id string, pause func() bool) (done bool, err error) {
 	index := s.indexOf(p, id)
 	files, err := s.logFiles(index)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -110,7 +110,7 @@ func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Durat
 			break
 		}
 		if st.Replica == nil || st.Replica.SQLError.Number != 0 || st.Replica.SQLState != "Yes" {
-			return fmt.Errorf("replay: %w: %s; not executed: %s", ErrApplier, reason(st.Replica), want.Minus(st.Executed))
+			return fmt.Errorf("replay: %w: %s; not executed: %s", ErrApplier, applierStopReason(st.Replica), want.Minus(st.Executed))
 		}
 		if !sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("replay: %w", ctx.Err())
@@ -119,11 +119,11 @@ func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Durat
 	if err := s.replica.StopApplier(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
-	return s.conn.execWhole(ctx, fl.ResetReplica())
+	return s.conn.execUninterrupted(ctx, fl.ResetReplica())
 }
 
 // applierStopReason describes why the applier has stopped.
-func reason(r *ReplicaStatus) string {
+func applierStopReason(r *ReplicaStatus) string {
 	if r == nil {
 		return "replication is not set up"
 	}

@@ -75,14 +75,14 @@ func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation,
 		}
 	}
 	defer s.starting.Unlock()
-	cut, err := s.cutTail(ctx, keep)
+	cut, err := s.truncateTail(ctx, keep)
 	if err != nil {
 		return Truncation{}, fmt.Errorf("truncate binary log: %w", err)
 	}
 	return cut, nil
 }
 
-func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, error) {
+func (s *binaryLogs) truncateTail(ctx context.Context, keep gtid.Set) (Truncation, error) {
 	if s.proc.Alive() || s.proc.findRunning() != 0 || s.files.dataLocked() {
 		return Truncation{}, ErrRunning
 	}
@@ -91,18 +91,18 @@ func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, er
 	}
 	base, err := s.files.readBase()
 	if err != nil {
-		return Truncation{}, noCut(err)
+		return Truncation{}, refuseUnreadable(err)
 	}
 	if lacking := base.Minus(keep); !lacking.IsEmpty() {
 		return Truncation{}, fmt.Errorf("%w: when ha last started the server it had executed %s already", ErrNoTruncation, lacking)
 	}
 	files, err := s.files.binlogFiles()
 	if err != nil {
-		return Truncation{}, noCut(err)
+		return Truncation{}, refuseUnreadable(err)
 	}
 	memory, err := s.files.MemoryTables()
 	if err != nil {
-		return Truncation{}, noCut(err)
+		return Truncation{}, refuseUnreadable(err)
 	}
 	inMemory := func(schema, table string) bool {
 		return slices.ContainsFunc(memory, func(t MemoryTable) bool { return t.Schema == schema && t.Name == table })
@@ -114,7 +114,7 @@ func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, er
 		case err != nil && ctx.Err() != nil:
 			return Truncation{}, ctx.Err()
 		case err != nil:
-			return Truncation{}, noCut(fmt.Errorf("%s: %w", filepath.Base(files[i]), err))
+			return Truncation{}, refuseUnreadable(fmt.Errorf("%s: %w", filepath.Base(files[i]), err))
 		case !t.Begun:
 			continue
 		case t.Lacking.IsEmpty():
@@ -124,13 +124,13 @@ func (s *binaryLogs) cutTail(ctx context.Context, keep gtid.Set) (Truncation, er
 		case i < len(files)-1:
 			return Truncation{}, fmt.Errorf("%w: %s, which is not the last, has %s", ErrNoTruncation, filepath.Base(files[i]), t.Lacking)
 		}
-		return s.cut(files[i], t)
+		return s.truncate(files[i], t)
 	}
 	return Truncation{}, fmt.Errorf("%w: no binary log", ErrNoTruncation)
 }
 
 // refuseUnreadable wraps a read error as ErrNoTruncation and ErrUnreadable.
-func noCut(err error) error {
+func refuseUnreadable(err error) error {
 	if !errors.Is(err, binlog.ErrUnreadable) {
 		err = fmt.Errorf("%w: %w", binlog.ErrUnreadable, err)
 	}
@@ -151,14 +151,14 @@ func (s *dataFiles) dataLocked() bool {
 }
 
 // truncate saves the tail, removes the UUID and truncates the log, making each step durable in turn.
-func (s *binaryLogs) cut(name string, t binlog.Tail) (Truncation, error) {
+func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return Truncation{}, err
 	}
 	defer f.Close()
 	aside := filepath.Join(filepath.Dir(name), fmt.Sprintf("%s%s.%d", cutPrefix, filepath.Base(name), t.Offset))
-	if err := s.copyAside(f, t, aside); err != nil {
+	if err := s.saveTail(f, t, aside); err != nil {
 		return Truncation{}, fmt.Errorf("save the removed transactions: %w", err)
 	}
 	if err := os.Remove(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -173,9 +173,9 @@ func (s *binaryLogs) cut(name string, t binlog.Tail) (Truncation, error) {
 	if err := f.Sync(); err != nil {
 		return Truncation{}, err
 	}
-	s.unmadeMu.Lock()
-	s.unmade = t.Databases
-	s.unmadeMu.Unlock()
+	s.orphanMu.Lock()
+	s.orphanSchemas = t.Databases
+	s.orphanMu.Unlock()
 	cut := Truncation{Removed: t.Lacking, Transactions: t.Transactions, Torn: t.Torn, File: name, Bytes: t.Size - t.Offset, Copy: aside}
 	s.log.Warn("binary log truncated", "removed", cut.Removed, "transactions", cut.Transactions, "file", name, "copy", aside)
 	pruneCopies(aside)
@@ -183,7 +183,7 @@ func (s *binaryLogs) cut(name string, t binlog.Tail) (Truncation, error) {
 }
 
 // saveTail writes the header and the tail of a binary log to a separate file.
-func (s *binaryLogs) copyAside(f *os.File, t binlog.Tail, aside string) error {
+func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, aside string) error {
 	part := aside + ".new"
 	to, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -244,11 +244,11 @@ func schemaDir(name string) string {
 // removeOrphanSchemaDirs cleans up after a truncated CREATE DATABASE. Before MySQL 9 its directory
 // remains, so the next CREATE DATABASE of that name fails and stops the applier. Only an empty
 // directory without a schema is removed.
-func (s *binaryLogs) removeUnmade(ctx context.Context) {
-	s.unmadeMu.Lock()
-	names := s.unmade
-	s.unmade = nil
-	s.unmadeMu.Unlock()
+func (s *binaryLogs) removeOrphanSchemaDirs(ctx context.Context) {
+	s.orphanMu.Lock()
+	names := s.orphanSchemas
+	s.orphanSchemas = nil
+	s.orphanMu.Unlock()
 	for _, name := range names {
 		var there int
 		err := s.conn.readOne(ctx, []any{&there}, "SELECT COUNT(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?", name)

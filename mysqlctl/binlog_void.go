@@ -102,13 +102,13 @@ func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set,
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
-	c, err := client.ConnectWithDialer(ctx, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpSilence))
+	c, err := client.ConnectWithDialer(ctx, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpReadTimeout))
 	if err == nil {
 		_, err = c.Execute(flavor.SessionSetup(true))
 	}
 	var stream *binlog.Stream
 	if err == nil {
-		stream, err = binlog.Subscription{ServerID: voidServerID, Have: executed.Minus(left), Beat: dumpBeat, Silence: dumpSilence}.Begin(c)
+		stream, err = binlog.Subscription{ServerID: voidServerID, Have: executed.Minus(left), Beat: dumpHeartbeat, Silence: dumpReadTimeout}.Begin(c)
 	}
 	events, unseen := binlog.NewEvents(), left.Count()
 	var begun *binlog.Begun // the transaction whose second event is next

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	killPoll    = 3 * time.Millisecond
-	upkeepEvery = 2 * time.Second
-	upkeepTime  = 100 * time.Millisecond
+	killPoll          = 3 * time.Millisecond
+	replenishInterval = 2 * time.Second
+	replenishTimeout  = 100 * time.Millisecond
 )
 
 // exec runs a statement that would be harmful if it took effect late. If ctx ends first, it kills
@@ -39,20 +39,20 @@ func (s *connections) exec(ctx context.Context, query string, args ...any) error
 
 // uninterruptedTimeout limits a statement of execUninterrupted. Changing a channel takes 10 to 30 ms,
 // and disabling semi-sync takes a second.
-const wholeTime = 5 * time.Second
+const uninterruptedTimeout = 5 * time.Second
 
 // execUninterrupted is exec for a statement that must finish even if ctx ends. Killing a statement
 // that creates, repoints or removes a channel leaves a channel that the server cannot open (errors
 // 1201, 1872), or prevents creating one until a restart (error 1794). Disabling the semi-sync source
 // ignores KILL, and would be reported as abandoned.
-func (s *connections) execWhole(ctx context.Context, query string, args ...any) error {
+func (s *connections) execUninterrupted(ctx context.Context, query string, args ...any) error {
 	if err := s.awaitPending(ctx, flavor.EffectOf(query).UndoneBy()); err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wholeTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), uninterruptedTimeout)
 	defer cancel()
 	return s.exec(ctx, query, args...)
 }
@@ -217,15 +217,15 @@ func (s *connections) killSession(id uint64, grace time.Duration) error {
 
 // replenishSessions reopens lost reserved connections. It has a short timeout, because a login may
 // hang and must not delay the caller.
-func (s *connections) upkeep(ctx context.Context, waitingBarriers int) {
+func (s *connections) replenishSessions(ctx context.Context, waitingBarriers int) {
 	p, err := s.connected()
 	if err != nil || !p.NeedsSessions(maxBarriers) {
 		return
 	}
-	if last := s.upkept.Load(); time.Now().UnixNano()-last < int64(upkeepEvery) || !s.upkept.CompareAndSwap(last, time.Now().UnixNano()) {
+	if last := s.replenished.Load(); time.Now().UnixNano()-last < int64(replenishInterval) || !s.replenished.CompareAndSwap(last, time.Now().UnixNano()) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, upkeepTime)
+	ctx, cancel := context.WithTimeout(ctx, replenishTimeout)
 	defer cancel()
 	if s.emergency.do(ctx, func(*conn.Session) error { return nil }) == nil {
 		_ = p.Ready(ctx, conn.ReadySessions)

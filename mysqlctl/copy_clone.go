@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	clonePoll   = 200 * time.Millisecond
-	workStep    = 10 * time.Millisecond // minimum CPU time that counts as work; an idle thread needs hours for it
-	cloneAnswer = 2 * time.Second       // timeout of each progress query
-	cloneGrace  = 5 * time.Second       // a clone whose donor is dead takes 2.6 s to end after a KILL
-	cloneStart  = 3 * time.Second       // longest delay before a clone that has just started is killed
+	clonePoll         = 200 * time.Millisecond
+	workStep          = 10 * time.Millisecond // minimum CPU time that counts as work; an idle thread needs hours for it
+	cloneQueryTimeout = 2 * time.Second       // timeout of each progress query
+	cloneGrace        = 5 * time.Second       // a clone whose donor is dead takes 2.6 s to end after a KILL
+	cloneStart        = 3 * time.Second       // longest delay before a clone that has just started is killed
 )
 
 // clonePacket is the minimum max_allowed_packet of a donor and a recipient.
@@ -63,7 +63,7 @@ func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit in
 	if err != nil {
 		return err
 	}
-	begun, end := s.onceItFlows(ctx)
+	begun, end := s.cancelAfterFirstData(ctx)
 	defer end()
 	progress = s.withWork(ctx, c.ID, progress)
 	done := make(chan error, 1)
@@ -96,7 +96,7 @@ var cloneFailures = map[flavor.Class]error{
 
 // cancelAfterFirstData returns a context that ends after ctx, but not before the clone has received
 // data. A clone that is killed while its threads start may hang, and keeps the donor waiting for minutes.
-func (s *cloner) onceItFlows(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *cloner) cancelAfterFirstData(ctx context.Context) (context.Context, context.CancelFunc) {
 	begun, end := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
 		defer end()
@@ -125,7 +125,7 @@ func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress fun
 	defer tick.Stop()
 	var at CloneProgress
 	look := func() {
-		limited, cancel := context.WithTimeout(ctx, cloneAnswer)
+		limited, cancel := context.WithTimeout(ctx, cloneQueryTimeout)
 		defer cancel()
 		if now, err := s.cloneProgress(limited); err == nil {
 			at = now

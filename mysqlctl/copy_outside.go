@@ -10,13 +10,13 @@ import (
 )
 
 // innodbDirOptions are the options that set the directories of InnoDB's files.
-var placed = []string{"innodb_data_home_dir", "innodb_undo_directory", "innodb_log_group_home_dir", "innodb_doublewrite_dir"}
+var innodbDirOptions = []string{"innodb_data_home_dir", "innodb_undo_directory", "innodb_log_group_home_dir", "innodb_doublewrite_dir"}
 
 // InsideOptions returns options that override my.cnf to keep all files in dataDir and skip init_file.
 // They are for a temporary server on a clone, which must not touch the live server's files.
 func InsideOptions(dataDir string) []string {
 	var out []string
-	for _, name := range append(slices.Clip(placed), "innodb_temp_tablespaces_dir") {
+	for _, name := range append(slices.Clip(innodbDirOptions), "innodb_temp_tablespaces_dir") {
 		out = append(out, "--loose-"+strings.ReplaceAll(name, "_", "-")+"="+dataDir)
 	}
 	return append(out, "--log-bin=binlog", "--log-bin-index=binlog.index", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index", "--init-file=/dev/null")
@@ -28,8 +28,8 @@ func Outside(ctx context.Context, c Config) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, name := range placed {
-		if dir := dirs[name]; filepath.IsAbs(dir) && !within(dir, c.DataDir) && !within(followed(dir), followed(c.DataDir)) || strings.HasPrefix(filepath.Clean(dir), "..") {
+	for _, name := range innodbDirOptions {
+		if dir := dirs[name]; filepath.IsAbs(dir) && !within(dir, c.DataDir) && !within(resolveLinks(dir), resolveLinks(c.DataDir)) || strings.HasPrefix(filepath.Clean(dir), "..") {
 			return name + "=" + dir, nil
 		}
 	}
@@ -52,11 +52,11 @@ func ConfiguredUser(ctx context.Context, c Config) (string, error) {
 func ConfiguredPlaces(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
 	c.Options = nil
 	all, err := configured(ctx, c)
-	socket, pidFile, logFile = placesOf(all, c.DataDir)
+	socket, pidFile, logFile = serverPaths(all, c.DataDir)
 	return socket, pidFile, logFile, err
 }
 
-func placesOf(all map[string]string, dataDir string) (socket, pidFile, logFile string) {
+func serverPaths(all map[string]string, dataDir string) (socket, pidFile, logFile string) {
 	place := func(name, ending string) string {
 		path := all[name]
 		if path == "" || path == "stderr" {
@@ -91,14 +91,14 @@ func PackagedPlaces(ctx context.Context, c Config) (socket, pidFile, logFile str
 			built[f[0]] = f[1]
 		}
 	}
-	if dir := built["datadir"]; dir == "" || followed(filepath.Clean(dir)) != followed(c.DataDir) {
+	if dir := built["datadir"]; dir == "" || resolveLinks(filepath.Clean(dir)) != resolveLinks(c.DataDir) {
 		return built["socket"], "", "", nil
 	}
 	out, err = exec.CommandContext(ctx, c.Mysqld, "--print-defaults").Output()
 	if err != nil {
 		return "", "", "", fmt.Errorf("%s --print-defaults: %w", c.Mysqld, err)
 	}
-	socket, pidFile, logFile = placesOf(options(printedArgs(out)), c.DataDir)
+	socket, pidFile, logFile = serverPaths(options(printedArgs(out)), c.DataDir)
 	if socket == "" {
 		socket = built["socket"]
 	}
@@ -122,7 +122,7 @@ func options(args []string) map[string]string {
 }
 
 // resolveLinks resolves symbolic links, or returns path unchanged if that fails.
-func followed(path string) string {
+func resolveLinks(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real
 	}

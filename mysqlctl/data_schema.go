@@ -46,7 +46,7 @@ func (s *tableData) EnsureSchema(ctx context.Context, clusterID string) error {
 	if err != nil {
 		return err
 	}
-	if id == "" && (s.began.Load() || s.untouched(ctx)) {
+	if id == "" && (s.startedUntouched.Load() || s.untouched(ctx)) {
 		for _, statement := range []string{
 			"CREATE DATABASE IF NOT EXISTS ha",
 			"CREATE TABLE IF NOT EXISTS ha." + wholeTable + " (id INT UNSIGNED NOT NULL PRIMARY KEY) ENGINE=InnoDB COMMENT='all data came through the binary log'",

@@ -28,10 +28,10 @@ type ownSettings struct {
 	// ID identifies these data as the owner of logs outside the data directory.
 	ID string `json:"id"`
 	// Data is the dataMark. If it no longer matches, the directory was copied.
-	Data     string   `json:"data"`
-	Binary   logPlace `json:"binary"`
-	Relay    logPlace `json:"relay"`
-	ServerID uint32   `json:"server_id"`
+	Data     string      `json:"data"`
+	Binary   logLocation `json:"binary"`
+	Relay    logLocation `json:"relay"`
+	ServerID uint32      `json:"server_id"`
 	// Open means that no server has started with these settings yet, so my.cnf may still change them.
 	Open bool `json:"open,omitempty"`
 }
@@ -43,7 +43,7 @@ const (
 )
 
 // printDefaultsTimeout limits a run of mysqld --print-defaults.
-const boundConfigured = 10 * time.Second
+const printDefaultsTimeout = 10 * time.Second
 
 // settings is the only place that decides the log locations and the server_id. It only reads the
 // disk. theirs are the options from my.cnf and Options.
@@ -64,7 +64,7 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 		return ownSettings{}, err
 	}
 	if !known {
-		now, known = s.beforeSettings(wanted)
+		now, known = s.legacySettings(wanted)
 	}
 	if !known {
 		// A clone has no UUID yet, so any log at its log locations belongs to other data.
@@ -81,9 +81,9 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 		return wanted, nil
 	}
 	same := now.Data == wanted.Data
-	if !same && !s.cameAlong(now) {
+	if !same && !s.ownsOutsideLogs(now) {
 		now.ID = wanted.ID
-		for _, log := range []struct{ now, wanted *logPlace }{{&now.Binary, &wanted.Binary}, {&now.Relay, &wanted.Relay}} {
+		for _, log := range []struct{ now, wanted *logLocation }{{&now.Binary, &wanted.Binary}, {&now.Relay, &wanted.Relay}} {
 			if log.now.outside() {
 				*log.now = *log.wanted
 				log.now.Take = beginsLog
@@ -91,7 +91,7 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 		}
 	}
 	if same {
-		now.Binary = s.keepsLog(now.Binary, wanted.Binary, now.ID)
+		now.Binary = s.currentBinaryLog(now.Binary, wanted.Binary, now.ID)
 		if !exists(s.indexOf(now.Relay, now.ID)) && exists(s.inDir(wanted.Relay.Index)) && s.ownerOf(wanted.Relay).ID == "" {
 			now.Relay, now.Relay.Take = wanted.Relay, takesLog
 		}
@@ -113,7 +113,7 @@ func (s *dataFiles) wanted(theirs map[string]string) ownSettings {
 }
 
 // legacySettings returns the settings of data that a release without settingsFile has run.
-func (s *dataFiles) beforeSettings(wanted ownSettings) (ownSettings, bool) {
+func (s *dataFiles) legacySettings(wanted ownSettings) (ownSettings, bool) {
 	if _, err := os.Stat(filepath.Join(s.cfg.DataDir, "binlog.index")); err != nil {
 		return ownSettings{}, false
 	}
@@ -122,7 +122,7 @@ func (s *dataFiles) beforeSettings(wanted ownSettings) (ownSettings, bool) {
 			continue
 		}
 		now := wanted
-		now.Binary, now.ServerID = logPlace{Base: "binlog", Index: "binlog.index"}, s.cfg.ServerID
+		now.Binary, now.ServerID = logLocation{Base: "binlog", Index: "binlog.index"}, s.cfg.ServerID
 		now.Relay.Take, now.Relay.bad = takesLog, nil // the log already exists
 		if first := "relay-bin.index"; !exists(s.inDir(now.Relay.Index)) && exists(s.inDir(first)) {
 			now.Relay.Index = first // the first release used this name regardless of Options
@@ -140,7 +140,7 @@ func (s *dataFiles) beforeSettings(wanted ownSettings) (ownSettings, bool) {
 
 // currentBinaryLog locates the binary log of data that were not copied. It stays at now, unless an
 // operator has moved it to the configured location or has run mysqld on these data without ha.
-func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
+func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLocation {
 	if now.Index == wanted.Index || wanted.bad != nil || !exists(s.inDir(wanted.Index)) {
 		return now
 	}
@@ -178,12 +178,12 @@ func (s *dataFiles) keepsLog(now, wanted logPlace, id string) logPlace {
 
 // ownsOutsideLogs reports whether a copied directory, perhaps moved to another disk of this host,
 // still owns its logs outside the data directory.
-func (s *dataFiles) cameAlong(now ownSettings) bool {
-	for _, log := range []logPlace{now.Binary, now.Relay} {
+func (s *dataFiles) ownsOutsideLogs(now ownSettings) bool {
+	for _, log := range []logLocation{now.Binary, now.Relay} {
 		if !log.outside() {
 			continue
 		}
-		if owner := s.ownerOf(log); owner.ID != now.ID || s.livesElsewhere(owner) {
+		if owner := s.ownerOf(log); owner.ID != now.ID || s.ownerIsElsewhere(owner) {
 			return false
 		}
 	}
@@ -191,11 +191,11 @@ func (s *dataFiles) cameAlong(now ownSettings) bool {
 }
 
 // currentSettings returns the settings of the running server, or those that a start would use.
-func (s *dataFiles) where() (ownSettings, error) {
-	if w := s.placed.Load(); w != nil && s.proc.Alive() {
+func (s *dataFiles) currentSettings() (ownSettings, error) {
+	if w := s.activeSettings.Load(); w != nil && s.proc.Alive() {
 		return *w, nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), boundConfigured)
+	ctx, cancel := context.WithTimeout(context.Background(), printDefaultsTimeout)
 	defer cancel()
 	theirs, err := configured(ctx, s.cfg)
 	if err != nil {
@@ -203,7 +203,7 @@ func (s *dataFiles) where() (ownSettings, error) {
 	}
 	w, err := s.settings(theirs)
 	if err == nil && s.proc.Alive() {
-		s.placed.Store(&w)
+		s.activeSettings.Store(&w)
 	}
 	return w, err
 }
@@ -211,20 +211,20 @@ func (s *dataFiles) where() (ownSettings, error) {
 // ServerID returns the server_id of the running server, or the one that a start would use. kept
 // reports whether the data already had it.
 func (s *dataFiles) ServerID() (id uint32, kept bool, err error) {
-	w, err := s.where()
+	w, err := s.currentSettings()
 	if err != nil {
 		return 0, false, err
 	}
 	now, known, err := readSettings(s.cfg.DataDir)
 	if !known {
-		now, known = s.beforeSettings(w)
+		now, known = s.legacySettings(w)
 	}
 	return w.ServerID, known && !now.Open && now.ServerID == w.ServerID, err
 }
 
 // commitSettings stores the settings and claims the logs before a start. It can be repeated after an
 // interruption at any point.
-func (s *dataFiles) keep(w ownSettings) error {
+func (s *dataFiles) commitSettings(w ownSettings) error {
 	if err := cmp.Or(w.Binary.bad, w.Relay.bad); err != nil {
 		return err
 	}
@@ -233,7 +233,7 @@ func (s *dataFiles) keep(w ownSettings) error {
 	}
 	for _, log := range []struct {
 		what string
-		at   *logPlace
+		at   *logLocation
 	}{{"binary log", &w.Binary}, {"relay log", &w.Relay}} {
 		if log.at.outside() {
 			if err := s.claim(*log.at, w.ID); err != nil {
@@ -250,7 +250,7 @@ func (s *dataFiles) keep(w ownSettings) error {
 	if err := s.writeSettings(s.cfg.DataDir, w); err != nil {
 		return err
 	}
-	s.placed.Store(&w)
+	s.activeSettings.Store(&w)
 	return nil
 }
 
@@ -314,13 +314,13 @@ func newSettingsID() string {
 // start again. mysqld must be stopped.
 func (s *dataFiles) HandOn(to string) error {
 	s.persistReadOnly(to)
-	now := s.handed.Load() // set if the data were removed before the clone was made
+	now := s.removedSettings.Load() // set if the data were removed before the clone was made
 	if ok, err := s.Initialized(); err != nil {
 		return err
 	} else if ok {
-		w, err := s.where()
+		w, err := s.currentSettings()
 		if err == nil {
-			err = s.keep(w)
+			err = s.commitSettings(w)
 		}
 		if err != nil {
 			return err
@@ -348,8 +348,8 @@ func (s *dataFiles) HandOn(to string) error {
 // be called again.
 func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err error) {
 	if filepath.Clean(dir) == filepath.Clean(s.cfg.DataDir) {
-		if w, err := s.where(); err == nil {
-			s.handed.Store(&w)
+		if w, err := s.currentSettings(); err == nil {
+			s.removedSettings.Store(&w)
 		}
 	}
 	w, known, err := readSettings(dir)
@@ -357,7 +357,7 @@ func (s *dataFiles) DropLogs(dir string, pause func() bool) (done bool, err erro
 		return err == nil, err
 	}
 	there := New(Config{DataDir: dir}, s.log)
-	for _, log := range []logPlace{w.Binary, w.Relay} {
+	for _, log := range []logLocation{w.Binary, w.Relay} {
 		if !log.outside() || log.Take != "" {
 			continue
 		}

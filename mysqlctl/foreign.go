@@ -128,7 +128,7 @@ func (f *Foreign) CloseWrites(ctx context.Context) (durable bool, err error) {
 
 // OpenWrites undoes CloseWrites, and reconnects if the session was lost.
 func (f *Foreign) OpenWrites(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), openAgain)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenTimeout)
 	defer cancel()
 	for {
 		err := f.flavor.MakeWritable(ctx, f.exec)
@@ -146,7 +146,7 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 }
 
 // reopenTimeout is how long OpenWrites retries.
-const openAgain = 15 * time.Second
+const reopenTimeout = 15 * time.Second
 
 // FollowFor makes the server an asynchronous replica of src while it catches up.
 func (f *Foreign) FollowFor(ctx context.Context, src Source) error {

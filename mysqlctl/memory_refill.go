@@ -112,7 +112,7 @@ func refillStatements(r *Refill) string {
 const refillMode = "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
 
 // recordRefill records, before a start, which tables the start refills.
-func (s *dataFiles) noteRefill(r *Refill) error {
+func (s *dataFiles) recordRefill(r *Refill) error {
 	if r == nil || len(r.Tables) == 0 {
 		return s.forgetRefill()
 	}
@@ -244,12 +244,12 @@ func (s *replicaRole) startApplier(ctx context.Context) error {
 }
 
 // passRefillTimeout is how long passRefill waits.
-const passBound = 2 * time.Second
+const passRefillTimeout = 2 * time.Second
 
 // passRefill waits for a nearly caught-up replica to stop at the refill position, and restarts the
 // applier at once. If that takes longer, a later caller that finds the applier stopped restarts it.
 func (s *replicaRole) passRefill(ctx context.Context) error {
-	for end := time.Now().Add(passBound); time.Now().Before(end); {
+	for end := time.Now().Add(passRefillTimeout); time.Now().Before(end); {
 		if n, ok := s.files.refilled(); !ok || n.Why != "" {
 			return nil
 		}
@@ -279,7 +279,7 @@ func (s *dataFiles) refillProblems(r *ReplicaStatus) []Problem {
 
 // applicableRefill omits tables in schemas that this server does not have yet. Replication will
 // create those tables with all their rows.
-func (s *tableData) fitting(r *Refill) (*Refill, error) {
+func (s *tableData) applicableRefill(r *Refill) (*Refill, error) {
 	if r == nil {
 		return nil, nil
 	}

@@ -20,7 +20,7 @@ const (
 	memoryHold  = 500 * time.Millisecond
 	memoryPause = 300 * time.Millisecond
 	// maxRefillBytes limits the total size of the rows as statements.
-	mostMemory = 64 << 20
+	maxRefillBytes = 64 << 20
 	// statementSize is the target size of one statement: mysqld 9.7 accepts 60 kB in an init file, not 120.
 	statementSize = 32 << 10
 )
@@ -110,7 +110,7 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 	}
 	var columns, values []string
 	for _, c := range described.Columns {
-		columns, values = append(columns, compare.QuoteName(c.Name)), append(values, written(c))
+		columns, values = append(columns, compare.QuoteName(c.Name)), append(values, literalExpr(c))
 	}
 	begin := "INSERT INTO " + t.quoted() + " (" + strings.Join(columns, ", ") + ") VALUES "
 	var b strings.Builder
@@ -122,7 +122,7 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 	}
 	err = r.Rows(ctx, func(v []string) {
 		t.Rows++
-		if size += len(v[0]); size > mostMemory {
+		if size += len(v[0]); size > maxRefillBytes {
 			return
 		}
 		row := v[0]
@@ -141,8 +141,8 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 		b.WriteString("(" + row + ")")
 	}, "SELECT CONCAT_WS(', ', "+strings.Join(values, ", ")+") FROM "+t.quoted())
 	flush()
-	if err == nil && size > mostMemory {
-		err = fmt.Errorf("%w: they take more than %d MB together with the preceding tables", ErrTooMuch, mostMemory>>20)
+	if err == nil && size > maxRefillBytes {
+		err = fmt.Errorf("%w: they take more than %d MB together with the preceding tables", ErrTooMuch, maxRefillBytes>>20)
 	}
 	if err != nil {
 		return size, err
@@ -169,7 +169,7 @@ func (t *MemoryTable) inParts(row string) string {
 }
 
 // literalExpr returns an SQL expression that formats a column's value as an ASCII literal.
-func written(c compare.Column) string {
+func literalExpr(c compare.Column) string {
 	n := compare.QuoteName(c.Name)
 	switch {
 	case c.IsNumber():

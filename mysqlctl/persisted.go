@@ -31,7 +31,7 @@ var harmless = map[string]string{
 
 // resetGuardedPersisted removes the variables that ha sets from mysqld-auto.cnf, as RESET PERSIST
 // does, and keeps a backup of the file next to it.
-func (s *dataFiles) ownPersisted() {
+func (s *dataFiles) resetGuardedPersisted() {
 	names := s.persisted(true)
 	if len(names) > 0 {
 		s.log.Warn("removed variables that ha sets from mysqld-auto.cnf", "variables", strings.Join(names, ", "), "before", datadir.PersistedFile+".before-ha")

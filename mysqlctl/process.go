@@ -35,7 +35,7 @@ func (s *Server) Adopt(ctx context.Context) (bool, error) {
 		if !process.IsServer(pid, s.cfg.DataDir) {
 			return false, nil
 		}
-		s.placed.Store(nil) // it may have been started without ha
+		s.activeSettings.Store(nil) // it may have been started without ha
 		s.setProcess(proc)
 	}
 	if err := s.connect(ctx); err != nil {
@@ -61,7 +61,7 @@ func (s *serverProcess) removeStaleLock() {
 }
 
 // alreadyExited is a closed channel, returned when there is no process.
-var none = func() chan struct{} {
+var alreadyExited = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
@@ -87,7 +87,7 @@ func (s *serverProcess) Exited() <-chan struct{} {
 	if proc := s.current.Load(); proc != nil {
 		return proc.Exited
 	}
-	return none
+	return alreadyExited
 }
 
 // CoreDumping reports whether mysqld is dead already but still writes its core:
@@ -182,7 +182,7 @@ func (s *serverProcess) Dead() <-chan struct{} {
 	if proc := s.current.Load(); proc != nil {
 		return proc.Dead
 	}
-	return none
+	return alreadyExited
 }
 
 // CheckDead polls whether mysqld is dead.

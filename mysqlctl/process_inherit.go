@@ -52,7 +52,7 @@ var (
 )
 
 func inheritable(name string) bool {
-	return slices.Contains(placements, name) || why(name) == "" && !notInherited.MatchString(name)
+	return slices.Contains(placements, name) || overrideReason(name) == "" && !notInherited.MatchString(name)
 }
 
 // Inheritance compares a server opened by Visit with the Config given there. args and env are those

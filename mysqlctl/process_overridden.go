@@ -12,10 +12,10 @@ import (
 )
 
 // agentManaged are options that ha changes while mysqld runs, or merges with its own values.
-var ownBusiness = []string{"init_file", "plugin_load_add", "super_read_only", "read_only"}
+var agentManaged = []string{"init_file", "plugin_load_add", "super_read_only", "read_only"}
 
 // overrideReasons explains, for each option that ha overrides, why it does or where to set it instead.
-var reasons = map[string]string{
+var overrideReasons = map[string]string{
 	"super_read_only": "a server must not accept writes until it is promoted", "read_only": "a server must not accept writes until it is promoted",
 	"skip_replica_start": "the agent decides when replication starts", "skip_slave_start": "the agent decides when replication starts",
 	"gtid_mode": "any replica can become the primary", "enforce_gtid_consistency": "any replica can become the primary",
@@ -46,18 +46,18 @@ var reasons = map[string]string{
 }
 
 // overrideReason returns why ha sets an option, or "" if it does not.
-func why(name string) string {
+func overrideReason(name string) string {
 	if strings.HasPrefix(name, "rpl_semi_sync_") {
 		return "ha decides which replicas acknowledge, and every commit waits for them"
 	}
-	return reasons[name]
+	return overrideReasons[name]
 }
 
 // logOverridden logs each of the user's options that the command line overrides.
-func (s *startOptions) sayOverridden(theirs map[string]string, args []string) {
-	for _, o := range overridden(s.asPlaced(theirs), args) {
+func (s *startOptions) logOverridden(theirs map[string]string, args []string) {
+	for _, o := range overridden(s.normalizeLogOptions(theirs), args) {
 		name, _, _ := strings.Cut(o[0], "=")
-		s.log.Warn("ha overrides a configured mysqld option", "configured", o[0], "used", o[1], "why", why(name))
+		s.log.Warn("ha overrides a configured mysqld option", "configured", o[0], "used", o[1], "why", overrideReason(name))
 	}
 }
 
@@ -88,7 +88,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 	if err != nil {
 		return Started{}, err
 	}
-	w, err := s.files.where()
+	w, err := s.files.currentSettings()
 	if err != nil {
 		return Started{}, err
 	}
@@ -98,11 +98,11 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 		first := slices.IndexFunc(all, func(arg string) bool { return strings.HasPrefix(arg, "--defaults-file=") || arg == "--no-defaults" })
 		st.Running, st.Args = true, all[max(first, 0):] // skip the program and its loader
 	}
-	for _, o := range differing(s.asPlaced(theirs), st.Args) {
+	for _, o := range differing(s.normalizeLogOptions(theirs), st.Args) {
 		name, was, _ := strings.Cut(o[0], "=")
 		_, used, _ := strings.Cut(o[1], "=")
 		if name != "init_file" && name != "plugin_load_add" { // ha adds to them
-			st.Otherwise = append(st.Otherwise, Otherwise{name, was, used, why(name)})
+			st.Otherwise = append(st.Otherwise, Otherwise{name, was, used, overrideReason(name)})
 		}
 	}
 	return st, nil
@@ -122,11 +122,11 @@ func (s *startOptions) Overridden(ctx context.Context) ([][2]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return overridden(s.asPlaced(theirs), s.startArgs(fl, "", w)), nil
+	return overridden(s.normalizeLogOptions(theirs), s.startArgs(fl, "", w)), nil
 }
 
 // normalizeLogOptions rewrites the user's log options in the form that ha passes them.
-func (s *startOptions) asPlaced(theirs map[string]string) map[string]string {
+func (s *startOptions) normalizeLogOptions(theirs map[string]string) map[string]string {
 	out := maps.Clone(theirs)
 	wanted := s.files.wanted(theirs)
 	for name, value := range map[string]string{
@@ -152,7 +152,7 @@ func (s *startOptions) asPlaced(theirs map[string]string) map[string]string {
 func overridden(theirs map[string]string, args []string) [][2]string {
 	return slices.DeleteFunc(differing(theirs, args), func(o [2]string) bool {
 		name, _, _ := strings.Cut(o[0], "=")
-		return slices.Contains(ownBusiness, name) || strings.HasPrefix(name, "rpl_semi_sync_")
+		return slices.Contains(agentManaged, name) || strings.HasPrefix(name, "rpl_semi_sync_")
 	})
 }
 

@@ -24,7 +24,7 @@ func TestEachOptionHasItsReason(t *testing.T) {
 		}
 		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Host: "h", Port: 1, User: "u", Options: []string{"--theirs"}}, nil).startArgs(fl, "/init", ownSettings{})
 		for name := range options(args[slices.Index(args, "--theirs")+1:]) {
-			if why(name) == "" && name != "init_file" && name != "plugin_load_add" {
+			if overrideReason(name) == "" && name != "init_file" && name != "plugin_load_add" {
 				t.Errorf("%s: no reason for %s", version, name)
 			}
 		}

@@ -28,16 +28,16 @@ func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
 	return []repair{
 		{true, s.removeStaleLock},
 		{mayEdit, s.restoreCarriedPersisted}, // first, because the next two steps edit that file
-		{mayEdit, s.ownPersisted},
+		{mayEdit, s.resetGuardedPersisted},
 		{mayEdit, func() { s.persistReadOnly(s.cfg.DataDir) }},
-		{mayEdit && !fl.Has(flavor.SkipsTornRelayEvent), func() { s.mendRelayLog(w.Relay.Index) }},
+		{mayEdit && !fl.Has(flavor.SkipsTornRelayEvent), func() { s.repairRelayLog(w.Relay.Index) }},
 	}
 }
 
 // repairsAfterStart returns, in order, the steps that run once the server answers.
 func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
 	return []repair{
-		{true, func() { s.removeUnmade(ctx) }},
+		{true, func() { s.removeOrphanSchemaDirs(ctx) }},
 		{fill != nil, func() {
 			if err := s.checkRefill(ctx, fill); err != nil {
 				s.log.Warn("cannot record whether MEMORY tables were refilled: they are not replicated", "err", err)

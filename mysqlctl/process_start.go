@@ -91,12 +91,12 @@ func (s *Server) Start(ctx context.Context) error {
 	}
 	w, err := s.settings(theirs)
 	if err == nil {
-		err = s.keep(w)
+		err = s.commitSettings(w)
 	}
 	if err != nil {
 		return fmt.Errorf("start mysqld: %w", err)
 	}
-	fill, err := s.fitting(s.refill.Swap(nil))
+	fill, err := s.applicableRefill(s.refill.Swap(nil))
 	if err != nil {
 		return err
 	}
@@ -104,12 +104,12 @@ func (s *Server) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.noteRefill(fill); err != nil {
+	if err := s.recordRefill(fill); err != nil {
 		return err
 	}
 	runRepairs(s.repairsBeforeStart(fl, w))
 	args := s.startArgs(fl, initFile, w)
-	s.sayOverridden(theirs, args)
+	s.logOverridden(theirs, args)
 	logEnd := fileSize(s.cfg.LogFile)
 	proc, err := s.spawn(args)
 	if err != nil {
@@ -122,7 +122,7 @@ func (s *Server) Start(ctx context.Context) error {
 	}
 	runRepairs(s.repairsAfterStart(ctx, fill))
 	// Check this before clients can write: everything later is in the binary log.
-	s.began.Store(s.untouched(ctx))
+	s.startedUntouched.Store(s.untouched(ctx))
 	info := s.lastInfo()
 	s.log.Info("mysqld started", "pid", proc.PID, "server_uuid", info.UUID, "version", info.Version)
 	return nil

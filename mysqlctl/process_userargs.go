@@ -120,7 +120,7 @@ func inheritedArgs(all []Inherited) (args []string) {
 
 // userOptions is configuredArgs for building a command line. Start reports an unreadable my.cnf.
 func (s *startOptions) userOptions() (own []string, inherited []Inherited) {
-	ctx, cancel := context.WithTimeout(context.Background(), boundConfigured)
+	ctx, cancel := context.WithTimeout(context.Background(), printDefaultsTimeout)
 	defer cancel()
 	own, inherited, _ = configuredArgs(ctx, s.cfg)
 	return own, inherited

@@ -12,7 +12,7 @@ import (
 )
 
 // startChecks is the number of consecutive checks without progress that cancel a start.
-const startLooks = 20
+const startChecks = 20
 
 // Starting returns a context for starting this server that times out after d. With Config.Patient it
 // times out only after mysqld has been idle for d, because recovery, an upgrade or many tablespaces
@@ -24,12 +24,12 @@ func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		pid, work, said := s.PID(), process.WorkOf(s.PID()), fileSize(s.cfg.LogFile)
-		for idle := 0; idle < startLooks; idle++ {
-			if !sleep(ctx, d/startLooks) {
+		for idle := 0; idle < startChecks; idle++ {
+			if !sleep(ctx, d/startChecks) {
 				return
 			}
 			newPID, now, saying := s.PID(), process.WorkOf(s.PID()), fileSize(s.cfg.LogFile)
-			if newPID != pid || saying != said || now.Busy(work, d/startLooks) {
+			if newPID != pid || saying != said || now.Busy(work, d/startChecks) {
 				idle = -1
 			}
 			pid, work, said = newPID, now, saying
@@ -46,7 +46,7 @@ func (s *cloner) withWork(ctx context.Context, session uint64, progress func(Clo
 	}
 	var done, before time.Duration
 	return func(p CloneProgress) {
-		limited, cancel := context.WithTimeout(ctx, cloneAnswer)
+		limited, cancel := context.WithTimeout(ctx, cloneQueryTimeout)
 		defer cancel()
 		now, err := s.workOf(limited, session)
 		switch {

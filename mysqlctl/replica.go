@@ -20,7 +20,7 @@ const drainSlice = 50 * time.Millisecond
 
 // applierStopGrace is how long the applier may take to stop before its threads are killed. Without a
 // partial transaction it takes 2 to 4 ms.
-const stopPatience = 40 * time.Millisecond
+const applierStopGrace = 40 * time.Millisecond
 
 // Position reads what the server has received and executed, in this order. It is
 // a final position only where nothing can be added: see SealReplica and Fence.
@@ -95,7 +95,7 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 		case a.Running < a.Channels && a.Error.Number != 0 && started: // an earlier error may be gone
 			return a.Executed, fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
 		case a.Running < a.Channels:
-			if err := s.noLongerSource(ctx); err != nil {
+			if err := s.disableSemiSyncSource(ctx); err != nil {
 				return a.Executed, fmt.Errorf("start applier: %w", err)
 			}
 			if err := s.startApplier(ctx); err != nil {
@@ -107,7 +107,7 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 			return a.Executed, fmt.Errorf("drain: %w", err)
 		}
 		if time.Since(checked) > time.Second {
-			if err := s.noLongerSource(ctx); err != nil {
+			if err := s.disableSemiSyncSource(ctx); err != nil {
 				s.log.Debug("semi-sync not checked during a drain", "err", err)
 			}
 			checked = time.Now()
@@ -117,7 +117,7 @@ func (s *replicaRole) Drain(ctx context.Context) (gtid.Set, error) {
 
 // disableSemiSyncSource disables the semi-sync source, which would make the applier wait forever for
 // an acknowledgement. It is enabled if an operator set it or a seal overtook a former primary's Follow.
-func (s *replicaRole) noLongerSource(ctx context.Context) error {
+func (s *replicaRole) disableSemiSyncSource(ctx context.Context) error {
 	st, err := s.monitor.Status(ctx)
 	if err != nil || !st.Source.Enabled {
 		return err
@@ -149,7 +149,7 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.conn.exec(ctx, fl.StopReplica(flavor.ApplierThread)) }()
 	began := time.Now()
-	patience := time.NewTimer(stopPatience)
+	patience := time.NewTimer(applierStopGrace)
 	defer patience.Stop()
 	for {
 		select {
@@ -163,7 +163,7 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 			if err := s.killApplier(ctx, fl); err != nil && ctx.Err() == nil {
 				s.log.Warn("cannot kill applier threads", "err", err)
 			}
-			patience.Reset(max(stopPatience, time.Since(began)/4)) // a long statement may take hours
+			patience.Reset(max(applierStopGrace, time.Since(began)/4)) // a long statement may take hours
 		}
 	}
 }
@@ -207,7 +207,7 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.conn.execWhole(ctx, fl.ResetReplica()); err != nil {
+	if err := s.conn.execUninterrupted(ctx, fl.ResetReplica()); err != nil {
 		return fmt.Errorf("reset replica: %w", err)
 	}
 	return s.files.forgetRefill() // a primary's tables are authoritative

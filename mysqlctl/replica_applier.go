@@ -53,7 +53,7 @@ func (s *replicaRole) DiscardReceived(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
-	if err := s.conn.execWhole(ctx, fl.ResetReplica()); err != nil {
+	if err := s.conn.execUninterrupted(ctx, fl.ResetReplica()); err != nil {
 		return fmt.Errorf("discard received: %w", err)
 	}
 	return nil

@@ -26,13 +26,13 @@ const attachSoon = 2 * time.Second
 
 // attaching tracks a connecting receiver. Its integers are indexes into attachTimeouts.
 type attaching struct {
-	mu     sync.Mutex
-	source string
-	since  time.Time // when it connected; zero if it is not connected
-	has    int       // timeout of this connection
-	next   int       // timeout for the next connection
-	known  bool      // serverValue has been read
-	told   int       // the server's setting; -1 if it is not in attachTimeouts
+	mu          sync.Mutex
+	source      string
+	since       time.Time // when it connected; zero if it is not connected
+	has         int       // timeout of this connection
+	next        int       // timeout for the next connection
+	known       bool      // serverValue has been read
+	serverValue int       // the server's setting; -1 if it is not in attachTimeouts
 }
 
 // adjustNetTimeout gives a receiver more time if its source is connected but sends nothing.
@@ -44,9 +44,9 @@ func (s *statusMonitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, 
 		if err := s.conn.readOne(ctx, []any{&has}, "SELECT "+name); err != nil {
 			return
 		}
-		s.attaching.note(slices.Index(attachTimeouts, has))
+		s.attaching.record(slices.Index(attachTimeouts, has))
 	}
-	next, change := s.attaching.see(r, now)
+	next, change := s.attaching.observe(r, now)
 	if !change {
 		return
 	}
@@ -55,7 +55,7 @@ func (s *statusMonitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, 
 		s.log.Debug("cannot set replica_net_timeout", "seconds", seconds, "err", err)
 		return
 	}
-	s.attaching.note(next)
+	s.attaching.record(next)
 	if next > 0 {
 		s.log.Info("raised replica_net_timeout while the source scans its binary logs", "from", r.SourceHost, "seconds", seconds)
 	}
@@ -63,7 +63,7 @@ func (s *statusMonitor) adjustNetTimeout(ctx context.Context, fl flavor.Flavor, 
 
 // observe returns the timeout for the receiver's next connection and whether the server's setting must
 // change. A dead source accepts no new login, so it gets no more time.
-func (a *attaching) see(r *ReplicaStatus, now time.Time) (next int, change bool) {
+func (a *attaching) observe(r *ReplicaStatus, now time.Time) (next int, change bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if source := net.JoinHostPort(r.SourceHost, strconv.Itoa(r.SourcePort)); source != a.source {
@@ -75,13 +75,13 @@ func (a *attaching) see(r *ReplicaStatus, now time.Time) (next int, change bool)
 	case r.IOState != "Yes":
 		a.since = time.Time{}
 	case a.since.IsZero():
-		a.since, a.has = now, a.told
+		a.since, a.has = now, a.serverValue
 	case r.HeartbeatAge >= 0 && now.Add(-r.HeartbeatAge).After(a.since):
 		a.next = 0
 	case now.Sub(a.since) > attachSoon:
 		a.next = min(a.has+1, len(attachTimeouts)-1)
 	}
-	return a.next, a.told >= 0 && a.next != a.told
+	return a.next, a.serverValue >= 0 && a.next != a.serverValue
 }
 
 func (a *attaching) isKnown() bool {
@@ -90,8 +90,8 @@ func (a *attaching) isKnown() bool {
 	return a.known
 }
 
-func (a *attaching) note(told int) {
+func (a *attaching) record(told int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.known, a.told = true, told
+	a.known, a.serverValue = true, told
 }

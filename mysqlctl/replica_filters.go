@@ -13,7 +13,7 @@ import (
 )
 
 // filterTimeout limits the query for the server's filters.
-const filterBound = 2 * time.Second
+const filterTimeout = 2 * time.Second
 
 // filters caches the binary log and replication filters of a mysqld. They are not system variables,
 // and do not change while it runs.
@@ -37,7 +37,7 @@ func (s *statusMonitor) filterProblems(st *Status) []Problem {
 	if f.of == p {
 		return f.found
 	}
-	if st.Waiting == 0 && time.Since(f.asked) > upkeepEvery {
+	if st.Waiting == 0 && time.Since(f.asked) > replenishInterval {
 		f.asked = time.Now()
 		go s.readFilters(p)
 	}
@@ -45,7 +45,7 @@ func (s *statusMonitor) filterProblems(st *Status) []Problem {
 }
 
 func (s *statusMonitor) readFilters(of *conn.Pool) {
-	ctx, cancel := context.WithTimeout(context.Background(), filterBound)
+	ctx, cancel := context.WithTimeout(context.Background(), filterTimeout)
 	defer cancel()
 	f, err := of.Flavor.Filters(ctx, s.conn.read, s.cfg.Account.User)
 	if err != nil {

@@ -91,7 +91,7 @@ func (s *replicaRole) delay(ctx context.Context, st *Status) error {
 		return err
 	}
 	for _, statement := range []string{fl.StopReplica(flavor.ApplierThread), fl.SetDelay(s.cfg.Delay)} {
-		if err := s.conn.execWhole(ctx, statement); err != nil {
+		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
 			return err
 		}
 	}
@@ -118,18 +118,18 @@ const (
 	ackersLeave = 1500 * time.Millisecond
 	ackersPoll  = 50 * time.Millisecond
 	// ackListenerLinger is how long the source keeps listening for acknowledgements after that.
-	listensOn = 1050 * time.Millisecond
+	ackListenerLinger = 1050 * time.Millisecond
 )
 
 // awaitAckListenerIdle waits until a former primary stops listening for acks, unless an acker stays.
-func (s *replicaRole) awaitUnheard(ctx context.Context) error {
+func (s *replicaRole) awaitAckListenerIdle(ctx context.Context) error {
 	for end := time.Now().Add(ackersLeave); time.Now().Before(end); {
 		st, err := s.monitor.Status(ctx)
 		if err != nil {
 			return err
 		}
 		if !st.hasAckers() {
-			sleep(ctx, listensOn)
+			sleep(ctx, ackListenerLinger)
 			break
 		}
 		sleep(ctx, ackersPoll)
@@ -147,7 +147,7 @@ func (st *Status) hasAckers() bool {
 func (s *replicaRole) startApplying(ctx context.Context, st Status) error {
 	if st.Source.Enabled {
 		if st.hasAckers() {
-			if err := s.awaitUnheard(ctx); err != nil {
+			if err := s.awaitAckListenerIdle(ctx); err != nil {
 				return err
 			}
 		}
@@ -181,7 +181,7 @@ func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *
 		settings := t.settings()
 		verify = &settings
 	}
-	return s.conn.execWhole(ctx, statement(src, verify))
+	return s.conn.execUninterrupted(ctx, statement(src, verify))
 }
 
 // followFirst sets up a channel where there is none.

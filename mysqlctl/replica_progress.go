@@ -40,11 +40,11 @@ func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
 	explained := seen.Complete && seen.Age >= 0 && seen.Age <= now.Sub(p.read)
 	r.HeartbeatAge = p.age(seen.Arrival, seen.Place != p.place && !explained, now)
 	p.place, p.read = seen.Place, now
-	p.event.see(r, seen.Writing, now, received)
+	p.event.observe(r, seen.Writing, now, received)
 }
 
 // currentAge returns the time since anything arrived, assuming the position of the last Status.
-func (p *progress) again(a flavor.Arrival) time.Duration {
+func (p *progress) currentAge(a flavor.Arrival) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.age(a, false, time.Now())
@@ -73,7 +73,7 @@ type largeEvent struct {
 }
 
 // observe lowers r.HeartbeatAge while bytes arrive. writing means that the receiver has the whole event.
-func (a *largeEvent) see(r *ReplicaStatus, writing bool, now time.Time, received func(host string, port int) uint64) {
+func (a *largeEvent) observe(r *ReplicaStatus, writing bool, now time.Time, received func(host string, port int) uint64) {
 	if r.QueueingGTID == "" || r.IOState != "Yes" || r.HeartbeatAge < arrivingAfter {
 		a.gtid = ""
 		return

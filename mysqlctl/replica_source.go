@@ -54,7 +54,7 @@ func (s *replicaRole) Rejoin(ctx context.Context, src Source) error {
 		return err
 	}
 	for _, statement := range []string{fl.StopReplica(flavor.BothThreads), fl.RestoreChannel(src)} {
-		if err := s.conn.execWhole(ctx, statement); err != nil {
+		if err := s.conn.execUninterrupted(ctx, statement); err != nil {
 			return err
 		}
 	}

@@ -11,9 +11,9 @@ func TestAttachTimeouts(t *testing.T) {
 	now := time.Unix(1000, 0)
 	look := func(after time.Duration, state string, silence time.Duration) int {
 		now = now.Add(after)
-		next, change := a.see(&ReplicaStatus{SourceHost: "a", SourcePort: 3306, IOState: state, HeartbeatAge: silence}, now)
+		next, change := a.observe(&ReplicaStatus{SourceHost: "a", SourcePort: 3306, IOState: state, HeartbeatAge: silence}, now)
 		if change {
-			a.note(next)
+			a.record(next)
 		}
 		return attachTimeouts[next]
 	}
@@ -40,10 +40,10 @@ func TestAttachTimeouts(t *testing.T) {
 			t.Errorf("step %d: %d s, want %d", i, got, step.want)
 		}
 	}
-	a = attaching{told: -1}
+	a = attaching{serverValue: -1}
 	for range 3 {
 		now = now.Add(3 * time.Second)
-		if _, change := a.see(&ReplicaStatus{IOState: "Yes", HeartbeatAge: -1}, now); change {
+		if _, change := a.observe(&ReplicaStatus{IOState: "Yes", HeartbeatAge: -1}, now); change {
 			t.Error("a server that is not ha's is changed")
 		}
 	}
@@ -56,7 +56,7 @@ func TestBytesOfALargeEvent(t *testing.T) {
 	look := func(gtid string, more uint64) time.Duration {
 		now, bytes, silence = now.Add(200*time.Millisecond), bytes+more, silence+200*time.Millisecond
 		r := &ReplicaStatus{IOState: "Yes", QueueingGTID: gtid, HeartbeatAge: silence}
-		a.see(r, writing, now, func(string, int) uint64 { return bytes })
+		a.observe(r, writing, now, func(string, int) uint64 { return bytes })
 		return r.HeartbeatAge
 	}
 	for range 3 {

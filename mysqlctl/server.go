@@ -58,7 +58,7 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.eventScheduler = &eventScheduler{cfg: cfg, log: log, files: s.dataFiles, conn: s.connections}
 	s.cloner = &cloner{proc: s.serverProcess, conn: s.connections}
 	s.tableData = &tableData{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
-	s.changed = s.glance.stir
+	s.changed = s.cache.invalidate
 	return s
 }
 
@@ -78,8 +78,8 @@ type dataFiles struct {
 	log  *slog.Logger
 	proc *serverProcess
 
-	placed atomic.Pointer[ownSettings] // of the running mysqld
-	handed atomic.Pointer[ownSettings] // of data that were removed to free space for a clone
+	activeSettings  atomic.Pointer[ownSettings] // of the running mysqld
+	removedSettings atomic.Pointer[ownSettings] // of data that were removed to free space for a clone
 }
 
 // connections holds the agent's sessions and runs statements on them.
@@ -94,9 +94,9 @@ type connections struct {
 	pool *conn.Pool // nil while there is no process
 	info flavor.Info
 
-	emergency emergency
-	pending   pendingStatements
-	upkept    atomic.Int64 // time of the last replenishSessions, in Unix nanoseconds
+	emergency   emergency
+	pending     pendingStatements
+	replenished atomic.Int64 // time of the last replenishSessions, in Unix nanoseconds
 }
 
 // startOptions builds and checks mysqld's command line and init file.
@@ -126,7 +126,7 @@ type statusMonitor struct {
 	source *sourceRole
 
 	progress  progress
-	glance    glance
+	cache     statusCache
 	attaching attaching
 	filters   filters
 	disk      diskProbe
@@ -158,8 +158,8 @@ type binaryLogs struct {
 	monitor *statusMonitor
 	replica *replicaRole
 
-	unmadeMu sync.Mutex
-	unmade   []string // databases whose CREATE was truncated from the binary log before the next Start
+	orphanMu      sync.Mutex
+	orphanSchemas []string // databases whose CREATE was truncated from the binary log before the next Start
 }
 
 // eventScheduler records and restores the state of scheduled events.
@@ -184,6 +184,6 @@ type tableData struct {
 	files *dataFiles
 	conn  *connections
 
-	began  atomic.Bool            // the server was untouched when it was started
-	refill atomic.Pointer[Refill] // for the next Start
+	startedUntouched atomic.Bool            // the server was untouched when it was started
+	refill           atomic.Pointer[Refill] // for the next Start
 }

@@ -13,8 +13,8 @@ import (
 
 const (
 	// releaseTimeout is how long a session may take to finish after its commit was released.
-	letGoTime = 500 * time.Millisecond
-	letGoPoll = 2 * time.Millisecond
+	releaseTimeout = 500 * time.Millisecond
+	releasePoll    = 2 * time.Millisecond
 )
 
 // Fence makes the server read-only, in 0.1 ms if it is idle. nil means that the SET has returned and no
@@ -31,7 +31,7 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 	}
 	// A waiting commit appears in every poll. Released and reading sessions show the same states briefly.
 	var waiting []uint64
-	for end := time.Now().Add(letGoTime); ; {
+	for end := time.Now().Add(releaseTimeout); ; {
 		now, err := fl.WaitingCommits(ctx, s.conn.read)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrNotFenced, err)
@@ -44,7 +44,7 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 		if len(waiting) == 0 {
 			return nil
 		}
-		if time.Now().After(end) || !sleep(ctx, letGoPoll) {
+		if time.Now().After(end) || !sleep(ctx, releasePoll) {
 			return fmt.Errorf("%w: %w (%d)", ErrNotFenced, ErrWaitingCommits, len(waiting))
 		}
 	}
@@ -94,7 +94,7 @@ func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 	}
 	exec := s.conn.exec
 	if k <= 0 {
-		exec = s.conn.execWhole
+		exec = s.conn.execUninterrupted
 	}
 	if err := fl.RequireAcks(ctx, s.conn.read, exec, k); err != nil {
 		return fmt.Errorf("configure source for %d acks: %w", k, err)

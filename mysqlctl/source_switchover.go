@@ -44,7 +44,7 @@ func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set,
 }
 
 // flushMinFree is the free space that a rotation requires, because the applier keeps writing.
-const flushRoom = 16 << 20
+const flushMinFree = 16 << 20
 
 // FlushBinlog rotates the binary log on a replica, so that replicas that attach later find their
 // position at once instead of scanning a long file. It refuses where the statement could hang and
@@ -58,7 +58,7 @@ func (s *binaryLogs) FlushBinlog(ctx context.Context) error {
 	if st.Source.On || st.Source.Enabled {
 		return fmt.Errorf("flush binary log: %w", ErrWaitingCommits)
 	}
-	if _, free, err := s.BinlogRoom(); err == nil && free < flushRoom {
+	if _, free, err := s.BinlogRoom(); err == nil && free < flushMinFree {
 		return fmt.Errorf("flush binary log: %w", ErrDiskFull)
 	}
 	return s.conn.exec(ctx, "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")

@@ -61,7 +61,7 @@ type Problem struct {
 // commits that wait.
 func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
 	if Glances(ctx) {
-		return s.glanceAt(ctx)
+		return s.fastPoll(ctx)
 	}
 	return s.readStatus(ctx)
 }
@@ -90,10 +90,10 @@ func (s *statusMonitor) readStatus(ctx context.Context) (Status, error) {
 	semiSync := fl.Has(flavor.SemiSyncSourceLoaded) && fl.Has(flavor.SemiSyncReplicaLoaded)
 	// A dump thread of the agent's own account is not a replica: see Dump.
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
-	s.glance.sawReplicas(st.DumpThreads)
+	s.cache.observeReplicas(st.DumpThreads)
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)
 	st.Problems = append(st.Problems, s.files.refillProblems(st.Replica)...)
-	s.conn.upkeep(ctx, int(s.source.barriers.waiting.Load()))
+	s.conn.replenishSessions(ctx, int(s.source.barriers.waiting.Load()))
 	return st, nil
 }
 

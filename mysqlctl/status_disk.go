@@ -82,7 +82,7 @@ func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 	select {
 	case err := <-done:
 		if err == nil {
-			err = s.waitsForRoom(ctx)
+			err = s.checkDiskWait(ctx)
 		}
 		return err
 	case <-ctx.Done():
@@ -94,7 +94,7 @@ func (s *statusMonitor) ProbeDisk(ctx context.Context) error {
 // mysqld retries only after a minute, however soon space is freed, and only killing it ends the wait.
 // Commits are not counted if one of them reports waiting for an acknowledgement. A server that cannot be
 // queried, or is older than 8.0.22 and so has no error log table, counts as healthy.
-func (s *statusMonitor) waitsForRoom(ctx context.Context) error {
+func (s *statusMonitor) checkDiskWait(ctx context.Context) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
 		return nil //nolint:nilerr // see above

@@ -13,60 +13,62 @@ import (
 const (
 	// cacheMaxAge is how long a cached status is used; replicaCacheMaxAge applies on a replica, where
 	// staleness matters less.
-	glanceLasts  = 1500 * time.Millisecond
-	replicaLasts = 3 * time.Second
+	cacheMaxAge        = 1500 * time.Millisecond
+	replicaCacheMaxAge = 3 * time.Second
 	// fullPollPeriod is how long every poll reads the full status after a change.
-	stirredFor = 5 * time.Second
+	fullPollPeriod = 5 * time.Second
 	// maxSourceSilence is how long the source may be silent before the full status is read: it may be
 	// sending a large event, or be dead.
-	soundless = 400 * time.Millisecond
+	maxSourceSilence = 400 * time.Millisecond
 )
 
 // statusCache implements the fast poll. A full Status reads some two hundred values. A fast poll reads
 // only a summary, the GTID sets and the server's state, and reuses the cached status if that allows.
-type glance struct {
+type statusCache struct {
 	mu      sync.Mutex
 	status  Status
 	at      time.Time      // when status was read in full; zero if invalidated
-	signs   flavor.Summary // from the last poll
+	summary flavor.Summary // from the last poll
 	flows   bool           // transactions arrived between the last two polls
-	stirred time.Time      // when anything other than the GTID sets last changed
+	changed time.Time      // when anything other than the GTID sets last changed
 
 	replicas []DumpThread // from the last full status
 }
 
 // invalidate drops the cache after a change that the summary may not show.
-func (g *glance) stir() {
+func (g *statusCache) invalidate() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.at, g.stirred = time.Time{}, time.Now()
+	g.at, g.changed = time.Time{}, time.Now()
 }
 
 // observeReplicas invalidates the cache if the attached replicas have changed. The summary does not show
 // them, and a replica that has just left often returns a moment later.
-func (g *glance) sawReplicas(now []DumpThread) {
+func (g *statusCache) observeReplicas(now []DumpThread) {
 	g.mu.Lock()
 	same := slices.Equal(now, g.replicas)
 	g.replicas = slices.Clone(now)
 	g.mu.Unlock()
 	if !same {
-		g.stir()
+		g.invalidate()
 	}
 }
 
-type glancing struct{}
+type fastPollKey struct{}
 
 // Glancing lets [Server.Status] use a fast poll, for frequent callers. A change that this agent did not
 // make and that involves no transaction may be seen up to two seconds late.
-func Glancing(ctx context.Context) context.Context { return context.WithValue(ctx, glancing{}, true) }
+func Glancing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, fastPollKey{}, true)
+}
 
 // Glances reports whether ctx comes from [Glancing].
-func Glances(ctx context.Context) bool { return ctx.Value(glancing{}) != nil }
+func Glances(ctx context.Context) bool { return ctx.Value(fastPollKey{}) != nil }
 
-func (s *statusMonitor) glanceAt(ctx context.Context) (Status, error) {
-	g := &s.glance
+func (s *statusMonitor) fastPoll(ctx context.Context) (Status, error) {
+	g := &s.cache
 	g.mu.Lock()
-	restless := time.Since(g.stirred) < stirredFor
+	restless := time.Since(g.changed) < fullPollPeriod
 	g.mu.Unlock()
 	if restless {
 		return s.readStatus(ctx)
@@ -79,7 +81,7 @@ func (s *statusMonitor) glanceAt(ctx context.Context) (Status, error) {
 	if err != nil {
 		return s.readStatus(ctx) // the full query reports the error
 	}
-	if st, ok := g.with(now, s.progress.again); ok {
+	if st, ok := g.update(now, s.progress.currentAge); ok {
 		return st, nil
 	}
 	began := time.Now()
@@ -89,25 +91,25 @@ func (s *statusMonitor) glanceAt(ctx context.Context) (Status, error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.stirred.Before(began) {
-		g.status, g.signs, g.at = st, now, began
+	if g.changed.Before(began) {
+		g.status, g.summary, g.at = st, now, began
 	}
 	return st, nil
 }
 
 // update returns the cached status updated from a summary, and whether it may be used.
-func (g *glance) with(now flavor.Summary, again func(flavor.Arrival) time.Duration) (Status, bool) {
+func (g *statusCache) update(now flavor.Summary, again func(flavor.Arrival) time.Duration) (Status, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if now.State != g.signs.State {
-		if g.signs.State != "" {
-			g.stirred = time.Now()
+	if now.State != g.summary.State {
+		if g.summary.State != "" {
+			g.changed = time.Now()
 		}
 		return Status{}, false
 	}
-	flowed, flows := g.flows, now.Executed != g.signs.Executed || now.Received != g.signs.Received
-	g.signs, g.flows = now, flows
-	st, lasts := g.status, glanceLasts
+	flowed, flows := g.flows, now.Executed != g.summary.Executed || now.Received != g.summary.Received
+	g.summary, g.flows = now, flows
+	st, lasts := g.status, cacheMaxAge
 	if flows {
 		var errs [2]error
 		st.Executed, errs[0] = gtid.Parse(now.Executed)
@@ -121,7 +123,7 @@ func (g *glance) with(now flavor.Summary, again func(flavor.Arrival) time.Durati
 	if st.Replica != nil {
 		c := *st.Replica
 		c.HeartbeatAge = again(now.Arrival)
-		if lasts = replicaLasts; c.HeartbeatAge > soundless {
+		if lasts = replicaCacheMaxAge; c.HeartbeatAge > maxSourceSilence {
 			return st, false
 		}
 		st.Replica = &c

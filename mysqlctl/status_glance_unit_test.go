@@ -12,7 +12,7 @@ import (
 // changes, everything has to be read.
 func TestGlanceWith(t *testing.T) {
 	const uuid = "00000000-0000-0000-0000-00000000000a"
-	g := glance{status: Status{Waiting: 2, WaitingFor: time.Second}, at: time.Now(), signs: flavor.Summary{State: "open", Executed: uuid + ":1"}}
+	g := statusCache{status: Status{Waiting: 2, WaitingFor: time.Second}, at: time.Now(), summary: flavor.Summary{State: "open", Executed: uuid + ":1"}}
 	for _, c := range []struct {
 		what, state, executed string
 		enough                bool
@@ -22,7 +22,7 @@ func TestGlanceWith(t *testing.T) {
 		{"none any more", "open", uuid + ":1-3", false},
 		{"another state", "read-only", uuid + ":1-4", false},
 	} {
-		st, enough := g.with(flavor.Summary{State: c.state, Executed: c.executed}, nil)
+		st, enough := g.update(flavor.Summary{State: c.state, Executed: c.executed}, nil)
 		if enough != c.enough {
 			t.Errorf("%s: a glance is enough: %v", c.what, enough)
 		}
@@ -35,13 +35,13 @@ func TestGlanceWith(t *testing.T) {
 // A glance never tells of other replicas than were seen last: an acker that is back would seem to be gone.
 func TestGlanceAfterAReplicaCame(t *testing.T) {
 	same := flavor.Summary{State: "open"}
-	g := glance{at: time.Now(), signs: same}
-	g.sawReplicas(nil)
-	if _, enough := g.with(same, nil); !enough {
+	g := statusCache{at: time.Now(), summary: same}
+	g.observeReplicas(nil)
+	if _, enough := g.update(same, nil); !enough {
 		t.Error("nothing has changed, and a glance is not enough")
 	}
-	g.sawReplicas([]DumpThread{{ReplicaUUID: "b", SemiSync: true}})
-	if st, enough := g.with(same, nil); enough {
+	g.observeReplicas([]DumpThread{{ReplicaUUID: "b", SemiSync: true}})
+	if st, enough := g.update(same, nil); enough {
 		t.Errorf("a replica has come, and a glance tells of %v", st.DumpThreads)
 	}
 }

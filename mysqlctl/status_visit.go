@@ -32,7 +32,7 @@ func Visit(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	p.Flavor = info.Flavor
 	s.pool, s.info = p, info
-	s.upkept.Store(math.MaxInt64) // inspection needs no reserved connections
+	s.replenished.Store(math.MaxInt64) // inspection needs no reserved connections
 	return s, nil
 }
 

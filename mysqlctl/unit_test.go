@@ -51,7 +51,7 @@ func TestPersisted(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s.ownPersisted()
+		s.resetGuardedPersisted()
 		got, err := os.ReadFile(file)
 		if err != nil || string(got) != cmp.Or(want, text) {
 			t.Errorf("%s became %s: %v", text, got, err)

@@ -33,7 +33,7 @@ func VariableName(name string) string {
 }
 
 // reserved lists, with the reason, variables that users may not change. So does overrideReasons.
-var kept = map[string]string{
+var reserved = map[string]string{
 	"read_only": "ha uses it to allow and stop writes", "super_read_only": "ha uses it to allow and stop writes",
 	"tx_read_only":          "with it a replica cannot record its position, and stops",
 	"offline_mode":          "it keeps replicas and applications out",
@@ -49,7 +49,7 @@ var kept = map[string]string{
 }
 
 // KeptVariable returns why users may not change a variable, or "" if they may.
-func KeptVariable(name string) string { return cmp.Or(kept[name], why(name)) }
+func KeptVariable(name string) string { return cmp.Or(reserved[name], overrideReason(name)) }
 
 // ErrFixed means that a variable cannot be changed while mysqld runs.
 var ErrFixed = errors.New("it cannot be changed while mysqld runs: name it in mysql.options or in your my.cnf")
