@@ -37,14 +37,7 @@ func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, er
 func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Sent) error) error {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
-	c, err := client.ConnectWithDialer(inner, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpReadTimeout))
-	if err == nil {
-		_, err = c.Execute(flavor.SessionSetup(true))
-	}
-	var stream *binlog.Stream
-	if err == nil {
-		stream, err = binlog.Subscription{ServerID: dumpServerID, Have: have, Beat: dumpHeartbeat, Silence: dumpReadTimeout}.Begin(c)
-	}
+	stream, err := s.subscribe(inner, dumpServerID, have)
 	for events := binlog.NewEvents(); err == nil; {
 		err = stream.Next(func(p binlog.Piece) error {
 			sent, ours, err := events.Read(p)
@@ -58,4 +51,16 @@ func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.S
 		return ctx.Err()
 	}
 	return fmt.Errorf("dump: %w", err)
+}
+
+// subscribe requests the binary logs, except have, on a connection that is closed when ctx ends.
+func (s *binaryLogs) subscribe(ctx context.Context, serverID uint32, have gtid.Set) (*binlog.Stream, error) {
+	c, err := client.ConnectWithDialer(ctx, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpReadTimeout))
+	if err == nil {
+		_, err = c.Execute(flavor.SessionSetup(true))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return binlog.Subscription{ServerID: serverID, Have: have, Beat: dumpHeartbeat, Silence: dumpReadTimeout}.Begin(c)
 }

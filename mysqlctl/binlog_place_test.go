@@ -166,9 +166,9 @@ func TestLogElsewhereOfACopy(t *testing.T) {
 // What my.cnf says about logs and cannot be is refused before mysqld is started.
 func TestLogThatCannotBe(t *testing.T) {
 	for cnf, want := range map[string]string{
-		"log_bin = @LOGS@/missing/bin":   "/missing. Mount its disk, or make it for root",
+		"log_bin = @LOGS@/missing/bin":   "/missing. Mount its disk, or create it for root",
 		"log_bin = @LOGS@/db1.lan-bin.x": "two dots",
-		"log_bin = @LOGS@/":              "add the name of the files",
+		"log_bin = @LOGS@/":              "add a file name prefix",
 		"relay_log = @LOGS@/none/relay":  "relay log",
 	} {
 		n, _, _ := withCnf(t, cnf)

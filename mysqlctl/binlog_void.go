@@ -7,11 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/go-mysql-org/go-mysql/client"
-
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/conn"
-	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -102,14 +99,7 @@ func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set,
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
-	c, err := client.ConnectWithDialer(ctx, "unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password, "", binlog.Dial(dumpReadTimeout))
-	if err == nil {
-		_, err = c.Execute(flavor.SessionSetup(true))
-	}
-	var stream *binlog.Stream
-	if err == nil {
-		stream, err = binlog.Subscription{ServerID: voidServerID, Have: executed.Minus(left), Beat: dumpHeartbeat, Silence: dumpReadTimeout}.Begin(c)
-	}
+	stream, err := s.subscribe(ctx, voidServerID, executed.Minus(left))
 	events, unseen := binlog.NewEvents(), left.Count()
 	var begun *binlog.Begun // the transaction whose second event is next
 	var rest int64          // its length after the GTID event

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -29,7 +30,7 @@ func TestAWaitingAccountDoesNotHoldUpTheAgent(t *testing.T) {
 	within(t, quick, "position", func() { _, err = p.Position(short()); must(t, err) })
 	within(t, quick, "blockers", func() {
 		bs, err := p.Blockers(short())
-		if err != nil || len(bs) != 1 || bs[0].What != mysqlctl.BlockerCommit {
+		if err != nil || len(bs) != 1 || bs[0].What != flavor.BlockerCommit {
 			t.Errorf("blockers %v, %v", bs, err)
 		}
 	})

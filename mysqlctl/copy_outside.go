@@ -108,9 +108,6 @@ func PackagedPlaces(ctx context.Context, c Config) (socket, pidFile, logFile str
 	return socket, pidFile, logFile, nil
 }
 
-// printed are the options that --print-defaults has printed, as the names of variables.
-func printed(out []byte) map[string]string { return options(printedArgs(out)) }
-
 // options parses command-line options into a map keyed by variable name.
 func options(args []string) map[string]string {
 	out := map[string]string{}

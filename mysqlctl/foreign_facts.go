@@ -91,9 +91,7 @@ func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profi
 	if err != nil {
 		return p, err
 	}
-	for _, v := range rows {
-		p.Variables[v[0]] = v[1]
-	}
+	p.Variables = pairs(rows)
 	if rows, err = q.Text(ctx, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_TYPE = 'AUTHENTICATION' AND PLUGIN_STATUS = 'ACTIVE'"); err != nil {
 		return p, err
 	}

@@ -67,13 +67,6 @@ func (s *binaryLogs) FlushBinlog(ctx context.Context) error {
 // Blocker is a session that keeps the server from becoming read-only.
 type Blocker = flavor.Blocker
 
-// Kinds of Blocker.
-const (
-	BlockerTableLock = flavor.BlockerTableLock
-	BlockerCommit    = flavor.BlockerCommit
-	BlockerStatement = flavor.BlockerStatement
-)
-
 // Blockers returns the sessions that would block SET GLOBAL super_read_only, longest first. That SET
 // takes the global write lock and then the commit lock, so it waits for locked tables, running or blocked
 // statements (DML, DDL, SELECT FOR UPDATE) and commits that wait for an acknowledgement. It does not wait

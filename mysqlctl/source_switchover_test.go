@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -125,11 +126,11 @@ func TestBlockers(t *testing.T) {
 		{"idle reader", []string{"LOCK TABLES app.big READ"}, "", "", true},
 		{"reads", nil, "SELECT SLEEP(3) FROM app.big", "", true},
 		{"read lock", []string{"FLUSH TABLES WITH READ LOCK"}, "", "", true},
-		{"lock tables", []string{"LOCK TABLES app.big WRITE"}, "", mysqlctl.BlockerTableLock, false},
-		{"long update", nil, "UPDATE app.big SET i = i + 10 + SLEEP(3)", mysqlctl.BlockerStatement, false},
-		{"locking read", nil, "SELECT i, SLEEP(3) FROM app.big FOR UPDATE", mysqlctl.BlockerStatement, false},
-		{"ddl", nil, "CREATE TABLE app.slow SELECT i, SLEEP(3), 'secret' FROM app.big", mysqlctl.BlockerStatement, false},
-		{"ddl that hangs itself", nil, "ALTER TABLE app.held ADD COLUMN c INT", mysqlctl.BlockerStatement, false},
+		{"lock tables", []string{"LOCK TABLES app.big WRITE"}, "", flavor.BlockerTableLock, false},
+		{"long update", nil, "UPDATE app.big SET i = i + 10 + SLEEP(3)", flavor.BlockerStatement, false},
+		{"locking read", nil, "SELECT i, SLEEP(3) FROM app.big FOR UPDATE", flavor.BlockerStatement, false},
+		{"ddl", nil, "CREATE TABLE app.slow SELECT i, SLEEP(3), 'secret' FROM app.big", flavor.BlockerStatement, false},
+		{"ddl that hangs itself", nil, "ALTER TABLE app.held ADD COLUMN c INT", flavor.BlockerStatement, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c, err := p.Root.Conn(ctx)
@@ -189,7 +190,7 @@ func TestBlockers(t *testing.T) {
 	bs, err := p.Blockers(ctx)
 	must(t, err)
 	for _, b := range bs {
-		if t.Log(b); b.What != mysqlctl.BlockerCommit || !strings.HasPrefix(b.User, mysqltest.AppUser) {
+		if t.Log(b); b.What != flavor.BlockerCommit || !strings.HasPrefix(b.User, mysqltest.AppUser) {
 			t.Errorf("blocker %+v", b)
 		}
 	}

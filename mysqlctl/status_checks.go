@@ -2,6 +2,7 @@ package mysqlctl
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"ha/coded"
@@ -64,11 +65,7 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 		if !ok { // not in this version, or its plugin is not loaded: reported below
 			continue
 		}
-		right := false
-		for _, want := range c.want {
-			right = right || strings.EqualFold(value, want)
-		}
-		if !right {
+		if !slices.ContainsFunc(c.want, func(want string) bool { return strings.EqualFold(value, want) }) {
 			found = append(found, Problem{c.code, fmt.Sprintf("%s is %s, not %s: %s", c.name, value, c.want[0], c.why)})
 		}
 	}
