@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Data and the copy that replaced them want a log in one place. Whichever is started, after a
-// crash at any point of the change, finds its own there.
+// The old data and their replacement use the same log location. Whichever is started finds its own
+// log there, after a crash at any point of the swap.
 func TestClaimAfterCrashes(t *testing.T) {
 	for name, crash := range map[string]func(index string) error{
 		"before":          func(string) error { return nil },

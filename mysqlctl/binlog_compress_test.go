@@ -7,7 +7,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// What a person has set, in a file or by hand, stays.
+// A value that an operator has set, in a file or by hand, is kept.
 func TestCompressLog(t *testing.T) {
 	free := mysqltest.Start(t, 1)[0]
 	told := mysqltest.Start(t, 1, func(c *mysqlctl.Config) {

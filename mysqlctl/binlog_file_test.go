@@ -59,8 +59,7 @@ func logged(t *testing.T, p *mysqltest.Node, name string, have, upTo gtid.Set) m
 	return held
 }
 
-// A log that was cut off anywhere, or has zeros or other bytes behind, goes on after its
-// last whole transaction; nothing that was whole is lost.
+// A log that is truncated anywhere, or ends in garbage, resumes after its last complete transaction.
 func TestLogFileTorn(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	p.Exec("SET gtid_next = 'AUTOMATIC:tagged'", "INSERT INTO app.t (v) VALUES ('tagged')", "SET gtid_next = 'AUTOMATIC'")
@@ -122,7 +121,7 @@ func TestLogFileTorn(t *testing.T) {
 	}
 }
 
-// What was compressed says how large it is and is replayed as it was; damage is seen.
+// A packed log reports its size and replays unchanged, and damage is detected.
 func TestLogPacked(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	must(t, p.Insert(t.Context(), "row"))
@@ -156,9 +155,8 @@ func TestLogPacked(t *testing.T) {
 	mustBe(t, err, binlog.ErrUnreadable)
 }
 
-// A dump that ends within a transaction leaves nothing of it in the log, and what does
-// not belong there is refused.
-func TestLogFileHalf(t *testing.T) {
+// A dump that ends within a transaction leaves none of it in the log. Unexpected events are refused.
+func TestLogFileDropsPartialTransaction(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	must(t, p.Insert(t.Context(), "row"))
 	have := p.MustStatus().Executed

@@ -42,7 +42,7 @@ func multiplyLogs(t *testing.T, n *mysqltest.Node, count int) {
 	must(t, os.WriteFile(index, append(text, more.String()...), 0o640))
 }
 
-// forget takes its binary logs out of the machine's memory: after days they are not there any more.
+// forget evicts the server's binary logs from the page cache, as happens to old logs.
 func forget(t *testing.T, n *mysqltest.Node) {
 	t.Helper()
 	unix.Sync()
@@ -55,7 +55,7 @@ func forget(t *testing.T, n *mysqltest.Node) {
 	}
 }
 
-// Whoever was away while many binary logs were written finds the first that it lacks: a replica, and an agent.
+// A replica or an agent that missed many binary logs finds its first missing transaction.
 func TestManyLogs(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]

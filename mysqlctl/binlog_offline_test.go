@@ -30,8 +30,8 @@ func wantSet(t *testing.T, what string, got, want gtid.Set) {
 	}
 }
 
-// What is read from the disk of a dead server is what it says when it lives again.
-func TestOfflinePositionIsWhatAStartWouldExecute(t *testing.T) {
+// The offline position of a killed server equals its executed set after a restart.
+func TestOfflinePositionMatchesRecovery(t *testing.T) {
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	for i := range 30 {
@@ -112,7 +112,7 @@ func TestOfflineReceived(t *testing.T) {
 }
 
 // A transaction of which only a part reached the disk is dropped by a start.
-func TestOfflinePositionLeavesOutHalfATransaction(t *testing.T) {
+func TestOfflinePositionOmitsPartialTransaction(t *testing.T) {
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, n.ConfigureSource(ctx, 1))
@@ -149,7 +149,7 @@ func lastBinlog(t *testing.T, n *mysqltest.Node) string {
 	return names[len(names)-1]
 }
 
-func TestOfflinePositionRefusesWhatItCannotKnow(t *testing.T) {
+func TestOfflinePositionFailsWithoutEvidence(t *testing.T) {
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, n.Insert(ctx, "row"))
@@ -170,7 +170,7 @@ func TestOfflinePositionRefusesWhatItCannotKnow(t *testing.T) {
 	}
 	must(t, os.WriteFile(name, good, 0o600))
 	offline(t, n)
-	// The data were put back from a copy: what ha noted is of another life.
+	// The data were restored from a copy, so the saved set belongs to another incarnation.
 	data := filepath.Join(n.Config.DataDir, "ibdata1")
 	must(t, os.Rename(data, data+".old"))
 	text, err := os.ReadFile(data + ".old")
@@ -184,7 +184,7 @@ func TestOfflinePositionRefusesWhatItCannotKnow(t *testing.T) {
 	mustBe(t, err, binlog.ErrUnreadable)
 }
 
-// A cut by hand, as the rejoin does it: the log, and a new uuid.
+// Truncates the log and removes the UUID by hand, as a rejoin does.
 func TestOfflinePositionAfterAUUIDWasRemoved(t *testing.T) {
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)

@@ -14,9 +14,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A copy and the binary logs since give the rows as they were before a DROP TABLE, by
-// its GTID and by its time, also where transactions are compressed or tagged; logs
-// with one missing are refused, and a copy that is past that.
+// A clone plus the later binary logs restore the rows from before a DROP TABLE, by GTID and by time,
+// also with compressed or tagged transactions. A gap in the logs and a clone that is too new are refused.
 func TestReplay(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
@@ -68,7 +67,7 @@ func TestReplay(t *testing.T) {
 		t.Errorf("where all is there: %+v", nothing)
 	}
 
-	// The last log was copied in part: what it lacks is left out, and that is said.
+	// The last log was copied in part: its partial transaction is skipped and reported.
 	torn := filepath.Join(t.TempDir(), filepath.Base(logs[len(logs)-1]))
 	text, err := os.ReadFile(logs[len(logs)-1])
 	must(t, err)

@@ -17,7 +17,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// pair is a primary and its only acker, which change places with each cut.
+// pair is a primary and its only acker, which swap roles with each truncation.
 type pair struct {
 	p, r *mysqltest.Node
 }
@@ -178,9 +178,9 @@ func sameTables(t *testing.T, a, b *mysqltest.Node) {
 	}
 }
 
-// Rule R9 on real servers: a primary with commits that wait is killed, its acker goes
-// on as the primary, and the dead one is cut and follows.
-func TestCutTailRejoins(t *testing.T) {
+// Rule R9 on real servers: a primary with waiting commits is killed, its acker is promoted, and the
+// old primary is truncated and rejoins.
+func TestTruncateAndRejoin(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	mysqltest.Primary(t, 1, nodes...)
 	x := &pair{nodes[0], nodes[1]}
@@ -315,8 +315,8 @@ func readFile(t *testing.T, name string) []byte {
 	return text
 }
 
-// What a cut would not undo is not cut, and the start shows it.
-func TestCutTailRefuses(t *testing.T) {
+// Transactions that truncation would not undo are kept, and the start shows them.
+func TestTruncateRefusesUnsafeCases(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)
 	x := &pair{nodes[0], nodes[1]}
@@ -389,7 +389,7 @@ func TestCutTailRefuses(t *testing.T) {
 		must(t, os.WriteFile(index, append(listed, "./binlog.000999\n"...), 0o600))
 		refuses(t, keep, "binlog.000999")
 		must(t, os.WriteFile(index, listed, 0o600))
-		// The base: without it nobody knows what is committed.
+		// Without the base file it is unknown what is committed.
 		base := filepath.Join(p.Config.DataDir, ".ha_gtid_base")
 		must(t, os.Rename(base, base+".away"))
 		refuses(t, keep, "started")
@@ -426,8 +426,8 @@ func everything(t *testing.T, n *mysqltest.Node) string {
 	return all.String()
 }
 
-// A power loss may end the cut anywhere; whoever comes next ends in the same state.
-func TestCutTailInterrupted(t *testing.T) {
+// After a power loss at any step of the truncation, the next attempt reaches the same state.
+func TestTruncateInterrupted(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)
 	x := &pair{nodes[0], nodes[1]}
@@ -462,7 +462,7 @@ func TestCutTailInterrupted(t *testing.T) {
 	if second.Transactions != 2 || second.Copy != first.Copy || !bytes.Equal(readFile(t, name), cut) {
 		t.Errorf("cut %+v", second)
 	}
-	// Half a transaction behind what is cut goes with it; alone it is mysqld's.
+	// A partial transaction after the truncated ones is removed too. On its own it is left to mysqld.
 	must(t, os.WriteFile(name, whole[:len(whole)-10], 0o600))
 	torn, err := p.TruncateBinlog(ctx, keep)
 	must(t, err)

@@ -90,9 +90,8 @@ func TestKillClientsThatComeAndGo(t *testing.T) {
 	}
 }
 
-// A start may take longer than its time while mysqld does something. One that stands still is
-// given up.
-func TestPatientStart(t *testing.T) {
+// A start may exceed its timeout while mysqld makes progress. An idle one is cancelled.
+func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.Patient = true })
 	long := mysqltest.Ctx(t, time.Minute)
 	const limit = 3 * time.Second
@@ -141,7 +140,7 @@ func TestPatientStart(t *testing.T) {
 
 // While CLONE makes and syncs files its threads work though no bytes come. They do nothing
 // while the donor is silent.
-func TestCloneShowsItsWork(t *testing.T) {
+func TestCloneReportsCPUTime(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	donor.Exec("CREATE TABLE app.many (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 400")

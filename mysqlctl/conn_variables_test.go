@@ -10,8 +10,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// An account that is being made, and waits for its ack, holds the lock on the cache
-// of privileges: what the agent needs then must not need that.
+// A CREATE USER that waits for its ack holds the privilege cache lock, which the agent must not need.
 func TestAWaitingAccountDoesNotHoldUpTheAgent(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]

@@ -15,8 +15,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A copy beside the old data, as a rebuild makes it: started, it is a server of its
-// own with all the rows, whose history is in no binary log of its own.
+// A clone next to the old data, as in a rebuild, starts as a separate server with all the rows and
+// no history in its binary log.
 func TestCloneStartsAsAnotherServer(t *testing.T) {
 	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-allowed-packet=1M") })
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
@@ -56,7 +56,7 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	mustBe(t, err, binlog.ErrUnreadable)
 }
 
-func TestCloneCanBeEnded(t *testing.T) {
+func TestCloneCanBeCancelled(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	long := mysqltest.Ctx(t, time.Minute)
@@ -88,8 +88,8 @@ func TestCloneCanBeEnded(t *testing.T) {
 	must(t, r.Clone(long, donor.Source(), target, 0, nil))
 }
 
-// Why a donor refuses a copy is told by its numbers, in whatever language it speaks.
-func TestCloneTellsWhyItIsRefused(t *testing.T) {
+// A donor's refusal is classified by error number, whatever the language of its messages.
+func TestCloneClassifiesRefusals(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -112,7 +112,7 @@ func TestCloneTellsWhyItIsRefused(t *testing.T) {
 	refused(mysqlctl.ErrDenied)
 }
 
-func TestProbeDiskNamesWhatIsWrong(t *testing.T) {
+func TestProbeDiskErrors(t *testing.T) {
 	c := mysqlctl.Config{DataDir: t.TempDir()}
 	s := mysqlctl.New(c, nil)
 	ctx := mysqltest.Ctx(t, enough)

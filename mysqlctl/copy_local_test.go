@@ -70,7 +70,7 @@ func TestCloneLocalOfAReplica(t *testing.T) {
 	wantSet(t, "after a second start", n.MustStatus().Executed, st.Executed)
 }
 
-func TestCloneLocalCanBeEnded(t *testing.T) {
+func TestCloneLocalCanBeCancelled(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	long := mysqltest.Ctx(t, time.Minute)
 	mustBe(t, mysqlctl.New(n.Config, nil).CloneLocal(long, "/nowhere", nil), mysqlctl.ErrUnsupported)

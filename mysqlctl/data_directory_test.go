@@ -10,9 +10,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A new disk has lost+found on it, and somebody's home directory may be there. Copies stand
-// in a hidden directory on it: mysqld takes neither for a schema, and its recovery no
-// tablespace of theirs for its own.
+// A data directory at a mount point may hold lost+found, a home directory, and clones in a hidden
+// directory. mysqld takes none of them for a schema, and recovery ignores the clones' tablespaces.
 func TestDataDirectoryOnADisk(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())
 	theirs := filepath.Join(c.DataDir, "lost+found", "#12")

@@ -9,8 +9,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// Only of a server that had nothing in it is it known that all its data came through the
-// log: accounts count as well. What is known travels with each copy.
+// The history counts as fully logged only if the server began without data or accounts. Clones inherit that.
 func TestUnloggedHistory(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 5*time.Minute)

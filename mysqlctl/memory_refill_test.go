@@ -157,7 +157,7 @@ func TestRefill(t *testing.T) {
 		t.Errorf("applier %s, problems %v, unfilled %q", st.Replica.SQLState, st.Problems, r.Unfilled())
 	}
 
-	// Somebody looks at one: what mysqld logs then changes no row.
+	// Opening an emptied table logs a no-op transaction.
 	r.Value("SELECT COUNT(*) FROM app.m")
 	errant := r.MustStatus().Executed.Minus(p.MustStatus().Executed)
 	void, err := r.Void(ctx, errant)
@@ -174,7 +174,7 @@ func TestRefill(t *testing.T) {
 		t.Errorf("%d tables were emptied, one is known, one is gone, and it made %s; unfilled %q", len(own), made, r.Unfilled())
 	}
 
-	// Whoever holds a table keeps nobody waiting for long.
+	// A locked table does not block other writers for long.
 	c, err := p.Root.Conn(ctx)
 	must(t, err)
 	defer c.Close()

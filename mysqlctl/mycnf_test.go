@@ -10,8 +10,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A new server of a host whose my.cnf is that of a package, by somebody who has used
-// semi-sync already: it is made, starts, and can acknowledge and be copied.
+// A new server with a packaged my.cnf that already has semi-sync options initializes, starts,
+// acknowledges and can be cloned.
 func TestMyCnfOfAPackage(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())
 	c.DefaultsFile = filepath.Join(filepath.Dir(c.DataDir), "my.cnf")
@@ -35,8 +35,8 @@ innodb_fast_shutdown = 2
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
 }
 
-// Why a server cannot be made is said, whatever log the my.cnf names.
-func TestInitializeSaysWhy(t *testing.T) {
+// Initialize reports the cause of a failure, whichever error log my.cnf names.
+func TestInitializeReportsFailure(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())
 	c.DefaultsFile = filepath.Join(filepath.Dir(c.DataDir), "my.cnf")
 	must(t, os.WriteFile(c.DefaultsFile, []byte("[mysqld]\nlog-error="+c.DefaultsFile+".log\nno_such_variable=1\n"), 0o600))
@@ -47,8 +47,7 @@ func TestInitializeSaysWhy(t *testing.T) {
 	}
 }
 
-// Relay logs keep the name they have, whatever the host is called by now: what is in them
-// may be nowhere else.
+// Relay logs keep their name when the host is renamed: they may hold the only copy of a transaction.
 func TestRelayLogsOfAHostThatWasRenamed(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())
 	c.DefaultsFile = filepath.Join(filepath.Dir(c.DataDir), "my.cnf")
@@ -66,7 +65,7 @@ func TestRelayLogsOfAHostThatWasRenamed(t *testing.T) {
 	}
 }
 
-// What a server is started with can be told, and why it is not as its my.cnf says.
+// Started reports the command line and why it overrides my.cnf.
 func TestStarted(t *testing.T) {
 	n, _, _ := withCnf(t, "sync-binlog = 0\nskip-log-bin\nloose_rpl_semi_sync_source_timeout = 10\nmax_connections = 90\nserver_id = 0\nlog_bin = binlog.x")
 	for _, running := range []bool{false, true} {

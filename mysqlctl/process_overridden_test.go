@@ -15,7 +15,7 @@ func TestOverridden(t *testing.T) {
 	}
 }
 
-// Each option that ha sets behind a person's has a reason that can be told.
+// Each option that ha overrides has a reason to report.
 func TestEachOptionHasItsReason(t *testing.T) {
 	for _, version := range []string{"5.7.44", "8.0.36", "8.4.3", "9.7.4"} {
 		fl, err := flavor.ForVersion(version)

@@ -9,8 +9,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// Whoever tells mysqld to end is seen and named before it has ended, also after the error
-// log was rotated, and what it answered then that nobody had acknowledged is known.
+// A shutdown request and its user are detected before mysqld exits, also after log rotation, and so are
+// the unacknowledged commits that it releases.
 func TestAwaitStop(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)

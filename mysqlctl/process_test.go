@@ -80,11 +80,11 @@ func TestInitializeInterruptedLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestStartComesUpClosed(t *testing.T) {
+func TestStartIsReadOnly(t *testing.T) {
 	n := mysqltest.New(t)
 	ctx := mysqltest.Ctx(t, enough)
-	// What a person persisted must not open the server, nor close it before ha's account is
-	// made; the rest of it holds.
+	// Persisted variables must not make the server writable, nor read-only before ha's account is created.
+	// The other persisted variables apply.
 	const by = `"Metadata": {"Timestamp": 1797746739264522, "User": "root", "Host": "localhost"}}`
 	format := `"Version": 2, "mysql_dynamic_parse_early_variables"`
 	if !mysqlctl.AtLeast(n.Version(), 8, 0, 29) {
@@ -123,7 +123,7 @@ func TestStartComesUpClosed(t *testing.T) {
 	mustBe(t, err, mysqlctl.ErrRunning)
 }
 
-func TestStartSaysWhyItFailed(t *testing.T) {
+func TestStartReportsFailure(t *testing.T) {
 	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--no-such-option=1") })
 	err := n.Start(mysqltest.Ctx(t, enough))
 	mustBe(t, err, mysqlctl.ErrExited)
@@ -192,8 +192,7 @@ func TestAdoptAfterTheAgentDied(t *testing.T) {
 	}
 }
 
-// A stranger starts a mysqld at the same moment and that gets the locks: ours, which
-// would wait for them, is ended, and the stranger's is taken over.
+// An unmanaged mysqld starts at the same moment and gets the locks. Ours is killed and the other adopted.
 func TestStartedByTwoAtOnce(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)
@@ -242,9 +241,9 @@ func TestStartedByTwoAtOnce(t *testing.T) {
 	t.Log("ours was never the one that waits")
 }
 
-// The stranger comes a moment later and gets some of the locks first: ours ends at
-// them, and the error says who runs, not what InnoDB says of its files.
-func TestStartEndsAtTheLocksOfAnother(t *testing.T) {
+// An unmanaged mysqld starts a moment later but gets some locks first. Ours exits, and the error names
+// the other process rather than quoting InnoDB.
+func TestStartFailsOnLocksOfAnotherMysqld(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)
 	must(t, n.Kill(ctx))

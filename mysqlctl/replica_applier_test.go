@@ -8,8 +8,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// What a worker met is told, with its number, table and column: not that the coordinator
-// stopped because of it.
+// The worker's error is reported with its number, table and column, instead of the coordinator thread's.
 func TestApplierErrorIsTheWorkers(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
@@ -53,8 +52,7 @@ func TestApplierErrorIsTheWorkers(t *testing.T) {
 	stands(1146, "app.t")
 }
 
-// A primary of a moment ago that is to be the next one again applies what it has received,
-// though nobody had the time to switch its source side off.
+// A former primary that is promoted again drains its relay log although its semi-sync source is still on.
 func TestDrainOfAFormerPrimary(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]

@@ -84,7 +84,7 @@ func TestALargeEventArrives(t *testing.T) {
 
 // A source that opens its binary logs one by one sends nothing meanwhile. Its replica waits for it, also for longer
 // than for one that is dead.
-func TestASourceLooksThroughItsLogs(t *testing.T) {
+func TestReplicaWaitsWhileSourceScansLogs(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]
 	mysqltest.Primary(t, 0, a)

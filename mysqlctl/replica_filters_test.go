@@ -9,8 +9,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// Settings by which a server leaves changes out, silently, are said each with its own code.
-func TestWhatIsLeftOutIsSaid(t *testing.T) {
+// Each setting that silently drops changes is reported with its own code.
+func TestFiltersAreReported(t *testing.T) {
 	n := mysqltest.New(t, func(c *mysqlctl.Config) {
 		c.Options = append(slices.Clip(c.Options), "--binlog-ignore-db=scratch", "--replicate-do-table=app.t", "--replica-skip-errors=1062", "--replica-exec-mode=IDEMPOTENT", "--binlog-error-action=IGNORE_ERROR")
 	})

@@ -8,9 +8,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A replica applies again whose applier was ended while it started, by a kill of its mysqld
-// or otherwise.
-func TestFileOfAKilledApplier(t *testing.T) {
+// An applier that was killed while it started can be started again.
+func TestStaleLoadFileIsRemoved(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough*3)

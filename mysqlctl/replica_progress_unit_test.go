@@ -9,7 +9,7 @@ import (
 )
 
 // A receiver that has moved has done so now, unless the server says when.
-func TestHeardWhereItMoved(t *testing.T) {
+func TestProgressFromReceiverPosition(t *testing.T) {
 	for what, c := range map[string]struct {
 		heard flavor.Arrival
 		want  time.Duration

@@ -51,7 +51,7 @@ func sameRows(t *testing.T, want *mysqltest.Node, others ...*mysqltest.Node) {
 	}
 }
 
-func TestSealGivesAllThatWasReceivedAndDrainAppliesIt(t *testing.T) {
+func TestSealAndDrainKeepReceivedTransactions(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -172,7 +172,7 @@ func halfReceived(t *testing.T, p, r *mysqltest.Node) (before gtid.Set) {
 }
 
 // Half a transaction is in the relay log, as its source died in the middle of it.
-func TestHalfATransactionHoldsUpNothing(t *testing.T) {
+func TestPartialTransactionDoesNotBlock(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -305,10 +305,9 @@ func TestDiscardReceivedDropsWhatIsNotApplied(t *testing.T) {
 	sameRows(t, p, r)
 }
 
-// A newer order ends what is under way, a host dies at any time: a KILL in the midst of
-// RESET REPLICA ALL or CHANGE REPLICATION SOURCE had left a channel that nothing but
-// another RESET, or another start of mysqld, made one again.
-func TestFollowWhateverWasEndedBefore(t *testing.T) {
+// A newer order or a crash can interrupt any step. Killing RESET REPLICA ALL or CHANGE REPLICATION SOURCE
+// used to leave a channel that only another RESET or a restart repaired.
+func TestFollowAfterInterruptedChannelChange(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	sources := []*mysqltest.Node{p, nodes[2]}
@@ -336,8 +335,8 @@ func TestFollowWhateverWasEndedBefore(t *testing.T) {
 	}
 }
 
-// Relay logs that are not what the repository says: an acker may hold in them what
-// nobody else has, and stays as it is; who does not acknowledge is set up anew.
+// If the relay logs do not match the repository, an acker stays as it is, because it may hold the only
+// copy of a transaction. Any other replica gets a new channel.
 func TestFollowWithoutItsRelayLogs(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
@@ -359,7 +358,7 @@ func TestFollowWithoutItsRelayLogs(t *testing.T) {
 	must(t, r.Follow(ctx, p.Source(), true))
 }
 
-func TestFollowSaysThatTheSourceDoesNotAnswer(t *testing.T) {
+func TestFollowReportsUnreachableSource(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)
@@ -581,8 +580,8 @@ func TestRelayLogsAreShort(t *testing.T) {
 	sameRows(t, p, r)
 }
 
-// Whoever logs in waits for the statement that switches the source side off.
-func TestFormerPrimaryHoldsUpNoLogin(t *testing.T) {
+// Logins wait for the statement that disables the semi-sync source.
+func TestFormerPrimaryDoesNotBlockLogins(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A source that talks and sends nothing gets more time at the next connection, one that sends again gets what all have.
+// A connected but silent source gets a longer timeout at the next connection, until it sends again.
 func TestAttachTimeouts(t *testing.T) {
 	var a attaching
 	now := time.Unix(1000, 0)
@@ -49,7 +49,7 @@ func TestAttachTimeouts(t *testing.T) {
 	}
 }
 
-// Bytes that come are a word from the source, and what has come may take its time to be written.
+// Arriving bytes count as progress, and so does the time to write them.
 func TestBytesOfALargeEvent(t *testing.T) {
 	var a largeEvent
 	now, bytes, silence, writing := time.Unix(1000, 0), uint64(5000), time.Duration(0), false

@@ -9,8 +9,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// Events run where the primary is, and those that a person disabled nowhere, however
-// often it changes.
+// Events run only on the primary, and disabled ones stay disabled, across any number of promotions.
 func TestEventsFollowThePrimary(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)

@@ -50,9 +50,8 @@ func TestWaitReceived(t *testing.T) {
 	}
 }
 
-// Sessions that read are for a moment in a state of commits that wait. Nothing is put off
-// for them.
-func TestReadersHoldUpNothing(t *testing.T) {
+// Reading sessions briefly show the same state as waiting commits, and must delay nothing.
+func TestReadersAreNotWaitingCommits(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -101,7 +100,7 @@ func TestFlushBinlog(t *testing.T) {
 	}
 }
 
-// Who is in the way is named, and a fence that gives up leaves the server open.
+// Blocking sessions are named, and a fence that times out leaves the server writable.
 func TestBlockers(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)

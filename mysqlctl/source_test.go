@@ -70,7 +70,7 @@ func TestStatusIsCheapAndNeverBlocks(t *testing.T) {
 	}
 }
 
-func TestChecksNameWhatBreaksPromises(t *testing.T) {
+func TestChecksReportUnsafeSettings(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	n.Exec("SET GLOBAL sync_binlog = 0", "SET GLOBAL innodb_flush_log_at_trx_commit = 2", "SET GLOBAL sync_relay_log = 10000", "SET GLOBAL rpl_semi_sync_source_wait_no_replica = OFF",
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.1', SOURCE_DELAY=10, SOURCE_AUTO_POSITION=1",
@@ -87,8 +87,7 @@ func TestChecksNameWhatBreaksPromises(t *testing.T) {
 	mustBe(t, n.Follow(mysqltest.Ctx(t, enough), n.Source(), true), mysqlctl.ErrChannels)
 }
 
-// Semi-sync as the design needs it: a commit waits without an acker, for ever, and
-// goes when one is there. What must not let it go does not.
+// A commit waits indefinitely without an acker and completes once there is one. Nothing else releases it.
 func TestACommitWaitsForItsAck(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
@@ -174,7 +173,7 @@ func TestACommitWaitsForItsAck(t *testing.T) {
 	}
 }
 
-func TestBarriersWaitBesideEachOther(t *testing.T) {
+func TestBarriersWaitConcurrently(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, enough)
 	must(t, p.ConfigureSource(ctx, 1))
@@ -251,8 +250,8 @@ func TestCommitsLetGoAreFromBeforeTheBarrier(t *testing.T) {
 	t.Logf("%d let go after the source was told to wait, in %d rounds", late, rounds)
 }
 
-// What an agent that died had on its way must not come true later.
-func TestKillOwnSessionsEndsWhatAnEarlierAgentBegan(t *testing.T) {
+// The statements of a dead agent must not take effect later.
+func TestKillOwnSessionsOfPreviousAgent(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, enough)
 	lock, err := p.Root.Conn(ctx)
@@ -308,7 +307,7 @@ func TestLostConnectionsComeBack(t *testing.T) {
 	})
 }
 
-func TestConfigureSourceTakesAndGivesBack(t *testing.T) {
+func TestConfigureSourceEnablesAndDisables(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	p := mysqltest.Primary(t, 2, nodes...)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -444,9 +443,9 @@ func TestFenceAfterKillingClients(t *testing.T) {
 	}
 }
 
-// To switch the source off takes a second, and no KILL ends that. Whoever's time is over
-// before must not take the server for one that has to be killed.
-func TestSwitchingTheSourceOffIsNotEnded(t *testing.T) {
+// Disabling the semi-sync source takes a second and ignores KILL. A caller whose deadline passes first
+// must not conclude that the server has to be killed.
+func TestDisablingSemiSyncIsNotInterrupted(t *testing.T) {
 	p := mysqltest.Primary(t, 1, mysqltest.Start(t, 2)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	must(t, p.Insert(ctx, "acknowledged"))

@@ -51,10 +51,9 @@ func seenToWait(t *testing.T, n *mysqltest.Node) {
 	mustBe(t, err, mysqlctl.ErrDiskWait)
 }
 
-// mysqld sleeps for a minute when it finds no room for its binary log, and commits with
-// it, also when there is room a moment later (a chaos run found that): the disk is well
-// then, and the server is not.
-func TestCommitsThatWaitForRoomAreSeen(t *testing.T) {
+// mysqld blocks commits for a minute after the binary log's disk was full, even if space is freed at
+// once. The disk is healthy then, but the server is not.
+func TestDiskWaitOfCommits(t *testing.T) {
 	logs, fill, give := smallDisk(t)
 	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--log-bin="+filepath.Join(logs, "binlog")) })
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -75,7 +74,7 @@ func TestCommitsThatWaitForRoomAreSeen(t *testing.T) {
 	mustBe(t, n.ProbeDisk(ctx), mysqlctl.ErrDiskFull)
 	give()
 	seenToWait(t, n)
-	// Each look says so: who acts on it waits until it has lasted.
+	// Every probe reports it, because the caller acts only if it persists.
 	for i := range 200 {
 		if err := n.ProbeDisk(ctx); !errors.Is(err, mysqlctl.ErrDiskWait) {
 			t.Fatalf("look %d: %v", i, err)
@@ -95,9 +94,8 @@ func TestCommitsThatWaitForRoomAreSeen(t *testing.T) {
 	must(t, n.ProbeDisk(ctx))
 }
 
-// Nor is a new binary log begun where there is hardly room: the statement would hang,
-// and nothing could end it.
-func TestNoBinlogIsBegunWithoutRoom(t *testing.T) {
+// The binary log is not rotated on a nearly full disk: the statement would hang and ignore KILL.
+func TestFlushBinlogRefusedOnFullDisk(t *testing.T) {
 	logs, fill, give := smallDisk(t)
 	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--log-bin="+filepath.Join(logs, "binlog")) })
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -108,8 +106,8 @@ func TestNoBinlogIsBegunWithoutRoom(t *testing.T) {
 	must(t, n.ProbeDisk(ctx)) // nothing waits
 }
 
-// Nor does a receiver do anything for a minute that found no room for its relay log.
-func TestAReceiverThatWaitsForRoomIsSeen(t *testing.T) {
+// A receiver also stalls for a minute after the relay log's disk was full.
+func TestDiskWaitOfReceiver(t *testing.T) {
 	logs, fill, give := smallDisk(t)
 	p := mysqltest.Start(t, 1)[0]
 	r := mysqltest.New(t, func(c *mysqlctl.Config) {
@@ -138,7 +136,7 @@ func TestAReceiverThatWaitsForRoomIsSeen(t *testing.T) {
 }
 
 // Commits that take long for want of an acknowledgement have nothing to do with the disk.
-func TestCommitsThatWaitForAcksAreNotTakenForThat(t *testing.T) {
+func TestAckWaitIsNotDiskWait(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)

@@ -62,9 +62,8 @@ func TestPersisted(t *testing.T) {
 	}
 }
 
-// Whoever watches a clone is told again and again also where the server does not answer:
-// else nobody would end a copy of which nothing comes.
-func TestCloneIsWatchedWhereNothingAnswers(t *testing.T) {
+// Progress is reported even if the server does not answer, so that the caller can cancel a stalled clone.
+func TestCloneProgressRepeatsWithoutAnswer(t *testing.T) {
 	s := New(Config{DataDir: t.TempDir()}, nil)
 	calls, done, ended := 0, make(chan error, 1), errors.New("ended")
 	err := s.watchClone(t.Context(), done, func(p CloneProgress) {

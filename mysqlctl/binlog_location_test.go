@@ -16,7 +16,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// withCnf makes a server whose my.cnf says this; @LOGS@ is a directory that is there.
+// withCnf creates a server with this my.cnf. @LOGS@ stands for an existing directory.
 func withCnf(t *testing.T, text string) (n *mysqltest.Node, logs string, rewrite func(text string)) {
 	t.Helper()
 	logs = t.TempDir()
@@ -29,7 +29,7 @@ func withCnf(t *testing.T, text string) (n *mysqltest.Node, logs string, rewrite
 	return mysqltest.New(t, func(c *mysqlctl.Config) { c.DefaultsFile, c.ServerIDFound = cnf, true }), logs, rewrite
 }
 
-// byHand starts mysqld as a person or a package does, and returns how to kill it.
+// byHand starts mysqld without ha and returns a function that kills it.
 func byHand(t *testing.T, n *mysqltest.Node, more ...string) (kill func()) {
 	t.Helper()
 	c := n.Config
@@ -58,9 +58,9 @@ func waitsForAck(t *testing.T, n *mysqltest.Node) {
 	})
 }
 
-// The data of a person's server that crashed, with its binary log on another disk: what only
-// that log knows of is there when ha has started them, and the log goes on.
-func TestLogElsewhereOfDataThatAreTakenOver(t *testing.T) {
+// An unmanaged server crashed with its binary log on another disk. When ha starts it, transactions
+// that are only in that log are recovered, and the log continues.
+func TestOutsideLogAfterTakeover(t *testing.T) {
 	n, logs, rewrite := withCnf(t, "server_id = 77\nlog_bin = @LOGS@/mysql-bin.log\nrelay_log = @LOGS@/relay\nplugin_load_add = semisync_source.so")
 	kill := byHand(t, n)
 	waitsForAck(t, n)
@@ -96,9 +96,9 @@ func TestLogElsewhereOfDataThatAreTakenOver(t *testing.T) {
 	there()
 }
 
-// Data that an earlier release has run have their log among them, also where my.cnf names
-// one that is older; not where a person has started them since without ha.
-func TestLogOfDataThatHaRunsAlready(t *testing.T) {
+// Data that an earlier release has run keep their log in the data directory even if my.cnf names an
+// older one, unless an operator has since started them without ha.
+func TestLogLocationAfterUpgrade(t *testing.T) {
 	n, logs, rewrite := withCnf(t, "plugin_load_add = semisync_source.so")
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
 	n.Exec("SET GLOBAL super_read_only = OFF", "CREATE TABLE app.before (id INT PRIMARY KEY)")
@@ -121,9 +121,9 @@ func TestLogOfDataThatHaRunsAlready(t *testing.T) {
 	}
 }
 
-// A copy in the place of data whose logs are elsewhere begins its own there. The data have
-// theirs again when they are put back.
-func TestLogElsewhereOfACopy(t *testing.T) {
+// A clone that replaces data with outside logs starts its own logs there. Restoring the old data
+// restores their logs.
+func TestOutsideLogAfterRebuild(t *testing.T) {
 	n, logs, _ := withCnf(t, "log_bin = @LOGS@/mysql-bin\nrelay_log = @LOGS@/relay")
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
 	n.Exec("SET GLOBAL super_read_only = OFF", "CREATE TABLE app.old (id INT PRIMARY KEY)")
@@ -163,8 +163,8 @@ func TestLogElsewhereOfACopy(t *testing.T) {
 	}
 }
 
-// What my.cnf says about logs and cannot be is refused before mysqld is started.
-func TestLogThatCannotBe(t *testing.T) {
+// An unusable log location in my.cnf is refused before mysqld starts.
+func TestInvalidLogLocation(t *testing.T) {
 	for cnf, want := range map[string]string{
 		"log_bin = @LOGS@/missing/bin":   "/missing. Mount its disk, or create it for root",
 		"log_bin = @LOGS@/db1.lan-bin.x": "two dots",
@@ -177,7 +177,7 @@ func TestLogThatCannotBe(t *testing.T) {
 			t.Errorf("%s: %v", cnf, err)
 		}
 	}
-	// A my.cnf that is mended counts.
+	// A corrected my.cnf takes effect.
 	n, logs, rewrite := withCnf(t, "log_bin = @LOGS@/missing/bin\nserver_id = 1")
 	if err := n.Start(mysqltest.Ctx(t, time.Minute)); !errors.Is(err, mysqlctl.ErrLogPlace) {
 		t.Errorf("%v", err)
@@ -209,8 +209,8 @@ func TestLogOfAnotherServer(t *testing.T) {
 	}
 }
 
-// What nobody has acknowledged is cut off a log that is elsewhere as well.
-func TestCutTailOfALogElsewhere(t *testing.T) {
+// Unacknowledged transactions are also truncated from a log outside the data directory.
+func TestTruncateOutsideLog(t *testing.T) {
 	n, logs, _ := withCnf(t, "log_bin = @LOGS@/mysql-bin")
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
 	waitsForAck(t, n)

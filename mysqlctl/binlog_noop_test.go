@@ -13,9 +13,9 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A read-only server logs statements that change no row under GTIDs of its own. Its log
-// tells them from differences, and where it does not they are differences.
-func TestVoid(t *testing.T) {
+// A read-only server logs no-op statements under its own GTIDs. They count as divergence unless its
+// binary log proves that they change no row.
+func TestNoOpTransactions(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, n := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, 2*time.Minute)
@@ -81,7 +81,7 @@ func TestVoid(t *testing.T) {
 	void("beside differences", n.MustStatus().Executed, all.Union(got))
 	must(t, n.Fence(ctx))
 
-	// The primary makes it good, a hundred at a time, and once.
+	// The primary fills the gaps, a hundred at a time and only once.
 	must(t, p.FillGaps(ctx, all))
 	if got := p.MustStatus().Executed; !got.Contains(all) {
 		t.Errorf("the primary lacks %s still", all.Minus(got))

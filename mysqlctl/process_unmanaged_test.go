@@ -8,9 +8,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A mysqld that an init system has started is told from one of ours, and can be ended
-// though its socket is elsewhere.
-func TestAStrangersMysqld(t *testing.T) {
+// A mysqld started by an init system is recognized as unmanaged, and can be stopped despite another socket.
+func TestUnmanagedMysqld(t *testing.T) {
 	n := mysqltest.New(t)
 	ctx := mysqltest.Ctx(t, enough*6)
 	c := n.Config

@@ -7,9 +7,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A primary that is handed over acknowledges its successor's commits at once, and
-// whoever still asks it has an answer: switching its source side off, which blocks
-// them for a second, comes later.
+// A demoted primary acknowledges its successor's commits at once and keeps answering queries.
+// Disabling its semi-sync source, which blocks them for a second, comes later.
 func TestFollowOfADeposedPrimary(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	p, q := mysqltest.Primary(t, 1, nodes...), nodes[1]

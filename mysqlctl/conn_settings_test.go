@@ -11,8 +11,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// hostile are settings as companies have them, each of which broke something of ours or
-// would, if a session of ours inherited it.
+// hostile are real-world settings that would break the agent's sessions if they inherited them.
 var hostile = []string{
 	"--autocommit=0", "--completion-type=RELEASE", "--transaction-isolation=SERIALIZABLE",
 	"--sql-mode=ANSI,NO_BACKSLASH_ESCAPES,PIPES_AS_CONCAT,PAD_CHAR_TO_FULL_LENGTH,HIGH_NOT_PRECEDENCE,IGNORE_SPACE,NO_UNSIGNED_SUBTRACTION,TRADITIONAL",
@@ -33,8 +32,7 @@ var hostile = []string{
 // globals are of the same kind, and no options of mysqld.
 var globals = []string{"sql_safe_updates = 1", "sql_select_limit = 1", "sql_big_selects = 0", "parser_max_mem_size = 10000000", "transaction_read_only = 1"}
 
-// What a server is configured with changes nothing of what ours do on it, and keeps no
-// account of ours out.
+// The server's settings neither affect the agent's sessions nor lock out its accounts.
 func TestHostileSettings(t *testing.T) {
 	theirs := filepath.Join(t.TempDir(), "init.sql")
 	must(t, os.WriteFile(theirs, []byte("-- A comment.\nSET SESSION transaction_read_only = 0, autocommit = 1;\nCREATE TABLE IF NOT EXISTS app.starts (id INT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB;\nINSERT INTO app.starts VALUES ();\nSET GLOBAL max_connections = 99"), 0o600))
@@ -110,8 +108,8 @@ func TestHostileSettings(t *testing.T) {
 	must(t, n.Stop(ctx))
 }
 
-// A barrier that is not in the binary log is none, whatever the client is told.
-func TestBarrierProvesItself(t *testing.T) {
+// A barrier that is not in the binary log fails, even if the server returns OK.
+func TestBarrierRequiresLoggedCommit(t *testing.T) {
 	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--binlog-ignore-db=ha") })
 	ctx := mysqltest.Ctx(t, enough)
 	must(t, n.Start(ctx))

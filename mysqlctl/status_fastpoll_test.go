@@ -10,8 +10,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A server at rest is asked one short question, and whatever others do to it shows in the next answer.
-func TestGlance(t *testing.T) {
+// An idle server gets one short query, and any outside change shows in the next poll.
+func TestFastPollOnIdleServer(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -62,8 +62,8 @@ func TestGlance(t *testing.T) {
 	}
 }
 
-// Under load a glance is enough too, until no more transactions come: then it is seen that they wait.
-func TestGlanceUnderLoad(t *testing.T) {
+// A fast poll also suffices under load. Once transactions stop, waiting commits are detected.
+func TestFastPollUnderLoad(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -99,8 +99,8 @@ func TestGlanceUnderLoad(t *testing.T) {
 	}
 }
 
-// What comes from a busy source comes after the beginning of the statement that asks for it: that is no silence.
-func TestHeardAfterTheLookBegan(t *testing.T) {
+// An event that arrives after the status query began does not count as silence.
+func TestEventDuringPollIsNotSilence(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	must(t, p.Insert(mysqltest.Ctx(t, time.Minute), "heard"))
@@ -112,7 +112,7 @@ func TestHeardAfterTheLookBegan(t *testing.T) {
 	}
 }
 
-// A source that stops under load has been silent since then, and not since the next whole look.
+// The silence of a source that stops under load begins at its last event, not at the next full poll.
 func TestSilenceBeginsWithTheLastRow(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]

@@ -86,7 +86,7 @@ func TestTrust(t *testing.T) {
 	}
 }
 
-// A replica and a clone take the source that they were told of, and nobody who only has TLS.
+// A replica and a clone accept only the expected source, not any server with TLS.
 func TestSourceIsVerified(t *testing.T) {
 	r, donor := mysqltest.New(t), mysqltest.New(t)
 	pems, err := filepath.Glob(filepath.Join(donor.Config.DataDir, "*.pem"))

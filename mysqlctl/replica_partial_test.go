@@ -8,7 +8,7 @@ import (
 )
 
 // The relay log ends inside a transaction, and goes on with that of another source.
-func TestHalfATransactionOfAFormerSource(t *testing.T) {
+func TestPartialTransactionFromFormerSource(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	p, r, next := mysqltest.Primary(t, 0, nodes...), nodes[1], nodes[2]
 	halfReceived(t, p, r)

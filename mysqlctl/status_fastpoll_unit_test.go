@@ -8,9 +8,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// What transactions come is known from a glance, and nobody waits then. When they stop, or anything else
-// changes, everything has to be read.
-func TestGlanceWith(t *testing.T) {
+// While transactions arrive, the summary suffices and no commit waits. Any other change needs a full read.
+func TestStatusCacheUpdate(t *testing.T) {
 	const uuid = "00000000-0000-0000-0000-00000000000a"
 	g := statusCache{status: Status{Waiting: 2, WaitingFor: time.Second}, at: time.Now(), summary: flavor.Summary{State: "open", Executed: uuid + ":1"}}
 	for _, c := range []struct {
@@ -32,8 +31,8 @@ func TestGlanceWith(t *testing.T) {
 	}
 }
 
-// A glance never tells of other replicas than were seen last: an acker that is back would seem to be gone.
-func TestGlanceAfterAReplicaCame(t *testing.T) {
+// The cache never returns an outdated list of replicas: an acker that has returned would seem to be gone.
+func TestStatusCacheAfterReplicaAttaches(t *testing.T) {
 	same := flavor.Summary{State: "open"}
 	g := statusCache{at: time.Now(), summary: same}
 	g.observeReplicas(nil)
