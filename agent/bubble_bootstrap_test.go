@@ -22,8 +22,8 @@ func (b *bubble) staysWithoutCluster(hosts ...*bubbleHost) {
 	b.t.Helper()
 	time.Sleep(30 * time.Second)
 	for _, h := range hosts {
-		if isOver(h.done) || h.cluster() != "" {
-			b.t.Fatalf("%s is in cluster %q, or has ended", h.name, h.cluster())
+		if isOver(h.done) || h.conn.ClusterID() != "" {
+			b.t.Fatalf("%s is in cluster %q, or has ended", h.name, h.conn.ClusterID())
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestBubbleBootstrapExpect(t *testing.T) {
 		b.staysWithoutCluster(n1, n2)
 		n3.start()
 		b.within(formBound, "one cluster", b.oneCluster)
-		was := n1.cluster()
+		was := n1.conn.ClusterID()
 
 		// A host loses its disk while the others are down.
 		n2.kill()
@@ -51,7 +51,7 @@ func TestBubbleBootstrapExpect(t *testing.T) {
 			h.start()
 		}
 		b.within(formBound, "one cluster again", b.oneCluster)
-		if got := n1.cluster(); got != was {
+		if got := n1.conn.ClusterID(); got != was {
 			t.Errorf("cluster %s became %s", was, got)
 		}
 	})
@@ -77,7 +77,7 @@ func TestBubbleSeenClusterIsRemembered(t *testing.T) {
 			h.start()
 		}
 		b.within(formBound, "one cluster again", b.oneCluster)
-		if got := n1.cluster(); got != was {
+		if got := n1.conn.ClusterID(); got != was {
 			t.Errorf("cluster %s became %s", was, got)
 		}
 	})
@@ -95,7 +95,7 @@ func TestBubbleTwoClustersMeet(t *testing.T) {
 		b.hosts[2].kill()
 		n1.empty()
 		n1.start()
-		b.within(formBound, "a second cluster", func() (bool, string) { return n1.cluster() != "", "" })
+		b.within(formBound, "a second cluster", func() (bool, string) { return n1.conn.ClusterID() != "", "" })
 		for _, h := range b.hosts[1:] {
 			h.join()
 			h.start()
@@ -106,7 +106,7 @@ func TestBubbleTwoClustersMeet(t *testing.T) {
 				b.t.Fatalf("%s has ended: %v", h.name, h.err)
 			}
 			b.within(formBound, h.name+" reports the conflict", func() (bool, string) {
-				st := h.status(b.t.Context())
+				st := h.conn.Status(b.t.Context())
 				critical := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeTwoClusters && i.Severity == api.Critical })
 				return critical && st.Health != api.HealthOK, fmt.Sprint(st.Health, st.Issues)
 			})

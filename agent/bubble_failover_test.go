@@ -85,8 +85,8 @@ func (f *failover) onStep(h *bubbleHost, step string) {
 	}
 	f.steps++
 	if f.steps == f.at {
-		s := h.fsm.State()
-		f.victim, f.step, f.died, f.first = h, step, f.b.now(), s.Primary == h.id
+		s := h.conn.FSM.State()
+		f.victim, f.step, f.died, f.first = h, step, f.b.now(), s.Primary == h.env.ID
 		h.kill()
 	} else if step == "committed "+string(raftfsm.CmdSettle) {
 		f.over = true
@@ -157,7 +157,7 @@ func (f *failover) run() {
 		b.t.Errorf("%v: %s: %d epochs", b.now(), f, after.Epoch-before.Epoch)
 	}
 	for _, h := range b.hosts {
-		if h.db != nil && h.writable() != (h.id == after.Primary) {
+		if h.db != nil && h.writable() != (h.env.ID == after.Primary) {
 			b.t.Errorf("%v: %s: %s writable: %v, primary is %s", b.now(), f, h.name, h.writable(), after.Name(after.Primary))
 		}
 	}

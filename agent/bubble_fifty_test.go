@@ -226,7 +226,7 @@ func (d *decisions) time(h *bubbleHost) time.Duration {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	began := threadTime()
-	s, v, leading := h.coord.Look()
+	s, v, leading := h.conn.Coordinator.Look()
 	if !leading {
 		return 0
 	}
@@ -298,7 +298,7 @@ func (b *bubble) timedFailover(d *decisions) {
 
 // sizes prints how large what is replicated is, and the file with its log.
 func (b *bubble) sizes() {
-	text, err := json.Marshal(b.hosts[0].fsm.State())
+	text, err := json.Marshal(b.hosts[0].conn.FSM.State())
 	if err != nil {
 		b.t.Fatal(err)
 	}

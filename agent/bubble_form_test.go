@@ -110,8 +110,8 @@ func randomCut(r *rand.Rand, n int) (string, func(from, to string) bool) {
 // noteClusters notes the clusters that somebody belongs to.
 func (b *bubble) noteClusters(seen map[string]bool) {
 	for _, h := range b.hosts {
-		if h.Agent != nil && h.cluster() != "" {
-			seen[h.cluster()] = true
+		if h.Agent != nil && h.conn.ClusterID() != "" {
+			seen[h.conn.ClusterID()] = true
 		}
 	}
 }
@@ -121,13 +121,13 @@ func (b *bubble) noteClusters(seen map[string]bool) {
 func (b *bubble) oneCluster() (bool, string) {
 	var first looked
 	for i, h := range b.hosts {
-		if !h.alive() || h.node.Load() == nil {
+		if !h.alive() || h.env.Node() == nil {
 			return false, h.name + " has no node side yet"
 		}
-		s := h.fsm.State()
+		s := h.conn.FSM.State()
 		l := looked{cluster: s.Cluster, members: len(s.Members)}
-		l.leader, _ = h.raft.Leader()
-		for _, srv := range h.raftServers() {
+		l.leader, _ = h.conn.Raft.Leader()
+		for _, srv := range h.conn.RaftServers() {
 			if srv.Voter {
 				l.voters++
 			}

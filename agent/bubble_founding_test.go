@@ -20,7 +20,7 @@ func (b *bubble) three() (cluster string) {
 		h.start()
 	}
 	b.within(formBound, "one cluster", b.oneCluster)
-	return b.hosts[0].cluster()
+	return b.hosts[0].conn.ClusterID()
 }
 
 // empty kills the agent and removes all that it had.
@@ -40,13 +40,13 @@ func TestBubbleEmptiedFounder(t *testing.T) {
 			t.Parallel()
 			inBubble(t, func(b *bubble) {
 				was, n1 := b.three(), b.hosts[0]
-				old := n1.id
+				old := n1.env.ID
 				n1.empty()
 				n1.cfg.Name = rename
 				n1.start()
 				b.within(formBound, "one cluster again", b.oneCluster)
-				s := b.hosts[1].fsm.State()
-				if m, ok := s.Member(n1.id); s.Cluster != was || n1.id == old || !ok || m.Name != rename {
+				s := b.hosts[1].conn.FSM.State()
+				if m, ok := s.Member(n1.env.ID); s.Cluster != was || n1.env.ID == old || !ok || m.Name != rename {
 					t.Errorf("cluster %s was %s; members %+v", s.Cluster, was, s.Members)
 				}
 			})
@@ -64,14 +64,14 @@ func TestBubbleEmptiedFounderIsNoVoter(t *testing.T) {
 		n1.empty()
 		n1.start()
 		for began := time.Now(); time.Since(began) < 30*time.Second; time.Sleep(50 * time.Millisecond) {
-			if n2.raft.IsLeader() || n1.cluster() != "" {
-				t.Fatalf("n2 leads: %v; n1 is in cluster %q", n2.raft.IsLeader(), n1.cluster())
+			if n2.conn.Raft.IsLeader() || n1.conn.ClusterID() != "" {
+				t.Fatalf("n2 leads: %v; n1 is in cluster %q", n2.conn.Raft.IsLeader(), n1.conn.ClusterID())
 			}
 		}
 		n3.join()
 		n3.start()
 		b.within(formBound, "one cluster again", b.oneCluster)
-		if got := n1.cluster(); got != was {
+		if got := n1.conn.ClusterID(); got != was {
 			t.Errorf("cluster %s was %s", got, was)
 		}
 	})
@@ -90,7 +90,7 @@ func TestBubbleFoundedElsewhere(t *testing.T) {
 		if !errors.As(n1.err, &e) || e.Word != coded.CodeClusterLives || e.ExitCode() != coded.ExitRefused {
 			t.Fatalf("ended with %v", n1.err)
 		}
-		if s := b.hosts[1].fsm.State(); s.Cluster != was {
+		if s := b.hosts[1].conn.FSM.State(); s.Cluster != was {
 			t.Errorf("cluster %s", s.Cluster)
 		}
 		n1.cfg.Found = false
@@ -109,7 +109,7 @@ func TestBubbleRenamedHost(t *testing.T) {
 		n3.cfg.Name = "db3"
 		n3.start()
 		b.within(formBound, "one cluster again", b.oneCluster)
-		if s := b.hosts[0].fsm.State(); len(s.Members) != 3 {
+		if s := b.hosts[0].conn.FSM.State(); len(s.Members) != 3 {
 			t.Errorf("members: %+v", s.Members)
 		}
 	})

@@ -118,8 +118,8 @@ func (b *bubble) checkRows(on *bubbleHost) {
 // coordinator gives the host whose agent coordinates, as its own state has it.
 func (b *bubble) coordinator() (*bubbleHost, raftfsm.State) {
 	for _, h := range b.hosts {
-		if h.alive() && h.node.Load() != nil && h.raft.IsLeader() {
-			if s, _, _, leading := h.coord.Status(); leading {
+		if h.alive() && h.env.Node() != nil && h.conn.Raft.IsLeader() {
+			if s, _, _, leading := h.conn.Coordinator.Status(); leading {
 				return h, s
 			}
 		}
@@ -129,7 +129,7 @@ func (b *bubble) coordinator() (*bubbleHost, raftfsm.State) {
 
 // doing says what the coordinator waits for.
 func (h *bubbleHost) doing() string {
-	_, _, doing, _ := h.coord.Status()
+	_, _, doing, _ := h.conn.Coordinator.Status()
 	return doing
 }
 
@@ -157,7 +157,7 @@ func (b *bubble) isWell() (bool, string) {
 		return false, "nobody coordinates"
 	case s.Phase != raftfsm.PhaseSettled || s.Intent != nil || s.K != s.KPolicy() || len(s.Ackers) != len(data)-1:
 		return false, fmt.Sprintf("epoch %d, phase %s, primary %s, k %d, ackers %v, intent %v", s.Epoch, s.Phase, s.Name(s.Primary), s.K, s.Ackers, s.Intent)
-	case c.id == s.Primary:
+	case c.env.ID == s.Primary:
 		return false, "the primary's host coordinates"
 	}
 	primary := b.primaryOf(&s)
@@ -189,7 +189,7 @@ func (b *bubble) policy(change func(*raftfsm.Policy)) {
 	b.t.Helper()
 	c, s := b.coordinator()
 	change(&s.Policy)
-	if _, dropped, err := c.coord.Apply(b.t.Context(), raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: &s.Policy, On: s.Version}); err != nil || dropped != "" {
+	if _, dropped, err := c.conn.Coordinator.Apply(b.t.Context(), raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: &s.Policy, On: s.Version}); err != nil || dropped != "" {
 		b.t.Fatalf("policy: %v %s", err, dropped)
 	}
 }

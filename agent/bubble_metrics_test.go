@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/cluster"
 	"ha/agent/metrics"
 	"ha/raftfsm"
 )
@@ -29,7 +30,7 @@ func (h *bubbleHost) scraped() string {
 	h.b.t.Helper()
 	w := httptest.NewRecorder()
 	began := time.Now()
-	h.metrics.Handler(slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	h.early.monitor.Metrics.Handler(slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if took := time.Since(began); took != 0 || w.Code != http.StatusOK { // time goes on in a bubble only where somebody waits
 		h.b.t.Errorf("%s: %d after %s", h.name, w.Code, took)
 	}
@@ -69,7 +70,7 @@ func TestBubbleMetrics(t *testing.T) {
 		primary.start()
 		b.within(time.Minute, "all is well again", b.isWell)
 		b.policy(func(p *raftfsm.Policy) { p.Paused = true }) // an issue
-		time.Sleep(reportGrace)                               // it may have only just begun to coordinate
+		time.Sleep(cluster.ReportGrace)                       // it may have only just begun to coordinate
 		c, s := b.coordinator()
 		all, outages, primaries := "", 0.0, 0
 		for _, h := range b.hosts {
@@ -80,7 +81,7 @@ func TestBubbleMetrics(t *testing.T) {
 			}
 			if sample(text, `ha_role\{node="`+h.name+`",role="primary"\}`) == 1 {
 				primaries++
-				if h.id != s.Primary {
+				if h.env.ID != s.Primary {
 					t.Errorf("%s says that it is the primary", h.name)
 				}
 			}

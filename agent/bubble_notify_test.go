@@ -95,7 +95,7 @@ func TestBubbleNotify(t *testing.T) {
 		var replica *bubbleHost // neither the primary nor the coordinator
 		c, _ := b.coordinator()
 		for _, h := range b.hosts {
-			if h != c && h.id != s.Primary {
+			if h != c && h.env.ID != s.Primary {
 				replica = h
 			}
 		}
@@ -151,7 +151,7 @@ func TestBubbleNotifyMissing(t *testing.T) {
 		c.join()
 		b.within(time.Minute, "another one coordinates, and stays", func() (bool, string) {
 			now, s := b.coordinator()
-			return now != nil && now.id != s.Primary && s.Phase == raftfsm.PhaseSettled, s.Name(s.Primary)
+			return now != nil && now.env.ID != s.Primary && s.Phase == raftfsm.PhaseSettled, s.Name(s.Primary)
 		})
 		c.start()
 		b.within(time.Minute, "all is well", b.isWell)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/recovery"
 	"ha/api"
 	"ha/coded"
 	"ha/raftfsm"
@@ -52,7 +53,7 @@ func TestBubbleRecover(t *testing.T) {
 						t.Error("a primary without the consent to a loss")
 					}
 					co, _ := b.coordinator()
-					if _, err := co.coord.Failover(b.t.Context(), api.Ask{AllowLoss: true}); err != nil {
+					if _, err := co.conn.Coordinator.Failover(b.t.Context(), api.Ask{AllowLoss: true}); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -134,7 +135,7 @@ func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 	i := slices.IndexFunc(b.hosts, func(h *bubbleHost) bool { return h.alive() })
 	for range b.hosts {
 		h := b.hosts[i]
-		plan, err := h.recover(b.t.Context(), api.AskRecover{DryRun: true})
+		plan, err := h.early.recovery.Recover(b.t.Context(), api.AskRecover{DryRun: true})
 		if err != nil {
 			b.t.Fatal(err)
 		}
@@ -150,15 +151,15 @@ func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 			b.t.Fatalf("plan of %s: %+v", h.name, plan)
 		}
 		b.t.Logf("on %s: %s; %s", h.name, strings.Join(plan.Plan, "; "), strings.Join(plan.Loss, "; "))
-		if some, err := h.recover(b.t.Context(), api.AskRecover{Lost: names[1:]}); err != nil || some.Code != coded.CodeUnnamed || some.Begun {
+		if some, err := h.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: names[1:]}); err != nil || some.Code != coded.CodeUnnamed || some.Begun {
 			b.t.Fatalf("with a host unconfirmed: %+v, %v", some, err)
 		}
-		done, err := h.recover(b.t.Context(), api.AskRecover{Lost: names})
+		done, err := h.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: names})
 		if err != nil || !done.Begun || done.Exit != 0 {
 			b.t.Fatalf("recover: %+v, %v", done, err)
 		}
 		h.join()
-		if !errors.Is(h.err, errAnew) {
+		if !errors.Is(h.err, recovery.ErrRestart) {
 			b.t.Fatalf("%s ended: %v", h.name, h.err)
 		}
 		h.start()
@@ -197,7 +198,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		b.dataCluster(3, 0)
 		refused := func(h *bubbleHost, code, text string, lost ...string) {
 			t.Helper()
-			r, err := h.recover(b.t.Context(), api.AskRecover{Lost: lost, DryRun: len(lost) == 0})
+			r, err := h.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: lost, DryRun: len(lost) == 0})
 			if err != nil || r.Begun || r.Code != code || r.Exit != coded.ExitRefused || !strings.Contains(r.Text, text) || r.Next == "" {
 				t.Errorf("%v on %s: want %s %q, got %+v, %v", lost, h.name, code, text, r, err)
 			}
@@ -226,16 +227,16 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		_, _ = l.Close(), packets.Close()
 		p.Kill()
 
-		if r, err := n1.recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3", "nobody"}}); err != nil || r.Exit != coded.ExitUsage || r.Begun {
+		if r, err := n1.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3", "nobody"}}); err != nil || r.Exit != coded.ExitUsage || r.Begun {
 			t.Errorf("an unknown name: %+v, %v", r, err)
 		}
-		if busy := n1.raft.Promise("another"); busy != "" {
+		if busy := n1.conn.Raft.Promise("another"); busy != "" {
 			t.Fatal(busy)
 		}
-		if r, err := n1.recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3"}}); err != nil || r.Exit != coded.ExitBusy || r.Begun {
+		if r, err := n1.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3"}}); err != nil || r.Exit != coded.ExitBusy || r.Begun {
 			t.Errorf("two at once: %+v, %v", r, err)
 		}
-		if n1.raft.Lineage().Number != 0 || isOver(n1.done) {
+		if n1.conn.Raft.Lineage().Number != 0 || isOver(n1.done) {
 			t.Error("something was begun")
 		}
 		n2.start()
@@ -246,7 +247,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		b.dataCluster(2, 1)
 		last := b.hosts[2] // has coordinated, and does not know yet that its majority has died
 		if leader, _ := b.coordinator(); leader != last {
-			if err := leader.raft.TransferLeadership(b.t.Context(), string(last.id), last.ip+":8801"); err != nil {
+			if err := leader.conn.Raft.TransferLeadership(b.t.Context(), string(last.env.ID), last.ip+":8801"); err != nil {
 				b.t.Fatal(err)
 			}
 			b.within(10*time.Second, "the witness coordinates", func() (bool, string) {
@@ -259,7 +260,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 			h.db.crash()
 			h.join()
 		}
-		if r, err := last.recover(b.t.Context(), api.AskRecover{DryRun: true}); err != nil || r.Code != coded.CodeNothingLeft {
+		if r, err := last.early.recovery.Recover(b.t.Context(), api.AskRecover{DryRun: true}); err != nil || r.Code != coded.CodeNothingLeft {
 			b.t.Errorf("a witness alone: %+v, %v", r, err)
 		}
 	})
@@ -289,10 +290,10 @@ func TestBubbleLostComeBackUnseen(t *testing.T) {
 		}
 		old := func() (*bubbleHost, raftfsm.State) { // who coordinates the old group, and its state
 			for _, h := range lost {
-				if h.node.Load() == nil {
+				if h.env.Node() == nil {
 					continue
 				}
-				if s, _, _, leading := h.coord.Status(); leading {
+				if s, _, _, leading := h.conn.Coordinator.Status(); leading {
 					return h, s
 				}
 			}
@@ -301,7 +302,7 @@ func TestBubbleLostComeBackUnseen(t *testing.T) {
 		b.within(30*time.Second, "the lost hosts coordinate", func() (bool, string) { h, _ := old(); return h != nil, "" })
 		for range 4 { // to a later epoch than the recovered cluster's
 			h, s := old()
-			if _, err := h.coord.Failover(b.t.Context(), api.Ask{AllowLoss: true}); err != nil {
+			if _, err := h.conn.Coordinator.Failover(b.t.Context(), api.Ask{AllowLoss: true}); err != nil {
 				b.t.Fatal(err)
 			}
 			b.within(time.Minute, "a primary of the old group", func() (bool, string) {
@@ -345,7 +346,7 @@ func TestBubbleLostComeBackUnseen(t *testing.T) {
 // survivors gives the coordinator of the recovered cluster.
 func (b *bubble) survivors(lost []*bubbleHost) (*bubbleHost, raftfsm.State) {
 	for _, h := range b.hosts {
-		if s, _, _, leading := h.coord.Status(); h.alive() && !slices.Contains(lost, h) && leading {
+		if s, _, _, leading := h.conn.Coordinator.Status(); h.alive() && !slices.Contains(lost, h) && leading {
 			return h, s
 		}
 	}

@@ -24,17 +24,17 @@ func TestBubbleRemovedWhileAway(t *testing.T) {
 		began := b.now()
 		b.within(time.Minute, away.name+" is forgotten", func() (bool, string) {
 			h, _ := b.coordinator()
-			_, err := h.coord.Remove(b.t.Context(), api.Ask{Node: away.name, Gone: true})
-			now := h.fsm.State()
-			_, member := now.Member(away.id)
+			_, err := h.conn.Coordinator.Remove(b.t.Context(), api.Ask{Node: away.name, Gone: true})
+			now := h.conn.FSM.State()
+			_, member := now.Member(away.env.ID)
 			return !member, fmt.Sprint(err)
 		})
 		time.Sleep(5 * time.Second)
-		if away.isRemoved() {
+		if away.conn.Removed() {
 			b.t.Error("it knows already: nothing is tried")
 		}
 		b.net.Cut(nil)
-		took := b.within(5*time.Second, away.name+" knows that it was removed", func() (bool, string) { return away.isRemoved(), "" })
+		took := b.within(5*time.Second, away.name+" knows that it was removed", func() (bool, string) { return away.conn.Removed(), "" })
 		b.t.Logf("known %v after it was back", took)
 		if away.writable() {
 			b.t.Error("its mysqld takes writes")

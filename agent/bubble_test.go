@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ha/agent/localdb"
 	"ha/config"
 	"ha/mysqlctl"
 	"ha/wire/wiretest"
@@ -128,11 +129,11 @@ func (h *bubbleHost) start() {
 		b.t.Fatalf("New: %v", err)
 	}
 	h.proc = b.net.Process(h.ip)
-	a.env = environment{network: h.proc, clock: bubbleClock{b.began}, local: newQuietSocket}
+	a.sys = environment{network: h.proc, clock: bubbleClock{b.began}, local: newQuietSocket}
 	proc := h.proc
-	a.env.mysqld = func(c mysqlctl.Config) baseServer {
+	a.sys.mysqld = func(c mysqlctl.Config) localdb.Base {
 		fake := fakeSQL{s: b.db.server(c.DataDir, h.ip), gone: proc.Dead()}
-		return baseServer{Mysqld: fake, serverID: fake.ServerID}
+		return localdb.Base{Mysqld: fake, ReadID: fake.ServerID}
 	}
 	a.Step = func(step string) {
 		b.mu.Lock()

@@ -18,6 +18,7 @@ import (
 	"ha/agent/node/lease"
 	"ha/coded"
 	"ha/config"
+	"ha/config/host"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -171,13 +172,13 @@ func (r *runningAgent) look() (looked, error) {
 	default:
 	}
 	var out looked
-	if r.node.Load() == nil {
+	if r.env.Node() == nil {
 		return out, nil // still starting
 	}
-	s := r.fsm.State()
+	s := r.conn.FSM.State()
 	out.cluster, out.members = s.Cluster, len(s.Members)
-	out.leader, _ = r.raft.Leader()
-	for _, srv := range r.raftServers() {
+	out.leader, _ = r.conn.Raft.Leader()
+	for _, srv := range r.conn.RaftServers() {
 		if srv.Voter {
 			out.voters++
 		}
@@ -249,7 +250,7 @@ func TestRestartBringsTheSameClusterBack(t *testing.T) {
 	agents[0] = mustStart(t, cfg)
 	oneCluster(t, agents, 3)
 	eventually(t, 10*time.Second, "its new address known", func() (bool, string) {
-		s := agents[1].fsm.State()
+		s := agents[1].conn.FSM.State()
 		m, _ := s.MemberByName(cfg.Name)
 		return m.Address == cfg.Listen, m.Address
 	})
@@ -265,7 +266,7 @@ func TestRestartBringsTheSameClusterBack(t *testing.T) {
 	agents[0] = mustStart(t, cfg)
 	oneCluster(t, agents, 3)
 	refused(t, mustStart(t, copied).ended(t), coded.ExitRefused, "HA-SAME-ID", cfg.Listen)
-	s := agents[1].fsm.State()
+	s := agents[1].conn.FSM.State()
 	if m, _ := s.MemberByName(cfg.Name); m.Address != cfg.Listen {
 		t.Errorf("orders go to the copy at %s", m.Address)
 	}
@@ -315,12 +316,12 @@ func TestRefusals(t *testing.T) {
 	t.Run("data of another cluster", func(t *testing.T) {
 		cfg := voteOnly(t, "n2", testAddr(t), seed)
 		cfg.Witness, cfg.MySQL = false, config.MySQL{Mysqld: "/bin/false", DataDir: t.TempDir(), Host: "127.0.0.1"}
-		mustWrite(t, filepath.Join(cfg.MySQL.DataDir, markFile), "feedfeed\n")
+		mustWrite(t, filepath.Join(cfg.MySQL.DataDir, host.ClusterFile), "feedfeed\n")
 		refused(t, mustStart(t, cfg).ended(t), coded.ExitRefused, "HA-OTHER-CLUSTER", "feedfeed")
 	})
 	t.Run("a live node's name", func(t *testing.T) {
 		eventually(t, 10*time.Second, "a report of n1", func() (bool, string) {
-			_, v, _, _ := founder.coord.Status()
+			_, v, _, _ := founder.conn.Coordinator.Status()
 			return len(v.Nodes) == 1 && v.Nodes[0].Report != nil, fmt.Sprint(v.Nodes)
 		})
 		refused(t, mustStart(t, voteOnly(t, "n1", testAddr(t), seed)).ended(t), coded.ExitRefused, "HA-NAME-TAKEN", "n1", "another name")
@@ -338,7 +339,7 @@ func TestRefusals(t *testing.T) {
 		}
 	})
 	// None of them became a member.
-	if s := founder.fsm.State(); len(s.Members) != 1 {
+	if s := founder.conn.FSM.State(); len(s.Members) != 1 {
 		t.Errorf("members: %+v", s.Members)
 	}
 }
@@ -357,7 +358,7 @@ func TestFounderThatLostItsDisk(t *testing.T) {
 		make func(dir string)
 		want string
 	}{
-		{"named", func(dir string) { mustWrite(t, filepath.Join(dir, markFile), "feedfeed\n") }, "feedfeed"},
+		{"named", func(dir string) { mustWrite(t, filepath.Join(dir, host.ClusterFile), "feedfeed\n") }, "feedfeed"},
 		{"schema ha", func(dir string) { _ = os.Mkdir(filepath.Join(dir, "ha"), 0o700) }, "--join"},
 		{"others' data", func(dir string) { _ = os.Mkdir(filepath.Join(dir, "shop"), 0o700) }, "--found"},
 	} {
@@ -367,7 +368,7 @@ func TestFounderThatLostItsDisk(t *testing.T) {
 			c.make(cfg.MySQL.DataDir)
 			a := mustStart(t, cfg)
 			refused(t, a.ended(t), coded.ExitRefused, "HA-NOT-EMPTY", c.want)
-			if id := a.cluster(); id != "" {
+			if id := a.conn.ClusterID(); id != "" {
 				t.Errorf("founded %s", id)
 			}
 		})
@@ -383,16 +384,16 @@ func TestReplacedUnderItsOldName(t *testing.T) {
 		mustStart(t, voteOnly(t, "n3", addrs[2], addrs...)),
 	}
 	oneCluster(t, agents, 3)
-	oldID := agents[2].id
+	oldID := agents[2].env.ID
 	agents[2].halt(t)
 	agents[2] = mustStart(t, voteOnly(t, "n3", addrs[2], addrs...)) // with an empty data dir
 	oneCluster(t, agents, 3)
-	s := agents[0].fsm.State()
-	if m, _ := s.MemberByName("n3"); m.ID == oldID || m.ID != agents[2].id {
-		t.Errorf("n3 is %s, was %s, should be %s", m.ID, oldID, agents[2].id)
+	s := agents[0].conn.FSM.State()
+	if m, _ := s.MemberByName("n3"); m.ID == oldID || m.ID != agents[2].env.ID {
+		t.Errorf("n3 is %s, was %s, should be %s", m.ID, oldID, agents[2].env.ID)
 	}
 	eventually(t, 10*time.Second, "the lost node is no Raft server any more", func() (bool, string) {
-		servers := agents[0].raftServers()
+		servers := agents[0].conn.RaftServers()
 		for _, srv := range servers {
 			if srv.ID == oldID {
 				return false, fmt.Sprint(servers)
@@ -420,9 +421,9 @@ func TestAckProblemsAreReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	for file, code := range map[string][2]string{
-		"unlogged.go":        {"coded.CodeUnverified", coded.CodeUnverified},
-		"witness/witness.go": {"coded.CodeWitnessFull", coded.CodeWitnessFull},
-		"acks/lost.go":       {"coded.CodeLogLost", coded.CodeLogLost},
+		"integrity/service.go": {"coded.CodeUnverified", coded.CodeUnverified},
+		"witness/witness.go":   {"coded.CodeWitnessFull", coded.CodeWitnessFull},
+		"acks/lost.go":         {"coded.CodeLogLost", coded.CodeLogLost},
 	} {
 		own, err := os.ReadFile(file)
 		if err != nil {

@@ -43,16 +43,16 @@ func TestOperateThroughAnyAgent(t *testing.T) {
 
 	last := agents[2]
 	var b api.Begun
-	if err := client.Post(ctx, api.PathRemove, api.Ask{Node: string(last.id)}, &b); err != nil || b.Name != "n3" {
+	if err := client.Post(ctx, api.PathRemove, api.Ask{Node: string(last.env.ID)}, &b); err != nil || b.Name != "n3" {
 		t.Fatalf("%+v %v", b, err)
 	}
 	// Without a settled primary nothing is forgotten; TestRemove has that part.
 	eventually(t, 20*time.Second, "n3 is forgotten", func() (bool, string) {
 		for _, a := range agents[:2] {
-			s := a.fsm.State()
-			_, _, _ = a.coord.Apply(ctx, raftfsm.Command{Kind: raftfsm.CmdRemoveMember, Node: last.id, On: s.Version})
+			s := a.conn.FSM.State()
+			_, _, _ = a.conn.Coordinator.Apply(ctx, raftfsm.Command{Kind: raftfsm.CmdRemoveMember, Node: last.env.ID, On: s.Version})
 		}
-		s := agents[0].fsm.State()
+		s := agents[0].conn.FSM.State()
 		return len(s.Members) == 2, fmt.Sprint(s.Members)
 	})
 	wantRemoved := func(when string) {
@@ -68,18 +68,18 @@ func TestOperateThroughAnyAgent(t *testing.T) {
 	last.halt(t)
 	last = mustStart(t, last.cfg)
 	wantRemoved("after a start")
-	if s := agents[0].fsm.State(); len(s.Members) != 2 {
+	if s := agents[0].conn.FSM.State(); len(s.Members) != 2 {
 		t.Errorf("it came back: %+v", s.Members)
 	}
 	eventually(t, 20*time.Second, "two servers in the Raft group", func() (bool, string) {
-		return len(agents[0].raftServers()) == 2 && len(agents[1].raftServers()) == 2, fmt.Sprint(agents[0].raftServers())
+		return len(agents[0].conn.RaftServers()) == 2 && len(agents[1].conn.RaftServers()) == 2, fmt.Sprint(agents[0].conn.RaftServers())
 	})
 }
 
 // clientFor makes a command line's client.
 func clientFor(t *testing.T, secret string) *api.Client {
 	t.Helper()
-	id, err := wire.NewIdentity(wire.DeriveKeys(secret), clientName)
+	id, err := wire.NewIdentity(wire.DeriveKeys(secret), "client")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,8 +92,8 @@ func TestGrantOnlyIsNoReport(t *testing.T) {
 	a := mustStart(t, voteOnly(t, "w1", testAddr(t)))
 	oneCluster(t, []*runningAgent{a}, 1)
 	known := func() string {
-		_, v, ok := a.coord.Look()
-		if r := v.Node(a.id).Report; ok && r != nil {
+		_, v, ok := a.conn.Coordinator.Look()
+		if r := v.Node(a.env.ID).Report; ok && r != nil {
 			return r.AgentVersion
 		}
 		return ""
@@ -101,8 +101,8 @@ func TestGrantOnlyIsNoReport(t *testing.T) {
 	seq := uint64(1 << 40)
 	send := func(r raftfsm.Report) string {
 		seq++
-		r.Node, r.Run, r.Seq = a.id, "another", seq
-		if _, err := a.coord.Report(t.Context(), r); err != nil {
+		r.Node, r.Run, r.Seq = a.env.ID, "another", seq
+		if _, err := a.conn.Coordinator.Report(t.Context(), r); err != nil {
 			t.Fatal(err)
 		}
 		return known()

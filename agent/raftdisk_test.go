@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/agent/cluster"
 	"ha/api"
 	"ha/coded"
 	"ha/raftnode"
@@ -46,7 +47,7 @@ func TestRaftDiskFull(t *testing.T) {
 		agents = append(agents, mustStart(t, cfg))
 	}
 	oneCluster(t, agents, 3)
-	eventually(t, 10*time.Second, "w1 leads", func() (bool, string) { return agents[0].raft.IsLeader(), "" })
+	eventually(t, 10*time.Second, "w1 leads", func() (bool, string) { return agents[0].conn.Raft.IsLeader(), "" })
 
 	filler, err := os.Create(filepath.Join(dir, "filler"))
 	if err != nil {
@@ -60,17 +61,17 @@ func TestRaftDiskFull(t *testing.T) {
 		return slices.IndexFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeRaftDisk && i.Node == "w1" })
 	}
 	eventually(t, 10*time.Second, "another leads and w1 is named", func() (bool, string) {
-		st, err := agents[1].Status(t.Context())
-		return err == nil && !agents[0].raft.IsLeader() && st.Coordinator != "w1" && st.Coordinator != "" && issue(st) >= 0, st.Coordinator
+		st, err := agents[1].early.members.Status(t.Context())
+		return err == nil && !agents[0].conn.Raft.IsLeader() && st.Coordinator != "w1" && st.Coordinator != "" && issue(st) >= 0, st.Coordinator
 	})
 	eventually(t, 5*time.Second, "w1 says so too: it still knows whom to ask", func() (bool, string) {
-		st, err := agents[0].Status(t.Context())
+		st, err := agents[0].early.members.Status(t.Context())
 		return err == nil && st.Health != api.HealthOK && issue(st) >= 0 && st.Issues[issue(st)].Next != "", ""
 	})
 	// A busy machine may cost one election; a node that cannot vote may not cost one after the other.
-	term, since := agents[1].raft.Term(), time.Now()
+	term, since := agents[1].conn.Raft.Term(), time.Now()
 	eventually(t, 20*time.Second, "2 s without an election", func() (bool, string) {
-		if now := agents[1].raft.Term(); now != term {
+		if now := agents[1].conn.Raft.Term(); now != term {
 			term, since = now, time.Now()
 		}
 		return time.Since(since) > 2*time.Second, fmt.Sprintf("term %d for %s", term, time.Since(since))
@@ -79,7 +80,7 @@ func TestRaftDiskFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, 10*time.Second, "nothing is wrong any more", func() (bool, string) {
-		st, err := agents[1].Status(t.Context())
+		st, err := agents[1].early.members.Status(t.Context())
 		return err == nil && issue(st) < 0, ""
 	})
 }
@@ -128,11 +129,11 @@ func TestOldStore(t *testing.T) {
 	cfg.Zone = "elsewhere" // the group goes on: it notes this
 	agents[2] = mustStart(t, cfg)
 	eventually(t, 10*time.Second, "the zone known to w3", func() (bool, string) {
-		s := agents[2].fsm.State()
+		s := agents[2].conn.FSM.State()
 		m, _ := s.MemberByName("w3")
 		return m.Zone == cfg.Zone, m.Zone
 	})
-	old := agents[2].id
+	old := agents[2].env.ID
 	agents[2].halt(t)
 	if err := errors.Join(os.RemoveAll(cfg.DataDir), os.CopyFS(cfg.DataDir, os.DirFS(backup))); err != nil {
 		t.Fatal(err)
@@ -145,13 +146,13 @@ func TestOldStore(t *testing.T) {
 	}
 	agents[2] = mustStart(t, cfg)
 	eventually(t, 30*time.Second, "w3 is back as another node", func() (bool, string) {
-		s := agents[0].fsm.State()
+		s := agents[0].conn.FSM.State()
 		m, _ := s.MemberByName("w3")
-		return m.ID != "" && m.ID != old && agents[2].node.Load() != nil, string(m.ID)
+		return m.ID != "" && m.ID != old && agents[2].env.Node() != nil, string(m.ID)
 	})
 }
 
 // What the cluster has outgrown is told what to install.
 func TestOldReleaseIsTold(t *testing.T) {
-	refused(t, raftError(fmt.Errorf("level 9: %w", state.ErrTooNew)), coded.ExitRefused, "HA-OLD-RELEASE")
+	refused(t, cluster.RaftError(fmt.Errorf("level 9: %w", state.ErrTooNew)), coded.ExitRefused, "HA-OLD-RELEASE")
 }

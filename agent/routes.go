@@ -2,100 +2,77 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"net/http"
+	"os"
+	"sync"
+	"time"
 
-	"ha/agent/coordinator"
+	"ha/agent/certs"
+	"ha/agent/component"
+	"ha/agent/rpc"
+	"ha/agent/transfer"
 	"ha/api"
-	"ha/raftfsm"
-	"ha/verify"
-	"ha/wire"
+	"ha/api/local"
 )
 
-// routes are all that an agent is asked by who holds the cluster's secret.
+// routes serves those who hold the cluster's secret. Once the node has joined, the routes of its
+// components take precedence over the early ones.
 func (a *Agent) routes() http.Handler {
-	mux, data := a.readOnly(), &dataReader{a: a}
-	mux.HandleFunc("GET "+api.PathCoordinator, answer(a.coordinates))
-	mux.HandleFunc("GET "+api.PathCertificates, answer(a.certificates))
-	mux.HandleFunc("GET "+api.PathStarted, answer(a.started))
-	mux.HandleFunc("GET "+api.PathBootstrap, answer(a.candidacy))
-
-	mux.HandleFunc("POST "+api.PathSwitchover, operate(a, api.PathSwitchover, a.coord.Switchover))
-	mux.HandleFunc("POST "+api.PathFailover, operate(a, api.PathFailover, a.coord.Failover))
-	mux.HandleFunc("POST "+api.PathRemove, operate(a, api.PathRemove, a.coord.Remove))
-	mux.HandleFunc("GET "+api.PathRequest, look(a, requestOf))
-	mux.HandleFunc("GET "+api.PathPolicy, look(a, policyOf))
-	mux.HandleFunc("POST "+api.PathPolicy, operate(a, api.PathPolicy, a.coord.SetPolicy))
-	mux.HandleFunc("GET "+api.PathEvents, look(a, a.eventsOf))
-	mux.HandleFunc("POST "+api.PathMaintenance, operate(a, api.PathMaintenance, a.coord.Maintain))
-	mux.HandleFunc("GET "+api.PathRebuild, a.rebuilds)
-	mux.HandleFunc("POST "+api.PathRebuild, operate(a, api.PathRebuild, a.coord.AskRebuild))
-	mux.HandleFunc("POST "+api.PathRebuildCancel, operate(a, api.PathRebuildCancel, a.coord.CancelRebuild))
-
-	job := &mysqldJob{a: a}
-	mux.HandleFunc("POST "+api.PathMysqld, take(job.take))
-	mux.HandleFunc("GET "+api.PathMysqld, answer(job.isStopping))
-	mux.HandleFunc("POST "+api.PathCutover, take((&cutoverJob{a: a}).take))
-	mux.HandleFunc("POST "+api.PathSecret, take(a.secrets.step))
-
-	mux.HandleFunc("POST "+api.PathJoin, take(a.takeJoin))
-	mux.HandleFunc("POST "+api.PathReport, from(func(r raftfsm.Report) raftfsm.NodeID { return r.Node }, a.coord.Report))
-	mux.HandleFunc("POST "+api.PathHandOver, from(func(h api.HandOver) raftfsm.NodeID { return h.From }, a.coord.TakeHandOver))
-	mux.HandleFunc("POST "+api.PathCutoverAt, from(func(c api.CutoverAt) raftfsm.NodeID { return c.Node }, a.coord.Cutover))
-	mux.HandleFunc("POST "+api.PathHandBack, from(func(c api.CutoverAt) raftfsm.NodeID { return c.Node }, a.coord.HandBack))
-	mux.HandleFunc("POST "+api.PathNote, from(func(n api.Note) raftfsm.NodeID { return n.Node }, a.coord.TakeNote))
-
-	mux.HandleFunc("POST "+api.PathPage, take(a.coord.TakePage))
-
-	mux.HandleFunc("POST "+api.PathOrder, take(a.execute))
-	mux.HandleFunc("POST "+api.PathNews, take(a.news))
-	mux.HandleFunc("POST "+api.PathKnown, take(a.takeKnown))
-	mux.HandleFunc("POST "+api.PathConnected, take(a.takeConnected))
-	mux.HandleFunc("POST "+api.PathSurvivor, take(a.survivor))
-
-	mux.HandleFunc("POST "+api.PathBackup, a.giveBackup)
-	mux.HandleFunc("POST "+api.PathCopy, a.giveCopy)
-	mux.HandleFunc("POST "+api.PathVerify, verify.Notes(data.compare))
-	mux.HandleFunc("POST "+api.PathData, verify.Data(data.open))
-	mux.HandleFunc("POST "+api.PathMemory, verify.Notes((&dataReader{a: a}).memory))
-	return a.unlessEstranged(mux)
+	early := addRoutes(a.readOnly(), a.early.all)
+	early.HandleFunc("GET "+api.PathCertificates, certs.Unavailable(a.cfg.Name))
+	early.HandleFunc("POST "+api.PathBackup, transfer.Unavailable)
+	early.HandleFunc("POST "+api.PathCopy, transfer.Unavailable)
+	return a.conn.RejectAbandoned(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mux := early
+		if s := a.serving.Load(); s != nil {
+			if _, pattern := s.routes.Handler(r); pattern != "" {
+				mux = s.routes
+			}
+		}
+		mux.ServeHTTP(w, r)
+	}))
 }
 
-// local serves the unix socket: what reads, and what is about this host alone.
-// Who may open the socket may do that: it is 0600.
-func (a *Agent) local() http.Handler {
-	mux := a.readOnly()
-	mux.HandleFunc("POST "+api.PathStepDown, take(a.stepDown))
-	mux.HandleFunc("POST "+api.PathStopForShutdown, take(a.stopForShutdown))
-	mux.HandleFunc("POST "+api.PathDoctor, take(a.diagnose))
-	mux.HandleFunc("POST "+api.PathRecover, take(a.recover))
+func addRoutes(mux *http.ServeMux, all []component.Component) *http.ServeMux {
+	for _, r := range only[component.Router](all) {
+		r.Routes(mux)
+	}
 	return mux
 }
 
+// readOnly returns the routes that both the port and the Unix socket serve.
 func (a *Agent) readOnly() *http.ServeMux {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+api.PathPing, answer(a.ping))
-	mux.HandleFunc("GET "+api.PathSelf, answer(a.selfView))
-	mux.HandleFunc("GET "+api.PathStatus, answer(a.Status))
+	mux.HandleFunc("GET "+api.PathPing, rpc.Get(a.ping))
+	mux.HandleFunc("GET "+api.PathSelf, rpc.Get(a.conn.Self))
+	mux.HandleFunc("GET "+api.PathStatus, rpc.Get(a.early.members.Status))
 	return mux
 }
 
-// from serves what an agent says of its own node, and of no other.
-func from[In, Out any](node func(In) raftfsm.NodeID, do func(context.Context, In) (Out, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		take(func(ctx context.Context, in In) (out Out, err error) {
-			if peer := wire.PeerName(r.TLS); peer != string(node(in)) {
-				return out, fmt.Errorf("%s says something of %s", peer, node(in))
-			}
-			return do(ctx, in)
-		})(w, r)
-	}
+func (a *Agent) ping(context.Context) (api.Ping, error) {
+	_, leader := a.conn.Leader()
+	return api.Ping{Node: a.env.ID, Name: a.cfg.Name, Cluster: a.conn.ClusterID(), Leader: leader, Version: a.env.Version, Address: a.cfg.Advertise,
+		ServerID: a.ids.Used.Load(), WantsID: a.ids.Wanted.Load()}, nil
 }
 
-func (a *Agent) coordinates(ctx context.Context) (api.Status, error) {
-	st, ok := a.coordinatorStatus(ctx)
-	if !ok {
-		return st, coordinator.ErrNot
+// serveLocal serves the Unix socket for commands on this host. Its mode, 0600, is the only access control.
+func (a *Agent) serveLocal() (stop func()) {
+	path := local.Socket(a.cfg.RuntimeDir, string(a.env.ID))
+	_ = os.Remove(path) // left by an earlier run, which is gone because this agent has the port
+	l, err := a.sys.local(path)
+	if err != nil {
+		a.env.Log.Warn("no local socket", "path", path, "err", err)
+		return func() {}
 	}
-	return st, nil
+	mux := a.readOnly()
+	for _, r := range only[component.LocalRouter](a.early.all) {
+		r.LocalRoutes(mux)
+	}
+	srv := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	var wg sync.WaitGroup
+	wg.Go(func() { _ = srv.Serve(l) })
+	return func() {
+		_ = srv.Close()
+		wg.Wait()
+	}
 }

@@ -2,123 +2,155 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
-	"path/filepath"
+	"net"
+	"net/http"
 	"slices"
 	"time"
 
-	"ha/internal/wait"
+	"golang.org/x/sync/errgroup"
+
+	"ha/agent/acker"
+	"ha/agent/certs"
+	"ha/agent/component"
+	"ha/agent/localdb"
+	"ha/agent/node"
+	"ha/coded"
+	"ha/mysqlctl"
 	"ha/raftfsm"
-	"ha/xtra"
+	"ha/wire"
 )
 
-// serveNode runs the node side once the group knows this node, and keeps what
-// the command line needs on disk.
-func (a *Agent) serveNode(ctx context.Context) error {
-	s, err := a.awaitMembership(ctx)
+// serving holds what exists only after the node has joined.
+type serving struct {
+	components []component.Component
+	routes     *http.ServeMux
+}
+
+// components returns those of a node that has joined, and none before.
+func (a *Agent) components() []component.Component {
+	if s := a.serving.Load(); s != nil {
+		return s.components
+	}
+	return nil
+}
+
+// serve is the second phase of the start. It builds the node and the remaining components, and runs them
+// until ctx ends.
+func (a *Agent) serve(ctx context.Context) error {
+	a.tellInit("READY=1\nSTATUS=" + a.cfg.Name + " is a member of a cluster: ha status")
+	stopGossip, err := a.startGossip()
+	if err != nil {
+		return err
+	}
+	defer stopGossip()
+	s, err := a.conn.AwaitMembership(ctx)
 	if err != nil {
 		return nil //nolint:nilerr // the agent is being stopped
 	}
-	n, err := a.newNode(s)
+	c := a.nodeConfig()
+	db, err := a.openDatabase(&c, s.AgentPassword)
 	if err != nil {
 		return err
+	}
+	listed := a.build(s, db)
+	late := without(listed, a.early.all)
+	connect(&c, slices.Concat(a.early.all, late), slices.Concat(listed, without(a.early.all, listed)))
+	n, err := node.New(c)
+	if err != nil {
+		return coded.Failed("node: %w", err)
 	}
 	defer func() {
 		if err := n.Close(); err != nil {
-			a.log.Debug("close node", "err", err)
+			a.env.Log.Debug("close node", "err", err)
 		}
 	}()
-	a.node.Store(&n)
-	defer beside(ctx, a.keepPeers)() // it writes into data_dir, which may be unmounted when the agent has ended
-	go a.keepMeta(ctx)
-	go a.tellStrangers(ctx)
-	if !a.cfg.Witness {
-		donor := a.newDonor(s)
-		a.donor.Store(donor)
-		go donor.Tidy(ctx)
-		copier := a.newCopier(s)
-		copier.Tidy()
-		a.copier.Store(copier)
-		go a.keepEngines(ctx)
-		go a.keepMarks(ctx)
-		go a.trust.Load().keepOwn(ctx)
-		go a.trust.Load().keep(ctx)
+	a.env.SetNode(&component.LocalNode{Node: n, Mysqld: c.Mysqld, Admin: db.admin})
+	a.serving.Store(&serving{components: late, routes: addRoutes(http.NewServeMux(), late)})
+
+	group, ctx := errgroup.WithContext(ctx)
+	for _, c := range late {
+		group.Go(func() error { return c.Run(ctx) })
 	}
-	if archive := a.archive.Load(); archive != nil {
-		defer beside(ctx, archive.Run)()
-	}
-	if purger := a.purger.Load(); purger != nil {
-		defer beside(ctx, purger.Run)()
-	}
-	return n.Run(ctx)
+	group.Go(func() error { return n.Run(ctx) })
+	return group.Wait()
 }
 
-// beside runs something until the function that it returns has ended it.
-func beside(ctx context.Context, run func(context.Context)) (end func()) {
-	done := make(chan struct{})
-	ctx, cancel := context.WithCancel(ctx)
-	go func() { run(ctx); close(done) }()
-	return func() { cancel(); <-done }
-}
-
-func (a *Agent) keepMarks(ctx context.Context) {
-	failing := false
-	for wait.Idle(ctx, markEvery) == nil {
-		a.keepMark()
-		err := a.keepReadOnlyPersisted()
-		if err != nil && !failing {
-			a.log.Warn("super_read_only is not persisted: mysqld would be writable if it were started without the agent", "err", err)
+// connect makes the node call the components and report their problems. Both lists hold all components:
+// all in the order of the calls, reporting in that of the problems.
+func connect(c *node.Config, all, reporting []component.Component) {
+	for _, configurer := range only[component.NodeConfigurer](all) {
+		configurer.ConfigureNode(c)
+	}
+	listeners := only[component.RoleListener](all)
+	c.Opened = func(epoch uint64, until time.Duration) {
+		for _, l := range listeners {
+			l.Promoted(epoch, until)
 		}
-		failing = err != nil
+	}
+	c.Closed = func(succession bool) {
+		for _, l := range listeners {
+			l.Demoted(succession)
+		}
+	}
+	c.Problems = func() (out []raftfsm.Problem) {
+		for _, r := range reporting {
+			out = append(out, r.Problems()...)
+		}
+		return out
 	}
 }
 
-// awaitMembership waits until this node's copy of the state has this node in it.
-func (a *Agent) awaitMembership(ctx context.Context) (raftfsm.State, error) {
-	for {
-		s, changed := a.fsm.Watch()
-		if _, ok := s.Member(a.id); ok && s.Cluster != "" {
-			return s, nil
-		}
-		select {
-		case <-ctx.Done():
-			return s, ctx.Err()
-		case <-changed:
-		}
-	}
-}
-
-// peersFile lets the command line find the cluster when the local agent is down.
-const peersFile = "peers.json"
-
-// keepPeers writes the members' addresses whenever they change.
-func (a *Agent) keepPeers(ctx context.Context) {
-	var last []string
-	for {
-		s, changed := a.fsm.Watch()
-		var now []string
-		for _, m := range s.Members {
-			now = append(now, m.Address)
-		}
-		if !slices.Equal(last, now) {
-			if err := writePeers(filepath.Join(a.cfg.DataDir, peersFile), now); err != nil {
-				a.log.Warn("peers not written", "err", err)
+func (a *Agent) startGossip() (stop func(), err error) {
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		if a.Whisper != nil {
+			if err := a.Whisper(); err != nil {
+				return nil, err
 			}
-			last = now
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-			_ = wait.For(ctx, 100*time.Millisecond) // many changes, one write
-		}
+		return wire.Dial(ctx, addr, wire.ProtoGossip, a.identity)
 	}
+	a.early.secrets.WithGossipKey(func(key []byte) { stop, err = a.conn.StartGossip(key, a.early.vip.MACs, dial) })
+	return stop, err
 }
 
-func writePeers(path string, addrs []string) error {
-	b, err := json.Marshal(addrs)
-	if err != nil {
-		return err
+// nodeConfig returns the node's configuration without its server and its components.
+func (a *Agent) nodeConfig() node.Config {
+	env := a.env
+	return node.Config{ID: env.ID, Version: env.Version, DataDir: a.cfg.DataDir, RuntimeDir: a.cfg.RuntimeDir,
+		StartTimeout: a.cfg.MySQL.StartTimeout, Cluster: a.conn.ClusterID, LastIndex: a.conn.Raft.LastIndex, Send: a.conn.SendReport,
+		Record: a.conn.RecordNow, HandsOff: env.HandsOff, Step: a.Step, Clock: a.sys.clock, Log: env.Log,
+		HangUp: func() { localdb.CloseConnections(env) },
+		Alone: func() bool {
+			s := a.conn.State()
+			data := s.DataMembers()
+			return len(data) == 1 && data[0].ID == env.ID && len(s.LogMembers()) == 1
+		}}
+}
+
+// database is what stores this node's transactions: a mysqld, a witness's log, or nothing.
+type database struct {
+	admin      *mysqlctl.Server // nil for a witness or a simulated server
+	certs      *certs.Service
+	witnessLog component.Component // nil unless this is a witness that acknowledges
+}
+
+// openDatabase puts the node's mysqld, with its decorators, into c, or opens the log of a witness.
+func (a *Agent) openDatabase(c *node.Config, password string) (db database, err error) {
+	if a.cfg.Witness {
+		db.certs = certs.New(a.env, nil)
+		db.witnessLog, err = acker.OpenWitness(a.env, db.certs.WitnessTLS)
+		return db, err
 	}
-	return xtra.Replace(path, b, 0o600)
+	run := a.env.MysqldConfig(password)
+	base := a.sys.mysqld(run)
+	db.admin, db.certs = base.Admin, certs.New(a.env, base.Admin)
+	checked := func(b localdb.Base) node.Mysqld { return db.certs.Verifying(a.ids.Checking(b), b.Admin) }
+	c.Mysqld, c.MysqlDir = localdb.NewServer(a.env, checked(base), run, a.sys.mysqld), a.cfg.MySQL.DataDir
+	c.Scratch = func(dir string) node.Mysqld {
+		return checked(a.sys.mysqld(localdb.ScratchConfig(a.env, dir, password)))
+	}
+	if db.admin != nil {
+		err = acker.Attach(a.env, c, db.admin, a.ids.Used.Load, db.certs.SourceTLS)
+	}
+	return db, err
 }

@@ -19,9 +19,13 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"golang.org/x/sys/unix"
 
+	"ha/agent/cluster"
+	"ha/agent/component"
+	"ha/agent/localdb"
+	"ha/agent/node"
 	"ha/config"
+	"ha/config/host/hosttest"
 	"ha/mysqlctl/mysqltest"
-	"ha/raftnode/state"
 )
 
 // mysqlUser is the account of the test's host.
@@ -70,7 +74,7 @@ func onHostWithMysql(t *testing.T) bool {
 
 // rootAs logs in as root@localhost over the socket, as a user of the host.
 func rootAs(ctx context.Context, socket string, uid int) (err error) {
-	aside(func() {
+	hosttest.OnOwnThread(func() {
 		if _, _, errno := syscall.RawSyscall(syscall.SYS_SETRESUID, uintptr(uid), uintptr(uid), uintptr(uid)); errno != 0 { //nolint:gosec // small and positive
 			err = errno
 			return
@@ -111,7 +115,7 @@ func TestNewServerIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	a := &Agent{log: log, env: host(log), fsm: state.New(), cfg: config.Config{DataDir: filepath.Join(dir, "ha"), MySQL: config.MySQL{
+	a := &Agent{sys: realHost(log), cfg: config.Config{DataDir: filepath.Join(dir, "ha"), MySQL: config.MySQL{
 		Mysqld: binary, DataDir: filepath.Join(dir, "new/mysql"), Host: "127.0.3.250", Port: 23306,
 		Options: []string{"--innodb-buffer-pool-size=32M", "--loose-innodb-redo-log-capacity=16M", "--skip-networking", "--log-bin=mysql-bin", "--gtid-mode=ON", "--enforce-gtid-consistency=ON"}}}}
 	a.cfg.SetDefaults()
@@ -120,7 +124,9 @@ func TestNewServerIsClosed(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	s := a.newServer("the agent's own")
+	env := cluster.New(&component.Env{Config: &a.cfg, Log: log}).Env
+	run := env.MysqldConfig("the agent's own")
+	s := localdb.NewServer(env, (&localdb.ServerIDs{Env: env}).Checking(a.sys.mysqld(run)), run, a.sys.mysqld)
 	if err := s.Initialize(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +155,7 @@ func TestNewServerIsClosed(t *testing.T) {
 	}
 	var again config.Config
 	again.DataDir, again.MySQL = a.cfg.DataDir, config.MySQL{DataDir: a.cfg.MySQL.DataDir}
-	if again.SetDefaults(); again.MySQL.User != config.OrdinaryUser || again.MySQL.Placed(again.MySQL.Socket) != s.run.Socket {
+	if again.SetDefaults(); again.MySQL.User != config.OrdinaryUser || again.MySQL.Placed(again.MySQL.Socket) != run.Socket {
 		t.Errorf("the next agent looks for user %s at %s", again.MySQL.User, again.MySQL.Placed(again.MySQL.Socket))
 	}
 }
@@ -191,9 +197,14 @@ func TestWhoRunsMysqld(t *testing.T) {
 
 // Without the undecorated server nothing would be archived, purged or verified.
 func TestRealServerIsReachableBehindDecorators(t *testing.T) {
-	a := &Agent{env: host(testLog(t))}
-	a.cfg.DataDir = t.TempDir()
-	if a.newServer("").admin == nil {
+	a := &Agent{sys: realHost(testLog(t)), cfg: config.Config{DataDir: t.TempDir(), RuntimeDir: t.TempDir()}}
+	a.env = cluster.New(&component.Env{Config: &a.cfg, Log: testLog(t)}).Env
+	a.ids = &localdb.ServerIDs{Env: a.env}
+	db, err := a.openDatabase(&node.Config{}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if db.admin == nil {
 		t.Error("the features outside the node have no server")
 	}
 }

@@ -8,7 +8,10 @@ import (
 
 	"ha/agent/coordinator"
 	"ha/agent/node/lease"
+	"ha/agent/rpc"
+	"ha/agent/shutdown"
 	"ha/api"
+	"ha/api/local"
 	"ha/coded"
 	"ha/config"
 	"ha/raftfsm"
@@ -28,29 +31,29 @@ func TestStepDownOfACoordinator(t *testing.T) {
 	leader := -1
 	eventually(t, 10*time.Second, "a leader that hears the others", func() (bool, string) {
 		for i, a := range agents {
-			if s, v, _, leading := a.coord.Status(); leading && coordinator.OtherVoter(&s, &v) != "" {
+			if s, v, _, leading := a.conn.Coordinator.Status(); leading && coordinator.OtherVoter(&s, &v) != "" {
 				leader = i
 				return true, ""
 			}
 		}
 		return false, ""
 	})
-	info, err := os.Stat(localSocket(agents[leader].cfg.RuntimeDir, string(agents[leader].id)))
+	info, err := os.Stat(local.Socket(agents[leader].cfg.RuntimeDir, string(agents[leader].env.ID)))
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("socket: %v, %v", info, err)
 	}
-	r, err := StepDown(t.Context(), agents[leader].cfg, 5*time.Second)
+	r, err := shutdown.StepDown(t.Context(), agents[leader].cfg, 5*time.Second)
 	if err != nil || r.Done != api.StepDownNothing {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if agents[leader].raft.IsLeader() {
+	if agents[leader].conn.Raft.IsLeader() {
 		t.Error("it still coordinates")
 	}
-	req := api.HandOver{From: agents[0].id, Timeout: time.Second}
-	if _, err := call[struct{}](t.Context(), agents[1].client, addrs[2], api.PathHandOver, req); err == nil {
+	req := api.HandOver{From: agents[0].env.ID, Timeout: time.Second}
+	if _, err := rpc.Call[struct{}](t.Context(), agents[1].env.HTTP, addrs[2], api.PathHandOver, req); err == nil {
 		t.Error("asked in another's name")
 	}
-	if _, err := call[api.StepDownReply](t.Context(), agents[1].client, addrs[2], api.PathStepDown, api.StepDown{}); err == nil {
+	if _, err := rpc.Call[api.StepDownReply](t.Context(), agents[1].env.HTTP, addrs[2], api.PathStepDown, api.StepDown{}); err == nil {
 		t.Error("an agent told another one to step down")
 	}
 }
@@ -61,7 +64,7 @@ func TestStepDownAlone(t *testing.T) {
 	dir := t.TempDir()
 	cfg := config.Config{Name: "n1", DataDir: dir, RuntimeDir: dir, Secret: wire.NewSecret()}
 	cfg.SetDefaults()
-	if _, err := StepDown(t.Context(), cfg, time.Second); coded.ExitCode(err) != coded.ExitFailed {
+	if _, err := shutdown.StepDown(t.Context(), cfg, time.Second); coded.ExitCode(err) != coded.ExitFailed {
 		t.Errorf("without a node id: %v", err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "node-id"), []byte("0123456789abcdef\n"), 0o600); err != nil {
@@ -69,7 +72,7 @@ func TestStepDownAlone(t *testing.T) {
 	}
 	step := func(what string) {
 		t.Helper()
-		if r, err := StepDown(t.Context(), cfg, time.Second); err != nil || r.Done != api.StepDownNothing {
+		if r, err := shutdown.StepDown(t.Context(), cfg, time.Second); err != nil || r.Done != api.StepDownNothing {
 			t.Errorf("%s: %+v, %v", what, r, err)
 		}
 	}

@@ -14,7 +14,8 @@ import (
 	"ha/api"
 	"ha/coded"
 	"ha/config"
-	"ha/internal/cores"
+	"ha/config/host"
+	"ha/doctor"
 )
 
 func agentCommand() *cli.Command {
@@ -59,7 +60,7 @@ func runAgent(c *cli.Context) error {
 	debug.SetTraceback("crash")
 	cfg, err := agentConfig(c)
 	if err != nil {
-		return cmp.Or(agent.NotMounted(&cfg), err)
+		return cmp.Or(host.NotMounted(&cfg), err)
 	}
 	if c.Bool("print-config") {
 		if err := cfg.Print(c.App.Writer); err != nil || !c.Bool("check") {
@@ -69,7 +70,7 @@ func runAgent(c *cli.Context) error {
 	if c.Bool("check") {
 		return checkHost(c, &cfg)
 	}
-	if err := agent.CheckMounts(&cfg); err != nil {
+	if err := host.CheckMounts(&cfg); err != nil {
 		return err
 	}
 	log, flush := newLogger(raw(c.App.ErrWriter), cfg.Log)
@@ -78,7 +79,6 @@ func runAgent(c *cli.Context) error {
 	for _, d := range config.Doubts(c.String("config")) {
 		log.Warn("suspicious configuration value", "where", d.Where, "what", d.Text, "next", d.Do)
 	}
-	go cores.Keep(c.Context)
 	if err := agent.Run(c.Context, cfg, log, version); err != nil && c.Context.Err() == nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func runAgent(c *cli.Context) error {
 
 // checkHost runs the preflight checks. The exit code is 1 if they find a problem.
 func checkHost(c *cli.Context, cfg *config.Config) error {
-	return printFindings(c, api.Diagnosis{Findings: agent.CheckHost(c.Context, cfg, c.String("config"))}, "nothing found: the agent can be started")
+	return printFindings(c, api.Diagnosis{Findings: doctor.CheckHost(c.Context, cfg, c.String("config"))}, "nothing found: the agent can be started")
 }
 
 // agentConfig loads the configuration file and applies the flags to it.

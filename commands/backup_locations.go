@@ -13,7 +13,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent"
 	"ha/backup"
 	"ha/backup/archive"
 	"ha/backup/s3"
@@ -35,7 +34,7 @@ func backupLocations(ctx context.Context, cfg *config.Config) ([]backupLocation,
 	if _, err := os.Stat(cfg.Archive.Dir); err == nil {
 		logs = append(logs, archive.Dir(cfg.Archive.Dir))
 	}
-	store, err := agent.StoreOf(&cfg.Backup)
+	store, err := s3.OpenConfigured(&cfg.Backup)
 	if store != nil {
 		var all []*s3.Logs
 		all, err = store.Archives(ctx)
@@ -242,12 +241,12 @@ func (p backupLocation) fitting(ctx context.Context, replay bool, until backup.U
 // a backup look older than it is, the next one is tried.
 func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []choice, talk *progress) (m backup.Restored, err error) {
 	if len(found) == 0 {
-		return agent.Restore(c.Context, cfg, *r, meter(talk))
+		return backup.RestoreNode(c.Context, cfg, *r, meter(talk))
 	}
 	for _, f := range found {
 		f.into(r)
 		talk.line("restoring " + f.Where)
-		if m, err = agent.Restore(c.Context, cfg, *r, meter(talk)); coded.Word(err) != coded.CodeTooLate {
+		if m, err = backup.RestoreNode(c.Context, cfg, *r, meter(talk)); coded.Word(err) != coded.CodeTooLate {
 			break
 		}
 	}

@@ -9,11 +9,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent"
 	"ha/api"
 	"ha/api/locate"
 	"ha/coded"
 	"ha/config"
+	"ha/config/host"
+	"ha/doctor"
 )
 
 func doctorCommand() *cli.Command {
@@ -55,7 +56,7 @@ func runDoctor(c *cli.Context) error {
 	}
 	cfg.SetDefaults()
 	if err := cfg.Validate(); err != nil {
-		if missing := agent.NotMounted(&cfg); missing != nil {
+		if missing := host.NotMounted(&cfg); missing != nil {
 			return missing
 		}
 		if path == "" {
@@ -66,7 +67,7 @@ func runDoctor(c *cli.Context) error {
 		}
 		return err
 	}
-	d, err := agent.Doctor(c.Context, &cfg, path, c.String("login"), c.Bool("fix"))
+	d, err := doctor.Run(c.Context, &cfg, path, c.String("login"), c.Bool("fix"))
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent"
 	"ha/api"
+	"ha/api/local"
 	"ha/coded"
 	"ha/config"
 )
@@ -68,7 +68,7 @@ func recoverCluster(c *cli.Context) error {
 	}
 	talk := newProgress(c.App.ErrWriter)
 	talk.update("looking for the other hosts")
-	r, err := agent.Recover(c.Context, cfg, api.AskRecover{DryRun: true})
+	r, err := local.Recover(c.Context, cfg, api.AskRecover{DryRun: true})
 	talk.done()
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func recoverCluster(c *cli.Context) error {
 		}
 	}
 	talk.update("checking the other hosts again")
-	r, err = agent.Recover(c.Context, cfg, api.AskRecover{Lost: lost})
+	r, err = local.Recover(c.Context, cfg, api.AskRecover{Lost: lost})
 	talk.done()
 	if err != nil {
 		return err
@@ -164,7 +164,7 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 	defer talk.done()
 	talk.update("restarting the agent")
 	for {
-		st, err := agent.LocalStatus(ctx, cfg)
+		st, err := local.Status(ctx, cfg)
 		switch {
 		case err != nil || st.Coordinator == "":
 		case st.Health == api.HealthOK || st.Health == api.HealthDegraded:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/agent"
+	"ha/agent/shutdown"
 	"ha/api"
 	"ha/api/locate"
 	"ha/config"
@@ -55,11 +55,11 @@ func stepDown(c *cli.Context) error {
 	}
 	cfg.SetDefaults()
 	stop := c.Bool("stop-mysqld") && !cfg.Witness
-	if stop && agent.StopSoleMysqld(c.Context, cfg) {
+	if stop && shutdown.StopSoleMysqld(c.Context, cfg) {
 		_, err := fmt.Fprintln(c.App.Writer, "mysqld is stopped; no other node has one")
 		return err
 	}
-	r, err := agent.StepDown(c.Context, cfg, c.Duration("timeout"))
+	r, err := shutdown.StepDown(c.Context, cfg, c.Duration("timeout"))
 	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // without the file, the wrong paths may have been checked
 		return faulty
 	}
@@ -69,7 +69,7 @@ func stepDown(c *cli.Context) error {
 	if _, err = fmt.Fprintln(c.App.Writer, steppedDown(r)); err != nil || !stop || r.Done == api.StepDownKilled {
 		return err
 	}
-	if err := agent.StopMysqld(c.Context, cfg); err != nil {
+	if err := shutdown.StopMysqld(c.Context, cfg); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(c.App.Writer, "mysqld is stopped")

@@ -11,6 +11,7 @@ import (
 
 	"ha/agent"
 	"ha/coded"
+	"ha/commands/takeover"
 	"ha/config"
 )
 
@@ -53,7 +54,7 @@ func takeOver(c *cli.Context) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	if c.Bool("back") {
-		next, err := agent.TakeBack(ctx, &cfg, c.String("login"), c.Bool("dry-run"))
+		next, err := takeover.Undo(ctx, &cfg, c.String("login"), c.Bool("dry-run"))
 		if err == nil {
 			_, err = fmt.Fprintln(c.App.Writer, next)
 		}
@@ -77,8 +78,8 @@ func takeOver(c *cli.Context) error {
 	if err := t.StopOld(ctx); err != nil {
 		return err
 	}
-	cfg.Follow = t.Begin == agent.BeginFollow
-	cfg.Found = t.Begin != agent.BeginJoin
+	cfg.Follow = t.Begin == takeover.BeginFollow
+	cfg.Found = t.Begin != takeover.BeginJoin
 	if err := runTemporaryAgent(ctx, c, cfg, talk); err != nil {
 		return err
 	}
@@ -88,11 +89,11 @@ func takeOver(c *cli.Context) error {
 }
 
 // planTakeover returns a plan that can be carried out at once, unless this is a dry run.
-func planTakeover(ctx context.Context, c *cli.Context, cfg *config.Config) (*agent.Takeover, error) {
+func planTakeover(ctx context.Context, c *cli.Context, cfg *config.Config) (*takeover.Takeover, error) {
 	talk := newProgress(c.App.ErrWriter)
 	defer talk.done()
 	for {
-		t, err := agent.PlanTakeover(ctx, cfg, c.String("login"), c.StringSlice("discard"))
+		t, err := takeover.Plan(ctx, cfg, c.String("login"), c.StringSlice("discard"))
 		if err != nil || c.Bool("dry-run") || t.WaitsFor() == "" {
 			return t, err
 		}
@@ -103,7 +104,7 @@ func planTakeover(ctx context.Context, c *cli.Context, cfg *config.Config) (*age
 	}
 }
 
-func printTakeover(c *cli.Context, t *agent.Takeover) error {
+func printTakeover(c *cli.Context, t *takeover.Takeover) error {
 	fmt.Fprintf(c.App.Writer, "%s is %s\n", t.Host, t.Role)
 	for i, step := range t.Plan {
 		fmt.Fprintf(c.App.Writer, "%d. %s\n", i+1, step)
@@ -133,7 +134,7 @@ func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, t
 			return err
 		case <-tick.C:
 		}
-		doing, well := agent.TakenOver(run, &cfg)
+		doing, well := takeover.Progress(run, &cfg)
 		talk.update(doing)
 		if well {
 			stop()

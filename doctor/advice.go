@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"ha/agent/acks"
 	"ha/api"
 	"ha/coded"
 	"ha/coded/codes"
+	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
@@ -15,7 +15,7 @@ import (
 // A syncTime of 0 means that it has not been measured yet.
 func Advise(s *raftfsm.State, syncTime time.Duration) []api.Finding {
 	byMysqld := s.Policy.AcksBy != raftfsm.AcksByAgent && s.Policy.AcksBy != raftfsm.AcksByAuto
-	if !byMysqld || len(s.Members) < 2 || s.Policy.Acks == 0 || syncTime < acks.SlowSync {
+	if !byMysqld || len(s.Members) < 2 || s.Policy.Acks == 0 || syncTime < mysqlctl.SlowSync {
 		return nil
 	}
 	text := fmt.Sprintf("a sync takes %s on this host: commits are faster if the agents acknowledge them", syncTime.Round(10*time.Microsecond))

@@ -161,3 +161,6 @@ func diskError(dir string, err error) error {
 	}
 	return fmt.Errorf("probe %s: %w", dir, err)
 }
+
+// SlowSync is the sync time from which acknowledgement by the agent makes writes twice as fast.
+const SlowSync = 800 * time.Microsecond

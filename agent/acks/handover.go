@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 )
 
 // Agent and mysqld change places in two steps. First both acknowledge, which the source counts
@@ -33,9 +33,6 @@ const (
 )
 
 var errNotWanted = errors.New("the cluster wants it so")
-
-// connectionLimits are MySQL's errors for max_connections and max_user_connections.
-var connectionLimits = []int{1040, 1203, 1226}
 
 // obstacle says why the agent is not to acknowledge now.
 func (s *Server) obstacle() error {
@@ -63,7 +60,8 @@ func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 }
 
 func crowded(r *mysqlctl.ReplicaStatus) bool {
-	return r.IOState != "Yes" && slices.Contains(connectionLimits, r.IOError.Number)
+	class := r.IOError.Class()
+	return r.IOState != "Yes" && (class == flavor.TooManyConnections || class == flavor.UserLimit)
 }
 
 // acksFor says that this agent, or the one before it, was told to acknowledge to mysqld's source.

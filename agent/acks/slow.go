@@ -3,11 +3,11 @@ package acks
 import (
 	"sync"
 	"time"
+
+	"ha/mysqlctl"
 )
 
 const (
-	// SlowSync is the sync time from which acknowledgement by the agent makes writes twice as fast.
-	SlowSync = 800 * time.Microsecond
 	// quickBelow is where it makes little difference.
 	quickBelow = 400 * time.Microsecond
 	// slowLasts is how long a decision lasts at least: for a moment after each change nobody acknowledges
@@ -27,7 +27,7 @@ type Slow struct {
 func (s *Slow) Look(now time.Time, sync time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slow := sync >= SlowSync || s.is && sync >= quickBelow; sync > 0 && slow != s.is && now.Sub(s.at) >= slowLasts {
+	if slow := sync >= mysqlctl.SlowSync || s.is && sync >= quickBelow; sync > 0 && slow != s.is && now.Sub(s.at) >= slowLasts {
 		s.is, s.at = slow, now
 	}
 	return s.is

@@ -66,8 +66,10 @@ func New(c Config) *Server {
 // Serve answers at l until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	crowd := wire.Crowd{Most: maxConns}
-	q := &quick{Listener: l, s: s, crowd: &crowd, rest: make(chan net.Conn), ended: make(chan struct{})}
-	go q.run(ctx)
+	front := &listener{Listener: l, tls: s.cfg.TLS, crowd: &crowd, ready: make(chan net.Conn), ended: make(chan struct{})}
+	var accepting sync.WaitGroup
+	defer accepting.Wait() // h.Serve closes l when it returns
+	accepting.Go(func() { front.run(ctx) })
 	h := &http.Server{
 		Handler: s.Handler(), ReadHeaderTimeout: headerBound, ReadTimeout: headerBound, WriteTimeout: writeBound,
 		IdleTimeout: idleBound, MaxHeaderBytes: maxHeader, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
@@ -82,7 +84,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = h.Close() })
 	defer stop()
-	if err := h.Serve(q); !errors.Is(err, http.ErrServerClosed) {
+	if err := h.Serve(front); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("answer balancers: %w", err)
 	}
 	return nil

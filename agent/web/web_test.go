@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -210,46 +209,6 @@ func BenchmarkHealth(b *testing.B) {
 	r := httptest.NewRequest(http.MethodHead, "/primary", nil)
 	for b.Loop() {
 		h.ServeHTTP(httptest.NewRecorder(), r)
-	}
-}
-
-// What is answered without the HTTP server is answered as by that.
-func TestQuickAnswers(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	for _, n := range []Node{primary, replica, {Role: RoleWitness}} {
-		s := serverOf(n, "")
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		go func() { _ = s.Serve(ctx, l) }()
-		plain := httptest.NewServer(s.Handler())
-		defer plain.Close()
-		for _, method := range []string{"GET", "HEAD", "OPTIONS", "POST"} {
-			for _, path := range []string{"/primary", "/replica", "/replica?lag=1s", "/replica?lag=1%73", "/replica?lag=x", "/ready", "/health", "/nothing", "/v1/status", "/"} {
-				for _, connection := range []string{"", "close"} {
-					ask := func(at string) string {
-						r, err := http.NewRequestWithContext(ctx, method, at+path, nil)
-						if err != nil {
-							t.Fatal(err)
-						}
-						r.Close = connection != ""
-						resp, err := http.DefaultClient.Do(r)
-						if err != nil {
-							t.Fatal(err)
-						}
-						defer resp.Body.Close()
-						body, err := io.ReadAll(resp.Body)
-						resp.Header.Del("Date")
-						return fmt.Sprint(resp.StatusCode, resp.Header, resp.ContentLength, resp.Close, string(body), err)
-					}
-					if got, want := ask("http://"+l.Addr().String()), ask(plain.URL); got != want {
-						t.Errorf("%s %s %s of a %s:\n%s\nwant %s", method, path, connection, n.Role, got, want)
-					}
-				}
-			}
-		}
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"ha/coded"
-	"ha/internal/cores"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
@@ -458,7 +457,6 @@ func (a *acker) tell() error {
 			}
 		}
 	}
-	cores.Answered()
 	a.due, a.told = false, a.pos
 	return a.to.Acknowledge(a.file, a.pos)
 }

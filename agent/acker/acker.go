@@ -1,0 +1,137 @@
+// Package acker connects the two kinds of semi-sync acknowledgement without mysqld to the cluster: by a
+// witness (package witness) and by a replica's agent (package acks).
+package acker
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ha/agent/acks"
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/agent/rpc"
+	"ha/agent/witness"
+	"ha/api"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// SourceTLS returns how a source is verified, or nil for a connection without TLS.
+type SourceTLS = func(ctx context.Context, host string, port int) (*tls.Config, error)
+
+// acker answers a log's questions from the replicated state.
+type acker struct{ *component.Env }
+
+// witnessLog is the component of a witness that keeps the binary log. The node runs the log.
+type witnessLog struct {
+	component.Defaults
+	log *witness.Log
+}
+
+func (w *witnessLog) ConfigureNode(c *node.Config) { c.Keeper = w.log }
+
+func (w *witnessLog) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+api.PathCertificates, rpc.Get(func(context.Context) (mysqlctl.Certificates, error) {
+		return w.log.Certificates(), nil
+	}))
+}
+
+// logDir is where a witness keeps the log, or an agent what it acknowledges, in its data directory.
+const logDir = "log"
+
+// OpenWitness opens the log of a witness that acknowledges. It returns nil for any other node.
+func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, error) {
+	svc := &acker{Env: env}
+	if !svc.Config.Acknowledge {
+		return nil, nil //nolint:nilnil // there is no log
+	}
+	dir := filepath.Join(svc.Config.DataDir, logDir)
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return nil, coded.Failed("%w", err)
+	}
+	l, err := witness.Open(witness.Config{Dir: dir, Host: svc.Config.MySQL.Host, Port: svc.Config.MySQL.Port, ServerID: svc.ServerID, Limit: svc.Config.LogLimit(),
+		Marks: svc.logMarks(), Node: string(svc.ID), Held: svc.heldByAll, Password: svc.replicaPassword, TLS: sourceTLS, Log: svc.Log})
+	if err != nil {
+		return nil, coded.Failed("the log of the witness in %s: %w", dir, err)
+	}
+	return &witnessLog{log: l}, nil
+}
+
+// Attach decorates the server in c so that the agent can acknowledge in its place. server is the same one
+// without decorators. usedID returns its server_id, or 0 if that is not known yet.
+func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID func() uint32, sourceTLS SourceTLS) error {
+	svc := &acker{Env: env}
+	var slow acks.Slow
+	dir := filepath.Join(svc.Config.DataDir, logDir)
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return coded.Failed("%w", err)
+	}
+	s, err := acks.New(acks.Config{Mysqld: c.Mysqld,
+		Log: witness.Config{Dir: dir, Host: "127.0.0.1", ServerID: func() uint32 { return cmp.Or(usedID(), svc.ServerID()) }, Limit: svc.Config.LogLimit(),
+			Marks: svc.logMarks(), Node: string(svc.ID), Password: svc.replicaPassword, TLS: sourceTLS, Log: svc.Log},
+		Wanted: func() bool {
+			s := svc.Cluster.State()
+			if s.Outside != nil && s.Outside.Receiver == svc.ID {
+				return false // a server outside the cluster relies on its replica's mysqld, as it did before
+			}
+			by := s.Policy.AcksBy
+			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Look(time.Now(), server.SyncTime())
+		},
+		Dismissed: func() bool {
+			s, n := svc.Cluster.State(), svc.Node()
+			return n != nil && s.Dismissed(svc.ID, n.Report().Token)
+		},
+		MostTakeover: func() time.Duration {
+			s := svc.Cluster.State()
+			if !s.ThrottleHelps(svc.ID) {
+				return 0
+			}
+			return s.Policy.MostTakeover()
+		},
+		Account: func() (user, password string) {
+			s := svc.Cluster.State()
+			m, _ := s.Member(svc.ID)
+			return m.ReplicationUser(), m.ReplicationPassword
+		},
+	})
+	if err != nil {
+		return coded.Failed("the log of what the agent acknowledges, in %s: %w", dir, err)
+	}
+	c.Mysqld = s
+	c.Beside = append(c.Beside, s.Run)
+	return nil
+}
+
+// logMarks are the directories that record how much of the log is durable. The one in data_dir
+// survives a reboot, and the one in runtime_dir a data_dir that is restored from a copy.
+func (svc *acker) logMarks() []string { return []string{svc.Config.DataDir, svc.Config.RuntimeDir} }
+
+// heldByAll is what all hosts with a mysqld have. Of one that has nothing yet nothing is known.
+func (svc *acker) heldByAll() (all gtid.Set) {
+	s := svc.Cluster.State()
+	for i, m := range s.DataMembers() {
+		if has := s.Checkpoint(m.ID); i == 0 {
+			all = has
+		} else {
+			all = all.Intersect(has)
+		}
+	}
+	return all
+}
+
+func (svc *acker) replicaPassword(user string) (string, bool) {
+	s := svc.Cluster.State()
+	for _, m := range s.DataMembers() {
+		if m.ReplicationUser() == user {
+			return m.ReplicationPassword, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,149 @@
+// Package binlogs archives and purges the binary logs of this node's server, as far as the cluster's state
+// allows.
+package binlogs
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/metrics"
+	"ha/agent/node"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/api/local"
+	"ha/backup/archive"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+type archiver struct {
+	*component.Env
+	archive *archive.Archive
+}
+
+// NewArchive returns the archive of this node's server, or nil if none is configured.
+func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component {
+	if admin == nil || env.Config.Archive.Dir == "" {
+		return nil
+	}
+	svc := &archiver{Env: env}
+	fitness := fitnessBesidePrimary(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
+	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
+	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
+	svc.archive = archive.New(archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Safe: svc.safe, Primary: primary, Log: svc.Log,
+		Unlogged: func() time.Time { return lastUnlogged(svc.Cluster.State()) }})
+	return svc
+}
+
+func (svc *archiver) Run(ctx context.Context) error {
+	svc.archive.Run(ctx)
+	return nil
+}
+
+func (svc *archiver) Measure(in *metrics.Input) {
+	in.Archive, in.ArchiveFails = true, svc.archive.Status().Code != ""
+}
+
+func (svc *archiver) ConfigureNode(c *node.Config) {
+	c.Archived = func() time.Time { return svc.archive.Status().UpTo }
+	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, svc.archive.Status, set, svc.Log) }
+}
+
+// lastUnlogged is for archive.Config.Unlogged.
+func lastUnlogged(s raftfsm.State) time.Time {
+	switch {
+	case s.Break != nil && s.Break.Loading:
+		return time.Now()
+	case s.UnloggedAt == 0:
+		return time.Time{}
+	}
+	return time.UnixMilli(s.UnloggedAt)
+}
+
+// primaryReport is for archive.Config.Primary.
+func primaryReport(ctx context.Context, client *http.Client, s raftfsm.State) *raftfsm.Report {
+	m, ok := s.Member(s.Primary)
+	if !ok || s.Outside != nil || s.Phase != raftfsm.PhaseSettled {
+		return nil
+	}
+	if r := reportOf(ctx, client, m); r != nil && r.LeaseEpoch == s.Epoch && !r.SuperReadOnly {
+		return r
+	}
+	return nil
+}
+
+// reportOf asks a member for its last report; nil if it does not answer, or its mysqld does not run.
+func reportOf(ctx context.Context, client *http.Client, m raftfsm.Member) *raftfsm.Report {
+	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
+	defer cancel()
+	self, err := rpc.Call[api.Self](ctx, client, m.Address, api.PathSelf, nil)
+	if r := self.Report; err == nil && r != nil && r.Node == m.ID && r.Mysqld == raftfsm.MysqldRunning {
+		return r
+	}
+	return nil
+}
+
+// fitnessBesidePrimary returns a function that judges this node, for one goroutine. A filter of the
+// binary log counts only if the primary does not have it, so the primary is asked before that refusal.
+func fitnessBesidePrimary(state func() raftfsm.State, own func() raftfsm.Report, ask func(raftfsm.Member) *raftfsm.Report) func(raftfsm.Use) raftfsm.Refusal {
+	var known raftfsm.Report // has the primary's problems only: the rest is soon out of date
+	return func(use raftfsm.Use) raftfsm.Refusal {
+		s := state() // first: its checkpoint must not be newer than the report
+		r := own()
+		view := raftfsm.View{Nodes: []raftfsm.NodeView{{ID: r.Node, Report: &r}}}
+		if s.Primary != r.Node {
+			view.Nodes = append(view.Nodes, raftfsm.NodeView{ID: s.Primary, Report: &known})
+		}
+		no := raftfsm.Fitness(&s, &view, r.Node, use)
+		if m, ok := s.Member(s.Primary); ok && no.Code == coded.CodeBinlogFilter {
+			if p := ask(m); p != nil {
+				known.Problems = p.Problems
+				return raftfsm.Fitness(&s, &view, r.Node, use)
+			}
+		}
+		return no
+	}
+}
+
+// awaitArchived waits until an archive holds a set: a copy brings no binary logs along,
+// and what of the old ones is not archived then never will be.
+func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.Set, log *slog.Logger) {
+	for {
+		s := status()
+		lacks := set.Minus(s.Has)
+		if lacks.IsEmpty() {
+			return
+		}
+		if s.Code != "" || wait.For(ctx, archivedPause) != nil {
+			log.Warn("data are replaced whose binary logs are not in the archive", "lacks", lacks, "code", s.Code)
+			return
+		}
+	}
+}
+
+const archivedPause = 100 * time.Millisecond
+
+// safe is what the cluster can no longer lose, as far as this node's copy of the state
+// says, and a channel that is closed when that is out of date. The primary's checkpoint
+// counts while its reign is settled: the server of one that crashed may report what
+// nobody has acknowledged.
+func (svc *archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}) {
+	s, changed := svc.Cluster.Watch()
+	if s.Phase != raftfsm.PhaseSettled {
+		return s.Floor, false, changed
+	}
+	return s.Floor.Union(s.Checkpoint(s.Primary)), true, changed
+}
+
+func (svc *archiver) Problems() []raftfsm.Problem {
+	if s := svc.archive.Status(); s.Code != "" {
+		return []raftfsm.Problem{{Code: s.Code, Text: s.Problem}}
+	}
+	return nil
+}

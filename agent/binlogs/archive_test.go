@@ -1,0 +1,130 @@
+package binlogs
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ha/backup/archive"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/logstore"
+	"ha/raftfsm"
+)
+
+// A swap waits for the archive as long as it goes on, and not for one that stands.
+const (
+	serverA = "11111111-1111-1111-1111-111111111111"
+)
+
+func TestAwaitArchived(t *testing.T) {
+	some, all := gtid.MustParse(serverA+":1-5"), gtid.MustParse(serverA+":1-9")
+	const late = 5 * time.Second
+	for name, tc := range map[string]struct {
+		first, then archive.Status
+		want        time.Duration
+	}{
+		"it has them": {archive.Status{Has: all}, archive.Status{Has: all}, 0},
+		"soon":        {archive.Status{Has: some}, archive.Status{Has: all}, late},
+		"it stands":   {archive.Status{Has: some, Code: coded.CodeArchiveFailed}, archive.Status{Has: all}, 0},
+		"never":       {archive.Status{Has: some}, archive.Status{Has: some}, 3 * late},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				ctx, cancel := context.WithTimeout(t.Context(), 3*late)
+				defer cancel()
+				awaitArchived(ctx, func() archive.Status {
+					if time.Since(began) < late {
+						return tc.first
+					}
+					return tc.then
+				}, all, slog.New(slog.DiscardHandler))
+				if took := time.Since(began); took != tc.want {
+					t.Errorf("waited for %s, want %s", took, tc.want)
+				}
+			})
+		})
+	}
+}
+
+func TestArchiveAcceptsTheBinlogFilterOfThePrimary(t *testing.T) {
+	s := raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
+	filter := []raftfsm.Problem{{Code: coded.CodeBinlogFilter, Text: "binlog-ignore-db=test"}}
+	var primary *raftfsm.Report
+	fitness := fitnessBesidePrimary(func() raftfsm.State { return s },
+		func() raftfsm.Report {
+			return raftfsm.Report{Node: "b", Mysqld: raftfsm.MysqldRunning, Problems: filter}
+		},
+		func(raftfsm.Member) *raftfsm.Report { return primary })
+	for _, step := range []struct {
+		name    string
+		primary *raftfsm.Report
+		code    string
+	}{
+		{"the primary has no filter", &raftfsm.Report{}, coded.CodeBinlogFilter},
+		{"it has the same", &raftfsm.Report{Problems: filter}, ""},
+		{"it no longer answers", nil, ""},
+	} {
+		primary = step.primary
+		if no := fitness(raftfsm.UseArchive); no.Code != step.code {
+			t.Errorf("%s: %+v", step.name, no)
+		}
+	}
+}
+
+func TestArchiveDoesNotSpanAReset(t *testing.T) {
+	dir := t.TempDir()
+	if err := beganAfterReset(dir, "first"); err != nil {
+		t.Fatalf("an empty archive: %v", err)
+	}
+	if err := os.WriteFile(logstore.Name(dir, 1), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := beganAfterReset(dir, "first"); err != nil {
+		t.Errorf("an archive that began after the reset: %v", err)
+	}
+	if err := beganAfterReset(dir, "second"); coded.Word(err) != coded.CodeArchiveDiverged {
+		t.Errorf("an archive from before the reset: %v", err)
+	}
+}
+
+// twoCommits is a server that sends two transactions. Its gtid_purged changes between them.
+type twoCommits struct{ purged, later gtid.Set }
+
+func (s *twoCommits) History(context.Context) (executed, purged gtid.Set, err error) {
+	return s.purged, s.purged, nil
+}
+
+func (s *twoCommits) Dump(_ context.Context, _ gtid.Set, each func(mysqlctl.Sent) error) error {
+	for range 2 {
+		if err := each(mysqlctl.Sent{Begins: &mysqlctl.Begun{}}); err != nil {
+			return err
+		}
+		s.purged = s.later
+		time.Sleep(2 * archiveCheckEvery)
+	}
+	return nil
+}
+
+func TestArchiveDoesNotSpanAnImport(t *testing.T) {
+	const own, imported = "11111111-1111-1111-1111-111111111111:1-5", "22222222-2222-2222-2222-222222222222:1-9"
+	for later, want := range map[string]int{own: 2, own + "," + imported: 1} {
+		source := fitSource{Source: &twoCommits{later: gtid.MustParse(later)}, state: func() raftfsm.State { return raftfsm.State{} },
+			fitness: func(raftfsm.Use) raftfsm.Refusal { return raftfsm.Refusal{} }}
+		got := 0
+		err := source.Dump(t.Context(), gtid.MustParse(own), func(s mysqlctl.Sent) error {
+			if s.Begins != nil {
+				got++
+			}
+			return nil
+		})
+		if got != want || (err == nil) != (want == 2) {
+			t.Errorf("gtid_purged %s: %d transactions and %v, want %d", later, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package binlogs
+
+import (
+	"context"
+
+	"ha/agent/component"
+	"ha/agent/purge"
+	"ha/backup/archive"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// NewPurger returns the component that purges binary logs, or nil without a server. archived is the result
+// of [NewArchive].
+func NewPurger(env *component.Env, admin *mysqlctl.Server, archived component.Component) component.Component {
+	if admin == nil {
+		return nil
+	}
+	var own *archive.Archive
+	if a, ok := archived.(*archiver); ok {
+		own = a.archive
+	}
+	holders := func() []purge.Holder { return holdersOf(env.Cluster.State(), env.ID, own) }
+	return &purger{purge.New(purge.Config{Server: admin, Holders: holders, Note: env.Cluster.Record, HandsOff: env.HandsOff, Log: env.Log})}
+}
+
+type purger struct{ purge *purge.Purger }
+
+func (p *purger) Run(ctx context.Context) error {
+	p.purge.Run(ctx)
+	return nil
+}
+
+func (p *purger) Problems() []raftfsm.Problem {
+	if text := p.purge.Problem(); text != "" {
+		return []raftfsm.Problem{{Code: coded.CodeBinlogsKept, Text: text}}
+	}
+	return nil
+}
+
+// holdersOf are the other members with a mysqld, as far as this node's copy of the state
+// says, and its archive. A checkpoint is a lower bound: one that is out of date keeps
+// more. Of a member that is being copied anew it says nothing of what it will have.
+func holdersOf(s raftfsm.State, self raftfsm.NodeID, own *archive.Archive) []purge.Holder {
+	var out []purge.Holder
+	for _, m := range s.DataMembers() {
+		if m.ID == self {
+			continue
+		}
+		h := purge.Holder{Name: m.Name}
+		if _, leased := s.Rebuild(m.ID); !leased {
+			h.Has = s.Checkpoint(m.ID)
+		}
+		out = append(out, h)
+	}
+	if own != nil {
+		out = append(out, purge.Holder{Name: "the archive", Has: own.Status().Has, Archive: true})
+	}
+	return out
+}

@@ -1,0 +1,60 @@
+package agent
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ha/raftfsm"
+)
+
+// Hosts whose my.cnf say the same server_id, as copied ones do: the first gets it, and the
+// others say who has it until theirs is changed.
+func TestServerIDOfAnotherMember(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		var all []string
+		for i := range 3 {
+			all = append(all, hostIP(i+1)+":8801")
+		}
+		b.dataHost().db.serverID = 1
+		b.dataHost(all...).db.serverID = 1
+		b.dataHost(all...).db.serverID = 2
+		for _, h := range b.hosts {
+			h.start()
+		}
+		states := func() (up int, refused *bubbleHost, err string) {
+			for _, h := range b.hosts {
+				n := h.env.Node()
+				if n == nil {
+					continue
+				}
+				switch r := n.Report(); {
+				case r.Mysqld == raftfsm.MysqldRunning:
+					up++
+				case strings.Contains(r.MysqldErr, "HA-SERVER-ID"):
+					refused, err = h, r.MysqldErr
+				}
+			}
+			return up, refused, err
+		}
+		var refused *bubbleHost
+		b.within(time.Minute, "one is refused", func() (bool, string) {
+			up, who, err := states()
+			refused = who
+			return up == 2 && who != nil, err
+		})
+		_, _, err := states()
+		for _, h := range b.hosts[:2] {
+			if h != refused && !strings.Contains(err, "the mysqld of "+h.name+" has server_id 1") {
+				t.Errorf("%s says %s", refused.name, err)
+			}
+		}
+		b.db.mu.Lock()
+		refused.db.serverID = 3
+		b.db.mu.Unlock()
+		b.within(time.Minute, "all run", func() (bool, string) {
+			up, _, err := states()
+			return up == 3, err
+		})
+	})
+}

@@ -1,0 +1,334 @@
+// Package certs makes replicas and clones verify their source's TLS certificate.
+package certs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// Service knows the certificates of the cluster's servers. MySQL gives each server its own CA, so the
+// agents exchange them ahead of time, and no failover waits for that.
+type Service struct {
+	*component.Env
+	md    node.Mysqld      // set by ConfigureNode
+	admin *mysqlctl.Server // nil for a witness or a simulated server
+
+	mu      sync.Mutex
+	own     *mysqlctl.Certificates
+	ownPID  int // of the mysqld that showed them
+	others  map[raftfsm.NodeID]known
+	problem []raftfsm.Problem
+}
+
+// New returns the service for the server admin, which may be nil.
+func New(env *component.Env, admin *mysqlctl.Server) *Service {
+	return &Service{Env: env, admin: admin}
+}
+
+// ConfigureNode takes the node's server, with all its decorators.
+func (t *Service) ConfigureNode(c *node.Config) { t.md = c.Mysqld }
+
+// Run keeps the certificates of all servers up to date.
+func (t *Service) Run(ctx context.Context) error {
+	if t.md != nil {
+		component.RunBounded(ctx, t.keepOwn, t.keep)
+	}
+	return nil
+}
+
+// Routes gives other agents the certificates of this node's mysqld.
+func (t *Service) Routes(mux *http.ServeMux) {
+	if t.md != nil {
+		mux.HandleFunc("GET "+api.PathCertificates, rpc.Get(t.certificates))
+	}
+}
+
+// Unavailable answers requests for certificates while this node has no server.
+func Unavailable(name string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		api.WriteError(w, coded.Failed("%s has no mysqld, or not yet", name))
+	}
+}
+
+// levelTrust is from when on replicas verify their sources: an older agent that leads a channel
+// elsewhere leaves the word on how to know the former source in it.
+const levelTrust = 2
+
+const (
+	certificatesEvery = 10 * time.Second       // others are asked that often
+	certificatesOld   = 20 * time.Second       // the own server is asked again, as it may have been given others
+	certificatesLook  = time.Second            // it is looked that often whether it was started anew
+	certificatesAsk   = 500 * time.Millisecond // an agent answers from memory
+	certificatesLogin = 5 * time.Second
+)
+
+// known is by what a member's mysqld is known, as its agent says.
+type known struct {
+	mysqlctl.Trust
+	off bool   // it has no TLS
+	why string // it cannot be verified
+}
+
+// certificates answers api.PathCertificates.
+func (t *Service) certificates(ctx context.Context) (mysqlctl.Certificates, error) {
+	own := t.shows()
+	if own == nil || t.restarted() { // after a rebuild it has new certificates
+		ctx, cancel := context.WithTimeout(ctx, certificatesAsk*4/5)
+		defer cancel()
+		t.learn(ctx)
+		own = t.shows()
+	}
+	if own == nil {
+		return mysqlctl.Certificates{}, coded.Failed("the certificates of %s are not known yet", t.Config.Name)
+	}
+	return *own, nil
+}
+
+func (t *Service) shows() *mysqlctl.Certificates {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.own
+}
+
+// restarted reports whether another mysqld runs than the one whose certificates are known.
+func (t *Service) restarted() bool {
+	pid, alive := t.md.PID(), t.md.Alive()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return alive && pid != t.ownPID
+}
+
+// learn asks the own server.
+func (t *Service) learn(ctx context.Context) (ok bool) {
+	pid := t.md.PID()
+	var c mysqlctl.Certificates
+	if t.admin != nil {
+		ctx, cancel := context.WithTimeout(ctx, certificatesLogin)
+		defer cancel()
+		var err error
+		if c, err = t.admin.Certificates(ctx); err != nil {
+			t.Log.Debug("certificates of mysqld", "err", err)
+			if c.Chain == "" {
+				return false
+			}
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.own, t.ownPID = &c, pid
+	return true
+}
+
+// keepOwn asks the own server when it was started, and from time to time.
+func (t *Service) keepOwn(ctx context.Context) {
+	var at time.Time
+	for wait.Idle(ctx, certificatesLook) == nil {
+		if t.md.Alive() && (t.restarted() || time.Since(at) > certificatesOld) && t.learn(ctx) {
+			at = time.Now()
+		}
+	}
+}
+
+// keep keeps what is known of the others up to date.
+func (t *Service) keep(ctx context.Context) {
+	for {
+		if s := t.Cluster.State(); s.At(levelTrust) {
+			for _, m := range s.LogMembers() {
+				if m.ID == t.ID {
+					continue
+				}
+				k, err := t.ask(ctx, m)
+				if err == nil && t.admin != nil && t.md.Alive() {
+					err = t.admin.Keep(k.Trust)
+				}
+				if err != nil { // what it said before is still known
+					t.Log.Debug("certificates of another member's mysqld", "name", m.Name, "err", err)
+				}
+			}
+			if t.admin != nil {
+				found := t.look(ctx, &s)
+				t.mu.Lock()
+				t.problem = found
+				t.mu.Unlock()
+			}
+		}
+		if wait.Idle(ctx, certificatesEvery) != nil {
+			return
+		}
+	}
+}
+
+// ask asks another agent.
+func (t *Service) ask(ctx context.Context, m raftfsm.Member) (known, error) {
+	ctx, cancel := context.WithTimeout(ctx, certificatesAsk)
+	defer cancel()
+	c, err := rpc.Call[mysqlctl.Certificates](ctx, t.HTTP, m.Address, api.PathCertificates, nil)
+	k := known{off: c.Off}
+	switch {
+	case errors.Is(err, rpc.ErrNotFound):
+		k.why = "its agent is of a release that does not say by what its mysqld is known"
+	case err != nil:
+		return k, err
+	case !c.Off:
+		if k.Trust, err = c.Trust(m.MySQLHost, time.Now()); err != nil {
+			k.why = "its certificate cannot be verified: " + err.Error()
+		}
+		k.Source = string(m.ID)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.others == nil {
+		t.others = map[raftfsm.NodeID]known{}
+	}
+	t.others[m.ID] = k
+	return k, nil
+}
+
+// memberAt finds the member whose mysqld is there; -1: there is none.
+func memberAt(s *raftfsm.State, host string, port int) int {
+	return slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.MySQLHost == host && m.MySQLPort == port })
+}
+
+// of says by what the member with a mysqld there is known. why: it is not, and followed all the same.
+func (t *Service) of(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
+	i := memberAt(s, host, port)
+	if o := s.Outside; i < 0 && o != nil && o.Host == host && o.Port == port {
+		return mysqlctl.Trust{Plain: o.Plain}, "", nil // as its replicas have always followed it
+	}
+	if i < 0 {
+		return how, "it is no member", nil
+	}
+	m := s.Members[i]
+	t.mu.Lock()
+	k, ok := t.others[m.ID]
+	t.mu.Unlock()
+	if !ok {
+		k, err = t.ask(ctx, m)
+		answered := (*coded.Error)(nil)
+		switch {
+		case err == nil:
+		case t.admin != nil && t.admin.Kept(string(m.ID)).CA != "": // from before this agent was started
+			k = known{Trust: t.admin.Kept(string(m.ID))}
+		case errors.As(err, &answered):
+			k.why = answered.Error()
+		default: // whoever answers there for its mysqld may be anybody
+			return how, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and nobody else says by what its mysqld is known: %w", m.Name, err).
+				WithHint("start it")
+		}
+	}
+	return k.judge(s.Policy.SourceTLS, m.Name)
+}
+
+// ofDonor is like of, but asks the donor's agent first. A receiver reconnects until its CA file is
+// right; CLONE tries once, and a donor that was just rebuilt has new certificates.
+func (t *Service) ofDonor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
+	if i := memberAt(s, host, port); i >= 0 {
+		if _, err := t.ask(ctx, s.Members[i]); err != nil { // what it said before is still known
+			t.Log.Debug("certificates of the donor", "err", err)
+		}
+	}
+	return t.of(ctx, s, host, port)
+}
+
+// noTLSHint is what to do about a mysqld without TLS.
+const noTLSHint = "give it certificates that are not over (its error log says why it has none; tls_version must not be empty), or have it followed without: ha config set source_tls=any"
+
+// judge says by what a member's mysqld is known, as the policy wants it.
+func (k known) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust, why string, err error) {
+	switch {
+	case policy == raftfsm.TLSAny:
+		return mysqlctl.Trust{Plain: k.off}, "", nil
+	case k.off:
+		return how, "", coded.Refused(coded.CodeNoTLS, "the mysqld of %s has no TLS", name).
+			WithHint("%s", noTLSHint)
+	case k.why == "":
+		return k.Trust, "", nil
+	case policy == raftfsm.TLSVerified:
+		return how, "", coded.Refused(coded.CodeSourceUnverified, "%s cannot be verified: %s", name, k.why).
+			WithHint("mend that, or have it followed all the same: ha config set source_tls=%s", raftfsm.TLSAuto)
+	}
+	return how, k.why, nil
+}
+
+// look sees whether the own server knows its source, and says what is not well about that.
+func (t *Service) look(ctx context.Context, s *raftfsm.State) []raftfsm.Problem {
+	p, ok := s.Member(s.Primary)
+	if !ok || s.Phase != raftfsm.PhaseSettled || !t.md.Alive() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, certificatesLogin)
+	defer cancel()
+	own, whoever := t.shows(), s.Policy.SourceTLS == raftfsm.TLSAny
+	bare := own != nil && own.Off
+	if p.ID == t.ID && own != nil && (whoever || !bare) {
+		if err := t.admin.RequireTLS(ctx, !whoever); err != nil {
+			t.Log.Warn("accounts of replicas not told whether they need TLS", "err", err)
+		}
+	}
+	if bare && !whoever {
+		return []raftfsm.Problem{{Code: coded.CodeNoTLS, Text: "its mysqld has no TLS, so that no replica follows it as the primary: " + noTLSHint}}
+	}
+	if p.ID == t.ID {
+		return nil
+	}
+	how, why, err := t.of(ctx, s, p.MySQLHost, p.MySQLPort)
+	if e := (*coded.Error)(nil); errors.As(err, &e) {
+		code := e.Word
+		if code == coded.CodeNoTLS { // that one is the source's
+			code = coded.CodeSourceUnverified
+		}
+		return []raftfsm.Problem{{Code: code, Text: "it begins no connection to its source: " + e.Error() + ": " + e.Hint}}
+	}
+	c, err := t.admin.Channel(ctx)
+	if err != nil || c.Host != p.MySQLHost || c.Port != p.MySQLPort {
+		return nil
+	}
+	if c.Connecting && !c.Fits(how) {
+		// Nothing will come of it: the source has changed. The coordinator leads a stopped receiver anew.
+		t.Log.Info("the receiver is stopped, as its source is known by something else now", "primary", p.Name)
+		if _, err := t.md.SealReplica(ctx); err != nil {
+			t.Log.Warn("stop the receiver", "err", err)
+		}
+	}
+	switch {
+	case whoever:
+	case c.Refuses():
+		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("it refuses who answers for %s at %s:%d, as that shows another certificate than %s has (%s): see who has that address; if it is %s: ha config set source_tls=%s",
+			p.Name, p.MySQLHost, p.MySQLPort, p.Name, tlsReason(c.Error.Text), p.Name, raftfsm.TLSAny)}}
+	case why != "":
+		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "it cannot tell whether its source is " + p.Name + ": " + why}}
+	case !c.Verifies && !c.Connecting:
+		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "its channel does not verify its source yet: it does from the next change of the primary on, or after `ha mysqld restart " + t.Config.Name + "`"}}
+	}
+	return nil
+}
+
+// tlsReason is the end of what a receiver says, which is about TLS.
+func tlsReason(text string) string {
+	if _, reason, ok := strings.Cut(text, "Message: "); ok {
+		return reason
+	}
+	return text
+}
+
+// Problems reports a source that cannot be verified, or a mysqld without TLS.
+func (t *Service) Problems() []raftfsm.Problem {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.problem
+}

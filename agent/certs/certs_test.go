@@ -1,0 +1,42 @@
+package certs
+
+import (
+	"testing"
+
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// What worked before sources were verified works by the policy that nobody has changed, and what is not verified is
+// said; whoever wants verified ones only, or anyone, gets that.
+func TestJudge(t *testing.T) {
+	ca, any := mysqlctl.Trust{CA: "its own", Source: "n1"}, mysqlctl.Trust{}
+	good, over, bare := known{Trust: ca}, known{why: "expired"}, known{off: true}
+	for _, c := range []struct {
+		policy raftfsm.SourceTLS
+		is     known
+		how    mysqlctl.Trust
+		why    string
+		word   string
+	}{
+		{"", good, ca, "", ""},
+		{"", over, any, "expired", ""},
+		{"", bare, any, "", coded.CodeNoTLS},
+		{raftfsm.TLSVerified, good, ca, "", ""},
+		{raftfsm.TLSVerified, over, any, "", coded.CodeSourceUnverified},
+		{raftfsm.TLSVerified, bare, any, "", coded.CodeNoTLS},
+		{raftfsm.TLSAny, good, any, "", ""},
+		{raftfsm.TLSAny, over, any, "", ""},
+		{raftfsm.TLSAny, bare, mysqlctl.Trust{Plain: true}, "", ""},
+	} {
+		how, why, err := c.is.judge(c.policy, "n1")
+		word := ""
+		if e, ok := err.(*coded.Error); ok { //nolint:errorlint // it is no other's
+			word = e.Word
+		}
+		if how != c.how || why != c.why || word != c.word || (err == nil) != (word == "") {
+			t.Errorf("%q, %+v: %+v %q %v", c.policy, c.is, how, why, err)
+		}
+	}
+}

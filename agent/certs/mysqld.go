@@ -1,0 +1,88 @@
+package certs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// Verifying decorates md so that it replicates and clones only from verified servers. admin is the same
+// server without decorators, or nil.
+func (t *Service) Verifying(md node.Mysqld, admin *mysqlctl.Server) node.Mysqld {
+	return verified{Mysqld: md, Env: t.Env, admin: admin, certs: t}
+}
+
+// verified is a mysqld that follows and copies only from servers that are known.
+type verified struct {
+	node.Mysqld
+	*component.Env
+	admin *mysqlctl.Server
+	certs *Service
+}
+
+// Follow says by what the source is known.
+func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
+	if s := v.Cluster.State(); s.At(levelTrust) && !v.verifiesOutside(ctx, &s, src) {
+		how, _, err := v.certs.of(ctx, &s, src.Host, src.Port)
+		if err != nil {
+			return component.WithCodeInText(err)
+		}
+		told := mysqlctl.WithTrust(ctx, how)
+		err = v.Mysqld.Follow(told, src, ack)
+		if errors.Is(err, mysqlctl.ErrNotConnected) && v.changed(ctx, &s, src, how) {
+			return v.Follow(ctx, src, ack)
+		}
+		return err
+	}
+	return v.Mysqld.Follow(ctx, src, ack)
+}
+
+// verifiesOutside reports whether the channel leads to the outside source and verifies it with a
+// CA that the user has configured. Its TLS options then stay as they are.
+func (v verified) verifiesOutside(ctx context.Context, s *raftfsm.State, src mysqlctl.Source) bool {
+	if o := s.Outside; v.admin == nil || o == nil || o.Host != src.Host || o.Port != src.Port {
+		return false
+	}
+	c, err := v.admin.Channel(ctx)
+	return err == nil && c.Verifies && c.Host == src.Host && c.Port == src.Port
+}
+
+// changed says whether a source that is refused has had other certificates for a moment, of which was not
+// heard yet. The receiver is stopped then, to be led there anew.
+func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, how mysqlctl.Trust) bool {
+	i := memberAt(s, src.Host, src.Port)
+	if v.admin == nil || i < 0 {
+		return false
+	}
+	if c, err := v.admin.Channel(ctx); err != nil || !c.Refuses() {
+		return false
+	}
+	if k, err := v.certs.ask(ctx, s.Members[i]); err != nil || k.Trust == how {
+		return false
+	}
+	_, err := v.SealReplica(ctx)
+	return err == nil
+}
+
+// Clone copies from a known donor.
+func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error {
+	if s := v.Cluster.State(); v.admin != nil && s.At(levelTrust) {
+		how, why, err := v.certs.ofDonor(ctx, &s, donor.Host, donor.Port)
+		if err != nil {
+			return component.WithCodeInText(err)
+		}
+		if why != "" {
+			v.Log.Warn("the donor of a copy is not verified", "donor", donor.Host, "why", why)
+		}
+		donor.NoTLS = how.Plain
+		if err := v.admin.KnowDonor(ctx, how); err != nil {
+			return fmt.Errorf("say by what the donor is known: %w", err)
+		}
+	}
+	return v.Mysqld.Clone(ctx, donor, dir, limit, progress)
+}

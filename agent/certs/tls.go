@@ -1,0 +1,72 @@
+package certs
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+
+	"ha/mysqlctl"
+)
+
+// SourceTLS returns how this node's mysqld verifies a source.
+func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
+	s := t.Cluster.State()
+	how, _, err := t.of(ctx, &s, host, port)
+	if err != nil {
+		return nil, err
+	}
+	return tlsOf(how, host)
+}
+
+// WitnessTLS returns how a witness verifies a source. While the source's agent does not answer, its last
+// answer counts.
+func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
+	s := t.Cluster.State()
+	i := memberAt(&s, host, port)
+	if i < 0 {
+		return nil, fmt.Errorf("%s:%d is no member", host, port)
+	}
+	k, err := t.ask(ctx, s.Members[i])
+	if err != nil {
+		t.mu.Lock()
+		last, known := t.others[s.Members[i].ID]
+		t.mu.Unlock()
+		if !known {
+			return nil, err
+		}
+		k = last
+	}
+	how, _, err := k.judge(s.Policy.SourceTLS, s.Members[i].Name)
+	if err != nil {
+		return nil, err
+	}
+	return tlsOf(how, host)
+}
+
+// tlsOf verifies a server as MySQL does: its certificate may name another host, unless it is said
+// to name this one.
+func tlsOf(how mysqlctl.Trust, host string) (*tls.Config, error) {
+	switch {
+	case how.Plain:
+		return nil, nil //nolint:nilnil // no TLS
+	case how.CA == "":
+		return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // as the policy wants it
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM([]byte(how.CA)) {
+		return nil, errors.New("the source's certificates cannot be read")
+	}
+	if how.Named {
+		return &tls.Config{RootCAs: roots, ServerName: host}, nil //nolint:gosec // TLS 1.2 is the least by default
+	}
+	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error { //nolint:gosec // verified here
+		between := x509.NewCertPool()
+		for _, ca := range c.PeerCertificates[1:] {
+			between.AddCert(ca)
+		}
+		_, err := c.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
+		return err
+	}}, nil
+}

@@ -1,0 +1,173 @@
+// Package cluster connects an agent to its cluster: Raft, gossip, the coordinator, events and status.
+package cluster
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/coordinator"
+	"ha/gossip"
+	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
+	"ha/status/explain"
+	"ha/wire"
+)
+
+// Conn is this agent's connection to its cluster. It implements [component.Cluster].
+type Conn struct {
+	*component.Env
+	FSM *state.FSM
+	// Raft and Coordinator are set by Open.
+	Raft        *raftnode.Node
+	Coordinator *coordinator.Coordinator
+
+	wire      *wire.Server
+	outage    func(took time.Duration, switchover bool)
+	gossip    atomic.Pointer[gossip.Gossip]
+	macs      func() string
+	notes     chan string
+	failovers chan explain.Seen
+	removed   atomic.Bool
+}
+
+// New returns a connection that is not open yet, and makes it the cluster of env.
+func New(env *component.Env) *Conn {
+	cn := &Conn{Env: env, FSM: state.New(), notes: make(chan string, maxNotes), failovers: make(chan explain.Seen, maxNotes)}
+	env.Cluster = cn
+	return cn
+}
+
+// Options are the arguments of [Conn.Open].
+type Options struct {
+	Wire     *wire.Server
+	Identity *wire.Identity
+	// Fail is called when Raft cannot continue.
+	Fail func(error)
+	// Outage is called on the coordinator when a new primary has settled.
+	Outage func(took time.Duration, switchover bool)
+	// Step is the coordinator's hook for tests. It may be nil.
+	Step func(step string)
+}
+
+// Open starts Raft. If it succeeds, the caller has to shut Raft down.
+func (cn *Conn) Open(o Options) (err error) {
+	cn.wire, cn.outage, cn.FSM.TooNew = o.Wire, o.Outage, o.Fail
+	cn.Raft, err = raftnode.Open(raftnode.Config{Dir: cn.Config.DataDir, ID: string(cn.ID), Addr: cn.Config.Advertise, FSM: cn.FSM,
+		Listener: o.Wire.Raft(), Logger: cn.Log, Resolve: cn.addressOf, Fatal: o.Fail, Marks: cn.raftMarks(),
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return wire.Dial(ctx, addr, wire.ProtoRaft, o.Identity)
+		}})
+	if ended := cn.FSM.Ended(); ended != nil {
+		return RaftError(ended)
+	}
+	if err != nil {
+		return RaftError(err)
+	}
+	cn.Coordinator = cn.newCoordinator(o.Step)
+	cn.Raft.OnAnswer(func(id string) { cn.Coordinator.Alive(raftfsm.NodeID(id)) })
+	return nil
+}
+
+// Run coordinates while this agent leads, and delivers its events.
+func (cn *Conn) Run(ctx context.Context) error {
+	component.RunAll(ctx, cn.coordinate, cn.leaveFullDisk, cn.watchRemoval, cn.keepNoting, cn.saveFailovers)
+	return nil
+}
+
+// State returns this node's copy of the replicated state.
+func (cn *Conn) State() raftfsm.State { return cn.FSM.State() }
+
+// Watch returns the state and a channel that is closed when it changes.
+func (cn *Conn) Watch() (raftfsm.State, <-chan struct{}) { return cn.FSM.Watch() }
+
+// Gossip returns nil until gossip has started.
+func (cn *Conn) Gossip() *gossip.Gossip { return cn.gossip.Load() }
+
+// ClusterID returns the cluster's ID, or "" before this node has joined one.
+func (cn *Conn) ClusterID() string {
+	s := cn.State()
+	return s.Cluster
+}
+
+// Leader returns the Raft leader's ID and its agent's address. Both are empty if none is known.
+func (cn *Conn) Leader() (id, addr string) {
+	id, addr = cn.Raft.Leader()
+	if now, ok := cn.addressOf(id); ok && id != "" {
+		addr = now
+	}
+	return id, addr
+}
+
+// addressOf gives where a node's agent is: as the group knows, else as gossip
+// says.
+func (cn *Conn) addressOf(id string) (string, bool) {
+	if m, ok := cn.FSM.Member(raftfsm.NodeID(id)); ok {
+		return m.Address, true
+	}
+	if g := cn.Gossip(); g != nil {
+		for _, p := range g.Peers() {
+			if p.ID == id {
+				return p.Addr, true
+			}
+		}
+	}
+	return "", false
+}
+
+// RaftServers returns the Raft configuration.
+func (cn *Conn) RaftServers() []raftfsm.RaftServer {
+	var out []raftfsm.RaftServer
+	for _, s := range cn.Raft.Servers() {
+		out = append(out, raftfsm.RaftServer{ID: raftfsm.NodeID(s.ID), Voter: s.Voter})
+	}
+	return out
+}
+
+// Peers returns the addresses of the other agents: members first, then seeds.
+func (cn *Conn) Peers() []string {
+	var out []string
+	seen := map[string]bool{cn.Config.Advertise: true}
+	s := cn.State()
+	for _, m := range s.Members {
+		if !seen[m.Address] {
+			seen[m.Address] = true
+			out = append(out, m.Address)
+		}
+	}
+	for _, addr := range cn.Seeds() {
+		if !seen[addr] {
+			out = append(out, addr)
+		}
+	}
+	return out
+}
+
+// Seeds returns the configured join addresses without this agent's own.
+func (cn *Conn) Seeds() []string {
+	var out []string
+	for _, s := range cn.Config.Join {
+		if s != cn.Config.Advertise && s != cn.Config.Listen {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// AwaitMembership waits until this node's copy of the state lists it as a member.
+func (cn *Conn) AwaitMembership(ctx context.Context) (raftfsm.State, error) {
+	for {
+		s, changed := cn.Watch()
+		if _, ok := s.Member(cn.ID); ok && s.Cluster != "" {
+			return s, nil
+		}
+		select {
+		case <-ctx.Done():
+			return s, ctx.Err()
+		case <-changed:
+		}
+	}
+}

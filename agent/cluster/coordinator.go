@@ -1,0 +1,148 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"ha/agent/coordinator"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/api/local"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/raftfsm"
+)
+
+// newCoordinator wires a coordinator to Raft and to the orders' way out.
+func (cn *Conn) newCoordinator(step func(string)) *coordinator.Coordinator {
+	return coordinator.New(coordinator.Config{Self: cn.ID, FSM: cn.FSM, Raft: cn.Raft, Servers: cn.RaftServers, Change: cn.changeVoters,
+		Order: cn.sendOrder, Answers: cn.answers, News: cn.askNews, Twin: cn.twin, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.changed})
+}
+
+// coordinate coordinates whenever this node leads.
+func (cn *Conn) coordinate(ctx context.Context) {
+	var wg sync.WaitGroup
+	stop := func() {}
+	defer func() { stop(); wg.Wait() }()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case leading := <-cn.Raft.Leadership():
+			stop()
+			wg.Wait() // one coordinator at a time
+			if !leading {
+				continue
+			}
+			lctx, cancel := context.WithCancel(ctx)
+			stop = cancel
+			wg.Add(1)
+			go func() {
+				defer wg.Done()
+				for lctx.Err() == nil && cn.Raft.IsLeader() {
+					cn.Coordinator.Lead(lctx)
+					_ = wait.For(lctx, 100*time.Millisecond) // the barrier failed; still the leader
+				}
+			}()
+		}
+	}
+}
+
+// changeVoters carries out one change of the Raft configuration.
+func (cn *Conn) changeVoters(ctx context.Context, ch raftfsm.VoterChange, s raftfsm.State) error {
+	m, _ := s.Member(ch.Node)
+	switch ch.Kind {
+	case raftfsm.VoterAdd:
+		return cn.Raft.AddNonvoter(ctx, string(ch.Node), m.Address)
+	case raftfsm.VoterPromote:
+		return cn.Raft.Promote(ctx, string(ch.Node), m.Address)
+	case raftfsm.VoterDemote:
+		return cn.Raft.Demote(ctx, string(ch.Node))
+	case raftfsm.VoterRemove:
+		return cn.Raft.Remove(ctx, string(ch.Node))
+	}
+	return fmt.Errorf("unknown change %q", ch.Kind)
+}
+
+// answers says that the member's agent is alive: at its address somebody answers
+// with its id.
+func (cn *Conn) answers(ctx context.Context, m raftfsm.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
+	defer cancel()
+	p, err := rpc.Call[api.Ping](ctx, cn.HTTP, m.Address, api.PathPing, nil)
+	return err == nil && p.Node == m.ID
+}
+
+// twin gives the address of a living agent other than at now that has the id of m: somebody
+// has copied its data_dir. One that only has a new address says so itself.
+func (cn *Conn) twin(ctx context.Context, m raftfsm.Member, now string) string {
+	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
+	defer cancel()
+	p, err := rpc.Call[api.Ping](ctx, cn.HTTP, m.Address, api.PathPing, nil)
+	if err != nil || p.Node != m.ID || p.Address == now {
+		return ""
+	}
+	return p.Address
+}
+
+// atCoordinator has the coordinator do something, be that this agent or another one.
+func atCoordinator[In, Out any](ctx context.Context, cn *Conn, path string, do func(context.Context, In) (Out, error), in In) (out Out, err error) {
+	switch id, addr := cn.Leader(); id {
+	case "":
+		return out, coordinator.ErrNone
+	case string(cn.ID):
+		return do(ctx, in)
+	default:
+		return rpc.Call[Out](ctx, cn.HTTP, addr, path, in)
+	}
+}
+
+// RequestHandOver asks the coordinator to make another node the primary.
+func (cn *Conn) RequestHandOver(ctx context.Context) error {
+	left := time.Minute
+	if end, ok := ctx.Deadline(); ok {
+		left = time.Until(end)
+	}
+	req := api.HandOver{From: cn.ID, Timeout: left}
+	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout) // it may hang, and another one be elected
+	defer cancel()
+	_, err := atCoordinator(ctx, cn, api.PathHandOver, cn.Coordinator.TakeHandOver, req)
+	return err
+}
+
+// LeaveLeadership tries to transfer Raft leadership, so that stopping this agent costs no election.
+func (cn *Conn) LeaveLeadership(ctx context.Context) {
+	if !cn.Raft.IsLeader() {
+		return
+	}
+	if s, v, _, leading := cn.Coordinator.Status(); leading {
+		if to := coordinator.OtherVoter(&s, &v); to != "" {
+			cn.Coordinator.Handover(ctx, s, to, "this host is being stopped")
+		}
+	}
+}
+
+// RecordCutover has the coordinator record a cutover.
+func (cn *Conn) RecordCutover(ctx context.Context, at api.CutoverAt) error {
+	ctx, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
+	defer cancel()
+	if _, err := atCoordinator(ctx, cn, api.PathCutoverAt, cn.Coordinator.Cutover, at); err != nil {
+		return fmt.Errorf("record the cutover: %w", err) // with its code
+	}
+	return nil
+}
+
+// RecordHandBack has the coordinator close the cluster for its former source. With confirm it only checks
+// that the cluster follows that source.
+func (cn *Conn) RecordHandBack(ctx context.Context, confirm bool) error {
+	ctx, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
+	defer cancel()
+	_, err := atCoordinator(ctx, cn, api.PathHandBack, cn.Coordinator.HandBack, api.CutoverAt{Node: cn.ID, Confirm: confirm})
+	if errors.Is(err, coordinator.ErrNone) {
+		return coded.NoQuorum("no coordinator is elected").WithHint("nothing has changed: try again")
+	}
+	return err
+}

@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"ha/agent/coordinator"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/internal/wait"
+	"ha/raftfsm"
+	"ha/status/explain"
+)
+
+const (
+	// maxNotes wait to be told; more than that in a minute tell nobody anything.
+	maxNotes = 32
+	// noteTries and notePause: a coordinator may have to be elected first.
+	noteTries = 120
+	notePause = 500 * time.Millisecond
+)
+
+// Record adds an event about this node to the cluster's events. It returns at once. An event that cannot
+// be delivered within a minute is only logged.
+func (cn *Conn) Record(text string) {
+	select {
+	case cn.notes <- text[:min(len(text), coordinator.MaxNote)]:
+	default:
+		cn.Log.Warn("too much happens: not in the events", "what", text)
+	}
+}
+
+// keepNoting tells the coordinator, in order.
+func (cn *Conn) keepNoting(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case text := <-cn.notes:
+			cn.sendNote(ctx, text)
+		}
+	}
+}
+
+func (cn *Conn) sendNote(ctx context.Context, text string) {
+	var err error
+	for range noteTries {
+		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
+		err = cn.RecordNow(limited, text)
+		cancel()
+		if err == nil || wait.For(ctx, notePause) != nil {
+			return
+		}
+	}
+	cn.Log.Warn("not in the events", "what", text, "err", err)
+}
+
+// RecordNow adds an event about this node to the cluster's events, and waits for the coordinator.
+func (cn *Conn) RecordNow(ctx context.Context, text string) error {
+	_, err := atCoordinator(ctx, cn, api.PathNote, cn.Coordinator.TakeNote, api.Note{Node: cn.ID, Text: text})
+	return err
+}
+
+// changed is told by the coordinator that another primary has settled. What this agent saw of the
+// change is kept for `ha explain`: whoever coordinates next has not seen it.
+func (cn *Conn) changed(took time.Duration, switchover bool) {
+	cn.outage(took, switchover)
+	s, v, _, leading := cn.Coordinator.Status()
+	if !leading {
+		return
+	}
+	seen := explain.See(&s, &v)
+	select {
+	case cn.failovers <- seen:
+	default: // the coordinator must not wait
+	}
+}
+
+// saveFailovers writes the queued observations to the shared record.
+func (cn *Conn) saveFailovers(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case seen := <-cn.failovers:
+			limited, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
+			if err := cn.WritePage(limited, explain.Page, func(text string) (string, error) { return explain.Add(text, seen) }); err != nil {
+				cn.Log.Debug("cannot save the details of a failover", "epoch", seen.Epoch, "err", err)
+			}
+			cancel()
+		}
+	}
+}
+
+// pageTries is how often a page is written anew that others write at the same time.
+const pageTries = 10
+
+// WritePage updates a record that all agents share. change maps its text to the next one, and is called
+// again if another agent was faster.
+func (cn *Conn) WritePage(ctx context.Context, key string, change func(text string) (string, error)) error {
+	s := cn.State()
+	for p, try := s.Page(key), 1; ; try++ {
+		next, err := change(p.Text)
+		if err != nil || next == p.Text {
+			return err
+		}
+		now, err := atCoordinator(ctx, cn, api.PathPage, cn.Coordinator.TakePage, raftfsm.Page{Key: key, Text: next, Index: p.Index})
+		switch {
+		case err != nil:
+			return err
+		case now.Text == next:
+			return nil
+		case try == pageTries || ctx.Err() != nil:
+			return errors.Join(errors.New("others write the page "+key+" all the time"), ctx.Err())
+		}
+		p = now
+	}
+}

@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"ha/coded"
+	"ha/gossip"
+)
+
+// StartGossip announces this agent to the members and seeds. macs lists this host's network links. dial
+// opens a stream to a peer.
+func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Context, string) (net.Conn, error)) (stop func(), err error) {
+	addr, err := net.ResolveUDPAddr("udp", cn.Config.Advertise)
+	if err != nil {
+		return nil, coded.Failed("advertise address %s: %w", cn.Config.Advertise, err)
+	}
+	cn.macs = macs
+	g, err := gossip.Start(gossip.Config{Meta: cn.meta(), Advertise: unmapped(addr.AddrPort()), Packets: cn.wire.Packets(), Streams: cn.wire.Gossip(),
+		Dial: dial, Key: key, Seeds: cn.Peers, Logger: cn.Log})
+	if err != nil {
+		return nil, coded.Failed("gossip: %w", err)
+	}
+	cn.gossip.Store(g)
+	return func() {
+		if err := g.Stop(); err != nil {
+			cn.Log.Debug("stop gossip", "err", err)
+		}
+	}, nil
+}
+
+// meta is what gossip says of this agent.
+func (cn *Conn) meta() gossip.Meta {
+	return gossip.Meta{ID: string(cn.ID), Name: cn.Config.Name, Addr: cn.Config.Advertise, Cluster: cn.ClusterID(), Version: cn.Version, Witness: cn.Config.Witness, Lineage: cn.Raft.Lineage().String(), MACs: cn.macs()}
+}
+
+// RunGossip announces changed MAC addresses, as a bond may have, and logs when another agent uses this
+// one's ID.
+func (cn *Conn) RunGossip(ctx context.Context) {
+	g := cn.Gossip()
+	tick := time.NewTicker(metaEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case why := <-g.Conflict():
+			cn.Log.Error("another host has a copy of this agent's data_dir", "why", why)
+		case <-tick.C:
+			if err := g.SetMeta(cn.meta()); err != nil {
+				cn.Log.Warn("gossip does not tell of this agent's new links", "err", err)
+			}
+		}
+	}
+}
+
+// metaEvery is how often it is looked whether links have changed.
+const metaEvery = 10 * time.Second
+
+func unmapped(ap netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
+}

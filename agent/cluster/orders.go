@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ha/agent/coordinator"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+// execute carries out an order that came from a coordinator.
+func (cn *Conn) execute(ctx context.Context, o raftfsm.Order) (raftfsm.Answer, error) {
+	if o.To != cn.ID {
+		return raftfsm.Answer{}, fmt.Errorf("an order for %s came to %s", o.To, cn.ID)
+	}
+	n := cn.Node()
+	if n == nil {
+		return raftfsm.Answer{Token: o.Token, Op: o.Op, Code: coded.CodeBusy, Err: "the agent is starting"}, nil
+	}
+	return n.Execute(ctx, o), nil
+}
+
+// sendOrder gives an order to its agent, which may be this one.
+func (cn *Conn) sendOrder(ctx context.Context, o raftfsm.Order) (raftfsm.Answer, error) {
+	if err := cn.estranged(o.To); err != nil {
+		return raftfsm.Answer{}, err
+	}
+	if o.To == cn.ID {
+		return cn.execute(ctx, o)
+	}
+	addr, ok := cn.addressOf(string(o.To))
+	if !ok {
+		return raftfsm.Answer{}, fmt.Errorf("no address of %s is known", o.To)
+	}
+	return rpc.Call[raftfsm.Answer](ctx, cn.HTTP, addr, api.PathOrder, o)
+}
+
+// SendReport sends a report to the coordinator, which may be this agent.
+func (cn *Conn) SendReport(ctx context.Context, r raftfsm.Report) (raftfsm.Grant, error) {
+	r.Level = raftfsm.LevelToday
+	id, addr := cn.Raft.Leader()
+	switch {
+	case id == "":
+		return raftfsm.Grant{}, coordinator.ErrNot
+	case id == string(cn.ID):
+		return cn.Coordinator.Report(ctx, r)
+	}
+	if now, ok := cn.addressOf(id); ok {
+		addr = now
+	}
+	// HTTP/1.1 costs both ends a third of HTTP/2, and there are five of these a second.
+	return rpc.Call[raftfsm.Grant](ctx, cn.Streams, addr, api.PathReport, r)
+}
+
+// newsBound is how long the question for a report may take: after it another one is asked.
+const newsBound = 500 * time.Millisecond
+
+// askNews has the agent of a member report at once.
+func (cn *Conn) askNews(ctx context.Context, m raftfsm.Member) {
+	if m.ID == cn.ID {
+		_, _ = cn.news(ctx, struct{}{})
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, newsBound)
+	defer cancel()
+	if _, err := rpc.Call[struct{}](ctx, cn.HTTP, m.Address, api.PathNews, struct{}{}); err != nil && !errors.Is(err, rpc.ErrNotFound) {
+		cn.Log.Debug("not asked for news", "name", m.Name, "err", err)
+	}
+}
+
+// news answers api.PathNews.
+func (cn *Conn) news(context.Context, struct{}) (struct{}, error) {
+	if n := cn.Node(); n != nil {
+		n.Alert()
+	}
+	return struct{}{}, nil
+}

@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"ha/agent/coordinator"
+	"ha/coded"
+	"ha/coded/codes"
+	"ha/internal/wait"
+	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
+)
+
+// RaftError explains to an operator why Raft cannot start or continue.
+func RaftError(err error) error {
+	if errors.Is(err, raftnode.ErrDisk) {
+		e := coded.Failed("%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDisk, ""))
+		e.Word = coded.CodeRaftDisk
+		return e
+	}
+	if errors.Is(err, raftnode.ErrOldStore) {
+		return coded.Refused(coded.CodeOldStore, "%w: with it this node could elect a coordinator that lacks what was committed", err).
+			WithHint("move all but mysqld's data out of the agent's data_dir and start it with --join: it comes back as a new node under its old name")
+	}
+	if errors.Is(err, raftnode.ErrDamaged) {
+		return coded.Refused(coded.CodeRaftDamaged, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDamaged, ""))
+	}
+	if errors.Is(err, raftnode.ErrGivenUp) {
+		return givenUpError(err)
+	}
+	if errors.Is(err, state.ErrTooNew) {
+		return coded.Refused(coded.CodeOldRelease, "%w; mysqld is left as it is", err).
+			WithHint("install the release that the other agents have, and start this one again")
+	}
+	return coded.Failed("Raft: %w", err)
+}
+
+// raftMarkFile stands in mysqld's data dir.
+const raftMarkFile = "ha.mark"
+
+// raftMarks are where this node keeps how far its Raft store has come: on what
+// are other file systems, usually.
+func (cn *Conn) raftMarks() []raftnode.MarkFile {
+	files := []raftnode.MarkFile{{Path: filepath.Join(cn.Config.RuntimeDir, "mark-"+string(cn.ID))}}
+	if !cn.Config.Witness {
+		files = append(files, raftnode.MarkFile{Path: filepath.Join(cn.Config.MySQL.DataDir, raftMarkFile), Ready: cn.MysqldRuns}) // an empty directory has to stay empty until mysqld has initialised it
+	}
+	return files
+}
+
+// DataDirError explains why a file in the agent's data directory, which also holds the Raft store, cannot
+// be opened.
+func DataDirError(what string, err error) error {
+	for _, sick := range []error{syscall.EROFS, syscall.EIO, syscall.ENOSPC, syscall.EDQUOT} {
+		if errors.Is(err, sick) {
+			return RaftError(fmt.Errorf("%w: %s: %w", raftnode.ErrDisk, what, err))
+		}
+	}
+	return coded.Failed("%s: %w", what, err)
+}
+
+// Problems reports a full disk under the Raft store.
+func (cn *Conn) Problems() []raftfsm.Problem {
+	if err := cn.Raft.DiskFull(); err != nil {
+		return []raftfsm.Problem{{Code: coded.CodeRaftDisk, Text: fmt.Sprintf("its Raft store finds no room: it counts for nothing in the group's majority (%v)", err)}}
+	}
+	return nil
+}
+
+// leaveFullDisk hands leadership to a voter that has room, when this node has
+// none: before a command finds that out, which would cost an election. Where
+// nobody has room it stays, and leases are granted until something is to be
+// committed.
+func (cn *Conn) leaveFullDisk(ctx context.Context) {
+	for wait.Idle(ctx, time.Second) == nil {
+		if cn.Raft.DiskFull() == nil || !cn.Raft.IsLeader() {
+			continue
+		}
+		s, v, _, leading := cn.Coordinator.Status()
+		if !leading {
+			continue
+		}
+		if to := coordinator.OtherVoter(&s, &v); to != "" {
+			cn.Coordinator.Handover(ctx, s, to, "the disk of the Raft store is full here")
+		}
+	}
+}
+
+// givenUpError is [raftnode.ErrGivenUp] for a person.
+func givenUpError(err error) error {
+	return coded.Refused(coded.CodeLeftBehind, "%w: with others that were, it could make a second primary", err).
+		WithHint("%s", RemovedHint)
+}

@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"context"
+	"net/http"
+
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/raftfsm"
+	"ha/wire"
+)
+
+// A person removes a node in two steps: it is marked as leaving, and forgotten
+// once nothing rests on it. Its agent, if it runs, stays up beside its read-only
+// mysqld and does not join again by itself: for that its data dir is emptied
+// and it is started with --join, as a new node.
+
+// RemovedHint tells an operator how to bring a removed node back.
+const RemovedHint = "to make it a new node: stop its agent and its mysqld, move everything except MySQL's data out of its data_dir, and start the agent with --join"
+
+// Removed reports whether this node was removed from its cluster.
+func (cn *Conn) Removed() bool { return cn.removed.Load() }
+
+// watchRemoval notices that this node is forgotten.
+func (cn *Conn) watchRemoval(ctx context.Context) {
+	was := false
+	for {
+		s, changed := cn.Watch()
+		if _, member := s.Member(cn.ID); member {
+			was = true
+		} else if was && s.Cluster != "" {
+			cn.MarkRemoved()
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+// MarkRemoved records that this node was removed from its cluster.
+func (cn *Conn) MarkRemoved() {
+	if !cn.removed.Swap(true) {
+		cn.Log.Warn("this node was removed from the cluster: its mysqld stays read-only", "code", coded.CodeRemoved, "next", RemovedHint)
+	}
+}
+
+// estranged says that a node is of the old group: neither its word nor its evidence counts.
+func (cn *Conn) estranged(id raftfsm.NodeID) error {
+	l := cn.Raft.Lineage()
+	if l.Gave(string(cn.ID)) {
+		id = cn.ID
+	}
+	if !l.Gave(string(id)) {
+		return nil
+	}
+	return coded.Refused(coded.CodeLeftBehind, "the cluster was recovered without %s (recovery %s)", id, l).WithHint("%s", RemovedHint)
+}
+
+// RejectAbandoned keeps out agents that a recovery gave up: they may coordinate the old group and send
+// orders. The routes left open tell them so. Agents of an earlier release learn only that they were
+// removed.
+func (cn *Conn) RejectAbandoned(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		err := cn.estranged(raftfsm.NodeID(wire.PeerName(r.TLS)))
+		switch {
+		case err == nil, r.URL.Path == api.PathSurvivor, r.URL.Path == api.PathPing:
+			h.ServeHTTP(w, r)
+		case r.URL.Path == api.PathJoin:
+			rpc.Reply(w, api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: err.Error()}, nil)
+		default:
+			rpc.Reply(w, nil, err)
+		}
+	})
+}

@@ -1,0 +1,160 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"ha/agent/coordinator"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/raftfsm"
+	"ha/status"
+	"ha/wire"
+)
+
+// Routes serves the coordinator's part of the API, and orders for this node.
+func (cn *Conn) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+api.PathCoordinator, rpc.Get(cn.coordinates))
+	mux.HandleFunc("POST "+api.PathSwitchover, operate(cn, api.PathSwitchover, cn.Coordinator.Switchover))
+	mux.HandleFunc("POST "+api.PathFailover, operate(cn, api.PathFailover, cn.Coordinator.Failover))
+	mux.HandleFunc("POST "+api.PathRemove, operate(cn, api.PathRemove, cn.Coordinator.Remove))
+	mux.HandleFunc("GET "+api.PathRequest, look(cn, requestOf))
+	mux.HandleFunc("GET "+api.PathPolicy, look(cn, policyOf))
+	mux.HandleFunc("POST "+api.PathPolicy, operate(cn, api.PathPolicy, cn.Coordinator.SetPolicy))
+	mux.HandleFunc("GET "+api.PathEvents, look(cn, cn.Events))
+	mux.HandleFunc("POST "+api.PathMaintenance, operate(cn, api.PathMaintenance, cn.Coordinator.Maintain))
+	mux.HandleFunc("GET "+api.PathRebuild, cn.rebuilds)
+	mux.HandleFunc("POST "+api.PathRebuild, operate(cn, api.PathRebuild, cn.Coordinator.AskRebuild))
+	mux.HandleFunc("POST "+api.PathRebuildCancel, operate(cn, api.PathRebuildCancel, cn.Coordinator.CancelRebuild))
+	mux.HandleFunc("POST "+api.PathReport, rpc.FromNode(func(r raftfsm.Report) raftfsm.NodeID { return r.Node }, cn.Coordinator.Report))
+	mux.HandleFunc("POST "+api.PathHandOver, rpc.FromNode(func(h api.HandOver) raftfsm.NodeID { return h.From }, cn.Coordinator.TakeHandOver))
+	mux.HandleFunc("POST "+api.PathCutoverAt, rpc.FromNode(func(c api.CutoverAt) raftfsm.NodeID { return c.Node }, cn.Coordinator.Cutover))
+	mux.HandleFunc("POST "+api.PathHandBack, rpc.FromNode(func(c api.CutoverAt) raftfsm.NodeID { return c.Node }, cn.Coordinator.HandBack))
+	mux.HandleFunc("POST "+api.PathNote, rpc.FromNode(func(n api.Note) raftfsm.NodeID { return n.Node }, cn.Coordinator.TakeNote))
+	mux.HandleFunc("POST "+api.PathPage, rpc.Post(cn.Coordinator.TakePage))
+	mux.HandleFunc("POST "+api.PathOrder, rpc.Post(cn.execute))
+	mux.HandleFunc("POST "+api.PathNews, rpc.Post(cn.news))
+}
+
+func (cn *Conn) coordinates(ctx context.Context) (api.Status, error) {
+	st, ok := cn.CoordinatorStatus(ctx)
+	if !ok {
+		return st, coordinator.ErrNot
+	}
+	return st, nil
+}
+
+// clientName is in the certificates of command lines; agents have their ids there.
+const clientName = "client"
+
+func policyOf(s raftfsm.State, _ string, _ url.Values) (api.Policy, error) {
+	return api.Policy{Settings: coordinator.Settings(s.Policy)}, nil
+}
+
+// Events returns the events of s that the query selects.
+func (cn *Conn) Events(s raftfsm.State, _ string, q url.Values) (api.Events, error) {
+	events := s.Events
+	if after, err := strconv.ParseUint(q.Get("after"), 10, 64); err == nil {
+		first := slices.IndexFunc(events, func(e raftfsm.Event) bool { return e.Index > after })
+		if first < 0 {
+			first = len(events)
+		}
+		events = events[first:]
+	}
+	n, err := strconv.Atoi(q.Get("n"))
+	if err != nil || n < 0 || n > len(events) {
+		n = len(events)
+	}
+	return api.Events{Events: slices.Concat([]raftfsm.Event{}, events[len(events)-n:]), Source: cn.Config.Name}, nil
+}
+
+func requestOf(s raftfsm.State, doing string, q url.Values) (api.Outcome, error) {
+	index, err := strconv.ParseUint(q.Get("index"), 10, 64)
+	if err != nil {
+		return api.Outcome{}, coded.Usage("index: %q is not a number", q.Get("index"))
+	}
+	if id := q.Get("removed"); id != "" {
+		return coordinator.Removal(&s, index, raftfsm.NodeID(id), doing), nil
+	}
+	return coordinator.Outcome(&s, index, raftfsm.NodeID(q.Get("target")), doing), nil
+}
+
+// operate serves what only the coordinator does. What an agent passed on is not
+// passed on once more: two agents may take each other for the coordinator.
+func operate[In, Out any](cn *Conn, path string, do func(context.Context, In) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if wire.PeerName(r.TLS) != clientName {
+			rpc.Post(do)(w, r)
+			return
+		}
+		rpc.Post(func(ctx context.Context, in In) (Out, error) {
+			ctx, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
+			defer cancel()
+			cn.AwaitLeader(ctx)
+			out, err := atCoordinator(ctx, cn, path, do, in)
+			var own *coded.Error
+			if err != nil && !errors.As(err, &own) {
+				err = coded.NoQuorum("the coordinator does not answer: %w", err).WithHint("%s", coordinator.ErrNone.Hint)
+			}
+			return out, err
+		})(w, r)
+	}
+}
+
+// look serves what every agent can tell from its copy of the state. The
+// coordinator's is preferred: it is the newest.
+func look[Out any](cn *Conn, own func(s raftfsm.State, doing string, q url.Values) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s, _, doing, leading := cn.Coordinator.Status(); leading {
+			out, err := own(s, doing, r.URL.Query())
+			rpc.Reply(w, out, err)
+			return
+		}
+		doing := "no coordinator is elected"
+		if id, addr := cn.Leader(); id != "" && id != string(cn.ID) && wire.PeerName(r.TLS) == clientName {
+			ctx, cancel := context.WithTimeout(r.Context(), rpc.StatusTimeout)
+			out, err := rpc.Call[Out](ctx, cn.HTTP, addr, r.URL.RequestURI(), nil)
+			cancel()
+			var refused *coded.Error
+			if err == nil || errors.As(err, &refused) {
+				rpc.Reply(w, out, err)
+				return
+			}
+			doing = "the coordinator does not answer"
+		}
+		out, err := own(cn.State(), doing, r.URL.Query())
+		rpc.Reply(w, out, err)
+	}
+}
+
+// A rebuild is asked for like a switchover: what is recorded is done by the agents,
+// whoever coordinates. How far it is stands in the recipient's reports, which the
+// coordinator has; how it ended is in the state.
+
+// rebuilds tells of all copies: the coordinator with their progress, without one each
+// agent what it knows.
+func (cn *Conn) rebuilds(w http.ResponseWriter, r *http.Request) {
+	if s, v, doing, leading := cn.Coordinator.Status(); leading {
+		rpc.Reply(w, status.RebuildsOf(&s, &v, doing, cn.Config.Name, time.Now()), nil)
+		return
+	}
+	doing := "no coordinator is elected"
+	if id, addr := cn.Leader(); id != "" && id != string(cn.ID) && wire.PeerName(r.TLS) == clientName {
+		ctx, cancel := context.WithTimeout(r.Context(), rpc.StatusTimeout)
+		out, err := rpc.Call[api.Rebuilds](ctx, cn.HTTP, addr, api.PathRebuild, nil)
+		cancel()
+		if err == nil {
+			rpc.Reply(w, out, nil)
+			return
+		}
+		doing = "the coordinator does not answer"
+	}
+	s := cn.State()
+	rpc.Reply(w, status.RebuildsOf(&s, &raftfsm.View{}, doing, cn.Config.Name, time.Now()), nil)
+}

@@ -1,0 +1,175 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/internal/wait"
+	"ha/raftfsm"
+	"ha/status"
+)
+
+// Status returns the cluster's status: from the coordinator if there is one, else from what each agent
+// knows.
+func (cn *Conn) Status(ctx context.Context) api.Status {
+	if st, ok := cn.CoordinatorStatus(ctx); ok {
+		return st
+	}
+	if !cn.Removed() { // else nobody tells it of a leader
+		cn.AwaitLeader(ctx)
+	}
+	if id, addr := cn.Leader(); id != "" && id != string(cn.ID) {
+		cctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
+		st, err := rpc.Call[api.Status](cctx, cn.HTTP, addr, api.PathCoordinator, nil)
+		cancel()
+		if err == nil {
+			return st
+		}
+	}
+	return cn.gather(ctx)
+}
+
+// Self returns what this agent knows without asking others. It contains no secrets.
+func (cn *Conn) Self(context.Context) (api.Self, error) {
+	leader, _ := cn.Raft.Leader()
+	self := api.Self{Node: cn.ID, Name: cn.Config.Name, Leader: raftfsm.NodeID(leader), State: withoutSecrets(cn.State())}
+	if n := cn.Node(); n != nil {
+		r := n.Report()
+		self.Report = &r
+	}
+	for _, srv := range cn.RaftServers() {
+		self.Raft = append(self.Raft, api.RaftServer{ID: srv.ID, Voter: srv.Voter})
+	}
+	return self, nil
+}
+
+func withoutSecrets(s raftfsm.State) raftfsm.State {
+	s.AgentPassword = ""
+	for _, o := range []*raftfsm.Outside{s.Outside, s.Former} {
+		if o != nil {
+			o.Password = ""
+		}
+	}
+	for i := range s.Members {
+		s.Members[i].ReplicationPassword = ""
+	}
+	return s
+}
+
+// CoordinatorStatus returns the cluster's status if this agent coordinates. A new coordinator first gives
+// the others a moment to report.
+func (cn *Conn) CoordinatorStatus(ctx context.Context) (api.Status, bool) {
+	s, v, doing, leading := cn.Coordinator.Status()
+	unheard := func(n raftfsm.NodeView) bool { return n.Report == nil }
+	for leading && v.Leading < ReportGrace && slices.ContainsFunc(v.Nodes, unheard) && wait.For(ctx, 20*time.Millisecond) == nil {
+		s, v, doing, leading = cn.Coordinator.Status()
+	}
+	if !leading {
+		return api.Status{}, false
+	}
+	return cn.StatusOf(s, v, doing), true
+}
+
+// StatusOf builds the cluster's status from the coordinator's view.
+func (cn *Conn) StatusOf(s raftfsm.State, v raftfsm.View, doing string) api.Status {
+	in := status.Input{Now: time.Now(), Self: cn.ID, Leader: cn.ID, Quorum: true, State: s, View: &v, Doing: doing, Raft: raftOf(cn.RaftServers()),
+		Reports: map[raftfsm.NodeID]status.Seen{}}
+	for _, n := range v.Nodes {
+		if n.Report != nil {
+			in.Reports[n.ID] = status.Seen{Report: n.Report, Age: n.Age, Applying: n.Applying}
+		}
+	}
+	return status.Build(in)
+}
+
+func raftOf(servers []raftfsm.RaftServer) []api.RaftServer {
+	var out []api.RaftServer
+	for _, s := range servers {
+		out = append(out, api.RaftServer{ID: s.ID, Voter: s.Voter})
+	}
+	return out
+}
+
+// gather answers for the cluster without a coordinator: every agent that can be
+// reached says what it knows by itself. The newest copy of the state counts.
+func (cn *Conn) gather(ctx context.Context) api.Status {
+	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
+	defer cancel()
+	own, _ := cn.Self(ctx)
+	selves := []api.Self{own}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, addr := range cn.Peers() {
+		wg.Add(1)
+		go func() {
+			defer wg.Done()
+			s, err := rpc.Call[api.Self](ctx, cn.HTTP, addr, api.PathSelf, nil)
+			if err != nil || s.State.Cluster != "" && own.State.Cluster != "" && s.State.Cluster != own.State.Cluster {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			selves = append(selves, s)
+		}()
+	}
+	wg.Wait()
+	in := status.Input{Now: time.Now(), Self: cn.ID, State: own.State, Raft: own.Raft, Reports: map[raftfsm.NodeID]status.Seen{}}
+	reached := map[raftfsm.NodeID]bool{}
+	for _, s := range selves {
+		reached[s.Node] = true
+		if s.Report != nil {
+			in.Reports[s.Node] = status.Seen{Report: s.Report}
+		}
+		if s.State.Version > in.State.Version {
+			in.State, in.Raft = s.State, s.Raft
+		}
+		if s.Leader != "" && in.Leader == "" {
+			in.Leader = s.Leader
+		}
+	}
+	primary := in.Reports[in.State.Primary].Report
+	for id, seen := range in.Reports {
+		seen.Applying = raftfsm.ApplyingOf(primary, seen.Report)
+		in.Reports[id] = seen
+	}
+	in.Quorum = majority(in.Raft, reached) && in.Leader != "" && reached[in.Leader]
+	if !in.Quorum {
+		in.Leader = ""
+	}
+	return status.Build(in)
+}
+
+// majority says that more than half of the voters were reached.
+func majority(servers []api.RaftServer, reached map[raftfsm.NodeID]bool) bool {
+	voters, up := 0, 0
+	for _, s := range servers {
+		if s.Voter {
+			voters++
+			if reached[s.ID] {
+				up++
+			}
+		}
+	}
+	return up > voters/2
+}
+
+// AwaitLeader gives Raft a moment to elect a leader, so that an election raises no alarm.
+func (cn *Conn) AwaitLeader(ctx context.Context) {
+	end := time.Now().Add(electionGrace)
+	for time.Now().Before(end) {
+		if id, _ := cn.Raft.Leader(); id != "" || wait.For(ctx, 20*time.Millisecond) != nil {
+			return
+		}
+	}
+}
+
+const (
+	electionGrace = 700 * time.Millisecond
+	// ReportGrace is how long the first reports may take to come to a new
+	// coordinator.
+	ReportGrace = 600 * time.Millisecond
+)

@@ -1,0 +1,123 @@
+// Package component holds the contracts between the agent and its features. A feature implements
+// [Component], and any of the optional interfaces that it needs. It gets an [Env] and never sees the
+// agent.
+package component
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"ha/agent/node"
+	"ha/raftfsm"
+)
+
+// Component is one feature of the agent.
+type Component interface {
+	// Run works until ctx ends, and may return earlier. An error stops the agent.
+	Run(ctx context.Context) error
+	// Problems go into every report of this node. It must return at once.
+	Problems() []raftfsm.Problem
+}
+
+// RoleListener is a component that follows the node's role. Its methods must return at once.
+type RoleListener interface {
+	// Promoted is called when the node starts to serve as the primary, and again with each renewal of
+	// its lease. until is the end of the lease on the boottime clock.
+	Promoted(epoch uint64, until time.Duration)
+	// Demoted is called when it stops serving, and at the start if it does not serve. succession means
+	// that another primary may be about to take over.
+	Demoted(succession bool)
+}
+
+// Router is a component that answers other agents and commands.
+type Router interface {
+	Routes(mux *http.ServeMux)
+}
+
+// LocalRouter is a component that answers at the Unix socket. It has to start before the node joins.
+type LocalRouter interface {
+	LocalRoutes(mux *http.ServeMux)
+}
+
+// NodeConfigurer is a component that the node calls. ConfigureNode runs once, before the node is built.
+type NodeConfigurer interface {
+	ConfigureNode(c *node.Config)
+}
+
+// Cluster is the cluster as every component sees it.
+type Cluster interface {
+	// ClusterID is empty until the node has joined.
+	ClusterID() string
+	// State returns this node's copy of the replicated state.
+	State() raftfsm.State
+	// Watch also returns a channel that is closed at the next change.
+	Watch() (raftfsm.State, <-chan struct{})
+	// Record adds to the cluster's events without waiting.
+	Record(event string)
+	// WritePage updates a record that all agents share.
+	WritePage(ctx context.Context, key string, change func(text string) (string, error)) error
+	// Removed reports whether this node was removed.
+	Removed() bool
+}
+
+// Defaults can be embedded by a component that has no background work or no problems.
+type Defaults struct{}
+
+// Run does nothing.
+func (Defaults) Run(context.Context) error { return nil }
+
+// Problems returns none.
+func (Defaults) Problems() []raftfsm.Problem { return nil }
+
+// Loop returns a component that only runs a function.
+func Loop(run func(context.Context)) Component { return &loop{run: run} }
+
+type loop struct {
+	Defaults
+	run func(context.Context)
+}
+
+func (l *loop) Run(ctx context.Context) error {
+	l.run(ctx)
+	return nil
+}
+
+// RunAll runs functions concurrently and waits for them.
+func RunAll(ctx context.Context, runs ...func(context.Context)) {
+	var wg sync.WaitGroup
+	for _, run := range runs {
+		wg.Go(func() { run(ctx) })
+	}
+	wg.Wait()
+}
+
+// RunBounded is [RunAll] for work that can hang, on a failed disk for example. Once ctx has ended it
+// waits only as long as [AwaitStop].
+func RunBounded(ctx context.Context, runs ...func(context.Context)) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		RunAll(ctx, runs...)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+		AwaitStop(done)
+	}
+}
+
+// stopGrace is how long a stopping agent waits for work that its context cannot interrupt.
+const stopGrace = time.Second
+
+// AwaitStop waits until done is closed, but at most for a second. done may be nil.
+func AwaitStop(done <-chan struct{}) {
+	if done == nil {
+		return
+	}
+	select {
+	case <-done:
+	case <-time.After(stopGrace):
+	}
+}

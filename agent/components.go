@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"slices"
+
+	"ha/agent/binlogs"
+	"ha/agent/component"
+	"ha/agent/cutover"
+	"ha/agent/endpoint"
+	"ha/agent/integrity"
+	"ha/agent/localdb"
+	"ha/agent/membership"
+	"ha/agent/monitor"
+	"ha/agent/notify"
+	"ha/agent/recovery"
+	"ha/agent/restart"
+	"ha/agent/secrets"
+	"ha/agent/transfer"
+	"ha/backup/scheduler"
+	"ha/raftfsm"
+	"ha/wire"
+)
+
+// earlyComponents run from the start, before the node has joined a cluster. The fields are those that
+// other parts of the agent refer to.
+type earlyComponents struct {
+	all []component.Component
+
+	vip      *endpoint.VIP
+	members  *membership.Service
+	recovery *recovery.Service
+	secrets  *secrets.Service
+	monitor  *monitor.Service
+	cutover  *cutover.Service
+	comparer *integrity.Comparer
+	notify   component.Component
+}
+
+// buildEarly builds the components that run, or answer requests, before the node has joined. Role listeners
+// are called in this order, and before those of [Agent.build]. The virtual IP has to be first.
+func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
+	env, conn, e := a.env, a.conn, &a.early
+	e.vip = vip
+	e.members = membership.New(env, conn, vip.CheckUnused, a.tellInit)
+	e.recovery = recovery.New(env, conn, a.sys.network, a.stopWith)
+	e.secrets = secrets.New(env, a.identity, server, conn.Gossip)
+	e.monitor = monitor.New(env, conn, e.members.Status, a.components)
+	e.cutover = cutover.New(env, conn)
+	e.comparer = integrity.NewComparer(env)
+	e.notify = notify.NewService(env, conn)
+	e.all = configured(
+		vip,
+		endpoint.NewHooks(env),
+		conn, e.members, e.recovery, e.secrets, e.monitor, e.cutover, e.comparer, e.notify,
+		restart.NewService(env, conn),
+		transfer.NewMemoryDonor(env),
+		localdb.NewDoctor(env, e.members.Status),
+	)
+}
+
+// build lists the components of a node that has joined. To add a feature, add a line here.
+//
+// Problems are reported in this order. An early component may be listed for its place in that order; it is
+// not started again.
+func (a *Agent) build(s raftfsm.State, db database) []component.Component {
+	env, e := a.env, &a.early
+	archive := binlogs.NewArchive(env, db.admin)
+	return configured(
+		a.conn,
+		archive,
+		binlogs.NewPurger(env, db.admin, archive),
+		e.secrets,
+		db.certs,
+		db.witnessLog,
+		e.notify,
+		endpoint.NewAddresses(env),
+		localdb.NewVariables(env, db.admin),
+		localdb.NewUpkeep(env, db.admin),
+		scheduler.NewService(env.Config, env.ID, env.Cluster, env.Streams, env.Log),
+		e.recovery,
+		e.members,
+		component.Loop(e.members.RunAsMember),
+		e.vip,
+		e.monitor,
+		e.cutover,
+		transfer.New(env, s),
+		integrity.NewService(e.comparer, db.admin, e.members.Announce), // after transfer, whose engines it extends
+	)
+}
+
+// configured drops the nil entries, which stand for features that are turned off.
+func configured(all ...component.Component) []component.Component {
+	return slices.DeleteFunc(all, func(c component.Component) bool { return c == nil })
+}
+
+func without(all, omit []component.Component) []component.Component {
+	return slices.DeleteFunc(slices.Clone(all), func(c component.Component) bool { return slices.Contains(omit, c) })
+}
+
+// only returns the components that implement the optional interface T.
+func only[T any](all []component.Component) (out []T) {
+	for _, c := range all {
+		if t, ok := c.(T); ok {
+			out = append(out, t)
+		}
+	}
+	return out
+}

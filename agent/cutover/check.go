@@ -1,0 +1,226 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/api"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+	"ha/verify"
+)
+
+const (
+	// ackerWait is how long a cutover waits for replicas that are about to acknowledge.
+	ackerWait = 30 * time.Second
+	// compareTries is how often tables are compared whose rows change too fast.
+	compareTries = 3
+)
+
+// cutoverCheck finds out, before anything is closed, what a cutover or its reversal would lose.
+type cutoverCheck struct {
+	*Service
+	own     *mysqlctl.Server
+	outside *mysqlctl.Foreign // nil if it is off
+	address string            // of the outside server
+	discard []string          // settings whose loss is accepted
+	// plan has the findings for the plan. Those in notes are also told after the cutover.
+	plan, notes []string
+}
+
+func (svc *Service) newCheck(o *raftfsm.Outside, f *mysqlctl.Foreign, discard []string) (*cutoverCheck, error) {
+	if n := svc.Node(); n != nil && n.Admin != nil {
+		return &cutoverCheck{Service: svc, own: n.Admin, outside: f, address: o.Address(), discard: discard}, nil
+	}
+	return nil, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
+}
+
+func (c *cutoverCheck) warn(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	c.plan, c.notes = append(c.plan, text), append(c.notes, text)
+}
+
+// addTo puts the findings before the steps of a plan.
+func (c *cutoverCheck) addTo(done *api.Cutover) {
+	done.Plan = slices.Concat(c.plan, done.Plan)
+	for _, text := range c.notes {
+		addNote(done, text)
+	}
+}
+
+func addNote(done *api.Cutover, text string) { done.Note = strings.TrimSpace(done.Note + "\n" + text) }
+
+// data compares this node with the outside source, and refuses unless they are equal.
+func (c *cutoverCheck) data(ctx context.Context, s *raftfsm.State) error {
+	const skip = "to cut over without a comparison: --skip-verify"
+	if err := verify.CheckPrivileges(ctx, c.outside, c.address); err != nil {
+		return coded.Refused(coded.CodeNotReady, "%w", err).WithHint("grant them, or give another --user; %s", skip)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer wait.Every(time.Second, func() {
+		if !c.attended() {
+			cancel()
+		}
+	})()
+	defer c.preparing("")
+	me, _ := s.Member(c.ID)
+	comparer := verify.Comparer{Primary: c.address, Own: c.outside, Others: []verify.Remote{{Name: me.Name, Addr: me.Address, Client: c.Streams}},
+		Tell: func(n api.VerifyNote) {
+			c.preparing(fmt.Sprintf("comparing data: %d of %d tables, %d rows", n.Done, n.Total, n.Rows))
+		}}
+	c.preparing("comparing data")
+	first, err := comparer.Run(ctx)
+	result := first
+	for try := 1; try < compareTries && err == nil && len(result.Differences) == 0 && len(result.Open) > 0; try++ {
+		comparer.Tables = verify.Patterns(result.Open)
+		result, err = comparer.Run(ctx)
+	}
+	switch {
+	case err != nil:
+		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).WithHint("nothing has changed: try again; %s", skip)
+	case len(result.Differences) > 0:
+		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, coded.List(result.Differences)).
+			WithHint("%s still takes the writes: keep its data. Repair the replica or set it up again from there; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
+	case len(result.Open) > 0:
+		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", coded.List(result.Open)).WithHint("try again when fewer clients write; %s", skip)
+	}
+	c.plan = append(c.plan, fmt.Sprintf("%s was compared with %s: accounts, definitions and %d rows in %d tables are equal", me.Name, c.address, first.Rows, first.Tables))
+	return nil
+}
+
+// eventsAndSettings refuses if this node would run other events than the outside source, or
+// would lock clients out or stop encrypting.
+func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
+	here, err := c.own.EventStates(ctx)
+	if err != nil {
+		return coded.Failed("read the events of %s: %w", c.Config.Name, err)
+	}
+	var there []mysqlctl.EventState
+	if c.outside != nil {
+		if there, err = c.outside.EventStates(ctx); err != nil {
+			return coded.Failed("read the events of %s: %w", c.address, err)
+		}
+	}
+	var unknown, running []mysqlctl.EventState
+	enabled := false
+	for _, e := range here {
+		switch i := slices.IndexFunc(there, func(o mysqlctl.EventState) bool { return o.String() == e.String() }); {
+		case i >= 0 && e.Active && !there[i].Enabled:
+			running = append(running, e)
+		case i >= 0:
+			enabled = enabled || there[i].Enabled
+		case e.Unknown:
+			unknown = append(unknown, e)
+		default:
+			enabled = enabled || e.Enabled
+		}
+	}
+	if len(running) > 0 {
+		return coded.Refused(coded.CodeSettingsLost, "events that are disabled on %s are enabled on %s, and would run: %s", c.address, c.Config.Name, coded.List(running)).
+			WithHint("run ALTER EVENT ... DISABLE for them on %s, with the binary log on: that reaches all replicas", c.address)
+	}
+	if len(unknown) > 0 {
+		c.warn("events stay disabled because their state on %s cannot be read: %s; enable those that should run with ALTER EVENT", c.address, coded.List(unknown))
+	}
+	if c.outside == nil {
+		return nil
+	}
+	own, outside, err := c.profiles(ctx)
+	if err != nil {
+		return err
+	}
+	return c.handOver(outside, own, c.Config.Name, enabled)
+}
+
+// reverse is eventsAndSettings for handing the writes back.
+func (c *cutoverCheck) reverse(ctx context.Context) error {
+	events, err := c.own.EventStates(ctx)
+	if err != nil {
+		return coded.Failed("read the events of %s: %w", c.Config.Name, err)
+	}
+	enabled := slices.ContainsFunc(events, func(e mysqlctl.EventState) bool { return e.Enabled })
+	if enabled {
+		missing, err := c.outside.MissingPrivileges(ctx, "EVENT")
+		if err != nil {
+			return coded.Failed("read the account's privileges on %s: %w", c.address, err)
+		}
+		if len(missing) > 0 {
+			return coded.Refused(coded.CodeSettingsLost, "the account may not enable the cluster's events on %s", c.address).WithHint("grant it EVENT ON *.*, or give another --user")
+		}
+	}
+	own, outside, err := c.profiles(ctx)
+	if err != nil {
+		return err
+	}
+	return c.handOver(own, outside, c.address, enabled)
+}
+
+// profiles reads both servers. This node's is the one that it has as the primary.
+func (c *cutoverCheck) profiles(ctx context.Context) (own, outside mysqlctl.Profile, err error) {
+	if own, err = c.own.Profile(ctx); err != nil {
+		return own, outside, coded.Failed("read the settings of %s: %w", c.Config.Name, err)
+	}
+	for _, v := range c.Config.MySQL.PrimaryVariables.List() {
+		own.Set(v)
+	}
+	if outside, err = c.outside.Profile(ctx); err != nil {
+		return own, outside, coded.Failed("read the settings of %s: %w", c.address, err)
+	}
+	return own, outside, nil
+}
+
+func (c *cutoverCheck) handOver(now, next mysqlctl.Profile, name string, enabledEvents bool) error {
+	lost, changed := now.HandOver(next, enabledEvents, c.discard)
+	if len(lost) > 0 {
+		return coded.Refused(coded.CodeSettingsLost, "giving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).
+			WithHint("nothing has changed: configure both servers alike and try again, or accept the loss: --discard %s", strings.Join(slices.Sorted(maps.Keys(lost)), " --discard "))
+	}
+	if len(changed) > 0 {
+		c.warn("settings change for clients: %s", strings.Join(changed, "; "))
+	}
+	return nil
+}
+
+// ackers waits until enough replicas are attached for the first commit to be acknowledged, and
+// returns the last part of the plan. A dry run does not wait.
+func (c *cutoverCheck) ackers(ctx context.Context, dryRun bool) (string, error) {
+	defer c.preparing("")
+	for until := time.Now().Add(ackerWait); ; {
+		s := c.Cluster.State()
+		var ready, others []string
+		attached := c.Node().Report().Attached
+		for _, m := range s.DataMembers() {
+			switch {
+			case m.ID == c.ID || m.Follower || m.Maintained():
+			case slices.Contains(attached, m.ServerUUID):
+				ready = append(ready, m.Name)
+			default:
+				others = append(others, m.Name)
+			}
+		}
+		enough := len(ready) >= s.KPolicy()
+		if !enough && len(others) > 0 && !dryRun && c.outside != nil && time.Now().Before(until) {
+			c.preparing("waiting until " + strings.Join(others, ", ") + " can acknowledge")
+			if err := wait.For(ctx, 200*time.Millisecond); err != nil {
+				return "", err
+			}
+			continue
+		}
+		switch {
+		case !enough && len(others) > 0 && s.Policy.Availability == raftfsm.Strict && c.outside != nil:
+			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge yet, and availability is strict", strings.Join(others, ", ")).WithHint("`ha status` says why")
+		case len(ready) > 0:
+			return "commits are acknowledged by " + strings.Join(ready, ", "), nil
+		}
+		const async = "commits are not acknowledged until a replica has caught up"
+		c.notes = append(c.notes, async)
+		return async, nil
+	}
+}

@@ -1,0 +1,435 @@
+// Package cutover moves the writes from an external source to the cluster that follows it, and back.
+package cutover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+	"ha/verify"
+)
+
+// Coordinator records the steps of a cutover.
+type Coordinator interface {
+	RecordCutover(ctx context.Context, at api.CutoverAt) error
+	RecordHandBack(ctx context.Context, confirm bool) error
+}
+
+// Service runs one cutover at a time. A cutover that has begun continues even if its client goes away.
+type Service struct {
+	*component.Env
+	conn Coordinator
+	// sourceClosed is true while the external source takes no writes.
+	sourceClosed atomic.Bool
+
+	mu    sync.Mutex
+	jobID string
+	ended chan struct{}
+	now   api.Cutover
+	err   error
+	asked atomic.Int64 // when somebody asked last, in Unix milliseconds
+	check atomic.Value // the check that is under way, as a string for people
+}
+
+// recordPause is the interval between attempts to record a cutover.
+const recordPause = 300 * time.Millisecond
+
+// New returns the service.
+func New(env *component.Env, conn Coordinator) *Service { return &Service{Env: env, conn: conn} }
+
+// Run watches the external source. When the agent stops, it waits briefly for a cutover in progress, and
+// does not interrupt it.
+func (svc *Service) Run(ctx context.Context) error {
+	component.RunBounded(ctx, svc.watchSource)
+	svc.mu.Lock()
+	ended := svc.ended
+	svc.mu.Unlock()
+	component.AwaitStop(ended)
+	return nil
+}
+
+// Problems reports an external source that has stayed read-only.
+func (svc *Service) Problems() []raftfsm.Problem {
+	if !svc.sourceClosed.Load() {
+		return nil
+	}
+	return []raftfsm.Problem{{Code: coded.CodeSourceClosed, Text: "the source that it receives from is read-only, and so is the cluster: nobody takes writes"}}
+}
+
+// Routes serves `ha cutover`.
+func (svc *Service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathCutover, rpc.Post(svc.take))
+}
+
+const (
+	// cutoverLag is how late the receiver may be when the source is closed: writers wait as long.
+	cutoverLag = 2 * time.Second
+	// recordBound is how long it is tried to record that the source is closed. It cannot be
+	// opened again once that may have been recorded.
+	recordBound = 30 * time.Second
+	// openedBound is how long the first primary may take to open after that.
+	openedBound = 30 * time.Second
+	// checkBound is how long the checks of events and settings may take.
+	checkBound  = time.Minute
+	cutoverLook = 5 * time.Millisecond
+)
+
+// cutoverTell is how soon a question is answered while it is being done.
+const cutoverTell = time.Second
+
+// preparing notes which check is under way; "" means none.
+func (svc *Service) preparing(what string) { svc.check.Store(what) }
+
+// attended says that somebody still waits for it.
+func (svc *Service) attended() bool {
+	return time.Since(time.UnixMilli(svc.asked.Load())) < unattended
+}
+
+// unattended is how long after the last question nobody is taken to wait any more: what has not
+// begun by then does not begin.
+const unattended = 10 * time.Second
+
+// take begins what is asked for, once, or tells how far it is.
+func (svc *Service) take(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
+	svc.asked.Store(time.Now().UnixMilli())
+	svc.mu.Lock()
+	if svc.jobID != ask.ID {
+		select {
+		case <-svc.ended:
+		default:
+			if svc.ended != nil {
+				svc.mu.Unlock()
+				return api.Cutover{}, coded.Busy("another cutover is under way").WithHint("wait until that is done")
+			}
+		}
+		ended := make(chan struct{})
+		svc.jobID, svc.ended = ask.ID, ended
+		go func() {
+			svc.now, svc.err = svc.cutover(context.Background(), ask)
+			svc.now.Done = true
+			close(ended)
+		}()
+	}
+	ended := svc.ended
+	svc.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, cutoverTell)
+	defer cancel()
+	select {
+	case <-ended:
+		return svc.now, svc.err
+	case <-ctx.Done():
+		if check, _ := svc.check.Load().(string); check != "" {
+			return api.Cutover{Doing: check, Preparing: true}, nil
+		}
+		doing := "the last row is on its way"
+		if ask.Back {
+			doing = "the server gets what it has missed"
+		}
+		return api.Cutover{Doing: doing}, nil
+	}
+}
+
+// cutover closes the outside source that this node receives from, and has the cluster go on
+// with all that it ever answered. Until that is recorded the source is opened again if
+// anything fails.
+func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
+	if ask.Back {
+		ctx, cancel := context.WithTimeout(ctx, catchUp+ask.Timeout+openedBound)
+		defer cancel()
+		return svc.handBack(ctx, ask)
+	}
+	s := svc.Cluster.State()
+	o := s.Outside
+	switch {
+	case o == nil:
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster follows no outside source").WithHint("`ha status` says what it does")
+	case o.Receiver != svc.ID:
+		return api.Cutover{}, coded.Busy("%s receives from %s now", s.Name(o.Receiver), o.Address()).WithHint("try again")
+	}
+	done := api.Cutover{Source: o.Address()}
+	if err := svc.mayCutOver(&s, ask.Off); err != nil {
+		return done, err
+	}
+	var f *mysqlctl.Foreign
+	if !ask.Off {
+		connect, cancel := context.WithTimeout(ctx, checkBound)
+		defer cancel()
+		var err error
+		if f, err = verify.ConnectExternal(connect, o, ask.User, ask.Password); err != nil {
+			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is off for good: ha cutover --source-is-off")
+		}
+		defer f.Close()
+	}
+	check, err := svc.quickChecks(ctx, o, f, ask)
+	if err != nil {
+		return done, err
+	}
+	if ask.SkipVerify || ask.Off {
+		check.plan = append(check.plan, "the data are not compared with those of "+o.Address())
+	} else if err := check.data(ctx, &s); err != nil { // as long as somebody waits for it
+		return done, err
+	}
+	acks, err := check.ackers(ctx, ask.DryRun)
+	if err != nil {
+		return done, err
+	}
+	done.Plan = cutoverPlan(o.Address(), svc.Config.Name, acks, ask.Off)
+	check.addTo(&done)
+	if ask.DryRun {
+		return done, nil
+	}
+	if err := svc.stillMayCutOver(ctx, o, f, ask); err != nil {
+		return done, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, ask.Timeout+recordBound+openedBound)
+	defer cancel()
+	if ask.Off {
+		return svc.cutOverAlone(ctx, *o, done)
+	}
+	svc.Log.Info("closing the outside source", "addr", o.Address(), "by", ask.By)
+	began := time.Now()
+	durable, err := f.CloseWrites(ctx)
+	if err != nil {
+		return done, svc.openAgain(ctx, f, o, fmt.Errorf("%s was not closed: %w", o.Address(), err), "end what holds it up, or give an account with the privilege, and try again")
+	}
+	last, err := svc.lastArrives(ctx, f, ask.Timeout)
+	if err != nil {
+		return done, svc.openAgain(ctx, f, o, fmt.Errorf("the last row of %s did not arrive: %w", o.Address(), err), "look at the lag in `ha status` and try again")
+	}
+	events, err := f.EventStates(ctx)
+	if err == nil {
+		err = check.own.ExpectEvents(ctx, events)
+	}
+	if err != nil {
+		return done, svc.openAgain(ctx, f, o, fmt.Errorf("the state of the events of %s could not be saved: %w", o.Address(), err), "try again")
+	}
+	if !durable {
+		addNote(&done, "put super_read_only=ON into the my.cnf of "+o.Address()+": it would take writes after a restart")
+	}
+	return svc.recordCutover(ctx, done, last, began, false)
+}
+
+// quickChecks are the checks of the source and of what clients would lose, without the comparison
+// of data. f is nil if the source is off.
+func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.Outside, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkBound)
+	defer cancel()
+	if s := svc.Cluster.State(); f != nil {
+		if err := svc.mayClose(ctx, f, &s); err != nil {
+			return nil, err
+		}
+	}
+	check, err := svc.newCheck(o, f, ask.Discard)
+	if err != nil {
+		return nil, err
+	}
+	return check, check.eventsAndSettings(ctx)
+}
+
+// stillMayCutOver repeats the quick checks after those that may take hours.
+func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.Outside, f *mysqlctl.Foreign, ask api.AskCutover) error {
+	if _, err := svc.quickChecks(ctx, o, f, ask); err != nil {
+		return err
+	}
+	s := svc.Cluster.State()
+	switch {
+	case !svc.attended():
+		return coded.Timeout("nobody waits for the cutover any more").WithHint("nothing has changed: run it again")
+	case s.Outside == nil || *s.Outside != *o:
+		return coded.Busy("%s no longer receives from %s", svc.Config.Name, o.Address()).WithHint("nothing has changed: try again")
+	}
+	return svc.mayCutOver(&s, ask.Off)
+}
+
+// openAgain has the source take writes again after a failure, as long as the cluster surely
+// follows it: another node may have taken them. It returns what to say.
+func (svc *Service) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.Outside, why error, next string) error {
+	if follows := svc.conn.RecordHandBack(ctx, true); follows != nil {
+		return coded.NoQuorum("%w; it may be closed: %w", why, follows).WithHint("%s", openByHand(o.Address()))
+	}
+	if opened := f.OpenWrites(ctx); opened != nil {
+		return coded.Failed("%w; it may be closed: %w", why, opened).WithHint("%s", openByHand(o.Address()))
+	}
+	return coded.Refused(coded.CodeNotReady, "%w", why).WithHint("%s takes writes again: %s", o.Address(), next)
+}
+
+// openByHand is what to do about a source that stays closed.
+func openByHand(source string) string {
+	return "only while `ha status` says \"follows " + source + "\" may you open that server: RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"
+}
+
+func cutoverPlan(source, node, acks string, off bool) []string {
+	first := source + " becomes read-only, also after a restart; writers wait from here on"
+	if off {
+		first = source + " is off, as you say: what did not arrive is lost"
+	}
+	return []string{first, node + " applies the last row", node + " becomes the primary and takes writes; " + acks}
+}
+
+// mayCutOver says why writers would wait too long.
+func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
+	n := svc.Node()
+	if n == nil {
+		return coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
+	}
+	r := n.Report()
+	c, unfit := r.Replica, svc.Fitness(raftfsm.UseCutover)
+	switch {
+	case r.Mysqld != raftfsm.MysqldRunning || c == nil || c.SQLError != "" || !c.SQLRunning:
+		return coded.Refused(coded.CodeNotReady, "%s does not apply what it receives", svc.Config.Name).WithHint("`ha status` says why")
+	case !c.IORunning && !off:
+		return coded.Refused(coded.CodeNotReady, "%s does not receive: %s", svc.Config.Name, c.IOError).WithHint("`ha status` says what to do; if the source is gone for good: ha cutover --source-is-off")
+	case unfit.Code == coded.CodeMaintenance:
+		return coded.Refused(unfit.Code, "%s receives, and is under maintenance", svc.Config.Name).WithHint("ha maintenance %s off", svc.Config.Name)
+	case unfit.Code != "":
+		return coded.Refused(coded.CodeNotReady, "%s receives, and may not become the primary (%s): %s", svc.Config.Name, unfit.Code, unfit.Text).WithHint("fix that, or let another node receive: `ha status`")
+	case c.Lag > cutoverLag && !off:
+		return coded.Refused(coded.CodeNotReady, "%s applies %s late, and writers would wait as long", svc.Config.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
+	case len(s.Rebuilds) > 0:
+		return coded.Busy("data are being copied").WithHint("wait until that is done: ha rebuild status")
+	}
+	return nil
+}
+
+// mayClose refuses where the cluster could not go on from the source, and takes that for this
+// cutover.
+func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
+	n := svc.Node()
+	if n == nil {
+		return coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
+	}
+	r := n.Report()
+	if err := f.Take(ctx); err != nil {
+		return coded.Busy("%w", err).WithHint("wait until that has ended")
+	}
+	own, err := notAt(ctx, f, r.Executed.Minus(r.Void))
+	if err != nil {
+		return coded.Failed("read what the source has: %w", err)
+	}
+	if !own.IsEmpty() {
+		return coded.Refused(coded.CodeErrant, "%s has transactions that its source lacks: %s", svc.Config.Name, own).
+			WithHint("somebody has written there, or the source has lost its last rows: compare the two. Or let another node receive: ha mysqld stop %s", svc.Config.Name)
+	}
+	return noOthersReplica(ctx, f, s)
+}
+
+// sourceBehind is for how long a source may lack what its replica has: it sends a transaction before it
+// has committed it.
+const sourceBehind = time.Second
+
+// notAt is what the source does not have of a set.
+func notAt(ctx context.Context, f interface {
+	Executed(ctx context.Context) (gtid.Set, error)
+}, set gtid.Set) (gtid.Set, error) {
+	for end := time.Now().Add(sourceBehind); ; {
+		there, err := f.Executed(ctx)
+		own := set.Minus(there)
+		if err != nil || own.IsEmpty() || time.Now().After(end) {
+			return own, err
+		}
+		if err := wait.For(ctx, cutoverLook); err != nil {
+			return own, err
+		}
+	}
+}
+
+// noOthersReplica refuses a server that replicates from one that is no member.
+func noOthersReplica(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
+	sources, err := f.Sources(ctx)
+	if err != nil {
+		return coded.Failed("read whom the source follows: %w", err)
+	}
+	for _, from := range sources {
+		if !slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool { return net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort)) == from }) {
+			return coded.Refused(coded.CodeNotReady, "the source replicates from %s itself, which would go on taking writes", from).
+				WithHint("have this cluster follow that server, or end that replication: STOP REPLICA; RESET REPLICA ALL")
+		}
+	}
+	return nil
+}
+
+// lastArrives waits until this node has executed all that the closed source ever will.
+func (svc *Service) lastArrives(ctx context.Context, f *mysqlctl.Foreign, limit time.Duration) (gtid.Set, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	last, err := f.Executed(ctx)
+	if err != nil {
+		return last, err
+	}
+	md := svc.Node().Mysqld
+	_, err = md.WaitExecuted(ctx, last)
+	return last, err
+}
+
+// cutOverAlone goes on with what has arrived, as a person says that the source is off.
+func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.Outside, done api.Cutover) (api.Cutover, error) {
+	if _, takes := lookAtWrites(ctx, o, false); takes {
+		return done, coded.Refused(coded.CodeNotReady, "%s is not off: it answers, and takes writes", done.Source).WithHint("leave out --source-is-off: it is closed then, and loses nothing")
+	}
+	began := time.Now()
+	md := svc.Node().Mysqld
+	executed, err := md.Drain(ctx)
+	if err != nil {
+		return done, coded.Refused(coded.CodeNotReady, "%s does not apply what it has received: %w", svc.Config.Name, err).WithHint("`ha status` says why")
+	}
+	addNote(&done, "never start "+done.Source+" as it was: it would take writes that the cluster does not see")
+	return svc.recordCutover(ctx, done, executed, began, true)
+}
+
+// recordCutover has the coordinator record it, until that has surely happened, and waits for the
+// primary.
+func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gtid.Set, began time.Time, off bool) (api.Cutover, error) {
+	at := api.CutoverAt{Node: svc.ID, Floor: last, Off: off}
+	for until := time.Now().Add(recordBound); ; {
+		err := svc.conn.RecordCutover(ctx, at)
+		if err == nil {
+			break
+		}
+		if e := (*coded.Error)(nil); off && errors.As(err, &e) && e.Word == coded.CodeBehind {
+			return done, err
+		}
+		if time.Now().After(until) || wait.For(ctx, recordPause) != nil {
+			return done, coded.NoQuorum("%s is closed, and it is not sure whether the cluster goes on from there: %w", done.Source, err).
+				WithHint("when `ha status` shows a coordinator run `ha cutover` again, or: %s", openByHand(done.Source))
+		}
+	}
+	for until := time.Now().Add(openedBound); time.Now().Before(until); {
+		if s := svc.Cluster.State(); s.Primary != "" && svc.serves(&s) {
+			done.Primary, done.ClosedMS = s.Name(s.Primary), time.Since(began).Milliseconds()
+			return done, nil
+		}
+		if wait.For(ctx, cutoverLook) != nil {
+			break
+		}
+	}
+	return done, coded.Timeout("the cluster goes on from %s, and its primary is not open yet", done.Source).WithHint("`ha status` says what it waits for")
+}
+
+// serves says that the primary takes writes: this node as it knows itself, another once its
+// reign is settled.
+func (svc *Service) serves(s *raftfsm.State) bool {
+	if s.Primary != svc.ID {
+		return s.Phase == raftfsm.PhaseSettled
+	}
+	n := svc.Node()
+	if n == nil {
+		return false
+	}
+	r := n.Report()
+	return r.Mysqld == raftfsm.MysqldRunning && !r.SuperReadOnly && !r.ReadOnly
+}

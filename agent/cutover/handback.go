@@ -1,0 +1,163 @@
+package cutover
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"ha/api"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+	"ha/verify"
+)
+
+// catchUp is how long the former source may take to get what it has missed. Nobody waits for it.
+const catchUp = time.Hour
+
+// handBack gives the writes back to the server that the cluster has followed: it gets what it
+// has missed as a replica, the cluster is closed, and it is opened with the last row.
+func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
+	s := svc.Cluster.State()
+	o := s.Former
+	if s.Outside != nil { // it was closed, and the source not opened
+		o = s.Outside
+	}
+	if o == nil {
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has followed no other server").WithHint("only a cluster that was taken over can be handed back")
+	}
+	if now := s.Received(); now.Primary != svc.ID || now.Phase != raftfsm.PhaseSettled {
+		return api.Cutover{}, coded.Busy("%s is not the settled primary now", svc.Config.Name).WithHint("try again when `ha status` shows one")
+	}
+	done := api.Cutover{Source: o.Address(), Plan: []string{
+		o.Address() + " follows " + svc.Config.Name + " and gets what it has missed",
+		svc.Config.Name + " becomes read-only; writers wait from here on",
+		o.Address() + " applies the last row and takes the writes; the cluster follows it",
+	}}
+	f, err := verify.ConnectExternal(ctx, o, ask.User, ask.Password)
+	if err != nil {
+		return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("start that server and give an account that may do all there")
+	}
+	defer f.Close()
+	if err := f.Take(ctx); err != nil {
+		return done, coded.Busy("%w", err).WithHint("wait until that has ended")
+	}
+	if err := noOthersReplica(ctx, f, &s); err != nil {
+		return done, err
+	}
+	check, err := svc.newCheck(o, f, ask.Discard)
+	if err == nil {
+		err = check.reverse(ctx)
+	}
+	if err != nil {
+		return done, err
+	}
+	check.addTo(&done)
+	if s.Outside == nil {
+		if err := svc.follower(ctx, f, o, ask); err != nil {
+			return done, err
+		}
+	}
+	if ask.DryRun {
+		return done, nil
+	}
+	if !svc.attended() {
+		return done, coded.Timeout("nobody waits any more for %s to take the writes", o.Address()).WithHint("it goes on following: run this again")
+	}
+	began := time.Now()
+	if err := svc.conn.RecordHandBack(ctx, false); err != nil {
+		return done, err
+	}
+	if err := svc.awaitClosed(ctx); err != nil {
+		return done, err
+	}
+	s = svc.Cluster.State()
+	limited, cancel := context.WithTimeout(ctx, ask.Timeout)
+	defer cancel()
+	if err := f.Await(limited, s.Floor); err != nil {
+		return done, coded.Failed("%s is not opened: %w", o.Address(), err).
+			WithHint("the cluster is closed and has every row. Mend that server and run this again, or go on with the cluster: ha cutover --source-is-off")
+	}
+	events, eventsErr := check.own.EventStates(ctx) // the cluster is closed, so they are final
+	if err := errors.Join(f.Leave(ctx), f.OpenWrites(ctx)); err != nil {
+		return done, coded.Failed("open %s: %w", o.Address(), err).WithHint("it has every row: SET GLOBAL super_read_only=OFF, read_only=OFF there")
+	}
+	done.Primary, done.ClosedMS = o.Address(), time.Since(began).Milliseconds()
+	if eventsErr == nil {
+		eventsErr = f.RestoreEvents(ctx, events)
+	}
+	if eventsErr != nil {
+		addNote(&done, "enable the events that should run on "+o.Address()+" with ALTER EVENT, because that failed: "+eventsErr.Error())
+	}
+	return done, nil
+}
+
+// follower has the former source follow this primary until it has what it has missed.
+func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.Outside, ask api.AskCutover) error {
+	if !ask.DryRun { // nobody writes there while it gets what it has missed
+		if _, err := f.CloseWrites(ctx); err != nil {
+			return coded.Refused(coded.CodeNotReady, "%s was not made read-only: %w", o.Address(), err)
+		}
+	}
+	has, err := f.Executed(ctx)
+	if err != nil {
+		return coded.Failed("read what %s has: %w", o.Address(), err)
+	}
+	md := svc.Node().Mysqld
+	own, err := md.WaitExecuted(ctx, gtid.Set{}) // what it has now
+	if err != nil {
+		return coded.Failed("read what %s has: %w", svc.Config.Name, err)
+	}
+	if more := has.Minus(own); !more.IsEmpty() {
+		hint := "somebody has written there after the cutover: look at them first"
+		if !ask.DryRun {
+			hint += "; that server is read-only until then"
+		}
+		return coded.Refused(coded.CodeErrant, "%s has transactions that this cluster lacks: %s", o.Address(), more).WithHint("%s", hint)
+	}
+	if ask.DryRun {
+		return nil
+	}
+	if err := f.FollowFor(ctx, mysqlctl.Source{Host: svc.Config.MySQL.Host, Port: svc.Config.MySQL.Port, User: o.User, Password: o.Password, NoTLS: o.Plain}); err != nil {
+		return coded.Failed("have %s follow %s: %w", o.Address(), svc.Config.Name, err).WithHint("nothing has changed for the cluster")
+	}
+	limited, cancel := context.WithTimeout(ctx, catchUp)
+	defer cancel()
+	for { // until what is written meanwhile arrives at once
+		began := time.Now()
+		if err := f.Await(limited, own); err != nil {
+			return coded.Failed("%s does not get what it has missed: %w", o.Address(), err).
+				WithHint("nothing has changed for the cluster. Where its binary logs do not go back that far, copy the data by hand")
+		}
+		if time.Since(began) < nearBound {
+			return nil
+		}
+		if own, err = md.WaitExecuted(ctx, own); err != nil { // what it has now
+			return coded.Failed("read what %s has: %w", svc.Config.Name, err)
+		}
+	}
+}
+
+// nearBound is how late the former source may be when the cluster is closed for it.
+const nearBound = 200 * time.Millisecond
+
+// awaitClosed waits until the reign has ended for the former source, or goes on.
+func (svc *Service) awaitClosed(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, openedBound)
+	defer cancel()
+	for began := false; ; {
+		s := svc.Cluster.State()
+		began = began || s.Phase == raftfsm.PhaseRevoke
+		switch {
+		case s.Outside != nil:
+			return nil
+		case began && s.Phase == raftfsm.PhaseSettled:
+			return coded.Busy("the cluster goes on: %s was not closed in time", s.Name(s.Primary)).WithHint("`ha events` says why; end what holds it up and try again")
+		}
+		if wait.For(ctx, cutoverLook) != nil {
+			return coded.Timeout("the cluster is not closed yet").WithHint("`ha status` says what it waits for; then run this again")
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package endpoint
+
+import (
+	"path/filepath"
+
+	"ha/agent/address"
+	"ha/agent/component"
+	"ha/agent/hook"
+	"ha/agent/node"
+	"ha/raftfsm"
+)
+
+type addresses struct {
+	*component.Env
+	component.Defaults
+	mover *address.Mover
+}
+
+func (svc *addresses) Problems() []raftfsm.Problem { return svc.mover.Problems() }
+
+func (svc *addresses) ConfigureNode(c *node.Config) {
+	c.Lead, c.Leave = svc.mover.Take, svc.mover.Leave
+	c.Beside = append(c.Beside, svc.mover.Run) // starts once the node has adopted mysqld
+}
+
+// addressState is the file in the data dir that tells which addresses are here.
+const addressState = "addresses.json"
+
+// NewAddresses returns the component that moves addresses to the primary with commands, or nil if none
+// are configured.
+func NewAddresses(env *component.Env) component.Component {
+	svc := &addresses{Env: env}
+	if len(svc.Config.Addresses) == 0 {
+		return nil
+	}
+	var all []address.Address
+	for _, x := range svc.Config.Addresses {
+		all = append(all, address.Address{Name: x.Name, Command: x.Command, Check: x.Check, Release: x.Release,
+			Required: x.Required, Timeout: x.Timeout, Retries: *x.Retries, Every: x.CheckEvery})
+	}
+	svc.mover = address.New(address.Config{Addresses: all, Env: svc.addressEnv, State: filepath.Join(svc.Config.DataDir, addressState),
+		Told: svc.Cluster.Record, Changed: svc.ReportNow, Log: svc.Log})
+	return svc
+}
+
+// addressEnv is that of hooks, with the address.
+func (svc *addresses) addressEnv(x *address.Address, e address.Event, epoch uint64) []string {
+	role := hook.Promote
+	if e == address.Demote {
+		role = hook.Demote
+	}
+	return append(hookEnv(svc.Env, hook.Event{Kind: role, Epoch: epoch}), "HA_EVENT="+string(e), "HA_ADDRESS="+x.Name)
+}

@@ -1,0 +1,81 @@
+package endpoint
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/hook"
+	"ha/vip"
+)
+
+type hooks struct {
+	*component.Env
+	component.Defaults
+	runner *hook.Runner
+}
+
+func (svc *hooks) Run(ctx context.Context) error          { return svc.runner.Run(ctx) }
+func (svc *hooks) Promoted(epoch uint64, _ time.Duration) { svc.runner.Opened(epoch) }
+func (svc *hooks) Demoted(bool)                           { svc.runner.Closed() }
+
+// hookState is the file in the data dir that tells which hooks were run.
+const hookState = "hooks.json"
+
+// NewHooks returns the component that runs on_promote and on_demote, or nil if neither is configured.
+func NewHooks(env *component.Env) component.Component {
+	svc := &hooks{Env: env}
+	h := svc.Config.Hooks
+	if len(h.OnPromote)+len(h.OnDemote) == 0 {
+		return nil
+	}
+	svc.runner = hook.New(hook.Config{
+		Commands: map[hook.Kind][]string{hook.Promote: h.OnPromote, hook.Demote: h.OnDemote},
+		Timeout:  h.Timeout, State: filepath.Join(svc.Config.DataDir, hookState),
+		Env: func(e hook.Event) []string { return hookEnv(env, e) }, Ended: svc.hookEnded, Log: svc.Log,
+	})
+	return svc
+}
+
+// hookEnv is documented in docs/CONFIG.md.
+func hookEnv(svc *component.Env, e hook.Event) []string {
+	role := "replica"
+	if e.Kind == hook.Promote {
+		role = "primary"
+	}
+	var vips []string
+	for _, v := range svc.Config.VIPAddresses() {
+		if v.Role == vip.Primary {
+			vips = append(vips, v.Addr.String())
+		}
+	}
+	m := svc.Config.MySQL
+	return []string{
+		"HA_EVENT=" + string(e.Kind), "HA_ROLE=" + role, "HA_EPOCH=" + strconv.FormatUint(e.Epoch, 10),
+		"HA_NODE=" + svc.Config.Name, "HA_NODE_ID=" + string(svc.ID), "HA_CLUSTER=" + svc.Cluster.ClusterID(),
+		"HA_VIP=" + strings.Join(vips, " "),
+		"HA_MYSQL_HOST=" + m.Host, "HA_MYSQL_PORT=" + strconv.Itoa(m.Port), "HA_MYSQL_SOCKET=" + m.Socket,
+	}
+}
+
+// inEvent is how many bytes of a hook's output stand in the events; the log has more.
+const inEvent = 300
+
+func (svc *hooks) hookEnded(r hook.Result) {
+	took := r.Took.Round(time.Millisecond)
+	text := fmt.Sprintf("on_%s for epoch %d ended after %s", r.Kind, r.Epoch, took)
+	if r.Err != nil {
+		text = fmt.Sprintf("on_%s for epoch %d failed after %s: %s", r.Kind, r.Epoch, took, r.Err)
+		svc.Log.Warn("hook failed", "hook", r.Kind, "epoch", r.Epoch, "took", took, "err", r.Err, "output", r.Output)
+	} else {
+		svc.Log.Info("hook ended", "hook", r.Kind, "epoch", r.Epoch, "took", took, "output", r.Output)
+	}
+	if out := strings.Join(strings.Fields(r.Output), " "); out != "" {
+		text += ": " + strings.ToValidUTF8(out[max(0, len(out)-inEvent):], "")
+	}
+	svc.Cluster.Record(text)
+}

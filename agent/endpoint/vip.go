@@ -1,0 +1,211 @@
+// Package endpoint leads clients to the primary: with virtual IPs, with commands that move other
+// addresses, and with hooks.
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/agent/node/lease"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/gossip"
+	"ha/raftfsm"
+	"ha/vip"
+)
+
+// VIP holds the virtual IPs while the node's lease lasts.
+type VIP struct {
+	*component.Env
+	vip    *vip.Manager // nil: none are configured
+	gossip func() *gossip.Gossip
+	// unserved are the virtual IPs that mysqld does not listen on.
+	unserved atomic.Pointer[[]raftfsm.Problem]
+}
+
+// Run manages the addresses until ctx ends.
+func (svc *VIP) Run(ctx context.Context) error {
+	if svc.vip == nil {
+		return nil
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return svc.vip.Run(ctx) })
+	component.RunAll(ctx, svc.watchServed, svc.shareConnected)
+	return group.Wait()
+}
+
+// Close releases what [OpenVIP] opened.
+func (svc *VIP) Close() {
+	if svc.vip != nil {
+		svc.vip.Close()
+	}
+}
+
+// Problems reports addresses that cannot be held, or that mysqld does not listen on.
+func (svc *VIP) Problems() (out []raftfsm.Problem) {
+	if svc.vip == nil {
+		return nil
+	}
+	for _, s := range svc.vip.Status() {
+		if s.Code != "" {
+			out = append(out, raftfsm.Problem{Code: s.Code, Text: s.Problem})
+		}
+	}
+	if p := svc.unserved.Load(); p != nil {
+		out = append(out, *p...)
+	}
+	return out
+}
+
+// Routes receives the primary's list of connected clients.
+func (svc *VIP) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathConnected, rpc.Post(svc.takeConnected))
+}
+
+// Promoted holds the primary's addresses until the lease ends.
+func (svc *VIP) Promoted(_ uint64, until time.Duration) {
+	if svc.vip != nil {
+		svc.vip.Hold(vip.Primary, until)
+	}
+}
+
+// Demoted gives the primary's addresses up.
+func (svc *VIP) Demoted(succession bool) {
+	switch {
+	case svc.vip == nil:
+	case succession:
+		svc.vip.Yield(vip.Primary)
+	default:
+		svc.vip.Drop(vip.Primary)
+	}
+}
+
+// ConfigureNode lets the node report the addresses and control those of the readers.
+func (svc *VIP) ConfigureNode(c *node.Config) {
+	if svc.vip == nil {
+		return
+	}
+	c.VIPs = svc.vipReports
+	c.Reader = func(until time.Duration) {
+		if until > 0 {
+			svc.vip.Hold(vip.Reader, until)
+		} else {
+			svc.vip.Drop(vip.Reader)
+		}
+	}
+}
+
+// OpenVIP opens what the virtual IPs need. The agent calls it first, so that a host that cannot hold them
+// fails now and not at the first failover. clock is nil for the host's own.
+func OpenVIP(env *component.Env, clock lease.Clock, gossip func() *gossip.Gossip) (*VIP, error) {
+	svc := &VIP{Env: env, gossip: gossip}
+	if len(svc.Config.VIPs) == 0 {
+		return svc, nil
+	}
+	c := vip.Config{Addresses: svc.Config.VIPAddresses(), Member: svc.isMemberMAC, First: svc.isAlone, Changed: svc.vipChanged, Log: svc.Log}
+	if clock != nil {
+		c.Boottime = clock.Boottime
+	}
+	m, err := vip.Open(c)
+	if e := (*coded.Error)(nil); errors.As(err, &e) {
+		named := *e
+		named.Msg = "virtual IP"
+		return nil, &named
+	}
+	if err != nil {
+		return nil, coded.Failed("virtual IP: %w", err)
+	}
+	svc.vip = m
+	return svc, nil
+}
+
+// vipChanged tells people, and the coordinator at once.
+func (svc *VIP) vipChanged(s vip.Status) {
+	switch {
+	case s.Code != "":
+		svc.Cluster.Record(s.Problem)
+	case s.Held:
+		svc.Cluster.Record(fmt.Sprintf("virtual IP %s (%s) is here, on %s", s.Addr, s.Role, s.Interface))
+	}
+	svc.ReportNow()
+}
+
+// vipReports goes into this node's reports.
+func (svc *VIP) vipReports() []raftfsm.VIPReport {
+	var out []raftfsm.VIPReport
+	for _, s := range svc.vip.Status() {
+		out = append(out, raftfsm.VIPReport{Addr: s.Addr.String(), Reader: s.Role == vip.Reader, Interface: s.Interface, Held: s.Held})
+	}
+	return out
+}
+
+// MACs returns the MAC addresses that gossip announces for this host.
+func (svc *VIP) MACs() string {
+	if svc.vip == nil {
+		return ""
+	}
+	var out []string
+	for _, mac := range svc.vip.MACs() {
+		out = append(out, mac.String())
+	}
+	return strings.Join(out[:min(len(out), maxMACs)], " ")
+}
+
+// maxMACs: what an agent says of itself has to fit in one packet.
+const maxMACs = 8
+
+// isAlone says that no other member has a mysqld, and so can have had an address.
+func (svc *VIP) isAlone() bool {
+	s := svc.Cluster.State()
+	return len(s.DataMembers()) <= 1
+}
+
+// isMemberMAC says that a link belongs to another agent of the cluster, alive or
+// gone for less than an hour.
+func (svc *VIP) isMemberMAC(mac net.HardwareAddr) bool {
+	g := svc.gossip()
+	if g == nil {
+		return false
+	}
+	for _, p := range g.Peers() {
+		if slices.Contains(strings.Fields(p.MACs), mac.String()) {
+			return true
+		}
+	}
+	return false
+}
+
+// vipPatience is how long a virtual IP may keep answering before it counts as another host's. It is longer
+// than the lease of a cluster that was here before.
+const vipPatience = 8 * time.Second
+
+// CheckUnused fails if another host has a virtual IP. Its cluster would lose the address to a new, empty
+// server.
+func (svc *VIP) CheckUnused(ctx context.Context) error {
+	if svc.vip == nil || svc.Config.Follow { // the source has it, until the cutover
+		return nil
+	}
+	claims, err := svc.vip.Ask(ctx, vipPatience)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		return coded.Failed("ask who has the virtual IP: %w", err)
+	case len(claims) > 0:
+		return coded.Refused(coded.CodeVIPAnswers, "another host has the virtual IP %s: there is a cluster already, or the address is somebody else's", claims[0]).
+			WithHint("to join its cluster start the agent with --join and the address of one of its agents; to found another one choose another virtual IP")
+	}
+	return nil
+}

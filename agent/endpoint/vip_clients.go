@@ -1,0 +1,110 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/config/host"
+	"ha/internal/wait"
+	"ha/raftfsm"
+	"ha/vip"
+)
+
+// connectedEvery is how often the others are told who is connected to a virtual IP here, if that is not
+// what they know.
+const connectedEvery = time.Second
+
+// shareConnected has the others know whom to tell if this host is lost: its clients would wait for answers
+// for as long as their own time-outs are, or for ever.
+func (svc *VIP) shareConnected(ctx context.Context) {
+	type known struct {
+		node raftfsm.NodeID
+		addr netip.Addr
+	}
+	told, port := map[known]vip.Clients{}, uint16(svc.Config.MySQL.Port) //nolint:gosec // it is one
+	for wait.Idle(ctx, connectedEvery) == nil {
+		for _, v := range svc.vip.Status() {
+			if !v.Held {
+				maps.DeleteFunc(told, func(k known, _ vip.Clients) bool { return k.addr == v.Addr })
+				continue
+			}
+			now, err := vip.ClientsOf(v.Addr, port)
+			if err != nil {
+				svc.Log.Debug("clients of the virtual IP not known", "vip", v.Addr, "err", err)
+				continue
+			}
+			s := svc.Cluster.State()
+			behind := slices.DeleteFunc(s.DataMembers(), func(m raftfsm.Member) bool {
+				was, ok := told[known{m.ID, v.Addr}]
+				return m.ID == svc.ID || ok && maps.EqualFunc(was, now, slices.Equal[[]uint16])
+			})
+			for _, m := range svc.tellConnected(ctx, behind, api.Connected{VIP: v.Addr, Port: port, Clients: now}) {
+				told[known{m, v.Addr}] = now
+			}
+		}
+	}
+}
+
+// tellConnected gives those to whom that need not be said again.
+func (svc *VIP) tellConnected(ctx context.Context, members []raftfsm.Member, c api.Connected) (know []raftfsm.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, connectedEvery)
+	defer cancel()
+	done := make(chan raftfsm.NodeID)
+	for _, m := range members {
+		go func() {
+			_, err := rpc.Call[struct{}](ctx, svc.HTTP, m.Address, api.PathConnected, c)
+			if err != nil && !errors.Is(err, rpc.ErrNotFound) { // that one is of an earlier release
+				m.ID = ""
+			}
+			done <- m.ID
+		}()
+	}
+	for range members {
+		if id := <-done; id != "" {
+			know = append(know, id)
+		}
+	}
+	return know
+}
+
+// takeConnected answers api.PathConnected.
+func (svc *VIP) takeConnected(_ context.Context, c api.Connected) (struct{}, error) {
+	if svc.vip != nil {
+		svc.vip.Remember(c.VIP, c.Port, c.Clients)
+	}
+	return struct{}{}, nil
+}
+
+// codeNotServed: connections to the virtual IP are refused.
+const codeNotServed = coded.CodeVIPNotServed
+
+// servedEvery is how often it is looked whether mysqld listens on the virtual IPs.
+const servedEvery = 10 * time.Second
+
+// watchServed notices a mysqld that was started before a virtual IP was configured:
+// it listens on the address of its host only.
+func (svc *VIP) watchServed(ctx context.Context) {
+	for {
+		var bad []raftfsm.Problem
+		if on := host.Listeners("/proc/net/tcp", "/proc/net/tcp6"); len(on[svc.Config.MySQL.Port]) > 0 {
+			for _, v := range svc.Config.VIPAddresses() {
+				if !host.Accepts(on[svc.Config.MySQL.Port], v.Addr) {
+					bad = append(bad, raftfsm.Problem{Code: codeNotServed, Text: fmt.Sprintf(
+						"mysqld does not listen on the virtual IP %s, as it was started before that was configured: it must be restarted", v.Addr)})
+				}
+			}
+		}
+		svc.unserved.Store(&bad)
+		if wait.Idle(ctx, servedEvery) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,206 @@
+package integrity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/coordinator"
+	"ha/agent/localdb"
+	"ha/api"
+	"ha/api/stream"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+	"ha/verify"
+)
+
+// reignEvery is how often a comparison checks that the primary is still the same.
+const reignEvery = time.Second
+
+// Comparer is the component that answers `ha verify --data`.
+type Comparer struct {
+	*component.Env
+	component.Defaults
+	reader *localdb.Reader
+}
+
+// NewComparer returns a comparer, which connects to mysqld when it is needed.
+func NewComparer(env *component.Env) *Comparer {
+	return &Comparer{Env: env, reader: &localdb.Reader{Env: env}}
+}
+
+// Routes serves comparisons on the primary, and this node's data for them.
+func (cp *Comparer) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathVerify, cp.handler(nil))
+	mux.HandleFunc("POST "+api.PathData, verify.Data(cp.reader.Open))
+}
+
+// handler serves a comparison, and gives its result to w, if that is not nil.
+func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
+	return verify.Notes(func(ctx context.Context, q api.AskVerify, say func(api.VerifyNote)) {
+		note := func(api.VerifyResult) {}
+		if w != nil {
+			c := w.BeginComparison()
+			note = func(result api.VerifyResult) {
+				s := cp.Cluster.State()
+				noteComparison(c, &s, q, result)
+			}
+		}
+		result, err := cp.compareData(ctx, q, say)
+		if err != nil {
+			e := stream.ErrorNote(err)
+			say(api.VerifyNote{Error: &e})
+			return
+		}
+		note(result)
+		say(api.VerifyNote{Result: &result})
+	})
+}
+
+// compareData compares this primary's data with others', for as long as it reigns.
+func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(api.VerifyNote)) (api.VerifyResult, error) {
+	s := cp.Cluster.State().Received()
+	if s.Primary != cp.ID || s.Phase != raftfsm.PhaseSettled {
+		return api.VerifyResult{}, coded.Busy("%s is not the settled primary now", cp.Config.Name).WithHint("try again when `ha status` shows one")
+	}
+	c := verify.Comparer{Primary: cp.Config.Name, Tables: q.Tables, Share: q.Share, Tell: say}
+	var open []api.Difference
+	if o := s.Outside; o != nil && q.Outside {
+		f, err := outsideReference(ctx, o, q)
+		switch {
+		case err == nil:
+			defer f.Close()
+			c.Primary, c.Own = o.Address(), f
+		case q.User != "":
+			return api.VerifyResult{}, coded.Refused(coded.CodeNotReady, "%w", err).WithHint(accountHint)
+		default: // the nodes can still be compared with each other
+			open = append(open, api.Difference{Node: cp.Config.Name, Object: "the source", Text: err.Error() + ": " + accountHint})
+		}
+	}
+	inside := c.Own == nil
+	members := slices.DeleteFunc(s.DataMembers(), func(m raftfsm.Member) bool { return m.Follower }) // they may be late or lack rows on purpose
+	if len(q.Nodes) > 0 {
+		members = nil
+		for _, name := range q.Nodes {
+			m, err := coordinator.FindNode(&s, name)
+			if err != nil {
+				return api.VerifyResult{}, err
+			}
+			if m.Witness || m.ID == cp.ID && inside && open == nil {
+				return api.VerifyResult{}, coded.Usage("%s is the primary or a witness: others are compared with the primary", m.Name)
+			}
+			members = append(members, m)
+		}
+	}
+	for _, m := range members {
+		if m.ID != cp.ID || !inside {
+			c.Others = append(c.Others, verify.Remote{Name: m.Name, Addr: m.Address, Client: cp.Streams})
+		}
+	}
+	if len(c.Others) == 0 && open != nil {
+		return api.VerifyResult{}, coded.Refused(coded.CodeNotReady, "%s", open[0].Text)
+	}
+	if len(c.Others) == 0 {
+		return api.VerifyResult{}, coded.Usage("there is no other data node to compare %s with", cp.Config.Name)
+	}
+	if inside {
+		own, free, err := cp.reader.Open(ctx)
+		if err != nil {
+			return api.VerifyResult{}, err
+		}
+		defer free()
+		c.Own = own
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel(nil)
+	watching.Go(func() {
+		for wait.For(ctx, reignEvery) == nil {
+			if now := cp.Cluster.State().Received(); now.Epoch != s.Epoch || now.Primary != s.Primary {
+				cancel(coded.Busy("the primary has changed meanwhile").WithHint("compare again"))
+			}
+		}
+	})
+	result, err := c.Run(ctx)
+	if cause := context.Cause(ctx); err != nil && cause != nil {
+		err = cause
+	}
+	result.Open = append(result.Open, open...)
+	return result, err
+}
+
+const accountHint = "give an account for the source: ha verify --data --user ACCOUNT --password-file FILE"
+
+// outsideReference logs in to the outside source for a comparison.
+func outsideReference(ctx context.Context, o *raftfsm.Outside, q api.AskVerify) (*mysqlctl.Foreign, error) {
+	if q.User == "" {
+		q.User, q.Password = o.User, o.Password
+	}
+	f, err := verify.ConnectExternal(ctx, o, q.User, q.Password)
+	if err != nil {
+		return nil, err
+	}
+	if err := verify.CheckPrivileges(ctx, f, o.Address()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// connectBound is how long it may take to connect to the local server for a comparison.
+const connectBound = 3 * time.Second
+
+func (cp *Comparer) tables(ctx context.Context, m raftfsm.Member) (lacks, extra string, err error) {
+	limited, cancel := context.WithTimeout(ctx, connectBound)
+	defer cancel()
+	own, free, err := cp.reader.Open(limited)
+	if err != nil {
+		return "", "", err
+	}
+	defer cp.reader.Close()
+	defer free()
+	lacks, extra, err = verify.Outline(ctx, cp.Config.Name, own, verify.Remote{Name: m.Name, Addr: m.Address, Client: cp.Streams})
+	if errors.Is(err, verify.ErrLate) {
+		err = ErrBehind
+	}
+	return lacks, extra, err
+}
+
+func (cp *Comparer) rows(ctx context.Context, m raftfsm.Member) (string, error) {
+	result, err := cp.compareData(ctx, api.AskVerify{Nodes: []string{string(m.ID)}}, func(api.VerifyNote) {})
+	switch {
+	case err != nil:
+		return "", err
+	case len(result.Differences) > 0:
+		d := result.Differences[0]
+		return d.Schema + ", " + d.Object, nil
+	case len(result.Open) > 0:
+		return "", fmt.Errorf("not all data could be compared: %s", result.Open[0].Text)
+	}
+	return "", nil
+}
+
+// noteComparison lets the result of `ha verify --data` count for the members' fitness.
+func noteComparison(c Comparison, s *raftfsm.State, q api.AskVerify, result api.VerifyResult) {
+	for _, name := range result.Nodes {
+		m, _ := s.MemberByName(name)
+		of := func(d api.Difference) bool { return d.Node == name }
+		// MEMORY tables are refilled without a rebuild.
+		i := slices.IndexFunc(result.Differences, func(d api.Difference) bool { return of(d) && !strings.EqualFold(d.Engine, "MEMORY") })
+		switch {
+		case s.Outside != nil || m.Follower:
+		case i >= 0:
+			c.Found(s, m.ID, result.Differences[i].Schema+", "+result.Differences[i].Object)
+		case len(q.Tables) == 0 && !slices.ContainsFunc(result.Open, of):
+			c.Found(s, m.ID, "")
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package integrity
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/api"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+type service struct {
+	*component.Env
+	comparer *Comparer
+	watcher  *Watcher // nil for a simulated server
+	announce func(context.Context) (bool, error)
+}
+
+// integrityFile, in the agent's data_dir, keeps what is known of the server's history.
+const integrityFile = "history.json"
+
+// NewService returns the component that watches this node's data, or nil for a witness. admin is nil for a
+// simulated server. announce tells the cluster when the node may be promoted.
+func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(context.Context) (bool, error)) component.Component {
+	if comparer.Config.Witness {
+		return nil
+	}
+	svc := &service{Env: comparer.Env, comparer: comparer, announce: announce}
+	if admin == nil {
+		return svc
+	}
+	peers := NewComparer(comparer.Env) // with its own connections, which it closes after use
+	svc.watcher = New(Config{Self: svc.ID, File: filepath.Join(svc.Config.DataDir, integrityFile), Server: admin, Log: svc.Log,
+		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
+		Notify: svc.ReportNow,
+		Distrust: func(why string) error {
+			return os.WriteFile(filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile), []byte(why), 0o644) //nolint:gosec // no secret
+		}})
+	return svc
+}
+
+func (svc *service) Run(ctx context.Context) error {
+	if svc.watcher == nil {
+		component.RunBounded(ctx, svc.keepProving)
+	} else {
+		component.RunBounded(ctx, svc.keepProving, svc.watcher.Run)
+	}
+	return nil
+}
+
+func (svc *service) Problems() (out []raftfsm.Problem) {
+	if text, err := os.ReadFile(filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)); err == nil {
+		out = append(out, raftfsm.Problem{Code: coded.CodeUnverified, Text: "its data are not proven to be the primary's, and it does not acknowledge: " + string(text)})
+	}
+	if svc.watcher == nil {
+		return out
+	}
+	s := svc.Cluster.State()
+	return append(out, integrityProblems(&s, svc.ID, svc.watcher)...)
+}
+
+// Routes replaces the comparer's route with one whose results count for the members' fitness.
+func (svc *service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathVerify, svc.comparer.handler(svc.watcher))
+}
+
+// ConfigureNode must run after c.Engines is set.
+func (svc *service) ConfigureNode(c *node.Config) {
+	w := svc.watcher
+	if w == nil {
+		return
+	}
+	c.Integrity = w.Integrity
+	engines := c.Engines
+	c.Engines = func() []raftfsm.EngineReport {
+		if found := w.Differences(); len(found) > 0 {
+			return append(slices.Clip(engines()), raftfsm.EngineReport{Engine: raftfsm.EngineReplay, No: strings.Join(found, "; ")})
+		}
+		return engines()
+	}
+}
+
+// integrityProblems tell the operator what is known against this node's data, or on the primary,
+// against the others'.
+func integrityProblems(s *raftfsm.State, self raftfsm.NodeID, w *Watcher) (out []raftfsm.Problem) {
+	if s.Outdated(self) {
+		out = append(out, raftfsm.Problem{Code: s.Break.Code, Text: "it " + s.Break.Consequence()})
+	}
+	if s.Primary != self {
+		return out
+	}
+	i := w.Integrity()
+	if b := i.Break; b != nil && (s.Break == nil || s.Break.ID != b.ID) {
+		out = append(out, raftfsm.Problem{Code: b.Code, Text: b.Text + ": no other member has its data"})
+	}
+	if found := w.Differences(); len(found) > 0 {
+		out = append(out, raftfsm.Problem{Code: coded.CodeUnlogged, Text: strings.Join(found, "; ") + ". The cause is a write without the binary log (sql_log_bin=0). " +
+			"Repeat it with the log, or rebuild the others from the node that has it (ha rebuild --node NODE --from NODE). `ha verify --data` names what differs, and clears this if nothing does"})
+	}
+	if i.Loading != "" {
+		out = append(out, raftfsm.Problem{Code: coded.CodeLoading, Text: "it is not copied while data may be loading without the binary log: " + i.Loading})
+	}
+	return out
+}

@@ -1,0 +1,61 @@
+package localdb
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"ha/agent/component"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/doctor"
+	"ha/mysqlctl"
+)
+
+// NewDoctor returns the component that answers `ha doctor`, which cannot log in to mysqld by itself.
+func NewDoctor(env *component.Env, status func(context.Context) (api.Status, error)) component.Component {
+	return &diagnosis{Env: env, clusterStatus: status}
+}
+
+type diagnosis struct {
+	*component.Env
+	component.Defaults
+	clusterStatus func(context.Context) (api.Status, error)
+}
+
+func (svc *diagnosis) LocalRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathDoctor, rpc.Post(svc.diagnose))
+}
+
+// diagnose looks at the own mysqld for `ha doctor`, and adds what the cluster says of this node.
+func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diagnosis, error) {
+	if svc.Config.Witness {
+		return api.Diagnosis{}, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
+	}
+	h := doctor.NewHost(svc.Config, "")
+	s := svc.Cluster.State()
+	h.Mysqld = svc.MysqldConfig(s.AgentPassword)
+	found, err := h.Ask(ctx, ask.Fix)
+	d := api.Diagnosis{Findings: found}
+	if err != nil {
+		d.Skipped = append(d.Skipped, err.Error())
+	}
+	asked := err == nil
+	if n := svc.Node(); n != nil && n.Admin != nil {
+		d.Advice = doctor.Advise(&s, n.Admin.SyncTime())
+	}
+	st, err := svc.clusterStatus(ctx)
+	if err != nil {
+		d.Skipped = append(d.Skipped, "the cluster's status: "+err.Error())
+	}
+	for _, i := range st.Issues {
+		known := slices.ContainsFunc(d.Findings, func(f api.Finding) bool { return f.Code == i.Code })
+		// What the cluster knows of a variable may be seconds older than what mysqld has just said.
+		over := asked && mysqlctl.Settable(i.Code)
+		if (i.Node == "" || i.Node == svc.Config.Name) && !known && !over {
+			d.Findings = append(d.Findings, api.Finding{Code: i.Code, Text: i.Text, Do: i.Next})
+		}
+	}
+	return d, nil
+}

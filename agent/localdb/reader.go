@@ -1,0 +1,105 @@
+package localdb
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"ha/agent/component"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// verifyIdle is how long unused connections stay open.
+const verifyIdle = time.Minute
+
+// Reader holds connections to mysqld for long reads, apart from the node's own, so that orders need not
+// wait for them.
+type Reader struct {
+	*component.Env
+
+	mu    sync.Mutex
+	own   *mysqlctl.Server // one for good: each watches its mysqld for as long as that lives
+	up    bool             // it is connected
+	users int
+	idle  *time.Timer
+}
+
+// Open returns the connected server. The caller calls free when it is done.
+func (d *Reader) Open(ctx context.Context) (own *mysqlctl.Server, free func(), err error) {
+	if why := AwaitReadable(d.Env); why != "" {
+		return nil, nil, coded.Busy("%s cannot be read: %s", d.Config.Name, why)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.own == nil {
+		s := d.Cluster.State()
+		d.own = mysqlctl.New(d.MysqldConfig(s.AgentPassword), d.Log)
+	}
+	if !d.up || !d.own.Alive() { // there may be another mysqld
+		found, err := d.own.Adopt(ctx)
+		if err == nil && !found {
+			err = mysqlctl.ErrNotRunning
+		}
+		if err != nil {
+			return nil, nil, coded.Failed("connect to mysqld of %s: %w", d.Config.Name, errors.Join(err, d.own.Close()))
+		}
+		d.up = true
+	}
+	if d.idle != nil {
+		d.idle.Stop()
+	}
+	d.users++
+	return d.own, d.free, nil
+}
+
+func (d *Reader) free() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.users--; d.users == 0 {
+		d.idle = time.AfterFunc(verifyIdle, d.Close)
+	}
+}
+
+// Close disconnects, unless the server is in use.
+func (d *Reader) Close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.users == 0 && d.up {
+		_ = d.own.Close()
+		d.up = false
+	}
+}
+
+// takeOverTime is how long an agent that has just been started has to take its mysqld
+// over before a copy is refused.
+const takeOverTime = 5 * time.Second
+
+// AwaitReadable returns why mysqld's data cannot be copied, or "". It waits for a starting agent, which
+// kills the sessions of its predecessor and would kill those of a copy too.
+func AwaitReadable(env *component.Env) string {
+	for end := time.Now().Add(takeOverTime); ; time.Sleep(20 * time.Millisecond) {
+		why, starting := Unreadable(env)
+		if !starting || time.Now().After(end) {
+			return why
+		}
+	}
+}
+
+// Unreadable returns why mysqld's data cannot be copied right now, or "". starting means that this may
+// change soon.
+func Unreadable(env *component.Env) (why string, starting bool) {
+	n := env.Node()
+	if n == nil {
+		return "its agent is starting", true
+	}
+	switch r := n.Report(); {
+	case r.Rebuild != nil && !r.Rebuild.Done && r.Rebuild.Err == "": // its data are being replaced
+		return "it is being rebuilt", false
+	case r.Mysqld != raftfsm.MysqldRunning:
+		return "its mysqld is " + string(r.Mysqld), true
+	}
+	return "", false
+}

@@ -1,0 +1,124 @@
+// Package localdb looks after this host's mysqld apart from its role: how it is started, its server_id,
+// its settings and the marker files in its data directory.
+package localdb
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"os"
+	"slices"
+
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/backup"
+	"ha/config"
+	"ha/config/host"
+	"ha/mysqlctl"
+	"ha/vip"
+	"ha/xtra"
+)
+
+// NewServer decorates the node's own server md, which runs as run says, with the preparation of its host.
+// open makes the server that initializes a new data directory.
+func NewServer(env *component.Env, md node.Mysqld, run mysqlctl.Config, open func(mysqlctl.Config) Base) node.Mysqld {
+	return ownServer{Mysqld: md, cfg: env.Config, run: run, mysqld: open, log: env.Log}
+}
+
+// Base is a mysqld without the agent's decorators.
+type Base struct {
+	node.Mysqld
+	// ReadID returns the server_id that it has or would start with, and whether its data have had it before.
+	ReadID func() (id uint32, kept bool, err error)
+	// Admin is the same server, for the features outside the node. It is nil for a simulated server.
+	Admin *mysqlctl.Server
+}
+
+// ownServer is this node's mysqld with what its host has to do with it: whether its disk
+// is mounted, who runs it, and who is its root.
+type ownServer struct {
+	node.Mysqld
+	cfg    *config.Config
+	run    mysqlctl.Config
+	mysqld func(mysqlctl.Config) Base
+	log    *slog.Logger
+}
+
+// Initialized fails where the data may be on a disk that is not mounted.
+func (s ownServer) Initialized() (bool, error) {
+	ok, err := s.Mysqld.Initialized()
+	if ok || err != nil {
+		return ok, err
+	}
+	return false, component.WithCodeInText(host.CheckMounted(s.cfg.MySQL.DataDir))
+}
+
+// Initialize makes a new server whose root is the agent's user.
+func (s ownServer) Initialize(ctx context.Context) error {
+	if err := host.PrepareDirs(s.cfg); err != nil {
+		return err
+	}
+	statements, err := host.RootStatements()
+	if err != nil {
+		return err
+	}
+	file := s.run.Socket + ".root"
+	defer os.Remove(file)
+	if err := errors.Join(os.WriteFile(file, []byte(statements), 0o600), os.Chmod(file, 0o644)); err != nil { //nolint:gosec // for mysqld's user, and no secret
+		return err
+	}
+	closed := s.run
+	closed.Founding = file
+	err = s.mysqld(closed).Initialize(ctx)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	s.log.Warn("no root@localhost by auth_socket: a new server is made whose root has no password; give it one", "err", err)
+	return s.Mysqld.Initialize(ctx)
+}
+
+// Start gives the data to the user that mysqld is to run as, if they are somebody else's.
+func (s ownServer) Start(ctx context.Context) error {
+	if err := host.PrepareDirs(s.cfg); err != nil {
+		return err
+	}
+	m := &s.cfg.MySQL
+	if a, other := m.OtherUser(); other && config.Owner(m.DataDir) != m.User {
+		s.log.Info("the data are given to the user that runs mysqld", "dir", m.DataDir, "user", m.User)
+		if err := xtra.Chown(m.DataDir, a.Uid, a.Gid); err != nil {
+			return err
+		}
+	}
+	if _, err := config.Lookup(config.OrdinaryUser); err == nil && m.User == "root" && m.UserFound {
+		s.log.Warn("mysqld runs as root, as its data are root's or user mysql cannot get there; to change it set mysql.user = \"mysql\"", "dir", m.DataDir)
+	}
+	if err := host.LinkSocket(m); err != nil {
+		s.log.Warn("clients do not find mysqld's socket where my.cnf says", "err", err)
+	}
+	err := s.Mysqld.Start(ctx)
+	if err == nil {
+		host.RecordMount(m.DataDir)
+	}
+	return err
+}
+
+// ScratchConfig returns how to run a temporary server in dir that only its agent can reach.
+func ScratchConfig(env *component.Env, dir, password string) mysqlctl.Config {
+	c := env.MysqldConfig(password)
+	c.DataDir, c.Host, c.Port = dir, "", 0
+	c.Socket, c.PidFile = backup.PrivateSocket(c.Socket, ".scratch"), c.PidFile+".scratch"
+	return c.WithOptions(slices.Concat(mysqlctl.InsideOptions(dir), backup.ThrowawayOptions, backup.RecipientOptions)...)
+}
+
+// CloseConnections resets the connections to a dead mysqld, which would stay open until its process has
+// exited.
+func CloseConnections(env *component.Env) {
+	c := host.MysqldConfig(env.Config, 0, "")
+	at, err := netip.ParseAddr(c.Host)
+	if err != nil && c.Host != "*" || c.Port == 0 { // it may not be alone on that port
+		return
+	}
+	ended, err := vip.EndServer(at.Unmap(), uint16(c.Port)) //nolint:gosec // it is one
+	env.Log.Debug("connections to the dead mysqld ended", "connections", ended, "err", err)
+}

@@ -1,0 +1,115 @@
+package localdb
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/config/host"
+)
+
+// pingTimeout limits the question for another member's server_id. An agent answers from memory.
+const pingTimeout = 500 * time.Millisecond
+
+// ServerIDs keeps the server_id of this node's mysqld unique in the cluster.
+type ServerIDs struct {
+	*component.Env
+	// Used is mysqld's server_id, Wanted one that it is about to take. Other agents ask for both.
+	Used, Wanted atomic.Uint32
+}
+
+// Checking decorates a server with the checks before its start.
+func (ids *ServerIDs) Checking(server Base) node.Mysqld { return checkedServer{server, ids.Env, ids} }
+
+type checkedServer struct {
+	Base
+	*component.Env
+	ids *ServerIDs
+}
+
+// claim refuses a server_id that another member has: replicas of one source with the same
+// one throw each other out. Who has had it stays, so others are asked before a first start only.
+func (ids *ServerIDs) claim(ctx context.Context, server Base) error {
+	id, kept, err := server.ReadID()
+	if err != nil || id == 0 {
+		return nil //nolint:nilerr // the start says so itself
+	}
+	if !kept {
+		ids.Wanted.Store(id)
+		defer ids.Wanted.Store(0)
+		if other := ids.whoHasID(ctx, id); other != "" {
+			return coded.Refused(coded.CodeServerID, "the mysqld of %s has server_id %d as well, and replicas with the same one throw each other out", other, id).
+				WithHint("give this one another in my.cnf, or none: ha makes one up then. mysql.server_id in the agent's configuration goes before it")
+		}
+	}
+	ids.Used.Store(id)
+	return nil
+}
+
+// whoHasID asks the other members. One that does not answer is met later, if it has it: mysqld
+// itself tells then. Of two that want it the first by id gets it.
+func (ids *ServerIDs) whoHasID(ctx context.Context, id uint32) string {
+	s := ids.Cluster.State()
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	found := ""
+	for _, m := range s.DataMembers() {
+		if m.ID == ids.ID {
+			continue
+		}
+		asking.Go(func() {
+			p, err := rpc.Call[api.Ping](ctx, ids.HTTP, m.Address, api.PathPing, nil)
+			if err == nil && p.Node == m.ID && (p.ServerID == id || p.WantsID == id && p.Node < ids.ID) {
+				mu.Lock()
+				defer mu.Unlock()
+				found = m.Name
+			}
+		})
+	}
+	asking.Wait()
+	return found
+}
+
+// Start refuses a server_id that another member's server has, and to start without inherited settings.
+func (v checkedServer) Start(ctx context.Context) error {
+	if err := v.ids.claim(ctx, v.Base); err != nil {
+		return component.WithCodeInText(err)
+	}
+	if _, err := host.ReadInheritance(v.Config); err != nil {
+		return fmt.Errorf("the settings kept at the takeover cannot be read: repair or remove %s, and restart the agent: %w", filepath.Join(v.Config.DataDir, host.InheritedFile), err)
+	}
+	return v.Mysqld.Start(ctx)
+}
+
+// Adopt notes the server_id for others that ask.
+func (v checkedServer) Adopt(ctx context.Context) (bool, error) {
+	found, err := v.Mysqld.Adopt(ctx)
+	if found {
+		if id, _, err := v.ReadID(); err == nil {
+			v.ids.Used.Store(id)
+		}
+	}
+	return found, err
+}
+
+// EnableEvents adds the events that stay disabled to the cluster's history.
+func (v checkedServer) EnableEvents(ctx context.Context) error {
+	if v.Admin == nil {
+		return v.Mysqld.EnableEvents(ctx)
+	}
+	unknown, err := v.Admin.RestoreEvents(ctx)
+	if len(unknown) > 0 {
+		v.Cluster.Record("events stay disabled because their state on the previous primary is unknown (ALTER EVENT ... ENABLE starts them): " + coded.List(unknown))
+	}
+	return err
+}

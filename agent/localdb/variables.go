@@ -1,0 +1,50 @@
+package localdb
+
+import (
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/agent/sysvar"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// NewVariables returns the component that sets mysqld's variables by its role, or nil if none are configured.
+func NewVariables(env *component.Env, admin *mysqlctl.Server) component.Component {
+	if m := &env.Config.MySQL; admin == nil || len(m.PrimaryVariables)+len(m.ReplicaVariables) == 0 {
+		return nil
+	}
+	return newVariables(env, admin)
+}
+
+type variables struct {
+	component.Defaults
+	keeper *sysvar.Keeper
+}
+
+func newVariables(env *component.Env, server sysvar.Server) *variables {
+	m := &env.Config.MySQL
+	return &variables{keeper: sysvar.New(sparedServer{server, env.HandsOff}, m.PrimaryVariables.List(), m.ReplicaVariables.List(), env.Log)}
+}
+
+func (v *variables) Problems() []raftfsm.Problem    { return v.keeper.Problems() }
+func (v *variables) Promoted(uint64, time.Duration) { v.keeper.Primary() }
+func (v *variables) Demoted(bool)                   { v.keeper.Replica() }
+
+func (v *variables) ConfigureNode(c *node.Config) {
+	c.Beside = append(c.Beside, v.keeper.Run) // starts once the node has adopted mysqld
+}
+
+// sparedServer has no process while a person works on it. After that all is set again.
+type sparedServer struct {
+	sysvar.Server
+	handsOff func() bool
+}
+
+func (s sparedServer) PID() int {
+	if s.handsOff() {
+		return 0
+	}
+	return s.Server.PID()
+}

@@ -1,0 +1,260 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/agent/cluster"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/api/locate"
+	"ha/backup"
+	"ha/coded"
+	"ha/config/host"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// bootstrapCluster creates a new cluster with this node as its only member.
+func (svc *Service) bootstrapCluster(ctx context.Context) error {
+	if id, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
+		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data dir is new: it does not found another cluster on them", svc.Config.MySQL.DataDir, orUnknown(id)).
+			WithHint("start it with --join and the address of an agent of that cluster")
+	}
+	if s := host.UserSchemas(svc.Config.MySQL.DataDir); len(s) > 0 && !svc.Config.Found && !restored(svc.Config.MySQL.DataDir) {
+		return coded.Refused(coded.CodeNotEmpty, "%s holds schemas (%s) that did not come from ha", svc.Config.MySQL.DataDir, strings.Join(s, ", ")).
+			WithHint("to found a cluster on these data say so with --found; to join one give --join")
+	}
+	if !svc.conn.Raft.HasState() {
+		if err := svc.conn.Raft.Bootstrap(); err != nil {
+			return coded.Failed("bootstrap the Raft group: %w", err)
+		}
+	}
+	for !svc.conn.Raft.IsLeader() && svc.Cluster.ClusterID() == "" {
+		if err := wait.For(ctx, 10*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	if svc.Cluster.ClusterID() != "" || svc.conn.Raft.Barrier(ctx) == nil && svc.Cluster.ClusterID() != "" {
+		return nil // it had been founded already
+	}
+	if svc.Config.Found && !svc.looked && (len(host.UserSchemas(svc.Config.MySQL.DataDir)) > 0 || mayBeReplica(svc.Config.MySQL.DataDir, true)) { // it had begun to found, and was stopped
+		if err := svc.checkExistingData(ctx); err != nil {
+			return err
+		}
+	}
+	policy := raftfsm.DefaultPolicy()
+	m := svc.member()
+	c := raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: host.RandomHex(8), Policy: &policy, AgentPassword: host.RandomHex(16), Member: &m, Outside: svc.outside, Level: raftfsm.LevelToday, At: time.Now().UnixMilli()}
+	if _, _, err := svc.conn.Raft.Apply(ctx, c.Encode()); err != nil {
+		return coded.Failed("found the cluster: %w", err)
+	}
+	svc.Log.Info("cluster founded", "cluster", svc.Cluster.ClusterID(), "node", svc.Config.Name)
+	return nil
+}
+
+func orUnknown(s string) string {
+	if s == "" {
+		return "(unreadable without a server)"
+	}
+	return s
+}
+
+// restored says that `ha restore` has put the data there for a new cluster.
+func restored(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, backup.RestoredFile))
+	return err == nil
+}
+
+// An agent without --join founds a cluster, unless there is one that it belongs to. One
+// whose disks were emptied does not know its cluster, but that one knows its address and
+// calls there, within a second. A host remembers such a call, and never founds by itself afterwards.
+
+const (
+	// listenFirst is how long a founder listens for a cluster that calls: a leader does so at once, who
+	// hears of none after unledAfter.
+	listenFirst = 1500 * time.Millisecond
+)
+
+// bootstrapUnlessMember creates a cluster, unless this host turns out to belong to one.
+func (svc *Service) bootstrapUnlessMember(ctx context.Context) error {
+	if joined, err := svc.checkBeforeBootstrap(ctx); joined || err != nil {
+		return err
+	}
+	return svc.bootstrapCluster(ctx)
+}
+
+// toldToFound reports whether a person has asked for a new cluster on this host's data.
+func (svc *Service) toldToFound() bool { return svc.Config.Found || restored(svc.Config.MySQL.DataDir) }
+
+// knownPeers are the addresses of a cluster's agents that this host has met in earlier runs.
+func (svc *Service) knownPeers() []string {
+	var addrs []string
+	text, err := os.ReadFile(filepath.Join(svc.Config.DataDir, locate.PeersFile))
+	if err != nil || svc.toldToFound() || json.Unmarshal(text, &addrs) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == svc.Config.Advertise })
+}
+
+// checkBeforeBootstrap refuses to create a cluster where that would do harm, and joins a cluster that has
+// this host as a member.
+func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err error) {
+	if svc.conn.Raft.LastIndex() > 0 {
+		return false, nil // it has founded, or had begun to
+	}
+	dir := svc.Config.MySQL.DataDir
+	id, named := host.ClusterOfData(dir)
+	brings := !named && len(host.UserSchemas(dir)) > 0
+	switch {
+	case brings && !svc.Config.Found && !restored(dir):
+		return false, nil // refused for that
+	case brings && svc.Config.Found, !named && !restored(dir) && mayBeReplica(dir, svc.Config.Found):
+		if err := svc.checkExistingData(ctx); err != nil {
+			return false, err
+		}
+	}
+	if known := svc.knownPeers(); len(known) > 0 && !named {
+		return true, svc.joinBack(ctx, known...)
+	}
+	addr, p, err := svc.elsewhere(ctx)
+	switch {
+	case err != nil:
+		return false, err
+	case addr != "" && (svc.toldToFound() || id != "" && p.Cluster != "" && id != p.Cluster):
+		return false, coded.Refused(coded.CodeClusterLives, "cluster %s lives and has this host as a member: %s at %s says so", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
+			WithHint("to take this host back into it start the agent with --join %s; to have it found another one, remove it there (ha remove NODE --gone)", addr)
+	case addr != "":
+		svc.Log.Info("this host is a member of a cluster that lives: joining that instead of founding one", "cluster", p.Cluster, "seed", addr)
+		return true, svc.joinBack(ctx, addr)
+	case named:
+		return false, nil // refused for that
+	case svc.conn.Raft.HasState(): // an agent of an earlier release took part in elections without its memory
+		return false, coded.Refused(coded.CodeTorn, "%s knows of a group, and of nothing that was decided there", svc.Config.DataDir).
+			WithHint("start the agent with --join; or, to found a cluster, move node-id, token and raft.db out of there")
+	}
+	return false, svc.checkVIP(ctx)
+}
+
+// joinBack joins the cluster of agents that this host has met, and remembers them first.
+func (svc *Service) joinBack(ctx context.Context, known ...string) error {
+	if err := writePeers(filepath.Join(svc.Config.DataDir, locate.PeersFile), known); err != nil {
+		return cluster.DataDirError("note the cluster's agents", err)
+	}
+	svc.candidate.Store(nil)
+	return svc.join(ctx, known...)
+}
+
+// elsewhere gives an agent of a cluster that has this host as a member; empty: nobody
+// called. p is empty if the caller did not answer in turn.
+func (svc *Service) elsewhere(ctx context.Context) (addr string, p api.Ping, err error) {
+	enough := time.NewTimer(listenFirst)
+	defer enough.Stop()
+	for {
+		select {
+		case addr = <-svc.conn.Raft.Callers():
+		case <-enough.C:
+			return addr, api.Ping{}, nil
+		case <-ctx.Done():
+			return "", p, ctx.Err()
+		}
+		pctx, cancel := context.WithTimeout(ctx, seedBound)
+		p, err = rpc.Call[api.Ping](pctx, svc.HTTP, addr, api.PathPing, nil)
+		cancel()
+		if err == nil && p.Cluster != "" && p.Node != svc.ID {
+			return addr, p, nil
+		}
+	}
+}
+
+// checkExistingData fails if a server's data cannot become a cluster's as they are.
+func (svc *Service) checkExistingData(ctx context.Context) error {
+	c := svc.Config.MySQL
+	if pid, running := host.LockedBy(filepath.Join(c.DataDir, "ibdata1")); running {
+		return coded.Refused(coded.CodeMysqldRunning, "a mysqld (process %d) runs on %s", pid, c.DataDir).
+			WithHint("the agent starts mysqld itself: stop this one, see to it that nothing starts it again (systemctl disable mysql), and start the agent again")
+	}
+	if addr, err := netip.ParseAddr(c.Host); err == nil && host.Accepts(host.Listeners("/proc/net/tcp", "/proc/net/tcp6")[c.Port], addr) {
+		return coded.Refused(coded.CodeMysqldRunning, "something listens on port %d of %s already, another mysqld most likely", c.Port, c.Host).
+			WithHint("stop it, or give this one another port (mysql.port)")
+	}
+	return svc.lookAtSource(ctx)
+}
+
+// lookAtSource starts the server for a moment, where nobody can reach it, and looks whether it replicates:
+// no file tells that. The source is noted where it is to be followed.
+func (svc *Service) lookAtSource(ctx context.Context) error {
+	if err := host.PrepareDirs(svc.Config); err != nil {
+		return coded.Failed("prepare directories for mysqld's socket: %w", err)
+	}
+	svc.Log.Info("looking whether the data that are to be taken over are a replica's", "dir", svc.Config.MySQL.DataDir)
+	c := svc.MysqldConfig(host.RandomHex(16))
+	md := backup.Private(c, c.DataDir, c.LogFile, ".scratch", svc.Log)
+	ctx, cancel := md.Starting(ctx, svc.Config.MySQL.StartTimeout)
+	defer cancel()
+	err := md.Start(ctx)
+	var st mysqlctl.Status
+	var src mysqlctl.Source
+	if err == nil {
+		st, err = md.Status(ctx)
+	}
+	replicates := st.Replica != nil && st.Replica.SourceHost != ""
+	if err == nil && replicates && svc.Config.Follow {
+		src, err = md.Origin(ctx)
+	}
+	err = errors.Join(err, backup.End(md, err != nil))
+	svc.looked = err == nil
+	switch {
+	case errors.Is(err, mysqlctl.ErrNoGTIDs):
+		return host.SourceError(err)
+	case err != nil:
+		return coded.Failed("open the data that are to be taken over: %w", err).WithHint("see %s", c.LogFile)
+	}
+	switch r := st.Replica; {
+	case replicates && svc.Config.Follow:
+		waits, err := sourceWaits(ctx, src)
+		if err != nil {
+			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
+		}
+		svc.outside = &raftfsm.Outside{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: svc.ID}
+	case replicates:
+		return coded.Refused(coded.CodeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would take writes that its source does not know of", c.DataDir, r.SourceHost, r.SourcePort).
+			WithHint("to take over its source as well start the agent with --follow (docs/TAKEOVER.md); if it is to leave its source for good: start it by hand, STOP REPLICA; RESET REPLICA ALL; stop it, and start the agent again")
+	case svc.Config.Follow:
+		return coded.Refused(coded.CodeNoReplica, "the server on %s replicates from nobody whom a cluster could follow", c.DataDir).
+			WithHint("start the agent with --follow on a replica, or with --found on a server that is to be the primary")
+	}
+	return nil
+}
+
+// sourceWaits asks the source of a replica, by its account, whether its commits wait for some.
+func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
+	f, err := mysqlctl.ConnectForeign(ctx, src)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	acks, _, err := f.Waits(ctx)
+	return acks > 0, err
+}
+
+// mayBeReplica reports whether a data directory without schemas has to be checked for a
+// replication channel before a cluster is founded on it: it is being taken over, or it has relay
+// logs under their usual name.
+func mayBeReplica(dir string, takenOver bool) bool {
+	if _, err := os.Stat(filepath.Join(dir, "auto.cnf")); err != nil {
+		return false
+	}
+	relayLogs, _ := fs.Glob(os.DirFS(dir), "*relay*.[0-9]*")
+	return takenOver || len(relayLogs) > 0
+}

@@ -1,0 +1,137 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+	"ha/internal/wait"
+	"ha/raftnode/bootstrap"
+	"ha/wire"
+)
+
+// candidacy answers api.PathBootstrap. An agent that does not wait for a founding is not blank.
+func (svc *Service) candidacy(context.Context) (api.Candidate, error) {
+	if c := svc.candidate.Load(); c != nil && !svc.conn.Raft.HasState() {
+		return *c, nil
+	}
+	return api.Candidate{Node: string(svc.ID), Name: svc.Config.Name}, nil
+}
+
+func (svc *Service) newCandidate() api.Candidate {
+	c := svc.Config
+	self := api.Candidate{Node: string(svc.ID), Name: c.Name, Blank: true, Expect: c.BootstrapExpect, Rank: bootstrap.RankServer,
+		HasData: !c.Witness && len(host.UserSchemas(c.MySQL.DataDir)) > 0}
+	switch {
+	case c.Role == config.RoleFollower:
+		self.Rank = bootstrap.RankFollower
+	case c.Witness:
+		self.Rank = bootstrap.RankWitness
+	case svc.toldToFound():
+		self.Rank = bootstrap.RankTakesOver
+	case c.NoPromote:
+		self.Rank = bootstrap.RankNoPromote
+	}
+	return self
+}
+
+// awaitInitialHosts joins the cluster of the hosts in the join list, or creates it if they all agree that
+// there is none and that this host is to create it.
+func (svc *Service) awaitInitialHosts(ctx context.Context) error {
+	if _, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
+		return svc.join(ctx)
+	}
+	if known := svc.knownPeers(); len(known) > 0 {
+		return svc.joinBack(ctx, known...)
+	}
+	defer svc.candidate.Store(nil)
+	self, said, saidAt := svc.newCandidate(), "", time.Time{}
+	for {
+		published := self
+		svc.candidate.Store(&published)
+		r := svc.askCandidates(ctx)
+		select {
+		case r.member = <-svc.conn.Raft.Callers():
+		default:
+		}
+		if r.err != nil {
+			return r.err
+		}
+		if r.member != "" && restored(svc.Config.MySQL.DataDir) {
+			return coded.Refused(coded.CodeClusterLives, "the data were restored for a new cluster, and the agent at %s belongs to a running one", r.member).
+				WithHint("to found the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; to join the running one, restore without --found")
+		}
+		if r.member != "" {
+			return svc.joinBack(ctx, r.member)
+		}
+		self.Sees = bootstrap.List(self, r.answers)
+		why := bootstrap.Waiting(self, r.answers, r.silent)
+		if why == "" {
+			return svc.bootstrapUnlessMember(ctx)
+		}
+		if why != said || time.Since(saidAt) > time.Minute {
+			said, saidAt = why, time.Now()
+			svc.Log.Info("waiting for the initial hosts", "bootstrap_expect", self.Expect, "why", why)
+			svc.tellInit("STATUS=waiting for the initial hosts: " + why)
+		}
+		if err := wait.For(ctx, seedPause); err != nil {
+			return err
+		}
+	}
+}
+
+// round is the result of asking all entries of the join list once.
+type round struct {
+	answers []api.Candidate
+	silent  []string // entries none of whose addresses answered
+	member  string   // the address of an agent that belongs to a cluster
+	err     error
+}
+
+func (svc *Service) askCandidates(ctx context.Context) (r round) {
+	seeds := svc.conn.Seeds()
+	answered := make([]bool, len(seeds))
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	ask := func(i int, addr string) {
+		ctx, cancel := context.WithTimeout(ctx, seedBound)
+		defer cancel()
+		p, err := rpc.Call[api.Ping](ctx, svc.HTTP, addr, api.PathPing, nil)
+		var c api.Candidate
+		if err == nil && p.Cluster == "" {
+			c, err = rpc.Call[api.Candidate](ctx, svc.HTTP, addr, api.PathBootstrap, nil)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case errors.Is(err, wire.ErrWrongSecret):
+			r.err = wrongSecret(addr)
+		case p.Cluster != "":
+			r.member = addr
+		case errors.Is(err, rpc.ErrNotFound): // an earlier release
+			r.answers, answered[i] = append(r.answers, api.Candidate{Node: string(p.Node), Name: p.Name}), true
+		case err == nil:
+			r.answers, answered[i] = append(r.answers, c), true
+		}
+	}
+	for i := range seeds {
+		wg.Go(func() {
+			for _, addr := range resolveAll(ctx, seeds[i:i+1]) {
+				wg.Go(func() { ask(i, addr) })
+			}
+		})
+	}
+	wg.Wait()
+	for i, seed := range seeds {
+		if !answered[i] {
+			r.silent = append(r.silent, seed)
+		}
+	}
+	return r
+}

@@ -1,0 +1,270 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+	"ha/internal/wait"
+	"ha/raftfsm"
+	"ha/wire"
+	"ha/xtra"
+)
+
+const (
+	seedBound  = 2 * time.Second
+	seedPause  = 300 * time.Millisecond
+	nobodyText = 10 * time.Second // then it is said that nobody has founded
+)
+
+// member is this node's description of itself.
+func (svc *Service) member() raftfsm.Member {
+	c := svc.Config
+	m := raftfsm.Member{ID: svc.ID, Name: c.Name, Address: c.Advertise, Witness: c.Witness,
+		Zone: c.Zone, Priority: c.Priority, NoPromote: c.NoPromote || !c.Witness && host.Unverified(svc.Config)}
+	if c.Role == config.RoleFollower {
+		s := svc.Cluster.State()
+		m.NoPromote, m.Follower = true, s.At(raftfsm.LevelFollower)
+	}
+	m.KeepsLog = svc.keepsLog()
+	if !c.Witness || c.Acknowledge {
+		m.MySQLHost, m.MySQLPort = c.MySQL.Host, c.MySQL.Port
+		m.ReplicationPassword = host.RandomHex(16)
+	}
+	return m
+}
+
+// introduction is member for a coordinator, which leaves out what the cluster does not know yet.
+func (svc *Service) introduction() raftfsm.Member {
+	m := svc.member()
+	m.Follower, m.KeepsLog = svc.Config.Role == config.RoleFollower, svc.Config.Acknowledge
+	return m
+}
+
+// join asks the known agents and the seeds until one of them passes us on to a coordinator that
+// takes us. It never bootstraps. A refusal that trying again cannot cure ends it.
+func (svc *Service) join(ctx context.Context, known ...string) error {
+	svc.conn.Raft.Expect()
+	dataOf, named := host.ClusterOfData(svc.Config.MySQL.DataDir)
+	if err := svc.bringsData(); err != nil {
+		return coded.Failed("note that the data are this node's own: %w", err)
+	}
+	req := api.JoinRequest{Member: svc.introduction(), Cluster: dataOf, Version: svc.Version}
+	if named && dataOf == "" {
+		svc.Log.Warn("the data dir belongs to a cluster; which one will be known when mysqld runs", "dir", svc.Config.MySQL.DataDir)
+	}
+	began, told := time.Now(), false
+	for {
+		var last error
+		select {
+		case caller := <-svc.conn.Raft.Callers():
+			if len(known) > 0 && !slices.Contains(known, caller) {
+				known = append([]string{caller}, known...)
+			}
+		default:
+		}
+		for _, seed := range resolveAll(ctx, slices.Concat(known, svc.conn.Seeds())) {
+			done, err := svc.askToJoin(ctx, seed, req)
+			if done {
+				return err
+			}
+			last = err
+		}
+		if !told && time.Since(began) > nobodyText && len(known) > 0 {
+			told = true
+			svc.Log.Warn("this host has met a cluster and waits to join it; to found a new one instead, start the agent with --found",
+				"agents", strings.Join(known, " "), "err", last)
+		}
+		if !told && time.Since(began) > nobodyText {
+			told = true
+			svc.Log.Warn("no seed belongs to a cluster yet: has an agent been started without --join, to found it?",
+				"seeds", strings.Join(svc.Config.Join, " "), "err", last)
+		}
+		if err := wait.For(ctx, seedPause); err != nil {
+			return err
+		}
+	}
+}
+
+// askToJoin asks one seed. done: it is over, well or not.
+func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequest) (done bool, err error) {
+	req.Level = raftfsm.LevelToday
+	sctx, cancel := context.WithTimeout(ctx, seedBound)
+	defer cancel()
+	r, err := rpc.Call[api.JoinReply](sctx, svc.HTTP, seed, api.PathJoin, req)
+	switch {
+	case errors.Is(err, wire.ErrWrongSecret):
+		return true, wrongSecret(seed)
+	case err != nil:
+		return false, err
+	case r.Refused:
+		e := coded.Refused(r.Code, "%s", r.Err)
+		if r.Code == coded.CodeNameTaken {
+			e = e.WithHint("give this node another name")
+		}
+		return true, e
+	case !r.OK:
+		return false, errors.New(r.Err)
+	}
+	if !req.Was {
+		svc.Log.Info("joined", "cluster", r.Cluster, "seed", seed, "node", svc.Config.Name)
+	}
+	return true, nil
+}
+
+func wrongSecret(seed string) error {
+	return coded.Refused(coded.CodeWrongSecret, "%s has another cluster secret than this agent", seed).
+		WithHint("give all agents of a cluster the same secret (secret_file)")
+}
+
+// resolveAll resolves names to all of their addresses.
+func resolveAll(ctx context.Context, seeds []string) []string {
+	var out []string
+	for _, s := range seeds {
+		host, port, err := net.SplitHostPort(s)
+		if err != nil || net.ParseIP(host) != nil {
+			out = append(out, s)
+			continue
+		}
+		ips, err := net.DefaultResolver.LookupHost(ctx, host)
+		if err != nil {
+			out = append(out, s)
+			continue
+		}
+		for _, ip := range ips {
+			out = append(out, net.JoinHostPort(ip, port))
+		}
+	}
+	return out
+}
+
+// takeJoin passes a join request to the coordinator, or is it.
+func (svc *Service) takeJoin(ctx context.Context, req api.JoinRequest) (api.JoinReply, error) {
+	id, addr := svc.conn.Leader()
+	switch {
+	case id == string(svc.ID):
+		return svc.conn.Coordinator.Join(ctx, req), nil
+	case id == "" && svc.Cluster.ClusterID() == "":
+		return api.JoinReply{Err: svc.Config.Name + " belongs to no cluster yet"}, nil
+	case id == "":
+		return api.JoinReply{Err: "no coordinator is elected"}, nil
+	}
+	r, err := rpc.Call[api.JoinReply](ctx, svc.HTTP, addr, api.PathJoin, req)
+	if err != nil {
+		return api.JoinReply{Err: "pass on to the coordinator: " + err.Error()}, nil //nolint:nilerr // said in the reply
+	}
+	return r, nil
+}
+
+// resume checks, for a node that is a member already, that its seeds have not
+// become another cluster's, tells the group a changed address, and learns whether
+// it was removed meanwhile. It returns when a coordinator has answered.
+func (svc *Service) resume(ctx context.Context) error {
+	for ctx.Err() == nil {
+		if err := svc.checkSeeds(ctx); err != nil {
+			return err
+		}
+		switch told, err := svc.Announce(ctx); {
+		case isRemovedError(err):
+			svc.conn.MarkRemoved()
+			return nil
+		case err != nil:
+			return err
+		case told && svc.upToDate(svc.Cluster.State()):
+			return nil
+		}
+		if err := wait.For(ctx, seedPause); err != nil {
+			return nil //nolint:nilerr // the agent is being stopped
+		}
+	}
+	return nil
+}
+
+// checkSeeds refuses a join list that leads to another cluster only. It is no mistake in the list if
+// a member's host has founded a second cluster: this agent goes on then, and reports the conflict.
+func (svc *Service) checkSeeds(ctx context.Context) error {
+	s := svc.Cluster.State()
+	var other error
+	ours := false
+	for _, entry := range svc.conn.Seeds() {
+		for _, seed := range resolveAll(ctx, []string{entry}) {
+			sctx, cancel := context.WithTimeout(ctx, seedBound)
+			p, err := rpc.Call[api.Ping](sctx, svc.HTTP, seed, api.PathPing, nil)
+			cancel()
+			member := func(m raftfsm.Member) bool {
+				return m.ID != svc.ID && slices.Contains([]string{entry, seed, p.Address}, m.Address)
+			}
+			switch {
+			case errors.Is(err, wire.ErrWrongSecret):
+				return wrongSecret(seed)
+			case err != nil || s.Cluster == "" || p.Cluster == "" || p.Node == svc.ID:
+			case p.Cluster == s.Cluster || slices.ContainsFunc(s.Members, member):
+				ours = true
+			default:
+				other = coded.Refused(coded.CodeOtherCluster, "%s belongs to cluster %s, and this agent's data dir %s to %s", seed, p.Cluster, svc.Config.DataDir, s.Cluster).
+					WithHint("point --join at its own cluster, or start it with a new data dir")
+			}
+		}
+	}
+	if ours {
+		return nil
+	}
+	return other
+}
+
+// Announce tells the cluster how this node is configured now. Any member passes that on, because a leader
+// that knows only the old address cannot reach this node.
+func (svc *Service) Announce(ctx context.Context) (told bool, err error) {
+	own := svc.Cluster.ClusterID()
+	// What it knows of a cluster came through Raft, so it was a member.
+	req := api.JoinRequest{Member: svc.introduction(), Cluster: own, Version: svc.Version, Level: raftfsm.LevelToday, Was: own != ""}
+	if svc.conn.Raft.IsLeader() {
+		return svc.conn.Coordinator.Join(ctx, req).OK, nil
+	}
+	for _, addr := range svc.conn.Peers() {
+		done, err := svc.askToJoin(ctx, addr, req)
+		if e := new(coded.Error); errors.As(err, &e) && e.Word == coded.CodeOtherCluster {
+			continue // checkSeeds decides whether that is a mistake of this host
+		}
+		if done {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// upToDate says that the group knows this node as it is configured.
+func (svc *Service) upToDate(s raftfsm.State) bool {
+	m, ok := s.Member(svc.ID)
+	return ok && m == svc.member().Noted(m)
+}
+
+// keepsLog says whether this witness may tell the group that it keeps the log.
+func (svc *Service) keepsLog() bool {
+	s := svc.Cluster.State()
+	return svc.Config.Acknowledge && s.At(raftfsm.LevelKeepsLog)
+}
+
+// bringsData notes that this node joins with data that no cluster has given it. Its GTIDs may
+// be those of the primary, and its rows others.
+func (svc *Service) bringsData() error {
+	dir := svc.Config.MySQL.DataDir
+	if _, named := host.ClusterOfData(dir); svc.Config.Witness || named || len(host.UserSchemas(dir)) == 0 {
+		return nil
+	}
+	path := filepath.Join(dir, xtra.UnverifiedFile)
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
+	return os.WriteFile(path, []byte("they are compared once it has applied what the primary has"), 0o644) //nolint:gosec // no secret
+}

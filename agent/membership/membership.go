@@ -1,0 +1,189 @@
+// Package membership creates or joins a cluster, and keeps the cluster's record of this node up to date.
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/cluster"
+	"ha/agent/component"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/api/locate"
+	"ha/coded"
+	"ha/gossip"
+	"ha/internal/wait"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// Service manages this node's membership.
+type Service struct {
+	*component.Env
+	component.Defaults
+	conn     *cluster.Conn
+	checkVIP func(context.Context) error
+	tellInit func(state string)
+
+	// candidate is set while this host waits for the other initial hosts.
+	candidate atomic.Pointer[api.Candidate]
+	// outside is the external source that a new cluster is to follow, if any.
+	outside *raftfsm.Outside
+	// looked is true once this run has inspected the data that are taken over.
+	looked bool
+}
+
+// New returns the service. checkVIP fails if another host has a virtual IP. tellInit reports progress to
+// the init system.
+func New(env *component.Env, conn *cluster.Conn, checkVIP func(context.Context) error, tellInit func(state string)) *Service {
+	return &Service{Env: env, conn: conn, checkVIP: checkVIP, tellInit: tellInit}
+}
+
+// Routes serves hosts that want to join or create a cluster.
+func (svc *Service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+api.PathBootstrap, rpc.Get(svc.candidacy))
+	mux.HandleFunc("POST "+api.PathJoin, rpc.Post(svc.takeJoin))
+	mux.HandleFunc("POST "+api.PathKnown, rpc.Post(svc.takeKnown))
+}
+
+// RunAsMember does the work that starts once the node has joined. It waits for the last write to
+// data_dir, which may be unmounted after the agent has stopped.
+func (svc *Service) RunAsMember(ctx context.Context) {
+	component.RunAll(ctx, svc.savePeers, func(ctx context.Context) {
+		component.RunBounded(ctx, svc.conn.RunGossip, svc.inviteWipedHosts, svc.keepAnnounced)
+	})
+}
+
+// Join makes this node a member of a cluster: the one in its data directory, that of its seeds, or a new
+// one. fresh means that the node ID is new. A node that is a member already checks in with the cluster in
+// a task that it passes to background.
+func (svc *Service) Join(ctx context.Context, fresh bool, background func(func() error)) error {
+	servers := svc.conn.RaftServers()
+	begun := svc.Cluster.ClusterID() == "" && len(servers) == 1 && servers[0].ID == svc.ID // it stopped while it was founding
+	switch {
+	case svc.Config.BootstrapExpect > 0 && begun:
+		return svc.bootstrapCluster(ctx)
+	case svc.Config.BootstrapExpect > 0 && !svc.conn.Raft.HasState():
+		return svc.awaitInitialHosts(ctx)
+	case svc.conn.Raft.HasState() && (len(svc.Config.Join) > 0 || svc.Cluster.ClusterID() != ""):
+		if len(svc.Config.Join) > 0 { // it may have ended before it had stored its first entry
+			svc.conn.Raft.Expect()
+		}
+		background(func() error { return svc.resume(ctx) })
+		return nil
+	case len(svc.Config.Join) == 0:
+		return svc.bootstrapUnlessMember(ctx)
+	}
+	if fresh {
+		svc.Log.Info("joining", "seeds", svc.Config.Join)
+	}
+	return svc.join(ctx)
+}
+
+// Status returns the cluster's status, with a warning if this node was removed.
+func (svc *Service) Status(ctx context.Context) (api.Status, error) {
+	return svc.removedIssue(ctx, svc.conn.Status(ctx)), nil
+}
+
+// removedIssue is shown by the agent of a removed node.
+func (svc *Service) removedIssue(ctx context.Context, st api.Status) api.Status {
+	known := slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.ID == string(svc.ID) })
+	if _, member := svc.conn.FSM.Member(svc.ID); member && !known && !svc.Cluster.Removed() {
+		ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
+		defer cancel()
+		svc.askRemoved(ctx)
+	}
+	if svc.Cluster.Removed() {
+		st.Issues = slices.Insert(st.Issues, 0, api.Issue{Code: coded.CodeRemoved, Severity: api.Warning, Node: svc.Config.Name,
+			Text: svc.Config.Name + ", whose agent answers, was removed from this cluster: its mysqld stays read-only", Next: cluster.RemovedHint})
+	}
+	return st
+}
+
+// askRemoved learns whether this node was removed. Raft may have cut it off before its own copy of the state
+// said so: it had just started, or was away.
+func (svc *Service) askRemoved(ctx context.Context) {
+	if _, err := svc.Announce(ctx); isRemovedError(err) {
+		svc.conn.MarkRemoved()
+	}
+}
+
+// isRemovedError says that a join was refused for that.
+func isRemovedError(err error) bool {
+	var e *coded.Error
+	return errors.As(err, &e) && e.Word == coded.CodeRemoved
+}
+
+// savePeers writes the members' addresses whenever they change.
+func (svc *Service) savePeers(ctx context.Context) {
+	var last []string
+	for {
+		s, changed := svc.Cluster.Watch()
+		var now []string
+		for _, m := range s.Members {
+			now = append(now, m.Address)
+		}
+		if !slices.Equal(last, now) {
+			if err := writePeers(filepath.Join(svc.Config.DataDir, locate.PeersFile), now); err != nil {
+				svc.Log.Warn("peers not written", "err", err)
+			}
+			last = now
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			_ = wait.For(ctx, 100*time.Millisecond) // many changes, one write
+		}
+	}
+}
+
+func writePeers(path string, addrs []string) error {
+	b, err := json.Marshal(addrs)
+	if err != nil {
+		return err
+	}
+	return xtra.Replace(path, b, 0o600)
+}
+
+// announceEvery is how often a node checks that the cluster knows its configuration.
+const announceEvery = 10 * time.Second
+
+// keepAnnounced announces settings that the cluster's level did not support when this node joined.
+func (svc *Service) keepAnnounced(ctx context.Context) {
+	for !svc.Config.Witness && wait.Idle(ctx, announceEvery) == nil {
+		s := svc.Cluster.State()
+		if _, member := s.Member(svc.ID); !member || svc.upToDate(s) {
+			continue
+		}
+		if _, err := svc.Announce(ctx); err != nil {
+			svc.Log.Debug("what this node is could not be told", "err", err)
+		}
+	}
+}
+
+// Problems names the other clusters that gossip has met. Their agents report this cluster in turn.
+func (svc *Service) Problems() []raftfsm.Problem {
+	g := svc.conn.Gossip()
+	if g == nil {
+		return nil
+	}
+	foreign := slices.DeleteFunc(g.Foreign(), func(p gossip.Peer) bool { return !p.Alive })
+	if len(foreign) == 0 {
+		return nil
+	}
+	var hosts []string
+	for _, p := range foreign {
+		hosts = append(hosts, fmt.Sprintf("%s at %s (cluster %s)", p.Name, p.Addr, p.Cluster))
+	}
+	slices.Sort(hosts)
+	return []raftfsm.Problem{{Code: coded.CodeTwoClusters, Text: "it has met agents of another cluster, which may take writes too: " + strings.Join(hosts, ", ")}}
+}

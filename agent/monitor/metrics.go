@@ -1,0 +1,44 @@
+package monitor
+
+import (
+	"slices"
+
+	"ha/agent/cluster"
+	"ha/agent/metrics"
+	"ha/raftfsm"
+)
+
+// measured is what Prometheus is told: this node, and the cluster while this agent coordinates.
+// It asks nobody and waits for nothing.
+func (svc *Service) measured() metrics.Input {
+	s := svc.Cluster.State()
+	in := metrics.Input{Node: svc.Config.Name, Version: svc.Version, Role: svc.outward(false).Role, Epoch: s.Epoch, Witness: svc.Config.Witness}
+	if n := svc.Node(); n != nil {
+		r := n.Report()
+		in.Report = &r
+	}
+	for _, c := range svc.components() {
+		if m, ok := c.(Measurer); ok {
+			m.Measure(&in)
+		}
+	}
+	leader, _ := svc.conn.Raft.Leader()
+	in.Raft = metrics.Raft{Leader: leader != "", Leads: svc.conn.Raft.IsLeader(), Full: svc.conn.Raft.DiskFull() != nil, Term: svc.conn.Raft.Term(), Applied: svc.conn.Raft.AppliedIndex(),
+		Voter: slices.ContainsFunc(svc.conn.RaftServers(), func(r raftfsm.RaftServer) bool { return r.ID == svc.ID && r.Voter })}
+	in.Cluster = svc.measuredCluster()
+	return in
+}
+
+// measuredCluster is nil where another agent coordinates, or this one has not yet heard all others.
+func (svc *Service) measuredCluster() *metrics.Cluster {
+	s, v, doing, leading := svc.conn.Coordinator.Status()
+	unheard := func(n raftfsm.NodeView) bool { return n.Report == nil }
+	if !leading || v.Leading < cluster.ReportGrace && slices.ContainsFunc(v.Nodes, unheard) {
+		return nil
+	}
+	c := &metrics.Cluster{Status: svc.conn.StatusOf(s, v, doing), Copies: len(s.Rebuilds), Failed: map[string]int{}}
+	for _, m := range s.DataMembers() {
+		c.Failed[m.Name] = m.RebuildsFailed
+	}
+	return c
+}

@@ -1,0 +1,216 @@
+// Package monitor serves health checks, metrics and the status page for this node.
+package monitor
+
+import (
+	"context"
+	"net"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ha/agent/cluster"
+	"ha/agent/component"
+	"ha/agent/coordinator"
+	"ha/agent/metrics"
+	"ha/agent/web"
+	"ha/api"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/raftfsm"
+	"ha/status"
+)
+
+// Measurer is a component that adds to the metrics.
+type Measurer interface {
+	Measure(in *metrics.Input)
+}
+
+// Service answers load balancers, Prometheus and browsers.
+type Service struct {
+	*component.Env
+	Metrics *metrics.Exporter
+
+	conn          *cluster.Conn
+	clusterStatus func(context.Context) (api.Status, error)
+	components    func() []component.Component
+	webProblems   sync.Map    // configuration key → why its address is not served
+	open          atomic.Bool // this agent has opened mysqld for writes
+}
+
+// New returns the service. components returns those that may implement [Measurer].
+func New(env *component.Env, conn *cluster.Conn, status func(context.Context) (api.Status, error), components func() []component.Component) *Service {
+	svc := &Service{Env: env, conn: conn, clusterStatus: status, components: components}
+	svc.Metrics = metrics.New(svc.measured)
+	return svc
+}
+
+// Promoted records that mysqld is open for writes.
+func (svc *Service) Promoted(uint64, time.Duration) { svc.open.Store(true) }
+
+// Demoted records that mysqld is closed for writes, before a report shows it.
+func (svc *Service) Demoted(bool) { svc.open.Store(false) }
+
+// lookKept is for how long what balancers are told is not looked up again.
+const lookKept = 5 * time.Millisecond
+
+// Run answers load balancers and monitoring, if that is configured.
+func (svc *Service) Run(ctx context.Context) error {
+	h := svc.Config.HTTP
+	if h.Listen == "" && h.AgentCheck == "" {
+		return nil
+	}
+	token, err := h.Token()
+	if err != nil {
+		svc.Log.Warn("monitoring gets no answer", "err", coded.Usage("http.token_file: %w", err))
+	}
+	withVerdict := func(ctx context.Context) (api.Status, error) { // the page needs one, also from an older coordinator
+		st, err := svc.clusterStatus(ctx)
+		state := svc.Cluster.State()
+		return status.Complete(&state, st), err
+	}
+	var handOvers handOverWatch
+	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: svc.looker(&handOvers), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
+		Events: func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e }})
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { handOvers.run(ctx, svc.Cluster.Watch); return nil })
+	for _, serve := range []struct {
+		key, addr string
+		do        func(context.Context, net.Listener) error
+	}{{"http.listen", h.Listen, s.Serve}, {"http.agent_check", h.AgentCheck, s.ServeChecks}} {
+		if serve.addr == "" {
+			continue
+		}
+		group.Go(func() error { svc.serveAt(ctx, serve.key, serve.addr, serve.do); return nil })
+	}
+	return group.Wait()
+}
+
+// webAgain is how soon it is tried again to get an address that is taken, or not there yet.
+const webAgain = 5 * time.Second
+
+// serveAt serves an address until ctx ends. What goes wrong there is nothing to end an agent for.
+func (svc *Service) serveAt(ctx context.Context, key, addr string, do func(context.Context, net.Listener) error) {
+	for said := ""; ctx.Err() == nil; {
+		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
+		if err == nil {
+			svc.webProblems.Delete(key)
+			said, err = "", do(ctx, l)
+			_ = l.Close() // do may have done so
+		}
+		if err != nil {
+			svc.webProblems.Store(key, key+": "+err.Error())
+			if err.Error() != said {
+				svc.Log.Warn("balancers and monitoring get no answer", "key", key, "err", err)
+				said = err.Error()
+			}
+		}
+		_ = wait.For(ctx, webAgain)
+	}
+}
+
+// Problems reports configured addresses that cannot be served. A witness only logs them.
+func (svc *Service) Problems() (out []raftfsm.Problem) {
+	if svc.Config.Witness {
+		return nil
+	}
+	svc.webProblems.Range(func(_, text any) bool {
+		out = append(out, raftfsm.Problem{Code: coded.CodeHTTP, Text: "balancers and monitoring get no answer: " + text.(string)})
+		return true
+	})
+	return out
+}
+
+// looker tells of this node. Thousands of questions a second cost as much as a few.
+func (svc *Service) looker(handOvers *handOverWatch) func() web.Node {
+	type kept struct {
+		at  time.Time
+		now web.Node
+	}
+	var last atomic.Pointer[kept]
+	return func() web.Node {
+		if k := last.Load(); k != nil && time.Since(k.at) < lookKept {
+			return k.now
+		}
+		now := svc.outward(handOvers.recent())
+		last.Store(&kept{time.Now(), now})
+		return now
+	}
+}
+
+// outward is this node as balancers see it.
+func (svc *Service) outward(repointing bool) web.Node {
+	out := web.Node{Role: web.RoleNone}
+	if n := svc.Node(); svc.Config.Witness {
+		out.Role = web.RoleWitness
+	} else if n != nil {
+		s, r := svc.Cluster.State(), n.Report()
+		out = dataNode(&s, svc.ID, &r, svc.open.Load(), repointing)
+	}
+	out.Name = svc.Config.Name
+	return out
+}
+
+// dataNode describes a node with a mysqld. open says that its server has been opened for writes and
+// not been closed since, which a report may show later. repointing says that a switchover has just ended.
+//
+// Balancers end the sessions of a server that they take out, so a switchover changes nothing here
+// while it can still be given up.
+func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repointing bool) web.Node {
+	out := web.Node{Role: web.RoleNone, Running: r.Mysqld == raftfsm.MysqldRunning, LagLimit: s.Policy.MaxAckerLag}
+	m, member := s.Member(id)
+	switch {
+	case !member:
+	case s.Primary != id:
+		out.Role, out.Away = web.RoleReplica, m.Leaving || m.Maintained()
+		out.Replicates = coordinator.Reads(s, id, r)
+		if c := r.Replica; c != nil {
+			// An acker may be pointed at the target of a switchover, and back.
+			_, acker := s.Acker(id)
+			out.Replicates = out.Replicates || acker && c.IOError == "" && c.SQLError == "" && (handsOver(s) || repointing)
+			out.Lag = c.Lag
+		}
+	case !r.ReadOnly && !r.SuperReadOnly && (s.Phase != raftfsm.PhaseRevoke || open && handsOver(s)):
+		out.Role = web.RolePrimary
+	}
+	return out
+}
+
+// handsOver reports whether a change of the primary is under way that the primary may decline.
+func handsOver(s *raftfsm.State) bool {
+	return s.Request != nil && (s.Request.Kind == raftfsm.RequestSwitchover || s.Request.Kind == raftfsm.RequestHandBack)
+}
+
+// repointTime is how long ackers have to connect to the primary after a switchover, whatever its outcome.
+const repointTime = 3 * time.Second
+
+// handOverWatch notes when a switchover ends, by this host's clock.
+type handOverWatch struct {
+	underWay atomic.Bool
+	ended    atomic.Pointer[time.Time]
+}
+
+func (w *handOverWatch) run(ctx context.Context, watch func() (raftfsm.State, <-chan struct{})) {
+	for ctx.Err() == nil {
+		s, changed := watch()
+		if now := time.Now(); w.underWay.Load() && !handsOver(&s) {
+			w.ended.Store(&now)
+		}
+		w.underWay.Store(handsOver(&s))
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// recent reports whether one is under way, or has ended within repointTime.
+func (w *handOverWatch) recent() bool {
+	if w.underWay.Load() {
+		return true
+	}
+	ended := w.ended.Load()
+	return ended != nil && time.Since(*ended) < repointTime
+}

@@ -1,0 +1,47 @@
+package notify
+
+import (
+	"log/slog"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	agentcluster "ha/agent/cluster"
+	"ha/agent/component"
+	"ha/raftfsm"
+)
+
+// Until all agents know of pages each has a book of its own. Then the page counts.
+func TestNotifyShelf(t *testing.T) {
+	conn := agentcluster.New(&component.Env{})
+	index := uint64(0)
+	apply := func(c raftfsm.Command) {
+		t.Helper()
+		index++
+		if r, _ := conn.FSM.Apply(&raft.Log{Index: index, Data: c.Encode()}).(raftfsm.Result); r.Dropped != "" {
+			t.Fatalf("%s: %s", c.Kind, r.Dropped)
+		}
+	}
+	policy := raftfsm.DefaultPolicy()
+	apply(raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: "x", Policy: &policy, Level: 1})
+	path := filepath.Join(t.TempDir(), notifyShared)
+	shelf := &notifyShelf{conn.Env, OpenFile(path, slog.New(slog.DiscardHandler))}
+	if err := shelf.Change(t.Context(), func(b *Book) { b.By = "own" }); err != nil {
+		t.Fatal(err)
+	}
+	if by := shelf.Read().By; by != "own" {
+		t.Errorf("at level 1: %q", by)
+	}
+	apply(raftfsm.Command{Kind: raftfsm.CmdLevel, Level: raftfsm.LevelToday, On: 1})
+	if by := shelf.Read().By; by != "own" {
+		t.Errorf("before there is a page: %q", by)
+	}
+	apply(raftfsm.Command{Kind: raftfsm.CmdPage, Page: &raftfsm.Page{Key: notifyPage, Text: Changed("", func(b *Book) { b.By = "all" })}})
+	if by := shelf.Read().By; by != "all" {
+		t.Errorf("with a page: %q", by)
+	}
+	if again := OpenFile(path, slog.New(slog.DiscardHandler)).Read().By; again != "own" {
+		t.Errorf("after a restart: %q", again)
+	}
+}

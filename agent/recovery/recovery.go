@@ -1,0 +1,170 @@
+// Package recovery brings a cluster back after most of its voting agents are lost for good. An operator
+// names the lost hosts on a survivor. Its agent records that and restarts alone in its Raft group, and the
+// other survivors rejoin as ordinary members.
+package recovery
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"time"
+
+	"ha/agent/cluster"
+	"ha/agent/component"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/api/local"
+	"ha/coded"
+	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
+	"ha/wire"
+)
+
+// anewAfter gives the reply time to leave before the agent restarts.
+const anewAfter = 200 * time.Millisecond
+
+// Service answers `ha recover`, and learns of recoveries on other hosts.
+type Service struct {
+	*component.Env
+	conn    *cluster.Conn
+	network wire.Network
+	stop    func(error)
+}
+
+// New returns the service. network is nil for the host's own. stop ends the agent with an error.
+func New(env *component.Env, conn *cluster.Conn, network wire.Network, stop func(error)) *Service {
+	return &Service{Env: env, conn: conn, network: network, stop: stop}
+}
+
+// Routes serves other survivors.
+func (svc *Service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathSurvivor, rpc.Post(svc.survivor))
+}
+
+// LocalRoutes serves `ha recover`.
+func (svc *Service) LocalRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathRecover, rpc.Post(svc.Recover))
+}
+
+// ErrRestart stops an agent whose Raft group has to be formed again. The caller starts a new agent.
+var ErrRestart = coded.Failed("the Raft group is formed anew when this agent starts").WithHint("start it")
+
+// Recover answers `ha recover`. Its refusals are a part of the answer, which says what was found.
+func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recovery, error) {
+	ctx, cancel := context.WithTimeout(ctx, local.RecoverTimeout)
+	defer cancel()
+	svc.conn.AwaitLeader(ctx) // an election is no lost majority
+	r := svc.remains(ctx)
+	doc := r.document()
+	no := r.refused()
+	if no == nil && !ask.DryRun {
+		if no = r.named(ask.Lost); no == nil {
+			no = svc.giveUp(ctx, r)
+		}
+		doc.Begun = no == nil
+	}
+	if no != nil {
+		doc.Exit, doc.Code, doc.Text, doc.Next = no.Code, no.Word, no.Error(), no.Hint
+	}
+	return doc, nil
+}
+
+// giveUp writes down that the lost hosts are given up. From then on it is done, whatever happens.
+func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
+	if busy := svc.conn.Raft.Promise(string(svc.ID)); busy != "" {
+		return recovering(r.state.Name(raftfsm.NodeID(busy)))
+	}
+	above, busy := r.here.Stored.Index, ""
+	for _, s := range r.up {
+		if s.Node != svc.ID {
+			m, _ := r.member(s.Node)
+			now, err := rpc.Call[api.Survivor](ctx, svc.HTTP, m.Address, api.PathSurvivor, api.AskSurvivor{By: svc.ID})
+			if err != nil {
+				svc.conn.Raft.Unpromise(string(svc.ID))
+				return coded.Busy("%s does not answer any more: %w", m.Name, err).WithHint("run `ha recover` again")
+			}
+			busy = now.Busy
+			_ = svc.conn.Raft.Learn(now.Lineage) // of a recovery that did not reach this host
+			s = now
+		}
+		if busy != "" {
+			svc.conn.Raft.Unpromise(string(svc.ID))
+			return recovering(busy)
+		}
+		above = max(above, s.Stored.Index)
+		if s.Report != nil {
+			above = max(above, s.Report.Token.Index)
+		}
+	}
+	var lost []raftnode.GivenUp
+	for _, m := range r.lost {
+		lost = append(lost, raftnode.GivenUp{ID: string(m.ID), Name: m.Name})
+	}
+	f := state.Formation{At: time.Now().UnixMilli(), Text: "the majority was lost: " + r.names(r.lost) + " given up on " + svc.Config.Name}
+	if later := r.laterEpoch(); later != nil {
+		f.Epoch, f.Primary = later.epoch, later.primary
+	}
+	note, err := json.Marshal(f)
+	if err != nil {
+		return coded.Failed("%w", err)
+	}
+	l, err := svc.conn.Raft.GiveUp(lost, above, note)
+	if err != nil {
+		svc.conn.Raft.Unpromise(string(svc.ID))
+		return coded.Failed("nothing was changed: %w", err)
+	}
+	svc.Log.Warn("the cluster goes on without the lost hosts", "recovery", l, "lost", r.names(r.lost))
+	r.ask(ctx, r.survivors(), api.AskSurvivor{Lineage: &l}) // else they hear of it by gossip
+	time.AfterFunc(anewAfter, func() { svc.stop(ErrRestart) })
+	return nil
+}
+
+func recovering(by string) *coded.Error {
+	e := coded.Busy("%s is recovering the cluster", by).WithHint("wait for `ha status`, or try again in %s", raftnode.PromiseLasts)
+	e.Word = coded.CodeInProgress
+	return e
+}
+
+// survivor answers an agent that looks for what is left of its group.
+func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Survivor, error) {
+	s := api.Survivor{Node: svc.ID, Name: svc.Config.Name, Cluster: svc.Cluster.ClusterID(), Leader: svc.coordinating(ctx), Lineage: svc.conn.Raft.Lineage()}
+	if ask.Lineage != nil {
+		if err := svc.conn.Raft.Learn(*ask.Lineage); err != nil {
+			return s, coded.Failed("%s does not note the recovery: %w", svc.Config.Name, err)
+		}
+	}
+	var err error
+	if s.Stored, err = svc.conn.Raft.Stored(); err != nil {
+		return s, coded.Failed("the Raft store of %s cannot be read: %w", svc.Config.Name, err)
+	}
+	if n := svc.Node(); n != nil {
+		r := n.Report()
+		s.Report = &r
+	}
+	if ask.By != "" {
+		if busy := svc.conn.Raft.Promise(string(ask.By)); busy != "" {
+			st := svc.Cluster.State()
+			s.Busy = st.Name(raftfsm.NodeID(busy))
+		}
+	}
+	if len(ask.Reach) > 0 {
+		st := svc.Cluster.State()
+		s.Reached = svc.reached(ctx, slices.DeleteFunc(slices.Clone(st.Members), func(m raftfsm.Member) bool { return !slices.Contains(ask.Reach, m.ID) }))
+	}
+	return s, nil
+}
+
+// coordinating is who coordinates. Whose majority has died leads for a moment yet, and is not it.
+func (svc *Service) coordinating(ctx context.Context) raftfsm.NodeID {
+	id, _ := svc.conn.Raft.Leader()
+	if id == string(svc.ID) {
+		ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
+		defer cancel()
+		if svc.conn.Raft.VerifyLeader(ctx) != nil {
+			return ""
+		}
+	}
+	return raftfsm.NodeID(id)
+}

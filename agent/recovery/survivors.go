@@ -1,0 +1,420 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"ha/agent/cluster"
+	"ha/agent/coordinator"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/gossip"
+	"ha/internal/wait"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/status"
+)
+
+// remains are what is left of a cluster, as one survivor finds it.
+type remains struct {
+	svc     *Service
+	state   raftfsm.State
+	members []raftfsm.Member // and what is in the Raft group besides
+	here    api.Survivor
+	up      []api.Survivor // here among them
+	lost    []raftfsm.Member
+	older   []string // of an earlier release
+	reached map[raftfsm.NodeID]string
+	heard   time.Time
+}
+
+// remains looks around. Who does not answer is looked for by all that do.
+func (svc *Service) remains(ctx context.Context) *remains {
+	r := &remains{svc: svc, state: svc.Cluster.State(), heard: svc.conn.Raft.Heard(), reached: map[raftfsm.NodeID]string{}}
+	r.members = slices.Clone(r.state.Members)
+	for _, s := range svc.conn.Raft.Servers() { // one that is being removed votes yet
+		if _, member := r.state.Member(raftfsm.NodeID(s.ID)); !member {
+			r.members = append(r.members, raftfsm.Member{ID: raftfsm.NodeID(s.ID), Name: s.ID, Address: s.Addr, Witness: true})
+		}
+	}
+	r.here, _ = svc.survivor(ctx, api.AskSurvivor{})
+	answers := r.ask(ctx, r.members, api.AskSurvivor{})
+	for _, m := range r.members {
+		switch got := answers[m.ID]; {
+		case m.ID == svc.ID:
+			r.up = append(r.up, r.here)
+		case errors.Is(got.err, rpc.ErrNotFound):
+			r.older = append(r.older, m.Name)
+		case got.err == nil && got.Node == m.ID:
+			r.up = append(r.up, got.Survivor)
+		default: // or another node is at its address: its directory was emptied
+			r.lost = append(r.lost, m)
+		}
+	}
+	var ids []raftfsm.NodeID
+	for _, m := range r.lost {
+		ids = append(ids, m.ID)
+	}
+	for id, what := range svc.reached(ctx, r.lost) {
+		r.reached[id] = what + " from " + svc.Config.Name
+	}
+	for _, got := range r.ask(ctx, r.survivors(), api.AskSurvivor{Reach: ids}) {
+		for id, what := range got.Reached {
+			r.reached[id] = what + " from " + got.Name
+		}
+	}
+	return r
+}
+
+type answered struct {
+	api.Survivor
+	err error
+}
+
+// ask asks other agents, all at once.
+func (r *remains) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSurvivor) map[raftfsm.NodeID]answered {
+	out := map[raftfsm.NodeID]answered{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, m := range whom {
+		if m.ID == r.svc.ID {
+			continue
+		}
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, reachBound+gossipSure+rpc.StatusTimeout)
+			defer cancel()
+			s, err := rpc.Call[api.Survivor](ctx, r.svc.HTTP, m.Address, api.PathSurvivor, what)
+			mu.Lock()
+			defer mu.Unlock()
+			out[m.ID] = answered{s, err}
+		})
+	}
+	wg.Wait()
+	return out
+}
+
+const (
+	// reachBound is how long a host that is said to be lost has to answer.
+	reachBound = 2 * time.Second
+	// gossipSure is how long after that gossip may take it for alive that has died a moment ago.
+	gossipSure = 10 * time.Second
+)
+
+// reached says what answers of members whose agents do not.
+func (svc *Service) reached(ctx context.Context, members []raftfsm.Member) map[raftfsm.NodeID]string {
+	out := map[raftfsm.NodeID]string{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, m := range members {
+		wg.Go(func() {
+			if what := svc.reach(ctx, m); what != "" {
+				mu.Lock()
+				defer mu.Unlock()
+				out[m.ID] = what
+			}
+		})
+	}
+	wg.Wait()
+	return out
+}
+
+func (svc *Service) reach(ctx context.Context, m raftfsm.Member) string {
+	limited, cancel := context.WithTimeout(ctx, reachBound)
+	defer cancel()
+	if what := svc.answersAt(limited, m); what != "" {
+		return what
+	}
+	limited, cancel = context.WithTimeout(ctx, gossipSure)
+	defer cancel()
+	for svc.gossips(m.ID) {
+		if wait.For(limited, 100*time.Millisecond) != nil {
+			return "its agent gossips, as heard"
+		}
+	}
+	return ""
+}
+
+// gossips says that a node's agent is alive, as somebody has heard who can reach it.
+func (svc *Service) gossips(id raftfsm.NodeID) bool {
+	g := svc.conn.Gossip()
+	return g != nil && slices.ContainsFunc(g.Peers(), func(p gossip.Peer) bool { return p.ID == string(id) && p.Alive })
+}
+
+func (svc *Service) answersAt(ctx context.Context, m raftfsm.Member) string {
+	mysqld, at := make(chan bool, 1), mysqlAt(m) // at the same time: a dead host does not refuse, it is silent
+	go func() { mysqld <- at != "" && svc.knock(ctx, at) }()
+	pctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
+	defer cancel()
+	switch p, err := rpc.Call[api.Ping](pctx, svc.HTTP, m.Address, api.PathPing, nil); {
+	case err == nil && p.Node == m.ID:
+		return "its agent answers, as seen"
+	case err == nil:
+		return "" // its host has another node now
+	case svc.knock(ctx, m.Address):
+		return "the port of its agent (" + m.Address + ") is open, as seen"
+	case <-mysqld:
+		return "its mysqld (" + at + ") accepts connections, as seen"
+	}
+	return ""
+}
+
+func mysqlAt(m raftfsm.Member) string {
+	if m.Witness || m.MySQLHost == "" {
+		return ""
+	}
+	return net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort))
+}
+
+// knock says that something takes connections at an address.
+func (svc *Service) knock(ctx context.Context, addr string) bool {
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+	}
+	if svc.network != nil {
+		dial = svc.network.Dial
+	}
+	conn, err := dial(ctx, addr)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close()
+	return true
+}
+
+func (r *remains) member(id raftfsm.NodeID) (raftfsm.Member, bool) {
+	i := slices.IndexFunc(r.members, func(m raftfsm.Member) bool { return m.ID == id })
+	if i < 0 {
+		return raftfsm.Member{}, false
+	}
+	return r.members[i], true
+}
+
+func (r *remains) survivors() []raftfsm.Member {
+	return slices.DeleteFunc(slices.Clone(r.members), func(m raftfsm.Member) bool { return !r.isUp(m.ID) })
+}
+
+func (r *remains) isUp(id raftfsm.NodeID) bool {
+	return slices.ContainsFunc(r.up, func(s api.Survivor) bool { return s.Node == id })
+}
+
+func (*remains) names(members []raftfsm.Member) string {
+	var out []string
+	for _, m := range members {
+		out = append(out, m.Name)
+	}
+	slices.Sort(out)
+	return strings.Join(out, ", ")
+}
+
+// refused says why nothing is to be recovered, or not here.
+func (r *remains) refused() *coded.Error {
+	voters, up := 0, 0
+	for _, s := range r.svc.conn.RaftServers() {
+		if s.Voter {
+			voters++
+			if r.isUp(s.ID) {
+				up++
+			}
+		}
+	}
+	switch {
+	case r.state.Cluster == "":
+		return coded.Usage("%s belongs to no cluster yet", r.svc.Config.Name).WithHint("start its agent with --join and the address of another agent")
+	case r.svc.Cluster.Removed():
+		return coded.Refused(coded.CodeRemoved, "%s was removed from the cluster", r.svc.Config.Name).WithHint("%s", cluster.RemovedHint)
+	case len(r.older) > 0:
+		return coded.Refused(coded.CodeOldRelease, "the agents of %s are of an earlier release, which cannot be recovered", strings.Join(r.older, ", ")).
+			WithHint("install the release of this host there and restart those agents; their mysqlds run on")
+	}
+	for _, s := range r.up {
+		if s.Leader == s.Node { // what others heard may be over
+			return coded.Refused(coded.CodeQuorum, "%s coordinates: nothing is to be recovered", s.Name).
+				WithHint("`ha status` says what is wrong; a host that is gone for good is removed with `ha remove NODE --gone`")
+		}
+	}
+	if 2*up > voters {
+		return coded.Refused(coded.CodeQuorum, "%d of %d voting agents answer: they elect a coordinator by themselves", up, voters).
+			WithHint("wait some seconds, then see `ha status`")
+	}
+	for _, m := range r.lost {
+		if what := r.reached[m.ID]; what != "" {
+			return coded.Refused(coded.CodeNotLost, "%s is not lost: %s", m.Name, what).
+				WithHint("start its agent: with it there may be a majority again. If it is to be given up, switch its host off first")
+		}
+	}
+	if !slices.ContainsFunc(r.survivors(), func(m raftfsm.Member) bool { return !m.Witness }) {
+		return coded.Refused(coded.CodeNothingLeft, "no host with data is left").
+			WithHint("start one of the lost hosts if that can be done; else make a new cluster from a backup: ha restore")
+	}
+	if best := slices.MaxFunc(r.up, func(a, b api.Survivor) int { return beyond(a.Stored, b.Stored) }); best.Stored.Beyond(r.here.Stored) {
+		return coded.Refused(coded.CodeNewerLog, "%s knows more of what the cluster decided than %s", best.Name, r.svc.Config.Name).
+			WithHint("run `ha recover` on %s", best.Name)
+	}
+	return nil
+}
+
+func beyond(a, b raftnode.Stored) int {
+	switch {
+	case a.Beyond(b):
+		return 1
+	case b.Beyond(a):
+		return -1
+	}
+	return 0
+}
+
+// named checks that a person has confirmed each lost host, and no other.
+func (r *remains) named(lost []string) *coded.Error {
+	for _, word := range lost {
+		m, err := coordinator.FindNode(&raftfsm.State{Members: r.members}, word)
+		var own *coded.Error
+		if errors.As(err, &own) {
+			return own
+		}
+		if !slices.ContainsFunc(r.lost, func(l raftfsm.Member) bool { return l.ID == m.ID }) {
+			return coded.Refused(coded.CodeNotLost, "%s is not lost: its agent answers", m.Name).WithHint("`ha recover --dry-run` lists the lost hosts")
+		}
+	}
+	var missing []raftfsm.Member
+	for _, m := range r.lost {
+		if !slices.Contains(lost, m.Name) && !slices.Contains(lost, string(m.ID)) {
+			missing = append(missing, m)
+		}
+	}
+	if len(missing) > 0 {
+		return coded.Refused(coded.CodeUnnamed, "not confirmed as lost: %s", r.names(missing)).
+			WithHint("make sure that each is off and stays off, then name them all: --lost NODE for each")
+	}
+	return nil
+}
+
+// reign is one that the state of this host does not know.
+type reign struct {
+	epoch   uint64
+	primary raftfsm.NodeID
+}
+
+// laterEpoch finds one of which survivors have stored orders.
+func (r *remains) laterEpoch() *reign {
+	var later *reign
+	for _, s := range r.up {
+		if s.Report == nil || s.Report.Token.Epoch <= r.state.Epoch || later != nil && s.Report.Token.Epoch <= later.epoch {
+			continue
+		}
+		later = &reign{epoch: s.Report.Token.Epoch, primary: r.state.Primary}
+		if s.Report.LeaseEpoch == later.epoch { // it was opened for it
+			later.primary = s.Node
+		} else if i := slices.IndexFunc(r.lost, func(m raftfsm.Member) bool { return !m.Witness }); i >= 0 && (later.primary == "" || r.isUp(later.primary)) {
+			later.primary = r.lost[i].ID
+		}
+	}
+	return later
+}
+
+// last is the last reign that anything is known of.
+func (r *remains) last() reign {
+	if later := r.laterEpoch(); later != nil {
+		return *later
+	}
+	return reign{r.state.Epoch, r.state.Primary}
+}
+
+// closes says that the last epoch can be closed by what answers.
+func (r *remains) closes() bool {
+	s, later := &r.state, r.laterEpoch()
+	switch {
+	case later != nil:
+		return r.isUp(later.primary)
+	case s.Outside != nil: // no epoch was begun
+		return true
+	case s.Primary == "":
+		return r.isUp(s.Founder)
+	}
+	n := 0
+	for _, acker := range s.Ackers {
+		if r.isUp(acker.Node) {
+			n++
+		}
+	}
+	return r.isUp(s.Primary) || s.K > 0 && n >= raftfsm.Need(s.Ackers, s.K)
+}
+
+func (r *remains) document() api.Recovery {
+	s, last := &r.state, r.last()
+	doc := api.Recovery{Cluster: s.Cluster, Node: r.svc.Config.Name, Epoch: last.epoch, Closes: r.closes(), Survivors: []string{}, Lost: []api.LostHost{}, Plan: []string{}, Loss: []string{}}
+	if last.primary != "" {
+		doc.Primary = s.Name(last.primary)
+	}
+	if !r.heard.IsZero() {
+		heard := r.heard.UTC()
+		doc.Heard = &heard
+	}
+	var have gtid.Set
+	for _, u := range r.up {
+		doc.Survivors = append(doc.Survivors, u.Name)
+		if u.Report != nil {
+			have = have.Union(u.Report.Position())
+		}
+	}
+	slices.Sort(doc.Survivors)
+	for _, m := range r.lost {
+		doc.Lost = append(doc.Lost, api.LostHost{ID: m.ID, Name: m.Name, Address: m.Address, MySQL: mysqlAt(m), Missing: s.Checkpoint(m.ID).Minus(have)})
+	}
+	slices.SortFunc(doc.Lost, func(a, b api.LostHost) int { return strings.Compare(a.Name, b.Name) })
+	doc.Plan = r.plan(&doc)
+	doc.Loss = r.loss(&doc)
+	return doc
+}
+
+// plan says in words what is done.
+func (r *remains) plan(doc *api.Recovery) []string {
+	forms := r.svc.Config.Name + " goes on alone"
+	if others := slices.DeleteFunc(slices.Clone(doc.Survivors), func(name string) bool { return name == r.svc.Config.Name }); len(others) > 0 {
+		forms = r.svc.Config.Name + " goes on, and " + strings.Join(others, ", ") + " with it"
+	}
+	plan := []string{forms, "the lost hosts (" + r.names(r.lost) + ") are removed from the cluster for good"}
+	switch {
+	case doc.Primary == "":
+		return plan
+	case r.state.Policy.Paused:
+		return append(plan, "automatic failover is paused: nobody takes writes before `ha resume` or `ha failover`")
+	case r.isUp(r.last().primary):
+		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, answers: it or a replica takes the writes again", doc.Primary, doc.Epoch))
+	case doc.Closes:
+		return append(plan, fmt.Sprintf("epoch %d of %s, which is lost, can be closed: the best replica becomes the primary", doc.Epoch, doc.Primary))
+	}
+	return append(plan, fmt.Sprintf("nobody takes writes yet: acknowledged rows of epoch %d may be on lost hosts only, and `ha failover --allow-data-loss` gives them up", doc.Epoch))
+}
+
+// loss says what may be lost. What the lost hosts did among themselves nobody can know.
+func (r *remains) loss(doc *api.Recovery) []string {
+	if len(r.lost) == 0 {
+		return []string{}
+	}
+	since := "at a time that is not known"
+	if doc.Heard != nil {
+		since = "at " + doc.Heard.Format(time.DateTime) + " UTC"
+	}
+	loss := []string{fmt.Sprintf("%s last heard of a working majority %s: if the lost hosts went on after that, all that they acknowledged since", r.svc.Config.Name, since)}
+	if later := r.laterEpoch(); later != nil {
+		loss = append(loss, fmt.Sprintf("they did go on: epoch %d was begun, of which %s knows nothing", later.epoch, r.svc.Config.Name))
+	}
+	if !doc.Closes && doc.Primary != "" {
+		loss = append(loss, fmt.Sprintf("rows that %s wrote last: not enough of the replicas that acknowledged them answer", doc.Primary))
+	}
+	for _, l := range doc.Lost {
+		if n := l.Missing.Count(); n > 0 {
+			loss = append(loss, fmt.Sprintf("at least %s that %s had and no other host has: %s", status.Plural(int(min(n, 1<<31)), "transaction", "transactions"), l.Name, l.Missing)) //nolint:gosec // bounded
+		}
+	}
+	return loss
+}

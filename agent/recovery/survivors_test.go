@@ -1,0 +1,87 @@
+package recovery
+
+import (
+	"strings"
+	"testing"
+
+	"ha/agent/component"
+	"ha/api"
+	"ha/config"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+	"ha/raftnode"
+)
+
+// What can be promised rests on who answers, and on what survivors were told of which this host knows nothing.
+func TestRemainsCloses(t *testing.T) {
+	had := func(set string) gtid.Set { return gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:" + set) }
+	members := []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}, {ID: "c", Name: "n3"}, {ID: "w", Name: "w1", Witness: true}}
+	ackers := []raftfsm.Acker{{Node: "b", ServerUUID: "ub"}, {Node: "c", ServerUUID: "uc"}}
+	report := func(id raftfsm.NodeID, epoch, lease uint64) api.Survivor {
+		return api.Survivor{Node: id, Report: &raftfsm.Report{Node: id, Token: raftfsm.Token{Epoch: epoch}, LeaseEpoch: lease, Executed: had("1-10")}}
+	}
+	for _, c := range []struct {
+		name   string
+		k      int
+		up     []api.Survivor
+		closes bool
+		later  uint64
+		by     raftfsm.NodeID // who may have reigned later
+		says   string
+	}{
+		{"the primary is left", 1, []api.Survivor{report("a", 5, 5)}, true, 0, "", ""},
+		{"one of two ackers is left", 1, []api.Survivor{report("c", 5, 0)}, false, 0, "", "rows that n1 wrote last"},
+		{"both ackers are left", 1, []api.Survivor{report("b", 5, 0), report("c", 5, 0)}, true, 0, "", ""},
+		{"one is enough", 2, []api.Survivor{report("b", 5, 0)}, true, 0, "", "at least 2 transactions that n1 had"},
+		{"nobody acknowledged", 0, []api.Survivor{report("b", 5, 0), report("c", 5, 0)}, false, 0, "", ""},
+		{"the lost ones went on", 1, []api.Survivor{report("b", 5, 0), report("c", 7, 0)}, false, 7, "a", "epoch 7 was begun"},
+		{"the lost ones went on without the primary", 1, []api.Survivor{report("a", 6, 5)}, false, 6, "b", "epoch 6 was begun"},
+		{"a later primary is left", 1, []api.Survivor{report("b", 6, 6), report("c", 6, 0)}, true, 6, "b", "epoch 6 was begun"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := &remains{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "here"}}}, members: members, up: c.up, state: raftfsm.State{Cluster: "x", Members: members, Epoch: 5, Primary: "a",
+				Ackers: ackers, K: c.k, Checkpoints: []raftfsm.Checkpoint{{Node: "a", Set: had("1-12")}}}}
+			for _, m := range members {
+				if !r.isUp(m.ID) {
+					r.lost = append(r.lost, m)
+				}
+			}
+			doc, later := r.document(), r.laterEpoch()
+			if doc.Closes != c.closes || (later == nil) != (c.later == 0) || later != nil && (later.epoch != c.later || later.primary != c.by) {
+				t.Errorf("closes %v, later %+v", doc.Closes, later)
+			}
+			if text := strings.Join(doc.Loss, "\n"); !strings.Contains(text, c.says) || !strings.Contains(text, "at a time that is not known") {
+				t.Errorf("it does not say %q: %s", c.says, text)
+			}
+		})
+	}
+}
+
+// A cluster that follows another server has no epoch that would have to be closed, but for one that the lost hosts
+// began with the cutover. Its lost hosts are removed as any others.
+func TestRemainsOfFollowers(t *testing.T) {
+	members := []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}, {ID: "c", Name: "n3"}}
+	s := raftfsm.State{Cluster: "x", Members: members, Founder: "a", Outside: &raftfsm.Outside{Host: "192.0.2.9", Receiver: "a"}}
+	up := api.Survivor{Node: "c", Report: &raftfsm.Report{Node: "c"}}
+	r := &remains{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "here"}}}, members: members, lost: members[:2], up: []api.Survivor{up}, state: s}
+	if doc := r.document(); !doc.Closes || len(doc.Plan) != 2 || len(doc.Loss) != 1 {
+		t.Errorf("before the cutover: %+v", doc)
+	}
+	up.Report.Token.Epoch = 1
+	if later := r.laterEpoch(); later == nil || later.primary != "a" || r.closes() {
+		t.Errorf("after the cutover: %+v, closes: %v", later, r.closes())
+	}
+
+	lost := raftnode.Lineage{Number: 1, GivenUp: []raftnode.GivenUp{{ID: "gone"}, {ID: "a"}, {ID: "b"}}}
+	if g := forgettable(&s, lost); g.ID != "b" {
+		t.Errorf("%q is removed, want b: a receives yet", g.ID)
+	}
+	s.Outside.Receiver = "c"
+	if g := forgettable(&s, lost); g.ID != "a" {
+		t.Errorf("%q is removed, want a", g.ID)
+	}
+	s.Outside = nil // the cutover is under way
+	if g := forgettable(&s, lost); g.ID != "" {
+		t.Errorf("%s is removed while an epoch is begun", g.ID)
+	}
+}

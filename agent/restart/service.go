@@ -1,0 +1,261 @@
+package restart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/node"
+	"ha/agent/node/supervisor"
+	"ha/agent/rpc"
+	"ha/agent/shutdown"
+	"ha/api"
+	"ha/coded"
+	"ha/mysqlctl"
+)
+
+// Coordinator is what stopping a primary needs of the coordinator.
+type Coordinator interface {
+	RequestHandOver(ctx context.Context) error
+	LeaveLeadership(ctx context.Context)
+}
+
+// Service stops, starts and restarts this node's mysqld on request, and prepares the host for a shutdown.
+// It runs one request at a time.
+type Service struct {
+	*component.Env
+	component.Defaults
+	conn Coordinator
+
+	stopping atomic.Bool // mysqld is about to stop, or its restart is not over yet
+
+	mu    sync.Mutex
+	jobID string
+	now   api.MysqldDone
+	// previousID and previous are of the job before it.
+	previousID string
+	previous   api.MysqldDone
+	// interrupt is set while the job only waits for the node's duties, and ends that wait.
+	interrupt func()
+	done      chan struct{} // closed when the job has ended
+}
+
+const (
+	// roleBound limits the switchover before a primary's mysqld is stopped. If it expires, nothing has changed.
+	roleBound = 20 * time.Second
+	// handOverAgain is the interval between requests for that switchover.
+	handOverAgain = 500 * time.Millisecond
+	// turnTime is the length of each replica's time slot for restarting its mysqld unasked. The restart has
+	// to begin in the first half.
+	turnTime = 10 * time.Second
+)
+
+// NewService returns the service.
+func NewService(env *component.Env, conn Coordinator) *Service { return &Service{Env: env, conn: conn} }
+
+// Run waits briefly for a request that is in progress when the agent stops. It does not interrupt it.
+func (svc *Service) Run(ctx context.Context) error {
+	<-ctx.Done()
+	svc.mu.Lock()
+	done := svc.done
+	svc.mu.Unlock()
+	component.AwaitStop(done)
+	return nil
+}
+
+// Routes serves `ha mysqld`.
+func (svc *Service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+api.PathStarted, rpc.Get(svc.started))
+	mux.HandleFunc("POST "+api.PathMysqld, rpc.Post(svc.take))
+	mux.HandleFunc("GET "+api.PathMysqld, rpc.Get(svc.isStopping))
+}
+
+// LocalRoutes serves the commands that run when the host stops.
+func (svc *Service) LocalRoutes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathStepDown, rpc.Post(svc.stepDown))
+	mux.HandleFunc("POST "+api.PathStopForShutdown, rpc.Post(svc.stopForShutdown))
+}
+
+// ConfigureNode lets the node ask whether it may restart its mysqld.
+func (svc *Service) ConfigureNode(c *node.Config) { c.MayRestart = svc.mayRestart }
+
+func (svc *Service) isStopping(context.Context) (api.MysqldStopping, error) {
+	return api.MysqldStopping{Stopping: svc.stopping.Load()}, nil
+}
+
+func (svc *Service) doing(what string) { svc.set(func(d *api.MysqldDone) { d.Doing = what }) }
+
+func (svc *Service) warn(text string) {
+	svc.set(func(d *api.MysqldDone) {
+		if text != "" && !slices.Contains(d.Warnings, text) {
+			d.Warnings = append(slices.Clip(d.Warnings), text)
+		}
+	})
+}
+
+func (svc *Service) set(change func(*api.MysqldDone)) {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	change(&svc.now)
+}
+
+// take begins what is asked for, once, or tells how far it is.
+func (svc *Service) take(_ context.Context, ask api.AskMysqld) (api.MysqldDone, error) {
+	p := svc.Node()
+	switch {
+	case ask.Node != string(svc.ID):
+		return api.MysqldDone{}, coded.Failed("%s was asked, and the question is for %s", svc.Config.Name, ask.Node)
+	case svc.Config.Witness:
+		return api.MysqldDone{}, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
+	case p == nil:
+		return api.MysqldDone{}, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("Try again in a moment.")
+	}
+	if ask.Do != api.MysqldStop && ask.Do != api.MysqldStart && ask.Do != api.MysqldRestart {
+		return api.MysqldDone{}, coded.Usage("%q cannot be done with a mysqld", ask.Do)
+	}
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	if svc.previousID == ask.ID && ask.ID != "" { // its client still asks: do not do it a second time
+		return svc.previous, nil
+	}
+	if svc.jobID != ask.ID {
+		if interrupt, done := svc.interrupt, svc.done; interrupt != nil {
+			interrupt()
+			svc.mu.Unlock()
+			<-done
+			svc.mu.Lock()
+		}
+		if svc.jobID != "" && !svc.now.Done {
+			return api.MysqldDone{}, coded.Busy("%s is at it already: %s", svc.Config.Name, svc.now.Doing).WithHint("Wait until that is done.")
+		}
+		svc.previousID, svc.previous = svc.jobID, svc.now
+		svc.jobID, svc.now = ask.ID, api.MysqldDone{Name: svc.Config.Name, Do: ask.Do, Doing: "it begins"}
+		svc.Log.Info("a person asks for mysqld", "what", ask.Do, "by", ask.By)
+		svc.done = make(chan struct{})
+		go svc.do(p, ask)
+	}
+	now := svc.now
+	now.Primary = svc.primaryName()
+	return now, nil
+}
+
+// do does it. It goes on whether or not somebody waits for it.
+func (svc *Service) do(n component.Node, ask api.AskMysqld) {
+	err := svc.run(context.Background(), n, ask)
+	svc.stopping.Store(false)
+	if err != nil {
+		svc.Log.Warn("what a person asked of mysqld was not done", "what", ask.Do, "err", err)
+	}
+	svc.set(func(d *api.MysqldDone) {
+		d.Done, d.Doing, svc.interrupt = true, "", nil
+		if err != nil {
+			d.Failed, d.Exit = err.Error(), coded.ExitCode(err)
+		}
+		if e := new(coded.Error); errors.As(err, &e) {
+			d.Code, d.Hint = e.Word, e.Hint
+		}
+		close(svc.done)
+	})
+}
+
+func (svc *Service) run(ctx context.Context, n component.Node, ask api.AskMysqld) error {
+	if ask.Do == api.MysqldStart {
+		if err := svc.start(ctx, n); err != nil {
+			return err
+		}
+		svc.set(func(d *api.MysqldDone) { d.Started = true })
+		if err := svc.awaitDuties(ctx, ackerBound, func(c Cluster) string { return c.MissingAfterStart(svc.ID) }); err != nil {
+			svc.warn(err.Error())
+		}
+		return nil
+	}
+	if ask.Do == api.MysqldRestart {
+		if err := svc.validate(ctx, n); err != nil {
+			return err
+		}
+	}
+	duties, err := svc.stop(ctx, n, ask)
+	if err != nil || ask.Do == api.MysqldStop {
+		return err
+	}
+	if err := svc.start(ctx, n); err != nil {
+		return err
+	}
+	return svc.awaitDuties(ctx, dutiesBound, func(c Cluster) string { return c.Missing(duties) })
+}
+
+func (svc *Service) start(ctx context.Context, n component.Node) error {
+	svc.doing("mysqld starts")
+	ctx, cancel := context.WithTimeout(ctx, svc.startBound())
+	defer cancel()
+	return n.StartMysqld(ctx)
+}
+
+func (svc *Service) startBound() time.Duration {
+	if m := svc.Config.MySQL; m.StartTimeout > 0 && !m.Found.StartTimeout {
+		return m.StartTimeout
+	}
+	return 24 * time.Hour // the node itself ends a start that stands still
+}
+
+// stop hands the primary's role over, if this node has it, and stops mysqld then. It returns the
+// duties that the node had.
+func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysqld) (Duties, error) {
+	c, err := svc.awaitAckers(ctx, ask.Do)
+	duties := c.DutiesOf(svc.ID)
+	if err != nil {
+		return duties, err
+	}
+	if others := len(c.State.DataMembers()) > 1; others && svc.reigns(n) {
+		svc.doing("another node becomes the primary")
+		hctx, cancel := context.WithTimeout(ctx, roleBound)
+		err := svc.handOver(hctx, n)
+		cancel()
+		if err != nil {
+			return duties, coded.Refused(coded.CodeNoSuccessor, "%s is the primary, and no other node could take over: %w", svc.Config.Name, err)
+		}
+		if _, err := svc.awaitAckers(ctx, ask.Do); err != nil { // they connect to the new primary
+			return duties, err
+		}
+	}
+	svc.doing("mysqld ends")
+	by := ask.By
+	if ask.Do == api.MysqldRestart {
+		by = ""
+	}
+	sctx, cancel := context.WithTimeout(ctx, shutdown.CleanStopTimeout)
+	defer cancel()
+	if err := n.StopMysqld(sctx, by); err != nil {
+		if errors.Is(err, supervisor.ErrStays) {
+			return duties, coded.Busy("%w", err)
+		}
+		return duties, fmt.Errorf("stop mysqld: %w", err)
+	}
+	return duties, nil
+}
+
+// started answers api.PathStarted.
+func (svc *Service) started(ctx context.Context) (mysqlctl.Started, error) {
+	p := svc.Node()
+	if svc.Config.Witness {
+		return mysqlctl.Started{}, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
+	}
+	if p == nil {
+		return mysqlctl.Started{}, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("Try again in a moment.")
+	}
+	server := p.Admin
+	if server == nil {
+		return mysqlctl.Started{}, coded.Failed("how the mysqld of %s is started is not known", svc.Config.Name)
+	}
+	st, err := server.Started(ctx)
+	if err != nil {
+		return st, coded.Failed("how mysqld is started is not known: %w", err).WithHint("See mysql.defaults_file and mysql.options in the configuration of %s.", svc.Config.Name)
+	}
+	return st, nil
+}

@@ -1,0 +1,102 @@
+package restart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/coordinator"
+	"ha/agent/node/supervisor"
+	"ha/agent/shutdown"
+	"ha/api"
+	"ha/raftfsm"
+)
+
+// stepDown makes this host fit to be stopped: it has the primary's role handed
+// over, or ends mysqld so that no waiting commit is acknowledged.
+func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDownReply, error) {
+	n := svc.Node()
+	if n == nil {
+		return api.StepDownReply{}, errors.New("the agent is starting")
+	}
+	if svc.Config.Witness || !svc.reigns(n) {
+		svc.conn.LeaveLeadership(ctx)
+		return api.StepDownReply{Done: api.StepDownNothing, Primary: svc.primaryName()}, nil
+	}
+	svc.Log.Info("stepping down", "timeout", req.Timeout)
+	sctx, cancel := context.WithTimeout(ctx, req.Timeout)
+	why := svc.handOver(sctx, n)
+	cancel()
+	if why == nil {
+		svc.conn.LeaveLeadership(ctx)
+		svc.Log.Info("stepped down", "primary", svc.primaryName())
+		return api.StepDownReply{Done: api.StepDownSwitched, Primary: svc.primaryName()}, nil
+	}
+	// Whoever asked may be gone: this is done nevertheless.
+	kctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdown.KillTimeout)
+	defer cancel()
+	if err := n.EndForGood(kctx, supervisor.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
+		return api.StepDownReply{}, fmt.Errorf("no switchover (%w), and mysqld is not dead: %w", why, err)
+	}
+	svc.Log.Warn("stepped down by killing mysqld, which stays down", "why", why)
+	svc.conn.LeaveLeadership(ctx)
+	return api.StepDownReply{Done: api.StepDownKilled, Why: why.Error()}, nil
+}
+
+// reigns says that this node is the primary, by the group's record or by what it
+// knows of its own server.
+func (svc *Service) reigns(n component.Node) bool {
+	s := svc.Cluster.State()
+	return s.Primary == svc.ID && n.Report().Mysqld != raftfsm.MysqldDown || n.Reigns()
+}
+
+func (svc *Service) primaryName() string {
+	s := svc.Cluster.State()
+	return s.Name(s.Primary)
+}
+
+// handOver waits until another node is the primary and this one's server is
+// closed; the error says why that is not so.
+func (svc *Service) handOver(ctx context.Context, n component.Node) error {
+	why := error(coordinator.ErrNone)
+	for {
+		s, changed := svc.Cluster.Watch()
+		if s.Primary != svc.ID && s.Phase == raftfsm.PhaseSettled && !n.Reigns() {
+			return nil
+		}
+		if len(s.DataMembers()) < 2 {
+			return errors.New("no other member has a mysqld")
+		}
+		if s.Primary == svc.ID && s.Phase == raftfsm.PhaseSettled && s.Request == nil {
+			if err := svc.conn.RequestHandOver(ctx); err == nil {
+				why = errors.New("it was asked for and did not come about")
+			} else if ctx.Err() == nil {
+				why = err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("no switchover in time: %w", why)
+		case <-changed:
+		case <-time.After(handOverAgain):
+		}
+	}
+}
+
+// stopForShutdown shuts mysqld down cleanly because its host is stopping. It stays down until the agent
+// starts again. A primary that another member could succeed has to step down first.
+func (svc *Service) stopForShutdown(ctx context.Context, _ struct{}) (struct{}, error) {
+	n := svc.Node()
+	if n == nil {
+		return struct{}{}, errors.New("the agent is starting")
+	}
+	if s := svc.Cluster.State(); len(s.DataMembers()) > 1 && n.Reigns() {
+		return struct{}{}, errors.New("mysqld may be serving as the primary")
+	}
+	svc.Log.Info("stopping mysqld for a shutdown of this host")
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdown.CleanStopTimeout)
+	defer cancel()
+	return struct{}{}, n.StopForShutdown(ctx)
+}

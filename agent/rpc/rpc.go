@@ -1,0 +1,131 @@
+// Package rpc sends and serves the JSON requests between agents.
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"ha/agent/coordinator"
+	"ha/api"
+	"ha/coded"
+	"ha/raftfsm"
+	"ha/wire"
+)
+
+// StatusTimeout is how long an agent waits for another one while it answers for the cluster.
+const StatusTimeout = time.Second
+
+// What people do with a cluster: they ask any agent, it passes on to the
+// coordinator what only that can do, and the coordinator records it. What becomes
+// of it stands in the replicated state, so that every agent can tell, whoever
+// coordinates by then.
+
+// CoordinatorTimeout limits one request to the coordinator.
+const CoordinatorTimeout = 10 * time.Second
+
+// maxBody bounds a request: GTID sets can be long, nothing else is.
+const (
+	maxBody  = 16 << 20
+	maxError = 64 << 10
+)
+
+// Get serves a request without a body.
+func Get[T any](get func(context.Context) (T, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		doc, err := get(r.Context())
+		Reply(w, doc, err)
+	}
+}
+
+// Post serves a request with a JSON body.
+func Post[In, Out any](do func(context.Context, In) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var in In
+		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody)).Decode(&in); err != nil {
+			http.Error(w, "read request: "+err.Error(), http.StatusBadRequest)
+			return
+		}
+		out, err := do(r.Context(), in)
+		Reply(w, out, err)
+	}
+}
+
+// FromNode is like [Post], but accepts only what an agent says about its own node.
+func FromNode[In, Out any](node func(In) raftfsm.NodeID, do func(context.Context, In) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		Post(func(ctx context.Context, in In) (out Out, err error) {
+			if peer := wire.PeerName(r.TLS); peer != string(node(in)) {
+				return out, fmt.Errorf("%s says something of %s", peer, node(in))
+			}
+			return do(ctx, in)
+		})(w, r)
+	}
+}
+
+// Reply writes doc as JSON, or err if that is not nil.
+func Reply(w http.ResponseWriter, doc any, err error) {
+	if err != nil {
+		code := http.StatusInternalServerError
+		var own *coded.Error
+		if errors.As(err, &own) {
+			api.WriteError(w, err)
+			return
+		}
+		if errors.Is(err, coordinator.ErrNot) {
+			code = http.StatusMisdirectedRequest
+		}
+		http.Error(w, err.Error(), code)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(doc) // the peer is gone: nobody is left to tell
+}
+
+// ErrNotFound means that the other agent's release does not know the route.
+var ErrNotFound = errors.New("of another release")
+
+// Call sends in to another agent and returns the reply. It uses GET if in is nil.
+func Call[Out any](ctx context.Context, client *http.Client, addr, path string, in any) (Out, error) {
+	var out Out
+	method, body := http.MethodGet, io.Reader(nil)
+	if in != nil {
+		b, err := json.Marshal(in)
+		if err != nil {
+			return out, fmt.Errorf("encode request: %w", err)
+		}
+		method, body = http.MethodPost, bytes.NewReader(b)
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "https://"+addr+path, body)
+	if err != nil {
+		return out, fmt.Errorf("request to %s: %w", addr, err)
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return out, wire.ClassifyDialError(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxError))
+		if own := api.ReadError(text); own != nil {
+			return out, own
+		}
+		err := fmt.Errorf("%s%s: %s: %s", addr, path, resp.Status, bytes.TrimSpace(text[:min(len(text), 1024)]))
+		if resp.StatusCode == http.StatusMisdirectedRequest {
+			err = fmt.Errorf("%w (%s)", coordinator.ErrNot, addr)
+		}
+		if resp.StatusCode == http.StatusNotFound {
+			err = fmt.Errorf("%w: %w", ErrNotFound, err)
+		}
+		return out, err
+	}
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxBody)).Decode(&out); err != nil {
+		return out, fmt.Errorf("read answer of %s: %w", addr, err)
+	}
+	return out, nil
+}

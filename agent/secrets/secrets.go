@@ -1,0 +1,200 @@
+// Package secrets rotates the cluster's secret on this agent.
+package secrets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"ha/agent/component"
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+	"ha/gossip"
+	"ha/raftfsm"
+	"ha/wire"
+)
+
+// Service holds the cluster's secret, in use and in its file.
+type Service struct {
+	*component.Env
+	component.Defaults
+	identity *wire.Identity
+	wire     *wire.Server
+	gossip   func() *gossip.Gossip
+
+	steps sync.Mutex // serializes the steps of a rotation, which may wait for a disk
+	mu    sync.Mutex
+	now   wire.Secrets // changed only by a step
+	since time.Time    // of the last change
+}
+
+// New returns the service. The function gossip returns nil until gossip has started.
+func New(env *component.Env, identity *wire.Identity, server *wire.Server, gossip func() *gossip.Gossip) *Service {
+	return &Service{Env: env, identity: identity, wire: server, gossip: gossip, now: wire.ReadSecrets(env.Config.Secret), since: time.Now()}
+}
+
+// Routes serves `ha secret rotate`.
+func (s *Service) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathSecret, rpc.Post(s.step))
+}
+
+// WithGossipKey calls use with the gossip key, which does not change until use returns.
+func (s *Service) WithGossipKey(use func(key []byte)) {
+	s.steps.Lock()
+	defer s.steps.Unlock()
+	use(wire.DeriveKeys(s.now.String()).GossipKey())
+}
+
+// secretPatience is how long such a change may take before the status speaks of it.
+const secretPatience = 15 * time.Second
+
+// step does one step of changing the secret, or finds it done.
+func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, error) {
+	s.steps.Lock()
+	defer s.steps.Unlock()
+	path, name := s.Config.SecretPath, s.Config.Name
+	if path == "" {
+		return api.SecretState{}, coded.Refused(coded.CodeSecretFile, "%s has its secret in its configuration, or none: there is no file to put another one", name).
+			WithHint("put the secret into a file of its own, name that with secret_file, and restart the agent")
+	}
+	if ask.Do == api.SecretLook {
+		if err := replaceable(path); err != nil {
+			return api.SecretState{}, coded.Refused(coded.CodeSecretFile, "%s cannot replace %s: %w", name, path, err).
+				WithHint("put the secret into a file in a directory that the agent may write to")
+		}
+		return s.state(), nil
+	}
+	if len(ask.Secret) < config.MinSecret {
+		return api.SecretState{}, coded.Usage("a secret of %d characters can be guessed", len(ask.Secret))
+	}
+	next, ok := afterStep(s.now, ask.Do, ask.Secret)
+	if !ok {
+		return api.SecretState{}, coded.Refused(coded.CodeSecretStep, "%s is at another step of changing the secret: somebody else changes it as well", name).
+			WithHint("repeat `ha secret rotate`: it goes on where it was left")
+	}
+	if next != s.now {
+		if err := s.use(path, next); err != nil {
+			return api.SecretState{}, coded.Failed("%s: %w", name, err).WithHint("repeat `ha secret rotate` when that is mended")
+		}
+		s.Log.Info("a step of changing the cluster's secret is done", "step", ask.Do, "file", path)
+	}
+	return s.state(), nil
+}
+
+func (s *Service) state() api.SecretState {
+	return api.SecretState{Name: s.Config.Name, Uses: s.now.Uses, Next: s.now.Next, Last: s.now.Last, File: s.Config.SecretPath}
+}
+
+// afterStep is what an agent has after a step towards secret; the same where that was done before. Not ok: the
+// step cannot be done from there.
+func afterStep(now wire.Secrets, do, secret string) (next wire.Secrets, ok bool) {
+	switch {
+	case do == api.SecretAccept && (now.Next == secret || now.Uses == secret), do == api.SecretUse && now.Uses == secret:
+		return now, true
+	case do == api.SecretAccept && now == wire.Secrets{Uses: now.Uses}:
+		return wire.Secrets{Uses: now.Uses, Next: secret}, true
+	case do == api.SecretUse && now.Next == secret:
+		return wire.Secrets{Uses: secret, Last: now.Uses}, true
+	case do == api.SecretEnd && now.Uses == secret:
+		return wire.Secrets{Uses: secret}, true
+	}
+	return now, false
+}
+
+// use writes the file first: an agent that is started meanwhile is not behind.
+func (s *Service) use(path string, next wire.Secrets) error {
+	if err := replaceSecret(path, next.String()+"\n"); err != nil {
+		return fmt.Errorf("replace %s: %w", path, err)
+	}
+	keys := wire.DeriveKeys(next.String())
+	if err := s.identity.Use(keys); err != nil {
+		return err
+	}
+	if g := s.gossip(); g != nil {
+		if err := g.UseKey(keys.GossipKey()); err != nil {
+			return err
+		}
+	}
+	s.mu.Lock()
+	s.now, s.since = next, time.Now()
+	s.mu.Unlock()
+	if next.Last == "" {
+		s.wire.Forget()
+	}
+	return nil
+}
+
+// Problems reports a rotation that was not finished.
+func (s *Service) Problems() []raftfsm.Problem {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.now.Next == "" && s.now.Last == "" || time.Since(s.since) < secretPatience {
+		return nil
+	}
+	return []raftfsm.Problem{{Code: coded.CodeSecretHalf, Text: "a change of the cluster's secret was begun and not ended, and two secrets are good: repeat `ha secret rotate`"}}
+}
+
+// replaceable says why a file could not be replaced by rename.
+func replaceable(path string) error {
+	file, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	if mounts, err := host.MountPoints(); err == nil && slices.Contains(mounts, file) {
+		return errors.New("it is a mount of its own")
+	}
+	if err := unix.Access(filepath.Dir(file), unix.W_OK|unix.X_OK); err != nil {
+		return fmt.Errorf("%s: %w", filepath.Dir(file), err)
+	}
+	return nil
+}
+
+// replaceSecret puts a text in the place of a file at once; owner and mode stay.
+func replaceSecret(path, text string) error {
+	file, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	old, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // 0600
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) // in vain once it is renamed
+	if st, ok := old.Sys().(*syscall.Stat_t); ok && (int(st.Uid) != os.Geteuid() || int(st.Gid) != os.Getegid()) {
+		err = f.Chown(int(st.Uid), int(st.Gid))
+	}
+	if err == nil {
+		err = f.Chmod(old.Mode().Perm())
+	}
+	if err == nil {
+		_, err = f.WriteString(text)
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), file); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(file))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.Sync()
+}

@@ -1,0 +1,132 @@
+// Package shutdown makes mysqld safe before its host stops: through the agent if that answers, else
+// directly.
+package shutdown
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"ha/agent/node/lease"
+	"ha/agent/node/supervisor"
+	"ha/api"
+	"ha/api/local"
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+	"ha/mysqlctl"
+	"ha/raftnode"
+)
+
+const (
+	// KillTimeout limits killing mysqld. Freeing a large server's memory takes time.
+	KillTimeout = 12 * time.Second
+	// CleanStopTimeout limits a clean shutdown of mysqld, which flushes dirty pages.
+	CleanStopTimeout = 5 * time.Minute
+)
+
+// StepDown asks the agent to prepare this host for a shutdown. If no agent answers, it makes sure itself
+// that no waiting commit is acknowledged.
+func StepDown(ctx context.Context, cfg config.Config, timeout time.Duration) (api.StepDownReply, error) {
+	id, err := os.ReadFile(filepath.Join(cfg.DataDir, raftnode.IDFile))
+	if err != nil {
+		return api.StepDownReply{}, coded.Failed("no agent has run here: %w", err).WithHint("give the agent's own configuration with --config")
+	}
+	actx, cancel := context.WithTimeout(ctx, timeout+KillTimeout+local.ReplyMargin)
+	defer cancel()
+	r, agentErr := local.AskSocket[api.StepDownReply](actx, local.Socket(cfg.RuntimeDir, strings.TrimSpace(string(id))), http.MethodPost, api.PathStepDown, api.StepDown{Timeout: timeout})
+	if agentErr == nil {
+		return r, nil
+	}
+	r, err = KillPrimary(context.WithoutCancel(ctx), cfg)
+	if err != nil {
+		return r, coded.Failed("the agent did not do it (%w), and neither could this: %w", agentErr, err)
+	}
+	if r.Done == api.StepDownKilled {
+		r.Why = "the agent did not do it: " + agentErr.Error()
+	}
+	return r, nil
+}
+
+// storedRole is the role that the last order gave this node.
+func storedRole(dataDir string) (lease.Role, error) {
+	if _, err := os.Stat(filepath.Join(dataDir, lease.TokenFile)); errors.Is(err, fs.ErrNotExist) {
+		return lease.RoleNone, nil
+	}
+	tokens, err := lease.OpenTokens(dataDir)
+	if err != nil {
+		return lease.RoleNone, err
+	}
+	role := tokens.Now().Role
+	return role, tokens.Close()
+}
+
+// KillPrimary kills mysqld if the last order made it the primary. It needs neither the agent nor a
+// password.
+func KillPrimary(ctx context.Context, cfg config.Config) (api.StepDownReply, error) {
+	if cfg.Witness {
+		return api.StepDownReply{Done: api.StepDownNothing}, nil
+	}
+	if role, err := storedRole(cfg.DataDir); err != nil || role != lease.RolePrimary {
+		return api.StepDownReply{Done: api.StepDownNothing}, err
+	}
+	md := withoutLogin(cfg.MySQL)
+	ctx, cancel := context.WithTimeout(ctx, KillTimeout)
+	defer cancel()
+	found, _ := md.Adopt(ctx) // it cannot log in, and need not
+	if !found {
+		return api.StepDownReply{Done: api.StepDownNothing}, nil
+	}
+	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx, md, cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
+}
+
+// StopSoleMysqld shuts down the mysqld of a cluster that has no other one, and reports whether it did.
+// There is nobody to step down for, and [StepDown] would kill it.
+func StopSoleMysqld(ctx context.Context, cfg config.Config) bool {
+	actx, cancel := context.WithTimeout(ctx, local.AskTimeout)
+	defer cancel()
+	self, err := local.Ask[api.Self](actx, &cfg, http.MethodGet, api.PathSelf, nil)
+	return err == nil && !cfg.Witness && len(self.State.DataMembers()) == 1 && askStop(ctx, &cfg) == nil
+}
+
+// StopMysqld shuts this host's mysqld down after [StepDown], while disks and network are still there.
+// If the agent does not do it, a mysqld that is not a primary gets SIGTERM.
+func StopMysqld(ctx context.Context, cfg config.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, CleanStopTimeout+local.ReplyMargin)
+	defer cancel()
+	agentErr := local.Ping(ctx, &cfg)
+	if agentErr == nil {
+		if agentErr = askStop(ctx, &cfg); agentErr == nil {
+			return nil
+		}
+	}
+	md := withoutLogin(cfg.MySQL)
+	if found, _ := md.Adopt(ctx); !found { // it cannot log in, and need not
+		return nil
+	}
+	if role, err := storedRole(cfg.DataDir); err != nil || role == lease.RolePrimary {
+		return coded.Failed("mysqld is not stopped, as it may be the primary: %w", errors.Join(agentErr, err))
+	}
+	if err := md.Terminate(ctx); err != nil {
+		return coded.Failed("the agent did not stop mysqld (%w), and neither could this: %w", agentErr, err)
+	}
+	return nil
+}
+
+func askStop(ctx context.Context, cfg *config.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, CleanStopTimeout+local.ReplyMargin)
+	defer cancel()
+	_, err := local.Ask[struct{}](ctx, cfg, http.MethodPost, api.PathStopForShutdown, struct{}{})
+	return err
+}
+
+// withoutLogin is this host's mysqld for a command that has no password: it can be found and signalled.
+func withoutLogin(m config.MySQL) *mysqlctl.Server {
+	return mysqlctl.New(mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Socket, PidFile: m.PidFile, LogFile: m.LogFile,
+		Host: m.Host, Port: m.Port, Account: mysqlctl.Account{User: host.AgentAccount}}, nil)
+}

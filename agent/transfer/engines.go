@@ -1,0 +1,141 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ha/agent/engine"
+	"ha/agent/localdb"
+	"ha/agent/node"
+	"ha/api"
+	"ha/backup"
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// enginesEvery is how often it is looked which tools this host has: a person may have
+// installed one just now.
+const enginesEvery = 30 * time.Second
+
+// newCopier makes what gives copies of this node's mysqld by a tool.
+func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
+	c := svc.MysqldConfig(s.AgentPassword)
+	place := xtra.Place{DataDir: c.DataDir}
+	return &engine.Donor{Login: engine.Login{DataDir: c.DataDir, Socket: c.Socket, User: c.Account.User, Password: c.Account.Password},
+		Node: svc.Config.Name, Dir: place.Beside(".tool"), Busy: func() string { return localdb.AwaitReadable(svc.Env) }, Log: svc.Log,
+		Size: func() (uint64, error) { return uint64(max(place.DataSize(), 0)), nil },
+		Version: func(context.Context) (string, error) {
+			if v := svc.serverVersion(); v != "" {
+				return v, nil
+			}
+			return "", errors.New("mysqld does not run")
+		}}
+}
+
+// serverVersion is that of mysqld; empty: not known yet.
+func (svc *service) serverVersion() string {
+	if n := svc.Node(); n != nil {
+		return n.Report().Version
+	}
+	return ""
+}
+
+// keepEngines looks again and again which tools there are. A mysqld that does not
+// start says no version, and is what copies are for most: its binary is asked then.
+func (svc *service) keepEngines(ctx context.Context) {
+	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
+		limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
+		outside, err := mysqlctl.Outside(limited, host.MysqldConfig(svc.Config, 0, ""))
+		cancel()
+		if err != nil { // then mysqld does not start either
+			svc.Log.Debug("options of mysqld not known", "err", err)
+		}
+		svc.outsideData.Store(&outside)
+		version := svc.serverVersion()
+		if version == "" {
+			limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
+			version, _ = mysqlctl.InstalledVersion(limited, svc.Config.MySQL.Mysqld)
+			cancel()
+		}
+		var all []raftfsm.EngineReport
+		for _, e := range engine.All {
+			all = append(all, raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), No: e.Check(ctx, version)})
+		}
+		svc.engines.Store(&all)
+	}
+}
+
+// ConfigureNode lets the node copy data with tools and refill its MEMORY tables.
+func (svc *service) ConfigureNode(c *node.Config) {
+	c.Engines = func() []raftfsm.EngineReport {
+		if all := svc.engines.Load(); all != nil {
+			return *all
+		}
+		return nil
+	}
+	c.NoCopy = func() string {
+		for _, own := range []string{svc.Config.DataDir, svc.Config.RuntimeDir} {
+			if config.Within(svc.Config.MySQL.DataDir, own) || config.Within(host.ResolveLinks(svc.Config.MySQL.DataDir), host.ResolveLinks(own)) {
+				return "the agent's own directory " + own + " is inside mysql.data_dir, and would be replaced with it: move it out"
+			}
+		}
+		if option := svc.outsideData.Load(); option != nil && *option != "" {
+			return "files of its data are not in its data directory (" + *option + "), and would not be replaced with it"
+		}
+		return ""
+	}
+	c.Stream, c.Refill, c.Giving = svc.streamCopy, svc.refillFrom, svc.donor.Giving
+}
+
+// streamCopy has the donor's agent send its data.
+func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error {
+	e, err := engine.Find(string(o.Engine))
+	if err != nil {
+		return err
+	}
+	s := svc.Cluster.State()
+	donor, ok := s.Member(o.Source.Node)
+	if !ok {
+		return errors.New("the donor is no member")
+	}
+	c, err := e.Fetch(ctx, svc.Streams, donor.Address, dir, o.Throttle, func(p api.BackupProgress) {
+		progress(mysqlctl.CloneProgress{Stage: p.Phase, Done: p.Done, Estimate: p.Total})
+	})
+	if coded.ExitCode(err) == coded.ExitBusy {
+		return fmt.Errorf("%w: %w", mysqlctl.ErrTaken, err)
+	}
+	if err != nil {
+		return err
+	}
+	set, err := gtid.Parse(c.GTID)
+	if err != nil {
+		return fmt.Errorf("position of the copy: %w", err)
+	}
+	return svc.complete(ctx, dir, set, s.AgentPassword)
+}
+
+// complete opens a copy with a throw-away server, which proves that it can be opened,
+// and has it take for executed what the tool says is in it and it does not know of:
+// before the copy has a name, so that none without its transactions ever has one.
+func (svc *service) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
+	c := svc.MysqldConfig(password)
+	md := backup.Private(c, dir, c.LogFile, ".scratch", svc.Log)
+	limited, cancel := md.Starting(ctx, svc.Config.MySQL.StartTimeout)
+	defer cancel()
+	err := md.Start(limited)
+	if err == nil {
+		err = md.AddExecuted(limited, set)
+	}
+	if err = errors.Join(err, backup.End(md, err != nil)); err != nil {
+		return fmt.Errorf("open the copy: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package transfer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"ha/agent/component"
+	"ha/agent/localdb"
+	"ha/api"
+	"ha/api/stream"
+	"ha/coded"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+	"ha/verify"
+)
+
+// NewMemoryDonor returns the component that gives replicas the rows of this primary's MEMORY tables.
+func NewMemoryDonor(env *component.Env) component.Component {
+	return &memoryDonor{Env: env, reader: &localdb.Reader{Env: env}}
+}
+
+type memoryDonor struct {
+	*component.Env
+	component.Defaults
+	reader *localdb.Reader
+}
+
+func (m *memoryDonor) Routes(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+api.PathMemory, verify.Notes(m.memory))
+}
+
+// memory serves the rows of this primary's MEMORY tables.
+func (m *memoryDonor) memory(ctx context.Context, q api.AskMemory, say func(api.MemoryNote)) {
+	r, err := m.memoryRows(ctx, q)
+	if err != nil {
+		e := stream.ErrorNote(err)
+		say(api.MemoryNote{Error: &e})
+		return
+	}
+	say(api.MemoryNote{Refill: &r})
+}
+
+func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (mysqlctl.Refill, error) {
+	if s := m.Cluster.State(); s.Primary != m.ID || s.Phase != raftfsm.PhaseSettled {
+		return mysqlctl.Refill{}, coded.Busy("%s is not the settled primary now", m.Config.Name)
+	}
+	if why, _ := localdb.Unreadable(m.Env); why != "" { // who asks has a mysqld to start: it waits for no other
+		return mysqlctl.Refill{}, coded.Busy("%s cannot be read: %s", m.Config.Name, why)
+	}
+	own, free, err := m.reader.Open(ctx)
+	if err != nil {
+		return mysqlctl.Refill{}, err
+	}
+	defer free()
+	return own.MemoryRows(ctx, q.Tables)
+}
+
+const (
+	// refillAgain is how soon a primary is asked again that does not answer, refillPatience
+	// for how long.
+	refillAgain    = 100 * time.Millisecond
+	refillPatience = time.Second
+	// lateState is how long this node may take to hear of what the order rests on that starts
+	// its mysqld.
+	lateState = 2 * time.Second
+)
+
+// refillFrom asks the primary. order is the last one that this node was given. Where there is
+// no primary nothing is waited for: the server that is to start may become it.
+func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
+	var last error
+	for began := time.Now(); ; {
+		s, patience := svc.Cluster.State(), refillPatience
+		p, known := s.Member(s.Primary)
+		switch {
+		case s.Epoch < order.Epoch || s.Epoch == order.Epoch && s.AuthIndex < order.Index:
+			last, patience = errors.New("who is the primary was not known yet"), lateState
+		case !known || s.Phase != raftfsm.PhaseSettled:
+			return nil, errors.New("there was no primary then")
+		case p.ID == svc.ID:
+			return nil, errors.New("this node was the primary")
+		default:
+			r, err := askMemory(ctx, svc.Streams, p.Address, tables)
+			if err == nil {
+				return r, nil
+			}
+			last = fmt.Errorf("%s: %w", p.Name, err)
+		}
+		if time.Since(began) > patience || wait.For(ctx, refillAgain) != nil {
+			return nil, last
+		}
+	}
+}
+
+func askMemory(ctx context.Context, client *http.Client, addr string, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
+	in, err := stream.Open(ctx, client, addr, api.PathMemory, api.AskMemory{Tables: tables})
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	var note api.MemoryNote
+	switch err := json.NewDecoder(in).Decode(&note); {
+	case err != nil:
+		return nil, in.Because(err)
+	case note.Error != nil:
+		return nil, note.Error
+	case note.Refill == nil:
+		return nil, errors.New("it gave no answer")
+	}
+	return note.Refill, nil
+}

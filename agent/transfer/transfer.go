@@ -1,0 +1,80 @@
+// Package transfer sends data between nodes: backups, copies for rebuilds, and the rows of MEMORY tables.
+package transfer
+
+import (
+	"context"
+	"net/http"
+	"sync/atomic"
+
+	"ha/agent/component"
+	"ha/agent/engine"
+	"ha/agent/localdb"
+	"ha/agent/metrics"
+	"ha/api"
+	"ha/backup"
+	"ha/coded"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// New returns the component that gives and fetches copies, or nil for a witness. s is the state after joining.
+func New(env *component.Env, s raftfsm.State) component.Component {
+	if env.Config.Witness {
+		return nil
+	}
+	svc := &service{Env: env}
+	svc.donor, svc.copier = svc.newDonor(s), svc.newCopier(s)
+	svc.copier.Tidy()
+	return svc
+}
+
+type service struct {
+	*component.Env
+	component.Defaults
+	donor  *backup.Donor
+	copier *engine.Donor
+	// engines are the copy tools of this host, once they are known.
+	engines atomic.Pointer[[]raftfsm.EngineReport]
+	// outsideData is the option, if any, that puts data outside the data directory.
+	outsideData atomic.Pointer[string]
+}
+
+func (svc *service) Run(ctx context.Context) error {
+	component.RunBounded(ctx, svc.donor.Tidy, svc.keepEngines)
+	return nil
+}
+
+func (svc *service) Routes(mux *http.ServeMux) {
+	mux.Handle("POST "+api.PathBackup, svc.donor)
+	mux.Handle("POST "+api.PathCopy, svc.copier)
+}
+
+func (svc *service) Measure(in *metrics.Input) { in.Backups = svc.donor.Given() }
+
+// Unavailable answers requests for a copy while this node has no mysqld.
+func Unavailable(w http.ResponseWriter, _ *http.Request) {
+	api.WriteError(w, coded.Busy("this agent has no mysqld, or is starting").WithHint("take another donor with --from"))
+}
+
+// newDonor makes what gives backups of this node's mysqld.
+func (svc *service) newDonor(s raftfsm.State) *backup.Donor {
+	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
+		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor,
+		Busy: svc.noBackup, Log: svc.Log}
+}
+
+// selfAsDonor is where a replica on this host would find this node's mysqld, with the
+// account that the node has on every server.
+func (svc *service) selfAsDonor() mysqlctl.Source {
+	s := svc.Cluster.State()
+	m, _ := s.Member(svc.ID)
+	return mysqlctl.Source{Host: m.MySQLHost, Port: m.MySQLPort, User: m.ReplicationUser(), Password: m.ReplicationPassword}
+}
+
+// noBackup says what forbids a backup now: a server gives one copy at a time.
+func (svc *service) noBackup() string {
+	if why := localdb.AwaitReadable(svc.Env); why != "" {
+		return why
+	}
+	return svc.Fitness(raftfsm.UseBackup).Text
+}

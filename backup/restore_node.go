@@ -1,0 +1,58 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+	"ha/raftnode"
+)
+
+// RestoreNode restores a backup into this node's empty data directory. The agent's data directory must be
+// new or emptied too. The data become a new cluster's, unless the configuration names agents to join. r
+// selects the backup and the logs to replay; its other fields are set here. With r.Opened it is a rescue,
+// which works on any node and leaves its data alone.
+func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress func(Progress)) (Restored, error) {
+	cfg.SetDefaults()
+	if err := cfg.Validate(); err != nil {
+		return Restored{}, err
+	}
+	if cfg.Witness {
+		return Restored{}, coded.Usage("a witness has no data to restore").WithHint("restore on a node with a mysqld")
+	}
+	if r.Opened == nil {
+		if err := checkFresh(&cfg, &r); err != nil {
+			return Restored{}, err
+		}
+	}
+	if err := host.PrepareDirs(&cfg); err != nil {
+		return Restored{}, coded.Failed("prepare the directories of mysqld's user: %w", err)
+	}
+	r.Server, r.StartTimeout = host.MysqldConfig(&cfg, 1, host.RandomHex(16)), cfg.MySQL.StartTimeout
+	if r.Opened != nil {
+		return r.Rescue(ctx, progress)
+	}
+	r.Member = cfg.OnlyJoins()
+	return r.Run(ctx, progress)
+}
+
+// checkFresh refuses a node that cannot start on restored data.
+func checkFresh(cfg *config.Config, r *Restore) error {
+	switch _, err := os.Stat(filepath.Join(cfg.DataDir, raftnode.IDFile)); {
+	case err == nil:
+		return coded.Refused(coded.CodeNotEmpty, "%s is the data dir of an agent that belongs to a cluster", cfg.DataDir).
+			WithHint("stop that agent and move what is in there away (node-id, token, raft.db ...); to only read the backup, use --rescue")
+	case !errors.Is(err, fs.ErrNotExist):
+		return coded.Failed("look for a node id: %w", err)
+	}
+	if cfg.OnlyJoins() && r.Logs != "" {
+		return coded.Usage("logs are replayed for a new cluster only, and the configuration has join").
+			WithHint("a node that joins gets what it lacks from the primary: omit --binlogs and --until. For a new cluster remove join, or with bootstrap_expect add --found")
+	}
+	return nil
+}

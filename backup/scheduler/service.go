@@ -1,0 +1,195 @@
+package scheduler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"ha/api"
+	"ha/backup"
+	"ha/backup/s3"
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+	"ha/internal/schedule"
+	"ha/mysqlctl/logstore"
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// stopTimeout is how long a stopping agent waits for a backup to be abandoned.
+const stopTimeout = 3 * time.Second
+
+// Cluster is what scheduled backups need of the cluster.
+type Cluster interface {
+	ClusterID() string
+	State() raftfsm.State
+	Watch() (raftfsm.State, <-chan struct{})
+	WritePage(ctx context.Context, key string, change func(text string) (string, error)) error
+}
+
+// Service runs the configured backup schedule in an agent. Only one node takes a backup at a time.
+type Service struct {
+	Config  *config.Config
+	ID      raftfsm.NodeID
+	Cluster Cluster
+	Streams *http.Client
+	Log     *slog.Logger
+
+	scheduler     *Keeper // nil: nothing is scheduled
+	storeProblems []raftfsm.Problem
+}
+
+// Problems reports an unusable object store, and failed or missing backups.
+func (svc *Service) Problems() []raftfsm.Problem {
+	if svc.scheduler == nil {
+		return svc.storeProblems
+	}
+	return slices.Concat(svc.storeProblems, svc.scheduler.Problems())
+}
+
+// NewService prepares the scheduled backups of the node with this ID. streams is the client for other agents.
+func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *http.Client, log *slog.Logger) *Service {
+	svc := &Service{Config: c, ID: id, Cluster: cluster, Streams: streams, Log: log}
+	plan, err := schedule.ParsePlan(c.Backup.Schedule)
+	if err != nil {
+		return svc // there is no schedule
+	}
+	store, err := s3.OpenConfigured(&c.Backup)
+	if err != nil {
+		svc.storeProblems = []raftfsm.Problem{{Code: coded.CodeBackupFailed, Text: err.Error()}}
+		log.Warn("no store for backups", "err", err)
+		if c.Backup.To == "" {
+			return svc
+		}
+	}
+	svc.scheduler = New(Config{Plan: plan, Keep: svc.Config.Backup.KeepFor(), Verify: svc.Config.Backup.VerifyEvery(), Dir: svc.Config.Backup.To, Store: store,
+		Archive: svc.Config.Archive.Dir, Cluster: svc.Cluster.ClusterID, Last: svc.lastBackup, Took: svc.tookBackup, Turn: svc.inTurn, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
+		Donor: func(ctx context.Context) error {
+			_, _, err := bestDonor(ctx, svc.Streams, svc.Cluster.State())
+			return err
+		},
+		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.State().UnloggedAt) }})
+	return svc
+}
+
+// Run takes backups when they are due. When ctx ends, it does not wait for a directory that hangs.
+func (svc *Service) Run(ctx context.Context) error {
+	if svc.scheduler == nil {
+		return nil
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		svc.tidyTrial()
+		svc.scheduler.Run(ctx)
+	}()
+	<-ctx.Done()
+	select {
+	case <-done:
+	case <-time.After(stopTimeout):
+	}
+	return nil
+}
+
+func (svc *Service) lastBackup() time.Time {
+	s := svc.Cluster.State()
+	return readBackups(s.Page(backupsPage).Text).Taken[svc.ID]
+}
+
+// tookBackup tells the cluster, and has it forget the nodes that it no longer has.
+func (svc *Service) tookBackup(ctx context.Context, began time.Time) {
+	err := svc.writeBackups(ctx, func(b backupsText) (backupsText, error) {
+		taken := map[raftfsm.NodeID]time.Time{}
+		maps.Copy(taken, b.Taken)
+		s := svc.Cluster.State()
+		maps.DeleteFunc(taken, func(id raftfsm.NodeID, _ time.Time) bool {
+			_, ok := s.Member(id)
+			return !ok
+		})
+		taken[svc.ID] = began
+		b.Taken = taken
+		return b, nil
+	})
+	if err != nil {
+		svc.Log.Warn("the cluster does not know of a backup", "err", err)
+	}
+}
+
+// bestDonor chooses the member that gives a scheduled backup.
+func bestDonor(ctx context.Context, client *http.Client, s raftfsm.State) (donor raftfsm.Member, why string, err error) {
+	var agents []string
+	for _, m := range s.DataMembers() {
+		agents = append(agents, m.Address)
+	}
+	return backup.Choose(ctx, client, agents, backup.Best)
+}
+
+// takeBackup has the best replica give one.
+func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
+	donor, why, err := bestDonor(ctx, svc.Streams, svc.Cluster.State())
+	if err != nil {
+		return xtra.Manifest{}, err
+	}
+	c := &svc.Config.Backup
+	svc.Log.Info("scheduled backup begins", "donor", donor.Name, "why", why, "to", cmp.Or(c.To, c.S3))
+	req, quiet := api.BackupRequest{Throttle: c.Rate(), WithoutRows: c.WithoutRows}, func(backup.Progress) {}
+	if c.To != "" {
+		return backup.Fetch(ctx, svc.Streams, donor.Address, c.To, req, quiet)
+	}
+	store, err := s3.OpenConfigured(c)
+	if err != nil {
+		return xtra.Manifest{}, err
+	}
+	return backup.FetchTo(ctx, svc.Streams, donor.Address, svc.Cluster.ClusterID(), store, req, quiet)
+}
+
+// trialOf restores backups on a throw-away server beside the real one.
+func (svc *Service) trialOf(path string) *backup.Restore {
+	return &backup.Restore{Server: host.MysqldConfig(svc.Config, 1, host.RandomHex(16)), StartTimeout: svc.Config.MySQL.StartTimeout, Backup: path, Logs: svc.Config.Archive.Dir, Log: svc.Log}
+}
+
+// tryBackup restores one. A witness has no mysqld for that: it reads all of it.
+func (svc *Service) tryBackup(ctx context.Context, b backup.Kept) error {
+	var store *s3.Store
+	var err error
+	if svc.Config.Backup.To == "" {
+		if store, err = s3.OpenConfigured(&svc.Config.Backup); err != nil {
+			return err
+		}
+	}
+	if !svc.Config.Witness {
+		r := svc.trialOf(b.Where)
+		if logs, err := logstore.Files(r.Logs); err == nil && len(logs) == 0 { // the archive has not begun yet
+			r.Logs = ""
+		}
+		if store != nil {
+			r.From = store.Source(b.Name)
+		}
+		_, err := r.Try(ctx, func(backup.Progress) {})
+		return err
+	}
+	if store != nil {
+		err = store.Verify(ctx, b.Name)
+	} else {
+		_, err = backup.Verify(ctx, b.Where, func(backup.Progress) {})
+	}
+	if errors.Is(err, xtra.ErrDiffers) || errors.Is(err, xtra.ErrIncomplete) {
+		return coded.Refused(coded.CodeBadBackup, "%w", err)
+	}
+	return err
+}
+
+func (svc *Service) tidyTrial() {
+	if svc.Config.Witness {
+		return
+	}
+	if err := svc.trialOf("").TidyTrial(); err != nil {
+		svc.Log.Warn("unfinished trial of a backup not removed", "err", err)
+	}
+}

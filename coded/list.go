@@ -1,0 +1,21 @@
+package coded
+
+import (
+	"fmt"
+	"strings"
+)
+
+// mostNamed is how many items a message lists.
+const mostNamed = 5
+
+// List joins the first few items for a message, and counts the rest.
+func List[T fmt.Stringer](all []T) string {
+	var names []string
+	for _, item := range all[:min(len(all), mostNamed)] {
+		names = append(names, item.String())
+	}
+	if more := len(all) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, "; ")
+}

@@ -1,0 +1,94 @@
+package takeover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"ha/coded"
+	"ha/config/host"
+	"ha/mysqlctl"
+)
+
+// lookAtSettings finds what the running server has beyond its configuration, and refuses if
+// some of it cannot be kept.
+func (t *Takeover) lookAtSettings(ctx context.Context, s *mysqlctl.Server, discard []string) error {
+	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", t.pid)) // only its owner may
+	in, err := s.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
+	if err != nil {
+		return coded.Failed("read the settings of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration, and --login")
+	}
+	if len(in.Lost) > 0 {
+		return coded.Refused(coded.CodeSettingsLost, "a restart by the agent would lose: %s", coded.List(in.Lost)).
+			WithHint("nothing has changed: do that and try again, or accept the loss: ha takeover --discard %s", in.Lost[0].Name)
+	}
+	if in.BindAddress == t.cfg.MySQL.Host {
+		in.BindAddress = ""
+	}
+	if m, now := t.cfg.MySQL, s.Config().Socket; now != m.Socket && now != m.SocketLink {
+		in.Changes = append(in.Changes, "its socket moves from "+now+" to "+m.Socket+" (mysql.socket)")
+	}
+	t.inherited = in
+	return validateStart(ctx, host.Inherit(t.cfg, s.Config(), in))
+}
+
+// validateStart refuses if mysqld would not start again with the agent's options.
+func validateStart(ctx context.Context, run mysqlctl.Config) error {
+	s, err := mysqlctl.Visit(ctx, run)
+	if err == nil {
+		defer s.Close()
+		err = s.ValidateConfig(ctx)
+	}
+	switch {
+	case errors.Is(err, mysqlctl.ErrInvalidConfig):
+		return coded.Refused(coded.CodeNotReady, "mysqld would not start again: %w", err).
+			WithHint("nothing has changed: correct my.cnf or mysql.options; to leave out an option of the running server: --discard NAME")
+	case err != nil:
+		return coded.Failed("validate the options of mysqld: %w", err)
+	}
+	return nil
+}
+
+// keptSteps are the lines of the plan about what mysqld keeps.
+func (t *Takeover) keptSteps() []string {
+	var kept []string
+	if t.inherited.BindAddress != "" && t.cfg.MySQL.BindAddress == "" {
+		kept = append(kept, "bind_address="+t.inherited.BindAddress)
+	}
+	for _, i := range t.inherited.Options {
+		kept = append(kept, strings.TrimPrefix(strings.TrimPrefix(i.Option, "--"), "loose-"))
+	}
+	if len(kept) == 0 {
+		return t.inherited.Changes
+	}
+	return append([]string{"it keeps these settings, which other nodes do not get, in " + filepath.Join(t.cfg.DataDir, host.InheritedFile) + ": " + strings.Join(kept, ", ")}, t.inherited.Changes...)
+}
+
+// startAsBefore returns the command that starts mysqld as before the takeover, and the variables
+// that it had from SET GLOBAL and that the command does not give it.
+func (b before) startAsBefore(in mysqlctl.Inheritance) (command string, unset []string) {
+	args := b.Args
+	for _, i := range in.Options {
+		switch _, value, _ := strings.Cut(i.Option, "="); {
+		case !i.Dynamic:
+		case b.Unit == "" && i.IsOption():
+			args = append(args, i.Option)
+		default:
+			unset = append(unset, i.Name()+"="+value)
+		}
+	}
+	var words []string
+	for _, arg := range args {
+		if !shellWord.MatchString(arg) {
+			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+		}
+		words = append(words, arg)
+	}
+	return strings.Join(words, " "), unset
+}
+
+var shellWord = regexp.MustCompile(`^[\w./=:,+@%-]+$`)

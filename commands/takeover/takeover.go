@@ -1,0 +1,456 @@
+// Package takeover puts a running mysqld under an agent's control, and undoes that.
+package takeover
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"ha/agent/rpc"
+	"ha/api"
+	"ha/api/local"
+	"ha/api/locate"
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+	"ha/doctor"
+	"ha/internal/wait"
+	"ha/mysqlctl"
+	"ha/raftfsm"
+	"ha/wire"
+)
+
+// beforeFile in the agent's data directory says how mysqld was run before, for the way back.
+const beforeFile = "before-takeover.json"
+
+// oldEnd is what an orderly end of mysqld may take: it writes its changed pages.
+const oldEnd = 10 * time.Minute
+
+// Takeover is how the mysqld of this host comes from a person's or a package's hands into an
+// agent's.
+type Takeover struct {
+	Host string `json:"host"`
+	// Role is what it does now, for people.
+	Role string `json:"role"`
+	// Begin is how the agent begins: found, follow, or join.
+	Begin string `json:"begin"`
+	// Plan is what happens on this host, Writers what clients that write notice.
+	Plan    []string `json:"plan"`
+	Writers string   `json:"writers"`
+	Back    string   `json:"back"`
+
+	before    before
+	inherited mysqlctl.Inheritance
+	pid       int
+	cfg       *config.Config
+	source    string // host:port that it replicates from
+	needed    bool   // its source waits for its acknowledgements
+
+	lacksCluster bool
+}
+
+// The ways to begin.
+const (
+	BeginFound  = "found"
+	BeginFollow = "follow"
+	BeginJoin   = "join"
+)
+
+// before is how mysqld was run.
+type before struct {
+	Unit   string           `json:"unit,omitempty"`
+	Args   []string         `json:"args"`
+	Source *mysqlctl.Source `json:"source,omitempty"`
+	// Begin is how its agent was to begin, and begins if the takeover was interrupted.
+	Begin string `json:"begin,omitempty"`
+	// Back: it replicates as before again.
+	Back bool `json:"back,omitempty"`
+}
+
+// Plan inspects the mysqld that runs on this host's data and returns what would be done. login is an
+// option file with an account. discard names settings that need not be kept.
+func Plan(ctx context.Context, c *config.Config, login string, discard []string) (*Takeover, error) {
+	h := doctor.NewHost(c, "")
+	pid, unit, ours := h.Old()
+	switch {
+	case c.Witness:
+		return nil, coded.Usage("a witness has no mysqld to be taken over").WithHint("start its agent")
+	case pid == 0:
+		if t := interrupted(c); t != nil {
+			return t, nil
+		}
+		return nil, coded.Refused(coded.CodeMysqldDown, "no mysqld runs on %s", c.MySQL.DataDir).WithHint("there is nothing to hand over: start the agent")
+	case ours:
+		return nil, coded.Refused(coded.CodeAlready, "an agent has started the mysqld on %s", c.MySQL.DataDir).WithHint("ha status")
+	}
+	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit}}
+	if err := t.lookForCluster(ctx); err != nil {
+		return nil, err
+	}
+	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	if err != nil {
+		return nil, coded.Failed("read how mysqld was started: %w", err)
+	}
+	t.before.Args = strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
+	h.LogInAs(doctor.Client(cmp.Or(login, doctor.ClientFile())))
+	s, err := mysqlctl.Visit(ctx, h.Mysqld)
+	if err != nil {
+		return nil, coded.Failed("log in to mysqld: %w", err).WithHint("give an account that may do all there: --login FILE, with user and password below [client]")
+	}
+	defer s.Close()
+	st, err := s.Status(ctx)
+	if err != nil {
+		return nil, coded.Failed("ask mysqld how it is: %w", err)
+	}
+	if st.Replica != nil && st.Replica.SourceHost != "" {
+		src, err := s.Origin(ctx)
+		if err != nil {
+			return nil, host.SourceError(err)
+		}
+		t.before.Source = &src
+		if err := refuseActiveWriter(ctx, s, st); err != nil {
+			return nil, err
+		}
+		if err := t.askSource(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := t.decide(st); err != nil {
+		return nil, err
+	}
+	if err := t.lookAtSettings(ctx, s, discard); err != nil {
+		return nil, err
+	}
+	return t, t.describe(ctx)
+}
+
+// askSource sees whether writers on the source of a replica wait while that restarts.
+func (t *Takeover) askSource(ctx context.Context) error {
+	src := *t.before.Source
+	f, err := mysqlctl.ConnectForeign(ctx, src)
+	switch {
+	case err != nil && len(t.cfg.Join) > 0: // the cluster follows it, or somebody else by now
+		return nil
+	case err != nil:
+		return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
+	}
+	defer f.Close()
+	acks, replicas, err := f.Waits(ctx)
+	if err != nil {
+		return coded.Failed("ask %s:%d whether its commits wait for replicas: %w", src.Host, src.Port, err)
+	}
+	t.needed = acks > 0 && replicas <= acks
+	return nil
+}
+
+// interrupted gives a takeover that has ended mysqld, and no agent has begun since.
+func interrupted(c *config.Config) *Takeover {
+	b, err := readBefore(c)
+	if _, begun := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); err != nil || b.Begin == "" || begun == nil {
+		return nil
+	}
+	return &Takeover{Host: c.Name, Role: "down: a takeover was interrupted when it had ended mysqld", Begin: b.Begin,
+		Plan: []string{"the agent starts mysqld on the same data"}, Writers: "wait for it, if it took writes", Back: wayBack, cfg: c, before: b}
+}
+
+const wayBack = "stop the agent, then: ha takeover --back"
+
+// decide says how the agent begins, and refuses what would cost writers more than a moment.
+func (t *Takeover) decide(st mysqlctl.Status) error {
+	replicas, join := len(st.DumpThreads), len(t.cfg.Join) > 0
+	writable := !st.ReadOnly && !st.SuperReadOnly
+	switch {
+	case t.before.Source != nil:
+		t.source = fmt.Sprintf("%s:%d", t.before.Source.Host, t.before.Source.Port)
+		t.Role = "a replica of " + t.source
+		t.Begin, t.Writers = BeginFollow, "notice nothing"
+		if t.needed {
+			t.Writers = "wait until it is back, or until semi-sync on " + t.before.Source.Host + " times out: no other replica acknowledges there"
+		}
+		if join {
+			t.Begin = BeginJoin
+		}
+	case writable && join:
+		return coded.Refused(coded.CodeIsPrimary, "this mysqld takes writes, and is to join a cluster").
+			WithHint("run `ha cutover` on that cluster first: it closes this server when its last row has arrived")
+	case join:
+		t.Role, t.Begin, t.Writers = "closed: the cluster goes on from its last row", BeginJoin, "notice nothing"
+	case replicas > 0:
+		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and writers would wait for its restart", replicas).
+			WithHint("begin with a replica, on its host: ha takeover; this one comes last (docs/TAKEOVER.md)")
+	default:
+		t.Role, t.Begin, t.Writers = "alone", BeginFound, "wait until mysqld has ended and started again"
+	}
+	return nil
+}
+
+func (t *Takeover) describe(ctx context.Context) error {
+	who := fmt.Sprintf("mysqld (process %d", t.pid)
+	if t.before.Unit != "" {
+		who += ", of " + t.before.Unit + ", which is disabled"
+	}
+	if first := t.WaitsFor(); first != "" {
+		t.Plan = []string{first}
+	}
+	t.Plan = append(t.Plan, who+") is shut down in an orderly way: its clients lose their connections")
+	pairs, err := mysqlctl.New(host.Inherit(t.cfg, host.StoredMysqldConfig(t.cfg), t.inherited), nil).Overridden(ctx)
+	if err != nil {
+		return coded.Failed("read the options of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration")
+	}
+	next := "the agent starts it on the same data"
+	for i, p := range pairs {
+		if i == 0 {
+			next += ", with other options: "
+		} else {
+			next += ", "
+		}
+		next += p[1] + " (was " + p[0] + ")"
+	}
+	t.Plan = append(append(t.Plan, next), t.keptSteps()...)
+	t.Plan = append(t.Plan, map[string]string{
+		BeginFound:  "a cluster is founded with it as the primary",
+		BeginFollow: "a cluster is founded that follows " + t.source,
+		BeginJoin:   "it joins the cluster and follows it; its data are compared, not copied",
+	}[t.Begin])
+	t.Back = wayBack
+	return nil
+}
+
+// StopOld notes how mysqld was run and ends it, and keeps the init system from starting it.
+func (t *Takeover) StopOld(ctx context.Context) error {
+	if t.pid == 0 {
+		return nil
+	}
+	t.before.Begin = t.Begin
+	if err := os.MkdirAll(t.cfg.DataDir, 0o700); err != nil {
+		return coded.Failed("make the agent's directory: %w", err)
+	}
+	if err := host.WriteInheritance(t.cfg, t.inherited); err != nil {
+		return err
+	}
+	if err := t.before.write(t.cfg); err != nil {
+		return err
+	}
+	if unit := t.before.Unit; unit != "" {
+		if err := systemctl(ctx, "disable", "--now", unit); err != nil {
+			return err
+		}
+	}
+	return endProcess(ctx, t.pid)
+}
+
+// Undo stops the mysqld that an agent started and runs it as before the takeover. A dry run only returns
+// what would be done.
+func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (next string, err error) {
+	b, err := readBefore(c)
+	if err != nil {
+		return "", coded.Refused(coded.CodeNotReady, "how mysqld was run before is not known: %w", err).WithHint("`ha takeover` notes it; start mysqld as you did before")
+	}
+	if local.Ping(ctx, c) == nil {
+		return "", coded.Refused(coded.CodeNotReady, "the agent runs, and would start mysqld again").WithHint("stop it first: systemctl disable --now ha")
+	}
+	if b.Source == nil {
+		if err := staysClosed(ctx, c); err != nil {
+			return "", err
+		}
+	}
+	h := doctor.NewHost(c, "")
+	pid, _, ours := h.Old()
+	if pid == 0 && b.Source != nil && !b.Back {
+		return "", coded.Refused(coded.CodeNotReady, "mysqld does not run, and would go on replicating from this cluster").
+			WithHint("start the agent, wait until mysqld runs, stop the agent, and run this again")
+	}
+	in, err := host.ReadInheritance(c)
+	if err != nil {
+		return "", coded.Failed("read %s: %w", host.InheritedFile, err).WithHint("repair or remove it")
+	}
+	command, unset := b.startAsBefore(in)
+	note := ""
+	if len(unset) > 0 {
+		note = "\nthese were set with SET GLOBAL, and have to be set again: " + strings.Join(unset, ", ")
+	}
+	if dryRun {
+		return "mysqld would be shut down, and run as before by: " + cmp.Or(b.Unit, command) + note, nil
+	}
+	if pid != 0 && ours {
+		if err := replicateAsBefore(ctx, h, b.Source, login); err != nil {
+			return "", err
+		}
+		b.Back = true
+		if err := b.write(c); err != nil {
+			return "", err
+		}
+		if err := endProcess(ctx, pid); err != nil {
+			return "", err
+		}
+	}
+	if err := mysqlctl.RestorePersisted(c.MySQL.DataDir); err != nil {
+		return "", coded.Failed("put the persisted variables back: %w", err)
+	}
+	if b.Unit != "" {
+		return "mysqld runs as before, by " + b.Unit + note, systemctl(ctx, "enable", "--now", b.Unit)
+	}
+	return "start mysqld as before: " + command + note, nil
+}
+
+func (b before) write(c *config.Config) error {
+	text, err := json.MarshalIndent(b, "", " ")
+	if err == nil {
+		err = os.WriteFile(filepath.Join(c.DataDir, beforeFile), text, 0o600) // with a password
+	}
+	if err != nil {
+		return coded.Failed("note how mysqld was run: %w", err).WithHint("nothing has changed")
+	}
+	return nil
+}
+
+func readBefore(c *config.Config) (b before, err error) {
+	text, err := os.ReadFile(filepath.Join(c.DataDir, beforeFile))
+	if err == nil {
+		err = json.Unmarshal(text, &b)
+	}
+	return b, err
+}
+
+// staysClosed refuses to have a server take writes again while its cluster does.
+func staysClosed(ctx context.Context, c *config.Config) error {
+	name, err := othersLive(ctx, c)
+	if name == "" || err != nil {
+		return err
+	}
+	closed, err := mysqlctl.StartsReadOnly(ctx, host.StoredMysqldConfig(c))
+	if err != nil {
+		return coded.Failed("see whether mysqld would be read-only: %w", err)
+	}
+	if !closed {
+		return coded.Refused(coded.CodeClusterLives, "the cluster lives (%s answers), and this mysqld would take writes beside it", name).
+			WithHint("put super_read_only=ON below [mysqld] into its my.cnf, and run this again; or stop the agents of the others first")
+	}
+	return nil
+}
+
+// othersLive names a member of this host's cluster that answers.
+func othersLive(ctx context.Context, c *config.Config) (string, error) {
+	var peers []string
+	text, err := os.ReadFile(filepath.Join(c.DataDir, locate.PeersFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return "", nil // it has joined none
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &peers)
+	}
+	if err != nil {
+		return "", coded.Failed("see whether the cluster lives: %w", err)
+	}
+	answers, err := pingAll(ctx, c, peers)
+	if len(answers) == 0 {
+		return "", err
+	}
+	return answers[0].Name, nil
+}
+
+// pingAll returns the answers of the other agents at addrs.
+func pingAll(ctx context.Context, c *config.Config, addrs []string) (answers []api.Ping, err error) {
+	own := *c
+	if err := own.ReadSecret(); err != nil {
+		return nil, coded.Failed("see whether the cluster lives: %w", err)
+	}
+	id, err := wire.NewIdentity(wire.DeriveKeys(own.Secret), "client")
+	if err != nil {
+		return nil, coded.Failed("see whether the cluster lives: %w", err)
+	}
+	client := wire.HTTPClient(id)
+	defer client.CloseIdleConnections()
+	for _, addr := range addrs {
+		if addr == c.Advertise {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
+		p, err := rpc.Call[api.Ping](ctx, client, addr, api.PathPing, nil)
+		cancel()
+		if err == nil {
+			answers = append(answers, p)
+		}
+	}
+	return answers, nil
+}
+
+// replicateAsBefore leads a replica to the source that it had.
+func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source, login string) error {
+	if src == nil {
+		return nil
+	}
+	h.Mysqld.Account = doctor.Client(cmp.Or(login, doctor.ClientFile()))
+	s, err := mysqlctl.Visit(ctx, h.Mysqld)
+	if err != nil {
+		return coded.Failed("log in to mysqld: %w", err).WithHint("give an account that may do all there: --login FILE")
+	}
+	defer s.Close()
+	if err := s.Rejoin(ctx, *src); err != nil {
+		return coded.Failed("have it replicate from %s:%d again: %w", src.Host, src.Port, err)
+	}
+	return nil
+}
+
+// takenLag is how late a server may be that counts as taken over. The next one is stopped then,
+// and its source may wait for the acknowledgement of this one.
+const takenLag = time.Second
+
+// Progress describes how far the agent of this host is with its mysqld, and reports whether that has
+// caught up.
+func Progress(ctx context.Context, c *config.Config) (doing string, well bool) {
+	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
+	defer cancel()
+	self, err := local.Ask[api.Self](ctx, c, http.MethodGet, api.PathSelf, nil)
+	if err != nil || self.Report == nil {
+		return "the agent begins", false
+	}
+	s, r := self.State, self.Report
+	acks := s.Outside != nil && s.Outside.Acks && s.Outside.Receiver == self.Node
+	switch channel := r.Replica; {
+	case r.Mysqld != raftfsm.MysqldRunning:
+		return "mysqld is " + string(r.Mysqld), false
+	case s.Primary == self.Node:
+		return "it is the primary", s.Phase == raftfsm.PhaseSettled
+	case channel == nil || !channel.IORunning || !channel.SQLRunning:
+		return "replication is being set up", false
+	case channel.Lag > takenLag:
+		return fmt.Sprintf("it catches up: %s late", channel.Lag.Round(time.Second)), false
+	case acks && !channel.Ack:
+		return "its source waits for replicas: it is about to acknowledge", false
+	}
+	return "it follows", true
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
+	if err != nil {
+		return coded.Failed("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+// endProcess has a mysqld end in an orderly way and waits until it is gone.
+func endProcess(ctx context.Context, pid int) error {
+	ctx, cancel := context.WithTimeout(ctx, oldEnd)
+	defer cancel()
+	if err := unix.Kill(pid, unix.SIGTERM); err != nil && !errors.Is(err, unix.ESRCH) {
+		return coded.Failed("shut mysqld down: %w", err)
+	}
+	for unix.Kill(pid, 0) == nil {
+		if err := wait.For(ctx, 50*time.Millisecond); err != nil {
+			return coded.Timeout("mysqld (process %d) has not ended: %w", pid, err).WithHint("its error log says what it does; then run this again")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package host
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"ha/config"
+	"ha/xtra"
+)
+
+// ClusterFile in mysqld's data directory names the cluster that the data belong to.
+const ClusterFile = "ha.cluster"
+
+// ClusterOfData returns the cluster ID that mysqld's data directory names. named is also true if the data
+// belong to a cluster whose ID cannot be read without a server.
+func ClusterOfData(dir string) (id string, named bool) {
+	if dir == "" {
+		return "", false
+	}
+	if b, err := os.ReadFile(filepath.Join(dir, ClusterFile)); err == nil {
+		return strings.TrimSpace(string(b)), true
+	}
+	_, err := os.Stat(filepath.Join(dir, "ha"))
+	return "", err == nil
+}
+
+// UserSchemas returns the schemas in a data directory that neither a new server nor ha created.
+func UserSchemas(dir string) []string {
+	all, _ := xtra.Schemas(dir) // none if there is no directory yet
+	return slices.DeleteFunc(all, func(name string) bool { return name == "ha" })
+}
+
+// Unverified reports whether this node joined with data that have not been compared with the primary's
+// yet.
+func Unverified(c *config.Config) bool {
+	_, err := os.Stat(filepath.Join(c.MySQL.DataDir, xtra.UnverifiedFile))
+	return err == nil
+}
+
+// LockedBy returns the process that has locked a file, as mysqld locks InnoDB's.
+func LockedBy(file string) (pid int, locked bool) {
+	f, err := os.Open(file)
+	if err != nil {
+		return 0, false
+	}
+	defer f.Close()
+	l := unix.Flock_t{Type: unix.F_WRLCK}
+	for {
+		err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &l)
+		if !errors.Is(err, unix.EINTR) {
+			return int(l.Pid), err == nil && l.Type != unix.F_UNLCK
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package host
+
+import (
+	"bufio"
+	"encoding/binary"
+	"encoding/hex"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Accepts reports whether a connection to addr reaches one of the listeners.
+func Accepts(listeners []netip.Addr, addr netip.Addr) bool {
+	return slices.ContainsFunc(listeners, func(l netip.Addr) bool {
+		return l == addr || l == netip.IPv6Unspecified() || l.IsUnspecified() && addr.Is4()
+	})
+}
+
+// Listeners returns the listening TCP addresses by port, from files like /proc/net/tcp. It skips
+// unreadable files.
+func Listeners(files ...string) map[int][]netip.Addr {
+	out := make(map[int][]netip.Addr)
+	for _, name := range files {
+		f, err := os.Open(name)
+		if err != nil {
+			continue
+		}
+		for lines := bufio.NewScanner(f); lines.Scan(); {
+			// sl local_address rem_address st ...
+			words := strings.Fields(lines.Text())
+			if len(words) < 4 || words[3] != "0A" {
+				continue
+			}
+			host, port, _ := strings.Cut(words[1], ":")
+			addr, ok := procAddr(host)
+			if p, err := strconv.ParseUint(port, 16, 16); err == nil && ok {
+				out[int(p)] = append(out[int(p)], addr)
+			}
+		}
+		_ = f.Close()
+	}
+	return out
+}
+
+// procAddr reads an address as the kernel prints it: words of four bytes in the
+// order of this machine.
+func procAddr(s string) (netip.Addr, bool) {
+	b, err := hex.DecodeString(s)
+	if err != nil || len(b)%4 != 0 {
+		return netip.Addr{}, false
+	}
+	for i := 0; i < len(b); i += 4 {
+		binary.NativeEndian.PutUint32(b[i:], binary.BigEndian.Uint32(b[i:]))
+	}
+	a, ok := netip.AddrFromSlice(b)
+	return a.Unmap(), ok
+}

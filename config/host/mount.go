@@ -1,0 +1,170 @@
+package host
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ha/coded"
+	"ha/config"
+	"ha/raftnode"
+)
+
+// Where Linux says what should be mounted, and what is to the thread that asks.
+const (
+	fstab      = "/etc/fstab"
+	mountsFile = "/proc/thread-self/mountinfo"
+)
+
+// CheckMounted fails if a disk that belongs at or above path is not mounted. With "nofail" a host boots
+// without the disk, and mounting it later would hide whatever was created meanwhile.
+func CheckMounted(path string) error {
+	path = ResolveLinks(path)
+	now, err := MountPoints()
+	if err != nil {
+		return nil //nolint:nilerr // no /proc: nothing can be said
+	}
+	for dir := path; ; dir = filepath.Dir(dir) {
+		if dir == "/" || slices.Contains(now, dir) { // what is above it is hidden
+			return nil
+		}
+		mark := mountMark(dir)
+		_, err := os.Lstat(mark)
+		marked, wanted := err == nil, slices.Contains(shouldBeMounted(fstab), dir)
+		if !marked && !wanted {
+			continue
+		}
+		e := coded.Failed("%s is empty, and no disk is mounted on %s, where one belongs: nothing new is made there", path, dir)
+		e.Word = coded.CodeNotMounted
+		why := fstab + " names it: correct that line"
+		if marked {
+			why = "remove " + mark
+		}
+		return e.WithHint("mount it: mount %s; if there is to be none any more, %s", dir, why)
+	}
+}
+
+// CheckMounts runs before an agent starts. It refuses to create a new node where an old one may be on an
+// unmounted disk, and records the disk that is in use.
+func CheckMounts(c *config.Config) error {
+	if _, err := os.Stat(filepath.Join(c.DataDir, raftnode.IDFile)); err == nil {
+		RecordMount(c.DataDir)
+		return nil
+	}
+	dirs := []string{c.DataDir}
+	if !c.Witness {
+		dirs = append(dirs, c.MySQL.DataDir)
+	}
+	for _, dir := range dirs {
+		if entries, err := os.ReadDir(dir); err == nil && len(entries) > 0 && dir != c.DataDir {
+			continue // there are data
+		}
+		if err := CheckMounted(dir); err != nil {
+			return err
+		}
+	}
+	RecordMount(c.DataDir)
+	return nil
+}
+
+// NotMounted returns an error if a configured file is missing because its disk is not mounted. The agent
+// should then be restarted.
+func NotMounted(c *config.Config) error {
+	for _, file := range []string{c.SecretFile, c.MySQL.Mysqld, c.MySQL.DefaultsFile} {
+		if _, err := os.Stat(file); file != "" && errors.Is(err, fs.ErrNotExist) {
+			if err := CheckMounted(file); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// MissingDisk returns an error if a disk that the configuration needs is not mounted.
+func MissingDisk(c *config.Config) error {
+	if err := NotMounted(c); err != nil {
+		return err
+	}
+	for _, dir := range []string{c.DataDir, c.MySQL.DataDir} {
+		if entries, err := os.ReadDir(dir); dir != "" && (err != nil || len(entries) == 0) {
+			if err := CheckMounted(dir); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// RecordMount leaves a marker beside the mount point of path or its parent, so that [CheckMounted] notices
+// when that disk is missing.
+func RecordMount(path string) {
+	now, err := MountPoints()
+	if err != nil {
+		return
+	}
+	path = ResolveLinks(path)
+	for _, dir := range []string{path, filepath.Dir(path)} {
+		if dir == "/" || !slices.Contains(now, dir) {
+			continue
+		}
+		if _, err := os.Lstat(mountMark(dir)); errors.Is(err, fs.ErrNotExist) {
+			// Where it cannot be written there is none.
+			_ = os.WriteFile(mountMark(dir), []byte("A disk belongs on "+dir+": ha keeps data on it. Remove this file if it does not any more.\n"), 0o600)
+		}
+		return
+	}
+}
+
+func mountMark(dir string) string {
+	return filepath.Join(filepath.Dir(dir), "."+filepath.Base(dir)+".ha-mount")
+}
+
+// ResolveLinks resolves the symbolic links in the part of path that exists.
+func ResolveLinks(path string) string {
+	path = filepath.Clean(path)
+	for dir := path; ; dir = filepath.Dir(dir) {
+		if real, err := filepath.EvalSymlinks(dir); err == nil {
+			return filepath.Join(real, strings.TrimPrefix(path, dir))
+		}
+		if dir == "/" || dir == "." {
+			return path
+		}
+	}
+}
+
+// MountPoints returns the directories on which something is mounted.
+func MountPoints() ([]string, error) {
+	return column(mountsFile, 4)
+}
+
+// shouldBeMounted are those that a file like /etc/fstab names.
+func shouldBeMounted(file string) []string {
+	dirs, err := column(file, 1)
+	if err != nil {
+		return nil
+	}
+	for i := range dirs {
+		dirs[i] = ResolveLinks(dirs[i])
+	}
+	return dirs
+}
+
+// column reads the paths in one column of such a file.
+func column(file string, n int) ([]string, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	octal := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	var out []string
+	for line := range strings.Lines(string(text)) {
+		fields := strings.Fields(line)
+		if len(fields) > n && !strings.HasPrefix(fields[0], "#") && strings.HasPrefix(fields[n], "/") {
+			out = append(out, octal.Replace(fields[n]))
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,110 @@
+// Package host applies a configuration to this host: how mysqld is run, by which user, and where its files
+// are. The agent and the commands that work without one share it.
+package host
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"ha/coded"
+	"ha/config"
+	"ha/mysqlctl"
+	"ha/raftnode"
+)
+
+// AgentAccount is the agents' own MySQL account, local to each server.
+const AgentAccount = "ha_agent"
+
+// ProbeTimeout limits a run of the mysqld binary that prints its version or options.
+const ProbeTimeout = 5 * time.Second
+
+// MysqldConfig returns how this node's mysqld is run.
+func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.Config {
+	m := c.MySQL
+	if len(c.VIPs)+len(c.Addresses) > 0 { // they are not on this host when it starts
+		m.Host = "*"
+	}
+	return withInheritance(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Placed(m.Socket), PidFile: m.Placed(m.PidFile), LogFile: m.LogFile,
+		Host: m.Host, Port: m.Port, ServerID: serverID, ServerIDFound: m.ServerID == 0, User: m.User, DefaultsFile: m.DefaultsFile, Options: m.Options,
+		Account: mysqlctl.Account{User: AgentAccount, Password: password}, Delay: c.Delay, Patient: m.Found.StartTimeout})
+}
+
+// StoredMysqldConfig returns how this host's mysqld is run, for commands that inspect it without its
+// agent.
+func StoredMysqldConfig(c *config.Config) mysqlctl.Config {
+	id, _ := os.ReadFile(filepath.Join(c.DataDir, raftnode.IDFile)) // no agent has run yet
+	return MysqldConfig(c, ServerID(c, strings.TrimSpace(string(id))), "")
+}
+
+// ServerID returns the configured server_id, or one derived from the random node ID.
+func ServerID(c *config.Config, node string) uint32 {
+	if c.MySQL.ServerID != 0 {
+		return c.MySQL.ServerID
+	}
+	return crc32.ChecksumIEEE([]byte(node)) | 1
+}
+
+// InheritedFile in the agent's data directory holds the settings that mysqld had at the takeover and that
+// its configuration lacked. It is not beside the data, which a rebuild replaces.
+const InheritedFile = "inherited.json"
+
+// ReadInheritance reads [InheritedFile]. A missing file is not an error.
+func ReadInheritance(c *config.Config) (in mysqlctl.Inheritance, err error) {
+	text, err := os.ReadFile(filepath.Join(c.DataDir, InheritedFile))
+	if err == nil {
+		err = json.Unmarshal(text, &in)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return in, err
+}
+
+// WriteInheritance writes [InheritedFile].
+func WriteInheritance(c *config.Config, in mysqlctl.Inheritance) error {
+	text, err := json.MarshalIndent(in, "", " ")
+	if err == nil {
+		err = os.WriteFile(filepath.Join(c.DataDir, InheritedFile), append(text, '\n'), 0o600)
+	}
+	if err != nil {
+		return coded.Failed("save the settings of mysqld: %w", err).WithHint("nothing has changed")
+	}
+	return nil
+}
+
+// withInheritance adds the addresses and the inherited settings to how mysqld is run.
+func withInheritance(c *config.Config, run mysqlctl.Config) mysqlctl.Config {
+	in, _ := ReadInheritance(c) // mysqld is not started with an unreadable file
+	return Inherit(c, run, in)
+}
+
+// Inherit adds the addresses and the inherited settings to run.
+func Inherit(c *config.Config, run mysqlctl.Config, in mysqlctl.Inheritance) mysqlctl.Config {
+	run.ReportHost, run.BindAddress, run.Inherited = c.MySQL.Host, cmp.Or(c.MySQL.BindAddress, in.BindAddress), in.Options
+	return run
+}
+
+// SourceError explains why a replica's source could not be read.
+func SourceError(err error) error {
+	if errors.Is(err, mysqlctl.ErrNoGTIDs) {
+		return coded.Refused(coded.CodeNoGTIDs, "%w: only with them another replica can take over", err).
+			WithHint("switch gtid_mode to ON on all servers, step by step while they run (OFF_PERMISSIVE, ON_PERMISSIVE, ON), and try again")
+	}
+	return coded.Failed("read where this replica replicates from: %w", err)
+}
+
+// RandomHex returns n random bytes in hexadecimal.
+func RandomHex(n int) string {
+	b := make([]byte, n)
+	_, _ = rand.Read(b) // never fails: crypto/rand aborts the program instead
+	return hex.EncodeToString(b)
+}

@@ -1,0 +1,110 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"ha/config"
+	"ha/mysqlctl"
+	"ha/raftnode"
+)
+
+// SavePaths decides, at the agent's first start, where mysqld's socket, pid file and error log go, and
+// records that. Clients and log rotation expect them where my.cnf says or, for a host's only server, where
+// its package puts them.
+func SavePaths(ctx context.Context, c *config.Config, log *slog.Logger) {
+	p, decides := InitialPaths(ctx, c, log)
+	if !decides {
+		return
+	}
+	text, err := json.Marshal(p)
+	if err == nil {
+		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, config.PlacesFile), append(text, '\n'), 0o600))
+	}
+	if err != nil { // the next start would have them elsewhere
+		log.Warn("mysqld's socket, pid file and error log are beside its data, and not where my.cnf says", "err", err)
+		return
+	}
+	c.TakePlaces(p)
+}
+
+// InitialPaths returns the paths that [SavePaths] would choose. decides is false if they are settled
+// already.
+func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p config.Places, decides bool) {
+	m := &c.MySQL
+	if c.Witness || m.DefaultsFile == "" && !c.OfHost() || !m.Found.Socket && !m.Found.PidFile && !m.Found.LogFile {
+		return p, false
+	}
+	for _, name := range []string{raftnode.IDFile, config.PlacesFile} {
+		if _, err := os.Stat(filepath.Join(c.DataDir, name)); !errors.Is(err, fs.ErrNotExist) {
+			return p, false
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	defer cancel()
+	socket, pidFile, logFile, err := mysqlctl.ConfiguredPlaces(ctx, MysqldConfig(c, 0, ""))
+	if err == nil && c.OfHost() {
+		var s, p, l string
+		s, p, l, err = mysqlctl.PackagedPlaces(ctx, MysqldConfig(c, 0, ""))
+		socket, pidFile, logFile = cmp.Or(socket, s), cmp.Or(pidFile, p), cmp.Or(logFile, l)
+	}
+	if err != nil {
+		log.Warn("where clients look for mysqld's socket is not known: it is beside the data", "err", err)
+		return p, false
+	}
+	if _, ours := LockedBy(filepath.Join(m.DataDir, "ibdata1")); !ours && answersAt(socket) {
+		log.Warn("another mysqld has the socket where clients look: this one has its own beside its data", "socket", socket)
+		return p, true
+	}
+	inside := func(path string) bool { return path != "" && config.Within(m.DataDir, path) }
+	switch {
+	case inside(socket):
+		p.Link = socket
+	case len(socket) <= config.MaxSocket:
+		p.Socket = socket
+	}
+	if !inside(pidFile) {
+		p.PidFile = pidFile
+	}
+	if info, err := os.Stat(filepath.Dir(logFile)); !inside(logFile) && err == nil && info.IsDir() {
+		p.LogFile = logFile
+	}
+	return p, true
+}
+
+func answersAt(socket string) bool {
+	if socket == "" {
+		return false
+	}
+	c, err := net.DialTimeout("unix", socket, time.Second)
+	if err == nil {
+		_ = c.Close()
+	}
+	return err == nil
+}
+
+// LinkSocket links the socket path in the data directory to the real socket.
+func LinkSocket(m *config.MySQL) error {
+	link := m.SocketLink
+	if link == "" || !strings.HasPrefix(link, "/") {
+		return nil
+	}
+	if to, err := os.Readlink(link); err == nil && to == m.Socket {
+		return nil
+	}
+	if info, err := os.Lstat(link); err == nil && info.Mode()&(os.ModeSocket|os.ModeSymlink) != 0 { // of a mysqld that had it there
+		if err := os.Remove(link); err != nil {
+			return err
+		}
+	}
+	return os.Symlink(m.Socket, link)
+}

@@ -1,0 +1,85 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ha/config"
+	"ha/mysqlctl"
+	"ha/mysqlctl/osuser"
+)
+
+// UseMyCnfUser takes mysqld's user from my.cnf, because mysqld obeys the first user option that it reads.
+func UseMyCnfUser(ctx context.Context, c *config.Config, log *slog.Logger) {
+	if c.MySQL.DefaultsFile == "" || os.Geteuid() != 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	defer cancel()
+	theirs, err := mysqlctl.ConfiguredUser(ctx, MysqldConfig(c, 0, ""))
+	switch {
+	case err != nil:
+		log.Warn("whom the my.cnf has run mysqld is not known", "file", c.MySQL.DefaultsFile, "err", err)
+	case theirs != "" && theirs != c.MySQL.User:
+		log.Warn("mysqld runs as its my.cnf says", "user", theirs, "file", c.MySQL.DefaultsFile, "not", c.MySQL.User)
+		c.MySQL.User = theirs
+	}
+}
+
+// PrepareDirs creates the directories outside the data directory that mysqld's user needs. /run is empty
+// after a boot.
+func PrepareDirs(c *config.Config) error {
+	a, other := c.MySQL.OtherUser()
+	if !other {
+		return errors.Join(mysqlctl.MakeOpenDir(filepath.Dir(c.MySQL.Socket)), mysqlctl.MakeOpenDir(filepath.Dir(c.MySQL.PidFile)))
+	}
+	if config.Within(c.DataDir, c.MySQL.DataDir) {
+		if info, err := os.Stat(c.DataDir); err == nil && !a.May(info, 1) {
+			if err := os.Chmod(c.DataDir, info.Mode().Perm()|0o011); err != nil {
+				return err
+			}
+		}
+	}
+	for _, path := range []string{c.MySQL.Socket, c.MySQL.PidFile} {
+		real := c.MySQL.Placed(path)
+		dir := filepath.Dir(real)
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+			if err := mysqlctl.MakeOpenDir(dir); err != nil { // clients go through it to the socket
+				return err
+			}
+			if err := os.Chown(dir, a.Uid, a.Gid); err != nil {
+				return err
+			}
+		}
+		if real == path {
+			continue
+		}
+		if to, err := os.Readlink(path); err == nil && to == real {
+			continue
+		}
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // of a mysqld that ran as root
+			return err
+		}
+		if err := os.Symlink(real, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RootStatements returns the SQL that lets only the agent's operating system user log in as
+// root@localhost, without a password.
+func RootStatements() (string, error) {
+	u, err := osuser.LookupID(os.Getuid())
+	if err != nil {
+		return "", err
+	}
+	name := strings.ReplaceAll(strings.ReplaceAll(u.Name, `\`, `\\`), `'`, `''`)
+	return "INSTALL PLUGIN auth_socket SONAME 'auth_socket.so';\n" +
+		"ALTER USER 'root'@'localhost' IDENTIFIED WITH auth_socket AS '" + name + "';\n", nil
+}

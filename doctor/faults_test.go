@@ -1,0 +1,468 @@
+package doctor_test
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/big"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/go-mysql-org/go-mysql/replication"
+	"golang.org/x/sys/unix"
+
+	"ha/api"
+	"ha/config"
+	"ha/config/host/hosttest"
+	"ha/doctor"
+	"ha/mysqlctl/mysqltest"
+)
+
+// patient is a host with a real mysqld, and files of a system that a test may change.
+type patient struct {
+	t    *testing.T
+	root string // of the system's files; its /proc has the real mysqld in it
+	node *mysqltest.Node
+	cfg  config.Config
+	file string
+}
+
+func newPatient(t *testing.T, n *mysqltest.Node) *patient {
+	t.Helper()
+	p := &patient{t: t, root: t.TempDir(), node: n}
+	dir := t.TempDir()
+	c := n.Config
+	p.cfg = config.Config{Name: "n1", Listen: unusedAddress(t), DataDir: filepath.Join(dir, "agent"), RuntimeDir: dir,
+		MySQL: config.MySQL{Mysqld: c.Mysqld, DataDir: c.DataDir, Socket: c.Socket, PidFile: c.PidFile, LogFile: c.LogFile, Host: c.Host, Port: c.Port, User: c.User}}
+	p.cfg.SetDefaults()
+	if err := os.Mkdir(p.cfg.DataDir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	p.file = p.write("etc/ha/ha.toml", "[mysql]\nstart_timeout = \"10m\"\n")
+	for _, unit := range []string{"ha.service", "ha-step-down.service"} {
+		text, err := os.ReadFile("../deploy/systemd/" + unit)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.wants(unit, p.write("etc/systemd/system/"+unit, string(text)))
+	}
+	p.link(strconv.Itoa(n.PID()))
+	p.link("thread-self")
+	p.link("meminfo")
+	return p
+}
+
+func (p *patient) must(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// write makes a file of the system, and its directory.
+func (p *patient) write(name, text string) string {
+	p.t.Helper()
+	path := filepath.Join(p.root, name)
+	p.must(os.MkdirAll(filepath.Dir(path), 0o750))
+	p.must(os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+// link shows something of the real /proc.
+func (p *patient) link(name string) {
+	p.t.Helper()
+	p.must(os.MkdirAll(filepath.Join(p.root, "proc"), 0o750))
+	p.must(os.Symlink("/proc/"+name, filepath.Join(p.root, "proc", name)))
+}
+
+func (p *patient) wants(unit, target string) string {
+	p.t.Helper()
+	link := filepath.Join(p.root, "etc/systemd/system/multi-user.target.wants", unit)
+	p.must(os.MkdirAll(filepath.Dir(link), 0o750))
+	p.must(os.Symlink(target, link))
+	return link
+}
+
+// replaced gives a file of the system another text, until the function is called.
+func (p *patient) replaced(name string, change func(string) string) func() {
+	p.t.Helper()
+	path := filepath.Join(p.root, name)
+	old, err := os.ReadFile(path)
+	p.must(err)
+	was := path + ".was" // also a link is kept as it is
+	p.must(os.Rename(path, was))
+	p.write(name, change(string(old)))
+	return func() { p.must(os.Rename(was, path)) }
+}
+
+// look is what `ha doctor` does with an agent, but for the cluster's own issues.
+func (p *patient) look(fix bool) []api.Finding {
+	p.t.Helper()
+	h := doctor.NewHost(&p.cfg, p.file)
+	h.Root, h.Mysqld = p.root, p.node.Config
+	h.Agent = fix // what is mended for an agent that runs
+	ctx := mysqltest.Ctx(p.t, time.Minute)
+	own, err := h.Ask(ctx, fix)
+	if err != nil {
+		p.t.Errorf("not looked at: %v", err)
+	}
+	found := append(h.Look(ctx, fix), own...)
+	return slices.DeleteFunc(found, func(f api.Finding) bool { return f.Code == "HA-CLOCK" }) // the machine's own
+}
+
+// fault is planted and taken back; one without a code only looks like one.
+type fault struct {
+	code  string
+	plant func(p *patient) (undo func())
+}
+
+// statements is a fault of the server: statements that plant it, and those that cure it.
+func statements(code, plant, cure string) fault {
+	return fault{code, func(p *patient) func() {
+		p.t.Helper()
+		p.node.Exec(strings.Split(plant, "; ")...)
+		return func() { p.node.Exec(strings.Split(cure, "; ")...) }
+	}}
+}
+
+// variable is one of a server that has a wrong value.
+func variable(code, name, wrong string) fault {
+	return fault{code, func(p *patient) func() {
+		p.t.Helper()
+		was := p.node.Value("SELECT VARIABLE_VALUE FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name)
+		if _, err := strconv.Atoi(was); err != nil {
+			was = "'" + was + "'"
+		}
+		p.node.Exec("SET GLOBAL " + name + " = " + wrong)
+		return func() { p.node.Exec("SET GLOBAL " + name + " = " + was) }
+	}}
+}
+
+const aSource = "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.3.254', SOURCE_AUTO_POSITION="
+
+var faults = []fault{
+	variable("HA-SYNC-BINLOG", "sync_binlog", "0"),
+	variable("HA-FLUSH-LOG", "innodb_flush_log_at_trx_commit", "2"),
+	statements("HA-SYNC-RELAY", "SET GLOBAL rpl_semi_sync_replica_enabled = ON; SET GLOBAL sync_relay_log = 10000",
+		"SET GLOBAL sync_relay_log = 1; SET GLOBAL rpl_semi_sync_replica_enabled = OFF"),
+	variable("HA-BINLOG-ERROR", "binlog_error_action", "IGNORE_ERROR"),
+	variable("HA-EXEC-MODE", "replica_exec_mode", "IDEMPOTENT"),
+	variable("HA-OFFLINE-MODE", "offline_mode", "ON"),
+	variable("HA-WAIT-NO-REPLICA", "rpl_semi_sync_source_wait_no_replica", "OFF"),
+	variable("HA-WAIT-POINT", "rpl_semi_sync_source_wait_point", "AFTER_COMMIT"),
+	variable("HA-COMMIT-ORDER", "replica_preserve_commit_order", "OFF"),
+	variable("HA-DOUBLEWRITE", "innodb_doublewrite", "DETECT_ONLY"),
+	variable("HA-CONNECTIONS", "max_connections", "30"),
+	statements("HA-FILTER", "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (app)", "CHANGE REPLICATION FILTER REPLICATE_DO_DB = ()"),
+	statements("HA-AUTO-POSITION", aSource+"0", "RESET REPLICA ALL"),
+	statements("HA-DELAY", aSource+"1, SOURCE_DELAY=60", "RESET REPLICA ALL"),
+	statements("HA-CHANNELS", aSource+"1 FOR CHANNEL 'a'; "+aSource+"1 FOR CHANNEL 'b'", "RESET REPLICA ALL"),
+	statements("HA-NO-KEY", "CREATE TABLE app.a (id INT, UNIQUE (id))", "DROP TABLE app.a"),
+	statements("HA-ENGINE", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=MyISAM", "DROP TABLE app.a"),
+	statements("HA-MEMORY", "CREATE TABLE app.a (id INT PRIMARY KEY) ENGINE=MEMORY", "DROP TABLE app.a"),
+	statements("HA-DEFINER", "CREATE DEFINER='gone'@'%' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
+	statements("HA-DEFINER", "CREATE DEFINER='gone'@'%' VIEW app.v AS SELECT 1", "DROP VIEW app.v"),
+	statements("", "SET GLOBAL event_scheduler = ON; CREATE DEFINER='app'@'10.0.0.5' EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1",
+		"DROP EVENT app.e; SET GLOBAL event_scheduler = OFF"), // app@'%' does
+	statements("HA-SCHEDULER", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
+	statements("", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DISABLE DO SELECT 1", "DROP EVENT app.e"),
+	statements("HA-PRIVILEGES", "REVOKE CLONE_ADMIN ON *.* FROM ha_agent@localhost", "GRANT CLONE_ADMIN ON *.* TO ha_agent@localhost WITH GRANT OPTION"),
+	// As an upgrade leaves them behind.
+	statements("HA-OLD-LOGIN", "CREATE USER old; UPDATE mysql.user SET plugin='mysql_native_password' WHERE User='old'; FLUSH PRIVILEGES",
+		"DELETE FROM mysql.user WHERE User='old'; FLUSH PRIVILEGES"),
+	statements("HA-OLD-SEMISYNC", "INSERT INTO mysql.plugin VALUES ('rpl_semi_sync_master', 'semisync_master.so')", "DELETE FROM mysql.plugin"),
+	statements("HA-NO-CLONE", "UNINSTALL PLUGIN clone", "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"),
+	statements("HA-NO-SEMISYNC", "UNINSTALL PLUGIN rpl_semi_sync_replica", "INSTALL PLUGIN rpl_semi_sync_replica SONAME 'semisync_replica.so'"),
+	{"HA-PLAIN-LOGIN", plainLogin},
+	statements("", "SET GLOBAL binlog_transaction_compression = ON", "SET GLOBAL binlog_transaction_compression = OFF"),
+	statements("HA-COMPRESSED", "SET GLOBAL binlog_transaction_compression = ON, GLOBAL replica_max_allowed_packet = 16777216",
+		"SET GLOBAL binlog_transaction_compression = OFF, GLOBAL replica_max_allowed_packet = DEFAULT"),
+	{"HA-COMPRESSED", foreignReader},
+	{"HA-OTHER-MANAGER", func(p *patient) func() {
+		_, port, _ := net.SplitHostPort(unusedAddress(p.t)) // it takes the address of an interface only
+		p.node.Exec("INSTALL PLUGIN group_replication SONAME 'group_replication.so'", "SET GLOBAL group_replication_group_name = 'aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa'",
+			"SET GLOBAL group_replication_local_address = '127.0.0.1:"+port+"'", "SET GLOBAL group_replication_bootstrap_group = ON", "START GROUP_REPLICATION")
+		return func() {
+			p.node.Exec("STOP GROUP_REPLICATION", "SET GLOBAL super_read_only = OFF", "UNINSTALL PLUGIN group_replication", "RESET REPLICA ALL")
+		}
+	}},
+	{"HA-CERTIFICATE", oldCertificate},
+	{"HA-LONG-LOG", longLog},
+	{"", func(p *patient) func() { // logrotate will come
+		rule, undo := p.write("etc/logrotate.d/mysql", filepath.Dir(p.cfg.MySQL.LogFile)+"/*.log {\n\tweekly\n}\n"), longLog(p)
+		return func() { undo(); p.must(os.Remove(rule)) }
+	}},
+	{"HA-LIMITS", func(p *patient) func() {
+		var was unix.Rlimit
+		p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, nil, &was))
+		p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 5000, Max: was.Max}, nil))
+		return func() { p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, &was, nil)) }
+	}},
+	{"HA-BUFFER-POOL", func(p *patient) func() {
+		return p.replaced("proc/meminfo", func(string) string { return "MemTotal:       32768 kB\n" })
+	}},
+	{"HA-OTHER-MANAGER", func(p *patient) func() {
+		program := filepath.Join(p.t.TempDir(), "orchestrator")
+		text, err := os.ReadFile("/bin/sleep")
+		p.must(err)
+		p.must(os.WriteFile(program, text, 0o700))
+		other := exec.Command(program, "600")
+		p.must(other.Start())
+		p.link(strconv.Itoa(other.Process.Pid))
+		return func() { p.must(other.Process.Kill()); _ = other.Wait() }
+	}},
+	{"HA-MYSQL-UNIT", func(p *patient) func() {
+		link := p.wants("mysql.service", "/lib/systemd/system/mysql.service")
+		return func() { p.must(os.Remove(link)) }
+	}},
+	{"HA-UNIT", func(p *patient) func() {
+		return p.replaced("etc/systemd/system/ha.service", func(s string) string { return strings.Replace(s, "KillMode=process\n", "", 1) })
+	}},
+	{"HA-UNIT", func(p *patient) func() {
+		over := p.write("etc/systemd/system/ha.service.d/mine.conf", "[Service]\nOOMPolicy=stop\n")
+		return func() { p.must(os.Remove(over)) }
+	}},
+	{"HA-NO-STEP-DOWN", func(p *patient) func() {
+		link := filepath.Join(p.root, "etc/systemd/system/multi-user.target.wants/ha-step-down.service")
+		p.must(os.Rename(link, p.root+"/away"))
+		return func() { p.must(os.Rename(p.root+"/away", link)) }
+	}},
+	{"HA-APPARMOR", func(p *patient) func() {
+		profile := p.write("sys/kernel/security/apparmor/profiles", "/usr/sbin/mysqld (enforce)\n")
+		return func() { p.must(os.Remove(profile)) }
+	}},
+	{"HA-CONFIG", func(p *patient) func() {
+		return p.replaced("etc/ha/ha.toml", func(string) string { return "[mysql]\nstart_timeout = 10\n" })
+	}},
+	{"HA-PORT", func(p *patient) func() {
+		l, err := net.Listen("tcp", p.cfg.Listen)
+		p.must(err)
+		return func() { p.must(l.Close()) }
+	}},
+	{"HA-PORT", func(p *patient) func() {
+		l, err := net.ListenPacket("udp", p.cfg.Listen)
+		p.must(err)
+		return func() { p.must(l.Close()) }
+	}},
+	{"HA-OPTION", func(p *patient) func() {
+		p.node.Config.DefaultsFile = p.write("etc/mysql/my.cnf", "[mysqld]\nsync_binlog = 100\n")
+		return func() { p.node.Config.DefaultsFile = "" }
+	}},
+	{"HA-MYSQLD-RUNNING", func(p *patient) func() { // an agent would have had another socket
+		was := p.node.Config.Socket
+		link := was + ".link"
+		p.must(os.Symlink(was, link))
+		p.node.Config.Socket = link
+		return func() { p.node.Config.Socket = was; p.must(os.Remove(link)) }
+	}},
+	{"HA-ADDRESS", func(p *patient) func() {
+		was := p.cfg.Listen
+		p.cfg.Listen = "192.0.2.1:8801"
+		return func() { p.cfg.Listen = was }
+	}},
+	{"HA-IPV6-DONOR", func(p *patient) func() {
+		was := p.cfg.MySQL.Host
+		p.cfg.MySQL.Host = "2001:db8::1"
+		return func() { p.cfg.MySQL.Host = was }
+	}},
+	{"HA-NETWORK-DISK", func(p *patient) func() {
+		p.must(os.Remove(p.root + "/proc/thread-self"))
+		p.write("proc/thread-self/mountinfo", "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 0:50 / "+p.cfg.DataDir+" rw,noatime shared:1 - nfs4 10.0.0.9:/data rw,vers=4.2\n")
+		return func() { p.must(os.RemoveAll(p.root + "/proc/thread-self")); p.link("thread-self") }
+	}},
+}
+
+// mounts are faults of the disk that the agent's data are on.
+var mounts = []struct{ code, kind, options string }{
+	{"HA-MEMORY-DISK", "tmpfs", "size=10m"},
+	{"HA-INODES", "tmpfs", "size=10m,nr_inodes=100"},
+	{"HA-READ-ONLY-FS", "tmpfs", "size=10m,ro"},
+}
+
+// Each fault is found by its code, and nothing on the host before and after it.
+func TestDoctorFindsPlantedFaults(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	p := newPatient(t, n)
+	n.Exec("SET GLOBAL super_read_only = OFF")
+	p.healthy("at first")
+	codes := map[string]bool{}
+	for _, f := range faults {
+		undo := f.plant(p)
+		if f.code == "" {
+			p.healthy("with what is no fault")
+		} else {
+			p.finds(f.code)
+			codes[f.code] = true
+		}
+		undo()
+		p.healthy("after " + f.code)
+	}
+	hosttest.OwnMounts(t, func() {
+		for _, m := range mounts {
+			flags := uintptr(0)
+			if strings.HasSuffix(m.options, ",ro") {
+				flags = unix.MS_RDONLY
+			}
+			if err := unix.Mount("none", p.cfg.DataDir, m.kind, flags, strings.TrimSuffix(m.options, ",ro")); err != nil {
+				t.Error(err)
+				return
+			}
+			p.finds(m.code)
+			codes[m.code] = true
+			if err := unix.Unmount(p.cfg.DataDir, 0); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	p.healthy("at last")
+	if len(codes) < 25 {
+		t.Errorf("only %d kinds of faults were planted", len(codes))
+	}
+	t.Logf("%d kinds of faults were found", len(codes))
+}
+
+func (p *patient) finds(code string) {
+	p.t.Helper()
+	found := p.look(false)
+	i := slices.IndexFunc(found, func(f api.Finding) bool { return f.Code == code })
+	if i < 0 {
+		p.t.Errorf("%s is not found: %+v", code, found)
+	} else if found[i].Text == "" || found[i].Do == "" {
+		p.t.Errorf("%s without a cure: %+v", code, found[i])
+	} else {
+		p.t.Logf("%s %s\n    next: %s", code, found[i].Text, found[i].Do)
+	}
+}
+
+func (p *patient) healthy(when string) {
+	p.t.Helper()
+	if found := p.look(false); len(found) > 0 {
+		p.t.Errorf("%s: found on a good host: %+v", when, found)
+	}
+}
+
+// longLog makes the error log long; it takes no room.
+func longLog(p *patient) func() {
+	was, err := os.Stat(p.cfg.MySQL.LogFile)
+	p.must(err)
+	p.must(os.Truncate(p.cfg.MySQL.LogFile, 3<<30))
+	return func() { p.must(os.Truncate(p.cfg.MySQL.LogFile, was.Size())) }
+}
+
+// plainLogin has a client of C's library log in without TLS, as the server remembers the password.
+func plainLogin(p *patient) func() {
+	c := p.node.Config
+	client := func(mode string) (*exec.Cmd, io.Closer) {
+		cmd := exec.Command(filepath.Join(filepath.Dir(c.Mysqld), "mysql"), "--no-defaults", "--protocol=TCP", "-h"+c.Host, fmt.Sprintf("-P%d", c.Port),
+			"-u"+mysqltest.AppUser, "-p"+mysqltest.AppPassword, "--ssl-mode="+mode)
+		in, err := cmd.StdinPipe() // it stays until that is closed
+		p.must(err)
+		p.must(cmd.Start())
+		return cmd, in
+	}
+	first, in := client("REQUIRED")
+	p.must(in.Close())
+	p.must(first.Wait())
+	second, in := client("DISABLED")
+	mysqltest.Eventually(p.t, 10*time.Second, "a client without TLS", func() bool {
+		return p.node.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE CONNECTION_TYPE = 'TCP/IP' AND PROCESSLIST_USER = ?", mysqltest.AppUser) == "1"
+	})
+	return func() { p.must(in.Close()); p.must(second.Wait()) }
+}
+
+// foreignReader reads a compressed binary log with an account that is not a member's.
+func foreignReader(p *patient) func() {
+	const dumps = "FROM performance_schema.threads WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'"
+	c := p.node.Config
+	p.node.Exec("SET GLOBAL binlog_transaction_compression = ON")
+	reader := replication.NewBinlogSyncer(replication.BinlogSyncerConfig{ServerID: 4242, Host: c.Host, Port: uint16(c.Port), DisableRetrySync: true,
+		User: mysqltest.ReplUser, Password: mysqltest.ReplPassword, TLSConfig: &tls.Config{InsecureSkipVerify: true}, Logger: slog.New(slog.DiscardHandler)})
+	_, err := reader.StartSync(gomysql.Position{Pos: 4})
+	p.must(err)
+	mysqltest.Eventually(p.t, 10*time.Second, "a dump thread", func() bool { return p.node.Value("SELECT COUNT(*) "+dumps) == "1" })
+	return func() { reader.Close(); p.node.Exec("SET GLOBAL binlog_transaction_compression = OFF") }
+}
+
+// oldCertificate gives mysqld one that ends tomorrow.
+func oldCertificate(p *patient) func() {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	p.must(err)
+	is := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
+	cert, err := x509.CreateCertificate(rand.Reader, is, is, key.Public(), key)
+	p.must(err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	p.must(err)
+	dir := p.t.TempDir()
+	p.must(os.WriteFile(dir+"/cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600))
+	p.must(os.WriteFile(dir+"/key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
+	set := func(cert, key string) {
+		p.node.Exec("SET GLOBAL ssl_cert = '"+cert+"', GLOBAL ssl_key = '"+key+"'", "ALTER INSTANCE RELOAD TLS")
+	}
+	wasCert, wasKey := p.node.Value("SELECT @@ssl_cert"), p.node.Value("SELECT @@ssl_key")
+	set(dir+"/cert.pem", dir+"/key.pem")
+	return func() { set(wasCert, wasKey) }
+}
+
+// --fix does what is safe, says so, and leaves the rest.
+func TestDoctorFixes(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	p := newPatient(t, n)
+	n.Exec("SET GLOBAL sync_binlog = 0", "SET GLOBAL replica_exec_mode = IDEMPOTENT")
+	link := p.wants("mysql.service", "/lib/systemd/system/mysql.service")
+	fixed := map[string]string{}
+	for _, f := range p.look(true) {
+		if f.NotFixed != "" {
+			t.Errorf("%+v", f)
+		}
+		fixed[f.Code] = f.Fixed
+	}
+	if len(fixed) != 3 || fixed["HA-SYNC-BINLOG"] != "SET GLOBAL sync_binlog = 1" || !strings.Contains(fixed["HA-MYSQL-UNIT"], link) || fixed["HA-EXEC-MODE"] != "" {
+		t.Errorf("fixed: %q", fixed)
+	}
+	if now := p.look(false); len(now) != 1 || now[0].Code != "HA-EXEC-MODE" {
+		t.Errorf("left: %+v", now)
+	}
+}
+
+// Two servers that replicate have a server_id of their own each.
+func TestDoctorComparesServerIDs(t *testing.T) {
+	nodes := mysqltest.Start(t, 3)
+	mysqltest.Primary(t, 1, nodes...)
+	p := newPatient(t, nodes[0])
+	p.healthy("with a replica")
+	nodes[1].Exec("STOP REPLICA", "SET GLOBAL server_id = "+nodes[0].Value("SELECT @@server_id"), "START REPLICA")
+	shared := func(p *patient) bool {
+		return slices.ContainsFunc(p.look(false), func(f api.Finding) bool { return f.Code == "HA-SERVER-ID" })
+	}
+	mysqltest.Eventually(t, 10*time.Second, "the source sees it", func() bool { return shared(p) })
+	if !shared(newPatient(t, nodes[1])) {
+		t.Error("the replica does not see it")
+	}
+	nodes[1].Exec("STOP REPLICA", "SET GLOBAL server_id = "+nodes[2].Value("SELECT @@server_id"), "START REPLICA")
+	mysqltest.Eventually(t, 20*time.Second, "the source sees that two replicas share one", func() bool { return shared(p) })
+}
+
+// unusedAddress is one that an agent could listen on.
+func unusedAddress(t *testing.T) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.3.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}

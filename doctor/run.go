@@ -1,0 +1,76 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ha/api"
+	"ha/api/local"
+	"ha/coded"
+	"ha/config"
+	"ha/config/host"
+)
+
+// doctorBound is what an agent may need to look at its mysqld: each question to that has a
+// bound of its own.
+const doctorBound = 2 * time.Minute
+
+// NewHost describes this host as an agent with the configuration c, read from file, would find it.
+func NewHost(c *config.Config, file string) *Host {
+	if p, decides := host.InitialPaths(context.Background(), c, slog.New(slog.DiscardHandler)); decides {
+		c.TakePlaces(p) // as the agent will
+	}
+	return &Host{Root: "/", Config: c, File: file, Mysqld: host.StoredMysqldConfig(c), Locked: host.LockedBy,
+		Missing: func() error { return host.MissingDisk(c) }}
+}
+
+// CheckHost runs the checks of this host that need no mysqld.
+func CheckHost(ctx context.Context, c *config.Config, file string) []api.Finding {
+	h := NewHost(c, file)
+	err := local.Ping(ctx, c)
+	h.Agent = err == nil || errors.Is(err, fs.ErrPermission) // somebody else's may run
+	return h.Look(ctx, false)
+}
+
+// Run checks this host and its mysqld. It logs in through the agent, or else with the account in the
+// option file login.
+func Run(ctx context.Context, c *config.Config, file string, login string, fix bool) (api.Diagnosis, error) {
+	for _, dir := range []string{c.DataDir, c.MySQL.DataDir} {
+		if _, err := os.ReadDir(dir); errors.Is(err, fs.ErrPermission) {
+			return api.Diagnosis{}, coded.Usage("this user may not look: %w", err).WithHint("run it as the agent's user, which is root as a rule")
+		}
+	}
+	h := NewHost(c, file)
+	h.Agent = local.Ping(ctx, c) == nil
+	d := api.Diagnosis{Findings: h.Look(ctx, fix)}
+	if c.Witness {
+		return d, nil
+	}
+	if h.Agent {
+		actx, cancel := context.WithTimeout(ctx, doctorBound)
+		defer cancel()
+		own, err := local.Ask[api.Diagnosis](actx, c, http.MethodPost, api.PathDoctor, api.AskDoctor{Fix: fix})
+		if err == nil {
+			return api.Diagnosis{Findings: append(d.Findings, own.Findings...), Advice: own.Advice, Skipped: own.Skipped}, nil
+		}
+		d.Skipped = append(d.Skipped, "what the agent knows: "+err.Error()) // an older one does not know the question
+	}
+	if pid, _ := host.LockedBy(filepath.Join(c.MySQL.DataDir, "ibdata1")); pid == 0 {
+		d.Skipped = append(d.Skipped, "variables, accounts and tables: no mysqld runs on "+c.MySQL.DataDir)
+		return d, nil
+	}
+	h.LogInAs(Client(cmp.Or(login, ClientFile())))
+	found, err := h.Ask(ctx, fix)
+	d.Findings = append(d.Findings, found...)
+	if err != nil {
+		d.Skipped = append(d.Skipped, "variables, accounts and tables: "+err.Error()+" (start the agent, or name a my.cnf that may log in: --login FILE)")
+	}
+	return d, nil
+}

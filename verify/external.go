@@ -1,0 +1,24 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"ha/mysqlctl"
+	"ha/raftfsm"
+)
+
+// ConnectExternal logs in to a server that the cluster follows or has followed.
+func ConnectExternal(ctx context.Context, o *raftfsm.Outside, user, password string) (*mysqlctl.Foreign, error) {
+	return mysqlctl.ConnectForeign(ctx, mysqlctl.Source{Host: o.Host, Port: o.Port, User: user, Password: password, NoTLS: o.Plain})
+}
+
+// CheckPrivileges fails if the account cannot read everything that a comparison needs.
+func CheckPrivileges(ctx context.Context, f *mysqlctl.Foreign, address string) error {
+	missing, err := f.MissingPrivileges(ctx, mysqlctl.ComparePrivileges...)
+	if err == nil && len(missing) > 0 {
+		err = fmt.Errorf("to compare data, the account on %s needs %s ON *.*", address, strings.Join(missing, ", "))
+	}
+	return err
+}
