@@ -176,8 +176,8 @@ func (a *Agent) stopWith(err error) {
 	}
 }
 
-// Run runs an agent until ctx ends (nil) or it cannot go on, and a new one in its place when its Raft group
-// is to be formed anew.
+// Run runs an agent until ctx ends (nil) or it cannot continue. After a recovery it starts a new agent,
+// which forms the Raft group again.
 func Run(ctx context.Context, cfg config.Config, log *slog.Logger, version string) error {
 	for {
 		a, err := New(cfg, log, version)
@@ -191,7 +191,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, version strin
 	}
 }
 
-// afterGivenUp ends a mysqld that may be writable yet where an earlier agent died before it could.
+// afterGivenUp kills mysqld if a recovery gave this node up. An earlier agent may have died before it could.
 func (a *Agent) afterGivenUp(err error) error {
 	if !errors.Is(err, raftnode.ErrGivenUp) {
 		return err

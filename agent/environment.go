@@ -11,7 +11,7 @@ import (
 	"ha/wire"
 )
 
-// environment is what an agent uses of its host beside files: tests have other ones.
+// environment is what the agent uses of its host, apart from files. Tests replace it.
 type environment struct {
 	network wire.Network                            // nil: the host's
 	clock   lease.Clock                             // nil: the host's

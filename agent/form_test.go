@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -414,28 +415,24 @@ func TestLostTokenFile(t *testing.T) {
 	refused(t, mustStart(t, a.cfg).ended(t), coded.ExitRefused, "HA-TORN", "--join")
 }
 
-// What raftfsm refuses in an acker has to be what mysqlctl reports, or this package.
+// Each problem that disqualifies an acker is reported by mysqlctl or by the agent.
 func TestAckProblemsAreReported(t *testing.T) {
-	source, err := os.ReadFile("../mysqlctl/status_checks.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file, code := range map[string][2]string{
-		"integrity/service.go": {"coded.CodeUnverified", coded.CodeUnverified},
-		"witness/witness.go":   {"coded.CodeWitnessFull", coded.CodeWitnessFull},
-		"acks/lost.go":         {"coded.CodeLogLost", coded.CodeLogLost},
-	} {
-		own, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
+	read := func(files ...string) (text string) {
+		for _, file := range files {
+			b, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			text += string(b)
 		}
-		if strings.Contains(string(own), "Code: "+code[0]) {
-			source = append(source, `"`+code[1]+`"`...)
-		}
+		return text
 	}
+	constants := read("../coded/constants.go")
+	source := read("../mysqlctl/status_checks.go", "integrity/service.go", "witness/witness.go", "acks/lost.go")
 	for _, code := range raftfsm.AckProblems {
-		if !strings.Contains(string(source), `"`+code+`"`) {
-			t.Errorf("mysqlctl never reports %s", code)
+		name := regexp.MustCompile(`(\w+) += "` + code + `"`).FindStringSubmatch(constants)
+		if name == nil || !regexp.MustCompile(`(\{|Code: )coded\.`+name[1]+`,`).MatchString(source) {
+			t.Errorf("nothing reports %s", code)
 		}
 	}
 }

@@ -62,8 +62,8 @@ func (cn *Conn) RecordNow(ctx context.Context, text string) error {
 	return err
 }
 
-// changed is told by the coordinator that another primary has settled. What this agent saw of the
-// change is kept for `ha explain`: whoever coordinates next has not seen it.
+// changed is called by the coordinator when a new primary has settled. It saves what this agent observed
+// for `ha explain`, because the next coordinator will not have seen it.
 func (cn *Conn) changed(took time.Duration, switchover bool) {
 	cn.outage(took, switchover)
 	s, v, _, leading := cn.Coordinator.Status()

@@ -41,7 +41,7 @@ func NewHooks(env *component.Env) component.Component {
 	return svc
 }
 
-// hookEnv is documented in docs/CONFIG.md.
+// hookEnv is documented in docs/reference/configuration.md.
 func hookEnv(svc *component.Env, e hook.Event) []string {
 	role := "replica"
 	if e.Kind == hook.Promote {

@@ -35,8 +35,8 @@ type checkedServer struct {
 	ids *ServerIDs
 }
 
-// claim refuses a server_id that another member has: replicas of one source with the same
-// one throw each other out. Who has had it stays, so others are asked before a first start only.
+// claim refuses a server_id that another member has, because replicas with the same ID disconnect each
+// other. A server that has had its ID before keeps it, so the others are asked only before a first start.
 func (ids *ServerIDs) claim(ctx context.Context, server Base) error {
 	id, kept, err := server.ReadID()
 	if err != nil || id == 0 {

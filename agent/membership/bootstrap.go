@@ -229,7 +229,7 @@ func (svc *Service) lookAtSource(ctx context.Context) error {
 		svc.outside = &raftfsm.Outside{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: svc.ID}
 	case replicates:
 		return coded.Refused(coded.CodeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would take writes that its source does not know of", c.DataDir, r.SourceHost, r.SourcePort).
-			WithHint("to take over its source as well start the agent with --follow (docs/TAKEOVER.md); if it is to leave its source for good: start it by hand, STOP REPLICA; RESET REPLICA ALL; stop it, and start the agent again")
+			WithHint("to take over its source as well start the agent with --follow (docs/start/migrate.md); if it is to leave its source for good: start it by hand, STOP REPLICA; RESET REPLICA ALL; stop it, and start the agent again")
 	case svc.Config.Follow:
 		return coded.Refused(coded.CodeNoReplica, "the server on %s replicates from nobody whom a cluster could follow", c.DataDir).
 			WithHint("start the agent with --follow on a replica, or with --found on a server that is to be the primary")

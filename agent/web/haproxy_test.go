@@ -74,14 +74,14 @@ func awaitServers(t *testing.T, addr string, want ...string) {
 	t.Fatalf("%s leads to %q, want %q", addr, got, want)
 }
 
-// Each configuration in docs/BALANCERS.md follows the roles, also with a certificate and when
+// Each configuration in docs/guides/routing.md follows the roles, also with a certificate and when
 // the primary's agent is gone.
 func TestHAProxy(t *testing.T) {
 	program := filepath.Join(os.Getenv("HA_DEPS_DIR"), "haproxy/bin/haproxy")
 	if _, err := os.Stat(program); err != nil {
 		t.Skip("NOT TESTED: no HAProxy in HA_DEPS_DIR; make deps-tests gets it")
 	}
-	page, err := os.ReadFile("../../docs/BALANCERS.md")
+	page, err := os.ReadFile("../../docs/guides/routing.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -187,7 +187,7 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 		t.Role, t.Begin, t.Writers = "closed: the cluster goes on from its last row", BeginJoin, "notice nothing"
 	case replicas > 0:
 		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and writers would wait for its restart", replicas).
-			WithHint("begin with a replica, on its host: ha takeover; this one comes last (docs/TAKEOVER.md)")
+			WithHint("begin with a replica, on its host: ha takeover; this one comes last (docs/start/migrate.md)")
 	default:
 		t.Role, t.Begin, t.Writers = "alone", BeginFound, "wait until mysqld has ended and started again"
 	}

@@ -27,7 +27,7 @@ func refuseActiveWriter(ctx context.Context, s *mysqlctl.Server, st mysqlctl.Sta
 	}
 	if own := later.Executed.Minus(st.Executed).Only(st.ServerUUID); !own.IsEmpty() {
 		return coded.Refused(coded.CodeIsPrimary, "this replica takes writes of its own (%s), and would be read-only afterwards", own).
-			WithHint("begin with a server that takes none; this one comes last (docs/TAKEOVER.md)")
+			WithHint("begin with a server that takes none; this one comes last (docs/start/migrate.md)")
 	}
 	return nil
 }
