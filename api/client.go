@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/wire"
 )
 
@@ -124,10 +125,7 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 		case ctx.Err() != nil || time.Since(began) > electionTimeout:
 			return none
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(hedgeDelay):
-		}
+		wait.Sleep(ctx, hedgeDelay)
 	}
 }
 

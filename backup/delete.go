@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/xtra"
 )
 
@@ -58,7 +59,7 @@ func remove(path string, all func(path string) error) error {
 			return err
 		}
 		path += xtra.Partial
-		if err := xtra.SyncDir(filepath.Dir(path)); err != nil {
+		if err := fsutil.SyncDir(filepath.Dir(path)); err != nil {
 			return err
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"ha/api/stream"
 	"ha/coded"
 	"ha/config"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/xtra"
 )
@@ -150,10 +151,7 @@ func (d *Donor) tidy(ctx context.Context, dir string) {
 				d.Log.Warn("unfinished backup not removed", "err", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(stream.Beat):
-		}
+		wait.Sleep(ctx, stream.Beat)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"ha/api"
 	"ha/api/stream"
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/xtra"
 )
 
@@ -168,7 +169,7 @@ func publish(dir, part string, m xtra.Manifest) (string, error) {
 	if err := os.Rename(part, filepath.Join(dir, m.Name)); err != nil {
 		return "", coded.Failed("rename the backup: %w", err)
 	}
-	if err := xtra.SyncDir(dir); err != nil {
+	if err := fsutil.SyncDir(dir); err != nil {
 		return "", coded.Failed("sync %s: %w", dir, err)
 	}
 	return m.Name, nil

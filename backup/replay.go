@@ -15,9 +15,9 @@ import (
 
 	"ha/backup/archive"
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
-	"ha/xtra"
 )
 
 // Until is where a replay ends.
@@ -149,7 +149,7 @@ func (r *Restore) copyUncompressed(names []string) error {
 			return err
 		}
 		names[i] = filepath.Join(dir, filepath.Base(name))
-		if err := xtra.Copy(name, names[i], os.O_TRUNC, 0o600); err != nil {
+		if err := fsutil.Copy(name, names[i], os.O_TRUNC, 0o600); err != nil {
 			return coded.Failed("copy logs: %w", err)
 		}
 	}

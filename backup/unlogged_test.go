@@ -10,6 +10,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/xtra"
 )
@@ -47,7 +48,7 @@ func TestRestoreAcrossALoad(t *testing.T) {
 	must(t, err)
 	ago := func(minutes time.Duration) time.Time { return last.Add(-minutes * time.Minute) }
 	logs := t.TempDir()
-	must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
+	must(t, fsutil.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
 	text, err := json.Marshal([]archive.Span{{From: ago(6), To: ago(5)}})
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(logs, "unlogged.json"), text, 0o600))

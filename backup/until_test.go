@@ -14,6 +14,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
@@ -28,7 +29,7 @@ func TestLogsThatEndEarly(t *testing.T) {
 		dir, logs := t.TempDir(), t.TempDir()
 		writeAgedBackup(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Second) })
 		log := filepath.Join(logs, "binlog.000001")
-		must(t, xtra.Copy(sample, log, os.O_EXCL, 0o600))
+		must(t, fsutil.Copy(sample, log, os.O_EXCL, 0o600))
 		if packed {
 			must(t, errors.Join(mysqlctl.PackLog(log), os.Remove(log)))
 		}
@@ -56,7 +57,7 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 	} {
 		dir, logs := t.TempDir(), t.TempDir()
 		writeAgedBackup(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last })
-		must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
+		must(t, fsutil.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
 		text, err := json.Marshal(tc.record)
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(logs, "complete.json"), text, 0o600))
@@ -74,7 +75,7 @@ func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
 	set, last, err := mysqlctl.ReadLogEnd(sample)
 	must(t, err)
 	dir, logs := t.TempDir(), t.TempDir()
-	must(t, xtra.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
+	must(t, fsutil.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))
 	writeAgedBackup(t, dir, "old", "1", 0, func(m *xtra.Manifest) { m.Copied = last.Add(-time.Hour) })
 	writeAgedBackup(t, dir, "new", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Minute) })
 	_, err = FindIn(t.Context(), Dir(dir), archive.Dir(logs), Until{Time: last.Add(-30 * time.Minute)})

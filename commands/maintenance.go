@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 )
 
 func maintenanceCommand() *cli.Command {
@@ -70,10 +70,8 @@ func awaitFree(ctx context.Context, client *api.Client, b api.Begun, talk *progr
 			return nil
 		}
 		talk.update("commits still depend on " + b.Name)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return coded.Timeout("ha maintenance: commits still depend on %s: %w", b.Name, ctx.Err()).WithHint("Leave its mysqld alone until `ha status` shows that it does not acknowledge.")
-		case <-time.After(pollInterval):
 		}
 	}
 }

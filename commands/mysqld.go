@@ -13,6 +13,7 @@ import (
 
 	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 )
 
 const (
@@ -122,15 +123,13 @@ func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *
 		case !begun || errors.As(err, &refused) && refused.Code != coded.ExitUnreachable && refused.Code != coded.ExitTimeout:
 			return d, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, mysqldEvery) {
 			if !last.Started {
 				return d, ctx.Err()
 			}
 			talk.line("warning: " + last.Doing)
 			last.Done, last.Doing, last.Warnings = true, "", append(last.Warnings, last.Doing)
 			return last, nil
-		case <-time.After(mysqldEvery):
 		}
 	}
 }

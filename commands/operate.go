@@ -15,6 +15,7 @@ import (
 
 	"ha/api"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
@@ -161,10 +162,8 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 			}
 			cancel()
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollInterval) {
 			return out, ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }

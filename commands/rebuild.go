@@ -15,6 +15,7 @@ import (
 	"ha/api"
 	"ha/api/locate"
 	"ha/coded"
+	"ha/internal/wait"
 )
 
 const (
@@ -254,10 +255,8 @@ func awaitRebuild(ctx context.Context, client *api.Client, node string, index ui
 		default:
 			return st, coded.Timeout("its outcome is no longer recorded: another rebuild came after it, or the node is gone").WithHint("`ha events` shows what happened.")
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, rebuildEvery) {
 			return st, ctx.Err()
-		case <-time.After(rebuildEvery):
 		}
 	}
 }

@@ -10,10 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"ha/coded"
 	"ha/config"
+	"ha/internal/fsutil"
 	"ha/internal/size"
 	"ha/mysqlctl"
 	"ha/xtra"
@@ -58,59 +57,42 @@ func (h *Host) disks() (out []finding) {
 	seen := map[string]bool{}
 	for _, d := range []struct{ dir, whose string }{{h.Config.MySQL.DataDir, "MySQL's data"}, {h.Config.DataDir, "the agent's data"}} {
 		m := h.mountOf(d.dir)
-		if m.on == "" || seen[m.on] {
+		if m.Point == "" || seen[m.Point] {
 			continue
 		}
-		seen[m.on] = true
+		seen[m.Point] = true
 		say := func(code, text string) {
 			out = append(out, finding{code: code, text: fmt.Sprintf("%s (%s): %s", d.whose, d.dir, text)})
 		}
 		switch {
-		case strings.HasPrefix(m.kind, "nfs"), slices.Contains([]string{"cifs", "smb3", "fuse.sshfs"}, m.kind):
-			say(coded.CodeNetworkDisk, "stored on a network file system ("+m.kind+"): if the network fails, mysqld and anything that monitors it will hang")
-		case m.kind == "tmpfs", m.kind == "ramfs":
-			say(coded.CodeMemoryDisk, "stored in memory ("+m.kind+"): a power loss or a reboot destroys all of it")
+		case strings.HasPrefix(m.Type, "nfs"), slices.Contains([]string{"cifs", "smb3", "fuse.sshfs"}, m.Type):
+			say(coded.CodeNetworkDisk, "stored on a network file system ("+m.Type+"): if the network fails, mysqld and anything that monitors it will hang")
+		case m.Type == "tmpfs", m.Type == "ramfs":
+			say(coded.CodeMemoryDisk, "stored in memory ("+m.Type+"): a power loss or a reboot destroys all of it")
 		}
-		if m.readOnly {
-			say(coded.CodeReadOnlyFS, m.on+" is mounted read-only")
+		if m.ReadOnly {
+			say(coded.CodeReadOnlyFS, m.Point+" is mounted read-only")
 			continue
 		}
-		var st unix.Statfs_t
-		if err := unix.Statfs(d.dir, &st); err == nil && st.Files > 0 && st.Ffree < fewInodes { // file systems without an inode limit report 0
-			say(coded.CodeInodes, fmt.Sprintf("%s has only %d free inodes", m.on, st.Ffree))
+		if usage, err := fsutil.UsageOf(d.dir); err == nil && usage.Inodes > 0 && usage.FreeInodes < fewInodes { // file systems without an inode limit report 0
+			say(coded.CodeInodes, fmt.Sprintf("%s has only %d free inodes", m.Point, usage.FreeInodes))
 		}
 	}
 	return out
 }
 
-// mount is a line of mountinfo.
-type mount struct {
-	on, kind string
-	readOnly bool
-}
-
 // mountOf returns the mount that contains dir.
-func (h *Host) mountOf(dir string) (best mount) {
+func (h *Host) mountOf(dir string) (best fsutil.Mount) {
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
 	}
-	octal := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for line := range strings.Lines(h.read("/proc/thread-self/mountinfo")) {
-		// id parent device root on options optional... - kind what options
-		before, after, ok := strings.Cut(line, " - ")
-		fields, kind := strings.Fields(before), strings.Fields(after)
-		if !ok || len(fields) < 6 || len(kind) < 3 {
-			continue
-		}
-		on := octal.Replace(fields[4])
-		if config.Within(on, dir) && len(on) >= len(best.on) { // the last mount hides earlier ones
-			best = mount{on, kind[0], hasWord(fields[5], "ro") || hasWord(kind[2], "ro")}
+	for _, m := range fsutil.ParseMounts(h.read(fsutil.MountInfo)) {
+		if config.Within(m.Point, dir) && len(m.Point) >= len(best.Point) { // the last mount hides earlier ones
+			best = m
 		}
 	}
 	return best
 }
-
-func hasWord(list, word string) bool { return slices.Contains(strings.Split(list, ","), word) }
 
 // longLogs reports large log files that are not rotated.
 func (h *Host) longLogs(files ...string) (out []finding) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"ha/internal/wait"
 )
 
 // Peer is another agent of our cluster, as far as gossip knows.
@@ -62,10 +64,7 @@ func (g *Gossip) foreign(m Meta) bool {
 func (g *Gossip) Events() <-chan struct{} { return g.events }
 
 func (g *Gossip) changed() {
-	select {
-	case g.events <- struct{}{}:
-	default: // a signal is already pending
-	}
+	wait.Signal(g.events)
 }
 
 // Conflict delivers a message when another live agent uses this node ID, as after copying a data directory.

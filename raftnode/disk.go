@@ -15,9 +15,9 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	bolterrors "go.etcd.io/bbolt/errors"
-	"golang.org/x/sys/unix"
 
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/xtra"
 )
 
@@ -154,17 +154,17 @@ func (d *disk) isStuck() bool {
 // checkSpace updates whether the disk is full. It returns an error if the file system accepts no
 // writes at all. With enough free space it costs one system call.
 func (d *disk) checkSpace() error {
-	var st unix.Statfs_t
-	if err := unix.Statfs(d.dir, &st); err != nil {
+	usage, err := fsutil.UsageOf(d.dir)
+	if err != nil {
 		return os.NewSyscallError("statfs", err)
 	}
-	if st.Flags&unix.ST_RDONLY != 0 {
+	if usage.ReadOnly {
 		return &fs.PathError{Op: "write", Path: d.dir, Err: syscall.EROFS}
 	}
-	if st.Bavail*uint64(st.Bsize) >= lowSpace && d.isFull() == nil { //nolint:gosec // sizes are not negative
+	if usage.Free >= lowSpace && d.isFull() == nil {
 		return nil
 	}
-	err := xtra.TryRoom(d.dir, testWriteSize)
+	err = xtra.TryRoom(d.dir, testWriteSize)
 	if err != nil && !isFull(err) {
 		return err
 	}

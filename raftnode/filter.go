@@ -155,10 +155,8 @@ func (p *transport) awaitEntry(ctx context.Context, id raft.ServerID, index uint
 		if h.term == term && h.index >= index {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, 10*time.Millisecond) {
 			return fmt.Errorf("%s has not caught up: it does not get a vote yet", id)
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 }

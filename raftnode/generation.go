@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 // ErrGivenUp means that an operator declared this node lost and recovered the group without it. The
@@ -121,7 +121,7 @@ func (a *generationStore) write(s generationRecord) error {
 	if err != nil {
 		return err
 	}
-	return xtra.ReplaceDurably(filepath.Join(a.dir, generationFile), append(b, '\n'), 0o600)
+	return fsutil.ReplaceDurably(filepath.Join(a.dir, generationFile), append(b, '\n'), 0o600)
 }
 
 func (a *generationStore) get() Lineage {

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/xtra"
+	"ha/internal/fsutil"
 )
 
 // IDFile is the file in the Raft directory that holds the node id.
@@ -41,7 +41,7 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 		return "", false, fmt.Errorf("%w: %s has snapshots but no store", ErrTorn, dir)
 	}
 	id = newID()
-	if err := xtra.ReplaceDurably(filepath.Join(dir, IDFile), []byte(id+"\n"), 0o600); err != nil {
+	if err := fsutil.ReplaceDurably(filepath.Join(dir, IDFile), []byte(id+"\n"), 0o600); err != nil {
 		return "", false, fmt.Errorf("node id: %w", err)
 	}
 	return id, true, nil

@@ -5,7 +5,6 @@
 package verify
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ha/api"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
@@ -532,12 +532,8 @@ func plural(n int, word string) string {
 
 // sleep sleeps for d or until ctx is done.
 func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return cmp.Or(context.Cause(ctx), ctx.Err())
-	case <-t.C:
-		return nil
+	if !wait.Sleep(ctx, d) {
+		return context.Cause(ctx)
 	}
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/coded"
+	"ha/internal/wait"
 )
 
 const (
@@ -198,10 +199,7 @@ func (m *Manager) Yield(role Role) {
 }
 
 func (m *Manager) wakeUp() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(m.wake)
 }
 
 // Status returns the state of each address, in configuration order.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"ha/internal/wait"
 )
 
 // Network carries the connections and packets of an [Identity]. Tests replace the host's network.
@@ -41,10 +43,8 @@ func (hostNetwork) Listen(ctx context.Context, addr string) (net.Listener, net.P
 		case port == "0" || time.Since(began) > portWait:
 			return nil, nil, err
 		default:
-			select {
-			case <-ctx.Done():
+			if !wait.Sleep(ctx, portRetry) {
 				return nil, nil, err
-			case <-time.After(portRetry):
 			}
 		}
 	}

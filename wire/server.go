@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"ha/internal/wait"
 )
 
 // ALPN names in addition to HTTP's "h2" and "http/1.1". The number is the protocol version, so
@@ -157,9 +159,7 @@ func (s *Server) accept() {
 			return
 		case err != nil: // probably out of file descriptors, which may be temporary
 			s.log.Warn("accept", "err", err)
-			select {
-			case <-time.After(100 * time.Millisecond):
-			case <-s.ctx.Done():
+			if !wait.Sleep(s.ctx, 100*time.Millisecond) {
 				return
 			}
 		default:

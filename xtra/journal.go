@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/fsutil"
 )
 
 // journalFile exists in the hidden directory while entries are being moved. Its later states are
@@ -85,7 +87,7 @@ func (mv mover) record(m move) error {
 			return err
 		}
 	}
-	return errors.Join(os.Rename(mv.place.hidden(from), mv.place.hidden(journalFile)), SyncDir(mv.place.hidden("")))
+	return errors.Join(os.Rename(mv.place.hidden(from), mv.place.hidden(journalFile)), fsutil.SyncDir(mv.place.hidden("")))
 }
 
 func (mv mover) write(name string, m move) error {
@@ -123,7 +125,7 @@ func (mv mover) end() error {
 		if err := mv.place.step("forget"); err != nil {
 			return err
 		}
-		if err := errors.Join(os.Remove(mv.place.hidden(journalFile)), SyncDir(mv.place.hidden(""))); err != nil {
+		if err := errors.Join(os.Remove(mv.place.hidden(journalFile)), fsutil.SyncDir(mv.place.hidden(""))); err != nil {
 			return err
 		}
 	}
@@ -154,7 +156,7 @@ func (mv mover) writeMarker() {
 		_ = os.Remove(mv.markerFile())
 		return
 	}
-	_ = SyncDir(filepath.Dir(mv.markerFile()))
+	_ = fsutil.SyncDir(filepath.Dir(mv.markerFile()))
 }
 
 // readJournal returns the unfinished move, if any. It works even if the data directory is no

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/fsutil"
 )
 
 // Hidden is the subdirectory that holds copies and old data when the data directory is a mount
@@ -70,7 +72,7 @@ func (p Place) Above() (string, error) {
 	if err := mkdirLike(hidden, dir); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", err
 	}
-	return hidden, SyncDir(dir)
+	return hidden, fsutil.SyncDir(dir)
 }
 
 // mkdirLike creates dir with the owner of like, so that mysqld can write to it.
@@ -122,7 +124,7 @@ func (p Place) Check() error {
 
 // mountsBelow returns the mount points at any depth below dir.
 func mountsBelow(dir string) ([]string, error) {
-	text, err := os.ReadFile("/proc/thread-self/mountinfo")
+	text, err := os.ReadFile(fsutil.MountInfo)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // unknown without /proc
 	}
@@ -131,13 +133,8 @@ func mountsBelow(dir string) ([]string, error) {
 		return nil, err
 	}
 	var out []string
-	octal := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for line := range strings.Lines(string(text)) {
-		fields := strings.Fields(line) // id parent device root point ...
-		if len(fields) < 5 {
-			continue
-		}
-		name, below := strings.CutPrefix(octal.Replace(fields[4]), real+"/")
+	for _, m := range fsutil.ParseMounts(string(text)) {
+		name, below := strings.CutPrefix(m.Point, real+"/")
 		// mountinfo also lists mounts that a later mount hides.
 		if path := filepath.Join(dir, name); below && isMount(path) && !slices.Contains(out, path) {
 			out = append(out, path)

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/gtid"
 )
 
@@ -95,7 +96,7 @@ func WriteManifest(dir string, m Manifest) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	return errors.Join(err, f.Close(), SyncDir(dir))
+	return errors.Join(err, f.Close(), fsutil.SyncDir(dir))
 }
 
 // ReadManifest reads a backup's manifest. It returns ErrIncomplete if there is none.

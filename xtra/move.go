@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/fsutil"
 )
 
 // A mover replaces the data in a mount point, which cannot be renamed. It moves the entries one
@@ -174,11 +176,11 @@ func (mv mover) moveAll(names []string, from, to string, clear func(name string)
 		}
 	}
 	// Sync the destination first, or a crash could lose an entry from both directories.
-	err := SyncDir(to)
+	err := fsutil.SyncDir(to)
 	if _, gone := os.Lstat(from); gone != nil {
 		return err
 	}
-	return errors.Join(err, SyncDir(from))
+	return errors.Join(err, fsutil.SyncDir(from))
 }
 
 // clearPath puts aside any file that has the name of the hidden directory or of its subdirectory name.

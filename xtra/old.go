@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/fsutil"
 )
 
 // maxKept limits the number of old data directories that are kept because they hold unique data.
@@ -74,7 +76,7 @@ func (p Place) Empty() error {
 			return err
 		}
 	}
-	if err := SyncDir(p.DataDir); err != nil {
+	if err := fsutil.SyncDir(p.DataDir); err != nil {
 		return err
 	}
 	if err := p.step("the rest"); err != nil {

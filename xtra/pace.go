@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/wait"
 )
 
 // Bulk writes and removals are paced, because commits wait for the same disk.
@@ -59,11 +61,9 @@ func Pushed(ctx context.Context, dir string, write func() error) error {
 // push starts writeback of the files below dir until ctx is done. The kernel would buffer them
 // for 30 seconds, and a commit's fsync would then wait for gigabytes.
 func push(ctx context.Context, dir string) {
-	for wait := pushEvery; ; {
-		select {
-		case <-ctx.Done():
+	for pause := pushEvery; ; {
+		if !wait.Sleep(ctx, pause) {
 			return
-		case <-time.After(wait):
 		}
 		began := time.Now()
 		_ = filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
@@ -76,7 +76,7 @@ func push(ctx context.Context, dir string) {
 			}
 			return ctx.Err()
 		})
-		wait = max(pushEvery, pushShare*time.Since(began))
+		pause = max(pushEvery, pushShare*time.Since(began))
 	}
 }
 
@@ -84,10 +84,7 @@ func push(ctx context.Context, dir string) {
 // users of the disk. Once ctx is done it removes the rest without pauses.
 func RemoveGently(ctx context.Context, dir string) error {
 	_, err := removeGently(dir, func() bool {
-		select {
-		case <-ctx.Done():
-		case <-time.After(FreePause):
-		}
+		wait.Sleep(ctx, FreePause)
 		return true
 	})
 	return err

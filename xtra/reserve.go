@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/fsutil"
 )
 
 // Every bulk write leaves a reserve free on its file system, for mysqld and the Raft store.
@@ -38,8 +40,7 @@ type Space struct {
 
 // SpaceOf describes the file system of dir, or of its nearest parent if dir does not exist.
 func SpaceOf(dir string) (Space, error) {
-	var st unix.Statfs_t
-	err := unix.Statfs(dir, &st)
+	usage, err := fsutil.UsageOf(dir)
 	if parent := filepath.Dir(dir); errors.Is(err, unix.ENOENT) && parent != dir {
 		return SpaceOf(parent)
 	}
@@ -47,9 +48,9 @@ func SpaceOf(dir string) (Space, error) {
 		return Space{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
 	return Space{
-		Free:    int64(st.Bavail) * st.Bsize,
-		Reserve: min(int64(st.Blocks)*st.Bsize/reserveShare, reserveMax),
-		unknown: st.Blocks == 0,
+		Free:    usage.Free,
+		Reserve: min(usage.Size/reserveShare, reserveMax),
+		unknown: usage.Size == 0,
 	}, nil
 }
 

@@ -28,6 +28,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/fsutil"
 )
 
 // Errors for use with errors.Is.
@@ -313,6 +315,6 @@ func syncAll(dir string) error {
 }
 
 // syncParent syncs the directory that contains the copies and Old.
-func (p Place) syncParent() error { return SyncDir(filepath.Dir(p.Old())) }
+func (p Place) syncParent() error { return fsutil.SyncDir(filepath.Dir(p.Old())) }
 
 func sys(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }

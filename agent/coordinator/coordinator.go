@@ -132,10 +132,7 @@ func (c *Coordinator) Lead(ctx context.Context) {
 
 // wake triggers a decision.
 func (c *Coordinator) wake() {
-	select {
-	case c.kick <- struct{}{}:
-	default:
-	}
+	wait.Signal(c.kick)
 }
 
 // Look returns the state, the current view, and whether this node is leading.

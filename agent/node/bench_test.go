@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
@@ -48,7 +48,7 @@ func (c *coordinator) send(ctx context.Context, r raftfsm.Report) (raftfsm.Grant
 	if hook != nil {
 		hook(r)
 	}
-	if delay > 0 && !nodeutil.Sleep(ctx, delay) {
+	if delay > 0 && !wait.Sleep(ctx, delay) {
 		return raftfsm.Grant{}, ctx.Err()
 	}
 	return grant, err

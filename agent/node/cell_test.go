@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
@@ -187,7 +187,7 @@ func write(t *testing.T, db *sql.DB, clients int) *writers {
 	return w
 }
 
-func pause(ctx context.Context) bool { return nodeutil.Sleep(ctx, 10*time.Millisecond) }
+func pause(ctx context.Context) bool { return wait.Sleep(ctx, 10*time.Millisecond) }
 
 // lost gives how many acknowledged rows the server lacks.
 func (w *writers) lost(t *testing.T, m *cellNode) (lost int) {

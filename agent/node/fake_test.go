@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/nodetest"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
@@ -211,7 +211,7 @@ func (f *fakeMysqld) Initialized() (bool, error) {
 }
 
 func (f *fakeMysqld) Initialize(ctx context.Context) error {
-	if !nodeutil.Sleep(ctx, time.Second) {
+	if !wait.Sleep(ctx, time.Second) {
 		return ctx.Err()
 	}
 	f.set(func(f *fakeMysqld) { f.inited = true; f.log = append(f.log, "Initialize") })
@@ -314,7 +314,7 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 	}
 	takes := f.lookFor
 	f.mu.Unlock()
-	if takes > 0 && !nodeutil.Sleep(ctx, takes) {
+	if takes > 0 && !wait.Sleep(ctx, takes) {
 		return mysqlctl.Status{}, ctx.Err()
 	}
 	f.mu.Lock()
@@ -390,7 +390,7 @@ func (f *fakeMysqld) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set, 
 		if executed.Contains(set) {
 			return executed, nil
 		}
-		if !nodeutil.Sleep(ctx, 10*time.Millisecond) {
+		if !wait.Sleep(ctx, 10*time.Millisecond) {
 			break
 		}
 	}
@@ -403,7 +403,7 @@ func (f *fakeMysqld) WaitReceived(ctx context.Context, set gtid.Set) error {
 		if err != nil || pos.All().Contains(set) {
 			return err
 		}
-		if !nodeutil.Sleep(ctx, 10*time.Millisecond) {
+		if !wait.Sleep(ctx, 10*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -509,7 +509,7 @@ func (f *fakeMysqld) Fence(ctx context.Context) error {
 	f.set(func(f *fakeMysqld) { f.fences++ })
 	for blocked := true; blocked; {
 		f.set(func(f *fakeMysqld) { blocked = f.blocked && f.alive })
-		blocked = blocked && nodeutil.Sleep(ctx, 10*time.Millisecond)
+		blocked = blocked && wait.Sleep(ctx, 10*time.Millisecond)
 	}
 	f.set(func(f *fakeMysqld) { f.fences-- })
 	err := f.changes(ctx, "Fence", func() error { f.superRO = true; return nil })

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -73,7 +73,7 @@ func Fetch(ctx context.Context, md Mysqld, src mysqlctl.Source, set gtid.Set) er
 				return notSent(missing, r)
 			}
 		}
-		if !nodeutil.Sleep(ctx, min(fetchPoll+time.Since(began)/20, fetchCheck)) {
+		if !wait.Sleep(ctx, min(fetchPoll+time.Since(began)/20, fetchCheck)) {
 			return ctx.Err()
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/observer"
 	"ha/internal/wait"
@@ -28,7 +27,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 		select {
 		case <-e.housekeeping:
 			// A barrier follows a promotion at once; let it pass.
-			if !nodeutil.Sleep(ctx, housekeepingDelay) {
+			if !wait.Sleep(ctx, housekeepingDelay) {
 				return ctx.Err()
 			}
 		case <-tick.C:
@@ -51,7 +50,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 			lastErr = err.Error()
 			e.log.Warn("housekeeping failed", "err", err)
 		}
-		if !nodeutil.Sleep(ctx, observer.RefreshEvery) {
+		if !wait.Sleep(ctx, observer.RefreshEvery) {
 			return ctx.Err()
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
@@ -59,7 +59,7 @@ func TestLead(t *testing.T) {
 			if b.open() || b.n.lease.Held() != 2 || !l.held() {
 				t.Errorf("led here: open %v, lease of %d", b.open(), b.n.lease.Held())
 			}
-			nodeutil.Sleep(ctx, testLease+time.Second) // the reports renew the lease meanwhile
+			wait.Sleep(ctx, testLease+time.Second) // the reports renew the lease meanwhile
 			return nil
 		}
 		b.up()

@@ -21,12 +21,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ha/agent/node/fence"
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/observer"
 	"ha/agent/node/rebuild"
 	"ha/agent/node/supervisor"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -191,7 +191,7 @@ func (n *Node) wire() {
 	observing := observer.Config{
 		Server: n.md, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
 		InMaintenance: n.inMaintenance, NewReport: n.newReport, Send: cfg.Send,
-		OnReplicaLeftovers: func() { nodeutil.Signal(tidy) },
+		OnReplicaLeftovers: func() { wait.Signal(tidy) },
 	}
 	if cfg.Keeper != nil {
 		observing.FillWitness = cfg.Keeper.Fill

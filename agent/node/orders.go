@@ -9,11 +9,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/observer"
 	"ha/agent/node/supervisor"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -125,7 +125,7 @@ func (e *executor) killBlockers(ctx context.Context) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for wait := blockersAfter; nodeutil.Sleep(ctx, wait); wait = blockersEvery {
+		for pause := blockersAfter; wait.Sleep(ctx, pause); pause = blockersEvery {
 			e.log.Warn("replication is slow: killing client sessions that may block it")
 			e.fence.DisconnectClients(ctx)
 		}

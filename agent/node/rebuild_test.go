@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/rebuild"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -118,7 +118,7 @@ func TestRebuild(t *testing.T) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) {
 			f.clone = func(ctx context.Context, dir string) error {
-				if !nodeutil.Sleep(ctx, 10*time.Second) {
+				if !wait.Sleep(ctx, 10*time.Second) {
 					return ctx.Err()
 				}
 				return cloneFiles(dir)
@@ -316,7 +316,7 @@ func TestRebuildOfAFormerPrimary(t *testing.T) {
 			time.Sleep(time.Second) // a look that was under way has found it writable still
 			b.md.set(func(f *fakeMysqld) {
 				f.clone = func(ctx context.Context, dir string) error {
-					if !nodeutil.Sleep(ctx, 10*time.Second) {
+					if !wait.Sleep(ctx, 10*time.Second) {
 						return ctx.Err()
 					}
 					return cloneFiles(dir)

@@ -13,6 +13,7 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -99,7 +100,7 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 			return false, err
 		case e.clock.Boottime()-began >= sealKillAfter:
 			return true, err
-		case !nodeutil.Sleep(ctx, sealRetry):
+		case !wait.Sleep(ctx, sealRetry):
 			return false, err
 		}
 	}
@@ -278,7 +279,7 @@ func (e *executor) deposed(gen uint64, within time.Duration) {
 	cuts := e.fence.Disconnects()
 	if run := e.running(); run != nil {
 		e.background.Go(func() {
-			if within == 0 || nodeutil.Sleep(run, within) && e.fence.Disconnects() == cuts && e.fence.Armed() == 0 {
+			if within == 0 || wait.Sleep(run, within) && e.fence.Disconnects() == cuts && e.fence.Armed() == 0 {
 				e.fence.DisconnectClients(run)
 			}
 		})

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/rebuild"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -32,7 +32,7 @@ func TestRebuildByATool(t *testing.T) {
 					case "fails":
 						return errTest
 					case "stalls":
-						for nodeutil.Sleep(ctx, time.Second) {
+						for wait.Sleep(ctx, time.Second) {
 							progress(mysqlctl.CloneProgress{Done: 5, Estimate: 10})
 						}
 						return ctx.Err()

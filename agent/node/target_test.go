@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -51,8 +51,8 @@ func TestReadyReducesLag(t *testing.T) {
 				ctx, stop := context.WithCancel(context.Background())
 				defer stop()
 				go func() {
-					nodeutil.Sleep(ctx, time.Microsecond) // a step at the very instant of a poll would race with it
-					for nodeutil.Sleep(ctx, step) {
+					wait.Sleep(ctx, time.Microsecond) // a step at the very instant of a poll would race with it
+					for wait.Sleep(ctx, step) {
 						received += writes
 						executed = min(received, executed+tc.applies)
 						b.md.set(func(f *fakeMysqld) { f.executed, f.received = upTo(executed), upTo(received) })

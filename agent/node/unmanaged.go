@@ -6,6 +6,7 @@ import (
 
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
+	"ha/internal/wait"
 )
 
 const (
@@ -22,7 +23,7 @@ func (n *Node) restartUnmanaged(ctx context.Context) {
 	for pid := n.md.PID(); pid != 0 && n.md.PID() == pid && !n.md.Ours() && !n.fence.IsOpen(); {
 		// A server that refuses the agent's login belongs to the cluster only if the stored role is replica.
 		member := n.sup.IsUp() || n.tokens.Now().Role == lease.RoleReplica
-		if member && !n.inMaintenance() && n.terminateUnmanaged(ctx) || !nodeutil.Sleep(ctx, unmanagedRetry) {
+		if member && !n.inMaintenance() && n.terminateUnmanaged(ctx) || !wait.Sleep(ctx, unmanagedRetry) {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
@@ -113,10 +114,7 @@ func (a *Archive) Run(ctx context.Context) {
 		if time.Since(began) > maxPause {
 			pause = minPause
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		wait.Sleep(ctx, pause)
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 // completeFile in an archive's directory holds a Complete.
@@ -51,7 +51,7 @@ func (a *Archive) recordComplete(ctx context.Context) {
 		if r != nil && earlier != nil && r.Run == earlier.Run && r.Seq >= earlier.Seq+2 && st.Has.Equal(r.Executed) {
 			text, err := json.Marshal(Complete{Set: r.Executed, Until: earlierAt.UTC()})
 			if err == nil {
-				err = xtra.ReplaceDurably(filepath.Join(a.cfg.Dir, completeFile), text, 0o640)
+				err = fsutil.ReplaceDurably(filepath.Join(a.cfg.Dir, completeFile), text, 0o640)
 			}
 			if err != nil {
 				a.cfg.Log.Debug("end of the idle archive not recorded", "err", err)

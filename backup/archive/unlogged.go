@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/internal/wait"
-	"ha/xtra"
 )
 
 // unloggedFile in an archive's directory holds the spans in which data bypassed the binary log.
@@ -60,7 +60,7 @@ func (d Dir) addUnlogged(ctx context.Context, at time.Time) error {
 	if err != nil {
 		return err
 	}
-	return xtra.ReplaceDurably(filepath.Join(string(d), unloggedFile), text, 0o640)
+	return fsutil.ReplaceDurably(filepath.Join(string(d), unloggedFile), text, 0o640)
 }
 
 // recordUnlogged records loads until ctx is done, even while archiving has stopped.

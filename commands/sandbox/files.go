@@ -16,8 +16,8 @@ import (
 	"text/template"
 
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/wire"
-	"ha/xtra"
 )
 
 // nodeConfig is the template of an agent's configuration, commented to serve as an example.
@@ -172,7 +172,7 @@ func (s *Sandbox) writeFiles() error {
 	}
 	client := fmt.Sprintf("# For clients of the sandbox in %s:\n# ha status --config %s\nsecret_file = %q\njoin = [\"%s\"]\n",
 		s.Dir, s.ClientConfig(), secret, strings.Join(seeds, `", "`))
-	if err := xtra.Replace(s.ClientConfig(), []byte(client), 0o600); err != nil {
+	if err := fsutil.Replace(s.ClientConfig(), []byte(client), 0o600); err != nil {
 		return err
 	}
 	return s.save()
@@ -182,7 +182,7 @@ func writeOnce(path string, text []byte) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
-	return xtra.Replace(path, text, 0o600)
+	return fsutil.Replace(path, text, 0o600)
 }
 
 // prepareData creates the missing data directories from a template that is initialised once,

@@ -21,7 +21,7 @@ import (
 	"ha/api/locate"
 	"ha/coded"
 	"ha/config"
-	"ha/xtra"
+	"ha/internal/fsutil"
 )
 
 // Defaults of [Options].
@@ -129,7 +129,7 @@ func (s *Sandbox) save() error {
 	if err != nil {
 		return err
 	}
-	return xtra.Replace(filepath.Join(s.Dir, "sandbox.json"), append(text, '\n'), 0o600)
+	return fsutil.Replace(filepath.Join(s.Dir, "sandbox.json"), append(text, '\n'), 0o600)
 }
 
 // lock keeps two commands from changing the sandbox at once.

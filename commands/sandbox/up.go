@@ -19,6 +19,7 @@ import (
 	"ha/api"
 	"ha/coded"
 	"ha/config"
+	"ha/internal/wait"
 )
 
 const (
@@ -313,14 +314,12 @@ func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.
 		if err := s.checkExited(s.Nodes...); err != nil {
 			return st, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollEvery) {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return st, coded.Timeout("the sandbox did not become healthy in time: %s", last).
 					WithHint("It keeps trying: ha sandbox status --dir %s; logs: %s", s.Dir, s.AgentLog("n*"))
 			}
 			return st, ctx.Err()
-		case <-time.After(pollEvery):
 		}
 	}
 }
@@ -442,14 +441,12 @@ func (s *Sandbox) Start(ctx context.Context, name string) (note string, err erro
 		case st.Health == api.HealthNoQuorum:
 			return "the agent of " + name + " runs; its mysqld waits for a majority of agents", nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pollEvery) {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return "", coded.Timeout("%s did not start in time", name).
 					WithHint("It keeps trying: ha sandbox status; log: %s", s.AgentLog(name))
 			}
 			return "", ctx.Err()
-		case <-time.After(pollEvery):
 		}
 	}
 }

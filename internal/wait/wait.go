@@ -1,4 +1,4 @@
-// Package wait provides cancelable sleeps and periodic calls.
+// Package wait provides cancelable sleeps, backoff, wake-up signals and periodic calls.
 package wait
 
 import (
@@ -15,6 +15,25 @@ func For(ctx context.Context, d time.Duration) error {
 		return ctx.Err()
 	case <-t.C:
 		return nil
+	}
+}
+
+// Sleep waits for d. It returns false if ctx is done first.
+func Sleep(ctx context.Context, d time.Duration) bool { return For(ctx, d) == nil }
+
+// Backoff returns the delay after n consecutive failures: none for 0, then first, doubling up to limit.
+func Backoff(n int, first, limit time.Duration) time.Duration {
+	if n <= 0 {
+		return 0
+	}
+	return min(first<<min(n-1, 10), limit)
+}
+
+// Signal wakes the reader of a channel of capacity one, unless a signal is already pending.
+func Signal(ch chan<- struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"ha/internal/fsutil"
 )
 
 // Contents lists a data directory, except for hidden files and lost+found, which do not keep mysqld
@@ -47,25 +49,8 @@ func WriteDurably(name string, text []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(text)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		_ = os.Remove(name + ".new")
-		return err
-	}
-	if err := os.Rename(name+".new", name); err != nil {
-		return err
-	}
-	return SyncDir(filepath.Dir(name))
+	return fsutil.Install(f, name, text, nil)
 }
 
 // SyncDir makes the entries of a directory durable.
-func SyncDir(name string) error {
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
+var SyncDir = fsutil.SyncDir // MOVED

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ha/internal/fsutil"
 )
 
 // A member's server must come up read-only whoever starts it, so ha keeps super_read_only=ON in
@@ -143,18 +145,10 @@ func replaceInDataDir(name string, text []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(text)
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
-		err = errors.Join(err, f.Chown(int(st.Uid), int(st.Gid)))
+		err = f.Chown(int(st.Uid), int(st.Gid))
 	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(temp, name)
-	}
-	if err != nil {
-		_ = os.Remove(temp)
-		return err
-	}
-	return SyncDir(dir)
+	return fsutil.Install(f, name, text, err)
 }
 
 // PersistedFile is where SET PERSIST keeps variables.

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 )
 
@@ -77,7 +77,7 @@ func open(s *Store, durable Extent) (*Store, error) {
 		s.log.Info("truncated an incomplete transaction at the end of the log", "file", name, "bytes", cut)
 	}
 	s.last, s.at = l, l.At()
-	if err := datadir.SyncDir(s.dir); err != nil {
+	if err := fsutil.SyncDir(s.dir); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	for _, n := range numbers {
@@ -165,7 +165,7 @@ func (s *Store) rotate() error {
 	if err != nil {
 		return err
 	}
-	if err := datadir.SyncDir(s.dir); err != nil {
+	if err := fsutil.SyncDir(s.dir); err != nil {
 		return errors.Join(err, l.Close()) // the next Open continues with the new file
 	}
 	was := s.last
@@ -187,7 +187,7 @@ func (s *Store) compressFile(number int) error {
 	}
 	err := binlog.PackLog(name)
 	if err == nil {
-		err = datadir.SyncDir(s.dir)
+		err = fsutil.SyncDir(s.dir)
 	}
 	if err == nil {
 		err = os.Remove(name)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/wait"
 )
 
 // stopLine matches the first line that mysqld logs at shutdown, before it closes anything. It requires
@@ -133,10 +135,7 @@ func (l *errorLog) open() {
 			if _, err := notify.Read(buf); err != nil {
 				return
 			}
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			wait.Signal(changed)
 		}
 	}()
 }

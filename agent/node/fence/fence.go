@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
 	"ha/internal/wait"
@@ -117,7 +116,7 @@ func (f *Fence) Arm() {
 	f.last++
 	f.gen = f.last
 	f.mu.Unlock()
-	nodeutil.Signal(f.wake)
+	wait.Signal(f.wake)
 }
 
 // FoundWritable arms the fence for a server that a poll found writable. ended is DisarmCount from before
@@ -174,7 +173,7 @@ func (f *Fence) Run(ctx context.Context) error {
 					f.log.Warn("mysqld may be writable without a valid lease: fencing", "epoch", epoch)
 				}
 				if !f.Enforce(ctx, true) {
-					nodeutil.Sleep(ctx, Tick)
+					wait.Sleep(ctx, Tick)
 				}
 				continue
 			case f.unfinished.Swap(false) && f.tokens.Now().Reign == epoch: // it never stopped serving
@@ -308,6 +307,6 @@ func (f *Fence) ApplyGrant(g raftfsm.Grant, sentAt time.Duration) {
 // EndLease gives up the lease, so that a writable server is fenced at once.
 func (f *Fence) EndLease() {
 	if f.lease.End() {
-		nodeutil.Signal(f.wake)
+		wait.Signal(f.wake)
 	}
 }

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/fsutil"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 // Role is the role that the node was last ordered to take.
@@ -107,7 +107,7 @@ func OpenTokens(dir string) (*Tokens, error) {
 	path := filepath.Join(dir, TokenFile)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := createTokenFile(dir, path); err != nil {
+		if err := createTokenFile(path); err != nil {
 			return nil, fmt.Errorf("create token file: %w", err)
 		}
 		f, err = os.OpenFile(path, os.O_RDWR, 0)
@@ -123,22 +123,10 @@ func OpenTokens(dir string) (*Tokens, error) {
 }
 
 // createTokenFile creates the file atomically: one with two empty slots would count as damaged forever.
-func createTokenFile(dir, path string) error {
-	f, err := os.CreateTemp(dir, "token.*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
+func createTokenFile(path string) error {
 	file := make([]byte, 2*SlotSize)
 	copy(file, encodeSlot(1, Stored{Role: RoleNone}))
-	_, err = f.WriteAt(file, 0)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return xtra.SyncDir(dir)
+	return fsutil.ReplaceDurably(path, file, 0o600)
 }
 
 func loadTokens(f File) (*Tokens, error) {

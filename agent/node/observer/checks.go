@@ -12,6 +12,7 @@ import (
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/supervisor"
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
@@ -95,7 +96,7 @@ func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, supervisor.AdoptTimeout)
 	defer cancel()
 	script, err := o.md.RepairScript(ctx)
-	return err == nil && nodeutil.WriteDurably(file, script) == nil
+	return err == nil && fsutil.WriteDurably(file, script) == nil
 }
 
 // killIfDeadlocked kills a replica that stopped answering during one of the agent's statements: it would

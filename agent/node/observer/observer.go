@@ -184,7 +184,7 @@ func (o *Observer) requestPoll(now time.Duration, exact bool) <-chan struct{} {
 	done := o.next
 	o.exact = o.exact || exact
 	o.mu.Unlock()
-	nodeutil.Signal(o.ask)
+	wait.Signal(o.ask)
 	return done
 }
 

@@ -136,7 +136,7 @@ func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration)
 }
 
 // Trigger sends a report at once.
-func (o *Observer) Trigger() { nodeutil.Signal(o.trigger) }
+func (o *Observer) Trigger() { wait.Signal(o.trigger) }
 
 // Wait waits for the reports that are in flight.
 func (o *Observer) Wait() { o.sends.Wait() }

@@ -152,7 +152,7 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	// Commits compete for the same disk. A new rebuild removes the rest itself.
 	more := func() bool {
 		rb.measure()
-		return !rb.Active() && nodeutil.Sleep(ctx, xtra.FreePause)
+		return !rb.Active() && wait.Sleep(ctx, xtra.FreePause)
 	}
 	if done, err := rb.place.Sweep(more); !done || err != nil {
 		return err

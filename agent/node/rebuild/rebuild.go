@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"ha/agent/node/fence"
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -380,7 +380,7 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 		watch := rb.newCopyWatch(cancel)
 		began := rb.clock.Boottime()
 		err := by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
-		for (errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked)) && rb.clock.Boottime()-began < DeniedFor && nodeutil.Sleep(ctx, deniedPause) {
+		for (errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked)) && rb.clock.Boottime()-began < DeniedFor && wait.Sleep(ctx, deniedPause) {
 			if err = os.RemoveAll(dir); err == nil {
 				err = by.Clone(ctx, src, dir, o.Throttle, watch.cloned)
 			}

@@ -11,6 +11,7 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -201,7 +202,7 @@ func (rb *Rebuilder) verifyCopy(ctx context.Context, floor gtid.Set) error {
 	limited, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	position, err := rb.md.Position(limited)
-	for err != nil && nodeutil.Sleep(limited, verifyRetry) { // it has only just started
+	for err != nil && wait.Sleep(limited, verifyRetry) { // it has only just started
 		position, err = rb.md.Position(limited)
 	}
 	if err != nil {

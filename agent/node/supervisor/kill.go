@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
+	"ha/internal/fsutil"
 )
 
 // This file is the only place that sends SIGKILL to a member's mysqld. A kill costs a crash recovery
@@ -118,7 +118,7 @@ func KillWithoutAgent(ctx context.Context, md Killable, dataDir string, cause er
 	if err := sendKill(ctx, md); err != nil {
 		return err
 	}
-	_ = nodeutil.WriteDurably(killFile(dataDir), text) // a full disk must not fail the shutdown
+	_ = fsutil.WriteDurably(killFile(dataDir), text) // a full disk must not fail the shutdown
 	return nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"ha/agent/node/internal/nodeutil"
+	"ha/internal/fsutil"
+	"ha/internal/wait"
 )
 
 const (
@@ -81,11 +83,11 @@ func (k *killLog) add(pid int, text string) bool {
 	k.queue = append(k.queue, u)
 	go func() {
 		defer close(u.saved)
-		if err := nodeutil.WriteDurably(u.file, u.text); err != nil {
+		if err := fsutil.WriteDurably(u.file, u.text); err != nil {
 			k.log.Warn("a kill is not stored: its event is lost if the agent stops first", "err", err)
 		}
 	}()
-	nodeutil.Signal(k.wake)
+	wait.Signal(k.wake)
 	return true
 }
 
@@ -109,7 +111,7 @@ func (k *killLog) run(ctx context.Context, record func(context.Context, string) 
 			}
 			continue
 		}
-		if !nodeutil.Sleep(ctx, recordPause) {
+		if !wait.Sleep(ctx, recordPause) {
 			break
 		}
 		limited, cancel := context.WithTimeout(ctx, nodeutil.SendTimeout)

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -51,7 +51,7 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 		s.stopping = alive // if mysqld is already down, no exit will clear the flag
 	})
 	if err == nil && by != "" {
-		err = nodeutil.WriteDurably(s.stopFile(), by+"\n")
+		err = fsutil.WriteDurably(s.stopFile(), by+"\n")
 	}
 	beforeStop()
 	if err == nil && alive {
@@ -62,7 +62,7 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 			_ = os.Remove(s.stopFile())
 		}
 		s.change(func() { s.down, s.stopping = down, false })
-		nodeutil.Signal(s.wake)
+		wait.Signal(s.wake)
 		return fmt.Errorf("%w: %w", ErrStays, err)
 	}
 	return nil
@@ -74,7 +74,7 @@ func (s *Supervisor) MarkHostShutdown() { s.change(func() { s.hostShutdown = tru
 // KeepDown prevents any further start of mysqld by this agent.
 func (s *Supervisor) KeepDown() {
 	s.change(func() { s.down, s.hostShutdown, s.ordered = true, true, false })
-	nodeutil.Signal(s.wake)
+	wait.Signal(s.wake)
 }
 
 // ExpectRestart announces that mysqld is about to exit and must then be started again.
@@ -93,7 +93,7 @@ func (s *Supervisor) Resume(ctx context.Context) error {
 // AllowStart lets mysqld start again. It returns the number of failed starts so far, for AwaitUp.
 func (s *Supervisor) AllowStart() (failed uint64) {
 	s.change(func() { s.down, s.hostShutdown, failed = false, false, s.failed })
-	nodeutil.Signal(s.wake)
+	wait.Signal(s.wake)
 	s.cfg.Trigger()
 	return failed
 }
@@ -135,7 +135,7 @@ func (s *Supervisor) WatchManualStart(ctx context.Context) error {
 			s.log.Warn("mysqld was kept down, but has been started manually", "pid", s.md.PID())
 			_ = os.Remove(s.stopFile())
 			s.change(func() { s.down = false })
-			nodeutil.Signal(s.wake)
+			wait.Signal(s.wake)
 		}
 	}
 	return ctx.Err()

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -249,8 +249,8 @@ func (s *Supervisor) Run(ctx context.Context) error {
 			_, _ = s.md.Adopt(ctx)
 		case !s.mayStart():
 			s.waitFor(ctx, nil, 0)
-		case s.backoff(fails) > 0 && !s.orderedUp():
-			if woken := s.waitFor(ctx, nil, s.backoff(fails)); woken && !s.orderedUp() || s.cfg.InMaintenance() || !s.mayStart() {
+		case fails > 0 && !s.orderedUp():
+			if woken := s.waitFor(ctx, nil, wait.Backoff(fails, restartFirst, restartMax)); woken && !s.orderedUp() || s.cfg.InMaintenance() || !s.mayStart() {
 				continue // check again whether it may start
 			}
 			fallthrough
@@ -262,13 +262,6 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
-}
-
-func (s *Supervisor) backoff(fails int) time.Duration {
-	if fails == 0 {
-		return 0
-	}
-	return min(restartFirst<<min(fails-1, 10), restartMax)
 }
 
 // waitFor waits for a wake-up, for ch, or for d (forever if 0). It returns true if it was woken.
@@ -391,7 +384,7 @@ func (s *Supervisor) EnsureUp(ctx context.Context) error {
 		if first {
 			failed, first = s.failed, false
 			s.ordered = true
-			nodeutil.Signal(s.wake)
+			wait.Signal(s.wake)
 		}
 		err, changed, now, down := s.err, s.changed, s.failed, s.down
 		s.mu.Unlock()
@@ -440,7 +433,7 @@ func (s *Supervisor) betweenStarts(ctx context.Context, change func()) error {
 // Release undoes Hold.
 func (s *Supervisor) Release() {
 	s.change(func() { s.held = false })
-	nodeutil.Signal(s.wake)
+	wait.Signal(s.wake)
 }
 
 // UpSince returns when mysqld was started or found, on the boot clock.

@@ -1,4 +1,5 @@
-package xtra
+// Package fsutil writes files atomically and durably, and describes file systems.
+package fsutil
 
 import (
 	"errors"
@@ -37,12 +38,32 @@ func ReplaceDurably(path string, text []byte, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // fails harmlessly after the rename
-	_, err = f.Write(text)
-	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
+	return Install(f, path, text, f.Chmod(mode))
+}
+
+// Install writes text to the new temporary file f, closes it and durably renames it to path. prepared is
+// the result of setting its mode or owner. If that or any step up to the rename fails, f is removed.
+func Install(f *os.File, path string, text []byte, prepared error) error {
+	_, err := f.Write(text)
+	if err = errors.Join(prepared, err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(f.Name())
 		return err
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
+	return SyncDir(filepath.Dir(path))
+}
+
+// WriteDurably overwrites a small private file in place, so that it survives a power loss. Unlike
+// [ReplaceDurably] it is not atomic, and needs no space for a second copy.
+func WriteDurably(path, text string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return SyncDir(filepath.Dir(path))

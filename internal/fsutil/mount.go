@@ -1,0 +1,47 @@
+package fsutil
+
+import (
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Usage describes a file system. Sizes are in bytes.
+type Usage struct {
+	Size, Free         int64 // Free is what an unprivileged user may use
+	Inodes, FreeInodes uint64
+	ReadOnly           bool
+}
+
+// UsageOf describes the file system of dir. An error is the bare errno of statfs.
+func UsageOf(dir string) (Usage, error) {
+	var st unix.Statfs_t
+	err := unix.Statfs(dir, &st)
+	return Usage{int64(st.Blocks) * st.Bsize, int64(st.Bavail) * st.Bsize, st.Files, st.Ffree, st.Flags&unix.ST_RDONLY != 0}, err
+}
+
+// MountInfo lists the mounts of the calling thread.
+const MountInfo = "/proc/thread-self/mountinfo"
+
+// Mount is a line of [MountInfo].
+type Mount struct {
+	Point, Type string
+	ReadOnly    bool
+}
+
+// ParseMounts parses the contents of [MountInfo]. A later mount hides an earlier one on the same point.
+// Package procfs is no substitute: it does not unescape paths.
+func ParseMounts(text string) (mounts []Mount) {
+	octal := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	for line := range strings.Lines(text) {
+		// id parent device root point options optional... - type source options
+		before, after, _ := strings.Cut(line, " - ")
+		fields, fs := strings.Fields(before), strings.Fields(after) // the source may be empty
+		if len(fields) >= 6 && len(fs) >= 2 {
+			options := strings.Split(fields[5]+","+fs[len(fs)-1], ",")
+			mounts = append(mounts, Mount{octal.Replace(fields[4]), fs[0], slices.Contains(options, "ro")})
+		}
+	}
+	return mounts
+}
