@@ -2,7 +2,7 @@ package api
 
 import (
 	"ha/coded"
-	"ha/mysqlctl"
+	"ha/mysqlctl/compare"
 	"ha/mysqlctl/gtid"
 )
 
@@ -73,20 +73,20 @@ type AskData struct {
 	Await gtid.Set `json:"await"`
 	// Schema requests the definitions in that schema; "*" requests the names of all schemas.
 	Schema string `json:"schema,omitempty"`
-	// ShowAll asks for the definitions as [mysqlctl.Reader.ShowAll] returns them.
+	// ShowAll asks for the definitions as [compare.Reader.ShowAll] returns them.
 	ShowAll bool `json:"show_all,omitempty"`
 	// Table requests the checksum of a range of rows. If Held is set, the rows stay locked on the
 	// primary until the node has answered Ready.
-	Table *mysqlctl.Table `json:"table,omitempty"`
-	Range mysqlctl.Range  `json:"range"`
-	Held  bool            `json:"held,omitempty"`
+	Table *compare.Table `json:"table,omitempty"`
+	Range compare.Range  `json:"range"`
+	Held  bool           `json:"held,omitempty"`
 }
 
 // DataNote is one message of the response to AskData.
 type DataNote struct {
 	Ready       bool              `json:"ready,omitempty"`
 	Definitions map[string]string `json:"definitions,omitempty"`
-	Sum         *mysqlctl.Sum     `json:"sum,omitempty"`
+	Sum         *compare.Sum      `json:"sum,omitempty"`
 	// Version is the mysqld version. Agents that do not support ShowAll omit it.
 	Version string `json:"version,omitempty"`
 	// Missing is true if the table or one of its columns does not exist.

@@ -9,7 +9,7 @@ import (
 	"ha/backup/archive"
 	"ha/coded"
 	"ha/internal/schedule"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
@@ -92,7 +92,7 @@ func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) 
 
 // Find returns the backups from which a replay up to until can start, newest first. begin is the
 // GTID set that precedes the oldest log, or nil if there are no logs.
-func Find(all []Kept, begin *gtid.Set, until mysqlctl.Until) []Kept {
+func Find(all []Kept, begin *gtid.Set, until binlog.Until) []Kept {
 	out := slices.DeleteFunc(slices.Clone(all), func(k Kept) bool {
 		return k.State != xtra.BackupWhole ||
 			!until.Time.IsZero() && until.Time.Before(k.moment()) ||
@@ -113,12 +113,12 @@ func Find(all []Kept, begin *gtid.Set, until mysqlctl.Until) []Kept {
 
 // FindIn applies Find to a backup store. If no backup fits, the error describes what can be
 // restored instead. logs may be nil.
-func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until mysqlctl.Until) ([]Kept, error) {
+func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until binlog.Until) ([]Kept, error) {
 	all, err := shelf.Backups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	whole := Find(all, nil, mysqlctl.Until{})
+	whole := Find(all, nil, binlog.Until{})
 	if len(whole) == 0 {
 		return nil, coded.Refused(coded.CodeNoBackup, "%s has no whole backup", shelf)
 	}

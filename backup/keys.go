@@ -12,6 +12,7 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 )
 
 // firstKey matches the first master key that a server creates, and captures the server's UUID.
@@ -46,7 +47,7 @@ func reuseKey(ctx context.Context, live *mysqlctl.Server, recipient string) erro
 
 // neededKeys lists the keys of the prepared copy, and fails if only a temporary keyring had one.
 func (d *Donor) neededKeys(ctx context.Context, ring mysqlctl.Keyring) ([]string, error) {
-	keys, err := mysqlctl.MasterKeys(d.data())
+	keys, err := datadir.MasterKeys(d.data())
 	if err != nil || len(keys) == 0 || !ring.Private {
 		return keys, err
 	}

@@ -17,31 +17,32 @@ import (
 	"ha/coded"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
 // Until is where a replay ends.
-type Until = mysqlctl.Until
+type Until = binlog.Until
 
 // PhaseReplay is the phase of a restore whose progress is in transactions.
 const PhaseReplay = "replay"
 
 // ParseUntil parses --until: a time with its zone, a GTID, or "" for the end of the logs. It
 // returns usage errors.
-func ParseUntil(text, logs string) (mysqlctl.Until, error) {
+func ParseUntil(text, logs string) (binlog.Until, error) {
 	if text == "" {
-		return mysqlctl.Until{}, nil
+		return binlog.Until{}, nil
 	}
 	if logs == "" {
-		return mysqlctl.Until{}, coded.Usage("--until needs binary logs, and the configuration has no [archive]").WithHint("name the directory with the binary logs: --binlogs DIR")
+		return binlog.Until{}, coded.Usage("--until needs binary logs, and the configuration has no [archive]").WithHint("name the directory with the binary logs: --binlogs DIR")
 	}
 	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
-		return mysqlctl.Until{Time: at}, nil
+		return binlog.Until{Time: at}, nil
 	}
 	if set, err := gtid.Parse(text); err == nil && set.Count() == 1 {
-		return mysqlctl.Until{GTID: set}, nil
+		return binlog.Until{GTID: set}, nil
 	}
-	return mysqlctl.Until{}, coded.Usage("--until: %q is neither a time nor one transaction", text).
+	return binlog.Until{}, coded.Usage("--until: %q is neither a time nor one transaction", text).
 		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
 }
 
@@ -61,7 +62,7 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	base := ""
 	numbers := make(map[string]uint64)
 	for _, e := range entries {
-		plain := strings.TrimSuffix(e.Name(), mysqlctl.PackedSuffix)
+		plain := strings.TrimSuffix(e.Name(), binlog.PackedSuffix)
 		ext := filepath.Ext(plain)
 		stem := strings.TrimSuffix(plain, ext)
 		number, err := strconv.ParseUint(strings.TrimPrefix(ext, "."), 10, 64)
@@ -91,10 +92,10 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	}
 	// By name binlog.1000000 is before binlog.999999.
 	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(numbers[a], numbers[b]) })
-	first := firstNeeded(len(names), have, r.Until, func(i int) (mysqlctl.LogHead, error) { return headOf(names[i]) })
+	first := firstNeeded(len(names), have, r.Until, func(i int) (binlog.LogHead, error) { return headOf(names[i]) })
 	names = names[first:]
 	for _, name := range names {
-		bytes, err := mysqlctl.LogSize(name)
+		bytes, err := binlog.LogSize(name)
 		if err != nil {
 			return nil, 0, coded.Failed("binary logs: %s: %w", filepath.Base(name), err)
 		}
@@ -105,7 +106,7 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 
 // firstNeeded returns the index of the first log with a transaction that is not in have, or that
 // is at or after until. An archive may hold many earlier logs.
-func firstNeeded(logs int, have gtid.Set, until mysqlctl.Until, head func(i int) (mysqlctl.LogHead, error)) int {
+func firstNeeded(logs int, have gtid.Set, until binlog.Until, head func(i int) (binlog.LogHead, error)) int {
 	i := sort.Search(logs, func(i int) bool {
 		h, err := head(i)
 		late := !until.Time.IsZero() && !h.First.Before(until.Time)
@@ -136,7 +137,7 @@ const stageTries = 5
 // copyUncompressed replaces the last two files of an archive in names with copies, because a
 // running agent may compress and remove them. A server's own logs are read in place.
 func (r *Restore) copyUncompressed(names []string) error {
-	packed := func(name string) bool { return strings.HasSuffix(name, mysqlctl.PackedSuffix) }
+	packed := func(name string) bool { return strings.HasSuffix(name, binlog.PackedSuffix) }
 	if !r.temporary() && !slices.ContainsFunc(names, packed) {
 		return nil
 	}
@@ -166,7 +167,7 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	if err != nil {
 		return nil, err
 	}
-	head := func(i int) (mysqlctl.LogHead, error) { return archive.Head(ctx, r.Archive, names[i]) }
+	head := func(i int) (binlog.LogHead, error) { return archive.Head(ctx, r.Archive, names[i]) }
 	first := firstNeeded(len(names), have, r.Until, head)
 	at := Progress{Phase: "fetch logs"}
 	for _, name := range names[first:] {
@@ -185,26 +186,26 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	return logs, needRoom(dir, 2*size, restoreRoomHint) // the server writes binary logs of what it replays
 }
 
-func headOf(name string) (mysqlctl.LogHead, error) {
+func headOf(name string) (binlog.LogHead, error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return mysqlctl.LogHead{}, err
+		return binlog.LogHead{}, err
 	}
 	defer f.Close()
-	return mysqlctl.ReadLogHead(f, strings.HasSuffix(name, mysqlctl.PackedSuffix))
+	return binlog.ReadLogHead(f, strings.HasSuffix(name, binlog.PackedSuffix))
 }
 
 // prepare writes the transactions to replay next to the data, or explains why it cannot.
 func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
 	found, err := md.PrepareReplay(ctx, m.Executed, logs, r.Until)
 	switch {
-	case errors.Is(err, mysqlctl.ErrLogGap):
+	case errors.Is(err, binlog.ErrLogGap):
 		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the logs that hold them, or use a newer backup")
-	case errors.Is(err, mysqlctl.ErrPast):
+	case errors.Is(err, binlog.ErrPast):
 		return found, tooLate(err)
-	case errors.Is(err, mysqlctl.ErrUnreadable) && slices.ContainsFunc(logs, mysqlctl.EncryptedLog):
+	case errors.Is(err, binlog.ErrUnreadable) && slices.ContainsFunc(logs, binlog.EncryptedLog):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
-	case errors.Is(err, mysqlctl.ErrUnreadable):
+	case errors.Is(err, binlog.ErrUnreadable):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or stop before the damage: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")
 	case err != nil:
 		return found, coded.Failed("read logs: %w", err)

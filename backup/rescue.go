@@ -10,6 +10,7 @@ import (
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/xtra"
 )
 
@@ -25,7 +26,7 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 	if err != nil {
 		return out, err
 	}
-	err = mysqlctl.MakeOpenDir(filepath.Dir(r.place().Real()))
+	err = datadir.MakeOpenDir(filepath.Dir(r.place().Real()))
 	if err == nil {
 		_, err = r.place().Above()
 	}

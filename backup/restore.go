@@ -16,6 +16,8 @@ import (
 	"ha/backup/archive"
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/osuser"
 	"ha/xtra"
@@ -39,7 +41,7 @@ type Restore struct {
 	Member bool
 	// Logs is a directory of binary logs to replay on top of the backup, or "".
 	Logs  string
-	Until mysqlctl.Until
+	Until binlog.Until
 	Log   *slog.Logger
 	// From and Archive, if set, supply a remote backup and remote logs.
 	From    Source
@@ -215,7 +217,7 @@ func (r *Restore) check() error {
 	dir := r.Server.DataDir
 	switch _, err := os.Stat(dir); {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := mysqlctl.MakeOpenDir(filepath.Dir(r.place().Real())); err != nil {
+		if err := datadir.MakeOpenDir(filepath.Dir(r.place().Real())); err != nil {
 			return coded.Failed("create the parent directory of %s: %w", dir, err)
 		}
 		return nil
@@ -283,7 +285,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err != nil {
 		return coded.Failed("%w", err)
 	}
-	if m.Keys, err = mysqlctl.MasterKeys(r.data()); err != nil { // older manifests do not list them
+	if m.Keys, err = datadir.MasterKeys(r.data()); err != nil { // older manifests do not list them
 		return coded.Failed("look for encrypted files: %w", err)
 	}
 	m.Set = m.Executed
@@ -348,7 +350,7 @@ func (r *Restore) start(ctx context.Context, md *mysqlctl.Server) error {
 
 // mark records whether the data belong to their original cluster or to a new one.
 func (r *Restore) mark(m xtra.Manifest) error {
-	if err := mysqlctl.PersistReadOnly(r.data()); err != nil { // also if no agent starts the server
+	if err := datadir.PersistReadOnly(r.data()); err != nil { // also if no agent starts the server
 		return err
 	}
 	name, text := RestoredFile, filepath.Base(filepath.Clean(r.Backup))

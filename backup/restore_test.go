@@ -11,6 +11,7 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
@@ -134,7 +135,7 @@ func TestStagedLogsSurviveCompression(t *testing.T) {
 	}
 	pack := func(name string) {
 		t.Helper()
-		if err := errors.Join(mysqlctl.PackLog(filepath.Join(dir, name)), os.Remove(filepath.Join(dir, name))); err != nil {
+		if err := errors.Join(binlog.PackLog(filepath.Join(dir, name)), os.Remove(filepath.Join(dir, name))); err != nil {
 			t.Fatal(err)
 		}
 	}

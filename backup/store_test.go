@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ha/internal/schedule"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
@@ -139,22 +139,22 @@ func TestFind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ago := func(days int) mysqlctl.Until {
-		return mysqlctl.Until{Time: time.Now().Add(-time.Duration(days) * schedule.Day)}
+	ago := func(days int) binlog.Until {
+		return binlog.Until{Time: time.Now().Add(-time.Duration(days) * schedule.Day)}
 	}
 	begin := gtid.MustParse(server + ":1-15")
 	for _, tt := range []struct {
 		begin *gtid.Set
-		until mysqlctl.Until
+		until binlog.Until
 		want  string
 	}{
-		{nil, mysqlctl.Until{}, "3 2 1"},
+		{nil, binlog.Until{}, "3 2 1"},
 		{nil, ago(5), "3 1"},
 		{nil, ago(8), "1"},
 		{nil, ago(10), ""},
-		{&begin, mysqlctl.Until{}, "3 2"},
+		{&begin, binlog.Until{}, "3 2"},
 		{&begin, ago(8), ""},
-		{nil, mysqlctl.Until{GTID: gtid.MustParse(server + ":25")}, "2 1"},
+		{nil, binlog.Until{GTID: gtid.MustParse(server + ":25")}, "2 1"},
 	} {
 		if got := names(Find(all, tt.begin, tt.until)); got != tt.want {
 			t.Errorf("%+v: %q, want %q", tt, got, tt.want)

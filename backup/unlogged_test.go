@@ -11,7 +11,7 @@ import (
 	"ha/backup/archive"
 	"ha/coded"
 	"ha/internal/fsutil"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/xtra"
 )
 
@@ -44,7 +44,7 @@ func TestReachLeavesOutLoads(t *testing.T) {
 
 func TestRestoreAcrossALoad(t *testing.T) {
 	const sample = "../mysqlctl/testdata/crashed.binlog"
-	set, last, err := mysqlctl.ReadLogEnd(sample)
+	set, last, err := binlog.ReadLogEnd(sample)
 	must(t, err)
 	ago := func(minutes time.Duration) time.Time { return last.Add(-minutes * time.Minute) }
 	logs := t.TempDir()

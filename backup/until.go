@@ -9,6 +9,7 @@ import (
 	"ha/backup/archive"
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 )
 
 // logsEnd describes the end of the logs before they are replayed.
@@ -41,13 +42,13 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 		end.idle = idle
 	}
 	name := logs[len(logs)-1]
-	switch packed := strings.HasSuffix(name, mysqlctl.PackedSuffix); {
+	switch packed := strings.HasSuffix(name, binlog.PackedSuffix); {
 	case r.Archive != nil && packed: // recorded as the start of the next file
 		_, end.complete, _ = r.Archive.End(ctx, name)
 	case r.Archive != nil:
 		_, end.last, _ = r.Archive.End(ctx, name)
 	case !packed:
-		if _, at, err := mysqlctl.ReadLogEnd(name); err == nil {
+		if _, at, err := binlog.ReadLogEnd(name); err == nil {
 			end.last = at
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
 )
@@ -199,7 +200,7 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 	if exists(index) {
 		return fmt.Errorf("%w: it has two indexes, %s and %s; move one away", ErrLogPlace, index, aside)
 	}
-	return errors.Join(os.Rename(aside, index), datadir.SyncDir(filepath.Dir(index)))
+	return errors.Join(os.Rename(aside, index), fsutil.SyncDir(filepath.Dir(index)))
 }
 
 // quarantineIndex renames the index of the data with this ID. It also clears the index's crash
@@ -231,7 +232,7 @@ func (s *dataFiles) quarantineIndex(index, id string) error {
 		return fmt.Errorf("%w: %s already exists; move it away", ErrLogPlace, to)
 	}
 	s.log.Info("renamed the log index of other data", "index", index, "now", to)
-	return errors.Join(os.Rename(index, to), datadir.SyncDir(filepath.Dir(index)))
+	return errors.Join(os.Rename(index, to), fsutil.SyncDir(filepath.Dir(index)))
 }
 
 var logNumber = regexp.MustCompile(`^\.[0-9]{6,}$`)

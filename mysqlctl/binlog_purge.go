@@ -9,8 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -59,15 +58,12 @@ func (s *binaryLogs) BinlogSize() (int64, error) {
 
 // BinlogRoom returns the size and the free space of the binary logs' file system in bytes.
 func (s *binaryLogs) BinlogRoom() (size, free int64, err error) {
-	var st unix.Statfs_t
 	dir, err := s.files.binlogDir()
 	if err != nil {
 		return 0, 0, err
 	}
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, err
-	}
-	return int64(st.Blocks) * st.Bsize, int64(st.Bavail) * st.Bsize, nil
+	usage, err := fsutil.UsageOf(dir)
+	return usage.Size, usage.Free, err
 }
 
 // BinlogBefore returns the Previous_gtids of a binary log. It asks the server, because the file may

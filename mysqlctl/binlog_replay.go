@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
@@ -112,7 +113,7 @@ func (s *binaryLogs) Replay(ctx context.Context, want gtid.Set, stall time.Durat
 		if st.Replica == nil || st.Replica.SQLError.Number != 0 || st.Replica.SQLState != "Yes" {
 			return fmt.Errorf("replay: %w: %s; not executed: %s", ErrApplier, applierStopReason(st.Replica), want.Minus(st.Executed))
 		}
-		if !sleep(ctx, 50*time.Millisecond) {
+		if !wait.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("replay: %w", ctx.Err())
 		}
 	}

@@ -14,8 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/fsutil"
+	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 )
 
@@ -70,7 +71,7 @@ type Truncation struct {
 // is the log truncated. The time depends on the size of the last log, not of the data.
 func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation, error) {
 	for !s.starting.TryLock() { // no Start meanwhile
-		if !sleep(ctx, time.Millisecond) {
+		if !wait.Sleep(ctx, time.Millisecond) {
 			return Truncation{}, fmt.Errorf("truncate binary log: %w", ctx.Err())
 		}
 	}
@@ -164,7 +165,7 @@ func (s *binaryLogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	if err := os.Remove(filepath.Join(s.cfg.DataDir, "auto.cnf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Truncation{}, err
 	}
-	if err := datadir.SyncDir(s.cfg.DataDir); err != nil {
+	if err := fsutil.SyncDir(s.cfg.DataDir); err != nil {
 		return Truncation{}, err
 	}
 	if err := f.Truncate(t.Offset); err != nil {
@@ -203,7 +204,7 @@ func (s *binaryLogs) saveTail(f *os.File, t binlog.Tail, aside string) error {
 		_ = os.Remove(part)
 		return err
 	}
-	return datadir.SyncDir(filepath.Dir(aside))
+	return fsutil.SyncDir(filepath.Dir(aside))
 }
 
 // pruneCopies removes all but the newest saved tails, and always keeps last.

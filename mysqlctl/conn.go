@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"time"
 
-	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/process"
@@ -73,9 +71,6 @@ func (s *connections) read(ctx context.Context, scan func(*sql.Rows) error, quer
 func (s *connections) readOne(ctx context.Context, dest []any, query string, args ...any) error {
 	return flavor.Querier(s.read).One(ctx, dest, query, args...)
 }
-
-// sleep waits for d and reports false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool { return wait.For(ctx, d) == nil }
 
 // textRows returns all rows of a query; NULL is "\x00".
 func (s *connections) textRows(ctx context.Context, query string) ([][]string, error) {

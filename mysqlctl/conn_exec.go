@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
@@ -67,7 +68,7 @@ func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 		switch {
 		case flavor.EffectOf(query)&flavor.StartsThread == 0:
 			gone <- s.endSession(c, grace)
-		case sleep(returned, grace):
+		case wait.Sleep(returned, grace):
 			gone <- fmt.Errorf("session %d is left to finish", c.ID)
 		default:
 			gone <- nil
@@ -166,7 +167,7 @@ func (e *emergency) get(ctx context.Context) (*conn.Session, error) {
 // do runs f on the connection, and drops the connection if f fails.
 func (e *emergency) do(ctx context.Context, f func(*conn.Session) error) error {
 	for !e.use.TryLock() {
-		if !sleep(ctx, time.Millisecond) {
+		if !wait.Sleep(ctx, time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -209,7 +210,7 @@ func (s *connections) killSession(id uint64, grace time.Duration) error {
 		if err != nil || grace == 0 || !exists {
 			return err
 		}
-		if !sleep(ctx, killPoll) {
+		if !wait.Sleep(ctx, killPoll) {
 			return fmt.Errorf("session %d still exists after KILL", id)
 		}
 	}

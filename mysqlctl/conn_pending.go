@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/process"
 )
@@ -91,7 +92,7 @@ func (s *connections) awaitPending(ctx context.Context, e flavor.Effect) error {
 			if err == nil && first && st.effect&flavor.StartsThread == 0 { // a frozen server did not get the first KILL
 				_ = s.killSession(st.session, 0)
 			}
-			if err == nil && !sleep(ctx, pendingPoll) {
+			if err == nil && !wait.Sleep(ctx, pendingPoll) {
 				err = ctx.Err()
 			}
 			if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
@@ -104,7 +105,7 @@ func (s *cloner) cancelAfterFirstData(ctx context.Context) (context.Context, con
 		defer cancel()
 		for {
 			at, err := s.cloneProgress(limited)
-			if err == nil && at.State == "In Progress" && at.Network > 0 || !sleep(limited, clonePoll) {
+			if err == nil && at.State == "In Progress" && at.Network > 0 || !wait.Sleep(limited, clonePoll) {
 				return
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -135,7 +136,7 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 		if err == nil || conn.Answered(err) {
 			return err
 		}
-		if !sleep(ctx, 200*time.Millisecond) {
+		if !wait.Sleep(ctx, 200*time.Millisecond) {
 			return err
 		}
 		if again, failed := ConnectForeign(ctx, f.src); failed == nil {
@@ -181,7 +182,7 @@ func (f *Foreign) Await(ctx context.Context, set gtid.Set) error {
 		if err != nil || has.Contains(set) {
 			return err
 		}
-		ended := !sleep(ctx, 5*time.Millisecond)
+		ended := !wait.Sleep(ctx, 5*time.Millisecond)
 		if !ended && time.Since(looked) < time.Second {
 			continue
 		}

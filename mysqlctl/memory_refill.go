@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl/compare"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -260,7 +261,7 @@ func (s *replicaRole) passRefill(ctx context.Context) error {
 		if a.Running == 0 {
 			return s.startApplier(ctx)
 		}
-		if !sleep(ctx, drainSlice/10) {
+		if !wait.Sleep(ctx, drainSlice/10) {
 			return ctx.Err()
 		}
 	}

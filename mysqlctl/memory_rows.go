@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/compare"
 	"ha/mysqlctl/flavor"
 )
@@ -36,7 +37,7 @@ func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill,
 		if err == nil || errors.Is(err, ErrTooMuch) || errors.Is(err, ErrNotRunning) {
 			return r, err
 		}
-		if !sleep(ctx, memoryPause) {
+		if !wait.Sleep(ctx, memoryPause) {
 			return r, fmt.Errorf("read MEMORY tables: %w", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/process"
 )
 
@@ -25,7 +26,7 @@ func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.
 	go func() {
 		pid, work, said := s.PID(), process.WorkOf(s.PID()), fileSize(s.cfg.LogFile)
 		for idle := 0; idle < startChecks; idle++ {
-			if !sleep(ctx, d/startChecks) {
+			if !wait.Sleep(ctx, d/startChecks) {
 				return
 			}
 			newPID, now, saying := s.PID(), process.WorkOf(s.PID()), fileSize(s.cfg.LogFile)

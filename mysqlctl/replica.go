@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -341,7 +342,7 @@ func (s *replicaRole) awaitReceiver(ctx context.Context, ack bool) error {
 		default:
 			last = fmt.Errorf("%w: %s", ErrNotConnected, strings.ToLower(r.State))
 		}
-		if !sleep(ctx, receiverPoll) {
+		if !wait.Sleep(ctx, receiverPoll) {
 			return errors.Join(last, ctx.Err())
 		}
 	}

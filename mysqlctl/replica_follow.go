@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
 )
 
@@ -119,6 +120,10 @@ const (
 	ackersPoll  = 50 * time.Millisecond
 	// ackListenerLinger is how long the source keeps listening for acknowledgements after that.
 	ackListenerLinger = 1050 * time.Millisecond
+
+	// MaxFollowDelay is about how long a former primary waits before it follows a new source.
+	// Callers that wait for it to catch up derive their timeouts from this.
+	MaxFollowDelay = ackersLeave + ackListenerLinger
 )
 
 // awaitAckListenerIdle waits until a former primary stops listening for acks, unless an acker stays.
@@ -129,10 +134,10 @@ func (s *replicaRole) awaitAckListenerIdle(ctx context.Context) error {
 			return err
 		}
 		if !st.hasAckers() {
-			sleep(ctx, ackListenerLinger)
+			wait.Sleep(ctx, ackListenerLinger)
 			break
 		}
-		sleep(ctx, ackersPoll)
+		wait.Sleep(ctx, ackersPoll)
 	}
 	return ctx.Err()
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
@@ -44,7 +45,7 @@ func (s *sourceRole) Fence(ctx context.Context) error {
 		if len(waiting) == 0 {
 			return nil
 		}
-		if time.Now().After(end) || !sleep(ctx, releasePoll) {
+		if time.Now().After(end) || !wait.Sleep(ctx, releasePoll) {
 			return fmt.Errorf("%w: %w (%d)", ErrNotFenced, ErrWaitingCommits, len(waiting))
 		}
 	}
@@ -107,7 +108,7 @@ func (s *sourceRole) ConfigureSource(ctx context.Context, k int) error {
 		if k > 0 && st.On && st.Enabled && st.WaitForCount == k || k <= 0 && !st.Enabled {
 			return nil
 		}
-		if !sleep(ctx, 5*time.Millisecond) {
+		if !wait.Sleep(ctx, 5*time.Millisecond) {
 			return fmt.Errorf("semi-sync source is not %v with %d acks: %w", k > 0, k, ctx.Err())
 		}
 	}
@@ -210,7 +211,7 @@ func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uin
 				return fmt.Errorf("kill session %d: %w", id, err)
 			}
 		}
-		if !sleep(ctx, killPoll) {
+		if !wait.Sleep(ctx, killPoll) {
 			return fmt.Errorf("%d %s: still connected: %w", len(ids), what, ctx.Err())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
@@ -91,7 +92,7 @@ func (s *sourceRole) Barrier(ctx context.Context, epoch, index uint64) error {
 // be waiting behind it. The acknowledgement of any later row releases them.
 func (s *sourceRole) remind(ctx context.Context, fl flavor.Flavor, epoch, index uint64) {
 	var seen, reminded uint64 // ids of the newest dump thread
-	for began := time.Now(); sleep(ctx, remindEvery); {
+	for began := time.Now(); wait.Sleep(ctx, remindEvery); {
 		if seen > reminded { // it has had time to acknowledge by itself
 			reminded = seen
 			go s.reminder(ctx, epoch, index)

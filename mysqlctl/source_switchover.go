@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -19,7 +20,7 @@ func (s *replicaRole) WaitReceived(ctx context.Context, set gtid.Set) error {
 		if err != nil || pos.All().Contains(set) {
 			return err
 		}
-		if !sleep(ctx, positionPoll) {
+		if !wait.Sleep(ctx, positionPoll) {
 			return fmt.Errorf("wait to receive %s: %w", set.Minus(pos.All()), ctx.Err())
 		}
 	}
@@ -37,7 +38,7 @@ func (s *replicaRole) WaitExecuted(ctx context.Context, set gtid.Set) (gtid.Set,
 		if err != nil || executed.Contains(set) {
 			return executed, err
 		}
-		if !sleep(ctx, positionPoll) {
+		if !wait.Sleep(ctx, positionPoll) {
 			return executed, fmt.Errorf("wait for %s: %w", set.Minus(executed), ctx.Err())
 		}
 	}

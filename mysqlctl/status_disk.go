@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/fsutil"
 )
 
 const (
@@ -123,15 +125,15 @@ func otherDevice(a, b string) bool {
 
 // probeDisk writes a block in dir and returns how long the sync took.
 func probeDisk(dir string) (took time.Duration, err error) {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
+	usage, err := fsutil.UsageOf(dir)
+	if err != nil {
 		return 0, diskError(dir, err)
 	}
-	if fs.Flags&unix.ST_RDONLY != 0 {
+	if usage.ReadOnly {
 		return 0, fmt.Errorf("%w: %s", ErrDiskReadOnly, dir)
 	}
-	if fs.Bavail*uint64(fs.Bsize) < fullBelow {
-		return 0, fmt.Errorf("%w: %d bytes are free in %s", ErrDiskFull, fs.Bavail*uint64(fs.Bsize), dir)
+	if usage.Free < fullBelow {
+		return 0, fmt.Errorf("%w: %d bytes are free in %s", ErrDiskFull, usage.Free, dir)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, ".ha_probe"), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl/flavor"
 )
 
@@ -113,7 +114,7 @@ func (s *statusMonitor) sharedID(ctx context.Context, fl flavor.Flavor) ([]Probl
 		case again:
 			return []Problem{{coded.CodeServerID, "its replica " + ids.Unlisted + " has the same server_id as another one"}}, nil
 		}
-		if !sleep(ctx, time.Second) { // the replica may be connecting or disconnecting
+		if !wait.Sleep(ctx, time.Second) { // the replica may be connecting or disconnecting
 			return nil, ctx.Err()
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"ha/api/stream"
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/compare"
 )
 
 // catchUpTimeout is how long a replica may take to reach the GTID set in a request.
@@ -49,7 +50,7 @@ func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func
 	return api.DataNote{Sum: &sum}, err
 }
 
-func definitions(ctx context.Context, r *mysqlctl.Reader, q api.AskData) (note api.DataNote, err error) {
+func definitions(ctx context.Context, r *compare.Reader, q api.AskData) (note api.DataNote, err error) {
 	note.Version = r.Version()
 	if q.ShowAll {
 		if err := r.ShowAll(ctx); err != nil {

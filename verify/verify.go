@@ -18,7 +18,7 @@ import (
 
 	"ha/api"
 	"ha/internal/wait"
-	"ha/mysqlctl"
+	"ha/mysqlctl/compare"
 	"ha/mysqlctl/gtid"
 )
 
@@ -43,7 +43,7 @@ const (
 
 // Reference is the server that others are compared with: the primary, or an external source.
 type Reference interface {
-	Reader(ctx context.Context) (*mysqlctl.Reader, error)
+	Reader(ctx context.Context) (*compare.Reader, error)
 }
 
 // Comparer compares the data of a primary with that of other nodes.
@@ -55,7 +55,7 @@ type Comparer struct {
 	Share   float64  // fraction of time spent reading tables
 	Tell    func(api.VerifyNote)
 
-	r       *mysqlctl.Reader
+	r       *compare.Reader
 	result  api.VerifyResult
 	total   int
 	showAll bool // all agents support AskData.ShowAll
@@ -83,7 +83,7 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 		return c.result, err
 	}
 	type work struct {
-		table mysqlctl.Table
+		table compare.Table
 		with  []Remote
 	}
 	var tables []work
@@ -93,7 +93,7 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 		if err != nil {
 			return c.result, err
 		}
-		if schema == mysqlctl.AccountSchema {
+		if schema == compare.AccountSchema {
 			continue
 		}
 		all, err := c.r.Tables(ctx, schema)
@@ -162,7 +162,7 @@ func (c *Comparer) schemas(ctx context.Context) ([]string, error) {
 		c.showAll = c.showAll && a.Version != ""
 	}
 	if c.showAll {
-		own[mysqlctl.AccountSchema] = ""
+		own[compare.AccountSchema] = ""
 		err = c.r.ShowAll(ctx)
 	}
 	return slices.Sorted(maps.Keys(own)), err
@@ -173,11 +173,11 @@ func (c *Comparer) excuseAccounts(own map[string]string, a api.DataNote) {
 	otherVersion := a.Version != c.r.Version()
 	maps.DeleteFunc(a.Definitions, func(object, _ string) bool {
 		_, here := own[object]
-		return !here && (object == mysqlctl.TimeZoneTables || strings.HasPrefix(object, mysqlctl.LocalAccount) ||
-			otherVersion && strings.HasPrefix(object, mysqlctl.DynamicPrivileges))
+		return !here && (object == compare.TimeZoneTables || strings.HasPrefix(object, compare.LocalAccount) ||
+			otherVersion && strings.HasPrefix(object, compare.DynamicPrivileges))
 	})
 	for object, sum := range own {
-		if otherVersion && a.Definitions != nil && strings.HasPrefix(object, mysqlctl.DynamicPrivileges) {
+		if otherVersion && a.Definitions != nil && strings.HasPrefix(object, compare.DynamicPrivileges) {
 			a.Definitions[object] = sum
 		}
 	}
@@ -213,7 +213,7 @@ func (c *Comparer) definitions(ctx context.Context, schema string) (alike func(o
 		}
 		all := maps.Clone(own)
 		for _, a := range answers {
-			if schema == mysqlctl.AccountSchema {
+			if schema == compare.AccountSchema {
 				c.excuseAccounts(own, a)
 			}
 			maps.Copy(all, a.Definitions)
@@ -271,17 +271,17 @@ func (c *Comparer) differ(n Remote, schema, object, rows, text, engine string) {
 }
 
 // table compares the rows of a table, chunk by chunk.
-func (c *Comparer) table(ctx context.Context, t mysqlctl.Table, with []Remote) error {
+func (c *Comparer) table(ctx context.Context, t compare.Table, with []Remote) error {
 	t, err := c.r.Describe(ctx, t)
 	if err != nil || len(t.Columns) == 0 { // dropped meanwhile
 		return err
 	}
-	rows, from := int64(firstChunk), mysqlctl.Bound(nil)
+	rows, from := int64(firstChunk), compare.Bound(nil)
 	for {
 		began := time.Now()
-		to, err := c.r.Bound(ctx, t, mysqlctl.Range{From: from}, rows)
+		to, err := c.r.Bound(ctx, t, compare.Range{From: from}, rows)
 		if err == nil {
-			err = c.chunk(ctx, t, mysqlctl.Range{From: from, To: to}, with)
+			err = c.chunk(ctx, t, compare.Range{From: from, To: to}, with)
 		}
 		if missing(err) {
 			if now, again := c.r.Describe(ctx, t); again == nil && len(now.Columns) > 0 {
@@ -307,8 +307,8 @@ func (c *Comparer) table(ctx context.Context, t mysqlctl.Table, with []Remote) e
 }
 
 // chunk compares a range of rows, halving it to narrow down the rows that differ.
-func (c *Comparer) chunk(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) error {
-	var own mysqlctl.Sum
+func (c *Comparer) chunk(ctx context.Context, t compare.Table, g compare.Range, with []Remote) error {
+	var own compare.Sum
 	for try := range quickTries {
 		var at gtid.Set
 		var err error
@@ -335,21 +335,21 @@ func (c *Comparer) chunk(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range
 			return err
 		}
 		if middle != nil {
-			if err := c.chunk(ctx, t, mysqlctl.Range{From: g.From, To: middle}, with); err != nil {
+			if err := c.chunk(ctx, t, compare.Range{From: g.From, To: middle}, with); err != nil {
 				return err
 			}
 			with = slices.DeleteFunc(with, func(n Remote) bool { return c.found[n.Name+" "+t.String()] >= maxRanges })
 			if len(with) == 0 {
 				return nil
 			}
-			return c.chunk(ctx, t, mysqlctl.Range{From: middle, To: g.To}, with)
+			return c.chunk(ctx, t, compare.Range{From: middle, To: g.To}, with)
 		}
 	}
 	return c.compareLocked(ctx, t, g, with)
 }
 
 // mismatched returns the nodes whose checksum differs from own.
-func mismatched(with []Remote, answers []api.DataNote, own mysqlctl.Sum) []Remote {
+func mismatched(with []Remote, answers []api.DataNote, own compare.Sum) []Remote {
 	var left []Remote
 	for i, n := range with {
 		if a := answers[i]; a.Sum == nil || *a.Sum != own {
@@ -360,7 +360,7 @@ func mismatched(with []Remote, answers []api.DataNote, own mysqlctl.Sum) []Remot
 }
 
 // compareLocked compares rows while they are locked. A difference counts only if it is found twice.
-func (c *Comparer) compareLocked(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) error {
+func (c *Comparer) compareLocked(ctx context.Context, t compare.Table, g compare.Range, with []Remote) error {
 	var last error
 	seen := 0
 	for range lockTries {
@@ -401,14 +401,14 @@ func (c *Comparer) compareLocked(ctx context.Context, t mysqlctl.Table, g mysqlc
 }
 
 // altered records that a table was altered before its comparison finished.
-func (c *Comparer) altered(t mysqlctl.Table, with []Remote) {
+func (c *Comparer) altered(t compare.Table, with []Remote) {
 	for _, n := range with {
 		c.result.Open = append(c.result.Open, api.Difference{Node: n.Name, Schema: t.Schema, Object: "table " + t.Name, Engine: t.Engine,
 			Text: "it was altered while it was compared"})
 	}
 }
 
-func (c *Comparer) rowsDiffer(n Remote, t mysqlctl.Table, g mysqlctl.Range, own mysqlctl.Sum, a api.DataNote) {
+func (c *Comparer) rowsDiffer(n Remote, t compare.Table, g compare.Range, own compare.Sum, a api.DataNote) {
 	c.found[n.Name+" "+t.String()]++
 	text := a.Missing
 	switch {
@@ -430,7 +430,7 @@ func (c *Comparer) rowsDiffer(n Remote, t mysqlctl.Table, g mysqlctl.Range, own 
 var errLockTimeout = errors.New("the replicas did not catch up within the time limit for locking rows")
 
 // checksumLocked locks rows on the primary until the other nodes have caught up, and returns all checksums.
-func (c *Comparer) checksumLocked(ctx context.Context, t mysqlctl.Table, g mysqlctl.Range, with []Remote) (own mysqlctl.Sum, answers []api.DataNote, err error) {
+func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compare.Range, with []Remote) (own compare.Sum, answers []api.DataNote, err error) {
 	limited, cancel := context.WithTimeoutCause(ctx, lockTimeout, errLockTimeout)
 	defer cancel()
 	lock, err := c.Own.Reader(limited) // canceling the context always releases the locks
@@ -505,7 +505,7 @@ func (c *Comparer) checksumLocked(ctx context.Context, t mysqlctl.Table, g mysql
 }
 
 // rangeText describes a range of rows by the table's key.
-func rangeText(t mysqlctl.Table, g mysqlctl.Range) string {
+func rangeText(t compare.Table, g compare.Range) string {
 	var columns []string
 	for _, k := range t.Key {
 		columns = append(columns, k.Name)

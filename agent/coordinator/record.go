@@ -10,14 +10,17 @@ import (
 	"ha/coded/codes"
 	"ha/config"
 	"ha/internal/wait"
+	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
 const (
 	// retryCount and retryPause control retries after a transient refusal. The total is longer than a
-	// former primary takes to catch up, and shorter than a client's timeout.
-	retryCount = 42
+	// former primary takes to follow and catch up, and shorter than a client's timeout.
+	retryCount = int((mysqlctl.MaxFollowDelay + catchUpTime) / retryPause)
 	retryPause = 100 * time.Millisecond
+	// catchUpTime is how long a former primary may need to catch up once it follows.
+	catchUpTime = 1650 * time.Millisecond
 	// followGrace is how long the replicas may need to follow a new primary.
 	followGrace = 5 * time.Second
 )

@@ -15,6 +15,7 @@ import (
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 	"ha/raftfsm"
 )
 
@@ -331,7 +332,7 @@ func (e *executor) depose(ctx context.Context) error {
 	gen := e.fence.Armed()
 	if err := e.fence.MakeReadOnly(ctx, readOnlyTimeout); err != nil {
 		// An error from a server that is known to be read-only is harmless.
-		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && mysqlctl.Refused(err) {
+		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && conn.Refused(err) {
 			return err
 		}
 		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("it must follow another primary: %w", err)); killed != nil {

@@ -13,7 +13,7 @@ import (
 
 	"ha/coded"
 	"ha/internal/wait"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
@@ -34,7 +34,7 @@ const (
 // Source is the local server.
 type Source interface {
 	History(ctx context.Context) (executed, purged gtid.Set, err error)
-	Dump(ctx context.Context, have gtid.Set, each func(mysqlctl.Sent) error) error
+	Dump(ctx context.Context, have gtid.Set, each func(binlog.Sent) error) error
 }
 
 // Config configures an Archive.
@@ -154,7 +154,7 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return a.cfg.Source.Dump(ctx, have, func(s mysqlctl.Sent) error { return a.event(ctx, s) })
+	return a.cfg.Source.Dump(ctx, have, func(s binlog.Sent) error { return a.event(ctx, s) })
 }
 
 // lock keeps other agents out of the archive. It does not create the directory: if the disk is
@@ -196,7 +196,7 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 }
 
 // event archives one event from the server.
-func (a *Archive) event(ctx context.Context, s mysqlctl.Sent) error {
+func (a *Archive) event(ctx context.Context, s binlog.Sent) error {
 	switch {
 	case s.Format:
 		a.store.Describe(s.Raw)
@@ -250,7 +250,7 @@ func (a *Archive) full(err error) error {
 }
 
 // hold waits until a transaction can no longer be lost. The server's dump thread blocks meanwhile.
-func (a *Archive) hold(ctx context.Context, b *mysqlctl.Begun) error {
+func (a *Archive) hold(ctx context.Context, b *binlog.Begun) error {
 	if a.safe.Has(b.UUID, b.Tag, b.Number) {
 		return nil
 	}

@@ -21,6 +21,7 @@ import (
 	"ha/coded"
 	"ha/internal/schedule"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -97,7 +98,7 @@ func (r *rig) holds() (gtid.Set, error) {
 	if err := os.MkdirAll(c.DataDir, 0o750); err != nil {
 		return gtid.Set{}, err
 	}
-	found, err := mysqlctl.New(c, nil).PrepareReplay(r.ctx, gtid.Set{}, r.files(r.dir), mysqlctl.Until{})
+	found, err := mysqlctl.New(c, nil).PrepareReplay(r.ctx, gtid.Set{}, r.files(r.dir), binlog.Until{})
 	return found.Set, err
 }
 
@@ -127,7 +128,7 @@ func (r *rig) transactions(names []string) []byte {
 	var out []byte
 	for _, name := range names {
 		text, err := os.ReadFile(name)
-		if err == nil && strings.HasSuffix(name, mysqlctl.PackedSuffix) {
+		if err == nil && strings.HasSuffix(name, binlog.PackedSuffix) {
 			z, _ := zstd.NewReader(nil)
 			text, err = z.DecodeAll(text, nil)
 			z.Close()
@@ -155,7 +156,7 @@ func (r *rig) replayed(c mysqlctl.Config, have gtid.Set, files []string) {
 	c.ServerID = mysqlctl.ReplayServerID
 	c.Options = append(c.Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 	n := mysqltest.Wrap(r.t, c)
-	found, err := n.PrepareReplay(r.ctx, have, files, mysqlctl.Until{})
+	found, err := n.PrepareReplay(r.ctx, have, files, binlog.Until{})
 	if err == nil {
 		err = n.Start(r.ctx)
 	}
@@ -238,7 +239,7 @@ func TestArchive(t *testing.T) {
 	files = r.files(r.dir)
 	packed := 0
 	for _, name := range files {
-		if strings.HasSuffix(name, mysqlctl.PackedSuffix) {
+		if strings.HasSuffix(name, binlog.PackedSuffix) {
 			packed++
 		}
 	}
@@ -322,7 +323,7 @@ func TestArchiveStands(t *testing.T) {
 	r.commit(r.executed())
 	r.run()
 	mysqltest.Eventually(t, 20*time.Second, "a new archive", func() bool { return len(r.files(r.dir)) == 1 })
-	if _, err := r.holds(); !errors.Is(err, mysqlctl.ErrLogGap) || !strings.Contains(err.Error(), purged.String()) {
+	if _, err := r.holds(); !errors.Is(err, binlog.ErrLogGap) || !strings.Contains(err.Error(), purged.String()) {
 		t.Errorf("it does not say what it begins behind: %v", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"ha/internal/schedule"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 )
@@ -46,7 +46,7 @@ func (d Dir) Names(context.Context) ([]string, error) {
 	for _, n := range numbers {
 		name := filepath.Base(logstore.Name(string(d), n))
 		if _, err := os.Stat(logstore.Name(string(d), n)); errors.Is(err, fs.ErrNotExist) {
-			name += mysqlctl.PackedSuffix
+			name += binlog.PackedSuffix
 		}
 		out = append(out, name)
 	}
@@ -56,8 +56,8 @@ func (d Dir) Names(context.Context) ([]string, error) {
 // Open opens a file.
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	f, err := os.Open(filepath.Join(string(d), name))
-	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, mysqlctl.PackedSuffix) {
-		return os.Open(filepath.Join(string(d), name+mysqlctl.PackedSuffix)) // compressed since it was listed
+	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, binlog.PackedSuffix) {
+		return os.Open(filepath.Join(string(d), name+binlog.PackedSuffix)) // compressed since it was listed
 	}
 	return f, err
 }
@@ -69,11 +69,11 @@ func (d Dir) Remove(_ context.Context, name string) error {
 
 // End reads an uncompressed file, as the last one always is, to its end. Of others it reads the head.
 func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) {
-	if strings.HasSuffix(name, mysqlctl.PackedSuffix) {
+	if strings.HasSuffix(name, binlog.PackedSuffix) {
 		h, err := Head(ctx, d, name)
 		return h.Before, h.First, err
 	}
-	return mysqlctl.ReadLogEnd(filepath.Join(string(d), name))
+	return binlog.ReadLogEnd(filepath.Join(string(d), name))
 }
 
 // LatestFirst sorts archives by the time of their end. Those that cannot be read come last.
@@ -88,17 +88,17 @@ func LatestFirst(ctx context.Context, all []Logs) {
 }
 
 // Head reads the beginning of a file.
-func Head(ctx context.Context, l Logs, name string) (mysqlctl.LogHead, error) {
+func Head(ctx context.Context, l Logs, name string) (binlog.LogHead, error) {
 	in, err := l.Open(ctx, name)
 	if err != nil {
-		return mysqlctl.LogHead{}, err
+		return binlog.LogHead{}, err
 	}
 	defer in.Close()
-	packed := strings.HasSuffix(name, mysqlctl.PackedSuffix)
+	packed := strings.HasSuffix(name, binlog.PackedSuffix)
 	if f, ok := in.(*os.File); ok {
-		packed = strings.HasSuffix(f.Name(), mysqlctl.PackedSuffix)
+		packed = strings.HasSuffix(f.Name(), binlog.PackedSuffix)
 	}
-	h, err := mysqlctl.ReadLogHead(in, packed)
+	h, err := binlog.ReadLogHead(in, packed)
 	if err != nil {
 		return h, fmt.Errorf("%s: %w", name, err)
 	}
@@ -107,7 +107,7 @@ func Head(ctx context.Context, l Logs, name string) (mysqlctl.LogHead, error) {
 
 // Compare orders file names by their sequence numbers, which may differ in length.
 func Compare(a, b string) int {
-	a, b = strings.TrimSuffix(a, mysqlctl.PackedSuffix), strings.TrimSuffix(b, mysqlctl.PackedSuffix)
+	a, b = strings.TrimSuffix(a, binlog.PackedSuffix), strings.TrimSuffix(b, binlog.PackedSuffix)
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 

@@ -19,7 +19,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/internal/schedule"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
@@ -74,7 +74,7 @@ func (l *Logs) Names(ctx context.Context) ([]string, error) {
 	}
 	var out []string
 	for _, o := range all {
-		packed := func(p object) bool { return p.name == o.name+mysqlctl.PackedSuffix }
+		packed := func(p object) bool { return p.name == o.name+binlog.PackedSuffix }
 		if !slices.ContainsFunc(all, packed) {
 			out = append(out, o.name)
 		}
@@ -225,7 +225,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 		return len(there) > 0 && !slices.ContainsFunc(there, func(o object) bool { return archive.Compare(o.name, name) <= 0 })
 	}
 	for i, name := range names {
-		plain, packed := strings.CutSuffix(name, mysqlctl.PackedSuffix)
+		plain, packed := strings.CutSuffix(name, binlog.PackedSuffix)
 		if gone(name) {
 			continue
 		}
@@ -268,8 +268,8 @@ func (l *Logs) copyFile(ctx context.Context, dir, name string, there int64, end 
 	if err != nil || info.Size() == there {
 		return err
 	}
-	if !strings.HasSuffix(name, mysqlctl.PackedSuffix) {
-		if _, at, err := mysqlctl.ReadLogEnd(from); err == nil {
+	if !strings.HasSuffix(name, binlog.PackedSuffix) {
+		if _, at, err := binlog.ReadLogEnd(from); err == nil {
 			end = at
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"ha/backup/s3/s3test"
 	"ha/coded"
 	"ha/internal/schedule"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
 )
@@ -164,7 +164,7 @@ func logs(t *testing.T, s *s3.Store) {
 	for _, name := range []string{"binlog.000001", "binlog.000002", "binlog.000003"} {
 		must(t, os.WriteFile(filepath.Join(string(dir), name), text, 0o600))
 	}
-	must(t, mysqlctl.PackLog(filepath.Join(string(dir), "binlog.000001")))
+	must(t, binlog.PackLog(filepath.Join(string(dir), "binlog.000001")))
 	must(t, os.Remove(filepath.Join(string(dir), "binlog.000001")))
 	id, err := dir.ID()
 	must(t, err)
@@ -180,7 +180,7 @@ func logs(t *testing.T, s *s3.Store) {
 	has("binlog.000001.zst")
 	must(t, l.CopyFrom(t.Context(), dir, true))
 	has("binlog.000001.zst") // the next file is not compressed yet, and there must be no gap
-	must(t, mysqlctl.PackLog(filepath.Join(string(dir), "binlog.000002")))
+	must(t, binlog.PackLog(filepath.Join(string(dir), "binlog.000002")))
 	must(t, os.Remove(filepath.Join(string(dir), "binlog.000002")))
 	must(t, os.WriteFile(filepath.Join(string(dir), "complete.json"), []byte(`{"until": "2026-01-31T12:00:00Z"}`), 0o600))
 	must(t, l.CopyFrom(t.Context(), dir, true))

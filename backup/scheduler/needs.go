@@ -10,7 +10,7 @@ import (
 
 	"ha/backup"
 	"ha/backup/archive"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
@@ -99,7 +99,7 @@ func lacks(all []backup.Kept, cluster string, begin *gtid.Set, unlogged time.Tim
 	if len(own) == 0 { // the first one is due anyway
 		return reasons
 	}
-	if len(backup.Find(own, begin, mysqlctl.Until{})) == 0 { // on a new host, or after the archive was moved away
+	if len(backup.Find(own, begin, binlog.Until{})) == 0 { // on a new host, or after the archive was moved away
 		reasons = append(reasons, "the archive begins after the last backup, so no later moment can be restored until there is a new one")
 	}
 	if noneSince(unlogged) {

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/logstore"
 )
 
@@ -18,7 +18,7 @@ func TestArchiveThatBeginsAfterTheLastBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	head, err := mysqlctl.ReadLogHead(bytes.NewReader(text), false)
+	head, err := binlog.ReadLogHead(bytes.NewReader(text), false)
 	if err != nil {
 		t.Fatal(err)
 	}

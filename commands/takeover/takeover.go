@@ -26,6 +26,7 @@ import (
 	"ha/doctor"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 	"ha/wire"
 )
@@ -294,7 +295,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 			return "", err
 		}
 	}
-	if err := mysqlctl.RestorePersisted(c.MySQL.DataDir); err != nil {
+	if err := datadir.RestorePersisted(c.MySQL.DataDir); err != nil {
 		return "", coded.Failed("put the persisted variables back: %w", err)
 	}
 	if b.Unit != "" {

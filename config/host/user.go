@@ -11,6 +11,7 @@ import (
 
 	"ha/config"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
 )
 
@@ -36,7 +37,7 @@ func UseMyCnfUser(ctx context.Context, c *config.Config, log *slog.Logger) {
 func PrepareDirs(c *config.Config) error {
 	a, other := c.MySQL.OtherUser()
 	if !other {
-		return errors.Join(mysqlctl.MakeOpenDir(filepath.Dir(c.MySQL.Socket)), mysqlctl.MakeOpenDir(filepath.Dir(c.MySQL.PidFile)))
+		return errors.Join(datadir.MakeOpenDir(filepath.Dir(c.MySQL.Socket)), datadir.MakeOpenDir(filepath.Dir(c.MySQL.PidFile)))
 	}
 	if config.Within(c.DataDir, c.MySQL.DataDir) {
 		if info, err := os.Stat(c.DataDir); err == nil && !a.May(info, 1) {
@@ -49,7 +50,7 @@ func PrepareDirs(c *config.Config) error {
 		real := c.MySQL.Placed(path)
 		dir := filepath.Dir(real)
 		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-			if err := mysqlctl.MakeOpenDir(dir); err != nil { // clients go through it to the socket
+			if err := datadir.MakeOpenDir(dir); err != nil { // clients go through it to the socket
 				return err
 			}
 			if err := os.Chown(dir, a.Uid, a.Gid); err != nil {

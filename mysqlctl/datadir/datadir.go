@@ -51,6 +51,3 @@ func WriteDurably(name string, text []byte) error {
 	}
 	return fsutil.Install(f, name, text, nil)
 }
-
-// SyncDir makes the entries of a directory durable.
-var SyncDir = fsutil.SyncDir // MOVED

@@ -15,6 +15,7 @@ import (
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 	"ha/raftfsm"
 )
 
@@ -62,7 +63,7 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 			problems = checkServer(limited, o.md)
 			if now := o.clock.Boottime(); now-tried >= loginEvery || login != nil {
 				tried = now
-				if err := o.md.TryLogin(limited); err == nil || mysqlctl.AccountRefused(err) {
+				if err := o.md.TryLogin(limited); err == nil || conn.AccountRefused(err) {
 					login = err
 				}
 			}
@@ -83,7 +84,7 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 // accountRefused reports whether mysqld refuses the login of the agent's account.
 func (o *Observer) accountRefused() bool {
 	_, err := o.refusal()
-	return mysqlctl.AccountRefused(err) || o.checks.loginError(o.md.PID()) != nil
+	return conn.AccountRefused(err) || o.checks.loginError(o.md.PID()) != nil
 }
 
 // offerRepair writes or removes the repair file, and reports whether it succeeded.
@@ -140,7 +141,7 @@ func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
 		refusal = o.checks.loginError(pid)
 	}
 	switch {
-	case mysqlctl.AccountRefused(refusal):
+	case conn.AccountRefused(refusal):
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: fmt.Sprintf(
 			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); %s restores it", refusal, filepath.Join(o.cfg.DataDir, repairFile))})
 	case refusal != nil:

@@ -17,6 +17,7 @@ import (
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 	"ha/raftfsm"
 )
 
@@ -274,7 +275,7 @@ func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 	case err == nil:
 		o.timedOut = false
 	case stopping: // mysqld has removed its socket
-	case mysqlctl.AccountRefused(err), mysqlctl.Refused(err) && !o.timedOut:
+	case conn.AccountRefused(err), conn.Refused(err) && !o.timedOut:
 		o.refused, o.at, o.awaited, o.timedOut = err, now, false, false
 	case errors.Is(err, context.DeadlineExceeded):
 		o.timedOut = true

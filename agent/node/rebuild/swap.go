@@ -12,7 +12,7 @@ import (
 	"ha/agent/node/supervisor"
 	"ha/coded"
 	"ha/internal/wait"
-	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -116,7 +116,7 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 		old.Position, old.Known = held.String(), true
 	}
 	rb.handOnLogs()
-	if err := mysqlctl.CarryPersisted(rb.place.DataDir); err != nil {
+	if err := datadir.CarryPersisted(rb.place.DataDir); err != nil {
 		return fmt.Errorf("keep the persisted variables: %w", err)
 	}
 	if err := rb.place.Mark(o.Lease, old); err != nil {
@@ -256,7 +256,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	if err := rb.sup.StopForReplace(ctx, stopTimeout); err != nil {
 		return err
 	}
-	if err := mysqlctl.CarryPersisted(rb.place.DataDir); err != nil { // a full disk is the usual reason to be here
+	if err := datadir.CarryPersisted(rb.place.DataDir); err != nil { // a full disk is the usual reason to be here
 		rb.log.Warn("the persisted variables are lost with the data", "err", err)
 	}
 	rb.log.Warn("data removed to make room for a copy", "dir", rb.place.DataDir)

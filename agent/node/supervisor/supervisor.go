@@ -12,7 +12,7 @@ import (
 
 	"ha/agent/node/lease"
 	"ha/internal/wait"
-	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 	"ha/raftfsm"
 )
 
@@ -145,7 +145,7 @@ func (s *Supervisor) State() (raftfsm.MysqldState, error) {
 func (s *Supervisor) RefusedFromStart() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.up || s.starting || !mysqlctl.Answered(s.err) || !s.md.Alive() {
+	if s.up || s.starting || !conn.Answered(s.err) || !s.md.Alive() {
 		return nil
 	}
 	return s.err
@@ -200,7 +200,7 @@ func (s *Supervisor) Adopt(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, AdoptTimeout)
 	defer cancel()
 	found, err := s.md.Adopt(ctx)
-	if found && mysqlctl.Denied(err) && s.tokens.Now().Role == lease.RoleNone {
+	if found && conn.Denied(err) && s.tokens.Now().Role == lease.RoleNone {
 		err = startError{unmanagedError(s.md.PID())}
 	}
 	if found && err == nil {
@@ -338,7 +338,7 @@ func (s *Supervisor) start(ctx context.Context) bool {
 	late := limited.Err() != nil
 	cancel()
 	// After any other failure, and if it refuses the agent, it is adopted when that is possible.
-	if err != nil && late && ctx.Err() == nil && !mysqlctl.Answered(err) {
+	if err != nil && late && ctx.Err() == nil && !conn.Answered(err) {
 		err = errors.Join(err, s.KillFor(ctx, KillStartTimeout, err))
 	}
 	s.change(func() {
