@@ -1,5 +1,5 @@
 // Package metrics tells Prometheus of one agent's node and, where that agent coordinates, of the
-// cluster. One table has all metrics: what is exported and docs/METRICS.md are both made from it.
+// cluster. One table has all metrics: what is exported and docs/reference/metrics.md are both made from it.
 package metrics
 
 import (

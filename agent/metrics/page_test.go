@@ -15,11 +15,11 @@ import (
 	"ha/status"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/METRICS.md and the alerts of the codes anew where they differ")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/metrics.md and the alerts of the codes anew where they differ")
 
-// docs/METRICS.md is made from the table.
+// docs/reference/metrics.md is made from the table.
 func TestMetricsPage(t *testing.T) {
-	const file = "../../docs/METRICS.md"
+	const file = "../../docs/reference/metrics.md"
 	have, err := os.ReadFile(file)
 	if err != nil && !*rewrite {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ const (
 	codesBegin    = "  # The alerts below are made from coded/codes: go test ./agent/metrics -rewrite\n"
 )
 
-// The alerts of the HA- codes say what docs/OPERATIONS.md says.
+// The alerts of the HA- codes say what docs/reference/codes.md says.
 func TestAlertsOfCodes(t *testing.T) {
 	text, err := os.ReadFile(alertsFile)
 	if err != nil {
@@ -174,10 +174,10 @@ func codeAlerts(t *testing.T) string {
 // problems are not in there.
 func severities(t *testing.T) map[string]string {
 	word := regexp.MustCompile(`\b((?:Issue|Code|Problem)\w+)\s*=\s*"(HA-[A-Z0-9-]+)"`)
-	shown := regexp.MustCompile(`b\.issue\((?:api\.)?(\w+), (?:raftfsm\.|raftnode\.)?(\w+),`)
+	shown := regexp.MustCompile(`b\.(?:issue|advisedIssue)\((?:api\.)?(\w+), (?:coded\.)?(\w+),`)
 	words, worst := map[string]string{}, map[string]string{}
 	var sources []string
-	for _, pattern := range []string{"../../status/*.go", "../../raftfsm/*.go", "../../raftnode/*.go"} {
+	for _, pattern := range []string{"../../status/*.go", "../../coded/constants.go"} {
 		files, _ := filepath.Glob(pattern)
 		for _, f := range files {
 			text, err := os.ReadFile(f)
