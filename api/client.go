@@ -161,11 +161,7 @@ func WriteJSON(w http.ResponseWriter, v any) {
 // WriteError responds with an error that [Client] returns as the same [*Error], with its exit
 // code, HA- code and hint.
 func WriteError(w http.ResponseWriter, err error) {
-	e := coded.Error{Code: coded.ExitCode(err), Msg: err.Error()}
-	var own *coded.Error
-	if errors.As(err, &own) {
-		e.Word, e.Hint = own.Word, own.Hint
-	}
+	e := coded.From(err)
 	status := http.StatusInternalServerError
 	switch e.Code {
 	case coded.ExitUsage:

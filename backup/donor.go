@@ -188,7 +188,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.count(err)
 	if err != nil {
 		d.Log.Warn("backup failed", "err", err)
-		_ = s.Note(stream.NoteError, stream.ErrorNote(err)) // the client may be gone
+		_ = s.Note(stream.NoteError, coded.From(err)) // the client may be gone
 		return
 	}
 	d.Log.Info("backup done", "took", time.Since(began).Round(time.Millisecond), "bytes", m.Bytes)

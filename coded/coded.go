@@ -117,3 +117,12 @@ func ExitCode(err error) int {
 	}
 	return ExitFailed
 }
+
+// From returns err as a peer receives it: its exit code, whole message, HA- code and hint.
+func From(err error) Error {
+	e := Error{Code: ExitCode(err), Msg: err.Error()}
+	if own, ok := errors.AsType[*Error](err); ok {
+		e.Word, e.Hint = own.Word, own.Hint
+	}
+	return e
+}

@@ -101,8 +101,7 @@ func readXenon(path string, join []string) (in xenon.Import, err error) {
 		}
 		in, err = xenon.Translate(file, o)
 	}
-	var e *coded.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*coded.Error](err); ok {
 		return in, coded.Usage("%s: %w", path, e.Err).WithHint("%s", e.Hint)
 	}
 	return in, err
@@ -110,8 +109,7 @@ func readXenon(path string, join []string) (in xenon.Import, err error) {
 
 // reason returns a file error without its path.
 func reason(err error) error {
-	var e *fs.PathError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Err
 	}
 	return err

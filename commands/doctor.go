@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -41,12 +40,7 @@ func runDoctor(c *cli.Context) error {
 	if _, err := output(c, "text", "json"); err != nil {
 		return err
 	}
-	path := c.String("config")
-	for _, usual := range locate.UsualPlaces() {
-		if _, err := os.Stat(usual); path == "" && err == nil {
-			path = usual
-		}
-	}
+	path := configPath(c)
 	var cfg config.Config
 	if from := cmp.Or(path, locate.Note()); from != "" {
 		var err error
@@ -60,8 +54,7 @@ func runDoctor(c *cli.Context) error {
 			return missing
 		}
 		if path == "" {
-			var e *coded.Error
-			if errors.As(err, &e) {
+			if e, ok := errors.AsType[*coded.Error](err); ok {
 				return e.WithHint("No configuration file was found in the default locations: name it with --config.")
 			}
 		}

@@ -1,9 +1,7 @@
 package commands
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -132,13 +130,4 @@ func (f *eventFollower) print(ctx context.Context, e api.Events) error {
 }
 
 // printJSONLine writes v as JSON on a single line.
-func printJSONLine(w io.Writer, v any) error {
-	var text bytes.Buffer
-	enc := json.NewEncoder(&text)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		return err
-	}
-	_, err := io.WriteString(raw(w), escapeJSON(text.String()))
-	return err
-}
+func printJSONLine(w io.Writer, v any) error { return printIndented(w, v, "") }

@@ -2,13 +2,11 @@ package commands
 
 import (
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/notify"
-	"ha/api/locate"
 	"ha/coded"
 	"ha/config"
 )
@@ -28,12 +26,7 @@ func notifyTest(c *cli.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	path := c.String("config")
-	for _, usual := range locate.UsualPlaces() {
-		if _, err := os.Stat(usual); path == "" && err == nil {
-			path = usual
-		}
-	}
+	path := configPath(c)
 	if path == "" {
 		return coded.Usage("no configuration file was found in the default locations").WithHint("Name the agent's configuration file with --config.")
 	}

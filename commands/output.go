@@ -44,10 +44,12 @@ func output(c *cli.Context, formats ...string) (string, error) {
 
 // printJSON writes v as JSON without altering its strings. The encoder escapes ASCII control
 // characters, and escapeJSON the others.
-func printJSON(w io.Writer, v any) error {
+func printJSON(w io.Writer, v any) error { return printIndented(w, v, "  ") }
+
+func printIndented(w io.Writer, v any, indent string) error {
 	var text bytes.Buffer
 	enc := json.NewEncoder(&text)
-	enc.SetIndent("", "  ")
+	enc.SetIndent("", indent)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(v); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"ha/api"
 	"ha/coded"
+	"ha/status"
 )
 
 // renderStatus formats a status for operators: health, roles, problems and next steps.
@@ -39,12 +41,8 @@ func renderStatus(st api.Status, wide, colours bool) string {
 
 func headline(st api.Status, p painter) string {
 	primary, coordinator := st.Primary, st.Coordinator
-	if primary == "" {
-		primary = "none"
-	}
-	if coordinator == "" {
-		coordinator = "none"
-	}
+	primary = cmp.Or(primary, "none")
+	coordinator = cmp.Or(coordinator, "none")
 	acks := fmt.Sprintf("acks %d of %d", st.Acks, st.AcksWanted)
 	if len(st.AckSet) > 0 {
 		acks += ", set " + strings.Join(st.AckSet, " ")
@@ -212,13 +210,10 @@ func takeovers(st api.Status) string {
 
 // span formats seconds as a short duration.
 func span(seconds float64) string {
-	switch {
-	case seconds < 100:
+	if seconds < 10 {
 		return fmt.Sprintf("%.0f s", seconds)
-	case seconds < 100*60:
-		return fmt.Sprintf("%.0f min", seconds/60)
 	}
-	return fmt.Sprintf("%.0f h", seconds/3600)
+	return status.Span(seconds)
 }
 
 func ack(n api.NodeStatus) string {

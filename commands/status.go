@@ -123,8 +123,7 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			var usage *coded.Error
-			if errors.As(err, &usage) && usage.Code == coded.ExitUsage {
+			if usage, ok := errors.AsType[*coded.Error](err); ok && usage.Code == coded.ExitUsage {
 				return err
 			}
 			if faults == nil {

@@ -2,14 +2,12 @@ package commands
 
 import (
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/shutdown"
 	"ha/api"
-	"ha/api/locate"
 	"ha/config"
 )
 
@@ -41,12 +39,7 @@ func stepDown(c *cli.Context) error {
 		return err
 	}
 	var cfg config.Config
-	path := c.String("config")
-	for _, usual := range locate.UsualPlaces() {
-		if _, err := os.Stat(usual); path == "" && err == nil {
-			path = usual
-		}
-	}
+	path := configPath(c)
 	var faulty error // must not prevent the switchover: the agent still runs with the earlier configuration
 	if path != "" {
 		if cfg, faulty = config.LoadAnyway(path); faulty != nil {

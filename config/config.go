@@ -2,6 +2,7 @@
 package config
 
 import (
+	"cmp"
 	"net"
 	"os"
 	"os/exec"
@@ -201,9 +202,7 @@ func (m *MySQL) setAddress(c *Config) {
 	if m.Host == "" {
 		m.Host, _, _ = net.SplitHostPort(c.Advertise)
 	}
-	if m.Port == 0 {
-		m.Port = DefaultMySQLPort
-	}
+	m.Port = cmp.Or(m.Port, DefaultMySQLPort)
 }
 
 // LogLimit returns KeepLog in bytes.

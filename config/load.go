@@ -175,8 +175,7 @@ func distance(a, b string) int {
 
 // cause strips the path from a file error, for messages that already name the file.
 func cause(err error) error {
-	var p *fs.PathError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return p.Err
 	}
 	return err

@@ -93,9 +93,7 @@ func (s *dataFiles) namedLog(option, name, index string) (p logLocation) {
 	case strings.Contains(last, "."): // mysqld would treat it as the name of a single file
 		p.bad = fmt.Errorf("%s=%s %w: MySQL cannot rotate a log with two dots in its name; remove one", option, name, ErrLogPlace)
 	}
-	if index == "" {
-		index = base
-	}
+	index = cmp.Or(index, base)
 	if filepath.Ext(index) == "" {
 		index += ".index"
 	}
@@ -140,7 +138,7 @@ func (s *dataFiles) indexOf(p logLocation, id string) string {
 	if !p.outside() || s.ownerOf(p).ID == id {
 		return index
 	}
-	if aside := quarantinedIndex(index, id); p.Take != takesLog || exists(aside) {
+	if aside := quarantinedIndex(index, id); p.Take != takesLog || fsutil.Exists(aside) {
 		return aside
 	}
 	return index
@@ -175,9 +173,9 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 		return fmt.Errorf("%w: it belongs to the data in %s; give one of the servers another log_bin and relay_log", ErrLogPlace, now.Dir)
 	case p.Take == takesLog && now.ID != "":
 		return fmt.Errorf("%w: it belonged to other data in %s. If it belongs to the current data: rm %s; if not, move %s away", ErrLogPlace, now.Dir, ownerFile(index), index)
-	case p.Take == "" && !exists(quarantinedIndex(index, id)):
+	case p.Take == "" && !fsutil.Exists(quarantinedIndex(index, id)):
 		return fmt.Errorf("%w: it is missing. Mount its disk or restore its files; if they are lost: rm %s to start a new log", ErrLogPlace, filepath.Join(s.cfg.DataDir, settingsFile))
-	case now.ID == "" && p.Take != takesLog && exists(index):
+	case now.ID == "" && p.Take != takesLog && fsutil.Exists(index):
 		return fmt.Errorf("%w: a log with an unknown owner is there. If another mysqld writes it: give one of the servers another log_bin and relay_log; if not, move %s and its files away", ErrLogPlace, index)
 	case now.ID != "":
 		if err := s.quarantineIndex(index, now.ID); err != nil {
@@ -194,10 +192,10 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 		}
 	}
 	aside := quarantinedIndex(index, id)
-	if !exists(aside) {
+	if !fsutil.Exists(aside) {
 		return nil
 	}
-	if exists(index) {
+	if fsutil.Exists(index) {
 		return fmt.Errorf("%w: it has two indexes, %s and %s; move one away", ErrLogPlace, index, aside)
 	}
 	return errors.Join(os.Rename(aside, index), fsutil.SyncDir(filepath.Dir(index)))
@@ -207,28 +205,28 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 // recovery files, which the next mysqld would take for its own.
 func (s *dataFiles) quarantineIndex(index, id string) error {
 	safe := index + "_crash_safe"
-	if exists(safe) {
+	if fsutil.Exists(safe) {
 		to := index
-		if exists(index) { // the index was being replaced and is intact
+		if fsutil.Exists(index) { // the index was being replaced and is intact
 			to = quarantinedIndex(safe, id)
 		}
 		if err := os.Rename(safe, to); err != nil {
 			return err
 		}
 	}
-	if purging := strings.TrimSuffix(index, filepath.Ext(index)) + ".~rec~"; exists(purging) {
+	if purging := strings.TrimSuffix(index, filepath.Ext(index)) + ".~rec~"; fsutil.Exists(purging) {
 		if err := os.Remove(purging); err != nil { // the files that were being purged stay
 			return err
 		}
 	}
 	to := quarantinedIndex(index, id)
-	if !exists(index) {
-		if exists(to) {
+	if !fsutil.Exists(index) {
+		if fsutil.Exists(to) {
 			return nil
 		}
 		return errors.Join(datadir.WriteDurably(to, nil), s.cfg.chown(to)) // no files yet; without an index the log would count as missing
 	}
-	if exists(to) {
+	if fsutil.Exists(to) {
 		return fmt.Errorf("%w: %s already exists; move it away", ErrLogPlace, to)
 	}
 	s.log.Info("renamed the log index of other data", "index", index, "now", to)
@@ -261,11 +259,6 @@ func (s *dataFiles) dropLog(p logLocation, id string, pause func() bool) (done b
 		}
 	}
 	return true, nil
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }
 
 // writable returns an error if mysqld evidently cannot write to dir.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
 )
@@ -92,7 +93,7 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 	}
 	if same {
 		now.Binary = s.currentBinaryLog(now.Binary, wanted.Binary, now.ID)
-		if !exists(s.indexOf(now.Relay, now.ID)) && exists(s.inDir(wanted.Relay.Index)) && s.ownerOf(wanted.Relay).ID == "" {
+		if !fsutil.Exists(s.indexOf(now.Relay, now.ID)) && fsutil.Exists(s.inDir(wanted.Relay.Index)) && s.ownerOf(wanted.Relay).ID == "" {
 			now.Relay, now.Relay.Take = wanted.Relay, takesLog
 		}
 	}
@@ -124,7 +125,7 @@ func (s *dataFiles) legacySettings(wanted ownSettings) (ownSettings, bool) {
 		now := wanted
 		now.Binary, now.ServerID = logLocation{Base: "binlog", Index: "binlog.index"}, s.cfg.ServerID
 		now.Relay.Take, now.Relay.bad = takesLog, nil // the log already exists
-		if first := "relay-bin.index"; !exists(s.inDir(now.Relay.Index)) && exists(s.inDir(first)) {
+		if first := "relay-bin.index"; !fsutil.Exists(s.inDir(now.Relay.Index)) && fsutil.Exists(s.inDir(first)) {
 			now.Relay.Index = first // the first release used this name regardless of Options
 		}
 		if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, baseFile)); err == nil {
@@ -141,7 +142,7 @@ func (s *dataFiles) legacySettings(wanted ownSettings) (ownSettings, bool) {
 // currentBinaryLog locates the binary log of data that were not copied. It stays at now, unless an
 // operator has moved it to the configured location or has run mysqld on these data without ha.
 func (s *dataFiles) currentBinaryLog(now, wanted logLocation, id string) logLocation {
-	if now.Index == wanted.Index || wanted.bad != nil || !exists(s.inDir(wanted.Index)) {
+	if now.Index == wanted.Index || wanted.bad != nil || !fsutil.Exists(s.inDir(wanted.Index)) {
 		return now
 	}
 	if owner := s.ownerOf(wanted); owner.ID != "" && owner.ID != id {

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 )
 
@@ -86,7 +87,7 @@ func (k *Keyring) copyPlugin(options map[string]string, dir string) error {
 	for _, plugin := range []string{"keyring_file", "keyring_encrypted_file"} {
 		from := options[plugin+"_data"]
 		for _, usual := range defaultKeyrings {
-			if from == "" && strings.Contains(options["early_plugin_load"], "keyring_file") && plugin == "keyring_file" && exists(usual) {
+			if from == "" && strings.Contains(options["early_plugin_load"], "keyring_file") && plugin == "keyring_file" && fsutil.Exists(usual) {
 				from = usual
 			}
 		}
@@ -235,7 +236,7 @@ func KeepKeyringSetup(live Config, dataDir string) error {
 
 func localKeyringFiles(dataDir string) []string {
 	paths, _ := filepath.Glob(filepath.Join(dataDir, componentFiles))
-	if manifest := filepath.Join(dataDir, localManifest); exists(manifest) {
+	if manifest := filepath.Join(dataDir, localManifest); fsutil.Exists(manifest) {
 		paths = append(paths, manifest)
 	}
 	return paths

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/compare"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
@@ -142,7 +143,7 @@ func setEvent(ctx context.Context, h eventHost, e scheduledEvent, enable bool) e
 // primary afterwards.
 func (s *eventScheduler) DisabledEvents(ctx context.Context) (n int, err error) {
 	err = s.conn.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS IN "+replicaSideStatuses)
-	if exists(s.expectedEventsPath()) {
+	if fsutil.Exists(s.expectedEventsPath()) {
 		n = max(n, 1)
 	}
 	return n, err

@@ -28,7 +28,7 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 		return "", false, fmt.Errorf("node id: %w", err)
 	}
 	id = strings.TrimSpace(string(b))
-	hasStore := exists(filepath.Join(dir, boltFile))
+	hasStore := fsutil.Exists(filepath.Join(dir, boltFile))
 	hasSnaps, err := hasEntries(filepath.Join(dir, snapshotDir))
 	switch {
 	case err != nil:
@@ -52,11 +52,6 @@ func newID() string {
 	b := make([]byte, 8)
 	rand.Read(b) // never fails: it ends the process instead
 	return hex.EncodeToString(b)
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }
 
 func hasEntries(dir string) (bool, error) {

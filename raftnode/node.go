@@ -223,10 +223,6 @@ func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 // LastIndex returns the index of the last entry on this node's disk, committed or not.
 func (n *Node) LastIndex() uint64 { return n.raft.LastIndex() }
 
-// CommitIndex returns the index up to which this node knows entries to be committed. It starts at 0 and
-// advances on contact with a leader.
-func (n *Node) CommitIndex() uint64 { return n.raft.CommitIndex() }
-
 // AppliedIndex returns the last index that Raft has passed to the FSM, which may still be applying
 // it. After [Open] the FSM is ahead of this index until a leader makes contact.
 func (n *Node) AppliedIndex() uint64 { return n.raft.AppliedIndex() }

@@ -80,8 +80,8 @@ func TestApply(t *testing.T) {
 		}
 		g.agree("x", "y")
 		a, b := g.nodes["a"], g.nodes["b"]
-		if a.CommitIndex() < i2 || a.AppliedIndex() < i2 || b.LastIndex() < i2 {
-			t.Errorf("committed %d, applied %d, b has %d, want %d", a.CommitIndex(), a.AppliedIndex(), b.LastIndex(), i2)
+		if a.raft.CommitIndex() < i2 || a.AppliedIndex() < i2 || b.LastIndex() < i2 {
+			t.Errorf("committed %d, applied %d, b has %d, want %d", a.raft.CommitIndex(), a.AppliedIndex(), b.LastIndex(), i2)
 		}
 		for what, err := range map[string]error{
 			"Apply":        func() error { _, _, err := b.Apply(ctx, []byte("z")); return err }(),

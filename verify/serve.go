@@ -8,6 +8,7 @@ import (
 
 	"ha/api"
 	"ha/api/stream"
+	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 )
@@ -58,7 +59,7 @@ func Data(open func(ctx context.Context) (*mysqlctl.Server, func(), error)) http
 				return
 			}
 		}
-		e := stream.ErrorNote(err)
+		e := coded.From(err)
 		say(api.DataNote{Error: &e})
 	})
 }

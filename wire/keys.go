@@ -4,6 +4,7 @@
 package wire
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/hkdf"
 	"crypto/rand"
@@ -40,9 +41,7 @@ func DeriveKeys(secret string) Keys {
 }
 
 func deriveKeys(secret string) Keys {
-	if secret == "" {
-		secret = noSecret
-	}
+	secret = cmp.Or(secret, noSecret)
 	return Keys{
 		gossip: derive(secret, "ha gossip 1", 32),
 		ca:     ed25519.NewKeyFromSeed(derive(secret, "ha cluster CA 1", ed25519.SeedSize)),

@@ -431,7 +431,7 @@ func TestFormerPrimaryComesBack(t *testing.T) {
 		b.md.crash()
 		b.within(5*time.Second, "started again by itself", b.n.sup.IsUp)
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
-		if got := b.n.Stored().Role; got != lease.RoleReplica {
+		if got := b.n.tokens.Now().Role; got != lease.RoleReplica {
 			t.Errorf("role %s", got)
 		}
 	})
@@ -553,7 +553,7 @@ func TestSmallOrders(t *testing.T) {
 				t.Errorf("%+v", a)
 			}
 		}
-		if got := b.n.Stored().Token; got != tok(1, 14, 1) {
+		if got := b.n.tokens.Now().Token; got != tok(1, 14, 1) {
 			t.Errorf("an order that cannot be obeyed moved the token: %s", got)
 		}
 	})
@@ -567,7 +567,7 @@ func TestOrderBeforeRun(t *testing.T) {
 		}
 		defer n.Close()
 		a := n.Execute(b.t.Context(), raftfsm.Order{To: "n1", Token: tok(1, 1, 1), Op: raftfsm.OpSeal})
-		if a.OK || a.Code != coded.CodeBusy || n.Stored().Token != (raftfsm.Token{}) {
+		if a.OK || a.Code != coded.CodeBusy || n.tokens.Now().Token != (raftfsm.Token{}) {
 			t.Errorf("%+v", a)
 		}
 	})

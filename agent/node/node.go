@@ -221,9 +221,6 @@ func (n *Node) Close() error {
 	return errors.Join(n.tokens.Close(), n.lease.Close())
 }
 
-// Stored returns the persisted token and role.
-func (n *Node) Stored() lease.Stored { return n.tokens.Now() }
-
 // Run adopts or starts mysqld and manages it until ctx ends, leaving it running. The startup fence
 // comes before anything else.
 func (n *Node) Run(ctx context.Context) error {

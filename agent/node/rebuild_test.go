@@ -25,7 +25,7 @@ func rebuildOrder(step, lease uint64) raftfsm.Order {
 
 // next is a token that is greater than the stored one.
 func (b *bench) next() raftfsm.Token {
-	t := b.n.Stored().Token
+	t := b.n.tokens.Now().Token
 	t.Step++
 	return t
 }
@@ -141,7 +141,7 @@ func TestRebuild(t *testing.T) {
 		if got := b.md.effects(); got != "Clone SealReplica archived StopFast Start DiscardReceived" {
 			t.Errorf("did %s", got)
 		}
-		if b.data() != "new" || len(b.leftovers()) != 1 || !b.n.sup.IsUp() || b.n.Stored().Role != lease.RoleNone {
+		if b.data() != "new" || len(b.leftovers()) != 1 || !b.n.sup.IsUp() || b.n.tokens.Now().Role != lease.RoleNone {
 			t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
 		}
 		o := rebuildOrder(3, 19) // done is done

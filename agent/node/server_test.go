@@ -103,7 +103,7 @@ func TestRealFailover(t *testing.T) {
 	if a.uuid() == uuid || a.uuid() == other.uuid() {
 		t.Errorf("server_uuid %s is an old one", a.uuid())
 	}
-	if got := a.n.Stored().Role; got != lease.RoleReplica {
+	if got := a.n.tokens.Now().Role; got != lease.RoleReplica {
 		t.Errorf("role %s", got)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -29,16 +28,6 @@ const (
 	NoteProgress = "progress" // api.BackupProgress
 	NoteError    = "error"    // api.Error
 )
-
-// ErrorNote encodes an error for the peer.
-func ErrorNote(err error) coded.Error {
-	e := coded.Error{Code: coded.ExitCode(err), Msg: err.Error()}
-	var own *coded.Error
-	if errors.As(err, &own) {
-		e.Word, e.Hint = own.Word, own.Hint
-	}
-	return e
-}
 
 // Failure decodes the error in a NoteError message.
 func Failure(text []byte) error {
@@ -123,3 +112,6 @@ func (i *Inlet) Because(err error) error {
 	}
 	return err
 }
+
+// ErrorNote has moved to package coded.
+var ErrorNote = coded.From // MOVED

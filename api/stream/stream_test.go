@@ -119,7 +119,7 @@ func TestInlet(t *testing.T) {
 
 // A refusal is returned as the other agent's own error, with its exit code.
 func TestInletIsRefused(t *testing.T) {
-	own, err := json.Marshal(ErrorNote(coded.Refused("HA-NO-ENGINE", "no tool").WithHint("install it")))
+	own, err := json.Marshal(coded.From(coded.Refused("HA-NO-ENGINE", "no tool").WithHint("install it")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,9 +77,7 @@ type Archive struct {
 
 // New returns an Archive without accessing the disk.
 func New(cfg Config) *Archive {
-	if cfg.Size == 0 {
-		cfg.Size = fileSize
-	}
+	cfg.Size = cmp.Or(cfg.Size, fileSize)
 	return &Archive{cfg: cfg, room: xtra.Meter{Dir: cfg.Dir}}
 }
 

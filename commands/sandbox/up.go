@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,12 +97,8 @@ func prepare(o Options) (*Sandbox, error) {
 	}
 	o.Binary = binary
 	base, port := o.Base, o.Port
-	if base == "" {
-		base = DefaultBase
-	}
-	if port == 0 {
-		port = DefaultPort
-	}
+	base = cmp.Or(base, DefaultBase)
+	port = cmp.Or(port, DefaultPort)
 	if o.Dir == "" {
 		o.Dir = DefaultDir(base, port)
 	}
@@ -119,12 +116,8 @@ func prepare(o Options) (*Sandbox, error) {
 		return nil, coded.Usage("%s is not empty and holds no sandbox", o.Dir).WithHint("Give a new directory with --dir.")
 	}
 	o.Base, o.Port = base, port
-	if o.Nodes == 0 {
-		o.Nodes = DefaultNodes
-	}
-	if o.MySQLPort == 0 {
-		o.MySQLPort = DefaultMySQLPort
-	}
+	o.Nodes = cmp.Or(o.Nodes, DefaultNodes)
+	o.MySQLPort = cmp.Or(o.MySQLPort, DefaultMySQLPort)
 	o.Witnesses = max(o.Witnesses, 0)
 	if err := o.resolveDefaultsFile(); err != nil {
 		return nil, err

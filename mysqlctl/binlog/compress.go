@@ -69,8 +69,7 @@ func decompress(out io.Writer, in io.Reader) (int64, error) {
 
 // decompressError wraps err in ErrUnreadable, unless it is an I/O error.
 func decompressError(err error) error {
-	var path *os.PathError
-	if errors.As(err, &path) {
+	if _, ok := errors.AsType[*os.PathError](err); ok {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrUnreadable, err)

@@ -41,8 +41,7 @@ func Denied(err error) bool { return flavor.Is(err, flavor.AccessDenied) }
 // Refused reports that mysqld has answered with an error, or that the agent cannot use its socket.
 // Neither shows that the server hangs.
 func Refused(err error) bool {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "dial" {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE)
 	}
 	return Answered(err)

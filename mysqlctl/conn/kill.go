@@ -51,8 +51,7 @@ var digits = regexp.MustCompile(`\d+`)
 
 // unknownIndex returns the index of the ID that a NoSuchSession error names, in any language, or 0.
 func unknownIndex(err error, ids []uint64) int {
-	var my *mysql.MySQLError
-	if errors.As(err, &my) {
+	if my, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		for _, text := range digits.FindAllString(my.Message, -1) {
 			id, _ := strconv.ParseUint(text, 10, 64)
 			if i := slices.Index(ids, id); i >= 0 {

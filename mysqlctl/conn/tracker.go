@@ -34,8 +34,7 @@ func (t *Tracker) Commit(statement string) (gtid string, err error) {
 
 // driverError converts a server error from go-mysql to go-sql-driver's type.
 func driverError(err error) error {
-	var my *gomysql.MyError
-	if errors.As(err, &my) {
+	if my, ok := errors.AsType[*gomysql.MyError](err); ok {
 		return &mysql.MySQLError{Number: my.Code, Message: my.Message}
 	}
 	return err

@@ -1,6 +1,7 @@
 package flavor
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -123,9 +124,7 @@ func (q Querier) Sets(ctx context.Context, query string) (map[string][]Row, erro
 					r[name] = values[i].String
 				}
 				kind := r["kind"]
-				if kind == "" {
-					kind = "replica"
-				}
+				kind = cmp.Or(kind, "replica")
 				sets[kind] = append(sets[kind], r)
 			}
 			if !rows.NextResultSet() {
