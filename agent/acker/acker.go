@@ -26,7 +26,7 @@ import (
 // SourceTLS returns how a source is verified, or nil for a connection without TLS.
 type SourceTLS = func(ctx context.Context, host string, port int) (*tls.Config, error)
 
-// acker answers a log's questions from the replicated state.
+// acker gives a log what it needs from the replicated state.
 type acker struct{ *component.Env }
 
 // witnessLog is the component of a witness that keeps the binary log. The node runs the log.
@@ -113,7 +113,7 @@ func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID 
 // survives a reboot, and the one in runtime_dir a data_dir that is restored from a copy.
 func (svc *acker) logMarks() []string { return []string{svc.Config.DataDir, svc.Config.RuntimeDir} }
 
-// heldByAll is what all hosts with a mysqld have. Of one that has nothing yet nothing is known.
+// heldByAll returns the transactions that every host with a mysqld is known to have.
 func (svc *acker) heldByAll() (all gtid.Set) {
 	s := svc.Cluster.State()
 	for i, m := range s.DataMembers() {

@@ -1,7 +1,6 @@
-// Package acks has the agent beside a replica acknowledge the primary's commits, in the place of its
-// mysqld. The agent receives the binary log too, and syncs once for a group of commits, where mysqld
-// syncs once for each event. What mysqld had not received when it or its host died it gets from the
-// agent's log.
+// Package acks lets a replica's agent acknowledge the primary's commits instead of mysqld. The agent also
+// receives the binary log, and syncs once per group of commits, whereas mysqld syncs every event.
+// After a crash of mysqld or its host, mysqld gets the missing transactions from the agent's log.
 package acks
 
 import (
@@ -31,23 +30,23 @@ const (
 	// sourceFile names the source for which the agent acknowledges, so that an agent that is
 	// started after a crash goes on.
 	sourceFile = "source"
-	// level is how long a seal waits for mysqld to have read what its agent has.
-	level     = 10 * time.Millisecond
-	levelLook = time.Millisecond
+	// catchUpWait is how long a seal waits for mysqld to catch up with its agent.
+	catchUpWait = 10 * time.Millisecond
+	levelLook   = time.Millisecond
 )
 
-// Config is what a Server is made from.
+// Config configures a Server.
 type Config struct {
 	Mysqld node.Mysqld
 	Log    witness.Config // its OnLost, Beside, Held and Pause are filled in
-	// Wanted says that the cluster has agents acknowledge.
+	// Wanted reports whether the cluster's policy is that agents acknowledge.
 	Wanted func() bool
-	// Dismissed says that the recorded ack set is without this node.
+	// Dismissed reports whether the recorded ack set excludes this node.
 	Dismissed func() bool
-	// MostTakeover is how long this replica may come to need to take over: before it does, its
-	// acknowledgements come later and later. It is 0 where that cannot help.
+	// MostTakeover is the longest time this replica may need to take over. Acknowledgements are
+	// increasingly delayed as the limit approaches. It is 0 if delaying cannot help.
 	MostTakeover func() time.Duration
-	// Account is that with which this node replicates.
+	// Account is this node's replication account.
 	Account func() (user, password string)
 }
 
@@ -58,14 +57,14 @@ type Server struct {
 	own *witness.Log
 	log *slog.Logger
 
-	turn turn // of whoever changes who acknowledges
+	turn turn // held while changing who acknowledges
 
 	owner, source, lost, unsynced *note // see the constants that name their files
 
 	executed atomic.Pointer[gtid.Set] // of the server that the log is of, as last seen
 	acking   atomic.Bool              // the agent is to acknowledge
-	seen     atomic.Pointer[look]
-	looked   chan struct{} // wakes Run; whoever looks does so several times a second
+	seen     atomic.Pointer[polledStatus]
+	looked   chan struct{} // wakes Run after each status poll, several times a second
 	pace     pace
 	failures failures
 	loan     loan
@@ -75,8 +74,8 @@ type Server struct {
 	placed time.Time // when the agent was last seen not to acknowledge outside the ack set
 }
 
-// look is a look at mysqld.
-type look struct {
+// polledStatus is the result of a status poll of mysqld.
+type polledStatus struct {
 	mysqlctl.Status
 	at time.Time
 }
@@ -112,7 +111,7 @@ func (s *Server) wake() {
 	}
 }
 
-// beyond is what the agent has and its server lacks.
+// beyond returns the transactions that the agent has and mysqld lacks.
 func (s *Server) beyond(pos mysqlctl.Position) gtid.Set {
 	if s.owner.text() != pos.ServerUUID {
 		return gtid.Set{}
@@ -121,7 +120,7 @@ func (s *Server) beyond(pos mysqlctl.Position) gtid.Set {
 	return has.Minus(pos.All())
 }
 
-// Position has what the agent received, too.
+// Position includes what the agent received.
 func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 	pos, err := s.Mysqld.Position(ctx)
 	if err == nil {
@@ -130,23 +129,23 @@ func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 	return pos, err
 }
 
-// Status has what the agent received, and says of a replica whose agent acknowledges that it does.
+// Status includes what the agent received, and shows the replica as acknowledging if its agent does.
 func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	changes := s.turn.changes()
 	st, err := s.Mysqld.Status(ctx)
 	if err != nil {
 		return st, err
 	}
-	s.seen.Store(&look{st, time.Now()})
+	s.seen.Store(&polledStatus{st, time.Now()})
 	s.wake()
-	st.Problems = slices.Clone(st.Problems) // mysqlctl keeps it for the next glance
+	st.Problems = slices.Clone(st.Problems) // mysqlctl reuses the slice
 	st.Received = st.Received.Union(s.beyond(mysqlctl.Position{ServerUUID: st.ServerUUID, Executed: st.Executed, Received: st.Received}))
 	if st.ServerUUID == s.owner.text() {
 		executed := st.Executed
 		s.executed.Store(&executed)
 	}
-	s.tellLost(&st)
-	s.tellObstacle(&st)
+	s.reportLost(&st)
+	s.reportObstacle(&st)
 	if !s.acking.Load() {
 		return st, nil
 	}
@@ -155,13 +154,13 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 		most = s.cfg.MostTakeover()
 	}
 	runs := st.Replica != nil && st.Replica.SQLState == "Yes"
-	s.pace.look(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), runs, most)
+	s.pace.observe(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), runs, most)
 	_, connected := s.own.Receives()
 	st.ReplicaAckWanted, st.ReplicaAck = true, st.ReplicaAck || connected
 	if connected && st.Replica != nil {
-		s.pace.tell(&st)
-		st.Replica = s.heard(*st.Replica)
-		if changes || s.turn.changes() { // mysqld connects anew, and its agent receives meanwhile
+		s.pace.report(&st)
+		st.Replica = s.withAgentStatus(*st.Replica)
+		if changes || s.turn.changes() { // the agent keeps receiving while mysqld reconnects
 			st.Replica.IOState = "Yes"
 		}
 	}
@@ -169,8 +168,8 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	return st, nil
 }
 
-// heard says of a replica what its agent hears from the source, which acknowledges and may be ahead of it.
-func (s *Server) heard(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStatus {
+// withAgentStatus updates r from the agent's connection to the source, which may be ahead of mysqld's.
+func (s *Server) withAgentStatus(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStatus {
 	silence, long := s.own.Hears()
 	if r.HeartbeatAge < 0 || silence < r.HeartbeatAge {
 		r.HeartbeatAge = silence
@@ -181,8 +180,8 @@ func (s *Server) heard(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStatus {
 	return &r
 }
 
-// Follow has the agent acknowledge, if somebody is to, the cluster wants it so, and the agent can.
-// Whoever acknowledges to src already goes on: Run makes the change without delaying commits.
+// Follow replicates from src. With ack, the agent acknowledges if the policy asks for it and the agent can.
+// If mysqld or the agent already acknowledges to src, it continues: Run switches without delaying commits.
 func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	defer s.turn.take()()
 	defer s.wake()
@@ -191,7 +190,7 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 		s.leave()
 		return s.Mysqld.Follow(ctx, src, false)
 	}
-	// A source listens to a new connection up to a second late: one that is there stays.
+	// Keep an existing connection: a source takes up to a second to notice a new one.
 	from, connected := s.own.Receives()
 	attached := s.acking.Load() && connected && *from == source(src)
 	if s.obstacle() != nil || s.mysqldAcksTo(src) {
@@ -227,7 +226,7 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 	return errors.Join(err, received)
 }
 
-// mysqldAcksTo says that mysqld itself acknowledged to src at the last look.
+// mysqldAcksTo reports whether mysqld itself acknowledged to src at the last poll.
 func (s *Server) mysqldAcksTo(src mysqlctl.Source) bool {
 	st := s.seen.Load()
 	return st != nil && st.ReplicaAck && st.Replica != nil && st.Replica.SourceHost == src.Host && st.Replica.SourcePort == src.Port
@@ -248,9 +247,9 @@ func source(src mysqlctl.Source) raftfsm.Source {
 	return raftfsm.Source{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password}
 }
 
-// begin sees that the log is of this server's data, and goes on from there.
+// begin ensures that the log belongs to this server's data and continues from its position.
 func (s *Server) begin(ctx context.Context) error {
-	if err := s.own.Seal(); err != nil { // else what it has is not known to the last transaction
+	if err := s.own.Seal(); err != nil { // otherwise the log's position is not exact
 		return err
 	}
 	pos, err := s.Mysqld.Position(ctx)
@@ -260,7 +259,7 @@ func (s *Server) begin(ctx context.Context) error {
 	s.executed.Store(&pos.Executed)
 	has, _ := s.own.Position()
 	mine := s.owner.text() == pos.ServerUUID
-	// One that ends before its mysqld is needed for nothing, and its source may have purged what comes next.
+	// A log that is behind mysqld is useless, and the source may have purged its next transactions.
 	if !mine || pos.Executed.Contains(has) && !has.Contains(pos.Executed) {
 		if err := s.own.BeginAnew(pos.Executed); err != nil {
 			return err
@@ -269,11 +268,11 @@ func (s *Server) begin(ctx context.Context) error {
 	return s.owner.set(pos.ServerUUID)
 }
 
-// enter notes that the agent acknowledges to src.
+// enter records that the agent acknowledges to src.
 func (s *Server) enter(src mysqlctl.Source) {
 	s.acking.Store(true)
 	if err := s.source.set(address(src.Host, src.Port)); err != nil {
-		s.log.Debug("source not noted", "err", err)
+		s.log.Debug("cannot record the source", "err", err)
 	}
 }
 
@@ -288,7 +287,7 @@ func (s *Server) stop() {
 	s.own.Stop()
 	s.pace.release()
 	if err := s.source.clear(); err != nil {
-		s.log.Debug("the note of the source is not removed", "err", err)
+		s.log.Debug("cannot remove the source file", "err", err)
 	}
 }
 
@@ -299,7 +298,7 @@ func (s *Server) SetReplicaAck(ctx context.Context, ack bool) error {
 	return s.Mysqld.SetReplicaAck(ctx, ack)
 }
 
-// SealReplica ends the acknowledgements of both.
+// SealReplica stops both mysqld and the agent from acknowledging.
 func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	defer s.turn.take()()
 	if err := s.own.Verified(ctx); err != nil {
@@ -310,7 +309,7 @@ func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	}
 	from, _ := s.own.Receives()
 	if s.stop(); from != nil {
-		s.awaitLevel(ctx)
+		s.awaitCatchUp(ctx)
 	}
 	defer s.loan.end()
 	pos, err := s.Mysqld.SealReplica(ctx)
@@ -320,9 +319,9 @@ func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	return pos, err
 }
 
-// awaitLevel gives mysqld a moment to read what its source has sent: nothing has to be completed then.
-func (s *Server) awaitLevel(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, level)
+// awaitCatchUp briefly waits for mysqld to catch up, so that it needs nothing from the agent's log.
+func (s *Server) awaitCatchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
 	for {
 		pos, err := s.Mysqld.Position(ctx)
@@ -342,7 +341,7 @@ func (s *Server) DiscardReceived(ctx context.Context) error {
 	return s.dropLog(ctx)
 }
 
-// dropLog begins the log anew where the server is.
+// dropLog restarts the log at the server's position.
 func (s *Server) dropLog(ctx context.Context) error {
 	pos, err := s.Mysqld.Position(ctx)
 	if err != nil || s.beyond(pos).IsEmpty() {
@@ -351,7 +350,7 @@ func (s *Server) dropLog(ctx context.Context) error {
 	return s.own.BeginAnew(pos.Executed)
 }
 
-// OfflineReceived has what the agent received, too.
+// OfflineReceived includes what the agent received.
 func (s *Server) OfflineReceived() (gtid.Set, error) {
 	set, err := s.Mysqld.OfflineReceived()
 	if err != nil {
@@ -361,7 +360,7 @@ func (s *Server) OfflineReceived() (gtid.Set, error) {
 	return set.Union(s.beyond(mysqlctl.Position{ServerUUID: uuid, Received: set})), err
 }
 
-// Start begins as mysqld does: nothing is acknowledged.
+// Start starts mysqld with neither it nor the agent acknowledging.
 func (s *Server) Start(ctx context.Context) error {
 	defer s.turn.take()()
 	s.leave()
@@ -369,7 +368,7 @@ func (s *Server) Start(ctx context.Context) error {
 		return err
 	}
 	if err := s.dropUnsynced(ctx); err != nil {
-		s.log.Warn("relay logs that may be damaged are not removed", "err", err)
+		s.log.Warn("cannot remove possibly damaged relay logs", "err", err)
 	}
 	return nil
 }

@@ -47,8 +47,8 @@ func (s *Server) complete(ctx context.Context, missing gtid.Set) error {
 	return nil
 }
 
-// loan serves the log to the agent's own mysqld. It outlasts an order that times out, so that
-// the next one does not start a large transaction from its first byte.
+// loan serves the log to the local mysqld. It outlives an order that times out, so that
+// the next order does not restart a large transaction from its first byte.
 type loan struct {
 	mu   sync.Mutex
 	port int
@@ -64,7 +64,7 @@ func (l *loan) begin(ctx context.Context, log *witness.Log) (port int, err error
 	return l.port, err
 }
 
-// end stops serving, and says whether the log was served.
+// end stops serving and reports whether the log was being served.
 func (l *loan) end() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

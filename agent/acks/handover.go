@@ -15,26 +15,26 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// Agent and mysqld change places in two steps. First both acknowledge, which the source counts
-// as one replica. The old one stops only when the new one has caught up with it. So the node
-// is never absent from the ack set, and no commit waits for a backlog.
+// A handover between agent and mysqld has two steps. First both acknowledge, which the source counts
+// as one replica. The old acker stops only when the new acker has caught up. So the node
+// never leaves the ack set, and no commit waits for a backlog.
 const (
-	// catchUpBound is how far behind the new one may be. It is longer than an idle source is silent.
-	catchUpBound = 600 * time.Millisecond
-	catchUpLook  = 10 * time.Millisecond
+	// maxCatchUpLag is how far the new acker may lag. It exceeds an idle source's heartbeat interval.
+	maxCatchUpLag = 600 * time.Millisecond
+	catchUpLook   = 10 * time.Millisecond
 	// yieldPause holds the agent's acknowledgements back while mysqld catches up. mysqld syncs
 	// each event, and would never reach an agent that lets writers go at full speed.
 	yieldPause = 300 * time.Millisecond
-	// absentBound is how long the agent may fail to connect to a source that mysqld hears.
-	absentBound = 400 * time.Millisecond
-	// retryFirst and retryMost bound the pause after the agent has failed to acknowledge.
+	// connectTimeout is how long the agent may fail to connect to a source that mysqld can reach.
+	connectTimeout = 400 * time.Millisecond
+	// retryFirst and retryMax bound the pause after the agent has failed to acknowledge.
 	retryFirst = 5 * time.Second
-	retryMost  = time.Minute
+	retryMax   = time.Minute
 )
 
 var errNotWanted = errors.New("the cluster wants it so")
 
-// obstacle says why the agent is not to acknowledge now.
+// obstacle returns the reason why the agent must not acknowledge now, or nil.
 func (s *Server) obstacle() error {
 	if !s.cfg.Wanted() {
 		return errNotWanted
@@ -45,7 +45,7 @@ func (s *Server) obstacle() error {
 	return s.failures.waiting()
 }
 
-// connectionFailure says why only one of agent and mysqld can connect to the source.
+// connectionFailure returns an error if only one of agent and mysqld can connect to the source.
 func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 	from, connected := s.own.Receives()
 	lasted, failure := s.own.Connection()
@@ -53,7 +53,7 @@ func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 	case from == nil:
 	case crowded(r):
 		return fmt.Errorf("the source has no connection left for both agent and mysqld: %s", r.IOError.Text)
-	case !connected && lasted > absentBound && failure != "" && r.IOState == "Yes" && r.HeartbeatAge >= 0 && r.HeartbeatAge < absentBound:
+	case !connected && lasted > connectTimeout && failure != "" && r.IOState == "Yes" && r.HeartbeatAge >= 0 && r.HeartbeatAge < connectTimeout:
 		return fmt.Errorf("the agent cannot receive from the source: %s", failure)
 	}
 	return nil
@@ -64,8 +64,8 @@ func crowded(r *mysqlctl.ReplicaStatus) bool {
 	return r.IOState != "Yes" && (class == flavor.TooManyConnections || class == flavor.UserLimit)
 }
 
-// acksFor says that this agent, or the one before it, was told to acknowledge to mysqld's source.
-// A seal or an exclusion removes that note.
+// acksFor reports whether this or the previous agent was ordered to acknowledge to mysqld's source.
+// A seal or an exclusion removes that record.
 func (s *Server) acksFor(st *mysqlctl.Status) bool {
 	r := st.Replica
 	return s.acking.Load() && st.SuperReadOnly && r != nil && r.IOState != "No" && s.source.text() == address(r.SourceHost, r.SourcePort)
@@ -87,7 +87,7 @@ func (s *Server) join(ctx context.Context, st *mysqlctl.Status) {
 		s.enter(src)
 		err = s.own.Follow(ctx, source(src), true)
 	}
-	if err != nil && !s.turn.ordered() { // an order sets everything anew
+	if err != nil && !s.turn.ordered() { // an order resets everything
 		s.failures.add(fmt.Errorf("the agent cannot receive from the source: %w", err))
 		s.wake()
 	}
@@ -112,20 +112,20 @@ func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
 	s.log.Info("the agent acknowledges in the place of mysqld")
 }
 
-// lagsBehind says that the agent, since it connected, has not yet got what mysqld has.
+// lagsBehind reports whether the agent has yet to catch up with mysqld since connecting.
 func (s *Server) lagsBehind(st *mysqlctl.Status) bool {
 	_, connected := s.own.Receives()
 	lasted, _ := s.own.Connection()
 	has, _ := s.own.Position()
-	return connected && lasted > catchUpBound && !s.own.Level() && !has.Contains(st.Received)
+	return connected && lasted > maxCatchUpLag && !s.own.Level() && !has.Contains(st.Received)
 }
 
-// askMysqld has mysqld acknowledge beside the agent.
+// askMysqld makes mysqld acknowledge in addition to the agent.
 func (s *Server) askMysqld(ctx context.Context, _ *mysqlctl.Status) { _ = s.mysqldAcks(ctx) }
 
 func (s *Server) mysqldAcks(ctx context.Context) error {
 	err := s.Mysqld.SetReplicaAck(ctx, true)
-	if err != nil && !errors.Is(err, mysqlctl.ErrNotConnected) { // else its receiver tries on
+	if err != nil && !errors.Is(err, mysqlctl.ErrNotConnected) { // the receiver retries by itself
 		s.log.Warn("mysqld does not acknowledge in the place of its agent yet", "err", err)
 		return err
 	}
@@ -134,7 +134,7 @@ func (s *Server) mysqldAcks(ctx context.Context) error {
 }
 
 // handBack has mysqld acknowledge, and ends the agent's receiver if mysqld has caught up.
-// It says whether mysqld is still catching up.
+// It reports whether mysqld is still catching up.
 func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (catchingUp bool) {
 	r := st.Replica
 	_, connected := s.own.Receives()
@@ -148,7 +148,7 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 		}
 	}
 	if helps && s.own.Stalled() {
-		// It stays connected: its disk may only be slow, and it may have most of a large transaction.
+		// The agent stays connected: its disk may only be slow, and it may have most of a large transaction.
 		if s.failures.waiting() == nil {
 			s.failures.add(why)
 		}
@@ -172,8 +172,8 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 	return false
 }
 
-// catchesUp waits a moment for reached. Nobody has caught up while a long transaction is on its
-// way: one of the two may have received much less of it.
+// catchesUp briefly waits for reached. It fails while a long transaction is in transit,
+// because agent and mysqld may have received very different amounts of it.
 func (s *Server) catchesUp(ctx context.Context, reached func() bool) bool {
 	return soon(ctx, func() bool {
 		_, long := s.own.Hears()
@@ -181,17 +181,17 @@ func (s *Server) catchesUp(ctx context.Context, reached func() bool) bool {
 	})
 }
 
-// overlap waits until the source sends to the one that acknowledges from now on; silence says for
-// how long it has not. A source notes a new acker when an old one speaks or leaves, or else a second
-// later: if the old one left first, commits would wait for that second.
+// overlap waits until the source sends to the new acker; silence returns the time since it last did.
+// A source notices a new acker when an old one replies or disconnects, or else after a second.
+// If the old acker left first, commits would wait for that second.
 func overlap(ctx context.Context, silence func() time.Duration) bool {
-	silence() // what came before is news to the first look only
+	silence() // the first call counts older traffic as new
 	began := time.Now()
 	return soon(ctx, func() bool { since := time.Since(began); return silence() < since })
 }
 
 func soon(ctx context.Context, reached func() bool) bool {
-	for end := time.Now().Add(catchUpBound); time.Now().Before(end) && wait.For(ctx, catchUpLook) == nil; {
+	for end := time.Now().Add(maxCatchUpLag); time.Now().Before(end) && wait.For(ctx, catchUpLook) == nil; {
 		if reached() {
 			return true
 		}
@@ -207,8 +207,8 @@ func (s *Server) mysqldSilence(ctx context.Context) time.Duration {
 	return st.Replica.HeartbeatAge
 }
 
-// tellObstacle reports why mysqld acknowledges although the agent is to.
-func (s *Server) tellObstacle(st *mysqlctl.Status) {
+// reportObstacle adds a problem if mysqld acknowledges although the agent should.
+func (s *Server) reportObstacle(st *mysqlctl.Status) {
 	if !st.ReplicaAckWanted || st.Replica == nil || !s.cfg.Wanted() {
 		return
 	}
@@ -232,7 +232,7 @@ type failures struct {
 func (f *failures) add(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.err, f.pause = err, min(max(2*f.pause, retryFirst), retryMost)
+	f.err, f.pause = err, min(max(2*f.pause, retryFirst), retryMax)
 	f.until = time.Now().Add(f.pause)
 }
 

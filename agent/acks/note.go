@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// noteBound is how long a caller waits for a note that is not synced.
-	noteBound = 100 * time.Millisecond
-	// durableBound is how long it waits for one that is.
-	durableBound = 2 * time.Second
+	// writeTimeout is the timeout for writing a note without a sync.
+	writeTimeout = 100 * time.Millisecond
+	// syncTimeout is the timeout for writing a note with a sync.
+	syncTimeout = 2 * time.Second
 )
 
 // note is a fact that the next agent must know, kept as a small file beside the log. Its value
@@ -75,9 +75,9 @@ func (n *note) change(v noteValue) error {
 	n.mu.Unlock()
 	done := make(chan error, 1)
 	go func() { done <- n.store() }()
-	bound := noteBound
+	bound := writeTimeout
 	if n.durable && v.present {
-		bound = durableBound
+		bound = syncTimeout
 	}
 	select {
 	case err := <-done:

@@ -11,21 +11,21 @@ import (
 )
 
 const (
-	// easeFrom is the part of the longest takeover from which on acknowledgements come later.
+	// easeFrom is the fraction of the takeover limit at which delaying starts.
 	easeFrom = 0.25
-	// mostPause is for how long one is held back at the longest.
-	mostPause = time.Second
-	// standsAfter is how long an applier may finish no transaction and still count as moving.
-	standsAfter = 2 * time.Second
+	// maxPause is the longest delay of an acknowledgement.
+	maxPause = time.Second
+	// blockedAfter is how long an applier may finish no transaction and still count as moving.
+	blockedAfter = 2 * time.Second
 	// shownPause is the shortest pause that is reported.
 	shownPause = 5 * time.Millisecond
 	// yieldFor is how long a call of yield lasts.
 	yieldFor = 2 * time.Second
 )
 
-// pace holds acknowledgements back when mysqld applies less than its agent receives: else a takeover
-// would take ever longer. It does not while the applier stands at a long statement or a lock, since
-// fewer writes would not end that any sooner.
+// pace delays acknowledgements when mysqld applies more slowly than its agent receives, to limit the
+// takeover time. It does not while the applier is blocked by a long statement or a lock, since
+// fewer writes would not help.
 type pace struct {
 	mu       sync.Mutex
 	began    time.Time
@@ -59,9 +59,9 @@ func (p *pace) release() {
 	p.pause, p.yields = 0, time.Time{}
 }
 
-// look takes in how far the applier is. most is the longest takeover that is allowed; 0 if pausing
-// cannot help. The time in which the applier does not run, or stands, says nothing of its speed.
-func (p *pace) look(now time.Time, executed, backlog uint64, runs bool, most time.Duration) {
+// observe records the applier's progress. most is the takeover limit, or 0 if delaying cannot help.
+// Time during which the applier is stopped or blocked does not count toward its speed.
+func (p *pace) observe(now time.Time, executed, backlog uint64, runs bool, most time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.began.IsZero() {
@@ -70,7 +70,7 @@ func (p *pace) look(now time.Time, executed, backlog uint64, runs bool, most tim
 	if executed != p.executed || backlog == 0 {
 		p.executed, p.moved = executed, now
 	}
-	moves := runs && now.Sub(p.moved) < standsAfter
+	moves := runs && now.Sub(p.moved) < blockedAfter
 	p.meter.Look(now.Sub(p.began), executed, backlog, moves)
 	p.pause = 0
 	if most == 0 || !moves || backlog < raftfsm.FewBehind || p.meter.Rate == 0 {
@@ -78,12 +78,12 @@ func (p *pace) look(now time.Time, executed, backlog uint64, runs bool, most tim
 	}
 	if late := float64(backlog)/p.meter.Rate/most.Seconds() - easeFrom; late > 0 {
 		part := min(1, late/(1-easeFrom))
-		p.pause = time.Duration(part * part * float64(mostPause))
+		p.pause = time.Duration(part * part * float64(maxPause))
 	}
 }
 
-// tell reports that writers are slowed down for the applier.
-func (p *pace) tell(st *mysqlctl.Status) {
+// report adds a problem if writers are being slowed down for the applier.
+func (p *pace) report(st *mysqlctl.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.pause >= shownPause {

@@ -14,7 +14,7 @@ func TestPaceOfAQuickApplier(t *testing.T) {
 	now, executed := time.Now(), uint64(0)
 	for i := range 200 {
 		now, executed = now.Add(200*time.Millisecond), executed+5
-		if p.look(now, executed, uint64(i%40), true, 5*time.Second); p.now() != 0 {
+		if p.observe(now, executed, uint64(i%40), true, 5*time.Second); p.now() != 0 {
 			t.Fatalf("acknowledgements are held back by %s", p.now())
 		}
 	}
@@ -37,7 +37,7 @@ func TestPaceOfAnApplierThatBeginsLate(t *testing.T) {
 		{200 * time.Millisecond, 1720, 60, true},
 	} {
 		now = now.Add(l.after)
-		p.look(now, l.executed, l.backlog, l.runs, 5*time.Second)
+		p.observe(now, l.executed, l.backlog, l.runs, 5*time.Second)
 	}
 	if p.now() != 0 {
 		t.Errorf("acknowledgements are held back by %s", p.now())
@@ -55,7 +55,7 @@ func TestPace(t *testing.T) {
 		commits := writers / (0.013 + p.now().Seconds()) * step.Seconds()
 		applied := min(backlog+commits, applies*step.Seconds())
 		executed, backlog, now = executed+applied, backlog+commits-applied, now.Add(step)
-		p.look(now, uint64(executed), uint64(backlog), true, most)
+		p.observe(now, uint64(executed), uint64(backlog), true, most)
 		if drain := backlog / applies; drain > most.Seconds() {
 			t.Fatalf("a takeover would take %.1f s", drain)
 		}
@@ -65,7 +65,7 @@ func TestPace(t *testing.T) {
 	}
 	for range 100 {
 		now, executed = now.Add(step), executed+1
-		p.look(now, uint64(executed), 0, true, most)
+		p.observe(now, uint64(executed), 0, true, most)
 	}
 	if p.now() != 0 {
 		t.Errorf("acknowledgements are held back by %s with nothing to apply", p.now())
@@ -80,11 +80,11 @@ func TestPaceOfALongStatement(t *testing.T) {
 	now, executed := time.Now(), uint64(0)
 	look := func(applied, backlog uint64) {
 		now, executed = now.Add(step), executed+applied
-		p.look(now, executed, backlog, true, most)
+		p.observe(now, executed, backlog, true, most)
 	}
 	said := func() bool {
 		var st mysqlctl.Status
-		p.tell(&st)
+		p.report(&st)
 		return len(st.Problems) == 1 && st.Problems[0].Code == coded.CodeThrottled
 	}
 	for range 20 {

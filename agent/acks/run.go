@@ -9,28 +9,27 @@ import (
 )
 
 const (
-	// lookOld is the age from which a look at mysqld is no basis for a step.
-	lookOld = time.Second
+	// maxStatusAge is the age at which a polled status is too old to act on.
+	maxStatusAge = time.Second
 	// idleAfter is how long a log is unused before it is emptied or repaired.
 	idleAfter = 5 * time.Second
 	// dismissedAfter is how long the state must show the node outside the ack set. The order to
 	// acknowledge may arrive before the entry that it follows from.
 	dismissedAfter = time.Second
-	// stepBound is what one step of a change may take, and endBound all steps when the agent ends.
-	stepBound = 10 * time.Second
-	endBound  = 8 * time.Second
-	// stepGrace is how long the step that is under way may go on before that.
+	// stepTimeout is the timeout for one step of a handover, shutdownTimeout for all steps at shutdown.
+	stepTimeout     = 10 * time.Second
+	shutdownTimeout = 8 * time.Second
+	// stepGrace is how long a running step may continue at shutdown.
 	stepGrace = 3 * time.Second
-	// statusBound is what a look at mysqld may take within a step.
-	statusBound = 2 * time.Second
+	// statusTimeout is the timeout for reading mysqld's status within a step.
+	statusTimeout = 2 * time.Second
 )
 
-// step is one thing that the agent does by itself. It has the turn, and a fresh look at mysqld.
+// step is an action that the agent takes without an order. It runs under the lock with a fresh status.
 type step func(ctx context.Context, st *mysqlctl.Status)
 
-// Run keeps the log, and has the right one of agent and mysqld acknowledge: after a change of the
-// policy, after a start of the agent, and when the agent cannot. When ctx ends mysqld takes over,
-// so that the agent can be restarted.
+// Run maintains the log and switches acknowledging between agent and mysqld: after a policy change,
+// an agent start or an agent failure. When ctx is done, mysqld takes over so that the agent can restart.
 func (s *Server) Run(ctx context.Context) error {
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -43,15 +42,15 @@ func (s *Server) Run(ctx context.Context) error {
 	s.used, s.placed = time.Now(), time.Now()
 	for ctx.Err() == nil {
 		var exited <-chan struct{}
-		var again <-chan time.Time // nobody looks at a mysqld that hangs
+		var again <-chan time.Time // a hung mysqld produces no status polls
 		if from, _ := s.own.Receives(); from != nil {
 			exited, again = s.Exited(), time.After(dismissedAfter)
 		}
 		select {
 		case <-s.looked:
-			s.look(steps)
+			s.runNextStep(steps)
 		case <-again:
-			s.look(steps)
+			s.runNextStep(steps)
 		case <-exited:
 			s.endWithMysqld()
 		case <-ctx.Done():
@@ -72,13 +71,13 @@ func (s *Server) endWithMysqld() {
 	select {
 	case <-s.Exited():
 		s.leave()
-	default: // another one was started meanwhile
+	default: // mysqld was restarted meanwhile
 	}
 }
 
 // retire hands back to mysqld before the agent ends.
 func (s *Server) retire(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, endBound)
+	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	for again := true; again && ctx.Err() == nil && s.acking.Load() && s.Alive(); {
 		again = false
@@ -88,8 +87,8 @@ func (s *Server) retire(ctx context.Context) {
 	}
 }
 
-// look takes the next step, if one is due.
-func (s *Server) look(ctx context.Context) {
+// runNextStep runs the next step, if one is due.
+func (s *Server) runNextStep(ctx context.Context) {
 	if from, _ := s.own.Receives(); from != nil {
 		s.used = time.Now()
 	}
@@ -103,25 +102,25 @@ func (s *Server) look(ctx context.Context) {
 		return
 	}
 	seen := s.seen.Load()
-	if seen == nil || time.Since(seen.at) > lookOld || !s.Alive() {
+	if seen == nil || time.Since(seen.at) > maxStatusAge || !s.Alive() {
 		return
 	}
-	if s.lost.present() && s.whole(&seen.Status) {
+	if s.lost.present() && s.recovered(&seen.Status) {
 		_ = s.lost.clear() // if the file stays, the next agent checks again
 	}
 	if s.next(&seen.Status) != nil {
 		s.run(ctx, func(ctx context.Context, st *mysqlctl.Status) {
-			if step := s.next(st); step != nil { // an order may have come since that look
+			if step := s.next(st); step != nil { // an order may have arrived since the poll
 				step(ctx, st)
 			}
 		})
 	}
 }
 
-// run calls a step unless an order has the turn. An order that comes meanwhile cancels it.
+// run calls f unless an order holds the lock. An order that arrives meanwhile cancels f.
 func (s *Server) run(ctx context.Context, f step) {
 	s.turn.aside(ctx, func(ctx context.Context) {
-		limited, cancel := context.WithTimeout(ctx, statusBound)
+		limited, cancel := context.WithTimeout(ctx, statusTimeout)
 		st, err := s.Mysqld.Status(limited)
 		cancel()
 		if err == nil {
@@ -162,7 +161,7 @@ func (s *Server) next(st *mysqlctl.Status) step {
 	return nil
 }
 
-// spent says that the log holds something, and that mysqld needs none of it.
+// spent reports whether the log is non-empty and mysqld needs none of it.
 func (s *Server) spent(st *mysqlctl.Status) bool {
 	has, _ := s.own.Position()
 	return !has.IsEmpty() && !s.stillNeeded(st)

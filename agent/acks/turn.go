@@ -5,17 +5,16 @@ import (
 	"sync"
 )
 
-// turn lets one at a time change who acknowledges. What is ordered goes before what the agent does by
-// itself, and ends that.
+// turn serializes changes of who acknowledges. Orders take priority and cancel the agent's own steps.
 type turn struct {
 	busy sync.Mutex
 
 	mu     sync.Mutex
-	orders int // that have the turn, or wait for it
+	orders int // holding or waiting for the lock
 	cancel context.CancelFunc
 }
 
-// take is for an order.
+// take acquires the lock for an order.
 func (t *turn) take() (release func()) {
 	t.mu.Lock()
 	t.orders++
@@ -32,14 +31,14 @@ func (t *turn) take() (release func()) {
 	}
 }
 
-// ordered says that an order waits for its turn, or has it.
+// ordered reports whether an order holds or waits for the lock.
 func (t *turn) ordered() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.orders > 0
 }
 
-// changes says that the agent is changing by itself who acknowledges.
+// changes reports whether one of the agent's own steps is running.
 func (t *turn) changes() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -48,14 +47,14 @@ func (t *turn) changes() bool {
 
 // aside calls f, unless there is an order.
 func (t *turn) aside(ctx context.Context, f func(ctx context.Context)) {
-	ctx, cancel := context.WithTimeout(ctx, stepBound)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	t.mu.Lock()
 	if t.orders > 0 {
 		t.mu.Unlock()
 		return
 	}
-	t.busy.Lock() // at once: only orders hold it for long, and there is none
+	t.busy.Lock() // does not block: only orders hold it for long, and there is none
 	t.cancel = cancel
 	t.mu.Unlock()
 	defer func() {

@@ -6,19 +6,19 @@ import (
 	"ha/mysqlctl"
 )
 
-// unsyncedFile is there while mysqld's relay logs may hold what was not synced, as the agent acknowledges. After a
-// loss of power they have holes, at which an applier would stand for good.
+// unsyncedFile exists while the relay logs may hold unsynced data because the agent acknowledges.
+// After a power loss they can have holes, which would block the applier forever.
 const unsyncedFile = "relay-logs-unsynced"
 
-// relaySynced notes that all relay logs are synced, as mysqld acknowledges.
+// relaySynced records that all relay logs are synced because mysqld acknowledges.
 func (s *Server) relaySynced() {
 	if err := s.unsynced.clear(); err != nil {
-		s.log.Debug("not noted that relay logs are synced", "err", err)
+		s.log.Debug("cannot record that relay logs are synced", "err", err)
 	}
 }
 
-// dropUnsynced throws relay logs away that may have holes, once mysqld was started. The agent has what was
-// acknowledged of them.
+// dropUnsynced discards relay logs that may have holes after mysqld starts. The agent's log has
+// every acknowledged transaction in them.
 func (s *Server) dropUnsynced(ctx context.Context) error {
 	if !s.unsynced.present() {
 		return nil
@@ -39,7 +39,7 @@ func (s *Server) dropUnsynced(ctx context.Context) error {
 	return s.Mysqld.DiscardReceived(ctx)
 }
 
-// follow has mysqld follow and acknowledge, and notes that it syncs what it receives.
+// follow has mysqld follow and acknowledge, and records that it syncs what it receives.
 func (s *Server) follow(ctx context.Context, src mysqlctl.Source) error {
 	err := s.Mysqld.Follow(ctx, src, true)
 	if err == nil {

@@ -55,7 +55,7 @@ func (svc *archiver) ConfigureNode(c *node.Config) {
 	c.AwaitArchived = func(ctx context.Context, set gtid.Set) { awaitArchived(ctx, svc.archive.Status, set, svc.Log) }
 }
 
-// lastUnlogged is for archive.Config.Unlogged.
+// lastUnlogged implements archive.Config.Unlogged.
 func lastUnlogged(s raftfsm.State) time.Time {
 	switch {
 	case s.Break != nil && s.Break.Loading:
@@ -66,7 +66,7 @@ func lastUnlogged(s raftfsm.State) time.Time {
 	return time.UnixMilli(s.UnloggedAt)
 }
 
-// primaryReport is for archive.Config.Primary.
+// primaryReport implements archive.Config.Primary.
 func primaryReport(ctx context.Context, client *http.Client, s raftfsm.State) *raftfsm.Report {
 	m, ok := s.Member(s.Primary)
 	if !ok || s.Outside != nil || s.Phase != raftfsm.PhaseSettled {
@@ -92,7 +92,7 @@ func reportOf(ctx context.Context, client *http.Client, m raftfsm.Member) *raftf
 // fitnessBesidePrimary returns a function that judges this node, for one goroutine. A filter of the
 // binary log counts only if the primary does not have it, so the primary is asked before that refusal.
 func fitnessBesidePrimary(state func() raftfsm.State, own func() raftfsm.Report, ask func(raftfsm.Member) *raftfsm.Report) func(raftfsm.Use) raftfsm.Refusal {
-	var known raftfsm.Report // has the primary's problems only: the rest is soon out of date
+	var known raftfsm.Report // only the primary's problems: the rest goes stale quickly
 	return func(use raftfsm.Use) raftfsm.Refusal {
 		s := state() // first: its checkpoint must not be newer than the report
 		r := own()
@@ -111,8 +111,8 @@ func fitnessBesidePrimary(state func() raftfsm.State, own func() raftfsm.Report,
 	}
 }
 
-// awaitArchived waits until an archive holds a set: a copy brings no binary logs along,
-// and what of the old ones is not archived then never will be.
+// awaitArchived waits until the archive contains set. A rebuild discards the binary logs,
+// so transactions not archived by then never will be.
 func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.Set, log *slog.Logger) {
 	for {
 		s := status()
@@ -129,10 +129,9 @@ func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.S
 
 const archivedPause = 100 * time.Millisecond
 
-// safe is what the cluster can no longer lose, as far as this node's copy of the state
-// says, and a channel that is closed when that is out of date. The primary's checkpoint
-// counts while its reign is settled: the server of one that crashed may report what
-// nobody has acknowledged.
+// safe returns the transactions that the cluster can no longer lose according to the local state, and a
+// channel that is closed when the state changes. The primary's checkpoint counts only while its epoch
+// is settled: after a crash the server may report unacknowledged transactions.
 func (svc *archiver) safe() (set gtid.Set, settled bool, changed <-chan struct{}) {
 	s, changed := svc.Cluster.Watch()
 	if s.Phase != raftfsm.PhaseSettled {

@@ -60,9 +60,9 @@ func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(mysqlctl.S
 	})
 }
 
-// continues fails if gtid_purged has grown beyond what the archive had when the dump began. The
-// import of a mysqldump does that, and the server goes on sending as if nothing were missing. The
-// archive tells that from a purge when it starts the next dump.
+// continues fails if gtid_purged has grown beyond what the archive had when the dump began. Importing
+// a mysqldump does that, and the server keeps sending as if nothing were missing. The archive
+// distinguishes an import from a purge when it starts the next dump.
 func (f fitSource) continues(ctx context.Context, have gtid.Set) error {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()

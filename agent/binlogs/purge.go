@@ -39,9 +39,8 @@ func (p *purger) Problems() []raftfsm.Problem {
 	return nil
 }
 
-// holdersOf are the other members with a mysqld, as far as this node's copy of the state
-// says, and its archive. A checkpoint is a lower bound: one that is out of date keeps
-// more. Of a member that is being copied anew it says nothing of what it will have.
+// holdersOf returns the other data members and this node's archive. A checkpoint is a lower bound, so a
+// stale one only retains more logs. The checkpoint of a member being rebuilt does not predict its data.
 func holdersOf(s raftfsm.State, self raftfsm.NodeID, own *archive.Archive) []purge.Holder {
 	var out []purge.Holder
 	for _, m := range s.DataMembers() {

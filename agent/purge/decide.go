@@ -10,29 +10,27 @@ import (
 )
 
 const (
-	// grace is for how much longer logs are kept for a member that lacks them: a
-	// weekend. After that it has to be copied anew when it comes back.
+	// grace is the extra retention for a member that lacks the logs: a weekend. After that it needs a rebuild.
 	grace = 72 * time.Hour
-	// atOnce is how many bytes go at a time, filesAtOnce how many files, be they short: to
-	// remove them takes locks of the server.
-	atOnce      = 10 << 30
-	filesAtOnce = 200
-	// roomShare of the file system is to stay free, roomMost bytes at most.
-	roomShare = 20
-	roomMost  = 10 << 30
-	// roomLeast is what a PURGE needs: on a full disk it waits for room itself, and
-	// keeps the server's other statements about binary logs waiting.
-	roomLeast = 1 << 20
+	// maxBytes and maxFiles limit the bytes and files per purge, because purging takes server locks.
+	maxBytes = 10 << 30
+	maxFiles = 200
+	// 1/reserveShare of the file system should stay free, up to maxReserve bytes.
+	reserveShare = 20
+	maxReserve   = 10 << 30
+	// minFree is the free space that PURGE needs. On a full disk it blocks, and with it
+	// all other binary log statements.
+	minFree = 1 << 20
 )
 
-// Holder is who may need what is in the server's binary logs.
+// Holder is a member or archive that may need the server's binary logs.
 type Holder struct {
 	Name    string
-	Has     gtid.Set // that much at least
-	Archive bool     // what it misses it can get from nowhere else
+	Has     gtid.Set // a lower bound
+	Archive bool     // has no other source for missing transactions
 }
 
-// facts are what purging goes by.
+// facts are the inputs of decide.
 type facts struct {
 	now        time.Time
 	keep       time.Duration // binlog_expire_logs_seconds
@@ -40,25 +38,25 @@ type facts struct {
 	holders    []Holder
 }
 
-// missing is the room that should be free and is not.
-func (f *facts) missing() int64 { return min(f.size/roomShare, roomMost) - f.free }
+// missing returns the shortfall in free space.
+func (f *facts) missing() int64 { return min(f.size/reserveShare, maxReserve) - f.free }
 
-// verdict is what is to be done.
+// verdict is the result of decide.
 type verdict struct {
-	n     int      // so many files go, the oldest
-	early bool     // some before their time: there is no room
-	lack  []string // members that lack something of them
-	held  string   // why the next does not go too
+	n     int      // number of files to purge, oldest first
+	early bool     // some have not expired, but the disk is nearly full
+	lack  []string // members that lack transactions in those files
+	held  string   // why the next file is kept
 }
 
-// decide looks at binary logs from the oldest on. holds gives the transactions of one.
+// decide chooses the binary logs to purge, oldest first. holds returns the transactions in file i.
 func decide(files []mysqlctl.Binlog, holds func(i int) (gtid.Set, error), f facts) (v verdict, err error) {
 	missing := f.missing()
-	if f.free < roomLeast {
+	if f.free < minFree {
 		return v, nil
 	}
 	var size int64
-	for i := 0; i < len(files)-1 && i < filesAtOnce && size < atOnce && f.keep > 0; i++ {
+	for i := 0; i < len(files)-1 && i < maxFiles && size < maxBytes && f.keep > 0; i++ {
 		age, short := f.now.Sub(files[i].Closed), missing > 0
 		if age <= f.keep && !short {
 			break

@@ -73,8 +73,8 @@ func TestDecide(t *testing.T) {
 		{name: "room is just enough", ages: []time.Duration{day / 2}, keep: day, free: 10 * gb, holders: all},
 		{name: "room is short: the young go, as many as it takes", ages: []time.Duration{day / 2, day / 2, day / 2}, keep: day, free: 8 * gb, holders: all, n: 2, early: true},
 		{name: "room is short, old ones are enough", ages: []time.Duration{3 * day, 2 * day, day / 2}, keep: day, free: 9 * gb, holders: all, n: 2},
-		{name: "there is no room, but for the last", ages: []time.Duration{day / 2, day / 3}, keep: day, free: roomLeast, holders: all, n: 2, early: true},
-		{name: "there is not even room to purge", ages: []time.Duration{2 * day}, keep: day, free: roomLeast - 1, holders: all},
+		{name: "there is no room, but for the last", ages: []time.Duration{day / 2, day / 3}, keep: day, free: minFree, holders: all, n: 2, early: true},
+		{name: "there is not even room to purge", ages: []time.Duration{2 * day}, keep: day, free: minFree - 1, holders: all},
 		{name: "room is short, and a member is gone", ages: []time.Duration{2 * day, day / 2, day / 3}, keep: day, free: 8 * gb,
 			holders: []Holder{member("n2", 1), member("n3", 9)}, n: 2, early: true, lack: "n2"},
 		{name: "room was short, the rest is kept for a member", ages: []time.Duration{2 * day, 2 * day}, keep: day, free: 9 * gb,
@@ -109,7 +109,7 @@ func TestDecideShortLogs(t *testing.T) {
 	for _, c := range []struct {
 		size int64
 		n    int
-	}{{1 << 30, 10}, {100 << 20, 103}, {32 << 20, filesAtOnce}, {4096, filesAtOnce}} {
+	}{{1 << 30, 10}, {100 << 20, 103}, {32 << 20, maxFiles}, {4096, maxFiles}} {
 		files := make([]mysqlctl.Binlog, 1000)
 		for i := range files {
 			files[i].Size = c.size

@@ -1,6 +1,5 @@
-// Package purge removes binary logs that nobody needs any more from this node's server,
-// primary or replica. mysqld by itself would go by their age alone: also where a member
-// that is to follow, or the archive, has not got what is in them.
+// Package purge removes binary logs that are no longer needed from the local server. mysqld
+// expires logs by age alone, even if a replica or the archive still lacks their transactions.
 package purge
 
 import (
@@ -18,12 +17,12 @@ import (
 )
 
 const (
-	// Every is how often the logs are looked at.
+	// Every is the default interval between checks.
 	Every   = 10 * time.Second
 	timeout = 5 * time.Second // for a round
 )
 
-// Server is the local one.
+// Server is the local mysqld.
 type Server interface {
 	TakePurging(ctx context.Context) (after time.Duration, err error)
 	Binlogs() ([]mysqlctl.Binlog, error)
@@ -32,12 +31,12 @@ type Server interface {
 	PurgeTo(ctx context.Context, name string) error
 }
 
-// Config is what a Purger is made from.
+// Config configures a Purger.
 type Config struct {
 	Server  Server
 	Holders func() []Holder
-	Note    func(text string) // tells of logs that went though somebody may want them
-	// HandsOff, if set, says that a person has the server.
+	Note    func(text string) // records that logs were purged that may still be needed
+	// HandsOff, if set, reports whether an operator has taken control of the server.
 	HandsOff func() bool
 	Every    time.Duration // default Every
 	Log      *slog.Logger
@@ -51,7 +50,7 @@ type Purger struct {
 	problem string
 }
 
-// New makes a purger and touches nothing.
+// New returns a Purger that has not started.
 func New(cfg Config) *Purger {
 	if cfg.Every == 0 {
 		cfg.Every = Every
@@ -59,8 +58,7 @@ func New(cfg Config) *Purger {
 	return &Purger{cfg: cfg}
 }
 
-// Problem says why logs are kept though their time is over; "" if none are. It may be
-// called at any time.
+// Problem returns why expired logs are kept, or "" if none are. It is safe for concurrent use.
 func (p *Purger) Problem() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,14 +83,14 @@ func (p *Purger) Run(ctx context.Context) {
 		if err := p.round(ctx); err != nil {
 			text = err.Error()
 		}
-		if text != "" && text != last { // a server that is down has a word of its own
+		if text != "" && text != last { // a stopped server is reported elsewhere
 			p.cfg.Log.Debug("binary logs not purged", "err", text)
 		}
 		last = text
 	}
 }
 
-// round looks once, and purges what it may.
+// round checks the logs once and purges those that are not needed.
 func (p *Purger) round(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -102,7 +100,7 @@ func (p *Purger) round(ctx context.Context) error {
 	}
 	files, err := p.cfg.Server.Binlogs()
 	if err != nil {
-		p.tell("", err)
+		p.setProblem("", err)
 		return err
 	}
 	f := facts{now: time.Now(), keep: keep, holders: p.cfg.Holders()}
@@ -117,14 +115,14 @@ func (p *Purger) round(ctx context.Context) error {
 		all, err := p.cfg.Server.BinlogBefore(ctx, files[i+1].Name)
 		return all.Minus(before), err
 	}, f)
-	p.tell(v.held, err)
+	p.setProblem(v.held, err)
 	if v.n > 0 {
 		err = errors.Join(err, p.purge(ctx, files[:v.n+1], v, f))
 	}
 	return err
 }
 
-func (p *Purger) tell(held string, err error) {
+func (p *Purger) setProblem(held string, err error) {
 	if err != nil && held == "" {
 		held = err.Error()
 	}

@@ -21,11 +21,10 @@ import (
 	"ha/xtra"
 )
 
-// enginesEvery is how often it is looked which tools this host has: a person may have
-// installed one just now.
+// enginesEvery is how often the host is checked for newly installed copy tools.
 const enginesEvery = 30 * time.Second
 
-// newCopier makes what gives copies of this node's mysqld by a tool.
+// newCopier returns the donor that copies this node's data with an external tool.
 func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
 	c := svc.MysqldConfig(s.AgentPassword)
 	place := xtra.Place{DataDir: c.DataDir}
@@ -40,7 +39,7 @@ func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
 		}}
 }
 
-// serverVersion is that of mysqld; empty: not known yet.
+// serverVersion returns mysqld's version, or "" if it is not known yet.
 func (svc *service) serverVersion() string {
 	if n := svc.Node(); n != nil {
 		return n.Report().Version
@@ -48,15 +47,15 @@ func (svc *service) serverVersion() string {
 	return ""
 }
 
-// keepEngines looks again and again which tools there are. A mysqld that does not
-// start says no version, and is what copies are for most: its binary is asked then.
-func (svc *service) keepEngines(ctx context.Context) {
+// detectEngines periodically detects the installed tools. If mysqld does not start, which is when
+// a rebuild is needed most, the version is read from its binary.
+func (svc *service) detectEngines(ctx context.Context) {
 	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
 		limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
 		outside, err := mysqlctl.Outside(limited, host.MysqldConfig(svc.Config, 0, ""))
 		cancel()
 		if err != nil { // then mysqld does not start either
-			svc.Log.Debug("options of mysqld not known", "err", err)
+			svc.Log.Debug("cannot read mysqld's options", "err", err)
 		}
 		svc.outsideData.Store(&outside)
 		version := svc.serverVersion()
@@ -104,7 +103,7 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	s := svc.Cluster.State()
 	donor, ok := s.Member(o.Source.Node)
 	if !ok {
-		return errors.New("the donor is no member")
+		return errors.New("the donor is not a member")
 	}
 	c, err := e.Fetch(ctx, svc.Streams, donor.Address, dir, o.Throttle, func(p api.BackupProgress) {
 		progress(mysqlctl.CloneProgress{Stage: p.Phase, Done: p.Done, Estimate: p.Total})
@@ -122,9 +121,9 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	return svc.complete(ctx, dir, set, s.AgentPassword)
 }
 
-// complete opens a copy with a throw-away server, which proves that it can be opened,
-// and has it take for executed what the tool says is in it and it does not know of:
-// before the copy has a name, so that none without its transactions ever has one.
+// complete opens a copy with a temporary server, which proves it usable, and adds the GTIDs that the
+// tool reported and the server lacks. It runs before the copy is renamed into place, so that a
+// finished copy always has its GTIDs.
 func (svc *service) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
 	c := svc.MysqldConfig(password)
 	md := backup.Private(c, dir, c.LogFile, ".scratch", svc.Log)

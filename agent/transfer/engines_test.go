@@ -45,7 +45,7 @@ func TestEnginesOfAHost(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { a.keepEngines(ctx); close(done) }()
+	go func() { a.detectEngines(ctx); close(done) }()
 	for deadline := time.Now().Add(20 * time.Second); c.Engines() == nil && time.Now().Before(deadline); {
 		_ = wait.For(ctx, 10*time.Millisecond)
 	}

@@ -49,7 +49,7 @@ func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (mysqlctl
 	if s := m.Cluster.State(); s.Primary != m.ID || s.Phase != raftfsm.PhaseSettled {
 		return mysqlctl.Refill{}, coded.Busy("%s is not the settled primary now", m.Config.Name)
 	}
-	if why, _ := localdb.Unreadable(m.Env); why != "" { // who asks has a mysqld to start: it waits for no other
+	if why, _ := localdb.Unreadable(m.Env); why != "" { // the caller is starting its mysqld and must not wait for this one
 		return mysqlctl.Refill{}, coded.Busy("%s cannot be read: %s", m.Config.Name, why)
 	}
 	own, free, err := m.reader.Open(ctx)
@@ -61,25 +61,23 @@ func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (mysqlctl
 }
 
 const (
-	// refillAgain is how soon a primary is asked again that does not answer, refillPatience
-	// for how long.
-	refillAgain    = 100 * time.Millisecond
-	refillPatience = time.Second
-	// lateState is how long this node may take to hear of what the order rests on that starts
-	// its mysqld.
+	// refillRetry and refillTimeout are the retry interval and timeout for an unresponsive primary.
+	refillRetry   = 100 * time.Millisecond
+	refillTimeout = time.Second
+	// lateState is how long the local state may lag behind the order that starts mysqld.
 	lateState = 2 * time.Second
 )
 
-// refillFrom asks the primary. order is the last one that this node was given. Where there is
-// no primary nothing is waited for: the server that is to start may become it.
+// refillFrom fetches the rows from the primary. order is the last order that this node received.
+// Without a primary it does not wait, because the starting server may become the primary.
 func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
 	var last error
 	for began := time.Now(); ; {
-		s, patience := svc.Cluster.State(), refillPatience
+		s, patience := svc.Cluster.State(), refillTimeout
 		p, known := s.Member(s.Primary)
 		switch {
 		case s.Epoch < order.Epoch || s.Epoch == order.Epoch && s.AuthIndex < order.Index:
-			last, patience = errors.New("who is the primary was not known yet"), lateState
+			last, patience = errors.New("the primary was not known yet"), lateState
 		case !known || s.Phase != raftfsm.PhaseSettled:
 			return nil, errors.New("there was no primary then")
 		case p.ID == svc.ID:
@@ -91,7 +89,7 @@ func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables 
 			}
 			last = fmt.Errorf("%s: %w", p.Name, err)
 		}
-		if time.Since(began) > patience || wait.For(ctx, refillAgain) != nil {
+		if time.Since(began) > patience || wait.For(ctx, refillRetry) != nil {
 			return nil, last
 		}
 	}

@@ -40,7 +40,7 @@ type service struct {
 }
 
 func (svc *service) Run(ctx context.Context) error {
-	component.RunBounded(ctx, svc.donor.Tidy, svc.keepEngines)
+	component.RunBounded(ctx, svc.donor.Tidy, svc.detectEngines)
 	return nil
 }
 
@@ -56,7 +56,7 @@ func Unavailable(w http.ResponseWriter, _ *http.Request) {
 	api.WriteError(w, coded.Busy("this agent has no mysqld, or is starting").WithHint("take another donor with --from"))
 }
 
-// newDonor makes what gives backups of this node's mysqld.
+// newDonor returns the donor that serves backups of this node's mysqld.
 func (svc *service) newDonor(s raftfsm.State) *backup.Donor {
 	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
 		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor,
@@ -71,7 +71,7 @@ func (svc *service) selfAsDonor() mysqlctl.Source {
 	return mysqlctl.Source{Host: m.MySQLHost, Port: m.MySQLPort, User: m.ReplicationUser(), Password: m.ReplicationPassword}
 }
 
-// noBackup says what forbids a backup now: a server gives one copy at a time.
+// noBackup returns why a backup cannot start now, or "". A server serves one copy at a time.
 func (svc *service) noBackup() string {
 	if why := localdb.AwaitReadable(svc.Env); why != "" {
 		return why
