@@ -82,7 +82,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		}
 	}()
 	log := a.env.Log
-	a.tellInit = heedInit(ctx, log)
+	a.tellInit = initNotifier(ctx, log)
 	host.UseMyCnfUser(ctx, &a.cfg, log)
 	host.SavePaths(ctx, &a.cfg, log)
 	vip, err := endpoint.OpenVIP(a.env, a.sys.clock, a.conn.Gossip)
@@ -127,7 +127,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			return nil
 		}
 	})
-	group.Go(func() error { // the port closes first, so that nobody waits for answers that cannot come
+	group.Go(func() error { // close the port first, so that no caller waits for a reply that cannot come
 		<-gctx.Done()
 		return server.Close()
 	})

@@ -36,8 +36,8 @@ func (a *Agent) openDataDir() (fresh bool, err error) {
 	return fresh, openStored(a.cfg.DataDir, fresh)
 }
 
-// openStored makes a new node's token file, and refuses to go on without an old
-// one's: an agent that forgot the orders it obeyed would obey old ones again.
+// openStored creates the token file of a new node, and fails if an existing node has lost it: an agent
+// that forgot which orders it carried out would accept old ones again.
 func openStored(dir string, fresh bool) error {
 	if _, err := os.Stat(filepath.Join(dir, lease.TokenFile)); !fresh && errors.Is(err, fs.ErrNotExist) {
 		return coded.Refused(coded.CodeTorn, "%s has a node id but no token file: part of it was lost", dir).
@@ -50,10 +50,9 @@ func openStored(dir string, fresh bool) error {
 	return t.Close()
 }
 
-// makePrivate takes away from others what they may do with the agent's own files,
-// which hold passwords: the data dir may have been there before the agent, with any
-// mode. The directory itself is closed where nothing of somebody else is in it;
-// mysqld's files are, and its clients, where they are configured to be below.
+// makePrivate removes other users' access to the agent's files, which hold passwords: data_dir may have
+// existed before, with any mode. The directory itself is restricted only if it holds nothing that others
+// use, such as files of mysqld or its clients.
 func makePrivate(c *config.Config) error {
 	own := append(raftnode.Files(), lease.TokenFile, locate.PeersFile, locate.PeersFile+".tmp", locate.NoteFile)
 	for _, name := range own {
@@ -74,7 +73,7 @@ func makePrivate(c *config.Config) error {
 			closed = 0o711
 		case strings.HasPrefix(e.Name(), "lease-"), strings.HasPrefix(e.Name(), raftnode.IDFile+"."), e.Type()&os.ModeSocket != 0:
 		default:
-			return nil // somebody else's directory
+			return nil // others use this directory
 		}
 	}
 	if slices.ContainsFunc(shared(c), func(s string) bool { return config.Within(c.DataDir, s) }) {
@@ -87,17 +86,17 @@ func makePrivate(c *config.Config) error {
 	return os.Chmod(c.DataDir, info.Mode().Perm()&closed)
 }
 
-// shared are the configured paths that others than the agent use.
+// shared returns the configured paths that other programs use.
 func shared(c *config.Config) []string {
 	all := []string{c.MySQL.DataDir, c.MySQL.Socket, c.MySQL.PidFile, c.MySQL.LogFile, c.MySQL.DefaultsFile, c.MySQL.Mysqld, c.Archive.Dir}
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }
 
-// noteForClients has the commands on this host find an agent that was started with flags only:
-// no configuration file tells them its address and its secret.
+// noteForClients records the agent's address and secret file for commands on this host. They have no
+// other way to find an agent that was started without a configuration file.
 func (a *Agent) noteForClients() error {
 	path := filepath.Join(a.cfg.RuntimeDir, locate.NoteFile)
-	if a.cfg.Secret != "" && a.cfg.SecretPath == "" { // it is in a configuration file, and is not copied out of there
+	if a.cfg.Secret != "" && a.cfg.SecretPath == "" { // never copy a secret out of the configuration file
 		_ = os.Remove(path)
 		return nil
 	}

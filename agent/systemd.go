@@ -11,13 +11,13 @@ import (
 // notifySocket is where systemd listens for a service of Type=notify.
 const notifySocket = "NOTIFY_SOCKET"
 
-// initBound is how long the agent waits for an init system that does not read.
-const initBound = time.Second
+// notifyTimeout is the timeout for writing to the init system.
+const notifyTimeout = time.Second
 
-// heedInit gives what tells the init system how far the agent is, in the words of sd_notify(3).
-// mysqld and the hooks do not inherit the socket: they would speak for the agent. Nothing is said when the
-// agent ends: after STOPPING=1 systemd kills the process in time, where [Run] starts another agent in it.
-func heedInit(ctx context.Context, log *slog.Logger) (tell func(state string)) {
+// initNotifier returns a function that reports the agent's progress with sd_notify(3). mysqld and hooks do
+// not inherit the socket, so they cannot report for the agent. STOPPING=1 is never sent: systemd would
+// then kill the process, in which [Run] may start another agent.
+func initNotifier(ctx context.Context, log *slog.Logger) (tell func(state string)) {
 	path := os.Getenv(notifySocket)
 	_ = os.Unsetenv(notifySocket)
 	if path == "" {
@@ -29,7 +29,7 @@ func heedInit(ctx context.Context, log *slog.Logger) (tell func(state string)) {
 		}
 		c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 		if err == nil {
-			_ = c.SetWriteDeadline(time.Now().Add(initBound))
+			_ = c.SetWriteDeadline(time.Now().Add(notifyTimeout))
 			_, err = c.Write([]byte(state))
 			_ = c.Close()
 		}

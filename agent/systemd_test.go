@@ -32,7 +32,7 @@ func TestHeedInit(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var log bytes.Buffer
-	tell := heedInit(ctx, slog.New(slog.NewTextHandler(&log, nil)))
+	tell := initNotifier(ctx, slog.New(slog.NewTextHandler(&log, nil)))
 	hears("STATUS=")
 	if left, is := os.LookupEnv(notifySocket); is {
 		t.Errorf("mysqld would inherit %s=%s", notifySocket, left)
@@ -62,7 +62,7 @@ func TestHeedInitWhileStartingAnew(t *testing.T) {
 	defer socket.Close()
 	t.Setenv(notifySocket, path)
 	ctx, stop := context.WithCancel(t.Context())
-	heedInit(ctx, slog.New(slog.DiscardHandler))
+	initNotifier(ctx, slog.New(slog.DiscardHandler))
 	stop()
 	var heard []string
 	for buf := make([]byte, 1000); ; {

@@ -36,7 +36,7 @@ type Conn struct {
 
 // New returns a connection that is not open yet, and makes it the cluster of env.
 func New(env *component.Env) *Conn {
-	cn := &Conn{Env: env, FSM: state.New(), notes: make(chan string, maxNotes), failovers: make(chan explain.Seen, maxNotes)}
+	cn := &Conn{Env: env, FSM: state.New(), notes: make(chan string, maxQueuedEvents), failovers: make(chan explain.Seen, maxQueuedEvents)}
 	env.Cluster = cn
 	return cn
 }
@@ -74,7 +74,7 @@ func (cn *Conn) Open(o Options) (err error) {
 
 // Run coordinates while this agent leads, and delivers its events.
 func (cn *Conn) Run(ctx context.Context) error {
-	component.RunAll(ctx, cn.coordinate, cn.leaveFullDisk, cn.watchRemoval, cn.keepNoting, cn.saveFailovers)
+	component.RunAll(ctx, cn.coordinate, cn.leaveFullDisk, cn.watchRemoval, cn.deliverEvents, cn.saveFailovers)
 	return nil
 }
 
@@ -102,8 +102,7 @@ func (cn *Conn) Leader() (id, addr string) {
 	return id, addr
 }
 
-// addressOf gives where a node's agent is: as the group knows, else as gossip
-// says.
+// addressOf returns the address of a node's agent, from the cluster's records or else from gossip.
 func (cn *Conn) addressOf(id string) (string, bool) {
 	if m, ok := cn.FSM.Member(raftfsm.NodeID(id)); ok {
 		return m.Address, true

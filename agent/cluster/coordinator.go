@@ -16,13 +16,13 @@ import (
 	"ha/raftfsm"
 )
 
-// newCoordinator wires a coordinator to Raft and to the orders' way out.
+// newCoordinator returns a coordinator that is connected to Raft and can send orders.
 func (cn *Conn) newCoordinator(step func(string)) *coordinator.Coordinator {
 	return coordinator.New(coordinator.Config{Self: cn.ID, FSM: cn.FSM, Raft: cn.Raft, Servers: cn.RaftServers, Change: cn.changeVoters,
-		Order: cn.sendOrder, Answers: cn.answers, News: cn.askNews, Twin: cn.twin, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.changed})
+		Order: cn.sendOrder, Answers: cn.answers, News: cn.requestReport, Twin: cn.twin, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.changed})
 }
 
-// coordinate coordinates whenever this node leads.
+// coordinate runs the coordinator whenever this node is the Raft leader.
 func (cn *Conn) coordinate(ctx context.Context) {
 	var wg sync.WaitGroup
 	stop := func() {}
@@ -67,8 +67,7 @@ func (cn *Conn) changeVoters(ctx context.Context, ch raftfsm.VoterChange, s raft
 	return fmt.Errorf("unknown change %q", ch.Kind)
 }
 
-// answers says that the member's agent is alive: at its address somebody answers
-// with its id.
+// answers reports whether an agent with the member's ID responds at the member's address.
 func (cn *Conn) answers(ctx context.Context, m raftfsm.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
@@ -76,8 +75,8 @@ func (cn *Conn) answers(ctx context.Context, m raftfsm.Member) bool {
 	return err == nil && p.Node == m.ID
 }
 
-// twin gives the address of a living agent other than at now that has the id of m: somebody
-// has copied its data_dir. One that only has a new address says so itself.
+// twin returns the address of a second running agent with m's ID, which means that a data_dir was
+// copied. An agent that has only moved reports its new address itself.
 func (cn *Conn) twin(ctx context.Context, m raftfsm.Member, now string) string {
 	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
@@ -88,7 +87,7 @@ func (cn *Conn) twin(ctx context.Context, m raftfsm.Member, now string) string {
 	return p.Address
 }
 
-// atCoordinator has the coordinator do something, be that this agent or another one.
+// atCoordinator runs a request on the coordinator, which may be this agent.
 func atCoordinator[In, Out any](ctx context.Context, cn *Conn, path string, do func(context.Context, In) (Out, error), in In) (out Out, err error) {
 	switch id, addr := cn.Leader(); id {
 	case "":
@@ -107,7 +106,7 @@ func (cn *Conn) RequestHandOver(ctx context.Context) error {
 		left = time.Until(end)
 	}
 	req := api.HandOver{From: cn.ID, Timeout: left}
-	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout) // it may hang, and another one be elected
+	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout) // the coordinator may hang and be replaced
 	defer cancel()
 	_, err := atCoordinator(ctx, cn, api.PathHandOver, cn.Coordinator.TakeHandOver, req)
 	return err

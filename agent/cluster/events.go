@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// maxNotes wait to be told; more than that in a minute tell nobody anything.
-	maxNotes = 32
-	// noteTries and notePause: a coordinator may have to be elected first.
-	noteTries = 120
-	notePause = 500 * time.Millisecond
+	// maxQueuedEvents limits the queue of undelivered events; more in a minute would only be noise.
+	maxQueuedEvents = 32
+	// eventAttempts and notePause leave time to elect a coordinator.
+	eventAttempts   = 120
+	eventRetryDelay = 500 * time.Millisecond
 )
 
 // Record adds an event about this node to the cluster's events. It returns at once. An event that cannot
@@ -31,8 +31,8 @@ func (cn *Conn) Record(text string) {
 	}
 }
 
-// keepNoting tells the coordinator, in order.
-func (cn *Conn) keepNoting(ctx context.Context) {
+// deliverEvents delivers queued events to the coordinator, in order.
+func (cn *Conn) deliverEvents(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -45,11 +45,11 @@ func (cn *Conn) keepNoting(ctx context.Context) {
 
 func (cn *Conn) sendNote(ctx context.Context, text string) {
 	var err error
-	for range noteTries {
+	for range eventAttempts {
 		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 		err = cn.RecordNow(limited, text)
 		cancel()
-		if err == nil || wait.For(ctx, notePause) != nil {
+		if err == nil || wait.For(ctx, eventRetryDelay) != nil {
 			return
 		}
 	}
@@ -93,8 +93,8 @@ func (cn *Conn) saveFailovers(ctx context.Context) {
 	}
 }
 
-// pageTries is how often a page is written anew that others write at the same time.
-const pageTries = 10
+// recordAttempts limits the attempts to update a shared record that others write concurrently.
+const recordAttempts = 10
 
 // WritePage updates a record that all agents share. change maps its text to the next one, and is called
 // again if another agent was faster.
@@ -111,7 +111,7 @@ func (cn *Conn) WritePage(ctx context.Context, key string, change func(text stri
 			return err
 		case now.Text == next:
 			return nil
-		case try == pageTries || ctx.Err() != nil:
+		case try == recordAttempts || ctx.Err() != nil:
 			return errors.Join(errors.New("others write the page "+key+" all the time"), ctx.Err())
 		}
 		p = now

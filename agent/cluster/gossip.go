@@ -31,7 +31,7 @@ func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Co
 	}, nil
 }
 
-// meta is what gossip says of this agent.
+// meta returns this agent's gossip metadata.
 func (cn *Conn) meta() gossip.Meta {
 	return gossip.Meta{ID: string(cn.ID), Name: cn.Config.Name, Addr: cn.Config.Advertise, Cluster: cn.ClusterID(), Version: cn.Version, Witness: cn.Config.Witness, Lineage: cn.Raft.Lineage().String(), MACs: cn.macs()}
 }
@@ -40,7 +40,7 @@ func (cn *Conn) meta() gossip.Meta {
 // one's ID.
 func (cn *Conn) RunGossip(ctx context.Context) {
 	g := cn.Gossip()
-	tick := time.NewTicker(metaEvery)
+	tick := time.NewTicker(metaInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -56,8 +56,8 @@ func (cn *Conn) RunGossip(ctx context.Context) {
 	}
 }
 
-// metaEvery is how often it is looked whether links have changed.
-const metaEvery = 10 * time.Second
+// metaInterval is the interval between checks for changed network links.
+const metaInterval = 10 * time.Second
 
 func unmapped(ap netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())

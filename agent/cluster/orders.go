@@ -57,16 +57,16 @@ func (cn *Conn) SendReport(ctx context.Context, r raftfsm.Report) (raftfsm.Grant
 	return rpc.Call[raftfsm.Grant](ctx, cn.Streams, addr, api.PathReport, r)
 }
 
-// newsBound is how long the question for a report may take: after it another one is asked.
-const newsBound = 500 * time.Millisecond
+// reportTimeout is the timeout of a request for a report.
+const reportTimeout = 500 * time.Millisecond
 
-// askNews has the agent of a member report at once.
-func (cn *Conn) askNews(ctx context.Context, m raftfsm.Member) {
+// requestReport asks a member's agent to report immediately.
+func (cn *Conn) requestReport(ctx context.Context, m raftfsm.Member) {
 	if m.ID == cn.ID {
 		_, _ = cn.news(ctx, struct{}{})
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, newsBound)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	if _, err := rpc.Call[struct{}](ctx, cn.HTTP, m.Address, api.PathNews, struct{}{}); err != nil && !errors.Is(err, rpc.ErrNotFound) {
 		cn.Log.Debug("not asked for news", "name", m.Name, "err", err)

@@ -41,11 +41,10 @@ func RaftError(err error) error {
 	return coded.Failed("Raft: %w", err)
 }
 
-// raftMarkFile stands in mysqld's data dir.
+// raftMarkFile is the name of the mark file in mysqld's data directory.
 const raftMarkFile = "ha.mark"
 
-// raftMarks are where this node keeps how far its Raft store has come: on what
-// are other file systems, usually.
+// raftMarks returns the files that record the Raft store's progress, usually on other file systems.
 func (cn *Conn) raftMarks() []raftnode.MarkFile {
 	files := []raftnode.MarkFile{{Path: filepath.Join(cn.Config.RuntimeDir, "mark-"+string(cn.ID))}}
 	if !cn.Config.Witness {
@@ -73,10 +72,9 @@ func (cn *Conn) Problems() []raftfsm.Problem {
 	return nil
 }
 
-// leaveFullDisk hands leadership to a voter that has room, when this node has
-// none: before a command finds that out, which would cost an election. Where
-// nobody has room it stays, and leases are granted until something is to be
-// committed.
+// leaveFullDisk transfers leadership to a voter with free space when this node has none, before a failed
+// write forces an election. If no voter has space, this node stays the leader and grants leases until
+// something has to be committed.
 func (cn *Conn) leaveFullDisk(ctx context.Context) {
 	for wait.Idle(ctx, time.Second) == nil {
 		if cn.Raft.DiskFull() == nil || !cn.Raft.IsLeader() {
@@ -92,7 +90,7 @@ func (cn *Conn) leaveFullDisk(ctx context.Context) {
 	}
 }
 
-// givenUpError is [raftnode.ErrGivenUp] for a person.
+// givenUpError explains [raftnode.ErrGivenUp] to an operator.
 func givenUpError(err error) error {
 	return coded.Refused(coded.CodeLeftBehind, "%w: with others that were, it could make a second primary", err).
 		WithHint("%s", RemovedHint)

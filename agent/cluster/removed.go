@@ -11,10 +11,8 @@ import (
 	"ha/wire"
 )
 
-// A person removes a node in two steps: it is marked as leaving, and forgotten
-// once nothing rests on it. Its agent, if it runs, stays up beside its read-only
-// mysqld and does not join again by itself: for that its data dir is emptied
-// and it is started with --join, as a new node.
+// A node is removed in two steps: it is marked as leaving, and deleted once nothing depends on it. Its
+// agent keeps running with mysqld read-only. To rejoin as a new node, it needs an empty data_dir and --join.
 
 // RemovedHint tells an operator how to bring a removed node back.
 const RemovedHint = "to make it a new node: stop its agent and its mysqld, move everything except MySQL's data out of its data_dir, and start the agent with --join"
@@ -22,7 +20,7 @@ const RemovedHint = "to make it a new node: stop its agent and its mysqld, move 
 // Removed reports whether this node was removed from its cluster.
 func (cn *Conn) Removed() bool { return cn.removed.Load() }
 
-// watchRemoval notices that this node is forgotten.
+// watchRemoval detects that this node was deleted from the cluster.
 func (cn *Conn) watchRemoval(ctx context.Context) {
 	was := false
 	for {
@@ -48,7 +46,7 @@ func (cn *Conn) MarkRemoved() {
 	}
 }
 
-// estranged says that a node is of the old group: neither its word nor its evidence counts.
+// estranged reports whether a node belongs to the Raft group from before a recovery, and must be ignored.
 func (cn *Conn) estranged(id raftfsm.NodeID) error {
 	l := cn.Raft.Lineage()
 	if l.Gave(string(cn.ID)) {

@@ -50,7 +50,7 @@ func (cn *Conn) coordinates(ctx context.Context) (api.Status, error) {
 	return st, nil
 }
 
-// clientName is in the certificates of command lines; agents have their ids there.
+// clientName is the name in the CLI's certificates; those of agents carry the node ID.
 const clientName = "client"
 
 func policyOf(s raftfsm.State, _ string, _ url.Values) (api.Policy, error) {
@@ -85,8 +85,8 @@ func requestOf(s raftfsm.State, doing string, q url.Values) (api.Outcome, error)
 	return coordinator.Outcome(&s, index, raftfsm.NodeID(q.Get("target")), doing), nil
 }
 
-// operate serves what only the coordinator does. What an agent passed on is not
-// passed on once more: two agents may take each other for the coordinator.
+// operate serves a request that only the coordinator handles. A request is forwarded at most once,
+// because two agents may each take the other for the coordinator.
 func operate[In, Out any](cn *Conn, path string, do func(context.Context, In) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if wire.PeerName(r.TLS) != clientName {
@@ -107,8 +107,7 @@ func operate[In, Out any](cn *Conn, path string, do func(context.Context, In) (O
 	}
 }
 
-// look serves what every agent can tell from its copy of the state. The
-// coordinator's is preferred: it is the newest.
+// look serves a query from the replicated state, preferring the coordinator's copy, which is the newest.
 func look[Out any](cn *Conn, own func(s raftfsm.State, doing string, q url.Values) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s, _, doing, leading := cn.Coordinator.Status(); leading {
@@ -133,12 +132,10 @@ func look[Out any](cn *Conn, own func(s raftfsm.State, doing string, q url.Value
 	}
 }
 
-// A rebuild is asked for like a switchover: what is recorded is done by the agents,
-// whoever coordinates. How far it is stands in the recipient's reports, which the
-// coordinator has; how it ended is in the state.
+// A rebuild, like a switchover, is recorded in the state and survives a change of coordinator. Its
+// progress is in the recipient's reports, which the coordinator has; its result is in the state.
 
-// rebuilds tells of all copies: the coordinator with their progress, without one each
-// agent what it knows.
+// rebuilds lists all rebuilds. Only the coordinator can include their progress.
 func (cn *Conn) rebuilds(w http.ResponseWriter, r *http.Request) {
 	if s, v, doing, leading := cn.Coordinator.Status(); leading {
 		rpc.Reply(w, status.RebuildsOf(&s, &v, doing, cn.Config.Name, time.Now()), nil)

@@ -19,7 +19,7 @@ func (cn *Conn) Status(ctx context.Context) api.Status {
 	if st, ok := cn.CoordinatorStatus(ctx); ok {
 		return st
 	}
-	if !cn.Removed() { // else nobody tells it of a leader
+	if !cn.Removed() { // a removed node never learns of a leader
 		cn.AwaitLeader(ctx)
 	}
 	if id, addr := cn.Leader(); id != "" && id != string(cn.ID) {
@@ -94,8 +94,8 @@ func raftOf(servers []raftfsm.RaftServer) []api.RaftServer {
 	return out
 }
 
-// gather answers for the cluster without a coordinator: every agent that can be
-// reached says what it knows by itself. The newest copy of the state counts.
+// gather builds the status without a coordinator, by asking every reachable agent. The newest copy of
+// the state wins.
 func (cn *Conn) gather(ctx context.Context) api.Status {
 	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
@@ -143,7 +143,7 @@ func (cn *Conn) gather(ctx context.Context) api.Status {
 	return status.Build(in)
 }
 
-// majority says that more than half of the voters were reached.
+// majority reports whether more than half of the voters were reached.
 func majority(servers []api.RaftServer, reached map[raftfsm.NodeID]bool) bool {
 	voters, up := 0, 0
 	for _, s := range servers {
@@ -169,7 +169,6 @@ func (cn *Conn) AwaitLeader(ctx context.Context) {
 
 const (
 	electionGrace = 700 * time.Millisecond
-	// ReportGrace is how long the first reports may take to come to a new
-	// coordinator.
+	// ReportGrace is how long a new coordinator waits for the first reports.
 	ReportGrace = 600 * time.Millisecond
 )

@@ -46,9 +46,9 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 		}
 	}
 	if svc.Cluster.ClusterID() != "" || svc.conn.Raft.Barrier(ctx) == nil && svc.Cluster.ClusterID() != "" {
-		return nil // it had been founded already
+		return nil // already bootstrapped
 	}
-	if svc.Config.Found && !svc.looked && (len(host.UserSchemas(svc.Config.MySQL.DataDir)) > 0 || mayBeReplica(svc.Config.MySQL.DataDir, true)) { // it had begun to found, and was stopped
+	if svc.Config.Found && !svc.looked && (len(host.UserSchemas(svc.Config.MySQL.DataDir)) > 0 || mayBeReplica(svc.Config.MySQL.DataDir, true)) { // an earlier bootstrap was interrupted
 		if err := svc.checkExistingData(ctx); err != nil {
 			return err
 		}
@@ -70,20 +70,20 @@ func orUnknown(s string) string {
 	return s
 }
 
-// restored says that `ha restore` has put the data there for a new cluster.
+// restored reports whether `ha restore` prepared the data for a new cluster.
 func restored(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, backup.RestoredFile))
 	return err == nil
 }
 
-// An agent without --join founds a cluster, unless there is one that it belongs to. One
-// whose disks were emptied does not know its cluster, but that one knows its address and
-// calls there, within a second. A host remembers such a call, and never founds by itself afterwards.
+// An agent without --join bootstraps a cluster unless it already belongs to one. A host with wiped disks
+// has forgotten its cluster, but the cluster contacts it within a second. The host records that contact
+// and never bootstraps automatically afterwards.
 
 const (
-	// listenFirst is how long a founder listens for a cluster that calls: a leader does so at once, who
-	// hears of none after unledAfter.
-	listenFirst = 1500 * time.Millisecond
+	// bootstrapDelay is how long an agent waits for such contact before it bootstraps. A leader calls
+	// immediately; an agent without a leader calls after unledAfter.
+	bootstrapDelay = 1500 * time.Millisecond
 )
 
 // bootstrapUnlessMember creates a cluster, unless this host turns out to belong to one.
@@ -94,14 +94,16 @@ func (svc *Service) bootstrapUnlessMember(ctx context.Context) error {
 	return svc.bootstrapCluster(ctx)
 }
 
-// toldToFound reports whether a person has asked for a new cluster on this host's data.
-func (svc *Service) toldToFound() bool { return svc.Config.Found || restored(svc.Config.MySQL.DataDir) }
+// bootstrapRequested reports whether an operator asked for a new cluster on this host's data.
+func (svc *Service) bootstrapRequested() bool {
+	return svc.Config.Found || restored(svc.Config.MySQL.DataDir)
+}
 
 // knownPeers are the addresses of a cluster's agents that this host has met in earlier runs.
 func (svc *Service) knownPeers() []string {
 	var addrs []string
 	text, err := os.ReadFile(filepath.Join(svc.Config.DataDir, locate.PeersFile))
-	if err != nil || svc.toldToFound() || json.Unmarshal(text, &addrs) != nil {
+	if err != nil || svc.bootstrapRequested() || json.Unmarshal(text, &addrs) != nil {
 		return nil
 	}
 	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == svc.Config.Advertise })
@@ -111,7 +113,7 @@ func (svc *Service) knownPeers() []string {
 // this host as a member.
 func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err error) {
 	if svc.conn.Raft.LastIndex() > 0 {
-		return false, nil // it has founded, or had begun to
+		return false, nil // bootstrap has finished or begun
 	}
 	dir := svc.Config.MySQL.DataDir
 	id, named := host.ClusterOfData(dir)
@@ -131,7 +133,7 @@ func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err 
 	switch {
 	case err != nil:
 		return false, err
-	case addr != "" && (svc.toldToFound() || id != "" && p.Cluster != "" && id != p.Cluster):
+	case addr != "" && (svc.bootstrapRequested() || id != "" && p.Cluster != "" && id != p.Cluster):
 		return false, coded.Refused(coded.CodeClusterLives, "cluster %s lives and has this host as a member: %s at %s says so", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
 			WithHint("to take this host back into it start the agent with --join %s; to have it found another one, remove it there (ha remove NODE --gone)", addr)
 	case addr != "":
@@ -155,10 +157,10 @@ func (svc *Service) joinBack(ctx context.Context, known ...string) error {
 	return svc.join(ctx, known...)
 }
 
-// elsewhere gives an agent of a cluster that has this host as a member; empty: nobody
-// called. p is empty if the caller did not answer in turn.
+// elsewhere returns an agent of a cluster that has this host as a member, or nothing if none made
+// contact. p is empty if that agent did not respond when called back.
 func (svc *Service) elsewhere(ctx context.Context) (addr string, p api.Ping, err error) {
-	enough := time.NewTimer(listenFirst)
+	enough := time.NewTimer(bootstrapDelay)
 	defer enough.Stop()
 	for {
 		select {
@@ -188,12 +190,12 @@ func (svc *Service) checkExistingData(ctx context.Context) error {
 		return coded.Refused(coded.CodeMysqldRunning, "something listens on port %d of %s already, another mysqld most likely", c.Port, c.Host).
 			WithHint("stop it, or give this one another port (mysql.port)")
 	}
-	return svc.lookAtSource(ctx)
+	return svc.detectSource(ctx)
 }
 
-// lookAtSource starts the server for a moment, where nobody can reach it, and looks whether it replicates:
-// no file tells that. The source is noted where it is to be followed.
-func (svc *Service) lookAtSource(ctx context.Context) error {
+// detectSource briefly starts mysqld, unreachable for clients, to check whether it is a replica: no file
+// shows that. It records the source if the cluster is to follow it.
+func (svc *Service) detectSource(ctx context.Context) error {
 	if err := host.PrepareDirs(svc.Config); err != nil {
 		return coded.Failed("prepare directories for mysqld's socket: %w", err)
 	}
@@ -237,7 +239,7 @@ func (svc *Service) lookAtSource(ctx context.Context) error {
 	return nil
 }
 
-// sourceWaits asks the source of a replica, by its account, whether its commits wait for some.
+// sourceWaits uses the replication account to check whether the source's commits wait for replicas.
 func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
 	f, err := mysqlctl.ConnectForeign(ctx, src)
 	if err != nil {
@@ -249,7 +251,7 @@ func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
 }
 
 // mayBeReplica reports whether a data directory without schemas has to be checked for a
-// replication channel before a cluster is founded on it: it is being taken over, or it has relay
+// replication channel before a cluster is bootstrapped on it: it is being taken over, or it has relay
 // logs under their usual name.
 func mayBeReplica(dir string, takenOver bool) bool {
 	if _, err := os.Stat(filepath.Join(dir, "auto.cnf")); err != nil {

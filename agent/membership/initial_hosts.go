@@ -16,7 +16,7 @@ import (
 	"ha/wire"
 )
 
-// candidacy answers api.PathBootstrap. An agent that does not wait for a founding is not blank.
+// candidacy answers api.PathBootstrap. Only an agent that is waiting to bootstrap counts as blank.
 func (svc *Service) candidacy(context.Context) (api.Candidate, error) {
 	if c := svc.candidate.Load(); c != nil && !svc.conn.Raft.HasState() {
 		return *c, nil
@@ -33,7 +33,7 @@ func (svc *Service) newCandidate() api.Candidate {
 		self.Rank = bootstrap.RankFollower
 	case c.Witness:
 		self.Rank = bootstrap.RankWitness
-	case svc.toldToFound():
+	case svc.bootstrapRequested():
 		self.Rank = bootstrap.RankTakesOver
 	case c.NoPromote:
 		self.Rank = bootstrap.RankNoPromote

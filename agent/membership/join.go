@@ -24,7 +24,7 @@ import (
 const (
 	seedBound  = 2 * time.Second
 	seedPause  = 300 * time.Millisecond
-	nobodyText = 10 * time.Second // then it is said that nobody has founded
+	nobodyText = 10 * time.Second // delay before reporting that no host has bootstrapped
 )
 
 // member is this node's description of itself.
@@ -51,8 +51,8 @@ func (svc *Service) introduction() raftfsm.Member {
 	return m
 }
 
-// join asks the known agents and the seeds until one of them passes us on to a coordinator that
-// takes us. It never bootstraps. A refusal that trying again cannot cure ends it.
+// join asks the known agents and the seeds until a coordinator accepts this node, or refuses it
+// permanently. It never bootstraps.
 func (svc *Service) join(ctx context.Context, known ...string) error {
 	svc.conn.Raft.Expect()
 	dataOf, named := host.ClusterOfData(svc.Config.MySQL.DataDir)
@@ -96,7 +96,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	}
 }
 
-// askToJoin asks one seed. done: it is over, well or not.
+// askToJoin asks one seed. done means that the join has succeeded or failed for good.
 func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequest) (done bool, err error) {
 	req.Level = raftfsm.LevelToday
 	sctx, cancel := context.WithTimeout(ctx, seedBound)
@@ -148,8 +148,8 @@ func resolveAll(ctx context.Context, seeds []string) []string {
 	return out
 }
 
-// takeJoin passes a join request to the coordinator, or is it.
-func (svc *Service) takeJoin(ctx context.Context, req api.JoinRequest) (api.JoinReply, error) {
+// handleJoin handles a join request on the coordinator, and forwards it otherwise.
+func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (api.JoinReply, error) {
 	id, addr := svc.conn.Leader()
 	switch {
 	case id == string(svc.ID):
@@ -166,9 +166,8 @@ func (svc *Service) takeJoin(ctx context.Context, req api.JoinRequest) (api.Join
 	return r, nil
 }
 
-// resume checks, for a node that is a member already, that its seeds have not
-// become another cluster's, tells the group a changed address, and learns whether
-// it was removed meanwhile. It returns when a coordinator has answered.
+// resume checks in an existing member: it verifies that the seeds still belong to this cluster, announces
+// a changed address, and learns whether the node was removed. It returns once a coordinator has replied.
 func (svc *Service) resume(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := svc.checkSeeds(ctx); err != nil {
@@ -226,7 +225,7 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 // that knows only the old address cannot reach this node.
 func (svc *Service) Announce(ctx context.Context) (told bool, err error) {
 	own := svc.Cluster.ClusterID()
-	// What it knows of a cluster came through Raft, so it was a member.
+	// The node learned of its cluster through Raft, so it was a member.
 	req := api.JoinRequest{Member: svc.introduction(), Cluster: own, Version: svc.Version, Level: raftfsm.LevelToday, Was: own != ""}
 	if svc.conn.Raft.IsLeader() {
 		return svc.conn.Coordinator.Join(ctx, req).OK, nil
@@ -243,20 +242,20 @@ func (svc *Service) Announce(ctx context.Context) (told bool, err error) {
 	return false, nil
 }
 
-// upToDate says that the group knows this node as it is configured.
+// upToDate reports whether the cluster's record of this node matches its configuration.
 func (svc *Service) upToDate(s raftfsm.State) bool {
 	m, ok := s.Member(svc.ID)
 	return ok && m == svc.member().Noted(m)
 }
 
-// keepsLog says whether this witness may tell the group that it keeps the log.
+// keepsLog reports whether this witness may announce that it stores the log.
 func (svc *Service) keepsLog() bool {
 	s := svc.Cluster.State()
 	return svc.Config.Acknowledge && s.At(raftfsm.LevelKeepsLog)
 }
 
-// bringsData notes that this node joins with data that no cluster has given it. Its GTIDs may
-// be those of the primary, and its rows others.
+// bringsData records that this node joins with data from outside the cluster. Its rows may differ from
+// the primary's even if the GTIDs match.
 func (svc *Service) bringsData() error {
 	dir := svc.Config.MySQL.DataDir
 	if _, named := host.ClusterOfData(dir); svc.Config.Witness || named || len(host.UserSchemas(dir)) == 0 {

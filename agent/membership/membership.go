@@ -50,8 +50,8 @@ func New(env *component.Env, conn *cluster.Conn, checkVIP func(context.Context) 
 // Routes serves hosts that want to join or create a cluster.
 func (svc *Service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+api.PathBootstrap, rpc.Get(svc.candidacy))
-	mux.HandleFunc("POST "+api.PathJoin, rpc.Post(svc.takeJoin))
-	mux.HandleFunc("POST "+api.PathKnown, rpc.Post(svc.takeKnown))
+	mux.HandleFunc("POST "+api.PathJoin, rpc.Post(svc.handleJoin))
+	mux.HandleFunc("POST "+api.PathKnown, rpc.Post(svc.handleInvitation))
 }
 
 // RunAsMember does the work that starts once the node has joined. It waits for the last write to
@@ -67,7 +67,7 @@ func (svc *Service) RunAsMember(ctx context.Context) {
 // a task that it passes to background.
 func (svc *Service) Join(ctx context.Context, fresh bool, background func(func() error)) error {
 	servers := svc.conn.RaftServers()
-	begun := svc.Cluster.ClusterID() == "" && len(servers) == 1 && servers[0].ID == svc.ID // it stopped while it was founding
+	begun := svc.Cluster.ClusterID() == "" && len(servers) == 1 && servers[0].ID == svc.ID // bootstrap was interrupted
 	switch {
 	case svc.Config.BootstrapExpect > 0 && begun:
 		return svc.bootstrapCluster(ctx)
@@ -116,7 +116,7 @@ func (svc *Service) askRemoved(ctx context.Context) {
 	}
 }
 
-// isRemovedError says that a join was refused for that.
+// isRemovedError reports whether a join was refused because the node was removed.
 func isRemovedError(err error) bool {
 	var e *coded.Error
 	return errors.As(err, &e) && e.Word == coded.CodeRemoved

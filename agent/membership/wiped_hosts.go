@@ -12,16 +12,15 @@ import (
 )
 
 const (
-	// unledAfter is for how long a node has not heard its leader when it looks for hosts that were
-	// emptied. Raft itself goes on naming a dead leader for up to three times the heartbeat.
-	unledAfter = 400 * time.Millisecond
-	// toldEvery is how often a host is told that it was a member, and how often it is looked for such hosts
-	// where nobody leads.
-	toldEvery = 600 * time.Millisecond
+	// leaderlessAfter is how long a node goes without contact from its leader before it searches for wiped
+	// hosts. Raft keeps naming a dead leader for up to three heartbeat timeouts.
+	leaderlessAfter = 400 * time.Millisecond
+	// inviteInterval is the interval between invitations to a wiped host, and between searches without a leader.
+	inviteInterval = 600 * time.Millisecond
 )
 
-// takeKnown hears of a cluster that has this host as a member.
-func (svc *Service) takeKnown(_ context.Context, k api.Known) (struct{}, error) {
+// handleInvitation handles an invitation from a cluster that has this host as a member.
+func (svc *Service) handleInvitation(_ context.Context, k api.Known) (struct{}, error) {
 	svc.conn.Raft.Called(k.Address)
 	return struct{}{}, nil
 }
@@ -32,7 +31,7 @@ func (svc *Service) inviteWipedHosts(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	var busy sync.Map   // addresses
-	var led atomic.Bool // others have a leader, of which nothing is heard here
+	var led atomic.Bool // other agents have a leader that this one cannot reach
 	tell := func(addr string, first func(context.Context) bool) {
 		if _, is := busy.LoadOrStore(addr, true); is {
 			return
@@ -45,20 +44,20 @@ func (svc *Service) inviteWipedHosts(ctx context.Context) {
 				_, err := rpc.Call[struct{}](tctx, svc.HTTP, addr, api.PathKnown, api.Known{Address: svc.Config.Advertise})
 				svc.Log.Debug("another node answers at a member's address", "addr", addr, "err", err)
 			}
-			_ = wait.For(ctx, toldEvery)
+			_ = wait.For(ctx, inviteInterval)
 		})
 	}
 	tick := time.NewTimer(0)
 	defer tick.Stop()
 	for {
-		tick.Reset(wait.About(toldEvery))
+		tick.Reset(wait.About(inviteInterval))
 		select {
 		case <-ctx.Done():
 			return
 		case s := <-svc.conn.Raft.Strangers():
 			tell(s.Addr, func(context.Context) bool { return true })
 		case <-tick.C:
-			if id, _ := svc.conn.Raft.Leader(); id != "" && svc.conn.Raft.LastContact() < unledAfter || svc.Cluster.Removed() {
+			if id, _ := svc.conn.Raft.Leader(); id != "" && svc.conn.Raft.LastContact() < leaderlessAfter || svc.Cluster.Removed() {
 				continue
 			}
 			if led.Swap(false) {

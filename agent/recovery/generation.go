@@ -17,25 +17,25 @@ import (
 	"ha/raftnode"
 )
 
-// A host that was given up may come back with its old directory. With others like it, it would be a majority
-// of the old group. So each agent says which recovery it has heard of last, and asks who says more: one that
-// finds itself given up ends, and its mysqld first.
+// Abandoned hosts may return with their old data and form a majority of the old Raft group. So each agent
+// announces the latest recovery that it knows and queries agents that know a later one. An agent that
+// learns that it was abandoned kills mysqld and then exits.
 
-// lineageEvery is how often is looked who says more.
-const lineageEvery = time.Second
+// generationInterval is the interval between checks for a later recovery.
+const generationInterval = time.Second
 
 // Run watches for recoveries that this agent has missed, and removes the hosts that a recovery gave up.
 func (svc *Service) Run(ctx context.Context) error {
-	svc.askLineage(ctx, svc.conn.Peers()) // gossip begins later
-	for wait.Idle(ctx, lineageEvery) == nil {
-		svc.askLineage(ctx, svc.elders())
+	svc.askGeneration(ctx, svc.conn.Peers()) // gossip begins later
+	for wait.Idle(ctx, generationInterval) == nil {
+		svc.askGeneration(ctx, svc.newerPeers())
 		svc.forgetGivenUp(ctx)
 	}
 	return nil
 }
 
-// elders are the addresses of agents of this cluster that have heard of a later recovery.
-func (svc *Service) elders() []string {
+// newerPeers returns the addresses of this cluster's agents that know a later recovery.
+func (svc *Service) newerPeers() []string {
 	g := svc.conn.Gossip()
 	if g == nil {
 		return nil
@@ -50,8 +50,8 @@ func (svc *Service) elders() []string {
 	return out
 }
 
-// askLineage learns from other agents of this cluster. Those of an earlier release know nothing.
-func (svc *Service) askLineage(ctx context.Context, addrs []string) {
+// askGeneration asks other agents for their recovery generation. Earlier releases have none.
+func (svc *Service) askGeneration(ctx context.Context, addrs []string) {
 	if len(addrs) == 0 {
 		return
 	}
@@ -76,7 +76,7 @@ func (svc *Service) askLineage(ctx context.Context, addrs []string) {
 	wg.Wait()
 }
 
-// forgetGivenUp has the lost hosts of a recovery removed, as a person would, once nothing rests on them.
+// forgetGivenUp removes the lost hosts of a recovery once nothing depends on them.
 func (svc *Service) forgetGivenUp(ctx context.Context) {
 	l := svc.conn.Raft.Lineage()
 	if l.Number == 0 {
@@ -93,8 +93,8 @@ func (svc *Service) forgetGivenUp(ctx context.Context) {
 	}
 }
 
-// forgettable is a lost host on which nothing rests. A cluster that follows another server has no settled
-// primary but a receiver.
+// forgettable returns a lost host that nothing depends on. A cluster that follows an external source has
+// a receiver in place of a settled primary.
 func forgettable(s *raftfsm.State, l raftnode.Lineage) raftnode.GivenUp {
 	now := s.Received()
 	if now.Phase != raftfsm.PhaseSettled || now.Request != nil || now.Intent != nil {
@@ -108,8 +108,8 @@ func forgettable(s *raftfsm.State, l raftnode.Lineage) raftnode.GivenUp {
 	return raftnode.GivenUp{}
 }
 
-// KillIfGivenUp kills mysqld if reason says that a recovery gave this node up. Nobody can tell it what it
-// may acknowledge.
+// KillIfGivenUp kills mysqld if reason shows that a recovery abandoned this node, because the cluster no
+// longer controls what that server acknowledges.
 func (svc *Service) KillIfGivenUp(reason error) {
 	if !errors.Is(reason, raftnode.ErrGivenUp) {
 		return
@@ -141,5 +141,5 @@ func (svc *Service) Problems() []raftfsm.Problem {
 	return out
 }
 
-// lostBackAfter is what it has to end by itself.
+// lostBackAfter is the time that an abandoned agent gets to stop by itself.
 const lostBackAfter = 10 * time.Second

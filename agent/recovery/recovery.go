@@ -22,8 +22,8 @@ import (
 	"ha/wire"
 )
 
-// anewAfter gives the reply time to leave before the agent restarts.
-const anewAfter = 200 * time.Millisecond
+// restartDelay gives the reply time to leave before the agent restarts.
+const restartDelay = 200 * time.Millisecond
 
 // Service answers `ha recover`, and learns of recoveries on other hosts.
 type Service struct {
@@ -71,7 +71,7 @@ func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recove
 	return doc, nil
 }
 
-// giveUp writes down that the lost hosts are given up. From then on it is done, whatever happens.
+// giveUp records that the lost hosts are abandoned. After that write the recovery cannot be undone.
 func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
 	if busy := svc.conn.Raft.Promise(string(svc.ID)); busy != "" {
 		return recovering(r.state.Name(raftfsm.NodeID(busy)))
@@ -117,7 +117,7 @@ func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
 	}
 	svc.Log.Warn("the cluster goes on without the lost hosts", "recovery", l, "lost", r.names(r.lost))
 	r.ask(ctx, r.survivors(), api.AskSurvivor{Lineage: &l}) // else they hear of it by gossip
-	time.AfterFunc(anewAfter, func() { svc.stop(ErrRestart) })
+	time.AfterFunc(restartDelay, func() { svc.stop(ErrRestart) })
 	return nil
 }
 
@@ -127,7 +127,7 @@ func recovering(by string) *coded.Error {
 	return e
 }
 
-// survivor answers an agent that looks for what is left of its group.
+// survivor answers an agent that is searching for the surviving members.
 func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Survivor, error) {
 	s := api.Survivor{Node: svc.ID, Name: svc.Config.Name, Cluster: svc.Cluster.ClusterID(), Leader: svc.coordinating(ctx), Lineage: svc.conn.Raft.Lineage()}
 	if ask.Lineage != nil {
@@ -156,7 +156,7 @@ func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Surv
 	return s, nil
 }
 
-// coordinating is who coordinates. Whose majority has died leads for a moment yet, and is not it.
+// coordinating returns the coordinator. A leader that has just lost its majority does not count.
 func (svc *Service) coordinating(ctx context.Context) raftfsm.NodeID {
 	id, _ := svc.conn.Raft.Leader()
 	if id == string(svc.ID) {

@@ -37,7 +37,7 @@ type remains struct {
 	heard   time.Time
 }
 
-// remains looks around. Who does not answer is looked for by all that do.
+// remains surveys the cluster. Every agent that responds probes those that do not.
 func (svc *Service) remains(ctx context.Context) *remains {
 	r := &remains{svc: svc, state: svc.Cluster.State(), heard: svc.conn.Raft.Heard(), reached: map[raftfsm.NodeID]string{}}
 	r.members = slices.Clone(r.state.Members)
@@ -90,7 +90,7 @@ func (r *remains) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSu
 			continue
 		}
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, reachBound+gossipSure+rpc.StatusTimeout)
+			ctx, cancel := context.WithTimeout(ctx, probeTimeout+gossipGrace+rpc.StatusTimeout)
 			defer cancel()
 			s, err := rpc.Call[api.Survivor](ctx, r.svc.HTTP, m.Address, api.PathSurvivor, what)
 			mu.Lock()
@@ -103,13 +103,13 @@ func (r *remains) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSu
 }
 
 const (
-	// reachBound is how long a host that is said to be lost has to answer.
-	reachBound = 2 * time.Second
-	// gossipSure is how long after that gossip may take it for alive that has died a moment ago.
-	gossipSure = 10 * time.Second
+	// probeTimeout is the timeout for probing a host that is declared lost.
+	probeTimeout = 2 * time.Second
+	// gossipGrace is the additional time for which gossip may consider a dead host alive.
+	gossipGrace = 10 * time.Second
 )
 
-// reached says what answers of members whose agents do not.
+// reached reports what still responds on members whose agents do not.
 func (svc *Service) reached(ctx context.Context, members []raftfsm.Member) map[raftfsm.NodeID]string {
 	out := map[raftfsm.NodeID]string{}
 	var mu sync.Mutex
@@ -128,12 +128,12 @@ func (svc *Service) reached(ctx context.Context, members []raftfsm.Member) map[r
 }
 
 func (svc *Service) reach(ctx context.Context, m raftfsm.Member) string {
-	limited, cancel := context.WithTimeout(ctx, reachBound)
+	limited, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if what := svc.answersAt(limited, m); what != "" {
 		return what
 	}
-	limited, cancel = context.WithTimeout(ctx, gossipSure)
+	limited, cancel = context.WithTimeout(ctx, gossipGrace)
 	defer cancel()
 	for svc.gossips(m.ID) {
 		if wait.For(limited, 100*time.Millisecond) != nil {
@@ -143,7 +143,7 @@ func (svc *Service) reach(ctx context.Context, m raftfsm.Member) string {
 	return ""
 }
 
-// gossips says that a node's agent is alive, as somebody has heard who can reach it.
+// gossips reports whether gossip considers a node's agent alive.
 func (svc *Service) gossips(id raftfsm.NodeID) bool {
 	g := svc.conn.Gossip()
 	return g != nil && slices.ContainsFunc(g.Peers(), func(p gossip.Peer) bool { return p.ID == string(id) && p.Alive })
@@ -174,7 +174,7 @@ func mysqlAt(m raftfsm.Member) string {
 	return net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort))
 }
 
-// knock says that something takes connections at an address.
+// knock reports whether an address accepts connections.
 func (svc *Service) knock(ctx context.Context, addr string) bool {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
@@ -215,7 +215,7 @@ func (*remains) names(members []raftfsm.Member) string {
 	return strings.Join(out, ", ")
 }
 
-// refused says why nothing is to be recovered, or not here.
+// refused returns why a recovery must not run, at all or on this host.
 func (r *remains) refused() *coded.Error {
 	voters, up := 0, 0
 	for _, s := range r.svc.conn.RaftServers() {
@@ -236,7 +236,7 @@ func (r *remains) refused() *coded.Error {
 			WithHint("install the release of this host there and restart those agents; their mysqlds run on")
 	}
 	for _, s := range r.up {
-		if s.Leader == s.Node { // what others heard may be over
+		if s.Leader == s.Node { // other agents' view may be out of date
 			return coded.Refused(coded.CodeQuorum, "%s coordinates: nothing is to be recovered", s.Name).
 				WithHint("`ha status` says what is wrong; a host that is gone for good is removed with `ha remove NODE --gone`")
 		}
@@ -272,7 +272,7 @@ func beyond(a, b raftnode.Stored) int {
 	return 0
 }
 
-// named checks that a person has confirmed each lost host, and no other.
+// named checks that the operator confirmed exactly the lost hosts.
 func (r *remains) named(lost []string) *coded.Error {
 	for _, word := range lost {
 		m, err := coordinator.FindNode(&raftfsm.State{Members: r.members}, word)
@@ -297,20 +297,20 @@ func (r *remains) named(lost []string) *coded.Error {
 	return nil
 }
 
-// reign is one that the state of this host does not know.
-type reign struct {
+// unknownEpoch is an epoch that is missing from this host's state.
+type unknownEpoch struct {
 	epoch   uint64
 	primary raftfsm.NodeID
 }
 
-// laterEpoch finds one of which survivors have stored orders.
-func (r *remains) laterEpoch() *reign {
-	var later *reign
+// laterEpoch finds a later epoch in the orders that survivors have stored.
+func (r *remains) laterEpoch() *unknownEpoch {
+	var later *unknownEpoch
 	for _, s := range r.up {
 		if s.Report == nil || s.Report.Token.Epoch <= r.state.Epoch || later != nil && s.Report.Token.Epoch <= later.epoch {
 			continue
 		}
-		later = &reign{epoch: s.Report.Token.Epoch, primary: r.state.Primary}
+		later = &unknownEpoch{epoch: s.Report.Token.Epoch, primary: r.state.Primary}
 		if s.Report.LeaseEpoch == later.epoch { // it was opened for it
 			later.primary = s.Node
 		} else if i := slices.IndexFunc(r.lost, func(m raftfsm.Member) bool { return !m.Witness }); i >= 0 && (later.primary == "" || r.isUp(later.primary)) {
@@ -320,15 +320,15 @@ func (r *remains) laterEpoch() *reign {
 	return later
 }
 
-// last is the last reign that anything is known of.
-func (r *remains) last() reign {
+// last returns the latest known epoch.
+func (r *remains) last() unknownEpoch {
 	if later := r.laterEpoch(); later != nil {
 		return *later
 	}
-	return reign{r.state.Epoch, r.state.Primary}
+	return unknownEpoch{r.state.Epoch, r.state.Primary}
 }
 
-// closes says that the last epoch can be closed by what answers.
+// closes reports whether the reachable hosts can close the last epoch.
 func (r *remains) closes() bool {
 	s, later := &r.state, r.laterEpoch()
 	switch {
@@ -375,7 +375,7 @@ func (r *remains) document() api.Recovery {
 	return doc
 }
 
-// plan says in words what is done.
+// plan describes what the recovery will do.
 func (r *remains) plan(doc *api.Recovery) []string {
 	forms := r.svc.Config.Name + " goes on alone"
 	if others := slices.DeleteFunc(slices.Clone(doc.Survivors), func(name string) bool { return name == r.svc.Config.Name }); len(others) > 0 {
@@ -395,7 +395,7 @@ func (r *remains) plan(doc *api.Recovery) []string {
 	return append(plan, fmt.Sprintf("nobody takes writes yet: acknowledged rows of epoch %d may be on lost hosts only, and `ha failover --allow-data-loss` gives them up", doc.Epoch))
 }
 
-// loss says what may be lost. What the lost hosts did among themselves nobody can know.
+// loss describes what may be lost. What the lost hosts committed among themselves is unknown.
 func (r *remains) loss(doc *api.Recovery) []string {
 	if len(r.lost) == 0 {
 		return []string{}

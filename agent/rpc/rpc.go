@@ -21,10 +21,8 @@ import (
 // StatusTimeout is how long an agent waits for another one while it answers for the cluster.
 const StatusTimeout = time.Second
 
-// What people do with a cluster: they ask any agent, it passes on to the
-// coordinator what only that can do, and the coordinator records it. What becomes
-// of it stands in the replicated state, so that every agent can tell, whoever
-// coordinates by then.
+// Any agent accepts an operator's request and forwards it to the coordinator, which records it. The result
+// is in the replicated state, so every agent can report it, even after the coordinator has changed.
 
 // CoordinatorTimeout limits one request to the coordinator.
 const CoordinatorTimeout = 10 * time.Second
@@ -84,7 +82,7 @@ func Reply(w http.ResponseWriter, doc any, err error) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(doc) // the peer is gone: nobody is left to tell
+	_ = json.NewEncoder(w).Encode(doc) // a failure means that the peer is gone
 }
 
 // ErrNotFound means that the other agent's release does not know the route.
