@@ -46,7 +46,7 @@ func (t *Service) ConfigureNode(c *node.Config) { t.md = c.Mysqld }
 // Run keeps the certificates of all servers up to date.
 func (t *Service) Run(ctx context.Context) error {
 	if t.md != nil {
-		component.RunBounded(ctx, t.keepOwn, t.keep)
+		component.RunBounded(ctx, t.refreshLocal, t.refreshPeers)
 	}
 	return nil
 }
@@ -65,8 +65,8 @@ func Unavailable(name string) http.HandlerFunc {
 	}
 }
 
-// levelTrust is from when on replicas verify their sources: an older agent that leads a channel
-// elsewhere leaves the word on how to know the former source in it.
+// levelTrust is the cluster level from which replicas verify their sources. An older agent that repoints
+// a channel leaves the previous source's TLS options in place.
 const levelTrust = 2
 
 const (
@@ -77,7 +77,7 @@ const (
 	certificatesLogin = 5 * time.Second
 )
 
-// known is by what a member's mysqld is known, as its agent says.
+// known holds the certificates of a member's mysqld, as its agent reports them.
 type known struct {
 	mysqlctl.Trust
 	off bool   // it has no TLS
@@ -90,7 +90,7 @@ func (t *Service) certificates(ctx context.Context) (mysqlctl.Certificates, erro
 	if own == nil || t.restarted() { // after a rebuild it has new certificates
 		ctx, cancel := context.WithTimeout(ctx, certificatesAsk*4/5)
 		defer cancel()
-		t.learn(ctx)
+		t.readLocal(ctx)
 		own = t.shows()
 	}
 	if own == nil {
@@ -105,7 +105,7 @@ func (t *Service) shows() *mysqlctl.Certificates {
 	return t.own
 }
 
-// restarted reports whether another mysqld runs than the one whose certificates are known.
+// restarted reports whether mysqld has restarted since its certificates were read.
 func (t *Service) restarted() bool {
 	pid, alive := t.md.PID(), t.md.Alive()
 	t.mu.Lock()
@@ -113,8 +113,8 @@ func (t *Service) restarted() bool {
 	return alive && pid != t.ownPID
 }
 
-// learn asks the own server.
-func (t *Service) learn(ctx context.Context) (ok bool) {
+// readLocal reads the local server's certificates.
+func (t *Service) readLocal(ctx context.Context) (ok bool) {
 	pid := t.md.PID()
 	var c mysqlctl.Certificates
 	if t.admin != nil {
@@ -134,18 +134,18 @@ func (t *Service) learn(ctx context.Context) (ok bool) {
 	return true
 }
 
-// keepOwn asks the own server when it was started, and from time to time.
-func (t *Service) keepOwn(ctx context.Context) {
+// refreshLocal rereads the local server's certificates after each start, and periodically.
+func (t *Service) refreshLocal(ctx context.Context) {
 	var at time.Time
 	for wait.Idle(ctx, certificatesLook) == nil {
-		if t.md.Alive() && (t.restarted() || time.Since(at) > certificatesOld) && t.learn(ctx) {
+		if t.md.Alive() && (t.restarted() || time.Since(at) > certificatesOld) && t.readLocal(ctx) {
 			at = time.Now()
 		}
 	}
 }
 
-// keep keeps what is known of the others up to date.
-func (t *Service) keep(ctx context.Context) {
+// refreshPeers refreshes the other members' certificates.
+func (t *Service) refreshPeers(ctx context.Context) {
 	for {
 		if s := t.Cluster.State(); s.At(levelTrust) {
 			for _, m := range s.LogMembers() {
@@ -161,7 +161,7 @@ func (t *Service) keep(ctx context.Context) {
 				}
 			}
 			if t.admin != nil {
-				found := t.look(ctx, &s)
+				found := t.checkSource(ctx, &s)
 				t.mu.Lock()
 				t.problem = found
 				t.mu.Unlock()
@@ -173,7 +173,7 @@ func (t *Service) keep(ctx context.Context) {
 	}
 }
 
-// ask asks another agent.
+// ask fetches another agent's certificates.
 func (t *Service) ask(ctx context.Context, m raftfsm.Member) (known, error) {
 	ctx, cancel := context.WithTimeout(ctx, certificatesAsk)
 	defer cancel()
@@ -199,12 +199,12 @@ func (t *Service) ask(ctx context.Context, m raftfsm.Member) (known, error) {
 	return k, nil
 }
 
-// memberAt finds the member whose mysqld is there; -1: there is none.
+// memberAt returns the index of the member whose mysqld is at an address, or -1.
 func memberAt(s *raftfsm.State, host string, port int) int {
 	return slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.MySQLHost == host && m.MySQLPort == port })
 }
 
-// of says by what the member with a mysqld there is known. why: it is not, and followed all the same.
+// of returns how to verify the mysqld at an address. why is set if it is to be used without verification.
 func (t *Service) of(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
 	i := memberAt(s, host, port)
 	if o := s.Outside; i < 0 && o != nil && o.Host == host && o.Port == port {
@@ -245,10 +245,10 @@ func (t *Service) ofDonor(ctx context.Context, s *raftfsm.State, host string, po
 	return t.of(ctx, s, host, port)
 }
 
-// noTLSHint is what to do about a mysqld without TLS.
+// noTLSHint tells an operator how to fix a mysqld without TLS.
 const noTLSHint = "give it certificates that are not over (its error log says why it has none; tls_version must not be empty), or have it followed without: ha config set source_tls=any"
 
-// judge says by what a member's mysqld is known, as the policy wants it.
+// judge returns how the policy requires a member's mysqld to be verified.
 func (k known) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust, why string, err error) {
 	switch {
 	case policy == raftfsm.TLSAny:
@@ -265,8 +265,8 @@ func (k known) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust,
 	return how, k.why, nil
 }
 
-// look sees whether the own server knows its source, and says what is not well about that.
-func (t *Service) look(ctx context.Context, s *raftfsm.State) []raftfsm.Problem {
+// checkSource checks that the local server can verify its source, and reports any problem.
+func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.Problem {
 	p, ok := s.Member(s.Primary)
 	if !ok || s.Phase != raftfsm.PhaseSettled || !t.md.Alive() {
 		return nil
@@ -299,7 +299,7 @@ func (t *Service) look(ctx context.Context, s *raftfsm.State) []raftfsm.Problem 
 		return nil
 	}
 	if c.Connecting && !c.Fits(how) {
-		// Nothing will come of it: the source has changed. The coordinator leads a stopped receiver anew.
+		// Retrying cannot help: the source has changed. The coordinator reconfigures a stopped receiver.
 		t.Log.Info("the receiver is stopped, as its source is known by something else now", "primary", p.Name)
 		if _, err := t.md.SealReplica(ctx); err != nil {
 			t.Log.Warn("stop the receiver", "err", err)
@@ -318,7 +318,7 @@ func (t *Service) look(ctx context.Context, s *raftfsm.State) []raftfsm.Problem 
 	return nil
 }
 
-// tlsReason is the end of what a receiver says, which is about TLS.
+// tlsReason returns the TLS-related end of a receiver's error message.
 func tlsReason(text string) string {
 	if _, reason, ok := strings.Cut(text, "Message: "); ok {
 		return reason

@@ -17,7 +17,7 @@ func (t *Service) Verifying(md node.Mysqld, admin *mysqlctl.Server) node.Mysqld 
 	return verified{Mysqld: md, Env: t.Env, admin: admin, certs: t}
 }
 
-// verified is a mysqld that follows and copies only from servers that are known.
+// verified is a mysqld that replicates and clones only from verified servers.
 type verified struct {
 	node.Mysqld
 	*component.Env
@@ -25,7 +25,7 @@ type verified struct {
 	certs *Service
 }
 
-// Follow says by what the source is known.
+// Follow adds the options that verify the source.
 func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	if s := v.Cluster.State(); s.At(levelTrust) && !v.verifiesOutside(ctx, &s, src) {
 		how, _, err := v.certs.of(ctx, &s, src.Host, src.Port)
@@ -52,8 +52,8 @@ func (v verified) verifiesOutside(ctx context.Context, s *raftfsm.State, src mys
 	return err == nil && c.Verifies && c.Host == src.Host && c.Port == src.Port
 }
 
-// changed says whether a source that is refused has had other certificates for a moment, of which was not
-// heard yet. The receiver is stopped then, to be led there anew.
+// changed reports whether a rejected source has new certificates that this agent had not fetched yet.
+// If so, the receiver is stopped so that it gets reconfigured.
 func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, how mysqlctl.Trust) bool {
 	i := memberAt(s, src.Host, src.Port)
 	if v.admin == nil || i < 0 {
@@ -69,7 +69,7 @@ func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.So
 	return err == nil
 }
 
-// Clone copies from a known donor.
+// Clone clones from a verified donor.
 func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error {
 	if s := v.Cluster.State(); v.admin != nil && s.At(levelTrust) {
 		how, why, err := v.certs.ofDonor(ctx, &s, donor.Host, donor.Port)

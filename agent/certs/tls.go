@@ -45,8 +45,7 @@ func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.C
 	return tlsOf(how, host)
 }
 
-// tlsOf verifies a server as MySQL does: its certificate may name another host, unless it is said
-// to name this one.
+// tlsOf verifies a server as MySQL does: the host name is checked only if that is requested.
 func tlsOf(how mysqlctl.Trust, host string) (*tls.Config, error) {
 	switch {
 	case how.Plain:

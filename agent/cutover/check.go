@@ -19,18 +19,18 @@ import (
 const (
 	// ackerWait is how long a cutover waits for replicas that are about to acknowledge.
 	ackerWait = 30 * time.Second
-	// compareTries is how often tables are compared whose rows change too fast.
+	// compareTries limits the attempts to compare tables whose rows change too fast.
 	compareTries = 3
 )
 
-// cutoverCheck finds out, before anything is closed, what a cutover or its reversal would lose.
+// cutoverCheck determines, before writes are stopped, what a cutover or its reversal would lose.
 type cutoverCheck struct {
 	*Service
 	own     *mysqlctl.Server
 	outside *mysqlctl.Foreign // nil if it is off
 	address string            // of the outside server
 	discard []string          // settings whose loss is accepted
-	// plan has the findings for the plan. Those in notes are also told after the cutover.
+	// plan holds the findings for the plan. Those in notes are repeated after the cutover.
 	plan, notes []string
 }
 
@@ -162,7 +162,7 @@ func (c *cutoverCheck) reverse(ctx context.Context) error {
 	return c.handOver(own, outside, c.address, enabled)
 }
 
-// profiles reads both servers. This node's is the one that it has as the primary.
+// profiles reads the settings of both servers, using those that this node would have as the primary.
 func (c *cutoverCheck) profiles(ctx context.Context) (own, outside mysqlctl.Profile, err error) {
 	if own, err = c.own.Profile(ctx); err != nil {
 		return own, outside, coded.Failed("read the settings of %s: %w", c.Config.Name, err)

@@ -77,34 +77,34 @@ func (svc *Service) Routes(mux *http.ServeMux) {
 }
 
 const (
-	// cutoverLag is how late the receiver may be when the source is closed: writers wait as long.
+	// cutoverLag is the maximum replication lag when the source is made read-only: writers wait that long.
 	cutoverLag = 2 * time.Second
-	// recordBound is how long it is tried to record that the source is closed. It cannot be
-	// opened again once that may have been recorded.
-	recordBound = 30 * time.Second
-	// openedBound is how long the first primary may take to open after that.
-	openedBound = 30 * time.Second
-	// checkBound is how long the checks of events and settings may take.
-	checkBound  = time.Minute
-	cutoverLook = 5 * time.Millisecond
+	// recordTimeout is the timeout for recording that the source is read-only. Once that may have been
+	// recorded, the source must not be made writable again.
+	recordTimeout = 30 * time.Second
+	// writableTimeout is the time that the first primary then has to become writable.
+	writableTimeout = 30 * time.Second
+	// checkTimeout is the timeout for checking events and settings.
+	checkTimeout = time.Minute
+	cutoverLook  = 5 * time.Millisecond
 )
 
-// cutoverTell is how soon a question is answered while it is being done.
-const cutoverTell = time.Second
+// progressInterval is how long a request waits for a running cutover before it returns the progress.
+const progressInterval = time.Second
 
 // preparing notes which check is under way; "" means none.
 func (svc *Service) preparing(what string) { svc.check.Store(what) }
 
-// attended says that somebody still waits for it.
+// attended reports whether a client is still waiting for the cutover.
 func (svc *Service) attended() bool {
 	return time.Since(time.UnixMilli(svc.asked.Load())) < unattended
 }
 
-// unattended is how long after the last question nobody is taken to wait any more: what has not
-// begun by then does not begin.
+// unattended is how long after its last request a client counts as gone. A cutover that has not begun by
+// then is canceled.
 const unattended = 10 * time.Second
 
-// take begins what is asked for, once, or tells how far it is.
+// take starts the requested cutover once, and returns its progress on repeated requests.
 func (svc *Service) take(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	svc.asked.Store(time.Now().UnixMilli())
 	svc.mu.Lock()
@@ -127,7 +127,7 @@ func (svc *Service) take(ctx context.Context, ask api.AskCutover) (api.Cutover, 
 	}
 	ended := svc.ended
 	svc.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, cutoverTell)
+	ctx, cancel := context.WithTimeout(ctx, progressInterval)
 	defer cancel()
 	select {
 	case <-ended:
@@ -144,12 +144,11 @@ func (svc *Service) take(ctx context.Context, ask api.AskCutover) (api.Cutover, 
 	}
 }
 
-// cutover closes the outside source that this node receives from, and has the cluster go on
-// with all that it ever answered. Until that is recorded the source is opened again if
-// anything fails.
+// cutover makes the external source read-only and lets the cluster continue with every transaction that
+// the source committed. If it fails before that is recorded, the source is made writable again.
 func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	if ask.Back {
-		ctx, cancel := context.WithTimeout(ctx, catchUp+ask.Timeout+openedBound)
+		ctx, cancel := context.WithTimeout(ctx, catchUp+ask.Timeout+writableTimeout)
 		defer cancel()
 		return svc.handBack(ctx, ask)
 	}
@@ -167,7 +166,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	}
 	var f *mysqlctl.Foreign
 	if !ask.Off {
-		connect, cancel := context.WithTimeout(ctx, checkBound)
+		connect, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
 		var err error
 		if f, err = verify.ConnectExternal(connect, o, ask.User, ask.Password); err != nil {
@@ -196,7 +195,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	if err := svc.stillMayCutOver(ctx, o, f, ask); err != nil {
 		return done, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ask.Timeout+recordBound+openedBound)
+	ctx, cancel := context.WithTimeout(ctx, ask.Timeout+recordTimeout+writableTimeout)
 	defer cancel()
 	if ask.Off {
 		return svc.cutOverAlone(ctx, *o, done)
@@ -227,7 +226,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 // quickChecks are the checks of the source and of what clients would lose, without the comparison
 // of data. f is nil if the source is off.
 func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.Outside, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkBound)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if s := svc.Cluster.State(); f != nil {
 		if err := svc.mayClose(ctx, f, &s); err != nil {
@@ -256,8 +255,8 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.Outside, f *
 	return svc.mayCutOver(&s, ask.Off)
 }
 
-// openAgain has the source take writes again after a failure, as long as the cluster surely
-// follows it: another node may have taken them. It returns what to say.
+// openAgain makes the source writable after a failure, but only if the cluster certainly still follows
+// it: another node may have taken over the writes. It returns the message for the operator.
 func (svc *Service) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.Outside, why error, next string) error {
 	if follows := svc.conn.RecordHandBack(ctx, true); follows != nil {
 		return coded.NoQuorum("%w; it may be closed: %w", why, follows).WithHint("%s", openByHand(o.Address()))
@@ -268,7 +267,7 @@ func (svc *Service) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftf
 	return coded.Refused(coded.CodeNotReady, "%w", why).WithHint("%s takes writes again: %s", o.Address(), next)
 }
 
-// openByHand is what to do about a source that stays closed.
+// openByHand tells an operator what to do about a source that stays read-only.
 func openByHand(source string) string {
 	return "only while `ha status` says \"follows " + source + "\" may you open that server: RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"
 }
@@ -281,7 +280,7 @@ func cutoverPlan(source, node, acks string, off bool) []string {
 	return []string{first, node + " applies the last row", node + " becomes the primary and takes writes; " + acks}
 }
 
-// mayCutOver says why writers would wait too long.
+// mayCutOver refuses if writers would wait too long.
 func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	n := svc.Node()
 	if n == nil {
@@ -306,8 +305,8 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	return nil
 }
 
-// mayClose refuses where the cluster could not go on from the source, and takes that for this
-// cutover.
+// mayClose refuses if the cluster could not continue from the source, and otherwise claims the source for
+// this cutover.
 func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
 	n := svc.Node()
 	if n == nil {
@@ -317,7 +316,7 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 	if err := f.Take(ctx); err != nil {
 		return coded.Busy("%w", err).WithHint("wait until that has ended")
 	}
-	own, err := notAt(ctx, f, r.Executed.Minus(r.Void))
+	own, err := missingAtSource(ctx, f, r.Executed.Minus(r.Void))
 	if err != nil {
 		return coded.Failed("read what the source has: %w", err)
 	}
@@ -328,12 +327,11 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 	return noOthersReplica(ctx, f, s)
 }
 
-// sourceBehind is for how long a source may lack what its replica has: it sends a transaction before it
-// has committed it.
+// sourceBehind is how long a source may lag its own replica: it sends a transaction before committing it.
 const sourceBehind = time.Second
 
-// notAt is what the source does not have of a set.
-func notAt(ctx context.Context, f interface {
+// missingAtSource returns the GTIDs of a set that the source lacks.
+func missingAtSource(ctx context.Context, f interface {
 	Executed(ctx context.Context) (gtid.Set, error)
 }, set gtid.Set) (gtid.Set, error) {
 	for end := time.Now().Add(sourceBehind); ; {
@@ -348,7 +346,7 @@ func notAt(ctx context.Context, f interface {
 	}
 }
 
-// noOthersReplica refuses a server that replicates from one that is no member.
+// noOthersReplica refuses a server that replicates from a server outside the cluster.
 func noOthersReplica(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
 	sources, err := f.Sources(ctx)
 	if err != nil {
@@ -363,7 +361,7 @@ func noOthersReplica(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State)
 	return nil
 }
 
-// lastArrives waits until this node has executed all that the closed source ever will.
+// lastArrives waits until this node has applied the read-only source's last transaction.
 func (svc *Service) lastArrives(ctx context.Context, f *mysqlctl.Foreign, limit time.Duration) (gtid.Set, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -376,9 +374,9 @@ func (svc *Service) lastArrives(ctx context.Context, f *mysqlctl.Foreign, limit 
 	return last, err
 }
 
-// cutOverAlone goes on with what has arrived, as a person says that the source is off.
+// cutOverAlone continues with the transactions received so far, when an operator declares the source down.
 func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.Outside, done api.Cutover) (api.Cutover, error) {
-	if _, takes := lookAtWrites(ctx, o, false); takes {
+	if _, takes := probeWrites(ctx, o, false); takes {
 		return done, coded.Refused(coded.CodeNotReady, "%s is not off: it answers, and takes writes", done.Source).WithHint("leave out --source-is-off: it is closed then, and loses nothing")
 	}
 	began := time.Now()
@@ -391,11 +389,10 @@ func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.Outside, done ap
 	return svc.recordCutover(ctx, done, executed, began, true)
 }
 
-// recordCutover has the coordinator record it, until that has surely happened, and waits for the
-// primary.
+// recordCutover retries until the coordinator has recorded the cutover, then waits for the primary.
 func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gtid.Set, began time.Time, off bool) (api.Cutover, error) {
 	at := api.CutoverAt{Node: svc.ID, Floor: last, Off: off}
-	for until := time.Now().Add(recordBound); ; {
+	for until := time.Now().Add(recordTimeout); ; {
 		err := svc.conn.RecordCutover(ctx, at)
 		if err == nil {
 			break
@@ -408,7 +405,7 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 				WithHint("when `ha status` shows a coordinator run `ha cutover` again, or: %s", openByHand(done.Source))
 		}
 	}
-	for until := time.Now().Add(openedBound); time.Now().Before(until); {
+	for until := time.Now().Add(writableTimeout); time.Now().Before(until); {
 		if s := svc.Cluster.State(); s.Primary != "" && svc.serves(&s) {
 			done.Primary, done.ClosedMS = s.Name(s.Primary), time.Since(began).Milliseconds()
 			return done, nil
@@ -420,8 +417,7 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 	return done, coded.Timeout("the cluster goes on from %s, and its primary is not open yet", done.Source).WithHint("`ha status` says what it waits for")
 }
 
-// serves says that the primary takes writes: this node as it knows itself, another once its
-// reign is settled.
+// serves reports whether the primary accepts writes. Another node counts once its epoch is settled.
 func (svc *Service) serves(s *raftfsm.State) bool {
 	if s.Primary != svc.ID {
 		return s.Phase == raftfsm.PhaseSettled

@@ -28,7 +28,7 @@ func TestSourceThatStillCommits(t *testing.T) {
 	had, has := gtid.MustParse(uuid+":1-6"), gtid.MustParse(uuid+":1-7")
 	for took, want := range map[time.Duration]bool{0: true, sourceBehind / 2: true, 2 * sourceBehind: false} {
 		synctest.Test(t, func(t *testing.T) {
-			own, err := notAt(t.Context(), committing{had, has, time.Now().Add(took)}, has)
+			own, err := missingAtSource(t.Context(), committing{had, has, time.Now().Add(took)}, has)
 			if err != nil || own.IsEmpty() != want {
 				t.Errorf("committed after %s: the source lacks %q, %v", took, own, err)
 			}

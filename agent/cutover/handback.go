@@ -14,11 +14,11 @@ import (
 	"ha/verify"
 )
 
-// catchUp is how long the former source may take to get what it has missed. Nobody waits for it.
+// catchUp is the time that the former source has to catch up. Writers are not blocked meanwhile.
 const catchUp = time.Hour
 
-// handBack gives the writes back to the server that the cluster has followed: it gets what it
-// has missed as a replica, the cluster is closed, and it is opened with the last row.
+// handBack returns the writes to the former source: it catches up as a replica, the cluster stops
+// accepting writes, and it becomes writable once it has the last transaction.
 func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	s := svc.Cluster.State()
 	o := s.Former
@@ -94,7 +94,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	return done, nil
 }
 
-// follower has the former source follow this primary until it has what it has missed.
+// follower makes the former source replicate from this primary until it has caught up.
 func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.Outside, ask api.AskCutover) error {
 	if !ask.DryRun { // nobody writes there while it gets what it has missed
 		if _, err := f.CloseWrites(ctx); err != nil {
@@ -131,7 +131,7 @@ func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfs
 			return coded.Failed("%s does not get what it has missed: %w", o.Address(), err).
 				WithHint("nothing has changed for the cluster. Where its binary logs do not go back that far, copy the data by hand")
 		}
-		if time.Since(began) < nearBound {
+		if time.Since(began) < handBackLag {
 			return nil
 		}
 		if own, err = md.WaitExecuted(ctx, own); err != nil { // what it has now
@@ -140,12 +140,12 @@ func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfs
 	}
 }
 
-// nearBound is how late the former source may be when the cluster is closed for it.
-const nearBound = 200 * time.Millisecond
+// handBackLag is the former source's maximum lag when the cluster stops accepting writes.
+const handBackLag = 200 * time.Millisecond
 
-// awaitClosed waits until the reign has ended for the former source, or goes on.
+// awaitClosed waits until the epoch has ended in favor of the former source, or is known to continue.
 func (svc *Service) awaitClosed(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, openedBound)
+	ctx, cancel := context.WithTimeout(ctx, writableTimeout)
 	defer cancel()
 	for began := false; ; {
 		s := svc.Cluster.State()

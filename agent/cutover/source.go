@@ -10,21 +10,21 @@ import (
 	"ha/verify"
 )
 
-// sourceEvery is how often the receiver looks whether its source takes writes.
-const sourceEvery = 10 * time.Second
+// sourceInterval is the interval between checks whether the external source accepts writes.
+const sourceInterval = 10 * time.Second
 
 // watchSource checks whether the external source takes writes. If a failed cutover or an operator left it
 // read-only, no server does.
 func (svc *Service) watchSource(ctx context.Context) {
 	opened := "" // a source that has taken writes
-	for before := false; wait.Idle(ctx, sourceEvery) == nil; {
+	for before := false; wait.Idle(ctx, sourceInterval) == nil; {
 		if svc.Node() == nil || svc.HandsOff() {
 			continue
 		}
 		closed := false
 		if o := svc.Cluster.State().Outside; o != nil && o.Receiver == svc.ID {
 			var takes bool
-			if closed, takes = lookAtWrites(ctx, *o, opened == o.Address()); takes {
+			if closed, takes = probeWrites(ctx, *o, opened == o.Address()); takes {
 				opened = o.Address()
 			}
 		}
@@ -33,10 +33,10 @@ func (svc *Service) watchSource(ctx context.Context) {
 	}
 }
 
-// lookAtWrites says whether a source is closed, or takes writes. One that is a replica itself is
-// read-only and not closed; an account may be too small to see that, and then it counts whether
-// it has been open.
-func lookAtWrites(ctx context.Context, o raftfsm.Outside, wasOpen bool) (closed, takes bool) {
+// probeWrites reports whether a source has stopped accepting writes, or accepts them. A source that is
+// itself a replica is read-only by design. If the account lacks the privilege to see that, the source
+// counts as closed only if it was writable before.
+func probeWrites(ctx context.Context, o raftfsm.Outside, wasOpen bool) (closed, takes bool) {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 	f, err := verify.ConnectExternal(ctx, &o, o.User, o.Password)

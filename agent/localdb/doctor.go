@@ -28,7 +28,7 @@ func (svc *diagnosis) LocalRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathDoctor, rpc.Post(svc.diagnose))
 }
 
-// diagnose looks at the own mysqld for `ha doctor`, and adds what the cluster says of this node.
+// diagnose checks the local mysqld for `ha doctor`, and adds the cluster's findings about this node.
 func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diagnosis, error) {
 	if svc.Config.Witness {
 		return api.Diagnosis{}, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
@@ -51,7 +51,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	}
 	for _, i := range st.Issues {
 		known := slices.ContainsFunc(d.Findings, func(f api.Finding) bool { return f.Code == i.Code })
-		// What the cluster knows of a variable may be seconds older than what mysqld has just said.
+		// The cluster's value of a variable may be seconds older than the one just read from mysqld.
 		over := asked && mysqlctl.Settable(i.Code)
 		if (i.Node == "" || i.Node == svc.Config.Name) && !known && !over {
 			d.Findings = append(d.Findings, api.Finding{Code: i.Code, Text: i.Text, Do: i.Next})

@@ -73,14 +73,13 @@ func (d *Reader) Close() {
 	}
 }
 
-// takeOverTime is how long an agent that has just been started has to take its mysqld
-// over before a copy is refused.
-const takeOverTime = 5 * time.Second
+// adoptTimeout is how long a starting agent has to adopt its mysqld before a copy is refused.
+const adoptTimeout = 5 * time.Second
 
 // AwaitReadable returns why mysqld's data cannot be copied, or "". It waits for a starting agent, which
 // kills the sessions of its predecessor and would kill those of a copy too.
 func AwaitReadable(env *component.Env) string {
-	for end := time.Now().Add(takeOverTime); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(adoptTimeout); ; time.Sleep(20 * time.Millisecond) {
 		why, starting := Unreadable(env)
 		if !starting || time.Now().After(end) {
 			return why

@@ -37,8 +37,8 @@ func TestNoCopyBeforeMysqldIsTakenOver(t *testing.T) {
 	}{
 		"long ago":      {},
 		"in a moment":   {in: time.Second, waits: time.Second},
-		"too late":      {in: time.Minute, waits: takeOverTime, says: "its mysqld is starting"},
-		"mysqld down":   {report: raftfsm.Report{Mysqld: raftfsm.MysqldDown}, waits: takeOverTime, says: "its mysqld is down"},
+		"too late":      {in: time.Minute, waits: adoptTimeout, says: "its mysqld is starting"},
+		"mysqld down":   {report: raftfsm.Report{Mysqld: raftfsm.MysqldDown}, waits: adoptTimeout, says: "its mysqld is down"},
 		"being rebuilt": {in: time.Minute, report: raftfsm.Report{Rebuild: &raftfsm.RebuildReport{Phase: "copy"}}, says: "it is being rebuilt"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 	"ha/xtra"
 )
 
-// NewServer decorates the node's own server md, which runs as run says, with the preparation of its host.
-// open makes the server that initializes a new data directory.
+// NewServer adds the preparation of the host to md, the local server that run configures. open returns
+// the server that initializes a new data directory.
 func NewServer(env *component.Env, md node.Mysqld, run mysqlctl.Config, open func(mysqlctl.Config) Base) node.Mysqld {
 	return ownServer{Mysqld: md, cfg: env.Config, run: run, mysqld: open, log: env.Log}
 }
@@ -35,8 +35,7 @@ type Base struct {
 	Admin *mysqlctl.Server
 }
 
-// ownServer is this node's mysqld with what its host has to do with it: whether its disk
-// is mounted, who runs it, and who is its root.
+// ownServer is the local mysqld plus the handling of its mounts, file ownership and root account.
 type ownServer struct {
 	node.Mysqld
 	cfg    *config.Config
@@ -54,7 +53,7 @@ func (s ownServer) Initialized() (bool, error) {
 	return false, component.WithCodeInText(host.CheckMounted(s.cfg.MySQL.DataDir))
 }
 
-// Initialize makes a new server whose root is the agent's user.
+// Initialize creates a new server at which the agent's user can log in as root.
 func (s ownServer) Initialize(ctx context.Context) error {
 	if err := host.PrepareDirs(s.cfg); err != nil {
 		return err
@@ -78,7 +77,7 @@ func (s ownServer) Initialize(ctx context.Context) error {
 	return s.Mysqld.Initialize(ctx)
 }
 
-// Start gives the data to the user that mysqld is to run as, if they are somebody else's.
+// Start first makes mysqld's user the owner of the data, if necessary.
 func (s ownServer) Start(ctx context.Context) error {
 	if err := host.PrepareDirs(s.cfg); err != nil {
 		return err

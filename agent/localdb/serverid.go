@@ -16,7 +16,7 @@ import (
 	"ha/config/host"
 )
 
-// pingTimeout limits the question for another member's server_id. An agent answers from memory.
+// pingTimeout limits the request for another member's server_id. An agent answers from memory.
 const pingTimeout = 500 * time.Millisecond
 
 // ServerIDs keeps the server_id of this node's mysqld unique in the cluster.
@@ -54,8 +54,8 @@ func (ids *ServerIDs) claim(ctx context.Context, server Base) error {
 	return nil
 }
 
-// whoHasID asks the other members. One that does not answer is met later, if it has it: mysqld
-// itself tells then. Of two that want it the first by id gets it.
+// whoHasID asks the other members who uses a server_id. If an unreachable member does, mysqld reports
+// the conflict later. If two nodes want the same one, the lower node ID wins.
 func (ids *ServerIDs) whoHasID(ctx context.Context, id uint32) string {
 	s := ids.Cluster.State()
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
@@ -80,7 +80,7 @@ func (ids *ServerIDs) whoHasID(ctx context.Context, id uint32) string {
 	return found
 }
 
-// Start refuses a server_id that another member's server has, and to start without inherited settings.
+// Start fails if another member has the server_id, or if the inherited settings are unavailable.
 func (v checkedServer) Start(ctx context.Context) error {
 	if err := v.ids.claim(ctx, v.Base); err != nil {
 		return component.WithCodeInText(err)
@@ -91,7 +91,7 @@ func (v checkedServer) Start(ctx context.Context) error {
 	return v.Mysqld.Start(ctx)
 }
 
-// Adopt notes the server_id for others that ask.
+// Adopt records the server_id, which other agents ask for.
 func (v checkedServer) Adopt(ctx context.Context) (bool, error) {
 	found, err := v.Mysqld.Adopt(ctx)
 	if found {

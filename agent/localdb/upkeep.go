@@ -73,12 +73,12 @@ func (svc *upkeep) compress(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// delayEvery is how often a follower's delay is checked.
-const delayEvery = 10 * time.Second
+// delayInterval is the interval between checks of a follower's delay.
+const delayInterval = 10 * time.Second
 
 // keepDelay applies a follower's configured delay, which may have changed.
 func (svc *upkeep) keepDelay(ctx context.Context) {
-	for svc.Config.Delay != 0 && svc.admin != nil && wait.Idle(ctx, delayEvery) == nil {
+	for svc.Config.Delay != 0 && svc.admin != nil && wait.Idle(ctx, delayInterval) == nil {
 		if svc.HandsOff() || !svc.Node().Mysqld.Alive() {
 			continue
 		}
@@ -90,12 +90,12 @@ func (svc *upkeep) keepDelay(ctx context.Context) {
 	}
 }
 
-// markEvery is how often the file is looked at.
-const markEvery = 2 * time.Second
+// markInterval is the interval between checks of the marker file.
+const markInterval = 2 * time.Second
 
 func (svc *upkeep) keepMarks(ctx context.Context) {
 	failing := false
-	for wait.Idle(ctx, markEvery) == nil {
+	for wait.Idle(ctx, markInterval) == nil {
 		svc.keepMark()
 		err := svc.keepReadOnlyPersisted()
 		if err != nil && !failing {
@@ -105,8 +105,8 @@ func (svc *upkeep) keepMarks(ctx context.Context) {
 	}
 }
 
-// keepMark names the cluster in mysqld's data dir, also after the directory was
-// replaced by a copy. It is written once there is a server in it.
+// keepMark writes the cluster ID to mysqld's data directory once that is initialized, and again after a
+// rebuild has replaced it.
 func (svc *upkeep) keepMark() {
 	dir := svc.Config.MySQL.DataDir
 	path := filepath.Join(dir, host.ClusterFile)

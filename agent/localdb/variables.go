@@ -36,7 +36,7 @@ func (v *variables) ConfigureNode(c *node.Config) {
 	c.Beside = append(c.Beside, v.keeper.Run) // starts once the node has adopted mysqld
 }
 
-// sparedServer has no process while a person works on it. After that all is set again.
+// sparedServer reports no process while an operator works on mysqld. Afterwards all variables are set again.
 type sparedServer struct {
 	sysvar.Server
 	handsOff func() bool

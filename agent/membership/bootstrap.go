@@ -82,7 +82,7 @@ func restored(dir string) bool {
 
 const (
 	// bootstrapDelay is how long an agent waits for such contact before it bootstraps. A leader calls
-	// immediately; an agent without a leader calls after unledAfter.
+	// immediately; an agent without a leader calls after leaderlessAfter.
 	bootstrapDelay = 1500 * time.Millisecond
 )
 

@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Cluster is what the members' agents say at one moment.
+// Cluster is a snapshot of what the members' agents report.
 type Cluster struct {
 	State raftfsm.State
 	// Reports are those of the agents that answered.
@@ -71,7 +71,7 @@ func (c Cluster) returning(id raftfsm.NodeID) bool {
 	return no.Code == "" || no.Code == coded.CodeSilent && r.Mysqld != raftfsm.MysqldHung
 }
 
-// Verdict says whether a mysqld can be stopped now. The zero value means that it can.
+// Verdict reports whether a mysqld can be stopped now. The zero value means that it can.
 type Verdict struct {
 	// WaitFor is the name of a member that should acknowledge again first.
 	WaitFor string

@@ -38,7 +38,7 @@ type Service struct {
 	mu    sync.Mutex
 	jobID string
 	now   api.MysqldDone
-	// previousID and previous are of the job before it.
+	// previousID and previous describe the previous job.
 	previousID string
 	previous   api.MysqldDone
 	// interrupt is set while the job only waits for the node's duties, and ends that wait.
@@ -47,13 +47,13 @@ type Service struct {
 }
 
 const (
-	// roleBound limits the switchover before a primary's mysqld is stopped. If it expires, nothing has changed.
-	roleBound = 20 * time.Second
+	// switchoverTimeout limits the switchover before a primary's mysqld is stopped. If it expires, nothing has changed.
+	switchoverTimeout = 20 * time.Second
 	// handOverAgain is the interval between requests for that switchover.
 	handOverAgain = 500 * time.Millisecond
-	// turnTime is the length of each replica's time slot for restarting its mysqld unasked. The restart has
+	// slotLength is the length of each replica's time slot for restarting its mysqld unasked. The restart has
 	// to begin in the first half.
-	turnTime = 10 * time.Second
+	slotLength = 10 * time.Second
 )
 
 // NewService returns the service.
@@ -105,7 +105,7 @@ func (svc *Service) set(change func(*api.MysqldDone)) {
 	change(&svc.now)
 }
 
-// take begins what is asked for, once, or tells how far it is.
+// take starts the requested job once, and returns its progress on repeated requests.
 func (svc *Service) take(_ context.Context, ask api.AskMysqld) (api.MysqldDone, error) {
 	p := svc.Node()
 	switch {
@@ -145,7 +145,7 @@ func (svc *Service) take(_ context.Context, ask api.AskMysqld) (api.MysqldDone, 
 	return now, nil
 }
 
-// do does it. It goes on whether or not somebody waits for it.
+// do runs the job, whether or not a client is waiting.
 func (svc *Service) do(n component.Node, ask api.AskMysqld) {
 	err := svc.run(context.Background(), n, ask)
 	svc.stopping.Store(false)
@@ -170,7 +170,7 @@ func (svc *Service) run(ctx context.Context, n component.Node, ask api.AskMysqld
 			return err
 		}
 		svc.set(func(d *api.MysqldDone) { d.Started = true })
-		if err := svc.awaitDuties(ctx, ackerBound, func(c Cluster) string { return c.MissingAfterStart(svc.ID) }); err != nil {
+		if err := svc.awaitDuties(ctx, ackerTimeout, func(c Cluster) string { return c.MissingAfterStart(svc.ID) }); err != nil {
 			svc.warn(err.Error())
 		}
 		return nil
@@ -187,7 +187,7 @@ func (svc *Service) run(ctx context.Context, n component.Node, ask api.AskMysqld
 	if err := svc.start(ctx, n); err != nil {
 		return err
 	}
-	return svc.awaitDuties(ctx, dutiesBound, func(c Cluster) string { return c.Missing(duties) })
+	return svc.awaitDuties(ctx, dutiesTimeout, func(c Cluster) string { return c.Missing(duties) })
 }
 
 func (svc *Service) start(ctx context.Context, n component.Node) error {
@@ -212,9 +212,9 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 	if err != nil {
 		return duties, err
 	}
-	if others := len(c.State.DataMembers()) > 1; others && svc.reigns(n) {
+	if others := len(c.State.DataMembers()) > 1; others && svc.isPrimary(n) {
 		svc.doing("another node becomes the primary")
-		hctx, cancel := context.WithTimeout(ctx, roleBound)
+		hctx, cancel := context.WithTimeout(ctx, switchoverTimeout)
 		err := svc.handOver(hctx, n)
 		cancel()
 		if err != nil {

@@ -14,14 +14,14 @@ import (
 	"ha/raftfsm"
 )
 
-// stepDown makes this host fit to be stopped: it has the primary's role handed
-// over, or ends mysqld so that no waiting commit is acknowledged.
+// stepDown makes this host safe to stop: it hands over the primary role, or kills mysqld so that no
+// waiting commit is acknowledged.
 func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDownReply, error) {
 	n := svc.Node()
 	if n == nil {
 		return api.StepDownReply{}, errors.New("the agent is starting")
 	}
-	if svc.Config.Witness || !svc.reigns(n) {
+	if svc.Config.Witness || !svc.isPrimary(n) {
 		svc.conn.LeaveLeadership(ctx)
 		return api.StepDownReply{Done: api.StepDownNothing, Primary: svc.primaryName()}, nil
 	}
@@ -34,7 +34,7 @@ func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDow
 		svc.Log.Info("stepped down", "primary", svc.primaryName())
 		return api.StepDownReply{Done: api.StepDownSwitched, Primary: svc.primaryName()}, nil
 	}
-	// Whoever asked may be gone: this is done nevertheless.
+	// Continue even if the client has disconnected.
 	kctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdown.KillTimeout)
 	defer cancel()
 	if err := n.EndForGood(kctx, supervisor.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
@@ -45,9 +45,8 @@ func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDow
 	return api.StepDownReply{Done: api.StepDownKilled, Why: why.Error()}, nil
 }
 
-// reigns says that this node is the primary, by the group's record or by what it
-// knows of its own server.
-func (svc *Service) reigns(n component.Node) bool {
+// isPrimary reports whether this node is the primary, according to the replicated state or its own server.
+func (svc *Service) isPrimary(n component.Node) bool {
 	s := svc.Cluster.State()
 	return s.Primary == svc.ID && n.Report().Mysqld != raftfsm.MysqldDown || n.Reigns()
 }
@@ -57,8 +56,7 @@ func (svc *Service) primaryName() string {
 	return s.Name(s.Primary)
 }
 
-// handOver waits until another node is the primary and this one's server is
-// closed; the error says why that is not so.
+// handOver waits until another node is the primary and the local server is read-only.
 func (svc *Service) handOver(ctx context.Context, n component.Node) error {
 	why := error(coordinator.ErrNone)
 	for {

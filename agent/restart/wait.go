@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// validateBound is how long mysqld may take to check its configuration.
-	validateBound = 30 * time.Second
-	// ackerBound is how long a stop waits for another acker to return, and a start for this one.
-	ackerBound = time.Minute
+	// validateTimeout is how long mysqld may take to check its configuration.
+	validateTimeout = 30 * time.Second
+	// ackerTimeout is how long a stop waits for another acker to return, and a start for this one.
+	ackerTimeout = time.Minute
 	// ackerGrace is how long that wait outlasts a missed answer or a passing problem of that acker.
 	ackerGrace = 10 * time.Second
-	// dutiesBound is how long a restarted node may take to get its duties back.
-	dutiesBound = 10 * time.Minute
+	// dutiesTimeout is how long a restarted node may take to get its duties back.
+	dutiesTimeout = 10 * time.Minute
 	// restartPoll is how often the other agents are asked meanwhile.
 	restartPoll = 300 * time.Millisecond
 )
@@ -40,7 +40,7 @@ func (svc *Service) restartView(ctx context.Context) Cluster {
 	var wg sync.WaitGroup
 	for _, m := range svc.Cluster.State().Members {
 		wg.Go(func() {
-			// In this order: a stop that is over by now shows in the report. Older agents answer 404.
+			// Ask in this order, so that a stop that has just finished shows in the report. Older agents answer 404.
 			stopping, _ := rpc.Call[api.MysqldStopping](ctx, svc.HTTP, m.Address, api.PathMysqld, nil)
 			self, err := rpc.Call[api.Self](ctx, svc.HTTP, m.Address, api.PathSelf, nil)
 			if err != nil || self.Node != m.ID {
@@ -63,7 +63,7 @@ func (svc *Service) validate(ctx context.Context, n component.Node) error {
 		return nil // nothing is lost by trying
 	}
 	svc.doing("checking mysqld's configuration")
-	ctx, cancel := context.WithTimeout(ctx, validateBound)
+	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
 	defer cancel()
 	err := server.ValidateConfig(ctx)
 	if errors.Is(err, mysqlctl.ErrInvalidConfig) {
@@ -76,14 +76,14 @@ func (svc *Service) validate(ctx context.Context, n component.Node) error {
 }
 
 // awaitAckers waits while the stop would leave too few ackers and another one is about to return.
-// After ackerBound a restart is refused, and a stop goes on with a warning.
+// After ackerTimeout a restart is refused, and a stop goes on with a warning.
 //
 // Each agent announces its stop before it asks the others, so of two that stop at once at least
 // one sees the other. It withdraws the announcement while it waits.
 func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error) {
 	var awaited string
 	var awaitedAt time.Time
-	for end := time.Now().Add(ackerBound); ; {
+	for end := time.Now().Add(ackerTimeout); ; {
 		svc.stopping.Store(true)
 		c := svc.restartView(ctx)
 		v, late := c.MayStop(svc.ID), time.Now().After(end)
@@ -109,7 +109,7 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 	}
 }
 
-// awaitDuties waits until lacks names no duty of the node any more. Another request may end the wait.
+// awaitDuties waits until lacks reports no missing duty. Another request may interrupt the wait.
 func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks func(Cluster) string) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -128,13 +128,13 @@ func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks 
 	}
 }
 
-// mayRestart says that this replica may stop acknowledging for a moment: it is its turn, by
-// the clock, and no other acker has to return first.
+// mayRestart reports whether this replica may briefly stop acknowledging: this is its time slot, and no
+// other acker has to return first.
 func (svc *Service) mayRestart(ctx context.Context) bool {
 	s := svc.Cluster.State()
 	data := s.DataMembers()
-	turn, into := time.Now().UnixMilli()/turnTime.Milliseconds(), time.Now().UnixMilli()%turnTime.Milliseconds()
-	if len(data) == 0 || data[turn%int64(len(data))].ID != svc.ID || into > turnTime.Milliseconds()/2 {
+	turn, into := time.Now().UnixMilli()/slotLength.Milliseconds(), time.Now().UnixMilli()%slotLength.Milliseconds()
+	if len(data) == 0 || data[turn%int64(len(data))].ID != svc.ID || into > slotLength.Milliseconds()/2 {
 		return false
 	}
 	return svc.restartView(ctx).MayStop(svc.ID).WaitFor == ""

@@ -57,10 +57,10 @@ func (s *Service) WithGossipKey(use func(key []byte)) {
 	use(wire.DeriveKeys(s.now.String()).GossipKey())
 }
 
-// secretPatience is how long such a change may take before the status speaks of it.
-const secretPatience = 15 * time.Second
+// rotationGrace is how long a rotation may take before the status reports it.
+const rotationGrace = 15 * time.Second
 
-// step does one step of changing the secret, or finds it done.
+// step performs one step of the rotation. Repeating a step has no effect.
 func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, error) {
 	s.steps.Lock()
 	defer s.steps.Unlock()
@@ -97,8 +97,8 @@ func (s *Service) state() api.SecretState {
 	return api.SecretState{Name: s.Config.Name, Uses: s.now.Uses, Next: s.now.Next, Last: s.now.Last, File: s.Config.SecretPath}
 }
 
-// afterStep is what an agent has after a step towards secret; the same where that was done before. Not ok: the
-// step cannot be done from there.
+// afterStep returns an agent's secrets after a step towards secret, unchanged if the step was already
+// done. It returns false if the step is not possible from the current state.
 func afterStep(now wire.Secrets, do, secret string) (next wire.Secrets, ok bool) {
 	switch {
 	case do == api.SecretAccept && (now.Next == secret || now.Uses == secret), do == api.SecretUse && now.Uses == secret:
@@ -113,7 +113,7 @@ func afterStep(now wire.Secrets, do, secret string) (next wire.Secrets, ok bool)
 	return now, false
 }
 
-// use writes the file first: an agent that is started meanwhile is not behind.
+// use writes the file first, so that an agent that restarts meanwhile has the new secret.
 func (s *Service) use(path string, next wire.Secrets) error {
 	if err := replaceSecret(path, next.String()+"\n"); err != nil {
 		return fmt.Errorf("replace %s: %w", path, err)
@@ -140,13 +140,13 @@ func (s *Service) use(path string, next wire.Secrets) error {
 func (s *Service) Problems() []raftfsm.Problem {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.now.Next == "" && s.now.Last == "" || time.Since(s.since) < secretPatience {
+	if s.now.Next == "" && s.now.Last == "" || time.Since(s.since) < rotationGrace {
 		return nil
 	}
 	return []raftfsm.Problem{{Code: coded.CodeSecretHalf, Text: "a change of the cluster's secret was begun and not ended, and two secrets are good: repeat `ha secret rotate`"}}
 }
 
-// replaceable says why a file could not be replaced by rename.
+// replaceable fails if a file cannot be replaced by a rename.
 func replaceable(path string) error {
 	file, err := filepath.EvalSymlinks(path)
 	if err != nil {
@@ -161,7 +161,7 @@ func replaceable(path string) error {
 	return nil
 }
 
-// replaceSecret puts a text in the place of a file at once; owner and mode stay.
+// replaceSecret replaces a file's content atomically, preserving owner and mode.
 func replaceSecret(path, text string) error {
 	file, err := filepath.EvalSymlinks(path)
 	if err != nil {

@@ -86,7 +86,7 @@ func KillPrimary(ctx context.Context, cfg config.Config) (api.StepDownReply, err
 }
 
 // StopSoleMysqld shuts down the mysqld of a cluster that has no other one, and reports whether it did.
-// There is nobody to step down for, and [StepDown] would kill it.
+// No server could take over, and [StepDown] would kill this one.
 func StopSoleMysqld(ctx context.Context, cfg config.Config) bool {
 	actx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()

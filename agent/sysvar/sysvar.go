@@ -1,6 +1,5 @@
-// Package sysvar keeps mysqld's system variables as they are configured for the role that it
-// has: it sets them when the role changes and when mysqld has started, and again where somebody
-// else has changed them.
+// Package sysvar sets mysqld's system variables as configured for its role: after a start, after a change
+// of role, and whenever something else has changed them.
 package sysvar
 
 import (
@@ -31,7 +30,7 @@ type Server interface {
 	ReadVariable(ctx context.Context, name string) (string, error)
 }
 
-// Keeper does it for one mysqld.
+// Keeper maintains the variables of one mysqld.
 type Keeper struct {
 	server           Server
 	primary, replica []mysqlctl.Variable
@@ -52,13 +51,12 @@ const (
 	isReplica
 )
 
-// New makes one. Nothing is set before [Keeper.Primary] or [Keeper.Replica].
+// New returns a Keeper, which sets nothing before [Keeper.Primary] or [Keeper.Replica] is called.
 func New(server Server, primary, replica []mysqlctl.Variable, log *slog.Logger) *Keeper {
 	return &Keeper{server: server, primary: primary, replica: replica, log: log, readEvery: readEvery, wake: make(chan struct{}, 1)}
 }
 
-// Primary says that the server is open for writes; Replica that it is not. Both return at once,
-// and may be called again and again.
+// Primary records that the server accepts writes. It returns at once and may be called repeatedly.
 func (k *Keeper) Primary() { k.be(isPrimary) }
 
 // Replica is the opposite of Primary.
@@ -77,14 +75,14 @@ func (k *Keeper) be(r role) {
 	}
 }
 
-// Problems are the variables that are not set.
+// Problems reports the variables that could not be set.
 func (k *Keeper) Problems() []raftfsm.Problem {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.bad
 }
 
-// Run keeps them until ctx ends.
+// Run maintains the variables until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	tick := time.NewTimer(lookEvery)
 	defer tick.Stop()
@@ -118,7 +116,7 @@ type pass struct {
 	values map[string]string // as the server writes them
 }
 
-// keep sets what is not as it was set, and notes what cannot be.
+// keep resets variables that have changed, and records failures.
 func (k *Keeper) keep(ctx context.Context, now *pass) {
 	variables := k.replica
 	if now.role == isPrimary {

@@ -28,9 +28,9 @@ func lacksCluster(ctx context.Context, c *config.Config) (bool, error) {
 	return !slices.ContainsFunc(answers, func(p api.Ping) bool { return p.Cluster != "" && p.Leader != "" }), err
 }
 
-// lookForCluster notes that the takeover has to wait for its cluster. With bootstrap_expect it
-// refuses instead, because that cluster is not founded without this host's agent.
-func (t *Takeover) lookForCluster(ctx context.Context) (err error) {
+// checkCluster records that the takeover has to wait for its cluster. With bootstrap_expect it refuses
+// instead, because that cluster cannot bootstrap without this host's agent.
+func (t *Takeover) checkCluster(ctx context.Context) (err error) {
 	if t.lacksCluster, err = lacksCluster(ctx, t.cfg); err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
 		return err
 	}
@@ -38,7 +38,7 @@ func (t *Takeover) lookForCluster(ctx context.Context) (err error) {
 		WithHint("nothing has changed: take the first server over without join and bootstrap_expect, and add them afterwards")
 }
 
-// WaitsFor says what has to happen before mysqld may be stopped; "" if nothing.
+// WaitsFor returns what has to happen before mysqld may be stopped, or "".
 func (t *Takeover) WaitsFor() string {
 	if !t.lacksCluster {
 		return ""
@@ -46,7 +46,7 @@ func (t *Takeover) WaitsFor() string {
 	return "mysqld runs on until a cluster answers at " + strings.Join(t.cfg.Join, ", ")
 }
 
-// AwaitCluster waits for that. The plan is out of date afterwards.
+// AwaitCluster waits until the cluster answers. The plan is out of date afterwards.
 func (t *Takeover) AwaitCluster(ctx context.Context) error {
 	for wait.For(ctx, clusterPoll) == nil {
 		if lacks, err := lacksCluster(ctx, t.cfg); err != nil || !lacks {

@@ -14,9 +14,9 @@ import (
 	"ha/mysqlctl"
 )
 
-// lookAtSettings finds what the running server has beyond its configuration, and refuses if
-// some of it cannot be kept.
-func (t *Takeover) lookAtSettings(ctx context.Context, s *mysqlctl.Server, discard []string) error {
+// checkSettings finds the running server's settings that are missing from its configuration, and refuses
+// if any cannot be preserved.
+func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discard []string) error {
 	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", t.pid)) // only its owner may
 	in, err := s.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
 	if err != nil {
@@ -53,7 +53,7 @@ func validateStart(ctx context.Context, run mysqlctl.Config) error {
 	return nil
 }
 
-// keptSteps are the lines of the plan about what mysqld keeps.
+// keptSteps returns the plan's lines about preserved settings.
 func (t *Takeover) keptSteps() []string {
 	var kept []string
 	if t.inherited.BindAddress != "" && t.cfg.MySQL.BindAddress == "" {

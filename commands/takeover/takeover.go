@@ -31,21 +31,20 @@ import (
 	"ha/wire"
 )
 
-// beforeFile in the agent's data directory says how mysqld was run before, for the way back.
+// beforeFile in the agent's data directory records how mysqld was run before, for [Undo].
 const beforeFile = "before-takeover.json"
 
-// oldEnd is what an orderly end of mysqld may take: it writes its changed pages.
-const oldEnd = 10 * time.Minute
+// shutdownTimeout is the timeout for a clean shutdown of mysqld, which flushes dirty pages.
+const shutdownTimeout = 10 * time.Minute
 
-// Takeover is how the mysqld of this host comes from a person's or a package's hands into an
-// agent's.
+// Takeover is the plan for putting this host's mysqld under an agent's control.
 type Takeover struct {
 	Host string `json:"host"`
-	// Role is what it does now, for people.
+	// Role describes the server's current role to the operator.
 	Role string `json:"role"`
-	// Begin is how the agent begins: found, follow, or join.
+	// Begin is the agent's start mode: "found" (bootstrap), "follow" or "join".
 	Begin string `json:"begin"`
-	// Plan is what happens on this host, Writers what clients that write notice.
+	// Plan describes what happens on this host, Writers the effect on clients that write.
 	Plan    []string `json:"plan"`
 	Writers string   `json:"writers"`
 	Back    string   `json:"back"`
@@ -60,21 +59,21 @@ type Takeover struct {
 	lacksCluster bool
 }
 
-// The ways to begin.
+// The start modes.
 const (
 	BeginFound  = "found"
 	BeginFollow = "follow"
 	BeginJoin   = "join"
 )
 
-// before is how mysqld was run.
+// before records how mysqld was run before the takeover.
 type before struct {
 	Unit   string           `json:"unit,omitempty"`
 	Args   []string         `json:"args"`
 	Source *mysqlctl.Source `json:"source,omitempty"`
-	// Begin is how its agent was to begin, and begins if the takeover was interrupted.
+	// Begin is the planned start mode, used to resume an interrupted takeover.
 	Begin string `json:"begin,omitempty"`
-	// Back: it replicates as before again.
+	// Back is true once the original replication is restored.
 	Back bool `json:"back,omitempty"`
 }
 
@@ -95,7 +94,7 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 		return nil, coded.Refused(coded.CodeAlready, "an agent has started the mysqld on %s", c.MySQL.DataDir).WithHint("ha status")
 	}
 	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit}}
-	if err := t.lookForCluster(ctx); err != nil {
+	if err := t.checkCluster(ctx); err != nil {
 		return nil, err
 	}
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
@@ -129,13 +128,13 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	if err := t.decide(st); err != nil {
 		return nil, err
 	}
-	if err := t.lookAtSettings(ctx, s, discard); err != nil {
+	if err := t.checkSettings(ctx, s, discard); err != nil {
 		return nil, err
 	}
 	return t, t.describe(ctx)
 }
 
-// askSource sees whether writers on the source of a replica wait while that restarts.
+// askSource checks whether writers on a replica's source would wait while the replica restarts.
 func (t *Takeover) askSource(ctx context.Context) error {
 	src := *t.before.Source
 	f, err := mysqlctl.ConnectForeign(ctx, src)
@@ -154,7 +153,7 @@ func (t *Takeover) askSource(ctx context.Context) error {
 	return nil
 }
 
-// interrupted gives a takeover that has ended mysqld, and no agent has begun since.
+// interrupted returns a takeover that stopped mysqld but has not started an agent yet.
 func interrupted(c *config.Config) *Takeover {
 	b, err := readBefore(c)
 	if _, begun := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); err != nil || b.Begin == "" || begun == nil {
@@ -166,7 +165,7 @@ func interrupted(c *config.Config) *Takeover {
 
 const wayBack = "stop the agent, then: ha takeover --back"
 
-// decide says how the agent begins, and refuses what would cost writers more than a moment.
+// decide chooses the start mode, and refuses if writers would be blocked for more than a moment.
 func (t *Takeover) decide(st mysqlctl.Status) error {
 	replicas, join := len(st.DumpThreads), len(t.cfg.Join) > 0
 	writable := !st.ReadOnly && !st.SuperReadOnly
@@ -227,7 +226,7 @@ func (t *Takeover) describe(ctx context.Context) error {
 	return nil
 }
 
-// StopOld notes how mysqld was run and ends it, and keeps the init system from starting it.
+// StopOld records how mysqld was run, stops it, and prevents the init system from starting it.
 func (t *Takeover) StopOld(ctx context.Context) error {
 	if t.pid == 0 {
 		return nil
@@ -247,7 +246,7 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 			return err
 		}
 	}
-	return endProcess(ctx, t.pid)
+	return stopProcess(ctx, t.pid)
 }
 
 // Undo stops the mysqld that an agent started and runs it as before the takeover. A dry run only returns
@@ -291,7 +290,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		if err := b.write(c); err != nil {
 			return "", err
 		}
-		if err := endProcess(ctx, pid); err != nil {
+		if err := stopProcess(ctx, pid); err != nil {
 			return "", err
 		}
 	}
@@ -323,7 +322,7 @@ func readBefore(c *config.Config) (b before, err error) {
 	return b, err
 }
 
-// staysClosed refuses to have a server take writes again while its cluster does.
+// staysClosed refuses to make a server writable while its cluster accepts writes.
 func staysClosed(ctx context.Context, c *config.Config) error {
 	name, err := othersLive(ctx, c)
 	if name == "" || err != nil {
@@ -340,7 +339,7 @@ func staysClosed(ctx context.Context, c *config.Config) error {
 	return nil
 }
 
-// othersLive names a member of this host's cluster that answers.
+// othersLive returns a member of this host's cluster that responds.
 func othersLive(ctx context.Context, c *config.Config) (string, error) {
 	var peers []string
 	text, err := os.ReadFile(filepath.Join(c.DataDir, locate.PeersFile))
@@ -386,7 +385,7 @@ func pingAll(ctx context.Context, c *config.Config, addrs []string) (answers []a
 	return answers, nil
 }
 
-// replicateAsBefore leads a replica to the source that it had.
+// replicateAsBefore points a replica at its original source.
 func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source, login string) error {
 	if src == nil {
 		return nil
@@ -403,8 +402,8 @@ func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source
 	return nil
 }
 
-// takenLag is how late a server may be that counts as taken over. The next one is stopped then,
-// and its source may wait for the acknowledgement of this one.
+// takenLag is the maximum lag at which a server counts as taken over. The next server is stopped then,
+// and the source may depend on this one's acknowledgements.
 const takenLag = time.Second
 
 // Progress describes how far the agent of this host is with its mysqld, and reports whether that has
@@ -441,9 +440,9 @@ func systemctl(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// endProcess has a mysqld end in an orderly way and waits until it is gone.
-func endProcess(ctx context.Context, pid int) error {
-	ctx, cancel := context.WithTimeout(ctx, oldEnd)
+// stopProcess shuts mysqld down cleanly and waits until it has exited.
+func stopProcess(ctx context.Context, pid int) error {
+	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	if err := unix.Kill(pid, unix.SIGTERM); err != nil && !errors.Is(err, unix.ESRCH) {
 		return coded.Failed("shut mysqld down: %w", err)

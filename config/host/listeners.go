@@ -44,8 +44,7 @@ func Listeners(files ...string) map[int][]netip.Addr {
 	return out
 }
 
-// procAddr reads an address as the kernel prints it: words of four bytes in the
-// order of this machine.
+// procAddr parses an address as the kernel prints it: four-byte words in native byte order.
 func procAddr(s string) (netip.Addr, bool) {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b)%4 != 0 {

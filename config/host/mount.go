@@ -13,7 +13,7 @@ import (
 	"ha/raftnode"
 )
 
-// Where Linux says what should be mounted, and what is to the thread that asks.
+// The files that list the configured mounts and the calling thread's actual mounts.
 const (
 	fstab      = "/etc/fstab"
 	mountsFile = "/proc/thread-self/mountinfo"
@@ -111,7 +111,7 @@ func RecordMount(path string) {
 			continue
 		}
 		if _, err := os.Lstat(mountMark(dir)); errors.Is(err, fs.ErrNotExist) {
-			// Where it cannot be written there is none.
+			// If the marker cannot be written, go on without it.
 			_ = os.WriteFile(mountMark(dir), []byte("A disk belongs on "+dir+": ha keeps data on it. Remove this file if it does not any more.\n"), 0o600)
 		}
 		return
@@ -140,7 +140,7 @@ func MountPoints() ([]string, error) {
 	return column(mountsFile, 4)
 }
 
-// shouldBeMounted are those that a file like /etc/fstab names.
+// shouldBeMounted returns the mount points in a file like /etc/fstab.
 func shouldBeMounted(file string) []string {
 	dirs, err := column(file, 1)
 	if err != nil {
