@@ -15,6 +15,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
@@ -375,7 +376,7 @@ func (r *Restore) writeMarker(name, text string) error {
 }
 
 // chownAll makes the named user the owner of everything below path. It does nothing unless run as root.
-func chownAll(path, name string) error { return chownTo(path, name, xtra.Chown) }
+func chownAll(path, name string) error { return chownTo(path, name, fsutil.Chown) }
 
 // chownOne is like chownAll, but not recursive.
 func chownOne(path, name string) error { return chownTo(path, name, os.Chown) }
