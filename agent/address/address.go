@@ -1,6 +1,6 @@
-// Package address has commands lead clients to the primary where no virtual IP can: in a
-// cloud, on a router, in DNS. It runs them while this node may be the primary, sees that they
-// worked, and does it again where somebody else has undone it.
+// Package address runs commands that route clients to the primary where a virtual IP cannot: in a cloud,
+// on a router or in DNS. It runs them while this node may be the primary, checks the result, and repeats
+// them if the change is undone.
 package address
 
 import (
@@ -16,13 +16,13 @@ import (
 // Address is one that commands move.
 type Address struct {
 	Name    string
-	Command []string // leads it here, whoever has it
-	Check   []string // exits with 0 where it leads here; none: Command's exit is believed
-	Release []string // takes it away from here; none: nothing is done
+	Command []string // points the address at this node
+	Check   []string // exits with 0 if the address points here; if empty, Command's exit status is trusted
+	Release []string // removes the address from this node; optional
 	// Required: the server does not open for writes before it leads here.
 	Required bool
 	Timeout  time.Duration // for each command
-	Retries  int           // at once, before a promotion fails or people are told
+	Retries  int           // immediate retries before a promotion fails or a problem is reported
 	Every    time.Duration // between two checks
 }
 
@@ -43,7 +43,7 @@ type Config struct {
 	Env func(a *Address, e Event, epoch uint64) []string
 	// State is a file that tells the next run of the agent which addresses are here.
 	State string
-	// Told is called with what happened, Changed when the problems are others.
+	// Told records an event. Changed is called when the problems change.
 	Told    func(string)
 	Changed func()
 	Log     *slog.Logger
@@ -83,9 +83,8 @@ func (m *Mover) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Take begins to lead clients here, as this node is the primary of an epoch. held says whether
-// it may be that still: without it nothing is run. It returns at once; what it returns waits
-// for the required addresses. It may be called again.
+// Take starts moving the addresses to this node, the primary of epoch. Commands run only while held returns
+// true. Take is idempotent and does not block; the returned function waits for the required addresses.
 func (m *Mover) Take(epoch uint64, held func() bool) (await func(context.Context) error) {
 	var waits []func(context.Context) error
 	for _, k := range m.keepers {
@@ -103,8 +102,7 @@ func (m *Mover) Take(epoch uint64, held func() bool) (await func(context.Context
 	}
 }
 
-// Leave says that this node is not the primary, or not any more. It returns at once, and may be
-// called again.
+// Leave records that this node is not the primary. It is idempotent and does not block.
 func (m *Mover) Leave() {
 	for _, k := range m.keepers {
 		k.leave()
@@ -122,7 +120,7 @@ func (m *Mover) Problems() []raftfsm.Problem {
 	return out
 }
 
-// goDo runs a job, unless the agent ends.
+// goDo starts a job unless the agent is stopping.
 func (m *Mover) goDo(job func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

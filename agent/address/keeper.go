@@ -22,8 +22,7 @@ const (
 	// heldEvery is how often it is looked, while a command runs, whether this node may be the
 	// primary still.
 	heldEvery = 250 * time.Millisecond
-	// maxTold is how often people are told in a reign: the cluster keeps a few hundred events, and
-	// somebody else may take the address away again and again.
+	// maxTold limits events per epoch: the cluster keeps only a few hundred, and an address may be lost repeatedly.
 	maxTold = 10
 	// inText is how many bytes of a command's output stand in a problem.
 	inText = 300
@@ -34,7 +33,7 @@ var (
 	errNoCheck = errors.New("the command ended well, and the check says that it does not lead here")
 )
 
-// keeper looks after one address: one job at a time.
+// keeper manages one address, one job at a time.
 type keeper struct {
 	Address
 	m *Mover
@@ -118,7 +117,7 @@ func (k *keeper) await(ctx context.Context, before int) error {
 	}
 }
 
-// now notes how it stands, for who waits and for the reports.
+// now records the address's status for waiters and reports.
 func (k *keeper) now(epoch uint64, here bool, text string) {
 	k.mu.Lock()
 	if k.epoch != epoch { // of an earlier job
@@ -144,7 +143,7 @@ func (k *keeper) problem() string {
 	return k.text
 }
 
-// lead has the address lead here until ctx ends.
+// lead keeps the address pointing at this node until ctx ends.
 func (k *keeper) lead(ctx context.Context, epoch uint64, held func() bool, wake <-chan struct{}) {
 	here := k.m.state.has(&k.Address, epoch) // an earlier run of this agent has moved it
 	if here {
@@ -205,7 +204,7 @@ func (k *keeper) lead(ctx context.Context, epoch uint64, held func() bool, wake 
 	}
 }
 
-// move runs the command, and then the check until it is content.
+// move runs the command, then repeats the check until it succeeds.
 func (k *keeper) move(ctx context.Context, epoch uint64, held func() bool) error {
 	k.m.state.set(&k.Address, epoch, false)
 	if err := k.run(ctx, Promote, k.Command, epoch, held); err != nil || len(k.Check) == 0 {
@@ -248,7 +247,7 @@ func (k *keeper) release(ctx context.Context) {
 	k.m.state.drop(k.Name)
 }
 
-// run runs a command, and ends it once held says no.
+// run runs a command and kills it when held returns false.
 func (k *keeper) run(ctx context.Context, e Event, argv []string, epoch uint64, held func() bool) error {
 	if held != nil {
 		if !held() {

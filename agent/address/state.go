@@ -35,7 +35,7 @@ func hashOf(command []string) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(command, "\x00"))))
 }
 
-// readState takes what cannot be read for nothing: the commands are run again then.
+// readState loads the state. An unreadable file counts as empty, so the commands run again.
 func readState(path string, log *slog.Logger) *state {
 	s := &state{path: path, log: log, taken: make(map[string]taken)}
 	text, err := os.ReadFile(path)
@@ -43,7 +43,7 @@ func readState(path string, log *slog.Logger) *state {
 		err = json.Unmarshal(text, &s.taken)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("which addresses were moved here is not known", "err", err)
+		log.Warn("cannot read the address state", "err", err)
 	}
 	if s.taken == nil {
 		s.taken = make(map[string]taken)
@@ -51,7 +51,7 @@ func readState(path string, log *slog.Logger) *state {
 	return s
 }
 
-// has says that the address was moved here in that epoch, as it is configured.
+// has reports whether the address was moved here in epoch by the configured command.
 func (s *state) has(a *Address, epoch uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +73,7 @@ func (s *state) set(a *Address, epoch uint64, here bool) {
 
 func (s *state) drop(name string) { s.change(func() { delete(s.taken, name) }) }
 
-// change notes it in the file. Without a disk the next agent runs too much.
+// change applies how and saves the state. If saving fails, a restarted agent may repeat commands.
 func (s *state) change(how func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,6 +83,6 @@ func (s *state) change(how func()) {
 		err = xtra.Replace(s.path, text, 0o600)
 	}
 	if err != nil {
-		s.log.Warn("not noted which addresses are here", "err", err)
+		s.log.Warn("cannot save the address state", "err", err)
 	}
 }

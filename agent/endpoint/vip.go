@@ -131,7 +131,7 @@ func OpenVIP(env *component.Env, clock lease.Clock, gossip func() *gossip.Gossip
 	return svc, nil
 }
 
-// vipChanged tells people, and the coordinator at once.
+// vipChanged records an event and informs the coordinator immediately.
 func (svc *VIP) vipChanged(s vip.Status) {
 	switch {
 	case s.Code != "":
@@ -163,17 +163,16 @@ func (svc *VIP) MACs() string {
 	return strings.Join(out[:min(len(out), maxMACs)], " ")
 }
 
-// maxMACs: what an agent says of itself has to fit in one packet.
+// maxMACs keeps the gossip metadata within one packet.
 const maxMACs = 8
 
-// isAlone says that no other member has a mysqld, and so can have had an address.
+// isAlone reports whether no other member has a mysqld, so none can have held an address.
 func (svc *VIP) isAlone() bool {
 	s := svc.Cluster.State()
 	return len(s.DataMembers()) <= 1
 }
 
-// isMemberMAC says that a link belongs to another agent of the cluster, alive or
-// gone for less than an hour.
+// isMemberMAC reports whether mac belongs to another agent that is alive or left less than an hour ago.
 func (svc *VIP) isMemberMAC(mac net.HardwareAddr) bool {
 	g := svc.gossip()
 	if g == nil {
@@ -202,10 +201,10 @@ func (svc *VIP) CheckUnused(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		return coded.Failed("ask who has the virtual IP: %w", err)
+		return coded.Failed("check whether the virtual IP is in use: %w", err)
 	case len(claims) > 0:
 		return coded.Refused(coded.CodeVIPAnswers, "another host has the virtual IP %s: there is a cluster already, or the address is somebody else's", claims[0]).
-			WithHint("to join its cluster start the agent with --join and the address of one of its agents; to found another one choose another virtual IP")
+			WithHint("to join its cluster start the agent with --join and the address of one of its agents; to bootstrap a new cluster choose another virtual IP")
 	}
 	return nil
 }

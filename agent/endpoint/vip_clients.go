@@ -18,12 +18,11 @@ import (
 	"ha/vip"
 )
 
-// connectedEvery is how often the others are told who is connected to a virtual IP here, if that is not
-// what they know.
+// connectedEvery is how often changes to the list of virtual IP clients are sent to the other agents.
 const connectedEvery = time.Second
 
-// shareConnected has the others know whom to tell if this host is lost: its clients would wait for answers
-// for as long as their own time-outs are, or for ever.
+// shareConnected sends the other agents the clients to notify if this host fails. Those clients would
+// otherwise wait until their own timeouts, or forever.
 func (svc *VIP) shareConnected(ctx context.Context) {
 	type known struct {
 		node raftfsm.NodeID
@@ -53,7 +52,7 @@ func (svc *VIP) shareConnected(ctx context.Context) {
 	}
 }
 
-// tellConnected gives those to whom that need not be said again.
+// tellConnected sends c to members and returns those that need no retry.
 func (svc *VIP) tellConnected(ctx context.Context, members []raftfsm.Member, c api.Connected) (know []raftfsm.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, connectedEvery)
 	defer cancel()
@@ -86,7 +85,7 @@ func (svc *VIP) takeConnected(_ context.Context, c api.Connected) (struct{}, err
 // codeNotServed: connections to the virtual IP are refused.
 const codeNotServed = coded.CodeVIPNotServed
 
-// servedEvery is how often it is looked whether mysqld listens on the virtual IPs.
+// servedEvery is the interval for checking that mysqld listens on the virtual IPs.
 const servedEvery = 10 * time.Second
 
 // watchServed notices a mysqld that was started before a virtual IP was configured:

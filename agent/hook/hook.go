@@ -1,6 +1,5 @@
-// Package hook runs the commands that a node's operator wants to be run when it
-// becomes primary and when it ceases to be: one at a time, in order, each for a
-// limited time, and never in the way of what it is told of.
+// Package hook runs the operator's commands when a node is promoted or demoted: one at a time, in order,
+// with a timeout, and without blocking the role change.
 package hook
 
 import (
@@ -26,8 +25,7 @@ const (
 )
 
 const (
-	// maxQueue events wait at most, the oldest are dropped: what a node is at last
-	// is what matters.
+	// maxQueue limits queued events. The oldest are dropped, because the latest role matters most.
 	maxQueue = 16
 	// maxOutput is how many bytes of a command's output are kept, the last ones.
 	maxOutput = 4096
@@ -36,8 +34,8 @@ const (
 // Event is one change of this node's role.
 type Event struct {
 	Kind  Kind   `json:"kind"`
-	Epoch uint64 `json:"epoch"` // of its reign
-	// Ended: its command has ended, well or not.
+	Epoch uint64 `json:"epoch"` // in which the node is or was the primary
+	// Ended is true once the command has finished, successfully or not.
 	Ended bool `json:"ended"`
 }
 
@@ -54,7 +52,7 @@ type Config struct {
 	// Commands are the argument lists; none for a kind: nothing is run then.
 	Commands map[Kind][]string
 	Timeout  time.Duration // for one command
-	// State is a file that tells the next run of the agent what has been run.
+	// State is the file that records which hooks have run, across agent restarts.
 	State string
 	// Env gives the environment that is added for an event.
 	Env func(Event) []string
@@ -63,19 +61,18 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Runner runs the hooks of one node. An agent that is started again runs what has
-// not ended, and on_promote once for each reign otherwise.
+// Runner runs the hooks of one node. After a restart it reruns an unfinished hook; otherwise on_promote
+// runs once per epoch.
 type Runner struct {
 	cfg  Config
 	wake chan struct{}
 
 	mu    sync.Mutex
-	last  Event // that was told of
+	last  Event // the last event queued
 	queue []Event
 }
 
-// New reads what an earlier run of the agent has done. A state that cannot be read
-// is none: too much is run rather than too little.
+// New loads the saved state. An unreadable state is ignored: running a hook twice is better than skipping it.
 func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, wake: make(chan struct{}, 1)}
 	if b, err := os.ReadFile(cfg.State); err == nil && json.Unmarshal(b, &r.last) != nil {
@@ -84,8 +81,7 @@ func New(cfg Config) *Runner {
 	return r
 }
 
-// Opened says that this node reigns in an epoch. It may be said again and again, and
-// returns at once.
+// Opened records that this node is the primary of epoch. It is idempotent and does not block.
 func (r *Runner) Opened(epoch uint64) {
 	r.tell(func(last Event) (Event, bool) {
 		known := last.Kind == Promote && last.Epoch == epoch && last.Ended
@@ -93,7 +89,7 @@ func (r *Runner) Opened(epoch uint64) {
 	})
 }
 
-// Closed says that it does not, or not any more. It returns at once.
+// Closed records that this node is not the primary. It does not block.
 func (r *Runner) Closed() {
 	r.tell(func(last Event) (Event, bool) {
 		known := last.Kind == "" || last.Kind == Demote && last.Ended
@@ -112,7 +108,7 @@ func (r *Runner) tell(next func(last Event) (Event, bool)) {
 	}
 	r.last = e
 	if len(r.queue) == maxQueue {
-		r.cfg.Log.Error("too many hooks wait: not run", "hook", r.queue[0].Kind, "epoch", r.queue[0].Epoch)
+		r.cfg.Log.Error("hook queue full; oldest hook dropped", "hook", r.queue[0].Kind, "epoch", r.queue[0].Epoch)
 		r.queue = r.queue[1:]
 	}
 	r.queue = append(r.queue, e)
@@ -175,13 +171,13 @@ func (r *Runner) run(ctx context.Context, e Event, argv []string) Result {
 	return Result{Event: e, Took: time.Since(began), Output: said, Err: err}
 }
 
-// save notes how far it is, for the next agent. Without a disk that one runs too much.
+// save persists e. If that fails, a restarted agent may repeat the hook.
 func (r *Runner) save(e Event) {
 	b, err := json.Marshal(e)
 	if err == nil {
 		err = xtra.Replace(r.cfg.State, b, 0o600)
 	}
 	if err != nil {
-		r.cfg.Log.Warn("not noted which hook was run", "err", err)
+		r.cfg.Log.Warn("cannot save the hook state", "err", err)
 	}
 }

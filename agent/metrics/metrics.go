@@ -1,5 +1,5 @@
-// Package metrics tells Prometheus of one agent's node and, where that agent coordinates, of the
-// cluster. One table has all metrics: what is exported and docs/reference/metrics.md are both made from it.
+// Package metrics exports Prometheus metrics for a node and, on the coordinator, for the cluster.
+// One table defines both the exported metrics and docs/reference/metrics.md.
 package metrics
 
 import (
@@ -16,33 +16,33 @@ import (
 	"ha/raftfsm"
 )
 
-// maxScrapes is how many are answered at once; Prometheus servers ask every few seconds.
+// maxScrapes limits concurrent scrapes.
 const maxScrapes = 4
 
-// Input is what a scrape is made of. All of it is in memory.
+// Input is the in-memory data for one scrape.
 type Input struct {
 	Node    string // name
 	Version string // of the agent
-	Role    string // as balancers are told
-	Epoch   uint64 // as far as this node's copy of the state says
+	Role    string // as reported to load balancers
+	Epoch   uint64 // from this node's copy of the state
 	Raft    Raft
 	Witness bool
-	// Report is the node's last one; nil: there is none yet.
+	// Report is the node's latest report, or nil.
 	Report *raftfsm.Report
-	// Backups are those given since the agent was started.
+	// Backups counts the backups taken since the agent started.
 	Backups backup.Given
-	// Archive says that binary logs are archived here, ArchiveFails that it does not go on.
+	// Archive is true if this node archives binary logs, and ArchiveFails if archiving is failing.
 	Archive, ArchiveFails bool
-	// Cluster is set by the agent that coordinates, and by no other: nothing is counted twice.
+	// Cluster is set only on the coordinator, so that nothing is counted twice.
 	Cluster *Cluster
 }
 
-// Raft is how a node's part in the group is.
+// Raft is the node's Raft status.
 type Raft struct {
-	Leader  bool // one is known
+	Leader  bool // a leader is known
 	Leads   bool
 	Voter   bool
-	Full    bool // its disk
+	Full    bool // the disk is full
 	Term    uint64
 	Applied uint64 // index
 }
@@ -51,7 +51,7 @@ type Raft struct {
 type Cluster struct {
 	Status api.Status
 	Copies int // under way
-	// Failed are the copies onto a node that failed in a row, by its name.
+	// Failed counts consecutive failed rebuilds by node name.
 	Failed map[string]int
 }
 
@@ -63,7 +63,7 @@ type Exporter struct {
 	registry *prometheus.Registry
 }
 
-// New makes one for the node of that name. Look gives what is so now, at once.
+// New returns an exporter for the named node. The look function must not block.
 func New(look func() Input) *Exporter {
 	e := &Exporter{look: look, registry: prometheus.NewRegistry()}
 	for _, m := range Table {
@@ -72,14 +72,14 @@ func New(look func() Input) *Exporter {
 			e.outages = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: m.Name, Help: m.Help, Buckets: outageBuckets}, m.Labels)
 		}
 	}
-	for _, kind := range []string{kindFailover, kindSwitchover} { // the first one counts, too
+	for _, kind := range []string{kindFailover, kindSwitchover} { // export zeros, so that the first change shows as an increase
 		e.outages.WithLabelValues(kind)
 	}
 	e.registry.MustRegister(e, e.outages)
 	return e
 }
 
-// Outage notes that the primary was changed, and for how long nobody took writes.
+// Outage records a primary change and the duration of its write outage.
 func (e *Exporter) Outage(took time.Duration, switchover bool) {
 	kind := kindFailover
 	if switchover {
@@ -88,13 +88,13 @@ func (e *Exporter) Outage(took time.Duration, switchover bool) {
 	e.outages.WithLabelValues(kind).Observe(took.Seconds())
 }
 
-// Handler serves them.
+// Handler returns the HTTP handler for scrapes.
 func (e *Exporter) Handler(log *slog.Logger) http.Handler {
 	return promhttp.HandlerFor(e.registry, promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 		ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: maxScrapes})
 }
 
-// Describe is for the registry.
+// Describe implements prometheus.Collector.
 func (e *Exporter) Describe(to chan<- *prometheus.Desc) {
 	for i, m := range Table {
 		if m.values != nil {
@@ -103,7 +103,7 @@ func (e *Exporter) Describe(to chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect is for the registry.
+// Collect implements prometheus.Collector.
 func (e *Exporter) Collect(to chan<- prometheus.Metric) {
 	in := e.look()
 	for i, m := range Table {

@@ -20,21 +20,21 @@ const (
 	Histogram Type = "histogram"
 )
 
-// Metric is one row of the table. Names that are published stay.
+// Metric describes one metric. A published name must never change.
 type Metric struct {
 	Name   string
 	Type   Type
 	Help   string
 	Labels []string
-	// values puts what there is now; a label `node` that is left out is the own one. It is
-	// nil for what is counted as it happens.
+	// values emits the current samples. An omitted `node` label defaults to this node.
+	// It is nil for metrics that are recorded as events occur.
 	values func(in *Input, put func(v float64, labels ...string))
 }
 
-// Group is what belongs together.
+// Group is a set of related metrics.
 type Group struct {
 	Title string
-	// Text says who exports them.
+	// Text describes which agents export the metrics.
 	Text    string
 	Metrics []Metric
 }
@@ -55,58 +55,58 @@ var (
 
 // Groups are all metrics.
 var Groups = []Group{
-	{"Each agent, of its own node", "An agent knows these without any other one, also without a quorum. Those of mysqld are missing on a witness.", []Metric{
-		{"ha_agent_info", Gauge, "1; the labels say which releases run", []string{"node", "version", "mysql_version"}, func(in *Input, put func(float64, ...string)) {
+	{"Each agent, of its own node", "These are available even without a quorum. A witness has no mysqld metrics.", []Metric{
+		{"ha_agent_info", Gauge, "Always 1; the labels show the agent and MySQL versions", []string{"node", "version", "mysql_version"}, func(in *Input, put func(float64, ...string)) {
 			mysql := ""
 			if in.Report != nil {
 				mysql = in.Report.Version
 			}
 			put(1, in.Node, in.Version, mysql)
 		}},
-		{"ha_role", Gauge, "1 for the role that the node has now: primary (it takes writes), replica, witness, none", []string{"node", "role"}, func(in *Input, put func(float64, ...string)) {
+		{"ha_role", Gauge, "1 for the current role of the node: primary (accepts writes), replica, witness, none", []string{"node", "role"}, func(in *Input, put func(float64, ...string)) {
 			for _, r := range roles {
 				put(truth(r == in.Role), r)
 			}
 		}},
-		{"ha_epoch", Gauge, "Number of the reign that the node knows of; each change of the primary adds one", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Epoch)) }},
-		{"ha_mysqld_up", Gauge, "Whether mysqld answers", own, mysqld(func(r *raftfsm.Report, put func(float64)) { put(truth(r.Mysqld == raftfsm.MysqldRunning)) })},
+		{"ha_epoch", Gauge, "Latest epoch known to the node; increases by one with each primary change", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Epoch)) }},
+		{"ha_mysqld_up", Gauge, "Whether mysqld responds", own, mysqld(func(r *raftfsm.Report, put func(float64)) { put(truth(r.Mysqld == raftfsm.MysqldRunning)) })},
 		{"ha_commits_waiting", Gauge, "Commits that wait for acknowledgements", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.Waiting)) })},
-		{"ha_commits_waiting_seconds", Gauge, "For how long commits have waited while none was acknowledged", own, running(func(r *raftfsm.Report, put func(float64)) { put(r.WaitingFor.Seconds()) })},
-		{"ha_commits_unacknowledged_total", Counter, "Commits that mysqld answered without an acknowledgement, since its start", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.NoTx)) })},
-		{"ha_acks_throttled", Gauge, "Whether the agent holds acknowledgements back, so that its replica can take over within max_takeover", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(raftfsm.Says(r, coded.CodeThrottled))) })},
-		{"ha_replication_up", Gauge, "Whether a replica receives and applies", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(r.Replica.IORunning && r.Replica.SQLRunning)) })},
-		{"ha_replication_lag_seconds", Gauge, "How late a replica applies, by MySQL's time stamps. /replica?lag= compares with it", own, replica(func(r *raftfsm.Report, put func(float64)) { put(r.Replica.Lag.Seconds()) })},
+		{"ha_commits_waiting_seconds", Gauge, "Time that commits have been waiting without any acknowledgement", own, running(func(r *raftfsm.Report, put func(float64)) { put(r.WaitingFor.Seconds()) })},
+		{"ha_commits_unacknowledged_total", Counter, "Commits completed without an acknowledgement since mysqld started", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.NoTx)) })},
+		{"ha_acks_throttled", Gauge, "Whether the agent delays acknowledgements so that its replica can take over within max_takeover", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(raftfsm.Says(r, coded.CodeThrottled))) })},
+		{"ha_replication_up", Gauge, "Whether the replication I/O and SQL threads are both running", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(r.Replica.IORunning && r.Replica.SQLRunning)) })},
+		{"ha_replication_lag_seconds", Gauge, "Replication lag according to MySQL timestamps; used by /replica?lag=", own, replica(func(r *raftfsm.Report, put func(float64)) { put(r.Replica.Lag.Seconds()) })},
 		{"ha_replication_backlog_transactions", Gauge, "Transactions that a replica has received and not applied", own, replica(func(r *raftfsm.Report, put func(float64)) {
 			put(float64(r.Received.Minus(r.Executed).Count()))
 		})},
 	}},
-	{"Raft", "From each agent, of its own node.", []Metric{
+	{"Raft", "Each agent exports these for its own node.", []Metric{
 		{"ha_raft_leader_known", Gauge, "Whether the node knows a coordinator. 0 on all nodes: there is no quorum", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Leader)) }},
 		{"ha_raft_leader", Gauge, "Whether the node is the coordinator", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Leads)) }},
 		{"ha_raft_voter", Gauge, "Whether the node has a vote", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Voter)) }},
-		{"ha_raft_term", Gauge, "Raft's term; each election adds one", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Raft.Term)) }},
-		{"ha_raft_applied_index", Gauge, "Index of the last entry of the log that the node has applied", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Raft.Applied)) }},
-		{"ha_raft_disk_full", Gauge, "Whether the agent's data_dir has no room", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Full)) }},
+		{"ha_raft_term", Gauge, "Current Raft term; increases with each election", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Raft.Term)) }},
+		{"ha_raft_applied_index", Gauge, "Index of the last Raft log entry that the node has applied", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Raft.Applied)) }},
+		{"ha_raft_disk_full", Gauge, "Whether the agent's data_dir is out of disk space", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Full)) }},
 	}},
-	{"Disks, copies, backups, the archive and virtual IPs", "From each agent, of its own node. What is not known, or not configured, is missing.", []Metric{
-		{"ha_data_bytes", Gauge, "What a copy of mysqld's data takes", own, size(func(r *raftfsm.Report) int64 { return r.DataSize })},
-		{"ha_disk_free_bytes", Gauge, "Room beside mysqld's data", own, size(func(r *raftfsm.Report) int64 { return r.DiskFree })},
-		{"ha_old_data_bytes", Gauge, "What data that copies replaced still take", own, mysqld(func(r *raftfsm.Report, put func(float64)) { put(float64(r.OldData)) })},
-		{"ha_copy_done_bytes", Gauge, "What has arrived of the copy that is being made onto this node", own, copying(func(r *raftfsm.RebuildReport) int64 { return r.Bytes })},
-		{"ha_copy_size_bytes", Gauge, "What that copy will take, as an estimate", own, copying(func(r *raftfsm.RebuildReport) int64 { return r.Total })},
+	{"Disks, copies, backups, the archive and virtual IPs", "Each agent exports these for its own node. Unknown values and unconfigured features are omitted.", []Metric{
+		{"ha_data_bytes", Gauge, "Size of a copy of the MySQL data", own, size(func(r *raftfsm.Report) int64 { return r.DataSize })},
+		{"ha_disk_free_bytes", Gauge, "Free space on the file system of the MySQL data directory", own, size(func(r *raftfsm.Report) int64 { return r.DiskFree })},
+		{"ha_old_data_bytes", Gauge, "Disk space still used by old data that rebuilds replaced", own, mysqld(func(r *raftfsm.Report, put func(float64)) { put(float64(r.OldData)) })},
+		{"ha_copy_done_bytes", Gauge, "Bytes received so far by the running rebuild of this node", own, copying(func(r *raftfsm.RebuildReport) int64 { return r.Bytes })},
+		{"ha_copy_size_bytes", Gauge, "Estimated total size of the running rebuild of this node", own, copying(func(r *raftfsm.RebuildReport) int64 { return r.Total })},
 		{"ha_backups_total", Counter, "Backups taken from this node since its agent was started, by result: done, failed", []string{"node", "result"}, func(in *Input, put func(float64, ...string)) {
 			if !in.Witness {
 				put(float64(in.Backups.Done), "done")
 				put(float64(in.Backups.Failed), "failed")
 			}
 		}},
-		{"ha_backup_last_timestamp_seconds", Gauge, "When the last good one of them was done", own, func(in *Input, put func(float64, ...string)) { stamp(in.Backups.Last, put) }},
-		{"ha_archive_up", Gauge, "Whether the archive of binary logs goes on", own, func(in *Input, put func(float64, ...string)) {
+		{"ha_backup_last_timestamp_seconds", Gauge, "Completion time of the last successful backup of this node since its agent started", own, func(in *Input, put func(float64, ...string)) { stamp(in.Backups.Last, put) }},
+		{"ha_archive_up", Gauge, "Whether binary log archiving is working", own, func(in *Input, put func(float64, ...string)) {
 			if in.Archive {
 				put(truth(!in.ArchiveFails))
 			}
 		}},
-		{"ha_archive_last_timestamp_seconds", Gauge, "When the last transaction was committed that the archive holds", own, func(in *Input, put func(float64, ...string)) {
+		{"ha_archive_last_timestamp_seconds", Gauge, "Commit time of the newest archived transaction", own, func(in *Input, put func(float64, ...string)) {
 			if in.Report != nil {
 				stamp(in.Report.Archived, put)
 			}
@@ -119,26 +119,26 @@ var Groups = []Group{
 			}
 		}},
 	}},
-	{"Changes of the primary", "Each agent counts those that it has coordinated, so the sum over all agents is the cluster's. An outage counts from the former primary's last sign of life.", []Metric{
-		{outageName, Histogram, "For how long nobody took writes, by kind: failover, switchover", []string{"kind"}, nil},
+	{"Changes of the primary", "Each agent counts the changes that it coordinated; sum over all agents for the cluster total. An outage is measured from the former primary's last sign of life.", []Metric{
+		{outageName, Histogram, "Duration of write outages, by kind: failover, switchover", []string{"kind"}, nil},
 	}},
 	{"The cluster", "Only the coordinator exports these, so that nothing is counted three times. They move to another instance with it, and are missing without a quorum.", []Metric{
-		{"ha_cluster_health", Gauge, "1 for what `ha status` begins with: ok, degraded, no_primary", []string{"health"}, cluster(func(c *Cluster, put func(float64, ...string)) {
+		{"ha_cluster_health", Gauge, "1 for the current health in `ha status`: ok, degraded, no_primary", []string{"health"}, cluster(func(c *Cluster, put func(float64, ...string)) {
 			for _, h := range health {
 				put(truth(c.Status.Health == h), string(h))
 			}
 		})},
-		{"ha_cluster_issue", Gauge, "1 for each `HA-` code in `ha status` now, with its severity (critical, warning, info); node is empty if it is about all", []string{"code", "severity", "node"}, cluster(func(c *Cluster, put func(float64, ...string)) {
+		{"ha_cluster_issue", Gauge, "1 for each `HA-` code currently in `ha status`, with its severity (critical, warning, info); node is empty for cluster-wide issues", []string{"code", "severity", "node"}, cluster(func(c *Cluster, put func(float64, ...string)) {
 			type issue struct{ code, severity, node string }
 			seen := map[issue]bool{}
 			for _, i := range c.Status.Issues {
-				if x := (issue{i.Code, string(i.Severity), i.Node}); !seen[x] { // it may be there with two texts
+				if x := (issue{i.Code, string(i.Severity), i.Node}); !seen[x] { // an issue may appear twice with different texts
 					seen[x] = true
 					put(1, x.code, x.severity, x.node)
 				}
 			}
 		})},
-		{"ha_cluster_failover_seconds", Gauge, "How soon another node would take over if the primary's host were lost now; +Inf: nobody would", nil, cluster(func(c *Cluster, put func(float64, ...string)) {
+		{"ha_cluster_failover_seconds", Gauge, "Estimated failover time if the primary's host failed now; +Inf if no node could take over", nil, cluster(func(c *Cluster, put func(float64, ...string)) {
 			if v := c.Status.Verdict; v != nil && v.HostDies != nil && v.HostDies.Not == "" {
 				put(v.HostDies.After)
 			} else {
@@ -146,15 +146,15 @@ var Groups = []Group{
 			}
 		})},
 		{"ha_cluster_paused", Gauge, "Whether automatic failover is paused", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(truth(c.Status.Paused)) })},
-		{"ha_cluster_acks", Gauge, "How many replicas have to acknowledge each commit now", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Status.Acks)) })},
-		{"ha_cluster_acks_wanted", Gauge, "How many the policy wants", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Status.AcksWanted)) })},
-		{"ha_cluster_node_up", Gauge, "Whether the node's agent reports", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) { put(truth(n.Agent == "up"), n.Name) })},
+		{"ha_cluster_acks", Gauge, "Number of replicas that currently must acknowledge each commit", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Status.Acks)) })},
+		{"ha_cluster_acks_wanted", Gauge, "Number of acknowledgements per commit that the policy requests", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Status.AcksWanted)) })},
+		{"ha_cluster_node_up", Gauge, "Whether the node's agent is sending reports", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) { put(truth(n.Agent == "up"), n.Name) })},
 		{"ha_cluster_node_acknowledges", Gauge, "Whether the replica's acknowledgements count now", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
 			if n.Role != "witness" && n.Role != "primary" {
 				put(truth(n.Attached), n.Name)
 			}
 		})},
-		{"ha_cluster_node_lag_seconds", Gauge, "Age of the first of the primary's transactions that the replica lacks; missing while it does not replicate", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
+		{"ha_cluster_node_lag_seconds", Gauge, "Age of the oldest transaction of the primary that the replica lacks; absent while it is not replicating", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
 			if n.LagSeconds != nil {
 				put(*n.LagSeconds, n.Name)
 			}
@@ -164,7 +164,7 @@ var Groups = []Group{
 				put(float64(*n.Missing), n.Name)
 			}
 		})},
-		{"ha_cluster_node_takeover_seconds", Gauge, "About how long the replica would take to become the primary; +Inf: it could not", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
+		{"ha_cluster_node_takeover_seconds", Gauge, "Estimated time for the replica to become the primary; +Inf if it cannot", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
 			switch {
 			case n.TakeoverSeconds != nil:
 				put(*n.TakeoverSeconds, n.Name)
@@ -172,8 +172,8 @@ var Groups = []Group{
 				put(math.Inf(1), n.Name)
 			}
 		})},
-		{"ha_cluster_copies", Gauge, "Copies from one node to another that are under way", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Copies)) })},
-		{"ha_cluster_node_copies_failed", Gauge, "Copies onto the node that failed in a row", own, cluster(func(c *Cluster, put func(float64, ...string)) {
+		{"ha_cluster_copies", Gauge, "Number of data copies in progress between nodes", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Copies)) })},
+		{"ha_cluster_node_copies_failed", Gauge, "Number of consecutive failed rebuilds of the node", own, cluster(func(c *Cluster, put func(float64, ...string)) {
 			for name, n := range c.Failed {
 				put(float64(n), name)
 			}
@@ -204,7 +204,7 @@ func stamp(t time.Time, put func(float64, ...string)) {
 
 type values = func(in *Input, put func(v float64, labels ...string))
 
-// mysqld is what a node with one reports, running is what it says while it answers.
+// mysqld builds a metric for any node with a mysqld; running builds one only while mysqld responds.
 func mysqld(get func(r *raftfsm.Report, put func(float64))) values {
 	return func(in *Input, put func(float64, ...string)) {
 		if in.Report != nil && !in.Witness {
@@ -221,7 +221,7 @@ func running(get func(r *raftfsm.Report, put func(float64))) values {
 	})
 }
 
-// replica leaves out the channel that a primary has not yet forgotten.
+// replica builds a metric for replicas only, ignoring a channel left over on a primary.
 func replica(get func(r *raftfsm.Report, put func(float64))) values {
 	of := running(func(r *raftfsm.Report, put func(float64)) {
 		if r.Replica != nil {
@@ -235,7 +235,7 @@ func replica(get func(r *raftfsm.Report, put func(float64))) values {
 	}
 }
 
-// size leaves out what is not known.
+// size builds a size metric that is omitted while the size is unknown.
 func size(get func(r *raftfsm.Report) int64) values {
 	return mysqld(func(r *raftfsm.Report, put func(float64)) {
 		if n := get(r); n > 0 {

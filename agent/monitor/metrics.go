@@ -8,8 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-// measured is what Prometheus is told: this node, and the cluster while this agent coordinates.
-// It asks nobody and waits for nothing.
+// measured returns the metrics of this node and, on the coordinator, of the cluster. It does not block.
 func (svc *Service) measured() metrics.Input {
 	s := svc.Cluster.State()
 	in := metrics.Input{Node: svc.Config.Name, Version: svc.Version, Role: svc.outward(false).Role, Epoch: s.Epoch, Witness: svc.Config.Witness}

@@ -53,7 +53,7 @@ func (svc *Service) Promoted(uint64, time.Duration) { svc.open.Store(true) }
 // Demoted records that mysqld is closed for writes, before a report shows it.
 func (svc *Service) Demoted(bool) { svc.open.Store(false) }
 
-// lookKept is for how long what balancers are told is not looked up again.
+// lookKept is how long the node's state is cached for health checks.
 const lookKept = 5 * time.Millisecond
 
 // Run answers load balancers and monitoring, if that is configured.
@@ -88,10 +88,10 @@ func (svc *Service) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// webAgain is how soon it is tried again to get an address that is taken, or not there yet.
+// webAgain is the retry interval for a listen address that is in use or not yet assigned.
 const webAgain = 5 * time.Second
 
-// serveAt serves an address until ctx ends. What goes wrong there is nothing to end an agent for.
+// serveAt serves an address until ctx ends. Errors never stop the agent.
 func (svc *Service) serveAt(ctx context.Context, key, addr string, do func(context.Context, net.Listener) error) {
 	for said := ""; ctx.Err() == nil; {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
@@ -123,7 +123,7 @@ func (svc *Service) Problems() (out []raftfsm.Problem) {
 	return out
 }
 
-// looker tells of this node. Thousands of questions a second cost as much as a few.
+// looker returns a cached view of this node, so that frequent health checks are cheap.
 func (svc *Service) looker(handOvers *handOverWatch) func() web.Node {
 	type kept struct {
 		at  time.Time
@@ -140,7 +140,7 @@ func (svc *Service) looker(handOvers *handOverWatch) func() web.Node {
 	}
 }
 
-// outward is this node as balancers see it.
+// outward returns this node as load balancers see it.
 func (svc *Service) outward(repointing bool) web.Node {
 	out := web.Node{Role: web.RoleNone}
 	if n := svc.Node(); svc.Config.Witness {

@@ -10,61 +10,59 @@ import (
 	"ha/api"
 )
 
-// Book is what people were told of, and what they are still to be told. The agents of a cluster
-// share one, so that another one goes on where the last one ended.
+// Book records reported issues and queued messages. The agents of a cluster share one Book, so that a
+// new coordinator continues where the previous one stopped.
 type Book struct {
-	Born int64  `json:"born,omitempty"` // Unix milliseconds: what has another birth is another book
+	Born int64  `json:"born,omitempty"` // creation time in Unix milliseconds; identifies the book
 	Last uint64 `json:"last,omitempty"` // number of the last message
-	// Event is the index of the last event of the cluster that was looked at.
+	// Event is the index of the last cluster event processed.
 	Event uint64 `json:"event,omitempty"`
-	By    string `json:"by,omitempty"` // id of the agent whose turn it is
-	// Busy is until when it would take to tell all messages at an even pace, in Unix milliseconds.
+	By    string `json:"by,omitempty"` // ID of the agent responsible for sending
+	// Busy is the rate limiter's state: when all messages would be sent at the steady rate, in Unix milliseconds.
 	Busy    int64               `json:"busy,omitempty"`
 	Told    []Told              `json:"told,omitempty"`
 	Waiting []Letter            `json:"waiting,omitempty"`
 	Ways    map[string]Progress `json:"ways,omitempty"`
 }
 
-// Told is an issue that people know of, or did within the last hour.
+// Told is a reported issue that is still open or was resolved within the last hour.
 type Told struct {
 	Code     string       `json:"code"`
 	Node     string       `json:"node,omitempty"`
-	Severity api.Severity `json:"severity,omitempty"` // the worst that was told; empty: it is over
-	Since    int64        `json:"since"`              // Unix milliseconds; once it is over: since then
-	Times    int          `json:"times"`              // that it has appeared, without an hour of rest
+	Severity api.Severity `json:"severity,omitempty"` // highest severity reported; empty once resolved
+	Since    int64        `json:"since"`              // when the issue appeared or was resolved, in Unix milliseconds
+	Times    int          `json:"times"`              // occurrences less than an hour apart
 	What     string       `json:"what,omitempty"`
 }
 
-// Letter is a message on its way.
+// Letter is a queued message.
 type Letter struct {
 	Number uint64 `json:"number"`
 	Made   int64  `json:"made"` // Unix milliseconds
 	Message
 }
 
-// Progress is how far the messages went one way.
+// Progress is the delivery position of one channel.
 type Progress struct {
-	Done uint64 `json:"done"` // the last one that arrived, or was given up
-	// Taken is the one that By is at.
+	Done uint64 `json:"done"` // the last message delivered or dropped
+	// Taken is the message that agent By is sending.
 	Taken uint64 `json:"taken,omitempty"`
 	By    string `json:"by,omitempty"`
 }
 
 const (
-	// maxWaiting messages are kept, the oldest are given up: a way that is closed for an hour
-	// must not fill the cluster's state.
+	// maxWaiting limits the queue, so that a failing channel cannot fill the cluster state. The oldest are dropped.
 	maxWaiting = 32
 	maxTold    = 64
 	maxText    = 60 << 10 // of the book
-	// rest is for how long an issue has to be gone to be a new one.
+	// rest is how long an issue must be absent before it counts as new.
 	rest = time.Hour
 	// A burst of messages may go out at once, and then one each pace.
 	burst = 20
 	pace  = 30 * time.Second
 )
 
-// ReadBook reads what String wrote. What cannot be read is an empty one: too much is told rather
-// than nothing.
+// ReadBook parses the output of String. Invalid text yields an empty Book: duplicates are better than silence.
 func ReadBook(text string) Book {
 	var b Book
 	if text != "" && json.Unmarshal([]byte(text), &b) != nil {
@@ -78,7 +76,7 @@ func (b *Book) String() string {
 		var text strings.Builder
 		enc := json.NewEncoder(&text)
 		enc.SetEscapeHTML(false)
-		if enc.Encode(b) != nil { // there is nothing in it that JSON does not have
+		if enc.Encode(b) != nil { // cannot happen: all fields are encodable
 			return ""
 		}
 		if text.Len() <= maxText || len(b.Waiting) == 0 {
@@ -106,14 +104,14 @@ func (b *Book) put(t Told) {
 	b.Told[i] = t
 }
 
-// forget removes what has been over for long.
+// forget removes issues that were resolved more than an hour ago.
 func (b *Book) forget(now time.Time) {
 	b.Told = slices.DeleteFunc(b.Told, func(t Told) bool {
 		return t.Severity == "" && now.Sub(time.UnixMilli(t.Since)) > rest
 	})
 }
 
-// room says whether one more message is not too many.
+// room reports whether the rate limit allows another message.
 func (b *Book) room(now time.Time) bool {
 	return b.busy(now).Sub(now) <= (burst-1)*pace
 }
@@ -133,7 +131,7 @@ func (b *Book) add(now time.Time, m Message) {
 	}
 }
 
-// open has the book know the ways that there are. A way that is added begins with the next message.
+// open registers the configured channels. A new channel starts with the next message.
 func (b *Book) open(now time.Time, ways []string) {
 	if b.Born == 0 {
 		b.Born = now.UnixMilli()
@@ -150,7 +148,7 @@ func (b *Book) open(now time.Time, ways []string) {
 	b.tidy()
 }
 
-// tidy removes what has gone all ways.
+// tidy removes messages that every channel has finished with.
 func (b *Book) tidy() {
 	b.Waiting = slices.DeleteFunc(b.Waiting, func(l Letter) bool {
 		for _, p := range b.Ways {
@@ -162,7 +160,7 @@ func (b *Book) tidy() {
 	})
 }
 
-// next gives the first message that has not gone that way.
+// next returns the first message still to be sent through a channel.
 func (b *Book) next(way string) (Letter, bool) {
 	p, known := b.Ways[way]
 	for _, l := range b.Waiting {
@@ -173,8 +171,7 @@ func (b *Book) next(way string) (Letter, bool) {
 	return Letter{}, false
 }
 
-// take notes who is at a message. It is not taken from somebody else who has begun meanwhile: was
-// is who had it.
+// take claims a message for an agent. It fails if the channel's progress no longer equals was.
 func (b *Book) take(way string, number uint64, by string, was Progress) bool {
 	if p, known := b.Ways[way]; !known || p != was {
 		return false
@@ -183,7 +180,7 @@ func (b *Book) take(way string, number uint64, by string, was Progress) bool {
 	return true
 }
 
-// pass notes that all up to a message have gone that way.
+// pass marks all messages up to number as done for a channel.
 func (b *Book) pass(way string, number uint64) {
 	if p, known := b.Ways[way]; known && p.Done < number {
 		b.Ways[way] = Progress{Done: number}
@@ -191,7 +188,7 @@ func (b *Book) pass(way string, number uint64) {
 	}
 }
 
-// id is a message's, and no other one's.
+// id returns the unique ID of a message.
 func (b *Book) id(number uint64) string {
 	return strconv.FormatInt(b.Born, 36) + "-" + strconv.FormatUint(number, 10)
 }

@@ -17,10 +17,10 @@ type Command []string
 // Name is the key of the configuration.
 func (Command) Name() string { return "command" }
 
-// maxSaid is how many bytes of an answer stand in an error, the last ones.
+// maxSaid is how many bytes of output or response an error includes.
 const maxSaid = 200
 
-// Send runs it, and has it killed when ctx ends.
+// Send runs the command and kills it when ctx ends.
 func (c Command) Send(ctx context.Context, m Message) error {
 	text, err := m.document()
 	if err != nil {
@@ -28,7 +28,7 @@ func (c Command) Send(ctx context.Context, m Message) error {
 	}
 	said, err := program.Run(ctx, c, m.env(), bytes.NewReader(text), maxSaid)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = errors.New("killed, as it had not ended in time (notify.timeout)")
+		err = errors.New("killed after the timeout (notify.timeout)")
 	}
 	if said = oneLine(said, maxSaid); err != nil && said != "" {
 		return fmt.Errorf("%w: %s", err, said)

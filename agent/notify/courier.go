@@ -5,24 +5,23 @@ import (
 	"time"
 )
 
-// Courier carries the messages of a book one way, in order. It says what to do next, and does
-// nothing itself.
+// Courier is the state machine that delivers messages through one channel, in order. It does no I/O.
 //
-// A message is taken before it is told and passed afterwards, both in the book. So it is told twice
-// only if the agent that was at it has died before it could say how that ended.
+// A message is claimed in the Book before sending and marked done afterwards, so it is sent twice only
+// if the sending agent dies before recording the result.
 type Courier struct {
 	Way  string
 	Self string // id of the agent
-	// Patience is for how long another agent may be at a message.
+	// Patience is how long another agent's claim on a message is respected.
 	Patience time.Duration
 
 	born    int64     // of the book
-	arrived uint64    // the last that is over; the book may not know yet
-	at      uint64    // the one that was tried last,
-	tries   int       // and how often
-	until   time.Time // there is a pause
-	other   Progress  // somebody else is at a message,
-	since   time.Time // and has been since then, as far as is known here
+	arrived uint64    // the last finished message; the Book may lag behind
+	at      uint64    // the message last attempted
+	tries   int       // number of attempts for that message
+	until   time.Time // end of the current backoff
+	other   Progress  // another agent's claim
+	since   time.Time // when that claim was first seen
 }
 
 // Step is what a courier does next.
@@ -31,27 +30,27 @@ type Step int
 // The steps.
 const (
 	Rest Step = iota // there is nothing to do now
-	Take             // note that this agent is at the message
+	Take             // claim the message
 	Send
-	Pass // note that it is over
+	Pass // mark the message done
 )
 
 const (
-	// between two messages: chats take one a second.
+	// between is the delay between messages: chats accept one per second.
 	between   = time.Second
 	longest   = 5 * time.Minute // pause between two tries
 	giveUp    = time.Hour       // after the message was made
 	maxRefuse = 3               // tries of a message that is refused for what it says
 )
 
-// answerError is that of a way that has answered, and says what that means for the next try.
+// answerError is an error response from a channel, with its effect on retries.
 type answerError struct {
 	error
-	refused bool          // for what the message says: others may get through
-	after   time.Duration // it wants to be left alone for so long
+	refused bool          // the content was rejected; other messages may succeed
+	after   time.Duration // requested retry delay
 }
 
-// Next says what to do. turn says that it is for this agent to tell.
+// Next returns the next step. turn is true if this agent is responsible for sending.
 func (c *Courier) Next(now time.Time, b *Book, turn bool) (Step, Letter) {
 	if c.born != b.Born {
 		*c = Courier{Way: c.Way, Self: c.Self, Patience: c.Patience, born: b.Born}
@@ -79,7 +78,7 @@ func (c *Courier) Next(now time.Time, b *Book, turn bool) (Step, Letter) {
 	return Take, l
 }
 
-// Ended takes in how sending has ended, and says whether the message was given up.
+// Ended records the result of an attempt and reports whether the message was dropped.
 func (c *Courier) Ended(now time.Time, l Letter, err error) (givenUp bool) {
 	if c.at != l.Number {
 		c.at, c.tries = l.Number, 0

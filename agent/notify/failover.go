@@ -10,10 +10,9 @@ import (
 	"ha/raftfsm"
 )
 
-// tellChanges puts into the book how the primary was changed since it was looked last. What is older
-// than an hour is no news.
+// tellChanges queues a message for each primary change since the last call, unless it is over an hour old.
 func (b *Book) tellChanges(now time.Time, s *raftfsm.State, from api.Severity) {
-	if last := s.LastEvent(); b.By == "" || b.Event > last { // the first look, or another history
+	if last := s.LastEvent(); b.By == "" || b.Event > last { // the first call, or a different event history
 		b.Event = last
 		return
 	}
@@ -31,7 +30,7 @@ func (b *Book) tellChanges(now time.Time, s *raftfsm.State, from api.Severity) {
 	}
 }
 
-// change says how the primary was changed, if the event with that index ended that.
+// change returns the message for the primary change that event number at completed, if any.
 func change(s *raftfsm.State, at int) (Message, bool) {
 	e := &s.Events[at]
 	if e.Kind != raftfsm.CmdSettle || e.Epoch < 2 {
@@ -53,10 +52,10 @@ func change(s *raftfsm.State, at int) (Message, bool) {
 	case "":
 		m.What = m.Primary + " is the primary"
 	default:
-		m.What = m.Primary + " is the primary, it was " + m.Former
+		m.What = m.Primary + " is the primary, replacing " + m.Former
 	}
 	if e.Outage > 0 {
-		m.What += "; nobody took writes for " + lasted(time.Duration(e.Outage)*time.Millisecond)
+		m.What += "; writes were unavailable for " + lasted(time.Duration(e.Outage)*time.Millisecond)
 	}
 	if why := h.closed.Decoded().Reason; why != "" {
 		m.What += "; " + why
@@ -69,14 +68,14 @@ func change(s *raftfsm.State, at int) (Message, bool) {
 
 // history is what led to a primary.
 type history struct {
-	closed *raftfsm.Event // how it began
-	asked  bool           // by a person, for a switchover
+	closed *raftfsm.Event // the event that revoked the old primary
+	asked  bool           // an operator requested a switchover
 	former string
 	loss   string
 }
 
 func before(s *raftfsm.State, at int) (h history) {
-	over := false // what was asked for before that had been given up
+	over := false // earlier requests were abandoned
 	for i := at - 1; i >= 0; i-- {
 		switch o := &s.Events[i]; {
 		case o.Kind == raftfsm.CmdSettle:

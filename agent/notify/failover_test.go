@@ -84,7 +84,7 @@ func TestChanges(t *testing.T) {
 	c.becomes("id2", "mysqld of n1 is gone", false)
 	expect("what was before", look(api.Info))
 	c.becomes("id1", "mysqld of n2 is gone", false)
-	expect("a failover", look(api.Warning), "failover warning n1: n1 is the primary, it was n2; nobody took writes for 234 ms; mysqld of n2 is gone")
+	expect("a failover", look(api.Warning), "failover warning n1: n1 is the primary, replacing n2; writes were unavailable for 234 ms; mysqld of n2 is gone")
 	expect("again", look(api.Warning))
 
 	ask := func(target raftfsm.NodeID) {
@@ -96,7 +96,7 @@ func TestChanges(t *testing.T) {
 	expect("a switchover that nobody wants to know of", look(api.Warning))
 	ask("id2")
 	c.becomes("id3", "switchover to n3", false)
-	expect("a switchover", look(api.Info), "switchover info n3: n3 is the primary again; nobody took writes for 234 ms; switchover to n3")
+	expect("a switchover", look(api.Info), "switchover info n3: n3 is the primary again; writes were unavailable for 234 ms; switchover to n3")
 
 	ask("id2")
 	c.apply(raftfsm.Command{Kind: raftfsm.CmdRequest, Why: "n3 does not answer"})
@@ -125,7 +125,7 @@ func TestChangesOfLevel1(t *testing.T) {
 	c.becomes("id2", "mysqld of n1 is gone", false)
 	b.Event = c.index - 5
 	b.tellChanges(c.now(), &c.State, api.Info)
-	if got := news(&b); len(got) != 1 || got[0] != "failover warning n2: n2 is the primary, it was n1; mysqld of n1 is gone" {
+	if got := news(&b); len(got) != 1 || got[0] != "failover warning n2: n2 is the primary, replacing n1; mysqld of n1 is gone" {
 		t.Errorf("%q", got)
 	}
 }

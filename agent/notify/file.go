@@ -21,7 +21,7 @@ type File struct {
 func OpenFile(path string, log *slog.Logger) *File {
 	text, err := os.ReadFile(path)
 	if err != nil && !os.IsNotExist(err) {
-		log.Warn("it is not known what people were told", "err", err)
+		log.Warn("cannot read the notification state", "err", err)
 	}
 	return &File{path: path, log: log, text: string(text)}
 }
@@ -46,7 +46,7 @@ func (f *File) Change(_ context.Context, change func(*Book)) error {
 	}
 	f.text = text
 	if err := xtra.Replace(f.path, []byte(text), 0o600); err != nil {
-		f.log.Warn("not noted what people were told", "err", err)
+		f.log.Warn("cannot save the notification state", "err", err)
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
-// Package notify tells people what is wrong with a cluster, that it is over, and that the primary
-// was changed: once, whichever agent coordinates.
+// Package notify sends notifications about issues, their resolution and primary changes. Each is sent
+// once, even if the coordinator changes.
 package notify
 
 import (
@@ -18,32 +18,32 @@ type Event string
 // The events.
 const (
 	Appeared   Event = "appeared"   // an issue of `ha status`
-	Gone       Event = "gone"       // it is over
+	Gone       Event = "gone"       // the issue is resolved
 	Failover   Event = "failover"   // the primary failed and was replaced
-	Switchover Event = "switchover" // somebody asked for another primary
+	Switchover Event = "switchover" // an operator requested another primary
 	Test       Event = "test"
 )
 
 // Message is what is posted, and what a command reads. Fields are only ever added.
 type Message struct {
-	// ID is the same when a message is told again.
+	// ID stays the same when a message is resent.
 	ID       string       `json:"id"`
 	Event    Event        `json:"event"`
 	Code     string       `json:"code,omitempty"`
 	Severity api.Severity `json:"severity"`
-	Node     string       `json:"node,omitempty"` // whom it is about
-	Text     string       `json:"text"`           // all of it in one line: what chats show
+	Node     string       `json:"node,omitempty"` // the affected node
+	Text     string       `json:"text"`           // one-line summary, which chats display
 	What     string       `json:"what"`           // what is wrong, as in `ha status`
 	Next     string       `json:"next,omitempty"` // what to do
 	Since    time.Time    `json:"since"`
-	Until    *time.Time   `json:"until,omitempty"` // of what is over
+	Until    *time.Time   `json:"until,omitempty"` // when the issue was resolved
 	Primary  string       `json:"primary"`         // empty: none
 	// Former and Outage are those of a change of the primary.
 	Former  string `json:"former_primary,omitempty"`
-	Outage  int64  `json:"outage_ms,omitempty"` // for how long nobody took writes
+	Outage  int64  `json:"outage_ms,omitempty"` // duration of the write outage
 	Cluster string `json:"cluster"`             // its id
 	Name    string `json:"cluster_name,omitempty"`
-	By      string `json:"by"` // the agent that tells
+	By      string `json:"by"` // the sending agent
 	// Health and Outlook are the verdict of the status when the message is sent.
 	Health  api.Health `json:"health,omitempty"`
 	Outlook string     `json:"outlook,omitempty"` // what would follow if the primary's host were lost
@@ -55,7 +55,7 @@ const (
 	maxNext = 300
 )
 
-// oneLine has no line breaks and nothing that a terminal or the environment obeys.
+// oneLine removes line breaks and control characters from s and truncates it to most bytes.
 func oneLine(s string, most int) string {
 	s = strings.Join(strings.Fields(strings.ToValidUTF8(s, "?")), " ")
 	s = strings.Map(func(r rune) rune {
@@ -70,7 +70,7 @@ func oneLine(s string, most int) string {
 	return strings.ToValidUTF8(s[:most-len("…")], "") + "…"
 }
 
-// sentence is all of a message in one line.
+// sentence returns the one-line summary of the message.
 func (m *Message) sentence() string {
 	var b strings.Builder
 	if m.Name != "" {
@@ -108,7 +108,7 @@ func lasted(d time.Duration) string {
 	return d.String()
 }
 
-// env is the same for a command.
+// env returns the message as environment variables.
 func (m *Message) env() []string {
 	out := []string{
 		"HA_ID=" + m.ID, "HA_EVENT=" + string(m.Event), "HA_CODE=" + m.Code, "HA_SEVERITY=" + string(m.Severity),

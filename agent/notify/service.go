@@ -59,7 +59,7 @@ func NewService(env *component.Env, conn StatusSource) component.Component {
 	return svc
 }
 
-// lookForAll is what the coordinator tells of. That a way is closed can only be told on another.
+// lookForAll returns what the coordinator reports. A failing channel can only be reported through another.
 func (svc *service) lookForAll(ctx context.Context, another bool) (Sight, bool) {
 	st, leading := svc.conn.CoordinatorStatus(ctx)
 	if !leading {
@@ -70,7 +70,7 @@ func (svc *service) lookForAll(ctx context.Context, another bool) (Sight, bool) 
 	return Sight{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
 }
 
-// lookAlone is what each agent tells by itself: that nobody else does.
+// lookAlone returns what each agent reports itself: that no coordinator sends notifications.
 func (svc *service) lookAlone(ctx context.Context) (Sight, bool) {
 	var out Sight
 	s := svc.Cluster.State()
@@ -81,7 +81,7 @@ func (svc *service) lookAlone(ctx context.Context) (Sight, bool) {
 		out.Issues = slices.DeleteFunc(svc.conn.Status(ctx).Issues, func(i api.Issue) bool { return i.Code != coded.CodeNoQuorum })
 	case leader != string(svc.ID) && leader != by && s.At(pageLevel()):
 		name := s.Name(raftfsm.NodeID(leader))
-		out.Issues = []api.Issue{{Code: coded.CodeNotify, Severity: api.Warning, Node: name, Text: name + " coordinates and tells nobody what is wrong",
+		out.Issues = []api.Issue{{Code: coded.CodeNotify, Severity: api.Warning, Node: name, Text: name + " is the coordinator but sends no notifications",
 			Next: "give every host the same [notify], and see the log of the agent on " + name}}
 	}
 	return out, true
@@ -90,7 +90,7 @@ func (svc *service) lookAlone(ctx context.Context) (Sight, bool) {
 // Problems reports why notifications are not delivered.
 func (svc *service) Problems() (out []raftfsm.Problem) {
 	for _, text := range svc.teller.Trouble() {
-		out = append(out, raftfsm.Problem{Code: coded.CodeNotify, Text: "people are not told: " + text})
+		out = append(out, raftfsm.Problem{Code: coded.CodeNotify, Text: "notifications are failing: " + text})
 	}
 	return out
 }

@@ -14,29 +14,29 @@ import (
 	"ha/raftfsm"
 )
 
-// Shelf is where a book is kept.
+// Shelf stores a [Book].
 type Shelf interface {
 	Read() Book
-	// Change may call change again if somebody else was faster.
+	// Change may call change again after a concurrent update.
 	Change(ctx context.Context, change func(*Book)) error
 }
 
-// Way is one on which people are told.
+// Way is a notification channel.
 type Way interface {
 	Name() string // the key of the configuration
 	Send(context.Context, Message) error
 }
 
-// Desk is where an agent finds out what there is to tell, with the book about that.
+// Desk pairs a source of issues with the store for its notifications.
 type Desk struct {
 	Shelf Shelf
-	// Look says how things are; false: it is another agent's turn to tell.
+	// Look returns the current status, or false if another agent is responsible for sending.
 	Look func(context.Context) (Sight, bool)
 	turn atomic.Bool
 	last atomic.Pointer[Sight]
 }
 
-// Sight is how things are.
+// Sight is a snapshot of the cluster status.
 type Sight struct {
 	Issues  []api.Issue
 	Primary string
@@ -61,7 +61,7 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Teller tells people, and is never in the way of anything else.
+// Teller sends notifications without blocking the rest of the agent.
 type Teller struct {
 	Config
 	names   []string // of the ways
@@ -69,7 +69,7 @@ type Teller struct {
 	trouble map[place]trouble
 }
 
-// trouble is why nobody is told, as of the last try.
+// trouble is the error of the last failed attempt.
 type trouble struct {
 	text string
 	at   time.Time
@@ -81,7 +81,7 @@ type place struct {
 	way  string
 }
 
-// New returns one that does nothing yet.
+// New returns a Teller. Call [Teller.Run] to start it.
 func New(c Config) *Teller {
 	t := &Teller{Config: c, trouble: map[place]trouble{}}
 	for _, w := range c.Ways {
@@ -96,11 +96,11 @@ const (
 	noteBound  = 5 * time.Second
 	// slack is how long an agent may take beside the time limit to note how a message ended.
 	slack = 2 * noteBound
-	// quietly is how often something may fail before status speaks of it.
+	// quietly is how many failures are tolerated before the status reports them.
 	quietly = 2
 )
 
-// Run tells until ctx ends.
+// Run sends notifications until ctx ends.
 func (t *Teller) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, d := range t.Desks {
@@ -112,7 +112,7 @@ func (t *Teller) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// watch finds out what there is to tell.
+// watch polls for issues and queues messages.
 func (t *Teller) watch(ctx context.Context, d *Desk) {
 	w := Watch{After: t.After, From: t.From}
 	for failed := 0; ctx.Err() == nil; _ = wait.Idle(ctx, lookEvery) {
@@ -133,12 +133,12 @@ func (t *Teller) watch(ctx context.Context, d *Desk) {
 			failed = 0
 			t.say(place{desk: d}, "")
 		} else if failed > quietly {
-			t.say(place{desk: d}, "what people are told cannot be noted: "+err.Error())
+			t.say(place{desk: d}, "cannot save the notification state: "+err.Error())
 		}
 	}
 }
 
-// tell puts into the book what is due.
+// tell queues the messages that are due.
 func (t *Teller) tell(now time.Time, b *Book, w *Watch, seen Sight) {
 	b.open(now, t.names)
 	if seen.State != nil {
@@ -149,7 +149,7 @@ func (t *Teller) tell(now time.Time, b *Book, w *Watch, seen Sight) {
 	w.Tell(now, b, seen.Primary)
 }
 
-// carry brings messages one way.
+// carry delivers messages through one channel.
 func (t *Teller) carry(ctx context.Context, w Way) {
 	couriers := make([]*Courier, len(t.Desks))
 	for i := range couriers {
@@ -166,7 +166,7 @@ func (t *Teller) carry(ctx context.Context, w Way) {
 	}
 }
 
-// step does what a courier wants, and says whether that was anything.
+// step performs the next step of c and reports whether it made progress.
 func (t *Teller) step(ctx context.Context, w Way, d *Desk, c *Courier) bool {
 	b, turn := d.Shelf.Read(), d.turn.Load()
 	what, l := c.Next(time.Now(), &b, turn)
@@ -177,7 +177,7 @@ func (t *Teller) step(ctx context.Context, w Way, d *Desk, c *Courier) bool {
 		return t.note(ctx, d, func(b *Book) { b.pass(c.Way, c.arrived) }) == nil
 	case Take:
 		if lost := l.Number - b.Ways[c.Way].Done - 1; lost > 0 {
-			t.Log.Error("too many messages waited: the oldest were given up", "way", c.Way, "lost", lost)
+			t.Log.Error("notification queue full; oldest messages dropped", "way", c.Way, "lost", lost)
 		}
 		mine := false
 		if t.note(ctx, d, func(now *Book) { mine = now.take(c.Way, l.Number, c.Self, b.Ways[c.Way]) }) != nil || !mine {
@@ -190,7 +190,7 @@ func (t *Teller) step(ctx context.Context, w Way, d *Desk, c *Courier) bool {
 		m.Health, m.Outlook = last.Health, last.Outlook
 	}
 	err := t.send(ctx, w, b.id(l.Number), m)
-	if ctx.Err() != nil { // who comes next tells it, maybe again
+	if ctx.Err() != nil { // the next agent sends the message, possibly as a duplicate
 		return false
 	}
 	givenUp := c.Ended(time.Now(), l, err)
@@ -212,18 +212,18 @@ func (t *Teller) send(ctx context.Context, w Way, id string, m Message) error {
 	return w.Send(ctx, m)
 }
 
-// report says how a message fared.
+// report logs the result of a delivery attempt.
 func (t *Teller) report(at place, l Letter, tries int, err error, givenUp bool) {
 	about := []any{"way", at.way, "event", l.Event, "code", l.Code, "node", l.Node}
 	switch {
 	case err == nil:
-		t.Log.Info("people were told", append(about, "what", l.What)...)
+		t.Log.Info("notification sent", append(about, "what", l.What)...)
 		t.say(at, "")
 		return
 	case givenUp:
-		t.Log.Error("people were not told, and will not be", append(about, "what", l.What, "err", err)...)
+		t.Log.Error("notification dropped", append(about, "what", l.What, "err", err)...)
 	case tries == 1:
-		t.Log.Warn("people could not be told", append(about, "err", err)...)
+		t.Log.Warn("cannot send notification", append(about, "err", err)...)
 	}
 	if tries > quietly || givenUp {
 		t.say(at, "notify."+at.way+": "+err.Error())
@@ -238,16 +238,15 @@ func (t *Teller) say(at place, text string) {
 	}
 }
 
-// calm forgets the trouble of a desk that is another agent's.
+// calm clears the errors of a Desk that another agent is now responsible for.
 func (t *Teller) calm(d *Desk) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.trouble, func(at place, _ trouble) bool { return at.desk == d })
 }
 
-// Trouble says why people are not told. Where there is one way, what was given up is forgotten
-// some day: that way may be open again, and there may be nothing to tell for weeks. On another
-// one people would be told that it is over.
+// Trouble returns the current delivery errors. With a single channel an error expires, because the
+// channel may recover with nothing to send for weeks. With several, expiry would be reported as a resolution.
 func (t *Teller) Trouble() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,16 +9,16 @@ import (
 	"ha/api"
 )
 
-// Watch says which issues have lasted for long enough to be told, and which have been gone for long
-// enough. It belongs to one agent, and begins anew when that one's turn begins.
+// Watch decides when an issue has lasted, or been absent, long enough to report. It is local to an agent
+// and is reset when that agent becomes responsible for sending.
 type Watch struct {
 	After time.Duration
-	From  api.Severity // what is less severe is nothing
+	From  api.Severity // minimum severity to report
 	last  time.Time
 	seen  map[key]*sight
 }
 
-// key is what makes two issues the same: their texts change all the time.
+// key identifies an issue. The text is excluded because it changes often.
 type key struct{ code, node string }
 
 // sight is what was seen of an issue.
@@ -26,19 +26,19 @@ type sight struct {
 	api.Issue
 	rank  int // now; 0: it is not there
 	since time.Time
-	// worse is for how long it was worse than people know, less for how long it was not. So what
-	// comes and goes all the time is told, and what was there twice for a moment is not.
+	// worse grows while the issue is more severe than reported and shrinks otherwise, so that constant
+	// flapping is reported but brief occurrences are not.
 	worse time.Duration
 	gone  time.Duration // since when it has been away
 }
 
 const (
-	// longestStep is how much one look counts at most: an agent that stood still has seen nothing.
+	// longestStep caps the time credited per poll: a stalled agent has observed nothing.
 	longestStep = 5 * time.Second
 	longestCalm = 15 * time.Minute
 )
 
-// Look takes in how things are now, for people who know what is in the book.
+// Look records the current issues, comparing them with those already reported in b.
 func (w *Watch) Look(now time.Time, issues []api.Issue, b *Book) {
 	step := time.Duration(0)
 	if !w.last.IsZero() {
@@ -93,7 +93,7 @@ func (s *sight) look(is api.Issue, here bool, known int, now time.Time, step, af
 	}
 }
 
-// merged makes one of what a person would take for one.
+// merged combines issues with the same code and node.
 func merged(issues []api.Issue) map[key]api.Issue {
 	out := map[key]api.Issue{}
 	for _, is := range issues {
@@ -115,8 +115,7 @@ func merged(issues []api.Issue) map[key]api.Issue {
 	return out
 }
 
-// Tell puts into the book what is due, the worst first, and says whether there was anything.
-// What the pace does not allow stays due as long as it lasts.
+// Tell queues due messages, most severe first, and reports whether it queued any. Rate-limited messages stay due.
 func (w *Watch) Tell(now time.Time, b *Book, primary string) bool {
 	var due []*sight
 	for k, s := range w.seen {
@@ -138,7 +137,7 @@ func (w *Watch) Tell(now time.Time, b *Book, primary string) bool {
 	return told
 }
 
-// tell says whether the book had room for it.
+// tell queues a message for the issue and reports whether b had room.
 func (s *sight) tell(now time.Time, b *Book, primary string) bool {
 	t, known := b.told(key{s.Code, s.Node})
 	m := Message{Code: s.Code, Node: s.Node, Primary: primary}
@@ -165,8 +164,7 @@ func (s *sight) tell(now time.Time, b *Book, primary string) bool {
 	return true
 }
 
-// calm is how long an issue has to be gone to be over: longer each time that it came back, so that
-// what flaps is told ever more rarely.
+// calm returns how long an issue must be absent to count as resolved. It grows with each recurrence to damp flapping.
 func calm(after time.Duration, times int) time.Duration {
 	return max(after, min(after<<min(max(times-1, 0), 10), longestCalm))
 }

@@ -9,7 +9,7 @@ import (
 	"ha/config"
 )
 
-// Ways are those that are configured.
+// Ways returns the configured notification channels.
 func Ways(n *config.Notify) []Way {
 	var out []Way
 	if len(n.Command) > 0 {
@@ -21,13 +21,13 @@ func Ways(n *config.Notify) []Way {
 	return out
 }
 
-// Try sends a message one way, so that a person sees whether it arrives.
+// Try sends a test message through one channel.
 func Try(ctx context.Context, w Way, n *config.Notify, by string) error {
 	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
 	defer cancel()
 	now := time.Now().UTC()
 	m := Message{ID: "test-" + strconv.FormatInt(now.UnixMilli(), 36), Event: Test, Severity: api.Info, Node: by,
-		What: "the agent of " + by + " can tell people what is wrong", Since: now, Name: n.Name, By: by}
+		What: "the agent of " + by + " can send notifications", Since: now, Name: n.Name, By: by}
 	m.Text = m.sentence()
 	return w.Send(ctx, m)
 }

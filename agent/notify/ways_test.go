@@ -140,7 +140,7 @@ func TestCommand(t *testing.T) {
 		{"it does not read", "exit 0", ""},
 		{"it leaves somebody behind", "sleep 5 & exit 0", ""},
 		{"it fails", "yes | head -c 100000; echo; echo no number; exit 3", "no number"},
-		{"it hangs", "echo waiting; sleep 100", "killed, as it had not ended in time (notify.timeout): waiting"},
+		{"it hangs", "echo waiting; sleep 100", "killed after the timeout (notify.timeout): waiting"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -21,7 +21,7 @@ type Webhook struct {
 	client  http.Client
 }
 
-// NewWebhook makes one. It obeys HTTPS_PROXY and the like.
+// NewWebhook returns a Webhook that honors proxy variables such as HTTPS_PROXY.
 func NewWebhook(address func() (*url.URL, error), headers func() (http.Header, error)) *Webhook {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.DisableKeepAlives = true // there are hours between two messages
@@ -31,17 +31,16 @@ func NewWebhook(address func() (*url.URL, error), headers func() (http.Header, e
 // Name is the key of the configuration.
 func (*Webhook) Name() string { return "webhook" }
 
-// stays follows a redirect only where the message and its credentials go to the same server, in
-// the same way.
+// stays allows only redirects with the same scheme, host and method, to protect the message and credentials.
 func stays(to *http.Request, via []*http.Request) error {
 	from := via[0]
 	switch {
 	case to.URL.Scheme != from.URL.Scheme || to.URL.Host != from.URL.Host:
 		return fmt.Errorf("it redirects to %s://%s, which is not followed: configure that address if it is right", to.URL.Scheme, to.URL.Host)
 	case to.Method != from.Method:
-		return errors.New("it redirects as if nothing had been posted: configure the address that it leads to")
+		return errors.New("the redirect would drop the POST body: configure the target URL instead")
 	case len(via) > maxRedirects:
-		return errors.New("it redirects again and again")
+		return errors.New("too many redirects")
 	}
 	return nil
 }
@@ -51,8 +50,7 @@ const (
 	maxAnswer    = 4096
 )
 
-// Send posts one message. No error has the path of the address, a header or a password: who knows
-// them may post there.
+// Send posts one message. Errors never contain the URL path, headers or password, which are secrets.
 func (w *Webhook) Send(ctx context.Context, m Message) error {
 	to, err := w.URL()
 	if err != nil {
@@ -68,7 +66,7 @@ func (w *Webhook) Send(ctx context.Context, m Message) error {
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.String(), bytes.NewReader(text))
 	if err != nil {
-		return errors.New("is no address of a webhook")
+		return errors.New("invalid webhook URL")
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "ha")
@@ -99,7 +97,7 @@ func (w *Webhook) Send(ctx context.Context, m Message) error {
 	return judged(resp, fmt.Errorf("%s: %s%s", where, resp.Status, said))
 }
 
-// judged says what a code means for the next try.
+// judged classifies err for retries by the HTTP status.
 func judged(resp *http.Response, err error) error {
 	a := answerError{error: err}
 	switch resp.StatusCode {
@@ -112,7 +110,7 @@ func judged(resp *http.Response, err error) error {
 	return a
 }
 
-// hidden takes out of an answer what an error must not have.
+// hidden returns a replacer that redacts secrets from a response.
 func hidden(to *url.URL, headers http.Header) *strings.Replacer {
 	var pairs []string
 	hide := func(secrets ...string) {

@@ -24,13 +24,13 @@ type Node struct {
 	// Replicates: its source is the primary, and both threads run.
 	Replicates bool
 	Lag        time.Duration
-	// LagLimit is how late a replica may be that serves readers who have not said so.
+	// LagLimit is the maximum replica lag for checks that specify none.
 	LagLimit time.Duration
-	// Away: a person works on it, it is being copied to, or leaves.
+	// Away is true during maintenance, a rebuild or removal.
 	Away bool
 }
 
-// MarshalJSON gives what everybody may know.
+// MarshalJSON encodes only the fields that are public.
 func (n Node) MarshalJSON() ([]byte, error) {
 	out := struct {
 		Name  string   `json:"name"`
@@ -51,7 +51,7 @@ func (n Node) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// Primary says that it takes writes.
+// Primary reports whether the node accepts writes.
 func (n Node) Primary() bool { return n.Role == RolePrimary && n.Running }
 
 // Replica says that it may serve readers who take rows that are as old as that; 0: as the
@@ -70,10 +70,10 @@ var questions = map[string]func(n Node, lag time.Duration) bool{
 	"ready":   func(n Node, lag time.Duration) bool { return n.Primary() || n.Replica(lag) },
 }
 
-// Well says that its mysqld answers, if it has one.
+// Well reports whether mysqld responds, or the node has no mysqld.
 func (n Node) Well() bool { return n.Running || n.Role == RoleWitness }
 
-// Lag reads a time as people give it: 5s, 500ms, or a number of seconds.
+// Lag parses a duration such as 5s or 500ms, or a number of seconds.
 func Lag(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil

@@ -7,7 +7,7 @@ import (
 	"github.com/klauspost/compress/gzhttp"
 )
 
-// page is what people see who open the listener with a browser: the files below, as they are.
+// page holds the static files of the status page.
 //
 //go:embed page
 var page embed.FS
@@ -31,5 +31,5 @@ func pageFile(name string) http.HandlerFunc {
 	}
 }
 
-// small compresses for who asks for that: phones have slow networks.
+// small wraps a handler to compress responses for clients that accept it.
 func small(next http.Handler) http.Handler { return gzhttp.GzipHandler(next) }

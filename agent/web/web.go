@@ -1,5 +1,4 @@
-// Package web answers those who are no members and have no secret: balancers that ask which server
-// is the primary, monitoring, and people with a browser. It changes nothing.
+// Package web serves read-only HTTP endpoints for load balancers, monitoring and browsers.
 package web
 
 import (
@@ -31,18 +30,18 @@ const (
 	idleBound   = 30 * time.Second
 	writeBound  = 5 * time.Second
 	maxHeader   = 16 << 10
-	// maxConns is how many may be open at once; then one of who has the most is closed.
+	// maxConns limits open connections. At the limit, the client with the most connections loses one.
 	maxConns = 512
 )
 
 // Config says what is served, and to whom.
 type Config struct {
-	// Token is the credential for all but health; empty: that is closed.
+	// Token protects everything except health checks. If it is empty, those endpoints are disabled.
 	Token string
 	// TLS adds HTTPS on the same port; it may be nil. Plain HTTP is always answered, so that a
 	// certificate does not break a balancer's checks, but takes the credential from this host only.
 	TLS *tls.Config
-	// Look tells of this node at once, from memory.
+	// Look returns this node's state from memory, without blocking.
 	Look func() Node
 	// Status is the cluster's, which may take a moment.
 	Status func(ctx context.Context) (api.Status, error)
@@ -52,13 +51,13 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Server serves all of it.
+// Server serves the health checks, metrics and status page.
 type Server struct {
 	cfg    Config
 	status recent
 }
 
-// New makes one.
+// New returns a Server.
 func New(c Config) *Server {
 	return &Server{cfg: c, status: recent{ask: c.Status}}
 }
@@ -143,7 +142,7 @@ func (s *Server) health(good func(Node, time.Duration) bool) http.HandlerFunc {
 	}
 }
 
-// trusted lets through who has the credential.
+// trusted wraps a handler to require the token.
 func (s *Server) trusted(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if code, why := s.refuse(r); code != 0 {
@@ -157,14 +156,14 @@ func (s *Server) trusted(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// tellStatus says with the status how old it is: the cluster may not answer for a while.
+// tellStatus returns the status with its age, because the cluster may be unreachable for a while.
 func (s *Server) tellStatus(h http.Header, r *http.Request) (any, error) {
 	st, at, err := s.status.get(r.Context())
 	h.Set("Age", strconv.Itoa(int(time.Since(at).Seconds())))
 	return st, err
 }
 
-// known answers who has the credential with a document, or says that it is the one that he has.
+// known serves a JSON document to authenticated clients, with ETag support.
 func (s *Server) known(answer func(http.Header, *http.Request) (any, error)) http.HandlerFunc {
 	return s.trusted(func(w http.ResponseWriter, r *http.Request) {
 		out, err := answer(w.Header(), r)
@@ -183,7 +182,7 @@ func (s *Server) known(answer func(http.Header, *http.Request) (any, error)) htt
 	})
 }
 
-// refuse says why somebody gets no answer; 0: he does.
+// refuse returns the HTTP status and reason for rejecting a request, or 0 to allow it.
 func (s *Server) refuse(r *http.Request) (code int, why string) {
 	if s.cfg.Token == "" {
 		return http.StatusForbidden, "no credential is configured for this: set http.token_file"
@@ -212,7 +211,7 @@ func fromHere(r *http.Request) bool {
 	return client.Addr().Unmap().IsLoopback() || at != nil && client.Addr().Unmap() == at.AddrPort().Addr().Unmap()
 }
 
-// recent keeps an answer for a moment, so that any number of questions cost as much as one.
+// recent caches a result briefly, so that many requests cost as much as one.
 type recent struct {
 	ask func(ctx context.Context) (api.Status, error)
 
@@ -231,7 +230,7 @@ const (
 	askBound = 5 * time.Second
 )
 
-// get gives the newest answer that there is, and when it came.
+// get returns the newest result and the time it arrived.
 func (c *recent) get(ctx context.Context) (api.Status, time.Time, error) {
 	c.mu.Lock()
 	if time.Since(c.at) < keptFor {
@@ -265,7 +264,7 @@ func (c *recent) get(ctx context.Context) (api.Status, time.Time, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.at.IsZero() {
-		return c.now, time.Now(), errors.New("nothing is known of the cluster yet")
+		return c.now, time.Now(), errors.New("the cluster status is not available yet")
 	}
 	return c.now, c.at, c.err
 }

@@ -47,9 +47,9 @@ func situations(t *testing.T) []situation {
 		{"copying", recorded(t, "rebuild"), now, "warn", "Clients can write, but n3 is being copied", "If the host of n1 is lost, n2 takes over within 1.5 s."},
 		{"after-a-failover", recorded(t, "ok"), now, "ok", "Clients can write", "n1 became the primary "},
 		{"no-quorum", recorded(t, "no_quorum"), old, "bad", "Unclear whether clients can write", "1 of 3 voting agents answer and 2 are needed. If n1 or n3 runs, open this page there."},
-		{"behind", recorded(t, "behind"), old, "warn", "Clients can write, but nobody could take over soon", "If the host of n1 is lost, n2 takes over within 5 min."},
+		{"behind", recorded(t, "behind"), old, "warn", "Clients can write, but no replica could take over soon", "If the host of n1 is lost, n2 takes over within 5 min."},
 		{"blocked", judged(blocked), failing(old, time.Minute), "bad", "Clients cannot write", "No server can take over by itself. To do: bring back n1."},
-		{"writes-wait", judged(waits), old, "bad", "Clients wait: writes hang", "3 commits wait on n1 for acknowledgements"},
+		{"writes-wait", judged(waits), old, "bad", "Writes are blocked", "3 commits wait on n1 for acknowledgements"},
 	}
 }
 

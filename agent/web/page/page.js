@@ -91,17 +91,17 @@ function draw() {
   changes(st, seen.events, now);
   happened(st, seen.events, now);
   addresses(st);
-  text($("source"), `Cluster ${st.cluster || "not formed"}, epoch ${st.epoch}. This page only shows; to change something use ha on a host of the cluster.`);
+  text($("source"), `Cluster ${st.cluster || "not formed"}, epoch ${st.epoch}. This page is read-only; to make changes, run ha on a cluster host.`);
 }
 
 // silence is the headline while the agent gives no answer.
 function silence(st, seen, silent) {
   const who = seen?.source || "the agent";
-  if (!trouble && Date.now() - asked < SILENCE) return { tone: "lost", title: "Asking " + who, text: "" };
-  if (refused) return { tone: "lost", title: `${who} refuses to answer`.replace(/^the/, "The"), text: trouble + ". Then load this page again." };
+  if (!trouble && Date.now() - asked < SILENCE) return { tone: "lost", title: "Connecting to " + who, text: "" };
+  if (refused) return { tone: "lost", title: `${who} refuses to answer`.replace(/^the/, "The"), text: trouble + ". Then reload this page." };
   const others = st && seen ? st.nodes.filter(n => n.name !== seen.source && n.agent === "up").map(n => n.name) : [];
   return { tone: "lost", title: "No answer from " + who,
-    text: `For ${words.ago(silent)}: ${trouble || "it takes long"}.` + (others.length ? ` Open this page on ${others.join(" or ")}.` : "") };
+    text: `For ${words.ago(silent)}: ${trouble || "the request is still pending"}.` + (others.length ? ` Open this page on ${others.join(" or ")}.` : "") };
 }
 
 // announce has a screen reader say a headline that means something else than the last one.
@@ -120,7 +120,7 @@ function tone(element, name) {
 
 function issues(st) {
   show($("issues"), st.issues.length > 0);
-  text($("issues-title"), st.issues.some(i => i.severity !== "info") ? "What is wrong, and what to do" : "Good to know");
+  text($("issues-title"), st.issues.some(i => i.severity !== "info") ? "Issues and next steps" : "Good to know");
   list($("issues").querySelector("ul"), st.issues, i => i.code + " " + (i.node || ""), () => copy("issue"), (e, i) => {
     tone(e, words.toneOf(i.severity));
     text(e.querySelector("strong"), words.severities[i.severity] || i.severity);
@@ -197,7 +197,7 @@ function addresses(st) {
     attribute(e, "data-tone", v.holder ? "ok" : "bad");
     text(e.querySelector("code"), v.address);
     text(e.querySelector(".holder"), (v.role === "primary" ? "for writes, " : "for reads, ") +
-      (v.holder ? `on ${v.holder}${v.interface ? ` (${v.interface})` : ""}` : "on no server"));
+      (v.holder ? `on ${v.holder}${v.interface ? ` (${v.interface})` : ""}` : "not assigned"));
   });
 }
 

@@ -9,9 +9,9 @@ const found = (st, code) => st.issues.find(i => i.code === code);
 // puts them into words.
 const TITLES = {
   no: "Clients cannot write",
-  waiting: "Clients wait: writes hang",
+  waiting: "Writes are blocked",
   doubtful: "Clients may be unable to write",
-  ending: "Clients can write for seconds only",
+  ending: "Writes will stop within seconds",
   unknown: "Unclear whether clients can write",
 };
 
@@ -41,7 +41,7 @@ function trouble(st) {
   const down = st.nodes.filter(n => n.mysqld === "down" && !n.doing || n.role === "witness" && n.agent !== "up").map(n => n.name);
   const copied = underway(st).filter(w => w.to).map(w => w.to);
   if (down.length) return `${both(down)} ${down.length > 1 ? "are" : "is"} down`;
-  if (found(st, "HA-NO-SUCCESSOR")) return "nobody could take over soon";
+  if (found(st, "HA-NO-SUCCESSOR")) return "no replica could take over soon";
   return copied.length ? `${both(copied)} ${copied.length > 1 ? "are" : "is"} being copied` : "";
 }
 
@@ -114,13 +114,13 @@ export function does(n, st) {
   if (n.mysqld !== "running") {
     return { down: "mysqld is down", hung: "mysqld hangs", starting: "mysqld is starting" }[n.mysqld] || "no mysqld";
   }
-  if (n.role === "primary") return n.read_only ? "takes no writes" : "takes writes";
+  if (n.role === "primary") return n.read_only ? "read-only" : "accepts writes";
   const late = n.lag_seconds == null ? "" : `, ${n.lag_seconds.toFixed(1)} s behind`;
   if (n.role === "receiver") return "receives" + late;
   if (!st.primary && !st.follows) return "waits for a primary";
   if (n.attached) return "acknowledges" + (late || ", does not apply");
   if (n.lag_seconds == null) return "does not replicate";
-  return (n.acker ? "follows, does not acknowledge now" : "follows") + late;
+  return (n.acker ? "replicating, not acknowledging" : "replicating") + late;
 }
 
 // undecided: it is of no use to say who could take over.
@@ -141,10 +141,10 @@ const either = joined(" or "), both = joined(" and ");
 export function facts(n) {
   return [
     ["MySQL", n.mysql], ["Version", n.version], ["Agent", n.address],
-    ["Raft", { leader: "leads: this agent coordinates", voter: "votes", nonvoter: "has no vote" }[n.raft] || "not in the group"],
+    ["Raft", { leader: "leader (coordinator)", voter: "votes", nonvoter: "has no vote" }[n.raft] || "not in the group"],
     ["Missing", n.missing ? `${n.missing} transactions of the primary` : ""],
     ["Archived", n.archived ? "binary logs up to " + clock(Date.parse(n.archived)) : ""],
-    ["Maintenance", n.maintenance], ["Leaving", n.leaving ? "it is to be forgotten" : ""],
+    ["Maintenance", n.maintenance], ["Leaving", n.leaving ? "being removed from the cluster" : ""],
     ["Executed", n.gtid_executed],
   ].filter(f => f[1]);
 }
@@ -152,8 +152,8 @@ export function facts(n) {
 // underway is all that goes on: a text, a detail and how far it is in percent, if that is known.
 export function underway(st) {
   const out = [];
-  if (st.request) out.push({ key: "request", text: `A ${st.request.kind}${st.request.target ? " to " + st.request.target : ""} was asked for`, detail: st.doing });
-  else if (st.doing) out.push({ key: "doing", text: st.phase === "revoke" || st.phase === "promote" ? "The primary is being replaced" : "The coordinator is at work", detail: st.doing });
+  if (st.request) out.push({ key: "request", text: `A ${st.request.kind}${st.request.target ? " to " + st.request.target : ""} was requested`, detail: st.doing });
+  else if (st.doing) out.push({ key: "doing", text: st.phase === "revoke" || st.phase === "promote" ? "The primary is being replaced" : "An operation is in progress", detail: st.doing });
   for (const n of st.nodes) {
     if (!n.doing || n.donor_of) continue;
     const donor = st.nodes.find(d => d.donor_of === n.name);
