@@ -20,7 +20,7 @@ func TestSentence(t *testing.T) {
 			"[shop] warning: n2 applies 40 s late (HA-LAG). Next: wait"},
 		{Message{Event: Gone, Severity: api.Warning, Code: "HA-LAG", What: "n2 applies 40 s late", Since: begin, Until: &until},
 			"over after 4m10s: n2 applies 40 s late (HA-LAG)"},
-		{Message{Event: Failover, Code: "HA-FAILOVER", What: "n2 is the primary, replacing n1"}, "failover: n2 is the primary, it was n1 (HA-FAILOVER)"},
+		{Message{Event: Failover, Code: "HA-FAILOVER", What: "n2 is the primary, replacing n1"}, "failover: n2 is the primary, replacing n1 (HA-FAILOVER)"},
 		{Message{Event: Test, What: "it works"}, "test: it works"},
 	} {
 		if got := c.m.sentence(); got != c.want {

@@ -146,8 +146,8 @@ func TestTellers(t *testing.T) {
 		o.expect("whoever has begun ends it", "a gone HA-NODE-DOWN")
 
 		o.set(time.Minute, func() { o.closed, o.issues = true, lag })
-		o.expect("what cannot be noted is not told")
-		if got := b.Trouble(); len(got) != 1 || !strings.Contains(got[0], "cannot be noted: no coordinator") {
+		o.expect("what cannot save the notification state is not told")
+		if got := b.Trouble(); len(got) != 1 || !strings.Contains(got[0], "cannot save the notification state: no coordinator") {
 			t.Errorf("%q", got)
 		}
 		o.set(time.Minute, func() { o.closed = false })

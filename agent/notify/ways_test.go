@@ -80,11 +80,11 @@ func TestWebhook(t *testing.T) {
 			if r.URL.Path != "/thanks" {
 				http.Redirect(w, r, "/thanks", http.StatusFound)
 			}
-		}, 1, "as if nothing had been posted", answerError{}},
+		}, 1, "the redirect would drop the POST body", answerError{}},
 		{"in a circle", func(w http.ResponseWriter, r *http.Request) {
 			stays++
 			http.Redirect(w, r, "/", http.StatusTemporaryRedirect)
-		}, maxRedirects + 1, "redirects again and again", answerError{}},
+		}, maxRedirects + 1, "too many redirects", answerError{}},
 		{"the connection breaks", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, 1, "EOF", answerError{}},
 		{"no answer", func(_ http.ResponseWriter, r *http.Request) {
 			select {
