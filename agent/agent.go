@@ -105,7 +105,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	undo = append(undo, a.stopRaft, a.serveLocal())
 	if err := a.noteForClients(); err != nil {
-		log.Warn("commands on this host have to be told of this agent with --config", "err", err)
+		log.Warn("commands on this host need --config to find this agent", "err", err)
 	}
 
 	group, gctx := errgroup.WithContext(ctx)
@@ -187,7 +187,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, version strin
 		if err = a.Run(ctx); !errors.Is(err, recovery.ErrRestart) {
 			return a.afterGivenUp(err)
 		}
-		log.Warn("starting anew to recover the cluster")
+		log.Warn("restarting to recover the cluster")
 	}
 }
 

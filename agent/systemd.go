@@ -37,6 +37,6 @@ func initNotifier(ctx context.Context, log *slog.Logger) (tell func(state string
 			log.Warn("the init system does not hear the agent", "socket", path, "err", err)
 		}
 	}
-	tell("STATUS=it is no member of a cluster yet: the log says what it waits for")
+	tell("STATUS=no member of a cluster yet; see the log")
 	return tell
 }

@@ -181,7 +181,7 @@ func (t *Service) ask(ctx context.Context, m raftfsm.Member) (known, error) {
 	k := known{off: c.Off}
 	switch {
 	case errors.Is(err, rpc.ErrNotFound):
-		k.why = "its agent is of a release that does not say by what its mysqld is known"
+		k.why = "its agent runs a release that does not publish mysqld's certificates"
 	case err != nil:
 		return k, err
 	case !c.Off:
@@ -227,7 +227,7 @@ func (t *Service) of(ctx context.Context, s *raftfsm.State, host string, port in
 		case errors.As(err, &answered):
 			k.why = answered.Error()
 		default: // whoever answers there for its mysqld may be anybody
-			return how, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and nobody else says by what its mysqld is known: %w", m.Name, err).
+			return how, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and no other agent has its mysqld's certificates: %w", m.Name, err).
 				WithHint("start it")
 		}
 	}
@@ -246,7 +246,7 @@ func (t *Service) ofDonor(ctx context.Context, s *raftfsm.State, host string, po
 }
 
 // noTLSHint tells an operator how to fix a mysqld without TLS.
-const noTLSHint = "give it certificates that are not over (its error log says why it has none; tls_version must not be empty), or have it followed without: ha config set source_tls=any"
+const noTLSHint = "give it certificates that have not expired (its error log shows why it has none; tls_version must not be empty), or allow replication without TLS: ha config set source_tls=any"
 
 // judge returns how the policy requires a member's mysqld to be verified.
 func (k known) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust, why string, err error) {
@@ -277,7 +277,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	bare := own != nil && own.Off
 	if p.ID == t.ID && own != nil && (whoever || !bare) {
 		if err := t.admin.RequireTLS(ctx, !whoever); err != nil {
-			t.Log.Warn("accounts of replicas not told whether they need TLS", "err", err)
+			t.Log.Warn("cannot update the TLS requirement of the replication accounts", "err", err)
 		}
 	}
 	if bare && !whoever {
@@ -311,7 +311,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("it refuses who answers for %s at %s:%d, as that shows another certificate than %s has (%s): see who has that address; if it is %s: ha config set source_tls=%s",
 			p.Name, p.MySQLHost, p.MySQLPort, p.Name, tlsReason(c.Error.Text), p.Name, raftfsm.TLSAny)}}
 	case why != "":
-		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "it cannot tell whether its source is " + p.Name + ": " + why}}
+		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "it cannot verify that its source is " + p.Name + ": " + why}}
 	case !c.Verifies && !c.Connecting:
 		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "its channel does not verify its source yet: it does from the next change of the primary on, or after `ha mysqld restart " + t.Config.Name + "`"}}
 	}

@@ -81,7 +81,7 @@ func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, 
 		}
 		donor.NoTLS = how.Plain
 		if err := v.admin.KnowDonor(ctx, how); err != nil {
-			return fmt.Errorf("say by what the donor is known: %w", err)
+			return fmt.Errorf("set the donor's CA: %w", err)
 		}
 	}
 	return v.Mysqld.Clone(ctx, donor, dir, limit, progress)

@@ -50,7 +50,7 @@ func (cn *Conn) RunGossip(ctx context.Context) {
 			cn.Log.Error("another host has a copy of this agent's data_dir", "why", why)
 		case <-tick.C:
 			if err := g.SetMeta(cn.meta()); err != nil {
-				cn.Log.Warn("gossip does not tell of this agent's new links", "err", err)
+				cn.Log.Warn("cannot announce this agent's new network links", "err", err)
 			}
 		}
 	}

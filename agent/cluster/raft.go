@@ -67,7 +67,7 @@ func DataDirError(what string, err error) error {
 // Problems reports a full disk under the Raft store.
 func (cn *Conn) Problems() []raftfsm.Problem {
 	if err := cn.Raft.DiskFull(); err != nil {
-		return []raftfsm.Problem{{Code: coded.CodeRaftDisk, Text: fmt.Sprintf("its Raft store finds no room: it counts for nothing in the group's majority (%v)", err)}}
+		return []raftfsm.Problem{{Code: coded.CodeRaftDisk, Text: fmt.Sprintf("its Raft store has no free space, so it does not count toward the majority (%v)", err)}}
 	}
 	return nil
 }

@@ -215,7 +215,7 @@ func (c *cutoverCheck) ackers(ctx context.Context, dryRun bool) (string, error) 
 		}
 		switch {
 		case !enough && len(others) > 0 && s.Policy.Availability == raftfsm.Strict && c.outside != nil:
-			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge yet, and availability is strict", strings.Join(others, ", ")).WithHint("`ha status` says why")
+			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge yet, and availability is strict", strings.Join(others, ", ")).WithHint("`ha status` shows why")
 		case len(ready) > 0:
 			return "commits are acknowledged by " + strings.Join(ready, ", "), nil
 		}

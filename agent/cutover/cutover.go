@@ -156,7 +156,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	o := s.Outside
 	switch {
 	case o == nil:
-		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster follows no outside source").WithHint("`ha status` says what it does")
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster follows no outside source").WithHint("`ha status` shows the cluster's state")
 	case o.Receiver != svc.ID:
 		return api.Cutover{}, coded.Busy("%s receives from %s now", s.Name(o.Receiver), o.Address()).WithHint("try again")
 	}
@@ -204,7 +204,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	began := time.Now()
 	durable, err := f.CloseWrites(ctx)
 	if err != nil {
-		return done, svc.openAgain(ctx, f, o, fmt.Errorf("%s was not closed: %w", o.Address(), err), "end what holds it up, or give an account with the privilege, and try again")
+		return done, svc.openAgain(ctx, f, o, fmt.Errorf("%s was not closed: %w", o.Address(), err), "stop what is blocking it, or give an account with the privilege, and try again")
 	}
 	last, err := svc.lastArrives(ctx, f, ask.Timeout)
 	if err != nil {
@@ -248,7 +248,7 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.Outside, f *
 	s := svc.Cluster.State()
 	switch {
 	case !svc.attended():
-		return coded.Timeout("nobody waits for the cutover any more").WithHint("nothing has changed: run it again")
+		return coded.Timeout("no client is waiting for the cutover any more").WithHint("nothing has changed: run it again")
 	case s.Outside == nil || *s.Outside != *o:
 		return coded.Busy("%s no longer receives from %s", svc.Config.Name, o.Address()).WithHint("nothing has changed: try again")
 	}
@@ -275,7 +275,7 @@ func openByHand(source string) string {
 func cutoverPlan(source, node, acks string, off bool) []string {
 	first := source + " becomes read-only, also after a restart; writers wait from here on"
 	if off {
-		first = source + " is off, as you say: what did not arrive is lost"
+		first = source + " is declared off: what did not arrive is lost"
 	}
 	return []string{first, node + " applies the last row", node + " becomes the primary and takes writes; " + acks}
 }
@@ -290,9 +290,9 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	c, unfit := r.Replica, svc.Fitness(raftfsm.UseCutover)
 	switch {
 	case r.Mysqld != raftfsm.MysqldRunning || c == nil || c.SQLError != "" || !c.SQLRunning:
-		return coded.Refused(coded.CodeNotReady, "%s does not apply what it receives", svc.Config.Name).WithHint("`ha status` says why")
+		return coded.Refused(coded.CodeNotReady, "%s does not apply what it receives", svc.Config.Name).WithHint("`ha status` shows why")
 	case !c.IORunning && !off:
-		return coded.Refused(coded.CodeNotReady, "%s does not receive: %s", svc.Config.Name, c.IOError).WithHint("`ha status` says what to do; if the source is gone for good: ha cutover --source-is-off")
+		return coded.Refused(coded.CodeNotReady, "%s does not receive: %s", svc.Config.Name, c.IOError).WithHint("`ha status` shows what to do; if the source is gone for good: ha cutover --source-is-off")
 	case unfit.Code == coded.CodeMaintenance:
 		return coded.Refused(unfit.Code, "%s receives, and is under maintenance", svc.Config.Name).WithHint("ha maintenance %s off", svc.Config.Name)
 	case unfit.Code != "":
@@ -314,7 +314,7 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 	}
 	r := n.Report()
 	if err := f.Take(ctx); err != nil {
-		return coded.Busy("%w", err).WithHint("wait until that has ended")
+		return coded.Busy("%w", err).WithHint("wait until that has finished")
 	}
 	own, err := missingAtSource(ctx, f, r.Executed.Minus(r.Void))
 	if err != nil {
@@ -322,7 +322,7 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 	}
 	if !own.IsEmpty() {
 		return coded.Refused(coded.CodeErrant, "%s has transactions that its source lacks: %s", svc.Config.Name, own).
-			WithHint("somebody has written there, or the source has lost its last rows: compare the two. Or let another node receive: ha mysqld stop %s", svc.Config.Name)
+			WithHint("a client has written there, or the source has lost its last rows: compare the two. Or let another node receive: ha mysqld stop %s", svc.Config.Name)
 	}
 	return noOthersReplica(ctx, f, s)
 }
@@ -355,7 +355,7 @@ func noOthersReplica(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State)
 	for _, from := range sources {
 		if !slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool { return net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort)) == from }) {
 			return coded.Refused(coded.CodeNotReady, "the source replicates from %s itself, which would go on taking writes", from).
-				WithHint("have this cluster follow that server, or end that replication: STOP REPLICA; RESET REPLICA ALL")
+				WithHint("have this cluster follow that server, or stop that replication: STOP REPLICA; RESET REPLICA ALL")
 		}
 	}
 	return nil
@@ -383,7 +383,7 @@ func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.Outside, done ap
 	md := svc.Node().Mysqld
 	executed, err := md.Drain(ctx)
 	if err != nil {
-		return done, coded.Refused(coded.CodeNotReady, "%s does not apply what it has received: %w", svc.Config.Name, err).WithHint("`ha status` says why")
+		return done, coded.Refused(coded.CodeNotReady, "%s does not apply what it has received: %w", svc.Config.Name, err).WithHint("`ha status` shows why")
 	}
 	addNote(&done, "never start "+done.Source+" as it was: it would take writes that the cluster does not see")
 	return svc.recordCutover(ctx, done, executed, began, true)
@@ -414,7 +414,7 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 			break
 		}
 	}
-	return done, coded.Timeout("the cluster goes on from %s, and its primary is not open yet", done.Source).WithHint("`ha status` says what it waits for")
+	return done, coded.Timeout("the cluster goes on from %s, and its primary is not open yet", done.Source).WithHint("`ha status` shows what it is waiting for")
 }
 
 // serves reports whether the primary accepts writes. Another node counts once its epoch is settled.

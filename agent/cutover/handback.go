@@ -42,7 +42,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	}
 	defer f.Close()
 	if err := f.Take(ctx); err != nil {
-		return done, coded.Busy("%w", err).WithHint("wait until that has ended")
+		return done, coded.Busy("%w", err).WithHint("wait until that has finished")
 	}
 	if err := noOthersReplica(ctx, f, &s); err != nil {
 		return done, err
@@ -64,7 +64,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		return done, nil
 	}
 	if !svc.attended() {
-		return done, coded.Timeout("nobody waits any more for %s to take the writes", o.Address()).WithHint("it goes on following: run this again")
+		return done, coded.Timeout("no client is waiting any more for %s to take the writes", o.Address()).WithHint("it goes on following: run this again")
 	}
 	began := time.Now()
 	if err := svc.conn.RecordHandBack(ctx, false); err != nil {
@@ -111,7 +111,7 @@ func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfs
 		return coded.Failed("read what %s has: %w", svc.Config.Name, err)
 	}
 	if more := has.Minus(own); !more.IsEmpty() {
-		hint := "somebody has written there after the cutover: look at them first"
+		hint := "a client wrote there after the cutover: inspect those transactions first"
 		if !ask.DryRun {
 			hint += "; that server is read-only until then"
 		}
@@ -154,10 +154,10 @@ func (svc *Service) awaitClosed(ctx context.Context) error {
 		case s.Outside != nil:
 			return nil
 		case began && s.Phase == raftfsm.PhaseSettled:
-			return coded.Busy("the cluster goes on: %s was not closed in time", s.Name(s.Primary)).WithHint("`ha events` says why; end what holds it up and try again")
+			return coded.Busy("the cluster goes on: %s was not closed in time", s.Name(s.Primary)).WithHint("`ha events` shows why; stop what is blocking it and try again")
 		}
 		if wait.For(ctx, cutoverLook) != nil {
-			return coded.Timeout("the cluster is not closed yet").WithHint("`ha status` says what it waits for; then run this again")
+			return coded.Timeout("the cluster is not closed yet").WithHint("`ha status` shows what it is waiting for; then run this again")
 		}
 	}
 }

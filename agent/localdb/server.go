@@ -93,7 +93,7 @@ func (s ownServer) Start(ctx context.Context) error {
 		s.log.Warn("mysqld runs as root, as its data are root's or user mysql cannot get there; to change it set mysql.user = \"mysql\"", "dir", m.DataDir)
 	}
 	if err := host.LinkSocket(m); err != nil {
-		s.log.Warn("clients do not find mysqld's socket where my.cnf says", "err", err)
+		s.log.Warn("mysqld's socket is not at the path in my.cnf, so clients will not find it", "err", err)
 	}
 	err := s.Mysqld.Start(ctx)
 	if err == nil {
@@ -119,5 +119,5 @@ func CloseConnections(env *component.Env) {
 		return
 	}
 	ended, err := vip.EndServer(at.Unmap(), uint16(c.Port)) //nolint:gosec // it is one
-	env.Log.Debug("connections to the dead mysqld ended", "connections", ended, "err", err)
+	env.Log.Debug("closed the connections to the dead mysqld", "connections", ended, "err", err)
 }

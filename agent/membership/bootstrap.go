@@ -28,12 +28,12 @@ import (
 // bootstrapCluster creates a new cluster with this node as its only member.
 func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	if id, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
-		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data dir is new: it does not found another cluster on them", svc.Config.MySQL.DataDir, orUnknown(id)).
+		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data dir is new: refusing to bootstrap another cluster on them", svc.Config.MySQL.DataDir, orUnknown(id)).
 			WithHint("start it with --join and the address of an agent of that cluster")
 	}
 	if s := host.UserSchemas(svc.Config.MySQL.DataDir); len(s) > 0 && !svc.Config.Found && !restored(svc.Config.MySQL.DataDir) {
 		return coded.Refused(coded.CodeNotEmpty, "%s holds schemas (%s) that did not come from ha", svc.Config.MySQL.DataDir, strings.Join(s, ", ")).
-			WithHint("to found a cluster on these data say so with --found; to join one give --join")
+			WithHint("use --found to bootstrap a cluster on these data, or --join to join one")
 	}
 	if !svc.conn.Raft.HasState() {
 		if err := svc.conn.Raft.Bootstrap(); err != nil {
@@ -57,7 +57,7 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	m := svc.member()
 	c := raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: host.RandomHex(8), Policy: &policy, AgentPassword: host.RandomHex(16), Member: &m, Outside: svc.outside, Level: raftfsm.LevelToday, At: time.Now().UnixMilli()}
 	if _, _, err := svc.conn.Raft.Apply(ctx, c.Encode()); err != nil {
-		return coded.Failed("found the cluster: %w", err)
+		return coded.Failed("bootstrap the cluster: %w", err)
 	}
 	svc.Log.Info("cluster founded", "cluster", svc.Cluster.ClusterID(), "node", svc.Config.Name)
 	return nil
@@ -135,15 +135,15 @@ func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err 
 		return false, err
 	case addr != "" && (svc.bootstrapRequested() || id != "" && p.Cluster != "" && id != p.Cluster):
 		return false, coded.Refused(coded.CodeClusterLives, "cluster %s lives and has this host as a member: %s at %s says so", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
-			WithHint("to take this host back into it start the agent with --join %s; to have it found another one, remove it there (ha remove NODE --gone)", addr)
+			WithHint("to take this host back into it start the agent with --join %s; to bootstrap another one, remove it there (ha remove NODE --gone)", addr)
 	case addr != "":
-		svc.Log.Info("this host is a member of a cluster that lives: joining that instead of founding one", "cluster", p.Cluster, "seed", addr)
+		svc.Log.Info("this host is a member of a running cluster: joining it instead of bootstrapping", "cluster", p.Cluster, "seed", addr)
 		return true, svc.joinBack(ctx, addr)
 	case named:
 		return false, nil // refused for that
 	case svc.conn.Raft.HasState(): // an agent of an earlier release took part in elections without its memory
 		return false, coded.Refused(coded.CodeTorn, "%s knows of a group, and of nothing that was decided there", svc.Config.DataDir).
-			WithHint("start the agent with --join; or, to found a cluster, move node-id, token and raft.db out of there")
+			WithHint("start the agent with --join; or, to bootstrap a cluster, move node-id, token and raft.db out of there")
 	}
 	return false, svc.checkVIP(ctx)
 }
@@ -233,7 +233,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 		return coded.Refused(coded.CodeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would take writes that its source does not know of", c.DataDir, r.SourceHost, r.SourcePort).
 			WithHint("to take over its source as well start the agent with --follow (docs/start/migrate.md); if it is to leave its source for good: start it by hand, STOP REPLICA; RESET REPLICA ALL; stop it, and start the agent again")
 	case svc.Config.Follow:
-		return coded.Refused(coded.CodeNoReplica, "the server on %s replicates from nobody whom a cluster could follow", c.DataDir).
+		return coded.Refused(coded.CodeNoReplica, "the server on %s has no replication source that a cluster could follow", c.DataDir).
 			WithHint("start the agent with --follow on a replica, or with --found on a server that is to be the primary")
 	}
 	return nil

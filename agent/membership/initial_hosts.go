@@ -65,7 +65,7 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 		}
 		if r.member != "" && restored(svc.Config.MySQL.DataDir) {
 			return coded.Refused(coded.CodeClusterLives, "the data were restored for a new cluster, and the agent at %s belongs to a running one", r.member).
-				WithHint("to found the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; to join the running one, restore without --found")
+				WithHint("to bootstrap the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; to join the running one, restore without --found")
 		}
 		if r.member != "" {
 			return svc.joinBack(ctx, r.member)

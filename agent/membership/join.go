@@ -82,12 +82,12 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 		}
 		if !told && time.Since(began) > nobodyText && len(known) > 0 {
 			told = true
-			svc.Log.Warn("this host has met a cluster and waits to join it; to found a new one instead, start the agent with --found",
+			svc.Log.Warn("this host has met a cluster and waits to join it; to bootstrap a new one instead, start the agent with --found",
 				"agents", strings.Join(known, " "), "err", last)
 		}
 		if !told && time.Since(began) > nobodyText {
 			told = true
-			svc.Log.Warn("no seed belongs to a cluster yet: has an agent been started without --join, to found it?",
+			svc.Log.Warn("no seed belongs to a cluster yet: has an agent been started without --join, to bootstrap it?",
 				"seeds", strings.Join(svc.Config.Join, " "), "err", last)
 		}
 		if err := wait.For(ctx, seedPause); err != nil {

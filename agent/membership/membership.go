@@ -165,7 +165,7 @@ func (svc *Service) keepAnnounced(ctx context.Context) {
 			continue
 		}
 		if _, err := svc.Announce(ctx); err != nil {
-			svc.Log.Debug("what this node is could not be told", "err", err)
+			svc.Log.Debug("cannot announce this node's configuration", "err", err)
 		}
 	}
 }

@@ -122,7 +122,7 @@ func (svc *Service) KillIfGivenUp(reason error) {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdown.KillTimeout)
 	defer cancel()
 	if err := n.EndForGood(ctx, supervisor.KillGivenUp, reason); err != nil {
-		svc.Log.Error("mysqld was not ended: stop it", "err", err)
+		svc.Log.Error("cannot kill mysqld: stop it manually", "err", err)
 	}
 }
 

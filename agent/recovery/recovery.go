@@ -49,7 +49,7 @@ func (svc *Service) LocalRoutes(mux *http.ServeMux) {
 }
 
 // ErrRestart stops an agent whose Raft group has to be formed again. The caller starts a new agent.
-var ErrRestart = coded.Failed("the Raft group is formed anew when this agent starts").WithHint("start it")
+var ErrRestart = coded.Failed("the Raft group is formed again when this agent starts").WithHint("start it")
 
 // Recover answers `ha recover`. Its refusals are a part of the answer, which says what was found.
 func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recovery, error) {

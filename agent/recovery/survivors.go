@@ -137,7 +137,7 @@ func (svc *Service) reach(ctx context.Context, m raftfsm.Member) string {
 	defer cancel()
 	for svc.gossips(m.ID) {
 		if wait.For(limited, 100*time.Millisecond) != nil {
-			return "its agent gossips, as heard"
+			return "another host sees its agent in gossip"
 		}
 	}
 	return ""
@@ -238,7 +238,7 @@ func (r *remains) refused() *coded.Error {
 	for _, s := range r.up {
 		if s.Leader == s.Node { // other agents' view may be out of date
 			return coded.Refused(coded.CodeQuorum, "%s coordinates: nothing is to be recovered", s.Name).
-				WithHint("`ha status` says what is wrong; a host that is gone for good is removed with `ha remove NODE --gone`")
+				WithHint("`ha status` shows what is wrong; a host that is gone for good is removed with `ha remove NODE --gone`")
 		}
 	}
 	if 2*up > voters {

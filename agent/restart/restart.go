@@ -164,7 +164,7 @@ func (c Cluster) Missing(d Duties) string {
 	}
 	for _, addr := range d.readers {
 		if !c.held(addr) {
-			return "nobody holds the readers' address " + addr + " yet"
+			return "no node holds the readers' address " + addr + " yet"
 		}
 	}
 	return ""

@@ -136,7 +136,7 @@ func (svc *Service) take(_ context.Context, ask api.AskMysqld) (api.MysqldDone, 
 		}
 		svc.previousID, svc.previous = svc.jobID, svc.now
 		svc.jobID, svc.now = ask.ID, api.MysqldDone{Name: svc.Config.Name, Do: ask.Do, Doing: "it begins"}
-		svc.Log.Info("a person asks for mysqld", "what", ask.Do, "by", ask.By)
+		svc.Log.Info("operator request for mysqld", "what", ask.Do, "by", ask.By)
 		svc.done = make(chan struct{})
 		go svc.do(p, ask)
 	}
@@ -150,7 +150,7 @@ func (svc *Service) do(n component.Node, ask api.AskMysqld) {
 	err := svc.run(context.Background(), n, ask)
 	svc.stopping.Store(false)
 	if err != nil {
-		svc.Log.Warn("what a person asked of mysqld was not done", "what", ask.Do, "err", err)
+		svc.Log.Warn("operator request for mysqld failed", "what", ask.Do, "err", err)
 	}
 	svc.set(func(d *api.MysqldDone) {
 		d.Done, d.Doing, svc.interrupt = true, "", nil

@@ -59,7 +59,7 @@ func FromNode[In, Out any](node func(In) raftfsm.NodeID, do func(context.Context
 	return func(w http.ResponseWriter, r *http.Request) {
 		Post(func(ctx context.Context, in In) (out Out, err error) {
 			if peer := wire.PeerName(r.TLS); peer != string(node(in)) {
-				return out, fmt.Errorf("%s says something of %s", peer, node(in))
+				return out, fmt.Errorf("%s sent a request on behalf of %s", peer, node(in))
 			}
 			return do(ctx, in)
 		})(w, r)

@@ -81,7 +81,7 @@ func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, 
 	}
 	next, ok := afterStep(s.now, ask.Do, ask.Secret)
 	if !ok {
-		return api.SecretState{}, coded.Refused(coded.CodeSecretStep, "%s is at another step of changing the secret: somebody else changes it as well", name).
+		return api.SecretState{}, coded.Refused(coded.CodeSecretStep, "%s is at another step of changing the secret: another rotation is in progress", name).
 			WithHint("repeat `ha secret rotate`: it goes on where it was left")
 	}
 	if next != s.now {
@@ -143,7 +143,7 @@ func (s *Service) Problems() []raftfsm.Problem {
 	if s.now.Next == "" && s.now.Last == "" || time.Since(s.since) < rotationGrace {
 		return nil
 	}
-	return []raftfsm.Problem{{Code: coded.CodeSecretHalf, Text: "a change of the cluster's secret was begun and not ended, and two secrets are good: repeat `ha secret rotate`"}}
+	return []raftfsm.Problem{{Code: coded.CodeSecretHalf, Text: "a rotation of the cluster's secret is unfinished, and two secrets are valid: repeat `ha secret rotate`"}}
 }
 
 // replaceable fails if a file cannot be replaced by a rename.

@@ -152,7 +152,7 @@ func (k *Keeper) one(ctx context.Context, v mysqlctl.Variable, values map[string
 		if err != nil || is == want {
 			return err
 		}
-		k.log.Warn("somebody has changed a variable of mysqld: it is set again", "variable", v.Name, "was", is, "configured", v.Value)
+		k.log.Warn("a mysqld variable was changed externally: resetting it", "variable", v.Name, "was", is, "configured", v.Value)
 	}
 	value, err := k.server.SetVariable(ctx, v)
 	if err != nil {

@@ -159,7 +159,7 @@ func interrupted(c *config.Config) *Takeover {
 	if _, begun := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); err != nil || b.Begin == "" || begun == nil {
 		return nil
 	}
-	return &Takeover{Host: c.Name, Role: "down: a takeover was interrupted when it had ended mysqld", Begin: b.Begin,
+	return &Takeover{Host: c.Name, Role: "down: a takeover was interrupted after it had stopped mysqld", Begin: b.Begin,
 		Plan: []string{"the agent starts mysqld on the same data"}, Writers: "wait for it, if it took writes", Back: wayBack, cfg: c, before: b}
 }
 
@@ -189,7 +189,7 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and writers would wait for its restart", replicas).
 			WithHint("begin with a replica, on its host: ha takeover; this one comes last (docs/start/migrate.md)")
 	default:
-		t.Role, t.Begin, t.Writers = "alone", BeginFound, "wait until mysqld has ended and started again"
+		t.Role, t.Begin, t.Writers = "alone", BeginFound, "wait until mysqld has restarted"
 	}
 	return nil
 }
@@ -449,7 +449,7 @@ func stopProcess(ctx context.Context, pid int) error {
 	}
 	for unix.Kill(pid, 0) == nil {
 		if err := wait.For(ctx, 50*time.Millisecond); err != nil {
-			return coded.Timeout("mysqld (process %d) has not ended: %w", pid, err).WithHint("its error log says what it does; then run this again")
+			return coded.Timeout("mysqld (process %d) has not exited: %w", pid, err).WithHint("check its error log; then run this again")
 		}
 	}
 	return nil

@@ -31,7 +31,7 @@ func SavePaths(ctx context.Context, c *config.Config, log *slog.Logger) {
 		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, config.PlacesFile), append(text, '\n'), 0o600))
 	}
 	if err != nil { // the next start would have them elsewhere
-		log.Warn("mysqld's socket, pid file and error log are beside its data, and not where my.cnf says", "err", err)
+		log.Warn("mysqld's socket, pid file and error log are next to its data, not at the paths in my.cnf", "err", err)
 		return
 	}
 	c.TakePlaces(p)
@@ -58,11 +58,11 @@ func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p co
 		socket, pidFile, logFile = cmp.Or(socket, s), cmp.Or(pidFile, p), cmp.Or(logFile, l)
 	}
 	if err != nil {
-		log.Warn("where clients look for mysqld's socket is not known: it is beside the data", "err", err)
+		log.Warn("cannot determine where clients expect mysqld's socket: placing it next to the data", "err", err)
 		return p, false
 	}
 	if _, ours := LockedBy(filepath.Join(m.DataDir, "ibdata1")); !ours && answersAt(socket) {
-		log.Warn("another mysqld has the socket where clients look: this one has its own beside its data", "socket", socket)
+		log.Warn("another mysqld uses the default socket: placing this server's socket next to its data", "socket", socket)
 		return p, true
 	}
 	inside := func(path string) bool { return path != "" && config.Within(m.DataDir, path) }

@@ -27,7 +27,7 @@ func UseMyCnfUser(ctx context.Context, c *config.Config, log *slog.Logger) {
 	case err != nil:
 		log.Warn("whom the my.cnf has run mysqld is not known", "file", c.MySQL.DefaultsFile, "err", err)
 	case theirs != "" && theirs != c.MySQL.User:
-		log.Warn("mysqld runs as its my.cnf says", "user", theirs, "file", c.MySQL.DefaultsFile, "not", c.MySQL.User)
+		log.Warn("mysqld runs as the user in its my.cnf", "user", theirs, "file", c.MySQL.DefaultsFile, "not", c.MySQL.User)
 		c.MySQL.User = theirs
 	}
 }
