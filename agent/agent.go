@@ -104,7 +104,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		return err
 	}
 	undo = append(undo, a.stopRaft, a.serveLocal())
-	if err := a.noteForClients(); err != nil {
+	if err := a.writeClientInfo(); err != nil {
 		log.Warn("commands on this host need --config to find this agent", "err", err)
 	}
 

@@ -23,7 +23,7 @@ func TestNoteForClients(t *testing.T) {
 	if err != nil {
 		t.Skip(err) // no mysqld
 	}
-	if err := a.noteForClients(); err != nil {
+	if err := a.writeClientInfo(); err != nil {
 		t.Fatal(err)
 	}
 	found, err := locate.Find(locate.Options{Config: note})
@@ -35,7 +35,7 @@ func TestNoteForClients(t *testing.T) {
 	}
 
 	a.cfg.Secret, a.cfg.SecretPath = "0123456789abcdef0123", "" // in a configuration file
-	if err := a.noteForClients(); err != nil {
+	if err := a.writeClientInfo(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(note); err == nil {

@@ -92,9 +92,9 @@ func shared(c *config.Config) []string {
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }
 
-// noteForClients records the agent's address and secret file for commands on this host. They have no
+// writeClientInfo records the agent's address and secret file for commands on this host. They have no
 // other way to find an agent that was started without a configuration file.
-func (a *Agent) noteForClients() error {
+func (a *Agent) writeClientInfo() error {
 	path := filepath.Join(a.cfg.RuntimeDir, locate.NoteFile)
 	if a.cfg.Secret != "" && a.cfg.SecretPath == "" { // never copy a secret out of the configuration file
 		_ = os.Remove(path)

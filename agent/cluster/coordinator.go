@@ -19,7 +19,7 @@ import (
 // newCoordinator returns a coordinator that is connected to Raft and can send orders.
 func (cn *Conn) newCoordinator(step func(string)) *coordinator.Coordinator {
 	return coordinator.New(coordinator.Config{Self: cn.ID, FSM: cn.FSM, Raft: cn.Raft, Servers: cn.RaftServers, Change: cn.changeVoters,
-		Order: cn.sendOrder, Answers: cn.answers, News: cn.requestReport, Twin: cn.twin, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.changed})
+		Order: cn.sendOrder, Answers: cn.answers, News: cn.requestReport, Twin: cn.duplicateAgent, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.changed})
 }
 
 // coordinate runs the coordinator whenever this node is the Raft leader.
@@ -75,9 +75,9 @@ func (cn *Conn) answers(ctx context.Context, m raftfsm.Member) bool {
 	return err == nil && p.Node == m.ID
 }
 
-// twin returns the address of a second running agent with m's ID, which means that a data_dir was
+// duplicateAgent returns the address of a second running agent with m's ID, which means that a data_dir was
 // copied. An agent that has only moved reports its new address itself.
-func (cn *Conn) twin(ctx context.Context, m raftfsm.Member, now string) string {
+func (cn *Conn) duplicateAgent(ctx context.Context, m raftfsm.Member, now string) string {
 	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
 	p, err := rpc.Call[api.Ping](ctx, cn.HTTP, m.Address, api.PathPing, nil)

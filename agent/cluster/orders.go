@@ -27,7 +27,7 @@ func (cn *Conn) execute(ctx context.Context, o raftfsm.Order) (raftfsm.Answer, e
 
 // sendOrder gives an order to its agent, which may be this one.
 func (cn *Conn) sendOrder(ctx context.Context, o raftfsm.Order) (raftfsm.Answer, error) {
-	if err := cn.estranged(o.To); err != nil {
+	if err := cn.fromOldGroup(o.To); err != nil {
 		return raftfsm.Answer{}, err
 	}
 	if o.To == cn.ID {

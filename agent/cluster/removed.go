@@ -46,8 +46,8 @@ func (cn *Conn) MarkRemoved() {
 	}
 }
 
-// estranged reports whether a node belongs to the Raft group from before a recovery, and must be ignored.
-func (cn *Conn) estranged(id raftfsm.NodeID) error {
+// fromOldGroup reports whether a node belongs to the Raft group from before a recovery, and must be ignored.
+func (cn *Conn) fromOldGroup(id raftfsm.NodeID) error {
 	l := cn.Raft.Lineage()
 	if l.Gave(string(cn.ID)) {
 		id = cn.ID
@@ -63,7 +63,7 @@ func (cn *Conn) estranged(id raftfsm.NodeID) error {
 // removed.
 func (cn *Conn) RejectAbandoned(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		err := cn.estranged(raftfsm.NodeID(wire.PeerName(r.TLS)))
+		err := cn.fromOldGroup(raftfsm.NodeID(wire.PeerName(r.TLS)))
 		switch {
 		case err == nil, r.URL.Path == api.PathSurvivor, r.URL.Path == api.PathPing:
 			h.ServeHTTP(w, r)

@@ -25,7 +25,7 @@ type variables struct {
 
 func newVariables(env *component.Env, server sysvar.Server) *variables {
 	m := &env.Config.MySQL
-	return &variables{keeper: sysvar.New(sparedServer{server, env.HandsOff}, m.PrimaryVariables.List(), m.ReplicaVariables.List(), env.Log)}
+	return &variables{keeper: sysvar.New(maintenanceServer{server, env.HandsOff}, m.PrimaryVariables.List(), m.ReplicaVariables.List(), env.Log)}
 }
 
 func (v *variables) Problems() []raftfsm.Problem    { return v.keeper.Problems() }
@@ -36,13 +36,13 @@ func (v *variables) ConfigureNode(c *node.Config) {
 	c.Beside = append(c.Beside, v.keeper.Run) // starts once the node has adopted mysqld
 }
 
-// sparedServer reports no process while an operator works on mysqld. Afterwards all variables are set again.
-type sparedServer struct {
+// maintenanceServer reports no process while an operator works on mysqld. Afterwards all variables are set again.
+type maintenanceServer struct {
 	sysvar.Server
 	handsOff func() bool
 }
 
-func (s sparedServer) PID() int {
+func (s maintenanceServer) PID() int {
 	if s.handsOff() {
 		return 0
 	}

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	seedBound  = 2 * time.Second
-	seedPause  = 300 * time.Millisecond
-	nobodyText = 10 * time.Second // delay before reporting that no host has bootstrapped
+	seedBound            = 2 * time.Second
+	seedPause            = 300 * time.Millisecond
+	noBootstrapWarnAfter = 10 * time.Second // delay before reporting that no host has bootstrapped
 )
 
 // member is this node's description of itself.
@@ -80,12 +80,12 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 			}
 			last = err
 		}
-		if !told && time.Since(began) > nobodyText && len(known) > 0 {
+		if !told && time.Since(began) > noBootstrapWarnAfter && len(known) > 0 {
 			told = true
 			svc.Log.Warn("this host has met a cluster and waits to join it; to bootstrap a new one instead, start the agent with --found",
 				"agents", strings.Join(known, " "), "err", last)
 		}
-		if !told && time.Since(began) > nobodyText {
+		if !told && time.Since(began) > noBootstrapWarnAfter {
 			told = true
 			svc.Log.Warn("no seed belongs to a cluster yet: has an agent been started without --join, to bootstrap it?",
 				"seeds", strings.Join(svc.Config.Join, " "), "err", last)
