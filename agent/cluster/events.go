@@ -16,7 +16,7 @@ import (
 const (
 	// maxQueuedEvents limits the queue of undelivered events; more in a minute would only be noise.
 	maxQueuedEvents = 32
-	// eventAttempts and notePause leave time to elect a coordinator.
+	// eventAttempts and eventRetryDelay leave time to elect a coordinator.
 	eventAttempts   = 120
 	eventRetryDelay = 500 * time.Millisecond
 )
