@@ -57,7 +57,7 @@ type Server struct {
 	own *witness.Log
 	log *slog.Logger
 
-	turn turn // held while changing who acknowledges
+	turn orderLock // held while changing who acknowledges
 
 	owner, source, lost, unsynced *note // see the constants that name their files
 
@@ -65,7 +65,7 @@ type Server struct {
 	acking   atomic.Bool              // the agent is to acknowledge
 	seen     atomic.Pointer[polledStatus]
 	looked   chan struct{} // wakes Run after each status poll, several times a second
-	pace     pace
+	pace     throttle
 	failures failures
 	loan     loan
 
@@ -170,7 +170,7 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 
 // withAgentStatus updates r from the agent's connection to the source, which may be ahead of mysqld's.
 func (s *Server) withAgentStatus(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStatus {
-	silence, long := s.own.Hears()
+	silence, long := s.own.Activity()
 	if r.HeartbeatAge < 0 || silence < r.HeartbeatAge {
 		r.HeartbeatAge = silence
 	}

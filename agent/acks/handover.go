@@ -95,7 +95,7 @@ func (s *Server) join(ctx context.Context, st *mysqlctl.Status) {
 
 // takeOver ends mysqld's acknowledgements, if the agent has caught up.
 func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
-	overlap(ctx, func() time.Duration { silence, _ := s.own.Hears(); return silence })
+	overlap(ctx, func() time.Duration { silence, _ := s.own.Activity(); return silence })
 	pos, err := s.Mysqld.Position(ctx)
 	if err != nil || !s.catchesUp(ctx, func() bool { has, _ := s.own.Position(); return has.Contains(pos.Received.Only(st.Replica.SourceUUID)) }) {
 		return
@@ -117,7 +117,7 @@ func (s *Server) lagsBehind(st *mysqlctl.Status) bool {
 	_, connected := s.own.Receives()
 	lasted, _ := s.own.Connection()
 	has, _ := s.own.Position()
-	return connected && lasted > maxCatchUpLag && !s.own.Level() && !has.Contains(st.Received)
+	return connected && lasted > maxCatchUpLag && !s.own.CaughtUp() && !has.Contains(st.Received)
 }
 
 // askMysqld makes mysqld acknowledge in addition to the agent.
@@ -176,7 +176,7 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 // because agent and mysqld may have received very different amounts of it.
 func (s *Server) catchesUp(ctx context.Context, reached func() bool) bool {
 	return soon(ctx, func() bool {
-		_, long := s.own.Hears()
+		_, long := s.own.Activity()
 		return long == "" && reached()
 	})
 }

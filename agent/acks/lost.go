@@ -23,7 +23,7 @@ func (s *Server) reportLost(st *mysqlctl.Status) {
 // with the source, or the node is the primary.
 func (s *Server) recovered(st *mysqlctl.Status) bool {
 	has, _ := s.own.Position()
-	return s.own.Level() && !has.IsEmpty() || !st.SuperReadOnly && st.Replica == nil
+	return s.own.CaughtUp() && !has.IsEmpty() || !st.SuperReadOnly && st.Replica == nil
 }
 
 // receiveAgain fills the new log without acknowledging.

@@ -143,7 +143,7 @@ func (s *Server) next(st *mysqlctl.Status) step {
 	switch {
 	case agent && why != nil:
 		return func(ctx context.Context, st *mysqlctl.Status) { s.handBack(ctx, st, why) }
-	case agent && from != nil && st.ReplicaAckWanted && s.own.Level():
+	case agent && from != nil && st.ReplicaAckWanted && s.own.CaughtUp():
 		return s.takeOver
 	case agent && from != nil && !st.ReplicaAckWanted && receives && s.lagsBehind(st):
 		return s.askMysqld
@@ -180,7 +180,7 @@ func (s *Server) tidy(_ context.Context, st *mysqlctl.Status) {
 	if !s.stillNeeded(st) {
 		err = s.own.BeginAnew(st.Executed)
 	}
-	if err = errors.Join(err, s.own.Mend()); err != nil {
+	if err = errors.Join(err, s.own.Repair()); err != nil {
 		s.log.Debug("the agent's log cannot be written yet", "err", err)
 	}
 }

@@ -19,11 +19,10 @@ import (
 	"ha/xtra"
 )
 
-// silence ends a tool that writes nothing for that long, while the recipient would
-// take it. DDL on the donor may hold it up for a while, and so may a commit that waits
-// for its acknowledgement: the tool asks the server for a position that is none's.
-// Before its first byte it opens all tables, and may take as long as it needs.
-const silence = 2 * time.Minute
+// outputTimeout is how long a tool may write nothing while the recipient is ready. DDL on the donor can block
+// the tool for a while, and so can a commit waiting for its acknowledgement, since the tool needs a position
+// between transactions. There is no limit before the first byte, while the tool opens all tables.
+const outputTimeout = 2 * time.Minute
 
 // Login is how a tool reaches the server that it copies.
 type Login struct {
@@ -31,22 +30,22 @@ type Login struct {
 	User, Password  string
 }
 
-// Donor gives copies of one server. Its fields are set before its methods are called.
+// Donor serves copies of one server. Set its fields before calling its methods.
 type Donor struct {
 	Login Login
 	Node  string // name
-	// Dir is the tool's own while it runs: private, and not there otherwise.
+	// Dir is the tool's private working directory. It exists only while the tool runs.
 	Dir string
 	// Version asks the server for its version.
 	Version func(ctx context.Context) (string, error)
 	// Size, if set, estimates what a copy takes, in bytes.
 	Size func() (uint64, error)
-	// Busy, if set, says what forbids a copy now; "" if nothing does.
+	// Busy, if set, returns why a copy cannot start now, or "".
 	Busy func() string
 	Log  *slog.Logger
 
-	turn     sync.Mutex
-	patience time.Duration // tests shorten it; 0: silence
+	turn    sync.Mutex
+	timeout time.Duration // overrides the default timeout in tests
 }
 
 // Tidy removes what an earlier run of the agent left. Its tool died with it.
@@ -58,7 +57,7 @@ func (d *Donor) Tidy() {
 
 func (d *Donor) remove() {
 	if err := os.RemoveAll(d.Dir); err != nil {
-		d.Log.Warn("directory of the copying tool not removed", "dir", d.Dir, "err", err)
+		d.Log.Warn("cannot remove the copy tool's directory", "dir", d.Dir, "err", err)
 	}
 }
 
@@ -71,7 +70,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !d.turn.TryLock() {
-		api.WriteError(w, coded.Busy("%s is giving another copy", d.Node).WithHint("wait for it, or take another donor with --from"))
+		api.WriteError(w, coded.Busy("%s is already serving another copy", d.Node).WithHint("wait for it, or take another donor with --from"))
 		return
 	}
 	defer d.turn.Unlock()
@@ -99,13 +98,13 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		d.Log.Warn("copy failed", "engine", e.Name, "err", err)
-		_ = s.Note(stream.NoteError, stream.ErrorNote(err)) // if anybody is there
+		_ = s.Note(stream.NoteError, stream.ErrorNote(err)) // the recipient may have disconnected
 		return
 	}
 	d.Log.Info("copy done", "engine", e.Name, "took", time.Since(began).Round(time.Millisecond), "bytes", sum.Bytes)
 }
 
-// check refuses what cannot work, before anything is begun.
+// check rejects a request that cannot succeed, before the tool starts.
 func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) {
 	e, err := Find(name)
 	if err != nil {
@@ -127,8 +126,7 @@ func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) 
 	return e, version, nil
 }
 
-// send runs the tool and sends what it writes. Nothing of the tool is left when it
-// returns.
+// send runs the tool and streams its output. The process and its files are gone when send returns.
 func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int64) (xtra.Sum, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -152,7 +150,7 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	}
 	parallel := threads
 	if throttle > 0 {
-		parallel = 1 // reading ahead on many files is what the throttle is to spare the disk
+		parallel = 1 // parallel reads would defeat the throttle
 	}
 	said := &tail{}
 	args := append([]string{"--defaults-file=" + options, "--backup", "--stream=xbstream"}, e.options...)
@@ -167,33 +165,33 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 		}
 	})
 	if err := cmd.Start(); err != nil {
-		return xtra.Sum{}, ended(ctx, cmd, said, err)
+		return xtra.Sum{}, exitError(ctx, cmd, said, err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- ended(ctx, cmd, said, cmd.Wait()) }()
+	go func() { done <- exitError(ctx, cmd, said, cmd.Wait()) }()
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()
 	var sum xtra.Digest
-	// The pace is that of the tool, as CLONE's: on the network there may be far less,
-	// and it is the donor's disk that is spared.
+	// Throttle the tool's output, as CLONE does. The aim is to protect the donor's disk, and far
+	// fewer bytes may cross the network.
 	pace := stream.Pace{Limit: throttle}
-	patience := cmp.Or(d.patience, silence)
+	patience := cmp.Or(d.timeout, outputTimeout)
 	moved := time.Now()
-	opening := work{pid: cmd.Process.Pid, every: min(patience/4, lookEvery)}
+	opening := work{pid: cmd.Process.Pid, every: min(patience/4, pollEvery)}
 	lost := s.Note(stream.NoteProgress, at)
 	for {
 		if lost != nil {
-			cancel(fmt.Errorf("the recipient is gone: %w", lost))
+			cancel(fmt.Errorf("lost the connection to the recipient: %w", lost))
 		}
 		select {
 		case p := <-blocks:
-			_ = pace.Wait(ctx, len(p)) // if it ends, so does the tool
+			_ = pace.Wait(ctx, len(p)) // cancellation also kills the tool
 			_, _ = sum.Write(p)
 			lost = s.Block(p)
 			at.Done += int64(len(p))
 			moved = time.Now()
 		case <-tick.C:
-			if at.Done == 0 && opening.goesOn() {
+			if at.Done == 0 && opening.progressed() {
 				moved = time.Now()
 			}
 			if lost = s.Note(stream.NoteProgress, at); lost == nil && time.Since(moved) > patience {
@@ -201,9 +199,9 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			}
 		case err := <-done:
 			if err == nil && !said.done() {
-				err = fmt.Errorf("%s ended without saying that all went well: %s", e.backup, said.last(3))
+				err = fmt.Errorf("%s exited without reporting success: %s", e.backup, said.last(3))
 			}
-			d.remove() // before anybody hears that it is done
+			d.remove() // before the recipient learns that the copy is done
 			return sum.Sum(), err
 		}
 	}

@@ -1,11 +1,9 @@
-// Package engine copies a server's data with a tool that streams them: xtrabackup for
-// MySQL, mariadb-backup for MariaDB. The donor's agent runs the tool and sends what it
-// writes; the recipient's unpacks that, has the tool prepare it, and reads from it at
-// which transaction it is.
+// Package engine copies a server's data with a streaming tool: xtrabackup for MySQL, mariadb-backup
+// for MariaDB. The donor's agent runs the tool and sends its output. The recipient's agent unpacks
+// and prepares the copy, and reads its binary log position.
 //
-// A copy is whole only if the tool on the donor said so and exited with 0, if all that
-// it wrote came, by its sum, and if unpacking and preparing went well too. Until then
-// Fetch gives nothing.
+// Fetch returns a copy only if the donor's tool reported success and exited with 0, the stream's
+// checksum matches, and unpacking and preparing succeeded.
 package engine
 
 import (
@@ -21,14 +19,13 @@ import (
 	"ha/coded"
 )
 
-// Engine is one tool. Their forms are the same: the one was made from the other.
+// Engine describes a copy tool. Both tools have the same interface, as one is a fork of the other.
 type Engine struct {
 	Name   string
 	Server string // whose data it copies: MySQL or MariaDB
 	backup string // the program that reads data, and prepares copies
 	unpack string // the program that unpacks what it streams
-	// positions are the names that the file with the position has had, newest first;
-	// states likewise for the file with the state of the copy.
+	// positions and states are the names of the position and state files across versions, newest first.
 	positions, states []string
 	// prepared is the state of a copy that a server can be started on.
 	prepared string
@@ -36,8 +33,7 @@ type Engine struct {
 	options []string
 }
 
-// XtraBackup is Percona's tool for MySQL. It was not run yet: what it writes is taken
-// from its documentation.
+// XtraBackup is Percona's tool for MySQL. It is untested: its output format comes from its documentation.
 var XtraBackup = Engine{
 	Name: "xtrabackup", Server: "MySQL", backup: "xtrabackup", unpack: "xbstream",
 	positions: []string{"xtrabackup_binlog_info"}, states: []string{"xtrabackup_checkpoints"}, prepared: "full-prepared",
@@ -55,7 +51,7 @@ var MariaDBBackup = Engine{
 // All are the engines of this package.
 var All = []Engine{XtraBackup, MariaDBBackup}
 
-// Find finds one by its name; an api.Error if there is none.
+// Find returns the engine with the given name, or an error if there is none.
 func Find(name string) (Engine, error) {
 	var names []string
 	for _, e := range All {
@@ -67,11 +63,10 @@ func Find(name string) (Engine, error) {
 	return Engine{}, coded.Usage("there is no engine %q", name).WithHint("Engines: %s.", strings.Join(names, ", "))
 }
 
-// versionBound is how long a tool may take to tell its version.
-const versionBound = 5 * time.Second
+// versionTimeout is the timeout for a tool's --version.
+const versionTimeout = 5 * time.Second
 
-// Check says why the engine cannot be used here, beside a server of that version
-// (@@version); "" if it can. It runs the tool.
+// Check runs the tool and returns why it cannot copy a server of the given @@version, or "" if it can.
 func (e Engine) Check(ctx context.Context, server string) string {
 	if _, err := exec.LookPath(e.unpack); err != nil {
 		return fmt.Sprintf("%s is not installed", e.unpack)
@@ -80,7 +75,7 @@ func (e Engine) Check(ctx context.Context, server string) string {
 	if err != nil {
 		return fmt.Sprintf("%s is not installed", e.backup)
 	}
-	ctx, cancel := context.WithTimeout(ctx, versionBound)
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
 	said, err := exec.CommandContext(ctx, path, "--no-defaults", "--version").CombinedOutput()
 	if err != nil {
@@ -89,15 +84,15 @@ func (e Engine) Check(ctx context.Context, server string) string {
 	return e.fits(string(said), server)
 }
 
-// based finds in "xtrabackup version 8.4.0-2 based on MySQL server 8.4.0 Linux (x86_64)"
-// or "mariadb-backup based on MariaDB server 10.11.19-MariaDB debian-linux-gnu" what a
-// tool was made of.
+// based extracts the server version that a tool was built from, as in
+// "xtrabackup version 8.4.0-2 based on MySQL server 8.4.0 Linux (x86_64)" or
+// "mariadb-backup based on MariaDB server 10.11.19-MariaDB debian-linux-gnu".
 var (
 	based   = regexp.MustCompile(`based on (MySQL|MariaDB) server (\d+)\.(\d+)\.(\d+)`)
 	release = regexp.MustCompile(`^(\d+)\.(\d+)\.(\d+)`)
 )
 
-// fits says why a tool cannot read the data of a server; "" if it can. The format of
+// fits returns why a tool cannot read the data of a server; "" if it can. The format of
 // the redo log changes between releases, and MySQL 8.0 changed it within one.
 func (e Engine) fits(tool, server string) string {
 	is := "MySQL"

@@ -112,10 +112,10 @@ func TestWhatToolsDoWrong(t *testing.T) {
 	for how, c := range map[string]struct{ server, want string }{
 		"":               {"9.7.4", ""},
 		"fails":          {"9.7.4", "no space"},
-		"silent-end":     {"9.7.4", "ended without saying that all went well"},
+		"silent-end":     {"9.7.4", "exited without reporting success"},
 		"unpack-fails":   {"9.7.4", "wrong chunk"},
 		"prepare-fails":  {"9.7.4", "corrupt page"},
-		"silent-prepare": {"9.7.4", "ended without saying that all went well"},
+		"silent-prepare": {"9.7.4", "exited without reporting success"},
 		"no-position":    {"9.7.4", "no xtrabackup_binlog_info"},
 		"other-server":   {"8.4.0", "n1 cannot give a copy: xtrabackup is of MySQL 9.7.4"},
 		"half-prepared":  {"9.7.4", "full-backuped, not full-prepared"},
@@ -181,7 +181,7 @@ func TestSumsDiffer(t *testing.T) {
 	for sum, ok := range map[string]bool{whole.Sum().SHA256: true, strings.Repeat("0", 64): false, "": false} {
 		end.SHA256 = sum
 		_, err := XtraBackup.Fetch(t.Context(), client, addr, dir, 0, func(api.BackupProgress) {})
-		if (err == nil) != ok || !ok && !strings.Contains(err.Error(), "not what the donor sent") {
+		if (err == nil) != ok || !ok && !strings.Contains(err.Error(), "differs from what the donor sent") {
 			t.Errorf("sum %q: %v", sum, err)
 		}
 		if err := os.RemoveAll(dir); err != nil {
@@ -205,7 +205,7 @@ func TestToolsThatHang(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fakes(t, c.how)
 			d := fakeDonor(t, "9.7.4")
-			d.patience = c.patience
+			d.timeout = c.patience
 			addr, client := serve(t, d)
 			dir := filepath.Join(t.TempDir(), "data")
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -243,11 +243,11 @@ func TestThrottle(t *testing.T) {
 func TestToolThatIsBusyFirst(t *testing.T) {
 	fakes(t, "busy-first")
 	d := fakeDonor(t, "9.7.4")
-	d.patience = 2 * time.Second
+	d.timeout = 2 * time.Second
 	addr, client := serve(t, d)
 	began := time.Now()
 	_, err := XtraBackup.Fetch(t.Context(), client, addr, filepath.Join(t.TempDir(), "data"), 0, func(api.BackupProgress) {})
-	if took := time.Since(began); err != nil || took < d.patience {
+	if took := time.Since(began); err != nil || took < d.timeout {
 		t.Errorf("after %s: %v", took, err)
 	}
 }
@@ -286,7 +286,7 @@ func TestDonorIsBusy(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 	}
-	refused("n1 is giving another copy")
+	refused("n1 is already serving another copy")
 	end()
 	<-ended
 	within(t, 10*time.Second, "the donor is free", func() bool {

@@ -17,19 +17,17 @@ import (
 	"ha/xtra"
 )
 
-// Copy says what Fetch has got.
+// Copy describes the result of Fetch.
 type Copy struct {
 	Position
 	Server string // version of the donor's server
 	Bytes  int64  // of the stream
 }
 
-// Fetch has the agent at addr (host:port) copy its server's data and makes a data
-// directory of them in dir, which does not exist but whose parent does, and belongs to
-// who shall own the data. The copy is prepared: a server can be started on it. After
-// an error, or if ctx ends, dir is not there and no process runs.
-// Nothing is synced: see xtra.Place.Take. client is wire.StreamClient's. throttle is in
-// bytes of data per second; 0: none.
+// Fetch copies the data of the agent at addr (host:port) into dir and prepares it, so that a server can
+// start on it. dir must not exist; its parent must, and determines the owner of the files. After an error
+// or cancellation, dir is removed and no process is left. Nothing is synced: see xtra.Place.Take.
+// client comes from wire.StreamClient. throttle is in bytes per second, or 0 for no limit.
 func (e Engine) Fetch(ctx context.Context, client *http.Client, addr, dir string, throttle int64, progress func(api.BackupProgress)) (Copy, error) {
 	if err := os.Mkdir(dir, 0o750); err != nil {
 		return Copy{}, err
@@ -63,12 +61,11 @@ func (e Engine) fetch(ctx context.Context, client *http.Client, addr, dir string
 	if err := removeLogs(dir, c.File); err != nil {
 		return Copy{}, err
 	}
-	return c, own(dir)
+	return c, chownLikeParent(dir)
 }
 
-// removeLogs removes the donor's binary logs, of which xtrabackup takes the last one
-// along: the position says what is in them, and their index may name files by whole
-// paths, which on the recipient are those of its old data.
+// removeLogs removes the donor's last binary log, which xtrabackup includes, and the index. The position
+// covers their contents, and the index may hold absolute paths that point to the recipient's old data.
 func removeLogs(dir, last string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -88,8 +85,7 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 		return end, err
 	}
 	defer in.Close()
-	// It is killed, not just cut off, where the stream fails: it knows no end but its
-	// input's.
+	// If the stream fails, kill the unpacker: it would treat closed input as a complete stream.
 	unpacking, kill := context.WithCancel(in.Context())
 	defer kill()
 	said := &tail{}
@@ -119,20 +115,20 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 	}
 	got, text, err := xtra.ReceiveBlocks(in.Context(), in, to, note, nil)
 	if errors.Is(err, xtra.ErrCutShort) {
-		err = coded.Failed("the donor is gone: %w", err)
+		err = coded.Failed("lost the connection to the donor: %w", err)
 	}
 	if err == nil {
 		if err = json.Unmarshal(text, &end); err == nil && got != (xtra.Sum{Bytes: end.Bytes, SHA256: end.SHA256}) {
-			err = coded.Failed("what came is not what the donor sent: %d bytes, %d were sent", got.Bytes, end.Bytes)
+			err = coded.Failed("the stream differs from what the donor sent: received %d bytes, sent %d", got.Bytes, end.Bytes)
 		}
 	}
-	// What has not come may still come, and a tool that has died may be why; it is
-	// told the end only if that is one.
+	// The stream may have failed because the unpacker died. Signal the end of input only for a
+	// complete stream.
 	if err != nil && !errors.Is(err, syscall.EPIPE) {
 		kill()
 	}
 	_ = to.Close()
-	if died := ended(unpacking, cmd, said, cmd.Wait()); err == nil || errors.Is(err, syscall.EPIPE) {
+	if died := exitError(unpacking, cmd, said, cmd.Wait()); err == nil || errors.Is(err, syscall.EPIPE) {
 		err = errors.Join(died, err)
 	}
 	if err != nil {
@@ -141,9 +137,9 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 	return end, nil
 }
 
-// own gives all that is in dir to who has its parent: the server's user, where the
-// agent is root.
-func own(dir string) error {
+// chownLikeParent changes the owner of everything in dir to the owner of its parent. If the agent runs as
+// root, that is mysqld's user.
+func chownLikeParent(dir string) error {
 	parent, err := os.Stat(filepath.Dir(dir))
 	if err != nil {
 		return err

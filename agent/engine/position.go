@@ -15,9 +15,8 @@ import (
 type Position struct {
 	File   string
 	Offset uint64
-	// GTID is MySQL's set of executed transactions, or MariaDB's list of the last one
-	// of each domain; as the server writes it, without blanks. Empty: the donor has no
-	// GTIDs.
+	// GTID is MySQL's executed set, or MariaDB's last GTID of each domain, without spaces.
+	// It is empty if the donor has no GTIDs.
 	GTID string
 }
 
@@ -39,7 +38,7 @@ func parsePosition(text string) (Position, error) {
 	return p, nil
 }
 
-// Position reads that of a copy. Donors have binary logs: a copy without it is none.
+// Position reads a copy's binary log position. Donors have binary logs, so a missing position is an error.
 func (e Engine) Position(dir string) (Position, error) {
 	text, err := readFirst(dir, e.positions)
 	if err != nil {
@@ -48,7 +47,7 @@ func (e Engine) Position(dir string) (Position, error) {
 	return parsePosition(text)
 }
 
-// checkPrepared reads what the tool itself noted of the state of a copy.
+// checkPrepared verifies that the tool recorded the copy as prepared.
 func (e Engine) checkPrepared(dir string) error {
 	text, err := readFirst(dir, e.states)
 	if err != nil {

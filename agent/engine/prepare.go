@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// prepareIdle ends a --prepare that has used neither processor nor disk for that long.
-	// One that works may take hours: it applies all that was written during the copy.
+	// prepareIdle is how long --prepare may use neither CPU nor disk before it is killed. An active
+	// --prepare may take hours: it applies everything written during the copy.
 	prepareIdle = 10 * time.Minute
 	// The tools default to the lower limit; Percona recommends up to the upper one.
 	minPrepareMemory = 100 << 20
@@ -26,14 +26,14 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 	// Its other options are in the copy itself.
 	cmd := tool(ctx, said, e.backup, "--no-defaults", "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
 	if err := cmd.Start(); err != nil {
-		return ended(ctx, cmd, said, err)
+		return exitError(ctx, cmd, said, err)
 	}
 	go stopWhenIdle(ctx, cmd.Process.Pid, cancel)
-	if err := ended(ctx, cmd, said, cmd.Wait()); err != nil {
+	if err := exitError(ctx, cmd, said, cmd.Wait()); err != nil {
 		return err
 	}
 	if !said.done() {
-		return fmt.Errorf("%s ended without saying that all went well: %s", e.backup, said.last(3))
+		return fmt.Errorf("%s exited without reporting success: %s", e.backup, said.last(3))
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func prepareMemory(meminfo string) int64 {
 }
 
 func stopWhenIdle(ctx context.Context, pid int, stop context.CancelCauseFunc) {
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	w := work{pid: pid}
 	for moved := time.Now(); time.Since(moved) < prepareIdle; {
@@ -56,7 +56,7 @@ func stopWhenIdle(ctx context.Context, pid int, stop context.CancelCauseFunc) {
 			return
 		case <-tick.C:
 		}
-		if w.goesOn() {
+		if w.progressed() {
 			moved = time.Now()
 		}
 	}

@@ -166,7 +166,7 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 	}{
 		"donor's tool killed":   {func(t *testing.T, _ xtra.Place, _, _ func()) { kill(t, "--backup", d.Dir) }, "mariadb-backup: signal: killed"},
 		"unpacking tool killed": {func(t *testing.T, p xtra.Place, _, _ func()) { kill(t, "mbstream", p.DataDir) }, "mbstream: signal: killed"},
-		"connection cut":        {func(_ *testing.T, _ xtra.Place, cut, _ func()) { cut() }, "the donor is gone"},
+		"connection cut":        {func(_ *testing.T, _ xtra.Place, cut, _ func()) { cut() }, "lost the connection to the donor"},
 		"canceled":              {func(_ *testing.T, _ xtra.Place, _, cancel func()) { cancel() }, context.Canceled.Error()},
 		// Whose sum finds it first, zstd's, the unpacking tool's or ours, is chance.
 		"flipped byte": {func(*testing.T, xtra.Place, func(), func()) {}, ""},

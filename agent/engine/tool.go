@@ -13,37 +13,36 @@ import (
 	"ha/mysqlctl"
 )
 
-// threads is how many files a tool reads, or writes, at a time: a fast disk gives more to
-// several readers than to one.
+// threads is how many files a tool reads or writes at once. Fast disks need parallel I/O.
 const threads = 4
 
-// killBound is how long the end of a killed tool's pipes is waited for.
-const killBound = 5 * time.Second
+// killTimeout is how long to wait for a killed tool's pipes to close.
+const killTimeout = 5 * time.Second
 
-// tool is a program to be run: in a process group of its own, killed as a whole when
-// its context or this process ends.
+// tool returns a command that runs in its own process group, which is killed when ctx is done or
+// the agent exits.
 func tool(ctx context.Context, said *tail, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Stderr = said
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = killBound
+	cmd.WaitDelay = killTimeout
 	return cmd
 }
 
-// lookEvery is how often it is looked whether a tool does something.
-const lookEvery = 10 * time.Second
+// pollEvery is how often a tool is checked for activity.
+const pollEvery = 10 * time.Second
 
-// work is what a tool has done when it was last looked at.
+// work is a tool's activity as of the last check.
 type work struct {
 	pid   int
-	every time.Duration // it is looked at
+	every time.Duration // check interval
 	done  mysqlctl.Work
 	at    time.Time
 }
 
-// goesOn says that the tool has done something since it was last asked, and not only waited.
-func (w *work) goesOn() bool {
+// progressed reports whether the tool has done any work since the last call.
+func (w *work) progressed() bool {
 	since := time.Since(w.at)
 	if since < w.every {
 		return false
@@ -53,8 +52,8 @@ func (w *work) goesOn() bool {
 	return !first && now.Busy(before, since)
 }
 
-// ended explains how one ended.
-func ended(ctx context.Context, cmd *exec.Cmd, said *tail, err error) error {
+// exitError returns an error that explains how a tool exited.
+func exitError(ctx context.Context, cmd *exec.Cmd, said *tail, err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -64,7 +63,7 @@ func ended(ctx context.Context, cmd *exec.Cmd, said *tail, err error) error {
 	return fmt.Errorf("%s: %w: %s", cmd.Args[0], err, said.last(3))
 }
 
-// tail keeps the end of what a program said.
+// tail keeps the end of a program's output.
 type tail struct{ buf bytes.Buffer }
 
 const tailBytes = 16 << 10
@@ -77,18 +76,17 @@ func (t *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// last gives the last n lines, in one.
+// last returns the last n lines, joined into one.
 func (t *tail) last(n int) string {
 	lines := strings.Split(strings.TrimSpace(t.buf.String()), "\n")
 	return strings.Join(lines[max(0, len(lines)-n):], "; ")
 }
 
-// done says that the program's last word was that all went well. Both tools say so on
-// their standard error, when backing up and when preparing; their exit codes alone
-// were not always to be trusted.
+// done reports whether the last line is the success message. Both tools print it to standard error
+// after a backup and a prepare; their exit codes alone have been unreliable.
 func (t *tail) done() bool { return strings.HasSuffix(t.last(1), "completed OK!") }
 
-// optionFile writes what tools must know and nobody may read in the list of processes.
+// optionFile writes the login to a file, so that the password does not appear in the process list.
 func optionFile(path string, l Login) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "[mysqld]\ndatadir=%s\n[client]\nsocket=%s\nuser=%s\n", quote(l.DataDir), quote(l.Socket), quote(l.User))
@@ -98,7 +96,7 @@ func optionFile(path string, l Login) error {
 	return os.WriteFile(path, []byte(b.String()), 0o600)
 }
 
-// quote makes a value of an option file: quoted, a # begins no comment and blanks stay.
+// quote quotes an option file value, which preserves # and spaces.
 func quote(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(s) + `"`
 }

@@ -22,8 +22,8 @@ import (
 	"ha/verify"
 )
 
-// reignEvery is how often a comparison checks that the primary is still the same.
-const reignEvery = time.Second
+// epochCheckEvery is how often a comparison checks that the primary is still the same.
+const epochCheckEvery = time.Second
 
 // Comparer is the component that answers `ha verify --data`.
 type Comparer struct {
@@ -51,7 +51,7 @@ func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
 			c := w.BeginComparison()
 			note = func(result api.VerifyResult) {
 				s := cp.Cluster.State()
-				noteComparison(c, &s, q, result)
+				recordComparison(c, &s, q, result)
 			}
 		}
 		result, err := cp.compareData(ctx, q, say)
@@ -65,7 +65,7 @@ func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
 	})
 }
 
-// compareData compares this primary's data with others', for as long as it reigns.
+// compareData compares this primary's data with other members'. It stops if the primary changes.
 func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(api.VerifyNote)) (api.VerifyResult, error) {
 	s := cp.Cluster.State().Received()
 	if s.Primary != cp.ID || s.Phase != raftfsm.PhaseSettled {
@@ -86,7 +86,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(a
 		}
 	}
 	inside := c.Own == nil
-	members := slices.DeleteFunc(s.DataMembers(), func(m raftfsm.Member) bool { return m.Follower }) // they may be late or lack rows on purpose
+	members := slices.DeleteFunc(s.DataMembers(), func(m raftfsm.Member) bool { return m.Follower }) // followers may lag or lack rows on purpose
 	if len(q.Nodes) > 0 {
 		members = nil
 		for _, name := range q.Nodes {
@@ -124,7 +124,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(a
 	defer watching.Wait()
 	defer cancel(nil)
 	watching.Go(func() {
-		for wait.For(ctx, reignEvery) == nil {
+		for wait.For(ctx, epochCheckEvery) == nil {
 			if now := cp.Cluster.State().Received(); now.Epoch != s.Epoch || now.Primary != s.Primary {
 				cancel(coded.Busy("the primary has changed meanwhile").WithHint("compare again"))
 			}
@@ -140,7 +140,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(a
 
 const accountHint = "give an account for the source: ha verify --data --user ACCOUNT --password-file FILE"
 
-// outsideReference logs in to the outside source for a comparison.
+// outsideReference logs in to the external source for a comparison.
 func outsideReference(ctx context.Context, o *raftfsm.Outside, q api.AskVerify) (*mysqlctl.Foreign, error) {
 	if q.User == "" {
 		q.User, q.Password = o.User, o.Password
@@ -155,11 +155,11 @@ func outsideReference(ctx context.Context, o *raftfsm.Outside, q api.AskVerify) 
 	return f, nil
 }
 
-// connectBound is how long it may take to connect to the local server for a comparison.
-const connectBound = 3 * time.Second
+// connectTimeout is how long it may take to connect to the local server for a comparison.
+const connectTimeout = 3 * time.Second
 
 func (cp *Comparer) tables(ctx context.Context, m raftfsm.Member) (lacks, extra string, err error) {
-	limited, cancel := context.WithTimeout(ctx, connectBound)
+	limited, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	own, free, err := cp.reader.Open(limited)
 	if err != nil {
@@ -188,8 +188,8 @@ func (cp *Comparer) rows(ctx context.Context, m raftfsm.Member) (string, error) 
 	return "", nil
 }
 
-// noteComparison lets the result of `ha verify --data` count for the members' fitness.
-func noteComparison(c Comparison, s *raftfsm.State, q api.AskVerify, result api.VerifyResult) {
+// recordComparison applies the result of `ha verify --data` to the members' fitness.
+func recordComparison(c Comparison, s *raftfsm.State, q api.AskVerify, result api.VerifyResult) {
 	for _, name := range result.Nodes {
 		m, _ := s.MemberByName(name)
 		of := func(d api.Difference) bool { return d.Node == name }

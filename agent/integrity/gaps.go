@@ -16,9 +16,9 @@ import (
 
 const (
 	tablesEvery = 2 * time.Minute
-	// dumpsEvery is how often the primary looks whether a dump was loaded.
+	// dumpsEvery is how often the primary checks whether a dump was loaded.
 	dumpsEvery = 10 * time.Second
-	// tablesAgain is the pause while there is a difference, so that its cure shows soon.
+	// tablesAgain is the shorter interval while tables differ, so that a fix is noticed soon.
 	tablesAgain = 5 * time.Second
 	// rowsAgain is the pause after a comparison of rows that could not be made, and rowsAgainLater
 	// after one that found a difference.
@@ -34,13 +34,13 @@ type tableDiff struct{ lacks, extra string }
 // suspect is a member whose rows differ from this primary's, or may since a dump was loaded.
 type suspect struct {
 	raftfsm.Gap
-	// Replacing is the member's server_uuid when a rebuild of it was seen. Another one means that
-	// the rebuild has succeeded. A new server_uuid alone proves nothing: a truncation brings one too.
+	// Replacing is the member's server_uuid when its rebuild was first seen; a different UUID then means
+	// that the rebuild succeeded. A new server_uuid alone proves nothing: a truncation also changes it.
 	Replacing string `json:"replacing,omitempty"`
 }
 
-// keepComparingTables compares table names now and then, and afresh for each switchover.
-func (w *Watcher) keepComparingTables(ctx context.Context) {
+// compareTablesLoop compares table names periodically and before each switchover.
+func (w *Watcher) compareTablesLoop(ctx context.Context) {
 	timer := time.NewTimer(tablesEvery)
 	defer timer.Stop()
 	dumps := time.NewTicker(dumpsEvery)
@@ -78,7 +78,7 @@ func (w *Watcher) keepComparingTables(ctx context.Context) {
 	}
 }
 
-// compareAll compares the tables of all members. It gives way to a switchover, and then returns false.
+// compareAll compares the tables of all members. It returns false if a switchover interrupts it.
 func (w *Watcher) compareAll(ctx context.Context, s *raftfsm.State) bool {
 	if s.Primary != w.cfg.Self || s.Phase != raftfsm.PhaseSettled {
 		return true
@@ -88,23 +88,23 @@ func (w *Watcher) compareAll(ctx context.Context, s *raftfsm.State) bool {
 			return false
 		}
 		if _, rebuilding := s.Rebuild(m.ID); m.ID != w.cfg.Self && !m.Follower && !rebuilding {
-			_ = w.compareTables(ctx, m) // what was found before stays
+			_ = w.compareTables(ctx, m) // on error, earlier findings remain
 		}
 	}
 	return true
 }
 
-// checkTarget looks afresh at this primary and at the target of a switchover. It returns false if
-// it has to be repeated. Other errors hold up nothing: a switchover is how one leaves a sick primary.
+// checkTarget rechecks this primary and the target of a switchover, and returns false if it must be
+// repeated. Other errors do not block the switchover, which is the way to leave an unhealthy primary.
 func (w *Watcher) checkTarget(ctx context.Context, s *raftfsm.State) bool {
-	w.look(ctx, true)
+	w.poll(ctx, true)
 	w.suspectAfterDump(ctx, s)
 	target, _ := s.Member(s.Request.Target)
 	switch err := w.compareTables(ctx, target); {
 	case errors.Is(err, ErrBehind):
 		return false
 	case err != nil:
-		w.cfg.Log.Warn("tables not compared before the switchover", "target", target.Name, "err", err)
+		w.cfg.Log.Warn("cannot compare tables before the switchover", "target", target.Name, "err", err)
 	}
 	w.mu.Lock()
 	w.checked = s.Request.Index
@@ -116,7 +116,7 @@ func (w *Watcher) checkTarget(ctx context.Context, s *raftfsm.State) bool {
 func (w *Watcher) compareTables(ctx context.Context, m raftfsm.Member) error {
 	lacks, extra, err := w.cfg.CompareTables(ctx, m)
 	if err != nil {
-		w.cfg.Log.Debug("names of tables not compared", "member", m.Name, "err", err)
+		w.cfg.Log.Debug("cannot compare table names", "member", m.Name, "err", err)
 		return err
 	}
 	w.mu.Lock()
@@ -125,7 +125,7 @@ func (w *Watcher) compareTables(ctx context.Context, m raftfsm.Member) error {
 	return nil
 }
 
-// forgetOthers drops what was found of members that are gone or rebuilt, and everything once
+// forgetOthers drops the findings about removed or rebuilt members, and all findings once
 // another member is the primary.
 func (w *Watcher) forgetOthers(s *raftfsm.State) {
 	if s.Cluster == "" {
@@ -149,8 +149,8 @@ func (w *Watcher) forgetOthers(s *raftfsm.State) {
 	}
 }
 
-// takeOverGaps continues with the recorded gaps, which an earlier primary or an earlier agent may
-// have found. Each is taken once in an epoch. It says whether there were new ones.
+// takeOverGaps adopts the recorded gaps, which an earlier primary or agent may have found.
+// Each is adopted once per epoch. It reports whether any were new.
 func (w *Watcher) takeOverGaps(s *raftfsm.State) (taken bool) {
 	if s.Primary != w.cfg.Self {
 		return false
@@ -190,13 +190,13 @@ func (w *Watcher) dropSuspects(drop func(suspect) bool) {
 	}
 }
 
-// countDumps says whether a dump was loaded since the last count.
+// countDumps reports whether a dump was loaded since the last count.
 func (w *Watcher) countDumps(ctx context.Context) (more bool) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	n, err := w.cfg.Server.DumpLoads(ctx)
 	if err != nil {
-		w.cfg.Log.Debug("loads of dumps not counted", "err", err)
+		w.cfg.Log.Debug("cannot count dump loads", "err", err)
 		return false
 	}
 	w.update(func(l *ledger) { more, l.DumpLoads = l.DumpLoads != nil && n > *l.DumpLoads, &n })
@@ -218,10 +218,10 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	w.update(func(l *ledger) { l.Suspects = all })
 }
 
-// Comparison is somebody else's comparison of members with this primary.
+// Comparison is a comparison of members with this primary that the Watcher did not start.
 type Comparison struct {
 	w       *Watcher
-	loads   *int64 // of dumps, at its beginning
+	loads   *int64 // the number of dump loads when the comparison began
 	loading bool
 }
 
@@ -230,13 +230,13 @@ func (w *Watcher) BeginComparison() Comparison {
 	return Comparison{w: w, loads: w.findings().DumpLoads, loading: w.Integrity().Loading != ""}
 }
 
-// loadedSince says that a dump was counted after an earlier value of ledger.DumpLoads.
+// loadedSince reports whether a dump was counted after an earlier value of ledger.DumpLoads.
 func (w *Watcher) loadedSince(loads *int64) bool {
 	now := w.findings().DumpLoads
 	return loads != nil && now != nil && *now != *loads
 }
 
-// Found takes the result for a member: the first difference, or "" if all data were equal. If a dump
+// Found records the result for a member: the first difference, or "" if all data were equal. If a dump
 // was being loaded at any time during the comparison, equality proves nothing.
 func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string) {
 	w := c.w
@@ -251,8 +251,8 @@ func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string
 	w.cfg.Notify()
 }
 
-// keepComparingRows compares the suspects with this primary, once the load has ended.
-func (w *Watcher) keepComparingRows(ctx context.Context) {
+// compareRowsLoop compares the suspects with this primary, once the load has ended.
+func (w *Watcher) compareRowsLoop(ctx context.Context) {
 	for pause := tablesAgain; wait.Idle(ctx, pause) == nil; {
 		pause = tablesAgain
 		for _, x := range w.findings().Suspects {

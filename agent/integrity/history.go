@@ -14,15 +14,15 @@ import (
 	"ha/raftfsm"
 )
 
-// loadPause is for how long no session may have had sql_log_bin=0 before a load counts as ended.
-// Dumps are often loaded one after the other.
+// loadPause is how long no session must have sql_log_bin=0 before a load counts as finished.
+// Dumps are often loaded back to back.
 const loadPause = 10 * time.Second
 
 var errUnsteady = errors.New("the server changed while it was being read")
 
-// look compares the server's history with that of the last look. Unless it is to be exact, it
+// poll compares the server's history with the previous poll. Unless exact is set, it
 // runs no query while the node's reports show no change.
-func (w *Watcher) look(ctx context.Context, exact bool) {
+func (w *Watcher) poll(ctx context.Context, exact bool) {
 	w.looking.Lock()
 	defer w.looking.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
@@ -31,13 +31,13 @@ func (w *Watcher) look(ctx context.Context, exact bool) {
 	if r.Mysqld != raftfsm.MysqldRunning || r.ServerUUID == "" {
 		return
 	}
-	if w.findings().ServerUUID != r.ServerUUID { // other data
+	if w.findings().ServerUUID != r.ServerUUID { // the data was replaced
 		w.update(func(l *ledger) { *l = ledger{ServerUUID: r.ServerUUID} })
 	}
 	s, _ := w.cfg.State()
 	err := w.advance(ctx, &s, &r, exact)
 	if err != nil {
-		w.cfg.Log.Debug("history of the server not read", "err", err)
+		w.cfg.Log.Debug("cannot read the server's history", "err", err)
 	}
 	w.mu.Lock()
 	w.watching = err == nil
@@ -49,7 +49,7 @@ func (w *Watcher) look(ctx context.Context, exact bool) {
 	}
 }
 
-// advance reads the server's position, and notes what has happened since the last one.
+// advance reads the server's position and records what changed since the previous poll.
 func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Report, exact bool) error {
 	if raftfsm.Says(r, coded.CodeBinlogOff) { // everything that it applies goes into gtid_purged
 		return errors.New("the server does not log what it applies")
@@ -60,7 +60,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	if now.Process == "" {
 		return mysqlctl.ErrNotRunning
 	}
-	// Only looks at one process are compared: crash recovery and truncation change the logs.
+	// Compare only polls of the same process: crash recovery and truncation change the logs.
 	same := now.Process == last.Process
 	fateOfLast := func() (mysqlctl.BinlogFate, error) {
 		if !same {
@@ -119,16 +119,16 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	return nil
 }
 
-// findBreak compares two positions of one process. fate is that of the file that was the newest at
-// the first, and purging says that the oldest file has changed.
+// findBreak compares two positions of one process. fate describes the file that was newest at last,
+// and purging is true if the oldest file has changed.
 func findBreak(last, now position, fate mysqlctl.BinlogFate, purging bool, r *raftfsm.Report) *raftfsm.Break {
-	// Busy clients may have taken the set past its former end already: the files tell then.
+	// Busy clients may have pushed the set past its former end already, so check the files too.
 	replaced := fate == mysqlctl.BinlogReplaced || fate == mysqlctl.BinlogRemoved && !now.Purged.Contains(last.Executed)
 	if !last.Executed.IsEmpty() && (replaced || !now.Executed.Contains(last.Executed)) {
 		return &raftfsm.Break{Code: coded.CodeGTIDReset, Text: "the binary logs and GTIDs were reset"}
 	}
 	added := now.Purged.Minus(last.Executed)
-	if purging { // transactions may have come and been purged since the last look
+	if purging { // transactions may have been written and purged since the last poll
 		for _, uuid := range slices.Concat(last.Executed.UUIDs(), r.Received.UUIDs(), []string{r.ServerUUID}) {
 			added = added.Minus(added.Only(uuid))
 		}
@@ -157,7 +157,7 @@ func skipping(r *raftfsm.Report) string {
 	return ""
 }
 
-// beginLoad assumes that a load follows a break, until the sessions have been looked at.
+// beginLoad assumes that a load follows a break, until the sessions have been checked.
 func (w *Watcher) beginLoad() {
 	w.lastLoader = time.Now()
 	w.setLoading("a session may write with sql_log_bin=0")
@@ -169,7 +169,7 @@ func (w *Watcher) setLoading(why string) {
 	w.loading = why
 }
 
-// followLoad looks, on the primary, whether the load behind a break or a gap goes on.
+// followLoad checks on the primary whether the load that caused a break or gap is still running.
 func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
 	if w.findings().Skipped != "" && s.Phase == raftfsm.PhaseSettled { // its data are the reference now
 		w.update(func(l *ledger) { l.Skipped = "" })
@@ -186,7 +186,7 @@ func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
 	}
 	switch sessions, err := w.cfg.Server.UnloggedSessions(ctx); {
 	case err != nil:
-		w.cfg.Log.Debug("sessions without the binary log not read", "err", err)
+		w.cfg.Log.Debug("cannot list sessions with sql_log_bin=0", "err", err)
 	case len(sessions) > 0:
 		w.lastLoader = time.Now()
 		w.setLoading(sessions[0] + " has sql_log_bin=0")
@@ -202,7 +202,7 @@ func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
 // setting that left out changes was taken back: the rows are still missing then.
 func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 	w.setLoading("")
-	// Two looks in a row: one report may catch the filter with which MEMORY tables are refilled.
+	// Require two polls in a row: one report may catch the temporary filter for refilling MEMORY tables.
 	if code := skipping(r); code != "" && w.wasSkipping && w.findings().Skipped == "" {
 		w.update(func(l *ledger) { l.Skipped = code })
 	}

@@ -32,7 +32,7 @@ type ledger struct {
 	Suspects []suspect `json:"suspects,omitempty"`
 }
 
-// position is how far a mysqld process had come at one look.
+// position is a mysqld process's binary log state at one poll.
 type position struct {
 	Process  string              `json:"process"`
 	Executed gtid.Set            `json:"executed"`
@@ -41,7 +41,7 @@ type position struct {
 	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest after that
 }
 
-// standsFor says that the next agent would find the same breaks from p as from a later position.
+// standsFor reports whether the next agent would find the same breaks from p as from a later position.
 // It would take the purged transactions of a server that p does not name for an import.
 func (p position) standsFor(later position) bool {
 	return p.Process == later.Process && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
@@ -61,8 +61,8 @@ func readLedger(path string) (l ledger, err error) {
 	return l, nil
 }
 
-// keepLedger saves the ledger. It has a goroutine of its own, so that a stalled disk delays no check.
-func (w *Watcher) keepLedger(ctx context.Context) {
+// saveLoop saves the ledger. It has a goroutine of its own, so that a stalled disk delays no check.
+func (w *Watcher) saveLoop(ctx context.Context) {
 	saved, at := w.findings(), time.Now()
 	for ctx.Err() == nil {
 		select {
@@ -77,7 +77,7 @@ func (w *Watcher) keepLedger(ctx context.Context) {
 			continue
 		}
 		if err := writeLedger(w.cfg.File, l); err != nil {
-			w.cfg.Log.Debug("findings about the server's history not saved", "file", w.cfg.File, "err", err)
+			w.cfg.Log.Debug("cannot save the integrity findings", "file", w.cfg.File, "err", err)
 			continue
 		}
 		saved, at = l, time.Now()

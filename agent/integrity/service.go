@@ -49,9 +49,9 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 
 func (svc *service) Run(ctx context.Context) error {
 	if svc.watcher == nil {
-		component.RunBounded(ctx, svc.keepProving)
+		component.RunBounded(ctx, svc.verifyLoop)
 	} else {
-		component.RunBounded(ctx, svc.keepProving, svc.watcher.Run)
+		component.RunBounded(ctx, svc.verifyLoop, svc.watcher.Run)
 	}
 	return nil
 }
@@ -88,8 +88,7 @@ func (svc *service) ConfigureNode(c *node.Config) {
 	}
 }
 
-// integrityProblems tell the operator what is known against this node's data, or on the primary,
-// against the others'.
+// integrityProblems returns the findings about this node's data, and on the primary about the other members'.
 func integrityProblems(s *raftfsm.State, self raftfsm.NodeID, w *Watcher) (out []raftfsm.Problem) {
 	if s.Outdated(self) {
 		out = append(out, raftfsm.Problem{Code: s.Break.Code, Text: "it " + s.Break.Consequence()})

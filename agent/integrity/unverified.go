@@ -18,25 +18,22 @@ import (
 )
 
 const (
-	// proveEvery is how often it is looked whether data that a member has brought can be
-	// compared; proveSoon and proveAgain are how long after a comparison that could not be
-	// made, and after one that found a difference.
+	// proveEvery is how often to check whether unverified data can be compared. proveSoon is the retry
+	// delay after a comparison that could not run, proveAgain after one that found a difference.
 	proveEvery = 2 * time.Second
 	proveSoon  = 20 * time.Second
 	proveAgain = 5 * time.Minute
 )
 
-// oldShare is the part of the time in which tables are read for old data that only wait to be
-// removed.
+// oldShare is the share of time spent reading tables if the comparison only serves to remove old data.
 const oldShare = 0.2
 
-// keepProving sees to data that this node has brought until they are proven or replaced, and
-// to a copy that old data are kept for.
-func (svc *service) keepProving(ctx context.Context) {
+// verifyLoop verifies data that this node joined with, and copies for which old data is still kept.
+func (svc *service) verifyLoop(ctx context.Context) {
 	rest := proveEvery
 	for was := host.Unverified(svc.Config); wait.Idle(ctx, rest) == nil; {
 		if rest = proveEvery; host.Unverified(svc.Config) || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
-			rest = svc.proveOwn(ctx)
+			rest = svc.verifyOwn(ctx)
 		}
 		if now := host.Unverified(svc.Config); was && !now {
 			if told, err := svc.announce(ctx); err != nil || !told { // it may be promoted from now on
@@ -49,10 +46,9 @@ func (svc *service) keepProving(ctx context.Context) {
 	}
 }
 
-// proveOwn has the primary compare its data with those of this node, once it follows. If they
-// are equal it may acknowledge, and data that they replaced may go; if not it does not. It says
-// when to look again.
-func (svc *service) proveOwn(ctx context.Context) time.Duration {
+// verifyOwn asks the primary to compare its data with this replica's. Only if they are equal may the
+// replica acknowledge and remove the data that was replaced. It returns the delay until the next attempt.
+func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	path := filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)
 	n := svc.Node()
 	if n == nil {
@@ -63,14 +59,14 @@ func (svc *service) proveOwn(ctx context.Context) time.Duration {
 	r, doubted := n.Report(), host.Unverified(svc.Config)
 	p, ok := s.Member(s.Primary)
 	switch {
-	case state.Primary == svc.ID && state.Phase == raftfsm.PhaseSettled: // its data are what others are compared with
+	case state.Primary == svc.ID && state.Phase == raftfsm.PhaseSettled: // its data is the reference
 		_ = os.Remove(path)
 		return proveEvery
-	case s.Primary == svc.ID: // it receives from outside, and there is nobody to compare it with
+	case s.Primary == svc.ID: // it replicates from an external source, so there is no reference
 		return proveEvery
 	case !ok || r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning || !r.Replica.SQLRunning:
 		return proveEvery
-	case !doubted && r.Replica.Lag > proveEvery: // nobody waits for it
+	case !doubted && r.Replica.Lag > proveEvery: // not urgent
 		return proveEvery
 	}
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}
@@ -109,7 +105,7 @@ func (svc *service) proveOwn(ctx context.Context) time.Duration {
 		svc.Log.Info("the copy could not be compared yet, and the data that it replaced are kept", "why", said)
 	}
 	if err != nil {
-		svc.Log.Warn("what came of comparing data is not noted", "path", path, "err", err)
+		svc.Log.Warn("cannot record the result of the comparison", "path", path, "err", err)
 	}
 	return again
 }

@@ -31,7 +31,7 @@ type Server interface {
 	DumpLoads(ctx context.Context) (int64, error)
 }
 
-// Config is what a Watcher is made from.
+// Config configures a Watcher.
 type Config struct {
 	Self   raftfsm.NodeID
 	File   string // keeps the findings across restarts of the agent
@@ -41,10 +41,10 @@ type Config struct {
 	// Report returns this node's last report, and Notify has it send a new one.
 	Report func() raftfsm.Report
 	Notify func()
-	// CompareTables compares the names of a member's tables with this server's. It says what the
+	// CompareTables compares the names of a member's tables with this server's. It returns what the
 	// member lacks, and what only the member has.
 	CompareTables func(ctx context.Context, m raftfsm.Member) (lacks, extra string, err error)
-	// CompareRows compares all data of a member with this server's, and says how they differ.
+	// CompareRows compares all data of a member with this server's, and returns how they differ.
 	CompareRows func(ctx context.Context, m raftfsm.Member) (string, error)
 	// Distrust marks this replica's data as unverified, until they are compared with the primary's.
 	Distrust func(why string) error
@@ -58,19 +58,19 @@ type Watcher struct {
 
 	looking     sync.Mutex // held while the server's history is read; guards the next two
 	lastLoader  time.Time  // when a load was last seen
-	wasSkipping bool       // the last look saw a setting that leaves out changes
+	wasSkipping bool       // the last poll saw a setting that leaves out changes
 
 	mu       sync.Mutex
 	ledger   ledger
-	watching bool // the last look succeeded
+	watching bool // the last poll succeeded
 	loading  string
 	tables   map[raftfsm.NodeID]tableDiff
 	checked  uint64
 	epoch    uint64           // the last one in which this node was the primary
-	taken    []raftfsm.NodeID // whose recorded gaps were taken over in it
+	taken    []raftfsm.NodeID // members whose recorded gaps were adopted in that epoch
 }
 
-// New makes a Watcher with what an earlier one has found.
+// New returns a Watcher that starts from the saved findings.
 func New(cfg Config) *Watcher {
 	w := &Watcher{cfg: cfg, save: make(chan struct{}, 1), tables: map[raftfsm.NodeID]tableDiff{}}
 	var err error
@@ -87,15 +87,15 @@ func New(cfg Config) *Watcher {
 func (w *Watcher) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { w.keepLedger(ctx) })
-	wg.Go(func() { w.keepComparingTables(ctx) })
-	wg.Go(func() { w.keepComparingRows(ctx) })
+	wg.Go(func() { w.saveLoop(ctx) })
+	wg.Go(func() { w.compareTablesLoop(ctx) })
+	wg.Go(func() { w.compareRowsLoop(ctx) })
 	for wait.Idle(ctx, lookEvery) == nil {
-		w.look(ctx, false)
+		w.poll(ctx, false)
 	}
 }
 
-// Integrity is what goes into the node's reports.
+// Integrity returns the findings for the node's reports.
 func (w *Watcher) Integrity() *raftfsm.Integrity {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -58,7 +58,7 @@ func (r *rig) write(rows int) {
 // found looks, and checks the code of the break that is reported.
 func (r *rig) found(want string) {
 	r.Helper()
-	r.w.look(r.Context(), false)
+	r.w.poll(r.Context(), false)
 	i, got := r.w.Integrity(), ""
 	if i.Break != nil {
 		got = i.Break.Code
@@ -72,7 +72,7 @@ func (r *rig) found(want string) {
 func (r *rig) saved() {
 	r.Helper()
 	mysqltest.Eventually(r.T, 10*time.Second, "the position is saved", func() bool {
-		r.w.look(r.Context(), true)
+		r.w.poll(r.Context(), true)
 		l, _ := readLedger(r.cfg.File)
 		return l.Position.Executed.Equal(r.MustStatus().Executed)
 	})
@@ -128,7 +128,7 @@ func TestWatcher(t *testing.T) {
 	saving, stop := context.WithCancel(t.Context())
 	var saver sync.WaitGroup
 	r.w = New(r.cfg)
-	saver.Go(func() { r.w.keepLedger(saving) })
+	saver.Go(func() { r.w.saveLoop(saving) })
 	r.saved()
 	r.session("SET gtid_next = '22222222-2222-2222-2222-222222222222:1'", "BEGIN", "COMMIT", "SET gtid_next = AUTOMATIC")()
 	r.saved()

@@ -67,7 +67,7 @@ func TestEnginesThatCannot(t *testing.T) {
 	a := &service{Env: cluster.New(&component.Env{}).Env}
 	for _, e := range raftfsm.Engines {
 		o := raftfsm.Order{Copying: raftfsm.Copying{Engine: e}, Source: &raftfsm.Source{Node: "n9"}}
-		want := "the donor is no member"
+		want := "the donor is not a member"
 		if !e.Streams() {
 			want = "there is no engine"
 		}

@@ -13,7 +13,7 @@ func TestAloneForLong(t *testing.T) {
 	a, _ := onlyAcker(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	connection := a.Rows("SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'")
-	for end := time.Now().Add(silence * 3 / 2); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(readTimeout * 3 / 2); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		must(t, a.Insert(ctx, "row"))
 	}
 	if now := a.Rows("SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'"); now != connection {

@@ -22,7 +22,7 @@ import (
 
 const certificateFile = "server.pem"
 
-// certificate reads the server's own, or makes one: others learn it from the agent.
+// certificate loads or creates the log's TLS certificate. Other nodes get it from the agent.
 func certificate(dir, host string) (tls.Certificate, error) {
 	text, err := os.ReadFile(filepath.Join(dir, certificateFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -66,7 +66,7 @@ func makeCertificate(host string) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// encode gives what others may see of it.
+// encode returns the public part of c as PEM.
 func encode(c tls.Certificate) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Certificate[0]}))
 }

@@ -15,8 +15,8 @@ var errStalled = errors.New("its disk does not answer")
 // started is the origin of monotonic readings.
 var started = time.Now()
 
-// diskLock guards the files. It knows for how long it has been held: a write to a disk that
-// hangs cannot be interrupted, so others must be able to go on without it.
+// diskLock guards the files and tracks how long it has been held. A write to a hung disk
+// cannot be interrupted, so other goroutines must be able to continue without the lock.
 type diskLock struct {
 	mu    sync.Mutex
 	since atomic.Int64 // nanoseconds after started; 0 while it is free

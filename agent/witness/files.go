@@ -20,8 +20,8 @@ const (
 	asideDir = "put-aside"
 )
 
-// readUUID gives the log's name. A log without one is new, and gets it before anything else: who
-// has lost its disk is not taken for the one that acknowledged.
+// readUUID returns the log's identity. A new log gets one before anything else is written, so that
+// a node that lost its disk is not mistaken for the log that acknowledged.
 func readUUID(dir string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, uuidFile))
 	if id := strings.TrimSpace(string(text)); err == nil && id != "" {
@@ -52,9 +52,9 @@ func (l *Log) reopen() error {
 	return err
 }
 
-// closeStore leaves the files as far as they are durable, and a store without files in their place.
+// closeStore closes the files at their durable end and installs an empty store.
 func (l *Log) closeStore() {
-	_ = l.store.Close() // after an error it ends where it was durable
+	_ = l.store.Close() // after an error the log ends at its last sync
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.foldRecent()
@@ -65,7 +65,7 @@ func (l *Log) closeStore() {
 func (l *Log) open() error {
 	size := int64(fileSize)
 	if l.cfg.Beside != nil {
-		size = besideSize
+		size = agentFileSize
 	}
 	durable, err := l.marks.Durable()
 	if err != nil {
@@ -77,7 +77,7 @@ func (l *Log) open() error {
 	}
 	l.store = store
 	l.marks.Advance(store.End())
-	return l.note()
+	return l.publish()
 }
 
 // sync makes all whole transactions durable, and marks that. The caller holds l.files.
@@ -89,8 +89,8 @@ func (l *Log) sync() error {
 	return nil
 }
 
-// note has reports know what is durable. The caller holds l.files, and has synced.
-func (l *Log) note() error {
+// publish publishes the durable position for reports. The caller holds l.files and has synced.
+func (l *Log) publish() error {
 	set, err := l.store.Set()
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (s *status) setDurable(set gtid.Set) {
 	}
 }
 
-// begin says behind what the log begins, and how large it is.
+// begin returns the transactions that precede the log, and the log's size.
 func (l *Log) begin() (purged gtid.Set, size int64, err error) {
 	numbers, err := logstore.Files(l.cfg.Dir)
 	if err != nil {
@@ -130,7 +130,7 @@ func (l *Log) begin() (purged gtid.Set, size int64, err error) {
 	return purged, size, err
 }
 
-// before is what the files before one hold.
+// before returns the transactions that precede the given file.
 func (l *Log) before(number int) (gtid.Set, error) {
 	f, err := os.Open(logstore.Name(l.cfg.Dir, number))
 	if err != nil {
@@ -141,7 +141,7 @@ func (l *Log) before(number int) (gtid.Set, error) {
 	return h.Before, err
 }
 
-// purge removes the files at the begin that hold what all hosts have.
+// purge removes the oldest files whose transactions all hosts have.
 func (l *Log) purge() {
 	held := l.cfg.Held()
 	l.files.Lock()
@@ -163,23 +163,22 @@ func (l *Log) purge() {
 		}
 		return
 	}
-	l.cfg.Log.Warn("the log of the witness is not purged", "err", err)
+	l.cfg.Log.Warn("cannot purge the witness log", "err", err)
 }
 
-// place is where in the files something begins.
-type place struct {
+// filePos is a position in the files.
+type filePos struct {
 	number int
 	off    int64
 }
 
-// strange says that a transaction belongs to no reign that the order speaks of: neither the floor
-// has it, nor did the primary write it.
-func strange(b *mysqlctl.Begun, floor gtid.Set, primary string) bool {
+// fromOtherEpoch reports whether a transaction is neither in the floor nor written by the primary.
+func fromOtherEpoch(b *mysqlctl.Begun, floor gtid.Set, primary string) bool {
 	return b.UUID != primary && !floor.Has(b.UUID, b.Tag, b.Number)
 }
 
-// surplus finds the end of the log that is of an earlier reign.
-func (l *Log) surplus(floor gtid.Set, primary string) (at place, found bool, err error) {
+// surplus finds where the log's leftover transactions from an earlier epoch begin.
+func (l *Log) surplus(floor gtid.Set, primary string) (at filePos, found bool, err error) {
 	has, _ := l.Position()
 	if rest := has.Minus(floor); rest.Minus(rest.Only(primary)).IsEmpty() {
 		return at, false, nil
@@ -189,7 +188,7 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at place, found bool, err
 		first, all := int64(-1), true
 		_, err = mysqlctl.ReadLog(logstore.Name(l.cfg.Dir, numbers[i]), func(b mysqlctl.Begun, off, _ int64) error {
 			switch {
-			case !strange(&b, floor, primary):
+			case !fromOtherEpoch(&b, floor, primary):
 				first, all = -1, false
 			case first < 0:
 				first = off
@@ -197,7 +196,7 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at place, found bool, err
 			return nil
 		})
 		if first >= 0 {
-			at, found = place{numbers[i], first}, true
+			at, found = filePos{numbers[i], first}, true
 		}
 		if !all {
 			break
@@ -206,8 +205,8 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at place, found bool, err
 	return at, found, err
 }
 
-// PutAside takes the end of the log away that the present reign does not have. sure is asked
-// before: an order of a reign that is over must not do so.
+// PutAside truncates transactions that are not part of the current epoch. It calls sure first,
+// because an order from a past epoch must not truncate the log.
 func (l *Log) PutAside(floor gtid.Set, primary string, sure func() error) error {
 	l.files.Lock()
 	defer l.files.Unlock()
@@ -223,17 +222,17 @@ func (l *Log) PutAside(floor gtid.Set, primary string, sure func() error) error 
 	}
 	l.closeDumps()
 	l.closeStore()
-	return errors.Join(l.cut(at), l.failed(l.reopen()))
+	return errors.Join(l.truncate(at), l.failed(l.reopen()))
 }
 
-// cut keeps a copy of what it takes away.
-func (l *Log) cut(at place) error {
+// truncate truncates the log and keeps a copy of the removed part.
+func (l *Log) truncate(at filePos) error {
 	l.rewrites++
 	_, uuid := l.Position()
 	if err := l.marks.Reset(uuid, logstore.Extent{Number: at.number, Size: at.off}); err != nil {
 		return err
 	}
-	aside, err := l.aside()
+	aside, err := l.quarantineDir()
 	if err != nil {
 		return err
 	}
@@ -251,12 +250,12 @@ func (l *Log) cut(at place) error {
 			return err
 		}
 	}
-	l.cfg.Log.Warn("the end of the log is of a reign that is over, and is put aside", "in", aside)
+	l.cfg.Log.Warn("moved transactions of a past epoch out of the log", "in", aside)
 	return errors.Join(xtra.SyncDir(aside), os.Truncate(name, at.off), xtra.SyncDir(l.cfg.Dir))
 }
 
-// aside makes a directory for what is taken away.
-func (l *Log) aside() (string, error) {
+// quarantineDir creates a quarantine directory for removed parts of the log.
+func (l *Log) quarantineDir() (string, error) {
 	in := filepath.Join(l.cfg.Dir, asideDir)
 	if err := os.MkdirAll(in, 0o750); err != nil {
 		return "", err
@@ -269,16 +268,16 @@ func (l *Log) aside() (string, error) {
 	}
 }
 
-// BeginAnew makes it another log, which holds nothing yet. Files with what the cluster has are
-// removed, the others put aside.
+// BeginAnew replaces the log with an empty one that has a new identity. Files whose transactions
+// the cluster has are removed, and the others are quarantined.
 func (l *Log) BeginAnew(has gtid.Set) error {
 	if err := l.stop(stallAfter); err != nil {
 		return err
 	}
-	return l.files.within(renewBound, func() error { return l.failed(l.beginAnew(has)) })
+	return l.files.within(resetTimeout, func() error { return l.failed(l.reset(has)) })
 }
 
-func (l *Log) beginAnew(has gtid.Set) error {
+func (l *Log) reset(has gtid.Set) error {
 	l.closeDumps()
 	l.rewrites++
 	end, err := l.store.Set()
@@ -286,7 +285,7 @@ func (l *Log) beginAnew(has gtid.Set) error {
 		return err
 	}
 	l.closeStore()
-	uuid, err := newUUID(l.cfg.Dir) // first: from here on it is not the one that acknowledged
+	uuid, err := newUUID(l.cfg.Dir) // first, so that the log is no longer taken for the one that acknowledged
 	if err != nil {
 		return err
 	}
@@ -303,7 +302,7 @@ func (l *Log) beginAnew(has gtid.Set) error {
 	}
 	aside := ""
 	if len(numbers) > 0 && (end.IsEmpty() || !has.Contains(end)) {
-		if aside, err = l.aside(); err != nil {
+		if aside, err = l.quarantineDir(); err != nil {
 			return err
 		}
 	}

@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	heartbeat   = 500 * time.Millisecond // a source with nothing to send says so that often
-	silence     = 5 * time.Second        // ends a connection
-	askBound    = 10 * time.Second       // for a login to the source, and what it is asked
-	queueBytes  = 8 << 20
-	queueEvents = 4096
+	heartbeat    = 500 * time.Millisecond // heartbeat interval of an idle source
+	readTimeout  = 5 * time.Second        // read timeout of a connection
+	queryTimeout = 10 * time.Second       // for logging in to the source and querying it
+	queueBytes   = 8 << 20
+	queueEvents  = 4096
 )
 
-// receive stays connected to the source until ctx ends. first gets how the first try ended.
+// receive stays connected to the source until ctx is done. first gets the result of the first attempt.
 func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 	tell := func(err error) {
 		select {
@@ -46,7 +46,7 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 			tell(nil)
 			err = l.take(ctx, stream, to)
 			_ = c.Close()
-			err = errors.Join(err, l.mend())
+			err = errors.Join(err, l.repair())
 		}
 		l.lost(ctx, err)
 		tell(fmt.Errorf("%w: %w", mysqlctl.ErrNotConnected, err))
@@ -58,7 +58,7 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 	tell(ctx.Err())
 }
 
-// lost notes why there is no connection.
+// lost records why the connection failed.
 func (l *Log) lost(ctx context.Context, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -69,7 +69,7 @@ func (l *Log) lost(ctx context.Context, err error) {
 		return
 	}
 	if l.seen.err != err.Error() {
-		l.cfg.Log.Debug("the witness receives nothing", "err", err)
+		l.cfg.Log.Debug("the witness is not receiving from its source", "err", err)
 	}
 	l.seen.err, l.seen.errno = err.Error(), 0
 	var own *mysql.MyError
@@ -81,9 +81,9 @@ func (l *Log) lost(ctx context.Context, err error) {
 // errReplaced keeps a new log from acknowledging on the strength of an order to the old one.
 var errReplaced = errors.New("the log was damaged and has been replaced")
 
-// attach connects as a replica that acknowledges, if it is to.
+// attach connects as a replica, with semi-sync if the target asks for it.
 func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *mysqlctl.Stream, error) {
-	if err := l.mend(); err != nil { // commits would wait for one that is attached and cannot write
+	if err := l.repair(); err != nil { // commits would wait for a connected acker that cannot write
 		return nil, nil, err
 	}
 	if _, uuid := l.Position(); to.ack && uuid != to.log {
@@ -93,7 +93,7 @@ func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *mysqlctl.St
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", mysqlctl.Dial(askBound),
+	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", mysqlctl.Dial(queryTimeout),
 		func(c *client.Conn) error {
 			if tls != nil {
 				c.SetTLSConfig(tls)
@@ -103,15 +103,15 @@ func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *mysqlctl.St
 	if err != nil {
 		return nil, nil, err
 	}
-	stream, err := l.ask(c, to)
+	stream, err := l.requestDump(c, to)
 	if err != nil {
 		return nil, nil, errors.Join(err, c.Close())
 	}
 	return c, stream, nil
 }
 
-// ask asks for the log from where it ends here.
-func (l *Log) ask(c *client.Conn, to target) (*mysqlctl.Stream, error) {
+// requestDump requests the source's binary log from the end of the local log.
+func (l *Log) requestDump(c *client.Conn, to target) (*mysqlctl.Stream, error) {
 	r, err := c.Execute("SELECT @@global.server_uuid, @@global.gtid_executed, @@global.gtid_purged")
 	if err != nil {
 		return nil, err
@@ -122,8 +122,8 @@ func (l *Log) ask(c *client.Conn, to target) (*mysqlctl.Stream, error) {
 			return nil, err
 		}
 	}
-	if to.UUID != "" && texts[0] != to.UUID { // it has lost what it sent before, perhaps
-		return nil, fmt.Errorf("the server is %s now, and was to be %s", texts[0], to.UUID)
+	if to.UUID != "" && texts[0] != to.UUID { // the source may have lost what it sent before
+		return nil, fmt.Errorf("the source has server_uuid %s, expected %s", texts[0], to.UUID)
 	}
 	executed, err := gtid.Parse(texts[1])
 	if err != nil {
@@ -136,17 +136,17 @@ func (l *Log) ask(c *client.Conn, to target) (*mysqlctl.Stream, error) {
 	var have gtid.Set
 	var uuid, acksFor string
 	if l.cfg.Beside != nil {
-		have, uuid, err = l.goesOn(purged)
+		have, uuid, err = l.prepareAgentLog(purged)
 		acksFor = l.cfg.Beside()
 	} else {
-		have, uuid, err = l.follows(executed, purged, to.ack)
+		have, uuid, err = l.prepareWitnessLog(executed, purged, to.ack)
 		acksFor = uuid
 	}
 	if err != nil {
 		return nil, err
 	}
 	stream, err := mysqlctl.Subscription{ServerID: l.cfg.ServerID(), UUID: uuid, AcksFor: acksFor, Acks: to.ack, Have: have,
-		Beat: heartbeat, Silence: silence}.Begin(c)
+		Beat: heartbeat, Silence: readTimeout}.Begin(c)
 	if err != nil {
 		return nil, err
 	}
@@ -156,8 +156,8 @@ func (l *Log) ask(c *client.Conn, to target) (*mysqlctl.Stream, error) {
 	return stream, nil
 }
 
-// durable syncs the log and returns what it holds. A source takes what a replica says it has as
-// acknowledged. The caller holds l.files.
+// durable syncs the log and returns its transactions. A source treats the set that a replica
+// reports as acknowledged. The caller holds l.files.
 func (l *Log) durable() (gtid.Set, error) {
 	if err := l.sync(); err != nil {
 		return gtid.Set{}, err
@@ -171,9 +171,9 @@ func (l *Log) durable() (gtid.Set, error) {
 	return set, err
 }
 
-// follows sees that the source has what comes next, and begins a log where there is none. One that
-// cannot go on, or is over its limit and not needed, begins anew.
-func (l *Log) follows(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid string, err error) {
+// prepareWitnessLog ensures that the source has the next transactions, and starts a log if there is none. It
+// resets a log that cannot continue, or that is over its limit and not needed.
+func (l *Log) prepareWitnessLog(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid string, err error) {
 	l.files.Lock()
 	defer l.files.Unlock()
 	if have, err = l.durable(); err != nil {
@@ -186,23 +186,23 @@ func (l *Log) follows(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid 
 		if ack {
 			return have, "", coded.Refused(coded.CodeFailed, "the source has purged what comes next in the log of the witness")
 		}
-		l.cfg.Log.Warn("the log of the witness begins anew", "full", full, "ends", have, "source_begins_behind", purged)
+		l.cfg.Log.Warn("resetting the witness log", "full", full, "ends", have, "source_begins_behind", purged)
 		gone := executed
-		if full { // it has left the ack set, and the cluster does without it
+		if full { // the witness has left the ack set
 			gone = have
 		}
-		if err := l.beginAnew(gone); err != nil {
+		if err := l.reset(gone); err != nil {
 			return have, "", err
 		}
 		have = gtid.Set{}
 	}
 	if have.IsEmpty() {
 		have = l.cfg.Held().Intersect(executed).Union(purged)
-		if full { // else it would be full again at once
+		if full { // otherwise the log would fill up again immediately
 			have = executed
 		}
 		l.store.Before = have
-		if err := l.note(); err != nil {
+		if err := l.publish(); err != nil {
 			return have, "", err
 		}
 	}
@@ -211,11 +211,11 @@ func (l *Log) follows(executed, purged gtid.Set, ack bool) (have gtid.Set, uuid 
 	return have, l.seen.uuid, nil
 }
 
-// ErrGap says that the source has purged what the log, and the mysqld that it is kept beside, lack.
+// ErrGap means that the source has purged transactions that both the log and the local mysqld lack.
 var ErrGap = errors.New("the source has purged what comes next")
 
-// goesOn is follows beside a mysqld, whose executed set an empty log begins with.
-func (l *Log) goesOn(purged gtid.Set) (have gtid.Set, uuid string, err error) {
+// prepareAgentLog replaces prepareWitnessLog alongside a mysqld. An empty log starts from mysqld's executed set.
+func (l *Log) prepareAgentLog(purged gtid.Set) (have gtid.Set, uuid string, err error) {
 	l.files.Lock()
 	defer l.files.Unlock()
 	if have, err = l.durable(); err != nil {
@@ -265,7 +265,7 @@ func (l *Log) take(ctx context.Context, from *mysqlctl.Stream, to target) error 
 		var more bool
 		select {
 		case p, more = <-in:
-		default: // all that has come is taken: now is the time to sync
+		default: // no more input is waiting, so sync now
 			if err := a.acknowledge(); err != nil {
 				return err
 			}
@@ -286,7 +286,7 @@ func (l *Log) take(ctx context.Context, from *mysqlctl.Stream, to target) error 
 	}
 }
 
-// acker follows the position in the source's log, by which it is told what is durable.
+// acker tracks the position in the source's log, which acknowledgements refer to.
 type acker struct {
 	l      *Log
 	to     *mysqlctl.Stream
@@ -298,12 +298,12 @@ type acker struct {
 	pos    uint64
 	told   uint64 // the position of the last acknowledgement, in that file
 	due    bool
-	idle   bool // the source has sent all
+	idle   bool // the source has nothing more to send
 	synced time.Time
 	noted  time.Time
-	heard  time.Time // when reports were last told that something had come
+	heard  time.Time // when activity was last recorded for reports
 	begun  *mysqlctl.Begun
-	began  time.Time       // when that transaction did
+	began  time.Time       // when the current transaction began
 	ends   <-chan struct{} // closed when the connection is given up
 }
 
@@ -316,11 +316,11 @@ func (a *acker) take(p mysqlctl.Piece) error {
 		return err
 	}
 	a.due = a.due || p.Wants
-	if e.Idle { // where an acknowledgement was lost its commit waits for the next one
+	if e.Idle { // if an acknowledgement was lost, its commit waits for the next one
 		a.due = a.due || a.on && a.pos != a.told
 	}
 	a.idle = e.Idle
-	a.hear(e.Begins, ours && !e.Idle && !e.Format)
+	a.recordActivity(e.Begins, ours && !e.Idle && !e.Format)
 	if !ours || e.Idle {
 		return nil
 	}
@@ -341,17 +341,17 @@ func (a *acker) take(p mysqlctl.Piece) error {
 	return a.l.failed(err)
 }
 
-// longTransaction is how long one has to have been coming for its next part to be progress: many short ones that
-// come do not say that they are acknowledged.
+// longTransaction is how long a transaction must be in transit before its parts count as progress.
+// Receiving many short transactions does not prove that they are acknowledged.
 const longTransaction = 200 * time.Millisecond
 
-// hear has reports know that something has come, and whether it is a part of a long transaction.
-func (a *acker) hear(begins *mysqlctl.Begun, part bool) {
+// recordActivity records for reports that data arrived, and whether it is part of a long transaction.
+func (a *acker) recordActivity(begins *mysqlctl.Begun, part bool) {
 	now := time.Now()
 	if begins != nil {
 		a.begun, a.began = begins, now
 	}
-	if now.Sub(a.heard) < noteEvery {
+	if now.Sub(a.heard) < publishEvery {
 		return
 	}
 	a.heard = now
@@ -363,7 +363,7 @@ func (a *acker) hear(begins *mysqlctl.Begun, part bool) {
 	}
 }
 
-// follow notes where in which file the source is. Events have 32 bits of that.
+// follow tracks the source's file and position. Events carry only 32 bits of the position.
 func (a *acker) follow(raw []byte) {
 	if replication.EventType(raw[4]) == replication.ROTATE_EVENT {
 		body := raw[replication.EventHeaderSize:]
@@ -386,17 +386,17 @@ func (a *acker) follow(raw []byte) {
 
 const checksum = 4
 
-// syncEvery is how often that is done while the source sends without a pause.
+// syncEvery is the sync interval while the source sends continuously.
 const syncEvery = 200 * time.Millisecond
 
 func (a *acker) late() bool { return time.Since(a.synced) > syncEvery }
 
-// acknowledge makes all durable that was taken, and says so.
+// acknowledge syncs everything received and acknowledges it.
 func (a *acker) acknowledge() error {
 	l := a.l
 	l.files.Lock()
 	whole := l.store.Whole()
-	// Else a long transaction would be written to the disk when all of it has come, and its commit would wait.
+	// Otherwise a long transaction would reach the disk only once complete, delaying its commit.
 	early := !whole && a.late() && time.Since(a.began) > longTransaction
 	if !whole && !early || !a.due && !a.idle && !a.late() {
 		l.files.Unlock()
@@ -413,19 +413,19 @@ func (a *acker) acknowledge() error {
 		return err
 	}
 	if wanted && a.due && a.on {
-		if err := a.tell(); err != nil {
+		if err := a.sendAck(); err != nil {
 			return err
 		}
 	}
-	if !a.idle && time.Since(a.noted) < noteEvery {
+	if !a.idle && time.Since(a.noted) < publishEvery {
 		return nil
 	}
 	a.noted = time.Now()
-	return l.failed(l.noteSet())
+	return l.failed(l.publishSet())
 }
 
 // vouch adds what was synced to the log's position, before it is acknowledged. It returns false
-// once the receiver has been stopped: a seal may have told the position already.
+// once the receiver has been stopped: a seal may have reported the position already.
 func (a *acker) vouch() (wanted bool, err error) {
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
@@ -441,11 +441,11 @@ func (a *acker) vouch() (wanted bool, err error) {
 	return true, nil
 }
 
-// noteEvery is how often reports hear what has come while more comes: large sets take a while to read.
-const noteEvery = 50 * time.Millisecond
+// publishEvery is how often the reported position is refreshed under load: large sets are slow to read.
+const publishEvery = 50 * time.Millisecond
 
-// tell acknowledges.
-func (a *acker) tell() error {
+// sendAck sends the acknowledgement.
+func (a *acker) sendAck() error {
 	l := a.l
 	if l.cfg.Pause != nil {
 		if d := l.cfg.Pause(); d > 0 {
@@ -453,7 +453,7 @@ func (a *acker) tell() error {
 			case <-a.ends:
 				return nil
 			case <-time.After(d):
-				a.synced = time.Now() // what has come meanwhile shares one sync and one pause
+				a.synced = time.Now() // data that arrived meanwhile shares one sync and one pause
 			}
 		}
 	}
@@ -461,8 +461,8 @@ func (a *acker) tell() error {
 	return a.to.Acknowledge(a.file, a.pos)
 }
 
-// noteSet is note without a look at all files.
-func (l *Log) noteSet() error {
+// publishSet publishes the durable GTID set without inspecting every file.
+func (l *Log) publishSet() error {
 	l.files.Lock()
 	defer l.files.Unlock()
 	set, err := l.store.Set()

@@ -11,15 +11,15 @@ import (
 const (
 	// sendSize is how much of an event is in memory while it is sent.
 	sendSize = 256 << 10
-	// sendBound is how long a replica may take in nothing.
-	sendBound = time.Minute
+	// sendTimeout is the write timeout for a replica.
+	sendTimeout = time.Minute
 )
 
-// sendPart sends an event of this size. One that is larger than MySQL's packets comes in several, the last of
-// which is smaller than they can be.
+// sendPart sends an event of the given size. An event above MySQL's maximum packet size is split
+// into several packets, the last of which is shorter than the maximum.
 func (d *dump) sendPart(event io.Reader, size int64) error {
 	in := io.MultiReader(bytes.NewReader([]byte{mysql.OK_HEADER}), event)
-	buf := make([]byte, min(size+5, sendSize)) // with the head of a packet and the OK
+	buf := make([]byte, min(size+5, sendSize)) // plus the packet header and the OK byte
 	for left := size + 1; ; {
 		packet := min(left, int64(mysql.MaxPayloadLen))
 		buf[0], buf[1], buf[2], buf[3] = byte(packet), byte(packet>>8), byte(packet>>16), d.c.Sequence
@@ -30,7 +30,7 @@ func (d *dump) sendPart(event io.Reader, size int64) error {
 			if _, err := io.ReadFull(in, buf[at:at+n]); err != nil {
 				return err
 			}
-			_ = d.raw.SetDeadline(time.Now().Add(sendBound))
+			_ = d.raw.SetDeadline(time.Now().Add(sendTimeout))
 			if _, err := d.c.Write(buf[:at+n]); err != nil {
 				return err
 			}

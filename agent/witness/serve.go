@@ -29,12 +29,12 @@ import (
 const (
 	maxDumps   = 16
 	loginBound = 5 * time.Second
-	lookEvery  = 50 * time.Millisecond // for more to send
+	pollEvery  = 50 * time.Millisecond // poll interval for new events
 	// emptyVersion is announced while the log has no file. It is one that has tagged GTIDs.
 	emptyVersion = "8.4.0"
 )
 
-// serve gives the log to replicas.
+// serve accepts connections from replicas.
 func (l *Log) serve(ctx context.Context, in net.Listener) {
 	slots := make(chan struct{}, maxDumps)
 	for {
@@ -43,7 +43,7 @@ func (l *Log) serve(ctx context.Context, in net.Listener) {
 			if ctx.Err() != nil {
 				return
 			}
-			time.Sleep(lookEvery) // too many open files, perhaps
+			time.Sleep(pollEvery) // too many open files, perhaps
 			continue
 		}
 		select {
@@ -64,13 +64,13 @@ func (l *Log) serve(ctx context.Context, in net.Listener) {
 				<-slots
 			}()
 			if err := l.answer(ctx, c); err != nil {
-				l.cfg.Log.Debug("a replica of the witness has gone", "from", c.RemoteAddr(), "err", err)
+				l.cfg.Log.Debug("a replica of the witness disconnected", "from", c.RemoteAddr(), "err", err)
 			}
 		}()
 	}
 }
 
-// version is that of the server that sent the last file. A replica chooses its protocol by it:
+// version returns the version of the server that sent the last file. A replica chooses its protocol by it:
 // it leaves its tagged GTIDs out of the request to a source that is too old for them.
 func (l *Log) version() string {
 	const at, size = replication.EventHeaderSize + 2, 50 // in the format description event
@@ -91,7 +91,7 @@ func (l *Log) version() string {
 	return version
 }
 
-// servedID is its server_id for replicas: none follows a source with its own.
+// servedID is the server_id shown to replicas, which refuse a source with their own ID.
 func (l *Log) servedID() uint32 {
 	if l.cfg.Beside != nil {
 		return l.cfg.ServerID() ^ 1<<30
@@ -99,7 +99,7 @@ func (l *Log) servedID() uint32 {
 	return l.cfg.ServerID()
 }
 
-// closeDumps sends the replicas away: what they were given may not be there any more.
+// closeDumps disconnects all replicas, because the events sent to them may have been removed.
 func (l *Log) closeDumps() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,21 +108,21 @@ func (l *Log) closeDumps() {
 	}
 }
 
-// GetCredential lets members in, with the passwords of their replication accounts.
+// GetCredential authenticates members by the passwords of their replication accounts.
 func (l *Log) GetCredential(user string) (server.Credential, bool, error) {
 	password, known := l.cfg.Password(user)
 	return server.Credential{Passwords: []string{password}, AuthPluginName: mysql.AUTH_CACHING_SHA2_PASSWORD}, known && password != "", nil
 }
 
-// OnAuthSuccess is nobody's concern.
+// OnAuthSuccess does nothing.
 func (l *Log) OnAuthSuccess(*server.Conn) error { return nil }
 
-// OnAuthFailure says who was sent away.
+// OnAuthFailure logs the rejected login.
 func (l *Log) OnAuthFailure(c *server.Conn, err error) {
-	l.cfg.Log.Warn("somebody was not let in to the log of the witness", "user", c.GetUser(), "err", err)
+	l.cfg.Log.Warn("rejected a login to the witness log", "user", c.GetUser(), "err", err)
 }
 
-// answer talks to one replica.
+// answer serves one replica connection.
 func (l *Log) answer(ctx context.Context, raw net.Conn) error {
 	conf := server.NewServer(l.version()+"-ha", mysql.DEFAULT_COLLATION_ID, mysql.AUTH_CACHING_SHA2_PASSWORD, nil,
 		&tls.Config{Certificates: []tls.Certificate{l.cert}, MinVersion: tls.VersionTLS12})
@@ -142,7 +142,7 @@ func (l *Log) answer(ctx context.Context, raw net.Conn) error {
 	return nil
 }
 
-// reader is a replica that reads the log. It asks what it would ask a mysqld.
+// reader handles the commands that a replica would send to a mysqld.
 type reader struct {
 	server.EmptyHandler
 	l   *Log
@@ -173,7 +173,7 @@ func (r *reader) HandleQuery(query string) (*mysql.Result, error) {
 			return mysql.NewResult(set), nil
 		}
 	}
-	// That there is no semi-sync has to be an error: a replica takes any value for a yes.
+	// The absence of semi-sync must be an error: a replica treats any value as support for it.
 	return nil, mysql.NewDefaultError(mysql.ER_UNKNOWN_SYSTEM_VARIABLE, query)
 }
 
@@ -184,10 +184,10 @@ func (r *reader) HandleOtherCommand(cmd byte, data []byte) error {
 	case mysql.COM_BINLOG_DUMP_GTID:
 		return r.dump(data)
 	}
-	return mysql.NewError(mysql.ER_UNKNOWN_ERROR, "this is a witness: it gives its log to replicas, and nothing else")
+	return mysql.NewError(mysql.ER_UNKNOWN_ERROR, "this is a witness: it only serves its binary log to replicas")
 }
 
-// dump sends what the replica lacks, and then waits for more until one of the two goes.
+// dump sends what the replica lacks, then streams new events until either side disconnects.
 func (r *reader) dump(data []byte) error {
 	const head = 2 + 4 // flags, server id
 	if len(data) < head+4 {
@@ -204,8 +204,8 @@ func (r *reader) dump(data []byte) error {
 	r.l.mu.Lock()
 	purged := r.l.seen.purged
 	r.l.mu.Unlock()
-	if lacks := purged.Minus(has); !lacks.IsEmpty() { // nobody would notice the gap
-		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness begins behind "+lacks.String()+", which the replica lacks")
+	if lacks := purged.Minus(has); !lacks.IsEmpty() { // the replica would not notice the gap
+		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness begins after "+lacks.String()+", which the replica lacks")
 	}
 	d := &dump{reader: r, has: has, sums: true}
 	for r.ctx.Err() == nil {
@@ -217,25 +217,25 @@ func (r *reader) dump(data []byte) error {
 		}
 		select {
 		case <-r.ctx.Done():
-		case <-time.After(lookEvery):
+		case <-time.After(pollEvery):
 		}
 	}
 	return r.ctx.Err()
 }
 
-// dump is how far a replica has been served.
+// dump tracks what has been sent to a replica.
 type dump struct {
 	*reader
 	has    gtid.Set
 	number int      // of the file
-	off    int64    // behind what was sent of it, or passed over
+	off    int64    // end of what was sent or skipped
 	sums   bool     // its events have checksums
 	held   gtid.Set // what the log holds up to off
 	pos    uint64   // not less than the position that the replica has counted in this file
 	beatAt time.Time
 }
 
-// more sends the whole transactions that have come since.
+// more sends the complete transactions that arrived since the last call.
 func (d *dump) more() error {
 	numbers, err := logstore.Files(d.l.cfg.Dir)
 	if err != nil {
@@ -289,12 +289,12 @@ func (d *dump) file(number int, name string) error {
 			}
 		}
 		d.off = end
-		return d.beat() // it may take long to pass over what the replica has
+		return d.beat() // skipping what the replica has may take long
 	})
 	return err
 }
 
-// begin says which file follows, and how its events are made.
+// begin announces the next file and its event format.
 func (d *dump) begin(f *os.File, name string) error {
 	const artificial = 0x20
 	if err := d.send(d.event(replication.ROTATE_EVENT, artificial, 0, append(binary.LittleEndian.AppendUint64(nil, 4), name...))); err != nil {
@@ -328,7 +328,7 @@ func (d *dump) events(f *os.File, off, end int64) error {
 	return nil
 }
 
-// sizeAt reads how large an event is, and where it ended in the log of its source.
+// sizeAt reads an event's size and its end position in the source's log.
 func sizeAt(f io.ReaderAt, off int64) (size int64, pos uint32, err error) {
 	head := make([]byte, replication.EventHeaderSize)
 	if _, err := f.ReadAt(head, off); err != nil {
@@ -341,19 +341,19 @@ func sizeAt(f io.ReaderAt, off int64) (size int64, pos uint32, err error) {
 	return size, binary.LittleEndian.Uint32(head[13:]), nil
 }
 
-// formatOf reads the event that describes the others of a file.
+// formatOf reads a file's format description event.
 func formatOf(f io.ReaderAt) ([]byte, error) {
 	size, _, err := sizeAt(f, int64(len(replication.BinLogFileHeader)))
 	if err != nil || size > sendSize {
-		return nil, cmp.Or(err, errors.New("the first event describes nothing"))
+		return nil, cmp.Or(err, errors.New("the first event is not a format description"))
 	}
 	e := make([]byte, size)
 	_, err = f.ReadAt(e, int64(len(replication.BinLogFileHeader)))
 	return e, err
 }
 
-// beat sends a heartbeat from time to time. A replica stops its receiver at one that names
-// no file it knows, or a position below its own, so none is sent that cannot be right.
+// beat periodically sends a heartbeat. A replica stops its receiver if a heartbeat names an unknown
+// file or a position below its own, so heartbeats that could be wrong are skipped.
 func (d *dump) beat() error {
 	if d.number == 0 || d.pos > math.MaxUint32 || time.Since(d.beatAt) < heartbeat {
 		return nil
@@ -362,7 +362,7 @@ func (d *dump) beat() error {
 	return d.send(d.event(replication.HEARTBEAT_EVENT, 0, uint32(d.pos), []byte(logstore.Name("", d.number))))
 }
 
-// event makes one of the server's own.
+// event builds an artificial event.
 func (d *dump) event(kind replication.EventType, flags uint16, pos uint32, body []byte) []byte {
 	size := replication.EventHeaderSize + len(body)
 	if d.sums {

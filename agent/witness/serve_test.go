@@ -35,7 +35,7 @@ func TestServesTaggedGTIDs(t *testing.T) {
 
 	must(t, b.Follow(ctx, mysqlctl.Source{Host: r.cfg.Host, Port: r.cfg.Port, User: replicaUser, Password: secret}, false))
 	for _, number := range []string{"72057594037927936", "36028797018963967"} {
-		time.Sleep(heartbeat + 2*lookEvery)
+		time.Sleep(heartbeat + 2*pollEvery)
 		if c := b.MustStatus().Replica; c.IOState != "Yes" || c.IOError.Number != 0 {
 			t.Fatalf("the replica that lacks nothing: %+v", c)
 		}

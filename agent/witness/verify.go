@@ -15,10 +15,10 @@ import (
 
 const (
 	verifyEvery = time.Minute
-	// verifyShare limits verification of a large log to one part in so many of the time.
+	// verifyShare limits verification of a large log to 1/verifyShare of the time.
 	verifyShare = 100
-	// verifiedBound is how long a seal waits for the first verification. It is asked again.
-	verifiedBound = 300 * time.Millisecond
+	// verifyTimeout is how long a seal waits for the first verification. The order is retried.
+	verifyTimeout = 300 * time.Millisecond
 )
 
 // Verified returns an error until all files have been read once. Before that, the position
@@ -28,13 +28,13 @@ func (l *Log) Verified(ctx context.Context) error {
 	case <-l.verified:
 		return nil
 	case <-ctx.Done():
-	case <-time.After(verifiedBound):
+	case <-time.After(verifyTimeout):
 	}
 	return coded.Refused(coded.CodeBusy, "the agent is still verifying its log in %s", l.cfg.Dir)
 }
 
-// keepVerifying reads the whole log after the start, and then from time to time.
-func (l *Log) keepVerifying(ctx context.Context) {
+// verifyLoop reads the whole log after the start, and then from time to time.
+func (l *Log) verifyLoop(ctx context.Context) {
 	for {
 		began := time.Now()
 		pause := purgeEvery
@@ -50,7 +50,7 @@ func (l *Log) keepVerifying(ctx context.Context) {
 	}
 }
 
-// verify replaces the log if it is damaged. An error means that this is not known.
+// verify replaces the log if it is damaged. An error means that the check was inconclusive.
 func (l *Log) verify(ctx context.Context) error {
 	l.files.Lock()
 	rewrites := l.rewrites
@@ -66,7 +66,7 @@ func (l *Log) verify(ctx context.Context) error {
 	l.files.Lock()
 	defer l.files.Unlock()
 	if l.rewrites != rewrites {
-		return errors.New("it was cut while it was being read")
+		return errors.New("the log was truncated while it was being read")
 	}
 	return l.failed(l.replaceDamaged(err))
 }
@@ -84,5 +84,5 @@ func (l *Log) replaceDamaged(cause error) error {
 			return err
 		}
 	}
-	return l.beginAnew(gtid.Set{})
+	return l.reset(gtid.Set{})
 }

@@ -1,6 +1,6 @@
-// Package witness keeps the primary's binary log. It receives the log as a replica does, makes it
-// durable, acknowledges it, and gives it to whoever becomes the next primary and lacks its end. That is
-// all that a witness has in the place of a mysqld; an agent may do it beside one, too.
+// Package witness stores the primary's binary log. It receives the log as a replica does, syncs and
+// acknowledges it, and serves it to a new primary that lacks the last transactions. A witness runs this
+// instead of a mysqld; an agent may also run it alongside its mysqld.
 package witness
 
 import (
@@ -24,25 +24,25 @@ import (
 
 const (
 	fileSize = 64 << 20
-	// besideSize is that of a file beside a mysqld, which has nearly all of it: little is to be looked through.
-	besideSize = 8 << 20
-	// connectPause is between two tries to reach the source.
+	// agentFileSize is the file size when running alongside a mysqld. Small files keep scans short.
+	agentFileSize = 8 << 20
+	// connectPause is the delay between connection attempts.
 	connectPause = 300 * time.Millisecond
-	// followBound is how long an order to follow waits for the connection.
-	followBound = 2 * time.Second
-	purgeEvery  = 5 * time.Second
-	// stopBound is how long Stop waits for the disk. A replica has one second for its seal.
-	stopBound = 400 * time.Millisecond
-	// renewBound is how long it may take to remove all files.
-	renewBound = 10 * time.Second
+	// followTimeout is how long an order to follow waits for the connection.
+	followTimeout = 2 * time.Second
+	purgeEvery    = 5 * time.Second
+	// stopTimeout is how long Stop waits for the disk. A replica has one second for its seal.
+	stopTimeout = 400 * time.Millisecond
+	// resetTimeout is how long it may take to remove all files.
+	resetTimeout = 10 * time.Second
 )
 
-// Config is what a log is made from.
+// Config configures a Log.
 type Config struct {
 	Dir  string
-	Host string // where others find it,
-	Port int    // and it listens
-	// ServerID is its own, and beside a mysqld that one's: a source counts the acknowledgements of both as one.
+	Host string // advertised host
+	Port int    // listening port
+	// ServerID is the log's server_id. Alongside a mysqld it is mysqld's, so that the source counts both as one acker.
 	ServerID func() uint32
 	Limit    int64 // bytes of all files
 	// Marks are directories outside Dir in which the node named Node records how much of the log
@@ -51,15 +51,15 @@ type Config struct {
 	Node  string
 	// OnLost, if set, is called before a damaged log is replaced.
 	OnLost func() error
-	// Beside, if set, gives the server_uuid of the mysqld that this log is kept beside, and acknowledges for.
+	// Beside, if set, returns the server_uuid of the local mysqld for which this log acknowledges.
 	Beside func() string
-	// Held is what all hosts with a mysqld have, or the one that it is beside: nobody will ask for it.
+	// Held returns transactions that no replica will request: all data hosts, or the local mysqld, have them.
 	Held func() gtid.Set
-	// Pause, if set, is for how long an acknowledgement is held back.
+	// Pause, if set, returns how long to delay an acknowledgement.
 	Pause func() time.Duration
-	// Password is that of a member's replication account.
+	// Password returns the password of a member's replication account.
 	Password func(user string) (password string, known bool)
-	// TLS says by what a source is known; nil: it has none.
+	// TLS returns how to verify a source, or nil for a connection without TLS.
 	TLS func(ctx context.Context, host string, port int) (*tls.Config, error)
 	Log *slog.Logger
 }
@@ -77,7 +77,7 @@ type Log struct {
 	marks     *logstore.Marks
 	room      xtra.Meter
 	oversized *mysqlctl.Begun // the next transaction, if it does not fit on the disk
-	rewrites  int             // counts the times that the log was cut or replaced
+	rewrites  int             // how often the log was truncated or replaced
 
 	mu     sync.Mutex
 	seen   status
@@ -96,7 +96,7 @@ type target struct {
 	log string // the identity of the log that may acknowledge
 }
 
-// status is what reports say.
+// status is the log's state as shown in reports.
 type status struct {
 	uuid      string
 	has       gtid.Set          // durable, or before the log
@@ -113,7 +113,7 @@ type status struct {
 	err       string
 	errno     int
 	broken    string   // the files cannot be used
-	goal      gtid.Set // what the source had executed when it was reached last
+	goal      gtid.Set // the source's gtid_executed at the last connect
 }
 
 // Open opens the log, or makes a new one.
@@ -139,7 +139,7 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Lend serves the log at a port, 0 for any, until end is called.
+// Lend serves the log on a port (0 for any) until end is called.
 func (l *Log) Lend(ctx context.Context, at int) (port int, end func(), err error) {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(l.cfg.Host, fmt.Sprint(at)))
 	if err != nil {
@@ -156,12 +156,12 @@ func (l *Log) Lend(ctx context.Context, at int) (port int, end func(), err error
 	}, nil
 }
 
-// Certificates are by what others know this server.
+// Certificates returns the certificates with which replicas verify this server.
 func (l *Log) Certificates() mysqlctl.Certificates {
 	return mysqlctl.Certificates{Chain: encode(l.cert)}
 }
 
-// Run receives and purges until ctx ends, and serves, unless it is beside a mysqld: see [Log.Lend].
+// Run receives and purges until ctx is done. A witness also serves its log; an agent uses [Log.Lend].
 func (l *Log) Run(ctx context.Context) error {
 	end := func() {}
 	if l.cfg.Beside == nil {
@@ -174,7 +174,7 @@ func (l *Log) Run(ctx context.Context) error {
 	l.run = ctx
 	l.mu.Unlock()
 	var wg sync.WaitGroup
-	wg.Go(func() { l.keepVerifying(ctx) })
+	wg.Go(func() { l.verifyLoop(ctx) })
 	wg.Go(func() {
 		for tick := time.NewTicker(purgeEvery); ; {
 			select {
@@ -184,7 +184,7 @@ func (l *Log) Run(ctx context.Context) error {
 			case <-tick.C:
 				l.purge()
 				if err := l.marks.Sync(); err != nil {
-					l.cfg.Log.Debug("the marks of the log are not synced", "err", err)
+					l.cfg.Log.Debug("cannot sync the log's durability marks", "err", err)
 				}
 			}
 		}
@@ -199,10 +199,10 @@ func (l *Log) Run(ctx context.Context) error {
 	return l.files.within(stallAfter, func() error { return errors.Join(l.store.Close(), l.marks.Close()) })
 }
 
-// Follow receives from a source from now on. It returns when it is connected, or with the reason
-// for which it is not: it tries on then.
+// Follow starts receiving from a source. It returns once connected, or with the connection error,
+// in which case it keeps retrying in the background.
 func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
-	if err := l.stop(followBound); err != nil {
+	if err := l.stop(followTimeout); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -224,7 +224,7 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 	select {
 	case err := <-first:
 		return err
-	case <-time.After(followBound):
+	case <-time.After(followTimeout):
 		return fmt.Errorf("%w: %s:%d does not answer", mysqlctl.ErrNotConnected, from.Host, from.Port)
 	case <-ctx.Done():
 		return ctx.Err()
@@ -268,7 +268,7 @@ func (l *Log) foldRecent() {
 	}
 }
 
-// Seal ends every acknowledgement, and makes all durable that was received.
+// Seal stops acknowledging and syncs everything received.
 func (l *Log) Seal() error { return l.seal(stallAfter) }
 
 func (l *Log) seal(limit time.Duration) error {
@@ -280,7 +280,7 @@ func (l *Log) seal(limit time.Duration) error {
 		if err := l.sync(); err != nil {
 			return err
 		}
-		return l.note()
+		return l.publish()
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -297,7 +297,7 @@ func (l *Log) Stop() {
 	if sealed {
 		return
 	}
-	if err := l.seal(stopBound); err != nil {
+	if err := l.seal(stopTimeout); err != nil {
 		l.cfg.Log.Warn("the end of the agent's log is not durable", "err", err)
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -305,7 +305,7 @@ func (l *Log) Stop() {
 	}
 }
 
-// Fill says how the log is.
+// Fill adds the log's state to a report.
 func (l *Log) Fill(r *raftfsm.Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -332,7 +332,7 @@ func (l *Log) Fill(r *raftfsm.Report) {
 	}
 }
 
-// Receives says from where it was told to receive, if it was, and whether it is connected.
+// Receives returns the configured source, if any, and whether the receiver is connected.
 func (l *Log) Receives() (from *raftfsm.Source, connected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -343,31 +343,31 @@ func (l *Log) Receives() (from *raftfsm.Source, connected bool) {
 	return &src, l.seen.connected
 }
 
-// Stalled says that an operation on the files has not returned for a while.
+// Stalled reports whether an operation on the files has not returned for a while.
 func (l *Log) Stalled() bool { return l.files.stalled() }
 
-// Hears says how long ago something came from the source, and which long transaction is coming, if one is.
-func (l *Log) Hears() (silence time.Duration, long string) {
+// Activity returns the time since data last arrived, and the long transaction in transit, if any.
+func (l *Log) Activity() (silence time.Duration, long string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Since(l.seen.heard), l.seen.long
 }
 
-// Connection says for how long the receiver has been connected, or has not been and why.
+// Connection returns how long the receiver has been connected or disconnected, and the last failure.
 func (l *Log) Connection() (lasted time.Duration, failure string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Since(l.seen.since), l.seen.err
 }
 
-// Level says that it has all that its source had when they were connected.
-func (l *Log) Level() bool {
+// CaughtUp reports whether the log has everything that the source had when the receiver connected.
+func (l *Log) CaughtUp() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.seen.connected && l.seen.has.Contains(l.seen.goal)
 }
 
-// Unfit says why it cannot go on: its files cannot be written, stall, or have grown to their limit.
+// Unfit returns an error if the files cannot be written, are stalled, or have reached their size limit.
 func (l *Log) Unfit() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -384,10 +384,10 @@ func (l *Log) Unfit() error {
 	return nil
 }
 
-// full is for those who have l.mu.
+// full reports whether the log exceeds its limit. The caller holds l.mu.
 func (l *Log) full() bool { return l.cfg.Limit > 0 && l.seen.size > l.cfg.Limit }
 
-// Position is all that is durable, and of which log.
+// Position returns the durable transactions and the log's identity.
 func (l *Log) Position() (set gtid.Set, uuid string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,10 +23,10 @@ const (
 	yieldFor = 2 * time.Second
 )
 
-// pace delays acknowledgements when mysqld applies more slowly than its agent receives, to limit the
+// throttle delays acknowledgements when mysqld applies more slowly than its agent receives, to limit the
 // takeover time. It does not while the applier is blocked by a long statement or a lock, since
 // fewer writes would not help.
-type pace struct {
+type throttle struct {
 	mu       sync.Mutex
 	began    time.Time
 	meter    raftfsm.ApplyMeter
@@ -36,7 +36,7 @@ type pace struct {
 	yields   time.Time // until then mysqld is given time to catch up with the agent
 }
 
-func (p *pace) now() time.Duration {
+func (p *throttle) now() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if time.Now().Before(p.yields) {
@@ -46,14 +46,14 @@ func (p *pace) now() time.Duration {
 }
 
 // yield slows writers for a moment, while mysqld takes over from the agent.
-func (p *pace) yield(now time.Time) {
+func (p *throttle) yield(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.yields = now.Add(yieldFor)
 }
 
 // release ends every pause.
-func (p *pace) release() {
+func (p *throttle) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.pause, p.yields = 0, time.Time{}
@@ -61,7 +61,7 @@ func (p *pace) release() {
 
 // observe records the applier's progress. most is the takeover limit, or 0 if delaying cannot help.
 // Time during which the applier is stopped or blocked does not count toward its speed.
-func (p *pace) observe(now time.Time, executed, backlog uint64, runs bool, most time.Duration) {
+func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, most time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.began.IsZero() {
@@ -83,7 +83,7 @@ func (p *pace) observe(now time.Time, executed, backlog uint64, runs bool, most 
 }
 
 // report adds a problem if writers are being slowed down for the applier.
-func (p *pace) report(st *mysqlctl.Status) {
+func (p *throttle) report(st *mysqlctl.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.pause >= shownPause {

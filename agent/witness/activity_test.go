@@ -19,22 +19,22 @@ func TestOnlyALongTransactionIsProgress(t *testing.T) {
 	a := &acker{l: l}
 	for n := range uint64(3) {
 		a.heard = time.Time{}
-		a.hear(&mysqlctl.Begun{Number: n}, true)
+		a.recordActivity(&mysqlctl.Begun{Number: n}, true)
 		a.heard = time.Time{}
-		a.hear(nil, true)
+		a.recordActivity(nil, true)
 	}
-	if _, long := l.Hears(); long != "" || progress() != 0 {
+	if _, long := l.Activity(); long != "" || progress() != 0 {
 		t.Errorf("short transactions: %q, progress %s ago", long, progress())
 	}
 	a.began = a.began.Add(-time.Second)
 	a.heard = time.Time{}
-	a.hear(nil, true)
-	if _, long := l.Hears(); long != ":2" || progress() == 0 || progress() > time.Second {
+	a.recordActivity(nil, true)
+	if _, long := l.Activity(); long != ":2" || progress() == 0 || progress() > time.Second {
 		t.Errorf("a long one: %q, progress %s ago", long, progress())
 	}
 	a.heard = time.Time{}
-	a.hear(nil, false)
-	if _, long := l.Hears(); long != "" || progress() == 0 {
+	a.recordActivity(nil, false)
+	if _, long := l.Activity(); long != "" || progress() == 0 {
 		t.Errorf("a heartbeat behind it: %q, progress %s ago", long, progress())
 	}
 }

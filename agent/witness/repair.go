@@ -5,10 +5,10 @@ import (
 	"ha/xtra"
 )
 
-// someRoom has to be written before files that could not be are tried again.
-const someRoom = 1 << 20
+// probeSize is the size of the test write that must succeed after a write failure.
+const probeSize = 1 << 20
 
-// failed has reports say that the files cannot be written, until they can.
+// failed marks the files as unwritable in reports until they recover.
 func (l *Log) failed(err error) error {
 	if err != nil {
 		l.mu.Lock()
@@ -22,7 +22,7 @@ func (l *Log) failed(err error) error {
 // refused at its start, and not again and again when most of it has been written. The caller
 // holds l.files.
 func (l *Log) reserve(e mysqlctl.Sent) error {
-	if e.Begins != nil && e.Begins.Length > someRoom {
+	if e.Begins != nil && e.Begins.Length > probeSize {
 		if err := xtra.CheckRoom(l.cfg.Dir, e.Begins.Length); err != nil {
 			l.oversized = e.Begins
 			return err
@@ -31,37 +31,36 @@ func (l *Log) reserve(e mysqlctl.Sent) error {
 	return l.room.Take(len(e.Raw))
 }
 
-// tryRoom checks that files that could not be written have room again. A witness skips a
+// checkFreeSpace checks whether there is free space again after a write failure. A witness skips a
 // transaction that does not fit once all servers have it. The caller holds l.files.
-func (l *Log) tryRoom() error {
+func (l *Log) checkFreeSpace() error {
 	if b := l.oversized; b != nil {
-		err := xtra.CheckRoom(l.cfg.Dir, b.Length+someRoom)
+		err := xtra.CheckRoom(l.cfg.Dir, b.Length+probeSize)
 		if held := l.cfg.Held(); err != nil && l.cfg.Beside == nil && held.Has(b.UUID, b.Tag, b.Number) {
-			err = l.beginAnew(held)
+			err = l.reset(held)
 		}
 		if err != nil {
 			return err
 		}
 		l.oversized = nil
 	}
-	if err := xtra.CheckRoom(l.cfg.Dir, someRoom); err != nil {
+	if err := xtra.CheckRoom(l.cfg.Dir, probeSize); err != nil {
 		return err
 	}
-	return xtra.TryRoom(l.cfg.Dir, someRoom)
+	return xtra.TryRoom(l.cfg.Dir, probeSize)
 }
 
-// Mend drops what was being written when the connection ended, and tries files anew that could not
-// be written.
-func (l *Log) Mend() error { return l.files.within(stallAfter, l.mendLocked) }
+// Repair discards the partial transaction of a lost connection and retries files after a write failure.
+func (l *Log) Repair() error { return l.files.within(stallAfter, l.repairLocked) }
 
-// mend is Mend for the receiver, which waits for the disk as long as it takes.
-func (l *Log) mend() error {
+// repair is Repair for the receiver, which waits for the disk as long as it takes.
+func (l *Log) repair() error {
 	l.files.Lock()
 	defer l.files.Unlock()
-	return l.mendLocked()
+	return l.repairLocked()
 }
 
-func (l *Log) mendLocked() error {
+func (l *Log) repairLocked() error {
 	l.mu.Lock()
 	broken := l.seen.broken != ""
 	l.mu.Unlock()
@@ -69,8 +68,8 @@ func (l *Log) mendLocked() error {
 		return nil
 	}
 	err := l.reopen()
-	if err == nil && broken { // files open on a full disk too
-		err = l.tryRoom()
+	if err == nil && broken { // opening succeeds even on a full disk
+		err = l.checkFreeSpace()
 	}
 	if err != nil {
 		return l.failed(err)

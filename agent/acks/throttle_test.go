@@ -10,7 +10,7 @@ import (
 
 // An applier that is level now and then, as few write, is not taken for a slow one.
 func TestPaceOfAQuickApplier(t *testing.T) {
-	var p pace
+	var p throttle
 	now, executed := time.Now(), uint64(0)
 	for i := range 200 {
 		now, executed = now.Add(200*time.Millisecond), executed+5
@@ -23,7 +23,7 @@ func TestPaceOfAQuickApplier(t *testing.T) {
 // The applier of a former primary begins late and then catches up at once. A moment's backlog later is no
 // reason to hold writers back: in the next switchover they would wait for this replica alone.
 func TestPaceOfAnApplierThatBeginsLate(t *testing.T) {
-	var p pace
+	var p throttle
 	now := time.Now()
 	for _, l := range []struct {
 		after             time.Duration
@@ -48,7 +48,7 @@ func TestPaceOfAnApplierThatBeginsLate(t *testing.T) {
 // level, long before a takeover takes too long; then they go on.
 func TestPace(t *testing.T) {
 	const most, step, writers, applies = 5 * time.Second, 200 * time.Millisecond, 32, 500.0
-	var p pace
+	var p throttle
 	now := time.Now()
 	var executed, backlog float64
 	for range 5 * 60 {
@@ -76,7 +76,7 @@ func TestPace(t *testing.T) {
 // reason afterwards. When they are, the status says so.
 func TestPaceOfALongStatement(t *testing.T) {
 	const most, step = 5 * time.Second, 200 * time.Millisecond
-	var p pace
+	var p throttle
 	now, executed := time.Now(), uint64(0)
 	look := func(applied, backlog uint64) {
 		now, executed = now.Add(step), executed+applied

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// turn serializes changes of who acknowledges. Orders take priority and cancel the agent's own steps.
-type turn struct {
+// orderLock serializes changes of who acknowledges. Orders take priority and cancel the agent's own steps.
+type orderLock struct {
 	busy sync.Mutex
 
 	mu     sync.Mutex
@@ -15,7 +15,7 @@ type turn struct {
 }
 
 // take acquires the lock for an order.
-func (t *turn) take() (release func()) {
+func (t *orderLock) take() (release func()) {
 	t.mu.Lock()
 	t.orders++
 	if t.cancel != nil {
@@ -32,21 +32,21 @@ func (t *turn) take() (release func()) {
 }
 
 // ordered reports whether an order holds or waits for the lock.
-func (t *turn) ordered() bool {
+func (t *orderLock) ordered() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.orders > 0
 }
 
 // changes reports whether one of the agent's own steps is running.
-func (t *turn) changes() bool {
+func (t *orderLock) changes() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.cancel != nil
 }
 
 // aside calls f, unless there is an order.
-func (t *turn) aside(ctx context.Context, f func(ctx context.Context)) {
+func (t *orderLock) aside(ctx context.Context, f func(ctx context.Context)) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	t.mu.Lock()
