@@ -272,7 +272,7 @@ func TestWhoAcknowledges(t *testing.T) {
 
 // The only acker's mysqld and agent take turns: commits do not wait for the second that a source may take to
 // listen to the new one, and the replica never seems to have stopped.
-func TestTurnsAreUnnoticed(t *testing.T) {
+func TestHandoverIsTransparent(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	r.follow()

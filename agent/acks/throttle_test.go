@@ -9,7 +9,7 @@ import (
 )
 
 // An applier that is level now and then, as few write, is not taken for a slow one.
-func TestPaceOfAQuickApplier(t *testing.T) {
+func TestThrottleWithFastApplier(t *testing.T) {
 	var p throttle
 	now, executed := time.Now(), uint64(0)
 	for i := range 200 {
@@ -22,7 +22,7 @@ func TestPaceOfAQuickApplier(t *testing.T) {
 
 // The applier of a former primary begins late and then catches up at once. A moment's backlog later is no
 // reason to hold writers back: in the next switchover they would wait for this replica alone.
-func TestPaceOfAnApplierThatBeginsLate(t *testing.T) {
+func TestThrottleWithLateApplier(t *testing.T) {
 	var p throttle
 	now := time.Now()
 	for _, l := range []struct {
@@ -74,7 +74,7 @@ func TestPace(t *testing.T) {
 
 // Writers are not slowed down while the applier stands at one long statement, nor for that
 // reason afterwards. When they are, the status says so.
-func TestPaceOfALongStatement(t *testing.T) {
+func TestThrottleWithLongStatement(t *testing.T) {
 	const most, step = 5 * time.Second, 200 * time.Millisecond
 	var p throttle
 	now, executed := time.Now(), uint64(0)

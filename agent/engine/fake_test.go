@@ -160,7 +160,7 @@ func TestToolIsMissing(t *testing.T) {
 }
 
 // A donor that says it sent something else than what came.
-func TestSumsDiffer(t *testing.T) {
+func TestChecksumMismatch(t *testing.T) {
 	fakes(t, "")
 	end := api.CopyEnd{Bytes: 4, Server: "9.7.4"}
 	addr, client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -63,7 +63,7 @@ func TestEnginesOfAHost(t *testing.T) {
 
 // What the replicated state calls an engine and what copies with one go by the same
 // names; and an agent that cannot give a copy says so.
-func TestEnginesThatCannot(t *testing.T) {
+func TestUnusableEngines(t *testing.T) {
 	a := &service{Env: cluster.New(&component.Env{}).Env}
 	for _, e := range raftfsm.Engines {
 		o := raftfsm.Order{Copying: raftfsm.Copying{Engine: e}, Source: &raftfsm.Source{Node: "n9"}}
