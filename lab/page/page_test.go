@@ -43,7 +43,7 @@ func situations(t *testing.T) []situation {
 	return []situation{
 		{"well", judged(well), old, "ok", "Clients can write", "Nothing is wrong."},
 		{"failing-over", recorded(t, "no_primary"), failing(old, 3*time.Second), "bad", "Clients cannot write", "mysqld of n1 is gone. A new primary is being chosen."},
-		{"degraded", recorded(t, "degraded"), now, "warn", "Clients can write, but n3 is down", "If the host of n1 is lost, nobody takes over: 1 of 3 voting agents would be left"},
+		{"degraded", recorded(t, "degraded"), now, "warn", "Clients can write, but n3 is down", "If the host of n1 is lost, no node takes over: 1 of 3 voting agents would be left"},
 		{"copying", recorded(t, "rebuild"), now, "warn", "Clients can write, but n3 is being copied", "If the host of n1 is lost, n2 takes over within 1.5 s."},
 		{"after-a-failover", recorded(t, "ok"), now, "ok", "Clients can write", "n1 became the primary "},
 		{"no-quorum", recorded(t, "no_quorum"), old, "bad", "Unclear whether clients can write", "1 of 3 voting agents answer and 2 are needed. If n1 or n3 runs, open this page there."},
