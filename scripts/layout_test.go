@@ -15,77 +15,154 @@ import (
 	"testing"
 )
 
-// The packages have an order, and these tests keep it:
-//
-//	main → commands → agent → {raftfsm, mysqlctl, vip, xtra, gossip}
-//	{raftfsm, mysqlctl, xtra} → mysqlctl/gtid, and all may import size and coded
-//
-// Adapters import neither raftfsm nor each other, and raftfsm is pure.
-
 const module = "ha"
 
-// mayImport says for each layer which other layers it may import. A layer is a
-// directory of the top level with all below it; mysqlctl/gtid is one of its own.
-var mayImport = map[string][]string{
-	"main":          {"commands"},
-	"commands":      {"agent", "size", "coded"},
-	"agent":         {"raftfsm", "mysqlctl", "mysqlctl/gtid", "vip", "xtra", "gossip", "size", "coded"},
-	"raftfsm":       {"mysqlctl/gtid", "size"},
-	"mysqlctl":      {"mysqlctl/gtid"},
-	"mysqlctl/gtid": {},
-	"vip":           {"coded"},
-	"xtra":          {"mysqlctl/gtid"},
-	"gossip":        {},
-	"size":          {},
-	"coded":         {},
+// rule says what the packages in a directory may import from this module: every package of a lower
+// layer, and those listed in also. The rule of the nearest directory above a package applies to it.
+type rule struct {
+	layer int
+	also  string
+	// only means that lower layers are not allowed, except for those listed in also and layer 0.
+	only bool
 }
 
-// topLevel are the directories that the repository may have.
+// rules covers every package of the product. Names in also are relative to the module, and a
+// final * matches any suffix.
+var rules = map[string]rule{
+	// Helpers and shared vocabulary.
+	"internal":          {layer: 0},
+	"internal/schedule": {layer: 0, also: "mysqlctl/gtid"},
+	"coded":             {layer: 0},
+	"coded/codes":       {layer: 0, also: "coded"},
+	"mysqlctl/gtid":     {layer: 0},
+
+	// The decision core, and adapters that know neither the core nor each other.
+	"raftfsm":            {layer: 1},
+	"raftfsm/sim":        {layer: 1, also: "raftfsm"},
+	"gossip":             {layer: 1},
+	"vip":                {layer: 1},
+	"wire":               {layer: 1},
+	"xtra":               {layer: 1},
+	"mysqlctl":           {layer: 1, also: "mysqlctl/*"},
+	"mysqlctl/flavor":    {layer: 1},
+	"mysqlctl/osuser":    {layer: 1},
+	"mysqlctl/process":   {layer: 1},
+	"mysqlctl/datadir":   {layer: 1},
+	"mysqlctl/binlog":    {layer: 1, also: "mysqlctl/flavor"},
+	"mysqlctl/logstore":  {layer: 1, also: "mysqlctl/binlog"},
+	"mysqlctl/conn":      {layer: 1, also: "mysqlctl/flavor mysqlctl/process"},
+	"mysqlctl/compare":   {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},
+	"mysqlctl/mysqltest": {layer: 1, also: "mysqlctl mysqlctl/*"},
+	"raftnode":           {layer: 1, also: "raftfsm wire"},
+
+	// Configuration and the protocol.
+	"config":      {layer: 2},
+	"config/host": {layer: 2, also: "config"},
+	"api":         {layer: 2},
+	"api/local":   {layer: 2, also: "api config"},
+	"api/locate":  {layer: 2, also: "api config"},
+	"api/stream":  {layer: 2, also: "api"},
+
+	// Features that the client uses too.
+	"status":           {layer: 3},
+	"status/explain":   {layer: 3, also: "status"},
+	"doctor":           {layer: 3},
+	"verify":           {layer: 3},
+	"backup/archive":   {layer: 3},
+	"backup":           {layer: 3, also: "backup/archive"},
+	"backup/s3":        {layer: 3, also: "backup backup/archive backup/s3"},
+	"backup/scheduler": {layer: 3, also: "backup backup/*"},
+
+	// The daemon's foundations. Each part of the node imports only those before it.
+	"agent/node/internal":   {layer: 4},
+	"agent/node/nodetest":   {layer: 4},
+	"agent/node/lease":      {layer: 4, also: "agent/node/internal/*"},
+	"agent/node/supervisor": {layer: 4, also: "agent/node/internal/* agent/node/lease"},
+	"agent/node/fence":      {layer: 4, also: "agent/node/internal/* agent/node/lease agent/node/supervisor"},
+	"agent/node/observer":   {layer: 4, also: "agent/node/internal/* agent/node/lease agent/node/supervisor agent/node/fence"},
+	"agent/node/rebuild":    {layer: 4, also: "agent/node/internal/* agent/node/lease agent/node/supervisor agent/node/fence"},
+	"agent/node":            {layer: 4, also: "agent/node/*"},
+	"agent/coordinator":     {layer: 4},
+	"agent/rpc":             {layer: 4, also: "agent/coordinator"},
+	"agent/component":       {layer: 4, also: "agent/node agent/node/*"},
+	"agent/cluster":         {layer: 4, also: "agent/component agent/coordinator agent/rpc"},
+	"agent/shutdown":        {layer: 4, also: "agent/node/*"},
+	"agent/web":             {layer: 4},
+	"agent/metrics":         {layer: 4, also: "agent/web"},
+
+	// Components. One that imports no other component needs no line.
+	"agent/*":         {layer: 5},
+	"agent/acker":     {layer: 5, also: "agent/acks agent/witness"},
+	"agent/acks":      {layer: 5, also: "agent/witness"},
+	"agent/address":   {layer: 5, also: "agent/hook"},
+	"agent/binlogs":   {layer: 5, also: "agent/purge"},
+	"agent/endpoint":  {layer: 5, also: "agent/address agent/hook"},
+	"agent/integrity": {layer: 5, also: "agent/localdb"},
+	"agent/localdb":   {layer: 5, also: "agent/sysvar"},
+	"agent/transfer":  {layer: 5, also: "agent/engine agent/localdb"},
+
+	// Wiring and the command line.
+	"agent":      {layer: 6},
+	"commands/*": {layer: 7},
+	"commands":   {layer: 8},
+	"":           {layer: 9, also: "commands", only: true},
+}
+
+// ruleOf returns the rule for a directory ("" is the top).
+func ruleOf(dir string) (rule, bool) {
+	for d := dir; d != "."; d = path.Dir(d) {
+		if r, ok := rules[d]; ok {
+			return r, true
+		}
+		if r, ok := rules[path.Dir(d)+"/*"]; ok {
+			return r, true
+		}
+	}
+	return rule{}, false
+}
+
+// allows reports whether a package with this rule may import the package in dir.
+func (r rule) allows(dir string) bool {
+	for name := range strings.FieldsSeq(r.also) {
+		if prefix, ok := strings.CutSuffix(name, "*"); name == dir || ok && strings.HasPrefix(dir, prefix) {
+			return true
+		}
+	}
+	other, ok := ruleOf(dir)
+	return ok && other.layer < r.layer && (!r.only || other.layer == 0)
+}
+
+// topLevel lists the directories that the repository may have.
 var topLevel = []string{
-	"commands", "agent", "raftfsm", "mysqlctl", "vip", "xtra", "gossip", "size", "coded", "testdata",
-	"docs", "deploy", "scripts", "tools", "bench", "lab", ".ci",
+	"agent", "api", "backup", "coded", "commands", "config", "doctor", "gossip", "internal", "mysqlctl", "raftfsm",
+	"raftnode", "status", "verify", "vip", "wire", "xtra",
+	"testdata", "docs", "deploy", "scripts", "tools", "bench", "lab", ".ci",
 }
 
-// source is one Go file, with all that the checks look at.
+// source is one parsed Go file.
 type source struct {
 	path string // relative to the repository, with slashes
 	fset *token.FileSet
 	file *ast.File
 }
 
-func (s source) test() bool    { return strings.HasSuffix(s.path, "_test.go") }
-func (s source) pkg() string   { return strings.TrimPrefix(path.Dir(s.path), ".") }
-func (s source) layer() string { return layerOf(s.pkg()) }
-func (s source) driver() bool  { return isDriver(s.layer()) }
+func (s source) test() bool  { return strings.HasSuffix(s.path, "_test.go") }
+func (s source) pkg() string { return strings.TrimPrefix(path.Dir(s.path), ".") }
 func (s source) at(n ast.Node) string {
 	return fmt.Sprintf("%s:%d", s.path, s.fset.Position(n.Pos()).Line)
 }
 
-// layerOf turns a directory ("" is the top) into its layer.
-func layerOf(dir string) string {
-	first, rest, _ := strings.Cut(dir, "/")
-	switch {
-	case dir == "":
-		return "main"
-	case first == "mysqlctl" && (rest == "gtid" || strings.HasPrefix(rest, "gtid/")):
-		return "mysqlctl/gtid"
-	}
-	return first
+// isDriver reports whether a directory runs the product from outside. Such a package may import
+// everything, and the product must not import it.
+func isDriver(dir string) bool {
+	top, _, _ := strings.Cut(dir, "/")
+	return slices.Contains([]string{"bench", "lab", "scripts", "tools", "deploy"}, top)
 }
 
-// isDriver says whether a layer drives the product from outside (benchmarks, the
-// lab, scripts): it may import everything, and nothing may import it.
-func isDriver(layer string) bool {
-	return slices.Contains([]string{"bench", "lab", "scripts", "tools", "deploy"}, layer)
-}
+// isTestHelper reports whether a directory holds a package for tests only, such as mysqlctl/mysqltest.
+func isTestHelper(dir string) bool { return dir == "raftfsm/sim" || strings.HasSuffix(dir, "test") }
 
-// isTestHelper says whether a directory holds a package for tests only, such as
-// mysqlctl/mysqltest: its last element is a word that ends in "test".
-func isTestHelper(dir string) bool {
-	return dir != "" && strings.HasSuffix(path.Base(dir), "test")
-}
-
-// imports gives the file's imports as path → the spec.
+// imports returns the file's imports by path.
 func (s source) imports() map[string]*ast.ImportSpec {
 	m := make(map[string]*ast.ImportSpec)
 	for _, spec := range s.file.Imports {
@@ -96,17 +173,17 @@ func (s source) imports() map[string]*ast.ImportSpec {
 	return m
 }
 
-// checkArrows returns a line for each import that goes against the arrows.
-func checkArrows(sources []source) []string {
+// checkImports returns a line for each import that breaks the rules. A test may also import the
+// packages of its own layer, and test helpers.
+func checkImports(sources []source) []string {
 	var bad []string
 	for _, s := range sources {
-		if s.driver() {
+		if isDriver(s.pkg()) {
 			continue
 		}
-		from := s.layer()
-		allowed, known := mayImport[from]
+		own, known := ruleOf(s.pkg())
 		if !known {
-			bad = append(bad, fmt.Sprintf("%s: a Go package has no place in %s", s.path, s.pkg()))
+			bad = append(bad, fmt.Sprintf("%s: package %s has no rule", s.path, s.pkg()))
 			continue
 		}
 		for imported, spec := range s.imports() {
@@ -114,18 +191,17 @@ func checkArrows(sources []source) []string {
 				continue
 			}
 			dir := strings.TrimPrefix(strings.TrimPrefix(imported, module), "/")
-			to := layerOf(dir)
-			inTest := s.test() || isTestHelper(s.pkg())
+			other, ruled := ruleOf(dir)
 			switch {
-			case isDriver(to):
-				bad = append(bad, fmt.Sprintf("%s: %s may be imported by nobody", s.at(spec), to))
+			case isDriver(dir):
+				bad = append(bad, fmt.Sprintf("%s: the product must not import %s", s.at(spec), imported))
 			case isTestHelper(dir):
-				if !inTest {
+				if !s.test() && !isTestHelper(s.pkg()) {
 					bad = append(bad, fmt.Sprintf("%s: %s is for tests only", s.at(spec), imported))
 				}
-			case to == from, slices.Contains(allowed, to):
+			case own.allows(dir), s.test() && ruled && other.layer == own.layer:
 			default:
-				bad = append(bad, fmt.Sprintf("%s: %s must not import %s", s.at(spec), from, imported))
+				bad = append(bad, fmt.Sprintf("%s: %s must not import %s", s.at(spec), s.pkg(), imported))
 			}
 		}
 	}
@@ -159,13 +235,12 @@ func checkPure(s source) []string {
 	}
 	names := make(map[string]string) // local name → watched package
 	for imported, spec := range s.imports() {
-		ours := imported == module+"/mysqlctl/gtid" || imported == module+"/size" || imported == module+"/raftfsm" ||
-			strings.HasPrefix(imported, module+"/raftfsm/")
+		ours := slices.Contains([]string{module + "/mysqlctl/gtid", module + "/internal/size", module + "/coded"}, imported)
 		first, _, _ := strings.Cut(imported, "/")
 		switch {
 		case ours:
 		case strings.Contains(first, ".") || first == module:
-			report(spec, "raftfsm imports only the standard library, mysqlctl/gtid and size, not %s", imported)
+			report(spec, "raftfsm imports only the standard library, coded, gtid and size, not %s", imported)
 		case imported == "net/netip":
 		case slices.ContainsFunc(impure, func(p string) bool {
 			return imported == p || strings.HasPrefix(imported, p+"/")
@@ -259,15 +334,23 @@ func parseAll(t *testing.T) []source {
 	return sources
 }
 
-func TestArrows(t *testing.T) {
-	for _, bad := range checkArrows(parseAll(t)) {
+func TestImports(t *testing.T) {
+	for _, bad := range checkImports(parseAll(t)) {
 		t.Error(bad)
+	}
+}
+
+func TestEveryRuleHasAPackage(t *testing.T) {
+	for dir := range rules {
+		if found, _ := filepath.Glob(filepath.Join("..", dir)); len(found) == 0 {
+			t.Errorf("there is a rule for %s, which does not exist", dir)
+		}
 	}
 }
 
 func TestRaftfsmIsPure(t *testing.T) {
 	for _, s := range parseAll(t) {
-		if s.layer() != "raftfsm" || s.test() || isTestHelper(s.pkg()) {
+		if s.pkg() != "raftfsm" || s.test() {
 			continue
 		}
 		for _, bad := range checkPure(s) {
@@ -299,69 +382,59 @@ func TestTopLevel(t *testing.T) {
 
 // The rest proves that the checks can fail.
 
-func TestCheckArrows(t *testing.T) {
+func TestCheckImports(t *testing.T) {
 	for _, c := range []struct {
 		file, imports string
 		ok            bool
 	}{
 		{"main.go", "ha/commands", true},
 		{"main.go", "ha/agent", false},
-		{"commands/status.go", "ha/agent", true},
-		{"commands/status.go", "ha/api", true},
-		{"commands/status.go", "ha/mysqlctl", false},
-		{"agent/agent.go", "ha/commands", false},
 		{"main.go", "ha/raftfsm", false},
-		{"main.go", "ha/mysqlctl", false},
-		{"main.go", "ha/vip", false},
-		{"lab/e2e/e2e_test.go", "ha/lab/load", true},
 		{"main.go", "ha/lab/load", false},
-		{"agent/agent_test.go", "ha/lab", false},
-		{"lab/lab.go", "ha/lab/load", true},
-		{"agent/agent.go", "ha/raftfsm", true},
-		{"agent/agent.go", "ha/mysqlctl", true},
-		{"agent/agent.go", "ha/mysqlctl/gtid", true},
-		{"agent/agent.go", "ha/wire", true},
-		{"wire/wire.go", "ha/gossip", true},
-		{"wire/wire.go", "ha/xtra", true},
+		{"commands/status.go", "ha/agent", true},
+		{"commands/status.go", "ha/commands/xenon", true},
+		{"commands/xenon/x.go", "ha/commands", false},
+		{"agent/agent.go", "ha/commands", false},
 		{"agent/agent.go", "ha", false},
-		{"agent/agent.go", "ha/bench/failover", false},
-		{"backup/archive/archive.go", "ha/mysqlctl", true},
-		{"mysqlctl/binlog_dump.go", "ha/backup/archive", false},
+		{"agent/agent.go", "ha/agent/cutover", true},
+		{"agent/agent_test.go", "ha/lab", false},
+		{"lab/e2e/e2e_test.go", "ha/lab/load", true},
+		{"bench/failover/main.go", "ha/agent", true},
+		{"agent/heartbeat/x.go", "ha/agent/component", true},
+		{"agent/heartbeat/x.go", "ha/agent", false},
+		{"agent/heartbeat/x.go", "ha/agent/cutover", false},
+		{"agent/node/x.go", "ha/agent/node/fence", true},
+		{"agent/node/lease/x.go", "ha/agent/node/fence", false},
+		{"agent/node/x.go", "ha/agent/component", false},
+		{"backup/x.go", "ha/agent/node", false},
+		{"backup/x.go", "ha/backup/archive", true},
+		{"backup/archive/x.go", "ha/backup", false},
+		{"config/x.go", "ha/status", false},
 		{"raftfsm/state.go", "ha/mysqlctl/gtid", true},
 		{"raftfsm/state.go", "ha/mysqlctl", false},
 		{"raftfsm/state.go", "ha/mysqlctl/gtidx", false},
-		{"raftfsm/state.go", "ha/agent", false},
-		{"raftfsm/state.go", "ha/gossip", false},
+		{"raftfsm/state.go", "ha/raftfsm/sim", false},
 		{"raftfsm/sim/sim.go", "ha/raftfsm", true},
 		{"raftfsm/sim/sim.go", "ha/vip", false},
-		{"mysqlctl/server.go", "ha/mysqlctl/gtid", true},
+		{"mysqlctl/server.go", "ha/mysqlctl/flavor", true},
 		{"mysqlctl/server.go", "ha/raftfsm", false},
-		{"mysqlctl/server.go", "ha/agent", false},
 		{"mysqlctl/server.go", "ha/xtra", false},
-		{"mysqlctl/server_test.go", "ha/xtra", false},
+		{"mysqlctl/server_test.go", "ha/agent", false},
+		{"mysqlctl/flavor/x.go", "ha/mysqlctl/conn", false},
 		{"mysqlctl/gtid/set.go", "ha/mysqlctl", false},
-		{"mysqlctl/gtid/set.go", "ha/raftfsm", false},
-		{"vip/vip.go", "ha/mysqlctl/gtid", false},
 		{"vip/vip.go", "ha/gossip", false},
-		{"vip/arp/arp.go", "ha/vip", true},
-		{"xtra/clone.go", "ha/mysqlctl/gtid", true},
 		{"xtra/clone.go", "ha/mysqlctl", false},
-		{"xtra/clone.go", "ha/vip", false},
-		{"gossip/gossip.go", "ha/raftfsm", false},
 		{"gossip/gossip.go", "ha/wire", false},
 		{"gossip/gossip.go", "github.com/hashicorp/memberlist", true},
 		{"gossip/gossip.go", "harbour/raftfsm", true},
-		{"bench/failover/main.go", "ha/agent", true},
-		{"bench/failover/main.go", "ha/mysqlctl", true},
 		{"xtra/clone_test.go", "ha/mysqlctl/mysqltest", true},
 		{"xtra/clone.go", "ha/mysqlctl/mysqltest", false},
 		{"mysqlctl/mysqltest/server.go", "ha/mysqlctl", true},
 		{"mysqlctl/mysqltest/server.go", "ha/agent", false},
-		{"agent/agenttest/cluster.go", "ha/mysqlctl/mysqltest", true},
 		{"util/strings.go", "strings", false},
 	} {
 		s := parse(t, c.file, fmt.Sprintf("package p\nimport x %q\n", c.imports))
-		if bad := checkArrows([]source{s}); (len(bad) == 0) != c.ok {
+		if bad := checkImports([]source{s}); (len(bad) == 0) != c.ok {
 			t.Errorf("%s importing %s: want ok=%v, got %q", c.file, c.imports, c.ok, bad)
 		}
 	}
@@ -422,7 +495,7 @@ func TestCheckTop(t *testing.T) {
 	if bad := checkTop([]string{".git", ".ci", "agent", "docs", ".deps"}, ignored); len(bad) != 0 {
 		t.Errorf("allowed directories were refused: %q", bad)
 	}
-	if bad := checkTop([]string{"agent", "internal", "pkg", "ha"}, ignored); len(bad) != 3 {
-		t.Errorf("want internal, pkg and ha refused, got %q", bad)
+	if bad := checkTop([]string{"agent", "util", "pkg", "ha"}, ignored); len(bad) != 3 {
+		t.Errorf("want util, pkg and ha refused, got %q", bad)
 	}
 }

@@ -16,19 +16,23 @@ var (
 	dropped = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// anchor is what a heading can be linked by.
+// anchor returns the link target of a heading.
 func anchor(title string) string {
 	return strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(title), ""), " ", "-")
 }
 
-// Links between the pages lead somewhere, and the files that they name are there.
+// Every link in the docs resolves, and every Go file that they name exists.
 func TestDocLinks(t *testing.T) {
 	t.Chdir("..")
 	pages, err := filepath.Glob("docs/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no pages", err)
 	}
-	more, _ := filepath.Glob("*.md")
+	var more []string
+	for _, pattern := range []string{"*.md", "docs/*/*.md", "docs/*/*/*.md"} {
+		found, _ := filepath.Glob(pattern)
+		more = append(more, found...)
+	}
 	anchors := map[string]map[string]bool{}
 	texts := map[string]string{}
 	for _, page := range append(pages, more...) {
@@ -59,7 +63,7 @@ func TestDocLinks(t *testing.T) {
 				to = filepath.Join(filepath.Dir(page), file)
 			}
 			if _, err := os.Stat(to); err != nil {
-				t.Errorf("%s: %s leads nowhere", page, l[1])
+				t.Errorf("%s: %s is a broken link", page, l[1])
 			} else if part != "" && !anchors[to][part] {
 				t.Errorf("%s: %s has no such heading", page, l[1])
 			}

@@ -12,19 +12,18 @@ var (
 	journey = regexp.MustCompile(`(?m)^\*\*.+\*\*`)
 )
 
-// The steps that ARCHITECTURE.md gives are in the code, and no way leads back to the same
-// file again and again.
-func TestJourneys(t *testing.T) {
+// Every step of the call paths in architecture.md exists, and no path enters a file more than twice.
+func TestCallPaths(t *testing.T) {
 	t.Chdir("..")
-	text, err := os.ReadFile("docs/ARCHITECTURE.md")
+	text, err := os.ReadFile("docs/design/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(string(text), "## Journeys\n")
+	_, rest, _ := strings.Cut(string(text), "## Call paths\n")
 	section, _, _ := strings.Cut(rest, "\n## ")
 	starts := journey.FindAllStringIndex(section, -1)
 	if len(starts) != 5 {
-		t.Fatalf("%d journeys", len(starts))
+		t.Fatalf("%d call paths", len(starts))
 	}
 	for i, at := range starts {
 		end := len(section)
