@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ha/config"
-	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 )
 
 // layout makes files with modes, directories by a slash at the end.
@@ -14,11 +14,11 @@ func layout(t *testing.T, dir string, modes map[string]os.FileMode) {
 	t.Helper()
 	for name, mode := range modes {
 		path := filepath.Join(dir, name)
-		if err := mysqlctl.MakeOpenDir(filepath.Dir(path)); err != nil {
+		if err := datadir.MakeOpenDir(filepath.Dir(path)); err != nil {
 			t.Fatal(err)
 		}
 		if name[len(name)-1] == '/' {
-			if err := mysqlctl.MakeOpenDir(path); err != nil {
+			if err := datadir.MakeOpenDir(path); err != nil {
 				t.Fatal(err)
 			}
 		} else if err := os.WriteFile(path, nil, 0o600); err != nil {

@@ -105,10 +105,7 @@ func New(c Config) (*Server, error) {
 }
 
 func (s *Server) wake() {
-	select {
-	case s.looked <- struct{}{}:
-	default:
-	}
+	wait.Signal(s.looked)
 }
 
 // beyond returns the transactions that the agent has and mysqld lacks.

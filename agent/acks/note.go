@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/xtra"
+	"ha/internal/fsutil"
 )
 
 const (
@@ -100,9 +100,9 @@ func (n *note) store() (err error) {
 			err = nil
 		}
 	case n.durable:
-		err = xtra.ReplaceDurably(n.path, []byte(v.text), 0o644)
+		err = fsutil.ReplaceDurably(n.path, []byte(v.text), 0o644)
 	default:
-		err = xtra.Replace(n.path, []byte(v.text), 0o644)
+		err = fsutil.Replace(n.path, []byte(v.text), 0o644)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"ha/xtra"
+	"ha/internal/fsutil"
 )
 
 // state is which addresses this node has moved here and not released, in a file for the next
@@ -80,7 +80,7 @@ func (s *state) change(how func()) {
 	how()
 	text, err := json.Marshal(s.taken)
 	if err == nil {
-		err = xtra.Replace(s.path, text, 0o600)
+		err = fsutil.Replace(s.path, text, 0o600)
 	}
 	if err != nil {
 		s.log.Warn("cannot save the address state", "err", err)

@@ -10,6 +10,7 @@ import (
 
 	"ha/agent/hook"
 	"ha/coded"
+	"ha/internal/wait"
 )
 
 const (
@@ -69,7 +70,7 @@ func (k *keeper) next(job func(context.Context)) {
 	})
 }
 
-func (k *keeper) take(epoch uint64, held func() bool) (wait func(context.Context) error) {
+func (k *keeper) take(epoch uint64, held func() bool) func(context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.epoch != epoch {
@@ -78,10 +79,7 @@ func (k *keeper) take(epoch uint64, held func() bool) (wait func(context.Context
 		k.wake = wake
 		k.next(func(ctx context.Context) { k.lead(ctx, epoch, held, wake) })
 	} else {
-		select {
-		case k.wake <- struct{}{}:
-		default:
-		}
+		wait.Signal(k.wake)
 	}
 	before := k.rounds
 	return func(ctx context.Context) error { return k.await(ctx, before) }

@@ -10,7 +10,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/coded"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
@@ -100,9 +100,9 @@ func (s *twoCommits) History(context.Context) (executed, purged gtid.Set, err er
 	return s.purged, s.purged, nil
 }
 
-func (s *twoCommits) Dump(_ context.Context, _ gtid.Set, each func(mysqlctl.Sent) error) error {
+func (s *twoCommits) Dump(_ context.Context, _ gtid.Set, each func(binlog.Sent) error) error {
 	for range 2 {
-		if err := each(mysqlctl.Sent{Begins: &mysqlctl.Begun{}}); err != nil {
+		if err := each(binlog.Sent{Begins: &binlog.Begun{}}); err != nil {
 			return err
 		}
 		s.purged = s.later
@@ -117,7 +117,7 @@ func TestArchiveDoesNotSpanAnImport(t *testing.T) {
 		source := fitSource{Source: &twoCommits{later: gtid.MustParse(later)}, state: func() raftfsm.State { return raftfsm.State{} },
 			fitness: func(raftfsm.Use) raftfsm.Refusal { return raftfsm.Refusal{} }}
 		got := 0
-		err := source.Dump(t.Context(), gtid.MustParse(own), func(s mysqlctl.Sent) error {
+		err := source.Dump(t.Context(), gtid.MustParse(own), func(s binlog.Sent) error {
 			if s.Begins != nil {
 				got++
 			}

@@ -98,7 +98,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		d.Log.Warn("copy failed", "engine", e.Name, "err", err)
-		_ = s.Note(stream.NoteError, stream.ErrorNote(err)) // the recipient may have disconnected
+		_ = s.Note(stream.NoteError, coded.From(err)) // the recipient may have disconnected
 		return
 	}
 	d.Log.Info("copy done", "engine", e.Name, "took", time.Since(began).Round(time.Millisecond), "bytes", sum.Bytes)

@@ -14,6 +14,7 @@ import (
 	"ha/api"
 	"ha/api/stream"
 	"ha/coded"
+	"ha/internal/fsutil"
 	"ha/xtra"
 )
 
@@ -148,5 +149,5 @@ func chownLikeParent(dir string) error {
 	if int(owner.Uid) == os.Geteuid() {
 		return nil
 	}
-	return xtra.Chown(dir, int(owner.Uid), int(owner.Gid))
+	return fsutil.Chown(dir, int(owner.Uid), int(owner.Gid))
 }

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"ha/mysqlctl"
+	"ha/mysqlctl/process"
 )
 
 // threads is how many files a tool reads or writes at once. Fast disks need parallel I/O.
@@ -37,7 +37,7 @@ const pollEvery = 10 * time.Second
 type work struct {
 	pid   int
 	every time.Duration // check interval
-	done  mysqlctl.Work
+	done  process.Work
 	at    time.Time
 }
 
@@ -47,7 +47,7 @@ func (w *work) progressed() bool {
 	if since < w.every {
 		return false
 	}
-	now, before, first := mysqlctl.WorkOf(w.pid), w.done, w.at.IsZero()
+	now, before, first := process.WorkOf(w.pid), w.done, w.at.IsZero()
 	w.done, w.at = now, time.Now()
 	return !first && now.Busy(before, since)
 }

@@ -11,8 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/internal/program"
-	"ha/xtra"
+	"ha/internal/wait"
 )
 
 // Kind is what a command is run for.
@@ -112,10 +113,7 @@ func (r *Runner) tell(next func(last Event) (Event, bool)) {
 		r.queue = r.queue[1:]
 	}
 	r.queue = append(r.queue, e)
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(r.wake)
 }
 
 func (r *Runner) next() (Event, bool) {
@@ -175,7 +173,7 @@ func (r *Runner) run(ctx context.Context, e Event, argv []string) Result {
 func (r *Runner) save(e Event) {
 	b, err := json.Marshal(e)
 	if err == nil {
-		err = xtra.Replace(r.cfg.State, b, 0o600)
+		err = fsutil.Replace(r.cfg.State, b, 0o600)
 	}
 	if err != nil {
 		r.cfg.Log.Warn("cannot save the hook state", "err", err)

@@ -14,7 +14,6 @@ import (
 	"ha/agent/coordinator"
 	"ha/agent/localdb"
 	"ha/api"
-	"ha/api/stream"
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
@@ -56,7 +55,7 @@ func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
 		}
 		result, err := cp.compareData(ctx, q, say)
 		if err != nil {
-			e := stream.ErrorNote(err)
+			e := coded.From(err)
 			say(api.VerifyNote{Error: &e})
 			return
 		}

@@ -144,10 +144,7 @@ func (w *Watcher) update(change func(l *ledger)) {
 	w.mu.Lock()
 	change(&w.ledger)
 	w.mu.Unlock()
-	select {
-	case w.save <- struct{}{}:
-	default:
-	}
+	wait.Signal(w.save)
 }
 
 // findings returns a copy of the ledger. Its slices and pointers are replaced, never changed.

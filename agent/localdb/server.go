@@ -15,9 +15,9 @@ import (
 	"ha/backup"
 	"ha/config"
 	"ha/config/host"
+	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/vip"
-	"ha/xtra"
 )
 
 // NewServer adds the preparation of the host to md, the local server that run configures. open returns
@@ -85,7 +85,7 @@ func (s ownServer) Start(ctx context.Context) error {
 	m := &s.cfg.MySQL
 	if a, other := m.OtherUser(); other && config.Owner(m.DataDir) != m.User {
 		s.log.Info("the data are given to the user that runs mysqld", "dir", m.DataDir, "user", m.User)
-		if err := xtra.Chown(m.DataDir, a.Uid, a.Gid); err != nil {
+		if err := fsutil.Chown(m.DataDir, a.Uid, a.Gid); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"ha/config/host"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 )
 
@@ -129,5 +130,5 @@ func (svc *upkeep) keepReadOnlyPersisted() error {
 	if n := svc.Node(); n == nil || n.Report().Mysqld != raftfsm.MysqldRunning || svc.HandsOff() || svc.Cluster.Removed() {
 		return nil
 	}
-	return mysqlctl.PersistReadOnly(svc.Config.MySQL.DataDir)
+	return datadir.PersistReadOnly(svc.Config.MySQL.DataDir)
 }

@@ -20,9 +20,9 @@ import (
 	"ha/api/locate"
 	"ha/coded"
 	"ha/gossip"
+	"ha/internal/fsutil"
 	"ha/internal/wait"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 // Service manages this node's membership.
@@ -151,7 +151,7 @@ func writePeers(path string, addrs []string) error {
 	if err != nil {
 		return err
 	}
-	return xtra.Replace(path, b, 0o600)
+	return fsutil.Replace(path, b, 0o600)
 }
 
 // announceEvery is how often a node checks that the cluster knows its configuration.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"sync"
 
-	"ha/xtra"
+	"ha/internal/fsutil"
 )
 
 // File keeps the book of one agent. Without a disk it is forgotten when the agent ends.
@@ -45,7 +45,7 @@ func (f *File) Change(_ context.Context, change func(*Book)) error {
 		return nil
 	}
 	f.text = text
-	if err := xtra.Replace(f.path, []byte(text), 0o600); err != nil {
+	if err := fsutil.Replace(f.path, []byte(text), 0o600); err != nil {
 		f.log.Warn("cannot save the notification state", "err", err)
 	}
 	return nil

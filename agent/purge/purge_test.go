@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -205,7 +206,7 @@ func TestPurgeInUse(t *testing.T) {
 	reading, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
 		first := true
-		ended <- r.Dump(ctx, gtid.Set{}, func(mysqlctl.Sent) error {
+		ended <- r.Dump(ctx, gtid.Set{}, func(binlog.Sent) error {
 			if first {
 				close(reading)
 				first = false

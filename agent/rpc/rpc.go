@@ -81,8 +81,7 @@ func Reply(w http.ResponseWriter, doc any, err error) {
 		http.Error(w, err.Error(), code)
 		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(doc) // a failure means that the peer is gone
+	api.WriteJSON(w, doc)
 }
 
 // ErrNotFound means that the other agent's release does not know the route.

@@ -14,6 +14,7 @@ import (
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/conn"
 	"ha/raftfsm"
 )
 
@@ -68,10 +69,7 @@ func (k *Keeper) be(r role) {
 	k.role = r
 	k.mu.Unlock()
 	if news && r == isPrimary { // one that is being closed has other things to do first
-		select {
-		case k.wake <- struct{}{}:
-		default:
-		}
+		wait.Signal(k.wake)
 	}
 }
 
@@ -125,7 +123,7 @@ func (k *Keeper) keep(ctx context.Context, now *pass) {
 	var bad []raftfsm.Problem
 	for _, v := range variables {
 		err := k.one(ctx, v, now.values)
-		if err != nil && !mysqlctl.Answered(err) && !errors.Is(err, context.DeadlineExceeded) {
+		if err != nil && !conn.Answered(err) && !errors.Is(err, context.DeadlineExceeded) {
 			return // mysqld is starting, or ends
 		}
 		if err != nil {

@@ -38,7 +38,7 @@ func (m *memoryDonor) Routes(mux *http.ServeMux) {
 func (m *memoryDonor) memory(ctx context.Context, q api.AskMemory, say func(api.MemoryNote)) {
 	r, err := m.memoryRows(ctx, q)
 	if err != nil {
-		e := stream.ErrorNote(err)
+		e := coded.From(err)
 		say(api.MemoryNote{Error: &e})
 		return
 	}

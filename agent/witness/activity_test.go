@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/raftfsm"
 )
 
@@ -19,7 +19,7 @@ func TestOnlyALongTransactionIsProgress(t *testing.T) {
 	a := &acker{l: l}
 	for n := range uint64(3) {
 		a.heard = time.Time{}
-		a.recordActivity(&mysqlctl.Begun{Number: n}, true)
+		a.recordActivity(&binlog.Begun{Number: n}, true)
 		a.heard = time.Time{}
 		a.recordActivity(nil, true)
 	}

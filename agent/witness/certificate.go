@@ -17,7 +17,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"ha/xtra"
+	"ha/internal/fsutil"
 )
 
 const certificateFile = "server.pem"
@@ -27,7 +27,7 @@ func certificate(dir, host string) (tls.Certificate, error) {
 	text, err := os.ReadFile(filepath.Join(dir, certificateFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if text, err = makeCertificate(host); err == nil {
-			err = xtra.ReplaceDurably(filepath.Join(dir, certificateFile), text, 0o600)
+			err = fsutil.ReplaceDurably(filepath.Join(dir, certificateFile), text, 0o600)
 		}
 	}
 	if err != nil {

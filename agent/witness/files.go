@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/mysqlctl"
+	"ha/internal/fsutil"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
-	"ha/xtra"
 )
 
 const (
@@ -38,7 +38,7 @@ func newUUID(dir string) (string, error) {
 	_, _ = rand.Read(b[:]) // never fails: crypto/rand aborts the program instead
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 	id := fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-	return id, xtra.ReplaceDurably(filepath.Join(dir, uuidFile), []byte(id+"\n"), 0o644)
+	return id, fsutil.ReplaceDurably(filepath.Join(dir, uuidFile), []byte(id+"\n"), 0o644)
 }
 
 // reopen closes the files and opens them again. A log that has lost durable transactions is
@@ -137,7 +137,7 @@ func (l *Log) before(number int) (gtid.Set, error) {
 		return gtid.Set{}, err
 	}
 	defer f.Close()
-	h, err := mysqlctl.ReadLogHead(f, false)
+	h, err := binlog.ReadLogHead(f, false)
 	return h.Before, err
 }
 
@@ -173,7 +173,7 @@ type filePos struct {
 }
 
 // fromOtherEpoch reports whether a transaction is neither in the floor nor written by the primary.
-func fromOtherEpoch(b *mysqlctl.Begun, floor gtid.Set, primary string) bool {
+func fromOtherEpoch(b *binlog.Begun, floor gtid.Set, primary string) bool {
 	return b.UUID != primary && !floor.Has(b.UUID, b.Tag, b.Number)
 }
 
@@ -186,7 +186,7 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at filePos, found bool, e
 	numbers, err := logstore.Files(l.cfg.Dir)
 	for i := len(numbers) - 1; err == nil && i >= 0; i-- {
 		first, all := int64(-1), true
-		_, err = mysqlctl.ReadLog(logstore.Name(l.cfg.Dir, numbers[i]), func(b mysqlctl.Begun, off, _ int64) error {
+		_, err = binlog.ReadLog(logstore.Name(l.cfg.Dir, numbers[i]), func(b binlog.Begun, off, _ int64) error {
 			switch {
 			case !fromOtherEpoch(&b, floor, primary):
 				first, all = -1, false
@@ -241,7 +241,7 @@ func (l *Log) truncate(at filePos) error {
 		return err
 	}
 	name := logstore.Name(l.cfg.Dir, at.number)
-	if err := xtra.Copy(name, filepath.Join(aside, filepath.Base(name)), os.O_EXCL, 0o640); err != nil {
+	if err := fsutil.Copy(name, filepath.Join(aside, filepath.Base(name)), os.O_EXCL, 0o640); err != nil {
 		return err
 	}
 	for i := len(numbers) - 1; i >= 0 && numbers[i] > at.number; i-- {
@@ -251,7 +251,7 @@ func (l *Log) truncate(at filePos) error {
 		}
 	}
 	l.cfg.Log.Warn("moved transactions of a past epoch out of the log", "in", aside)
-	return errors.Join(xtra.SyncDir(aside), os.Truncate(name, at.off), xtra.SyncDir(l.cfg.Dir))
+	return errors.Join(fsutil.SyncDir(aside), os.Truncate(name, at.off), fsutil.SyncDir(l.cfg.Dir))
 }
 
 // quarantineDir creates a quarantine directory for removed parts of the log.

@@ -16,7 +16,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"ha/coded"
+	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
@@ -50,10 +52,7 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 		}
 		l.lost(ctx, err)
 		tell(fmt.Errorf("%w: %w", mysqlctl.ErrNotConnected, err))
-		select {
-		case <-ctx.Done():
-		case <-time.After(connectPause):
-		}
+		wait.Sleep(ctx, connectPause)
 	}
 	tell(ctx.Err())
 }
@@ -82,7 +81,7 @@ func (l *Log) lost(ctx context.Context, err error) {
 var errReplaced = errors.New("the log was damaged and has been replaced")
 
 // attach connects as a replica, with semi-sync if the target asks for it.
-func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *mysqlctl.Stream, error) {
+func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *binlog.Stream, error) {
 	if err := l.repair(); err != nil { // commits would wait for a connected acker that cannot write
 		return nil, nil, err
 	}
@@ -93,7 +92,7 @@ func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *mysqlctl.St
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", mysqlctl.Dial(queryTimeout),
+	c, err := client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", binlog.Dial(queryTimeout),
 		func(c *client.Conn) error {
 			if tls != nil {
 				c.SetTLSConfig(tls)
@@ -111,7 +110,7 @@ func (l *Log) attach(ctx context.Context, to target) (*client.Conn, *mysqlctl.St
 }
 
 // requestDump requests the source's binary log from the end of the local log.
-func (l *Log) requestDump(c *client.Conn, to target) (*mysqlctl.Stream, error) {
+func (l *Log) requestDump(c *client.Conn, to target) (*binlog.Stream, error) {
 	r, err := c.Execute("SELECT @@global.server_uuid, @@global.gtid_executed, @@global.gtid_purged")
 	if err != nil {
 		return nil, err
@@ -145,7 +144,7 @@ func (l *Log) requestDump(c *client.Conn, to target) (*mysqlctl.Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	stream, err := mysqlctl.Subscription{ServerID: l.cfg.ServerID(), UUID: uuid, AcksFor: acksFor, Acks: to.ack, Have: have,
+	stream, err := binlog.Subscription{ServerID: l.cfg.ServerID(), UUID: uuid, AcksFor: acksFor, Acks: to.ack, Have: have,
 		Beat: heartbeat, Silence: readTimeout}.Begin(c)
 	if err != nil {
 		return nil, err
@@ -235,14 +234,14 @@ func (l *Log) prepareAgentLog(purged gtid.Set) (have gtid.Set, uuid string, err 
 }
 
 // take stores what the source sends, and acknowledges what is durable.
-func (l *Log) take(ctx context.Context, from *mysqlctl.Stream, to target) error {
+func (l *Log) take(ctx context.Context, from *binlog.Stream, to target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	in, room := make(chan mysqlctl.Piece, queueEvents), semaphore.NewWeighted(queueBytes)
+	in, room := make(chan binlog.Piece, queueEvents), semaphore.NewWeighted(queueBytes)
 	go func() {
 		defer close(in)
 		for {
-			err := from.Next(func(p mysqlctl.Piece) error {
+			err := from.Next(func(p binlog.Piece) error {
 				if err := room.Acquire(ctx, int64(len(p.Raw))); err != nil {
 					return err
 				}
@@ -259,9 +258,9 @@ func (l *Log) take(ctx context.Context, from *mysqlctl.Stream, to target) error 
 			}
 		}
 	}()
-	a := &acker{l: l, to: from, on: to.ack, log: to.log, events: mysqlctl.NewEvents(), ends: ctx.Done()}
+	a := &acker{l: l, to: from, on: to.ack, log: to.log, events: binlog.NewEvents(), ends: ctx.Done()}
 	for {
-		var p mysqlctl.Piece
+		var p binlog.Piece
 		var more bool
 		select {
 		case p, more = <-in:
@@ -289,11 +288,11 @@ func (l *Log) take(ctx context.Context, from *mysqlctl.Stream, to target) error 
 // acker tracks the position in the source's log, which acknowledgements refer to.
 type acker struct {
 	l      *Log
-	to     *mysqlctl.Stream
+	to     *binlog.Stream
 	on     bool
-	log    string            // the identity of the log that may acknowledge
-	taken  []*mysqlctl.Begun // since the last sync
-	events *mysqlctl.Events
+	log    string          // the identity of the log that may acknowledge
+	taken  []*binlog.Begun // since the last sync
+	events *binlog.Events
 	file   string
 	pos    uint64
 	told   uint64 // the position of the last acknowledgement, in that file
@@ -302,12 +301,12 @@ type acker struct {
 	synced time.Time
 	noted  time.Time
 	heard  time.Time // when activity was last recorded for reports
-	begun  *mysqlctl.Begun
+	begun  *binlog.Begun
 	began  time.Time       // when the current transaction began
 	ends   <-chan struct{} // closed when the connection is given up
 }
 
-func (a *acker) take(p mysqlctl.Piece) error {
+func (a *acker) take(p binlog.Piece) error {
 	if p.First {
 		a.follow(p.Raw)
 	}
@@ -346,7 +345,7 @@ func (a *acker) take(p mysqlctl.Piece) error {
 const longTransaction = 200 * time.Millisecond
 
 // recordActivity records for reports that data arrived, and whether it is part of a long transaction.
-func (a *acker) recordActivity(begins *mysqlctl.Begun, part bool) {
+func (a *acker) recordActivity(begins *binlog.Begun, part bool) {
 	now := time.Now()
 	if begins != nil {
 		a.begun, a.began = begins, now

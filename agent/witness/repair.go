@@ -1,7 +1,7 @@
 package witness
 
 import (
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/xtra"
 )
 
@@ -21,7 +21,7 @@ func (l *Log) failed(err error) error {
 // reserve returns an error if an event would use the disk's reserve. A large transaction is
 // refused at its start, and not again and again when most of it has been written. The caller
 // holds l.files.
-func (l *Log) reserve(e mysqlctl.Sent) error {
+func (l *Log) reserve(e binlog.Sent) error {
 	if e.Begins != nil && e.Begins.Length > probeSize {
 		if err := xtra.CheckRoom(l.cfg.Dir, e.Begins.Length); err != nil {
 			l.oversized = e.Begins

@@ -21,7 +21,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 	"github.com/go-mysql-org/go-mysql/server"
 
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 )
@@ -197,7 +197,7 @@ func (r *reader) dump(data []byte) error {
 	if at > len(data) {
 		return mysql.ErrMalformPacket
 	}
-	has, err := mysqlctl.DecodeSet(data[at:])
+	has, err := binlog.DecodeSet(data[at:])
 	if err != nil {
 		return err
 	}
@@ -279,7 +279,7 @@ func (d *dump) file(number int, name string) error {
 		}
 		d.number = number
 	}
-	d.held, err = mysqlctl.ReadLog(name, func(b mysqlctl.Begun, off, end int64) error {
+	d.held, err = binlog.ReadLog(name, func(b binlog.Begun, off, end int64) error {
 		if end <= d.off {
 			return nil
 		}

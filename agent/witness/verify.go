@@ -8,7 +8,7 @@ import (
 
 	"ha/coded"
 	"ha/internal/wait"
-	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 )
@@ -72,7 +72,7 @@ func (l *Log) verify(ctx context.Context) error {
 }
 
 func damaged(err error) bool {
-	return errors.Is(err, mysqlctl.ErrUnreadable) || errors.Is(err, syscall.EIO)
+	return errors.Is(err, binlog.ErrUnreadable) || errors.Is(err, syscall.EIO)
 }
 
 // replaceDamaged puts the files aside and starts a log with a new identity, so that it cannot

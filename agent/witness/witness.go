@@ -16,6 +16,7 @@ import (
 
 	"ha/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 	"ha/raftfsm"
@@ -76,8 +77,8 @@ type Log struct {
 	store     *logstore.Store
 	marks     *logstore.Marks
 	room      xtra.Meter
-	oversized *mysqlctl.Begun // the next transaction, if it does not fit on the disk
-	rewrites  int             // how often the log was truncated or replaced
+	oversized *binlog.Begun // the next transaction, if it does not fit on the disk
+	rewrites  int           // how often the log was truncated or replaced
 
 	mu     sync.Mutex
 	seen   status
@@ -99,10 +100,10 @@ type target struct {
 // status is the log's state as shown in reports.
 type status struct {
 	uuid      string
-	has       gtid.Set          // durable, or before the log
-	recent    []*mysqlctl.Begun // durable too, and not in has yet
-	frozen    bool              // has does not grow any more: see Stop
-	since     time.Time         // when connected last changed
+	has       gtid.Set        // durable, or before the log
+	recent    []*binlog.Begun // durable too, and not in has yet
+	frozen    bool            // has does not grow any more: see Stop
+	since     time.Time       // when connected last changed
 	purged    gtid.Set
 	size      int64
 	connected bool

@@ -112,6 +112,3 @@ func (i *Inlet) Because(err error) error {
 	}
 	return err
 }
-
-// ErrorNote has moved to package coded.
-var ErrorNote = coded.From // MOVED
