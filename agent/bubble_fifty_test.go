@@ -226,7 +226,7 @@ func (d *decisions) time(h *bubbleHost) time.Duration {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	began := threadTime()
-	s, v, leading := h.conn.Coordinator.Look()
+	s, v, leading := h.conn.Coordinator.Snapshot()
 	if !leading {
 		return 0
 	}

@@ -236,7 +236,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		if r, err := n1.early.recovery.Recover(b.t.Context(), api.AskRecover{Lost: []string{"n2", "n3"}}); err != nil || r.Exit != coded.ExitBusy || r.Begun {
 			t.Errorf("two at once: %+v, %v", r, err)
 		}
-		if n1.conn.Raft.Lineage().Number != 0 || isOver(n1.done) {
+		if n1.conn.Raft.Generation().Number != 0 || isOver(n1.done) {
 			t.Error("something was begun")
 		}
 		n2.start()

@@ -92,7 +92,7 @@ func TestGrantOnlyIsNoReport(t *testing.T) {
 	a := mustStart(t, voteOnly(t, "w1", testAddr(t)))
 	oneCluster(t, []*runningAgent{a}, 1)
 	known := func() string {
-		_, v, ok := a.conn.Coordinator.Look()
+		_, v, ok := a.conn.Coordinator.Snapshot()
 		if r := v.Node(a.env.ID).Report; ok && r != nil {
 			return r.AgentVersion
 		}

@@ -14,11 +14,11 @@ func layout(t *testing.T, dir string, modes map[string]os.FileMode) {
 	t.Helper()
 	for name, mode := range modes {
 		path := filepath.Join(dir, name)
-		if err := datadir.MakeOpenDir(filepath.Dir(path)); err != nil {
+		if err := datadir.MakePublicDir(filepath.Dir(path)); err != nil {
 			t.Fatal(err)
 		}
 		if name[len(name)-1] == '/' {
-			if err := datadir.MakeOpenDir(path); err != nil {
+			if err := datadir.MakePublicDir(path); err != nil {
 				t.Fatal(err)
 			}
 		} else if err := os.WriteFile(path, nil, 0o600); err != nil {

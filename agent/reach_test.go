@@ -37,7 +37,7 @@ func openPath(t *testing.T, program string) {
 	if err := unix.Mount("tmpfs", closed, "tmpfs", 0, "mode=755"); err != nil {
 		t.Fatal(err)
 	}
-	if err := datadir.MakeOpenDir(top); err != nil {
+	if err := datadir.MakePublicDir(top); err != nil {
 		t.Fatal(err)
 	}
 	if err := unix.Mount(fmt.Sprintf("/proc/self/fd/%d", fd), top, "", unix.MS_BIND, ""); err != nil {

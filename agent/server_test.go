@@ -119,7 +119,7 @@ func TestNewServerIsClosed(t *testing.T) {
 		Mysqld: binary, DataDir: filepath.Join(dir, "new/mysql"), Host: "127.0.3.250", Port: 23306,
 		Options: []string{"--innodb-buffer-pool-size=32M", "--loose-innodb-redo-log-capacity=16M", "--skip-networking", "--log-bin=mysql-bin", "--gtid-mode=ON", "--enforce-gtid-consistency=ON"}}}}
 	a.cfg.SetDefaults()
-	if a.cfg.MySQL.User != config.OrdinaryUser {
+	if a.cfg.MySQL.User != config.DefaultMySQLUser {
 		t.Fatalf("a new server would run as %s", a.cfg.MySQL.User)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -155,8 +155,8 @@ func TestNewServerIsClosed(t *testing.T) {
 	}
 	var again config.Config
 	again.DataDir, again.MySQL = a.cfg.DataDir, config.MySQL{DataDir: a.cfg.MySQL.DataDir}
-	if again.SetDefaults(); again.MySQL.User != config.OrdinaryUser || again.MySQL.Placed(again.MySQL.Socket) != run.Socket {
-		t.Errorf("the next agent looks for user %s at %s", again.MySQL.User, again.MySQL.Placed(again.MySQL.Socket))
+	if again.SetDefaults(); again.MySQL.User != config.DefaultMySQLUser || again.MySQL.EffectivePath(again.MySQL.Socket) != run.Socket {
+		t.Errorf("the next agent looks for user %s at %s", again.MySQL.User, again.MySQL.EffectivePath(again.MySQL.Socket))
 	}
 }
 

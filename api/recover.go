@@ -60,18 +60,18 @@ type AskSurvivor struct {
 	// By is the node about to recover the cluster; empty for a query. Only one node may do so at a time.
 	By raftfsm.NodeID `json:"by,omitempty"`
 	// Lineage is the generation of a recovery that has just been recorded.
-	Lineage *raftnode.Lineage `json:"lineage,omitempty"`
+	Lineage *raftnode.Generation `json:"lineage,omitempty"`
 }
 
 // Survivor is the response to AskSurvivor.
 type Survivor struct {
-	Node    raftfsm.NodeID   `json:"node"`
-	Name    string           `json:"name"`
-	Cluster string           `json:"cluster"`
-	Leader  raftfsm.NodeID   `json:"leader,omitempty"`
-	Stored  raftnode.Stored  `json:"stored"` // its Raft log
-	Lineage raftnode.Lineage `json:"lineage"`
-	Report  *raftfsm.Report  `json:"report,omitempty"`
+	Node    raftfsm.NodeID      `json:"node"`
+	Name    string              `json:"name"`
+	Cluster string              `json:"cluster"`
+	Leader  raftfsm.NodeID      `json:"leader,omitempty"`
+	Stored  raftnode.Stored     `json:"stored"` // its Raft log
+	Lineage raftnode.Generation `json:"lineage"`
+	Report  *raftfsm.Report     `json:"report,omitempty"`
 	// Reached describes, by id, what answers at the address of each requested member.
 	Reached map[raftfsm.NodeID]string `json:"reached,omitempty"`
 	// Busy is another node to which this agent has promised not to start a recovery; empty if none.

@@ -29,7 +29,7 @@ func Choose(ctx context.Context, client *http.Client, addrs []string, from strin
 	if len(v.Nodes) == 0 {
 		return donor, "", coded.Unreachable("no agent answers at %s", strings.Join(addrs, ", ")).WithHint("`ha status` shows what is wrong")
 	}
-	s = s.Received()
+	s = s.WithReceiverAsPrimary()
 	if from != Best && from != "" {
 		return chooseNamed(&s, &v, from)
 	}
@@ -91,7 +91,7 @@ func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, erro
 		switch {
 		case no.Code != "":
 			reasons = append(reasons, no.Text)
-		case m.ID == s.Primary && s.Outside == nil:
+		case m.ID == s.Primary && s.External == nil:
 			others = slices.Insert(others, 0, m)
 		case r.Replica == nil || !r.Replica.IORunning || !r.Replica.SQLRunning:
 			reasons = append(reasons, m.Name+" does not replicate")

@@ -21,7 +21,7 @@ func (d *Donor) recipient() string { return filepath.Join(d.dir(), "recipient") 
 // copy clones the data. mysqld normally does that itself. If its data directory is a mount point,
 // the copy must go inside it, which CLONE refuses, so a temporary server clones the data instead.
 func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(mysqlctl.CloneProgress)) (err error) {
-	if !d.place().Inside() {
+	if !d.place().IsMountPoint() {
 		return live.CloneLocal(ctx, d.data(), progress)
 	}
 	if d.Self == nil {
@@ -32,7 +32,7 @@ func (d *Donor) copy(ctx context.Context, live *mysqlctl.Server, progress func(m
 		return err
 	}
 	md := d.private(d.recipient(), append(ring.Options, RecipientOptions...)...)
-	defer func() { err = errors.Join(err, End(md, true), os.RemoveAll(d.recipient())) }()
+	defer func() { err = errors.Join(err, StopTemporary(md, true), os.RemoveAll(d.recipient())) }()
 	limited, cancel := context.WithTimeout(ctx, d.StartTimeout)
 	defer cancel()
 	if err := md.Initialize(limited); err != nil {

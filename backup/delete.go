@@ -27,7 +27,7 @@ func Delete(dir string, keep int) ([]Deleted, error) {
 		return nil, err
 	}
 	// Sort by time, because an operator may have renamed a backup.
-	slices.SortStableFunc(all, func(a, b Kept) int { return b.Began.Compare(a.Began) })
+	slices.SortStableFunc(all, func(a, b Stored) int { return b.Began.Compare(a.Began) })
 	out := []Deleted{}
 	whole := map[string]int{} // by cluster
 	for _, b := range all {

@@ -71,8 +71,8 @@ type Given struct {
 	Last         time.Time // when the last successful backup finished
 }
 
-// Given returns the counters. It is safe for concurrent use.
-func (d *Donor) Given() Given {
+// Stats returns the counters. It is safe for concurrent use.
+func (d *Donor) Stats() Given {
 	d.given.Lock()
 	defer d.given.Unlock()
 	return d.given.Given
@@ -90,16 +90,16 @@ func (d *Donor) count(err error) {
 }
 
 // dir holds all temporary files of a backup on the donor.
-func (d *Donor) dir() string  { return d.place().Beside(".backup") }
+func (d *Donor) dir() string  { return d.place().WorkDir(".backup") }
 func (d *Donor) data() string { return filepath.Join(d.dir(), "data") }
 
 func (d *Donor) private(data string, more ...string) *mysqlctl.Server {
-	return Private(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
+	return TemporaryServer(d.Server, data, filepath.Join(filepath.Dir(data), "mysqld.log"), ".backup", d.Log, more...)
 }
 
-// Private returns a server for a copy of the data. It has no network port, and suffix keeps its
+// TemporaryServer returns a server for a copy of the data. It has no network port, and suffix keeps its
 // socket and pid file apart from those of the live server.
-func Private(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more ...string) *mysqlctl.Server {
+func TemporaryServer(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more ...string) *mysqlctl.Server {
 	inside := mysqlctl.InsideOptions(data)
 	if filepath.Clean(data) == filepath.Clean(c.DataDir) { // not a copy, so the configured paths apply
 		inside = []string{"--init-file=/dev/null"}
@@ -107,7 +107,7 @@ func Private(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more 
 	c.DataDir, c.Host, c.Port = data, "", 0
 	c.Socket, c.PidFile, c.LogFile = PrivateSocket(c.Socket, suffix), c.PidFile+suffix, log
 	c = c.WithOptions(slices.Concat(ThrowawayOptions, inside, more)...)
-	c.DieWithParent, c.Visit = true, true
+	c.DieWithParent, c.InspectOnly = true, true
 	return mysqlctl.New(c, to)
 }
 
@@ -139,7 +139,7 @@ func (d *Donor) Tidy(ctx context.Context) {
 func (d *Donor) tidy(ctx context.Context, dir string) {
 	d.Log.Info("removing an unfinished backup", "dir", dir)
 	for _, data := range []string{"data", filepath.Base(d.recipient())} {
-		if err := End(d.private(filepath.Join(dir, data)), true); err != nil {
+		if err := StopTemporary(d.private(filepath.Join(dir, data)), true); err != nil {
 			d.Log.Warn("cannot stop temporary server", "err", err)
 		}
 	}
@@ -173,7 +173,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	s, err := xtra.NewSender(stream.NewOutlet(ctx, w, req.Throttle))
+	s, err := xtra.NewSender(stream.NewWriter(ctx, w, req.Throttle))
 	if err != nil {
 		api.WriteError(w, err)
 		return
@@ -194,8 +194,8 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.Log.Info("backup done", "took", time.Since(began).Round(time.Millisecond), "bytes", m.Bytes)
 }
 
-// Giving reports whether mysqld is being cloned for a backup. No other server can clone it meanwhile.
-func (d *Donor) Giving() bool { return d.giving.Load() }
+// Cloning reports whether mysqld is being cloned for a backup. No other server can clone it meanwhile.
+func (d *Donor) Cloning() bool { return d.giving.Load() }
 
 // check refuses a backup if the node is busy or short of space.
 func (d *Donor) check() error {
@@ -204,11 +204,11 @@ func (d *Donor) check() error {
 			return coded.Busy("%s cannot give a backup now: %s", d.Node, why).WithHint("choose another donor with --from")
 		}
 	}
-	need, err := dirSize(d.place().Real())
+	need, err := dirSize(d.place().RealPath())
 	if err != nil {
 		return coded.Failed("size of the data: %w", err)
 	}
-	return noSpace(d.place().CheckRoom(int64(need)), d.roomHint())
+	return noSpace(d.place().CheckSpace(int64(need)), d.roomHint())
 }
 
 func (d *Donor) roomHint() string {
@@ -225,7 +225,7 @@ func dirSize(dir string) (uint64, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // mysqld removes files as it runs
 		}
-		if err == nil && e.IsDir() && path != dir && xtra.Stays(e.Name()) {
+		if err == nil && e.IsDir() && path != dir && xtra.IgnoredByServer(e.Name()) {
 			return fs.SkipDir
 		}
 		if err != nil || !e.Type().IsRegular() || isLog(e.Name()) || numbered.MatchString(e.Name()) {
@@ -246,7 +246,7 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 		return m, err
 	}
 	defer d.remove(os.RemoveAll) // without pauses: the client is waiting for the error
-	if _, err := d.place().Above(); err != nil {
+	if _, err := d.place().MakeWorkParent(); err != nil {
 		return m, err
 	}
 	if err := makeDir(d.dir(), d.Server.DataDir); err != nil {
@@ -336,7 +336,7 @@ func (d *Donor) clone(ctx context.Context, withoutRows bool, report func(done, t
 	defer cancel(nil)
 	var last mysqlctl.CloneProgress
 	moved := time.Now()
-	err = xtra.Pushed(ctx, d.data(), func() error {
+	err = xtra.WithWriteback(ctx, d.data(), func() error {
 		return d.copy(ctx, live, func(p mysqlctl.CloneProgress) {
 			if p.Stage != last.Stage || p.Done != last.Done || p.Work != last.Work {
 				last, moved = p, time.Now()
@@ -384,7 +384,7 @@ func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest)
 	ctx, cancel := md.Starting(ctx, d.StartTimeout)
 	defer cancel()
 	if err := md.Start(ctx); err != nil {
-		return errors.Join(fmt.Errorf("open the copy: %w", err), End(md, true))
+		return errors.Join(fmt.Errorf("open the copy: %w", err), StopTemporary(md, true))
 	}
 	err = func() error {
 		if err := md.ResetReplica(ctx); err != nil {
@@ -398,14 +398,14 @@ func (d *Donor) open(ctx context.Context, md *mysqlctl.Server, m *xtra.Manifest)
 		m.Options, err = md.CopyOptions(ctx)
 		return err
 	}()
-	if err = errors.Join(err, End(md, err != nil || ctx.Err() != nil)); err != nil {
+	if err = errors.Join(err, StopTemporary(md, err != nil || ctx.Err() != nil)); err != nil {
 		return fmt.Errorf("prepare the copy: %w", err)
 	}
 	return nil
 }
 
-// End shuts down or kills a temporary server.
-func End(md *mysqlctl.Server, kill bool) error {
+// StopTemporary shuts down or kills a temporary server.
+func StopTemporary(md *mysqlctl.Server, kill bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if kill {

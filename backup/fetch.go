@@ -136,7 +136,7 @@ func receive(ctx context.Context, client *http.Client, addr string, req api.Back
 		progress(at)
 	}
 	got, end, err := take(in.Context(), in, note, took)
-	if errors.Is(err, xtra.ErrCutShort) {
+	if errors.Is(err, xtra.ErrTruncated) {
 		err = coded.Failed("the donor is gone: %w", err)
 	}
 	if err != nil {

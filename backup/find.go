@@ -15,18 +15,18 @@ import (
 )
 
 // moment returns the latest time that the backup's data can be from.
-func (k *Kept) moment() time.Time { return cmp.Or(k.Copied, k.Ended) }
+func (k *Stored) moment() time.Time { return cmp.Or(k.Copied, k.Ended) }
 
 // reachesFrom returns the first full second after moment.
-func (k *Kept) reachesFrom() time.Time { return k.moment().Truncate(time.Second).Add(time.Second) }
+func (k *Stored) reachesFrom() time.Time { return k.moment().Truncate(time.Second).Add(time.Second) }
 
 // earlier reports whether a has older data than b.
-func earlier(a, b Kept) bool {
-	return schedule.Earlier(schedule.Copy{Set: a.Executed, At: a.moment()}, schedule.Copy{Set: b.Executed, At: b.moment()})
+func earlier(a, b Stored) bool {
+	return schedule.Earlier(schedule.Backup{Set: a.Executed, At: a.moment()}, schedule.Backup{Set: b.Executed, At: b.moment()})
 }
 
-// Reach is the window for point-in-time recovery. If it is zero, only the backups themselves can be restored.
-type Reach struct {
+// Window is the window for point-in-time recovery. If it is zero, only the backups themselves can be restored.
+type Window struct {
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
 	// Except are the gaps in the window.
@@ -34,7 +34,7 @@ type Reach struct {
 }
 
 // String describes a window, which must not be zero.
-func (r Reach) String() string {
+func (r Window) String() string {
 	text, from := "any moment", r.From
 	for _, gap := range r.Except {
 		text, from = text+" from "+stamp(from)+" to "+stamp(gap.From)+" and", gap.To
@@ -43,7 +43,7 @@ func (r Reach) String() string {
 }
 
 // Extended returns the union of two windows if they overlap, and r otherwise.
-func (r Reach) Extended(other Reach) Reach {
+func (r Window) Extended(other Window) Window {
 	switch {
 	case r.From.IsZero():
 		return other
@@ -59,9 +59,9 @@ func (r Reach) Extended(other Reach) Reach {
 	return r
 }
 
-// ReachOf returns the recovery window of the given backups and binary logs.
-func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) {
-	var r Reach
+// WindowOf returns the recovery window of the given backups and binary logs.
+func WindowOf(ctx context.Context, all []Stored, logs archive.Logs) (Window, error) {
+	var r Window
 	names, err := logs.Names(ctx)
 	if err != nil || len(names) == 0 {
 		return r, err
@@ -84,7 +84,7 @@ func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) 
 		}
 	}
 	if r.From.IsZero() || to.Before(r.From) {
-		return Reach{}, nil
+		return Window{}, nil
 	}
 	r.To = to
 	return r, nil
@@ -92,14 +92,14 @@ func ReachOf(ctx context.Context, all []Kept, logs archive.Logs) (Reach, error) 
 
 // Find returns the backups from which a replay up to until can start, newest first. begin is the
 // GTID set that precedes the oldest log, or nil if there are no logs.
-func Find(all []Kept, begin *gtid.Set, until binlog.Until) []Kept {
-	out := slices.DeleteFunc(slices.Clone(all), func(k Kept) bool {
+func Find(all []Stored, begin *gtid.Set, until binlog.Until) []Stored {
+	out := slices.DeleteFunc(slices.Clone(all), func(k Stored) bool {
 		return k.State != xtra.BackupWhole ||
 			!until.Time.IsZero() && until.Time.Before(k.moment()) ||
 			!until.GTID.IsEmpty() && k.Executed.Contains(until.GTID) ||
 			begin != nil && !k.Executed.Contains(*begin)
 	})
-	slices.SortStableFunc(out, func(a, b Kept) int {
+	slices.SortStableFunc(out, func(a, b Stored) int {
 		switch {
 		case earlier(b, a):
 			return -1
@@ -113,7 +113,7 @@ func Find(all []Kept, begin *gtid.Set, until binlog.Until) []Kept {
 
 // FindIn applies Find to a backup store. If no backup fits, the error describes what can be
 // restored instead. logs may be nil.
-func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until binlog.Until) ([]Kept, error) {
+func FindIn(ctx context.Context, shelf Store, logs archive.Logs, until binlog.Until) ([]Stored, error) {
 	all, err := shelf.Backups(ctx)
 	if err != nil {
 		return nil, err
@@ -141,7 +141,7 @@ func FindIn(ctx context.Context, shelf Shelf, logs archive.Logs, until binlog.Un
 		return found, nil
 	}
 	hint := "`ha restore " + whole[0].Where + "` restores the newest one, without logs"
-	r, err := ReachOf(ctx, all, logs)
+	r, err := WindowOf(ctx, all, logs)
 	if err == nil {
 		var loads []archive.Span
 		loads, err = logs.Unlogged(ctx)

@@ -40,7 +40,7 @@ func List(dir string) ([]Entry, error) {
 }
 
 // Entries describes backups.
-func Entries(all []Kept) []Entry {
+func Entries(all []Stored) []Entry {
 	out := []Entry{}
 	for _, b := range all {
 		e := Entry{Name: b.Name, State: string(b.State), Why: b.Why}

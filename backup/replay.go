@@ -62,7 +62,7 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	base := ""
 	numbers := make(map[string]uint64)
 	for _, e := range entries {
-		plain := strings.TrimSuffix(e.Name(), binlog.PackedSuffix)
+		plain := strings.TrimSuffix(e.Name(), binlog.CompressedSuffix)
 		ext := filepath.Ext(plain)
 		stem := strings.TrimSuffix(plain, ext)
 		number, err := strconv.ParseUint(strings.TrimPrefix(ext, "."), 10, 64)
@@ -92,10 +92,10 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 	}
 	// By name binlog.1000000 is before binlog.999999.
 	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(numbers[a], numbers[b]) })
-	first := firstNeeded(len(names), have, r.Until, func(i int) (binlog.LogHead, error) { return headOf(names[i]) })
+	first := firstNeeded(len(names), have, r.Until, func(i int) (binlog.Head, error) { return headOf(names[i]) })
 	names = names[first:]
 	for _, name := range names {
-		bytes, err := binlog.LogSize(name)
+		bytes, err := binlog.UncompressedSize(name)
 		if err != nil {
 			return nil, 0, coded.Failed("binary logs: %s: %w", filepath.Base(name), err)
 		}
@@ -106,7 +106,7 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 
 // firstNeeded returns the index of the first log with a transaction that is not in have, or that
 // is at or after until. An archive may hold many earlier logs.
-func firstNeeded(logs int, have gtid.Set, until binlog.Until, head func(i int) (binlog.LogHead, error)) int {
+func firstNeeded(logs int, have gtid.Set, until binlog.Until, head func(i int) (binlog.Head, error)) int {
 	i := sort.Search(logs, func(i int) bool {
 		h, err := head(i)
 		late := !until.Time.IsZero() && !h.First.Before(until.Time)
@@ -137,7 +137,7 @@ const stageTries = 5
 // copyUncompressed replaces the last two files of an archive in names with copies, because a
 // running agent may compress and remove them. A server's own logs are read in place.
 func (r *Restore) copyUncompressed(names []string) error {
-	packed := func(name string) bool { return strings.HasSuffix(name, binlog.PackedSuffix) }
+	packed := func(name string) bool { return strings.HasSuffix(name, binlog.CompressedSuffix) }
 	if !r.temporary() && !slices.ContainsFunc(names, packed) {
 		return nil
 	}
@@ -167,7 +167,7 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	if err != nil {
 		return nil, err
 	}
-	head := func(i int) (binlog.LogHead, error) { return archive.Head(ctx, r.Archive, names[i]) }
+	head := func(i int) (binlog.Head, error) { return archive.Head(ctx, r.Archive, names[i]) }
 	first := firstNeeded(len(names), have, r.Until, head)
 	at := Progress{Phase: "fetch logs"}
 	for _, name := range names[first:] {
@@ -186,24 +186,24 @@ func (r *Restore) fetchLogs(ctx context.Context, have gtid.Set, progress func(Pr
 	return logs, needRoom(dir, 2*size, restoreRoomHint) // the server writes binary logs of what it replays
 }
 
-func headOf(name string) (binlog.LogHead, error) {
+func headOf(name string) (binlog.Head, error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return binlog.LogHead{}, err
+		return binlog.Head{}, err
 	}
 	defer f.Close()
-	return binlog.ReadLogHead(f, strings.HasSuffix(name, binlog.PackedSuffix))
+	return binlog.ReadHead(f, strings.HasSuffix(name, binlog.CompressedSuffix))
 }
 
 // prepare writes the transactions to replay next to the data, or explains why it cannot.
 func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored, logs []string) (mysqlctl.Replayed, error) {
 	found, err := md.PrepareReplay(ctx, m.Executed, logs, r.Until)
 	switch {
-	case errors.Is(err, binlog.ErrLogGap):
+	case errors.Is(err, binlog.ErrGap):
 		return found, coded.Refused(coded.CodeLogGap, "%w", err).WithHint("add the logs that hold them, or use a newer backup")
-	case errors.Is(err, binlog.ErrPast):
+	case errors.Is(err, binlog.ErrPastTarget):
 		return found, tooLate(err)
-	case errors.Is(err, binlog.ErrUnreadable) && slices.ContainsFunc(logs, binlog.EncryptedLog):
+	case errors.Is(err, binlog.ErrUnreadable) && slices.ContainsFunc(logs, binlog.IsEncrypted):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
 	case errors.Is(err, binlog.ErrUnreadable):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or stop before the damage: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")

@@ -26,9 +26,9 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 	if err != nil {
 		return out, err
 	}
-	err = datadir.MakeOpenDir(filepath.Dir(r.place().Real()))
+	err = datadir.MakePublicDir(filepath.Dir(r.place().RealPath()))
 	if err == nil {
-		_, err = r.place().Above()
+		_, err = r.place().MakeWorkParent()
 	}
 	if err == nil {
 		err = os.MkdirAll(r.dir(), 0o750)

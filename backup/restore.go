@@ -108,7 +108,7 @@ type Restored struct {
 }
 
 // dir holds all temporary files of a restore.
-func (r *Restore) dir() string       { return r.place().Beside(r.suffix()) }
+func (r *Restore) dir() string       { return r.place().WorkDir(r.suffix()) }
 func (r *Restore) data() string      { return filepath.Join(r.dir(), "data") }
 func (r *Restore) place() xtra.Place { return xtra.Place{DataDir: r.Server.DataDir} }
 
@@ -160,11 +160,11 @@ func (r *Restore) clear() error {
 
 // remove undoes an unfinished Fill and removes the temporary files.
 func (r *Restore) remove() error {
-	if err := r.place().TakeBack(); err != nil {
+	if err := r.place().UndoFill(); err != nil {
 		return err
 	}
 	err := os.RemoveAll(r.dir())
-	if r.place().Inside() {
+	if r.place().IsMountPoint() {
 		_ = os.Remove(filepath.Dir(r.dir())) // succeeds only if it is empty
 	}
 	return err
@@ -176,12 +176,12 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	if r.place().Inside() { // a new disk belongs to root, and mysqld must reach the copy on it
+	if r.place().IsMountPoint() { // a new disk belongs to root, and mysqld must reach the copy on it
 		if err := chownOne(r.Server.DataDir, r.Server.User); err != nil {
 			return nil, coded.Failed("change the owner of %s to %s: %w", r.Server.DataDir, r.Server.User, err)
 		}
 	}
-	_, err = r.place().Above()
+	_, err = r.place().MakeWorkParent()
 	if err == nil {
 		err = os.MkdirAll(r.dir(), 0o750)
 	}
@@ -198,7 +198,7 @@ func (r *Restore) begin(bytes int64) (release func(), err error) {
 	if err != nil {
 		return nil, coded.Failed("lock %s: %w", r.dir(), err)
 	}
-	if err := r.place().TakeBack(); err != nil {
+	if err := r.place().UndoFill(); err != nil {
 		return nil, errors.Join(coded.Refused(coded.CodePlace, "%w", err), f.Close())
 	}
 	if err := r.checkEmpty(); err != nil {
@@ -218,14 +218,14 @@ func (r *Restore) check() error {
 	dir := r.Server.DataDir
 	switch _, err := os.Stat(dir); {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := datadir.MakeOpenDir(filepath.Dir(r.place().Real())); err != nil {
+		if err := datadir.MakePublicDir(filepath.Dir(r.place().RealPath())); err != nil {
 			return coded.Failed("create the parent directory of %s: %w", dir, err)
 		}
 		return nil
 	case err != nil:
 		return coded.Failed("inspect %s: %w", dir, err)
 	}
-	if !r.place().Interrupted() { // otherwise begin checks after TakeBack
+	if !r.place().Interrupted() { // otherwise begin checks after UndoFill
 		if err := r.checkEmpty(); err != nil {
 			return err
 		}
@@ -247,7 +247,7 @@ func (r *Restore) checkEmpty() error {
 		return nil
 	}
 	return coded.Refused(coded.CodeNotEmpty, "%s is not empty (%s ...): a backup is restored to an empty directory only", dir, names[0]).
-		WithHint("stop the agent and mysqld that use it, and move it away: %s", r.place().Away())
+		WithHint("stop the agent and mysqld that use it, and move it away: %s", r.place().MoveAwayCommand())
 }
 
 func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress)) error {
@@ -325,7 +325,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if err == nil && r.Opened != nil {
 		err = r.keepOpen(ctx, md, m)
 	}
-	return cmp.Or(errors.Join(err, End(md, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
+	return cmp.Or(errors.Join(err, StopTemporary(md, err != nil || ctx.Err() != nil || r.Opened != nil)), ctx.Err())
 }
 
 // server returns the mysqld for the copy. A permanent restore uses the host's own keyring, which
@@ -339,8 +339,8 @@ func (r *Restore) server(ctx context.Context) (*mysqlctl.Server, error) {
 		}
 	}
 	c := r.Server
-	c.ServerID, c.ServerIDFound = mysqlctl.ReplayServerID, false
-	return Private(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
+	c.ServerID, c.ServerIDIsDefault = mysqlctl.ReplayServerID, false
+	return TemporaryServer(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
 }
 
 func (r *Restore) start(ctx context.Context, md *mysqlctl.Server) error {

@@ -135,7 +135,7 @@ func TestStagedLogsSurviveCompression(t *testing.T) {
 	}
 	pack := func(name string) {
 		t.Helper()
-		if err := errors.Join(binlog.PackLog(filepath.Join(dir, name)), os.Remove(filepath.Join(dir, name))); err != nil {
+		if err := errors.Join(binlog.Compress(filepath.Join(dir, name)), os.Remove(filepath.Join(dir, name))); err != nil {
 			t.Fatal(err)
 		}
 	}

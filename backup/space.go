@@ -14,20 +14,20 @@ var ErrStopped = errors.New("stopped before the disk was full")
 
 // needRoom refuses to start writing need bytes to dir if they do not fit.
 func needRoom(dir string, need int64, hint string) error {
-	return noSpace(xtra.CheckRoom(dir, need), hint)
+	return noSpace(xtra.CheckSpace(dir, need), hint)
 }
 
 // watchRoom runs write and stops it when dir reaches its reserve.
 func watchRoom(ctx context.Context, dir, hint string, write func(context.Context) error) error {
 	err := xtra.Watch(ctx, dir, write)
-	if errors.Is(err, xtra.ErrNoRoom) && coded.Word(err) == "" {
+	if errors.Is(err, xtra.ErrNoSpace) && coded.Word(err) == "" {
 		return noSpace(fmt.Errorf("%w: %w", ErrStopped, err), hint)
 	}
 	return err
 }
 
 func noSpace(err error, hint string) error {
-	if errors.Is(err, xtra.ErrNoRoom) {
+	if errors.Is(err, xtra.ErrNoSpace) {
 		return coded.Refused(coded.CodeNoSpace, "%w", err).WithHint("%s", hint)
 	}
 	return err

@@ -16,37 +16,37 @@ import (
 	"ha/xtra"
 )
 
-// Shelf is a backup store: a directory or an object store.
-type Shelf interface {
+// Store is a backup store: a directory or an object store.
+type Store interface {
 	fmt.Stringer // the location as an operator writes it
 	// Backups lists the backups, oldest first.
-	Backups(ctx context.Context) ([]Kept, error)
+	Backups(ctx context.Context) ([]Stored, error)
 	Remove(ctx context.Context, name string) error
 	// Mark records the result of a restore test.
-	Mark(ctx context.Context, name string, t Trial) error
+	Mark(ctx context.Context, name string, t RestoreTest) error
 }
 
-// Kept is a backup in a store.
-type Kept struct {
+// Stored is a backup in a store.
+type Stored struct {
 	xtra.Backup
-	Where string    // the location that `ha restore` accepts
-	At    time.Time // when it was completed, by the store's clock
-	Trial *Trial    // nil if it was never tested
+	Where string       // the location that `ha restore` accepts
+	At    time.Time    // when it was completed, by the store's clock
+	Trial *RestoreTest // nil if it was never tested
 }
 
-// TrialFile, next to a backup's manifest, holds the result of its last restore test.
-const TrialFile = "trial.json"
+// RestoreTestFile, next to a backup's manifest, holds the result of its last restore test.
+const RestoreTestFile = "trial.json"
 
-// Trial is the result of a restore test.
-type Trial struct {
+// RestoreTest is the result of a restore test.
+type RestoreTest struct {
 	At time.Time `json:"at"`
 	// Damage is why the backup cannot be restored, or "" if it can.
 	Damage string `json:"damage,omitempty"`
 }
 
-// Judge sets k.Trial from the contents of TrialFile, and marks k as broken if the test failed.
-func (k *Kept) Judge(text []byte) {
-	var t Trial
+// SetTestResult sets k.Trial from the contents of RestoreTestFile, and marks k as broken if the test failed.
+func (k *Stored) SetTestResult(text []byte) {
+	var t RestoreTest
 	if json.Unmarshal(text, &t) != nil {
 		return
 	}
@@ -65,19 +65,19 @@ func (d Dir) String() string { return string(d) }
 func (d Dir) Path(name string) string { return filepath.Join(string(d), name) }
 
 // Backups lists the backups, oldest first.
-func (d Dir) Backups(context.Context) ([]Kept, error) {
+func (d Dir) Backups(context.Context) ([]Stored, error) {
 	all, err := xtra.ListBackups(string(d))
 	if err != nil {
 		return nil, coded.Failed("list backups: %w", err)
 	}
-	out := make([]Kept, len(all))
+	out := make([]Stored, len(all))
 	for i, b := range all {
-		out[i] = Kept{Backup: b, Where: d.Path(b.Name), At: b.Ended}
+		out[i] = Stored{Backup: b, Where: d.Path(b.Name), At: b.Ended}
 		if info, err := os.Stat(filepath.Join(d.Path(b.Name), xtra.ManifestFile)); err == nil && info.ModTime().After(b.Ended) {
 			out[i].At = info.ModTime()
 		}
-		if text, err := os.ReadFile(filepath.Join(d.Path(b.Name), TrialFile)); err == nil {
-			out[i].Judge(text)
+		if text, err := os.ReadFile(filepath.Join(d.Path(b.Name), RestoreTestFile)); err == nil {
+			out[i].SetTestResult(text)
 		}
 	}
 	return out, nil
@@ -88,17 +88,17 @@ func (d Dir) Remove(ctx context.Context, name string) error {
 	return remove(d.Path(name), func(path string) error { return xtra.RemoveGently(ctx, path) })
 }
 
-// Mark records the result of a restore test in TrialFile.
-func (d Dir) Mark(_ context.Context, name string, t Trial) error {
+// Mark records the result of a restore test in RestoreTestFile.
+func (d Dir) Mark(_ context.Context, name string, t RestoreTest) error {
 	text, err := json.Marshal(t)
 	if err != nil {
 		return err
 	}
-	part := filepath.Join(d.Path(name), TrialFile+".part")
+	part := filepath.Join(d.Path(name), RestoreTestFile+".part")
 	if err := os.WriteFile(part, append(text, '\n'), 0o640); err != nil { //nolint:gosec // not secret; same mode as the manifest
 		return err
 	}
-	return os.Rename(part, filepath.Join(d.Path(name), TrialFile))
+	return os.Rename(part, filepath.Join(d.Path(name), RestoreTestFile))
 }
 
 // Tidy removes what interrupted backups left in a directory.
@@ -111,52 +111,52 @@ func (d Dir) Tidy() error {
 }
 
 // Own returns a cluster's complete backups, except those that an operator has renamed.
-func Own(all []Kept, cluster string) []Kept {
-	return slices.DeleteFunc(slices.Clone(all), func(k Kept) bool {
+func Own(all []Stored, cluster string) []Stored {
+	return slices.DeleteFunc(slices.Clone(all), func(k Stored) bool {
 		return k.State != xtra.BackupWhole || k.Cluster != cluster || k.Backup.Name != k.Manifest.Name
 	})
 }
 
 // Copies converts backups to the form that package schedule uses.
-func Copies(all []Kept) []schedule.Copy {
-	out := make([]schedule.Copy, len(all))
+func Copies(all []Stored) []schedule.Backup {
+	out := make([]schedule.Backup, len(all))
 	for i, k := range all {
-		out[i] = schedule.Copy{Name: k.Backup.Name, Set: k.Executed, At: k.At}
+		out[i] = schedule.Backup{Name: k.Backup.Name, Set: k.Executed, At: k.At}
 	}
 	return out
 }
 
 // Prune removes a cluster's backups that are not needed to restore any time since now minus keep.
 // left are the backups whose logs are still needed: the remaining ones and their ancestors.
-func Prune(ctx context.Context, s Shelf, cluster string, now time.Time, keep time.Duration) (removed, left []schedule.Copy, err error) {
+func Prune(ctx context.Context, s Store, cluster string, now time.Time, keep time.Duration) (removed, left []schedule.Backup, err error) {
 	all, err := s.Backups(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	left = Copies(Own(all, cluster))
 	before := ancestors(all, left, now, keep)
-	for _, c := range schedule.Old(left, now, keep) {
+	for _, c := range schedule.Expired(left, now, keep) {
 		if err := s.Remove(ctx, c.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return removed, nil, coded.Failed("delete %s: %w", c.Name, err)
 		}
 		removed = append(removed, c)
 	}
-	left = slices.DeleteFunc(left, func(c schedule.Copy) bool {
-		return slices.ContainsFunc(removed, func(r schedule.Copy) bool { return r.Name == c.Name })
+	left = slices.DeleteFunc(left, func(c schedule.Backup) bool {
+		return slices.ContainsFunc(removed, func(r schedule.Backup) bool { return r.Name == c.Name })
 	})
 	return removed, append(left, before...), nil
 }
 
 // ancestors returns the backups of a cluster's predecessor that the retention window still needs.
 // They matter after a restore, whose target time may turn out to be wrong.
-func ancestors(all []Kept, own []schedule.Copy, now time.Time, keep time.Duration) []schedule.Copy {
-	out := slices.DeleteFunc(Copies(slices.DeleteFunc(slices.Clone(all), func(k Kept) bool { return k.State != xtra.BackupWhole })), func(c schedule.Copy) bool {
-		later := func(o schedule.Copy) bool { return !c.At.Before(o.At) } // also excludes the cluster's own backups
-		kin := func(o schedule.Copy) bool { return !o.Set.Intersect(c.Set).IsEmpty() }
+func ancestors(all []Stored, own []schedule.Backup, now time.Time, keep time.Duration) []schedule.Backup {
+	out := slices.DeleteFunc(Copies(slices.DeleteFunc(slices.Clone(all), func(k Stored) bool { return k.State != xtra.BackupWhole })), func(c schedule.Backup) bool {
+		later := func(o schedule.Backup) bool { return !c.At.Before(o.At) } // also excludes the cluster's own backups
+		kin := func(o schedule.Backup) bool { return !o.Set.Intersect(c.Set).IsEmpty() }
 		return slices.ContainsFunc(own, later) || !slices.ContainsFunc(own, kin)
 	})
-	old := schedule.Old(slices.Concat(own, out), now, keep)
-	return slices.DeleteFunc(out, func(c schedule.Copy) bool {
-		return slices.ContainsFunc(old, func(o schedule.Copy) bool { return o.Name == c.Name })
+	old := schedule.Expired(slices.Concat(own, out), now, keep)
+	return slices.DeleteFunc(out, func(c schedule.Backup) bool {
+		return slices.ContainsFunc(old, func(o schedule.Backup) bool { return o.Name == c.Name })
 	})
 }

@@ -35,7 +35,7 @@ func writeAgedBackup(t *testing.T, dir, name string, holds string, days int, cha
 	}
 }
 
-func names(all []Kept) string {
+func names(all []Stored) string {
 	var out []string
 	for _, k := range all {
 		out = append(out, k.Name)
@@ -115,7 +115,7 @@ func TestFailedRestoreTestMarksBackupBroken(t *testing.T) {
 	writeAgedBackup(t, dir, "1", "1-10", 2, nil)
 	writeAgedBackup(t, dir, "2", "1-20", 1, nil)
 	at := time.Now().UTC().Truncate(time.Second)
-	for name, trial := range map[string]Trial{"1": {At: at}, "2": {At: at, Damage: "a bit flipped"}} {
+	for name, trial := range map[string]RestoreTest{"1": {At: at}, "2": {At: at, Damage: "a bit flipped"}} {
 		if err := Dir(dir).Mark(t.Context(), name, trial); err != nil {
 			t.Fatal(err)
 		}

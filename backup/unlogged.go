@@ -15,7 +15,7 @@ import (
 // the next backup, no moment can be reproduced.
 
 // Without leaves out the moments that the loads make unreachable with these backups.
-func (r Reach) Without(loads []archive.Span, all []Kept) Reach {
+func (r Window) Without(loads []archive.Span, all []Stored) Window {
 	loads = slices.SortedFunc(slices.Values(loads), func(a, b archive.Span) int { return a.From.Compare(b.From) })
 	for _, load := range loads {
 		if r.From.IsZero() || load.From.After(r.To) {
@@ -25,7 +25,7 @@ func (r Reach) Without(loads []archive.Span, all []Kept) Reach {
 		last := len(r.Except) - 1
 		switch ends := !next.IsZero() && !next.After(r.To); {
 		case !ends && load.From.Before(r.From):
-			return Reach{}
+			return Window{}
 		case !ends && last >= 0 && load.From.Before(r.Except[last].To):
 			r.To, r.Except = r.Except[last].From, r.Except[:last]
 			return r
@@ -51,7 +51,7 @@ func later(a, b time.Time) time.Time {
 }
 
 // firstAfter returns the first restorable time in a backup that includes the load, or zero.
-func firstAfter(load archive.Span, all []Kept) (first time.Time) {
+func firstAfter(load archive.Span, all []Stored) (first time.Time) {
 	for _, k := range all {
 		if at := k.reachesFrom(); k.State == xtra.BackupWhole && !k.Began.Before(load.To) && (first.IsZero() || at.Before(first)) {
 			first = at

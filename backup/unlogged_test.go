@@ -18,25 +18,25 @@ import (
 func TestReachLeavesOutLoads(t *testing.T) {
 	at := func(n int) time.Time { return time.Unix(int64(1_800_000_000+60*n), 0) }
 	span := func(from, to int) archive.Span { return archive.Span{From: at(from), To: at(to)} }
-	var all []Kept
+	var all []Stored
 	for _, n := range []int{10, 30, 50, 90} {
-		var k Kept
+		var k Stored
 		k.State, k.Began, k.Copied = xtra.BackupWhole, at(n-1), at(n).Add(-time.Second)
 		all = append(all, k)
 	}
 	type spans = []archive.Span
 	for name, tc := range map[string]struct {
 		loads spans
-		want  Reach
+		want  Window
 	}{
-		"before all backups":      {spans{span(1, 2)}, Reach{From: at(10), To: at(70)}},
-		"during the first backup": {spans{span(8, 11)}, Reach{From: at(30), To: at(70)}},
-		"two between backups":     {spans{span(24, 25), span(20, 21)}, Reach{From: at(10), To: at(70), Except: spans{span(20, 30)}}},
-		"no backup within reach":  {spans{span(20, 21), span(60, 61)}, Reach{From: at(10), To: at(60), Except: spans{span(20, 30)}}},
-		"the second never ends":   {spans{span(20, 21), span(25, 95)}, Reach{From: at(10), To: at(20)}},
-		"nothing is left":         {spans{span(5, 95)}, Reach{}},
+		"before all backups":      {spans{span(1, 2)}, Window{From: at(10), To: at(70)}},
+		"during the first backup": {spans{span(8, 11)}, Window{From: at(30), To: at(70)}},
+		"two between backups":     {spans{span(24, 25), span(20, 21)}, Window{From: at(10), To: at(70), Except: spans{span(20, 30)}}},
+		"no backup within reach":  {spans{span(20, 21), span(60, 61)}, Window{From: at(10), To: at(60), Except: spans{span(20, 30)}}},
+		"the second never ends":   {spans{span(20, 21), span(25, 95)}, Window{From: at(10), To: at(20)}},
+		"nothing is left":         {spans{span(5, 95)}, Window{}},
 	} {
-		if got := (Reach{From: at(10), To: at(70)}).Without(tc.loads, all); got.String() != tc.want.String() {
+		if got := (Window{From: at(10), To: at(70)}).Without(tc.loads, all); got.String() != tc.want.String() {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)
 		}
 	}
@@ -44,7 +44,7 @@ func TestReachLeavesOutLoads(t *testing.T) {
 
 func TestRestoreAcrossALoad(t *testing.T) {
 	const sample = "../mysqlctl/testdata/crashed.binlog"
-	set, last, err := binlog.ReadLogEnd(sample)
+	set, last, err := binlog.ReadEnd(sample)
 	must(t, err)
 	ago := func(minutes time.Duration) time.Time { return last.Add(-minutes * time.Minute) }
 	logs := t.TempDir()

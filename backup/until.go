@@ -42,13 +42,13 @@ func (r *Restore) endOf(ctx context.Context, logs []string) (end logsEnd) {
 		end.idle = idle
 	}
 	name := logs[len(logs)-1]
-	switch packed := strings.HasSuffix(name, binlog.PackedSuffix); {
+	switch packed := strings.HasSuffix(name, binlog.CompressedSuffix); {
 	case r.Archive != nil && packed: // recorded as the start of the next file
 		_, end.complete, _ = r.Archive.End(ctx, name)
 	case r.Archive != nil:
 		_, end.last, _ = r.Archive.End(ctx, name)
 	case !packed:
-		if _, at, err := binlog.ReadLogEnd(name); err == nil {
+		if _, at, err := binlog.ReadEnd(name); err == nil {
 			end.last = at
 		}
 	}
@@ -60,7 +60,7 @@ func (r *Restore) checkUntil(ctx context.Context, m *Restored, logs []string) er
 	if r.Until.Time.IsZero() {
 		return nil
 	}
-	// The backup may still hold transactions after --until; ErrPast catches that later.
+	// The backup may still hold transactions after --until; ErrPastTarget catches that later.
 	if r.Until.Time.Before(m.Moment) {
 		return tooLate(fmt.Errorf("its data are from %s", m.Moment.Format(time.RFC3339)))
 	}

@@ -24,7 +24,7 @@ import (
 // Logs that end before --until fail the restore, whether that is seen before the copy or after.
 func TestLogsThatEndEarly(t *testing.T) {
 	const sample = "../mysqlctl/testdata/crashed.binlog"
-	set, last, err := binlog.ReadLogEnd(sample)
+	set, last, err := binlog.ReadEnd(sample)
 	must(t, err)
 	for _, packed := range []bool{false, true} {
 		dir, logs := t.TempDir(), t.TempDir()
@@ -32,7 +32,7 @@ func TestLogsThatEndEarly(t *testing.T) {
 		log := filepath.Join(logs, "binlog.000001")
 		must(t, fsutil.Copy(sample, log, os.O_EXCL, 0o600))
 		if packed {
-			must(t, errors.Join(binlog.PackLog(log), os.Remove(log)))
+			must(t, errors.Join(binlog.Compress(log), os.Remove(log)))
 		}
 		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
 			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: last.Add(89 * time.Second)}}
@@ -45,7 +45,7 @@ func TestLogsThatEndEarly(t *testing.T) {
 
 func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 	const sample = "../mysqlctl/testdata/crashed.binlog"
-	set, last, err := binlog.ReadLogEnd(sample)
+	set, last, err := binlog.ReadEnd(sample)
 	must(t, err)
 	until := last.Add(time.Hour)
 	for name, tc := range map[string]struct {
@@ -73,7 +73,7 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 
 func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
 	const sample = "../mysqlctl/testdata/crashed.binlog"
-	set, last, err := binlog.ReadLogEnd(sample)
+	set, last, err := binlog.ReadEnd(sample)
 	must(t, err)
 	dir, logs := t.TempDir(), t.TempDir()
 	must(t, fsutil.Copy(sample, filepath.Join(logs, "binlog.000001"), os.O_EXCL, 0o600))

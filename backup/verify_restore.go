@@ -32,13 +32,13 @@ func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, e
 	if err != nil {
 		return out, err
 	}
-	if err := r.TidyTrial(); err != nil {
+	if err := r.CleanUpTest(); err != nil {
 		return out, coded.Failed("remove what an earlier restore test left: %w", err)
 	}
-	if _, err := r.place().Above(); err != nil {
+	if _, err := r.place().MakeWorkParent(); err != nil {
 		return out, coded.Failed("create a directory for the restore test: %w", err)
 	}
-	if err := noSpace(r.place().CheckRoom(need), restoreRoomHint); err != nil {
+	if err := noSpace(r.place().CheckSpace(need), restoreRoomHint); err != nil {
 		return out, err
 	}
 	if err := makeDir(r.dir(), r.Server.DataDir); err != nil {
@@ -51,12 +51,12 @@ func (r *Restore) Try(ctx context.Context, progress func(Progress)) (Restored, e
 // runTemporary copies, opens and removes the backup, pacing its I/O for the live server's sake.
 func (r *Restore) runTemporary(ctx context.Context, out *Restored, progress func(Progress)) error {
 	err := watchRoom(ctx, r.dir(), restoreRoomHint, func(ctx context.Context) error {
-		if err := xtra.Pushed(ctx, r.dir(), func() error { return r.copy(ctx, out.Manifest, progress) }); err != nil {
+		if err := xtra.WithWriteback(ctx, r.dir(), func() error { return r.copy(ctx, out.Manifest, progress) }); err != nil {
 			return err
 		}
 		return r.open(ctx, out, progress)
 	})
-	if errors.Is(err, xtra.ErrNoRoom) { // the live server needs the space now
+	if errors.Is(err, xtra.ErrNoSpace) { // the live server needs the space now
 		return errors.Join(err, os.RemoveAll(r.dir()))
 	}
 	if r.Opened != nil { // an interrupt is how a rescue ends
@@ -65,14 +65,14 @@ func (r *Restore) runTemporary(ctx context.Context, out *Restored, progress func
 	return errors.Join(err, xtra.RemoveGently(ctx, r.dir()))
 }
 
-// TidyTrial stops the server and removes the files of a restore test whose agent was killed.
-func (r *Restore) TidyTrial() error {
+// CleanUpTest stops the server and removes the files of a restore test whose agent was killed.
+func (r *Restore) CleanUpTest() error {
 	r.trial = true
 	if _, err := os.Lstat(r.dir()); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	md := Private(r.Server, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log)
-	return errors.Join(End(md, true), os.RemoveAll(r.dir()))
+	md := TemporaryServer(r.Server, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log)
+	return errors.Join(StopTemporary(md, true), os.RemoveAll(r.dir()))
 }
 
 // copy copies the data of the backup and makes the server's user their owner.

@@ -76,7 +76,7 @@ func runAgent(c *cli.Context) error {
 	log, flush := newLogger(raw(c.App.ErrWriter), cfg.Log)
 	defer flush()
 	defer catchSIGPIPE()()
-	for _, d := range config.Doubts(c.String("config")) {
+	for _, d := range config.Warnings(c.String("config")) {
 		log.Warn("suspicious configuration value", "where", d.Where, "what", d.Text, "next", d.Do)
 	}
 	if err := agent.Run(c.Context, cfg, log, version); err != nil && c.Context.Err() == nil {

@@ -22,7 +22,7 @@ import (
 
 // backupLocation is a configured backup location, with the binary logs that continue its backups.
 type backupLocation struct {
-	backup.Shelf
+	backup.Store
 	logs  []archive.Logs // best first; may be empty
 	store *s3.Store      // nil for a directory
 }
@@ -45,14 +45,14 @@ func backupLocations(ctx context.Context, cfg *config.Config) ([]backupLocation,
 	archive.LatestFirst(ctx, logs)
 	var out []backupLocation
 	if cfg.Backup.To != "" {
-		p := backupLocation{Shelf: backup.Dir(cfg.Backup.To), logs: logs}
+		p := backupLocation{Store: backup.Dir(cfg.Backup.To), logs: logs}
 		if len(logs) == 0 && cfg.Archive.Dir != "" { // a missing archive is an error, not an empty one
 			p.logs = []archive.Logs{archive.Dir(cfg.Archive.Dir)}
 		}
 		out = append(out, p)
 	}
 	if store != nil {
-		out = append(out, backupLocation{Shelf: store, store: store, logs: logs})
+		out = append(out, backupLocation{Store: store, store: store, logs: logs})
 	}
 	return out, err
 }
@@ -70,7 +70,7 @@ func storeAt(cfg *config.Config, name string) bool {
 // scheduled is the output of `ha backup list` for one location.
 type scheduled struct {
 	Place string `json:"place"`
-	backup.Reach
+	backup.Window
 	Backups []backup.Entry `json:"backups"`
 
 	logs bool
@@ -125,7 +125,7 @@ func (p backupLocation) scheduled(ctx context.Context) (scheduled, error) {
 	s := scheduled{Place: p.String(), Backups: backup.Entries(all), logs: len(p.logs) > 0}
 	var loads []archive.Span
 	for _, l := range p.logs {
-		r, err := backup.ReachOf(ctx, all, l)
+		r, err := backup.WindowOf(ctx, all, l)
 		if err != nil {
 			return s, coded.Failed("binary logs: %w", err)
 		}
@@ -133,16 +133,16 @@ func (p backupLocation) scheduled(ctx context.Context) (scheduled, error) {
 		if err != nil {
 			return s, coded.Failed("binary logs: %w", err)
 		}
-		s.Reach, loads = s.Extended(r), append(loads, more...)
+		s.Window, loads = s.Extended(r), append(loads, more...)
 	}
 	left := s.Without(loads, all)
-	s.Reach, s.cut = left, left.String() != s.Reach.String()
+	s.Window, s.cut = left, left.String() != s.Window.String()
 	return s, nil
 }
 
 // reach describes the restorable time range.
 func (s scheduled) reach() string {
-	text := s.Reach.String() + " can be restored: ha restore --until TIME"
+	text := s.Window.String() + " can be restored: ha restore --until TIME"
 	switch {
 	case !s.logs:
 		text = "only the backups themselves can be restored: there is no archive of binary logs"
@@ -167,7 +167,7 @@ func (s scheduled) reach() string {
 // choice is a suitable backup with its binary logs.
 type choice struct {
 	backupLocation
-	backup.Kept
+	backup.Stored
 	logs archive.Logs // nil if no logs are replayed
 }
 

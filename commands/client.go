@@ -93,7 +93,7 @@ func throttle(c *cli.Context, least int64) (int64, error) {
 
 // hostConfig loads this host's agent configuration, from the default locations if path is empty.
 func hostConfig(path string) (config.Config, error) {
-	for _, usual := range append(locate.UsualPlaces(), locate.Note()) {
+	for _, usual := range append(locate.DefaultPaths(), locate.Note()) {
 		if _, err := os.Stat(usual); path == "" && err == nil {
 			path = usual
 		}

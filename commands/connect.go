@@ -177,7 +177,7 @@ func clientArgs(program, addr, socket string, more []string) []string {
 // configPath returns the file that --config names, or else the first that exists in a default location.
 func configPath(c *cli.Context) string {
 	path := c.String("config")
-	for _, usual := range locate.UsualPlaces() {
+	for _, usual := range locate.DefaultPaths() {
 		if _, err := os.Stat(usual); path == "" && err == nil {
 			path = usual
 		}

@@ -332,7 +332,7 @@ func (d *drill) measured(ctx context.Context, primary string) int64 {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*pollTimeout)
 	defer cancel()
-	waited, err := d.writer.Waited(ctx)
+	waited, err := d.writer.LongestGap(ctx)
 	if err != nil {
 		d.talk.line("ha: the client cannot write to " + primary)
 		return 0

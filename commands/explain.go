@@ -46,10 +46,10 @@ func explainCommand() *cli.Command {
 	}
 }
 
-func explained(ctx context.Context, client *api.Client, epoch uint64) (explain.Story, error) {
+func explained(ctx context.Context, client *api.Client, epoch uint64) (explain.Explanation, error) {
 	var st api.Status
 	if _, err := client.Get(ctx, api.PathStatus, &st); err != nil {
-		return explain.Story{}, err
+		return explain.Explanation{}, err
 	}
 	// Any agent has a copy of the state; the coordinator's is the newest.
 	first := *client
@@ -58,7 +58,7 @@ func explained(ctx context.Context, client *api.Client, epoch uint64) (explain.S
 	}
 	var self api.Self
 	if _, err := first.Get(ctx, api.PathSelf, &self); err != nil {
-		return explain.Story{}, err
+		return explain.Explanation{}, err
 	}
-	return explain.Tell(self, st, epoch, time.Now())
+	return explain.Explain(self, st, epoch, time.Now())
 }

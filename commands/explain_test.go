@@ -26,7 +26,7 @@ func TestRenderStory(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".json"), func(t *testing.T) {
-			var s explain.Story
+			var s explain.Explanation
 			text, err := os.ReadFile(file)
 			if err == nil {
 				err = json.Unmarshal(text, &s)

@@ -38,11 +38,11 @@ func notifyTest(c *cli.Context) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	if !cfg.Notify.On() {
+	if !cfg.Notify.Enabled() {
 		return coded.Usage("%s has no [notify] section, so no notifications are sent", path).WithHint("See docs/NOTIFY.md for an example.")
 	}
 	var failed []string
-	for _, w := range notify.Ways(&cfg.Notify) {
+	for _, w := range notify.Channels(&cfg.Notify) {
 		if err := notify.Try(c.Context, w, &cfg.Notify, cfg.Name); err != nil {
 			failed = append(failed, fmt.Sprintf("notify.%s: %s", w.Name(), err))
 			continue

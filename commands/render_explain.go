@@ -11,7 +11,7 @@ import (
 )
 
 // renderExplanation describes a change of primary, and what would happen if the primary failed now.
-func renderExplanation(s explain.Story) string {
+func renderExplanation(s explain.Explanation) string {
 	var b strings.Builder
 	if s.Change != nil {
 		b.WriteString(renderChange(s.Change))
@@ -108,7 +108,7 @@ func closingOf(c *explain.Change) string {
 	return text
 }
 
-func saidText(n explain.Said) string {
+func saidText(n explain.SealedNode) string {
 	if !n.Answered {
 		return "nothing" + status.Colon(n.Error)
 	}
@@ -131,7 +131,7 @@ func saidText(n explain.Said) string {
 	return text
 }
 
-func renderAhead(a *explain.Ahead) string {
+func renderAhead(a *explain.Forecast) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	if a.Primary == "" {

@@ -108,7 +108,7 @@ func restoreConfig(c *cli.Context) string {
 	if c.String("config") != "" || c.NArg() > 0 && c.IsSet("data-dir") {
 		return ""
 	}
-	for _, path := range locate.UsualPlaces() {
+	for _, path := range locate.DefaultPaths() {
 		if _, err := os.Stat(path); err == nil {
 			return path
 		}

@@ -43,7 +43,7 @@ func rotateSecret(c *cli.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	r := rotation.Rotation{Secret: cluster.Secret, Say: func(s string) { fmt.Fprintln(c.App.ErrWriter, s) },
+	r := rotation.Rotation{Secret: cluster.Secret, Progress: func(s string) { fmt.Fprintln(c.App.ErrWriter, s) },
 		Agents: func(ctx context.Context, s wire.Secrets) ([]rotation.Agent, error) {
 			return members(ctx, cluster, s)
 		}}

@@ -42,7 +42,7 @@ func stepDown(c *cli.Context) error {
 	path := configPath(c)
 	var faulty error // must not prevent the switchover: the agent still runs with the earlier configuration
 	if path != "" {
-		if cfg, faulty = config.LoadAnyway(path); faulty != nil {
+		if cfg, faulty = config.LoadPartial(path); faulty != nil {
 			fmt.Fprintln(c.App.ErrWriter, "ha:", faulty)
 		}
 	}

@@ -17,15 +17,15 @@ import (
 // Load reads a configuration file. Relative paths in it are resolved against its directory.
 // Every error has exit code 2 and names the file. Unknown keys are errors, with a suggestion.
 func Load(path string) (Config, error) {
-	c, err := LoadAnyway(path)
+	c, err := LoadPartial(path)
 	if err != nil {
 		return Config{}, err
 	}
 	return c, nil
 }
 
-// LoadAnyway is like Load, but on error it also returns the values that could be read.
-func LoadAnyway(path string) (Config, error) {
+// LoadPartial is like Load, but on error it also returns the values that could be read.
+func LoadPartial(path string) (Config, error) {
 	var c Config
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -29,16 +29,16 @@ type Notify struct {
 	Timeout  time.Duration `toml:"timeout"`  // per message and channel. Default 10 s
 }
 
-// On reports whether a command or webhook is configured.
-func (n *Notify) On() bool { return len(n.Command) > 0 || n.Posts() }
+// Enabled reports whether a command or webhook is configured.
+func (n *Notify) Enabled() bool { return len(n.Command) > 0 || n.HasWebhook() }
 
-// Posts reports whether a webhook is configured.
-func (n *Notify) Posts() bool { return n.Webhook != "" || n.WebhookFile != "" }
+// HasWebhook reports whether a webhook is configured.
+func (n *Notify) HasWebhook() bool { return n.Webhook != "" || n.WebhookFile != "" }
 
 func (n *Notify) setDefaults() {
 	n.WebhookFile, n.HeadersFile = absolute(n.WebhookFile), absolute(n.HeadersFile)
 	n.After, n.Timeout = inSeconds(n.After), inSeconds(n.Timeout)
-	if !n.On() {
+	if !n.Enabled() {
 		return
 	}
 	setDefault(&n.Severity, "warning")
@@ -57,7 +57,7 @@ const (
 
 func (c *Config) checkNotify(f *problems) {
 	n := &c.Notify
-	if !n.On() {
+	if !n.Enabled() {
 		if n.HeadersFile+n.Name+n.Severity != "" || n.After != 0 || n.Timeout != 0 {
 			f.add("notify", "names neither a command nor a webhook: add one, or remove [notify]")
 		}
@@ -87,10 +87,10 @@ func (c *Config) checkNotify(f *problems) {
 
 func (n *Notify) checkWebhook(f *problems) {
 	switch _, err := n.URL(); {
-	case !n.Posts() && n.HeadersFile != "":
+	case !n.HasWebhook() && n.HeadersFile != "":
 		f.add("notify.headers_file", "is set without a webhook: remove it")
 		return
-	case !n.Posts():
+	case !n.HasWebhook():
 		return
 	case n.Webhook != "" && n.WebhookFile != "":
 		f.add("notify.webhook", "and notify.webhook_file are both set: keep one")

@@ -27,7 +27,7 @@ func TestNotify(t *testing.T) {
 	if c.Notify.After != n.After {
 		t.Error("SetDefaults changes something the second time")
 	}
-	if c, err := notifyOf(t, ""); err != nil || c.Notify.On() {
+	if c, err := notifyOf(t, ""); err != nil || c.Notify.Enabled() {
 		t.Errorf("an empty table: %+v, %v", c.Notify, err)
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 )
 
-// PlacesFile, in the agent's data directory, records the paths that my.cnf specified at the
+// PathsFile, in the agent's data directory, records the paths that my.cnf specified at the
 // agent's first start. They apply if the configuration sets none. Without the file, as after an
 // upgrade from an earlier release, mysqld's files are next to its data directory.
-const PlacesFile = "mysqld.json"
+const PathsFile = "mysqld.json"
 
-// Places are the paths of mysqld's files that other programs on the host use.
-type Places struct {
+// Paths are the paths of mysqld's files that other programs on the host use.
+type Paths struct {
 	Socket  string `json:"socket,omitempty"`
 	PidFile string `json:"pid_file,omitempty"`
 	LogFile string `json:"log_file,omitempty"`
@@ -22,19 +22,19 @@ type Places struct {
 	Link string `json:"link,omitempty"`
 }
 
-// OfHost reports whether this is the host's system-wide agent, rather than one of several
+// IsSystemAgent reports whether this is the host's system-wide agent, rather than one of several
 // agents that run side by side.
-func (c *Config) OfHost() bool { return os.Geteuid() == 0 && c.DataDir == defaultDataDir() }
+func (c *Config) IsSystemAgent() bool { return os.Geteuid() == 0 && c.DataDir == defaultDataDir() }
 
-func (c *Config) savedPaths() (p Places) {
-	if text, err := os.ReadFile(filepath.Join(c.DataDir, PlacesFile)); err == nil {
+func (c *Config) savedPaths() (p Paths) {
+	if text, err := os.ReadFile(filepath.Join(c.DataDir, PathsFile)); err == nil {
 		_ = json.Unmarshal(text, &p) // on error the default paths apply
 	}
 	return p
 }
 
 // setPaths fills in the paths that are not configured.
-func (m *MySQL) setPaths(p Places) {
+func (m *MySQL) setPaths(p Paths) {
 	parent := filepath.Dir(m.DataDir) // not the data directory itself, which a rebuild replaces
 	if m.Socket == "" {
 		m.Found.Socket, m.SocketLink = true, p.Link
@@ -50,8 +50,8 @@ func (m *MySQL) setPaths(p Places) {
 	}
 }
 
-// TakePlaces sets the paths that are not configured from p, or to their defaults if p has none.
-func (c *Config) TakePlaces(p Places) {
+// ApplyPaths sets the paths that are not configured from p, or to their defaults if p has none.
+func (c *Config) ApplyPaths(p Paths) {
 	m := &c.MySQL
 	if m.Found.Socket {
 		m.Socket = ""

@@ -10,8 +10,8 @@ import (
 	"ha/xtra"
 )
 
-// OrdinaryUser is the user that MySQL's packages create to run mysqld.
-const OrdinaryUser = "mysql"
+// DefaultMySQLUser is the user that MySQL's packages create to run mysqld.
+const DefaultMySQLUser = "mysql"
 
 // Account is a user of this host.
 type Account struct{ Uid, Gid int }
@@ -51,7 +51,7 @@ func (a Account) canReach(path, own string) bool {
 }
 
 // mysqldUser returns the user to run mysqld as if the agent is root and none is configured.
-// That is the owner of existing data, even root. New data belongs to OrdinaryUser, if that
+// That is the owner of existing data, even root. New data belongs to DefaultMySQLUser, if that
 // user exists and can reach the directory.
 func (c *Config) mysqldUser() string {
 	dir := c.MySQL.DataDir
@@ -59,8 +59,8 @@ func (c *Config) mysqldUser() string {
 	if names, err := (xtra.Place{DataDir: dir}).Contents(); owner != "root" || err == nil && len(names) > 0 {
 		return owner
 	}
-	if a, err := Lookup(OrdinaryUser); err == nil && a.canReach(dir, c.DataDir) {
-		return OrdinaryUser
+	if a, err := Lookup(DefaultMySQLUser); err == nil && a.canReach(dir, c.DataDir) {
+		return DefaultMySQLUser
 	}
 	return owner
 }
@@ -74,10 +74,10 @@ func (m *MySQL) OtherUser() (Account, bool) {
 	return a, err == nil && a.Uid != 0
 }
 
-// Placed returns where mysqld creates its socket or pid file. That is path, unless mysqld's user
+// EffectivePath returns where mysqld creates its socket or pid file. That is path, unless mysqld's user
 // cannot write there (root owns /var/lib). In that case the file goes in a directory next to the
 // data directory, and path becomes a symlink.
-func (m *MySQL) Placed(path string) string {
+func (m *MySQL) EffectivePath(path string) string {
 	a, other := m.OtherUser()
 	if !other {
 		return path

@@ -73,7 +73,7 @@ func (c *Config) checkVariablesOf(f *problems, key string, vs Variables) {
 		default:
 			f.add(key, "%s has the value %v: use a string, a number, true or false", name, value)
 		}
-		why := mysqlctl.KeptVariable(name)
+		why := mysqlctl.ReservedReason(name)
 		switch follows := slices.Contains(followerVariables, name); {
 		case why == "" || follows && c.Role == RoleFollower:
 		case follows:

@@ -8,16 +8,16 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// Doubt is a warning about a value that is accepted but probably a mistake.
-type Doubt struct {
+// Warning is a warning about a value that is accepted but probably a mistake.
+type Warning struct {
 	Where string // line and column
 	Text  string // includes the key
 	Do    string
 }
 
-// Doubts rereads a configuration file and returns the suspicious values, which [Load] accepts
+// Warnings rereads a configuration file and returns the suspicious values, which [Load] accepts
 // for compatibility with the first release. It returns nil for a file that cannot be decoded.
-func Doubts(path string) []Doubt {
+func Warnings(path string) []Warning {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil
@@ -28,9 +28,9 @@ func Doubts(path string) []Doubt {
 		return nil
 	}
 	at := positions(string(text))
-	var found []Doubt
+	var found []Warning
 	doubt := func(key, text, do string) {
-		found = append(found, Doubt{at[key].String(), key + " " + text, do})
+		found = append(found, Warning{at[key].String(), key + " " + text, do})
 	}
 	for _, d := range []struct {
 		key   string

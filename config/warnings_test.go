@@ -29,7 +29,7 @@ func TestWarnings(t *testing.T) {
 			t.Errorf("%q is refused: %v", tt.text, err)
 		}
 		var got []string
-		for _, d := range Doubts(path) {
+		for _, d := range Warnings(path) {
 			got = append(got, d.Where+": "+d.Text)
 			if d.Do == "" {
 				t.Errorf("%q: no advice", d.Text)

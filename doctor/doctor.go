@@ -35,8 +35,8 @@ type finding struct {
 	fix func(context.Context) (string, error)
 }
 
-// Look checks the host without querying mysqld; see [Host.Ask].
-func (h *Host) Look(ctx context.Context, fix bool) []api.Finding {
+// CheckHost checks the host without querying mysqld; see [Host.Ask].
+func (h *Host) CheckHost(ctx context.Context, fix bool) []api.Finding {
 	found := slices.Concat(h.configWarnings(), h.managers(), h.clock(), h.mounted())
 	if !h.Config.Witness {
 		found = slices.Concat(found, h.units(), h.unitFile(), h.running(), h.appArmor(), h.dataDirLayout(ctx), h.disks(), h.process(), h.address())
@@ -72,7 +72,7 @@ func (h *Host) configWarnings() (out []finding) {
 	if h.File == "" {
 		return nil
 	}
-	for _, d := range config.Doubts(h.File) {
+	for _, d := range config.Warnings(h.File) {
 		out = append(out, finding{code: coded.CodeConfig, text: h.File + ": " + d.Where + ": " + d.Text, do: d.Do})
 	}
 	return out

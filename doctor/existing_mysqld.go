@@ -1,7 +1,7 @@
 package doctor
 
-// Old looks for a mysqld on this host's data directory, and reports whether an agent started it.
-func (h *Host) Old() (pid int, unit string, ours bool) {
+// ExistingMysqld looks for a mysqld on this host's data directory, and reports whether an agent started it.
+func (h *Host) ExistingMysqld() (pid int, unit string, ours bool) {
 	pid, ours = h.mysqld()
 	if pid == 0 {
 		return 0, "", false

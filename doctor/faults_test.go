@@ -116,11 +116,11 @@ func (p *patient) look(fix bool) []api.Finding {
 	h.Root, h.Mysqld = p.root, p.node.Config
 	h.Agent = fix // what is mended for an agent that runs
 	ctx := mysqltest.Ctx(p.t, time.Minute)
-	own, err := h.Ask(ctx, fix)
+	own, err := h.CheckServer(ctx, fix)
 	if err != nil {
 		p.t.Errorf("not looked at: %v", err)
 	}
-	found := append(h.Look(ctx, fix), own...)
+	found := append(h.CheckHost(ctx, fix), own...)
 	return slices.DeleteFunc(found, func(f api.Finding) bool { return f.Code == "HA-CLOCK" }) // the machine's own
 }
 

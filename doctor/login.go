@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/commands/writer"
+	"ha/config"
 	"ha/mysqlctl"
 )
 
@@ -44,7 +44,7 @@ func Client(file string) mysqlctl.Account {
 	if err != nil {
 		return account
 	}
-	o := writer.Options(string(text), "[client]")
+	o := config.ParseOptionFile(string(text), "[client]")
 	account.User, account.Password = cmp.Or(o["user"], account.User), o["password"]
 	return account
 }

@@ -22,7 +22,7 @@ func (h *Host) process() (out []finding) {
 	if files < fewFiles {
 		out = append(out, finding{code: coded.CodeLimits, text: fmt.Sprintf("mysqld can open only %d files", files), do: "raise it: LimitNOFILE in the unit, as in ha.service, or ulimit -n"})
 	}
-	if !process.KernelCanHangUp() {
+	if !process.CanCloseSockets() {
 		out = append(out, finding{code: coded.CodeSlowDisconnect, text: "the kernel lacks pidfd_getfd (Linux 5.6): a primary that is replaced needs a KILL for each client, and clients not killed within a second stay connected"})
 	}
 	if pid == 0 {

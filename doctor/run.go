@@ -25,7 +25,7 @@ const doctorBound = 2 * time.Minute
 // NewHost describes this host as an agent with the configuration c, read from file, would find it.
 func NewHost(c *config.Config, file string) *Host {
 	if p, decides := host.InitialPaths(context.Background(), c, slog.New(slog.DiscardHandler)); decides {
-		c.TakePlaces(p) // as the agent will
+		c.ApplyPaths(p) // as the agent will
 	}
 	return &Host{Root: "/", Config: c, File: file, Mysqld: host.StoredMysqldConfig(c), Locked: host.LockedBy,
 		Missing: func() error { return host.MissingDisk(c) }}
@@ -36,7 +36,7 @@ func CheckHost(ctx context.Context, c *config.Config, file string) []api.Finding
 	h := NewHost(c, file)
 	err := local.Ping(ctx, c)
 	h.Agent = err == nil || errors.Is(err, fs.ErrPermission) // somebody else's may run
-	return h.Look(ctx, false)
+	return h.CheckHost(ctx, false)
 }
 
 // Run checks this host and its mysqld. It logs in through the agent, or else with the account in the
@@ -49,7 +49,7 @@ func Run(ctx context.Context, c *config.Config, file string, login string, fix b
 	}
 	h := NewHost(c, file)
 	h.Agent = local.Ping(ctx, c) == nil
-	d := api.Diagnosis{Findings: h.Look(ctx, fix)}
+	d := api.Diagnosis{Findings: h.CheckHost(ctx, fix)}
 	if c.Witness {
 		return d, nil
 	}
@@ -67,7 +67,7 @@ func Run(ctx context.Context, c *config.Config, file string, login string, fix b
 		return d, nil
 	}
 	h.LogInAs(Client(cmp.Or(login, ClientFile())))
-	found, err := h.Ask(ctx, fix)
+	found, err := h.CheckServer(ctx, fix)
 	d.Findings = append(d.Findings, found...)
 	if err != nil {
 		d.Skipped = append(d.Skipped, "variables, accounts and tables: "+err.Error()+" (start the agent, or name a my.cnf that may log in: --login FILE)")

@@ -16,12 +16,12 @@ import (
 // queryTimeout limits all queries to mysqld together. A server with 100,000 tables needs 10 s.
 const queryTimeout = time.Minute
 
-// Ask checks the running mysqld, using the account in h.Mysqld. The error describes the checks
+// CheckServer checks the running mysqld, using the account in h.Mysqld. The error describes the checks
 // that could not run.
-func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
+func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	s, err := mysqlctl.Visit(ctx, h.Mysqld)
+	s, err := mysqlctl.Inspect(ctx, h.Mysqld)
 	if err != nil {
 		return nil, fmt.Errorf("log in to mysqld as %s: %w", h.Mysqld.Account.User, err)
 	}
@@ -33,7 +33,7 @@ func (h *Host) Ask(ctx context.Context, fix bool) ([]api.Finding, error) {
 	_, ours := h.mysqld()
 	var found []finding
 	for _, p := range st.Problems {
-		if !ours && mysqlctl.RightAtStart(p.Code) { // the agent corrects this when it starts mysqld
+		if !ours && mysqlctl.FixedByRestart(p.Code) { // the agent corrects this when it starts mysqld
 			continue
 		}
 		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {

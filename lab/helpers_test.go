@@ -93,7 +93,7 @@ func (s *scene) freeze(host string, kinds ...string) (thaw func()) {
 	})
 	s.Cleanup(thaw)
 	for _, kind := range kinds {
-		mysqltest.Eventually(s.T, 10*time.Second, kind+" of "+host+" stands", func() bool { return mysqltest.Stands(h.PIDs(kind)...) })
+		mysqltest.Eventually(s.T, 10*time.Second, kind+" of "+host+" stands", func() bool { return mysqltest.AllStopped(h.PIDs(kind)...) })
 	}
 	return thaw
 }

@@ -51,7 +51,7 @@ func (s *statusMonitor) compressionHazards(ctx context.Context, fl flavor.Flavor
 	if size, _ := strconv.ParseInt(values[limit], 10, 64); size < maxPacket {
 		found = append(found, Problem{coded.CodeCompressed, fmt.Sprintf("the binary log is compressed and %s is %s: a larger transaction stops replication", limit, values[limit])})
 	}
-	readers, err := fl.OutsideReaders(ctx, s.conn.read)
+	readers, err := fl.ExternalReaders(ctx, s.conn.read)
 	if len(readers) > 0 {
 		found = append(found, Problem{coded.CodeCompressed, "the binary log is compressed, and is read from outside the cluster by " + listed(readers) +
 			": some readers skip compressed transactions without an error"})

@@ -34,11 +34,11 @@ func (s *binaryLogs) History(ctx context.Context) (executed, purged gtid.Set, er
 // calls each for every event, in one goroutine, until ctx ends or an error occurs. The server waits
 // for a slow callback, up to net_write_timeout. The connection uses the agent's account, so killing
 // that account's sessions ends the dump.
-func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Sent) error) error {
+func (s *binaryLogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
 	stream, err := s.subscribe(inner, dumpServerID, have)
-	for events := binlog.NewEvents(); err == nil; {
+	for events := binlog.NewDecoder(); err == nil; {
 		err = stream.Next(func(p binlog.Piece) error {
 			sent, ours, err := events.Read(p)
 			if err != nil || !ours {
@@ -62,5 +62,5 @@ func (s *binaryLogs) subscribe(ctx context.Context, serverID uint32, have gtid.S
 	if err != nil {
 		return nil, err
 	}
-	return binlog.Subscription{ServerID: serverID, Have: have, Beat: dumpHeartbeat, Silence: dumpReadTimeout}.Begin(c)
+	return binlog.Subscription{ServerID: serverID, Have: have, Heartbeat: dumpHeartbeat, ReadTimeout: dumpReadTimeout}.Begin(c)
 }

@@ -24,10 +24,10 @@ func logged(t *testing.T, p *mysqltest.Node, name string, have, upTo gtid.Set) m
 	t.Helper()
 	ctx, cancel := context.WithCancel(mysqltest.Ctx(t, time.Minute))
 	defer cancel()
-	var l *binlog.LogFile
+	var l *binlog.Writer
 	held := make(map[int64]gtid.Set)
 	var format []byte
-	err := p.Dump(ctx, have, func(s binlog.Sent) (err error) {
+	err := p.Dump(ctx, have, func(s binlog.Event) (err error) {
 		switch {
 		case s.Format:
 			format = bytes.Clone(s.Raw)
@@ -35,7 +35,7 @@ func logged(t *testing.T, p *mysqltest.Node, name string, have, upTo gtid.Set) m
 		case s.Idle:
 			return nil
 		case s.Begins != nil && l == nil:
-			if l, err = binlog.CreateLog(name, format, have); err != nil {
+			if l, err = binlog.Create(name, format, have); err != nil {
 				return err
 			}
 			held[l.Size()] = have
@@ -45,7 +45,7 @@ func logged(t *testing.T, p *mysqltest.Node, name string, have, upTo gtid.Set) m
 		default:
 			err = l.Append(s.Raw)
 		}
-		if err == nil && l.Whole() {
+		if err == nil && l.AtBoundary() {
 			if held[l.Size()], err = l.Set(); held[l.Size()].Contains(upTo) {
 				cancel()
 			}
@@ -96,7 +96,7 @@ func TestLogFileTorn(t *testing.T) {
 			for cut < min(len(text), len(torn)) && torn[cut] == text[cut] {
 				cut++
 			}
-			l, behind, err := binlog.OpenLog(name)
+			l, behind, err := binlog.Open(name)
 			if int64(cut) < sizes[0] {
 				mustBe(t, err, binlog.ErrUnreadable)
 				continue
@@ -128,11 +128,11 @@ func TestLogPacked(t *testing.T) {
 	all := p.MustStatus().Executed
 	name := filepath.Join(t.TempDir(), "binlog.000001")
 	logged(t, p, name, gtid.Set{}, all)
-	must(t, binlog.PackLog(name))
+	must(t, binlog.Compress(name))
 	want, err := os.Stat(name)
 	must(t, err)
-	packed := name + binlog.PackedSuffix
-	if size, err := binlog.LogSize(packed); size != want.Size() || err != nil {
+	packed := name + binlog.CompressedSuffix
+	if size, err := binlog.UncompressedSize(packed); size != want.Size() || err != nil {
 		t.Errorf("%d bytes, not %d; %v", size, want.Size(), err)
 	}
 	read := func() (mysqlctl.Replayed, error) {
@@ -163,16 +163,16 @@ func TestLogFileDropsPartialTransaction(t *testing.T) {
 	must(t, p.Insert(t.Context(), "row"))
 	name := filepath.Join(t.TempDir(), "binlog.000001")
 	broken := errors.New("broken")
-	var l *binlog.LogFile
+	var l *binlog.Writer
 	var format []byte
-	err := p.Dump(mysqltest.Ctx(t, time.Minute), have, func(s binlog.Sent) (err error) {
+	err := p.Dump(mysqltest.Ctx(t, time.Minute), have, func(s binlog.Event) (err error) {
 		if s.Format {
 			format = bytes.Clone(s.Raw)
 		}
 		if s.Begins == nil {
 			return nil
 		}
-		if l, err = binlog.CreateLog(name, format, have); err != nil {
+		if l, err = binlog.Create(name, format, have); err != nil {
 			return err
 		}
 		if l.Append(s.Raw) == nil {
@@ -189,7 +189,7 @@ func TestLogFileDropsPartialTransaction(t *testing.T) {
 	}
 	must(t, l.Sync())
 	must(t, l.Close())
-	l, cut, err := binlog.OpenLog(name)
+	l, cut, err := binlog.Open(name)
 	must(t, err)
 	set, err := l.Set()
 	must(t, err)

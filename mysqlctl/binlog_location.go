@@ -21,8 +21,8 @@ import (
 	"ha/mysqlctl/osuser"
 )
 
-// ErrLogPlace means that a log cannot use its location. The wrapping error explains the fix.
-var ErrLogPlace = errors.New("cannot be used")
+// ErrLogLocation means that a log cannot use its location. The wrapping error explains the fix.
+var ErrLogLocation = errors.New("cannot be used")
 
 // logLocation locates a binary or relay log, whose files are Base.000001 and so on. Paths inside the
 // data directory are relative, so that they survive renaming it.
@@ -89,9 +89,9 @@ func (s *dataFiles) namedLog(option, name, index string) (p logLocation) {
 	base := strings.TrimSuffix(name, filepath.Ext(name)) // as mysqld does
 	switch last := filepath.Base(base); {
 	case strings.HasSuffix(name, "/") || last == "" || last == "." || last == "..":
-		p.bad = fmt.Errorf("%s=%s %w: it is a directory; add a file name prefix", option, name, ErrLogPlace)
+		p.bad = fmt.Errorf("%s=%s %w: it is a directory; add a file name prefix", option, name, ErrLogLocation)
 	case strings.Contains(last, "."): // mysqld would treat it as the name of a single file
-		p.bad = fmt.Errorf("%s=%s %w: MySQL cannot rotate a log with two dots in its name; remove one", option, name, ErrLogPlace)
+		p.bad = fmt.Errorf("%s=%s %w: MySQL cannot rotate a log with two dots in its name; remove one", option, name, ErrLogLocation)
 	}
 	index = cmp.Or(index, base)
 	if filepath.Ext(index) == "" {
@@ -170,13 +170,13 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 	switch {
 	case now.ID == id:
 	case s.ownerIsElsewhere(now):
-		return fmt.Errorf("%w: it belongs to the data in %s; give one of the servers another log_bin and relay_log", ErrLogPlace, now.Dir)
+		return fmt.Errorf("%w: it belongs to the data in %s; give one of the servers another log_bin and relay_log", ErrLogLocation, now.Dir)
 	case p.Take == takesLog && now.ID != "":
-		return fmt.Errorf("%w: it belonged to other data in %s. If it belongs to the current data: rm %s; if not, move %s away", ErrLogPlace, now.Dir, ownerFile(index), index)
+		return fmt.Errorf("%w: it belonged to other data in %s. If it belongs to the current data: rm %s; if not, move %s away", ErrLogLocation, now.Dir, ownerFile(index), index)
 	case p.Take == "" && !fsutil.Exists(quarantinedIndex(index, id)):
-		return fmt.Errorf("%w: it is missing. Mount its disk or restore its files; if they are lost: rm %s to start a new log", ErrLogPlace, filepath.Join(s.cfg.DataDir, settingsFile))
+		return fmt.Errorf("%w: it is missing. Mount its disk or restore its files; if they are lost: rm %s to start a new log", ErrLogLocation, filepath.Join(s.cfg.DataDir, settingsFile))
 	case now.ID == "" && p.Take != takesLog && fsutil.Exists(index):
-		return fmt.Errorf("%w: a log with an unknown owner is there. If another mysqld writes it: give one of the servers another log_bin and relay_log; if not, move %s and its files away", ErrLogPlace, index)
+		return fmt.Errorf("%w: a log with an unknown owner is there. If another mysqld writes it: give one of the servers another log_bin and relay_log; if not, move %s and its files away", ErrLogLocation, index)
 	case now.ID != "":
 		if err := s.quarantineIndex(index, now.ID); err != nil {
 			return err
@@ -196,7 +196,7 @@ func (s *dataFiles) claim(p logLocation, id string) error {
 		return nil
 	}
 	if fsutil.Exists(index) {
-		return fmt.Errorf("%w: it has two indexes, %s and %s; move one away", ErrLogPlace, index, aside)
+		return fmt.Errorf("%w: it has two indexes, %s and %s; move one away", ErrLogLocation, index, aside)
 	}
 	return errors.Join(os.Rename(aside, index), fsutil.SyncDir(filepath.Dir(index)))
 }
@@ -227,7 +227,7 @@ func (s *dataFiles) quarantineIndex(index, id string) error {
 		return errors.Join(datadir.WriteDurably(to, nil), s.cfg.chown(to)) // no files yet; without an index the log would count as missing
 	}
 	if fsutil.Exists(to) {
-		return fmt.Errorf("%w: %s already exists; move it away", ErrLogPlace, to)
+		return fmt.Errorf("%w: %s already exists; move it away", ErrLogLocation, to)
 	}
 	s.log.Info("renamed the log index of other data", "index", index, "now", to)
 	return errors.Join(os.Rename(index, to), fsutil.SyncDir(filepath.Dir(index)))
@@ -267,16 +267,16 @@ func (s *dataFiles) writable(dir string) error {
 	var st unix.Stat_t
 	switch err := unix.Stat(dir, &st); {
 	case errors.Is(err, unix.ENOENT):
-		return fmt.Errorf("%w: there is no directory %s. Mount its disk, or create it for %s", ErrLogPlace, dir, who)
+		return fmt.Errorf("%w: there is no directory %s. Mount its disk, or create it for %s", ErrLogLocation, dir, who)
 	case err != nil:
-		return fmt.Errorf("%w: %s: %w", ErrLogPlace, dir, err)
+		return fmt.Errorf("%w: %s: %w", ErrLogLocation, dir, err)
 	case st.Mode&unix.S_IFMT != unix.S_IFDIR:
-		return fmt.Errorf("%w: %s is not a directory", ErrLogPlace, dir)
+		return fmt.Errorf("%w: %s is not a directory", ErrLogLocation, dir)
 	}
 	if unix.Access(dir, unix.W_OK|unix.X_OK) == nil && (s.mayWrite(&st) || hasACL(dir)) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s may not write into %s. Change its owner (chown)", ErrLogPlace, who, dir)
+	return fmt.Errorf("%w: %s may not write into %s. Change its owner (chown)", ErrLogLocation, who, dir)
 }
 
 // mayWrite checks a directory's mode bits for a mysqld that runs as another user.

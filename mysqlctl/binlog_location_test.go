@@ -26,7 +26,7 @@ func withCnf(t *testing.T, text string) (n *mysqltest.Node, logs string, rewrite
 		must(t, os.WriteFile(cnf, []byte("[mysqld]\n"+strings.ReplaceAll(text, "@LOGS@", logs)+"\n"), 0o600))
 	}
 	rewrite(text)
-	return mysqltest.New(t, func(c *mysqlctl.Config) { c.DefaultsFile, c.ServerIDFound = cnf, true }), logs, rewrite
+	return mysqltest.New(t, func(c *mysqlctl.Config) { c.DefaultsFile, c.ServerIDIsDefault = cnf, true }), logs, rewrite
 }
 
 // byHand starts mysqld without ha and returns a function that kills it.
@@ -173,13 +173,13 @@ func TestInvalidLogLocation(t *testing.T) {
 	} {
 		n, _, _ := withCnf(t, cnf)
 		err := n.Start(mysqltest.Ctx(t, time.Minute))
-		if !errors.Is(err, mysqlctl.ErrLogPlace) || !strings.Contains(err.Error(), want) {
+		if !errors.Is(err, mysqlctl.ErrLogLocation) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", cnf, err)
 		}
 	}
 	// A corrected my.cnf takes effect.
 	n, logs, rewrite := withCnf(t, "log_bin = @LOGS@/missing/bin\nserver_id = 1")
-	if err := n.Start(mysqltest.Ctx(t, time.Minute)); !errors.Is(err, mysqlctl.ErrLogPlace) {
+	if err := n.Start(mysqltest.Ctx(t, time.Minute)); !errors.Is(err, mysqlctl.ErrLogLocation) {
 		t.Errorf("%v", err)
 	}
 	rewrite("log_bin = @LOGS@/bin\nserver_id = 2")
@@ -194,7 +194,7 @@ func TestLogOfAnotherServer(t *testing.T) {
 	n, logs, _ := withCnf(t, "log_bin = @LOGS@/bin")
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
 	other := mysqltest.New(t, func(c *mysqlctl.Config) { c.DefaultsFile = n.Config.DefaultsFile })
-	if err := other.Start(mysqltest.Ctx(t, time.Minute)); !errors.Is(err, mysqlctl.ErrLogPlace) || !strings.Contains(err.Error(), n.Config.DataDir) {
+	if err := other.Start(mysqltest.Ctx(t, time.Minute)); !errors.Is(err, mysqlctl.ErrLogLocation) || !strings.Contains(err.Error(), n.Config.DataDir) {
 		t.Errorf("a second server with its log in %s: %v", logs, err)
 	}
 	// Its data copied in a place of their own have another log too.
@@ -204,7 +204,7 @@ func TestLogOfAnotherServer(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if err := other.Start(mysqltest.Ctx(t, time.Minute)); !errors.Is(err, mysqlctl.ErrLogPlace) {
+	if err := other.Start(mysqltest.Ctx(t, time.Minute)); !errors.Is(err, mysqlctl.ErrLogLocation) {
 		t.Errorf("a copied directory: %v", err)
 	}
 }

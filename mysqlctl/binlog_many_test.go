@@ -70,7 +70,7 @@ func TestManyLogs(t *testing.T) {
 	forget(t, a)
 	began := time.Now()
 	enough := errors.New("enough")
-	err := a.Dump(ctx, gtid.Set{}, func(binlog.Sent) error { return enough })
+	err := a.Dump(ctx, gtid.Set{}, func(binlog.Event) error { return enough })
 	mustBe(t, err, enough)
 	t.Logf("%d logs: an agent got its first event after %s", *manyLogs, time.Since(began))
 

@@ -43,7 +43,7 @@ func (s *binaryLogs) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, erro
 	}
 	var found gtid.Set
 	for _, name := range slices.Backward(files) {
-		if binlog.EncryptedLog(name) {
+		if binlog.IsEncrypted(name) {
 			void, err := s.dumpVoid(ctx, left)
 			if err != nil {
 				return gtid.Set{}, fmt.Errorf("%s is encrypted: %w", filepath.Base(name), err)
@@ -51,7 +51,7 @@ func (s *binaryLogs) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, erro
 			return void.Union(found), nil
 		}
 		var void gtid.Set
-		if void, left, err = binlog.ReadVoid(ctx, name, left); err != nil {
+		if void, left, err = binlog.ReadNoOps(ctx, name, left); err != nil {
 			return gtid.Set{}, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}
 		found = found.Union(void)
@@ -89,7 +89,7 @@ const voidServerID = dumpServerID - 7
 
 var errAllSeen = errors.New("all transactions were seen")
 
-// dumpVoid is binlog.ReadVoid for encrypted logs: the running server decrypts them and sends only
+// dumpVoid is binlog.ReadNoOps for encrypted logs: the running server decrypts them and sends only
 // the requested transactions.
 func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set, err error) {
 	executed, purged, err := s.History(ctx)
@@ -100,9 +100,9 @@ func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
 	stream, err := s.subscribe(ctx, voidServerID, executed.Minus(left))
-	events, unseen := binlog.NewEvents(), left.Count()
-	var begun *binlog.Begun // the transaction whose second event is next
-	var rest int64          // its length after the GTID event
+	events, unseen := binlog.NewDecoder(), left.Count()
+	var begun *binlog.TxHeader // the transaction whose second event is next
+	var rest int64             // its length after the GTID event
 	each := func(p binlog.Piece) error {
 		sent, ours, err := events.Read(p)
 		switch {

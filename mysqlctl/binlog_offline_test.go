@@ -55,7 +55,7 @@ func TestOfflinePositionMatchesRecovery(t *testing.T) {
 		"CREATE TABLE app.other (id INT PRIMARY KEY)", "XA START 'x'", "INSERT INTO app.other VALUES (1)", "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'",
 		"XA START 'y'", "INSERT INTO app.other VALUES (2)", "XA END 'y'", "XA PREPARE 'y'",
 	} {
-		_, err = c.ExecContext(ctx, mysqltest.Words(n.Version(), s))
+		_, err = c.ExecContext(ctx, mysqltest.ForVersion(n.Version(), s))
 		must(t, err)
 	}
 	must(t, c.Close())

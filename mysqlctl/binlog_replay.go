@@ -29,12 +29,12 @@ type Replayed struct {
 // PrepareReplay copies binary logs, in order and packed or not, into the data directory of a stopped
 // server as relay logs. The server's own applier then handles formats, compression and parallelism,
 // and skips what is in have, its executed set. Transactions past until and logs that have covers are
-// not copied. It returns ErrLogGap if the logs do not continue have or each other, ErrPast if have is
+// not copied. It returns ErrGap if the logs do not continue have or each other, ErrPastTarget if have is
 // past until, and ErrUnreadable if a log is damaged.
 func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until binlog.Until) (Replayed, error) {
 	r := Replayed{Set: have}
 	if !until.GTID.IsEmpty() && have.Contains(until.GTID) {
-		return r, fmt.Errorf("%s: %w", until.GTID, binlog.ErrPast)
+		return r, fmt.Errorf("%s: %w", until.GTID, binlog.ErrPastTarget)
 	}
 	var index strings.Builder
 	var logged gtid.Set
@@ -43,13 +43,13 @@ func (s *binaryLogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []st
 			break
 		}
 		relay := fmt.Sprintf("relay-bin.%06d", r.Files+1)
-		found, filled, reached, torn, err := binlog.CopyLog(ctx, name, filepath.Join(s.cfg.DataDir, relay), have, r.Set, until, &r.Last)
+		found, filled, reached, torn, err := binlog.CopyUntil(ctx, name, filepath.Join(s.cfg.DataDir, relay), have, r.Set, until, &r.Last)
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}
 		logged = logged.Union(found)
-		if gap := binlog.Unfollowed(have, found, filled, logged); gap != "" {
-			return r, fmt.Errorf("%s: %w: %s", filepath.Base(name), binlog.ErrLogGap, gap)
+		if gap := binlog.MissingBefore(have, found, filled, logged); gap != "" {
+			return r, fmt.Errorf("%s: %w: %s", filepath.Base(name), binlog.ErrGap, gap)
 		}
 		r.Reached, r.Torn = reached, ""
 		if torn {

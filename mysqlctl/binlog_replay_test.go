@@ -56,10 +56,10 @@ func TestReplay(t *testing.T) {
 	must(t, err)
 
 	_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs[len(logs)-1:], binlog.Until{})
-	mustBe(t, err, binlog.ErrLogGap)
+	mustBe(t, err, binlog.ErrGap)
 	for _, until := range []binlog.Until{{GTID: have.Intersect(gtid.MustParse(have.UUIDs()[0] + ":1"))}, {Time: time.Unix(1, 0)}} {
 		_, err = mysqlctl.New(copies[2], nil).PrepareReplay(ctx, have, logs, until)
-		mustBe(t, err, binlog.ErrPast)
+		mustBe(t, err, binlog.ErrPastTarget)
 	}
 	nothing, err := mysqlctl.New(copies[2], nil).PrepareReplay(ctx, before, logs, binlog.Until{GTID: drop})
 	must(t, err)

@@ -127,7 +127,7 @@ func (s *connections) connect(ctx context.Context) error {
 	s.emergency.reset(p)
 	err = s.emergency.do(ctx, func(*conn.Session) error { return nil })
 	if err == nil {
-		err = errors.Join(p.Ready(ctx, conn.ReadySessions), p.ReadyTrackers(ctx, maxBarriers))
+		err = errors.Join(p.Warm(ctx, conn.ReadySessions), p.WarmTrackers(ctx, maxBarriers))
 	}
 	if conn.Exhausted(err) { // replenishSessions opens the rest later
 		s.log.Warn("max_connections or max_user_connections leaves too few sessions for the agent: raise it", "err", err)

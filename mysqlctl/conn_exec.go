@@ -177,7 +177,7 @@ func (e *emergency) do(ctx context.Context, f func(*conn.Session) error) error {
 		return err
 	}
 	err = f(c)
-	if err != nil && !conn.Answered(err) {
+	if err != nil && !conn.IsServerError(err) {
 		e.mu.Lock()
 		if e.c == c {
 			e.c = nil
@@ -197,7 +197,7 @@ func (s *connections) killSession(id uint64, grace time.Duration) error {
 		exists := true
 		err := s.emergency.do(ctx, func(c *conn.Session) (err error) {
 			if first {
-				if _, err := c.Conn.ExecContext(ctx, c.Pool.Flavor.Kill(id)); err != nil && !flavor.Is(err, flavor.NoSuchSession) {
+				if _, err := c.Conn.ExecContext(ctx, c.Pool.Flavor.KillStatement(id)); err != nil && !flavor.Is(err, flavor.NoSuchSession) {
 					return err
 				}
 			}
@@ -229,7 +229,7 @@ func (s *connections) replenishSessions(ctx context.Context, waitingBarriers int
 	ctx, cancel := context.WithTimeout(ctx, replenishTimeout)
 	defer cancel()
 	if s.emergency.do(ctx, func(*conn.Session) error { return nil }) == nil {
-		_ = p.Ready(ctx, conn.ReadySessions)
-		_ = p.ReadyTrackers(ctx, maxBarriers-waitingBarriers)
+		_ = p.Warm(ctx, conn.ReadySessions)
+		_ = p.WarmTrackers(ctx, maxBarriers-waitingBarriers)
 	}
 }

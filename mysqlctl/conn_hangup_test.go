@@ -92,7 +92,7 @@ func TestKillClientsThatComeAndGo(t *testing.T) {
 
 // A start may exceed its timeout while mysqld makes progress. An idle one is cancelled.
 func TestStartTimeoutExtendsWithProgress(t *testing.T) {
-	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.Patient = true })
+	n := mysqltest.New(t, func(c *mysqlctl.Config) { c.ExtendStartTimeout = true })
 	long := mysqltest.Ctx(t, time.Minute)
 	const limit = 3 * time.Second
 	ctx, cancel := n.Starting(long, limit)
@@ -117,9 +117,9 @@ func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 	}
 	<-slowed
 	mysqltest.Eventually(t, 30*time.Second, "an idle server counts as idle", func() bool {
-		before := process.WorkOf(n.PID())
+		before := process.ReadUsage(n.PID())
 		time.Sleep(2 * time.Second)
-		return !process.WorkOf(n.PID()).Busy(before, 2*time.Second)
+		return !process.ReadUsage(n.PID()).Busy(before, 2*time.Second)
 	})
 	must(t, n.Kill(long))
 	ctx, cancel = n.Starting(long, 2*time.Second)

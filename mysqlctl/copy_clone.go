@@ -89,9 +89,9 @@ var cloneFailures = map[flavor.Class]error{
 	flavor.AccountLocked:      ErrLocked,
 	flavor.PasswordExpired:    ErrExpired,
 	flavor.PasswordMustChange: ErrExpired,
-	flavor.TooManyConnections: ErrTaken,
-	flavor.UserLimit:          ErrTaken,
-	flavor.CloneBusy:          ErrTaken,
+	flavor.TooManyConnections: ErrCloneBusy,
+	flavor.UserLimit:          ErrCloneBusy,
+	flavor.CloneBusy:          ErrCloneBusy,
 	flavor.DiskFull:           ErrDiskFull,
 }
 

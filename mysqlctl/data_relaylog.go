@@ -30,7 +30,7 @@ func (s *dataFiles) repairRelayLog(index string) {
 		return // nothing was received yet
 	}
 	last := files[len(files)-1]
-	cut, err := binlog.CutTorn(last)
+	cut, err := binlog.TruncateTorn(last)
 	switch {
 	case err != nil:
 		s.log.Warn("the end of the relay log cannot be read", "file", last, "err", err)

@@ -97,7 +97,7 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 			now.Relay, now.Relay.Take = wanted.Relay, takesLog
 		}
 	}
-	if s.cfg.ServerIDFound && same && now.ServerID != 0 {
+	if s.cfg.ServerIDIsDefault && same && now.ServerID != 0 {
 		wanted.ServerID = now.ServerID
 	}
 	now.ServerID, now.Data = wanted.ServerID, wanted.Data
@@ -107,7 +107,7 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 // wanted returns the settings that my.cnf and Options ask for.
 func (s *dataFiles) wanted(theirs map[string]string) ownSettings {
 	w := ownSettings{Binary: s.wantedBinary(theirs), Relay: s.wantedRelay(theirs), ServerID: s.cfg.ServerID}
-	if id, err := strconv.ParseUint(theirs["server_id"], 0, 32); err == nil && id > 0 && s.cfg.ServerIDFound {
+	if id, err := strconv.ParseUint(theirs["server_id"], 0, 32); err == nil && id > 0 && s.cfg.ServerIDIsDefault {
 		w.ServerID = uint32(id)
 	}
 	return w

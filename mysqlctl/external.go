@@ -84,8 +84,8 @@ func (f *Foreign) exec(ctx context.Context, statement string, args ...any) error
 	return err
 }
 
-// Take acquires the cutover lock for the life of this session, which excludes other ha sessions.
-func (f *Foreign) Take(ctx context.Context) error {
+// LockCutover acquires the cutover lock for the life of this session, which excludes other ha sessions.
+func (f *Foreign) LockCutover(ctx context.Context) error {
 	var got sql.NullInt64
 	if err := f.conn.QueryRowContext(ctx, "SELECT GET_LOCK('ha.cutover', 0)").Scan(&got); err != nil {
 		return err
@@ -101,8 +101,8 @@ func (f *Foreign) Sources(ctx context.Context) ([]string, error) {
 	return f.flavor.ActiveSources(ctx, f.read)
 }
 
-// Closed reports whether the server is read-only.
-func (f *Foreign) Closed(ctx context.Context) (closed bool, err error) {
+// IsReadOnly reports whether the server is read-only.
+func (f *Foreign) IsReadOnly(ctx context.Context) (closed bool, err error) {
 	return f.flavor.IsReadOnly(ctx, f.read)
 }
 
@@ -111,9 +111,9 @@ func (f *Foreign) Executed(ctx context.Context) (gtid.Set, error) {
 	return f.flavor.Committed(ctx, f.read)
 }
 
-// Waits returns how many acknowledgements a commit waits for (0 for none) and how many replicas
+// RequiredAcks returns how many acknowledgements a commit waits for (0 for none) and how many replicas
 // acknowledge. It supports both the old and the new semi-sync variable names.
-func (f *Foreign) Waits(ctx context.Context) (acks, replicas int, err error) {
+func (f *Foreign) RequiredAcks(ctx context.Context) (acks, replicas int, err error) {
 	return f.flavor.RequiredAcks(ctx, f.read)
 }
 
@@ -133,7 +133,7 @@ func (f *Foreign) OpenWrites(ctx context.Context) error {
 	defer cancel()
 	for {
 		err := f.flavor.MakeWritable(ctx, f.exec)
-		if err == nil || conn.Answered(err) {
+		if err == nil || conn.IsServerError(err) {
 			return err
 		}
 		if !wait.Sleep(ctx, 200*time.Millisecond) {

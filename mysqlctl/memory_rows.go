@@ -26,15 +26,15 @@ const (
 	statementSize = 32 << 10
 )
 
-// ErrTooMuch means that the rows of the MEMORY tables exceed the size limit.
-var ErrTooMuch = errors.New("too many rows")
+// ErrTooManyRows means that the rows of the MEMORY tables exceed the size limit.
+var ErrTooManyRows = errors.New("too many rows")
 
 // MemoryRows reads a consistent snapshot of this primary's MEMORY tables, for a server that has the
 // tables in also. Each attempt blocks writes to them for at most half a second. It retries until ctx ends.
 func (s *tableData) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
 	for {
 		r, err := s.memoryRows(ctx, also)
-		if err == nil || errors.Is(err, ErrTooMuch) || errors.Is(err, ErrNotRunning) {
+		if err == nil || errors.Is(err, ErrTooManyRows) || errors.Is(err, ErrNotRunning) {
 			return r, err
 		}
 		if !wait.Sleep(ctx, memoryPause) {
@@ -143,7 +143,7 @@ func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size in
 	}, "SELECT CONCAT_WS(', ', "+strings.Join(values, ", ")+") FROM "+t.quoted())
 	flush()
 	if err == nil && size > maxRefillBytes {
-		err = fmt.Errorf("%w: they take more than %d MB together with the preceding tables", ErrTooMuch, maxRefillBytes>>20)
+		err = fmt.Errorf("%w: they take more than %d MB together with the preceding tables", ErrTooManyRows, maxRefillBytes>>20)
 	}
 	if err != nil {
 		return size, err

@@ -66,8 +66,8 @@ var (
 	ErrLocked = errors.New("the account is locked on the donor")
 	// ErrExpired: the account's password has expired on the donor of a clone.
 	ErrExpired = errors.New("the account's password has expired on the donor")
-	// ErrTaken: a server is already running a clone, or has no free connection.
-	ErrTaken = errors.New("a server is busy")
+	// ErrCloneBusy: a server is already running a clone, or has no free connection.
+	ErrCloneBusy = errors.New("a server is busy")
 	// ErrDataRemoved: mysqld runs on files that are no longer in its data directory.
 	ErrDataRemoved = errors.New("the data directory no longer holds the files that mysqld has open")
 	// ErrDiskWait: the data's file system was full and has space again, but mysqld blocks all commits
@@ -106,13 +106,13 @@ type Config struct {
 	Host     string // bind-address
 	Port     int
 	ServerID uint32
-	// ServerIDFound means that ServerID is only a default: the data's previous ID and my.cnf take precedence.
-	ServerIDFound bool
-	User          string   // --user, when the agent runs as root; "" = none
-	DefaultsFile  string   // a my.cnf, given first; "" = --no-defaults
-	Options       []string // further --name=value, before the ones that ha needs
-	Account       Account  // the agent's own account, made at each start, @localhost only
-	Founding      string   // a file of statements to run when a new server is initialized; "" = none
+	// ServerIDIsDefault means that ServerID is only a default: the data's previous ID and my.cnf take precedence.
+	ServerIDIsDefault bool
+	User              string   // --user, when the agent runs as root; "" = none
+	DefaultsFile      string   // a my.cnf, given first; "" = --no-defaults
+	Options           []string // further --name=value, before the ones that ha needs
+	Account           Account  // the agent's own account, made at each start, @localhost only
+	BootstrapFile     string   // a file of statements to run when a new server is initialized; "" = none
 	// BindAddress lists more addresses to listen on than Host. ReportHost is the default of report_host.
 	BindAddress, ReportHost string
 	// Inherited are settings that were kept at a takeover. They come after Options.
@@ -122,10 +122,10 @@ type Config struct {
 	// DieWithParent kills mysqld when this process dies. For tests: in
 	// production mysqld outlives its agent. It needs User "root" or "" to work.
 	DieWithParent bool
-	// Patient extends the start timeout while mysqld makes progress: see Starting.
-	Patient bool
-	// Visit means that the server is only inspected, and its files are not changed.
-	Visit bool
+	// ExtendStartTimeout extends the start timeout while mysqld makes progress: see Starting.
+	ExtendStartTimeout bool
+	// InspectOnly means that the server is only inspected, and its files are not changed.
+	InspectOnly bool
 }
 
 // Position is what a server has received and what it has executed.

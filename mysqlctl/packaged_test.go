@@ -20,7 +20,7 @@ func TestPackagedPlaces(t *testing.T) {
 		if err := os.WriteFile(mysqld, []byte(script), 0o700); err != nil { //nolint:gosec // a program
 			t.Fatal(err)
 		}
-		socket, pid, log, err := mysqlctl.PackagedPlaces(t.Context(), mysqlctl.Config{Mysqld: mysqld, DataDir: tt.dataDir, User: "mysql"})
+		socket, pid, log, err := mysqlctl.PackagedPaths(t.Context(), mysqlctl.Config{Mysqld: mysqld, DataDir: tt.dataDir, User: "mysql"})
 		if err != nil || socket != tt.socket || pid != tt.pid || log != tt.log {
 			t.Errorf("%s: %s, %s, %s, %v", name, socket, pid, log, err)
 		}

@@ -15,21 +15,21 @@ import (
 // startChecks is the number of consecutive checks without progress that cancel a start.
 const startChecks = 20
 
-// Starting returns a context for starting this server that times out after d. With Config.Patient it
+// Starting returns a context for starting this server that times out after d. With Config.ExtendStartTimeout it
 // times out only after mysqld has been idle for d, because recovery, an upgrade or many tablespaces
 // can take arbitrarily long.
 func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	if !s.cfg.Patient {
+	if !s.cfg.ExtendStartTimeout {
 		return context.WithTimeout(ctx, d)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		pid, work, said := s.PID(), process.WorkOf(s.PID()), fileSize(s.cfg.LogFile)
+		pid, work, said := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
 		for idle := 0; idle < startChecks; idle++ {
 			if !wait.Sleep(ctx, d/startChecks) {
 				return
 			}
-			newPID, now, saying := s.PID(), process.WorkOf(s.PID()), fileSize(s.cfg.LogFile)
+			newPID, now, saying := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
 			if newPID != pid || saying != said || now.Busy(work, d/startChecks) {
 				idle = -1
 			}

@@ -186,7 +186,7 @@ func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []
 	configured := options(slices.Concat(own, inheritedArgs(in.Options)))
 	var names, given []string
 	for _, name := range changed {
-		if _, global := running[name]; !global || !inheritable(name) || KeptVariable(name) != "" {
+		if _, global := running[name]; !global || !inheritable(name) || ReservedReason(name) != "" {
 			continue
 		}
 		names = append(names, name)

@@ -58,7 +58,7 @@ func TestInitializeWithSemiSyncOptions(t *testing.T) {
 	must(t, os.WriteFile(c.DefaultsFile, fmt.Appendf(nil, "[mysqld]\nrpl_semi_sync_%s_enabled=1\nlower_case_table_names=1\nskip-name-resolve\n", side), 0o600))
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	s := mysqlctl.New(c, nil)
-	t.Cleanup(func() { _ = s.Close(); mysqltest.End(c) })
+	t.Cleanup(func() { _ = s.Close(); mysqltest.KillServer(c) })
 	must(t, s.Initialize(ctx))
 	must(t, s.Start(ctx))
 	if got, err := s.ReadVariable(ctx, "rpl_semi_sync_replica_enabled"); got != "0" || err != nil {

@@ -51,9 +51,9 @@ func (s *startOptions) initCommand(ctx context.Context) *exec.Cmd {
 	args, piped := s.userInitArgs()
 	args = append(args, "--initialize-insecure", "--loose-mysqlx=OFF",
 		"--skip-log-bin", // the initial content gets no GTID
-		"--init-file="+cmp.Or(s.cfg.Founding, "/dev/null"), // the init_file of my.cnf runs at the first start
-		"--log-error="+s.cfg.LogFile,                       // the my.cnf may name one that cannot be written yet
-		"--innodb-fast-shutdown=1",                         // a data directory initialized with 2 does not start
+		"--init-file="+cmp.Or(s.cfg.BootstrapFile, "/dev/null"), // the init_file of my.cnf runs at the first start
+		"--log-error="+s.cfg.LogFile,                            // the my.cnf may name one that cannot be written yet
+		"--innodb-fast-shutdown=1",                              // a data directory initialized with 2 does not start
 	)
 	return mysqldCommand(ctx, s.cfg.Mysqld, args, piped)
 }

@@ -48,8 +48,8 @@ func ConfiguredUser(ctx context.Context, c Config) (string, error) {
 	return all["user"], err
 }
 
-// ConfiguredPlaces returns the socket, PID file and error log that my.cnf sets, or "" for each it omits.
-func ConfiguredPlaces(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
+// ConfiguredPaths returns the socket, PID file and error log that my.cnf sets, or "" for each it omits.
+func ConfiguredPaths(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
 	c.Options = nil
 	all, err := configured(ctx, c)
 	socket, pidFile, logFile = serverPaths(all, c.DataDir)
@@ -73,10 +73,10 @@ func serverPaths(all map[string]string, dataDir string) (socket, pidFile, logFil
 	return place("socket", ""), place("pid_file", ""), place("log_error", ".err")
 }
 
-// PackagedPlaces returns the paths that a distribution package uses by default, on which its systemd
+// PackagedPaths returns the paths that a distribution package uses by default, on which its systemd
 // unit, clients, logrotate and AppArmor profile agree. If the data directory is not the package's, it
 // returns only the socket, where clients connect by default.
-func PackagedPlaces(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
+func PackagedPaths(ctx context.Context, c Config) (socket, pidFile, logFile string, err error) {
 	args := []string{"--verbose", "--help"}
 	if c.User != "" {
 		args = []string{"--user=" + c.User, "--verbose", "--help"}

@@ -24,7 +24,7 @@ func runRepairs(steps []repair) {
 
 // repairsBeforeStart returns, in order, the steps that run before the command line is built.
 func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
-	mayEdit := !s.cfg.Visit
+	mayEdit := !s.cfg.InspectOnly
 	return []repair{
 		{true, s.removeStaleLock},
 		{mayEdit, s.restoreCarriedPersisted}, // first, because the next two steps edit that file

@@ -47,7 +47,7 @@ init_connect="SET @a = \"#\\\\\""
 	must(t, os.WriteFile(c.DefaultsFile, []byte(cnf), 0o600))
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	s := mysqlctl.New(c, nil)
-	t.Cleanup(func() { _ = s.Close(); mysqltest.End(c) })
+	t.Cleanup(func() { _ = s.Close(); mysqltest.KillServer(c) })
 	must(t, s.Initialize(ctx))
 	n := mysqltest.Wrap(t, c)
 	must(t, n.Start(ctx)) // only with the lower_case_table_names that it was initialised with

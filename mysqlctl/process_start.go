@@ -31,7 +31,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 	if len(names) > 0 {
 		return fmt.Errorf("%w: %s", ErrNotEmpty, s.cfg.DataDir)
 	}
-	if err := datadir.MakeOpenDir(filepath.Dir(s.cfg.DataDir)); err != nil {
+	if err := datadir.MakePublicDir(filepath.Dir(s.cfg.DataDir)); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(s.cfg.DataDir, 0o750); err != nil {

@@ -25,7 +25,7 @@ func TestApplierErrorIsTheWorkers(t *testing.T) {
 	}
 	stands := func(number int, words ...string) {
 		t.Helper()
-		e := r.WorkerError(ctx, r.ApplierStands())
+		e := r.WorkerError(ctx, r.AwaitApplierError())
 		if e.Number != number {
 			t.Errorf("%d %s, want %d", e.Number, e.Text, number)
 		}

@@ -28,7 +28,7 @@ func TestStaleLoadFileIsRemoved(t *testing.T) {
 	r.Exec("STOP REPLICA SQL_THREAD")
 	must(t, os.WriteFile(left, nil, 0o640))
 	r.Exec("START REPLICA SQL_THREAD")
-	r.ApplierStands()
+	r.AwaitApplierError()
 	must(t, r.Follow(ctx, p.Source(), false))
 	must(t, p.Insert(ctx, "after an applier that failed"))
 	mysqltest.CaughtUp(t, p, r)

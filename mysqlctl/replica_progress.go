@@ -28,18 +28,23 @@ type progress struct {
 	read       time.Time // when that was; zero if never
 	heartbeats string
 	moved      time.Time // when the position or the heartbeat count was last seen to change; zero if never
-	event      largeEvent
+
+	eventMu sync.Mutex // separate, because reading the byte count lists all sockets of the host
+	event   largeEvent
 }
 
 // update sets r.HeartbeatAge from a full status.
 func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	now := time.Now()
 	// The last Status may be seconds old. If a transaction has ended since, the server knows when.
 	explained := seen.Complete && seen.Age >= 0 && seen.Age <= now.Sub(p.read)
-	r.HeartbeatAge = p.age(seen.Arrival, seen.Place != p.place && !explained, now)
-	p.place, p.read = seen.Place, now
+	r.HeartbeatAge = p.age(seen.Arrival, seen.Position != p.place && !explained, now)
+	p.place, p.read = seen.Position, now
+	p.mu.Unlock()
+
+	p.eventMu.Lock()
+	defer p.eventMu.Unlock()
 	p.event.observe(r, seen.Writing, now, received)
 }
 

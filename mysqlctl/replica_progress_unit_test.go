@@ -22,9 +22,9 @@ func TestProgressFromReceiverPosition(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var p progress
 			var r ReplicaStatus
-			p.update(&r, flavor.Progress{Place: "here", Arrival: flavor.Arrival{Age: -1}})
+			p.update(&r, flavor.Progress{Position: "here", Arrival: flavor.Arrival{Age: -1}})
 			time.Sleep(2 * time.Second)
-			p.update(&r, flavor.Progress{Place: "there", Arrival: c.heard})
+			p.update(&r, flavor.Progress{Position: "there", Arrival: c.heard})
 			if got := r.HeartbeatAge; got != c.want {
 				t.Errorf("%s: %s, want %s", what, got, c.want)
 			}

@@ -107,7 +107,7 @@ func TestDrainSaysThatTheApplierStands(t *testing.T) {
 		must(t, err)
 	}
 	must(t, p.Insert(ctx, "collides"))
-	if e := r.ApplierStands(); e.Number != 1062 {
+	if e := r.AwaitApplierError(); e.Number != 1062 {
 		t.Errorf("the applier stands on %d %s", e.Number, e.Text)
 	}
 	_, err = r.SealReplica(ctx)

@@ -211,13 +211,13 @@ type Channel struct {
 	tls        flavor.TLS
 }
 
-// Refuses reports whether TLS verification of the source failed.
-func (c Channel) Refuses() bool {
+// VerificationFailed reports whether TLS verification of the source failed.
+func (c Channel) VerificationFailed() bool {
 	return c.Connecting && c.Verifies && c.Error.Class() == flavor.TLSFailed
 }
 
-// Fits reports whether the channel's TLS settings match t.
-func (c Channel) Fits(t Trust) bool {
+// Matches reports whether the channel's TLS settings match t.
+func (c Channel) Matches(t Trust) bool {
 	return c.tls == t.settings()
 }
 
@@ -238,7 +238,7 @@ func (s *replicaRole) verifies(ctx context.Context) (bool, error) {
 		return true, nil
 	}
 	c, err := s.Channel(ctx)
-	return err == nil && c.Fits(t), errors.Join(err, s.Keep(t))
+	return err == nil && c.Matches(t), errors.Join(err, s.Keep(t))
 }
 
 // KnowDonor sets the CA that verifies the donor of the next clone. If t has no CA, a clone_ssl_ca set

@@ -116,7 +116,7 @@ func TestSourceIsVerified(t *testing.T) {
 	if err := r.Follow(mysqlctl.WithTrust(short, wrong), donor.Source(), true); err == nil || !strings.Contains(err.Error(), "SSL connection error") {
 		t.Errorf("a replica and a source of another CA: %v", err)
 	}
-	if c, err := r.Channel(ctx); err != nil || !c.Refuses() {
+	if c, err := r.Channel(ctx); err != nil || !c.VerificationFailed() {
 		t.Errorf("its channel: %+v, %v", c, err)
 	}
 	if kept := r.Kept("donor"); kept.CA != wrong.CA || r.Kept("nobody").CA != "" {
@@ -125,13 +125,13 @@ func TestSourceIsVerified(t *testing.T) {
 	must(t, r.Keep(right)) // it is told of new certificates: the receiver goes on by itself
 	mysqltest.Eventually(t, 10*time.Second, "the receiver connected", func() bool {
 		c, err := r.Channel(ctx)
-		return err == nil && !c.Connecting && c.Verifies && c.Fits(right)
+		return err == nil && !c.Connecting && c.Verifies && c.Matches(right)
 	})
 	must(t, r.Follow(mysqlctl.WithTrust(ctx, right), donor.Source(), true)) // nothing to do
 	must(t, donor.Insert(ctx, "over a verified channel"))
 	sameRows(t, donor, r)
 	must(t, r.Follow(mysqlctl.WithTrust(ctx, mysqlctl.Trust{}), donor.Source(), true))
-	if c, err := r.Channel(ctx); err != nil || c.Verifies || !c.Fits(mysqlctl.Trust{}) || c.Host != donor.Source().Host {
+	if c, err := r.Channel(ctx); err != nil || c.Verifies || !c.Matches(mysqlctl.Trust{}) || c.Host != donor.Source().Host {
 		t.Errorf("a source that cannot be verified any more: %+v, %v", c, err)
 	}
 

@@ -60,7 +60,7 @@ type Problem struct {
 // Status reads the server's state in one round trip. It never blocks behind
 // commits that wait.
 func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
-	if Glances(ctx) {
+	if IsFastPoll(ctx) {
 		return s.fastPoll(ctx)
 	}
 	return s.readStatus(ctx)

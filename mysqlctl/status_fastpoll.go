@@ -56,14 +56,14 @@ func (g *statusCache) observeReplicas(now []DumpThread) {
 
 type fastPollKey struct{}
 
-// Glancing lets [Server.Status] use a fast poll, for frequent callers. A change that this agent did not
+// WithFastPoll lets [Server.Status] use a fast poll, for frequent callers. A change that this agent did not
 // make and that involves no transaction may be seen up to two seconds late.
-func Glancing(ctx context.Context) context.Context {
+func WithFastPoll(ctx context.Context) context.Context {
 	return context.WithValue(ctx, fastPollKey{}, true)
 }
 
-// Glances reports whether ctx comes from [Glancing].
-func Glances(ctx context.Context) bool { return ctx.Value(fastPollKey{}) != nil }
+// IsFastPoll reports whether ctx comes from [WithFastPoll].
+func IsFastPoll(ctx context.Context) bool { return ctx.Value(fastPollKey{}) != nil }
 
 func (s *statusMonitor) fastPoll(ctx context.Context) (Status, error) {
 	g := &s.cache

@@ -19,7 +19,7 @@ func TestFastPollOnIdleServer(t *testing.T) {
 	mysqltest.CaughtUp(t, p, r)
 	glance := func() mysqlctl.Status {
 		t.Helper()
-		st, err := r.Status(mysqlctl.Glancing(ctx))
+		st, err := r.Status(mysqlctl.WithFastPoll(ctx))
 		must(t, err)
 		return st
 	}
@@ -70,7 +70,7 @@ func TestFastPollUnderLoad(t *testing.T) {
 	stop := load(t, p, 2)
 	glance := func(n *mysqltest.Node) mysqlctl.Status {
 		t.Helper()
-		st, err := n.Status(mysqlctl.Glancing(ctx))
+		st, err := n.Status(mysqlctl.WithFastPoll(ctx))
 		must(t, err)
 		return st
 	}

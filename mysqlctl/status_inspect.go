@@ -14,12 +14,12 @@ import (
 	"ha/mysqlctl/conn"
 )
 
-// Visit logs in to any mysqld at the configured socket to inspect it. It uses one session and changes
+// Inspect logs in to any mysqld at the configured socket to inspect it. It uses one session and changes
 // none of the server's files. The caller must Close the result.
-func Visit(ctx context.Context, cfg Config) (*Server, error) {
+func Inspect(ctx context.Context, cfg Config) (*Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*conn.ConnectTimeout)
 	defer cancel()
-	cfg.Visit = true
+	cfg.InspectOnly = true
 	s := New(cfg, nil)
 	p, err := conn.NewPool(nil, cfg.Socket, cfg.Account.User, cfg.Account.Password)
 	if err != nil {
@@ -106,8 +106,8 @@ func Settable(code string) bool {
 	return slices.ContainsFunc(checks, func(c check) bool { return c.code == code && slices.Contains(settable, c.name) })
 }
 
-// RightAtStart reports whether the Problem with this code disappears when an agent starts mysqld.
-func RightAtStart(code string) bool {
+// FixedByRestart reports whether the Problem with this code disappears when an agent starts mysqld.
+func FixedByRestart(code string) bool {
 	return slices.Contains([]string{
 		coded.CodeGTIDOff, coded.CodeBinlogOff, coded.CodeBinlogFormat, coded.CodeSyncBinlog, coded.CodeFlushLog, coded.CodeSyncRelay,
 		coded.CodeRelayRecovery, coded.CodeWaitPoint, coded.CodeWaitNoReplica, coded.CodeNoSemisync,

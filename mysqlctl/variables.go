@@ -48,11 +48,11 @@ var reserved = map[string]string{
 	"replica_preserve_commit_order": "what a replica has executed has no gaps", "slave_preserve_commit_order": "what a replica has executed has no gaps",
 }
 
-// KeptVariable returns why users may not change a variable, or "" if they may.
-func KeptVariable(name string) string { return cmp.Or(reserved[name], overrideReason(name)) }
+// ReservedReason returns why users may not change a variable, or "" if they may.
+func ReservedReason(name string) string { return cmp.Or(reserved[name], overrideReason(name)) }
 
-// ErrFixed means that a variable cannot be changed while mysqld runs.
-var ErrFixed = errors.New("it cannot be changed while mysqld runs: name it in mysql.options or in your my.cnf")
+// ErrStaticVariable means that a variable cannot be changed while mysqld runs.
+var ErrStaticVariable = errors.New("it cannot be changed while mysqld runs: name it in mysql.options or in your my.cnf")
 
 // SetVariable sets a global variable until mysqld exits, and returns the resulting value. The string
 // DEFAULT selects the server's default.
@@ -82,7 +82,7 @@ func (s *statusMonitor) SetVariable(ctx context.Context, v Variable) (string, er
 		err = fmt.Errorf("%v is not a valid value for a variable", value)
 	}
 	if flavor.Is(err, flavor.StaticVariable) {
-		err = fmt.Errorf("%w (%w)", ErrFixed, err)
+		err = fmt.Errorf("%w (%w)", ErrStaticVariable, err)
 	}
 	if err != nil {
 		return "", err

@@ -23,12 +23,12 @@ func TestKeptVariable(t *testing.T) {
 		}
 	}
 	for _, name := range names {
-		if KeptVariable(name) == "" {
+		if ReservedReason(name) == "" {
 			t.Errorf("%s may be set", name)
 		}
 	}
 	for _, name := range []string{"event_scheduler", "max_connections", "innodb_buffer_pool_size", "long_query_time"} {
-		if why := KeptVariable(name); why != "" {
+		if why := ReservedReason(name); why != "" {
 			t.Errorf("%s may not be set: %s", name, why)
 		}
 	}

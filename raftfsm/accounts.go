@@ -121,7 +121,7 @@ func (d accountPlanner) createOnReceiver(p *NodeView) {
 // replicateMissing has the primary write to its binary log the replication accounts that other members lack.
 // While the cluster had an external source they were created only on the receiver.
 func (d accountPlanner) replicateMissing(p *NodeView) {
-	if d.s.Former == nil || len(d.attached()) < d.s.K {
+	if d.s.FormerExternal == nil || len(d.attached()) < d.s.K {
 		return
 	}
 	var lacking []Account

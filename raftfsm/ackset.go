@@ -213,5 +213,5 @@ func without(as []Acker, id NodeID) []Acker {
 // policy that prefers availability lowers k for that moment.
 func (d ackPlanner) witnessFull(p *NodeView, a Acker) bool {
 	n := d.v.Node(a.Node)
-	return d.s.Policy.Availability != Strict && d.holdsLease(p) && d.fresh(n) && Says(n.Report, coded.CodeWitnessFull)
+	return d.s.Policy.Availability != Strict && d.holdsLease(p) && d.fresh(n) && HasProblem(n.Report, coded.CodeWitnessFull)
 }

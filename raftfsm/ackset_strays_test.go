@@ -32,11 +32,11 @@ func TestAgentWithoutMysqldStaysLockedOut(t *testing.T) {
 		"an older one that was busy":    {excluded(coded.CodeBusy), []Op{OpExclude}},
 	} {
 		s, v := raised(t)
-		s.Policy.AcksBy, s.Level = AcksByAgent, LevelToday
+		s.Policy.AcksBy, s.Level = AcksByAgent, LevelCurrent
 		p := v.Nodes[0].Report
 		v.Nodes[0].Seen, v.Nodes[0].Orders = 9, nil
 		p.SourceOn, p.WaitFor, p.Accounts = true, 1, []string{"ha_r_a", "ha_r_b"}
-		v.Nodes[2] = NodeView{ID: "c", Seen: 8, Report: &Report{Node: "c", Level: LevelToday, Mysqld: MysqldStarting}}
+		v.Nodes[2] = NodeView{ID: "c", Seen: 8, Report: &Report{Node: "c", Level: LevelCurrent, Mysqld: MysqldStarting}}
 		c.change(&s, &v)
 		var got []Op
 		for _, o := range Decide(s, v).Do {

@@ -1,7 +1,7 @@
 package raftfsm
 
-// FewBehind is the number of unapplied transactions below which a replica has no real backlog.
-const FewBehind = 50
+// NegligibleBacklog is the number of unapplied transactions below which a replica has no real backlog.
+const NegligibleBacklog = 50
 
 // ThrottleHelps reports whether a failover gets shorter if this member's agent delays its acknowledgements.
 // It does not if commits do not wait for the member, or if the last checkpoints show another acker that could
@@ -16,7 +16,7 @@ func (s *State) ThrottleHelps(id NodeID) bool {
 		switch m, _ := s.Member(a.Node); {
 		case m.Witness:
 			witnesses++
-		case m.ID != id && !m.NoPromote && behind(m.ID) < FewBehind && behind(id) >= FewBehind:
+		case m.ID != id && !m.NoPromote && behind(m.ID) < NegligibleBacklog && behind(id) >= NegligibleBacklog:
 			return false
 		}
 	}

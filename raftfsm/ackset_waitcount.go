@@ -65,7 +65,7 @@ func (d ackPlanner) explainBlockedWrites(have, k int) {
 // holdsLease reports whether the primary is alive, responds and holds its lease. Only then is k lowered: the
 // ackers of a primary that has just died are detached too, and with k = 0 no member could succeed it.
 func (d *facts) holdsLease(p *NodeView) bool {
-	return d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.LeaseEpoch == d.s.Epoch && p.Said <= d.s.Policy.AcksShort/2
+	return d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.LeaseEpoch == d.s.Epoch && p.ReportAge <= d.s.Policy.AcksShort/2
 }
 
 // stalled reports whether commits have waited for ack_stalled although their ackers are attached. The time
@@ -80,7 +80,7 @@ func (d ackPlanner) stalled() bool {
 	var since []time.Duration
 	for _, a := range d.attached() {
 		if n := d.v.Node(a.Node); n.Report != nil && n.Report.Replica != nil && n.Report.Replica.Progress > 0 {
-			since = append(since, n.Report.Replica.Progress+n.Said)
+			since = append(since, n.Report.Replica.Progress+n.ReportAge)
 		}
 	}
 	if slices.Sort(since); len(since) >= d.s.K {
@@ -121,7 +121,7 @@ func (d ackPlanner) recordActualK(p *NodeView) bool {
 		if o == nil || op == OpBarrier && okAnswer(o) == nil {
 			continue
 		}
-		if o.Flight || o.Answer != nil && (p.Seen < o.Seen || o.Age < 2*retryStep) {
+		if o.InFlight || o.Answer != nil && (p.Seen < o.Seen || o.Age < 2*retryStep) {
 			d.recheck(retryStep)
 			return false
 		}

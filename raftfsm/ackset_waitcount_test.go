@@ -78,11 +78,11 @@ func TestSilentPrimaryKeepsItsK(t *testing.T) {
 	s, v := raised(t)
 	v.Nodes[0].Report.SourceOn, v.Nodes[0].Report.WaitFor = true, 1
 	v.Nodes[1].Detached = 1100 * time.Millisecond
-	v.Nodes[0].Age, v.Nodes[0].Said = 1200*time.Millisecond, 1200*time.Millisecond
+	v.Nodes[0].Age, v.Nodes[0].ReportAge = 1200*time.Millisecond, 1200*time.Millisecond
 	if d := Decide(s, v); lowersK(d) {
 		t.Fatal("k is lowered")
 	}
-	v.Nodes[0].Age, v.Nodes[0].Said = 100*time.Millisecond, 100*time.Millisecond
+	v.Nodes[0].Age, v.Nodes[0].ReportAge = 100*time.Millisecond, 100*time.Millisecond
 	if d := Decide(s, v); !lowersK(d) {
 		t.Fatalf("k is not lowered: %+v", d)
 	}

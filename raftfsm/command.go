@@ -13,7 +13,7 @@ type Kind string
 
 // The kinds of commands.
 const (
-	CmdFound          Kind = "found"         // first entry: cluster id, policy, the founder as member
+	CmdBootstrap      Kind = "found"         // first entry: cluster id, policy, the founder as member
 	CmdMember         Kind = "member"        // add a member or change its description
 	CmdRemoveMember   Kind = "remove_member" // remove a member
 	CmdPolicy         Kind = "policy"
@@ -30,11 +30,11 @@ const (
 	CmdRebuildRequest Kind = "rebuild_wish"   // an operator requests a rebuild
 	CmdCancel         Kind = "rebuild_cancel" // an operator cancels a requested or automatic rebuild
 	CmdNote           Kind = "note"           // record an event of a node, and change nothing else
-	CmdOutside        Kind = "outside"        // choose the member that replicates from the external source
+	CmdExternal       Kind = "outside"        // choose the member that replicates from the external source
 	CmdCutover        Kind = "cutover"        // the external source is closed: the cluster gets its own primary
 	CmdHandBack       Kind = "hand_back"      // return writes to the former external source
 	CmdMaintain       Kind = "maintain"       // begin or end the maintenance of a node
-	CmdPage           Kind = "page"           // write a record that agents share (shared_records.go)
+	CmdSharedRecord   Kind = "page"           // write a record that agents share (shared_records.go)
 	CmdBreak          Kind = "break"          // the primary has data that replication cannot propagate (fitness_breaks.go)
 	CmdGaps           Kind = "gaps"           // record which members lack data that are in no binary log (fitness_gaps.go)
 	CmdLevel          Kind = "level"          // all agents support a new feature level
@@ -75,11 +75,11 @@ type Command struct {
 	Cause Cause `json:"cause,omitempty" level:"2"`
 	// Code is the error code of a failed rebuild, if the cause is transient.
 	Code string `json:"code,omitempty" level:"2"`
-	// Outside is the external source of a new cluster, or the same source with a new receiver.
-	Outside *Outside `json:"outside,omitempty" level:"2"`
+	// External is the external source of a new cluster, or the same source with a new receiver.
+	External *ExternalSource `json:"outside,omitempty" level:"2"`
 	// Until is the planned end of a node's maintenance, in Unix milliseconds.
-	Until int64 `json:"until,omitempty" level:"2"`
-	Page  *Page `json:"page,omitempty" level:"2"`
+	Until        int64         `json:"until,omitempty" level:"2"`
+	SharedRecord *SharedRecord `json:"page,omitempty" level:"2"`
 	// Outage is how many milliseconds the cluster accepted no writes before the epoch was settled.
 	Outage int64 `json:"outage_ms,omitempty" level:"2"`
 	// Steps break the outage down.

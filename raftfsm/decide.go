@@ -8,7 +8,7 @@ import (
 func Decide(s State, v View) Decision {
 	d := newDecider(&s, &v)
 	switch {
-	case s.Outside != nil:
+	case s.External != nil:
 		d.reconcileExternal()
 	case s.Phase == PhaseNone:
 		d.openFirstEpoch()
@@ -116,7 +116,7 @@ func (d *decider) superviseSettled() {
 	d.accounts.replicateMissing(p)
 	d.accounts.unlockOnReplicas(p)
 	d.replication.injectEmptyTransactions(p)
-	if p.Report.SleepingEvents > 0 {
+	if p.Report.DisabledEvents > 0 {
 		d.ensure(Order{To: d.s.Primary, Op: OpEvents})
 	}
 	for _, m := range d.s.LogMembers() {

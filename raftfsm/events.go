@@ -140,8 +140,8 @@ func (s *State) ackSet() *AckSet {
 	return set
 }
 
-// Asks reports whether the event is a request of that kind. An empty target matches any.
-func (e Event) Asks(s *State, kind RequestKind, target NodeID) bool {
+// IsRequest reports whether the event is a request of that kind. An empty target matches any.
+func (e Event) IsRequest(s *State, kind RequestKind, target NodeID) bool {
 	e = e.Decoded()
 	return e.Outcome == Asked && e.Request == kind && (target == "" || e.Node == target || e.Node == "" && e.Name == s.Name(target))
 }
@@ -149,8 +149,8 @@ func (e Event) Asks(s *State, kind RequestKind, target NodeID) bool {
 // EndsRequest reports whether the event aborts a request.
 func (e Event) EndsRequest() bool { return e.Decoded().Outcome == GivenUp }
 
-// Loses describes the data that a promotion may have lost. It is empty if there are none.
-func (e Event) Loses() string {
+// LossText describes the data that a promotion may have lost. It is empty if there are none.
+func (e Event) LossText() string {
 	if e.Kind == CmdPromote && e.Decoded().Loss {
 		return textMayLose
 	}
@@ -168,7 +168,7 @@ func (s *State) eventText(before *State, c Command) string {
 		return text
 	}
 	switch c.Kind {
-	case CmdFound:
+	case CmdBootstrap:
 		return "cluster " + s.Cluster + " founded"
 	case CmdMember:
 		if old, _ := before.Member(c.Member.ID); c.Member.Leaving && !old.Leaving {
@@ -190,7 +190,7 @@ func (s *State) eventText(before *State, c Command) string {
 		return s.breakEventText(before, c)
 	case CmdNote:
 		return s.noteText(c)
-	case CmdOutside:
+	case CmdExternal:
 		return c.Why
 	case CmdCutover, CmdHandBack:
 		return s.Why
@@ -232,8 +232,8 @@ func (s *State) LastEvent() uint64 {
 	return 0
 }
 
-// Forgot reports whether the last event about a member of that name was its removal.
-func (s *State) Forgot(name string) bool {
+// WasRemoved reports whether the last event about a member of that name was its removal.
+func (s *State) WasRemoved(name string) bool {
 	for _, e := range slices.Backward(s.Events) {
 		if (e.Kind == CmdMember || e.Kind == CmdRemoveMember) && e.Decoded().Name == name {
 			return e.Kind == CmdRemoveMember

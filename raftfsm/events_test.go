@@ -16,13 +16,13 @@ func TestRequestEventsAreRecognized(t *testing.T) {
 		s.recordEvent(9, &before, Command{Kind: CmdPromote, Lossy: true})
 		s.recordEvent(10, &before, Command{Kind: CmdPromote})
 		asks, ends, lossy, fine := s.Events[0], s.Events[1], s.Events[2], s.Events[3]
-		if !asks.Asks(&s, RequestSwitchover, "b") || !asks.Asks(&s, RequestSwitchover, "") || asks.Asks(&s, RequestSwitchover, "a") || asks.Asks(&s, RequestFailover, "b") || asks.EndsRequest() {
+		if !asks.IsRequest(&s, RequestSwitchover, "b") || !asks.IsRequest(&s, RequestSwitchover, "") || asks.IsRequest(&s, RequestSwitchover, "a") || asks.IsRequest(&s, RequestFailover, "b") || asks.EndsRequest() {
 			t.Errorf("level %d: %+v", level, asks)
 		}
-		if !ends.EndsRequest() || ends.Asks(&s, RequestFailover, "") {
+		if !ends.EndsRequest() || ends.IsRequest(&s, RequestFailover, "") {
 			t.Errorf("level %d: %+v", level, ends)
 		}
-		if lossy.Loses() == "" || fine.Loses() != "" {
+		if lossy.LossText() == "" || fine.LossText() != "" {
 			t.Errorf("level %d: %+v, %+v", level, lossy, fine)
 		}
 	}
@@ -32,11 +32,11 @@ func TestRemovedMemberIsRecognized(t *testing.T) {
 	s := State{Members: []Member{{ID: "b", Name: "db10"}}}
 	before := s.Clone()
 	s.recordEvent(1, &before, Command{Kind: CmdRemoveMember, Node: "b", Why: "its host is gone"})
-	if !s.Forgot("db10") || s.Forgot("db1") {
+	if !s.WasRemoved("db10") || s.WasRemoved("db1") {
 		t.Error(s.Events)
 	}
 	s.recordEvent(2, &State{}, Command{Kind: CmdMember, Member: &Member{ID: "x", Name: "db10"}})
-	if s.Forgot("db10") {
+	if s.WasRemoved("db10") {
 		t.Error("it is back")
 	}
 }

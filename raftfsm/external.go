@@ -10,11 +10,11 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Outside is an external source: a server that ha does not manage and that the cluster replicates from. All
+// ExternalSource is an external source: a server that ha does not manage and that the cluster replicates from. All
 // members are read-only. One of them, the receiver, replicates from the source, and the others from the
 // receiver. No acknowledgement is counted, because the source has already answered its clients. So no epoch
 // is open, and none has to be closed before another member becomes the receiver.
-type Outside struct {
+type ExternalSource struct {
 	Host     string `json:"host"`
 	Port     int    `json:"port"`
 	User     string `json:"user"`
@@ -26,7 +26,7 @@ type Outside struct {
 }
 
 // Address returns host:port, for display.
-func (o Outside) Address() string { return fmt.Sprintf("%s:%d", o.Host, o.Port) }
+func (o ExternalSource) Address() string { return fmt.Sprintf("%s:%d", o.Host, o.Port) }
 
 // RequestCutover gives a cluster that has replicated from an external source its own primary. It is recorded
 // once the source is closed, and Floor is everything that the source ever committed.
@@ -40,17 +40,17 @@ const RequestHandBack RequestKind = "handback"
 // that the last epoch acknowledged.
 func (s mutation) setExternal(c Command) string {
 	back := s.handsBack()
-	if s.Outside == nil && !back || c.Outside == nil {
+	if s.External == nil && !back || c.External == nil {
 		return "the cluster has no external source"
 	}
-	if m, ok := s.Member(c.Outside.Receiver); !ok || m.Witness {
+	if m, ok := s.Member(c.External.Receiver); !ok || m.Witness {
 		return "the receiver is not a data member"
 	}
-	if !back && *s.Outside == *c.Outside {
+	if !back && *s.External == *c.External {
 		return "unchanged"
 	}
-	o := *c.Outside
-	s.Outside = &o
+	o := *c.External
+	s.External = &o
 	if back {
 		s.History[len(s.History)-1].Why = s.Why
 		s.Phase, s.Why, s.Cause, s.Request = PhaseNone, "", "", nil
@@ -61,33 +61,33 @@ func (s mutation) setExternal(c Command) string {
 
 // handBack starts to close the epoch, so that the former external source can take the writes again.
 func (s mutation) handBack(index uint64, c Command) string {
-	if s.Phase != PhaseSettled || s.Former == nil || s.Request != nil || s.Intent != nil {
+	if s.Phase != PhaseSettled || s.FormerExternal == nil || s.Request != nil || s.Intent != nil {
 		return "a handback needs a settled primary, a former external source, and no other operation in progress"
 	}
-	s.Phase, s.PhaseIndex, s.Why = PhaseRevoke, index, "handed back to "+s.Former.Address()
+	s.Phase, s.PhaseIndex, s.Why = PhaseRevoke, index, "handed back to "+s.FormerExternal.Address()
 	s.Request = &Request{Kind: RequestHandBack, Index: index}
 	return ""
 }
 
 func (s *State) handsBack() bool {
-	return s.Phase == PhaseRevoke && s.Request != nil && s.Request.Kind == RequestHandBack && s.Former != nil
+	return s.Phase == PhaseRevoke && s.Request != nil && s.Request.Kind == RequestHandBack && s.FormerExternal != nil
 }
 
 // cutover starts the first epoch after replication from an external source.
 func (s mutation) cutover(index uint64, c Command) string {
-	if s.Outside == nil {
+	if s.External == nil {
 		return "the cluster has no external source"
 	}
 	if m, ok := s.Member(c.Primary); !ok || m.Witness {
 		return "the next primary is not a data member"
 	}
-	s.Phase, s.PhaseIndex, s.Why = PhaseRevoke, index, "cutover from "+s.Outside.Address()
+	s.Phase, s.PhaseIndex, s.Why = PhaseRevoke, index, "cutover from "+s.External.Address()
 	s.Floor = s.Floor.Union(c.Floor)
 	s.Request = &Request{Kind: RequestCutover, Target: c.Primary, Index: index}
 	if c.Request != nil {
 		s.Request.Chain = c.Request.Chain
 	}
-	s.Former, s.Outside = s.Outside, nil
+	s.FormerExternal, s.External = s.External, nil
 	if !slices.Contains(s.Targets, c.Primary) { // other members have already been told to acknowledge to it
 		s.Targets = append(s.Targets, c.Primary)
 		slices.Sort(s.Targets)
@@ -97,14 +97,14 @@ func (s mutation) cutover(index uint64, c Command) string {
 
 // cutsOver reports whether the epoch being closed belonged to an external source.
 func (s *State) cutsOver() bool {
-	return s.Phase == PhaseRevoke && s.Primary == "" && s.Former != nil
+	return s.Phase == PhaseRevoke && s.Primary == "" && s.FormerExternal != nil
 }
 
-// Received returns the state with the receiver in the role of the primary. The same rules then apply to its
+// WithReceiverAsPrimary returns the state with the receiver in the role of the primary. The same rules then apply to its
 // replicas.
-func (s State) Received() State {
-	if s.Outside != nil {
-		m, _ := s.Member(s.Outside.Receiver)
+func (s State) WithReceiverAsPrimary() State {
+	if s.External != nil {
+		m, _ := s.Member(s.External.Receiver)
 		s.Primary, s.PrimaryUUID, s.Phase = m.ID, m.ServerUUID, PhaseSettled
 	}
 	return s
@@ -112,10 +112,10 @@ func (s State) Received() State {
 
 // reconcileExternal makes one member replicate from the external source, and the others from that member.
 func (d *decider) reconcileExternal() {
-	o := *d.s.Outside
+	o := *d.s.External
 	if next := d.chooseReceiver(); next != o.Receiver {
 		o.Receiver = next
-		d.commit(Command{Kind: CmdOutside, Outside: &o, Why: d.name(next) + " receives from " + o.Address()})
+		d.commit(Command{Kind: CmdExternal, External: &o, Why: d.name(next) + " receives from " + o.Address()})
 		return
 	}
 	if o.Receiver == "" {
@@ -146,7 +146,7 @@ func (d *decider) reconcileExternal() {
 		d.ensure(Order{To: o.Receiver, Op: OpFollow, Ack: acks, Source: &Source{Host: o.Host, Port: o.Port, User: o.User, Password: o.Password}})
 	}
 	d.accounts.createOnReceiver(p)
-	received := d.s.Received()
+	received := d.s.WithReceiverAsPrimary()
 	below := newDecider(&received, d.v)
 	below.out, below.recheckIn = d.out, d.recheckIn
 	received.Ackers = below.futureAckers(p)
@@ -194,8 +194,8 @@ func PlanCutover(s *State, v *View, to NodeID, floor gtid.Set) Command {
 	return Command{Kind: CmdCutover, Primary: to, Floor: floor, Request: &Request{Kind: RequestCutover, Target: to, Chain: chain}}
 }
 
-// HasMore returns a member, other than except, that holds transactions of the external source beyond set.
-func HasMore(s *State, v *View, except NodeID, set gtid.Set) (Member, bool) {
+// MemberAhead returns a member, other than except, that holds transactions of the external source beyond set.
+func MemberAhead(s *State, v *View, except NodeID, set gtid.Set) (Member, bool) {
 	d := newDecider(s, v)
 	for _, m := range s.DataMembers() {
 		if n := v.Node(m.ID); m.ID != except && !m.NoPromote && d.fresh(n) {
@@ -210,7 +210,7 @@ func HasMore(s *State, v *View, except NodeID, set gtid.Set) (Member, bool) {
 // chooseReceiver returns the member that should replicate from the external source: the current one while it
 // is alive, and otherwise the one with the most transactions.
 func (d *decider) chooseReceiver() NodeID {
-	current := d.s.Outside.Receiver
+	current := d.s.External.Receiver
 	fit := func(m Member) bool {
 		n := d.v.Node(m.ID)
 		_, leased := d.s.Rebuild(m.ID)
@@ -249,7 +249,7 @@ func (d *decider) chooseReceiver() NodeID {
 
 // followsExternal reports whether a read-only server replicates from the external source. An IO thread that
 // is still connecting counts.
-func followsExternal(r *Report, o Outside, acks bool) bool {
+func followsExternal(r *Report, o ExternalSource, acks bool) bool {
 	c := r.Replica
 	return r.SuperReadOnly && c != nil && c.SourceHost == o.Host && c.SourcePort == o.Port && c.IOWanted && c.SQLRunning && c.AckWanted == acks
 }

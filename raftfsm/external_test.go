@@ -15,13 +15,13 @@ func externalCluster(t *testing.T) (*tester, View) {
 	member := func(id NodeID, uuid string) *Member {
 		return &Member{ID: id, Name: string(id), MySQLHost: string(id), MySQLPort: 3306, ServerUUID: uuid, ReplicationPassword: "x"}
 	}
-	source := &Outside{Host: "old", Port: 3306, User: "repl", Receiver: "a"}
-	m.must(Command{Kind: CmdFound, Cluster: "x", Policy: &policy, Level: LevelToday, Member: member("a", uuidA), Outside: source})
+	source := &ExternalSource{Host: "old", Port: 3306, User: "repl", Receiver: "a"}
+	m.must(Command{Kind: CmdBootstrap, Cluster: "x", Policy: &policy, Level: LevelCurrent, Member: member("a", uuidA), External: source})
 	m.must(Command{Kind: CmdMember, Member: member("b", uuidB)})
 	m.must(Command{Kind: CmdMember, Member: member("c", uuidC)})
 	rows := gtid.MustParse(uuidOld + ":1-100")
 	node := func(id NodeID, uuid, at string) NodeView {
-		return NodeView{ID: id, Voter: true, Report: &Report{Node: id, Mysqld: MysqldRunning, ServerUUID: uuid, SuperReadOnly: true, Executed: rows, Level: LevelToday,
+		return NodeView{ID: id, Voter: true, Report: &Report{Node: id, Mysqld: MysqldRunning, ServerUUID: uuid, SuperReadOnly: true, Executed: rows, Level: LevelCurrent,
 			Accounts: []string{Member{ID: "a"}.ReplicationUser(), Member{ID: "b"}.ReplicationUser(), Member{ID: "c"}.ReplicationUser()},
 			Replica:  &ReplicaReport{SourceHost: at, SourcePort: 3306, SourceUUID: uuidA, IORunning: true, IOWanted: true, SQLRunning: true, AckWanted: at == "a", Ack: at == "a"}}}
 	}
@@ -50,7 +50,7 @@ func TestReplicationFromExternalSource(t *testing.T) {
 	// that one.
 	v.Nodes[0].Age = time.Minute
 	d := Decide(m.State, v)
-	if len(d.Commit) != 1 || d.Commit[0].Kind != CmdOutside || d.Commit[0].Outside.Receiver != "b" {
+	if len(d.Commit) != 1 || d.Commit[0].Kind != CmdExternal || d.Commit[0].External.Receiver != "b" {
 		t.Fatalf("%+v", d)
 	}
 	m.must(d.Commit[0])
@@ -69,7 +69,7 @@ func TestCutoverAndBack(t *testing.T) {
 	m, v := externalCluster(t)
 	last := gtid.MustParse(uuidOld + ":1-100")
 	m.must(PlanCutover(&m.State, &v, "a", last))
-	if s := m.State; s.Outside != nil || s.Former == nil || !s.cutsOver() || !slices.Equal(s.Request.Chain, []NodeID{"b", "c"}) {
+	if s := m.State; s.External != nil || s.FormerExternal == nil || !s.cutsOver() || !slices.Equal(s.Request.Chain, []NodeID{"b", "c"}) {
 		t.Fatalf("%+v", s)
 	}
 	// The receiver is sealed, and opens with the replicas that already acknowledge to it.
@@ -91,10 +91,10 @@ func TestCutoverAndBack(t *testing.T) {
 		t.Error("handed back twice")
 	}
 	all := last.Union(gtid.MustParse(uuidA + ":1-5"))
-	o := *m.State.Former
+	o := *m.State.FormerExternal
 	o.Receiver = "b"
-	m.must(Command{Kind: CmdOutside, Outside: &o, Floor: all})
-	if s := m.State; s.Primary != "" || s.Phase != PhaseNone || len(s.Ackers)+s.K != 0 || !s.Floor.Equal(all) || s.Outside.Receiver != "b" || s.Request != nil {
+	m.must(Command{Kind: CmdExternal, External: &o, Floor: all})
+	if s := m.State; s.Primary != "" || s.Phase != PhaseNone || len(s.Ackers)+s.K != 0 || !s.Floor.Equal(all) || s.External.Receiver != "b" || s.Request != nil {
 		t.Errorf("%+v", s)
 	}
 	if why := m.apply(Command{Kind: CmdPromote, Epoch: 2, Primary: "b", Floor: all}); why == "" {

@@ -77,7 +77,7 @@ func (d *facts) reconnecting(n *NodeView) bool {
 	p, _ := d.s.Member(d.s.Primary)
 	c, order := n.Report.Replica, n.lastOrder(OpFollow)
 	return c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort && !c.IORunning && c.IOError == "" &&
-		(c.IOWanted || order != nil && (order.Flight || order.Age < time.Second))
+		(c.IOWanted || order != nil && (order.InFlight || order.Age < time.Second))
 }
 
 func (d *facts) isDonor(id NodeID) bool {
@@ -88,12 +88,12 @@ func (d *facts) isDonor(id NodeID) bool {
 // one copy at a time, as either its source or its recipient.
 func (d *facts) isCopySource(id NodeID) bool {
 	r := d.v.Node(id).Report
-	return d.isDonor(id) || r != nil && r.Giving
+	return d.isDonor(id) || r != nil && r.BackupRunning
 }
 
-func reportsUnacked(r *Report) bool { return Says(r, coded.CodeLetGo) }
+func reportsUnacked(r *Report) bool { return HasProblem(r, coded.CodeLetGo) }
 
-// Says reports whether a node's report contains a problem with the given code.
-func Says(r *Report, code string) bool {
+// HasProblem reports whether a node's report contains a problem with the given code.
+func HasProblem(r *Report, code string) bool {
 	return r != nil && slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Code == code })
 }

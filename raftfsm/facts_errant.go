@@ -20,7 +20,7 @@ func (d *facts) primaryExecuted(p *NodeView) gtid.Set { return p.Report.Executed
 // or in its report.
 func (d *facts) notAtPrimary(p *NodeView, set gtid.Set) gtid.Set {
 	surplus := set.Minus(d.primaryExecuted(p))
-	if d.s.Outside != nil {
+	if d.s.External != nil {
 		surplus = d.writtenByMembers(surplus)
 	}
 	return surplus.Minus(surplus.Only(d.s.PrimaryUUID))
@@ -33,7 +33,7 @@ func (d *facts) errantOf(p *NodeView, r *Report) gtid.Set {
 	if errant.IsEmpty() {
 		return errant
 	}
-	return errant.Minus(d.noOps(r.ServerUUID, r.Void))
+	return errant.Minus(d.noOps(r.ServerUUID, r.NoOps))
 }
 
 // provenErrant returns the errant transactions that a member already had before the primary's set was read. A
@@ -45,7 +45,7 @@ func (d *facts) provenErrant(p, n *NodeView) gtid.Set {
 	switch {
 	case errant.IsEmpty() || p.Seen > n.Seen:
 		return errant
-	case p.Said < n.CheckpointAge:
+	case p.ReportAge < n.CheckpointAge:
 		return errant.Intersect(d.s.Checkpoint(n.ID))
 	}
 	return gtid.Set{}
@@ -71,8 +71,8 @@ func (d *facts) noOps(uuid string, own gtid.Set) gtid.Set {
 	out := own.Only(uuid)
 	for _, m := range d.s.DataMembers() {
 		// A primary that dies with an empty transaction for another server's GTID has not diverged.
-		if r := d.v.Node(m.ID).Report; r != nil && r.ServerUUID != uuid && !r.Void.IsEmpty() {
-			out = out.Union(r.Void.Only(r.ServerUUID))
+		if r := d.v.Node(m.ID).Report; r != nil && r.ServerUUID != uuid && !r.NoOps.IsEmpty() {
+			out = out.Union(r.NoOps.Only(r.ServerUUID))
 		}
 	}
 	return out
@@ -90,9 +90,9 @@ func (d *facts) unexamined(p, n *NodeView) gtid.Set {
 	return d.errantOf(p, n.Report).Only(n.Report.ServerUUID).Minus(*n.Report.Examined)
 }
 
-// Difference returns the transactions that a member has executed, that the primary has not, and that may have
+// ErrantOf returns the transactions that a member has executed, that the primary has not, and that may have
 // changed a row. It leaves out those that have yet to be examined.
-func Difference(s *State, v *View, id NodeID) gtid.Set {
+func ErrantOf(s *State, v *View, id NodeID) gtid.Set {
 	d := newDecider(s, v)
 	p, n := v.Node(s.Primary), v.Node(id)
 	if p.Report == nil || n.Report == nil {

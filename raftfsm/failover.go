@@ -91,9 +91,9 @@ func (d failoverPlanner) closeEpoch() {
 		switch state {
 		case prepareReady:
 			if d.s.handsBack() {
-				o := *d.s.Former
+				o := *d.s.FormerExternal
 				o.Receiver = c.m.ID
-				d.commit(Command{Kind: CmdOutside, Outside: &o, Floor: executed, Why: d.name(o.Receiver) + " receives from " + o.Address()})
+				d.commit(Command{Kind: CmdExternal, External: &o, Floor: executed, Why: d.name(o.Receiver) + " receives from " + o.Address()})
 				return
 			}
 			d.promote(c, executed, uuid, f, lossy)
@@ -148,7 +148,7 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 		switch {
 		case a == nil:
 			n := d.v.Node(m.ID)
-			failed := o != nil && !o.Flight // an answer may still come, but is not worth waiting for
+			failed := o != nil && !o.InFlight // an answer may still come, but is not worth waiting for
 			// A newly elected coordinator cannot know which nodes are dead: after a power failure the others
 			// may start a moment later.
 			if starting := n.Report == nil && n.Age <= d.s.Policy.DeadAfter; starting || !failed && d.fresh(n) {
@@ -283,7 +283,7 @@ func (d failoverPlanner) committedUnacked() bool {
 	}
 	left := 0
 	for _, a := range d.s.Ackers {
-		if Says(d.v.Node(a.Node).Report, coded.CodeLeftFirst) {
+		if HasProblem(d.v.Node(a.Node).Report, coded.CodeLeftFirst) {
 			left++
 		}
 	}

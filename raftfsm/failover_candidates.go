@@ -41,7 +41,7 @@ func (d failoverPlanner) slow(c sealed, required requirement) bool {
 		return true
 	}
 	o := n.lastOrder(OpPrepare).inPhase(d.s)
-	return o != nil && (!o.Flight || o.Age > restartTimeout)
+	return o != nil && (!o.InFlight || o.Age > restartTimeout)
 }
 
 // promoteFirstReady runs while the epoch is closed and the best candidate is being prepared. If that one is
@@ -79,11 +79,11 @@ func (d failoverPlanner) promoteFirstReady() {
 		if !d.slow(c, required) {
 			d.prepare(c, required)
 			d.explain("epoch %d is closed; %s has to apply %s, so %s is being prepared as well", d.s.Epoch,
-				cands[0].m.Name, d.v.Node(cands[0].m.ID).Backlogged(), c.m.Name)
+				cands[0].m.Name, d.v.Node(cands[0].m.ID).BacklogText(), c.m.Name)
 			return
 		}
 	}
-	d.explain("epoch %d is closed; %s is applying its relay log: %s", d.s.Epoch, cands[0].m.Name, d.v.Node(cands[0].m.ID).Backlogged())
+	d.explain("epoch %d is closed; %s is applying its relay log: %s", d.s.Epoch, cands[0].m.Name, d.v.Node(cands[0].m.ID).BacklogText())
 }
 
 // sealedSoFar returns the members that have answered this epoch's seal order.
@@ -206,12 +206,12 @@ func (d failoverPlanner) errantSealed(x sealed) gtid.Set {
 		return gtid.Set{}
 	}
 	errant := Errant(x.a.Executed, x.a.Received, d.s.Floor.Union(d.s.Checkpoint(d.s.Primary)), d.s.PrimaryUUID)
-	return errant.Minus(d.noOps(x.a.ServerUUID, x.a.Void))
+	return errant.Minus(d.noOps(x.a.ServerUUID, x.a.NoOps))
 }
 
 // rowChanges returns the transactions of a sealed member that may have changed a row.
 func (d failoverPlanner) rowChanges(x sealed) gtid.Set {
-	return x.a.Position().Minus(d.noOps(x.a.ServerUUID, x.a.Void))
+	return x.a.Position().Minus(d.noOps(x.a.ServerUUID, x.a.NoOps))
 }
 
 // skipEmptyMembers keeps empty members from succeeding a primary that died before its first barrier. Without

@@ -75,7 +75,7 @@ func (d failoverPlanner) prepare(c sealed, required requirement) (executed gtid.
 		return a.Executed, a.ServerUUID, prepareReady
 	case a != nil, o != nil && o.Answer != nil && o.Failed > 0:
 		return gtid.Set{}, "", prepareFailed
-	case o != nil && !o.Flight && o.Failed > 0: // the order was lost
+	case o != nil && !o.InFlight && o.Failed > 0: // the order was lost
 		return gtid.Set{}, "", prepareFailed
 	}
 	if n := d.v.Node(c.m.ID); d.fresh(n) && d.hangs(n) {
@@ -130,7 +130,7 @@ func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed 
 // canRelay reports whether the sealed replica w, which cannot be promoted itself, may send x the end of the
 // epoch's log. A mysqld sends everything that x lacks, so w must hold nothing else.
 func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
-	if !d.s.At(levelRelay) || d.s.Outside != nil || d.s.Primary == "" {
+	if !d.s.At(levelRelay) || d.s.External != nil || d.s.Primary == "" {
 		return false
 	}
 	// A switchover whose target is behind goes back to the old primary.
@@ -150,7 +150,7 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 	r := d.v.Node(w.m.ID).Report
 	stopped := r.Replica != nil && r.Replica.SQLError != "" && !r.Executed.Contains(d.heldOfEpoch(w))
 	return w.a.Running && !stopped && !w.m.Maintained() && d.fitness(w.m.ID, UseArchive).Code == "" &&
-		!Says(r, coded.CodeNoTLS) && !slices.Contains(r.Locked, x.m.ReplicationUser())
+		!HasProblem(r, coded.CodeNoTLS) && !slices.Contains(r.Locked, x.m.ReplicationUser())
 }
 
 // heldOfEpoch returns what a sealed member holds, without the tails of earlier epochs.

@@ -15,8 +15,8 @@ import (
 // required, candidates). The status and the plan of `ha failover` both use the prediction.
 
 const (
-	// StandsAfter is how long an applier may apply nothing before it counts as stalled.
-	StandsAfter = 10 * time.Second
+	// StalledAfter is how long an applier may apply nothing before it counts as stalled.
+	StalledAfter = 10 * time.Second
 	// persistentFailures is how often in a row an order may fail before waiting is no longer advised.
 	persistentFailures = 2
 )
@@ -26,9 +26,9 @@ type Impasse struct {
 	// Closed is true if the epoch is closed and no member can be promoted, false if it cannot be closed.
 	Closed bool
 	Why    string
-	Do     string
-	// Heir is the member that `ha failover --allow-data-loss` would promote, or empty if there is none.
-	Heir NodeID
+	Advice string
+	// Successor is the member that `ha failover --allow-data-loss` would promote, or empty if there is none.
+	Successor NodeID
 	// Lost holds the possibly acknowledged transactions that this successor lacks. It is known only if Closed
 	// is true.
 	Lost gtid.Set
@@ -45,14 +45,14 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 	var out Impasse
 	successor := d.failover.lossySuccessor(f, wanted)
 	if successor != nil {
-		out.Heir = successor.m.ID
+		out.Successor = successor.m.ID
 	}
 	if !d.failover.fullyClosed(f) {
 		out.Why = fmt.Sprintf("epoch %d cannot be closed without %s", s.Epoch, d.failover.neededToClose(ids(f)))
 		if len(failures) > 0 {
 			out.Why += ": " + strings.Join(failures, "; ")
 		}
-		out.Do = "bring back " + d.failover.neededToClose(ids(f))
+		out.Advice = "bring back " + d.failover.neededToClose(ids(f))
 		return out, true
 	}
 	if !d.failover.deadEnd(f) {
@@ -71,7 +71,7 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 		remedies = append(remedies, "bring back "+names(s, absent))
 	}
 	out.Closed, out.Why = true, strings.Join(reasons, "; ")
-	out.Do = cmp.Or(strings.Join(remedies, ", or "), "see the issues of the nodes")
+	out.Advice = cmp.Or(strings.Join(remedies, ", or "), "see the issues of the nodes")
 	if successor != nil {
 		out.Lost = required.lackedBy(successor.reachable())
 	}
@@ -83,7 +83,7 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 // others do not take part. pending is true while the outcome is still open.
 func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending bool) {
 	closing := d.s.Phase == PhaseRevoke
-	if d.s.Primary == "" || d.s.Outside != nil || !closing && (d.s.Phase != PhaseSettled || d.ackersHearPrimary(d.s.Policy.DeadAfter)) {
+	if d.s.Primary == "" || d.s.External != nil || !closing && (d.s.Phase != PhaseSettled || d.ackersHearPrimary(d.s.Policy.DeadAfter)) {
 		return nil, nil, true
 	}
 	for _, m := range d.s.LogMembers() {
@@ -108,7 +108,7 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 			pending = true
 			continue
 		default:
-			a = &Answer{OK: true, Running: true, ServerUUID: r.ServerUUID, Executed: r.Executed, Received: r.Received, Void: r.Void}
+			a = &Answer{OK: true, Running: true, ServerUUID: r.ServerUUID, Executed: r.Executed, Received: r.Received, NoOps: r.NoOps}
 		}
 		if d.lostData(m, a) {
 			failures = append(failures, m.Name+" no longer has the data that it had")
@@ -211,9 +211,9 @@ func CannotSeal(s *State, v *View, a Acker) string {
 		return ""
 	case leased:
 		return "is being rebuilt"
-	case Says(r, coded.CodeKeptDown):
+	case HasProblem(r, coded.CodeKeptDown):
 		return "has its mysqld stopped"
-	case Says(r, coded.CodeLogLost):
+	case HasProblem(r, coded.CodeLogLost):
 		return "has lost the log of what it acknowledged"
 	case r.Mysqld == MysqldRunning && r.ServerUUID != a.ServerUUID:
 		return "no longer has the data that it entered the ack set with"
@@ -224,17 +224,17 @@ func CannotSeal(s *State, v *View, a Acker) string {
 // FailingOrder describes an order that keeps failing on a node. It is empty if there is none.
 func FailingOrder(s *State, v *View, id NodeID) string {
 	for _, o := range v.Node(id).Orders {
-		if o.Order.Token.Epoch == s.Epoch && o.Failed > persistentFailures && (o.Flight || o.Age <= 2*retryMax) {
+		if o.Order.Token.Epoch == s.Epoch && o.Failed > persistentFailures && (o.InFlight || o.Age <= 2*retryMax) {
 			return fmt.Sprintf("the order %q has failed %d times%s", o.Order.Op, o.Failed, lastError(&o))
 		}
 	}
 	return ""
 }
 
-// TakeOver returns how soon a member could replace the primary, or why it could not. [Fitness] decides
+// TimeToPromote returns how soon a member could replace the primary, or why it could not. [Fitness] decides
 // whether it is fit; this adds whether it has the transactions, and how long it needs to apply them. The text
 // of a refusal does not begin with the member's name.
-func TakeOver(s *State, v *View, id NodeID) (time.Duration, Refusal) {
+func TimeToPromote(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	d := newDecider(s, v)
 	n, p := v.Node(id), v.Node(s.Primary)
 	refuse := func(code, format string, args ...any) (time.Duration, Refusal) {
@@ -255,7 +255,7 @@ func TakeOver(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 		return refuse(coded.CodeBehind, "cannot apply")
 	case d.running(p) && s.Phase != PhaseRevoke:
 		switch unreceived := p.Report.Executed.Minus(n.Report.Position()).Count(); {
-		case c == nil || !c.IORunning || c.SourceUUID != s.PrimaryUUID || unreceived > 0 && c.Silence > StandsAfter:
+		case c == nil || !c.IORunning || c.SourceUUID != s.PrimaryUUID || unreceived > 0 && c.Silence > StalledAfter:
 			return refuse(coded.CodeNotFollowing, "does not receive")
 		case unfit.Code != "":
 			return refuse(unfit.Code, "does not apply")
@@ -268,7 +268,7 @@ func TakeOver(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 		}
 	}
 	if n.Backlog > 0 && delayed(n.Report) {
-		return refuse(coded.CodeBehind, "is delayed on purpose and has to apply %s", n.Backlogged())
+		return refuse(coded.CodeBehind, "is delayed on purpose and has to apply %s", n.BacklogText())
 	}
 	return n.Drain(), Refusal{}
 }

@@ -37,8 +37,8 @@ var Uses = []Use{UseAck, UsePromote, UseCutover, UseDonate, UseBackup, UseArchiv
 // This is the only place that decides whether a server's data can be trusted. The view may be incomplete:
 // checks that need the primary's report are skipped without one.
 func Fitness(s *State, v *View, id NodeID, use Use) Refusal {
-	if s.Outside != nil {
-		received := s.Received()
+	if s.External != nil {
+		received := s.WithReceiverAsPrimary()
 		s = &received
 	}
 	return newJudge(s, v).fitness(id, use)
@@ -162,7 +162,7 @@ func (d *judge) fitToLead(m Member, use Use) Refusal {
 	if refusal := d.checkReadable(m, use); refusal.Code != "" {
 		return refusal
 	}
-	if Says(d.v.Node(m.ID).Report, coded.CodeNoTLS) && use == UsePromote {
+	if HasProblem(d.v.Node(m.ID).Report, coded.CodeNoTLS) && use == UsePromote {
 		return m.refusal(coded.CodeNoTLS, "has no TLS, so no replica would connect to it")
 	}
 	return d.checkNotErrant(m)
@@ -215,7 +215,7 @@ func (d *judge) fitToDonate(m Member) Refusal {
 		return refusal
 	case !d.running(n):
 		return m.refusal(coded.CodeSilent, "does not answer: check its agent and its mysqld")
-	case n.Report.Giving:
+	case n.Report.BackupRunning:
 		return m.refusal(coded.CodeDonorBusy, "is being backed up, and a server can supply only one copy at a time")
 	case m.ID == d.s.Primary || p.Report == nil:
 		return Refusal{}
@@ -279,7 +279,7 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: its data cannot be removed before the rebuild")
 	case !errant.IsEmpty():
 		return m.refusal(coded.CodeErrant, "holds transactions that no other member has ("+errant.String()+"): a normal rebuild retains them, but an in-place rebuild would lose them")
-	case Says(r, coded.CodeUnverified):
+	case HasProblem(r, coded.CodeUnverified):
 		return m.refusal(coded.CodeUnverified, "has data that are not proven to match the primary's: a normal rebuild retains them, but an in-place rebuild would lose them")
 	case d.hasUnloggedTables() && !d.s.Outdated(m.ID):
 		return m.refusal(coded.CodeUnlogged, "may have the only copy of tables that exist only on some nodes (the status lists them): a normal rebuild retains them, but an in-place rebuild would lose them")
@@ -289,7 +289,7 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 			return Refusal{}
 		}
 	}
-	if Says(r, coded.CodeFilter) || d.s.Outdated(m.ID) || r.Mysqld != MysqldRunning || d.fitness(m.ID, UsePromote).Code == coded.CodeNotFollowing {
+	if HasProblem(r, coded.CodeFilter) || d.s.Outdated(m.ID) || r.Mysqld != MysqldRunning || d.fitness(m.ID, UsePromote).Code == coded.CodeNotFollowing {
 		return Refusal{} // it is not a good copy
 	}
 	return m.refusal(coded.CodeNeeded, "has the only good copy apart from the primary's: it cannot be removed until there is another one")
@@ -368,4 +368,4 @@ func (d *judge) purgedCount(id NodeID) uint64 {
 	return 0
 }
 
-func delayed(r *Report) bool { return Says(r, coded.CodeDelay) }
+func delayed(r *Report) bool { return HasProblem(r, coded.CodeDelay) }

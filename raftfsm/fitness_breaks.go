@@ -136,7 +136,7 @@ func (s mutation) adoptPrimary(index uint64) {
 
 // integrity returns what the primary's agent reports, or nil if it does not watch for breaks.
 func (d *judge) integrity() *Integrity {
-	if p := d.v.Node(d.s.Primary).Report; p != nil && d.s.Outside == nil {
+	if p := d.v.Node(d.s.Primary).Report; p != nil && d.s.External == nil {
 		return p.Integrity
 	}
 	return nil

@@ -20,7 +20,7 @@ type decisionLoop struct {
 // newBreak returns a cluster of three whose primary reports a break with a running load.
 func newBreak(t *testing.T, code string) *decisionLoop {
 	s, v := healthyThree(t)
-	s.Level = LevelToday
+	s.Level = LevelCurrent
 	v.Nodes[0].Report.Integrity = &Integrity{Break: &Break{ID: "1", Code: code, Text: "it happened"}, Loading: "session 7"}
 	return &decisionLoop{T: t, m: Machine{State: s}, v: v, index: 100}
 }

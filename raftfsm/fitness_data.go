@@ -76,7 +76,7 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	}
 	r, p := d.v.Node(id).Report, d.v.Node(d.s.Primary).Report
 	// The primary's data are the reference. The receiver of an external source is only a replica.
-	reference := id == d.s.Primary && d.s.Outside == nil
+	reference := id == d.s.Primary && d.s.External == nil
 	if r != nil {
 		for _, problem := range r.Problems {
 			h := replicaProblems[problem.Code][use]
@@ -123,7 +123,7 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	if filter := replicaOnlyProblem(p, r, coded.CodeBinlogFilter); filter != "" {
 		found(filtersBinlog[use], coded.CodeBinlogFilter, "would not write all rows to its binary log: "+filter)
 	}
-	if id != d.s.Primary && Says(p, coded.CodeBinlogFilter) {
+	if id != d.s.Primary && HasProblem(p, coded.CodeBinlogFilter) {
 		found(filteredSource[use], coded.CodeBinlogFilter, "may lack rows: the primary keeps some schemas out of its binary log")
 	}
 	if m, _ := d.s.Member(id); shrunk[use] > g && r != nil && r.Mysqld == MysqldRunning && r.ServerUUID == m.ServerUUID {
@@ -186,7 +186,7 @@ func lostLogins(primary, replica *Report) string {
 // hasUnloggedTables reports whether the primary has found tables that exist only on some nodes.
 func (d *judge) hasUnloggedTables() bool {
 	r := d.v.Node(d.s.Primary).Report
-	return Says(r, coded.CodeUnlogged)
+	return HasProblem(r, coded.CodeUnlogged)
 }
 
 // Defect returns the defect in a member's data that keeps it from being promoted, if any.

@@ -12,7 +12,7 @@ import (
 // coordinator has no report from that primary.
 func gapsRecorded(t *testing.T, gaps ...Gap) *decisionLoop {
 	s, v := healthyThree(t)
-	s.Level = LevelToday
+	s.Level = LevelCurrent
 	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}, {Node: "c", ServerUUID: uuidC}}, 1
 	v.Nodes[0].Report.Integrity = &Integrity{Epoch: s.Epoch, Gaps: gaps}
 	p := &decisionLoop{T: t, m: Machine{State: s}, v: v, index: 100}

@@ -46,7 +46,7 @@ func TestFitness(t *testing.T) {
 		{"a filtered primary", "a", func(_ *State, a, _ *Report) { a.Problems = []Problem{{Code: coded.CodeFilter}} },
 			"IS-PRIMARY - - - - - IS-PRIMARY IS-PRIMARY"},
 		{"a filtered receiver", "b", func(s *State, _, b *Report) {
-			s.Outside, b.Problems = &Outside{Receiver: "b"}, []Problem{{Code: coded.CodeFilter}}
+			s.External, b.Problems = &ExternalSource{Receiver: "b"}, []Problem{{Code: coded.CodeFilter}}
 		}, "IS-PRIMARY FILTER FILTER UNVERIFIED FILTER FILTER IS-PRIMARY IS-PRIMARY"},
 		{"skips errors", "b", says("HA-SKIP-ERRORS"), "- - - UNVERIFIED SKIP-ERRORS SKIP-ERRORS - -"},
 		{"idempotent", "b", says("HA-EXEC-MODE"), "- - - UNVERIFIED EXEC-MODE EXEC-MODE - -"},
@@ -121,7 +121,7 @@ func TestPromotionKeepsLogins(t *testing.T) {
 	if no := Fitness(&s, &v, "b", UsePromote); no.Code != "" {
 		t.Errorf("beside a primary whose agent does not check logins: %+v", no)
 	}
-	v.Nodes[0].Report.Level = LevelToday
+	v.Nodes[0].Report.Level = LevelCurrent
 	if no := Fitness(&s, &v, "b", UsePromote); no.Code != coded.CodeLoginPlugin {
 		t.Errorf("promotion of a server that locks an account out: %+v", no)
 	}

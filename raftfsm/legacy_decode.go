@@ -47,7 +47,7 @@ func decodeAcks(text string) *AckSet {
 	if text == textNoAcks {
 		return &AckSet{}
 	}
-	number, names, ok := strings.Cut(strings.Replace(text, textAcksOf, textAckOf, 1), textAckOf)
+	number, names, ok := strings.Cut(text, textAckOf)
 	k, err := strconv.Atoi(strings.Replace(number, textOne, "1", 1))
 	if !ok || err != nil {
 		return nil

@@ -55,7 +55,7 @@ func TestLegacyEventTexts(t *testing.T) {
 		{1, Command{Kind: CmdPromote}, "promoting n1 for epoch 4, one acknowledgement of n2, n3", ""},
 		{0, Command{Kind: CmdPromote, Lossy: true}, "promoting n1 for epoch 4, no acknowledgements (async); the epoch before it was not closed: acknowledged rows may be lost", ""},
 		{0, Command{Kind: CmdSettle}, "n1 is the primary of epoch 4", ""},
-		{2, Command{Kind: CmdAcks, Why: "x"}, "2 acknowledgement of n2, n3: x", "2 acknowledgements of n2, n3: x"},
+		{2, Command{Kind: CmdAcks, Why: "x"}, "2 acknowledgement of n2, n3: x", ""},
 		{0, Command{Kind: CmdRequest, Request: &Request{Kind: RequestSwitchover, Target: "b"}}, "switchover asked for to n2", ""},
 		{0, Command{Kind: CmdRequest, Request: &Request{Kind: RequestFailover, AllowLoss: true}}, "failover asked for, a loss of rows accepted", ""},
 		{0, Command{Kind: CmdRequest, Why: "x"}, "switchover given up: x", ""},
@@ -86,7 +86,7 @@ func TestNewCausesNeedLevel3(t *testing.T) {
 	for level, want := range map[int]Cause{levelCodes: "", levelTyped: CauseFenced} {
 		d := newDecider(&State{Level: level}, nil)
 		d.revoke(fenced("n1"))
-		if c := d.out.Commit[0]; c.Cause != want || want != "" && c.Needs() != levelTyped {
+		if c := d.out.Commit[0]; c.Cause != want || want != "" && c.MinLevel() != levelTyped {
 			t.Errorf("level %d: %+v", level, c)
 		}
 	}

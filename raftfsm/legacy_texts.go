@@ -23,7 +23,6 @@ const (
 	textMayLose    = "the epoch before it was not closed: acknowledged rows may be lost"
 	textNoAcks     = "no acknowledgements (async)"
 	textAckOf      = " acknowledgement of "
-	textAcksOf     = " acknowledgements of "
 	textOne        = "one"
 	textMysqldOf   = "mysqld of "
 	textAnswered   = ", and answered commits that nobody had acknowledged"
@@ -90,8 +89,6 @@ func (s *State) acksText() string {
 		return textNoAcks
 	case s.K == 1:
 		return textOne + textAckOf + names
-	case s.At(levelTyped):
-		return fmt.Sprint(s.K, textAcksOf, names)
 	}
 	return fmt.Sprint(s.K, textAckOf, names)
 }

@@ -21,8 +21,8 @@ import (
 // The levels.
 const (
 	levelFirst = 1
-	// LevelToday is the highest level that this release supports.
-	LevelToday = 3
+	// LevelCurrent is the highest level that this release supports.
+	LevelCurrent = 3
 	// levelNoOps is the first level at which no-op transactions are recognized (replication_noop.go).
 	levelNoOps = 2
 	// levelExternal is the first level at which a cluster can replicate from an external source.
@@ -48,7 +48,7 @@ const levelStablePeriod = 10 * time.Second
 
 // kindLevels lists the kinds of commands that the first release does not know. CmdLevel itself is committed
 // below its level, after all agents have reported that they support it.
-var kindLevels = map[Kind]int{CmdOutside: levelExternal, CmdCutover: levelExternal, CmdHandBack: levelExternal, CmdMaintain: levelMaintenance, CmdPage: levelRecords, CmdBreak: levelBreaks, CmdGaps: levelBreaks}
+var kindLevels = map[Kind]int{CmdExternal: levelExternal, CmdCutover: levelExternal, CmdHandBack: levelExternal, CmdMaintain: levelMaintenance, CmdSharedRecord: levelRecords, CmdBreak: levelBreaks, CmdGaps: levelBreaks}
 
 // At reports whether a level is enabled.
 func (s *State) At(level int) bool { return max(s.Level, levelFirst) >= level }
@@ -62,9 +62,9 @@ func (s mutation) setLevel(c Command) string {
 	return ""
 }
 
-// Needs returns the lowest level at which a command may be committed.
-func (c Command) Needs() int {
-	if c.Kind == CmdLevel || c.Kind == CmdFound {
+// MinLevel returns the lowest level at which a command may be committed.
+func (c Command) MinLevel() int {
+	if c.Kind == CmdLevel || c.Kind == CmdBootstrap {
 		return levelFirst // all current members support it
 	}
 	return max(levelFirst, kindLevels[c.Kind], c.Cause.level(), fieldLevel(reflect.ValueOf(c)))
@@ -107,7 +107,7 @@ func fieldLevel(v reflect.Value) int {
 // commonLevel returns the highest level that all members support. A member that has not reported to this
 // coordinator counts as the first release.
 func commonLevel(s *State, v *View) int {
-	level := LevelToday
+	level := LevelCurrent
 	for _, m := range s.Members {
 		r := v.Node(m.ID).Report
 		if r == nil {
@@ -120,7 +120,7 @@ func commonLevel(s *State, v *View) int {
 
 // raiseLevel enables a higher level once all agents, including absent ones, support it.
 func (d membershipPlanner) raiseLevel() bool {
-	if d.s.At(LevelToday) {
+	if d.s.At(LevelCurrent) {
 		return false
 	}
 	level := commonLevel(d.s, d.v)

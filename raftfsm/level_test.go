@@ -43,7 +43,7 @@ func TestFieldsHaveLevels(t *testing.T) {
 	storedFields(reflect.TypeFor[Command](), "command", now)
 	storedFields(reflect.TypeFor[State](), "state", now)
 	since := map[string]int{}
-	for level := LevelToday - 1; level >= levelFirst; level-- {
+	for level := LevelCurrent - 1; level >= levelFirst; level-- {
 		text, err := os.ReadFile(fmt.Sprintf("testdata/levels/%d.fields", level))
 		if err != nil {
 			t.Fatal(err)
@@ -60,7 +60,7 @@ func TestFieldsHaveLevels(t *testing.T) {
 		}
 	}
 	for path, tag := range now {
-		level := cmp.Or(since[path], LevelToday)
+		level := cmp.Or(since[path], LevelCurrent)
 		want, inherited := strconv.Itoa(level), false
 		if level == levelFirst {
 			want = ""
@@ -84,9 +84,9 @@ func TestCommandLevel(t *testing.T) {
 		{"no new field", Command{Kind: CmdAcks, Ackers: []Acker{{Node: "a"}}}, 1},
 		{"a new field", Command{Kind: CmdPolicy, Level: 2}, 2},
 		{"raising it", Command{Kind: CmdLevel, Level: 2}, 1},
-		{"bootstrap", Command{Kind: CmdFound, Level: 2, Policy: &Policy{}}, 1},
+		{"bootstrap", Command{Kind: CmdBootstrap, Level: 2, Policy: &Policy{}}, 1},
 	} {
-		if got := tt.c.Needs(); got != tt.want {
+		if got := tt.c.MinLevel(); got != tt.want {
 			t.Errorf("%s: level %d, want %d", tt.name, got, tt.want)
 		}
 	}

@@ -52,7 +52,7 @@ type mutation struct{ *State }
 
 func (s mutation) apply(index uint64, c Command) string {
 	switch c.Kind {
-	case CmdFound:
+	case CmdBootstrap:
 		return s.bootstrap(c)
 	case CmdMember:
 		if c.On != 0 && c.On != s.Version { // 0: a node describes itself
@@ -64,7 +64,7 @@ func (s mutation) apply(index uint64, c Command) string {
 		return ""
 	case CmdNote:
 		return s.checkNote(c)
-	case CmdPage:
+	case CmdSharedRecord:
 		return s.putRecord(index, c)
 	}
 	if c.On != s.Version {
@@ -98,7 +98,7 @@ func (s mutation) apply(index uint64, c Command) string {
 		why = s.setIntent(c)
 	case CmdAcks:
 		why = s.setAcks(c)
-	case CmdOutside:
+	case CmdExternal:
 		why = s.setExternal(c)
 	case CmdCutover:
 		why = s.cutover(index, c)
@@ -132,7 +132,7 @@ func (s mutation) bootstrap(c Command) string {
 		return "already founded"
 	}
 	s.Cluster, s.Policy, s.AgentPassword, s.Level = c.Cluster, *c.Policy, c.AgentPassword, c.Level
-	s.Outside = c.Outside
+	s.External = c.External
 	s.Version++
 	if c.Member != nil { // in the same entry, so that no joining node can get ahead of the founder
 		return s.putMember(c)
@@ -263,7 +263,7 @@ func (s mutation) promote(index uint64, c Command) string {
 	s.Phase, s.PhaseIndex = PhasePromote, index
 	s.Request = nil
 	if w, ok := s.RebuildRequest(s.Primary); ok {
-		s.recordResult(Rebuilt{Recipient: s.Primary, Request: w.Index, Err: "it became the primary", At: c.At})
+		s.recordResult(RebuildResult{Recipient: s.Primary, Request: w.Index, Err: "it became the primary", At: c.At})
 	}
 	return ""
 }

@@ -40,10 +40,10 @@ func drawCommand(t *rapid.T, s *State) Command {
 	if rapid.IntRange(0, 9).Draw(t, "old") == 0 {
 		c.On = max(c.On, 1) - 1
 	}
-	c.Kind = rapid.SampledFrom([]Kind{CmdFound, CmdMember, CmdMember, CmdRemoveMember, CmdPolicy, CmdRevoke, CmdPromote, CmdPromote, CmdPromote,
+	c.Kind = rapid.SampledFrom([]Kind{CmdBootstrap, CmdMember, CmdMember, CmdRemoveMember, CmdPolicy, CmdRevoke, CmdPromote, CmdPromote, CmdPromote,
 		CmdSettle, CmdSettle, CmdIntent, CmdIntent, CmdAcks, CmdAcks, CmdAcks, CmdCheckpoint, CmdRebuild, CmdRebuildEnd}).Draw(t, "kind")
 	switch c.Kind {
-	case CmdFound, CmdPolicy:
+	case CmdBootstrap, CmdPolicy:
 		p := DefaultPolicy()
 		p.Acks = rapid.IntRange(-1, 2).Draw(t, "acks")
 		c.Cluster, c.Policy = "x", &p

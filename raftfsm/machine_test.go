@@ -19,7 +19,7 @@ func settledAlone(t *testing.T) *tester {
 	t.Helper()
 	m := &tester{T: t}
 	p := DefaultPolicy()
-	m.must(Command{Kind: CmdFound, Cluster: "x", Policy: &p})
+	m.must(Command{Kind: CmdBootstrap, Cluster: "x", Policy: &p})
 	m.must(Command{Kind: CmdMember, Member: &Member{ID: "a", Name: "a", ServerUUID: uuidA}})
 	m.must(Command{Kind: CmdMember, Member: &Member{ID: "b", Name: "b", ServerUUID: uuidB}})
 	m.must(Command{Kind: CmdMember, Member: &Member{ID: "c", Name: "c", ServerUUID: uuidC}})
@@ -73,10 +73,10 @@ func TestMemberFieldsAreConfiguredOrRecorded(t *testing.T) {
 	for _, f := range fields {
 		set(t, &old, f.Name)
 	}
-	if got := configured.Noted(old); got != old {
+	if got := configured.WithRecorded(old); got != old {
 		t.Errorf("%+v, want %+v", got, old)
 	}
-	if got := (Member{}).Noted(old); got.ID != "" || got.Zone != "" {
+	if got := (Member{}).WithRecorded(old); got.ID != "" || got.Zone != "" {
 		t.Errorf("took configured fields from the record: %+v", got)
 	}
 }

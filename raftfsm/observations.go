@@ -124,7 +124,7 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 // Sent records an outgoing order. It keeps the failure count of the same operation.
 func (obs *Observations) Sent(o Order) {
 	n := obs.node(o.To)
-	s := &sentOrder{order: o, at: obs.clock, deadline: obs.clock + OrderBound(o.Op)}
+	s := &sentOrder{order: o, at: obs.clock, deadline: obs.clock + OrderTimeout(o.Op)}
 	if old := n.orders[o.Op]; old != nil && old.order.Token.Epoch == o.Token.Epoch {
 		s.failed = old.failed
 	}
@@ -214,13 +214,13 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 	n := obs.node(id)
 	nv := NodeView{ID: id, Report: n.report, Age: obs.clock, Seen: n.seen, CheckpointAge: time.Hour, Applying: n.applying.Applying}
 	if n.report != nil {
-		nv.Age, nv.Said = obs.clock-n.lastSeen(), obs.clock-n.at
-		nv.Broken, nv.RunFor = n.at-n.applyingAt, obs.clock-n.runAt
+		nv.Age, nv.ReportAge = obs.clock-n.lastSeen(), obs.clock-n.at
+		nv.ApplierErrorFor, nv.RunFor = n.at-n.applyingAt, obs.clock-n.runAt
 	}
 	nv.Pause, nv.SourcePause = n.pauses.longest(obs.clock), n.source.longest(obs.clock)
 	nv.FailedAge, nv.FreeThen = obs.clock-n.failedAt, n.freeThen
 	if n.refusedAt > 0 {
-		nv.Refused = obs.clock - n.refusedAt
+		nv.RefusedFor = obs.clock - n.refusedAt
 	}
 	if n.checked {
 		nv.CheckpointAge = obs.clock - n.checkAt
@@ -236,8 +236,8 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 	for _, o := range n.orders {
 		ov := OrderView{Order: o.order, Answer: o.answer, Age: obs.clock - o.at, Seen: o.seen, Failed: o.failed}
 		if o.answer == nil {
-			ov.Flight = obs.clock < o.deadline
-			if !ov.Flight {
+			ov.InFlight = obs.clock < o.deadline
+			if !ov.InFlight {
 				ov.Failed++
 			}
 		}
@@ -247,9 +247,9 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 	return nv
 }
 
-// OrderBound returns how long a coordinator waits for the answer to an order. The agent has its own timeouts;
+// OrderTimeout returns how long a coordinator waits for the answer to an order. The agent has its own timeouts;
 // these cover lost answers.
-func OrderBound(op Op) time.Duration {
+func OrderTimeout(op Op) time.Duration {
 	switch op {
 	case OpPrepare, OpStart, OpExamine: // crash recovery, an applier that is behind, a large log
 		return 2 * time.Minute

@@ -37,17 +37,17 @@ func (n *observedNode) lastSeen() time.Duration {
 	return max(n.at, min(n.heartbeatAt, n.at+maxIdleInterval+maxHeartbeatGap))
 }
 
-// Rest returns how long an idle node may wait before its next report. It is 0 while a change of primary is
+// IdleInterval returns how long an idle node may wait before its next report. It is 0 while a change of primary is
 // being prepared or made, because each step waits for a report.
-func (obs *Observations) Rest(s *State, id NodeID) time.Duration {
+func (obs *Observations) IdleInterval(s *State, id NodeID) time.Duration {
 	if s.Phase != PhaseSettled || s.Request != nil || obs.clock-obs.node(id).heartbeatAt > maxHeartbeatGap {
 		return 0
 	}
 	return min(maxIdleInterval, s.Policy.Lease/reportsPerLease)
 }
 
-// IsNews reports whether a report differs from the last one, or describes a condition that changes with time.
-func (r *Report) IsNews(last *Report) bool {
+// ChangedSince reports whether a report differs from the last one, or describes a condition that changes with time.
+func (r *Report) ChangedSince(last *Report) bool {
 	if r.HungFor > 0 || r.Waiting > 0 || r.Rebuild.inProgress() || slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.For > 0 }) {
 		return true
 	}
@@ -91,8 +91,8 @@ func (d *decider) requestReports() {
 	for _, m := range d.s.Members {
 		n := d.v.Node(m.ID)
 		unknown := n.Report == nil && d.v.Leading < d.s.Policy.DeadAfter
-		idle := n.Said > maxHeartbeatGap && n.Said < d.s.Policy.Lease
-		if unknown || idle && silent || m.ID == d.s.Primary && (idle && ackerMissing || justDetached && n.Said >= minAskInterval) {
+		idle := n.ReportAge > maxHeartbeatGap && n.ReportAge < d.s.Policy.Lease
+		if unknown || idle && silent || m.ID == d.s.Primary && (idle && ackerMissing || justDetached && n.ReportAge >= minAskInterval) {
 			d.out.Ask = append(d.out.Ask, m.ID)
 		}
 	}

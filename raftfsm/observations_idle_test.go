@@ -38,23 +38,23 @@ func TestIdleNodeCountsAsAlive(t *testing.T) {
 	if got := v.Node("b").Pause; got == 0 || got > 200*time.Millisecond {
 		t.Errorf("its longest pause is %s", got)
 	}
-	if interval := b.Rest(&s, "b"); interval != maxIdleInterval {
+	if interval := b.IdleInterval(&s, "b"); interval != maxIdleInterval {
 		t.Errorf("its idle interval is %s", interval)
 	}
 	asked := s
 	asked.Request = &Request{Kind: RequestSwitchover, Target: "b"}
-	if interval := b.Rest(&asked, "b"); interval != 0 {
+	if interval := b.IdleInterval(&asked, "b"); interval != 0 {
 		t.Errorf("its idle interval is %s while a switchover waits for its reports", interval)
 	}
 	short := s
 	short.Policy.Lease = 2 * time.Second
-	if interval := b.Rest(&short, "b"); interval > 400*time.Millisecond {
+	if interval := b.IdleInterval(&short, "b"); interval > 400*time.Millisecond {
 		t.Errorf("its idle interval is %s with a lease of %s: the remainder does not outlast an election", interval, short.Policy.Lease)
 	}
 	if got := pass(time.Second, false, false); got < time.Second {
 		t.Errorf("silent for 1 s, it was missed for %s", got)
 	}
-	if interval := b.Rest(&s, "b"); interval != 0 {
+	if interval := b.IdleInterval(&s, "b"); interval != 0 {
 		t.Errorf("its idle interval is %s although it answers no heartbeats", interval)
 	}
 	pass(maxIdleInterval, true, true)
@@ -83,13 +83,13 @@ func TestReportChangeDetection(t *testing.T) {
 	} {
 		last, now := replicaReport("b", 1), replicaReport("b", 1)
 		c.change(now)
-		if got := now.IsNews(last); got != c.news {
+		if got := now.ChangedSince(last); got != c.news {
 			t.Errorf("%s: news %v", what, got)
 		}
 	}
 	lasts := replicaReport("b", 1)
 	lasts.Problems = []Problem{{Code: "HA-DISK-FULL", For: time.Second}}
-	if !lasts.IsNews(lasts) {
+	if !lasts.ChangedSince(lasts) {
 		t.Error("a full disk counts as unchanged, although decisions depend on its duration")
 	}
 }
@@ -111,15 +111,15 @@ func TestReportsAreRequestedOnTrouble(t *testing.T) {
 			b.Report = &r
 		}, []NodeID{"a"}},
 		"the primary misses an acker":    {func(_, b, _ *NodeView) { b.Detached = 10 * time.Millisecond }, []NodeID{"a"}},
-		"it has just reported":           {func(a, b, _ *NodeView) { a.Said, b.Age = 0, time.Second }, nil},
-		"a busy primary misses an acker": {func(a, b, _ *NodeView) { a.Said, b.Detached = minAskInterval, 400*time.Millisecond }, []NodeID{"a"}},
-		"it has just said so":            {func(a, b, _ *NodeView) { a.Said, b.Detached = 0, 400*time.Millisecond }, nil},
-		"it has missed it for long":      {func(a, b, _ *NodeView) { a.Said, b.Detached = minAskInterval, time.Minute }, nil},
+		"it has just reported":           {func(a, b, _ *NodeView) { a.ReportAge, b.Age = 0, time.Second }, nil},
+		"a busy primary misses an acker": {func(a, b, _ *NodeView) { a.ReportAge, b.Detached = minAskInterval, 400*time.Millisecond }, []NodeID{"a"}},
+		"it has just said so":            {func(a, b, _ *NodeView) { a.ReportAge, b.Detached = 0, 400*time.Millisecond }, nil},
+		"it has missed it for long":      {func(a, b, _ *NodeView) { a.ReportAge, b.Detached = minAskInterval, time.Minute }, nil},
 		"one was never heard":            {func(_, _, c *NodeView) { c.Report, c.Age = nil, time.Second }, []NodeID{"a", "c"}},
 	} {
 		v := View{Self: "c", Leading: time.Second, PhaseAge: time.Hour}
 		for _, id := range []NodeID{"a", "b", "c"} {
-			v.Nodes = append(v.Nodes, NodeView{ID: id, Report: replicaReport(id, 1), Said: 800 * time.Millisecond, Age: 100 * time.Millisecond, Pause: 200 * time.Millisecond})
+			v.Nodes = append(v.Nodes, NodeView{ID: id, Report: replicaReport(id, 1), ReportAge: 800 * time.Millisecond, Age: 100 * time.Millisecond, Pause: 200 * time.Millisecond})
 		}
 		c.change(&v.Nodes[0], &v.Nodes[1], &v.Nodes[2])
 		if got := Decide(s, v).Ask; !slices.Equal(got, c.want) {
@@ -137,9 +137,9 @@ func TestHeartbeatIsNoReport(t *testing.T) {
 	s.PrimaryUUID, s.Checkpoints = ofPrimary, []Checkpoint{{Node: "b", Set: has}}
 	for age, recent := range map[time.Duration]bool{50 * time.Millisecond: true, 900 * time.Millisecond: false} {
 		v := View{Nodes: []NodeView{
-			{ID: "a", Seen: 1, Age: 10 * time.Millisecond, Said: age,
+			{ID: "a", Seen: 1, Age: 10 * time.Millisecond, ReportAge: age,
 				Report: &Report{Mysqld: MysqldRunning, LeaseEpoch: s.Epoch, Executed: gtid.MustParse(ofPrimary + ":1-8")}},
-			{ID: "b", Seen: 2, CheckpointAge: 500 * time.Millisecond, Refused: 500 * time.Millisecond,
+			{ID: "b", Seen: 2, CheckpointAge: 500 * time.Millisecond, RefusedFor: 500 * time.Millisecond,
 				Report: &Report{Mysqld: MysqldRunning, ServerUUID: "ub", Executed: has, Replica: &ReplicaReport{IOClass: ClassRefused}}},
 		}}
 		d, p, n := newDecider(&s, &v), v.Node("a"), v.Node("b")

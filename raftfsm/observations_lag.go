@@ -13,9 +13,9 @@ type Applying struct {
 	// those of them that the replica has received.
 	Missing uint64
 	Backlog uint64
-	// Standing is how long the replica has had a backlog without applying anything. The cause may be a long
+	// StalledFor is how long the replica has had a backlog without applying anything. The cause may be a long
 	// transaction, a delayed applier or a stuck one.
-	Standing time.Duration
+	StalledFor time.Duration
 	// Rate is the recent number of transactions applied per second while there was a backlog.
 	Rate float64
 }
@@ -26,7 +26,7 @@ func (a Applying) Drain() time.Duration {
 	if a.Backlog == 0 {
 		return 0
 	}
-	remaining := a.Standing
+	remaining := a.StalledFor
 	if a.Rate > 0 {
 		remaining += time.Duration(min(float64(a.Backlog-1)/a.Rate, maxDrain.Seconds()) * float64(time.Second))
 	}
@@ -35,8 +35,8 @@ func (a Applying) Drain() time.Duration {
 
 const maxDrain = 24 * time.Hour
 
-// Backlogged describes the backlog for operators. It is empty if everything is applied.
-func (a Applying) Backlogged() string {
+// BacklogText describes the backlog for operators. It is empty if everything is applied.
+func (a Applying) BacklogText() string {
 	if a.Backlog == 0 {
 		return ""
 	}
@@ -71,9 +71,9 @@ type ApplyMeter struct {
 // rateWindow is the period over which the applier's speed is averaged.
 const rateWindow = 2 * time.Second
 
-// Look records how many transactions the replica has executed and how many it has yet to apply. The time now
+// Update records how many transactions the replica has executed and how many it has yet to apply. The time now
 // may come from any clock.
-func (m *ApplyMeter) Look(now time.Duration, executed, backlog uint64, runs bool) {
+func (m *ApplyMeter) Update(now time.Duration, executed, backlog uint64, runs bool) {
 	// Measure the speed only while the applier is busy. Otherwise it would seem slow under a light write
 	// load.
 	if took := now - m.progressAt; executed > m.executed && executed-m.executed < m.backlogThen && took > 0 {
@@ -83,7 +83,7 @@ func (m *ApplyMeter) Look(now time.Duration, executed, backlog uint64, runs bool
 	if backlog == 0 || !runs || executed != m.executed {
 		m.progressAt, m.backlogThen = now, backlog
 	}
-	m.Backlog, m.executed, m.Standing = backlog, executed, now-m.progressAt
+	m.Backlog, m.executed, m.StalledFor = backlog, executed, now-m.progressAt
 }
 
 // executedHistory records what the primary had executed at which time. A replica's lag is then the age of the
@@ -151,7 +151,7 @@ func (obs *Observations) measureLag(n *observedNode, r *Report) *Report {
 		n.applying = ApplyMeter{}
 		return r
 	}
-	n.applying.Look(obs.clock, r.Executed.Count(), r.Received.Minus(r.Executed).Count(), r.Replica != nil && r.Replica.SQLRunning)
+	n.applying.Update(obs.clock, r.Executed.Count(), r.Received.Minus(r.Executed).Count(), r.Replica != nil && r.Replica.SQLRunning)
 	n.applying.Missing = 0
 	if last := len(obs.history.samples); last > 0 {
 		n.applying.Missing = obs.history.samples[last-1].set.Minus(r.Executed).Count()

@@ -55,13 +55,13 @@ func TestStuckApplierIsLate(t *testing.T) {
 	if lag := n.Report.Replica.Lag; lag < 34*time.Second || lag > 41*time.Second {
 		t.Errorf("lag %s after 40 s", lag)
 	}
-	if n.Missing != 20000 || n.Backlog != 20000 || n.Standing < 39*time.Second || n.Drain() < 39*time.Second {
+	if n.Missing != 20000 || n.Backlog != 20000 || n.StalledFor < 39*time.Second || n.Drain() < 39*time.Second {
 		t.Errorf("%+v, takes %s", n.Applying, n.Drain())
 	}
 	if n := f.run(40*time.Second, 0, 0); n.Report.Replica.Lag < 70*time.Second { // without new writes it still lags
 		t.Errorf("lag %s after 80 s", n.Report.Replica.Lag)
 	}
-	if n := f.run(40*time.Second, 0, 200); n.Report.Replica.Lag != 0 || n.Standing != 0 || n.Missing != 0 {
+	if n := f.run(40*time.Second, 0, 200); n.Report.Replica.Lag != 0 || n.StalledFor != 0 || n.Missing != 0 {
 		t.Errorf("after catching up: %+v, lag %s", n.Applying, n.Report.Replica.Lag)
 	}
 }
@@ -72,9 +72,9 @@ func TestDrainUnderLightLoad(t *testing.T) {
 	executed := uint64(0)
 	for i := range 200 {
 		executed += 5
-		m.Look(time.Duration(i)*200*time.Millisecond, executed, uint64(i%5), true)
+		m.Update(time.Duration(i)*200*time.Millisecond, executed, uint64(i%5), true)
 	}
-	if m.Look(40*time.Second, executed+5, 500, true); m.Drain() > time.Second {
+	if m.Update(40*time.Second, executed+5, 500, true); m.Drain() > time.Second {
 		t.Errorf("%s for %d transactions at %.0f a second", m.Drain(), m.Backlog, m.Rate)
 	}
 }
@@ -84,7 +84,7 @@ func TestDrainIsEstimatedBySpeed(t *testing.T) {
 	f := newLagFixture()
 	f.run(4*time.Second, 10000, 100) // 500 a second are applied of 50,000
 	n := f.run(time.Second, 0, 100)
-	if rest := n.Drain(); rest < 350*time.Second || rest > 450*time.Second || n.Standing != 0 {
+	if rest := n.Drain(); rest < 350*time.Second || rest > 450*time.Second || n.StalledFor != 0 {
 		t.Errorf("%s for %d transactions at %.0f a second", rest, n.Backlog, n.Rate)
 	}
 	if n := f.run(2*time.Second, 0, 10000); n.Drain() > 30*time.Second { // it is faster now

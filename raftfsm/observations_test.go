@@ -126,14 +126,14 @@ func TestObservationsTrackOrders(t *testing.T) {
 	o := Order{To: "b", Op: OpFollow, Token: Token{Epoch: 3, Index: 9, Step: 1}}
 	b.Sent(o)
 	view := func() OrderView { v := b.View(&s, nil); return v.Node("b").Orders[0] }
-	if ov := view(); !ov.Flight || ov.Failed != 0 {
+	if ov := view(); !ov.InFlight || ov.Failed != 0 {
 		t.Errorf("sent: %+v", ov)
 	}
-	for now := time.Duration(0); now <= OrderBound(OpFollow); now += 100 * time.Millisecond {
+	for now := time.Duration(0); now <= OrderTimeout(OpFollow); now += 100 * time.Millisecond {
 		b.Tick(now)
 	}
-	if ov := view(); ov.Flight || ov.Failed != 1 {
-		t.Errorf("its deadline is over: flight %v failed %d, want lost once", ov.Flight, ov.Failed)
+	if ov := view(); ov.InFlight || ov.Failed != 1 {
+		t.Errorf("its deadline is over: flight %v failed %d, want lost once", ov.InFlight, ov.Failed)
 	}
 	b.Answered(o, Answer{Code: coded.CodeFailed})
 	again := o
@@ -144,7 +144,7 @@ func TestObservationsTrackOrders(t *testing.T) {
 		t.Errorf("sent again: %+v", ov)
 	}
 	b.Answered(again, Answer{OK: true})
-	if ov := view(); !ov.Answer.OK || ov.Failed != 0 || ov.Flight {
+	if ov := view(); !ov.Answer.OK || ov.Failed != 0 || ov.InFlight {
 		t.Errorf("answered: %+v", ov)
 	}
 }
@@ -159,7 +159,7 @@ func TestNewerOrderEndsLostOne(t *testing.T) {
 	wantInFlight := func(want bool) {
 		t.Helper()
 		v := b.View(&s, nil)
-		if o := v.Node("c").lastOrder(OpFollow); o == nil || o.Flight != want || o.Answer != nil {
+		if o := v.Node("c").lastOrder(OpFollow); o == nil || o.InFlight != want || o.Answer != nil {
 			t.Errorf("%+v, want in flight: %v", o, want)
 		}
 	}
@@ -181,7 +181,7 @@ func TestAgentRestartEndsOrders(t *testing.T) {
 	wantInFlight := func(what string, want bool) {
 		t.Helper()
 		v := b.View(&s, nil)
-		if o := v.Node("c").lastOrder(OpFollow); o == nil || o.Flight != want || o.Answer != nil {
+		if o := v.Node("c").lastOrder(OpFollow); o == nil || o.InFlight != want || o.Answer != nil {
 			t.Errorf("%s: %+v, want in flight: %v", what, o, want)
 		}
 	}
@@ -262,7 +262,7 @@ func TestApplierErrorDuration(t *testing.T) {
 	} {
 		report(step.change)
 		v := b.View(&s, nil)
-		if got := v.Node("b").Broken; got != step.want {
+		if got := v.Node("b").ApplierErrorFor; got != step.want {
 			t.Errorf("report %d: stopped for %s, want %s", i, got, step.want)
 		}
 	}

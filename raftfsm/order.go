@@ -78,9 +78,9 @@ const (
 	// OpExamine makes a node read its binary log to find out which transactions of Await are no-ops. Its
 	// reports include the result from then on.
 	OpExamine Op = "examine"
-	// OpFillGaps makes the primary commit an empty transaction for each GTID of Await
+	// OpInjectEmpty makes the primary commit an empty transaction for each GTID of Await
 	// that it lacks.
-	OpFillGaps Op = "fill_gaps"
+	OpInjectEmpty Op = "fill_gaps"
 	// OpEvents makes the primary enable the scheduled events that were disabled because it was a replica.
 	OpEvents Op = "events"
 	// OpStart starts the mysqld of a former primary, with super_read_only and without replication, so that
@@ -166,8 +166,8 @@ type Answer struct {
 	// set after OpPrepare and OpPromote.
 	Executed gtid.Set `json:"executed"`
 	Received gtid.Set `json:"received"`
-	// Void holds the no-op transactions among those that the node wrote itself.
-	Void gtid.Set `json:"void,omitzero"`
+	// NoOps holds the no-op transactions among those that the node wrote itself.
+	NoOps gtid.Set `json:"void,omitzero"`
 	// ServerUUID identifies the data that the position belongs to.
 	ServerUUID string `json:"server_uuid,omitempty"`
 	// Running is true if mysqld runs, so that the node could be prepared immediately. It is false for a

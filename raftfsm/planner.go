@@ -54,14 +54,14 @@ func (d *planner) sendOrder(o Order, again bool) *OrderView {
 	}
 	last := n.lastOrder(o.Op)
 	if last != nil && (last.Order.Token.Epoch != d.s.Epoch || last.Order.Token.Index < since || !sameOrder(last.Order, o)) {
-		if last.Flight && last.Order.Token.Epoch == d.s.Epoch && last.Order.Token.Index == d.s.AuthIndex && o.Op != OpSeal {
+		if last.InFlight && last.Order.Token.Epoch == d.s.Epoch && last.Order.Token.Index == d.s.AuthIndex && o.Op != OpSeal {
 			return nil // wait for the variant of this order that is in flight
 		}
 		last = nil
 	}
 	if last != nil {
 		switch {
-		case last.Flight:
+		case last.InFlight:
 			return last
 		case last.Answer != nil && last.Answer.OK && !again:
 			return last

@@ -46,8 +46,8 @@ const (
 // defaultMaxTakeover applies if MaxTakeover is not set.
 const defaultMaxTakeover = 5 * time.Second
 
-// MostTakeover returns MaxTakeover, or its default.
-func (p *Policy) MostTakeover() time.Duration { return cmp.Or(p.MaxTakeover, defaultMaxTakeover) }
+// TakeoverLimit returns MaxTakeover, or its default.
+func (p *Policy) TakeoverLimit() time.Duration { return cmp.Or(p.MaxTakeover, defaultMaxTakeover) }
 
 // Policy is what operators may set. Durations are in nanoseconds in JSON.
 type Policy struct {
@@ -193,7 +193,7 @@ var PolicyFields = []PolicyField{
 		}
 		return nil
 	}},
-	{"max_takeover", func(p *Policy) string { return p.MostTakeover().String() }, func(p *Policy, v string) error {
+	{"max_takeover", func(p *Policy) string { return p.TakeoverLimit().String() }, func(p *Policy, v string) error {
 		if err := durationField("", func(p *Policy) *time.Duration { return &p.MaxTakeover }, time.Second, time.Hour).Set(p, v); err != nil {
 			return err
 		}

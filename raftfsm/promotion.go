@@ -59,7 +59,7 @@ func (d *decider) abortReason(p *NodeView) reason {
 		return mysqldHangs(name, true)
 	case opened && d.fresh(p) && p.Report.Mysqld == MysqldRunning && p.Report.SuperReadOnly:
 		return fenced(name)
-	case mine && !o.Flight && (o.Failed >= maxPromoteFailures || missedAwait(o)):
+	case mine && !o.InFlight && (o.Failed >= maxPromoteFailures || missedAwait(o)):
 		return reason{CausePromotionFailed, name + " could not be promoted" + lastError(o)}
 	}
 	if d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch {

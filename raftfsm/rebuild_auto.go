@@ -15,12 +15,12 @@ func (d rebuildPlanner) rebuildIfBroken(n *NodeView, m Member) bool {
 	if limit <= 0 || c == nil || c.SQLError == "" {
 		return false
 	}
-	if n.Broken < limit {
-		d.recheck(limit - n.Broken)
+	if n.ApplierErrorFor < limit {
+		d.recheck(limit - n.ApplierErrorFor)
 		return false
 	}
-	if m.Mended >= maxRebuildAttempts {
-		d.explain("the applier of %s has stopped with an error again after %d rebuilds: check its error log", m.Name, m.Mended)
+	if m.RepairRebuilds >= maxRebuildAttempts {
+		d.explain("the applier of %s has stopped with an error again after %d rebuilds: check its error log", m.Name, m.RepairRebuilds)
 		return false
 	}
 	return d.autoRebuild(m, Rebuild{Broken: true, Why: fmt.Sprintf("its applier has been stopped for %s by this error: %s", limit, c.SQLError)})

@@ -35,7 +35,7 @@ func (d rebuildPlanner) backoff(m Member) (wait time.Duration, why string) {
 	}
 	last := d.lastRebuild(m.ID)
 	if req, requested := d.s.RebuildRequest(m.ID); requested {
-		last = Rebuilt{Donor: req.Failed, Err: req.Err}
+		last = RebuildResult{Donor: req.Failed, Err: req.Err}
 	}
 	if last.Canceled {
 		return forever, "its last rebuild was canceled: request a new one"
@@ -63,17 +63,17 @@ func (d rebuildPlanner) backoff(m Member) (wait time.Duration, why string) {
 }
 
 // lastRebuild returns the result of a member's last rebuild, or the zero value.
-func (d rebuildPlanner) lastRebuild(id NodeID) Rebuilt {
-	for _, r := range d.s.Rebuilt {
+func (d rebuildPlanner) lastRebuild(id NodeID) RebuildResult {
+	for _, r := range d.s.RebuildResults {
 		if r.Recipient == id {
 			return r
 		}
 	}
-	return Rebuilt{}
+	return RebuildResult{}
 }
 
-// CopyPause explains why the next rebuild of a member is delayed. It is empty if there is no delay.
-func CopyPause(s *State, v *View, id NodeID) string {
+// RebuildBackoff explains why the next rebuild of a member is delayed. It is empty if there is no delay.
+func RebuildBackoff(s *State, v *View, id NodeID) string {
 	m, _ := s.Member(id)
 	_, why := newDecider(s, v).rebuilds.backoff(m)
 	return why

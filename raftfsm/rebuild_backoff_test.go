@@ -15,26 +15,26 @@ func TestRebuildBackoff(t *testing.T) {
 	for name, tc := range map[string]struct {
 		failed int
 		code   string
-		last   Rebuilt
+		last   RebuildResult
 		after  time.Duration
 		free   int64
 		want   time.Duration
 	}{
-		"never failed":       {0, "", Rebuilt{}, 0, 0, 0},
-		"once":               {1, "", Rebuilt{}, 0, 0, 2 * time.Second},
-		"a while ago":        {1, "", Rebuilt{}, 2 * time.Second, 0, 0},
-		"three times":        {3, "", Rebuilt{}, 20 * time.Second, 0, 40 * time.Second},
-		"again and again":    {50, "", Rebuilt{}, time.Hour, 0, 5 * time.Hour},
-		"transient error":    {50, coded.CodeLocked, Rebuilt{}, 10 * time.Second, 0, 50 * time.Second},
-		"without free space": {5, coded.CodeNoSpace, Rebuilt{}, 0, 0, 20 * time.Minute},
-		"space was freed":    {5, coded.CodeNoSpace, Rebuilt{}, 0, minFreeSpace + 1, 0},
-		"canceled":           {3, "", Rebuilt{Canceled: true}, 1000 * time.Hour, 0, forever},
+		"never failed":       {0, "", RebuildResult{}, 0, 0, 0},
+		"once":               {1, "", RebuildResult{}, 0, 0, 2 * time.Second},
+		"a while ago":        {1, "", RebuildResult{}, 2 * time.Second, 0, 0},
+		"three times":        {3, "", RebuildResult{}, 20 * time.Second, 0, 40 * time.Second},
+		"again and again":    {50, "", RebuildResult{}, time.Hour, 0, 5 * time.Hour},
+		"transient error":    {50, coded.CodeLocked, RebuildResult{}, 10 * time.Second, 0, 50 * time.Second},
+		"without free space": {5, coded.CodeNoSpace, RebuildResult{}, 0, 0, 20 * time.Minute},
+		"space was freed":    {5, coded.CodeNoSpace, RebuildResult{}, 0, minFreeSpace + 1, 0},
+		"canceled":           {3, "", RebuildResult{Canceled: true}, 1000 * time.Hour, 0, forever},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := replicated(t)
 			s.updateMember("c", func(m *Member) { m.RebuildsFailed, m.FailedCode = tc.failed, tc.code })
 			tc.last.Recipient = "c"
-			s.Rebuilt = []Rebuilt{tc.last}
+			s.RebuildResults = []RebuildResult{tc.last}
 			v.Nodes[2].FailedAge, v.Nodes[2].FreeThen = tc.after, v.Nodes[2].Report.DiskFree-tc.free
 			d := newDecider(&s, &v)
 			m, _ := s.Member("c")

@@ -9,7 +9,7 @@ import (
 // logsAreComplete reports whether an empty member gets all data by replaying the primary's binary logs. It
 // would never get data that are in no log, and the equal GTID sets would hide that.
 func logsAreComplete(p *Report) bool {
-	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.No != "" }) &&
+	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.Unavailable != "" }) &&
 		!slices.ContainsFunc(p.Problems, func(p Problem) bool { return p.Code == coded.CodeBinlogFilter })
 }
 
@@ -26,10 +26,10 @@ func (d *judge) mustNotReplay(p, n *NodeView) bool {
 // noData reports whether the server has no schemas. Agents of level 1 report Blank as of the start of mysqld.
 func (r *Report) noData() bool { return r.Blank && r.ClusterOnDisk == "" }
 
-// NotFilled explains why an empty member stays empty: the primary's logs lack some data, and the primary
+// NotProvisioned explains why an empty member stays empty: the primary's logs lack some data, and the primary
 // cannot be cloned. The code identifies the reason. The zero value means that the member has data or will get
 // them.
-func NotFilled(s *State, v *View, id NodeID) Refusal {
+func NotProvisioned(s *State, v *View, id NodeID) Refusal {
 	d := newDecider(s, v)
 	m, _ := s.Member(id)
 	p, n := v.Node(s.Primary), v.Node(id)

@@ -20,7 +20,7 @@ func TestEmptyMemberNeverReplaysWhatIsInNoLog(t *testing.T) {
 		"no size yet":    {func(_ *State, v *View) { v.Nodes[0].Report.DataSize = 0 }, "b", ""},
 		"another series": {func(_ *State, v *View) { v.Nodes[2].Report.Version = "8.4.3" }, "", "CLONE needs the same series"},
 		"no plugin": {func(_ *State, v *View) {
-			v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, No: "its plugin is off"}}
+			v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, Unavailable: "its plugin is off"}}
 		},
 			"", "its plugin is off"},
 		"copies failed": {func(s *State, _ *View) {
@@ -28,20 +28,20 @@ func TestEmptyMemberNeverReplaysWhatIsInNoLog(t *testing.T) {
 		}, "", "3 rebuilds failed"},
 		"an operator has named the donor": {func(s *State, _ *View) { s.RebuildRequests = []RebuildRequest{{Recipient: "c", From: "a"}} }, "", ""},
 		"rows that CLONE leaves behind": {func(_ *State, v *View) {
-			leaves := EngineReport{Engine: EngineClone, Leaves: "shop.log (MyISAM)"}
+			leaves := EngineReport{Engine: EngineClone, SkippedTables: "shop.log (MyISAM)"}
 			v.Nodes[0].Report.Engines = append(v.Nodes[0].Report.Engines, leaves)
 			v.Nodes[1].Report.Engines = append(v.Nodes[1].Report.Engines, leaves)
 		}, "", "shop.log (MyISAM)"},
 		"the same, and a tool that takes them": {func(_ *State, v *View) {
 			for i := range v.Nodes {
 				v.Nodes[i].Report.Engines = append(v.Nodes[i].Report.Engines, EngineReport{Engine: EngineXtraBackup},
-					EngineReport{Engine: EngineClone, Leaves: "shop.log (MyISAM)"})
+					EngineReport{Engine: EngineClone, SkippedTables: "shop.log (MyISAM)"})
 			}
 		}, "b", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := replicated(t)
-			v.Nodes[0].Report.Engines, v.Nodes[0].Report.DataSize = []EngineReport{{Engine: EngineReplay, No: "x"}}, 70<<20
+			v.Nodes[0].Report.Engines, v.Nodes[0].Report.DataSize = []EngineReport{{Engine: EngineReplay, Unavailable: "x"}}, 70<<20
 			tc.change(&s, &v)
 			d := newDecider(&s, &v)
 			m, _ := s.Member("c")
@@ -65,7 +65,7 @@ func TestCopyThatWouldLackRows(t *testing.T) {
 	s, v := replicated(t)
 	s.Rebuilds = nil
 	for i := range v.Nodes {
-		v.Nodes[i].Report.Engines = []EngineReport{{Engine: EngineClone, Leaves: "a.a (CSV), a.b (CSV)"}}
+		v.Nodes[i].Report.Engines = []EngineReport{{Engine: EngineClone, SkippedTables: "a.a (CSV), a.b (CSV)"}}
 	}
 	_, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"})
 	if no.Code == "" || !strings.Contains(no.Text, "a.a (CSV), a.b (CSV)") {
@@ -103,7 +103,7 @@ func TestEmptyMemberWaitsForItsCopy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, v := replicated(t)
-			v.Nodes[0].Report.Engines, v.Nodes[0].Report.DataSize = []EngineReport{{Engine: EngineReplay, No: "x"}}, 70<<20
+			v.Nodes[0].Report.Engines, v.Nodes[0].Report.DataSize = []EngineReport{{Engine: EngineReplay, Unavailable: "x"}}, 70<<20
 			tc.change(&s, &v)
 			d := newDecider(&s, &v)
 			if m, _ := s.Member("c"); s.Phase == PhasePromote {
@@ -127,7 +127,7 @@ func TestEmptyMemberSucceedsNoFounderWithData(t *testing.T) {
 	}{
 		"bootstrapped on data": {func(*State, *Report) {}, true},
 		"its data may be in no log": {func(_ *State, p *Report) {
-			p.ClusterOnDisk, p.Engines = "x", []EngineReport{{Engine: EngineReplay, No: "x"}}
+			p.ClusterOnDisk, p.Engines = "x", []EngineReport{{Engine: EngineReplay, Unavailable: "x"}}
 		}, true},
 		"bootstrapped empty":             {func(_ *State, p *Report) { p.Blank = true }, false},
 		"its logs hold all":              {func(_ *State, p *Report) { p.ClusterOnDisk = "x" }, false},
@@ -172,9 +172,11 @@ func TestEmptyMemberIsCloned(t *testing.T) {
 		"of another cluster":         {func(_ *State, v *View) { v.Nodes[2].Report.ClusterOnDisk = "y" }, "", false},
 		"no account yet":             {func(_ *State, v *View) { v.Nodes[0].Report.Accounts = nil }, "", true},
 		"datadir cannot be replaced": {func(_ *State, v *View) { v.Nodes[2].Report.NoCopy = "a mount point" }, "", false},
-		"no plugin":                  {func(_ *State, v *View) { v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, No: "x"}} }, "", false},
-		"no room":                    {func(_ *State, v *View) { v.Nodes[2].Report.DiskFree = 1 << 30 }, "", false},
-		"another series":             {func(_ *State, v *View) { v.Nodes[2].Report.Version = "8.4.3" }, "", false},
+		"no plugin": {func(_ *State, v *View) {
+			v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, Unavailable: "x"}}
+		}, "", false},
+		"no room":        {func(_ *State, v *View) { v.Nodes[2].Report.DiskFree = 1 << 30 }, "", false},
+		"another series": {func(_ *State, v *View) { v.Nodes[2].Report.Version = "8.4.3" }, "", false},
 		"copies failed": {func(s *State, _ *View) {
 			s.updateMember("c", func(m *Member) { m.RebuildsFailed = maxRebuildAttempts })
 		}, "", false},

@@ -31,10 +31,10 @@ func (e Engine) Streams() bool { return e != "" && e != EngineClone }
 
 // EngineReport says whether a host can copy with a tool.
 type EngineReport struct {
-	Engine Engine `json:"engine"`
-	No     string `json:"no,omitempty"` // why it cannot; empty if it can
-	// Leaves names the tables on this host whose rows the engine does not copy.
-	Leaves string `json:"leaves,omitempty"`
+	Engine      Engine `json:"engine"`
+	Unavailable string `json:"no,omitempty"` // why it cannot; empty if it can
+	// SkippedTables names the tables on this host whose rows the engine does not copy.
+	SkippedTables string `json:"leaves,omitempty"`
 }
 
 // checkDatadir returns why a recipient cannot receive a copy made with an engine.
@@ -53,8 +53,8 @@ func checkEngine(m Member, r *Report, e Engine) Refusal {
 	}
 	reported := false
 	for _, have := range r.Engines {
-		if have.Engine == e && (!reported || have.No != "") {
-			why, reported = have.No, true
+		if have.Engine == e && (!reported || have.Unavailable != "") {
+			why, reported = have.Unavailable, true
 		}
 	}
 	if why == "" {
@@ -112,8 +112,8 @@ const notClonedAdvice = ". Convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB
 // checkCloneComplete refuses CLONE if it would skip rows of the member's tables.
 func checkCloneComplete(m Member, r *Report) Refusal {
 	for _, e := range r.Engines {
-		if e.Engine == EngineClone && e.Leaves != "" {
-			return Refusal{Code: coded.CodeNotCloned, Text: fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.Leaves)}
+		if e.Engine == EngineClone && e.SkippedTables != "" {
+			return Refusal{Code: coded.CodeNotCloned, Text: fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.SkippedTables)}
 		}
 	}
 	return Refusal{}

@@ -46,8 +46,8 @@ type Rebuild struct {
 	At int64 `json:"at,omitempty"` // when it was granted, as Command.At
 }
 
-// Rebuilt is the result of a member's last rebuild.
-type Rebuilt struct {
+// RebuildResult is the result of a member's last rebuild.
+type RebuildResult struct {
 	Recipient NodeID `json:"recipient"`
 	Donor     NodeID `json:"donor,omitempty"` // empty if none was chosen
 	Index     uint64 `json:"index,omitempty"` // of the lease; 0 if none was granted
@@ -106,7 +106,7 @@ func (s mutation) requestRebuild(index uint64, c Command) string {
 	req.Index = index
 	s.RebuildRequests = append(s.RebuildRequests, req)
 	slices.SortFunc(s.RebuildRequests, func(a, b RebuildRequest) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
-	s.updateMember(req.Recipient, func(m *Member) { m.RebuildsFailed, m.FailedCode, m.Mended = 0, "", 0 })
+	s.updateMember(req.Recipient, func(m *Member) { m.RebuildsFailed, m.FailedCode, m.RepairRebuilds = 0, "", 0 })
 	return ""
 }
 
@@ -121,7 +121,7 @@ func (s mutation) cancelRebuild(c Command) string {
 	if leased {
 		s.dropRebuild(c.Node)
 	}
-	s.recordResult(Rebuilt{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: max(req.Index, r.Request), Canceled: true, InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
+	s.recordResult(RebuildResult{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: max(req.Index, r.Request), Canceled: true, InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
 	failed := maxRebuildAttempts
 	if _, acker := s.Acker(c.Node); acker && s.At(2) {
 		failed = 0 // no copy has started: the node is healthy, and may be rebuilt automatically later
@@ -132,7 +132,7 @@ func (s mutation) cancelRebuild(c Command) string {
 
 func (s mutation) startRebuild(index uint64, c Command) string {
 	r := *c.Rebuild
-	if s.Phase != PhaseSettled && s.Outside == nil {
+	if s.Phase != PhaseSettled && s.External == nil {
 		return "no settled primary"
 	}
 	m, ok := s.Member(r.Recipient)
@@ -142,7 +142,7 @@ func (s mutation) startRebuild(index uint64, c Command) string {
 	if d, ok := s.Member(r.Donor); !ok || d.Witness || r.Donor == r.Recipient {
 		return "the donor must be another data member"
 	}
-	if r.Recipient == s.Primary || s.Outside != nil && r.Recipient == s.Outside.Receiver {
+	if r.Recipient == s.Primary || s.External != nil && r.Recipient == s.External.Receiver {
 		return "the recipient is the primary"
 	}
 	if _, ok := s.Acker(r.Recipient); ok {
@@ -167,7 +167,7 @@ func (s mutation) endRebuild(c Command) string {
 	req, requested := s.RebuildRequest(c.Node)
 	switch {
 	case !ok && requested && c.Why != "":
-		s.recordResult(Rebuilt{Recipient: req.Recipient, Donor: req.From, Request: req.Index, Err: c.Why, At: c.At})
+		s.recordResult(RebuildResult{Recipient: req.Recipient, Donor: req.From, Request: req.Index, Err: c.Why, At: c.At})
 		return ""
 	case !ok:
 		return "no such rebuild"
@@ -182,7 +182,7 @@ func (s mutation) endRebuild(c Command) string {
 	s.updateMember(c.Node, func(m *Member) {
 		m.RebuildsFailed, m.FailedCode = failed, c.Code
 		if r.Broken && failed == 0 {
-			m.Mended++
+			m.RepairRebuilds++
 		}
 	})
 	if failed > 0 && (failed < maxRebuildAttempts || isTransient(c.Code)) && r.Request != 0 {
@@ -196,7 +196,7 @@ func (s mutation) endRebuild(c Command) string {
 		}
 		return ""
 	}
-	s.recordResult(Rebuilt{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: r.Request, OK: c.Why == "", InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
+	s.recordResult(RebuildResult{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: r.Request, OK: c.Why == "", InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
 	return ""
 }
 
@@ -208,23 +208,23 @@ func (s mutation) dropRebuild(id NodeID) {
 }
 
 // recordResult records the result of a rebuild, which completes or abandons its request.
-func (s mutation) recordResult(r Rebuilt) {
+func (s mutation) recordResult(r RebuildResult) {
 	s.RebuildRequests = slices.DeleteFunc(s.RebuildRequests, func(w RebuildRequest) bool { return w.Recipient == r.Recipient })
-	s.Rebuilt = slices.DeleteFunc(s.Rebuilt, func(o Rebuilt) bool { return o.Recipient == r.Recipient })
-	s.Rebuilt = append(s.Rebuilt, r)
-	slices.SortFunc(s.Rebuilt, func(a, b Rebuilt) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
+	s.RebuildResults = slices.DeleteFunc(s.RebuildResults, func(o RebuildResult) bool { return o.Recipient == r.Recipient })
+	s.RebuildResults = append(s.RebuildResults, r)
+	slices.SortFunc(s.RebuildResults, func(a, b RebuildResult) int { return strings.Compare(string(a.Recipient), string(b.Recipient)) })
 }
 
 // removeRebuildsOf drops the leases, requests and results that involve a removed member.
 func (s mutation) removeRebuildsOf(id NodeID, at int64) {
 	for _, w := range slices.Clone(s.RebuildRequests) {
 		if w.From == id && w.Recipient != id {
-			s.recordResult(Rebuilt{Recipient: w.Recipient, Donor: id, Request: w.Index, Err: "the wanted donor was forgotten", At: at})
+			s.recordResult(RebuildResult{Recipient: w.Recipient, Donor: id, Request: w.Index, Err: "the wanted donor was forgotten", At: at})
 		}
 	}
 	s.Rebuilds = slices.DeleteFunc(s.Rebuilds, func(r Rebuild) bool { return r.Recipient == id || r.Donor == id })
 	s.RebuildRequests = slices.DeleteFunc(s.RebuildRequests, func(w RebuildRequest) bool { return w.Recipient == id })
-	s.Rebuilt = slices.DeleteFunc(s.Rebuilt, func(r Rebuilt) bool { return r.Recipient == id })
+	s.RebuildResults = slices.DeleteFunc(s.RebuildResults, func(r RebuildResult) bool { return r.Recipient == id })
 }
 
 func (s *State) rebuildEventText(c Command, because string) string {

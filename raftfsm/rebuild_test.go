@@ -55,7 +55,7 @@ func TestDonorOfTheLastAttempt(t *testing.T) {
 // A server that is being backed up is not chosen as a donor. A request that names it is refused as busy.
 func TestDonorDuringBackup(t *testing.T) {
 	s, v := replicated(t)
-	v.Nodes[1].Report.Giving = true
+	v.Nodes[1].Report.BackupRunning = true
 	if _, cands, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); no.Code != "" || cands[0].Node != "a" {
 		t.Errorf("best: %+v, %+v", no, cands)
 	}
@@ -73,7 +73,7 @@ func TestDonorDuringBackup(t *testing.T) {
 // the next two.
 func TestRecipientDuringBackup(t *testing.T) {
 	s, v := replicated(t)
-	v.Nodes[2].Report.Giving = true
+	v.Nodes[2].Report.BackupRunning = true
 	if _, _, no := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); no.Code != coded.CodeDonorBusy {
 		t.Errorf("%+v", no)
 	}
@@ -178,7 +178,7 @@ func TestDonorThatMayLackRows(t *testing.T) {
 func TestCancelBeforeItBegan(t *testing.T) {
 	for id, want := range map[NodeID]int{"b": 0, "c": maxRebuildAttempts} {
 		s, _ := raised(t)
-		s.Level, s.RebuildRequests = LevelToday, []RebuildRequest{{Recipient: id}}
+		s.Level, s.RebuildRequests = LevelCurrent, []RebuildRequest{{Recipient: id}}
 		s.updateMember(id, func(m *Member) { m.RebuildsFailed = 1 })
 		if why := (mutation{&s}).cancelRebuild(Command{Node: id}); why != "" {
 			t.Fatal(why)
@@ -192,8 +192,8 @@ func TestCancelBeforeItBegan(t *testing.T) {
 // A tool must be installed on both hosts, and the refusal names the host that lacks it. CLONE needs no tool.
 func TestEngineOfARebuild(t *testing.T) {
 	const tool = EngineXtraBackup
-	none, can := []EngineReport(nil), []EngineReport{{Engine: EngineMariaDBBackup, No: "other"}, {Engine: tool}}
-	missing := []EngineReport{{Engine: tool, No: "xbstream is not installed"}}
+	none, can := []EngineReport(nil), []EngineReport{{Engine: EngineMariaDBBackup, Unavailable: "other"}, {Engine: tool}}
+	missing := []EngineReport{{Engine: tool, Unavailable: "xbstream is not installed"}}
 	for name, tc := range map[string]struct {
 		want              Engine
 		recipient, a, b   []EngineReport
@@ -208,8 +208,8 @@ func TestEngineOfARebuild(t *testing.T) {
 		"CLONE":                    {EngineClone, none, none, none, "b", "", "", ""},
 		"no such":                  {"tar", can, can, can, "", coded.CodeNoEngine, "there is no engine tar", ""},
 		"by CLONE, another series": {EngineClone, can, can, can, "", coded.CodeVersion, "CLONE needs the same series", "8.4.3"},
-		"no plugin":                {EngineClone, []EngineReport{{Engine: EngineClone, No: "no plugin"}}, can, can, "", coded.CodeNoEngine, "c cannot copy with clone: no plugin", ""},
-		"one without a plugin":     {EngineClone, can, can, []EngineReport{{Engine: EngineClone, No: "no plugin"}}, "a", "", "", ""},
+		"no plugin":                {EngineClone, []EngineReport{{Engine: EngineClone, Unavailable: "no plugin"}}, can, can, "", coded.CodeNoEngine, "c cannot copy with clone: no plugin", ""},
+		"one without a plugin":     {EngineClone, can, can, []EngineReport{{Engine: EngineClone, Unavailable: "no plugin"}}, "a", "", "", ""},
 		"another series":           {tool, can, can, can, "", coded.CodeVersion, "of another series cannot be prepared", "8.4.3"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -259,10 +259,10 @@ func TestEngineIsChosen(t *testing.T) {
 		"CLONE from another":         {func(_ *State, v *View) { all(v); old(v, "8.0.36", "8.0.30", "8.0.36") }, EngineClone, "a", "", nil},
 		"the tool, without a plugin": {func(_ *State, v *View) {
 			all(v)
-			v.Nodes[2].Report.Engines = append([]EngineReport{{Engine: EngineClone, No: "no plugin"}}, can...)
+			v.Nodes[2].Report.Engines = append([]EngineReport{{Engine: EngineClone, Unavailable: "no plugin"}}, can...)
 		}, EngineXtraBackup, "b", "", nil},
 		"no plugin, no tool": {func(_ *State, v *View) {
-			v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, No: "no plugin"}}
+			v.Nodes[2].Report.Engines = []EngineReport{{Engine: EngineClone, Unavailable: "no plugin"}}
 		}, "", "", coded.CodeNoEngine, []string{"c cannot copy with clone: no plugin", "c cannot copy with xtrabackup"}},
 		"a mount point":                {func(_ *State, v *View) { all(v); v.Nodes[2].Report.NoCopy = "a mount point" }, "", "", coded.CodePlace, []string{"data of c: a mount point"}},
 		"older, where servers can":     {func(_ *State, v *View) { all(v); old(v, "8.0.40", "8.0.40", "8.0.39") }, EngineClone, "b", "", nil},
@@ -301,14 +301,16 @@ func TestBrokenMemberIsRebuilt(t *testing.T) {
 		alone  bool
 	}{
 		"for long":               {func(*State, *View) {}, "b", true},
-		"not long enough":        {func(_ *State, v *View) { v.Nodes[2].Broken -= time.Second }, "", false},
+		"not long enough":        {func(_ *State, v *View) { v.Nodes[2].ApplierErrorFor -= time.Second }, "", false},
 		"the applier runs again": {func(_ *State, v *View) { v.Nodes[2].Report.Replica.SQLError = "" }, "", false},
 		"never by policy":        {func(s *State, _ *View) { s.Policy.RebuildBroken = 0 }, "", false},
 		"left to an operator":    {func(s *State, _ *View) { s.Policy.RebuildDiverged = false }, "", false},
 		"it has failed": {func(s *State, _ *View) {
 			s.updateMember("c", func(m *Member) { m.RebuildsFailed = maxRebuildAttempts })
 		}, "", false},
-		"copies did not help":   {func(s *State, _ *View) { s.updateMember("c", func(m *Member) { m.Mended = maxRebuildAttempts }) }, "", false},
+		"copies did not help": {func(s *State, _ *View) {
+			s.updateMember("c", func(m *Member) { m.RepairRebuilds = maxRebuildAttempts })
+		}, "", false},
 		"asked for already":     {func(s *State, _ *View) { s.RebuildRequests = []RebuildRequest{{Recipient: "c"}} }, "", false},
 		"still in the ack set":  {func(s *State, _ *View) { s.Ackers = []Acker{ackC} }, "", false},
 		"may acknowledge":       {func(_ *State, v *View) { v.Nodes[2].Report.Replica.AckWanted = true }, "", true},
@@ -320,7 +322,7 @@ func TestBrokenMemberIsRebuilt(t *testing.T) {
 			s, v := replicated(t)
 			s.Cluster, s.Policy.RebuildDiverged, s.Policy.RebuildBroken = "x", true, time.Minute
 			r := v.Nodes[2].Report
-			r.Blank, r.ClusterOnDisk, r.Executed, v.Nodes[2].Broken = false, "x", v.Nodes[1].Report.Executed, time.Minute
+			r.Blank, r.ClusterOnDisk, r.Executed, v.Nodes[2].ApplierErrorFor = false, "x", v.Nodes[1].Report.Executed, time.Minute
 			r.Replica = &ReplicaReport{SourceUUID: uuidA, IORunning: true, IOWanted: true, SQLError: "1062 duplicate"}
 			tc.change(&s, &v)
 			d := newDecider(&s, &v)
@@ -392,7 +394,7 @@ func TestInPlaceKeepsASurplus(t *testing.T) {
 // Successful rebuilds for applier errors are counted until an operator requests a rebuild.
 func TestRepairRebuildsAreCounted(t *testing.T) {
 	s, _ := replicated(t)
-	repairs := func() int { m, _ := s.Member("c"); return m.Mended }
+	repairs := func() int { m, _ := s.Member("c"); return m.RepairRebuilds }
 	for i, r := range []struct {
 		lease Rebuild
 		err   string

@@ -127,7 +127,7 @@ func (d replicationPlanner) cannotCatchUp(p, n *NodeView) string {
 	if !r.refusedBySource() || r.Replica.SourceHost != to.MySQLHost || r.Replica.SourcePort != to.MySQLPort {
 		return ""
 	}
-	if n.Refused < p.Said+retryStep || d.purgedUnexplained(p) {
+	if n.RefusedFor < p.ReportAge+retryStep || d.purgedUnexplained(p) {
 		d.recheck(retryStep)
 		return ""
 	}
@@ -163,7 +163,7 @@ func (d replicationPlanner) repointAll() {
 		case !d.fresh(n):
 		case acker && n.Report.Mysqld == MysqldDown:
 			d.ensure(Order{To: m.ID, Op: OpStart})
-		case n.Report.Mysqld != MysqldRunning || !d.s.Floor.Contains(n.Report.Executed.Minus(d.noOps(n.Report.ServerUUID, n.Report.Void))):
+		case n.Report.Mysqld != MysqldRunning || !d.s.Floor.Contains(n.Report.Executed.Minus(d.noOps(n.Report.ServerUUID, n.Report.NoOps))):
 		case d.mustNotReplay(p, n): // it is cloned once the epoch is settled
 		case acker:
 			d.send(d.ackOrder(m, d.primarySource(m)))

@@ -36,14 +36,14 @@ func (d replicationPlanner) injectEmptyTransactions(p *NodeView) {
 	var gaps gtid.Set
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)
-		if _, leased := d.s.Rebuild(m.ID); m.ID == d.s.Primary || leased || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.Void.IsEmpty() || d.sharesUUID(m.ID) {
+		if _, leased := d.s.Rebuild(m.ID); m.ID == d.s.Primary || leased || !d.fresh(n) || n.Report.Mysqld != MysqldRunning || n.Report.NoOps.IsEmpty() || d.sharesUUID(m.ID) {
 			continue
 		}
-		noOps := n.Report.Void.Only(n.Report.ServerUUID)
+		noOps := n.Report.NoOps.Only(n.Report.ServerUUID)
 		gaps = gaps.Union(d.notAtPrimary(p, noOps.Intersect(n.Report.Executed)))
 	}
 	if !gaps.IsEmpty() {
-		d.ensure(Order{To: d.s.Primary, Op: OpFillGaps, Await: gaps})
+		d.ensure(Order{To: d.s.Primary, Op: OpInjectEmpty, Await: gaps})
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // withErrantReplica returns a settled epoch of a, whose acker b has written b:7 itself.
 func withErrantReplica(t *testing.T) (State, View) {
 	s, v := raised(t)
-	s.Level = LevelToday
+	s.Level = LevelCurrent
 	rows := gtid.MustParse(uuidA + ":1-9")
 	v.PhaseAge = time.Hour
 	p, n := v.Nodes[0].Report, v.Nodes[1].Report
@@ -30,7 +30,7 @@ func orders(d Decision, op Op) []Order {
 // consequences for it.
 func TestNoOpTransactionsAreNotErrant(t *testing.T) {
 	own := gtid.MustParse(uuidB + ":7")
-	noOp := func(n *Report) { n.Examined, n.Void = &own, own }
+	noOp := func(n *Report) { n.Examined, n.NoOps = &own, own }
 	for name, c := range map[string]struct {
 		change                 func(s *State, v *View)
 		examine, fill, differs bool
@@ -49,12 +49,12 @@ func TestNoOpTransactionsAreNotErrant(t *testing.T) {
 		}, false, false, true},
 		"another server's GTID, logged here as a no-op": {func(_ *State, v *View) {
 			r, others := v.Nodes[1].Report, gtid.MustParse(uuidC+":7")
-			r.Executed, r.Examined, r.Void = v.Nodes[0].Report.Executed.Union(others), &others, others
+			r.Executed, r.Examined, r.NoOps = v.Nodes[0].Report.Executed.Union(others), &others, others
 		}, false, false, true},
 		"filled, and the primary that did is gone": {func(_ *State, v *View) {
 			r, others := v.Nodes[1].Report, gtid.MustParse(uuidC+":7")
 			r.Executed = v.Nodes[0].Report.Executed.Union(others)
-			v.Nodes[2].Report = &Report{Node: "c", ServerUUID: uuidC, Void: others}
+			v.Nodes[2].Report = &Report{Node: "c", ServerUUID: uuidC, NoOps: others}
 		}, false, false, false},
 		"it would wait for acknowledgements": {func(s *State, v *View) {
 			noOp(v.Nodes[1].Report)
@@ -72,7 +72,7 @@ func TestNoOpTransactionsAreNotErrant(t *testing.T) {
 		if got := len(orders(d, OpExamine)) > 0; got != c.examine {
 			t.Errorf("%s: told to examine: %v", name, got)
 		}
-		if got := len(orders(d, OpFillGaps)) > 0; got != c.fill {
+		if got := len(orders(d, OpInjectEmpty)) > 0; got != c.fill {
 			t.Errorf("%s: the primary fills the gap: %v", name, got)
 		}
 		x := newDecider(&s, &v)
@@ -89,7 +89,7 @@ func TestNoOpDoesNotDisqualifyCandidate(t *testing.T) {
 	own, rows := gtid.MustParse(uuidB+":7"), v.Nodes[0].Report.Executed
 	of := func(id NodeID, executed, noOps gtid.Set) sealed {
 		m, _ := s.Member(id)
-		return sealed{m: m, a: &Answer{OK: true, Running: true, ServerUUID: v.Node(id).Report.ServerUUID, Executed: executed, Void: noOps}}
+		return sealed{m: m, a: &Answer{OK: true, Running: true, ServerUUID: v.Node(id).Report.ServerUUID, Executed: executed, NoOps: noOps}}
 	}
 	with := rows.Union(own)
 	for name, c := range map[string]struct {
@@ -106,7 +106,7 @@ func TestNoOpDoesNotDisqualifyCandidate(t *testing.T) {
 			s.Checkpoints = []Checkpoint{{Node: "a", Set: with}}
 		}, true},
 	} {
-		s.Level, s.Checkpoints = LevelToday, nil
+		s.Level, s.Checkpoints = LevelCurrent, nil
 		c.change()
 		d := newDecider(&s, &v)
 		if got := len(d.failover.candidates([]sealed{c.x}, requirement{rows}, false)) > 0; got != c.want {

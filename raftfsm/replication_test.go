@@ -52,9 +52,9 @@ func TestReplicaThatCannotCatchUp(t *testing.T) {
 			r.Executed = gtid.MustParse(uuidA + ":1-50")
 			r.Replica = &ReplicaReport{SourceHost: to.MySQLHost, SourcePort: to.MySQLPort, IOErrno: 13114, IOError: "das geht nicht"}
 			tc.change(p, r)
-			v.Nodes[2].Refused = time.Second
+			v.Nodes[2].RefusedFor = time.Second
 			if p.Seq == 1 {
-				v.Nodes[0].Said = time.Second
+				v.Nodes[0].ReportAge = time.Second
 			}
 			d := newDecider(&s, &v)
 			if why := d.replication.cannotCatchUp(&v.Nodes[0], &v.Nodes[2]); (why != "") != tc.want {
@@ -105,7 +105,7 @@ func TestPurgedLogsAreFetchedFromReplica(t *testing.T) {
 			c.Executed, c.Received = gtid.MustParse(uuidA+":1-50"), gtid.Set{}
 			c.Replica = &ReplicaReport{SourceHost: to.MySQLHost, SourcePort: to.MySQLPort, IOErrno: 13114, IOError: "purged", SQLRunning: true, IOWanted: true}
 			tc.change(&s, b, c)
-			v.Nodes[2].Refused = time.Second
+			v.Nodes[2].RefusedFor = time.Second
 			d := newDecider(&s, &v)
 			m, _ := s.Member("c")
 			d.replication.reconcile(&v.Nodes[0], m)

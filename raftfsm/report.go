@@ -51,7 +51,7 @@ type Report struct {
 	// Examined holds the locally written transactions that the agent has read in the binary log, and is nil
 	// if the agent cannot do that. The next field holds the no-ops among them.
 	Examined *gtid.Set `json:"examined,omitempty"`
-	Void     gtid.Set  `json:"void,omitzero"`
+	NoOps    gtid.Set  `json:"void,omitzero"`
 	// Replica is nil when no channel is configured.
 	Replica *ReplicaReport `json:"replica,omitempty"`
 	// SourceOn, WaitFor and NoTx describe the semi-sync source: whether it is enabled, how many
@@ -77,9 +77,9 @@ type Report struct {
 	// Locked are the replication accounts that are locked on this server, whatever its role, or nil if they
 	// were not checked.
 	Locked []string `json:"locked"`
-	// SleepingEvents is the number of scheduled events that are disabled because this server was a replica.
+	// DisabledEvents is the number of scheduled events that are disabled because this server was a replica.
 	// It is checked only on a writable server.
-	SleepingEvents int       `json:"sleeping_events,omitempty"`
+	DisabledEvents int       `json:"sleeping_events,omitempty"`
 	Problems       []Problem `json:"problems,omitempty"`
 	// Blank is true if the data had only the schemas of a new server when mysqld was found or started.
 	Blank bool `json:"blank,omitempty"`
@@ -94,8 +94,8 @@ type Report struct {
 	OldWhy   string `json:"old_why,omitempty"`
 	// NoCopy says why the data on this host cannot be replaced by a copy.
 	NoCopy string `json:"no_copy,omitempty"`
-	// Giving is true while mysqld is being copied for a backup, and so cannot be a donor.
-	Giving bool `json:"giving,omitempty"`
+	// BackupRunning is true while mysqld is being copied for a backup, and so cannot be a donor.
+	BackupRunning bool `json:"giving,omitempty"`
 	// Engines lists the copy tools that the agent knows, and why any of them cannot be used on this host.
 	// CLONE is listed only if it cannot be used.
 	Engines []EngineReport `json:"engines,omitempty"`
@@ -195,6 +195,6 @@ type Grant struct {
 	Lease   time.Duration `json:"lease"` // 0: not granted
 	// Reader is how long the node may hold the reader VIP, or 0 if it may not. No decision depends on it.
 	Reader time.Duration `json:"reader,omitempty"`
-	// Rest is the interval until the next report if nothing changes, or 0 for the usual interval.
-	Rest time.Duration `json:"rest,omitempty"`
+	// IdleInterval is the interval until the next report if nothing changes, or 0 for the usual interval.
+	IdleInterval time.Duration `json:"rest,omitempty"`
 }

@@ -27,7 +27,7 @@ func TestReportKeepsEmptyAccounts(t *testing.T) {
 func TestBootstrapIncludesFounder(t *testing.T) {
 	p := DefaultPolicy()
 	var m Machine
-	m.Apply(1, Command{Kind: CmdFound, Cluster: "c", Policy: &p, Member: &Member{ID: "b", Name: "n1"}})
+	m.Apply(1, Command{Kind: CmdBootstrap, Cluster: "c", Policy: &p, Member: &Member{ID: "b", Name: "n1"}})
 	m.Apply(2, Command{Kind: CmdMember, Member: &Member{ID: "a", Name: "n2"}})
 	if m.State.Founder != "b" || len(m.State.Members) != 2 {
 		t.Errorf("founder %s, members %+v", m.State.Founder, m.State.Members)

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Page is a small record that agents share, such as the last notification sent. No decision in this package
+// SharedRecord is a small record that agents share, such as the last notification sent. No decision in this package
 // depends on one.
-type Page struct {
+type SharedRecord struct {
 	Key  string `json:"key"`
 	Text string `json:"text"` // empty removes the record
 	// Index is the index of the command that wrote the record. In a command it is the index of the version to
@@ -16,41 +16,41 @@ type Page struct {
 }
 
 const (
-	// MaxPage is the size limit of a shared record in bytes, and maxRecords limits their number.
-	MaxPage    = 64 << 10
-	maxRecords = 32
+	// MaxSharedRecord is the size limit of a shared record in bytes, and maxRecords limits their number.
+	MaxSharedRecord = 64 << 10
+	maxRecords      = 32
 )
 
-// Page returns a shared record. One that was never written is empty.
-func (s *State) Page(key string) Page {
-	for _, p := range s.Pages {
+// SharedRecord returns a shared record. One that was never written is empty.
+func (s *State) SharedRecord(key string) SharedRecord {
+	for _, p := range s.SharedRecords {
 		if p.Key == key {
 			return p
 		}
 	}
-	return Page{Key: key}
+	return SharedRecord{Key: key}
 }
 
 // putRecord replaces a shared record, unless another agent has changed it meanwhile.
 func (s mutation) putRecord(index uint64, c Command) string {
-	p := *c.Page
-	i, found := slices.BinarySearchFunc(s.Pages, p.Key, func(p Page, key string) int { return strings.Compare(p.Key, key) })
-	switch was := s.Page(p.Key); {
+	p := *c.SharedRecord
+	i, found := slices.BinarySearchFunc(s.SharedRecords, p.Key, func(p SharedRecord, key string) int { return strings.Compare(p.Key, key) })
+	switch was := s.SharedRecord(p.Key); {
 	case was.Index != p.Index:
 		return "another agent has changed the shared record " + p.Key
 	case was.Text == p.Text:
 		return "unchanged"
-	case p.Key == "" || len(p.Text) > MaxPage || !found && len(s.Pages) == maxRecords:
+	case p.Key == "" || len(p.Text) > MaxSharedRecord || !found && len(s.SharedRecords) == maxRecords:
 		return "the shared record has no key or is too long, or there are too many records"
 	}
 	p.Index = index
 	switch {
 	case p.Text == "":
-		s.Pages = slices.Delete(s.Pages, i, i+1)
+		s.SharedRecords = slices.Delete(s.SharedRecords, i, i+1)
 	case found:
-		s.Pages[i] = p
+		s.SharedRecords[i] = p
 	default:
-		s.Pages = slices.Insert(s.Pages, i, p)
+		s.SharedRecords = slices.Insert(s.SharedRecords, i, p)
 	}
 	return ""
 }

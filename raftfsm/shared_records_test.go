@@ -7,9 +7,9 @@ import (
 )
 
 func TestSharedRecords(t *testing.T) {
-	m := Machine{State: State{Level: LevelToday}}
+	m := Machine{State: State{Level: LevelCurrent}}
 	write := func(index uint64, key, text string, on uint64) string {
-		return m.Apply(index, Command{Kind: CmdPage, Page: &Page{Key: key, Text: text, Index: on}}).Dropped
+		return m.Apply(index, Command{Kind: CmdSharedRecord, SharedRecord: &SharedRecord{Key: key, Text: text, Index: on}}).Dropped
 	}
 	for _, step := range []struct {
 		index     uint64
@@ -24,13 +24,13 @@ func TestSharedRecords(t *testing.T) {
 		{5, "a", "x", 4, false}, // unchanged
 		{6, "a", "", 4, true},
 		{7, "", "x", 0, false},
-		{8, "c", strings.Repeat("x", MaxPage+1), 0, false},
+		{8, "c", strings.Repeat("x", MaxSharedRecord+1), 0, false},
 	} {
 		if why := write(step.index, step.key, step.text, step.on); (why == "") != step.taken {
 			t.Errorf("%+v: %q", step, why)
 		}
 	}
-	if s := m.State; len(s.Pages) != 1 || s.Page("b") != (Page{"b", "two", 3}) || s.Page("a") != (Page{Key: "a"}) || s.Version != 0 {
+	if s := m.State; len(s.SharedRecords) != 1 || s.SharedRecord("b") != (SharedRecord{"b", "two", 3}) || s.SharedRecord("a") != (SharedRecord{Key: "a"}) || s.Version != 0 {
 		t.Errorf("%+v", s)
 	}
 	for i := range maxRecords {

@@ -59,17 +59,17 @@ type Member struct {
 	RebuildsFailed int `json:"rebuilds_failed,omitempty"`
 	// FailedCode is the error code of the last failed rebuild, if the cause is transient.
 	FailedCode string `json:"failed_code,omitempty" level:"2"`
-	// Mended counts the rebuilds that were caused by applier errors. After maxRebuildAttempts of them
+	// RepairRebuilds counts the rebuilds that were caused by applier errors. After maxRebuildAttempts of them
 	// rebuilding is assumed not to help, until an operator requests a rebuild.
-	Mended int `json:"mended,omitempty"`
+	RepairRebuilds int `json:"mended,omitempty"`
 }
 
-// Noted returns m, which comes from a host's configuration, with the fields that the cluster has recorded in
+// WithRecorded returns m, which comes from a host's configuration, with the fields that the cluster has recorded in
 // of.
-func (m Member) Noted(of Member) Member {
+func (m Member) WithRecorded(of Member) Member {
 	m.ReplicationPassword, m.ServerUUID, m.Leaving = of.ReplicationPassword, of.ServerUUID, of.Leaving
 	m.Maintenance, m.MaintainedUntil = of.Maintenance, of.MaintainedUntil
-	m.RebuildsFailed, m.FailedCode, m.Mended = of.RebuildsFailed, of.FailedCode, of.Mended
+	m.RebuildsFailed, m.FailedCode, m.RepairRebuilds = of.RebuildsFailed, of.FailedCode, of.RepairRebuilds
 	return m
 }
 
@@ -172,11 +172,11 @@ type State struct {
 	Left   []Left  `json:"left,omitempty"` // by node
 	Intent *Intent `json:"intent,omitempty"`
 
-	// Outside is the external source that the cluster replicates from. It is nil if the cluster has, or is
+	// External is the external source that the cluster replicates from. It is nil if the cluster has, or is
 	// about to have, its own primary.
-	Outside *Outside `json:"outside,omitempty" level:"2"`
-	// Former is the previous external source.
-	Former *Outside `json:"former,omitempty" level:"2"`
+	External *ExternalSource `json:"outside,omitempty" level:"2"`
+	// FormerExternal is the previous external source.
+	FormerExternal *ExternalSource `json:"former,omitempty" level:"2"`
 
 	// Break is the last change on a primary that replication could not propagate, or nil.
 	Break *Break `json:"break,omitempty" level:"3"`
@@ -188,7 +188,7 @@ type State struct {
 
 	Rebuilds        []Rebuild        `json:"rebuilds,omitempty"`    // leases, by recipient
 	RebuildRequests []RebuildRequest `json:"wishes,omitempty"`      // requested rebuilds, by recipient
-	Rebuilt         []Rebuilt        `json:"rebuilt,omitempty"`     // the latest results, by recipient
+	RebuildResults  []RebuildResult  `json:"rebuilt,omitempty"`     // the latest results, by recipient
 	Checkpoints     []Checkpoint     `json:"checkpoints,omitempty"` // by node
 	History         []EpochRecord    `json:"history,omitempty"`     // oldest first, capped
 	// LossForgotten is true if an epoch that has been dropped from History was async or ended with data loss.
@@ -196,7 +196,7 @@ type State struct {
 
 	Events []Event `json:"events,omitempty"` // oldest first, capped
 
-	Pages []Page `json:"pages,omitempty" level:"2"` // by key
+	SharedRecords []SharedRecord `json:"pages,omitempty" level:"2"` // by key
 }
 
 // Member returns the member with the given ID.
@@ -284,25 +284,25 @@ func (s State) Clone() State {
 	s.Ackers = slices.Clone(s.Ackers)
 	s.Rebuilds = slices.Clone(s.Rebuilds)
 	s.RebuildRequests = slices.Clone(s.RebuildRequests)
-	s.Rebuilt = slices.Clone(s.Rebuilt)
+	s.RebuildResults = slices.Clone(s.RebuildResults)
 	s.Checkpoints = slices.Clone(s.Checkpoints)
 	s.History = slices.Clone(s.History)
 	s.Targets = slices.Clone(s.Targets)
 	s.Left = slices.Clone(s.Left)
 	s.Events = slices.Clip(s.Events) // only ever appended to
-	s.Pages = slices.Clone(s.Pages)
+	s.SharedRecords = slices.Clone(s.SharedRecords)
 	s.Gaps = slices.Clone(s.Gaps)
 	if s.Request != nil {
 		r := *s.Request
 		s.Request = &r
 	}
-	if s.Outside != nil {
-		o := *s.Outside
-		s.Outside = &o
+	if s.External != nil {
+		o := *s.External
+		s.External = &o
 	}
-	if s.Former != nil {
-		o := *s.Former
-		s.Former = &o
+	if s.FormerExternal != nil {
+		o := *s.FormerExternal
+		s.FormerExternal = &o
 	}
 	if s.Break != nil {
 		b := *s.Break

@@ -21,7 +21,7 @@ func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
 		case last.Answer != nil && last.Answer.Code != coded.CodeUnreachable && last.Answer.Code != coded.CodeStaleToken:
 			d.commit(Command{Kind: CmdResume, Epoch: d.s.Epoch, Why: last.Answer.Err})
 			return nil, true
-		case last.Answer != nil || !last.Flight:
+		case last.Answer != nil || !last.InFlight:
 			return nil, false // the primary is unreachable: continue as a failover
 		}
 	}
@@ -31,7 +31,7 @@ func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
 	d.send(o)
 	to := d.name(r.Target)
 	if d.s.handsBack() {
-		to = d.s.Former.Address()
+		to = d.s.FormerExternal.Address()
 	}
 	d.explainFor(d.s.Primary, "is being made read-only to hand over to %s", to)
 	d.recheck(retryStep)

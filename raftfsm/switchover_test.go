@@ -21,7 +21,7 @@ func TestSwitchoverToleratesReconnectingTarget(t *testing.T) {
 		"connects":            {func(r *ReplicaReport) { r.IORunning = false }, nil, ""},
 		"cannot connect":      {func(r *ReplicaReport) { r.IORunning, r.IOError = false, "no" }, nil, coded.CodeNotFollowing},
 		"is off":              {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, nil, coded.CodeNotFollowing},
-		"is being restarted":  {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, &OrderView{Flight: true, Age: time.Minute}, ""},
+		"is being restarted":  {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, &OrderView{InFlight: true, Age: time.Minute}, ""},
 		"was, and is off":     {func(r *ReplicaReport) { r.IORunning, r.IOWanted = false, false }, &OrderView{Age: time.Minute}, coded.CodeNotFollowing},
 		"goes to another one": {func(r *ReplicaReport) { r.IORunning, r.SourceHost = false, "elsewhere" }, nil, coded.CodeNotFollowing},
 	} {

@@ -22,10 +22,10 @@ type View struct {
 
 // NodeView is what the coordinator has observed of one node.
 type NodeView struct {
-	ID     NodeID
-	Report *Report       // the latest; nil if this coordinator has received none
-	Age    time.Duration // since the node was last seen; without a report, since this coordinator was elected
-	Said   time.Duration // since the latest report arrived: the age of everything known about its mysqld
+	ID        NodeID
+	Report    *Report       // the latest; nil if this coordinator has received none
+	Age       time.Duration // since the node was last seen; without a report, since this coordinator was elected
+	ReportAge time.Duration // since the latest report arrived: the age of everything known about its mysqld
 	// Seen is the report's sequence number among all reports and answers received. It shows which of two was
 	// read later.
 	Seen uint64
@@ -35,14 +35,14 @@ type NodeView struct {
 	// Detached is how long the node has not been attached to the primary as an acker, or 0 while it is
 	// attached.
 	Detached time.Duration
-	// Broken is how long the node's applier has been stopped by an error.
-	Broken time.Duration
+	// ApplierErrorFor is how long the node's applier has been stopped by an error.
+	ApplierErrorFor time.Duration
 	// FailedAge is how long this coordinator has known that the node's last rebuild failed. FreeThen is the
 	// node's free disk space at that time, in bytes.
 	FailedAge time.Duration
 	FreeThen  int64
-	// Refused is how long the source has refused to serve the node because transactions are missing.
-	Refused time.Duration
+	// RefusedFor is how long the source has refused to serve the node because transactions are missing.
+	RefusedFor time.Duration
 	// RunFor is how long this coordinator has known the current process of the node's agent.
 	RunFor time.Duration
 	// CheckpointAge is how long ago a checkpoint of the node was committed.
@@ -56,12 +56,12 @@ type NodeView struct {
 
 // OrderView is an order and its outcome.
 type OrderView struct {
-	Order  Order
-	Answer *Answer       // nil if the order is in flight or lost
-	Flight bool          // unanswered, and not yet timed out
-	Age    time.Duration // since the order was sent or, once it is answered, since the answer
-	Seen   uint64        // the answer's sequence number; see NodeView.Seen
-	Failed int           // consecutive failures of the same operation
+	Order    Order
+	Answer   *Answer       // nil if the order is in flight or lost
+	InFlight bool          // unanswered, and not yet timed out
+	Age      time.Duration // since the order was sent or, once it is answered, since the answer
+	Seen     uint64        // the answer's sequence number; see NodeView.Seen
+	Failed   int           // consecutive failures of the same operation
 }
 
 // Node returns the view of one node. It never returns nil.
@@ -86,7 +86,7 @@ func (n *NodeView) inFlight(o Op, epoch, index uint64) bool {
 	urgent := o == OpPromote || o == OpSetAcks || o == OpExclude || o == OpLockOut || o == OpRebuild || o == OpEndRebuild
 	for i := range n.Orders {
 		t := n.Orders[i].Order.Token
-		if n.Orders[i].Flight && t.Epoch == epoch && (t.Index >= index || !urgent) && o != OpSeal {
+		if n.Orders[i].InFlight && t.Epoch == epoch && (t.Index >= index || !urgent) && o != OpSeal {
 			return true
 		}
 	}

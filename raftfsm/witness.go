@@ -36,7 +36,7 @@ func (d replicationPlanner) reconcileWitness(m Member) {
 	a, acker := d.s.Acker(m.ID)
 	acker = acker && a.ServerUUID == n.Report.ServerUUID
 	diverged := !acker && d.s.Phase == PhaseSettled && d.needsRebuild(d.v.Node(d.s.Primary), n)
-	full := !acker && Says(n.Report, coded.CodeWitnessFull) // it starts a new log when it attaches
+	full := !acker && HasProblem(n.Report, coded.CodeWitnessFull) // it starts a new log when it attaches
 	if d.follows(n.Report, acker) && !diverged && !full {
 		return
 	}

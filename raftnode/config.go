@@ -21,8 +21,8 @@ var (
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 	// ErrLocked means that another process has the store open.
 	ErrLocked = errors.New("the Raft store is in use by another process")
-	// ErrTorn means that parts of the Raft directory are missing.
-	ErrTorn = errors.New("the Raft directory is incomplete")
+	// ErrIncomplete means that parts of the Raft directory are missing.
+	ErrIncomplete = errors.New("the Raft directory is incomplete")
 )
 
 // Timing holds Raft's timeouts. A zero field takes the default. The defaults tolerate a 300 ms round

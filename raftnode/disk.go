@@ -18,7 +18,6 @@ import (
 
 	"ha/coded"
 	"ha/internal/fsutil"
-	"ha/xtra"
 )
 
 // ErrDisk means that a write to the Raft store failed for a reason other than a full disk. Memory
@@ -164,7 +163,7 @@ func (d *disk) checkSpace() error {
 	if usage.Free >= lowSpace && d.isFull() == nil {
 		return nil
 	}
-	err = xtra.TryRoom(d.dir, testWriteSize)
+	err = fsutil.ProbeSpace(d.dir, testWriteSize)
 	if err != nil && !isFull(err) {
 		return err
 	}

@@ -16,22 +16,22 @@ import (
 // errNotMember is the response of a node that is not in its own Raft configuration.
 var errNotMember = errors.New("this node has no record of being a member of the group")
 
-// Stranger is a peer whose address now belongs to another node, for example after its disks were wiped.
-type Stranger struct{ ID, Addr string }
+// ReplacedPeer is a peer whose address now belongs to another node, for example after its disks were wiped.
+type ReplacedPeer struct{ ID, Addr string }
 
 // mismatches reports identity mismatches caused by wiped hosts. Reading the channels is optional.
 type mismatches struct {
-	replaced chan Stranger
+	replaced chan ReplacedPeer
 	callers  chan string
 	joining  atomic.Bool // this node has asked to join a group
 }
 
 func newMismatches() mismatches {
-	return mismatches{replaced: make(chan Stranger, 16), callers: make(chan string, 16)}
+	return mismatches{replaced: make(chan ReplacedPeer, 16), callers: make(chan string, 16)}
 }
 
-// Strangers delivers, repeatedly, the peers at whose address a different node answers.
-func (n *Node) Strangers() <-chan Stranger { return n.mismatches.replaced }
+// ReplacedPeers delivers, repeatedly, the peers at whose address a different node answers.
+func (n *Node) ReplacedPeers() <-chan ReplacedPeer { return n.mismatches.replaced }
 
 // Callers delivers the addresses of nodes that treat this node as a member while it has no group:
 // nodes that do not verify the peer's id, and those passed to [Node.Called].
@@ -40,9 +40,9 @@ func (n *Node) Callers() <-chan string { return n.mismatches.callers }
 // Called records that the node at addr treats this node as a member of its group.
 func (n *Node) Called(addr string) { trySend(n.mismatches.callers, addr) }
 
-// Expect records that this node has asked to join a group. Until then a node without a group
+// ExpectJoin records that this node has asked to join a group. Until then a node without a group
 // rejects all RPCs, because they are meant for the host's previous identity.
-func (n *Node) Expect() { n.mismatches.joining.Store(true) }
+func (n *Node) ExpectJoin() { n.mismatches.joining.Store(true) }
 
 // trySend sends without blocking. It drops the value if the channel is full.
 func trySend[T any](to chan T, what T) {

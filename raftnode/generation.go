@@ -23,9 +23,9 @@ import (
 // node must not run: the excluded nodes could form a majority of the old group and elect a second primary.
 var ErrGivenUp = errors.New("this node was given up when its group was recovered")
 
-// Lineage identifies a recovery generation of a group. It changes when an operator recovers the group
+// Generation identifies a recovery generation of a group. It changes when an operator recovers the group
 // from the loss of its majority. Each node stores the newest generation that it has seen.
-type Lineage struct {
+type Generation struct {
 	// Number counts the recoveries; 0: there was none.
 	Number uint64 `json:"number,omitempty"`
 	// ID is random. It breaks the tie between two independent recoveries.
@@ -41,28 +41,28 @@ type GivenUp struct {
 }
 
 // After reports whether l supersedes o.
-func (l Lineage) After(o Lineage) bool {
+func (l Generation) After(o Generation) bool {
 	return cmp.Or(cmp.Compare(l.Number, o.Number), strings.Compare(l.ID, o.ID)) > 0
 }
 
-// Gave reports whether a recovery excluded the node with this id.
-func (l Lineage) Gave(id string) bool {
+// Excludes reports whether a recovery excluded the node with this id.
+func (l Generation) Excludes(id string) bool {
 	return slices.ContainsFunc(l.GivenUp, func(g GivenUp) bool { return g.ID == id })
 }
 
 // String returns "number-id", or "" if there was no recovery.
-func (l Lineage) String() string {
+func (l Generation) String() string {
 	if l.Number == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%d-%s", l.Number, l.ID)
 }
 
-// ParseLineage parses the result of [Lineage.String]. Other input yields the zero value.
-func ParseLineage(s string) Lineage {
-	var l Lineage
+// ParseGeneration parses the result of [Lineage.String]. Other input yields the zero value.
+func ParseGeneration(s string) Generation {
+	var l Generation
 	if n, err := fmt.Sscanf(s, "%d-%s", &l.Number, &l.ID); n != 2 || err != nil {
-		return Lineage{}
+		return Generation{}
 	}
 	return l
 }
@@ -75,7 +75,7 @@ type generationStore struct {
 	dir, id string
 
 	mu      sync.Mutex
-	current Lineage
+	current Generation
 	// pending is the recovery that the next Open must perform, or nil.
 	pending *pendingRecovery
 }
@@ -90,7 +90,7 @@ type pendingRecovery struct {
 
 // generationRecord is the content of generationFile.
 type generationRecord struct {
-	Lineage
+	Generation
 	Form *pendingRecovery `json:"form,omitempty"`
 }
 
@@ -106,10 +106,10 @@ func openGenerationStore(dir, id string) (*generationStore, error) {
 		err = json.Unmarshal(b, &s)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrTorn, generationFile, err)
+		return nil, fmt.Errorf("%w: %s: %w", ErrIncomplete, generationFile, err)
 	}
-	a.current, a.pending = s.Lineage, s.Form
-	if a.current.Gave(id) {
+	a.current, a.pending = s.Generation, s.Form
+	if a.current.Excludes(id) {
 		return nil, fmt.Errorf("%w (recovery %s)", ErrGivenUp, a.current)
 	}
 	return a, nil
@@ -124,21 +124,21 @@ func (a *generationStore) write(s generationRecord) error {
 	return fsutil.ReplaceDurably(filepath.Join(a.dir, generationFile), append(b, '\n'), 0o600)
 }
 
-func (a *generationStore) get() Lineage {
+func (a *generationStore) get() Generation {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.current
 }
 
 // learn stores l if it is newer. It ignores l while a local recovery is pending; peers send it again later.
-func (a *generationStore) learn(l Lineage) (ended bool, err error) {
+func (a *generationStore) learn(l Generation) (ended bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !l.After(a.current) || a.pending != nil {
 		return false, nil
 	}
-	err = a.write(generationRecord{Lineage: l})
-	if ended = l.Gave(a.id); err == nil || ended { // an excluded node must stop even if the write fails
+	err = a.write(generationRecord{Generation: l})
+	if ended = l.Excludes(a.id); err == nil || ended { // an excluded node must stop even if the write fails
 		a.current = l
 	}
 	return ended, err
@@ -151,21 +151,21 @@ func (a *generationStore) checkPeer(id string) error {
 	switch {
 	case a.current.Number == 0:
 		return nil
-	case a.current.Gave(a.id):
+	case a.current.Excludes(a.id):
 		return ErrGivenUp
-	case a.current.Gave(id):
+	case a.current.Excludes(id):
 		return refusal{a.current}
 	}
 	return nil
 }
 
 // refusal is the error sent to an excluded node. Raft transmits only its text, which all releases parse.
-type refusal struct{ by Lineage }
+type refusal struct{ by Generation }
 
 func (r refusal) Error() string { return fmt.Sprintf(raftfsm.LeftBehindFormat, r.by) }
 
 // refusedBy extracts the recovery generation from a peer's refusal.
-func refusedBy(err error) (l Lineage, ok bool) {
+func refusedBy(err error) (l Generation, ok bool) {
 	if err == nil {
 		return l, false
 	}
@@ -174,16 +174,16 @@ func refusedBy(err error) (l Lineage, ok bool) {
 		return l, false
 	}
 	word, _, _ := strings.Cut(text, ":")
-	l = ParseLineage(word)
+	l = ParseGeneration(word)
 	return l, l.Number > 0
 }
 
-// Lineage returns the newest recovery generation that this node has seen.
-func (n *Node) Lineage() Lineage { return n.generation.get() }
+// Generation returns the newest recovery generation that this node has seen.
+func (n *Node) Generation() Generation { return n.generation.get() }
 
 // Learn adopts another node's recovery generation if it is newer. If it excludes this node, the node
 // stops communicating, [Config].Fatal gets [ErrGivenUp], and the store can never be opened again.
-func (n *Node) Learn(l Lineage) error {
+func (n *Node) Learn(l Generation) error {
 	ended, err := n.generation.learn(l)
 	if ended {
 		n.fatal(fmt.Errorf("%w (recovery %s)", ErrGivenUp, l))

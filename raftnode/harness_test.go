@@ -249,7 +249,7 @@ func (g *group) start(id string) *Node {
 	}
 	g.nodes[id] = n
 	if !g.strict {
-		n.Expect()
+		n.ExpectJoin()
 	}
 	return n
 }

@@ -18,7 +18,7 @@ const IDFile = "node-id"
 
 // LoadOrCreateID returns the node id stored in dir; fresh reports whether it was just created. An
 // id without a store is replaced: a node that lost its log must not vote again under the old id. A
-// store without an id, or snapshots without a store, are [ErrTorn].
+// store without an id, or snapshots without a store, are [ErrIncomplete].
 func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", false, fmt.Errorf("raft directory: %w", err)
@@ -36,9 +36,9 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 	case id != "" && hasStore:
 		return id, false, nil
 	case hasStore:
-		return "", false, fmt.Errorf("%w: %s has a store but no node id", ErrTorn, dir)
+		return "", false, fmt.Errorf("%w: %s has a store but no node id", ErrIncomplete, dir)
 	case hasSnaps:
-		return "", false, fmt.Errorf("%w: %s has snapshots but no store", ErrTorn, dir)
+		return "", false, fmt.Errorf("%w: %s has snapshots but no store", ErrIncomplete, dir)
 	}
 	id = newID()
 	if err := fsutil.ReplaceDurably(filepath.Join(dir, IDFile), []byte(id+"\n"), 0o600); err != nil {

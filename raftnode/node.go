@@ -102,7 +102,7 @@ func open(cfg Config, st *store) (*Node, error) {
 		return nil, fmt.Errorf("start Raft: %w", err)
 	}
 	if n.raft.LastIndex() > 0 { // the node has been in a group
-		n.Expect()
+		n.ExpectJoin()
 	}
 	close(n.started)
 	n.wg.Go(n.watchLeadership)

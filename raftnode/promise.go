@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// PromiseLasts is how long a promise blocks recoveries by other nodes.
-const PromiseLasts = 10 * time.Second
+// PromiseDuration is how long a promise blocks recoveries by other nodes.
+const PromiseDuration = 10 * time.Second
 
 // promise prevents two nodes from recovering the group at the same time.
 type promise struct {
@@ -16,7 +16,7 @@ type promise struct {
 }
 
 // Promise reserves the recovery for the node with this id, which may be this node, for
-// [PromiseLasts]. If another node holds the promise, it returns that node's id.
+// [PromiseDuration]. If another node holds the promise, it returns that node's id.
 func (n *Node) Promise(id string) (busy string) {
 	p := &n.promise
 	p.mu.Lock()
@@ -24,7 +24,7 @@ func (n *Node) Promise(id string) (busy string) {
 	if p.by != id && time.Now().Before(p.until) {
 		return p.by
 	}
-	p.by, p.until = id, time.Now().Add(PromiseLasts)
+	p.by, p.until = id, time.Now().Add(PromiseDuration)
 	return ""
 }
 
@@ -36,8 +36,8 @@ func (n *Node) promised() bool {
 	return p.by == n.cfg.ID && time.Now().Before(p.until)
 }
 
-// Unpromise releases an unused promise.
-func (n *Node) Unpromise(id string) {
+// ReleasePromise releases an unused promise.
+func (n *Node) ReleasePromise(id string) {
 	p := &n.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,31 +21,31 @@ type FormedFSM interface {
 }
 
 // errPromiseExpired means that querying the survivors outlasted this node's promise.
-var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s, so they may have let another node recover the group", PromiseLasts)
+var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s, so they may have let another node recover the group", PromiseDuration)
 
 // GiveUp schedules a recovery for the next [Open]: this node becomes the only voter, keeps its whole
 // log, and bans the lost nodes for good. above is the highest index of the old group that any
 // survivor has seen. GiveUp is atomic and durable, and changes nothing before that Open. The node
 // must call [Node.Promise] for itself before it asks the others.
-func (n *Node) GiveUp(lost []GivenUp, above uint64, note []byte) (Lineage, error) {
+func (n *Node) GiveUp(lost []GivenUp, above uint64, note []byte) (Generation, error) {
 	if !n.HasState() {
-		return Lineage{}, errors.New("this node has never been in a group")
+		return Generation{}, errors.New("this node has never been in a group")
 	}
 	a := n.generation
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case a.current.Gave(a.id):
-		return Lineage{}, fmt.Errorf("%w (recovery %s)", ErrGivenUp, a.current)
+	case a.current.Excludes(a.id):
+		return Generation{}, fmt.Errorf("%w (recovery %s)", ErrGivenUp, a.current)
 	case a.pending != nil:
-		return Lineage{}, errors.New("the group is already being recovered")
+		return Generation{}, errors.New("the group is already being recovered")
 	case !n.promised():
-		return Lineage{}, errPromiseExpired
+		return Generation{}, errPromiseExpired
 	}
-	next := Lineage{Number: a.current.Number + 1, ID: rand.Text()[:8], GivenUp: slices.Concat(a.current.GivenUp, lost)}
+	next := Generation{Number: a.current.Number + 1, ID: rand.Text()[:8], GivenUp: slices.Concat(a.current.GivenUp, lost)}
 	form := &pendingRecovery{Index: max(n.raft.LastIndex(), above) + recoveryGap, Note: note}
 	if err := a.write(generationRecord{next, form}); err != nil {
-		return Lineage{}, err
+		return Generation{}, err
 	}
 	a.pending = form
 	return next, nil
@@ -76,7 +76,7 @@ func (s *store) finishRecovery(cfg Config, a *generationStore) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.write(generationRecord{Lineage: a.current}); err != nil {
+	if err := a.write(generationRecord{Generation: a.current}); err != nil {
 		return err
 	}
 	a.pending = nil
@@ -129,8 +129,8 @@ type Stored struct {
 	Index uint64 `json:"index"`
 }
 
-// Beyond reports whether s may hold committed entries that o lacks, by Raft's election rule.
-func (s Stored) Beyond(o Stored) bool {
+// AheadOf reports whether s may hold committed entries that o lacks, by Raft's election rule.
+func (s Stored) AheadOf(o Stored) bool {
 	return mark{last: s.Last, index: s.Index}.ahead(mark{last: o.Last, index: o.Index})
 }
 
@@ -140,9 +140,9 @@ func (n *Node) Stored() (Stored, error) {
 	return Stored{m.last, m.index}, err
 }
 
-// Heard returns the last time that this node is known to have been in a working group, by its own
+// LastSeen returns the last time that this node is known to have been in a working group, by its own
 // clock or a former leader's. It is zero if unknown.
-func (n *Node) Heard() time.Time {
+func (n *Node) LastSeen() time.Time {
 	heard := n.raft.LastContact()
 	if led := n.led.Load(); led != nil && led.After(heard) {
 		heard = *led

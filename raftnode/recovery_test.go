@@ -42,7 +42,7 @@ func (g *group) recordFatals() *fatals {
 }
 
 // recover recovers the group on one node, excluding the lost nodes.
-func (g *group) recover(on string, lost ...string) Lineage {
+func (g *group) recover(on string, lost ...string) Generation {
 	g.t.Helper()
 	var given []GivenUp
 	for _, id := range lost {
@@ -84,13 +84,13 @@ func TestRecovery(t *testing.T) {
 		old := g.nodes["a"].LastIndex()
 		a, errA := g.nodes["a"].Stored()
 		e, errE := g.nodes["e"].Stored()
-		if errA != nil || errE != nil || !a.Beyond(e) || e.Beyond(a) || a.Beyond(a) {
+		if errA != nil || errE != nil || !a.AheadOf(e) || e.AheadOf(a) || a.AheadOf(a) {
 			t.Fatalf("a has %+v, e %+v: %v %v", a, e, errA, errE)
 		}
-		if heard := g.nodes["e"].Heard(); heard.IsZero() || time.Since(heard) < 4*time.Second {
+		if heard := g.nodes["e"].LastSeen(); heard.IsZero() || time.Since(heard) < 4*time.Second {
 			t.Errorf("e heard of the group %v ago", time.Since(heard))
 		}
-		if heard := g.nodes["a"].Heard(); heard.IsZero() || time.Since(heard) < 4*time.Second || time.Since(heard) > 7*time.Second {
+		if heard := g.nodes["a"].LastSeen(); heard.IsZero() || time.Since(heard) < 4*time.Second || time.Since(heard) > 7*time.Second {
 			t.Errorf("a led until %v ago", time.Since(heard))
 		}
 
@@ -99,7 +99,7 @@ func TestRecovery(t *testing.T) {
 		if id := g.leader(5 * time.Second); id != "a" {
 			t.Fatalf("%s leads", id)
 		}
-		if now := g.nodes["a"].Lineage(); now.After(l) || l.After(now) || !now.Gave("b") || now.Gave("e") {
+		if now := g.nodes["a"].Generation(); now.After(l) || l.After(now) || !now.Excludes("b") || now.Excludes("e") {
 			t.Errorf("lineage %v, was to be %v", now, l)
 		}
 		g.apply("a", "3")
@@ -109,7 +109,7 @@ func TestRecovery(t *testing.T) {
 		if s := g.nodes["a"].Servers(); len(s) != 1 {
 			t.Errorf("servers %v", s)
 		}
-		if err := g.nodes["e"].Learn(g.nodes["a"].Lineage()); err != nil {
+		if err := g.nodes["e"].Learn(g.nodes["a"].Generation()); err != nil {
 			t.Fatal(err)
 		}
 		ctx := ctxFor(t, 10*time.Second)
@@ -238,15 +238,15 @@ func TestGiveUpRefused(t *testing.T) {
 		if busy := a.Promise("a"); busy != "" {
 			t.Fatal(busy)
 		}
-		time.Sleep(PromiseLasts + time.Second)
+		time.Sleep(PromiseDuration + time.Second)
 		if l, err := a.GiveUp(lost, 0, nil); !errors.Is(err, errPromiseExpired) {
 			t.Errorf("after its promise: %v, %v", l, err)
 		}
-		if err := a.Learn(Lineage{Number: 1, ID: "X", GivenUp: []GivenUp{{ID: "a"}}}); err != nil {
+		if err := a.Learn(Generation{Number: 1, ID: "X", GivenUp: []GivenUp{{ID: "a"}}}); err != nil {
 			t.Fatal(err)
 		}
 		a.Promise("a")
-		if l, err := a.GiveUp(lost, 0, nil); !errors.Is(err, ErrGivenUp) || a.Lineage().Number != 1 {
+		if l, err := a.GiveUp(lost, 0, nil); !errors.Is(err, ErrGivenUp) || a.Generation().Number != 1 {
 			t.Errorf("given up itself: %v, %v", l, err)
 		}
 		within(t, time.Second, "it has ended", func() bool { return errors.Is(ended.of("a"), ErrGivenUp) })
@@ -271,37 +271,37 @@ func TestTwoRecoveries(t *testing.T) {
 			newer, older = "b", "a"
 		}
 		g.net.isolate()
-		if err := g.nodes[newer].Learn(g.nodes[older].Lineage()); err != nil {
+		if err := g.nodes[newer].Learn(g.nodes[older].Generation()); err != nil {
 			t.Fatal(err)
 		}
-		if err := g.nodes[older].Learn(g.nodes[newer].Lineage()); err != nil {
+		if err := g.nodes[older].Learn(g.nodes[newer].Generation()); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(3 * time.Second)
 		if !errors.Is(ended.of(older), ErrGivenUp) || ended.of(newer) != nil || g.nodes[older].IsLeader() && g.nodes[older].VerifyLeader(ctxFor(t, time.Second)) == nil && ended.of(older) == nil {
-			t.Errorf("%s (%v): %v; %s (%v): %v", newer, g.nodes[newer].Lineage(), ended.of(newer), older, g.nodes[older].Lineage(), ended.of(older))
+			t.Errorf("%s (%v): %v; %s (%v): %v", newer, g.nodes[newer].Generation(), ended.of(newer), older, g.nodes[older].Generation(), ended.of(older))
 		}
 		g.apply(newer, "2")
 	})
 }
 
 func TestLineage(t *testing.T) {
-	one, two := Lineage{Number: 1, ID: "B"}, Lineage{Number: 2, ID: "A"}
-	other := Lineage{Number: 1, ID: "C"}
+	one, two := Generation{Number: 1, ID: "B"}, Generation{Number: 2, ID: "A"}
+	other := Generation{Number: 1, ID: "C"}
 	for _, c := range []struct {
-		a, b  Lineage
+		a, b  Generation
 		after bool
-	}{{one, Lineage{}, true}, {Lineage{}, one, false}, {two, one, true}, {one, two, false}, {other, one, true}, {one, other, false}, {one, one, false}} {
+	}{{one, Generation{}, true}, {Generation{}, one, false}, {two, one, true}, {one, two, false}, {other, one, true}, {one, other, false}, {one, one, false}} {
 		if c.a.After(c.b) != c.after {
 			t.Errorf("%v after %v: %v", c.a, c.b, !c.after)
 		}
 	}
 	for _, s := range []string{"", "x", "1", "-1-a", "1-"} {
-		if l := ParseLineage(s); l.Number != 0 {
+		if l := ParseGeneration(s); l.Number != 0 {
 			t.Errorf("%q is %v", s, l)
 		}
 	}
-	if l := ParseLineage(two.String()); l.After(two) || two.After(l) {
+	if l := ParseGeneration(two.String()); l.After(two) || two.After(l) {
 		t.Errorf("%v became %v", two, l)
 	}
 	if l, ok := refusedBy(errors.New(refusal{two}.Error())); !ok || l.String() != two.String() {
@@ -320,7 +320,7 @@ func TestGenerationFileCorrupt(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(g.dir, "a", generationFile), []byte(`{"number":1,`), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := g.tryOpen("a"); !errors.Is(err, ErrTorn) {
+		if err := g.tryOpen("a"); !errors.Is(err, ErrIncomplete) {
 			t.Errorf("opened: %v", err)
 		}
 	})

@@ -37,7 +37,7 @@ type streamLayer struct {
 	net.Listener
 	addr     string
 	dial     func(ctx context.Context, addr string) (net.Conn, error)
-	replaced chan<- Stranger
+	replaced chan<- ReplacedPeer
 	ctx      context.Context
 	cancel   context.CancelFunc
 }
@@ -57,7 +57,7 @@ func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	if err := wire.CheckNode(conn, id); err != nil {
 		conn.Close()
 		select {
-		case s.replaced <- Stranger{id, addr}:
+		case s.replaced <- ReplacedPeer{id, addr}:
 		default: // the channel is full
 		}
 		return nil, fmt.Errorf("dial %s: %w", addr, err)

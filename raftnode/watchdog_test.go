@@ -176,14 +176,14 @@ func TestNodeID(t *testing.T) {
 	}
 
 	mustWrite(t, filepath.Join(dir, snapshotDir, "1-2-3", "state.bin"))
-	if _, _, err := LoadOrCreateID(dir); !errors.Is(err, ErrTorn) {
+	if _, _, err := LoadOrCreateID(dir); !errors.Is(err, ErrIncomplete) {
 		t.Errorf("snapshots without a store: %v", err)
 	}
 	mustWrite(t, store)
 	if err := os.Remove(filepath.Join(dir, IDFile)); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := LoadOrCreateID(dir); !errors.Is(err, ErrTorn) {
+	if _, _, err := LoadOrCreateID(dir); !errors.Is(err, ErrIncomplete) {
 		t.Errorf("a store without an id: %v", err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(dir, IDFile+"*")); len(left) > 0 {

@@ -84,7 +84,7 @@ func startAgent(t *testing.T, dir, name, addr, secret string) *agent {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.node.Expect()
+	a.node.ExpectJoin()
 	return a
 }
 
@@ -245,7 +245,7 @@ func TestAnotherNodeAtItsAddress(t *testing.T) {
 	if b2.node.HasState() {
 		t.Error("it took what was meant for another node")
 	}
-	if who := <-a.node.Strangers(); who != (raftnode.Stranger{ID: b.id, Addr: b.addr}) {
+	if who := <-a.node.ReplacedPeers(); who != (raftnode.ReplacedPeer{ID: b.id, Addr: b.addr}) {
 		t.Errorf("strangers: %+v", who)
 	}
 }

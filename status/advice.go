@@ -82,15 +82,15 @@ func (b *statusBuilder) changeStalled() string {
 		}
 		applies := n.Backlog > 0 && n.Report.Replica != nil && n.Report.Replica.SQLRunning
 		switch {
-		case applies && n.Standing >= raftfsm.StandsAfter:
-			standing = "see SHOW PROCESSLIST on " + m.Name + ": it has applied nothing for " + seconds(n.Standing) +
+		case applies && n.StalledFor >= raftfsm.StalledAfter:
+			standing = "see SHOW PROCESSLIST on " + m.Name + ": it has applied nothing for " + seconds(n.StalledFor) +
 				". Kill any session that blocks its applier; let a large transaction finish"
 		case applies, n.Report.Mysqld == raftfsm.MysqldStarting && n.Report.DecodedStartError() == nil:
 			return ""
 		}
 	}
 	switch {
-	case standing != "" && b.View.PhaseAge >= raftfsm.StandsAfter:
+	case standing != "" && b.View.PhaseAge >= raftfsm.StalledAfter:
 		return standing
 	case b.View.PhaseAge >= phaseStallTimeout:
 		return "see the issues of the nodes and the log of the agent on " + b.name(b.Leader) + ": this step has taken " + seconds(b.View.PhaseAge) + Colon(b.Doing)
@@ -101,10 +101,10 @@ func (b *statusBuilder) changeStalled() string {
 const withoutQuorum = "restore the quorum first: nothing changes without it"
 
 func (b *statusBuilder) impasseAdvice() string {
-	if b.impasse.Heir == "" {
-		return b.impasse.Do
+	if b.impasse.Successor == "" {
+		return b.impasse.Advice
 	}
-	return b.impasse.Do + "; `ha failover --allow-data-loss --dry-run` shows what a failover to " + b.name(b.impasse.Heir) + " would lose"
+	return b.impasse.Advice + "; `ha failover --allow-data-loss --dry-run` shows what a failover to " + b.name(b.impasse.Successor) + " would lose"
 }
 
 // nodeStalled returns what to do if the issue of a node will not go away by waiting.
@@ -135,7 +135,7 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 	case code != coded.CodeNotAcking:
 	case acker && n.Detached >= attachTimeout:
 		return "see the log of the agent on " + m.Name + ", and whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)
-	case !acker && n.Standing >= raftfsm.StandsAfter:
+	case !acker && n.StalledFor >= raftfsm.StalledAfter:
 		return "see SHOW PROCESSLIST on " + m.Name + ": it does not catch up"
 	}
 	return ""

@@ -10,7 +10,7 @@ import (
 
 // levelIssues reports the agents whose feature level is lower than this agent's, or unknown.
 func (b *statusBuilder) levelIssues() {
-	if b.State.At(raftfsm.LevelToday) {
+	if b.State.At(raftfsm.LevelCurrent) {
 		return
 	}
 	var behind, silent []string
@@ -18,7 +18,7 @@ func (b *statusBuilder) levelIssues() {
 		switch r := b.Reports[m.ID].Report; {
 		case r == nil:
 			silent = append(silent, m.Name)
-		case r.Level < raftfsm.LevelToday:
+		case r.Level < raftfsm.LevelCurrent:
 			behind = append(behind, m.Name)
 		}
 	}

@@ -319,7 +319,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	case raftfsm.MysqldDown, raftfsm.MysqldNone:
 		b.degraded = true
 		next := "wait: its agent starts it again; if it stays down, " + log + ", or rebuild the node: ha rebuild --node " + m.Name + " --from best"
-		if raftfsm.Says(r, coded.CodeKeptDown) {
+		if raftfsm.HasProblem(r, coded.CodeKeptDown) {
 			next = codes.Do(coded.CodeKeptDown, m.Name)
 		}
 		b.issue(api.Warning, coded.CodeMysqldDown, m.Name, next,
@@ -387,7 +387,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 			"%s is not the primary and its mysqld is writable", m.Name)
 	}
 	if b.report != nil && b.serving {
-		if errant := raftfsm.Difference(&b.State, b.View, m.ID); !errant.IsEmpty() {
+		if errant := raftfsm.ErrantOf(&b.State, b.View, m.ID); !errant.IsEmpty() {
 			b.degraded = true
 			next := ""
 			if !b.State.Policy.RebuildDiverged {
@@ -398,7 +398,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		}
 	}
 	rep, log := r.Replica, "see mysqld's error log on "+m.Name
-	switch no := raftfsm.NotFilled(&b.State, b.View, m.ID); {
+	switch no := raftfsm.NotProvisioned(&b.State, b.View, m.ID); {
 	case no.Code != "":
 		b.degraded = true
 		b.issue(api.Warning, coded.CodeNotFilled, m.Name, fillAdvice(no.Code, m.Name, b.primary.Name),
@@ -440,14 +440,14 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	if limit == 0 {
 		limit = raftfsm.DefaultPolicy().MaxAckerLag
 	}
-	late := m.Follower && raftfsm.Says(b.Reports[m.ID].Report, coded.CodeDelay)
+	late := m.Follower && raftfsm.HasProblem(b.Reports[m.ID].Report, coded.CodeDelay)
 	switch apply := b.Reports[m.ID].Applying; {
 	case late: // on purpose
-	case apply.Standing >= raftfsm.StandsAfter:
+	case apply.StalledFor >= raftfsm.StalledAfter:
 		b.issue(api.Warning, coded.CodeStands, m.Name, "",
-			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.Standing), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
+			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.StalledFor), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
 	case rep.Lag > limit:
-		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s lags by %s%s", m.Name, seconds(rep.Lag), Colon(apply.Backlogged()))
+		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s lags by %s%s", m.Name, seconds(rep.Lag), Colon(apply.BacklogText()))
 	}
 	_, acker := b.State.Acker(m.ID)
 	switch {

@@ -69,7 +69,7 @@ func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 // defectIssue adds a defect in a member's data that only the coordinator can detect.
 func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
 	no := raftfsm.Defect(&b.State, b.View, m.ID)
-	if no.Code == "" || raftfsm.Says(r, no.Code) {
+	if no.Code == "" || raftfsm.HasProblem(r, no.Code) {
 		return
 	}
 	if b.State.Outdated(m.ID) {

@@ -50,7 +50,7 @@ func (b *statusBuilder) rebuildBacklogIssues(m raftfsm.Member, r *raftfsm.Report
 	_, requested := b.State.RebuildRequest(m.ID)
 	_, leased := b.State.Rebuild(m.ID)
 	if _, acker := b.State.Acker(m.ID); !requested && !leased && !acker {
-		if why := raftfsm.CopyPause(&b.State, b.View, m.ID); why != "" {
+		if why := raftfsm.RebuildBackoff(&b.State, b.View, m.ID); why != "" {
 			b.issue(api.Warning, coded.CodeRebuild, m.Name, "see the log of its agent, or start one now: ha rebuild --node "+m.Name+" --from best", "%s is not being rebuilt: %s", m.Name, why)
 		}
 	}

@@ -25,7 +25,7 @@ func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.
 		st := api.RebuildStatus{Node: m.ID, Name: m.Name, ETA: -1}
 		w, requested := s.RebuildRequest(m.ID)
 		r, leased := s.Rebuild(m.ID)
-		i := slices.IndexFunc(s.Rebuilt, func(o raftfsm.Rebuilt) bool { return o.Recipient == m.ID })
+		i := slices.IndexFunc(s.RebuildResults, func(o raftfsm.RebuildResult) bool { return o.Recipient == m.ID })
 		switch {
 		case leased:
 			st.Donor, st.Copying, st.Request, st.Why, st.By = s.Name(r.Donor), r.Copying, r.Request, r.Why, w.By
@@ -42,7 +42,7 @@ func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.
 				st.Last = "the copy of " + s.Name(w.Failed) + " failed" + Colon(w.Err)
 			}
 		case i >= 0:
-			fillResult(&st, s, v, s.Rebuilt[i], now)
+			fillResult(&st, s, v, s.RebuildResults[i], now)
 		default:
 			continue
 		}
@@ -65,7 +65,7 @@ func fromRecipient(st *api.RebuildStatus, r raftfsm.Rebuild, rb *raftfsm.Rebuild
 
 // fillResult fills in the result of a finished copy. A successful rebuild is done once the node
 // acknowledges again, or is not expected to.
-func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.Rebuilt, now time.Time) {
+func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.RebuildResult, now time.Time) {
 	st.Donor, st.Request, st.Err, st.Canceled = s.Name(r.Donor), r.Request, r.Err, r.Canceled
 	if r.From > 0 {
 		st.TookMS = r.At - r.From

@@ -15,7 +15,7 @@ func TestRebuildResult(t *testing.T) {
 	at := time.UnixMilli(1_800_000_000_000)
 	good := raftfsm.ReplicaReport{IORunning: true, SQLRunning: true}
 	for name, tc := range map[string]struct {
-		rebuilt raftfsm.Rebuilt
+		rebuilt raftfsm.RebuildResult
 		replica *raftfsm.ReplicaReport
 		down    bool
 		after   time.Duration
@@ -23,23 +23,23 @@ func TestRebuildResult(t *testing.T) {
 		ok      bool
 		text    string // expected in the result
 	}{
-		"at once":        {raftfsm.Rebuilt{OK: true}, &good, false, time.Second, api.PhaseFollowing, false, ""},
-		"no channel yet": {raftfsm.Rebuilt{OK: true}, nil, false, time.Second, api.PhaseFollowing, false, "it starts to replicate"},
-		"follows":        {raftfsm.Rebuilt{OK: true}, &good, false, 2 * rejoinTimeout, api.PhaseDone, true, ""},
-		"far behind":     {raftfsm.Rebuilt{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * rejoinTimeout, api.PhaseFollowing, false, ""},
-		"for long":       {raftfsm.Rebuilt{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * catchUpTimeout, api.PhaseDone, true, ""},
-		"cannot connect": {raftfsm.Rebuilt{OK: true}, &raftfsm.ReplicaReport{IOError: "1236 purged", SQLRunning: true}, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate: 1236 purged the copy is in place"},
-		"cannot apply":   {raftfsm.Rebuilt{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLError: "1062 dup"}, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate: 1062 dup"},
-		"no channel":     {raftfsm.Rebuilt{OK: true}, nil, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate"},
-		"mysqld is down": {raftfsm.Rebuilt{OK: true}, &good, true, 2 * rejoinTimeout, api.PhaseDone, false, "its mysqld does not run"},
-		"history":        {raftfsm.Rebuilt{OK: true}, nil, true, 2 * catchUpTimeout, api.PhaseDone, true, ""},
-		"failed":         {raftfsm.Rebuilt{Err: "no room"}, &good, false, 0, api.PhaseDone, false, "no room it has its old data"},
-		"in place":       {raftfsm.Rebuilt{Err: "no way", InPlace: true}, &good, false, 0, api.PhaseDone, false, "no way its old data may be gone"},
-		"canceled":       {raftfsm.Rebuilt{Canceled: true, Err: "by me"}, &good, false, 0, api.PhaseDone, false, "by me it has its old data"},
+		"at once":        {raftfsm.RebuildResult{OK: true}, &good, false, time.Second, api.PhaseFollowing, false, ""},
+		"no channel yet": {raftfsm.RebuildResult{OK: true}, nil, false, time.Second, api.PhaseFollowing, false, "it starts to replicate"},
+		"follows":        {raftfsm.RebuildResult{OK: true}, &good, false, 2 * rejoinTimeout, api.PhaseDone, true, ""},
+		"far behind":     {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * rejoinTimeout, api.PhaseFollowing, false, ""},
+		"for long":       {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * catchUpTimeout, api.PhaseDone, true, ""},
+		"cannot connect": {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IOError: "1236 purged", SQLRunning: true}, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate: 1236 purged the copy is in place"},
+		"cannot apply":   {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLError: "1062 dup"}, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate: 1062 dup"},
+		"no channel":     {raftfsm.RebuildResult{OK: true}, nil, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate"},
+		"mysqld is down": {raftfsm.RebuildResult{OK: true}, &good, true, 2 * rejoinTimeout, api.PhaseDone, false, "its mysqld does not run"},
+		"history":        {raftfsm.RebuildResult{OK: true}, nil, true, 2 * catchUpTimeout, api.PhaseDone, true, ""},
+		"failed":         {raftfsm.RebuildResult{Err: "no room"}, &good, false, 0, api.PhaseDone, false, "no room it has its old data"},
+		"in place":       {raftfsm.RebuildResult{Err: "no way", InPlace: true}, &good, false, 0, api.PhaseDone, false, "no way its old data may be gone"},
+		"canceled":       {raftfsm.RebuildResult{Canceled: true, Err: "by me"}, &good, false, 0, api.PhaseDone, false, "by me it has its old data"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.rebuilt.Recipient, tc.rebuilt.At = "b", at.UnixMilli()
-			s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Policy: raftfsm.DefaultPolicy(), Primary: "a", Rebuilt: []raftfsm.Rebuilt{tc.rebuilt}}
+			s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Policy: raftfsm.DefaultPolicy(), Primary: "a", RebuildResults: []raftfsm.RebuildResult{tc.rebuilt}}
 			r := &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: tc.replica}
 			if tc.down {
 				r.Mysqld = raftfsm.MysqldDown

@@ -78,18 +78,18 @@ type statusBuilder struct {
 	members   []raftfsm.Member // by name
 	deadAfter time.Duration    // a node that has not reported for this long counts as down
 	primary   raftfsm.Member
-	report    *raftfsm.Report  // of the primary, if it is fresh
-	serving   bool             // the primary accepts writes
-	external  *raftfsm.Outside // the external source, if any; primary is then the node that replicates from it
-	impasse   *raftfsm.Impasse // why the failover is blocked; nil if it is not
+	report    *raftfsm.Report         // of the primary, if it is fresh
+	serving   bool                    // the primary accepts writes
+	external  *raftfsm.ExternalSource // the external source, if any; primary is then the node that replicates from it
+	impasse   *raftfsm.Impasse        // why the failover is blocked; nil if it is not
 	degraded  bool
 	// needsAction is true if there is no primary and the advice is not to wait.
 	needsAction bool
 }
 
 func newStatusBuilder(in Input) *statusBuilder {
-	outside := in.State.Outside
-	in.State = in.State.Received()
+	outside := in.State.External
+	in.State = in.State.WithReceiverAsPrimary()
 	b := &statusBuilder{Input: in, members: slices.Clone(in.State.Members), deadAfter: in.State.Policy.DeadAfter}
 	if b.deadAfter == 0 {
 		b.deadAfter = raftfsm.DefaultPolicy().DeadAfter

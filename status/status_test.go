@@ -30,7 +30,7 @@ func statusOf(change func(*Input)) api.Status {
 	}
 	in := Input{
 		Self: "a2", Leader: "a2", Quorum: true,
-		State: raftfsm.State{Level: raftfsm.LevelToday,
+		State: raftfsm.State{Level: raftfsm.LevelCurrent,
 			Cluster: "c", Members: []raftfsm.Member{member("a1", uuid1, "10.0.0.1"), member("a2", uuid2, "10.0.0.2"), member("a3", uuid3, "10.0.0.3")},
 			Policy: raftfsm.DefaultPolicy(), Epoch: 4, Primary: "a1", PrimaryUUID: uuid1, K: 1, Phase: raftfsm.PhaseSettled,
 			Ackers: []raftfsm.Acker{{Node: "a2", ServerUUID: uuid2}, {Node: "a3", ServerUUID: uuid3}},
@@ -166,20 +166,20 @@ func TestStatus(t *testing.T) {
 		}, api.HealthDegraded, []string{coded.CodeNoSuccessor}},
 		{"one applier stands, the other one could take over", func(in *Input) {
 			seen := in.Reports["a3"]
-			seen.Applying = raftfsm.Applying{Missing: 19000, Backlog: 19000, Standing: time.Minute}
+			seen.Applying = raftfsm.Applying{Missing: 19000, Backlog: 19000, StalledFor: time.Minute}
 			in.Reports["a3"] = seen
 		}, api.HealthOK, []string{coded.CodeStands}},
 		{"both appliers stand", func(in *Input) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
 				seen := in.Reports[id]
-				seen.Applying = raftfsm.Applying{Missing: 1, Backlog: 1, Standing: time.Minute}
+				seen.Applying = raftfsm.Applying{Missing: 1, Backlog: 1, StalledFor: time.Minute}
 				in.Reports[id] = seen
 			}
 		}, api.HealthDegraded, []string{coded.CodeNoSuccessor, coded.CodeStands, coded.CodeStands}},
 		{"both delayed on purpose, with something to apply", func(in *Input) {
 			for _, id := range []raftfsm.NodeID{"a2", "a3"} {
 				seen := in.Reports[id]
-				seen.Applying = raftfsm.Applying{Missing: 1, Backlog: 1, Standing: time.Second}
+				seen.Applying = raftfsm.Applying{Missing: 1, Backlog: 1, StalledFor: time.Second}
 				seen.Report.Problems = []raftfsm.Problem{{Code: coded.CodeDelay, Text: "delayed"}}
 				in.Reports[id] = seen
 			}
@@ -364,7 +364,7 @@ func TestStatusOfUnservedVirtualIP(t *testing.T) {
 // While some agents run an older release, the status reports that new features are disabled.
 func TestStatusOfMixedReleases(t *testing.T) {
 	state := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}}}
-	reports := map[raftfsm.NodeID]Seen{"a": {Report: &raftfsm.Report{Level: raftfsm.LevelToday}}, "b": {Report: &raftfsm.Report{}}}
+	reports := map[raftfsm.NodeID]Seen{"a": {Report: &raftfsm.Report{Level: raftfsm.LevelCurrent}}, "b": {Report: &raftfsm.Report{}}}
 	said := func() string {
 		for _, i := range Build(Input{State: state, Reports: reports}).Issues {
 			if i.Code == coded.CodeMixedReleases {
@@ -380,7 +380,7 @@ func TestStatusOfMixedReleases(t *testing.T) {
 	if got := said(); !strings.Contains(got, "n2 is not known") {
 		t.Errorf("one is away: %q", got)
 	}
-	state.Level = raftfsm.LevelToday
+	state.Level = raftfsm.LevelCurrent
 	if got := said(); got != "" {
 		t.Errorf("in force: %q", got)
 	}
@@ -388,8 +388,8 @@ func TestStatusOfMixedReleases(t *testing.T) {
 
 // An empty member that cannot be provisioned is reported, with advice, until the cause is fixed.
 func TestStatusOfAMemberThatIsNotFilled(t *testing.T) {
-	leaves := raftfsm.EngineReport{Engine: raftfsm.EngineClone, Leaves: "shop.log (MyISAM)"}
-	unlogged := raftfsm.EngineReport{Engine: raftfsm.EngineReplay, No: "some data may be in no binary log"}
+	leaves := raftfsm.EngineReport{Engine: raftfsm.EngineClone, SkippedTables: "shop.log (MyISAM)"}
+	unlogged := raftfsm.EngineReport{Engine: raftfsm.EngineReplay, Unavailable: "some data may be in no binary log"}
 	purged := func(in *Input) {
 		in.Reports["a1"].Report.Engines = []raftfsm.EngineReport{leaves}
 		in.Reports["a1"].Report.Purged = gtid.MustParse(uuid1 + ":1-3")
@@ -406,7 +406,7 @@ func TestStatusOfAMemberThatIsNotFilled(t *testing.T) {
 		}, "install the MySQL version of n1 on n3"},
 		"the logs hold all":                      {func(in *Input) { in.Reports["a1"].Report.Engines = []raftfsm.EngineReport{leaves} }, ""},
 		"a copy can be made":                     {func(in *Input) { in.Reports["a1"].Report.Engines = []raftfsm.EngineReport{unlogged} }, ""},
-		"a replica that can be copied is giving": {func(in *Input) { in.Reports["a2"].Report.Giving = true }, ""},
+		"a replica that can be copied is giving": {func(in *Input) { in.Reports["a2"].Report.BackupRunning = true }, ""},
 		"a tool that copies all tables": {func(in *Input) {
 			for _, seen := range in.Reports {
 				seen.Report.Engines = append(seen.Report.Engines, raftfsm.EngineReport{Engine: raftfsm.EngineXtraBackup})

@@ -27,7 +27,7 @@ func (b *statusBuilder) takeover(n *api.NodeStatus, m raftfsm.Member) {
 	if m.Witness || m.ID == b.State.Primary {
 		return
 	}
-	after, no := raftfsm.TakeOver(&b.State, b.View, m.ID)
+	after, no := raftfsm.TimeToPromote(&b.State, b.View, m.ID)
 	if no.Code != "" {
 		n.TakeoverNot = no.Text
 		return
@@ -47,14 +47,14 @@ func (b *statusBuilder) successorIssue() {
 		if m.ID == b.State.Primary || m.NoPromote || m.Leaving {
 			continue
 		}
-		after, no := raftfsm.TakeOver(&b.State, b.View, m.ID)
+		after, no := raftfsm.TimeToPromote(&b.State, b.View, m.ID)
 		switch {
 		case no.Code != "":
 			not = append(not, m.Name+" "+no.Text)
 		case after <= maxPromotionTime:
 			return
 		default:
-			not = append(not, fmt.Sprintf("%s has to apply %s", m.Name, b.Reports[m.ID].Backlogged()))
+			not = append(not, fmt.Sprintf("%s has to apply %s", m.Name, b.Reports[m.ID].BacklogText()))
 		}
 	}
 	if len(not) == 0 {

@@ -10,7 +10,7 @@ import (
 )
 
 // ConnectExternal logs in to a server that the cluster follows or has followed.
-func ConnectExternal(ctx context.Context, o *raftfsm.Outside, user, password string) (*mysqlctl.Foreign, error) {
+func ConnectExternal(ctx context.Context, o *raftfsm.ExternalSource, user, password string) (*mysqlctl.Foreign, error) {
 	return mysqlctl.ConnectForeign(ctx, mysqlctl.Source{Host: o.Host, Port: o.Port, User: user, Password: password, NoTLS: o.Plain})
 }
 

@@ -37,7 +37,7 @@ func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func
 	if q.Table == nil {
 		return definitions(ctx, r, q)
 	}
-	if q.Held && q.Table.Snapshots() {
+	if q.Held && q.Table.SupportsSnapshots() {
 		if err := r.Snapshot(ctx); err != nil {
 			return api.DataNote{}, err
 		}

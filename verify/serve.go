@@ -26,7 +26,7 @@ func Notes[In, Out any](do func(ctx context.Context, in In, say func(Out))) http
 		}
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
-		out := stream.NewOutlet(ctx, w, 0)
+		out := stream.NewWriter(ctx, w, 0)
 		var mu sync.Mutex
 		// Send empty lines as a keepalive: the client gives up on an idle stream, and a large table
 		// without a key is read in one long statement.

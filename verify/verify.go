@@ -445,7 +445,7 @@ func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compar
 		}
 	}
 	defer free()
-	if err := lock.Hold(limited, t, g); err != nil {
+	if err := lock.LockRange(limited, t, g); err != nil {
 		return own, nil, err
 	}
 	if err := sleep(limited, gtidWaitTimeout); err != nil {
@@ -456,7 +456,7 @@ func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compar
 		return own, nil, err
 	}
 	reading := ctx
-	if !t.Snapshots() { // the table stays locked while it is read
+	if !t.SupportsSnapshots() { // the table stays locked while it is read
 		reading = limited
 	}
 	view, err := c.Own.Reader(reading)
@@ -464,7 +464,7 @@ func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compar
 		return own, nil, err
 	}
 	defer view.Close()
-	if t.Snapshots() {
+	if t.SupportsSnapshots() {
 		if err := view.Snapshot(limited); err != nil {
 			return own, nil, err
 		}
@@ -486,7 +486,7 @@ func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compar
 		case <-there:
 			ready++
 		case err := <-done: // without snapshots, the nodes send the result without signaling ready
-			if err == nil && t.Snapshots() { // the result arrived before the ready signal was read
+			if err == nil && t.SupportsSnapshots() { // the result arrived before the ready signal was read
 				own, err = view.Sum(ctx, t, g)
 			}
 			return own, answers, err

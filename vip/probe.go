@@ -17,10 +17,10 @@ type Claim struct {
 
 func (c Claim) String() string { return fmt.Sprintf("%s (at %s)", c.Addr, c.MAC) }
 
-// Ask probes the network and returns the addresses that another host still answers for after
+// Probe probes the network and returns the addresses that another host still answers for after
 // timeout: a previous holder may keep one for the rest of its lease. It changes nothing,
 // and returns early if no host answers.
-func (m *Manager) Ask(ctx context.Context, timeout time.Duration) ([]Claim, error) {
+func (m *Manager) Probe(ctx context.Context, timeout time.Duration) ([]Claim, error) {
 	var asked []*address
 	defer func() {
 		for _, a := range asked {

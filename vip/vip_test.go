@@ -236,7 +236,7 @@ func TestDuplicate(t *testing.T) {
 			all := func(ok func(Status) bool) func() bool {
 				return func() bool { s := m.Status(); return ok(s[0]) && ok(s[1]) }
 			}
-			claims, err := m.Ask(t.Context(), 0)
+			claims, err := m.Probe(t.Context(), 0)
 			if err != nil || len(claims) != 2 || claims[0].Addr != vip4 || claims[1].Addr != vip6 {
 				t.Errorf("asked who has them: %v, %v", claims, err)
 			}
@@ -258,7 +258,7 @@ func TestDuplicate(t *testing.T) {
 				must(t, h.there.AddrDel(nil, &find(t, h.there, vip)[0]))
 			}
 			within(t, 10*time.Second, "all is well", all(func(s Status) bool { return s.Held && s.Code == "" }))
-			if claims, err := m.Ask(t.Context(), time.Minute); err != nil || len(claims) != 0 {
+			if claims, err := m.Probe(t.Context(), time.Minute); err != nil || len(claims) != 0 {
 				t.Errorf("asked who has them: %v, %v", claims, err)
 			}
 		})

@@ -11,10 +11,10 @@ import (
 // an unauthenticated host may open any number of idle connections.
 const maxHandshakes = 256
 
-// Crowd limits the number of unauthenticated connections.
-type Crowd struct {
-	// Most is the limit; 0 means maxHandshakes.
-	Most int
+// ConnLimiter limits the number of unauthenticated connections.
+type ConnLimiter struct {
+	// Max is the limit; 0 means maxHandshakes.
+	Max int
 
 	mu    sync.Mutex
 	conns []pendingConn // the oldest first
@@ -25,14 +25,14 @@ type pendingConn struct {
 	host string
 }
 
-// Enter adds conn. Above the limit it closes the oldest connection of the host that has the most,
+// Add adds conn. Above the limit it closes the oldest connection of the host that has the most,
 // so that a flood from one host cannot lock members out.
-func (c *Crowd) Enter(conn net.Conn) {
+func (c *ConnLimiter) Add(conn net.Conn) {
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.conns = append(c.conns, pendingConn{conn, host})
-	if len(c.conns) <= cmp.Or(c.Most, maxHandshakes) {
+	if len(c.conns) <= cmp.Or(c.Max, maxHandshakes) {
 		return
 	}
 	count := map[string]int{}
@@ -45,8 +45,8 @@ func (c *Crowd) Enter(conn net.Conn) {
 	c.conns = slices.Delete(c.conns, i, i+1)
 }
 
-// Leave removes conn once it is authenticated or closed.
-func (c *Crowd) Leave(conn net.Conn) {
+// Remove removes conn once it is authenticated or closed.
+func (c *ConnLimiter) Remove(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.conns = slices.DeleteFunc(c.conns, func(s pendingConn) bool { return s.Conn == conn })

@@ -27,7 +27,7 @@ func silent(t *testing.T, s *Server, from string, n int) []net.Conn {
 	return conns
 }
 
-func (c *Crowd) size() int {
+func (c *ConnLimiter) size() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.conns)

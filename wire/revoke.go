@@ -36,9 +36,9 @@ func (s *Server) trackConn(c net.Conn, state http.ConnState) {
 	s.idle[c] = state == http.StateIdle
 }
 
-// Forget closes the connections that are no longer trusted. A running API request may finish, and is
+// CloseUntrusted closes the connections that are no longer trusted. A running API request may finish, and is
 // the last on its connection.
-func (s *Server) Forget() {
+func (s *Server) CloseUntrusted() {
 	var over []net.Conn
 	s.mu.Lock()
 	for _, a := range s.subs {

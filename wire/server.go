@@ -36,7 +36,7 @@ type Server struct {
 	id         *Identity
 	log        *slog.Logger
 	rejects    throttle
-	handshakes Crowd
+	handshakes ConnLimiter
 	api        *acceptor
 	ctx        context.Context // ends handshakes
 	stop       context.CancelFunc
@@ -163,7 +163,7 @@ func (s *Server) accept() {
 				return
 			}
 		default:
-			s.handshakes.Enter(conn)
+			s.handshakes.Add(conn)
 			s.wg.Go(func() { s.handshake(conn) })
 		}
 	}
@@ -175,7 +175,7 @@ func (s *Server) handshake(raw net.Conn) {
 	defer cancel()
 	conn := tls.Server(raw, s.id.ServerTLS("h2", "http/1.1", ProtoRaft, ProtoGossip))
 	err := conn.HandshakeContext(ctx)
-	s.handshakes.Leave(raw)
+	s.handshakes.Remove(raw)
 	if err != nil {
 		s.reject(raw, err)
 		return

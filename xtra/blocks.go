@@ -50,7 +50,7 @@ func (s *Sender) Block(p []byte) error {
 }
 
 // ReceiveBlocks writes the blocks of a stream to out and returns their Sum and the end note.
-// note and progress are as for Receive. After ErrCutShort the output must be discarded.
+// note and progress are as for Receive. After ErrTruncated the output must be discarded.
 func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(kind string, text []byte) error, progress func(n int64)) (Sum, []byte, error) {
 	var got Digest
 	end, err := receive(in, note, func(_ *tar.Header, r io.Reader) error {
@@ -59,7 +59,7 @@ func ReceiveBlocks(ctx context.Context, in io.Reader, out io.Writer, note func(k
 		}
 		n, err := io.Copy(io.MultiWriter(&got, out), r)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			err = ErrCutShort
+			err = ErrTruncated
 		}
 		if err == nil && progress != nil {
 			progress(n)

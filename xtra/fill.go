@@ -16,8 +16,8 @@ import (
 // Fill moves the data in from, a directory below Beside(x), into an empty or missing data
 // directory. It never replaces data, because an agent may have created some meanwhile.
 func (p Place) Fill(from string) error {
-	if !p.Inside() {
-		if err := unix.Rename(from, p.Real()); err != nil { // os.Rename replaces no directory
+	if !p.IsMountPoint() {
+		if err := unix.Rename(from, p.RealPath()); err != nil { // os.Rename replaces no directory
 			return err
 		}
 		return p.syncParent()
@@ -32,14 +32,14 @@ func (p Place) Fill(from string) error {
 	return p.mover().exchange(move{In: name})
 }
 
-// TakeBack undoes an interrupted Fill. It fails on an interrupted swap, which the agent must finish.
-func (p Place) TakeBack() error {
+// UndoFill undoes an interrupted Fill. It fails on an interrupted swap, which the agent must finish.
+func (p Place) UndoFill() error {
 	m, found, err := p.mover().readJournal()
 	if err != nil || !found {
 		return err
 	}
 	if !m.fills() {
-		return fmt.Errorf("%w: an agent was interrupted while replacing them: start the agent to finish", ErrPlace)
+		return fmt.Errorf("%w: an agent was interrupted while replacing them: start the agent to finish", ErrNotReplaceable)
 	}
 	if !m.Back {
 		m = m.back()
@@ -56,7 +56,7 @@ func (p Place) Interrupted() bool {
 	if _, found, err := p.mover().readJournal(); found || err != nil {
 		return true
 	}
-	data, err := exists(p.Real())
+	data, err := exists(p.RealPath())
 	if err != nil {
 		return true
 	}
@@ -68,8 +68,8 @@ func (p Place) Interrupted() bool {
 // fills reports whether m fills an empty data directory, or undoes such a move.
 func (m move) fills() bool { return m.Back && m.In == "" || !m.Back && m.Out == "" }
 
-// Away returns a shell command with which an operator can empty the data directory and keep the data.
-func (p Place) Away() string {
+// MoveAwayCommand returns a shell command with which an operator can empty the data directory and keep the data.
+func (p Place) MoveAwayCommand() string {
 	dir := filepath.Clean(p.DataDir)
 	free := func(to string) string {
 		for n := 2; ; n++ {
@@ -79,7 +79,7 @@ func (p Place) Away() string {
 			to = strings.TrimRight(to, "-0123456789") + "-" + strconv.Itoa(n)
 		}
 	}
-	if !p.Inside() {
+	if !p.IsMountPoint() {
 		return fmt.Sprintf("mv %s %s", dir, free(dir+".before"))
 	}
 	// mv fails on a pattern without matches.
@@ -101,13 +101,13 @@ func (p Place) Away() string {
 
 // Contents lists the data directory, without the entries that mysqld ignores.
 func (p Place) Contents() ([]string, error) {
-	entries, err := os.ReadDir(p.Real())
+	entries, err := os.ReadDir(p.RealPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	var out []string
 	for _, e := range entries {
-		if !Stays(e.Name()) {
+		if !IgnoredByServer(e.Name()) {
 			out = append(out, e.Name())
 		}
 	}

@@ -17,9 +17,9 @@ func TestFillInterrupted(t *testing.T) {
 				what := fmt.Sprintf("step %d, on %v, again %d", step, goOn, again)
 				p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: true}
 				put(t, p.DataDir, map[string]string{"lost+found/#1": "", ".bashrc": ""})
-				_, err := p.Above()
+				_, err := p.MakeWorkParent()
 				must(t, err)
-				from := filepath.Join(p.Beside(".restore"), "data")
+				from := filepath.Join(p.WorkDir(".restore"), "data")
 				put(t, from, server("v1"))
 				p.Step = crashAt(step)
 				if err = p.Fill(from); err == nil {
@@ -34,7 +34,7 @@ func TestFillInterrupted(t *testing.T) {
 				if len(there) > 0 && !noted || noted && goOn {
 					want = "v1"
 				}
-				do := func() error { return p.TakeBack() }
+				do := func() error { return p.UndoFill() }
 				if goOn || ended {
 					do = func() error { _, err := p.Recover(); return err }
 				}
@@ -62,7 +62,7 @@ func TestFillInterrupted(t *testing.T) {
 	}
 }
 
-// TakeBack does not undo a swap, and Fill does not add to existing data.
+// UndoFill does not undo a swap, and Fill does not add to existing data.
 func TestFillRefuses(t *testing.T) {
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: true}
 	put(t, p.DataDir, server("v1"))
@@ -75,14 +75,14 @@ func TestFillRefuses(t *testing.T) {
 	if err := run(t, p, "v2"); !errors.Is(err, errCrash) {
 		t.Fatal(err)
 	}
-	if err := p.TakeBack(); !errors.Is(err, ErrPlace) {
+	if err := p.UndoFill(); !errors.Is(err, ErrNotReplaceable) {
 		t.Errorf("an interrupted swap: %v", err)
 	}
 	p.Step = nil
 	if swapped, err := p.Recover(); !swapped || err != nil {
 		t.Errorf("%v, %v", swapped, err)
 	}
-	from := filepath.Join(p.Beside(".restore"), "data")
+	from := filepath.Join(p.WorkDir(".restore"), "data")
 	put(t, from, server("v3"))
 	if err := p.Fill(from); err == nil || whole(t, p.DataDir) != "v2" {
 		t.Errorf("filled over data: %v", err)
@@ -98,11 +98,11 @@ func TestAwayCommand(t *testing.T) {
 				for _, name := range names {
 					put(t, p.DataDir, map[string]string{name: ""})
 				}
-				if out, err := exec.CommandContext(t.Context(), "sh", "-c", p.Away()).CombinedOutput(); err != nil { //nolint:gosec // the command from the hint
-					t.Errorf("%s: %v: %s", p.Away(), err, out)
+				if out, err := exec.CommandContext(t.Context(), "sh", "-c", p.MoveAwayCommand()).CombinedOutput(); err != nil { //nolint:gosec // the command from the hint
+					t.Errorf("%s: %v: %s", p.MoveAwayCommand(), err, out)
 				}
 				if left, err := p.Contents(); len(left) > 0 || err != nil {
-					t.Errorf("%s: left %v, %v", p.Away(), left, err)
+					t.Errorf("%s: left %v, %v", p.MoveAwayCommand(), left, err)
 				}
 			}
 			for _, to := range []string{"before", "before-2"} {

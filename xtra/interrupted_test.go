@@ -61,7 +61,7 @@ func TestConflictingFilesArePutAside(t *testing.T) {
 			put(t, p.DataDir, map[string]string{name: "stray"})
 		}
 		var aside []string
-		p.Aside = func(was, is string) {
+		p.OnMovedAside = func(was, is string) {
 			aside = append(aside, filepath.Base(was))
 			if _, err := os.Lstat(is); err != nil {
 				t.Error(err)
@@ -94,7 +94,7 @@ func TestConflictingFilesArePutAside(t *testing.T) {
 func TestNoMountPointAnyMore(t *testing.T) {
 	p := stopAt(t, "move mysql.ibd")
 	p.mounted = false
-	if !p.Interrupted() || !errors.Is(p.Clean(), ErrPlace) {
+	if !p.Interrupted() || !errors.Is(p.Clean(), ErrNotReplaceable) {
 		t.Error("the journal is not seen")
 	}
 	if swapped, err := p.Recover(); !swapped || err != nil || whole(t, p.DataDir) != "v2" || whole(t, p.DataDir+".old") != "v1" {
@@ -111,10 +111,10 @@ func TestRecoverWithMissingDisk(t *testing.T) {
 	p.mounted = false
 	refused := func(p Place, says string) {
 		t.Helper()
-		if _, err := p.Recover(); !errors.Is(err, ErrAway) || !strings.Contains(err.Error(), says) {
+		if _, err := p.Recover(); !errors.Is(err, ErrDiskMissing) || !strings.Contains(err.Error(), says) {
 			t.Errorf("Recover: %v", err)
 		}
-		if err := p.Clean(); !errors.Is(err, ErrAway) || !p.Interrupted() {
+		if err := p.Clean(); !errors.Is(err, ErrDiskMissing) || !p.Interrupted() {
 			t.Errorf("Clean: %v", err)
 		}
 	}
@@ -239,7 +239,7 @@ func TestReadOnlyDisk(t *testing.T) {
 			if _, err := p.Recover(); !errors.Is(err, unix.EROFS) || !p.Interrupted() {
 				t.Errorf("got %v", err)
 			}
-			if err := p.Check(); !errors.Is(err, ErrPlace) {
+			if err := p.Check(); !errors.Is(err, ErrNotReplaceable) {
 				t.Errorf("Check: %v", err)
 			}
 			must(t, unix.Mount("", p.DataDir, "", unix.MS_REMOUNT, ""))

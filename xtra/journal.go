@@ -56,7 +56,7 @@ func (m move) later() []move {
 	return []move{emptied, back, backEmptied}
 }
 
-func (p Place) hidden(name string) string { return filepath.Join(p.Real(), Hidden, name) }
+func (p Place) hidden(name string) string { return filepath.Join(p.RealPath(), Hidden, name) }
 
 // begin writes the journal, durably, before anything is moved.
 func (mv mover) begin(m move) error {
@@ -151,7 +151,7 @@ func (mv mover) writeMarker() {
 	if err != nil {
 		return
 	}
-	_, err = f.WriteString(mv.place.Real() + "\n")
+	_, err = f.WriteString(mv.place.RealPath() + "\n")
 	if errors.Join(err, f.Sync(), f.Close()) != nil {
 		_ = os.Remove(mv.markerFile())
 		return
@@ -175,7 +175,7 @@ func (mv mover) readJournal() (m move, found bool, err error) {
 	return m, true, nil
 }
 
-// checkMarker returns ErrAway if the marker points to a journal outside the current data directory.
+// checkMarker returns ErrDiskMissing if the marker points to a journal outside the current data directory.
 func (mv mover) checkMarker() error {
 	text, err := os.ReadFile(mv.markerFile())
 	dir := strings.TrimSuffix(string(text), "\n")
@@ -184,19 +184,19 @@ func (mv mover) checkMarker() error {
 	}
 	unless := "; if the data are no longer needed, remove " + mv.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {
-		return fmt.Errorf("%w: a move in %s was interrupted, and %s now resolves to %s: point it back%s", ErrAway, dir, mv.place.DataDir, mv.place.Real(), unless)
+		return fmt.Errorf("%w: a move in %s was interrupted, and %s now resolves to %s: point it back%s", ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), unless)
 	}
-	if isMount(dir) || mv.place.mounted && dir == mv.place.Real() {
+	if isMount(dir) || mv.place.mounted && dir == mv.place.RealPath() {
 		return nil // the move never began, or has finished
 	}
-	return fmt.Errorf("%w: a move in %s was interrupted, and no disk is mounted there: mount it%s", ErrAway, dir, unless)
+	return fmt.Errorf("%w: a move in %s was interrupted, and no disk is mounted there: mount it%s", ErrDiskMissing, dir, unless)
 }
 
 // checkIdle fails during a move, when the hidden directory may hold the only copy of the data.
 func (mv mover) checkIdle() error {
 	_, found, err := mv.readJournal()
 	if found {
-		err = fmt.Errorf("%w now: some of them are in %s, and Recover has to finish that", ErrPlace, mv.place.hidden(""))
+		err = fmt.Errorf("%w now: some of them are in %s, and Recover has to finish that", ErrNotReplaceable, mv.place.hidden(""))
 	}
 	return err
 }

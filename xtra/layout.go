@@ -22,9 +22,9 @@ const Hidden = ".ha"
 // maxLinks stops a loop of symbolic links.
 const maxLinks = 40
 
-// Real returns DataDir, following it if it is a symbolic link. The result need not exist: it is
+// RealPath returns DataDir, following it if it is a symbolic link. The result need not exist: it is
 // missing between the two renames of a swap.
-func (p Place) Real() string {
+func (p Place) RealPath() string {
 	path := filepath.Clean(p.DataDir)
 	for range maxLinks {
 		to, err := os.Readlink(path)
@@ -44,25 +44,25 @@ func (p Place) Real() string {
 	return path
 }
 
-// Inside reports whether the data directory is a mount point. A mount point cannot be renamed,
+// IsMountPoint reports whether the data directory is a mount point. A mount point cannot be renamed,
 // and its siblings are on another disk.
-func (p Place) Inside() bool { return p.mounted || isMount(p.Real()) }
+func (p Place) IsMountPoint() bool { return p.mounted || isMount(p.RealPath()) }
 
-// Beside returns a path on the same disk as the data but not part of them: DATA.old for ".old",
+// WorkDir returns a path on the same disk as the data but not part of them: DATA.old for ".old",
 // or DATA/.ha/old if the data directory is a mount point.
-func (p Place) Beside(suffix string) string {
-	dir := p.Real()
-	if p.Inside() {
+func (p Place) WorkDir(suffix string) string {
+	dir := p.RealPath()
+	if p.IsMountPoint() {
 		return filepath.Join(dir, Hidden, strings.TrimPrefix(suffix, "."))
 	}
 	return dir + suffix
 }
 
-// Above returns the parent directory of the paths from Beside. On a mount point it creates
+// MakeWorkParent returns the parent directory of the paths from Beside. On a mount point it creates
 // that directory with the owner of the data directory.
-func (p Place) Above() (string, error) {
-	dir := p.Real()
-	if !p.Inside() {
+func (p Place) MakeWorkParent() (string, error) {
+	dir := p.RealPath()
+	if !p.IsMountPoint() {
 		return filepath.Dir(dir), nil
 	}
 	hidden := filepath.Join(dir, Hidden)
@@ -90,19 +90,19 @@ func mkdirLike(dir, like string) error {
 	return nil
 }
 
-// Check returns ErrPlace unless the data can be replaced. The parent directory (or the mount point
+// Check returns ErrNotReplaceable unless the data can be replaced. The parent directory (or the mount point
 // itself) must be writable, and no other file system may be mounted among the data.
 func (p Place) Check() error {
-	dir := p.Real()
+	dir := p.RealPath()
 	here, err := os.Lstat(dir)
 	if err != nil {
 		return err
 	}
 	if !here.IsDir() {
-		return fmt.Errorf("%w: %s is not a directory", ErrPlace, dir)
+		return fmt.Errorf("%w: %s is not a directory", ErrNotReplaceable, dir)
 	}
 	writable := filepath.Dir(dir)
-	if p.Inside() {
+	if p.IsMountPoint() {
 		writable = dir
 	}
 	mounts, err := mountsBelow(dir)
@@ -111,13 +111,13 @@ func (p Place) Check() error {
 	}
 	for _, path := range mounts {
 		name, _, _ := strings.Cut(strings.TrimPrefix(path, dir+"/"), "/")
-		if p.Inside() && name != Hidden && isOperatorFile(dir, name) {
+		if p.IsMountPoint() && name != Hidden && isOperatorFile(dir, name) {
 			continue // an operator's directory is not moved
 		}
-		return fmt.Errorf("%w: a separate disk is mounted on %s and would not be replaced: stop mysqld, unmount the disk and copy its contents into that directory; or, if it holds no MySQL data, mount it outside %s", ErrPlace, path, dir)
+		return fmt.Errorf("%w: a separate disk is mounted on %s and would not be replaced: stop mysqld, unmount the disk and copy its contents into that directory; or, if it holds no MySQL data, mount it outside %s", ErrNotReplaceable, path, dir)
 	}
 	if err := unix.Access(writable, unix.W_OK|unix.X_OK); err != nil {
-		return fmt.Errorf("%w: %s cannot be written: %w", ErrPlace, writable, err)
+		return fmt.Errorf("%w: %s cannot be written: %w", ErrNotReplaceable, writable, err)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func TestCheckRefuses(t *testing.T) {
 	put(t, dir, map[string]string{"file": ""})
 	must(t, os.Symlink("circle", filepath.Join(dir, "circle")))
 	for _, name := range []string{"file", "circle"} {
-		if err := (Place{DataDir: filepath.Join(dir, name)}).Prepare(); !errors.Is(err, ErrPlace) {
+		if err := (Place{DataDir: filepath.Join(dir, name)}).Prepare(); !errors.Is(err, ErrNotReplaceable) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -52,15 +52,15 @@ func TestMountPoint(t *testing.T) {
 	put(t, filepath.Join(dir, "elsewhere"), server("v1"))
 	must(t, os.Mkdir(data, 0o750))
 	p := Place{DataDir: data}
-	if p.Inside() {
+	if p.IsMountPoint() {
 		t.Error("an ordinary directory is taken for a mount point")
 	}
 	if err := unix.Mount(filepath.Join(dir, "elsewhere"), data, "", unix.MS_BIND, ""); err != nil {
 		t.Skipf("MOUNTS ARE REFUSED HERE (%v): not tried on a real one", err)
 	}
 	t.Cleanup(func() { must(t, unix.Unmount(data, unix.MNT_DETACH)) })
-	if !p.Inside() || p.Old() != filepath.Join(data, Hidden, "old") {
-		t.Errorf("%v, %s", p.Inside(), p.Old())
+	if !p.IsMountPoint() || p.Old() != filepath.Join(data, Hidden, "old") {
+		t.Errorf("%v, %s", p.IsMountPoint(), p.Old())
 	}
 	must(t, run(t, p, "v2"))
 	if got, old := whole(t, data), whole(t, p.Old()); got != "v2" || old != "v1" {
@@ -69,7 +69,7 @@ func TestMountPoint(t *testing.T) {
 	schema := filepath.Join(data, "app")
 	must(t, unix.Mount(filepath.Join(p.Old(), "app"), schema, "", unix.MS_BIND, ""))
 	defer func() { must(t, unix.Unmount(schema, unix.MNT_DETACH)) }()
-	if err := p.Check(); !errors.Is(err, ErrPlace) {
+	if err := p.Check(); !errors.Is(err, ErrNotReplaceable) {
 		t.Errorf("a disk among the data: %v", err)
 	}
 }
@@ -118,7 +118,7 @@ func TestMountsBelow(t *testing.T) {
 		}
 		err := p.Prepare()
 		must(t, unix.Unmount(on, unix.MNT_DETACH))
-		if !tc.refused && err != nil || tc.refused && (!errors.Is(err, ErrPlace) || !strings.Contains(err.Error(), on) || !strings.Contains(err.Error(), "unmount")) {
+		if !tc.refused && err != nil || tc.refused && (!errors.Is(err, ErrNotReplaceable) || !strings.Contains(err.Error(), on) || !strings.Contains(err.Error(), "unmount")) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, err := os.Lstat(p.clone()); tc.refused && err == nil {

@@ -109,15 +109,15 @@ func (mv mover) moveOut(out string) error {
 	if err := mv.place.clearPath(out); err != nil {
 		return err
 	}
-	if err := mkdirLike(mv.place.hidden(out), mv.place.Real()); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := mkdirLike(mv.place.hidden(out), mv.place.RealPath()); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	names, err := mv.dataEntries()
 	if err != nil {
 		return err
 	}
-	return mv.moveAll(systemFirst(names), mv.place.Real(), mv.place.hidden(out), func(name string) (bool, error) {
-		return false, mv.place.putAside(filepath.Join(mv.place.Real(), name))
+	return mv.moveAll(systemFirst(names), mv.place.RealPath(), mv.place.hidden(out), func(name string) (bool, error) {
+		return false, mv.place.putAside(filepath.Join(mv.place.RealPath(), name))
 	})
 }
 
@@ -134,9 +134,9 @@ func (mv mover) moveIn(m *move) error {
 	}
 	names = systemFirst(names)
 	slices.Reverse(names)
-	err = mv.moveAll(names, mv.place.hidden(m.In), mv.place.Real(), func(name string) (bool, error) {
-		taken := filepath.Join(mv.place.Real(), name)
-		if m.Out != "" && isOperatorFile(mv.place.Real(), name) { // keepOperatorFiles moves it back later
+	err = mv.moveAll(names, mv.place.hidden(m.In), mv.place.RealPath(), func(name string) (bool, error) {
+		taken := filepath.Join(mv.place.RealPath(), name)
+		if m.Out != "" && isOperatorFile(mv.place.RealPath(), name) { // keepOperatorFiles moves it back later
 			if err := renameNew(taken, filepath.Join(mv.place.hidden(m.Out), name)); !errors.Is(err, unix.EEXIST) && !absent(err) {
 				return true, err
 			}
@@ -205,8 +205,8 @@ func (p Place) clearPath(name string) error {
 func (p Place) putAside(path string) error {
 	dir := p.hidden("aside")
 	if path == p.hidden("") {
-		dir = p.Real()
-	} else if err := mkdirLike(dir, p.Real()); err != nil && !errors.Is(err, fs.ErrExist) {
+		dir = p.RealPath()
+	} else if err := mkdirLike(dir, p.RealPath()); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	for n := 1; ; n++ {
@@ -215,8 +215,8 @@ func (p Place) putAside(path string) error {
 		if errors.Is(err, unix.EEXIST) {
 			continue
 		}
-		if err == nil && p.Aside != nil {
-			p.Aside(path, to)
+		if err == nil && p.OnMovedAside != nil {
+			p.OnMovedAside(path, to)
 		}
 		return err
 	}
@@ -224,7 +224,7 @@ func (p Place) putAside(path string) error {
 
 // dataEntries lists the entries of the data directory that belong to MySQL.
 func (mv mover) dataEntries() ([]string, error) {
-	dir := mv.place.Real()
+	dir := mv.place.RealPath()
 	names, err := namesIn(dir)
 	return slices.DeleteFunc(names, func(name string) bool { return isOperatorFile(dir, name) }), err
 }

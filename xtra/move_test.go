@@ -160,11 +160,11 @@ func TestHalfMovedIsLeftAlone(t *testing.T) {
 		put(t, p.DataDir, server("v1"))
 		stop(t, p, at)
 		for name, do := range map[string]func() error{"Swap": p.Swap, "Prepare": p.Prepare, "Undo": p.Undo, "Empty": p.Empty, "KeepOld": p.KeepOld, "Clean": p.Clean} {
-			if err := do(); !errors.Is(err, ErrPlace) && !errors.Is(err, ErrNoCopy) {
+			if err := do(); !errors.Is(err, ErrNotReplaceable) && !errors.Is(err, ErrNoCopy) {
 				t.Errorf("%s, %s: %v", at, name, err)
 			}
 		}
-		if done, err := p.Sweep(func() bool { return true }); at != "moved" && (done || !errors.Is(err, ErrPlace)) {
+		if done, err := p.Sweep(func() bool { return true }); at != "moved" && (done || !errors.Is(err, ErrNotReplaceable)) {
 			t.Errorf("%s, Sweep: %v, %v", at, done, err)
 		}
 		if _, err := p.Recover(); err != nil || whole(t, p.DataDir) != "v2" || whole(t, p.Old()) != "v1" {

@@ -87,7 +87,7 @@ func (p Place) Empty() error {
 		return err
 	}
 	for _, e := range entries {
-		if Stays(e.Name()) {
+		if IgnoredByServer(e.Name()) {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(p.DataDir, e.Name())); err != nil {
@@ -103,9 +103,9 @@ func (p Place) MayEmpty() error {
 	if err := cmp.Or(p.Check(), p.mover().checkIdle()); err != nil {
 		return err
 	}
-	theirs, err := p.OfPeople()
+	theirs, err := p.OperatorFiles()
 	if err == nil && len(theirs) > 0 {
-		err = fmt.Errorf("%w in place: there are files among them that are not MySQL's (%s): move them out of %s first", ErrPlace, strings.Join(theirs, ", "), p.DataDir)
+		err = fmt.Errorf("%w in place: there are files among them that are not MySQL's (%s): move them out of %s first", ErrNotReplaceable, strings.Join(theirs, ", "), p.DataDir)
 	}
 	return err
 }
@@ -238,7 +238,7 @@ func (p Place) KeepOld() error {
 		return err
 	}
 	for n := 1; n <= maxKept; n++ {
-		err := renameNew(p.Old(), p.Beside(".kept-"+strconv.Itoa(n)))
+		err := renameNew(p.Old(), p.WorkDir(".kept-"+strconv.Itoa(n)))
 		if !errors.Is(err, unix.EEXIST) {
 			return errors.Join(err, p.syncParent())
 		}
@@ -249,7 +249,7 @@ func (p Place) KeepOld() error {
 // MayKeep returns ErrKept if KeepOld would.
 func (p Place) MayKeep() error {
 	for n := 1; n <= maxKept; n++ {
-		if found, err := exists(p.Beside(".kept-" + strconv.Itoa(n))); err != nil || !found {
+		if found, err := exists(p.WorkDir(".kept-" + strconv.Itoa(n))); err != nil || !found {
 			return err
 		}
 	}
@@ -257,7 +257,7 @@ func (p Place) MayKeep() error {
 }
 
 func (p Place) errKept() error {
-	return fmt.Errorf("%w: inspect %s and remove those that are not needed", ErrKept, p.Beside(".kept-*"))
+	return fmt.Errorf("%w: inspect %s and remove those that are not needed", ErrKept, p.WorkDir(".kept-*"))
 }
 
 // Undo replaces a bad copy with Old. mysqld must be stopped.
@@ -268,14 +268,14 @@ func (p Place) Undo() error {
 	if _, err := os.Lstat(p.Old()); err != nil {
 		return err
 	}
-	if p.Inside() {
+	if p.IsMountPoint() {
 		if err := p.mover().exchange(move{Out: "gone", In: "old"}); err != nil {
 			return err
 		}
 		return p.removeGone()
 	}
 	// Exchange atomically, so that the data directory is never missing.
-	err := unix.Renameat2(unix.AT_FDCWD, p.Old(), unix.AT_FDCWD, p.Real(), unix.RENAME_EXCHANGE)
+	err := unix.Renameat2(unix.AT_FDCWD, p.Old(), unix.AT_FDCWD, p.RealPath(), unix.RENAME_EXCHANGE)
 	if errors.Is(err, unix.EINVAL) {
 		return p.undoByRenames()
 	}
@@ -290,10 +290,10 @@ func (p Place) Undo() error {
 
 // undoByRenames is for file systems without RENAME_EXCHANGE. Recover finishes it after a crash.
 func (p Place) undoByRenames() error {
-	if err := os.Rename(p.Real(), p.gone()); err != nil {
+	if err := os.Rename(p.RealPath(), p.gone()); err != nil {
 		return err
 	}
-	if err := os.Rename(p.Old(), p.Real()); err != nil {
+	if err := os.Rename(p.Old(), p.RealPath()); err != nil {
 		return err
 	}
 	if err := p.syncParent(); err != nil {
@@ -316,7 +316,7 @@ func Schemas(dir string) ([]string, error) {
 	var out []string
 	for _, e := range entries {
 		name := e.Name()
-		if e.IsDir() && !strings.HasPrefix(name, "#") && !Stays(name) && name != "mysql" && name != "sys" && name != "performance_schema" && !isOperatorFile(dir, name) {
+		if e.IsDir() && !strings.HasPrefix(name, "#") && !IgnoredByServer(name) && name != "mysql" && name != "sys" && name != "performance_schema" && !isOperatorFile(dir, name) {
 			out = append(out, name)
 		}
 	}

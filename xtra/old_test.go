@@ -11,8 +11,8 @@ func placeWith(t *testing.T, dirs ...string) Place {
 	t.Helper()
 	p := Place{DataDir: filepath.Join(t.TempDir(), "data")}
 	for _, suffix := range dirs {
-		must(t, os.MkdirAll(p.Beside(suffix), 0o750))
-		must(t, os.WriteFile(filepath.Join(p.Beside(suffix), "ibdata1"), []byte(suffix), 0o600))
+		must(t, os.MkdirAll(p.WorkDir(suffix), 0o750))
+		must(t, os.WriteFile(filepath.Join(p.WorkDir(suffix), "ibdata1"), []byte(suffix), 0o600))
 	}
 	return p
 }
@@ -164,7 +164,7 @@ func TestEmptyKeepsOperatorFiles(t *testing.T) {
 		put(t, p.DataDir, server("v2"))
 		put(t, p.DataDir, theirs)
 		put(t, p.Old(), server("v1"))
-		if err := p.Empty(); !errors.Is(err, ErrPlace) || whole(t, p.DataDir) != "v2" {
+		if err := p.Empty(); !errors.Is(err, ErrNotReplaceable) || whole(t, p.DataDir) != "v2" {
 			t.Errorf("with files of theirs: %v", err)
 		}
 		must(t, os.Remove(filepath.Join(p.DataDir, "dump.sql")))

@@ -26,8 +26,8 @@ var serverFiles = []string{
 
 func isServerFile(name string) bool { return matches(name, serverFiles) }
 
-// Stays reports whether mysqld ignores an entry of its data directory, even with --initialize.
-func Stays(name string) bool {
+// IgnoredByServer reports whether mysqld ignores an entry of its data directory, even with --initialize.
+func IgnoredByServer(name string) bool {
 	return name == "lost+found" || strings.HasPrefix(name, ".") && !strings.HasPrefix(name, ".ha_") && name != ".rocksdb"
 }
 
@@ -56,7 +56,7 @@ func matches(name string, patterns []string) bool {
 
 // isOperatorFile reports whether an entry of a data directory is not part of MySQL's data.
 func isOperatorFile(dir, name string) bool {
-	if Stays(name) {
+	if IgnoredByServer(name) {
 		return true
 	}
 	if slices.Contains(systemFiles, name) || slices.Contains(systemSchemas, name) || name[0] == '#' {
@@ -87,13 +87,13 @@ func isServerDir(names []string) bool {
 	return has(optionFiles...) || has("*.index") && has("*.[0-9][0-9][0-9][0-9][0-9][0-9]", "*.[0-9][0-9][0-9][0-9][0-9][0-9][0-9]")
 }
 
-// OfPeople lists an operator's files in the data directory, without those that mysqld ignores.
-func (p Place) OfPeople() ([]string, error) {
-	dir := p.Real()
+// OperatorFiles lists an operator's files in the data directory, without those that mysqld ignores.
+func (p Place) OperatorFiles() ([]string, error) {
+	dir := p.RealPath()
 	entries, err := os.ReadDir(dir)
 	var out []string
 	for _, e := range entries {
-		if name := e.Name(); !Stays(name) && isOperatorFile(dir, name) {
+		if name := e.Name(); !IgnoredByServer(name) && isOperatorFile(dir, name) {
 			out = append(out, name)
 		}
 	}
@@ -114,7 +114,7 @@ func (p Place) keepOperatorFiles(from string) error {
 		if !isOperatorFile(from, e.Name()) {
 			continue
 		}
-		to := filepath.Join(p.Real(), e.Name())
+		to := filepath.Join(p.RealPath(), e.Name())
 		err := renameNew(filepath.Join(from, e.Name()), to)
 		for n := 1; errors.Is(err, unix.EEXIST) && n < 100; n++ {
 			err = renameNew(filepath.Join(from, e.Name()), fmt.Sprintf("%s.was-%d", to, n))

@@ -36,7 +36,7 @@ func TestOperatorDirectories(t *testing.T) {
 		p := Place{DataDir: filepath.Join(t.TempDir(), "data"), mounted: mounted}
 		put(t, p.DataDir, server("v1"))
 		put(t, p.DataDir, map[string]string{"logs/slow.log": "theirs", "mysqld-auto.cnf.before-ha": "v1"})
-		if names, err := p.OfPeople(); fmt.Sprint(names) != "[logs]" || err != nil {
+		if names, err := p.OperatorFiles(); fmt.Sprint(names) != "[logs]" || err != nil {
 			t.Errorf("%v, %v", names, err)
 		}
 		for _, version := range []string{"v2", "v3"} {

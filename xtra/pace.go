@@ -50,8 +50,8 @@ func (p *Paced) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Pushed runs write and meanwhile flushes the files below dir to the disk.
-func Pushed(ctx context.Context, dir string, write func() error) error {
+// WithWriteback runs write and meanwhile flushes the files below dir to the disk.
+func WithWriteback(ctx context.Context, dir string, write func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go push(ctx, dir) // not awaited: the disk may hang

@@ -14,7 +14,7 @@ import (
 )
 
 // Every bulk write leaves a reserve free on its file system, for mysqld and the Raft store.
-// CheckRoom refuses work whose size is known, a Meter guards a loop that writes, and Watch
+// CheckSpace refuses work whose size is known, a Meter guards a loop that writes, and Watch
 // guards work that another process does.
 const (
 	reserveShare = 20 // 5% of the file system
@@ -26,9 +26,9 @@ const (
 	watchSamples = int(time.Second / watchEvery)
 )
 
-// ErrNoRoom means that a write would use the reserve. Errors that match it also match
+// ErrNoSpace means that a write would use the reserve. Errors that match it also match
 // ENOSPC, so code that handles a full disk handles them too.
-var ErrNoRoom = errors.New("not enough disk space")
+var ErrNoSpace = errors.New("not enough disk space")
 
 // Space describes a file system, in bytes.
 type Space struct {
@@ -64,19 +64,19 @@ type roomError struct {
 }
 
 func (e *roomError) Error() string {
-	text := fmt.Sprintf("%v in %s: %s are free, and ha leaves %s for MySQL and the Raft store", ErrNoRoom, e.dir, megabytes(e.space.Free), megabytes(e.space.Reserve))
+	text := fmt.Sprintf("%v in %s: %s are free, and ha leaves %s for MySQL and the Raft store", ErrNoSpace, e.dir, megabytes(e.space.Free), megabytes(e.space.Reserve))
 	if e.need >= meterStep {
 		text += fmt.Sprintf("; %s more are to be written", megabytes(e.need))
 	}
 	return text
 }
 
-func (e *roomError) Unwrap() []error { return []error{ErrNoRoom, unix.ENOSPC} }
+func (e *roomError) Unwrap() []error { return []error{ErrNoSpace, unix.ENOSPC} }
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// CheckRoom returns ErrNoRoom unless need more bytes in dir leave the reserve free.
-func CheckRoom(dir string, need int64) error {
+// CheckSpace returns ErrNoSpace unless need more bytes in dir leave the reserve free.
+func CheckSpace(dir string, need int64) error {
 	_, err := checkRoom(dir, need)
 	return err
 }
@@ -96,7 +96,7 @@ type Meter struct {
 	credit int64 // bytes that may be written before the next check
 }
 
-// Take is called before n bytes are written. It returns ErrNoRoom if they would use the
+// Take is called before n bytes are written. It returns ErrNoSpace if they would use the
 // reserve, and succeeds again as soon as there is room.
 func (m *Meter) Take(n int) error {
 	if m.credit -= int64(n); m.credit > 0 {
@@ -114,20 +114,20 @@ func (m *Meter) Take(n int) error {
 }
 
 // Watch runs write, which fills dir directly or through another process, and cancels its
-// context when the file system is about to reach the reserve. It then returns ErrNoRoom.
+// context when the file system is about to reach the reserve. It then returns ErrNoSpace.
 // Removing what was written is up to the caller.
 //
 // A writer needs time to stop, so Watch acts early by the amount that was used in the last
 // second, up to the size of the reserve.
 func Watch(ctx context.Context, dir string, write func(context.Context) error) error {
-	if err := CheckRoom(dir, 0); err != nil {
+	if err := CheckSpace(dir, 0); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go watch(ctx, dir, cancel) // not awaited: statfs blocks on a hung mount
 	err := write(ctx)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrNoRoom) {
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrNoSpace) {
 		return cause
 	}
 	return err

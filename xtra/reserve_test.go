@@ -24,8 +24,8 @@ func smallDisk(t *testing.T) string {
 
 func TestCheckRoom(t *testing.T) {
 	dir := filepath.Join(smallDisk(t), "not", "made", "yet")
-	must(t, CheckRoom(dir, 38<<20))
-	if err := CheckRoom(dir, 38<<20+1); !errors.Is(err, ErrNoRoom) || !errors.Is(err, unix.ENOSPC) {
+	must(t, CheckSpace(dir, 38<<20))
+	if err := CheckSpace(dir, 38<<20+1); !errors.Is(err, ErrNoSpace) || !errors.Is(err, unix.ENOSPC) {
 		t.Fatalf("a write into the reserve: %v", err)
 	}
 }
@@ -60,11 +60,11 @@ func TestWatchStopsAWriter(t *testing.T) {
 			return nil
 		}
 	})
-	if !errors.Is(err, ErrNoRoom) {
+	if !errors.Is(err, ErrNoSpace) {
 		t.Fatalf("a writer in the reserve: %v", err)
 	}
 	err = Watch(t.Context(), dir, func(context.Context) error { return errors.New("it was started") })
-	if !errors.Is(err, ErrNoRoom) {
+	if !errors.Is(err, ErrNoSpace) {
 		t.Fatalf("a start without room: %v", err)
 	}
 }

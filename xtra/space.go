@@ -1,9 +1,7 @@
 package xtra
 
 import (
-	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 )
@@ -11,26 +9,26 @@ import (
 // Space describes the file system on which copies of the data are made.
 func (p Place) Space() (Space, error) { return SpaceOf(p.spaceDir()) }
 
-// CheckRoom returns ErrNoRoom unless need more bytes fit beside the data.
-func (p Place) CheckRoom(need int64) error { return CheckRoom(p.spaceDir(), need) }
+// CheckSpace returns ErrNoSpace unless need more bytes fit beside the data.
+func (p Place) CheckSpace(need int64) error { return CheckSpace(p.spaceDir(), need) }
 
 func (p Place) spaceDir() string {
-	if p.Inside() {
-		return p.Real()
+	if p.IsMountPoint() {
+		return p.RealPath()
 	}
-	return filepath.Dir(p.Real())
+	return filepath.Dir(p.RealPath())
 }
 
 // DataSize returns the disk usage of the tablespaces. It walks the directory, so call it rarely.
 func (p Place) DataSize() int64 {
-	return diskUsage(p.Real(), func(name string) bool {
+	return diskUsage(p.RealPath(), func(name string) bool {
 		return strings.HasSuffix(name, ".ibd") || strings.HasPrefix(name, "ibdata") || strings.HasPrefix(name, "undo_") || strings.HasSuffix(name, ".ibu")
 	})
 }
 
 // OldSize returns the disk usage of Old and the kept directories.
 func (p Place) OldSize() int64 {
-	dirs, _ := filepath.Glob(p.Beside(".kept-*"))
+	dirs, _ := filepath.Glob(p.WorkDir(".kept-*"))
 	var n int64
 	for _, dir := range append(dirs, p.Old()) {
 		n += diskUsage(dir, func(string) bool { return true })
@@ -54,18 +52,4 @@ func diskUsage(dir string, counts func(name string) bool) int64 {
 		return nil
 	})
 	return n
-}
-
-// TryRoom tests for free space by writing, syncing and removing a file of the given size. Some
-// file systems report that they are full only on sync.
-func TryRoom(dir string, bytes int) error {
-	path := filepath.Join(dir, "room")
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	if _, err = f.Write(make([]byte, bytes)); err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close(), os.Remove(path))
 }

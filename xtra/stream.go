@@ -28,8 +28,8 @@ const (
 
 // Errors for use with errors.Is.
 var (
-	// ErrCutShort means that a stream has no end note.
-	ErrCutShort = errors.New("stream ended too early")
+	// ErrTruncated means that a stream has no end note.
+	ErrTruncated = errors.New("stream ended too early")
 	// ErrDiffers means that a file does not match its recorded size or checksum.
 	ErrDiffers = errors.New("differs")
 )
@@ -174,7 +174,7 @@ func copySum(ctx context.Context, dst io.Writer, src io.Reader, progress func(n 
 }
 
 // Receive writes the files of a stream to the empty directory dir and returns their list and the
-// end note, or ErrCutShort. note receives every other note and can abort with an error. progress
+// end note, or ErrTruncated. note receives every other note and can abort with an error. progress
 // receives the size of each write. Nothing is synced: see Sync.
 func Receive(ctx context.Context, in io.Reader, dir string, note func(kind string, text []byte) error, progress func(n int64)) (Tree, []byte, error) {
 	t := Tree{Dirs: []string{}, Files: []File{}}
@@ -212,7 +212,7 @@ func receive(in io.Reader, note func(kind string, text []byte) error, entry func
 	for r := tar.NewReader(comp); ; {
 		h, err := r.Next()
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, ErrCutShort
+			return nil, ErrTruncated
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read stream: %w", err)
@@ -246,7 +246,7 @@ func writeFile(ctx context.Context, name string, r io.Reader, progress func(n in
 	defer out.Close()
 	sum, err := copySum(ctx, &Paced{File: out}, r, progress)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = ErrCutShort
+		err = ErrTruncated
 	}
 	if err != nil {
 		return File{}, err

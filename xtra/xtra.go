@@ -34,16 +34,16 @@ import (
 
 // Errors for use with errors.Is.
 var (
-	// ErrPlace means that the data directory cannot be replaced.
-	ErrPlace = errors.New("the data cannot be replaced")
+	// ErrNotReplaceable means that the data directory cannot be replaced.
+	ErrNotReplaceable = errors.New("the data cannot be replaced")
 	// ErrIncomplete means that a copy lacks required files.
 	ErrIncomplete = errors.New("copy is not complete")
 	// ErrNoCopy means that there is no verified copy to swap in.
 	ErrNoCopy = errors.New("no verified copy")
 	// ErrDataGone means that a data directory that once existed is missing.
 	ErrDataGone = errors.New("data directory is gone")
-	// ErrAway means that the disk with an interrupted move is not mounted.
-	ErrAway = errors.New("the data are on a disk that is not here")
+	// ErrDiskMissing means that the disk with an interrupted move is not mounted.
+	ErrDiskMissing = errors.New("the data are on a disk that is not here")
 )
 
 // Progress receives the number of bytes copied and an estimate of the total.
@@ -60,17 +60,17 @@ type Place struct {
 	// Step is a test hook, called with the name of the next step. An error simulates a crash there.
 	Step func(next string) error
 	// Aside, if set, receives the old and new path of an unknown file that was moved out of the way.
-	Aside func(was, is string)
+	OnMovedAside func(was, is string)
 
 	mounted bool // treat DataDir as a mount point
 }
 
-func (p Place) clone() string { return p.Beside(".clone") }
-func (p Place) fresh() string { return p.Beside(".new") }
-func (p Place) gone() string  { return p.Beside(".gone") }
+func (p Place) clone() string { return p.WorkDir(".clone") }
+func (p Place) fresh() string { return p.WorkDir(".new") }
+func (p Place) gone() string  { return p.WorkDir(".gone") }
 
 // Old is where Swap leaves the data that it replaced.
-func (p Place) Old() string { return p.Beside(".old") }
+func (p Place) Old() string { return p.WorkDir(".old") }
 
 // Scratch returns a temporary directory that is removed with the unfinished copy.
 func (p Place) Scratch() string { return filepath.Join(p.clone(), "scratch") }
@@ -93,21 +93,21 @@ func (p Place) Prepare() error {
 	if err := p.Clean(); err != nil {
 		return err
 	}
-	if _, err := p.Above(); err != nil {
+	if _, err := p.MakeWorkParent(); err != nil {
 		return err
 	}
-	return mkdirLike(p.clone(), p.Real()) // the parent may belong to another user than mysqld's
+	return mkdirLike(p.clone(), p.RealPath()) // the parent may belong to another user than mysqld's
 }
 
 // Take makes a copy with clone, verifies it and removes its server UUID. Swap then installs it.
-// Take returns ErrNoRoom if the disk reaches its reserve.
+// Take returns ErrNoSpace if the disk reaches its reserve.
 func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) error {
 	dir := p.Unfinished()
 	if err := p.step("copy"); err != nil {
 		return err
 	}
 	err := Watch(ctx, dir, func(ctx context.Context) error {
-		return Pushed(ctx, dir, func() error { return clone(ctx, dir, progress) })
+		return WithWriteback(ctx, dir, func() error { return clone(ctx, dir, progress) })
 	})
 	if err != nil {
 		return fmt.Errorf("copy: %w", err)
@@ -169,16 +169,16 @@ func (p Place) Swap() error {
 
 // install moves the data to Old and the verified copy to the data directory.
 func (p Place) install() error {
-	if p.Inside() {
+	if p.IsMountPoint() {
 		return p.mover().exchange(move{Out: "old", In: "new"})
 	}
-	if err := os.Rename(p.Real(), p.Old()); err != nil {
+	if err := os.Rename(p.RealPath(), p.Old()); err != nil {
 		return err
 	}
 	if err := p.step("in"); err != nil {
 		return err
 	}
-	if err := os.Rename(p.fresh(), p.Real()); err != nil {
+	if err := os.Rename(p.fresh(), p.RealPath()); err != nil {
 		return err
 	}
 	return p.syncParent()
@@ -187,7 +187,7 @@ func (p Place) install() error {
 // Recover finishes an interrupted swap or removes an interrupted copy, and reports whether it
 // swapped the copy in. Call it before mysqld starts, and never while a copy is being made.
 func (p Place) Recover() (swapped bool, err error) {
-	if swapped, err = p.recover(); err != nil || p.Inside() {
+	if swapped, err = p.recover(); err != nil || p.IsMountPoint() {
 		return swapped, err
 	}
 	return swapped, p.moveOldOut()
@@ -195,7 +195,7 @@ func (p Place) Recover() (swapped bool, err error) {
 
 func (p Place) recover() (swapped bool, err error) {
 	m, found, err := p.mover().readJournal()
-	if err == nil && (found || p.Inside()) {
+	if err == nil && (found || p.IsMountPoint()) {
 		err = p.clearPath("")
 	}
 	if err != nil {
@@ -211,7 +211,7 @@ func (p Place) recover() (swapped bool, err error) {
 	} else if err := p.mover().end(); err != nil {
 		return false, err
 	}
-	data, err := exists(p.Real())
+	data, err := exists(p.RealPath())
 	if err != nil {
 		return false, err
 	}
@@ -224,14 +224,14 @@ func (p Place) recover() (swapped bool, err error) {
 		return false, err
 	}
 	if data && fresh && old && p.recreatedEmpty() {
-		if err := errors.Join(p.removeGone(), os.Rename(p.Real(), p.gone())); err != nil {
+		if err := errors.Join(p.removeGone(), os.Rename(p.RealPath(), p.gone())); err != nil {
 			return false, err
 		}
 		data = false
 	}
 	switch {
 	case !data && fresh && old:
-		if err := os.Rename(p.fresh(), p.Real()); err != nil {
+		if err := os.Rename(p.fresh(), p.RealPath()); err != nil {
 			return false, err
 		}
 		swapped = true
@@ -243,7 +243,7 @@ func (p Place) recover() (swapped bool, err error) {
 		if gone, err := exists(p.gone()); err != nil || !gone {
 			return false, errors.Join(err, p.dataGone())
 		}
-		if err := errors.Join(os.Rename(p.Old(), p.Real()), p.syncParent()); err != nil {
+		if err := errors.Join(os.Rename(p.Old(), p.RealPath()), p.syncParent()); err != nil {
 			return false, err
 		}
 	case !data && fresh:
@@ -273,7 +273,7 @@ func (p Place) moveOldOut() error {
 		names = append(names, "kept-"+strconv.Itoa(n))
 	}
 	for _, name := range names {
-		err := renameNew(p.hidden(name), p.Beside("."+name))
+		err := renameNew(p.hidden(name), p.WorkDir("."+name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.EEXIST) {
 			return err
 		}
@@ -285,7 +285,7 @@ func (p Place) moveOldOut() error {
 // a swap, for example by tmpfiles.d at boot or by MySQL's package.
 func (p Place) recreatedEmpty() bool {
 	marked, err := exists(filepath.Join(p.fresh(), leaseFile))
-	if p.Inside() || !marked || err != nil {
+	if p.IsMountPoint() || !marked || err != nil {
 		return false
 	}
 	names, err := p.Contents()

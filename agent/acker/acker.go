@@ -35,7 +35,7 @@ type witnessLog struct {
 	log *witness.Log
 }
 
-func (w *witnessLog) ConfigureNode(c *node.Config) { c.Keeper = w.log }
+func (w *witnessLog) ConfigureNode(c *node.Config) { c.WitnessLog = w.log }
 
 func (w *witnessLog) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+api.PathCertificates, rpc.Get(func(context.Context) (mysqlctl.Certificates, error) {
@@ -78,7 +78,7 @@ func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID 
 			Marks: svc.logMarks(), Node: string(svc.ID), Password: svc.replicaPassword, TLS: sourceTLS, Log: svc.Log},
 		Wanted: func() bool {
 			s := svc.Cluster.State()
-			if s.Outside != nil && s.Outside.Receiver == svc.ID {
+			if s.External != nil && s.External.Receiver == svc.ID {
 				return false // a server outside the cluster relies on its replica's mysqld, as it did before
 			}
 			by := s.Policy.AcksBy
@@ -93,7 +93,7 @@ func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID 
 			if !s.ThrottleHelps(svc.ID) {
 				return 0
 			}
-			return s.Policy.MostTakeover()
+			return s.Policy.TakeoverLimit()
 		},
 		Account: func() (user, password string) {
 			s := svc.Cluster.State()
@@ -105,7 +105,7 @@ func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID 
 		return coded.Failed("the log of what the agent acknowledges, in %s: %w", dir, err)
 	}
 	c.Mysqld = s
-	c.Beside = append(c.Beside, s.Run)
+	c.Background = append(c.Background, s.Run)
 	return nil
 }
 

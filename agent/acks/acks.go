@@ -258,7 +258,7 @@ func (s *Server) begin(ctx context.Context) error {
 	mine := s.owner.text() == pos.ServerUUID
 	// A log that is behind mysqld is useless, and the source may have purged its next transactions.
 	if !mine || pos.Executed.Contains(has) && !has.Contains(pos.Executed) {
-		if err := s.own.BeginAnew(pos.Executed); err != nil {
+		if err := s.own.Reset(pos.Executed); err != nil {
 			return err
 		}
 	}
@@ -344,7 +344,7 @@ func (s *Server) dropLog(ctx context.Context) error {
 	if err != nil || s.beyond(pos).IsEmpty() {
 		return err
 	}
-	return s.own.BeginAnew(pos.Executed)
+	return s.own.Reset(pos.Executed)
 }
 
 // OfflineReceived includes what the agent received.

@@ -178,7 +178,7 @@ func (s *Server) tidy(_ context.Context, st *mysqlctl.Status) {
 	s.used = time.Now()
 	var err error
 	if !s.stillNeeded(st) {
-		err = s.own.BeginAnew(st.Executed)
+		err = s.own.Reset(st.Executed)
 	}
 	if err = errors.Join(err, s.own.Repair()); err != nil {
 		s.log.Debug("the agent's log cannot be written yet", "err", err)

@@ -71,9 +71,9 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, m
 		p.executed, p.moved = executed, now
 	}
 	moves := runs && now.Sub(p.moved) < blockedAfter
-	p.meter.Look(now.Sub(p.began), executed, backlog, moves)
+	p.meter.Update(now.Sub(p.began), executed, backlog, moves)
 	p.pause = 0
-	if most == 0 || !moves || backlog < raftfsm.FewBehind || p.meter.Rate == 0 {
+	if most == 0 || !moves || backlog < raftfsm.NegligibleBacklog || p.meter.Rate == 0 {
 		return
 	}
 	if late := float64(backlog)/p.meter.Rate/most.Seconds() - easeFrom; late > 0 {

@@ -69,7 +69,7 @@ func lastUnlogged(s raftfsm.State) time.Time {
 // primaryReport implements archive.Config.Primary.
 func primaryReport(ctx context.Context, client *http.Client, s raftfsm.State) *raftfsm.Report {
 	m, ok := s.Member(s.Primary)
-	if !ok || s.Outside != nil || s.Phase != raftfsm.PhaseSettled {
+	if !ok || s.External != nil || s.Phase != raftfsm.PhaseSettled {
 		return nil
 	}
 	if r := reportOf(ctx, client, m); r != nil && r.LeaseEpoch == s.Epoch && !r.SuperReadOnly {

@@ -100,9 +100,9 @@ func (s *twoCommits) History(context.Context) (executed, purged gtid.Set, err er
 	return s.purged, s.purged, nil
 }
 
-func (s *twoCommits) Dump(_ context.Context, _ gtid.Set, each func(binlog.Sent) error) error {
+func (s *twoCommits) Dump(_ context.Context, _ gtid.Set, each func(binlog.Event) error) error {
 	for range 2 {
-		if err := each(binlog.Sent{Begins: &binlog.Begun{}}); err != nil {
+		if err := each(binlog.Event{Begins: &binlog.TxHeader{}}); err != nil {
 			return err
 		}
 		s.purged = s.later
@@ -117,7 +117,7 @@ func TestArchiveDoesNotSpanAnImport(t *testing.T) {
 		source := fitSource{Source: &twoCommits{later: gtid.MustParse(later)}, state: func() raftfsm.State { return raftfsm.State{} },
 			fitness: func(raftfsm.Use) raftfsm.Refusal { return raftfsm.Refusal{} }}
 		got := 0
-		err := source.Dump(t.Context(), gtid.MustParse(own), func(s binlog.Sent) error {
+		err := source.Dump(t.Context(), gtid.MustParse(own), func(s binlog.Event) error {
 			if s.Begins != nil {
 				got++
 			}

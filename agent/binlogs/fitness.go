@@ -41,9 +41,9 @@ func (f fitSource) History(ctx context.Context) (executed, purged gtid.Set, err 
 }
 
 // Dump ends when the server is no longer fit, or its logs may leave something out.
-func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(binlog.Sent) error) error {
+func (f fitSource) Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error {
 	var checked, compared time.Time
-	return f.Source.Dump(ctx, have, func(s binlog.Sent) error {
+	return f.Source.Dump(ctx, have, func(s binlog.Event) error {
 		if (s.Begins != nil || s.Idle) && time.Since(checked) > archiveCheckEvery {
 			if err := f.check(false); err != nil {
 				return err

@@ -207,7 +207,7 @@ func memberAt(s *raftfsm.State, host string, port int) int {
 // of returns how to verify the mysqld at an address. why is set if it is to be used without verification.
 func (t *Service) of(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
 	i := memberAt(s, host, port)
-	if o := s.Outside; i < 0 && o != nil && o.Host == host && o.Port == port {
+	if o := s.External; i < 0 && o != nil && o.Host == host && o.Port == port {
 		return mysqlctl.Trust{Plain: o.Plain}, "", nil // as its replicas have always followed it
 	}
 	if i < 0 {
@@ -298,7 +298,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	if err != nil || c.Host != p.MySQLHost || c.Port != p.MySQLPort {
 		return nil
 	}
-	if c.Connecting && !c.Fits(how) {
+	if c.Connecting && !c.Matches(how) {
 		// Retrying cannot help: the source has changed. The coordinator reconfigures a stopped receiver.
 		t.Log.Info("the receiver is stopped, as its source is known by something else now", "primary", p.Name)
 		if _, err := t.md.SealReplica(ctx); err != nil {
@@ -307,7 +307,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	}
 	switch {
 	case whoever:
-	case c.Refuses():
+	case c.VerificationFailed():
 		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("it refuses who answers for %s at %s:%d, as that shows another certificate than %s has (%s): see who has that address; if it is %s: ha config set source_tls=%s",
 			p.Name, p.MySQLHost, p.MySQLPort, p.Name, tlsReason(c.Error.Text), p.Name, raftfsm.TLSAny)}}
 	case why != "":

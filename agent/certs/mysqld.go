@@ -45,7 +45,7 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 // verifiesOutside reports whether the channel leads to the outside source and verifies it with a
 // CA that the user has configured. Its TLS options then stay as they are.
 func (v verified) verifiesOutside(ctx context.Context, s *raftfsm.State, src mysqlctl.Source) bool {
-	if o := s.Outside; v.admin == nil || o == nil || o.Host != src.Host || o.Port != src.Port {
+	if o := s.External; v.admin == nil || o == nil || o.Host != src.Host || o.Port != src.Port {
 		return false
 	}
 	c, err := v.admin.Channel(ctx)
@@ -59,7 +59,7 @@ func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.So
 	if v.admin == nil || i < 0 {
 		return false
 	}
-	if c, err := v.admin.Channel(ctx); err != nil || !c.Refuses() {
+	if c, err := v.admin.Channel(ctx); err != nil || !c.VerificationFailed() {
 		return false
 	}
 	if k, err := v.certs.ask(ctx, s.Members[i]); err != nil || k.Trust == how {

@@ -19,7 +19,7 @@ import (
 // newCoordinator returns a coordinator that is connected to Raft and can send orders.
 func (cn *Conn) newCoordinator(step func(string)) *coordinator.Coordinator {
 	return coordinator.New(coordinator.Config{Self: cn.ID, FSM: cn.FSM, Raft: cn.Raft, Servers: cn.RaftServers, Change: cn.changeVoters,
-		Order: cn.sendOrder, Answers: cn.answers, News: cn.requestReport, Twin: cn.duplicateAgent, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.changed})
+		Order: cn.sendOrder, Answers: cn.answers, RequestReport: cn.requestReport, FindDuplicate: cn.duplicateAgent, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.changed})
 }
 
 // coordinate runs the coordinator whenever this node is the Raft leader.
@@ -91,7 +91,7 @@ func (cn *Conn) duplicateAgent(ctx context.Context, m raftfsm.Member, now string
 func atCoordinator[In, Out any](ctx context.Context, cn *Conn, path string, do func(context.Context, In) (Out, error), in In) (out Out, err error) {
 	switch id, addr := cn.Leader(); id {
 	case "":
-		return out, coordinator.ErrNone
+		return out, coordinator.ErrNoCoordinator
 	case string(cn.ID):
 		return do(ctx, in)
 	default:
@@ -108,7 +108,7 @@ func (cn *Conn) RequestHandOver(ctx context.Context) error {
 	req := api.HandOver{From: cn.ID, Timeout: left}
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout) // the coordinator may hang and be replaced
 	defer cancel()
-	_, err := atCoordinator(ctx, cn, api.PathHandOver, cn.Coordinator.TakeHandOver, req)
+	_, err := atCoordinator(ctx, cn, api.PathHandOver, cn.Coordinator.RequestHandOver, req)
 	return err
 }
 
@@ -140,7 +140,7 @@ func (cn *Conn) RecordHandBack(ctx context.Context, confirm bool) error {
 	ctx, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
 	defer cancel()
 	_, err := atCoordinator(ctx, cn, api.PathHandBack, cn.Coordinator.HandBack, api.CutoverAt{Node: cn.ID, Confirm: confirm})
-	if errors.Is(err, coordinator.ErrNone) {
+	if errors.Is(err, coordinator.ErrNoCoordinator) {
 		return coded.NoQuorum("no coordinator is elected").WithHint("nothing has changed: try again")
 	}
 	return err

@@ -25,7 +25,7 @@ const (
 // be delivered within a minute is only logged.
 func (cn *Conn) Record(text string) {
 	select {
-	case cn.notes <- text[:min(len(text), coordinator.MaxNote)]:
+	case cn.notes <- text[:min(len(text), coordinator.MaxEventText)]:
 	default:
 		cn.Log.Warn("too much happens: not in the events", "what", text)
 	}
@@ -58,7 +58,7 @@ func (cn *Conn) sendNote(ctx context.Context, text string) {
 
 // RecordNow adds an event about this node to the cluster's events, and waits for the coordinator.
 func (cn *Conn) RecordNow(ctx context.Context, text string) error {
-	_, err := atCoordinator(ctx, cn, api.PathNote, cn.Coordinator.TakeNote, api.Note{Node: cn.ID, Text: text})
+	_, err := atCoordinator(ctx, cn, api.PathNote, cn.Coordinator.RecordEvent, api.Note{Node: cn.ID, Text: text})
 	return err
 }
 
@@ -70,7 +70,7 @@ func (cn *Conn) changed(took time.Duration, switchover bool) {
 	if !leading {
 		return
 	}
-	seen := explain.See(&s, &v)
+	seen := explain.Observe(&s, &v)
 	select {
 	case cn.failovers <- seen:
 	default: // the coordinator must not wait
@@ -100,12 +100,12 @@ const recordAttempts = 10
 // again if another agent was faster.
 func (cn *Conn) WritePage(ctx context.Context, key string, change func(text string) (string, error)) error {
 	s := cn.State()
-	for p, try := s.Page(key), 1; ; try++ {
+	for p, try := s.SharedRecord(key), 1; ; try++ {
 		next, err := change(p.Text)
 		if err != nil || next == p.Text {
 			return err
 		}
-		now, err := atCoordinator(ctx, cn, api.PathPage, cn.Coordinator.TakePage, raftfsm.Page{Key: key, Text: next, Index: p.Index})
+		now, err := atCoordinator(ctx, cn, api.PathPage, cn.Coordinator.WriteRecord, raftfsm.SharedRecord{Key: key, Text: next, Index: p.Index})
 		switch {
 		case err != nil:
 			return err

@@ -33,7 +33,7 @@ func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Co
 
 // meta returns this agent's gossip metadata.
 func (cn *Conn) meta() gossip.Meta {
-	return gossip.Meta{ID: string(cn.ID), Name: cn.Config.Name, Addr: cn.Config.Advertise, Cluster: cn.ClusterID(), Version: cn.Version, Witness: cn.Config.Witness, Lineage: cn.Raft.Lineage().String(), MACs: cn.macs()}
+	return gossip.Meta{ID: string(cn.ID), Name: cn.Config.Name, Addr: cn.Config.Advertise, Cluster: cn.ClusterID(), Version: cn.Version, Witness: cn.Config.Witness, Lineage: cn.Raft.Generation().String(), MACs: cn.macs()}
 }
 
 // RunGossip announces changed MAC addresses, as a bond may have, and logs when another agent uses this

@@ -42,11 +42,11 @@ func (cn *Conn) sendOrder(ctx context.Context, o raftfsm.Order) (raftfsm.Answer,
 
 // SendReport sends a report to the coordinator, which may be this agent.
 func (cn *Conn) SendReport(ctx context.Context, r raftfsm.Report) (raftfsm.Grant, error) {
-	r.Level = raftfsm.LevelToday
+	r.Level = raftfsm.LevelCurrent
 	id, addr := cn.Raft.Leader()
 	switch {
 	case id == "":
-		return raftfsm.Grant{}, coordinator.ErrNot
+		return raftfsm.Grant{}, coordinator.ErrNotCoordinator
 	case id == string(cn.ID):
 		return cn.Coordinator.Report(ctx, r)
 	}

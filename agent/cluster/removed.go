@@ -48,11 +48,11 @@ func (cn *Conn) MarkRemoved() {
 
 // fromOldGroup reports whether a node belongs to the Raft group from before a recovery, and must be ignored.
 func (cn *Conn) fromOldGroup(id raftfsm.NodeID) error {
-	l := cn.Raft.Lineage()
-	if l.Gave(string(cn.ID)) {
+	l := cn.Raft.Generation()
+	if l.Excludes(string(cn.ID)) {
 		id = cn.ID
 	}
-	if !l.Gave(string(id)) {
+	if !l.Excludes(string(id)) {
 		return nil
 	}
 	return coded.Refused(coded.CodeLeftBehind, "the cluster was recovered without %s (recovery %s)", id, l).WithHint("%s", RemovedHint)

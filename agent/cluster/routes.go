@@ -33,11 +33,11 @@ func (cn *Conn) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathRebuild, operate(cn, api.PathRebuild, cn.Coordinator.AskRebuild))
 	mux.HandleFunc("POST "+api.PathRebuildCancel, operate(cn, api.PathRebuildCancel, cn.Coordinator.CancelRebuild))
 	mux.HandleFunc("POST "+api.PathReport, rpc.FromNode(func(r raftfsm.Report) raftfsm.NodeID { return r.Node }, cn.Coordinator.Report))
-	mux.HandleFunc("POST "+api.PathHandOver, rpc.FromNode(func(h api.HandOver) raftfsm.NodeID { return h.From }, cn.Coordinator.TakeHandOver))
+	mux.HandleFunc("POST "+api.PathHandOver, rpc.FromNode(func(h api.HandOver) raftfsm.NodeID { return h.From }, cn.Coordinator.RequestHandOver))
 	mux.HandleFunc("POST "+api.PathCutoverAt, rpc.FromNode(func(c api.CutoverAt) raftfsm.NodeID { return c.Node }, cn.Coordinator.Cutover))
 	mux.HandleFunc("POST "+api.PathHandBack, rpc.FromNode(func(c api.CutoverAt) raftfsm.NodeID { return c.Node }, cn.Coordinator.HandBack))
-	mux.HandleFunc("POST "+api.PathNote, rpc.FromNode(func(n api.Note) raftfsm.NodeID { return n.Node }, cn.Coordinator.TakeNote))
-	mux.HandleFunc("POST "+api.PathPage, rpc.Post(cn.Coordinator.TakePage))
+	mux.HandleFunc("POST "+api.PathNote, rpc.FromNode(func(n api.Note) raftfsm.NodeID { return n.Node }, cn.Coordinator.RecordEvent))
+	mux.HandleFunc("POST "+api.PathPage, rpc.Post(cn.Coordinator.WriteRecord))
 	mux.HandleFunc("POST "+api.PathOrder, rpc.Post(cn.execute))
 	mux.HandleFunc("POST "+api.PathNews, rpc.Post(cn.news))
 }
@@ -45,7 +45,7 @@ func (cn *Conn) Routes(mux *http.ServeMux) {
 func (cn *Conn) coordinates(ctx context.Context) (api.Status, error) {
 	st, ok := cn.CoordinatorStatus(ctx)
 	if !ok {
-		return st, coordinator.ErrNot
+		return st, coordinator.ErrNotCoordinator
 	}
 	return st, nil
 }
@@ -100,7 +100,7 @@ func operate[In, Out any](cn *Conn, path string, do func(context.Context, In) (O
 			out, err := atCoordinator(ctx, cn, path, do, in)
 			var own *coded.Error
 			if err != nil && !errors.As(err, &own) {
-				err = coded.NoQuorum("the coordinator does not answer: %w", err).WithHint("%s", coordinator.ErrNone.Hint)
+				err = coded.NoQuorum("the coordinator does not answer: %w", err).WithHint("%s", coordinator.ErrNoCoordinator.Hint)
 			}
 			return out, err
 		})(w, r)

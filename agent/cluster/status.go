@@ -49,7 +49,7 @@ func (cn *Conn) Self(context.Context) (api.Self, error) {
 
 func withoutSecrets(s raftfsm.State) raftfsm.State {
 	s.AgentPassword = ""
-	for _, o := range []*raftfsm.Outside{s.Outside, s.Former} {
+	for _, o := range []*raftfsm.ExternalSource{s.External, s.FormerExternal} {
 		if o != nil {
 			o.Password = ""
 		}

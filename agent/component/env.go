@@ -33,10 +33,10 @@ type Env struct {
 type Node interface {
 	Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer
 	Report() raftfsm.Report
-	Reigns() bool
+	MayBeWritable() bool
 	Trigger()
 	Alert()
-	EndForGood(ctx context.Context, reason supervisor.KillReason, cause error) error
+	KillAndKeepDown(ctx context.Context, reason supervisor.KillReason, cause error) error
 	StopMysqld(ctx context.Context, by string) error
 	StopForShutdown(ctx context.Context) error
 	StartMysqld(ctx context.Context) error

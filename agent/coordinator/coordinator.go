@@ -44,19 +44,19 @@ type group interface {
 
 // Config configures a [Coordinator].
 type Config struct {
-	Self    raftfsm.NodeID
-	FSM     *state.FSM
-	Raft    group
-	Servers func() []raftfsm.RaftServer
-	Change  func(context.Context, raftfsm.VoterChange, raftfsm.State) error
-	Order   func(context.Context, raftfsm.Order) (raftfsm.Answer, error)
-	Answers func(context.Context, raftfsm.Member) bool // whether the member's agent answers an identity request
-	News    func(context.Context, raftfsm.Member)      // asks the member's agent to report at once
-	// Twin returns the address, other than now, of a live agent that has the member's ID, or "".
-	Twin func(ctx context.Context, m raftfsm.Member, now string) string
-	Log  *slog.Logger
-	Now  func() time.Time
-	Step func(step string) // nil except in tests
+	Self          raftfsm.NodeID
+	FSM           *state.FSM
+	Raft          group
+	Servers       func() []raftfsm.RaftServer
+	Change        func(context.Context, raftfsm.VoterChange, raftfsm.State) error
+	Order         func(context.Context, raftfsm.Order) (raftfsm.Answer, error)
+	Answers       func(context.Context, raftfsm.Member) bool // whether the member's agent answers an identity request
+	RequestReport func(context.Context, raftfsm.Member)      // asks the member's agent to report at once
+	// FindDuplicate returns the address, other than now, of a live agent that has the member's ID, or "".
+	FindDuplicate func(ctx context.Context, m raftfsm.Member, now string) string
+	Log           *slog.Logger
+	Now           func() time.Time
+	Step          func(step string) // nil except in tests
 	// Changed, if set, receives the length of the write outage after each change of the primary.
 	Changed func(took time.Duration, switchover bool)
 }
@@ -135,8 +135,8 @@ func (c *Coordinator) wake() {
 	wait.Signal(c.kick)
 }
 
-// Look returns the state, the current view, and whether this node is leading.
-func (c *Coordinator) Look() (raftfsm.State, raftfsm.View, bool) {
+// Snapshot returns the state, the current view, and whether this node is leading.
+func (c *Coordinator) Snapshot() (raftfsm.State, raftfsm.View, bool) {
 	s := c.FSM.State()
 	servers := c.Servers()
 	c.mu.Lock()
@@ -157,7 +157,7 @@ func (c *Coordinator) Look() (raftfsm.State, raftfsm.View, bool) {
 // step makes one decision and acts on it. It returns whether to decide again at once, because something
 // was committed, and otherwise the longest time to wait.
 func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration) {
-	s, v, ok := c.Look()
+	s, v, ok := c.Snapshot()
 	if !ok || ctx.Err() != nil {
 		return false, tickEvery
 	}
@@ -199,7 +199,7 @@ func (c *Coordinator) requestReport(ctx context.Context, s *raftfsm.State, id ra
 	}
 	c.asking[id] = true
 	c.orderWG.Go(func() {
-		c.News(ctx, m)
+		c.RequestReport(ctx, m)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.asking, id)
@@ -250,7 +250,7 @@ func (c *Coordinator) Apply(ctx context.Context, cmd raftfsm.Command) (index uin
 		took, steps := c.outageOf(&s, began)
 		cmd.Outage, cmd.Steps = took.Milliseconds(), steps
 	}
-	if !s.At(cmd.Needs()) {
+	if !s.At(cmd.MinLevel()) {
 		return 0, "", fmt.Errorf("%s: %w", cmd.Kind, errLevel)
 	}
 	cctx, cancel := context.WithTimeout(ctx, commitTimeout)
@@ -354,7 +354,7 @@ func (c *Coordinator) verify(ctx context.Context, leads func(context.Context) er
 
 // send sends an order and records its answer in the background.
 func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
-	bound := raftfsm.OrderBound(o.Op)
+	bound := raftfsm.OrderTimeout(o.Op)
 	c.mu.Lock()
 	if c.seen == nil {
 		c.mu.Unlock()
@@ -410,7 +410,7 @@ func (c *Coordinator) Handover(ctx context.Context, s raftfsm.State, to raftfsm.
 // adjustVoters makes one change towards the desired Raft configuration. It returns false if none is
 // needed or possible now.
 func (c *Coordinator) adjustVoters(ctx context.Context) bool {
-	s, v, ok := c.Look()
+	s, v, ok := c.Snapshot()
 	if !ok || s.Cluster == "" {
 		return false
 	}
@@ -434,8 +434,8 @@ func (c *Coordinator) adjustVoters(ctx context.Context) bool {
 	return true
 }
 
-// ErrNot is returned by a node that is not the coordinator.
-var ErrNot = errors.New("not the coordinator")
+// ErrNotCoordinator is returned by a node that is not the coordinator.
+var ErrNotCoordinator = errors.New("not the coordinator")
 
 // Report records a node's report and returns its grant.
 func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfsm.Grant, error) {
@@ -443,7 +443,7 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.mu.Lock()
 	if c.seen == nil {
 		c.mu.Unlock()
-		return raftfsm.Grant{}, ErrNot
+		return raftfsm.Grant{}, ErrNotCoordinator
 	}
 	c.seen.Tick(c.Now().Sub(c.began))
 	news := false
@@ -459,7 +459,7 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.mu.Lock()
 	c.tracker.reported(&s, r, c.Now())
 	if c.seen != nil {
-		g.Rest = c.seen.Rest(&s, r.Node)
+		g.IdleInterval = c.seen.IdleInterval(&s, r.Node)
 	}
 	c.mu.Unlock()
 	if g.Lease == 0 {
@@ -486,9 +486,9 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.renewed = began
 	c.mu.Unlock()
 	s = c.FSM.State()
-	rest := g.Rest
+	rest := g.IdleInterval
 	g = raftfsm.GrantFor(&s, r.Node)
-	g.Rest = rest
+	g.IdleInterval = rest
 	return g, nil
 }
 
@@ -497,7 +497,7 @@ func (c *Coordinator) readerLease(ctx context.Context, r *raftfsm.Report) time.D
 	if _, configured := readerVIP(r); !configured || !c.prove(ctx) {
 		return 0
 	}
-	s, v, leading := c.Look()
+	s, v, leading := c.Snapshot()
 	if !leading || Reader(&s, &v) != r.Node {
 		return 0
 	}
@@ -518,7 +518,7 @@ func notable(old, r *raftfsm.Report) bool {
 
 // Status returns the coordinator's state, view and current activity, for `ha status`.
 func (c *Coordinator) Status() (s raftfsm.State, v raftfsm.View, doing string, leading bool) {
-	s, v, leading = c.Look()
+	s, v, leading = c.Snapshot()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v.Subject = c.subject
@@ -527,7 +527,7 @@ func (c *Coordinator) Status() (s raftfsm.State, v raftfsm.View, doing string, l
 
 // Join adds a node to the cluster, or replies with the reason why it cannot.
 func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinReply {
-	s, v, leading := c.Look()
+	s, v, leading := c.Snapshot()
 	switch {
 	case !leading:
 		return api.JoinReply{Err: "not the coordinator"}
@@ -554,17 +554,17 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 		return api.JoinReply{Err: "the dead node of that name or address was forgotten; joining"} // the node retries at once
 	}
 	if old, known := s.Member(m.ID); known {
-		if m = m.Noted(old); m == old {
+		if m = m.WithRecorded(old); m == old {
 			return ok
 		}
 		if m.Address != old.Address {
-			if twin := c.Twin(ctx, old, m.Address); twin != "" {
+			if twin := c.FindDuplicate(ctx, old, m.Address); twin != "" {
 				return api.JoinReply{Refused: true, Code: coded.CodeSameID, Err: "the agent at " + twin + " has the same node id: one of the two has a copy of the other's data_dir"}
 			}
 		}
 	}
 	cmd := raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m}
-	if req.Level < raftfsm.LevelToday {
+	if req.Level < raftfsm.LevelCurrent {
 		cmd.On = s.Version // the level may be raised at this moment
 	}
 	if _, dropped, err := c.Apply(ctx, cmd); err != nil || dropped != "" && cmd.On != 0 {

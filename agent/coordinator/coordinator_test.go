@@ -78,7 +78,7 @@ func newTestCoordinator(t *testing.T, answer func(raftfsm.Order) (raftfsm.Answer
 	f := state.New()
 	g := &oneNodeGroup{fsm: f}
 	policy := raftfsm.DefaultPolicy()
-	cmds := []raftfsm.Command{{Kind: raftfsm.CmdFound, Cluster: "c1", Policy: &policy, AgentPassword: "p"}}
+	cmds := []raftfsm.Command{{Kind: raftfsm.CmdBootstrap, Cluster: "c1", Policy: &policy, AgentPassword: "p"}}
 	for _, m := range members {
 		cmds = append(cmds, raftfsm.Command{Kind: raftfsm.CmdMember, Member: &raftfsm.Member{ID: raftfsm.NodeID(m), Name: m, Address: m + ":8801", MySQLHost: m, MySQLPort: 3306}})
 	}
@@ -88,11 +88,11 @@ func newTestCoordinator(t *testing.T, answer func(raftfsm.Order) (raftfsm.Answer
 		}
 	}
 	c := New(Config{Self: "a", FSM: f, Raft: g, Log: slog.New(slog.DiscardHandler), Now: time.Now,
-		Servers: func() []raftfsm.RaftServer { return nil },
-		Change:  func(context.Context, raftfsm.VoterChange, raftfsm.State) error { return errors.New("not in this test") },
-		Answers: func(context.Context, raftfsm.Member) bool { return false },
-		News:    func(context.Context, raftfsm.Member) {},
-		Twin:    func(context.Context, raftfsm.Member, string) string { return "" },
+		Servers:       func() []raftfsm.RaftServer { return nil },
+		Change:        func(context.Context, raftfsm.VoterChange, raftfsm.State) error { return errors.New("not in this test") },
+		Answers:       func(context.Context, raftfsm.Member) bool { return false },
+		RequestReport: func(context.Context, raftfsm.Member) {},
+		FindDuplicate: func(context.Context, raftfsm.Member, string) string { return "" },
 		Order: func(_ context.Context, o raftfsm.Order) (raftfsm.Answer, error) {
 			g.note("order %s to %s under %d", o.Op, o.To, o.Token.Index)
 			return answer(o)
@@ -161,7 +161,7 @@ func TestCoordinatorGrants(t *testing.T) {
 				t.Fatal(r)
 			}
 		}
-		if _, err := c.Report(t.Context(), *up("a", 1)); !errors.Is(err, ErrNot) {
+		if _, err := c.Report(t.Context(), *up("a", 1)); !errors.Is(err, ErrNotCoordinator) {
 			t.Errorf("before leading: %v", err)
 		}
 		leading(t, c, func() {

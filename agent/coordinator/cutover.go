@@ -14,11 +14,11 @@ func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun,
 	var b api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
 		b = api.Begun{Epoch: s.Epoch, Seen: s.LastEvent(), Plan: []string{}, Target: in.Node, Name: s.Name(in.Node)}
-		if s.Outside == nil {
+		if s.External == nil {
 			b.Already = true
 			return nil, raftfsm.Refusal{}, nil
 		}
-		if m, ok := raftfsm.HasMore(s, v, in.Node, in.Floor); in.Off && ok {
+		if m, ok := raftfsm.MemberAhead(s, v, in.Node, in.Floor); in.Off && ok {
 			return nil, raftfsm.Refusal{Code: coded.CodeBehind, Text: m.Name + " has received rows that " + b.Name + " lacks: it will take over within seconds"}, nil
 		}
 		cmd := raftfsm.PlanCutover(s, v, in.Node, in.Floor)
@@ -36,12 +36,12 @@ func (c *Coordinator) HandBack(ctx context.Context, in api.CutoverAt) (api.Begun
 	index, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
 		b = api.Begun{Epoch: s.Epoch, Seen: s.LastEvent(), Plan: []string{}}
 		switch {
-		case s.Outside != nil && s.Outside.Receiver == in.Node: // the cluster is confirmed to follow the source
+		case s.External != nil && s.External.Receiver == in.Node: // the cluster is confirmed to follow the source
 			b.Already = true
 			return nil, raftfsm.Refusal{}, nil
 		case in.Confirm:
 			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "the cluster follows its source through " + s.Name(in.Node) + " no longer"}, nil
-		case s.Former == nil || s.Primary != in.Node:
+		case s.FormerExternal == nil || s.Primary != in.Node:
 			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "it is not the primary of a cluster that was taken over"}, nil
 		case s.Phase != raftfsm.PhaseSettled || s.Request != nil || s.Intent != nil:
 			return nil, raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another change is under way"}, nil

@@ -6,7 +6,7 @@ import (
 )
 
 func hasFullRaftDisk(r *raftfsm.Report) bool {
-	return raftfsm.Says(r, coded.CodeRaftDisk)
+	return raftfsm.HasProblem(r, coded.CodeRaftDisk)
 }
 
 // OtherVoter returns a live voter to hand coordination to, preferably not the primary, or "".

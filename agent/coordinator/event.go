@@ -8,15 +8,15 @@ import (
 	"ha/raftfsm"
 )
 
-// MaxNote is the maximum length of a node's event text, in bytes.
-const MaxNote = 600
+// MaxEventText is the maximum length of a node's event text, in bytes.
+const MaxEventText = 600
 
-// TakeNote records an event that a node has reported.
-func (c *Coordinator) TakeNote(ctx context.Context, n api.Note) (struct{}, error) {
+// RecordEvent records an event that a node has reported.
+func (c *Coordinator) RecordEvent(ctx context.Context, n api.Note) (struct{}, error) {
 	if _, _, _, leading := c.Status(); !leading {
-		return struct{}{}, ErrNot
+		return struct{}{}, ErrNotCoordinator
 	}
-	_, _, err := c.Apply(ctx, raftfsm.Command{Kind: raftfsm.CmdNote, Node: n.Node, Why: n.Text[:min(len(n.Text), MaxNote)]})
+	_, _, err := c.Apply(ctx, raftfsm.Command{Kind: raftfsm.CmdNote, Node: n.Node, Why: n.Text[:min(len(n.Text), MaxEventText)]})
 	if err != nil {
 		return struct{}{}, fmt.Errorf("record a note: %w", err)
 	}

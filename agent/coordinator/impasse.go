@@ -27,12 +27,12 @@ func planImpasse(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request, b *api.Be
 		code = coded.CodeNoCandidate
 	}
 	switch {
-	case im.Heir == "":
-		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Do}
+	case im.Successor == "":
+		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Advice}
 	case !r.AllowLoss:
-		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Do + ", or accept a loss with --allow-data-loss"}
+		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Advice + ", or accept a loss with --allow-data-loss"}
 	}
-	heir := s.Name(im.Heir)
+	heir := s.Name(im.Successor)
 	b.Plan = []string{
 		"no failover without a loss is possible: " + im.Why,
 		fmt.Sprintf("%s is opened as the primary of epoch %d with what it has, and the others follow it", heir, s.Epoch+1),

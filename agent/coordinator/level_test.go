@@ -18,7 +18,7 @@ func TestCoordinatorKeepsToTheLevel(t *testing.T) {
 			s := c.FSM.State()
 			p := s.Policy
 			p.Paused = true
-			cmd := raftfsm.Command{Kind: raftfsm.CmdPolicy, On: s.Version, Policy: &p, Level: raftfsm.LevelToday} // has a field of today
+			cmd := raftfsm.Command{Kind: raftfsm.CmdPolicy, On: s.Version, Policy: &p, Level: raftfsm.LevelCurrent} // has a field of today
 			if _, _, err := c.Apply(t.Context(), cmd); !errors.Is(err, errLevel) || c.FSM.State().Policy.Paused {
 				t.Errorf("below its level: %v", err)
 			}
@@ -26,7 +26,7 @@ func TestCoordinatorKeepsToTheLevel(t *testing.T) {
 			if r := c.Join(t.Context(), old); !r.OK {
 				t.Errorf("an agent of the first release: %+v", r)
 			}
-			raise := raftfsm.Command{Kind: raftfsm.CmdLevel, On: c.FSM.State().Version, Level: raftfsm.LevelToday}
+			raise := raftfsm.Command{Kind: raftfsm.CmdLevel, On: c.FSM.State().Version, Level: raftfsm.LevelCurrent}
 			if _, r, err := g.Apply(t.Context(), raise.Encode()); err != nil || r.(raftfsm.Result).Dropped != "" {
 				t.Fatal(r, err)
 			}
@@ -38,7 +38,7 @@ func TestCoordinatorKeepsToTheLevel(t *testing.T) {
 			if r := c.Join(t.Context(), old); !r.Refused || r.Code != "HA-OLD-RELEASE" {
 				t.Errorf("the first release joins: %+v", r)
 			}
-			old.Level = raftfsm.LevelToday
+			old.Level = raftfsm.LevelCurrent
 			if r := c.Join(t.Context(), old); !r.OK {
 				t.Errorf("today's joins: %+v", r)
 			}

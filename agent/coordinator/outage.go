@@ -157,7 +157,7 @@ func (g *outageTracker) outage(s *raftfsm.State, now time.Time) (took time.Durat
 		if e.Kind == raftfsm.CmdSettle || e.Kind == raftfsm.CmdResume || e.EndsRequest() {
 			break
 		}
-		switchover = switchover || e.Asks(s, raftfsm.RequestSwitchover, "")
+		switchover = switchover || e.IsRequest(s, raftfsm.RequestSwitchover, "")
 	}
 	took = max(now.Sub(time.UnixMilli(s.Events[first].At)), 0)
 	if g.closed == s.Events[first].Epoch {
@@ -193,7 +193,7 @@ func (c *Coordinator) timeOutage(cmd raftfsm.Command) {
 		c.mu.Unlock()
 	}
 	if cmd.Kind == raftfsm.CmdRevoke {
-		s, v, _ := c.Look()
+		s, v, _ := c.Snapshot()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		now := c.Now()

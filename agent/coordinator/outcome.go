@@ -45,7 +45,7 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 			}
 			return end(coded.ExitFailed, coded.CodeGivenUp, e.Text, "nothing has changed; `ha status` shows the state of the nodes")
 		case raftfsm.CmdPromote:
-			lost = e.Loses()
+			lost = e.LossText()
 		case raftfsm.CmdSettle:
 			o.Epoch = e.Epoch
 			var now raftfsm.NodeID

@@ -46,7 +46,7 @@ func TestRebuildRefused(t *testing.T) {
 		"no place": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) { r["b"].NoCopy = "a mount point" },
 			api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodePlace, "a mount point"},
 		"no plugin": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
-			r["b"].Engines = []raftfsm.EngineReport{{Engine: raftfsm.EngineClone, No: "no plugin"}}
+			r["b"].Engines = []raftfsm.EngineReport{{Engine: raftfsm.EngineClone, Unavailable: "no plugin"}}
 		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNoEngine, "b cannot copy with clone: no plugin"},
 		"none is fit": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
 			r["a"].Version, r["c"].Executed = "8.4.6", gtid.Set{}

@@ -25,21 +25,21 @@ const (
 	followGrace = 5 * time.Second
 )
 
-// ErrNone means that the cluster has no coordinator.
-var ErrNone = coded.NoQuorum("no coordinator is elected: a majority of the agents has to be up").
+// ErrNoCoordinator means that the cluster has no coordinator.
+var ErrNoCoordinator = coded.NoQuorum("no coordinator is elected: a majority of the agents has to be up").
 	WithHint("`ha status` shows which agents are silent")
 
 // verifiedView verifies leadership and then returns the state and the view.
 func (c *Coordinator) verifiedView(ctx context.Context) (raftfsm.State, raftfsm.View, error) {
-	if _, _, leading := c.Look(); !leading {
-		return raftfsm.State{}, raftfsm.View{}, ErrNot
+	if _, _, leading := c.Snapshot(); !leading {
+		return raftfsm.State{}, raftfsm.View{}, ErrNotCoordinator
 	}
 	if err := c.verify(ctx, c.Raft.VerifyLeader); err != nil {
-		return raftfsm.State{}, raftfsm.View{}, coded.NoQuorum("no majority of agents answers the coordinator: %w", err).WithHint("%s", ErrNone.Hint)
+		return raftfsm.State{}, raftfsm.View{}, coded.NoQuorum("no majority of agents answers the coordinator: %w", err).WithHint("%s", ErrNoCoordinator.Hint)
 	}
-	s, v, leading := c.Look()
+	s, v, leading := c.Snapshot()
 	if !leading {
-		return s, v, ErrNot
+		return s, v, ErrNotCoordinator
 	}
 	return s, v, nil
 }

@@ -19,7 +19,7 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 		b = api.Begun{Primary: s.Name(s.Primary), Epoch: s.Epoch, Seen: s.LastEvent(), Plan: []string{}}
 		m, err := FindNode(s, in.Node)
 		if err != nil {
-			if s.Forgot(in.Node) {
+			if s.WasRemoved(in.Node) {
 				b.Already, b.Text = true, in.Node+" was forgotten already"
 				err = nil
 			}
@@ -124,7 +124,7 @@ func (c *Coordinator) stillSeen(s *raftfsm.State, v *raftfsm.View, m raftfsm.Mem
 
 // resign hands coordination over because this node is leaving.
 func (c *Coordinator) resign(ctx context.Context) {
-	s, v, leading := c.Look()
+	s, v, leading := c.Snapshot()
 	if !leading {
 		return
 	}

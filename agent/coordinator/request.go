@@ -72,7 +72,7 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 // findRequest returns the index of an identical request recorded after event seen, or 0.
 func findRequest(s *raftfsm.State, kind raftfsm.RequestKind, to raftfsm.Member, seen uint64) uint64 {
 	for _, e := range s.Events {
-		if seen != 0 && e.Index > seen && e.Asks(s, kind, to.ID) {
+		if seen != 0 && e.Index > seen && e.IsRequest(s, kind, to.ID) {
 			return e.Index
 		}
 	}
@@ -165,8 +165,8 @@ func namesOf(s *raftfsm.State, ids []raftfsm.NodeID) []string {
 	return out
 }
 
-// TakeHandOver records a switchover to the best member.
-func (c *Coordinator) TakeHandOver(ctx context.Context, req api.HandOver) (struct{}, error) {
+// RequestHandOver records a switchover to the best member.
+func (c *Coordinator) RequestHandOver(ctx context.Context, req api.HandOver) (struct{}, error) {
 	_, err := c.record(ctx, func(s *raftfsm.State, v *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
 		if s.Primary != req.From {
 			return nil, raftfsm.Refusal{}, nil

@@ -34,7 +34,7 @@ type cutoverCheck struct {
 	plan, notes []string
 }
 
-func (svc *Service) newCheck(o *raftfsm.Outside, f *mysqlctl.Foreign, discard []string) (*cutoverCheck, error) {
+func (svc *Service) newCheck(o *raftfsm.ExternalSource, f *mysqlctl.Foreign, discard []string) (*cutoverCheck, error) {
 	if n := svc.Node(); n != nil && n.Admin != nil {
 		return &cutoverCheck{Service: svc, own: n.Admin, outside: f, address: o.Address(), discard: discard}, nil
 	}

@@ -153,7 +153,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		return svc.handBack(ctx, ask)
 	}
 	s := svc.Cluster.State()
-	o := s.Outside
+	o := s.External
 	switch {
 	case o == nil:
 		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster follows no outside source").WithHint("`ha status` shows the cluster's state")
@@ -225,7 +225,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 
 // quickChecks are the checks of the source and of what clients would lose, without the comparison
 // of data. f is nil if the source is off.
-func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.Outside, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
+func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if s := svc.Cluster.State(); f != nil {
@@ -241,7 +241,7 @@ func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.Outside, f *mysq
 }
 
 // stillMayCutOver repeats the quick checks after those that may take hours.
-func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.Outside, f *mysqlctl.Foreign, ask api.AskCutover) error {
+func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSource, f *mysqlctl.Foreign, ask api.AskCutover) error {
 	if _, err := svc.quickChecks(ctx, o, f, ask); err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.Outside, f *
 	switch {
 	case !svc.attended():
 		return coded.Timeout("no client is waiting for the cutover any more").WithHint("nothing has changed: run it again")
-	case s.Outside == nil || *s.Outside != *o:
+	case s.External == nil || *s.External != *o:
 		return coded.Busy("%s no longer receives from %s", svc.Config.Name, o.Address()).WithHint("nothing has changed: try again")
 	}
 	return svc.mayCutOver(&s, ask.Off)
@@ -257,7 +257,7 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.Outside, f *
 
 // openAgain makes the source writable after a failure, but only if the cluster certainly still follows
 // it: another node may have taken over the writes. It returns the message for the operator.
-func (svc *Service) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.Outside, why error, next string) error {
+func (svc *Service) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, why error, next string) error {
 	if follows := svc.conn.RecordHandBack(ctx, true); follows != nil {
 		return coded.NoQuorum("%w; it may be closed: %w", why, follows).WithHint("%s", openByHand(o.Address()))
 	}
@@ -313,10 +313,10 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 		return coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
 	}
 	r := n.Report()
-	if err := f.Take(ctx); err != nil {
+	if err := f.LockCutover(ctx); err != nil {
 		return coded.Busy("%w", err).WithHint("wait until that has finished")
 	}
-	own, err := missingAtSource(ctx, f, r.Executed.Minus(r.Void))
+	own, err := missingAtSource(ctx, f, r.Executed.Minus(r.NoOps))
 	if err != nil {
 		return coded.Failed("read what the source has: %w", err)
 	}
@@ -375,7 +375,7 @@ func (svc *Service) lastArrives(ctx context.Context, f *mysqlctl.Foreign, limit 
 }
 
 // cutOverAlone continues with the transactions received so far, when an operator declares the source down.
-func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.Outside, done api.Cutover) (api.Cutover, error) {
+func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, done api.Cutover) (api.Cutover, error) {
 	if _, takes := probeWrites(ctx, o, false); takes {
 		return done, coded.Refused(coded.CodeNotReady, "%s is not off: it answers, and takes writes", done.Source).WithHint("leave out --source-is-off: it is closed then, and loses nothing")
 	}

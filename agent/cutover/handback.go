@@ -21,14 +21,14 @@ const catchUp = time.Hour
 // accepting writes, and it becomes writable once it has the last transaction.
 func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	s := svc.Cluster.State()
-	o := s.Former
-	if s.Outside != nil { // it was closed, and the source not opened
-		o = s.Outside
+	o := s.FormerExternal
+	if s.External != nil { // it was closed, and the source not opened
+		o = s.External
 	}
 	if o == nil {
 		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has followed no other server").WithHint("only a cluster that was taken over can be handed back")
 	}
-	if now := s.Received(); now.Primary != svc.ID || now.Phase != raftfsm.PhaseSettled {
+	if now := s.WithReceiverAsPrimary(); now.Primary != svc.ID || now.Phase != raftfsm.PhaseSettled {
 		return api.Cutover{}, coded.Busy("%s is not the settled primary now", svc.Config.Name).WithHint("try again when `ha status` shows one")
 	}
 	done := api.Cutover{Source: o.Address(), Plan: []string{
@@ -41,7 +41,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("start that server and give an account that may do all there")
 	}
 	defer f.Close()
-	if err := f.Take(ctx); err != nil {
+	if err := f.LockCutover(ctx); err != nil {
 		return done, coded.Busy("%w", err).WithHint("wait until that has finished")
 	}
 	if err := noOthersReplica(ctx, f, &s); err != nil {
@@ -55,7 +55,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		return done, err
 	}
 	check.addTo(&done)
-	if s.Outside == nil {
+	if s.External == nil {
 		if err := svc.follower(ctx, f, o, ask); err != nil {
 			return done, err
 		}
@@ -95,7 +95,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 }
 
 // follower makes the former source replicate from this primary until it has caught up.
-func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.Outside, ask api.AskCutover) error {
+func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, ask api.AskCutover) error {
 	if !ask.DryRun { // nobody writes there while it gets what it has missed
 		if _, err := f.CloseWrites(ctx); err != nil {
 			return coded.Refused(coded.CodeNotReady, "%s was not made read-only: %w", o.Address(), err)
@@ -151,7 +151,7 @@ func (svc *Service) awaitClosed(ctx context.Context) error {
 		s := svc.Cluster.State()
 		began = began || s.Phase == raftfsm.PhaseRevoke
 		switch {
-		case s.Outside != nil:
+		case s.External != nil:
 			return nil
 		case began && s.Phase == raftfsm.PhaseSettled:
 			return coded.Busy("the cluster goes on: %s was not closed in time", s.Name(s.Primary)).WithHint("`ha events` shows why; stop what is blocking it and try again")

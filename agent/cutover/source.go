@@ -22,7 +22,7 @@ func (svc *Service) watchSource(ctx context.Context) {
 			continue
 		}
 		closed := false
-		if o := svc.Cluster.State().Outside; o != nil && o.Receiver == svc.ID {
+		if o := svc.Cluster.State().External; o != nil && o.Receiver == svc.ID {
 			var takes bool
 			if closed, takes = probeWrites(ctx, *o, opened == o.Address()); takes {
 				opened = o.Address()
@@ -36,7 +36,7 @@ func (svc *Service) watchSource(ctx context.Context) {
 // probeWrites reports whether a source has stopped accepting writes, or accepts them. A source that is
 // itself a replica is read-only by design. If the account lacks the privilege to see that, the source
 // counts as closed only if it was writable before.
-func probeWrites(ctx context.Context, o raftfsm.Outside, wasOpen bool) (closed, takes bool) {
+func probeWrites(ctx context.Context, o raftfsm.ExternalSource, wasOpen bool) (closed, takes bool) {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
 	f, err := verify.ConnectExternal(ctx, &o, o.User, o.Password)
@@ -44,7 +44,7 @@ func probeWrites(ctx context.Context, o raftfsm.Outside, wasOpen bool) (closed, 
 		return false, false // HA-NOT-RECEIVED says that it does not answer
 	}
 	defer f.Close()
-	if closed, err = f.Closed(ctx); err != nil || !closed {
+	if closed, err = f.IsReadOnly(ctx); err != nil || !closed {
 		return false, err == nil
 	}
 	sources, err := f.Sources(ctx)

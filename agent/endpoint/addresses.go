@@ -20,7 +20,7 @@ func (svc *addresses) Problems() []raftfsm.Problem { return svc.mover.Problems()
 
 func (svc *addresses) ConfigureNode(c *node.Config) {
 	c.Lead, c.Leave = svc.mover.Take, svc.mover.Leave
-	c.Beside = append(c.Beside, svc.mover.Run) // starts once the node has adopted mysqld
+	c.Background = append(c.Background, svc.mover.Run) // starts once the node has adopted mysqld
 }
 
 // addressState is the file in the data dir that tells which addresses are here.

@@ -196,7 +196,7 @@ func (svc *VIP) CheckUnused(ctx context.Context) error {
 	if svc.vip == nil || svc.Config.Follow { // the source has it, until the cutover
 		return nil
 	}
-	claims, err := svc.vip.Ask(ctx, vipPatience)
+	claims, err := svc.vip.Probe(ctx, vipPatience)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()

@@ -79,7 +79,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		api.WriteError(w, err)
 		return
 	}
-	s, err := xtra.NewSender(stream.NewOutlet(r.Context(), w, 0))
+	s, err := xtra.NewSender(stream.NewWriter(r.Context(), w, 0))
 	if err != nil {
 		api.WriteError(w, err)
 		return
@@ -132,7 +132,7 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	defer cancel(nil)
 	d.remove()
 	defer d.remove()
-	if _, err := (xtra.Place{DataDir: d.Login.DataDir}).Above(); err != nil {
+	if _, err := (xtra.Place{DataDir: d.Login.DataDir}).MakeWorkParent(); err != nil {
 		return xtra.Sum{}, err
 	}
 	if err := os.Mkdir(d.Dir, 0o700); err != nil {

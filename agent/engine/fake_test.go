@@ -164,7 +164,7 @@ func TestChecksumMismatch(t *testing.T) {
 	fakes(t, "")
 	end := api.CopyEnd{Bytes: 4, Server: "9.7.4"}
 	addr, client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s, err := xtra.NewSender(stream.NewOutlet(r.Context(), w, 0))
+		s, err := xtra.NewSender(stream.NewWriter(r.Context(), w, 0))
 		if err == nil {
 			err = s.Block([]byte("data"))
 		}

@@ -115,7 +115,7 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 		return nil
 	}
 	got, text, err := xtra.ReceiveBlocks(in.Context(), in, to, note, nil)
-	if errors.Is(err, xtra.ErrCutShort) {
+	if errors.Is(err, xtra.ErrTruncated) {
 		err = coded.Failed("lost the connection to the donor: %w", err)
 	}
 	if err == nil {

@@ -37,7 +37,7 @@ const pollEvery = 10 * time.Second
 type work struct {
 	pid   int
 	every time.Duration // check interval
-	done  process.Work
+	done  process.Usage
 	at    time.Time
 }
 
@@ -47,7 +47,7 @@ func (w *work) progressed() bool {
 	if since < w.every {
 		return false
 	}
-	now, before, first := process.WorkOf(w.pid), w.done, w.at.IsZero()
+	now, before, first := process.ReadUsage(w.pid), w.done, w.at.IsZero()
 	w.done, w.at = now, time.Now()
 	return !first && now.Busy(before, since)
 }

@@ -66,13 +66,13 @@ func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
 
 // compareData compares this primary's data with other members'. It stops if the primary changes.
 func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(api.VerifyNote)) (api.VerifyResult, error) {
-	s := cp.Cluster.State().Received()
+	s := cp.Cluster.State().WithReceiverAsPrimary()
 	if s.Primary != cp.ID || s.Phase != raftfsm.PhaseSettled {
 		return api.VerifyResult{}, coded.Busy("%s is not the settled primary now", cp.Config.Name).WithHint("try again when `ha status` shows one")
 	}
 	c := verify.Comparer{Primary: cp.Config.Name, Tables: q.Tables, Share: q.Share, Tell: say}
 	var open []api.Difference
-	if o := s.Outside; o != nil && q.Outside {
+	if o := s.External; o != nil && q.Outside {
 		f, err := outsideReference(ctx, o, q)
 		switch {
 		case err == nil:
@@ -124,7 +124,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(a
 	defer cancel(nil)
 	watching.Go(func() {
 		for wait.For(ctx, epochCheckEvery) == nil {
-			if now := cp.Cluster.State().Received(); now.Epoch != s.Epoch || now.Primary != s.Primary {
+			if now := cp.Cluster.State().WithReceiverAsPrimary(); now.Epoch != s.Epoch || now.Primary != s.Primary {
 				cancel(coded.Busy("the primary has changed meanwhile").WithHint("compare again"))
 			}
 		}
@@ -140,7 +140,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(a
 const accountHint = "give an account for the source: ha verify --data --user ACCOUNT --password-file FILE"
 
 // outsideReference logs in to the external source for a comparison.
-func outsideReference(ctx context.Context, o *raftfsm.Outside, q api.AskVerify) (*mysqlctl.Foreign, error) {
+func outsideReference(ctx context.Context, o *raftfsm.ExternalSource, q api.AskVerify) (*mysqlctl.Foreign, error) {
 	if q.User == "" {
 		q.User, q.Password = o.User, o.Password
 	}
@@ -195,7 +195,7 @@ func recordComparison(c Comparison, s *raftfsm.State, q api.AskVerify, result ap
 		// MEMORY tables are refilled without a rebuild.
 		i := slices.IndexFunc(result.Differences, func(d api.Difference) bool { return of(d) && !strings.EqualFold(d.Engine, "MEMORY") })
 		switch {
-		case s.Outside != nil || m.Follower:
+		case s.External != nil || m.Follower:
 		case i >= 0:
 			c.Found(s, m.ID, result.Differences[i].Schema+", "+result.Differences[i].Object)
 		case len(q.Tables) == 0 && !slices.ContainsFunc(result.Open, of):

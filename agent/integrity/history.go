@@ -51,7 +51,7 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 
 // advance reads the server's position and records what changed since the previous poll.
 func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Report, exact bool) error {
-	if raftfsm.Says(r, coded.CodeBinlogOff) { // everything that it applies goes into gtid_purged
+	if raftfsm.HasProblem(r, coded.CodeBinlogOff) { // everything that it applies goes into gtid_purged
 		return errors.New("the server does not log what it applies")
 	}
 	l := w.findings()
@@ -150,7 +150,7 @@ func brief(set gtid.Set) string {
 // skipping returns the code of a setting with which a replica leaves out changes.
 func skipping(r *raftfsm.Report) string {
 	for _, code := range raftfsm.SkippingProblems {
-		if r.Replica != nil && raftfsm.Says(r, code) {
+		if r.Replica != nil && raftfsm.HasProblem(r, code) {
 			return code
 		}
 	}
@@ -217,7 +217,7 @@ func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 		return
 	}
 	// A receiver has no primary to be compared with. The cutover compares it with its source.
-	if why != "" && (s.Outside == nil || s.Outside.Receiver != w.cfg.Self) {
+	if why != "" && (s.External == nil || s.External.Receiver != w.cfg.Self) {
 		if err := w.cfg.Distrust(why); err != nil {
 			w.cfg.Log.Warn("the data of this node could not be marked as unverified", "why", why, "err", err)
 			return

@@ -82,7 +82,7 @@ func (svc *service) ConfigureNode(c *node.Config) {
 	engines := c.Engines
 	c.Engines = func() []raftfsm.EngineReport {
 		if found := w.Differences(); len(found) > 0 {
-			return append(slices.Clip(engines()), raftfsm.EngineReport{Engine: raftfsm.EngineReplay, No: strings.Join(found, "; ")})
+			return append(slices.Clip(engines()), raftfsm.EngineReport{Engine: raftfsm.EngineReplay, Unavailable: strings.Join(found, "; ")})
 		}
 		return engines()
 	}

@@ -55,7 +55,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		return proveEvery
 	}
 	state := svc.Cluster.State()
-	s := state.Received()
+	s := state.WithReceiverAsPrimary()
 	r, doubted := n.Report(), host.Unverified(svc.Config)
 	p, ok := s.Member(s.Primary)
 	switch {

@@ -36,7 +36,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	h := doctor.NewHost(svc.Config, "")
 	s := svc.Cluster.State()
 	h.Mysqld = svc.MysqldConfig(s.AgentPassword)
-	found, err := h.Ask(ctx, ask.Fix)
+	found, err := h.CheckServer(ctx, ask.Fix)
 	d := api.Diagnosis{Findings: found}
 	if err != nil {
 		d.Skipped = append(d.Skipped, err.Error())

@@ -68,7 +68,7 @@ func (s ownServer) Initialize(ctx context.Context) error {
 		return err
 	}
 	closed := s.run
-	closed.Founding = file
+	closed.BootstrapFile = file
 	err = s.mysqld(closed).Initialize(ctx)
 	if err == nil || ctx.Err() != nil {
 		return err
@@ -89,7 +89,7 @@ func (s ownServer) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := config.Lookup(config.OrdinaryUser); err == nil && m.User == "root" && m.UserFound {
+	if _, err := config.Lookup(config.DefaultMySQLUser); err == nil && m.User == "root" && m.UserFound {
 		s.log.Warn("mysqld runs as root, as its data are root's or user mysql cannot get there; to change it set mysql.user = \"mysql\"", "dir", m.DataDir)
 	}
 	if err := host.LinkSocket(m); err != nil {

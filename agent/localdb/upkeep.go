@@ -40,7 +40,7 @@ func (svc *upkeep) Run(ctx context.Context) error {
 
 func (svc *upkeep) ConfigureNode(c *node.Config) {
 	if svc.admin != nil {
-		c.Beside = append(c.Beside, svc.compress) // starts once the node has adopted mysqld
+		c.Background = append(c.Background, svc.compress) // starts once the node has adopted mysqld
 	}
 }
 

@@ -33,7 +33,7 @@ func (v *variables) Promoted(uint64, time.Duration) { v.keeper.Primary() }
 func (v *variables) Demoted(bool)                   { v.keeper.Replica() }
 
 func (v *variables) ConfigureNode(c *node.Config) {
-	c.Beside = append(c.Beside, v.keeper.Run) // starts once the node has adopted mysqld
+	c.Background = append(c.Background, v.keeper.Run) // starts once the node has adopted mysqld
 }
 
 // maintenanceServer reports no process while an operator works on mysqld. Afterwards all variables are set again.

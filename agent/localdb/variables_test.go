@@ -60,7 +60,7 @@ func TestVariablesUnderMaintenance(t *testing.T) {
 			}
 		}
 		policy := raftfsm.DefaultPolicy()
-		apply(raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: "x", Policy: &policy, Level: raftfsm.LevelToday})
+		apply(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: raftfsm.LevelCurrent})
 		apply(raftfsm.Command{Kind: raftfsm.CmdMember, Member: &raftfsm.Member{ID: "a", Name: "a"}})
 
 		server := &oneVariable{}
@@ -70,7 +70,7 @@ func TestVariablesUnderMaintenance(t *testing.T) {
 		v.Demoted(false)
 		ctx, stop := context.WithCancel(t.Context())
 		var run sync.WaitGroup
-		run.Go(func() { _ = c.Beside[0](ctx) })
+		run.Go(func() { _ = c.Background[0](ctx) })
 		defer run.Wait()
 		defer stop()
 		expect := func(when, want string) {

@@ -55,7 +55,7 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	}
 	policy := raftfsm.DefaultPolicy()
 	m := svc.member()
-	c := raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: host.RandomHex(8), Policy: &policy, AgentPassword: host.RandomHex(16), Member: &m, Outside: svc.outside, Level: raftfsm.LevelToday, At: time.Now().UnixMilli()}
+	c := raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: host.RandomHex(8), Policy: &policy, AgentPassword: host.RandomHex(16), Member: &m, External: svc.outside, Level: raftfsm.LevelCurrent, At: time.Now().UnixMilli()}
 	if _, _, err := svc.conn.Raft.Apply(ctx, c.Encode()); err != nil {
 		return coded.Failed("bootstrap the cluster: %w", err)
 	}
@@ -201,7 +201,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	}
 	svc.Log.Info("looking whether the data that are to be taken over are a replica's", "dir", svc.Config.MySQL.DataDir)
 	c := svc.MysqldConfig(host.RandomHex(16))
-	md := backup.Private(c, c.DataDir, c.LogFile, ".scratch", svc.Log)
+	md := backup.TemporaryServer(c, c.DataDir, c.LogFile, ".scratch", svc.Log)
 	ctx, cancel := md.Starting(ctx, svc.Config.MySQL.StartTimeout)
 	defer cancel()
 	err := md.Start(ctx)
@@ -214,7 +214,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	if err == nil && replicates && svc.Config.Follow {
 		src, err = md.Origin(ctx)
 	}
-	err = errors.Join(err, backup.End(md, err != nil))
+	err = errors.Join(err, backup.StopTemporary(md, err != nil))
 	svc.looked = err == nil
 	switch {
 	case errors.Is(err, mysqlctl.ErrNoGTIDs):
@@ -228,7 +228,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 		if err != nil {
 			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
 		}
-		svc.outside = &raftfsm.Outside{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: svc.ID}
+		svc.outside = &raftfsm.ExternalSource{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: svc.ID}
 	case replicates:
 		return coded.Refused(coded.CodeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would take writes that its source does not know of", c.DataDir, r.SourceHost, r.SourcePort).
 			WithHint("to take over its source as well start the agent with --follow (docs/start/migrate.md); if it is to leave its source for good: start it by hand, STOP REPLICA; RESET REPLICA ALL; stop it, and start the agent again")
@@ -246,7 +246,7 @@ func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
 		return false, err
 	}
 	defer f.Close()
-	acks, _, err := f.Waits(ctx)
+	acks, _, err := f.RequiredAcks(ctx)
 	return acks > 0, err
 }
 

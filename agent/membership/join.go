@@ -54,7 +54,7 @@ func (svc *Service) introduction() raftfsm.Member {
 // join asks the known agents and the seeds until a coordinator accepts this node, or refuses it
 // permanently. It never bootstraps.
 func (svc *Service) join(ctx context.Context, known ...string) error {
-	svc.conn.Raft.Expect()
+	svc.conn.Raft.ExpectJoin()
 	dataOf, named := host.ClusterOfData(svc.Config.MySQL.DataDir)
 	if err := svc.bringsData(); err != nil {
 		return coded.Failed("note that the data are this node's own: %w", err)
@@ -98,7 +98,7 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 
 // askToJoin asks one seed. done means that the join has succeeded or failed for good.
 func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequest) (done bool, err error) {
-	req.Level = raftfsm.LevelToday
+	req.Level = raftfsm.LevelCurrent
 	sctx, cancel := context.WithTimeout(ctx, seedBound)
 	defer cancel()
 	r, err := rpc.Call[api.JoinReply](sctx, svc.HTTP, seed, api.PathJoin, req)
@@ -226,7 +226,7 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 func (svc *Service) Announce(ctx context.Context) (told bool, err error) {
 	own := svc.Cluster.ClusterID()
 	// The node learned of its cluster through Raft, so it was a member.
-	req := api.JoinRequest{Member: svc.introduction(), Cluster: own, Version: svc.Version, Level: raftfsm.LevelToday, Was: own != ""}
+	req := api.JoinRequest{Member: svc.introduction(), Cluster: own, Version: svc.Version, Level: raftfsm.LevelCurrent, Was: own != ""}
 	if svc.conn.Raft.IsLeader() {
 		return svc.conn.Coordinator.Join(ctx, req).OK, nil
 	}
@@ -245,7 +245,7 @@ func (svc *Service) Announce(ctx context.Context) (told bool, err error) {
 // upToDate reports whether the cluster's record of this node matches its configuration.
 func (svc *Service) upToDate(s raftfsm.State) bool {
 	m, ok := s.Member(svc.ID)
-	return ok && m == svc.member().Noted(m)
+	return ok && m == svc.member().WithRecorded(m)
 }
 
 // keepsLog reports whether this witness may announce that it stores the log.

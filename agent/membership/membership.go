@@ -36,7 +36,7 @@ type Service struct {
 	// candidate is set while this host waits for the other initial hosts.
 	candidate atomic.Pointer[api.Candidate]
 	// outside is the external source that a new cluster is to follow, if any.
-	outside *raftfsm.Outside
+	outside *raftfsm.ExternalSource
 	// looked is true once this run has inspected the data that are taken over.
 	looked bool
 }
@@ -75,7 +75,7 @@ func (svc *Service) Join(ctx context.Context, fresh bool, background func(func()
 		return svc.awaitInitialHosts(ctx)
 	case svc.conn.Raft.HasState() && (len(svc.Config.Join) > 0 || svc.Cluster.ClusterID() != ""):
 		if len(svc.Config.Join) > 0 { // it may have ended before it had stored its first entry
-			svc.conn.Raft.Expect()
+			svc.conn.Raft.ExpectJoin()
 		}
 		background(func() error { return svc.resume(ctx) })
 		return nil

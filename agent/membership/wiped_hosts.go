@@ -54,7 +54,7 @@ func (svc *Service) inviteWipedHosts(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case s := <-svc.conn.Raft.Strangers():
+		case s := <-svc.conn.Raft.ReplacedPeers():
 			tell(s.Addr, func(context.Context) bool { return true })
 		case <-tick.C:
 			if id, _ := svc.conn.Raft.Leader(); id != "" && svc.conn.Raft.LastContact() < leaderlessAfter || svc.Cluster.Removed() {

@@ -73,7 +73,7 @@ var Groups = []Group{
 		{"ha_commits_waiting", Gauge, "Commits that wait for acknowledgements", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.Waiting)) })},
 		{"ha_commits_waiting_seconds", Gauge, "Time that commits have been waiting without any acknowledgement", own, running(func(r *raftfsm.Report, put func(float64)) { put(r.WaitingFor.Seconds()) })},
 		{"ha_commits_unacknowledged_total", Counter, "Commits completed without an acknowledgement since mysqld started", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.NoTx)) })},
-		{"ha_acks_throttled", Gauge, "Whether the agent delays acknowledgements so that its replica can take over within max_takeover", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(raftfsm.Says(r, coded.CodeThrottled))) })},
+		{"ha_acks_throttled", Gauge, "Whether the agent delays acknowledgements so that its replica can take over within max_takeover", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(raftfsm.HasProblem(r, coded.CodeThrottled))) })},
 		{"ha_replication_up", Gauge, "Whether the replication I/O and SQL threads are both running", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(r.Replica.IORunning && r.Replica.SQLRunning)) })},
 		{"ha_replication_lag_seconds", Gauge, "Replication lag according to MySQL timestamps; used by /replica?lag=", own, replica(func(r *raftfsm.Report, put func(float64)) { put(r.Replica.Lag.Seconds()) })},
 		{"ha_replication_backlog_transactions", Gauge, "Transactions that a replica has received and not applied", own, replica(func(r *raftfsm.Report, put func(float64)) {

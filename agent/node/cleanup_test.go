@@ -36,7 +36,7 @@ func TestNoCopyIsReported(t *testing.T) {
 				b.up()
 				time.Sleep(2 * rebuild.CleanEvery)
 				r := b.co.last()
-				if !strings.Contains(r.NoCopy, tc.no) || tc.no == "" && r.NoCopy != "" || tc.engine != (len(r.Engines) == 1 && r.Engines[0].Engine == raftfsm.EngineClone && r.Engines[0].No != "") {
+				if !strings.Contains(r.NoCopy, tc.no) || tc.no == "" && r.NoCopy != "" || tc.engine != (len(r.Engines) == 1 && r.Engines[0].Engine == raftfsm.EngineClone && r.Engines[0].Unavailable != "") {
 					t.Errorf("%q, %+v", r.NoCopy, r.Engines)
 				}
 			})

@@ -90,22 +90,22 @@ var errSuperseded = errors.New("superseded by a newer order")
 // orderTimeouts limits each operation, in addition to the caller's context. Operations that may start
 // mysqld also get StartTimeout.
 var orderTimeouts = map[raftfsm.Op]time.Duration{
-	raftfsm.OpSeal:     30 * time.Second,
-	raftfsm.OpReady:    10 * time.Second,
-	raftfsm.OpEvents:   10 * time.Second,
-	raftfsm.OpPrepare:  time.Hour, // the applier may be far behind
-	raftfsm.OpPromote:  10 * time.Second,
-	raftfsm.OpBarrier:  10 * time.Second,
-	raftfsm.OpFollow:   10 * time.Second,
-	raftfsm.OpExamine:  time.Minute, // the binary logs may be large
-	raftfsm.OpFillGaps: 10 * time.Second,
-	raftfsm.OpSetAcks:  5 * time.Second,
-	raftfsm.OpExclude:  5 * time.Second,
-	raftfsm.OpLockOut:  5 * time.Second,
-	raftfsm.OpAccounts: 10 * time.Second,
-	raftfsm.OpStart:    30 * time.Second,
-	raftfsm.OpRebuild:  30 * time.Second,
-	raftfsm.OpSwap:     time.Minute, // includes a clean shutdown
+	raftfsm.OpSeal:        30 * time.Second,
+	raftfsm.OpReady:       10 * time.Second,
+	raftfsm.OpEvents:      10 * time.Second,
+	raftfsm.OpPrepare:     time.Hour, // the applier may be far behind
+	raftfsm.OpPromote:     10 * time.Second,
+	raftfsm.OpBarrier:     10 * time.Second,
+	raftfsm.OpFollow:      10 * time.Second,
+	raftfsm.OpExamine:     time.Minute, // the binary logs may be large
+	raftfsm.OpInjectEmpty: 10 * time.Second,
+	raftfsm.OpSetAcks:     5 * time.Second,
+	raftfsm.OpExclude:     5 * time.Second,
+	raftfsm.OpLockOut:     5 * time.Second,
+	raftfsm.OpAccounts:    10 * time.Second,
+	raftfsm.OpStart:       30 * time.Second,
+	raftfsm.OpRebuild:     30 * time.Second,
+	raftfsm.OpSwap:        time.Minute, // includes a clean shutdown
 
 	raftfsm.OpEndRebuild: 10 * time.Second,
 }
@@ -140,7 +140,7 @@ func (e *executor) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		return coded.Refused(coded.CodeFailed, "the order is for %s, this is %s", o.To, e.cfg.ID)
 	case !known:
 		return coded.Refused(coded.CodeFailed, "operation %q is not known to this agent", o.Op)
-	case e.md == nil && e.cfg.Keeper == nil:
+	case e.md == nil && e.cfg.WitnessLog == nil:
 		return coded.Refused(coded.CodeFailed, "a witness has no mysqld")
 	case run == nil:
 		return coded.Refused(coded.CodeBusy, "the agent is starting or stopping")
@@ -159,7 +159,7 @@ func (e *executor) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	}
 	defer release()
 	e.cfg.Step("stored " + string(o.Op))
-	if e.cfg.Keeper != nil {
+	if e.cfg.WitnessLog != nil {
 		err = e.dispatchWitness(ctx, o, a)
 	} else {
 		err = e.dispatch(ctx, o, a)

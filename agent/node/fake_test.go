@@ -309,7 +309,7 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 		return mysqlctl.Status{}, err
 	}
 	f.mu.Lock()
-	if mysqlctl.Glances(ctx) {
+	if mysqlctl.IsFastPoll(ctx) {
 		f.glances++
 	}
 	takes := f.lookFor

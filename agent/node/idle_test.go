@@ -26,7 +26,7 @@ func TestIdleNodeReportsLessOften(t *testing.T) {
 		if got := reports(10 * time.Second); got < usual-1 {
 			t.Errorf("%d reports in 10 s, though nobody has allowed it to rest", got)
 		}
-		b.co.set(func(c *coordinator) { c.grant.Rest = time.Second })
+		b.co.set(func(c *coordinator) { c.grant.IdleInterval = time.Second })
 		time.Sleep(time.Second)
 		if got := reports(10 * time.Second); got > 12 {
 			t.Errorf("%d reports in 10 s at rest", got)
@@ -65,7 +65,7 @@ func TestIdleNodeReportsLessOften(t *testing.T) {
 func TestIdleTimeIsNotAHang(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.co.set(func(c *coordinator) { c.grant.Rest = time.Second })
+		b.co.set(func(c *coordinator) { c.grant.IdleInterval = time.Second })
 		time.Sleep(3 * time.Second)
 		for range 5 {
 			b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * observer.PollWait })

@@ -22,7 +22,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 		b.up()
 		ctx := b.t.Context()
 		b.md.set(func(f *fakeMysqld) { f.fail["Stop"] = errTest })
-		if err := b.n.StopMysqld(ctx, "ops"); !errors.Is(err, supervisor.ErrStays) || !b.n.sup.IsUp() {
+		if err := b.n.StopMysqld(ctx, "ops"); !errors.Is(err, supervisor.ErrStillRunning) || !b.n.sup.IsUp() {
 			t.Errorf("%v, up %v", err, b.n.sup.IsUp())
 		}
 		b.md.set(func(f *fakeMysqld) { delete(f.fail, "Stop"); f.log = nil })

@@ -26,9 +26,9 @@ import (
 
 // mayKill are the files and directories that may call Kill or name SIGKILL.
 var mayKill = []string{
-	"agent/node/supervisor/kill.go",                    // the gate
-	"mysqlctl/process.go", "mysqlctl/process_pidfd.go", // what the gate calls
-	"mysqlctl/process_dead.go",                  // reads pending signals
+	"agent/node/supervisor/kill.go",                      // the gate
+	"mysqlctl/process.go", "mysqlctl/process/process.go", // what the gate calls
+	"mysqlctl/process/dead.go",                  // reads pending signals
 	"mysqlctl/process_start.go",                 // processes that never opened the data
 	"backup/",                                   // temporary servers on copies
 	"agent/engine/tool.go", "internal/program/", // programs other than mysqld
@@ -58,9 +58,6 @@ func TestOnlyTheGateKills(t *testing.T) {
 			sel, ok := n.(*ast.SelectorExpr)
 			if !ok || sel.Sel.Name != "Kill" && sel.Sel.Name != "SIGKILL" {
 				return true
-			}
-			if field, ok := sel.X.(*ast.SelectorExpr); ok && field.Sel.Name == "flavor" {
-				return true // the text of the KILL statement
 			}
 			switch pkg, _ := sel.X.(*ast.Ident); {
 			case name == mayKill[0]:
@@ -201,7 +198,7 @@ func TestWhenMysqldIsKilled(t *testing.T) {
 				var events recorder
 				var maintained sync.Map
 				b.cfg.Record, b.cfg.Alone = events.record, func() bool { return tc.alone }
-				b.cfg.HandsOff = func() bool { _, ok := maintained.Load(true); return ok }
+				b.cfg.InMaintenance = func() bool { _, ok := maintained.Load(true); return ok }
 				b.up()
 				tc.role(b)
 				time.Sleep(time.Second)
@@ -248,7 +245,7 @@ func TestLeaseReturnsDuringARollback(t *testing.T) {
 
 func TestWritableNodeUnderMaintenanceIsLeftAlone(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.cfg.HandsOff = func() bool { return true }
+		b.cfg.InMaintenance = func() bool { return true }
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.superRO = false })
 		time.Sleep(time.Minute)
@@ -261,7 +258,7 @@ func TestWritableNodeUnderMaintenanceIsLeftAlone(t *testing.T) {
 func TestDeposedPrimaryIsFencedBeforeMaintenance(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var maintained atomic.Bool
-		b.cfg.HandsOff = maintained.Load
+		b.cfg.InMaintenance = maintained.Load
 		b.up()
 		b.lead(1)
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "other"} })

@@ -116,7 +116,7 @@ func TestLeadFails(t *testing.T) {
 		if a := b.order(promote); a.Code != "HA-TEST" || b.open() {
 			t.Errorf("%+v, open %v", a, b.open())
 		}
-		if took := time.Since(began); took >= raftfsm.OrderBound(raftfsm.OpPromote) {
+		if took := time.Since(began); took >= raftfsm.OrderTimeout(raftfsm.OpPromote) {
 			t.Errorf("took %s", took)
 		}
 		// A seal does not wait for it, and leads clients away from a server that never opened.

@@ -40,8 +40,8 @@ type Config struct {
 	// DataDir holds the token file, RuntimeDir the lease.
 	DataDir, RuntimeDir string
 
-	// Keeper is nil unless the node is a witness that stores the binary log.
-	Keeper LogKeeper
+	// WitnessLog is nil unless the node is a witness that stores the binary log.
+	WitnessLog WitnessLog
 	// Mysqld is nil for a witness. MysqlDir is its data directory.
 	Mysqld   Mysqld
 	MysqlDir string
@@ -63,11 +63,11 @@ type Config struct {
 	// MayRestart, if set, reports whether the cluster can spare this replica for a moment.
 	MayRestart func(ctx context.Context) bool
 	// Giving, if set, reports whether a backup is reading the data.
-	Giving func() bool
+	BackingUp func() bool
 	// NoCopy, if set, returns any further reason why a copy cannot replace the data, or "".
 	NoCopy func() string
 	// HandsOff, if set, reports whether the node is under maintenance: mysqld is neither started nor killed.
-	HandsOff func() bool
+	InMaintenance func() bool
 	// Alone, if set, reports whether no other member has a mysqld or acknowledges, so none could take over.
 	Alone func() bool
 	// Record, if set, records a cluster event about this node.
@@ -100,8 +100,8 @@ type Config struct {
 	// valid, and the promotion waits for await. Both are called repeatedly and must not block.
 	Lead  func(epoch uint64, held func() bool) (await func(context.Context) error)
 	Leave func()
-	// Beside holds background tasks that run for as long as the node does.
-	Beside []func(context.Context) error
+	// Background holds background tasks that run for as long as the node does.
+	Background []func(context.Context) error
 	// Reader, if set, receives the time until which this node may hold the reader address, or 0 if it
 	// may not. It must not block.
 	Reader func(until time.Duration)
@@ -156,7 +156,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Log, md: cfg.Mysqld,
-		place: xtra.Place{DataDir: cfg.MysqlDir, Aside: func(was, is string) {
+		place: xtra.Place{DataDir: cfg.MysqlDir, OnMovedAside: func(was, is string) {
 			cfg.Log.Warn("moved a file that conflicts with the data directory", "was", was, "is", is)
 		}},
 		id: rand.Text(),
@@ -193,8 +193,8 @@ func (n *Node) wire() {
 		InMaintenance: n.inMaintenance, NewReport: n.newReport, Send: cfg.Send,
 		OnReplicaLeftovers: func() { wait.Signal(tidy) },
 	}
-	if cfg.Keeper != nil {
-		observing.FillWitness = cfg.Keeper.Fill
+	if cfg.WitnessLog != nil {
+		observing.FillWitness = cfg.WitnessLog.Fill
 	}
 	n.obs = observer.New(observing)
 	rebuilding := rebuild.Config{
@@ -245,11 +245,11 @@ func (n *Node) Run(ctx context.Context) error {
 		group.Go(func() error { return n.sup.RecordKills(ctx, n.cfg.Record) })
 	}
 	n.exec.start(ctx)
-	if n.cfg.Keeper != nil {
-		group.Go(func() error { return n.cfg.Keeper.Run(ctx) })
+	if n.cfg.WitnessLog != nil {
+		group.Go(func() error { return n.cfg.WitnessLog.Run(ctx) })
 	}
 	group.Go(func() error { return n.obs.RunReports(ctx) })
-	for _, keep := range n.cfg.Beside {
+	for _, keep := range n.cfg.Background {
 		group.Go(func() error { return keep(ctx) })
 	}
 	err := group.Wait()
@@ -296,7 +296,7 @@ func (n *Node) newReport() raftfsm.Report {
 	if n.cfg.Engines != nil {
 		r.Engines = n.cfg.Engines()
 	}
-	r.Giving = n.cfg.Giving != nil && n.cfg.Giving()
+	r.BackupRunning = n.cfg.BackingUp != nil && n.cfg.BackingUp()
 	n.rebuild.FillSpace(&r)
 	n.exec.examined.fill(&r)
 	return r

@@ -36,7 +36,7 @@ func (e *examined) fill(r *raftfsm.Report) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	read := e.read
-	r.Examined, r.Void = &read, e.void
+	r.Examined, r.NoOps = &read, e.void
 }
 
 func (e *examined) known(set gtid.Set) (void gtid.Set, all bool, generation int) {
@@ -90,7 +90,7 @@ func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.
 			return
 		}
 	}
-	a.Void = void
+	a.NoOps = void
 }
 
 // fillGaps commits empty transactions. It checks the role and the lease first, because a read-only

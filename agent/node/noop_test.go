@@ -25,7 +25,7 @@ func TestExamine(t *testing.T) {
 			t.Helper()
 			b.within(2*time.Second, what, func() bool {
 				r := b.co.last()
-				return r.Examined != nil && r.Examined.Equal(read) && r.Void.Equal(void)
+				return r.Examined != nil && r.Examined.Equal(read) && r.NoOps.Equal(void)
 			})
 		}
 		reported("nothing was looked at", gtid.Set{}, gtid.Set{})
@@ -75,8 +75,8 @@ func TestSealReportsNoOpTransactions(t *testing.T) {
 				})
 				c.order.Token, c.order.Op = tok(1, 11, 1), raftfsm.OpSeal
 				began := time.Now()
-				if a := b.mustOrder(c.order); !a.Void.Equal(c.want) {
-					t.Errorf("void: %s, want %s", a.Void, c.want)
+				if a := b.mustOrder(c.order); !a.NoOps.Equal(c.want) {
+					t.Errorf("void: %s, want %s", a.NoOps, c.want)
 				}
 				if took := time.Since(began); took > 2*time.Second {
 					t.Errorf("clients waited %s", took)
@@ -91,18 +91,18 @@ func TestFillGaps(t *testing.T) {
 	gap := gtid.MustParse(otherUUID + ":500")
 	inBubble(t, func(b *bench) {
 		b.up()
-		if a := b.order(raftfsm.Order{Token: tok(1, 1, 1), Op: raftfsm.OpFillGaps, Await: gap}); a.OK {
+		if a := b.order(raftfsm.Order{Token: tok(1, 1, 1), Op: raftfsm.OpInjectEmpty, Await: gap}); a.OK {
 			t.Error("a replica filled it")
 		}
 		b.lead(2)
 		b.md.forget()
-		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpFillGaps, Await: gap})
+		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpInjectEmpty, Await: gap})
 		if got := b.md.effects(); got != "fillGaps "+gap.String() {
 			t.Errorf("did %s", got)
 		}
 		b.md.forget()
 		b.md.set(func(f *fakeMysqld) { f.superRO = true })
-		if a := b.order(raftfsm.Order{Token: tok(2, 20, 3), Op: raftfsm.OpFillGaps, Await: gtid.MustParse(otherUUID + ":600")}); a.OK || b.md.did("fillGaps "+otherUUID+":600") {
+		if a := b.order(raftfsm.Order{Token: tok(2, 20, 3), Op: raftfsm.OpInjectEmpty, Await: gtid.MustParse(otherUUID + ":600")}); a.OK || b.md.did("fillGaps "+otherUUID+":600") {
 			t.Errorf("it is read-only: %+v", a)
 		}
 	})

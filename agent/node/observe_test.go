@@ -74,18 +74,18 @@ func TestDisabledEvents(t *testing.T) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.events = 2 })
 		time.Sleep(observer.RefreshEvery + time.Second)
-		if r := b.co.last(); r.SleepingEvents != 0 {
-			t.Errorf("a replica tells of %d events", r.SleepingEvents)
+		if r := b.co.last(); r.DisabledEvents != 0 {
+			t.Errorf("a replica tells of %d events", r.DisabledEvents)
 		}
 		b.lead(1)
 		time.Sleep(observer.RefreshEvery + time.Second)
-		if r := b.co.last(); r.SleepingEvents != 2 {
-			t.Errorf("%d of 2 events told", r.SleepingEvents)
+		if r := b.co.last(); r.DisabledEvents != 2 {
+			t.Errorf("%d of 2 events told", r.DisabledEvents)
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpEvents})
 		time.Sleep(time.Second)
-		if r := b.co.last(); r.SleepingEvents != 0 || !b.md.did("enableEvents") {
-			t.Errorf("%d events sleep still: %s", r.SleepingEvents, b.md.effects())
+		if r := b.co.last(); r.DisabledEvents != 0 || !b.md.did("enableEvents") {
+			t.Errorf("%d events sleep still: %s", r.DisabledEvents, b.md.effects())
 		}
 	})
 }
@@ -117,12 +117,12 @@ func TestNoSlowPollWhileClientsWait(t *testing.T) {
 		b.lead(1)
 		b.n.Trigger()
 		time.Sleep(hurryFor / 2)
-		if r := b.co.last(); r.SuperReadOnly || r.SleepingEvents != 0 {
-			t.Errorf("read-only %v, and %d events were counted", r.SuperReadOnly, r.SleepingEvents)
+		if r := b.co.last(); r.SuperReadOnly || r.DisabledEvents != 0 {
+			t.Errorf("read-only %v, and %d events were counted", r.SuperReadOnly, r.DisabledEvents)
 		}
 		time.Sleep(hurryFor/2 + time.Millisecond)
-		if r := b.co.last(); r.SleepingEvents != 2 {
-			t.Errorf("%d of 2 events told", r.SleepingEvents)
+		if r := b.co.last(); r.DisabledEvents != 2 {
+			t.Errorf("%d of 2 events told", r.DisabledEvents)
 		}
 	})
 }

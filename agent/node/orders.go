@@ -40,7 +40,7 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 		return err
 	case raftfsm.OpExamine:
 		return e.examine(ctx, o.Await)
-	case raftfsm.OpFillGaps:
+	case raftfsm.OpInjectEmpty:
 		return e.fillGaps(ctx, o)
 	case raftfsm.OpPrepare:
 		if o.Source != nil {

@@ -49,7 +49,7 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 
 // mayRestart reports whether mysqld can be spared for a restart.
 func (n *Node) mayRestart(ctx context.Context) bool {
-	if n.rebuild.Active() || n.cfg.Giving != nil && n.cfg.Giving() {
+	if n.rebuild.Active() || n.cfg.BackingUp != nil && n.cfg.BackingUp() {
 		return false
 	}
 	return n.cfg.MayRestart == nil || n.cfg.MayRestart(ctx)

@@ -58,7 +58,7 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 	// mistaken for that of a new server.
 	if !copying || n.place.Interrupted() {
 		swapped, err := n.place.Recover()
-		if errors.Is(err, xtra.ErrAway) {
+		if errors.Is(err, xtra.ErrDiskMissing) {
 			return fmt.Errorf("%s: mysqld is not started: %w", coded.CodeNotMounted, err)
 		}
 		if err != nil {
@@ -118,7 +118,7 @@ func (n *Node) onExit(expected bool) {
 // inMaintenance reports whether the node is under maintenance. A deposed primary can be put under
 // maintenance while it is cut off and still writable: it is fenced first.
 func (n *Node) inMaintenance() bool {
-	return n.cfg.HandsOff != nil && n.cfg.HandsOff() && !n.fence.Served()
+	return n.cfg.InMaintenance != nil && n.cfg.InMaintenance() && !n.fence.Served()
 }
 
 // onDead informs the cluster and withdraws the node from clients, without waiting for the dead process to

@@ -9,14 +9,14 @@ import (
 	"ha/agent/node/supervisor"
 )
 
-// Reigns reports whether the server may be writable, or may have commits that wait for acknowledgement.
-func (n *Node) Reigns() bool {
+// MayBeWritable reports whether the server may be writable, or may have commits that wait for acknowledgement.
+func (n *Node) MayBeWritable() bool {
 	return n.md != nil && (n.tokens.Now().Role == lease.RolePrimary && n.md.Alive() || n.fence.Armed() != 0)
 }
 
-// EndForGood poisons and kills mysqld, and keeps it down for as long as this agent runs. Waiting commits
+// KillAndKeepDown poisons and kills mysqld, and keeps it down for as long as this agent runs. Waiting commits
 // get no answer. SIGTERM would answer OK to commits that no replica has.
-func (n *Node) EndForGood(ctx context.Context, reason supervisor.KillReason, cause error) error {
+func (n *Node) KillAndKeepDown(ctx context.Context, reason supervisor.KillReason, cause error) error {
 	if n.md == nil {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (n *Node) StopMysqld(ctx context.Context, by string) error {
 	}
 	n.fence.Disarm(gen)
 	n.fence.NotifyClosed(false)
-	n.sup.NoteReplicaStopped()
+	n.sup.RecordReplicaStopped()
 	n.Trigger()
 	return nil
 }

@@ -15,17 +15,17 @@ func TestEndForGood(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		if !b.n.Reigns() {
+		if !b.n.MayBeWritable() {
 			t.Error("a primary does not reign")
 		}
 		b.md.forget()
-		if err := b.n.EndForGood(context.Background(), supervisor.KillShutdown, errTest); err != nil {
+		if err := b.n.KillAndKeepDown(context.Background(), supervisor.KillShutdown, errTest); err != nil {
 			t.Fatal(err)
 		}
 		if got := b.md.effects(); got != "Poison Kill" {
 			t.Errorf("did %s", got)
 		}
-		if b.n.Reigns() {
+		if b.n.MayBeWritable() {
 			t.Error("a dead one reigns")
 		}
 		if a := b.order(raftfsm.Order{Token: tok(1, 30, 1), Op: raftfsm.OpStart}); a.OK {
@@ -49,7 +49,7 @@ func TestEndForGoodDuringStart(t *testing.T) {
 		time.Sleep(time.Second)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if err := b.n.EndForGood(ctx, supervisor.KillShutdown, errTest); err != nil {
+		if err := b.n.KillAndKeepDown(ctx, supervisor.KillShutdown, errTest); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)

@@ -9,22 +9,22 @@ import (
 	"ha/raftfsm"
 )
 
-// LogKeeper is a witness's copy of the primary's binary log. It handles one order at a time.
-type LogKeeper interface {
+// WitnessLog is a witness's copy of the primary's binary log. It handles one order at a time.
+type WitnessLog interface {
 	Run(ctx context.Context) error
 	Fill(r *raftfsm.Report)
 	Position() (set gtid.Set, uuid string) // the durable transactions
 	Seal() error                           // stops acknowledging
 	Verified(ctx context.Context) error    // fails until the position has been verified
 	Follow(ctx context.Context, from raftfsm.Source, ack bool) error
-	// PutAside quarantines transactions of earlier epochs, once sure confirms that the order's epoch is current.
-	PutAside(floor gtid.Set, primary string, sure func() error) error
-	BeginAnew(has gtid.Set) error
+	// TruncateStale quarantines transactions of earlier epochs, once sure confirms that the order's epoch is current.
+	TruncateStale(floor gtid.Set, primary string, sure func() error) error
+	Reset(has gtid.Set) error
 }
 
 // dispatchWitness runs an order against a witness's log.
 func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
-	l := e.cfg.Keeper
+	l := e.cfg.WitnessLog
 	sure := func() error { return e.checkEpoch(ctx, o.Token.Epoch) }
 	switch o.Op {
 	case raftfsm.OpSeal:
@@ -35,7 +35,7 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 			return err
 		}
 		if o.UUID != "" {
-			if err := l.PutAside(o.Keep, o.UUID, sure); err != nil {
+			if err := l.TruncateStale(o.Keep, o.UUID, sure); err != nil {
 				return err
 			}
 		}
@@ -52,14 +52,14 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 		if err := l.Seal(); err != nil {
 			return err
 		}
-		if err := l.PutAside(o.Keep, o.Source.UUID, sure); err != nil {
+		if err := l.TruncateStale(o.Keep, o.Source.UUID, sure); err != nil {
 			return err
 		}
 		if o.Discard {
 			if err := sure(); err != nil {
 				return err
 			}
-			if err := l.BeginAnew(o.Keep); err != nil {
+			if err := l.Reset(o.Keep); err != nil {
 				return err
 			}
 		}

@@ -10,22 +10,22 @@ import (
 
 // resettable is a log that notes whether it was reset.
 type resettable struct {
-	LogKeeper
+	WitnessLog
 	reset bool
 }
 
 func (*resettable) Fill(*raftfsm.Report)                               {}
 func (*resettable) Position() (gtid.Set, string)                       { return gtid.Set{}, "" }
 func (*resettable) Seal() error                                        { return nil }
-func (*resettable) PutAside(gtid.Set, string, func() error) error      { return nil }
+func (*resettable) TruncateStale(gtid.Set, string, func() error) error { return nil }
 func (*resettable) Follow(context.Context, raftfsm.Source, bool) error { return nil }
-func (l *resettable) BeginAnew(gtid.Set) error                         { l.reset = true; return nil }
+func (l *resettable) Reset(gtid.Set) error                             { l.reset = true; return nil }
 
 // An order of an epoch that is over does not reset the log that a later one may rest on.
 func TestLateOrderKeepsTheLog(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		log := &resettable{}
-		b.cfg.Mysqld, b.cfg.Keeper = nil, log
+		b.cfg.Mysqld, b.cfg.WitnessLog = nil, log
 		n, err := New(b.cfg)
 		if err != nil {
 			b.t.Fatal(err)

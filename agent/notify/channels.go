@@ -9,20 +9,20 @@ import (
 	"ha/config"
 )
 
-// Ways returns the configured notification channels.
-func Ways(n *config.Notify) []Way {
-	var out []Way
+// Channels returns the configured notification channels.
+func Channels(n *config.Notify) []Channel {
+	var out []Channel
 	if len(n.Command) > 0 {
 		out = append(out, Command(n.Command))
 	}
-	if n.Posts() {
+	if n.HasWebhook() {
 		out = append(out, NewWebhook(n.URL, n.Headers))
 	}
 	return out
 }
 
 // Try sends a test message through one channel.
-func Try(ctx context.Context, w Way, n *config.Notify, by string) error {
+func Try(ctx context.Context, w Channel, n *config.Notify, by string) error {
 	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
 	defer cancel()
 	now := time.Now().UTC()

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Courier is the state machine that delivers messages through one channel, in order. It does no I/O.
+// Delivery is the state machine that delivers messages through one channel, in order. It does no I/O.
 //
 // A message is claimed in the Book before sending and marked done afterwards, so it is sent twice only
 // if the sending agent dies before recording the result.
-type Courier struct {
+type Delivery struct {
 	Way  string
 	Self string // id of the agent
 	// Patience is how long another agent's claim on a message is respected.
@@ -51,9 +51,9 @@ type answerError struct {
 }
 
 // Next returns the next step. turn is true if this agent is responsible for sending.
-func (c *Courier) Next(now time.Time, b *Book, turn bool) (Step, Letter) {
+func (c *Delivery) Next(now time.Time, b *Book, turn bool) (Step, QueuedMessage) {
 	if c.born != b.Born {
-		*c = Courier{Way: c.Way, Self: c.Self, Patience: c.Patience, born: b.Born}
+		*c = Delivery{Way: c.Way, Self: c.Self, Patience: c.Patience, born: b.Born}
 	}
 	l, ok := b.next(c.Way)
 	switch p := b.Ways[c.Way]; {
@@ -79,7 +79,7 @@ func (c *Courier) Next(now time.Time, b *Book, turn bool) (Step, Letter) {
 }
 
 // Ended records the result of an attempt and reports whether the message was dropped.
-func (c *Courier) Ended(now time.Time, l Letter, err error) (givenUp bool) {
+func (c *Delivery) Ended(now time.Time, l QueuedMessage, err error) (givenUp bool) {
 	if c.at != l.Number {
 		c.at, c.tries = l.Number, 0
 	}

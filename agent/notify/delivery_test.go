@@ -35,7 +35,7 @@ func TestPauses(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b, now, last := letters(2), begin, begin
-			k := Courier{Way: "way", Self: "a1", Patience: patience}
+			k := Delivery{Way: "way", Self: "a1", Patience: patience}
 			var pauses []time.Duration
 			for tries := 0; ; now = now.Add(time.Second) {
 				what, l := k.Next(now, b, true)
@@ -122,7 +122,7 @@ func TestClosedWay(t *testing.T) {
 // A book that cannot be read any more is begun anew, and its messages are told.
 func TestAnotherBook(t *testing.T) {
 	b := letters(5)
-	k := Courier{Way: "way", Self: "a1", Patience: patience}
+	k := Delivery{Way: "way", Self: "a1", Patience: patience}
 	_, l := k.Next(begin, b, true)
 	k.Ended(begin, l, nil)
 	lost := ReadBook("{")

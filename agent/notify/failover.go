@@ -84,11 +84,11 @@ func before(s *raftfsm.State, at int) (h history) {
 		case o.Kind == raftfsm.CmdRevoke:
 			h.closed = o
 		case o.Kind == raftfsm.CmdPromote:
-			h.loss = cmp.Or(h.loss, o.Loses())
+			h.loss = cmp.Or(h.loss, o.LossText())
 		case o.EndsRequest():
 			over = true
 		case h.closed != nil && !over:
-			h.asked = h.asked || o.Asks(s, raftfsm.RequestSwitchover, "")
+			h.asked = h.asked || o.IsRequest(s, raftfsm.RequestSwitchover, "")
 		}
 	}
 	return h

@@ -31,7 +31,7 @@ func (c *cluster) apply(cmd raftfsm.Command) {
 func newCluster(t *testing.T, level int) *cluster {
 	c := &cluster{T: t}
 	policy := raftfsm.DefaultPolicy()
-	c.apply(raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: "x", Policy: &policy, Level: level})
+	c.apply(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: level})
 	for _, id := range []string{"1", "2", "3"} {
 		c.apply(raftfsm.Command{Kind: raftfsm.CmdMember, Member: &raftfsm.Member{ID: raftfsm.NodeID("id" + id), Name: "n" + id, ServerUUID: "uuid" + id}})
 	}
@@ -67,7 +67,7 @@ func news(b *Book) (out []string) {
 }
 
 func TestChanges(t *testing.T) {
-	c := newCluster(t, raftfsm.LevelToday)
+	c := newCluster(t, raftfsm.LevelCurrent)
 	var b Book
 	look := func(from api.Severity) []string {
 		b.open(c.now(), []string{"way"})

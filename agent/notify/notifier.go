@@ -14,30 +14,30 @@ import (
 	"ha/raftfsm"
 )
 
-// Shelf stores a [Book].
-type Shelf interface {
+// Store stores a [Book].
+type Store interface {
 	Read() Book
 	// Change may call change again after a concurrent update.
 	Change(ctx context.Context, change func(*Book)) error
 }
 
-// Way is a notification channel.
-type Way interface {
+// Channel is a notification channel.
+type Channel interface {
 	Name() string // the key of the configuration
 	Send(context.Context, Message) error
 }
 
 // Desk pairs a source of issues with the store for its notifications.
 type Desk struct {
-	Shelf Shelf
+	Shelf Store
 	// Look returns the current status, or false if another agent is responsible for sending.
-	Look func(context.Context) (Sight, bool)
+	Look func(context.Context) (Snapshot, bool)
 	turn atomic.Bool
-	last atomic.Pointer[Sight]
+	last atomic.Pointer[Snapshot]
 }
 
-// Sight is a snapshot of the cluster status.
-type Sight struct {
+// Snapshot is a snapshot of the cluster status.
+type Snapshot struct {
 	Issues  []api.Issue
 	Primary string
 	// Health and Outlook are those of the status; empty if it is not known here.
@@ -47,7 +47,7 @@ type Sight struct {
 	State *raftfsm.State
 }
 
-// Config is what a [Teller] is made from.
+// Config is what a [Notifier] is made from.
 type Config struct {
 	Self    string // id of the agent
 	By      string // its name
@@ -56,13 +56,13 @@ type Config struct {
 	From    api.Severity
 	After   time.Duration
 	Timeout time.Duration // for one message
-	Ways    []Way
+	Ways    []Channel
 	Desks   []*Desk
 	Log     *slog.Logger
 }
 
-// Teller sends notifications without blocking the rest of the agent.
-type Teller struct {
+// Notifier sends notifications without blocking the rest of the agent.
+type Notifier struct {
 	Config
 	names   []string // of the ways
 	mu      sync.Mutex
@@ -81,9 +81,9 @@ type place struct {
 	way  string
 }
 
-// New returns a Teller. Call [Teller.Run] to start it.
-func New(c Config) *Teller {
-	t := &Teller{Config: c, trouble: map[place]trouble{}}
+// New returns a Teller. Call [Notifier.Run] to start it.
+func New(c Config) *Notifier {
+	t := &Notifier{Config: c, trouble: map[place]trouble{}}
 	for _, w := range c.Ways {
 		t.names = append(t.names, w.Name())
 	}
@@ -101,7 +101,7 @@ const (
 )
 
 // Run sends notifications until ctx ends.
-func (t *Teller) Run(ctx context.Context) {
+func (t *Notifier) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, d := range t.Desks {
 		wg.Go(func() { t.watch(ctx, d) })
@@ -113,11 +113,11 @@ func (t *Teller) Run(ctx context.Context) {
 }
 
 // watch polls for issues and queues messages.
-func (t *Teller) watch(ctx context.Context, d *Desk) {
+func (t *Notifier) watch(ctx context.Context, d *Desk) {
 	w := Watch{After: t.After, From: t.From}
 	for failed := 0; ctx.Err() == nil; _ = wait.Idle(ctx, lookEvery) {
 		seen, turn := d.Look(ctx)
-		d.last.Store(&Sight{Health: seen.Health, Outlook: seen.Outlook})
+		d.last.Store(&Snapshot{Health: seen.Health, Outlook: seen.Outlook})
 		if d.turn.Store(turn); !turn {
 			w = Watch{After: t.After, From: t.From}
 			failed = 0
@@ -139,7 +139,7 @@ func (t *Teller) watch(ctx context.Context, d *Desk) {
 }
 
 // tell queues the messages that are due.
-func (t *Teller) tell(now time.Time, b *Book, w *Watch, seen Sight) {
+func (t *Notifier) tell(now time.Time, b *Book, w *Watch, seen Snapshot) {
 	b.open(now, t.names)
 	if seen.State != nil {
 		b.tellChanges(now, seen.State, t.From)
@@ -150,10 +150,10 @@ func (t *Teller) tell(now time.Time, b *Book, w *Watch, seen Sight) {
 }
 
 // carry delivers messages through one channel.
-func (t *Teller) carry(ctx context.Context, w Way) {
-	couriers := make([]*Courier, len(t.Desks))
+func (t *Notifier) carry(ctx context.Context, w Channel) {
+	couriers := make([]*Delivery, len(t.Desks))
 	for i := range couriers {
-		couriers[i] = &Courier{Way: w.Name(), Self: t.Self, Patience: t.Timeout + slack}
+		couriers[i] = &Delivery{Way: w.Name(), Self: t.Self, Patience: t.Timeout + slack}
 	}
 	for ctx.Err() == nil {
 		again := false
@@ -167,7 +167,7 @@ func (t *Teller) carry(ctx context.Context, w Way) {
 }
 
 // step performs the next step of c and reports whether it made progress.
-func (t *Teller) step(ctx context.Context, w Way, d *Desk, c *Courier) bool {
+func (t *Notifier) step(ctx context.Context, w Channel, d *Desk, c *Delivery) bool {
 	b, turn := d.Shelf.Read(), d.turn.Load()
 	what, l := c.Next(time.Now(), &b, turn)
 	switch what {
@@ -198,13 +198,13 @@ func (t *Teller) step(ctx context.Context, w Way, d *Desk, c *Courier) bool {
 	return true
 }
 
-func (t *Teller) note(ctx context.Context, d *Desk, change func(*Book)) error {
+func (t *Notifier) note(ctx context.Context, d *Desk, change func(*Book)) error {
 	ctx, cancel := context.WithTimeout(ctx, noteBound)
 	defer cancel()
 	return d.Shelf.Change(ctx, change)
 }
 
-func (t *Teller) send(ctx context.Context, w Way, id string, m Message) error {
+func (t *Notifier) send(ctx context.Context, w Channel, id string, m Message) error {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
 	m.ID, m.Cluster, m.Name, m.By = id, t.Cluster(), t.Name, t.By
@@ -213,7 +213,7 @@ func (t *Teller) send(ctx context.Context, w Way, id string, m Message) error {
 }
 
 // report logs the result of a delivery attempt.
-func (t *Teller) report(at place, l Letter, tries int, err error, givenUp bool) {
+func (t *Notifier) report(at place, l QueuedMessage, tries int, err error, givenUp bool) {
 	about := []any{"way", at.way, "event", l.Event, "code", l.Code, "node", l.Node}
 	switch {
 	case err == nil:
@@ -230,7 +230,7 @@ func (t *Teller) report(at place, l Letter, tries int, err error, givenUp bool) 
 	}
 }
 
-func (t *Teller) say(at place, text string) {
+func (t *Notifier) say(at place, text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.trouble[at] = (trouble{text, time.Now()}); text == "" {
@@ -239,7 +239,7 @@ func (t *Teller) say(at place, text string) {
 }
 
 // calm clears the errors of a Desk that another agent is now responsible for.
-func (t *Teller) calm(d *Desk) {
+func (t *Notifier) calm(d *Desk) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.trouble, func(at place, _ trouble) bool { return at.desk == d })
@@ -247,7 +247,7 @@ func (t *Teller) calm(d *Desk) {
 
 // Trouble returns the current delivery errors. With a single channel an error expires, because the
 // channel may recover with nothing to send for weeks. With several, expiry would be reported as a resolution.
-func (t *Teller) Trouble() []string {
+func (t *Notifier) Trouble() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var out []string

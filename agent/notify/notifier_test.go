@@ -70,25 +70,25 @@ func (p phoneOf) Send(ctx context.Context, m Message) error {
 	return err
 }
 
-func (o *office) teller(name string, own Shelf) *Teller {
-	look := func(context.Context) (Sight, bool) {
+func (o *office) teller(name string, own Store) *Notifier {
+	look := func(context.Context) (Snapshot, bool) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		return Sight{Issues: o.issues, Primary: "n1"}, o.turn == name
+		return Snapshot{Issues: o.issues, Primary: "n1"}, o.turn == name
 	}
 	desks := []*Desk{{Shelf: o, Look: look}}
 	if own != nil {
-		desks = append(desks, &Desk{Shelf: own, Look: func(context.Context) (Sight, bool) {
+		desks = append(desks, &Desk{Shelf: own, Look: func(context.Context) (Snapshot, bool) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
 			if o.closed {
-				return Sight{Issues: issuesOf("HA-NO-QUORUM::critical")}, true
+				return Snapshot{Issues: issuesOf("HA-NO-QUORUM::critical")}, true
 			}
-			return Sight{}, true
+			return Snapshot{}, true
 		}})
 	}
 	return New(Config{Self: "id of " + name, By: name, Cluster: func() string { return "x" }, From: api.Warning, After: after, Timeout: 10 * time.Second,
-		Ways: []Way{phoneOf{o, name}}, Desks: desks, Log: slog.New(slog.NewTextHandler(o.t.Output(), nil))})
+		Ways: []Channel{phoneOf{o, name}}, Desks: desks, Log: slog.New(slog.NewTextHandler(o.t.Output(), nil))})
 }
 
 // set changes the world, and lets some time go by.

@@ -21,7 +21,7 @@ type world struct {
 	turn   int
 	agents []*teller
 	issues map[string]api.Severity // there now, by code
-	told   []Letter                // as they came
+	told   []QueuedMessage         // as they came
 	count  map[string]int          // by id
 	excuse map[string]bool         // ids that may come twice
 }
@@ -31,8 +31,8 @@ type teller struct {
 	id      string
 	cut     bool // it does not reach the book
 	watch   Watch
-	courier Courier
-	sending *Letter
+	courier Delivery
+	sending *QueuedMessage
 	of      string // id of that
 	until   time.Time
 }
@@ -45,7 +45,7 @@ const (
 
 func (w *world) start(i int) {
 	id := fmt.Sprint("a", i)
-	w.agents[i] = &teller{id: id, watch: Watch{After: after, From: api.Warning}, courier: Courier{Way: "way", Self: id, Patience: patience}}
+	w.agents[i] = &teller{id: id, watch: Watch{After: after, From: api.Warning}, courier: Delivery{Way: "way", Self: id, Patience: patience}}
 }
 
 func (w *world) change(a *teller, f func(*Book)) bool {
@@ -191,7 +191,7 @@ func (w *world) check() {
 			fail("%s was told %d times", id, n)
 		}
 	}
-	if !slices.IsSortedFunc(w.told, func(x, y Letter) int { return int(x.Number) - int(y.Number) }) {
+	if !slices.IsSortedFunc(w.told, func(x, y QueuedMessage) int { return int(x.Number) - int(y.Number) }) {
 		fail("not in order")
 	}
 	known := map[string]api.Severity{}

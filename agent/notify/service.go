@@ -21,7 +21,7 @@ type StatusSource interface {
 type service struct {
 	*component.Env
 	conn   StatusSource
-	teller *Teller
+	teller *Notifier
 }
 
 func (svc *service) Run(ctx context.Context) error {
@@ -41,17 +41,17 @@ const (
 func NewService(env *component.Env, conn StatusSource) component.Component {
 	svc := &service{Env: env, conn: conn}
 	n := &svc.Config.Notify
-	if !n.On() {
+	if !n.Enabled() {
 		return nil
 	}
-	ways := Ways(n)
+	ways := Channels(n)
 	file := func(name string) *File { return OpenFile(filepath.Join(svc.Config.DataDir, name), svc.Log) }
 	svc.teller = New(Config{
 		Self: string(svc.ID), By: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Name: n.Name,
 		From: api.Severity(n.Severity), After: n.After, Timeout: n.Timeout, Ways: ways, Log: svc.Log,
 		Desks: []*Desk{
 			{Shelf: file(notifyFile), Look: svc.lookAlone},
-			{Shelf: &notifyShelf{env, file(notifyShared)}, Look: func(ctx context.Context) (Sight, bool) {
+			{Shelf: &notifyShelf{env, file(notifyShared)}, Look: func(ctx context.Context) (Snapshot, bool) {
 				return svc.lookForAll(ctx, len(ways) > 1)
 			}},
 		},
@@ -60,22 +60,22 @@ func NewService(env *component.Env, conn StatusSource) component.Component {
 }
 
 // lookForAll returns what the coordinator reports. A failing channel can only be reported through another.
-func (svc *service) lookForAll(ctx context.Context, another bool) (Sight, bool) {
+func (svc *service) lookForAll(ctx context.Context, another bool) (Snapshot, bool) {
 	st, leading := svc.conn.CoordinatorStatus(ctx)
 	if !leading {
-		return Sight{}, false
+		return Snapshot{}, false
 	}
 	s := svc.Cluster.State()
 	issues := slices.DeleteFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeNotify && !another })
-	return Sight{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
+	return Snapshot{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
 }
 
 // lookAlone returns what each agent reports itself: that no coordinator sends notifications.
-func (svc *service) lookAlone(ctx context.Context) (Sight, bool) {
-	var out Sight
+func (svc *service) lookAlone(ctx context.Context) (Snapshot, bool) {
+	var out Snapshot
 	s := svc.Cluster.State()
 	leader, _ := svc.conn.Leader()
-	switch by := ReadBook(s.Page(notifyPage).Text).By; {
+	switch by := ReadBook(s.SharedRecord(notifyPage).Text).By; {
 	case svc.Cluster.Removed() || s.Cluster == "":
 	case leader == "":
 		out.Issues = slices.DeleteFunc(svc.conn.Status(ctx).Issues, func(i api.Issue) bool { return i.Code != coded.CodeNoQuorum })
@@ -102,11 +102,11 @@ type notifyShelf struct {
 	own *File
 }
 
-func pageLevel() int { return raftfsm.Command{Kind: raftfsm.CmdPage}.Needs() }
+func pageLevel() int { return raftfsm.Command{Kind: raftfsm.CmdSharedRecord}.MinLevel() }
 
 func (n *notifyShelf) Read() Book {
 	s := n.Cluster.State()
-	if p := s.Page(notifyPage); p.Text != "" {
+	if p := s.SharedRecord(notifyPage); p.Text != "" {
 		return ReadBook(p.Text)
 	}
 	return n.own.Read()

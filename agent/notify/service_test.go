@@ -24,7 +24,7 @@ func TestNotifyShelf(t *testing.T) {
 		}
 	}
 	policy := raftfsm.DefaultPolicy()
-	apply(raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: "x", Policy: &policy, Level: 1})
+	apply(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: 1})
 	path := filepath.Join(t.TempDir(), notifyShared)
 	shelf := &notifyShelf{conn.Env, OpenFile(path, slog.New(slog.DiscardHandler))}
 	if err := shelf.Change(t.Context(), func(b *Book) { b.By = "own" }); err != nil {
@@ -33,11 +33,11 @@ func TestNotifyShelf(t *testing.T) {
 	if by := shelf.Read().By; by != "own" {
 		t.Errorf("at level 1: %q", by)
 	}
-	apply(raftfsm.Command{Kind: raftfsm.CmdLevel, Level: raftfsm.LevelToday, On: 1})
+	apply(raftfsm.Command{Kind: raftfsm.CmdLevel, Level: raftfsm.LevelCurrent, On: 1})
 	if by := shelf.Read().By; by != "own" {
 		t.Errorf("before there is a page: %q", by)
 	}
-	apply(raftfsm.Command{Kind: raftfsm.CmdPage, Page: &raftfsm.Page{Key: notifyPage, Text: Changed("", func(b *Book) { b.By = "all" })}})
+	apply(raftfsm.Command{Kind: raftfsm.CmdSharedRecord, SharedRecord: &raftfsm.SharedRecord{Key: notifyPage, Text: Changed("", func(b *Book) { b.By = "all" })}})
 	if by := shelf.Read().By; by != "all" {
 		t.Errorf("with a page: %q", by)
 	}

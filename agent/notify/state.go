@@ -21,7 +21,7 @@ type Book struct {
 	// Busy is the rate limiter's state: when all messages would be sent at the steady rate, in Unix milliseconds.
 	Busy    int64               `json:"busy,omitempty"`
 	Told    []Told              `json:"told,omitempty"`
-	Waiting []Letter            `json:"waiting,omitempty"`
+	Waiting []QueuedMessage     `json:"waiting,omitempty"`
 	Ways    map[string]Progress `json:"ways,omitempty"`
 }
 
@@ -35,8 +35,8 @@ type Told struct {
 	What     string       `json:"what,omitempty"`
 }
 
-// Letter is a queued message.
-type Letter struct {
+// QueuedMessage is a queued message.
+type QueuedMessage struct {
 	Number uint64 `json:"number"`
 	Made   int64  `json:"made"` // Unix milliseconds
 	Message
@@ -125,7 +125,7 @@ func (b *Book) add(now time.Time, m Message) {
 	b.Last++
 	b.Busy = max(b.busy(now).UnixMilli(), now.UnixMilli()) + pace.Milliseconds()
 	m.What, m.Next = oneLine(m.What, maxWhat), oneLine(m.Next, maxNext)
-	b.Waiting = append(b.Waiting, Letter{b.Last, now.UnixMilli(), m})
+	b.Waiting = append(b.Waiting, QueuedMessage{b.Last, now.UnixMilli(), m})
 	if n := len(b.Waiting) - maxWaiting; n > 0 {
 		b.Waiting = slices.Clone(b.Waiting[n:])
 	}
@@ -150,7 +150,7 @@ func (b *Book) open(now time.Time, ways []string) {
 
 // tidy removes messages that every channel has finished with.
 func (b *Book) tidy() {
-	b.Waiting = slices.DeleteFunc(b.Waiting, func(l Letter) bool {
+	b.Waiting = slices.DeleteFunc(b.Waiting, func(l QueuedMessage) bool {
 		for _, p := range b.Ways {
 			if p.Done < l.Number {
 				return false
@@ -161,14 +161,14 @@ func (b *Book) tidy() {
 }
 
 // next returns the first message still to be sent through a channel.
-func (b *Book) next(way string) (Letter, bool) {
+func (b *Book) next(way string) (QueuedMessage, bool) {
 	p, known := b.Ways[way]
 	for _, l := range b.Waiting {
 		if known && l.Number > p.Done {
 			return l, true
 		}
 	}
-	return Letter{}, false
+	return QueuedMessage{}, false
 }
 
 // take claims a message for an agent. It fails if the channel's progress no longer equals was.

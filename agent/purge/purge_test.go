@@ -206,7 +206,7 @@ func TestPurgeInUse(t *testing.T) {
 	reading, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
 		first := true
-		ended <- r.Dump(ctx, gtid.Set{}, func(binlog.Sent) error {
+		ended <- r.Dump(ctx, gtid.Set{}, func(binlog.Event) error {
 			if first {
 				close(reading)
 				first = false

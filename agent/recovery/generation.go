@@ -40,10 +40,10 @@ func (svc *Service) newerPeers() []string {
 	if g == nil {
 		return nil
 	}
-	own := svc.conn.Raft.Lineage()
+	own := svc.conn.Raft.Generation()
 	var out []string
 	for _, p := range g.Peers() {
-		if p.Alive && raftnode.ParseLineage(p.Lineage).After(own) {
+		if p.Alive && raftnode.ParseGeneration(p.Lineage).After(own) {
 			out = append(out, p.Addr)
 		}
 	}
@@ -78,7 +78,7 @@ func (svc *Service) askGeneration(ctx context.Context, addrs []string) {
 
 // forgetGivenUp removes the lost hosts of a recovery once nothing depends on them.
 func (svc *Service) forgetGivenUp(ctx context.Context) {
-	l := svc.conn.Raft.Lineage()
+	l := svc.conn.Raft.Generation()
 	if l.Number == 0 {
 		return
 	}
@@ -95,8 +95,8 @@ func (svc *Service) forgetGivenUp(ctx context.Context) {
 
 // forgettable returns a lost host that nothing depends on. A cluster that follows an external source has
 // a receiver in place of a settled primary.
-func forgettable(s *raftfsm.State, l raftnode.Lineage) raftnode.GivenUp {
-	now := s.Received()
+func forgettable(s *raftfsm.State, l raftnode.Generation) raftnode.GivenUp {
+	now := s.WithReceiverAsPrimary()
 	if now.Phase != raftfsm.PhaseSettled || now.Request != nil || now.Intent != nil {
 		return raftnode.GivenUp{}
 	}
@@ -121,20 +121,20 @@ func (svc *Service) KillIfGivenUp(reason error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), shutdown.KillTimeout)
 	defer cancel()
-	if err := n.EndForGood(ctx, supervisor.KillGivenUp, reason); err != nil {
+	if err := n.KillAndKeepDown(ctx, supervisor.KillGivenUp, reason); err != nil {
 		svc.Log.Error("cannot kill mysqld: stop it manually", "err", err)
 	}
 }
 
 // Problems names hosts that were given up and are back. An agent of this release stops by itself.
 func (svc *Service) Problems() []raftfsm.Problem {
-	l, g := svc.conn.Raft.Lineage(), svc.conn.Gossip()
+	l, g := svc.conn.Raft.Generation(), svc.conn.Gossip()
 	if l.Number == 0 || g == nil {
 		return nil
 	}
 	var out []raftfsm.Problem
 	for _, p := range g.Peers() {
-		if p.Alive && l.Gave(p.ID) && time.Since(p.Since) > lostBackAfter {
+		if p.Alive && l.Excludes(p.ID) && time.Since(p.Since) > lostBackAfter {
 			out = append(out, raftfsm.Problem{Code: coded.CodeLostBack, Text: p.Name + " was given up as lost and its old agent runs: with others it could make a second primary"})
 		}
 	}

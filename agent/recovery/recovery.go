@@ -82,7 +82,7 @@ func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
 			m, _ := r.member(s.Node)
 			now, err := rpc.Call[api.Survivor](ctx, svc.HTTP, m.Address, api.PathSurvivor, api.AskSurvivor{By: svc.ID})
 			if err != nil {
-				svc.conn.Raft.Unpromise(string(svc.ID))
+				svc.conn.Raft.ReleasePromise(string(svc.ID))
 				return coded.Busy("%s does not answer any more: %w", m.Name, err).WithHint("run `ha recover` again")
 			}
 			busy = now.Busy
@@ -90,7 +90,7 @@ func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
 			s = now
 		}
 		if busy != "" {
-			svc.conn.Raft.Unpromise(string(svc.ID))
+			svc.conn.Raft.ReleasePromise(string(svc.ID))
 			return recovering(busy)
 		}
 		above = max(above, s.Stored.Index)
@@ -112,7 +112,7 @@ func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
 	}
 	l, err := svc.conn.Raft.GiveUp(lost, above, note)
 	if err != nil {
-		svc.conn.Raft.Unpromise(string(svc.ID))
+		svc.conn.Raft.ReleasePromise(string(svc.ID))
 		return coded.Failed("nothing was changed: %w", err)
 	}
 	svc.Log.Warn("the cluster goes on without the lost hosts", "recovery", l, "lost", r.names(r.lost))
@@ -122,14 +122,14 @@ func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
 }
 
 func recovering(by string) *coded.Error {
-	e := coded.Busy("%s is recovering the cluster", by).WithHint("wait for `ha status`, or try again in %s", raftnode.PromiseLasts)
+	e := coded.Busy("%s is recovering the cluster", by).WithHint("wait for `ha status`, or try again in %s", raftnode.PromiseDuration)
 	e.Word = coded.CodeInProgress
 	return e
 }
 
 // survivor answers an agent that is searching for the surviving members.
 func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Survivor, error) {
-	s := api.Survivor{Node: svc.ID, Name: svc.Config.Name, Cluster: svc.Cluster.ClusterID(), Leader: svc.coordinating(ctx), Lineage: svc.conn.Raft.Lineage()}
+	s := api.Survivor{Node: svc.ID, Name: svc.Config.Name, Cluster: svc.Cluster.ClusterID(), Leader: svc.coordinating(ctx), Lineage: svc.conn.Raft.Generation()}
 	if ask.Lineage != nil {
 		if err := svc.conn.Raft.Learn(*ask.Lineage); err != nil {
 			return s, coded.Failed("%s does not note the recovery: %w", svc.Config.Name, err)

@@ -39,7 +39,7 @@ type remains struct {
 
 // remains surveys the cluster. Every agent that responds probes those that do not.
 func (svc *Service) remains(ctx context.Context) *remains {
-	r := &remains{svc: svc, state: svc.Cluster.State(), heard: svc.conn.Raft.Heard(), reached: map[raftfsm.NodeID]string{}}
+	r := &remains{svc: svc, state: svc.Cluster.State(), heard: svc.conn.Raft.LastSeen(), reached: map[raftfsm.NodeID]string{}}
 	r.members = slices.Clone(r.state.Members)
 	for _, s := range svc.conn.Raft.Servers() { // one that is being removed votes yet
 		if _, member := r.state.Member(raftfsm.NodeID(s.ID)); !member {
@@ -255,7 +255,7 @@ func (r *remains) refused() *coded.Error {
 		return coded.Refused(coded.CodeNothingLeft, "no host with data is left").
 			WithHint("start one of the lost hosts if that can be done; else make a new cluster from a backup: ha restore")
 	}
-	if best := slices.MaxFunc(r.up, func(a, b api.Survivor) int { return beyond(a.Stored, b.Stored) }); best.Stored.Beyond(r.here.Stored) {
+	if best := slices.MaxFunc(r.up, func(a, b api.Survivor) int { return beyond(a.Stored, b.Stored) }); best.Stored.AheadOf(r.here.Stored) {
 		return coded.Refused(coded.CodeNewerLog, "%s knows more of what the cluster decided than %s", best.Name, r.svc.Config.Name).
 			WithHint("run `ha recover` on %s", best.Name)
 	}
@@ -264,9 +264,9 @@ func (r *remains) refused() *coded.Error {
 
 func beyond(a, b raftnode.Stored) int {
 	switch {
-	case a.Beyond(b):
+	case a.AheadOf(b):
 		return 1
-	case b.Beyond(a):
+	case b.AheadOf(a):
 		return -1
 	}
 	return 0
@@ -334,7 +334,7 @@ func (r *remains) closes() bool {
 	switch {
 	case later != nil:
 		return r.isUp(later.primary)
-	case s.Outside != nil: // no epoch was begun
+	case s.External != nil: // no epoch was begun
 		return true
 	case s.Primary == "":
 		return r.isUp(s.Founder)

@@ -61,7 +61,7 @@ func TestRemainsCloses(t *testing.T) {
 // began with the cutover. Its lost hosts are removed as any others.
 func TestRemainsOfFollowers(t *testing.T) {
 	members := []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}, {ID: "c", Name: "n3"}}
-	s := raftfsm.State{Cluster: "x", Members: members, Founder: "a", Outside: &raftfsm.Outside{Host: "192.0.2.9", Receiver: "a"}}
+	s := raftfsm.State{Cluster: "x", Members: members, Founder: "a", External: &raftfsm.ExternalSource{Host: "192.0.2.9", Receiver: "a"}}
 	up := api.Survivor{Node: "c", Report: &raftfsm.Report{Node: "c"}}
 	r := &remains{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "here"}}}, members: members, lost: members[:2], up: []api.Survivor{up}, state: s}
 	if doc := r.document(); !doc.Closes || len(doc.Plan) != 2 || len(doc.Loss) != 1 {
@@ -72,15 +72,15 @@ func TestRemainsOfFollowers(t *testing.T) {
 		t.Errorf("after the cutover: %+v, closes: %v", later, r.closes())
 	}
 
-	lost := raftnode.Lineage{Number: 1, GivenUp: []raftnode.GivenUp{{ID: "gone"}, {ID: "a"}, {ID: "b"}}}
+	lost := raftnode.Generation{Number: 1, GivenUp: []raftnode.GivenUp{{ID: "gone"}, {ID: "a"}, {ID: "b"}}}
 	if g := forgettable(&s, lost); g.ID != "b" {
 		t.Errorf("%q is removed, want b: a receives yet", g.ID)
 	}
-	s.Outside.Receiver = "c"
+	s.External.Receiver = "c"
 	if g := forgettable(&s, lost); g.ID != "a" {
 		t.Errorf("%q is removed, want a", g.ID)
 	}
-	s.Outside = nil // the cutover is under way
+	s.External = nil // the cutover is under way
 	if g := forgettable(&s, lost); g.ID != "" {
 		t.Errorf("%s is removed while an epoch is begun", g.ID)
 	}

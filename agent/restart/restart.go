@@ -29,7 +29,7 @@ func (c Cluster) fitToAcknowledge(id raftfsm.NodeID) raftfsm.Refusal {
 
 // primary is the report of the primary if it takes writes, else nil.
 func (c Cluster) primary() *raftfsm.Report {
-	if r := c.Reports[c.State.Primary]; r != nil && c.State.Outside == nil && r.Mysqld == raftfsm.MysqldRunning && !r.SuperReadOnly {
+	if r := c.Reports[c.State.Primary]; r != nil && c.State.External == nil && r.Mysqld == raftfsm.MysqldRunning && !r.SuperReadOnly {
 		return r
 	}
 	return nil
@@ -64,7 +64,7 @@ func (c Cluster) replicates(id raftfsm.NodeID) bool {
 // returning reports whether a member that does not acknowledge now is expected to do so without help.
 func (c Cluster) returning(id raftfsm.NodeID) bool {
 	r := c.Reports[id]
-	if r == nil || raftfsm.Says(r, coded.CodeKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
+	if r == nil || raftfsm.HasProblem(r, coded.CodeKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
 		return false
 	}
 	no := c.fitToAcknowledge(id)

@@ -232,7 +232,7 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 	sctx, cancel := context.WithTimeout(ctx, shutdown.CleanStopTimeout)
 	defer cancel()
 	if err := n.StopMysqld(sctx, by); err != nil {
-		if errors.Is(err, supervisor.ErrStays) {
+		if errors.Is(err, supervisor.ErrStillRunning) {
 			return duties, coded.Busy("%w", err)
 		}
 		return duties, fmt.Errorf("stop mysqld: %w", err)

@@ -37,7 +37,7 @@ func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDow
 	// Continue even if the client has disconnected.
 	kctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdown.KillTimeout)
 	defer cancel()
-	if err := n.EndForGood(kctx, supervisor.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
+	if err := n.KillAndKeepDown(kctx, supervisor.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
 		return api.StepDownReply{}, fmt.Errorf("no switchover (%w), and mysqld is not dead: %w", why, err)
 	}
 	svc.Log.Warn("stepped down by killing mysqld, which stays down", "why", why)
@@ -48,7 +48,7 @@ func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDow
 // isPrimary reports whether this node is the primary, according to the replicated state or its own server.
 func (svc *Service) isPrimary(n component.Node) bool {
 	s := svc.Cluster.State()
-	return s.Primary == svc.ID && n.Report().Mysqld != raftfsm.MysqldDown || n.Reigns()
+	return s.Primary == svc.ID && n.Report().Mysqld != raftfsm.MysqldDown || n.MayBeWritable()
 }
 
 func (svc *Service) primaryName() string {
@@ -58,10 +58,10 @@ func (svc *Service) primaryName() string {
 
 // handOver waits until another node is the primary and the local server is read-only.
 func (svc *Service) handOver(ctx context.Context, n component.Node) error {
-	why := error(coordinator.ErrNone)
+	why := error(coordinator.ErrNoCoordinator)
 	for {
 		s, changed := svc.Cluster.Watch()
-		if s.Primary != svc.ID && s.Phase == raftfsm.PhaseSettled && !n.Reigns() {
+		if s.Primary != svc.ID && s.Phase == raftfsm.PhaseSettled && !n.MayBeWritable() {
 			return nil
 		}
 		if len(s.DataMembers()) < 2 {
@@ -90,7 +90,7 @@ func (svc *Service) stopForShutdown(ctx context.Context, _ struct{}) (struct{}, 
 	if n == nil {
 		return struct{}{}, errors.New("the agent is starting")
 	}
-	if s := svc.Cluster.State(); len(s.DataMembers()) > 1 && n.Reigns() {
+	if s := svc.Cluster.State(); len(s.DataMembers()) > 1 && n.MayBeWritable() {
 		return struct{}{}, errors.New("mysqld may be serving as the primary")
 	}
 	svc.Log.Info("stopping mysqld for a shutdown of this host")

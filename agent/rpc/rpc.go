@@ -75,7 +75,7 @@ func Reply(w http.ResponseWriter, doc any, err error) {
 			api.WriteError(w, err)
 			return
 		}
-		if errors.Is(err, coordinator.ErrNot) {
+		if errors.Is(err, coordinator.ErrNotCoordinator) {
 			code = http.StatusMisdirectedRequest
 		}
 		http.Error(w, err.Error(), code)
@@ -114,7 +114,7 @@ func Call[Out any](ctx context.Context, client *http.Client, addr, path string, 
 		}
 		err := fmt.Errorf("%s%s: %s: %s", addr, path, resp.Status, bytes.TrimSpace(text[:min(len(text), 1024)]))
 		if resp.StatusCode == http.StatusMisdirectedRequest {
-			err = fmt.Errorf("%w (%s)", coordinator.ErrNot, addr)
+			err = fmt.Errorf("%w (%s)", coordinator.ErrNotCoordinator, addr)
 		}
 		if resp.StatusCode == http.StatusNotFound {
 			err = fmt.Errorf("%w: %w", ErrNotFound, err)

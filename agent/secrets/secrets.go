@@ -131,7 +131,7 @@ func (s *Service) use(path string, next wire.Secrets) error {
 	s.now, s.since = next, time.Now()
 	s.mu.Unlock()
 	if next.Last == "" {
-		s.wire.Forget()
+		s.wire.CloseUntrusted()
 	}
 	return nil
 }

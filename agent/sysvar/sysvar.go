@@ -123,7 +123,7 @@ func (k *Keeper) keep(ctx context.Context, now *pass) {
 	var bad []raftfsm.Problem
 	for _, v := range variables {
 		err := k.one(ctx, v, now.values)
-		if err != nil && !conn.Answered(err) && !errors.Is(err, context.DeadlineExceeded) {
+		if err != nil && !conn.IsServerError(err) && !errors.Is(err, context.DeadlineExceeded) {
 			return // mysqld is starting, or ends
 		}
 		if err != nil {

@@ -29,7 +29,7 @@ func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
 	c := svc.MysqldConfig(s.AgentPassword)
 	place := xtra.Place{DataDir: c.DataDir}
 	return &engine.Donor{Login: engine.Login{DataDir: c.DataDir, Socket: c.Socket, User: c.Account.User, Password: c.Account.Password},
-		Node: svc.Config.Name, Dir: place.Beside(".tool"), Busy: func() string { return localdb.AwaitReadable(svc.Env) }, Log: svc.Log,
+		Node: svc.Config.Name, Dir: place.WorkDir(".tool"), Busy: func() string { return localdb.AwaitReadable(svc.Env) }, Log: svc.Log,
 		Size: func() (uint64, error) { return uint64(max(place.DataSize(), 0)), nil },
 		Version: func(context.Context) (string, error) {
 			if v := svc.serverVersion(); v != "" {
@@ -66,7 +66,7 @@ func (svc *service) detectEngines(ctx context.Context) {
 		}
 		var all []raftfsm.EngineReport
 		for _, e := range engine.All {
-			all = append(all, raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), No: e.Check(ctx, version)})
+			all = append(all, raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), Unavailable: e.Check(ctx, version)})
 		}
 		svc.engines.Store(&all)
 	}
@@ -91,7 +91,7 @@ func (svc *service) ConfigureNode(c *node.Config) {
 		}
 		return ""
 	}
-	c.Stream, c.Refill, c.Giving = svc.streamCopy, svc.refillFrom, svc.donor.Giving
+	c.Stream, c.Refill, c.BackingUp = svc.streamCopy, svc.refillFrom, svc.donor.Cloning
 }
 
 // streamCopy has the donor's agent send its data.
@@ -109,7 +109,7 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 		progress(mysqlctl.CloneProgress{Stage: p.Phase, Done: p.Done, Estimate: p.Total})
 	})
 	if coded.ExitCode(err) == coded.ExitBusy {
-		return fmt.Errorf("%w: %w", mysqlctl.ErrTaken, err)
+		return fmt.Errorf("%w: %w", mysqlctl.ErrCloneBusy, err)
 	}
 	if err != nil {
 		return err
@@ -126,14 +126,14 @@ func (svc *service) streamCopy(ctx context.Context, o raftfsm.Order, dir string,
 // finished copy always has its GTIDs.
 func (svc *service) complete(ctx context.Context, dir string, set gtid.Set, password string) error {
 	c := svc.MysqldConfig(password)
-	md := backup.Private(c, dir, c.LogFile, ".scratch", svc.Log)
+	md := backup.TemporaryServer(c, dir, c.LogFile, ".scratch", svc.Log)
 	limited, cancel := md.Starting(ctx, svc.Config.MySQL.StartTimeout)
 	defer cancel()
 	err := md.Start(limited)
 	if err == nil {
 		err = md.AddExecuted(limited, set)
 	}
-	if err = errors.Join(err, backup.End(md, err != nil)); err != nil {
+	if err = errors.Join(err, backup.StopTemporary(md, err != nil)); err != nil {
 		return fmt.Errorf("open the copy: %w", err)
 	}
 	return nil

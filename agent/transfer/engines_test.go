@@ -56,7 +56,7 @@ func TestEnginesOfAHost(t *testing.T) {
 	}
 	got := c.Engines()
 	if len(got) != 2 || got[0] != (raftfsm.EngineReport{Engine: raftfsm.EngineXtraBackup}) ||
-		got[1].Engine != raftfsm.EngineMariaDBBackup || !strings.Contains(got[1].No, "copies MariaDB, and the server is MySQL 9.7.4") {
+		got[1].Engine != raftfsm.EngineMariaDBBackup || !strings.Contains(got[1].Unavailable, "copies MariaDB, and the server is MySQL 9.7.4") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -24,7 +24,6 @@ func New(env *component.Env, s raftfsm.State) component.Component {
 	}
 	svc := &service{Env: env}
 	svc.donor, svc.copier = svc.newDonor(s), svc.newCopier(s)
-	svc.copier.Tidy()
 	return svc
 }
 
@@ -40,7 +39,7 @@ type service struct {
 }
 
 func (svc *service) Run(ctx context.Context) error {
-	component.RunBounded(ctx, svc.donor.Tidy, svc.detectEngines)
+	component.RunBounded(ctx, svc.donor.Tidy, func(context.Context) { svc.copier.Tidy() }, svc.detectEngines)
 	return nil
 }
 
@@ -49,7 +48,7 @@ func (svc *service) Routes(mux *http.ServeMux) {
 	mux.Handle("POST "+api.PathCopy, svc.copier)
 }
 
-func (svc *service) Measure(in *metrics.Input) { in.Backups = svc.donor.Given() }
+func (svc *service) Measure(in *metrics.Input) { in.Backups = svc.donor.Stats() }
 
 // Unavailable answers requests for a copy while this node has no mysqld.
 func Unavailable(w http.ResponseWriter, _ *http.Request) {

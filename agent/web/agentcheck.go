@@ -24,7 +24,7 @@ const (
 func (s *Server) ServeChecks(ctx context.Context, l net.Listener) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
-	crowd := wire.Crowd{Most: maxConns}
+	crowd := wire.ConnLimiter{Max: maxConns}
 	for {
 		c, err := l.Accept()
 		if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
@@ -35,9 +35,9 @@ func (s *Server) ServeChecks(ctx context.Context, l net.Listener) error {
 			time.Sleep(sendBound)
 			continue
 		}
-		crowd.Enter(c)
+		crowd.Add(c)
 		go func() {
-			defer crowd.Leave(c)
+			defer crowd.Remove(c)
 			defer c.Close()
 			s.check(c)
 		}()

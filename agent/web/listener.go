@@ -16,7 +16,7 @@ import (
 type listener struct {
 	net.Listener
 	tls   *tls.Config // nil: plain HTTP only
-	crowd *wire.Crowd
+	crowd *wire.ConnLimiter
 	ready chan net.Conn
 	ended chan struct{}
 }
@@ -46,10 +46,10 @@ func (l *listener) run(ctx context.Context) {
 			continue
 		}
 		peeked := &peekedConn{c, bufio.NewReader(c)}
-		l.crowd.Enter(peeked)
+		l.crowd.Add(peeked)
 		pending.Go(func() {
 			if !l.handOver(ctx, peeked) {
-				l.crowd.Leave(peeked)
+				l.crowd.Remove(peeked)
 				_ = c.Close()
 			}
 		})

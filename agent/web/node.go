@@ -70,8 +70,8 @@ var questions = map[string]func(n Node, lag time.Duration) bool{
 	"ready":   func(n Node, lag time.Duration) bool { return n.Primary() || n.Replica(lag) },
 }
 
-// Well reports whether mysqld responds, or the node has no mysqld.
-func (n Node) Well() bool { return n.Running || n.Role == RoleWitness }
+// Healthy reports whether mysqld responds, or the node has no mysqld.
+func (n Node) Healthy() bool { return n.Running || n.Role == RoleWitness }
 
 // Lag parses a duration such as 5s or 500ms, or a number of seconds.
 func Lag(text string) (time.Duration, error) {

@@ -64,7 +64,7 @@ func New(c Config) *Server {
 
 // Serve answers at l until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	crowd := wire.Crowd{Most: maxConns}
+	crowd := wire.ConnLimiter{Max: maxConns}
 	front := &listener{Listener: l, tls: s.cfg.TLS, crowd: &crowd, ready: make(chan net.Conn), ended: make(chan struct{})}
 	var accepting sync.WaitGroup
 	defer accepting.Wait() // h.Serve closes l when it returns
@@ -77,7 +77,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 				c = secure.NetConn()
 			}
 			if state == http.StateClosed || state == http.StateHijacked {
-				crowd.Leave(c)
+				crowd.Remove(c)
 			}
 		},
 	}
@@ -95,7 +95,7 @@ func (s *Server) Handler() http.Handler {
 	for what, good := range questions {
 		mux.HandleFunc("/"+what, s.health(good))
 	}
-	mux.HandleFunc("/health", s.health(func(n Node, _ time.Duration) bool { return n.Well() }))
+	mux.HandleFunc("/health", s.health(func(n Node, _ time.Duration) bool { return n.Healthy() }))
 	mux.Handle("GET /v1/status", small(s.known(s.tellStatus)))
 	mux.Handle("GET /v1/events", small(s.known(func(http.Header, *http.Request) (any, error) {
 		all := s.cfg.Events()

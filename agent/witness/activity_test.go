@@ -19,7 +19,7 @@ func TestOnlyALongTransactionIsProgress(t *testing.T) {
 	a := &acker{l: l}
 	for n := range uint64(3) {
 		a.heard = time.Time{}
-		a.recordActivity(&binlog.Begun{Number: n}, true)
+		a.recordActivity(&binlog.TxHeader{Number: n}, true)
 		a.heard = time.Time{}
 		a.recordActivity(nil, true)
 	}

@@ -137,7 +137,7 @@ func (l *Log) before(number int) (gtid.Set, error) {
 		return gtid.Set{}, err
 	}
 	defer f.Close()
-	h, err := binlog.ReadLogHead(f, false)
+	h, err := binlog.ReadHead(f, false)
 	return h.Before, err
 }
 
@@ -173,7 +173,7 @@ type filePos struct {
 }
 
 // fromOtherEpoch reports whether a transaction is neither in the floor nor written by the primary.
-func fromOtherEpoch(b *binlog.Begun, floor gtid.Set, primary string) bool {
+func fromOtherEpoch(b *binlog.TxHeader, floor gtid.Set, primary string) bool {
 	return b.UUID != primary && !floor.Has(b.UUID, b.Tag, b.Number)
 }
 
@@ -186,7 +186,7 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at filePos, found bool, e
 	numbers, err := logstore.Files(l.cfg.Dir)
 	for i := len(numbers) - 1; err == nil && i >= 0; i-- {
 		first, all := int64(-1), true
-		_, err = binlog.ReadLog(logstore.Name(l.cfg.Dir, numbers[i]), func(b binlog.Begun, off, _ int64) error {
+		_, err = binlog.ReadTransactions(logstore.Name(l.cfg.Dir, numbers[i]), func(b binlog.TxHeader, off, _ int64) error {
 			switch {
 			case !fromOtherEpoch(&b, floor, primary):
 				first, all = -1, false
@@ -205,9 +205,9 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at filePos, found bool, e
 	return at, found, err
 }
 
-// PutAside truncates transactions that are not part of the current epoch. It calls sure first,
+// TruncateStale truncates transactions that are not part of the current epoch. It calls sure first,
 // because an order from a past epoch must not truncate the log.
-func (l *Log) PutAside(floor gtid.Set, primary string, sure func() error) error {
+func (l *Log) TruncateStale(floor gtid.Set, primary string, sure func() error) error {
 	l.files.Lock()
 	defer l.files.Unlock()
 	if err := l.sync(); err != nil {
@@ -268,9 +268,9 @@ func (l *Log) quarantineDir() (string, error) {
 	}
 }
 
-// BeginAnew replaces the log with an empty one that has a new identity. Files whose transactions
+// Reset replaces the log with an empty one that has a new identity. Files whose transactions
 // the cluster has are removed, and the others are quarantined.
-func (l *Log) BeginAnew(has gtid.Set) error {
+func (l *Log) Reset(has gtid.Set) error {
 	if err := l.stop(stallAfter); err != nil {
 		return err
 	}

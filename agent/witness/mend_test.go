@@ -39,7 +39,7 @@ func TestFullDisk(t *testing.T) {
 	away := func() bool {
 		var said raftfsm.Report
 		r.log.Fill(&said)
-		return raftfsm.Says(&said, coded.CodeWitnessFailed) && !said.Replica.IORunning
+		return raftfsm.HasProblem(&said, coded.CodeWitnessFailed) && !said.Replica.IORunning
 	}
 	mysqltest.Eventually(t, 10*time.Second, "the witness says that it cannot write", away)
 	for end := time.Now().Add(3 * connectPause); time.Now().Before(end); time.Sleep(time.Millisecond) {
@@ -59,7 +59,7 @@ func TestFullDisk(t *testing.T) {
 	a.Exec("CREATE TABLE app.big (b LONGBLOB)", "INSERT INTO app.big VALUES (REPEAT('x', 4000000))")
 	mysqltest.Eventually(t, 10*time.Second, "the witness refuses the transaction", func() bool {
 		err := r.log.Unfit()
-		return err != nil && strings.Contains(err.Error(), xtra.ErrNoRoom.Error())
+		return err != nil && strings.Contains(err.Error(), xtra.ErrNoSpace.Error())
 	})
 	all := a.MustStatus().Executed
 	_ = r.log.Follow(t.Context(), source(a), false) // it fails until then

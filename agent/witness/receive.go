@@ -145,7 +145,7 @@ func (l *Log) requestDump(c *client.Conn, to target) (*binlog.Stream, error) {
 		return nil, err
 	}
 	stream, err := binlog.Subscription{ServerID: l.cfg.ServerID(), UUID: uuid, AcksFor: acksFor, Acks: to.ack, Have: have,
-		Beat: heartbeat, Silence: readTimeout}.Begin(c)
+		Heartbeat: heartbeat, ReadTimeout: readTimeout}.Begin(c)
 	if err != nil {
 		return nil, err
 	}
@@ -258,7 +258,7 @@ func (l *Log) take(ctx context.Context, from *binlog.Stream, to target) error {
 			}
 		}
 	}()
-	a := &acker{l: l, to: from, on: to.ack, log: to.log, events: binlog.NewEvents(), ends: ctx.Done()}
+	a := &acker{l: l, to: from, on: to.ack, log: to.log, events: binlog.NewDecoder(), ends: ctx.Done()}
 	for {
 		var p binlog.Piece
 		var more bool
@@ -290,9 +290,9 @@ type acker struct {
 	l      *Log
 	to     *binlog.Stream
 	on     bool
-	log    string          // the identity of the log that may acknowledge
-	taken  []*binlog.Begun // since the last sync
-	events *binlog.Events
+	log    string             // the identity of the log that may acknowledge
+	taken  []*binlog.TxHeader // since the last sync
+	events *binlog.Decoder
 	file   string
 	pos    uint64
 	told   uint64 // the position of the last acknowledgement, in that file
@@ -301,7 +301,7 @@ type acker struct {
 	synced time.Time
 	noted  time.Time
 	heard  time.Time // when activity was last recorded for reports
-	begun  *binlog.Begun
+	begun  *binlog.TxHeader
 	began  time.Time       // when the current transaction began
 	ends   <-chan struct{} // closed when the connection is given up
 }
@@ -314,7 +314,7 @@ func (a *acker) take(p binlog.Piece) error {
 	if err != nil {
 		return err
 	}
-	a.due = a.due || p.Wants
+	a.due = a.due || p.NeedsAck
 	if e.Idle { // if an acknowledgement was lost, its commit waits for the next one
 		a.due = a.due || a.on && a.pos != a.told
 	}
@@ -330,12 +330,12 @@ func (a *acker) take(p binlog.Piece) error {
 	}
 	switch s := a.l.store; {
 	case e.Format:
-		s.Describe(e.Raw)
+		s.SetFormat(e.Raw)
 	case e.Begins != nil:
 		a.taken = append(a.taken, e.Begins)
 		err = s.Begin(e.Begins, e.Raw)
 	default:
-		err = s.More(e.Raw)
+		err = s.Append(e.Raw)
 	}
 	return a.l.failed(err)
 }
@@ -345,7 +345,7 @@ func (a *acker) take(p binlog.Piece) error {
 const longTransaction = 200 * time.Millisecond
 
 // recordActivity records for reports that data arrived, and whether it is part of a long transaction.
-func (a *acker) recordActivity(begins *binlog.Begun, part bool) {
+func (a *acker) recordActivity(begins *binlog.TxHeader, part bool) {
 	now := time.Now()
 	if begins != nil {
 		a.begun, a.began = begins, now
@@ -394,7 +394,7 @@ func (a *acker) late() bool { return time.Since(a.synced) > syncEvery }
 func (a *acker) acknowledge() error {
 	l := a.l
 	l.files.Lock()
-	whole := l.store.Whole()
+	whole := l.store.AtBoundary()
 	// Otherwise a long transaction would reach the disk only once complete, delaying its commit.
 	early := !whole && a.late() && time.Since(a.began) > longTransaction
 	if !whole && !early || !a.due && !a.idle && !a.late() {

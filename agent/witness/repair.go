@@ -1,6 +1,7 @@
 package witness
 
 import (
+	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
 	"ha/xtra"
 )
@@ -21,9 +22,9 @@ func (l *Log) failed(err error) error {
 // reserve returns an error if an event would use the disk's reserve. A large transaction is
 // refused at its start, and not again and again when most of it has been written. The caller
 // holds l.files.
-func (l *Log) reserve(e binlog.Sent) error {
+func (l *Log) reserve(e binlog.Event) error {
 	if e.Begins != nil && e.Begins.Length > probeSize {
-		if err := xtra.CheckRoom(l.cfg.Dir, e.Begins.Length); err != nil {
+		if err := xtra.CheckSpace(l.cfg.Dir, e.Begins.Length); err != nil {
 			l.oversized = e.Begins
 			return err
 		}
@@ -35,7 +36,7 @@ func (l *Log) reserve(e binlog.Sent) error {
 // transaction that does not fit once all servers have it. The caller holds l.files.
 func (l *Log) checkFreeSpace() error {
 	if b := l.oversized; b != nil {
-		err := xtra.CheckRoom(l.cfg.Dir, b.Length+probeSize)
+		err := xtra.CheckSpace(l.cfg.Dir, b.Length+probeSize)
 		if held := l.cfg.Held(); err != nil && l.cfg.Beside == nil && held.Has(b.UUID, b.Tag, b.Number) {
 			err = l.reset(held)
 		}
@@ -44,10 +45,10 @@ func (l *Log) checkFreeSpace() error {
 		}
 		l.oversized = nil
 	}
-	if err := xtra.CheckRoom(l.cfg.Dir, probeSize); err != nil {
+	if err := xtra.CheckSpace(l.cfg.Dir, probeSize); err != nil {
 		return err
 	}
-	return xtra.TryRoom(l.cfg.Dir, probeSize)
+	return fsutil.ProbeSpace(l.cfg.Dir, probeSize)
 }
 
 // Repair discards the partial transaction of a lost connection and retries files after a write failure.
@@ -64,7 +65,7 @@ func (l *Log) repairLocked() error {
 	l.mu.Lock()
 	broken := l.seen.broken != ""
 	l.mu.Unlock()
-	if l.store.Whole() && !broken {
+	if l.store.AtBoundary() && !broken {
 		return nil
 	}
 	err := l.reopen()

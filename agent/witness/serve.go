@@ -279,7 +279,7 @@ func (d *dump) file(number int, name string) error {
 		}
 		d.number = number
 	}
-	d.held, err = binlog.ReadLog(name, func(b binlog.Begun, off, end int64) error {
+	d.held, err = binlog.ReadTransactions(name, func(b binlog.TxHeader, off, end int64) error {
 		if end <= d.off {
 			return nil
 		}

@@ -105,7 +105,7 @@ func TestStalledDisk(t *testing.T) {
 	waiting := a.InsertWaiting("not acknowledged")
 	mysqltest.Eventually(t, 2*stallAfter, "the log is unfit", func() bool { return errors.Is(r.log.Unfit(), errStalled) })
 	var said raftfsm.Report
-	if r.log.Fill(&said); !raftfsm.Says(&said, coded.CodeWitnessFailed) || said.Replica.IORunning {
+	if r.log.Fill(&said); !raftfsm.HasProblem(&said, coded.CodeWitnessFailed) || said.Replica.IORunning {
 		t.Errorf("it reports %+v, %+v", said.Problems, said.Replica)
 	}
 	r.log.Stop()
@@ -121,6 +121,6 @@ func TestStalledDisk(t *testing.T) {
 	if has, _ := r.log.Position(); !has.Equal(acked) || r.log.Unfit() == nil {
 		t.Errorf("when the disk is back it has %s, and is unfit: %v", has, r.log.Unfit())
 	}
-	must(t, r.log.BeginAnew(acked))
+	must(t, r.log.Reset(acked))
 	must(t, r.log.Unfit())
 }

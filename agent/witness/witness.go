@@ -77,8 +77,8 @@ type Log struct {
 	store     *logstore.Store
 	marks     *logstore.Marks
 	room      xtra.Meter
-	oversized *binlog.Begun // the next transaction, if it does not fit on the disk
-	rewrites  int           // how often the log was truncated or replaced
+	oversized *binlog.TxHeader // the next transaction, if it does not fit on the disk
+	rewrites  int              // how often the log was truncated or replaced
 
 	mu     sync.Mutex
 	seen   status
@@ -100,10 +100,10 @@ type target struct {
 // status is the log's state as shown in reports.
 type status struct {
 	uuid      string
-	has       gtid.Set        // durable, or before the log
-	recent    []*binlog.Begun // durable too, and not in has yet
-	frozen    bool            // has does not grow any more: see Stop
-	since     time.Time       // when connected last changed
+	has       gtid.Set           // durable, or before the log
+	recent    []*binlog.TxHeader // durable too, and not in has yet
+	frozen    bool               // has does not grow any more: see Stop
+	since     time.Time          // when connected last changed
 	purged    gtid.Set
 	size      int64
 	connected bool
@@ -290,7 +290,7 @@ func (l *Log) seal(limit time.Duration) error {
 }
 
 // Stop is Seal for a caller that cannot wait for the disk. If the end of the log is not durable
-// in time, the position stays at what was acknowledged, and the log is unfit until BeginAnew.
+// in time, the position stays at what was acknowledged, and the log is unfit until Reset.
 func (l *Log) Stop() {
 	l.mu.Lock()
 	sealed := l.sealed

@@ -211,14 +211,14 @@ func TestPutAside(t *testing.T) {
 	asked := 0
 	sure := func() error { asked++; return nil }
 	own := a.MustStatus().ServerUUID
-	must(t, r.log.PutAside(floor, own, sure)) // the same reign
+	must(t, r.log.TruncateStale(floor, own, sure)) // the same reign
 	if has, _ := r.log.Position(); !has.Equal(all) || asked != 0 {
 		t.Fatalf("the rows of this reign were put aside: %s, %d", has, asked)
 	}
-	if err := r.log.PutAside(floor, b.MustStatus().ServerUUID, func() error { return context.Canceled }); err == nil {
+	if err := r.log.TruncateStale(floor, b.MustStatus().ServerUUID, func() error { return context.Canceled }); err == nil {
 		t.Error("put aside though nobody says that the reign lasts")
 	}
-	must(t, r.log.PutAside(floor, b.MustStatus().ServerUUID, sure))
+	must(t, r.log.TruncateStale(floor, b.MustStatus().ServerUUID, sure))
 	has, uuid := r.log.Position()
 	if !has.Equal(floor) || asked != 1 {
 		t.Errorf("it has %s, want %s", has, floor)
@@ -228,7 +228,7 @@ func TestPutAside(t *testing.T) {
 	}
 	r.follow(a, false)
 	r.has(all)
-	must(t, r.log.BeginAnew(floor))
+	must(t, r.log.Reset(floor))
 	if has, now := r.log.Position(); !has.IsEmpty() || now == uuid {
 		t.Errorf("the new log %s has %s", now, has)
 	}

@@ -101,7 +101,7 @@ func Find(o Options) (Cluster, error) {
 			}
 		}
 	}
-	for _, path := range UsualPlaces() {
+	for _, path := range DefaultPaths() {
 		if _, err := os.Stat(path); err == nil {
 			return read(path, o.Addr)
 		}
@@ -125,8 +125,8 @@ func Find(o Options) (Cluster, error) {
 	return c, nil
 }
 
-// UsualPlaces returns the default paths of the configuration file.
-func UsualPlaces() []string {
+// DefaultPaths returns the default paths of the configuration file.
+func DefaultPaths() []string {
 	var places []string
 	if dir, err := os.UserConfigDir(); err == nil {
 		places = append(places, filepath.Join(dir, "ha", "ha.toml"))

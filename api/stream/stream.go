@@ -37,8 +37,8 @@ func Failure(text []byte) error {
 	return coded.Failed("the donor failed: %s", text)
 }
 
-// Inlet is an incoming stream. The caller must close it.
-type Inlet struct {
+// Reader is an incoming stream. The caller must close it.
+type Reader struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	body   io.ReadCloser
@@ -47,12 +47,12 @@ type Inlet struct {
 
 // Open posts req as JSON to path on the agent at addr (host:port) and returns the response stream.
 // A refusal is returned as the agent's own error. client must come from wire.StreamClient.
-func Open(ctx context.Context, client *http.Client, addr, path string, req any) (*Inlet, error) {
+func Open(ctx context.Context, client *http.Client, addr, path string, req any) (*Reader, error) {
 	body, err := json.Marshal(req)
 	if err != nil {
 		return nil, err
 	}
-	i := &Inlet{}
+	i := &Reader{}
 	i.ctx, i.cancel = context.WithCancelCause(ctx)
 	i.alarm = time.AfterFunc(Stall, func() { i.cancel(fmt.Errorf("no data received from %s for %s", addr, Stall)) })
 	err = i.open(client, addr, path, body)
@@ -64,7 +64,7 @@ func Open(ctx context.Context, client *http.Client, addr, path string, req any) 
 	return i, nil
 }
 
-func (i *Inlet) open(client *http.Client, addr, path string, body []byte) error {
+func (i *Reader) open(client *http.Client, addr, path string, body []byte) error {
 	post, err := http.NewRequestWithContext(i.ctx, http.MethodPost, "https://"+addr+path, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -85,10 +85,10 @@ func (i *Inlet) open(client *http.Client, addr, path string, body []byte) error 
 }
 
 // Context returns a context that is canceled when the stream stalls or is closed.
-func (i *Inlet) Context() context.Context { return i.ctx }
+func (i *Reader) Context() context.Context { return i.ctx }
 
 // Read implements io.Reader. Any received data resets the stall timer.
-func (i *Inlet) Read(p []byte) (int, error) {
+func (i *Reader) Read(p []byte) (int, error) {
 	n, err := i.body.Read(p)
 	if n > 0 {
 		i.alarm.Reset(Stall)
@@ -97,7 +97,7 @@ func (i *Inlet) Read(p []byte) (int, error) {
 }
 
 // Close ends the stream; the donor notices.
-func (i *Inlet) Close() {
+func (i *Reader) Close() {
 	i.alarm.Stop()
 	i.cancel(nil)
 	if i.body != nil {
@@ -106,7 +106,7 @@ func (i *Inlet) Close() {
 }
 
 // Because adds to an error the reason why the stream was canceled, if it was.
-func (i *Inlet) Because(err error) error {
+func (i *Reader) Because(err error) error {
 	if cause := context.Cause(i.ctx); cause != nil {
 		return fmt.Errorf("%w (%w)", cause, err)
 	}

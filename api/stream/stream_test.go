@@ -34,7 +34,7 @@ func (w *stallingClient) Write(p []byte) (int, error) {
 
 func TestOutletIsThrottled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := NewOutlet(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder()}, 10<<20)
+		o := NewWriter(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder()}, 10<<20)
 		block := make([]byte, 1<<20)
 		send := func(n int) time.Duration {
 			began := time.Now()
@@ -53,7 +53,7 @@ func TestOutletIsThrottled(t *testing.T) {
 		if took := send(51).Round(100 * time.Millisecond); took < 4900*time.Millisecond || took > 5*time.Second {
 			t.Errorf("and then %s", took)
 		}
-		free := NewOutlet(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder()}, 0)
+		free := NewWriter(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder()}, 0)
 		began := time.Now()
 		if _, err := free.Write(block); err != nil || time.Since(began) != 0 {
 			t.Errorf("without a limit it took %s: %v", time.Since(began), err)
@@ -63,13 +63,13 @@ func TestOutletIsThrottled(t *testing.T) {
 
 func TestOutletEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stuck := NewOutlet(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder(), stuck: true}, 0)
+		stuck := NewWriter(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder(), stuck: true}, 0)
 		began := time.Now()
 		if _, err := stuck.Write([]byte("x")); err == nil || time.Since(began) != Stall {
 			t.Errorf("a client that takes nothing was waited for %s: %v", time.Since(began), err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		slow := NewOutlet(ctx, &stallingClient{ResponseWriter: httptest.NewRecorder()}, 1<<20)
+		slow := NewWriter(ctx, &stallingClient{ResponseWriter: httptest.NewRecorder()}, 1<<20)
 		if _, err := slow.Write(make([]byte, 1<<30)); err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ type answers func(r *http.Request) (*http.Response, error)
 
 func (f answers) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func open(t *testing.T, f answers) (*Inlet, error) {
+func open(t *testing.T, f answers) (*Reader, error) {
 	t.Helper()
 	return Open(t.Context(), &http.Client{Transport: f}, "n2:1", "/copy", map[string]int{"throttle": 7})
 }

@@ -35,7 +35,7 @@ const (
 // Source is the local server.
 type Source interface {
 	History(ctx context.Context) (executed, purged gtid.Set, err error)
-	Dump(ctx context.Context, have gtid.Set, each func(binlog.Sent) error) error
+	Dump(ctx context.Context, have gtid.Set, each func(binlog.Event) error) error
 }
 
 // Config configures an Archive.
@@ -148,12 +148,12 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, failed(a.store.Close())) }()
 	have, err := a.checkContinuity(ctx)
 	a.mu.Lock()
-	a.status.UpTo, a.status.Has = a.store.At(), have
+	a.status.UpTo, a.status.Has = a.store.LastCommit(), have
 	a.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return a.cfg.Source.Dump(ctx, have, func(s binlog.Sent) error { return a.event(ctx, s) })
+	return a.cfg.Source.Dump(ctx, have, func(s binlog.Event) error { return a.event(ctx, s) })
 }
 
 // lock keeps other agents out of the archive. It does not create the directory: if the disk is
@@ -195,10 +195,10 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 }
 
 // event archives one event from the server.
-func (a *Archive) event(ctx context.Context, s binlog.Sent) error {
+func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 	switch {
 	case s.Format:
-		a.store.Describe(s.Raw)
+		a.store.SetFormat(s.Raw)
 		return nil
 	case s.Idle:
 		return failed(a.sync())
@@ -206,7 +206,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Sent) error {
 		if err := a.room.Take(len(s.Raw)); err != nil {
 			return a.full(err)
 		}
-		if err := a.store.More(s.Raw); err != nil {
+		if err := a.store.Append(s.Raw); err != nil {
 			return failed(err)
 		}
 	default:
@@ -233,7 +233,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Sent) error {
 // compresses that file, which needs room too.
 func (a *Archive) roomFor(length int64) error {
 	if a.large > 0 {
-		if err := xtra.CheckRoom(a.cfg.Dir, a.large); err != nil {
+		if err := xtra.CheckSpace(a.cfg.Dir, a.large); err != nil {
 			return err
 		}
 	}
@@ -242,14 +242,14 @@ func (a *Archive) roomFor(length int64) error {
 
 // full reports a lack of space without figures, so that the problem is logged only once.
 func (a *Archive) full(err error) error {
-	if errors.Is(err, xtra.ErrNoRoom) {
-		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when there is room", xtra.ErrNoRoom, a.cfg.Dir)
+	if errors.Is(err, xtra.ErrNoSpace) {
+		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when there is room", xtra.ErrNoSpace, a.cfg.Dir)
 	}
 	return failed(err)
 }
 
 // hold waits until a transaction can no longer be lost. The server's dump thread blocks meanwhile.
-func (a *Archive) hold(ctx context.Context, b *binlog.Begun) error {
+func (a *Archive) hold(ctx context.Context, b *binlog.TxHeader) error {
 	if a.safe.Has(b.UUID, b.Tag, b.Number) {
 		return nil
 	}
@@ -283,6 +283,6 @@ func (a *Archive) sync() error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.status = Status{UpTo: a.store.At(), Has: has}
+	a.status = Status{UpTo: a.store.LastCommit(), Has: has}
 	return nil
 }

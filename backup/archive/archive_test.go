@@ -128,7 +128,7 @@ func (r *rig) transactions(names []string) []byte {
 	var out []byte
 	for _, name := range names {
 		text, err := os.ReadFile(name)
-		if err == nil && strings.HasSuffix(name, binlog.PackedSuffix) {
+		if err == nil && strings.HasSuffix(name, binlog.CompressedSuffix) {
 			z, _ := zstd.NewReader(nil)
 			text, err = z.DecodeAll(text, nil)
 			z.Close()
@@ -239,7 +239,7 @@ func TestArchive(t *testing.T) {
 	files = r.files(r.dir)
 	packed := 0
 	for _, name := range files {
-		if strings.HasSuffix(name, binlog.PackedSuffix) {
+		if strings.HasSuffix(name, binlog.CompressedSuffix) {
 			packed++
 		}
 	}
@@ -253,8 +253,8 @@ func TestArchive(t *testing.T) {
 	if err != nil || !bytes.Contains(out, []byte("GTID_NEXT")) {
 		t.Errorf("mysqlbinlog: %v\n%s", err, out)
 	}
-	early := schedule.Copy{Set: backup}
-	removed, err := Prune(r.ctx, Dir(r.dir), []schedule.Copy{early, {Set: r.executed()}})
+	early := schedule.Backup{Set: backup}
+	removed, err := Prune(r.ctx, Dir(r.dir), []schedule.Backup{early, {Set: r.executed()}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,7 +262,7 @@ func TestArchive(t *testing.T) {
 		t.Errorf("removed are %v, left %v", removed, left)
 	}
 	r.replayed(copied, backup, r.files(r.dir))
-	if removed, err = Prune(r.ctx, Dir(r.dir), []schedule.Copy{{Set: r.executed()}}); err != nil || len(removed) == 0 || len(r.files(r.dir)) != minFiles {
+	if removed, err = Prune(r.ctx, Dir(r.dir), []schedule.Backup{{Set: r.executed()}}); err != nil || len(removed) == 0 || len(r.files(r.dir)) != minFiles {
 		t.Errorf("without a backup that needs them %v are removed, and %v left; %v", removed, r.files(r.dir), err)
 	}
 	if at := r.a.Status().UpTo; time.Since(at) > 5*time.Minute || time.Since(at) < -time.Minute {
@@ -323,7 +323,7 @@ func TestArchiveStands(t *testing.T) {
 	r.commit(r.executed())
 	r.run()
 	mysqltest.Eventually(t, 20*time.Second, "a new archive", func() bool { return len(r.files(r.dir)) == 1 })
-	if _, err := r.holds(); !errors.Is(err, binlog.ErrLogGap) || !strings.Contains(err.Error(), purged.String()) {
+	if _, err := r.holds(); !errors.Is(err, binlog.ErrGap) || !strings.Contains(err.Error(), purged.String()) {
 		t.Errorf("it does not say what it begins behind: %v", err)
 	}
 }

@@ -46,7 +46,7 @@ func (d Dir) Names(context.Context) ([]string, error) {
 	for _, n := range numbers {
 		name := filepath.Base(logstore.Name(string(d), n))
 		if _, err := os.Stat(logstore.Name(string(d), n)); errors.Is(err, fs.ErrNotExist) {
-			name += binlog.PackedSuffix
+			name += binlog.CompressedSuffix
 		}
 		out = append(out, name)
 	}
@@ -56,8 +56,8 @@ func (d Dir) Names(context.Context) ([]string, error) {
 // Open opens a file.
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	f, err := os.Open(filepath.Join(string(d), name))
-	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, binlog.PackedSuffix) {
-		return os.Open(filepath.Join(string(d), name+binlog.PackedSuffix)) // compressed since it was listed
+	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, binlog.CompressedSuffix) {
+		return os.Open(filepath.Join(string(d), name+binlog.CompressedSuffix)) // compressed since it was listed
 	}
 	return f, err
 }
@@ -69,11 +69,11 @@ func (d Dir) Remove(_ context.Context, name string) error {
 
 // End reads an uncompressed file, as the last one always is, to its end. Of others it reads the head.
 func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) {
-	if strings.HasSuffix(name, binlog.PackedSuffix) {
+	if strings.HasSuffix(name, binlog.CompressedSuffix) {
 		h, err := Head(ctx, d, name)
 		return h.Before, h.First, err
 	}
-	return binlog.ReadLogEnd(filepath.Join(string(d), name))
+	return binlog.ReadEnd(filepath.Join(string(d), name))
 }
 
 // LatestFirst sorts archives by the time of their end. Those that cannot be read come last.
@@ -88,17 +88,17 @@ func LatestFirst(ctx context.Context, all []Logs) {
 }
 
 // Head reads the beginning of a file.
-func Head(ctx context.Context, l Logs, name string) (binlog.LogHead, error) {
+func Head(ctx context.Context, l Logs, name string) (binlog.Head, error) {
 	in, err := l.Open(ctx, name)
 	if err != nil {
-		return binlog.LogHead{}, err
+		return binlog.Head{}, err
 	}
 	defer in.Close()
-	packed := strings.HasSuffix(name, binlog.PackedSuffix)
+	packed := strings.HasSuffix(name, binlog.CompressedSuffix)
 	if f, ok := in.(*os.File); ok {
-		packed = strings.HasSuffix(f.Name(), binlog.PackedSuffix)
+		packed = strings.HasSuffix(f.Name(), binlog.CompressedSuffix)
 	}
-	h, err := binlog.ReadLogHead(in, packed)
+	h, err := binlog.ReadHead(in, packed)
 	if err != nil {
 		return h, fmt.Errorf("%s: %w", name, err)
 	}
@@ -107,7 +107,7 @@ func Head(ctx context.Context, l Logs, name string) (binlog.LogHead, error) {
 
 // Compare orders file names by their sequence numbers, which may differ in length.
 func Compare(a, b string) int {
-	a, b = strings.TrimSuffix(a, binlog.PackedSuffix), strings.TrimSuffix(b, binlog.PackedSuffix)
+	a, b = strings.TrimSuffix(a, binlog.CompressedSuffix), strings.TrimSuffix(b, binlog.CompressedSuffix)
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
@@ -138,12 +138,12 @@ const minFiles = 2
 
 // Prune removes the leading files that no backup needs and returns their names. It removes the
 // oldest first, so that an interruption leaves no gap.
-func Prune(ctx context.Context, l Logs, backups []schedule.Copy) ([]string, error) {
+func Prune(ctx context.Context, l Logs, backups []schedule.Backup) ([]string, error) {
 	names, err := l.Names(ctx)
 	if err != nil {
 		return nil, err
 	}
-	spare, err := schedule.SpareLogs(len(names), func(i int) (gtid.Set, error) {
+	spare, err := schedule.ExpiredLogs(len(names), func(i int) (gtid.Set, error) {
 		h, err := Head(ctx, l, names[i])
 		return h.Before, err
 	}, backups)

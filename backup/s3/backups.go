@@ -27,7 +27,7 @@ import (
 var backupName = regexp.MustCompile(`^\d{8}T\d{6}Z-[^/]+$`)
 
 // Backups lists the backups, oldest first.
-func (s *Store) Backups(ctx context.Context) ([]backup.Kept, error) {
+func (s *Store) Backups(ctx context.Context) ([]backup.Stored, error) {
 	all, err := s.list(ctx, "")
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (s *Store) Backups(ctx context.Context) ([]backup.Kept, error) {
 		}
 		found[name][rest] = o
 	}
-	out := make([]backup.Kept, 0, len(found))
+	out := make([]backup.Stored, 0, len(found))
 	for name, files := range found {
 		k, err := s.describe(ctx, name, files)
 		if err != nil {
@@ -51,13 +51,13 @@ func (s *Store) Backups(ctx context.Context) ([]backup.Kept, error) {
 		}
 		out = append(out, k)
 	}
-	slices.SortFunc(out, func(a, b backup.Kept) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b backup.Stored) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 
 // describe determines the state of a backup from its objects.
-func (s *Store) describe(ctx context.Context, name string, files map[string]object) (backup.Kept, error) {
-	k := backup.Kept{Backup: xtra.Backup{Name: name, State: xtra.BackupPartial}, Where: s.where(name)}
+func (s *Store) describe(ctx context.Context, name string, files map[string]object) (backup.Stored, error) {
+	k := backup.Stored{Backup: xtra.Backup{Name: name, State: xtra.BackupPartial}, Where: s.where(name)}
 	manifest, ok := files[xtra.ManifestFile]
 	if !ok {
 		k.Why = "it is being copied, or that was interrupted"
@@ -88,12 +88,12 @@ func (s *Store) describe(ctx context.Context, name string, files map[string]obje
 			return k, nil
 		}
 	}
-	if _, ok := files[backup.TrialFile]; ok {
-		text, err := s.read(ctx, path.Join(name, backup.TrialFile))
+	if _, ok := files[backup.RestoreTestFile]; ok {
+		text, err := s.read(ctx, path.Join(name, backup.RestoreTestFile))
 		if err != nil {
 			return k, err
 		}
-		k.Judge(text)
+		k.SetTestResult(text)
 	}
 	return k, nil
 }
@@ -168,12 +168,12 @@ func (s *Store) Tidy(ctx context.Context, cluster string) error {
 }
 
 // Mark records the result of a restore test.
-func (s *Store) Mark(ctx context.Context, name string, t backup.Trial) error {
+func (s *Store) Mark(ctx context.Context, name string, t backup.RestoreTest) error {
 	text, err := json.Marshal(t)
 	if err != nil {
 		return err
 	}
-	return s.put(ctx, path.Join(name, backup.TrialFile), bytes.NewReader(text), int64(len(text)), nil)
+	return s.put(ctx, path.Join(name, backup.RestoreTestFile), bytes.NewReader(text), int64(len(text)), nil)
 }
 
 // Copy uploads the backup in dir. It skips files from an interrupted upload that match the manifest.

@@ -74,7 +74,7 @@ func (l *Logs) Names(ctx context.Context) ([]string, error) {
 	}
 	var out []string
 	for _, o := range all {
-		packed := func(p object) bool { return p.name == o.name+binlog.PackedSuffix }
+		packed := func(p object) bool { return p.name == o.name+binlog.CompressedSuffix }
 		if !slices.ContainsFunc(all, packed) {
 			out = append(out, o.name)
 		}
@@ -165,7 +165,7 @@ func (l *Logs) copyUnlogged(ctx context.Context, dir archive.Dir) error {
 
 // Prune removes the files that no backup needs. It also removes every archive except own that
 // was not written to since old, because it cannot restore any later time.
-func (s *Store) Prune(ctx context.Context, backups []schedule.Copy, old time.Time, own string) error {
+func (s *Store) Prune(ctx context.Context, backups []schedule.Backup, old time.Time, own string) error {
 	all, err := s.Archives(ctx)
 	if err != nil {
 		return err
@@ -225,7 +225,7 @@ func (l *Logs) copyLogs(ctx context.Context, dir archive.Dir, tail bool) error {
 		return len(there) > 0 && !slices.ContainsFunc(there, func(o object) bool { return archive.Compare(o.name, name) <= 0 })
 	}
 	for i, name := range names {
-		plain, packed := strings.CutSuffix(name, binlog.PackedSuffix)
+		plain, packed := strings.CutSuffix(name, binlog.CompressedSuffix)
 		if gone(name) {
 			continue
 		}
@@ -268,8 +268,8 @@ func (l *Logs) copyFile(ctx context.Context, dir, name string, there int64, end 
 	if err != nil || info.Size() == there {
 		return err
 	}
-	if !strings.HasSuffix(name, binlog.PackedSuffix) {
-		if _, at, err := binlog.ReadLogEnd(from); err == nil {
+	if !strings.HasSuffix(name, binlog.CompressedSuffix) {
+		if _, at, err := binlog.ReadEnd(from); err == nil {
 			end = at
 		}
 	}

@@ -129,11 +129,11 @@ func TestStore(t *testing.T) {
 		}
 	})
 	t.Run("kept", func(t *testing.T) {
-		must(t, s.Mark(t.Context(), m.Name, backup.Trial{At: time.Now(), Damage: "it does not open"}))
+		must(t, s.Mark(t.Context(), m.Name, backup.RestoreTest{At: time.Now(), Damage: "it does not open"}))
 		if got := states(t, s); got != "broken" {
 			t.Errorf("the store has %q", got)
 		}
-		must(t, s.Mark(t.Context(), m.Name, backup.Trial{At: time.Now()}))
+		must(t, s.Mark(t.Context(), m.Name, backup.RestoreTest{At: time.Now()}))
 		later, _ := writeBackup(t, dir, time.Now().UTC().Add(time.Minute))
 		must(t, s.Copy(t.Context(), later))
 		removed, left, err := backup.Prune(t.Context(), s, cluster, time.Now().Add(time.Hour), time.Minute)
@@ -164,7 +164,7 @@ func logs(t *testing.T, s *s3.Store) {
 	for _, name := range []string{"binlog.000001", "binlog.000002", "binlog.000003"} {
 		must(t, os.WriteFile(filepath.Join(string(dir), name), text, 0o600))
 	}
-	must(t, binlog.PackLog(filepath.Join(string(dir), "binlog.000001")))
+	must(t, binlog.Compress(filepath.Join(string(dir), "binlog.000001")))
 	must(t, os.Remove(filepath.Join(string(dir), "binlog.000001")))
 	id, err := dir.ID()
 	must(t, err)
@@ -180,7 +180,7 @@ func logs(t *testing.T, s *s3.Store) {
 	has("binlog.000001.zst")
 	must(t, l.CopyFrom(t.Context(), dir, true))
 	has("binlog.000001.zst") // the next file is not compressed yet, and there must be no gap
-	must(t, binlog.PackLog(filepath.Join(string(dir), "binlog.000002")))
+	must(t, binlog.Compress(filepath.Join(string(dir), "binlog.000002")))
 	must(t, os.Remove(filepath.Join(string(dir), "binlog.000002")))
 	must(t, os.WriteFile(filepath.Join(string(dir), "complete.json"), []byte(`{"until": "2026-01-31T12:00:00Z"}`), 0o600))
 	must(t, l.CopyFrom(t.Context(), dir, true))
@@ -215,7 +215,7 @@ func logs(t *testing.T, s *s3.Store) {
 	if err != nil || len(all) != 1 {
 		t.Errorf("%d archives; %v", len(all), err)
 	}
-	everything := []schedule.Copy{{Set: want.Before}}
+	everything := []schedule.Backup{{Set: want.Before}}
 	must(t, s.Prune(t.Context(), everything, time.Now().Add(-time.Hour), id))
 	has("binlog.000002.zst binlog.000003")
 	must(t, l.CopyFrom(t.Context(), dir, true))

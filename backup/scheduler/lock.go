@@ -121,7 +121,7 @@ func (svc *Service) awaitTurn(ctx context.Context) error {
 	for {
 		s, changed := svc.Cluster.Watch()
 		holder := turn{}
-		if t := readBackups(s.Page(backupsPage).Text).Turn; t != nil {
+		if t := readBackups(s.SharedRecord(backupsPage).Text).Turn; t != nil {
 			holder = *t
 		}
 		if holder != seen {

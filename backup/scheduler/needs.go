@@ -19,7 +19,7 @@ import (
 // that did not help. Only Run uses it.
 type needs struct {
 	// enough caches the last listing that lacked nothing. If it is nil, the backups are listed again.
-	enough []backup.Kept
+	enough []backup.Stored
 	served map[string]time.Time // when the last backup was taken for a reason
 
 	// The archive's first log and the GTID set before it, cached until the file changes.
@@ -29,7 +29,7 @@ type needs struct {
 }
 
 // find returns the reasons for an extra backup. It ignores errors, which are reported elsewhere.
-func (n *needs) find(ctx context.Context, cfg *Config, shelf backup.Shelf) []string {
+func (n *needs) find(ctx context.Context, cfg *Config, shelf backup.Store) []string {
 	begin, unlogged := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged()
 	if n.enough != nil && len(lacks(n.enough, cfg.Cluster(), begin, unlogged)) == 0 {
 		return nil
@@ -85,10 +85,10 @@ func (n *needs) archiveBegin(ctx context.Context, dir string) *gtid.Set {
 }
 
 // lacks returns the reasons why the backups cannot restore the present.
-func lacks(all []backup.Kept, cluster string, begin *gtid.Set, unlogged time.Time) (reasons []string) {
+func lacks(all []backup.Stored, cluster string, begin *gtid.Set, unlogged time.Time) (reasons []string) {
 	own := backup.Own(all, cluster)
 	noneSince := func(t time.Time) bool {
-		return !slices.ContainsFunc(own, func(b backup.Kept) bool { return !b.Began.Before(t) })
+		return !slices.ContainsFunc(own, func(b backup.Stored) bool { return !b.Began.Before(t) })
 	}
 	for _, b := range slices.Backward(all) {
 		if b.Cluster == cluster && b.Trial != nil && b.Trial.Damage != "" && noneSince(b.Began) {

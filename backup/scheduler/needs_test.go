@@ -18,7 +18,7 @@ func TestArchiveThatBeginsAfterTheLastBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	head, err := binlog.ReadLogHead(bytes.NewReader(text), false)
+	head, err := binlog.ReadHead(bytes.NewReader(text), false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,21 +51,21 @@ type Config struct {
 	Took func(ctx context.Context, began time.Time)
 	// Unlogged is when data last reached the cluster without the binary log; long ago if none have.
 	Unlogged func() time.Time
-	// Turn calls run while holding the cluster-wide backup lock.
-	Turn func(ctx context.Context, run func(context.Context) error) error
+	// WithLock calls run while holding the cluster-wide backup lock.
+	WithLock func(ctx context.Context, run func(context.Context) error) error
 	// Donor returns why no node can give a backup now, or nil.
 	Donor func(ctx context.Context) error
 	// Take takes a backup into Dir, or else into Store.
 	Take func(ctx context.Context) (xtra.Manifest, error)
 	// Try runs a restore test of b.
-	Try func(ctx context.Context, b backup.Kept) error
+	Try func(ctx context.Context, b backup.Stored) error
 	Log *slog.Logger
 }
 
-// Keeper schedules the backups of one node. Create it with New and call Run once.
-type Keeper struct {
+// Scheduler schedules the backups of one node. Create it with New and call Run once.
+type Scheduler struct {
 	cfg      Config
-	location backup.Shelf
+	location backup.Store
 	began    time.Time // when New was called
 
 	take, prunes, try, copy, logs task
@@ -85,8 +85,8 @@ type Keeper struct {
 }
 
 // New returns a scheduler without accessing the disk or the store.
-func New(cfg Config) *Keeper {
-	k := &Keeper{cfg: cfg, location: cfg.Store, began: time.Now()}
+func New(cfg Config) *Scheduler {
+	k := &Scheduler{cfg: cfg, location: cfg.Store, began: time.Now()}
 	if cfg.Dir != "" {
 		k.location = backup.Dir(cfg.Dir)
 	}
@@ -94,7 +94,7 @@ func New(cfg Config) *Keeper {
 }
 
 // Run runs the schedule until ctx is done.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *Scheduler) Run(ctx context.Context) {
 	if k.cfg.Store != nil && k.cfg.Archive != "" {
 		go k.copyLogs(ctx)
 	}
@@ -105,7 +105,7 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // pause returns the time until the next round.
-func (k *Keeper) pause() time.Duration {
+func (k *Scheduler) pause() time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.known {
@@ -117,7 +117,7 @@ func (k *Keeper) pause() time.Duration {
 	return pollInterval
 }
 
-func (k *Keeper) round(ctx context.Context) {
+func (k *Scheduler) round(ctx context.Context) {
 	if !k.checkLocation(ctx) {
 		return
 	}
@@ -136,7 +136,7 @@ func (k *Keeper) round(ctx context.Context) {
 }
 
 // takeIfDue takes a backup if one is scheduled, or needed outside the schedule.
-func (k *Keeper) takeIfDue(ctx context.Context) {
+func (k *Scheduler) takeIfDue(ctx context.Context) {
 	reasons := k.findNeeds(ctx)
 	if !k.hasDonor(ctx, (k.due() || k.needs.urgent(reasons)) && k.take.ready()) {
 		return
@@ -149,7 +149,7 @@ func (k *Keeper) takeIfDue(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) findNeeds(ctx context.Context) []string {
+func (k *Scheduler) findNeeds(ctx context.Context) []string {
 	reasons := k.needs.find(ctx, &k.cfg, k.location)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -159,7 +159,7 @@ func (k *Keeper) findNeeds(ctx context.Context) []string {
 
 // hasDonor reports whether a backup is wanted and a donor is available. The check is cheap and runs
 // in every round, so the problem clears and the backup starts as soon as there is a donor.
-func (k *Keeper) hasDonor(ctx context.Context, wanted bool) bool {
+func (k *Scheduler) hasDonor(ctx context.Context, wanted bool) bool {
 	var err error
 	if wanted {
 		err = k.cfg.Donor(ctx)
@@ -177,7 +177,7 @@ func (k *Keeper) hasDonor(ctx context.Context, wanted bool) bool {
 }
 
 // checkLocation reports whether the backup location is usable, and loads the time of the last backup.
-func (k *Keeper) checkLocation(ctx context.Context) bool {
+func (k *Scheduler) checkLocation(ctx context.Context) bool {
 	var err error
 	if k.cfg.Dir != "" {
 		err = checkDir(k.cfg.Dir)
@@ -218,14 +218,14 @@ func checkDir(dir string) error {
 	return nil
 }
 
-func (k *Keeper) isKnown() bool {
+func (k *Scheduler) isKnown() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.known
 }
 
 // loadLast finds the time of the last backup. If there is none, a backup is due at once.
-func (k *Keeper) loadLast(ctx context.Context) error {
+func (k *Scheduler) loadLast(ctx context.Context) error {
 	all, err := k.location.Backups(ctx)
 	if err != nil {
 		return err
@@ -243,14 +243,14 @@ func (k *Keeper) loadLast(ctx context.Context) error {
 	return nil
 }
 
-func (k *Keeper) setLast(at time.Time) {
+func (k *Scheduler) setLast(at time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.last, k.known = at.Round(0), true // drop the monotonic reading, so that clock corrections apply
 }
 
 // due reports whether it is time for a backup. A missed backup runs once, late.
-func (k *Keeper) due() bool {
+func (k *Scheduler) due() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := time.Now().Round(0)
@@ -261,10 +261,10 @@ func (k *Keeper) due() bool {
 }
 
 // takeOne takes a backup under the backup lock. It prunes before, to free space, and after.
-func (k *Keeper) takeOne(ctx context.Context) error {
+func (k *Scheduler) takeOne(ctx context.Context) error {
 	k.setWaiting(true)
 	defer k.setWaiting(false)
-	return k.cfg.Turn(ctx, func(ctx context.Context) error {
+	return k.cfg.WithLock(ctx, func(ctx context.Context) error {
 		k.setWaiting(false)
 		k.clean(ctx)
 		began := time.Now()
@@ -282,7 +282,7 @@ func (k *Keeper) takeOne(ctx context.Context) error {
 }
 
 // clean deletes leftovers and expired files. Its failure does not prevent a backup.
-func (k *Keeper) clean(ctx context.Context) {
+func (k *Scheduler) clean(ctx context.Context) {
 	var err error
 	if k.cfg.Dir != "" {
 		err = backup.Dir(k.cfg.Dir).Tidy()
@@ -290,14 +290,14 @@ func (k *Keeper) clean(ctx context.Context) {
 	k.prunes.done(ctx, errors.Join(err, k.prune(ctx)), k.cfg.Log, "old backups or binary logs not deleted")
 }
 
-func (k *Keeper) setWaiting(waits bool) {
+func (k *Scheduler) setWaiting(waits bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.waiting = waits
 }
 
 // prune deletes the backups and logs that the retention window does not need.
-func (k *Keeper) prune(ctx context.Context) error {
+func (k *Scheduler) prune(ctx context.Context) error {
 	if k.cfg.Keep == 0 {
 		return nil
 	}
@@ -322,7 +322,7 @@ func (k *Keeper) prune(ctx context.Context) error {
 }
 
 // testRestore tests the newest backup, unless a backup was tested within the Verify interval.
-func (k *Keeper) testRestore(ctx context.Context) error {
+func (k *Scheduler) testRestore(ctx context.Context) error {
 	all, err := k.location.Backups(ctx)
 	if err != nil {
 		return err
@@ -337,7 +337,7 @@ func (k *Keeper) testRestore(ctx context.Context) error {
 			k.nextTry = b.Trial.At.Add(k.cfg.Verify)
 			return nil
 		}
-		if schedule.Earlier(schedule.Copy{Set: newest.Executed, At: newest.At}, schedule.Copy{Set: b.Executed, At: b.At}) {
+		if schedule.Earlier(schedule.Backup{Set: newest.Executed, At: newest.At}, schedule.Backup{Set: b.Executed, At: b.At}) {
 			newest = b
 		}
 	}
@@ -350,7 +350,7 @@ func (k *Keeper) testRestore(ctx context.Context) error {
 		}
 		return err
 	}
-	t := backup.Trial{At: time.Now()}
+	t := backup.RestoreTest{At: time.Now()}
 	if damaged {
 		t.Damage = err.Error()
 		k.needs.enough = nil
@@ -362,7 +362,7 @@ func (k *Keeper) testRestore(ctx context.Context) error {
 }
 
 // Problems returns the problems for the node's report. It does no I/O, because a directory may hang.
-func (k *Keeper) Problems() []raftfsm.Problem {
+func (k *Scheduler) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -393,7 +393,7 @@ func (k *Keeper) Problems() []raftfsm.Problem {
 }
 
 // overdue returns a problem text if a whole schedule interval was missed. k.mu must be held.
-func (k *Keeper) overdue(now time.Time) string {
+func (k *Scheduler) overdue(now time.Time) string {
 	since, text := k.last, "the last scheduled backup was begun at "+k.last.UTC().Format(time.RFC3339)
 	if since.IsZero() {
 		since, text = k.began, "there is no scheduled backup yet"

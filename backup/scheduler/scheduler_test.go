@@ -23,7 +23,7 @@ import (
 // month runs a scheduler on synthetic time, with empty backups.
 type month struct {
 	*testing.T
-	*Keeper
+	*Scheduler
 	dir string
 	// mu guards the following fields, which the test reads between calls of pass.
 	mu      sync.Mutex
@@ -53,7 +53,7 @@ func (m *month) take(context.Context) (xtra.Manifest, error) {
 	return b, errors.Join(err, os.Chtimes(filepath.Join(path, xtra.ManifestFile), now, now))
 }
 
-func (m *month) try(_ context.Context, b backup.Kept) error {
+func (m *month) try(_ context.Context, b backup.Stored) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tried = append(m.tried, b.Name)
@@ -118,12 +118,12 @@ func (m *month) begin(schedules, archive string) {
 	if err != nil {
 		m.Fatal(err)
 	}
-	m.Keeper = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive, Cluster: func() string { return "c" },
+	m.Scheduler = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive, Cluster: func() string { return "c" },
 		Last: func() time.Time { return time.Time{} }, Took: func(context.Context, time.Time) {}, Take: m.take, Try: m.try,
-		Turn: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
+		WithLock: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
 		Donor:    func(context.Context) error { m.mu.Lock(); defer m.mu.Unlock(); return m.noDonor },
 		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded }})
-	go m.Keeper.Run(m.Context())
+	go m.Scheduler.Run(m.Context())
 }
 
 // A canceled request is an error as long as the agent itself is not stopping.
@@ -147,7 +147,7 @@ func TestSchedulerAfterWrongClock(t *testing.T) {
 		m := &month{T: t, dir: dir}
 		b, err := m.take(t.Context())
 		if err == nil {
-			err = backup.Dir(dir).Mark(t.Context(), b.Name, backup.Trial{At: time.Now().Add(900 * schedule.Day)})
+			err = backup.Dir(dir).Mark(t.Context(), b.Name, backup.RestoreTest{At: time.Now().Add(900 * schedule.Day)})
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -41,7 +41,7 @@ type Service struct {
 	Streams *http.Client
 	Log     *slog.Logger
 
-	scheduler     *Keeper // nil: nothing is scheduled
+	scheduler     *Scheduler // nil: nothing is scheduled
 	storeProblems []raftfsm.Problem
 }
 
@@ -69,7 +69,7 @@ func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *h
 		}
 	}
 	svc.scheduler = New(Config{Plan: plan, Keep: svc.Config.Backup.KeepFor(), Verify: svc.Config.Backup.VerifyEvery(), Dir: svc.Config.Backup.To, Store: store,
-		Archive: svc.Config.Archive.Dir, Cluster: svc.Cluster.ClusterID, Last: svc.lastBackup, Took: svc.tookBackup, Turn: svc.inTurn, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
+		Archive: svc.Config.Archive.Dir, Cluster: svc.Cluster.ClusterID, Last: svc.lastBackup, Took: svc.tookBackup, WithLock: svc.inTurn, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
 		Donor: func(ctx context.Context) error {
 			_, _, err := bestDonor(ctx, svc.Streams, svc.Cluster.State())
 			return err
@@ -99,7 +99,7 @@ func (svc *Service) Run(ctx context.Context) error {
 
 func (svc *Service) lastBackup() time.Time {
 	s := svc.Cluster.State()
-	return readBackups(s.Page(backupsPage).Text).Taken[svc.ID]
+	return readBackups(s.SharedRecord(backupsPage).Text).Taken[svc.ID]
 }
 
 // tookBackup tells the cluster, and has it forget the nodes that it no longer has.
@@ -155,7 +155,7 @@ func (svc *Service) trialOf(path string) *backup.Restore {
 }
 
 // tryBackup restores one. A witness has no mysqld for that: it reads all of it.
-func (svc *Service) tryBackup(ctx context.Context, b backup.Kept) error {
+func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
 	var store *s3.Store
 	var err error
 	if svc.Config.Backup.To == "" {
@@ -189,7 +189,7 @@ func (svc *Service) tidyTrial() {
 	if svc.Config.Witness {
 		return
 	}
-	if err := svc.trialOf("").TidyTrial(); err != nil {
+	if err := svc.trialOf("").CleanUpTest(); err != nil {
 		svc.Log.Warn("unfinished trial of a backup not removed", "err", err)
 	}
 }

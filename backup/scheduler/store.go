@@ -19,11 +19,11 @@ const (
 )
 
 // copyAll uploads the backups that the store lacks, newest first, and prunes the store.
-func (k *Keeper) copyAll(ctx context.Context) error {
+func (k *Scheduler) copyAll(ctx context.Context) error {
 	store, cluster := k.cfg.Store, k.cfg.Cluster()
 	there, err := store.Backups(ctx)
 	if err == nil && k.cfg.Dir != "" {
-		var here []backup.Kept
+		var here []backup.Stored
 		if here, err = k.location.Backups(ctx); err != nil {
 			return err
 		}
@@ -57,19 +57,19 @@ func (k *Keeper) copyAll(ctx context.Context) error {
 
 // lacking returns the local backups that the store needs. It omits those that would be pruned at
 // once, given the backups of other nodes in the store.
-func lacking(here, there []backup.Kept, now time.Time, keep time.Duration) []backup.Kept {
-	var old []schedule.Copy
+func lacking(here, there []backup.Stored, now time.Time, keep time.Duration) []backup.Stored {
+	var old []schedule.Backup
 	if keep > 0 {
-		old = schedule.Old(backup.Copies(slices.Concat(there, here)), now, keep)
+		old = schedule.Expired(backup.Copies(slices.Concat(there, here)), now, keep)
 	}
-	return slices.DeleteFunc(slices.Clone(here), func(b backup.Kept) bool {
-		return slices.ContainsFunc(there, func(t backup.Kept) bool { return t.Name == b.Name }) ||
-			slices.ContainsFunc(old, func(c schedule.Copy) bool { return c.Name == b.Name })
+	return slices.DeleteFunc(slices.Clone(here), func(b backup.Stored) bool {
+		return slices.ContainsFunc(there, func(t backup.Stored) bool { return t.Name == b.Name }) ||
+			slices.ContainsFunc(old, func(c schedule.Backup) bool { return c.Name == b.Name })
 	})
 }
 
 // copyLogs uploads the archive until ctx is done.
-func (k *Keeper) copyLogs(ctx context.Context) {
+func (k *Scheduler) copyLogs(ctx context.Context) {
 	var tail time.Time
 	for ; ctx.Err() == nil; _ = wait.Idle(ctx, logsEvery) {
 		if !k.logs.ready() {
@@ -104,7 +104,7 @@ func (l copiedLogs) Remove(ctx context.Context, name string) error {
 }
 
 // prunableLogs returns the archive for pruning, protecting files that still need uploading.
-func (k *Keeper) prunableLogs(ctx context.Context) archive.Logs {
+func (k *Scheduler) prunableLogs(ctx context.Context) archive.Logs {
 	dir := archive.Dir(k.cfg.Archive)
 	if k.cfg.Store == nil {
 		return dir

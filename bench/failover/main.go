@@ -249,7 +249,7 @@ func atFullSpeed(ctx context.Context, st *stage.Stage) ([]load.Ack, error) {
 	}
 	policy := raftfsm.DefaultPolicy()
 	fmt.Printf("killed after %s at full speed (%d writers, %.0f rows/s): gap %s\n", fullSpeed, fullWriters, rate, ms(f.Gap))
-	if most := policy.MostTakeover(); f.Gap > most {
+	if most := policy.TakeoverLimit(); f.Gap > most {
 		return nil, fmt.Errorf("too slow: after %s at full speed a takeover took %s (at most %s)", fullSpeed, ms(f.Gap), most)
 	}
 	return l.Stop(), recovered(ctx, st, l)

@@ -27,8 +27,8 @@ type Rotation struct {
 	Secret string // the caller's current secret
 	// Agents lists the agents of all members. It is called before each step, as more may have joined.
 	Agents func(ctx context.Context, s wire.Secrets) ([]Agent, error)
-	// Say receives progress messages.
-	Say func(string)
+	// Progress receives progress messages.
+	Progress func(string)
 	// Network is the network to dial on; nil selects the host's.
 	Network wire.Network
 }
@@ -72,7 +72,7 @@ func (r *Rotation) Run(ctx context.Context) ([]api.SecretState, error) {
 				return nil, interrupted(err, i, j, len(agents))
 			}
 		}
-		r.Say(fmt.Sprintf("%d of %d: %s", i+1, len(steps), step.done))
+		r.Progress(fmt.Sprintf("%d of %d: %s", i+1, len(steps), step.done))
 	}
 	var out []api.SecretState
 	for _, a := range agents {
@@ -154,7 +154,7 @@ func (r *Rotation) survey(ctx context.Context, agents []Agent, own wire.Secrets)
 		}
 		states[a.Addr] = s
 	}
-	r.Say("resuming an interrupted rotation of the secret")
+	r.Progress("resuming an interrupted rotation of the secret")
 	return states, c, nil
 }
 

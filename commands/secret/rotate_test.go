@@ -130,7 +130,7 @@ func TestRotate(t *testing.T) {
 	const old = "the secret of a test, long enough"
 	c := start(t, old)
 	var said []string
-	r := Rotation{Secret: old, Agents: c.agents, Say: func(s string) { said = append(said, s) }}
+	r := Rotation{Secret: old, Agents: c.agents, Progress: func(s string) { said = append(said, s) }}
 
 	nobody := r
 	nobody.Agents = func(ctx context.Context, s wire.Secrets) ([]Agent, error) {
@@ -152,7 +152,7 @@ func TestRotate(t *testing.T) {
 
 	for step := 1; step <= 2; step++ { // interrupted after the first step, and after the second
 		ctx, cancel := context.WithCancel(t.Context())
-		r.Say = func(s string) {
+		r.Progress = func(s string) {
 			if said = append(said, s); strings.HasPrefix(s, fmt.Sprint(step)) {
 				cancel()
 			}

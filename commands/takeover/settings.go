@@ -38,7 +38,7 @@ func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discar
 
 // validateStart refuses if mysqld would not start again with the agent's options.
 func validateStart(ctx context.Context, run mysqlctl.Config) error {
-	s, err := mysqlctl.Visit(ctx, run)
+	s, err := mysqlctl.Inspect(ctx, run)
 	if err == nil {
 		defer s.Close()
 		err = s.ValidateConfig(ctx)

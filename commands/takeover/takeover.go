@@ -81,7 +81,7 @@ type before struct {
 // option file with an account. discard names settings that need not be kept.
 func Plan(ctx context.Context, c *config.Config, login string, discard []string) (*Takeover, error) {
 	h := doctor.NewHost(c, "")
-	pid, unit, ours := h.Old()
+	pid, unit, ours := h.ExistingMysqld()
 	switch {
 	case c.Witness:
 		return nil, coded.Usage("a witness has no mysqld to be taken over").WithHint("start its agent")
@@ -103,7 +103,7 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	}
 	t.before.Args = strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
 	h.LogInAs(doctor.Client(cmp.Or(login, doctor.ClientFile())))
-	s, err := mysqlctl.Visit(ctx, h.Mysqld)
+	s, err := mysqlctl.Inspect(ctx, h.Mysqld)
 	if err != nil {
 		return nil, coded.Failed("log in to mysqld: %w", err).WithHint("give an account that may do all there: --login FILE, with user and password below [client]")
 	}
@@ -145,7 +145,7 @@ func (t *Takeover) askSource(ctx context.Context) error {
 		return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
 	}
 	defer f.Close()
-	acks, replicas, err := f.Waits(ctx)
+	acks, replicas, err := f.RequiredAcks(ctx)
 	if err != nil {
 		return coded.Failed("ask %s:%d whether its commits wait for replicas: %w", src.Host, src.Port, err)
 	}
@@ -265,7 +265,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		}
 	}
 	h := doctor.NewHost(c, "")
-	pid, _, ours := h.Old()
+	pid, _, ours := h.ExistingMysqld()
 	if pid == 0 && b.Source != nil && !b.Back {
 		return "", coded.Refused(coded.CodeNotReady, "mysqld does not run, and would go on replicating from this cluster").
 			WithHint("start the agent, wait until mysqld runs, stop the agent, and run this again")
@@ -391,7 +391,7 @@ func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source
 		return nil
 	}
 	h.Mysqld.Account = doctor.Client(cmp.Or(login, doctor.ClientFile()))
-	s, err := mysqlctl.Visit(ctx, h.Mysqld)
+	s, err := mysqlctl.Inspect(ctx, h.Mysqld)
 	if err != nil {
 		return coded.Failed("log in to mysqld: %w", err).WithHint("give an account that may do all there: --login FILE")
 	}
@@ -416,7 +416,7 @@ func Progress(ctx context.Context, c *config.Config) (doing string, well bool) {
 		return "the agent begins", false
 	}
 	s, r := self.State, self.Report
-	acks := s.Outside != nil && s.Outside.Acks && s.Outside.Receiver == self.Node
+	acks := s.External != nil && s.External.Acks && s.External.Receiver == self.Node
 	switch channel := r.Replica; {
 	case r.Mysqld != raftfsm.MysqldRunning:
 		return "mysqld is " + string(r.Mysqld), false

@@ -60,7 +60,7 @@ func Begin(ctx context.Context, login Login, addrs []string) (*Writer, error) {
 	ctx, w.stop = context.WithCancel(ctx)
 	w.last = time.Now()
 	go w.write(ctx)
-	if _, err := w.Waited(bctx); err != nil {
+	if _, err := w.LongestGap(bctx); err != nil {
 		return nil, errors.Join(w.writeError(err), w.Close())
 	}
 	w.Reset()
@@ -139,8 +139,8 @@ func (w *Writer) Reset() {
 	w.worst = 0
 }
 
-// Waited waits for the next successful write and returns the longest gap between writes since Reset.
-func (w *Writer) Waited(ctx context.Context) (time.Duration, error) {
+// LongestGap waits for the next successful write and returns the longest gap between writes since Reset.
+func (w *Writer) LongestGap(ctx context.Context) (time.Duration, error) {
 	asked := time.Now()
 	for {
 		w.mu.Lock()

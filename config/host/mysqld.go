@@ -33,9 +33,9 @@ func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.C
 	if len(c.VIPs)+len(c.Addresses) > 0 { // they are not on this host when it starts
 		m.Host = "*"
 	}
-	return withInheritance(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Placed(m.Socket), PidFile: m.Placed(m.PidFile), LogFile: m.LogFile,
-		Host: m.Host, Port: m.Port, ServerID: serverID, ServerIDFound: m.ServerID == 0, User: m.User, DefaultsFile: m.DefaultsFile, Options: m.Options,
-		Account: mysqlctl.Account{User: AgentAccount, Password: password}, Delay: c.Delay, Patient: m.Found.StartTimeout})
+	return withInheritance(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.EffectivePath(m.Socket), PidFile: m.EffectivePath(m.PidFile), LogFile: m.LogFile,
+		Host: m.Host, Port: m.Port, ServerID: serverID, ServerIDIsDefault: m.ServerID == 0, User: m.User, DefaultsFile: m.DefaultsFile, Options: m.Options,
+		Account: mysqlctl.Account{User: AgentAccount, Password: password}, Delay: c.Delay, ExtendStartTimeout: m.Found.StartTimeout})
 }
 
 // StoredMysqldConfig returns how this host's mysqld is run, for commands that inspect it without its

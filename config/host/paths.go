@@ -28,33 +28,33 @@ func SavePaths(ctx context.Context, c *config.Config, log *slog.Logger) {
 	}
 	text, err := json.Marshal(p)
 	if err == nil {
-		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, config.PlacesFile), append(text, '\n'), 0o600))
+		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, config.PathsFile), append(text, '\n'), 0o600))
 	}
 	if err != nil { // the next start would have them elsewhere
 		log.Warn("mysqld's socket, pid file and error log are next to its data, not at the paths in my.cnf", "err", err)
 		return
 	}
-	c.TakePlaces(p)
+	c.ApplyPaths(p)
 }
 
 // InitialPaths returns the paths that [SavePaths] would choose. decides is false if they are settled
 // already.
-func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p config.Places, decides bool) {
+func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p config.Paths, decides bool) {
 	m := &c.MySQL
-	if c.Witness || m.DefaultsFile == "" && !c.OfHost() || !m.Found.Socket && !m.Found.PidFile && !m.Found.LogFile {
+	if c.Witness || m.DefaultsFile == "" && !c.IsSystemAgent() || !m.Found.Socket && !m.Found.PidFile && !m.Found.LogFile {
 		return p, false
 	}
-	for _, name := range []string{raftnode.IDFile, config.PlacesFile} {
+	for _, name := range []string{raftnode.IDFile, config.PathsFile} {
 		if _, err := os.Stat(filepath.Join(c.DataDir, name)); !errors.Is(err, fs.ErrNotExist) {
 			return p, false
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
-	socket, pidFile, logFile, err := mysqlctl.ConfiguredPlaces(ctx, MysqldConfig(c, 0, ""))
-	if err == nil && c.OfHost() {
+	socket, pidFile, logFile, err := mysqlctl.ConfiguredPaths(ctx, MysqldConfig(c, 0, ""))
+	if err == nil && c.IsSystemAgent() {
 		var s, p, l string
-		s, p, l, err = mysqlctl.PackagedPlaces(ctx, MysqldConfig(c, 0, ""))
+		s, p, l, err = mysqlctl.PackagedPaths(ctx, MysqldConfig(c, 0, ""))
 		socket, pidFile, logFile = cmp.Or(socket, s), cmp.Or(pidFile, p), cmp.Or(logFile, l)
 	}
 	if err != nil {

@@ -37,7 +37,7 @@ func UseMyCnfUser(ctx context.Context, c *config.Config, log *slog.Logger) {
 func PrepareDirs(c *config.Config) error {
 	a, other := c.MySQL.OtherUser()
 	if !other {
-		return errors.Join(datadir.MakeOpenDir(filepath.Dir(c.MySQL.Socket)), datadir.MakeOpenDir(filepath.Dir(c.MySQL.PidFile)))
+		return errors.Join(datadir.MakePublicDir(filepath.Dir(c.MySQL.Socket)), datadir.MakePublicDir(filepath.Dir(c.MySQL.PidFile)))
 	}
 	if config.Within(c.DataDir, c.MySQL.DataDir) {
 		if info, err := os.Stat(c.DataDir); err == nil && !a.May(info, 1) {
@@ -47,10 +47,10 @@ func PrepareDirs(c *config.Config) error {
 		}
 	}
 	for _, path := range []string{c.MySQL.Socket, c.MySQL.PidFile} {
-		real := c.MySQL.Placed(path)
+		real := c.MySQL.EffectivePath(path)
 		dir := filepath.Dir(real)
 		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-			if err := datadir.MakeOpenDir(dir); err != nil { // clients go through it to the socket
+			if err := datadir.MakePublicDir(dir); err != nil { // clients go through it to the socket
 				return err
 			}
 			if err := os.Chown(dir, a.Uid, a.Gid); err != nil {

@@ -7,8 +7,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Copy is a backup.
-type Copy struct {
+// Backup is a backup.
+type Backup struct {
 	Name string
 	Set  gtid.Set // the transactions that it contains
 	// At is when the backup completed, by the clock of the host that applies retention.
@@ -17,7 +17,7 @@ type Copy struct {
 
 // Earlier reports whether a is older than b. Clocks differ between hosts, so it compares
 // times only if neither GTID set is a proper subset of the other.
-func Earlier(a, b Copy) bool {
+func Earlier(a, b Backup) bool {
 	switch before, after := b.Set.Contains(a.Set), a.Set.Contains(b.Set); {
 	case before == after:
 		return a.At.Before(b.At)
@@ -26,10 +26,10 @@ func Earlier(a, b Copy) bool {
 	}
 }
 
-// Old returns the backups that are not needed to restore to any time since now minus keep:
+// Expired returns the backups that are not needed to restore to any time since now minus keep:
 // those before the newest backup that is at least that old. It never returns the latest backup.
-func Old(all []Copy, now time.Time, keep time.Duration) []Copy {
-	var base *Copy
+func Expired(all []Backup, now time.Time, keep time.Duration) []Backup {
+	var base *Backup
 	for i, c := range all {
 		if effectiveTime(all, c).After(now.Add(-keep)) {
 			continue
@@ -38,7 +38,7 @@ func Old(all []Copy, now time.Time, keep time.Duration) []Copy {
 			base = &all[i]
 		}
 	}
-	var old []Copy
+	var old []Backup
 	for _, c := range all {
 		if base != nil && Earlier(c, *base) {
 			old = append(old, c)
@@ -49,7 +49,7 @@ func Old(all []Copy, now time.Time, keep time.Duration) []Copy {
 
 // effectiveTime returns the latest completion time of c and all earlier backups, so that a
 // wrong clock cannot make c look older than its predecessors.
-func effectiveTime(all []Copy, c Copy) time.Time {
+func effectiveTime(all []Backup, c Backup) time.Time {
 	at := c.At
 	for _, other := range all {
 		if other.At.After(at) && Earlier(other, c) {
@@ -59,9 +59,9 @@ func effectiveTime(all []Copy, c Copy) time.Time {
 	return at
 }
 
-// SpareLogs returns how many of the oldest binary logs no backup needs. before(i) returns
+// ExpiredLogs returns how many of the oldest binary logs no backup needs. before(i) returns
 // the GTID set that precedes log i.
-func SpareLogs(logs int, before func(i int) (gtid.Set, error), copies []Copy) (int, error) {
+func ExpiredLogs(logs int, before func(i int) (gtid.Set, error), copies []Backup) (int, error) {
 	if len(copies) == 0 {
 		return 0, nil
 	}

@@ -24,7 +24,7 @@ type world struct {
 }
 
 type taken struct {
-	Copy
+	Backup
 	holds int // transactions
 }
 
@@ -60,30 +60,30 @@ func (w *world) backup() {
 	w.last, w.count = w.local(), w.count+1
 	n := len(w.history) - w.IntN(min(len(w.history), 5))
 	w.pass(time.Duration(w.IntN(90)) * time.Minute)
-	w.copies = append(w.copies, taken{Copy{fmt.Sprint(w.count), holds(n), w.local()}, n})
+	w.copies = append(w.copies, taken{Backup{fmt.Sprint(w.count), holds(n), w.local()}, n})
 }
 
 func (w *world) prune(t *testing.T) {
-	var all []Copy
+	var all []Backup
 	for _, c := range w.copies {
-		all = append(all, c.Copy)
+		all = append(all, c.Backup)
 	}
 	old := map[string]bool{}
-	for _, c := range Old(all, w.local(), w.keep) {
+	for _, c := range Expired(all, w.local(), w.keep) {
 		old[c.Name] = true
 	}
 	var kept []taken
-	var left []Copy
+	var left []Backup
 	for _, c := range w.copies {
 		if !old[c.Name] {
-			kept, left = append(kept, c), append(left, c.Copy)
+			kept, left = append(kept, c), append(left, c.Backup)
 		}
 	}
 	if len(w.copies) > 0 && len(kept) == 0 {
 		t.Fatalf("%s: no backup is left", w.now)
 	}
 	w.copies = kept
-	spare, err := SpareLogs(len(w.logs), func(i int) (gtid.Set, error) { return holds(w.logs[i]), nil }, left)
+	spare, err := ExpiredLogs(len(w.logs), func(i int) (gtid.Set, error) { return holds(w.logs[i]), nil }, left)
 	if err != nil || len(w.logs) > 0 && spare >= len(w.logs) {
 		t.Fatalf("%d of %d logs are spare: %v", spare, len(w.logs), err)
 	}
@@ -150,14 +150,14 @@ func TestMonths(t *testing.T) {
 // An older backup may carry a later timestamp.
 func TestOldGoesByContents(t *testing.T) {
 	now := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
-	copies := []Copy{{"a", holds(10), now.Add(-3 * Day)}, {"b", holds(20), now.Add(-20 * Day)}, {"c", holds(30), now.Add(-Day)}}
-	if old := Old(copies, now, 7*Day); len(old) != 0 {
+	copies := []Backup{{"a", holds(10), now.Add(-3 * Day)}, {"b", holds(20), now.Add(-20 * Day)}, {"c", holds(30), now.Add(-Day)}}
+	if old := Expired(copies, now, 7*Day); len(old) != 0 {
 		t.Errorf("b cannot be older than a, and %v go", old)
 	}
-	if old := Old(copies, now, 2*Day); len(old) != 1 || old[0].Name != "a" {
+	if old := Expired(copies, now, 2*Day); len(old) != 1 || old[0].Name != "a" {
 		t.Errorf("b is the newest before that time, and %v go", old)
 	}
-	if old := Old(copies, now.Add(100*Day), 2*Day); len(old) != 2 {
+	if old := Expired(copies, now.Add(100*Day), 2*Day); len(old) != 2 {
 		t.Errorf("c alone is needed, and %v go", old)
 	}
 }

@@ -118,7 +118,7 @@ func (r *receiver) set(statement string) {
 // write suspends the agent, which would make the server read-only and kill the session.
 func (r *receiver) write(statement string) {
 	r.must(r.agent.Process.Signal(syscall.SIGSTOP))
-	mysqltest.Eventually(r, 10*time.Second, "the agent is stopped", func() bool { return mysqltest.Stands(r.agent.Process.Pid) })
+	mysqltest.Eventually(r, 10*time.Second, "the agent is stopped", func() bool { return mysqltest.AllStopped(r.agent.Process.Pid) })
 	r.server.Exec("SET GLOBAL super_read_only = OFF", statement, "SET GLOBAL super_read_only = ON")
 	r.must(r.agent.Process.Signal(syscall.SIGCONT))
 }

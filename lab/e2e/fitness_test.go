@@ -30,7 +30,7 @@ func inSession(t *testing.T, db *sql.DB, version string, statements []string) {
 	}
 	defer one.Close()
 	for _, s := range append(statements, "SET sql_log_bin = 1") {
-		if _, err := one.ExecContext(t.Context(), mysqltest.Words(version, s)); err != nil {
+		if _, err := one.ExecContext(t.Context(), mysqltest.ForVersion(version, s)); err != nil {
 			t.Fatalf("%s: %v", s, err)
 		}
 	}

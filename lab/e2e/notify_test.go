@@ -59,7 +59,7 @@ func (e *e2e) notified(more string) *inbox {
 		if err != nil {
 			return false, err.Error()
 		}
-		page := self.State.Page("notify")
+		page := self.State.SharedRecord("notify")
 		return notify.ReadBook(page.Text).By == string(self.Leader), page.Text
 	})
 	return in
@@ -103,7 +103,7 @@ func (in *inbox) await(event notify.Event, code, node string) notify.Message {
 		self, err := in.self() // the agents' state, to explain a missing notification
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		return false, fmt.Sprintf("%v; phase %s, leader %s, events %+v, page %s (%v)", in.all, self.State.Phase, self.Leader, self.State.Events, self.State.Page("notify").Text, err)
+		return false, fmt.Sprintf("%v; phase %s, leader %s, events %+v, page %s (%v)", in.all, self.State.Phase, self.Leader, self.State.Events, self.State.SharedRecord("notify").Text, err)
 	})
 	return in.messages(event, code, node)[0]
 }

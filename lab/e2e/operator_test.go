@@ -35,9 +35,9 @@ func TestHands(t *testing.T) {
 	gap := load.Gap(e.load.Acks(), at, time.Now())
 	after := e.healthy()
 
-	var told explain.Story
+	var told explain.Explanation
 	e.eventually(10*time.Second, "what the coordinator saw", func() (bool, string) {
-		told = explain.Story{}
+		told = explain.Explanation{}
 		code, out := e.try("explain", "-o", "json")
 		err := json.Unmarshal([]byte(out), &told)
 		return code == 0 && err == nil && told.Change != nil && told.Change.Seen != nil, out

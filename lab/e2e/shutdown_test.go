@@ -173,7 +173,7 @@ func (e *e2e) signal(node, kind string, sig unix.Signal) {
 	switch sig {
 	case unix.SIGSTOP:
 		e.eventually(10*time.Second, kind+" of "+node+" stands", func() (bool, string) {
-			return mysqltest.Stands(e.PIDs(node, kind)...), ""
+			return mysqltest.AllStopped(e.PIDs(node, kind)...), ""
 		})
 	case unix.SIGTERM:
 		// Wait as long as systemd: an applier with half a transaction waits up to 60 s for the rest,

@@ -99,7 +99,7 @@ func judged(st api.Status) api.Status {
 func history(ago time.Duration) []raftfsm.Event {
 	at := func(before time.Duration) int64 { return time.Now().Add(-ago - before).UnixMilli() }
 	return []raftfsm.Event{
-		{Index: 2, At: at(9 * 24 * time.Hour), Kind: raftfsm.CmdFound, Text: "cluster e77b1ad2890d34a2 founded"},
+		{Index: 2, At: at(9 * 24 * time.Hour), Kind: raftfsm.CmdBootstrap, Text: "cluster e77b1ad2890d34a2 founded"},
 		{Index: 9, At: at(9*24*time.Hour - time.Second), Epoch: 1, Kind: raftfsm.CmdSettle, Text: "n1 is the primary of epoch 1"},
 		{Index: 52, At: at(50*time.Hour + 95*time.Millisecond), Epoch: 1, Kind: raftfsm.CmdRevoke, Text: "closing epoch 1: switchover to n2"},
 		{Index: 55, At: at(50 * time.Hour), Epoch: 2, Kind: raftfsm.CmdSettle, Text: "n2 is the primary of epoch 2", Outage: 95},

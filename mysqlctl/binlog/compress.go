@@ -10,18 +10,18 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// PackedSuffix is the file name suffix of a compressed log.
-const PackedSuffix = ".zst"
+// CompressedSuffix is the file name suffix of a compressed log.
+const CompressedSuffix = ".zst"
 
-// PackLog writes a compressed copy of a closed log next to the original, which it keeps. The copy is
+// Compress writes a compressed copy of a closed log next to the original, which it keeps. The copy is
 // durable once the directory is synced.
-func PackLog(name string) error {
+func Compress(name string) error {
 	in, fileSize, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	part := name + PackedSuffix + ".part"
+	part := name + CompressedSuffix + ".part"
 	err = WriteFile(part, os.O_TRUNC, func(out io.Writer) error {
 		z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 		if err != nil {
@@ -32,7 +32,7 @@ func PackLog(name string) error {
 		return errors.Join(err, z.Close())
 	})
 	if err == nil {
-		err = os.Rename(part, name+PackedSuffix)
+		err = os.Rename(part, name+CompressedSuffix)
 	}
 	if err != nil {
 		return fmt.Errorf("compress: %w", err)
@@ -90,13 +90,13 @@ func WriteFile(name string, flag int, write func(io.Writer) error) error {
 	return nil
 }
 
-// LogSize returns the uncompressed size of a log in bytes.
-func LogSize(name string) (int64, error) {
+// UncompressedSize returns the uncompressed size of a log in bytes.
+func UncompressedSize(name string) (int64, error) {
 	st, err := os.Stat(name)
 	if err != nil {
 		return 0, err
 	}
-	if !strings.HasSuffix(name, PackedSuffix) {
+	if !strings.HasSuffix(name, CompressedSuffix) {
 		return st.Size(), nil
 	}
 	f, err := os.Open(name)

@@ -14,10 +14,10 @@ func TestSizeOfACompressedLog(t *testing.T) {
 		if err := os.WriteFile(name, bytes.Repeat([]byte("ha"), int(size))[:size], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := PackLog(name); err != nil {
+		if err := Compress(name); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := LogSize(name + PackedSuffix); got != size || err != nil {
+		if got, err := UncompressedSize(name + CompressedSuffix); got != size || err != nil {
 			t.Errorf("a log of %d bytes is reported as %d (%v)", size, got, err)
 		}
 	}

@@ -8,16 +8,16 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// Sent is an event from a binlog dump, exactly as the server logged it, or a piece of a large event.
-type Sent struct {
-	Raw    []byte // valid until the call returns
-	Format bool   // a Format_description event
-	Idle   bool   // a heartbeat: the server has nothing to send
-	Begins *Begun // set for the first event of a transaction
+// Event is an event from a binlog dump, exactly as the server logged it, or a piece of a large event.
+type Event struct {
+	Raw    []byte    // valid until the call returns
+	Format bool      // a Format_description event
+	Idle   bool      // a heartbeat: the server has nothing to send
+	Begins *TxHeader // set for the first event of a transaction
 }
 
-// Begun describes a transaction, as its GTID event does.
-type Begun struct {
+// TxHeader describes a transaction, as its GTID event does.
+type TxHeader struct {
 	UUID   string // in lower case
 	Tag    string
 	Number uint64
@@ -25,27 +25,27 @@ type Begun struct {
 	Length int64     // of all events, including the GTID event
 }
 
-func (b *Begun) String() string {
+func (b *TxHeader) String() string {
 	if b.Tag != "" {
 		return fmt.Sprintf("%s:%s:%d", b.UUID, b.Tag, b.Number)
 	}
 	return fmt.Sprintf("%s:%d", b.UUID, b.Number)
 }
 
-// Events classifies and verifies the events of a binlog dump.
-type Events struct {
+// Decoder classifies and verifies the events of a binlog dump.
+type Decoder struct {
 	parser    *replication.BinlogParser
 	checksums bool   // events end with a checksum
 	wanted    bool   // the caller needs the current event
 	sum       uint32 // CRC32 of the current event so far
 }
 
-// NewEvents returns a decoder for a new connection, which starts with a Format_description event.
-func NewEvents() *Events { return &Events{parser: replication.NewBinlogParser()} }
+// NewDecoder returns a decoder for a new connection, which starts with a Format_description event.
+func NewDecoder() *Decoder { return &Decoder{parser: replication.NewBinlogParser()} }
 
 // Read classifies a piece of an event. wanted is false for events that only delimit the server's
 // files. A wrong checksum is reported with the event's last piece.
-func (e *Events) Read(p Piece) (sent Sent, wanted bool, err error) {
+func (e *Decoder) Read(p Piece) (sent Event, wanted bool, err error) {
 	sent.Raw = p.Raw
 	if p.First {
 		e.wanted, e.sum = true, 0
@@ -62,7 +62,7 @@ func (e *Events) Read(p Piece) (sent Sent, wanted bool, err error) {
 }
 
 // begin classifies an event by its header. The events that it parses are small and come in one piece.
-func (e *Events) begin(sent *Sent) error {
+func (e *Decoder) begin(sent *Event) error {
 	switch replication.EventType(sent.Raw[4]) {
 	case replication.FORMAT_DESCRIPTION_EVENT:
 		sent.Format = true
@@ -83,14 +83,14 @@ func (e *Events) begin(sent *Sent) error {
 		if err != nil {
 			return err
 		}
-		sent.Begins = &Begun{UUID: uuidText(g.SID), Tag: g.Tag.String(), Number: uint64(g.GNO), At: commitTime(g), Length: int64(g.TransactionLength)}
+		sent.Begins = &TxHeader{UUID: uuidText(g.SID), Tag: g.Tag.String(), Number: uint64(g.GNO), At: commitTime(g), Length: int64(g.TransactionLength)}
 	}
 	return nil
 }
 
 // check adds a piece to the event's checksum. The stored checksum, the last four bytes, may span two
 // pieces, so check relies on the CRC32 of data followed by their own CRC32 being a constant.
-func (e *Events) check(p Piece) error {
+func (e *Decoder) check(p Piece) error {
 	const whole = 0x2144df1c
 	e.sum = crc32.Update(e.sum, crc32.IEEETable, p.Raw)
 	if p.Last && e.sum != whole {

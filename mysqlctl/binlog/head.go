@@ -14,8 +14,8 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// LogHead describes the start of a binary log.
-type LogHead struct {
+// Head describes the start of a binary log.
+type Head struct {
 	Before gtid.Set  // the GTIDs in earlier logs
 	First  time.Time // commit time of the first transaction, or zero if there is none
 }
@@ -25,12 +25,12 @@ const (
 	maxRead   = 64 << 20 // a GTID set can be long
 )
 
-// ReadLogHead reads just enough of a log to return its head. packed means that the log is compressed.
-func ReadLogHead(in io.Reader, packed bool) (LogHead, error) {
+// ReadHead reads just enough of a log to return its head. packed means that the log is compressed.
+func ReadHead(in io.Reader, packed bool) (Head, error) {
 	if packed {
 		z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
 		if err != nil {
-			return LogHead{}, err
+			return Head{}, err
 		}
 		defer z.Close()
 		in = z
@@ -39,7 +39,7 @@ func ReadLogHead(in io.Reader, packed bool) (LogHead, error) {
 	for want := firstRead; ; want *= 4 {
 		more, err := io.ReadAll(io.LimitReader(in, int64(want-len(text))))
 		if err != nil {
-			return LogHead{}, decompressError(err)
+			return Head{}, decompressError(err)
 		}
 		text = append(text, more...)
 		h, begun, err := parseHead(text)
@@ -56,7 +56,7 @@ func ReadLogHead(in io.Reader, packed bool) (LogHead, error) {
 }
 
 // parseHead parses a prefix of a log. begun reports whether it includes Previous_gtids.
-func parseHead(text []byte) (h LogHead, begun bool, err error) {
+func parseHead(text []byte) (h Head, begun bool, err error) {
 	r := &binlogReader{file: bytes.NewReader(text), size: int64(len(text)), parser: replication.NewBinlogParser()}
 	r.parser.SetVerifyChecksum(true)
 	if !bytes.HasPrefix(text, replication.BinLogFileHeader) {
@@ -81,14 +81,14 @@ func parseHead(text []byte) (h LogHead, begun bool, err error) {
 			return h, r.begun, err
 		}
 		g, err := gtidOf(parsed)
-		return LogHead{r.previous, commitTime(g)}, r.begun, err
+		return Head{r.previous, commitTime(g)}, r.begun, err
 	}
-	return LogHead{Before: r.previous}, r.begun, nil
+	return Head{Before: r.previous}, r.begun, nil
 }
 
-// ReadLogEnd returns the GTID set at the end of a log and the last commit time, which is zero if the
+// ReadEnd returns the GTID set at the end of a log and the last commit time, which is zero if the
 // log has no transaction. The log may be written concurrently.
-func ReadLogEnd(name string) (set gtid.Set, at time.Time, err error) {
+func ReadEnd(name string) (set gtid.Set, at time.Time, err error) {
 	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return set, at, err
@@ -109,8 +109,8 @@ func ReadLogEnd(name string) (set gtid.Set, at time.Time, err error) {
 // encryptedMagic begins a binary log that was written with binlog_encryption=ON.
 var encryptedMagic = []byte{0xfd, 'b', 'i', 'n'}
 
-// EncryptedLog reports whether a binary log file is encrypted.
-func EncryptedLog(name string) bool {
+// IsEncrypted reports whether a binary log file is encrypted.
+func IsEncrypted(name string) bool {
 	f, err := os.Open(name)
 	if err != nil {
 		return false

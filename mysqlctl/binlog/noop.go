@@ -11,9 +11,9 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// ReadVoid returns the transactions of left that are in this log and change no row, and those that
+// ReadNoOps returns the transactions of left that are in this log and change no row, and those that
 // were logged earlier. If the log has no Previous_gtids yet, all of left counts as earlier.
-func ReadVoid(ctx context.Context, name string, left gtid.Set) (void, earlier gtid.Set, err error) {
+func ReadNoOps(ctx context.Context, name string, left gtid.Set) (void, earlier gtid.Set, err error) {
 	var found gtidCollector
 	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
@@ -143,7 +143,7 @@ func (r *binlogReader) fillsGap(t transaction) (bool, error) {
 }
 
 // ChangesNoRow reports whether a whole event is a statement that changes no row.
-func (e *Events) ChangesNoRow(raw []byte) (bool, error) {
+func (e *Decoder) ChangesNoRow(raw []byte) (bool, error) {
 	if replication.EventType(raw[4]) != replication.QUERY_EVENT {
 		return false, nil
 	}

@@ -16,10 +16,10 @@ import (
 )
 
 var (
-	// ErrLogGap means that transactions are missing between the data and the binary logs.
-	ErrLogGap = errors.New("transactions are missing")
-	// ErrPast means that the data already contain a transaction that the replay must exclude.
-	ErrPast = errors.New("already contained in the data")
+	// ErrGap means that transactions are missing between the data and the binary logs.
+	ErrGap = errors.New("transactions are missing")
+	// ErrPastTarget means that the data already contain a transaction that the replay must exclude.
+	ErrPastTarget = errors.New("already contained in the data")
 )
 
 // Until is where a replay stops: before this GTID, or before the first transaction committed at or
@@ -38,10 +38,10 @@ const copyStep = 4 << 20
 
 var errReached = errors.New("reached")
 
-// Unfollowed describes the gap between have and a log's first transaction of the same server, or
+// MissingBefore describes the gap between have and a log's first transaction of the same server, or
 // returns "". Previous_gtids does not reveal the gap on a cloned server, whose initial data are in no
 // log. The empty transactions in filled (see mysqlctl.Server.FillGaps) need no predecessor.
-func Unfollowed(have, found, filled, logged gtid.Set) string {
+func MissingBefore(have, found, filled, logged gtid.Set) string {
 	for _, uuid := range found.UUIDs() {
 		first := found.Minus(filled).Only(uuid).Each(1)
 		if len(first) == 0 {
@@ -60,11 +60,11 @@ func Unfollowed(have, found, filled, logged gtid.Set) string {
 	return ""
 }
 
-// CopyLog copies a log up to until, unless have contains all its transactions. before is the GTID set
+// CopyUntil copies a log up to until, unless have contains all its transactions. before is the GTID set
 // after the earlier logs are replayed. torn reports that the log ends within a transaction. last is
 // set to the commit time of the last wanted transaction.
-func CopyLog(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (found, filled gtid.Set, reached, torn bool, err error) {
-	if strings.HasSuffix(from, PackedSuffix) {
+func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, until Until, last *time.Time) (found, filled gtid.Set, reached, torn bool, err error) {
+	if strings.HasSuffix(from, CompressedSuffix) {
 		unpacked := to + ".unpacked"
 		if err := decompressFile(from, unpacked); err != nil {
 			return found, filled, false, false, err
@@ -88,7 +88,7 @@ func CopyLog(ctx context.Context, from, to string, have, before gtid.Set, until 
 		}
 		switch has := have.Has(uuidText(t.sid), t.tag, t.number); {
 		case until.reached(t) && has:
-			return fmt.Errorf("transaction %d of %s: %w", t.number, uuidText(t.sid), ErrPast)
+			return fmt.Errorf("transaction %d of %s: %w", t.number, uuidText(t.sid), ErrPastTarget)
 		case until.reached(t):
 			return errReached
 		}
@@ -118,7 +118,7 @@ func CopyLog(ctx context.Context, from, to string, have, before gtid.Set, until 
 		return found, filled, false, false, fmt.Errorf("%w: no Previous_gtids event", ErrUnreadable)
 	}
 	if gap := r.previous.Minus(before); !gap.IsEmpty() {
-		return found, filled, false, false, fmt.Errorf("%w before it: %s", ErrLogGap, gap)
+		return found, filled, false, false, fmt.Errorf("%w before it: %s", ErrGap, gap)
 	}
 	if filled, err = fills.set(); err != nil {
 		return found, filled, false, false, err

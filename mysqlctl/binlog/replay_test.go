@@ -26,11 +26,11 @@ func TestUnfollowed(t *testing.T) {
 		{a + ":501-510", a + ":501-502", false},
 	} {
 		f, filled := gtid.MustParse(tt.found), gtid.MustParse(tt.filled)
-		if got := Unfollowed(have, f, filled, f); (got != "") != tt.gap {
+		if got := MissingBefore(have, f, filled, f); (got != "") != tt.gap {
 			t.Errorf("%s with %s filled, on %s: %q", tt.found, tt.filled, have, got)
 		}
 	}
-	if got := Unfollowed(have, gtid.MustParse(a+":601-700"), gtid.Set{}, gtid.MustParse(a+":450-700")); got != "" {
+	if got := MissingBefore(have, gtid.MustParse(a+":601-700"), gtid.Set{}, gtid.MustParse(a+":450-700")); got != "" {
 		t.Errorf("after another log: %q", got)
 	}
 }

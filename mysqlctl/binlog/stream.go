@@ -44,13 +44,13 @@ func Dial(timeout time.Duration) client.Dialer {
 
 // Subscription is how a replica asks for the binary log.
 type Subscription struct {
-	ServerID uint32
-	UUID     string // the replica's UUID; "" generates one
-	AcksFor  string // see [flavor.AcksFor]
-	Acks     bool   // the replica sends semi-sync acknowledgements
-	Have     gtid.Set
-	Beat     time.Duration // heartbeat period of an idle source
-	Silence  time.Duration // read timeout after the first event
+	ServerID    uint32
+	UUID        string // the replica's UUID; "" generates one
+	AcksFor     string // see [flavor.AcksFor]
+	Acks        bool   // the replica sends semi-sync acknowledgements
+	Have        gtid.Set
+	Heartbeat   time.Duration // heartbeat period of an idle source
+	ReadTimeout time.Duration // read timeout after the first event
 }
 
 // Begin requests the transactions that are not in Have. The connection must come from [Dial] and have
@@ -61,7 +61,7 @@ func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 		uuid = flavor.Quote(s.UUID)
 	}
 	settings := []string{
-		fmt.Sprintf("SET @source_heartbeat_period = %d, @master_heartbeat_period = %[1]d", s.Beat.Nanoseconds()),
+		fmt.Sprintf("SET @source_heartbeat_period = %d, @master_heartbeat_period = %[1]d", s.Heartbeat.Nanoseconds()),
 		"SET @source_binlog_checksum = @@global.binlog_checksum, @master_binlog_checksum = @@global.binlog_checksum",
 		"SET @replica_uuid = " + uuid,
 		"SET @slave_uuid = @replica_uuid",
@@ -88,7 +88,7 @@ func (s Subscription) Begin(c *client.Conn) (*Stream, error) {
 	if err := c.WritePacket(append(p, set...)); err != nil {
 		return nil, err
 	}
-	return &Stream{c: c, acks: s.Acks, timeout: cmp.Or(s.Silence, firstEventTimeout), begins: true}, nil
+	return &Stream{c: c, acks: s.Acks, timeout: cmp.Or(s.ReadTimeout, firstEventTimeout), begins: true}, nil
 }
 
 // Stream is a connection on which a source sends its binary logs.
@@ -101,10 +101,10 @@ type Stream struct {
 
 // Piece is an event, or a part of a large one.
 type Piece struct {
-	Raw   []byte // the handler may retain it
-	First bool   // Raw starts with the event's header
-	Last  bool
-	Wants bool // on the last piece: the source waits for an acknowledgement
+	Raw      []byte // the handler may retain it
+	First    bool   // Raw starts with the event's header
+	Last     bool
+	NeedsAck bool // on the last piece: the source waits for an acknowledgement
 }
 
 // Next waits for an event and calls handle for each piece. The source is blocked while handle runs.
@@ -177,7 +177,7 @@ func (t *splitter) Write(b []byte) (int, error) {
 		}
 		t.left -= int64(len(t.buf))
 		p := Piece{Raw: t.buf, First: t.first, Last: t.left == 0}
-		p.Wants = p.Last && t.needsAck
+		p.NeedsAck = p.Last && t.needsAck
 		t.buf, t.first = nil, false
 		if t.err = t.handle(p); t.err != nil {
 			return 0, t.err

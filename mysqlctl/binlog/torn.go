@@ -8,8 +8,8 @@ import (
 	"github.com/go-mysql-org/go-mysql/replication"
 )
 
-// CutTorn truncates a log after its last complete event and returns the number of bytes removed.
-func CutTorn(name string) (int64, error) {
+// TruncateTorn truncates a log after its last complete event and returns the number of bytes removed.
+func TruncateTorn(name string) (int64, error) {
 	f, fileSize, err := openFile(name, os.O_RDWR)
 	if err != nil {
 		return 0, err

@@ -18,12 +18,12 @@ func TestCutTorn(t *testing.T) {
 		if err := os.WriteFile(name, whole[:size], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cut, err := CutTorn(name)
+		cut, err := TruncateTorn(name)
 		if err != nil {
 			t.Fatalf("%d bytes: %v", size, err)
 		}
-		left, _ := LogSize(name)
-		if again, err := CutTorn(name); err != nil || again != 0 || left+cut != int64(size) {
+		left, _ := UncompressedSize(name)
+		if again, err := TruncateTorn(name); err != nil || again != 0 || left+cut != int64(size) {
 			t.Fatalf("%d bytes: cut %d, left %d; then cut %d, %v", size, cut, left, again, err)
 		}
 		ends[left] = true

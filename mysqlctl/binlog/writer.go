@@ -18,22 +18,22 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// LogFile writes the transactions of a binlog dump, byte for byte, to a file with a head of its
+// Writer writes the transactions of a binlog dump, byte for byte, to a file with a head of its
 // own. It is not safe for concurrent use.
-type LogFile struct {
+type Writer struct {
 	file   *os.File
 	out    *bufio.Writer
 	gtids  gtidCollector
 	at     time.Time // commit time of the last complete transaction
 	end    int64     // offset after the last complete transaction
 	synced int64     // bytes that are durable
-	begun  *Begun    // the transaction that is being written
+	begun  *TxHeader // the transaction that is being written
 	left   int64     // bytes of that transaction still to come
 }
 
-// CreateLog creates a log with before as its Previous_gtids and format as its Format_description
+// Create creates a log with before as its Previous_gtids and format as its Format_description
 // event. The file appears once its head is complete, and is durable once its directory is synced.
-func CreateLog(name string, format []byte, before gtid.Set) (*LogFile, error) {
+func Create(name string, format []byte, before gtid.Set) (*Writer, error) {
 	head := append(bytes.Clone(replication.BinLogFileHeader), format...)
 	head = append(head, previousGTIDs(format, before, int64(len(head)))...)
 	part := name + ".part"
@@ -47,7 +47,7 @@ func CreateLog(name string, format []byte, before gtid.Set) (*LogFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, _, err := OpenLog(name)
+	l, _, err := Open(name)
 	return l, err
 }
 
@@ -78,13 +78,13 @@ func hasChecksums(format []byte) bool {
 	return replication.BinlogChecksum(format[len(format)-checksumSize-1]) == replication.BINLOG_CHECKSUM_ALG_CRC32
 }
 
-// OpenLog opens a log for appending and truncates it after the last complete transaction. cut is the
+// Open opens a log for appending and truncates it after the last complete transaction. cut is the
 // number of bytes removed. It returns ErrUnreadable, and changes nothing, if the head is invalid.
-func OpenLog(name string) (l *LogFile, cut int64, err error) { return OpenSyncedLog(name, 0) }
+func Open(name string) (l *Writer, cut int64, err error) { return OpenSynced(name, 0) }
 
-// OpenSyncedLog is OpenLog for a log whose first synced bytes are known to have been durable.
+// OpenSynced is Open for a log whose first synced bytes are known to have been durable.
 // A defect within them is damage and not an interrupted write: the result is ErrUnreadable.
-func OpenSyncedLog(name string, synced int64) (l *LogFile, cut int64, err error) {
+func OpenSynced(name string, synced int64) (l *Writer, cut int64, err error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return nil, 0, err
@@ -95,7 +95,7 @@ func OpenSyncedLog(name string, synced int64) (l *LogFile, cut int64, err error)
 	return nil, 0, errors.Join(err, f.Close())
 }
 
-func openLog(f *os.File, synced int64) (*LogFile, int64, error) {
+func openLog(f *os.File, synced int64) (*Writer, int64, error) {
 	st, err := f.Stat()
 	if err != nil {
 		return nil, 0, err
@@ -104,13 +104,13 @@ func openLog(f *os.File, synced int64) (*LogFile, int64, error) {
 	if err := r.verifyAll(context.Background(), synced); err != nil {
 		return nil, 0, err
 	}
-	l := &LogFile{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd()}
+	l := &Writer{file: f, out: bufio.NewWriterSize(f, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd()}
 	return l, st.Size() - l.end, l.truncate()
 }
 
-// VerifyLog checks that the first size bytes of a log, or all if size is negative, are complete
+// Verify checks that the first size bytes of a log, or all if size is negative, are complete
 // transactions with valid checksums. It returns the GTID sets at the start and at that offset.
-func VerifyLog(ctx context.Context, name string, size int64) (before, after gtid.Set, err error) {
+func Verify(ctx context.Context, name string, size int64) (before, after gtid.Set, err error) {
 	f, fileSize, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return before, after, err
@@ -127,9 +127,9 @@ func VerifyLog(ctx context.Context, name string, size int64) (before, after gtid
 	return r.previous, after, err
 }
 
-// ReadLog calls each, in order, with every complete transaction and its offsets, and returns the GTID
+// ReadTransactions calls each, in order, with every complete transaction and its offsets, and returns the GTID
 // set at the end. It reads only the GTID events, so a large transaction causes no delay.
-func ReadLog(name string, each func(b Begun, off, end int64) error) (gtid.Set, error) {
+func ReadTransactions(name string, each func(b TxHeader, off, end int64) error) (gtid.Set, error) {
 	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return gtid.Set{}, err
@@ -137,7 +137,7 @@ func ReadLog(name string, each func(b Begun, off, end int64) error) (gtid.Set, e
 	defer f.Close()
 	r := newLogReader(f, size)
 	err = r.transactions(func(t transaction) error {
-		return each(Begun{UUID: uuidText(t.sid), Tag: t.tag, Number: t.number, At: t.at, Length: t.end - t.off}, t.off, t.end)
+		return each(TxHeader{UUID: uuidText(t.sid), Tag: t.tag, Number: t.number, At: t.at, Length: t.end - t.off}, t.off, t.end)
 	})
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("%s: %w", name, err)
@@ -207,7 +207,7 @@ func DecodeSet(text []byte) (gtid.Set, error) {
 }
 
 // truncate discards everything after the last complete transaction, and syncs the file.
-func (l *LogFile) truncate() error {
+func (l *Writer) truncate() error {
 	l.begun, l.left = nil, 0
 	l.out.Reset(l.file)
 	err := l.file.Truncate(l.end)
@@ -222,7 +222,7 @@ func (l *LogFile) truncate() error {
 }
 
 // Begin writes the first event of a transaction, which must not be in the log already.
-func (l *LogFile) Begin(b *Begun, event []byte) error {
+func (l *Writer) Begin(b *TxHeader, event []byte) error {
 	if l.begun != nil {
 		return fmt.Errorf("%s begins inside transaction %s", b, l.begun)
 	}
@@ -234,7 +234,7 @@ func (l *LogFile) Begin(b *Begun, event []byte) error {
 }
 
 // Append writes the next event of the current transaction.
-func (l *LogFile) Append(event []byte) error {
+func (l *Writer) Append(event []byte) error {
 	if l.begun == nil || int64(len(event)) > l.left {
 		return fmt.Errorf("an event of %d bytes belongs to no transaction (last: %v)", len(event), l.begun)
 	}
@@ -250,21 +250,21 @@ func (l *LogFile) Append(event []byte) error {
 	return nil
 }
 
-// Whole reports whether no transaction is partly written.
-func (l *LogFile) Whole() bool { return l.begun == nil }
+// AtBoundary reports whether no transaction is partly written.
+func (l *Writer) AtBoundary() bool { return l.begun == nil }
 
 // Size returns the offset after the last complete transaction.
-func (l *LogFile) Size() int64 { return l.end }
+func (l *Writer) Size() int64 { return l.end }
 
-// At returns the commit time of the last complete transaction, or the zero time.
-func (l *LogFile) At() time.Time { return l.at }
+// LastCommit returns the commit time of the last complete transaction, or the zero time.
+func (l *Writer) LastCommit() time.Time { return l.at }
 
 // Set returns the GTIDs in this log and all earlier logs.
-func (l *LogFile) Set() (gtid.Set, error) { return l.gtids.set() }
+func (l *Writer) Set() (gtid.Set, error) { return l.gtids.set() }
 
 // Sync makes all writes durable. After an error, the writes since the last Sync are in an unknown
 // state and the log must be closed.
-func (l *LogFile) Sync() error {
+func (l *Writer) Sync() error {
 	if l.synced == l.end && l.begun == nil {
 		return nil
 	}
@@ -280,7 +280,7 @@ func (l *LogFile) Sync() error {
 
 // Close syncs and closes the log, and discards a partly written transaction. If the sync fails, the
 // log is truncated to its durable part.
-func (l *LogFile) Close() error {
+func (l *Writer) Close() error {
 	err := l.Sync()
 	if err != nil {
 		l.end = l.synced

@@ -83,9 +83,9 @@ type Column struct {
 	Long      bool   `json:"long,omitempty"` // may exceed longColumn bytes
 }
 
-// Snapshots reports whether the engine supports consistent reads, so that a comparison of any duration
+// SupportsSnapshots reports whether the engine supports consistent reads, so that a comparison of any duration
 // sees the table as of one moment.
-func (t Table) Snapshots() bool { return strings.EqualFold(t.Engine, "InnoDB") }
+func (t Table) SupportsSnapshots() bool { return strings.EqualFold(t.Engine, "InnoDB") }
 
 func (t Table) String() string { return t.Schema + "." + t.Name }
 
@@ -301,10 +301,10 @@ func (r *Reader) Snapshot(ctx context.Context) error {
 	return r.Exec(ctx, "START TRANSACTION WITH CONSISTENT SNAPSHOT")
 }
 
-// Hold blocks changes and inserts in a range until the session is closed. It locks the whole table if
+// LockRange blocks changes and inserts in a range until the session is closed. It locks the whole table if
 // the table has no key or its engine has no row locks.
-func (r *Reader) Hold(ctx context.Context, t Table, g Range) error {
-	if !t.Snapshots() || len(t.Key) == 0 {
+func (r *Reader) LockRange(ctx context.Context, t Table, g Range) error {
+	if !t.SupportsSnapshots() || len(t.Key) == 0 {
 		return r.Exec(ctx, "LOCK TABLES "+QuoteName(t.Schema)+"."+QuoteName(t.Name)+" READ")
 	}
 	where, err := t.where(g)

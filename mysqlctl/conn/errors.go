@@ -18,7 +18,7 @@ import (
 
 // Reusable reports whether a session is still usable after err. Such a session is kept, because the
 // server may refuse the next login.
-func Reusable(err error) bool { return errors.Is(err, sql.ErrNoRows) || Answered(err) }
+func Reusable(err error) bool { return errors.Is(err, sql.ErrNoRows) || IsServerError(err) }
 
 // LostConnection reports whether err means that the connection broke.
 func LostConnection(err error) bool {
@@ -44,7 +44,7 @@ func Refused(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE)
 	}
-	return Answered(err)
+	return IsServerError(err)
 }
 
 // AccountRefused reports that mysqld refuses the agent's account itself: it was dropped or locked, its
@@ -59,7 +59,7 @@ func Exhausted(err error) bool {
 	return flavor.Is(err, flavor.TooManyConnections, flavor.OutOfResources, flavor.UserLimit)
 }
 
-// Answered reports whether the server sent err, as opposed to being unreachable.
-func Answered(err error) bool {
+// IsServerError reports whether the server sent err, as opposed to being unreachable.
+func IsServerError(err error) bool {
 	return flavor.Classify(err) != flavor.NoError
 }

@@ -31,7 +31,7 @@ func (p *Pool) KillSessions(ctx context.Context, ids []uint64) error {
 		batch := left[:min(killBatch, len(left))]
 		var all []string
 		for _, id := range batch {
-			all = append(all, p.Flavor.Kill(id))
+			all = append(all, p.Flavor.KillStatement(id))
 		}
 		_, err = c.Conn.ExecContext(ctx, strings.Join(all, ";"))
 		done := len(batch)

@@ -207,8 +207,8 @@ func (p *Pool) Put(c *Session, keep bool) {
 	<-p.slots
 }
 
-// Ready opens sessions until n are free.
-func (p *Pool) Ready(ctx context.Context, n int) error {
+// Warm opens sessions until n are free.
+func (p *Pool) Warm(ctx context.Context, n int) error {
 	var held []*Session
 	var err error
 	for range n {

@@ -119,8 +119,8 @@ func (p *Pool) closeTracker(t *Tracker) {
 	p.mu.Unlock()
 }
 
-// ReadyTrackers opens sessions until n are free.
-func (p *Pool) ReadyTrackers(ctx context.Context, n int) error {
+// WarmTrackers opens sessions until n are free.
+func (p *Pool) WarmTrackers(ctx context.Context, n int) error {
 	var held []*Tracker
 	var err error
 	for range n {

@@ -28,13 +28,13 @@ func Contents(dir string) ([]string, error) {
 	return names, err
 }
 
-// MakeOpenDir creates a directory and its missing parents with mode 0755, regardless of the umask,
+// MakePublicDir creates a directory and its missing parents with mode 0755, regardless of the umask,
 // because mysqld often runs as a different user than the agent.
-func MakeOpenDir(dir string) error {
+func MakePublicDir(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := MakeOpenDir(filepath.Dir(dir)); err != nil {
+	if err := MakePublicDir(filepath.Dir(dir)); err != nil {
 		return err
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec //nolint:gosec // mysqld's user needs access

@@ -15,9 +15,9 @@ var persistedFiles = []string{PersistedFile, PersistedFile + ".before-ha"}
 
 func savedPath(dataDir, name string) string { return filepath.Join(dataDir, "."+name) }
 
-// CarryPersisted keeps the persisted variables of a stopped server for the next one that starts in
+// SavePersisted keeps the persisted variables of a stopped server for the next one that starts in
 // dataDir. A file that mysqld could not read is left behind.
-func CarryPersisted(dataDir string) error {
+func SavePersisted(dataDir string) error {
 	for _, name := range persistedFiles {
 		text, err := os.ReadFile(filepath.Join(dataDir, name))
 		if errors.Is(err, fs.ErrNotExist) {

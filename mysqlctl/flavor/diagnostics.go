@@ -10,8 +10,8 @@ type Diagnostics interface {
 	// FindHazard returns the names of the first few objects that have a hazard, and an explanation. It
 	// returns no names if the hazard does not apply to this server.
 	FindHazard(ctx context.Context, q Querier, h Hazard) (names []string, explanation string, err error)
-	// OutsideReaders returns the first few accounts outside the cluster that read the binary log.
-	OutsideReaders(ctx context.Context, q Querier) ([]string, error)
+	// ExternalReaders returns the first few accounts outside the cluster that read the binary log.
+	ExternalReaders(ctx context.Context, q Querier) ([]string, error)
 	// UnreadableTablespaces returns the first few tablespaces whose file is missing or cannot be decrypted.
 	UnreadableTablespaces(ctx context.Context, q Querier) ([]string, error)
 	// CertificateExpiry returns when the server's certificate expires, or the zero time if it has none.

@@ -71,8 +71,8 @@ type ReplicaStatus struct {
 // Progress is how far the receiver has read.
 type Progress struct {
 	Arrival
-	Place   string // changes whenever the receiver advances
-	Writing bool   // the receiver has a whole event and is writing it to the relay log
+	Position string // changes whenever the receiver advances
+	Writing  bool   // the receiver has a whole event and is writing it to the relay log
 }
 
 // Arrival is what the server knows about the last thing that came from its source.

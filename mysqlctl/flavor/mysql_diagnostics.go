@@ -107,7 +107,7 @@ func (d mysqlDiagnostics) oldSemiSync() hazard {
  UNION SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_NAME IN ('rpl_semi_sync_master', 'rpl_semi_sync_slave')`, text}
 }
 
-func (mysqlDiagnostics) OutsideReaders(ctx context.Context, q Querier) ([]string, error) {
+func (mysqlDiagnostics) ExternalReaders(ctx context.Context, q Querier) ([]string, error) {
 	return firstNames(ctx, q, `SELECT DISTINCT CONCAT(PROCESSLIST_USER, '@', PROCESSLIST_HOST) FROM performance_schema.threads
  WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND INSTR(PROCESSLIST_USER, '`+ReplicationUserPrefix+`') <> 1`)
 }

@@ -108,9 +108,9 @@ func (st *Status) addChannel(channels, receivers []Row) {
 	}
 	st.Replica, st.IgnoresTables = r, c["Replicate_Ignore_Table"] != ""
 	st.Progress = Progress{
-		Arrival: arrivalOf(arrival),
-		Place:   strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"]}, " "),
-		Writing: strings.HasPrefix(c["Replica_IO_State"], "Queueing"),
+		Arrival:  arrivalOf(arrival),
+		Position: strings.Join([]string{r.SourceUUID, c["Source_Log_File"], c["Read_Source_Log_Pos"], c["Retrieved_Gtid_Set"]}, " "),
+		Writing:  strings.HasPrefix(c["Replica_IO_State"], "Queueing"),
 	}
 }
 

@@ -25,7 +25,7 @@ func isWaitingState(state string) bool {
 
 type mysqlSessions struct{}
 
-func (mysqlSessions) Kill(id uint64) string { return "KILL " + strconv.FormatUint(id, 10) }
+func (mysqlSessions) KillStatement(id uint64) string { return "KILL " + strconv.FormatUint(id, 10) }
 
 func (mysqlSessions) SessionExists(ctx context.Context, q Querier, id uint64) (bool, error) {
 	var n int

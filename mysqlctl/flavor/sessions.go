@@ -4,9 +4,9 @@ import "context"
 
 // Sessions lists and kills the sessions of a server. A parameter user is the agent's account.
 type Sessions interface {
-	// Kill returns the statement that ends a session. It must not release a commit that waits for an
+	// KillStatement returns the statement that ends a session. It must not release a commit that waits for an
 	// acknowledgement.
-	Kill(id uint64) string
+	KillStatement(id uint64) string
 	// SessionExists reports whether a session is still in the server.
 	SessionExists(ctx context.Context, q Querier, id uint64) (bool, error)
 	// WaitingCommits returns the sessions that wait for an acknowledgement. It may include others that

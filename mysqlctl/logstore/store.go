@@ -29,11 +29,11 @@ type Store struct {
 	size      int64 // file size at which to rotate
 	compress  bool  // compress files after rotation
 	log       *slog.Logger
-	last      *binlog.LogFile // nil in an empty store
-	number    int             // of the last file
-	format    []byte          // the current Format_description event
-	newFormat bool            // the server has begun a new log since the last file was created
-	Before    gtid.Set        // the GTIDs that precede an empty store
+	last      *binlog.Writer // nil in an empty store
+	number    int            // of the last file
+	format    []byte         // the current Format_description event
+	newFormat bool           // the server has begun a new log since the last file was created
+	Before    gtid.Set       // the GTIDs that precede an empty store
 	syncedAt  time.Time
 	at        time.Time // commit time of the last durable transaction
 }
@@ -67,7 +67,7 @@ func open(s *Store, durable Extent) (*Store, error) {
 	if s.number != durable.Number {
 		durable.Size = 0
 	}
-	l, cut, err := binlog.OpenSyncedLog(name, durable.Size)
+	l, cut, err := binlog.OpenSynced(name, durable.Size)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("the last file, %s, is compressed: the next file is missing; restore it, or run `zstd -d --rm` on this one", name)
@@ -76,7 +76,7 @@ func open(s *Store, durable Extent) (*Store, error) {
 	case cut > 0:
 		s.log.Info("truncated an incomplete transaction at the end of the log", "file", name, "bytes", cut)
 	}
-	s.last, s.at = l, l.At()
+	s.last, s.at = l, l.LastCommit()
 	if err := fsutil.SyncDir(s.dir); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -106,7 +106,7 @@ func Files(dir string) ([]int, error) {
 	}
 	var out []int
 	for _, e := range entries {
-		text, ok := strings.CutPrefix(strings.TrimSuffix(e.Name(), binlog.PackedSuffix), prefix)
+		text, ok := strings.CutPrefix(strings.TrimSuffix(e.Name(), binlog.CompressedSuffix), prefix)
 		if n, err := strconv.Atoi(text); ok && err == nil {
 			out = append(out, n)
 		}
@@ -123,17 +123,17 @@ func (s *Store) Set() (gtid.Set, error) {
 	return s.last.Set()
 }
 
-// Describe sets the Format_description event that starts each dump and each of the server's logs. The
+// SetFormat sets the Format_description event that starts each dump and each of the server's logs. The
 // next transaction starts a new file, because the logical timestamps by which a parallel applier
 // schedules transactions restart in each log.
-func (s *Store) Describe(format []byte) { s.format, s.newFormat = bytes.Clone(format), true }
+func (s *Store) SetFormat(format []byte) { s.format, s.newFormat = bytes.Clone(format), true }
 
 // Begin writes the first event of a transaction, and rotates first if that is due.
-func (s *Store) Begin(b *binlog.Begun, event []byte) error {
+func (s *Store) Begin(b *binlog.TxHeader, event []byte) error {
 	if s.format == nil {
 		return fmt.Errorf("%s begins before any Format_description event", b)
 	}
-	if s.last == nil || s.last.Whole() && (s.newFormat || s.last.Size() >= s.size) {
+	if s.last == nil || s.last.AtBoundary() && (s.newFormat || s.last.Size() >= s.size) {
 		if err := s.rotate(); err != nil {
 			return err
 		}
@@ -141,8 +141,8 @@ func (s *Store) Begin(b *binlog.Begun, event []byte) error {
 	return s.last.Begin(b, event)
 }
 
-// More writes the next event of the current transaction.
-func (s *Store) More(event []byte) error {
+// Append writes the next event of the current transaction.
+func (s *Store) Append(event []byte) error {
 	if s.last == nil {
 		return errors.New("event outside any transaction")
 	}
@@ -161,7 +161,7 @@ func (s *Store) rotate() error {
 			return err
 		}
 	}
-	l, err := binlog.CreateLog(s.name(s.number+1), s.format, before)
+	l, err := binlog.Create(s.name(s.number+1), s.format, before)
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (s *Store) compressFile(number int) error {
 	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	err := binlog.PackLog(name)
+	err := binlog.Compress(name)
 	if err == nil {
 		err = fsutil.SyncDir(s.dir)
 	}
@@ -210,7 +210,7 @@ func (s *Store) Sync() error {
 	if d, err := time.ParseDuration(syncTakes); err == nil {
 		time.Sleep(d)
 	}
-	if at := s.last.At(); !at.IsZero() {
+	if at := s.last.LastCommit(); !at.IsZero() {
 		s.at = at
 	}
 	return nil
@@ -224,14 +224,14 @@ func (s *Store) End() Extent {
 	return Extent{s.number, s.last.Size()}
 }
 
-// Whole reports whether no transaction is partly written.
-func (s *Store) Whole() bool { return s.last == nil || s.last.Whole() }
+// AtBoundary reports whether no transaction is partly written.
+func (s *Store) AtBoundary() bool { return s.last == nil || s.last.AtBoundary() }
 
 // SyncedAt returns the time of the last call to Sync.
 func (s *Store) SyncedAt() time.Time { return s.syncedAt }
 
-// At returns the commit time of the last durable transaction.
-func (s *Store) At() time.Time { return s.at }
+// LastCommit returns the commit time of the last durable transaction.
+func (s *Store) LastCommit() time.Time { return s.at }
 
 // Close syncs and closes the last file.
 func (s *Store) Close() error {

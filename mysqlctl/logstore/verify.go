@@ -29,7 +29,7 @@ func Verify(ctx context.Context, dir string, durable Extent) error {
 		if n == durable.Number {
 			size = durable.Size
 		}
-		before, after, err := binlog.VerifyLog(ctx, Name(dir, n), size)
+		before, after, err := binlog.Verify(ctx, Name(dir, n), size)
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // purged, and so are those before it
 			held = nil

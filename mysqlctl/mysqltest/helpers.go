@@ -40,7 +40,7 @@ func (n *Node) Exec(statements ...string) {
 	n.t.Helper()
 	version := n.Version()
 	for _, s := range statements {
-		s = Words(version, s)
+		s = ForVersion(version, s)
 		if _, err := n.Root.ExecContext(n.t.Context(), s); err != nil {
 			n.t.Fatalf("%s: %v", s, err)
 		}
@@ -56,7 +56,7 @@ func (n *Node) Version() string {
 // Value returns the first column of the first row, as root.
 func (n *Node) Value(query string, args ...any) string {
 	n.t.Helper()
-	query = Words(n.Version(), query)
+	query = ForVersion(n.Version(), query)
 	var v string
 	if err := n.Root.QueryRowContext(n.t.Context(), query, args...).Scan(&v); err != nil {
 		n.t.Fatalf("%s: %v", query, err)
@@ -123,12 +123,12 @@ func (n *Node) Signal(sig syscall.Signal) {
 func (n *Node) Freeze() {
 	n.t.Helper()
 	n.Signal(syscall.SIGSTOP)
-	Eventually(n.t, 10*time.Second, "mysqld stands", func() bool { return Stands(n.PID()) })
+	Eventually(n.t, 10*time.Second, "mysqld stands", func() bool { return AllStopped(n.PID()) })
 }
 
-// Stands reports whether all threads of the processes have stopped. SIGSTOP is asynchronous: on a busy
+// AllStopped reports whether all threads of the processes have stopped. SIGSTOP is asynchronous: on a busy
 // machine, a server with 44 threads kept acknowledging for 80 ms after the signal.
-func Stands(pids ...int) bool {
+func AllStopped(pids ...int) bool {
 	for _, pid := range pids {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 		for _, stat := range threads {
@@ -200,9 +200,9 @@ func CaughtUp(t testing.TB, from, to *Node) {
 	Eventually(t, 30*time.Second, "replica catches up", func() bool { return to.MustStatus().Executed.Contains(want) })
 }
 
-// ApplierStands waits until the applier has stopped with an error, and returns the error. The error is
+// AwaitApplierError waits until the applier has stopped with an error, and returns the error. The error is
 // visible before the thread has exited, when START REPLICA would still do nothing.
-func (n *Node) ApplierStands() mysqlctl.ReplicaError {
+func (n *Node) AwaitApplierError() mysqlctl.ReplicaError {
 	n.t.Helper()
 	var found mysqlctl.ReplicaError
 	Eventually(n.t, 30*time.Second, "applier stands on an error", func() bool {

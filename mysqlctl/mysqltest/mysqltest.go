@@ -138,13 +138,13 @@ func Wrap(t testing.TB, c mysqlctl.Config) *Node {
 	n.App = open(t, AppUser, AppPassword, c.Socket)
 	t.Cleanup(func() {
 		_ = n.Server.Close()
-		End(c)
+		KillServer(c)
 	})
 	return n
 }
 
-// End kills whatever mysqld runs on the data directory of c.
-func End(c mysqlctl.Config) {
+// KillServer kills whatever mysqld runs on the data directory of c.
+func KillServer(c mysqlctl.Config) {
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	last := mysqlctl.New(c, nil)
@@ -284,7 +284,7 @@ func makeTemplate(t testing.TB, dir string) error {
 		fmt.Sprintf("CREATE USER %s@'%%' IDENTIFIED BY '%s' REQUIRE SSL", ReplUser, ReplPassword),
 		fmt.Sprintf("GRANT REPLICATION SLAVE, BACKUP_ADMIN ON *.* TO %s@'%%'", ReplUser),
 		"CREATE DATABASE app",
-		Words(Version(t, n.Config.Mysqld), "RESET BINARY LOGS AND GTIDS"),
+		ForVersion(Version(t, n.Config.Mysqld), "RESET BINARY LOGS AND GTIDS"),
 	} {
 		if _, err := c.ExecContext(ctx, statement); err != nil {
 			return fmt.Errorf("%s: %w", statement, err)

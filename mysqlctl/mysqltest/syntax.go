@@ -21,8 +21,8 @@ var words = []struct {
 	{8, 0, 22, strings.NewReplacer("REPLICATION", "REPLICATION", "REPLICA", "SLAVE")},
 }
 
-// Words translates a statement from current syntax for a server of the given version.
-func Words(version, statement string) string {
+// ForVersion translates a statement from current syntax for a server of the given version.
+func ForVersion(version, statement string) string {
 	for _, w := range words {
 		if mysqlctl.AtLeast(version, w.major, w.minor, w.patch) {
 			break

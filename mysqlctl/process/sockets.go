@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// KernelCanHangUp reports whether the kernel has pidfd_getfd (Linux 5.6), which CloseSockets needs.
-func KernelCanHangUp() bool {
+// CanCloseSockets reports whether the kernel has pidfd_getfd (Linux 5.6), which CloseSockets needs.
+func CanCloseSockets() bool {
 	_, err := unix.PidfdGetfd(-1, 0, 0)
 	return !errors.Is(err, unix.ENOSYS)
 }

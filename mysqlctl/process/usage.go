@@ -17,15 +17,15 @@ const (
 	userHZ = 100
 )
 
-// Work is the cumulative resource usage of a process, as the kernel counts it.
-type Work struct {
+// Usage is the cumulative resource usage of a process, as the kernel counts it.
+type Usage struct {
 	CPU   time.Duration
 	Bytes int64 // disk reads and writes
 }
 
-// WorkOf returns the resource usage of a process. Values that cannot be read are 0.
-func WorkOf(pid int) Work {
-	var w Work
+// ReadUsage returns the resource usage of a process. Values that cannot be read are 0.
+func ReadUsage(pid int) Usage {
+	var w Usage
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(f) > 12 {
 		user, _ := strconv.ParseInt(f[11], 10, 64)
@@ -43,6 +43,6 @@ func WorkOf(pid int) Work {
 }
 
 // Busy reports whether the usage since before, over the interval d, exceeds that of an idle mysqld.
-func (w Work) Busy(before Work, d time.Duration) bool {
+func (w Usage) Busy(before Usage, d time.Duration) bool {
 	return float64(w.CPU-before.CPU) > busyShare*float64(d) || float64(w.Bytes-before.Bytes) > busyBytes*d.Seconds()
 }

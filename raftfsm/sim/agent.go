@@ -125,7 +125,7 @@ func (a *Agent) reportLoop(run int) {
 	}
 	last, next := a.sent, int64(200)
 	a.report(nil)
-	if last != nil && a.w.now > a.alert && !a.sent.IsNews(last) {
+	if last != nil && a.w.now > a.alert && !a.sent.ChangedSince(last) {
 		next = max(next, a.idleInterval)
 	}
 	due := a.w.now + a.w.jitter(next-10, next+10)
@@ -231,7 +231,7 @@ func (a *Agent) fence() {
 // makeReport polls mysqld.
 func (a *Agent) makeReport() *raftfsm.Report {
 	a.seq++
-	r := &raftfsm.Report{Node: a.id, Run: fmt.Sprint(a.run), Seq: a.seq, Token: a.token, Level: raftfsm.LevelToday, Mysqld: raftfsm.MysqldNone,
+	r := &raftfsm.Report{Node: a.id, Run: fmt.Sprint(a.run), Seq: a.seq, Token: a.token, Level: raftfsm.LevelCurrent, Mysqld: raftfsm.MysqldNone,
 		LeaseEpoch: a.leaseHeld(), LastIndex: a.w.index, Examined: &gtid.Set{}}
 	if a.rebuild != nil {
 		c := *a.rebuild
@@ -273,7 +273,7 @@ func (a *Agent) report(then func(g raftfsm.Grant, ok bool)) {
 			at = a.w.now
 		}
 		if ok {
-			a.idleInterval = g.Rest.Milliseconds()
+			a.idleInterval = g.IdleInterval.Milliseconds()
 			a.applyGrant(g, at)
 		}
 		if then != nil {
@@ -353,7 +353,7 @@ func (t *task) finish() {
 	}
 	t.dead = true
 	if o := t.order; o.Op == raftfsm.OpSeal && t.ans.OK && o.UUID != "" {
-		t.ans.Void = t.a.md.examine(raftfsm.Errant(t.ans.Executed, t.ans.Received, o.Keep, o.UUID))
+		t.ans.NoOps = t.a.md.examine(raftfsm.Errant(t.ans.Executed, t.ans.Received, o.Keep, o.UUID))
 	}
 	if t.a.cur == t {
 		t.a.cur = nil
@@ -476,7 +476,7 @@ func (t *task) carryOut() {
 	case raftfsm.OpExamine:
 		m.examine(o.Await)
 		t.ok()
-	case raftfsm.OpFillGaps:
+	case raftfsm.OpInjectEmpty:
 		alive(func() {
 			if a.role != rolePrimary || a.epoch != o.Token.Epoch || a.leaseHeld() != o.Token.Epoch || m.sro || m.setting != nil {
 				t.fail(coded.CodeFailed, "not the leased primary")

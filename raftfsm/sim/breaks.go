@@ -56,7 +56,7 @@ type watcher struct {
 func (m *Mysqld) beginBypass(code string) *bypass {
 	w, a := m.w, m.w.agents[m.node]
 	s := &w.machine.State
-	if a.watcher == nil || !m.agentWorks() || !s.At(raftfsm.LevelToday) || s.Primary != m.node ||
+	if a.watcher == nil || !m.agentWorks() || !s.At(raftfsm.LevelCurrent) || s.Primary != m.node ||
 		!m.usable() || m.sro || len(m.waiters) > 0 {
 		return nil
 	}

@@ -129,7 +129,7 @@ func (w *World) send(c *coordinator, o raftfsm.Order) {
 		w.tracef("  order %s", orderText(o))
 	}
 	deliver := func() { w.deliver(c, o) }
-	w.after(raftfsm.OrderBound(o.Op).Milliseconds(), func() { // time out a lost answer
+	w.after(raftfsm.OrderTimeout(o.Op).Milliseconds(), func() { // time out a lost answer
 		if !c.gone(w) {
 			c.tick(w).Answered(o, raftfsm.Answer{Token: o.Token, Op: o.Op, Code: coded.CodeUnreachable, Err: "no answer"})
 		}
@@ -218,7 +218,7 @@ func (w *World) sendReport(a *Agent, r *raftfsm.Report, then func(raftfsm.Grant,
 			return
 		}
 		g := raftfsm.GrantFor(&w.machine.State, r.Node)
-		g.Rest = c.observations.Rest(&w.machine.State, r.Node)
+		g.IdleInterval = c.observations.IdleInterval(&w.machine.State, r.Node)
 		f := w.fate("grant", "any", a.id)
 		w.schedule(w.agentOf(a.id), w.transit()+f.late, func() {
 			if w.passes(c.id, a.id) && !f.lost {

@@ -67,7 +67,7 @@ var mutants = []mutant{
 	{name: "acker with other data counts", profile: "return", changes: []change{
 		{"fitness.go", "if acker, ok := d.s.Acker(m.ID); ok && a.ServerUUID != acker.ServerUUID {", "if false {"}}},
 	{name: "an empty member replays incomplete logs", profile: "return", changes: []change{
-		{"rebuild_empty.go", "	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.No != \"\" }) &&", "	return true ||"}}},
+		{"rebuild_empty.go", "	return !slices.ContainsFunc(p.Engines, func(e EngineReport) bool { return e.Engine == EngineReplay && e.Unavailable != \"\" }) &&", "	return true ||"}}},
 	{name: "a wiped member follows a new primary", profile: "return", changes: []change{{"replication.go", "		case d.mustNotReplay(p, n): // it", "		case d.mustNotReplay(p, n) && false: // it"}}},
 	{name: "a wiped acker follows", profile: "return", changes: []change{{"replication.go", "	if d.mustNotReplay(p, n) {", "	if false {"}}},
 

@@ -662,7 +662,7 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	r.ReadOnly, r.SuperReadOnly = m.sro, m.sro
 	r.Executed, r.Received, r.Purged = m.executed, m.received, m.purged
 	read := m.examined
-	r.Examined, r.Void = &read, m.noOps
+	r.Examined, r.NoOps = &read, m.noOps
 	if m.witness != nil && m.witness.full {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFull})
 	}
@@ -681,7 +681,7 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	if m.cluster {
 		r.ClusterOnDisk = clusterID
 		if m.w.older { // every node's data say so, whether or not they have such rows
-			r.Engines = []raftfsm.EngineReport{{Engine: raftfsm.EngineReplay, No: "some data may be in no binary log"}}
+			r.Engines = []raftfsm.EngineReport{{Engine: raftfsm.EngineReplay, Unavailable: "some data may be in no binary log"}}
 		}
 	}
 	for _, d := range m.dumps {

@@ -243,7 +243,7 @@ func (s *Sim) quiet() error {
 	w := s.World
 	s.idle = true
 	w.Run(11000) // a last checkpoint is due
-	for end := w.now + 30000; !w.machine.State.At(raftfsm.LevelToday) && w.now < end; {
+	for end := w.now + 30000; !w.machine.State.At(raftfsm.LevelCurrent) && w.now < end; {
 		w.Run(1000) // the level is raised once
 	}
 	commits, orders, term := w.commits, w.orders, w.term

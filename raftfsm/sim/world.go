@@ -149,7 +149,7 @@ func (c *coordinator) gone(w *World) bool {
 // New returns an empty world. Scripts use seed 0, with which nothing is random.
 func New(seed uint64) *World {
 	w := &World{agents: map[raftfsm.NodeID]*Agent{}, cut: map[[2]raftfsm.NodeID]bool{}, names: map[string]string{}, mutants: map[string]bool{}, stores: map[raftfsm.NodeID]*store{},
-		seed: seed, level: raftfsm.LevelToday, processes: map[string]*process{}, big: seed%4 == 2, older: seed%16 == 5}
+		seed: seed, level: raftfsm.LevelCurrent, processes: map[string]*process{}, big: seed%4 == 2, older: seed%16 == 5}
 	w.current = w.process("world")
 	w.rng = w.current.rng
 	return w
@@ -328,7 +328,7 @@ func (w *World) majority(id raftfsm.NodeID) bool {
 // Bootstrap creates the cluster on a node.
 func (w *World) Bootstrap(id raftfsm.NodeID, p raftfsm.Policy) {
 	w.mysqld(id).older = w.older
-	w.append(raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: clusterID, Policy: &p, Level: w.level})
+	w.append(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: clusterID, Policy: &p, Level: w.level})
 	w.Join(id)
 	w.Lead(id)
 	w.watchLeader()

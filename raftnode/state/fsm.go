@@ -50,10 +50,10 @@ func (f *FSM) Apply(l *raft.Log) any {
 // checkLevel stops the agent if the state's level is too new. The caller holds f.mu.
 func (f *FSM) checkLevel() error {
 	level := f.machine.State.Level
-	if level <= raftfsm.LevelToday {
+	if level <= raftfsm.LevelCurrent {
 		return nil
 	}
-	f.ended = fmt.Errorf("%w: level %d is in force, and this one understands %d", ErrTooNew, level, raftfsm.LevelToday)
+	f.ended = fmt.Errorf("%w: level %d is in force, and this one understands %d", ErrTooNew, level, raftfsm.LevelCurrent)
 	if f.TooNew != nil {
 		f.TooNew(f.ended)
 	}

@@ -14,7 +14,7 @@ import (
 // An agent stops when its cluster reaches a later release's level. It reports what to
 // install and applies no further entries.
 func TestAgentOlderThanItsCluster(t *testing.T) {
-	later := raftfsm.State{Cluster: "x", Level: raftfsm.LevelToday + 1}
+	later := raftfsm.State{Cluster: "x", Level: raftfsm.LevelCurrent + 1}
 	var told error
 	f := New()
 	f.TooNew = func(err error) { told = err }
@@ -28,7 +28,7 @@ func TestAgentOlderThanItsCluster(t *testing.T) {
 
 	f = New()
 	f.machine.State = raftfsm.State{Cluster: "x", Version: 1}
-	f.Apply(&raft.Log{Index: 2, Data: raftfsm.Command{Kind: raftfsm.CmdLevel, On: 1, Level: raftfsm.LevelToday + 1}.Encode()})
+	f.Apply(&raft.Log{Index: 2, Data: raftfsm.Command{Kind: raftfsm.CmdLevel, On: 1, Level: raftfsm.LevelCurrent + 1}.Encode()})
 	f.Apply(&raft.Log{Index: 3, Data: raftfsm.Command{Kind: "of a later release"}.Encode()}) // must not panic
 	if err := f.Ended(); !errors.Is(err, ErrTooNew) {
 		t.Errorf("an entry: %v", err)

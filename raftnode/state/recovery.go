@@ -49,8 +49,8 @@ func recordUnknownEpoch(s *raftfsm.State, index uint64, n Formation) {
 	m, _ := s.Member(n.Primary)
 	s.History = append(s.History, raftfsm.EpochRecord{Epoch: n.Epoch, Primary: m.ID, UUID: m.ServerUUID, Async: true})
 	s.Epoch, s.Primary, s.PrimaryUUID = n.Epoch, m.ID, m.ServerUUID
-	if s.Outside != nil { // the unknown epoch was the cutover
-		s.Former, s.Outside = s.Outside, nil
+	if s.External != nil { // the unknown epoch was the cutover
+		s.FormerExternal, s.External = s.External, nil
 	}
 	s.Ackers, s.K, s.Left, s.Intent, s.Request = nil, 0, nil, nil, nil
 	s.Phase, s.PhaseIndex, s.Why, s.Cause = raftfsm.PhaseSettled, index, "", ""

@@ -100,12 +100,12 @@ func TestFormedAfterAnUnknownCutover(t *testing.T) {
 	f := New()
 	s := bootstrapped()
 	s.Epoch, s.Primary, s.PrimaryUUID, s.Phase, s.Ackers, s.K, s.History = 0, "", "", raftfsm.PhaseNone, nil, 0, nil
-	s.Outside = &raftfsm.Outside{Host: "192.0.2.9", Port: 3306, Receiver: "b"}
+	s.External = &raftfsm.ExternalSource{Host: "192.0.2.9", Port: 3306, Receiver: "b"}
 	f.machine.State = s
 	if err := f.Formed(1000, note(t, Formation{Epoch: 1, Primary: "a"})); err != nil {
 		t.Fatal(err)
 	}
-	if s := f.State(); s.Outside != nil || s.Former == nil || s.Epoch != 1 || s.Primary != "a" {
+	if s := f.State(); s.External != nil || s.FormerExternal == nil || s.Epoch != 1 || s.Primary != "a" {
 		t.Errorf("state %+v", s)
 	}
 }

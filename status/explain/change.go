@@ -73,7 +73,7 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	c.before(s.Events)
 	c.SeenBy, c.Asked = seenBy(cause, c.Before), cause == raftfsm.CauseSwitchover || cause == raftfsm.CauseFailover
 	c.Pending = epoch == lastEpoch(s) && s.Phase != raftfsm.PhaseSettled
-	for _, seen := range decodeRecord(s.Page(Page).Text) {
+	for _, seen := range decodeRecord(s.SharedRecord(Page).Text) {
 		if seen.Epoch == epoch {
 			c.Seen = &seen
 		}

@@ -57,7 +57,7 @@ func (p *past) promoted(why, primary string, k int, ackers ...string) {
 func settledCluster(t *testing.T) *past {
 	t.Helper()
 	p, policy := &past{T: t}, raftfsm.DefaultPolicy()
-	p.do(raftfsm.Command{Kind: raftfsm.CmdFound, Cluster: "x", Policy: &policy, Level: 2})
+	p.do(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: 2})
 	for _, id := range []string{"a", "b", "c"} {
 		p.do(raftfsm.Command{Kind: raftfsm.CmdMember, Member: &raftfsm.Member{ID: raftfsm.NodeID(id), Name: map[string]string{"a": "n1", "b": "n2", "c": "n3"}[id], ServerUUID: id}})
 	}
@@ -145,7 +145,7 @@ func TestUnfitReplicaIsNoRival(t *testing.T) {
 	sealed := []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpSeal, Token: raftfsm.Token{Epoch: 1}},
 		Answer: &raftfsm.Answer{OK: true, Running: true, Executed: p.State.Floor}}}
 	differs := &raftfsm.Report{Problems: []raftfsm.Problem{{Code: coded.CodeUnverified, Text: "shop.o differs"}}}
-	seen := See(&p.State, &raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Orders: sealed}, {ID: "c", Orders: sealed, Report: differs}}})
+	seen := Observe(&p.State, &raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Orders: sealed}, {ID: "c", Orders: sealed, Report: differs}}})
 	if got := seen.best("n2"); got != "no other node that answered could be promoted" {
 		t.Errorf("why n2: %s", got)
 	}
@@ -178,11 +178,11 @@ func TestSeen(t *testing.T) {
 			p.promoted("mysqld of n1 is gone", "b", 1, "c")
 			v := raftfsm.View{Self: "c", Nodes: []raftfsm.NodeView{{ID: "b", Orders: []raftfsm.OrderView{answer("b", "1-9", "1-10")}}, {ID: "c", Orders: []raftfsm.OrderView{answer("c", "1-9", "1-10")}}}}
 			tt.third(&v.Nodes[1].Orders[0], &p.State.Members[2])
-			page, err := Add("", See(&p.State, &v))
+			page, err := Add("", Observe(&p.State, &v))
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.do(raftfsm.Command{Kind: raftfsm.CmdPage, Page: &raftfsm.Page{Key: Page, Text: page}})
+			p.do(raftfsm.Command{Kind: raftfsm.CmdSharedRecord, SharedRecord: &raftfsm.SharedRecord{Key: Page, Text: page}})
 			c, err := changeTo(&p.State, 2)
 			if err != nil || c.Seen == nil {
 				t.Fatal(c, err)
@@ -195,9 +195,9 @@ func TestSeen(t *testing.T) {
 }
 
 func TestPageIsBounded(t *testing.T) {
-	page, nodes := "an older release's", []Said{}
+	page, nodes := "an older release's", []SealedNode{}
 	for range 9 {
-		nodes = append(nodes, Said{Name: strings.Repeat("n", 60), Error: strings.Repeat("e", 200)})
+		nodes = append(nodes, SealedNode{Name: strings.Repeat("n", 60), Error: strings.Repeat("e", 200)})
 	}
 	for i := range uint64(50) {
 		var err error
@@ -205,7 +205,7 @@ func TestPageIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if all := decodeRecord(page); len(all) < maxSeen/2 || len(all) > maxSeen || all[len(all)-1].Epoch != 50 || len(page) > raftfsm.MaxPage {
+	if all := decodeRecord(page); len(all) < maxSeen/2 || len(all) > maxSeen || all[len(all)-1].Epoch != 50 || len(page) > raftfsm.MaxSharedRecord {
 		t.Errorf("%d changes in %d bytes", len(all), len(page))
 	}
 }
@@ -243,7 +243,7 @@ func TestAhead(t *testing.T) {
 				{ID: "c", Name: "n3", Role: "replica", Raft: "voter", Agent: "up", Acker: true, TakeoverSeconds: &now},
 			}}
 			tt.change(&p.State, &st)
-			told, err := Tell(api.Self{State: p.State}, st, 0, time.UnixMilli(8000))
+			told, err := Explain(api.Self{State: p.State}, st, 0, time.UnixMilli(8000))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -9,8 +9,8 @@ import (
 	"ha/status"
 )
 
-// Ahead is what would happen if the primary failed now.
-type Ahead struct {
+// Forecast is what would happen if the primary failed now.
+type Forecast struct {
 	Primary string `json:"primary"` // empty if no server accepts writes
 	// Elsewhere is true if an external source accepts the writes.
 	Elsewhere bool `json:"elsewhere,omitempty"`
@@ -37,8 +37,8 @@ type Candidate struct {
 	Not   string   `json:"not,omitempty"`
 }
 
-func ahead(s *raftfsm.State, st api.Status, now time.Time) Ahead {
-	a := Ahead{Primary: st.Primary, Doing: st.Doing, Nodes: []Candidate{}}
+func ahead(s *raftfsm.State, st api.Status, now time.Time) Forecast {
+	a := Forecast{Primary: st.Primary, Doing: st.Doing, Nodes: []Candidate{}}
 	for _, n := range st.Nodes {
 		if n.TakeoverSeconds == nil && n.TakeoverNot == "" {
 			continue // the primary, or a witness

@@ -16,13 +16,13 @@ const maxSeen = 20
 
 // Seen is what the coordinator saw while an epoch was closed and the next primary chosen.
 type Seen struct {
-	Epoch       uint64 `json:"epoch"` // the new epoch
-	Coordinator string `json:"coordinator"`
-	Nodes       []Said `json:"nodes"`
+	Epoch       uint64       `json:"epoch"` // the new epoch
+	Coordinator string       `json:"coordinator"`
+	Nodes       []SealedNode `json:"nodes"`
 }
 
-// Said is what one node reported about its data after it was sealed.
-type Said struct {
+// SealedNode is what one node reported about its data after it was sealed.
+type SealedNode struct {
 	Name     string `json:"name"`
 	Acker    bool   `json:"acker"`
 	Answered bool   `json:"answered"`
@@ -38,9 +38,9 @@ type Said struct {
 	Barred string `json:"barred,omitempty"`
 }
 
-// See returns this coordinator's observations of the change that started the current epoch.
-func See(s *raftfsm.State, v *raftfsm.View) Seen {
-	seen := Seen{Epoch: s.Epoch, Coordinator: s.Name(v.Self), Nodes: []Said{}}
+// Observe returns this coordinator's observations of the change that started the current epoch.
+func Observe(s *raftfsm.State, v *raftfsm.View) Seen {
+	seen := Seen{Epoch: s.Epoch, Coordinator: s.Name(v.Self), Nodes: []SealedNode{}}
 	for _, m := range s.DataMembers() {
 		for _, o := range v.Node(m.ID).Orders {
 			if o.Order.Op == raftfsm.OpSeal && o.Order.Token.Epoch+1 == s.Epoch {
@@ -48,12 +48,12 @@ func See(s *raftfsm.State, v *raftfsm.View) Seen {
 			}
 		}
 	}
-	slices.SortFunc(seen.Nodes, func(a, b Said) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(seen.Nodes, func(a, b SealedNode) int { return strings.Compare(a.Name, b.Name) })
 	return seen
 }
 
-func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.OrderView) Said {
-	n := Said{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, Barred: barred(s, v, m)}
+func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.OrderView) SealedNode {
+	n := SealedNode{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, Barred: barred(s, v, m)}
 	a := o.Answer
 	switch {
 	case a == nil:
@@ -87,7 +87,7 @@ func Add(page string, seen Seen) (string, error) {
 	all := slices.DeleteFunc(decodeRecord(page), func(s Seen) bool { return s.Epoch >= seen.Epoch })
 	for all = append(all, seen); ; all = all[1:] {
 		text, err := json.Marshal(all)
-		if err != nil || len(all) <= maxSeen && len(text) <= raftfsm.MaxPage {
+		if err != nil || len(all) <= maxSeen && len(text) <= raftfsm.MaxSharedRecord {
 			return string(text), err
 		}
 	}
@@ -103,11 +103,11 @@ func decodeRecord(page string) (all []Seen) {
 
 // best returns the reason why the named node was preferred to the others that answered.
 func (s *Seen) best(name string) string {
-	i := slices.IndexFunc(s.Nodes, func(n Said) bool { return n.Name == name })
+	i := slices.IndexFunc(s.Nodes, func(n SealedNode) bool { return n.Name == name })
 	if i < 0 || !s.Nodes[i].Answered {
 		return ""
 	}
-	chosen, rivals, lacked := s.Nodes[i], []Said{}, false
+	chosen, rivals, lacked := s.Nodes[i], []SealedNode{}, false
 	answered := 0
 	for _, n := range s.Nodes {
 		if n.Name == name || !n.Answered {
@@ -119,7 +119,7 @@ func (s *Seen) best(name string) string {
 			rivals = append(rivals, n)
 		}
 	}
-	slices.SortStableFunc(rivals, func(a, b Said) int { return b.Priority - a.Priority })
+	slices.SortStableFunc(rivals, func(a, b SealedNode) int { return b.Priority - a.Priority })
 	switch {
 	case answered == 0:
 		return "no other node answered"

@@ -45,9 +45,9 @@ type Verdict int
 
 // The verdicts.
 const (
-	Stale Verdict = iota // refused
-	Fresh                // greater than the stored one, and stored now
-	Again                // a retry of the stored order
+	Stale    Verdict = iota // refused
+	Fresh                   // greater than the stored one, and stored now
+	Repeated                // a retry of the stored order
 )
 
 // ErrTokenFile means that no slot of the token file is valid. No order may run then, because starting
@@ -174,7 +174,7 @@ func (t *Tokens) Accept(o raftfsm.Order) (Verdict, error) {
 		if digest != next.Digest {
 			return Stale, nil
 		}
-		return Again, nil
+		return Repeated, nil
 	}
 	next.Token, next.Digest = o.Token, digest
 	if o.Op == raftfsm.OpPromote {

@@ -35,14 +35,14 @@ func TestTokensVerdicts(t *testing.T) {
 		role  Role
 	}{
 		{"first", raftfsm.Order{Token: tokenOf(1, 10, 1), Op: raftfsm.OpSeal}, Fresh, RoleNone},
-		{"the same again", raftfsm.Order{Token: tokenOf(1, 10, 1), Op: raftfsm.OpSeal}, Again, RoleNone},
+		{"the same again", raftfsm.Order{Token: tokenOf(1, 10, 1), Op: raftfsm.OpSeal}, Repeated, RoleNone},
 		{"same token, other operation", raftfsm.Order{Token: tokenOf(1, 10, 1), Op: raftfsm.OpPrepare}, Stale, RoleNone},
 		{"same token, other argument", raftfsm.Order{Token: tokenOf(1, 10, 1), Op: raftfsm.OpSeal, Former: true}, Stale, RoleNone},
 		{"smaller step", raftfsm.Order{Token: tokenOf(1, 10, 0), Op: raftfsm.OpSeal}, Stale, RoleNone},
 		{"smaller epoch, greater index", raftfsm.Order{Token: tokenOf(0, 99, 9), Op: raftfsm.OpSeal}, Stale, RoleNone},
 		{"promotion", promote, Fresh, RolePrimary},
 		{"late seal of the epoch before", raftfsm.Order{Token: tokenOf(1, 19, 9), Op: raftfsm.OpSeal}, Stale, RolePrimary},
-		{"promotion again", promote, Again, RolePrimary},
+		{"promotion again", promote, Repeated, RolePrimary},
 	} {
 		got, err := s.Accept(step.order)
 		if err != nil || got != step.want || s.Now().Role != step.role {
@@ -62,7 +62,7 @@ func TestTokensVerdicts(t *testing.T) {
 	if err := s.SetRole(promote.Token, RoleReplica); err != nil || s.Now().Role != RoleReplica || s.Now().Reign != 0 {
 		t.Errorf("role not stored: %v, %+v", err, s.Now())
 	}
-	if v, err := s.Accept(promote); err != nil || v != Again {
+	if v, err := s.Accept(promote); err != nil || v != Repeated {
 		t.Errorf("after SetRole the order is not the same any more: %v, %v", v, err)
 	}
 }

@@ -219,7 +219,7 @@ func (o *Observer) poll(ctx context.Context, exact bool) {
 	began, closings := o.clock.Boottime(), o.fence.DisarmCount()
 	glance := ctx
 	if !exact {
-		glance = mysqlctl.Glancing(ctx)
+		glance = mysqlctl.WithFastPoll(ctx)
 	}
 	st, err := o.fence.StatusWithin(glance, nodeutil.QueryTimeout)
 	if c := st.Replica; err == nil && c != nil && c.SQLError.Number != 0 {

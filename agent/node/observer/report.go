@@ -122,7 +122,7 @@ func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration)
 	rested := o.idleInterval > 0
 	o.idleInterval = 0
 	if err == nil {
-		o.idleInterval = g.Rest
+		o.idleInterval = g.IdleInterval
 	}
 	o.mu.Unlock()
 	if err != nil {
@@ -221,7 +221,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	if o.seen {
 		fill(&r, &o.status)
 		if o.status.NoClone && r.Mysqld == raftfsm.MysqldRunning {
-			r.Engines = append(slices.Clip(r.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, No: "its clone plugin is not active"})
+			r.Engines = append(slices.Clip(r.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, Unavailable: "its clone plugin is not active"})
 		}
 		r.WaitingFor = min(r.WaitingFor, now-max(o.ackedAt, o.resumed))
 		if let := o.status.Source.NoTx - o.noTx; o.noTx >= 0 && let > 0 && r.SourceOn {
@@ -235,7 +235,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		r.Problems = append(slices.Clip(r.Problems), o.logins...)
 	}
 	if !r.SuperReadOnly && o.seen {
-		r.SleepingEvents = o.disabledEvents
+		r.DisabledEvents = o.disabledEvents
 	}
 	if o.cfg.FillWitness != nil {
 		o.cfg.FillWitness(&r)
@@ -246,7 +246,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		problem.For = now - max(o.diskAt, o.resumed)
 		r.Problems = append(slices.Clip(r.Problems), problem)
 	}
-	o.news = r.IsNews(&o.last)
+	o.news = r.ChangedSince(&o.last)
 	o.last = r
 	return r, now
 }

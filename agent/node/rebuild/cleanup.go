@@ -72,10 +72,10 @@ func (r *diskSpace) fill(rep *raftfsm.Report) {
 	rep.NoCopy, rep.Blank, rep.DataSize, rep.OldData, rep.OldWhy, rep.DiskFree = r.no, r.blank, r.data, r.old, r.why, r.free
 	rep.DiskReserve = r.reserve
 	if r.uncloned != "" {
-		rep.Engines = append(slices.Clip(rep.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, Leaves: r.uncloned})
+		rep.Engines = append(slices.Clip(rep.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, SkippedTables: r.uncloned})
 	}
 	if r.dir != "" && mysqlctl.UnloggedHistory(r.dir) {
-		rep.Engines = append(slices.Clip(rep.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineReplay, No: "some data may be in no binary log"})
+		rep.Engines = append(slices.Clip(rep.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineReplay, Unavailable: "some data may be in no binary log"})
 	}
 }
 

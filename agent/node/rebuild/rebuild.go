@@ -290,7 +290,7 @@ func transientCode(err error) string {
 		code string
 	}{
 		{mysqlctl.ErrDenied, coded.CodeDenied}, {mysqlctl.ErrLocked, coded.CodeLocked}, {mysqlctl.ErrExpired, coded.CodeExpired},
-		{mysqlctl.ErrTaken, coded.CodeDonorBusy},
+		{mysqlctl.ErrCloneBusy, coded.CodeDonorBusy},
 		{mysqlctl.ErrDiskFull, coded.CodeNoSpace}, {syscall.ENOSPC, coded.CodeNoSpace},
 	} {
 		if errors.Is(err, r.err) {
@@ -359,7 +359,7 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 	if err != nil && ctx.Err() != nil {
 		return nil, nil, err
 	}
-	if err != nil || rb.place.Inside() {
+	if err != nil || rb.place.IsMountPoint() {
 		scratch, end, scratchErr := rb.scratch(ctx, o, err == nil)
 		if scratchErr != nil && o.InPlace {
 			return nil, nil, scratchErr

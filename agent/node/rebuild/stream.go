@@ -93,7 +93,7 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 		w.cancel(fmt.Errorf("nothing has come from the donor for %s", copyStall))
 	}
 	if first { // fail early by the estimate; xtra.Place.Take watches the disk from then on
-		if err := w.rb.place.CheckRoom(max(p.Estimate-p.Done, 0)); errors.Is(err, xtra.ErrNoRoom) {
+		if err := w.rb.place.CheckSpace(max(p.Estimate-p.Done, 0)); errors.Is(err, xtra.ErrNoSpace) {
 			w.cancel(fmt.Errorf("the copy does not fit: %w", err))
 		}
 	}

@@ -116,7 +116,7 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 		old.Position, old.Known = held.String(), true
 	}
 	rb.handOnLogs()
-	if err := datadir.CarryPersisted(rb.place.DataDir); err != nil {
+	if err := datadir.SavePersisted(rb.place.DataDir); err != nil {
 		return fmt.Errorf("keep the persisted variables: %w", err)
 	}
 	if err := rb.place.Mark(o.Lease, old); err != nil {
@@ -256,7 +256,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	if err := rb.sup.StopForReplace(ctx, stopTimeout); err != nil {
 		return err
 	}
-	if err := datadir.CarryPersisted(rb.place.DataDir); err != nil { // a full disk is the usual reason to be here
+	if err := datadir.SavePersisted(rb.place.DataDir); err != nil { // a full disk is the usual reason to be here
 		rb.log.Warn("the persisted variables are lost with the data", "err", err)
 	}
 	rb.log.Warn("data removed to make room for a copy", "dir", rb.place.DataDir)
@@ -271,7 +271,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 // handOnLogs gives the copy the current log locations before the swap. If that fails, for example
 // because the log disk is gone, the copy uses the locations in my.cnf.
 func (rb *Rebuilder) handOnLogs() {
-	if err := rb.md.HandOn(rb.place.Beside(".new")); err != nil {
+	if err := rb.md.HandOn(rb.place.WorkDir(".new")); err != nil {
 		rb.log.Warn("cannot keep the current log locations: the copy uses those in my.cnf", "err", err)
 	}
 }

@@ -98,7 +98,7 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.Context), mustKill func() bool) error {
 	defer s.poisoning.Wait()
 	if !s.md.Alive() && s.md.WasStopped() != "" { // perhaps as part of a host shutdown
-		s.NoteReplicaStopped()
+		s.RecordReplicaStopped()
 	}
 	for ctx.Err() == nil {
 		s.mu.Lock()
@@ -118,7 +118,7 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 			if mustKill() && !s.cfg.InMaintenance() {
 				s.killStopping(ctx, by)
 			} else {
-				s.NoteReplicaStopped()
+				s.RecordReplicaStopped()
 				s.log.Warn("mysqld received a shutdown request", "how", by)
 				s.cfg.Trigger()
 			}
@@ -132,9 +132,9 @@ func (s *Supervisor) WatchShutdown(ctx context.Context, onProcess func(context.C
 	return ctx.Err()
 }
 
-// NoteReplicaStopped records that mysqld was stopped, if it is a replica. Its source may complete
+// RecordReplicaStopped records that mysqld was stopped, if it is a replica. Its source may complete
 // unacknowledged commits after that, which this node cannot see.
-func (s *Supervisor) NoteReplicaStopped() {
+func (s *Supervisor) RecordReplicaStopped() {
 	if s.tokens.Now().Role == lease.RoleReplica {
 		s.stopped.leaves()
 	}

@@ -23,8 +23,8 @@ const (
 	ManualStartEvery = 2 * time.Second
 )
 
-// ErrStays means that Stop failed and mysqld is still running.
-var ErrStays = errors.New("mysqld is still running")
+// ErrStillRunning means that Stop failed and mysqld is still running.
+var ErrStillRunning = errors.New("mysqld is still running")
 
 func (s *Supervisor) stopFile() string { return filepath.Join(s.cfg.DataDir, keptFile) }
 
@@ -63,7 +63,7 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 		}
 		s.change(func() { s.down, s.stopping = down, false })
 		wait.Signal(s.wake)
-		return fmt.Errorf("%w: %w", ErrStays, err)
+		return fmt.Errorf("%w: %w", ErrStillRunning, err)
 	}
 	return nil
 }

@@ -145,7 +145,7 @@ func (s *Supervisor) State() (raftfsm.MysqldState, error) {
 func (s *Supervisor) RefusedFromStart() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.up || s.starting || !conn.Answered(s.err) || !s.md.Alive() {
+	if s.up || s.starting || !conn.IsServerError(s.err) || !s.md.Alive() {
 		return nil
 	}
 	return s.err
@@ -338,7 +338,7 @@ func (s *Supervisor) start(ctx context.Context) bool {
 	late := limited.Err() != nil
 	cancel()
 	// After any other failure, and if it refuses the agent, it is adopted when that is possible.
-	if err != nil && late && ctx.Err() == nil && !conn.Answered(err) {
+	if err != nil && late && ctx.Err() == nil && !conn.IsServerError(err) {
 		err = errors.Join(err, s.KillFor(ctx, KillStartTimeout, err))
 	}
 	s.change(func() {
