@@ -119,7 +119,7 @@ lab-fast: deps ## inject a few host and network faults (root)
 # FAULT is a regular expression that selects faults by name.
 FAULT ?= .
 lab-all: deps ## inject every lab fault and update its table (root); options: FAULT, WITNESS, AGENTS
-	go test ./lab -count=1 -v -timeout 3h -run '^Test(NothingStays|Process|Network|Disk|Replication|Copies)$$/($(FAULT))' -args -all $(if $(AGENTS),-agents) $(if $(WITNESS),-witness) $(if $(WITNESS)$(AGENTS),,-table $(CURDIR)/docs/FAULTS.md)
+	go test ./lab -count=1 -v -timeout 3h -run '^Test(NothingStays|Process|Network|Disk|Replication|Copies)$$/($(FAULT))' -args -all $(if $(AGENTS),-agents) $(if $(WITNESS),-witness) $(if $(WITNESS)$(AGENTS),,-table $(CURDIR)/docs/design/faults.md)
 
 # LAYOUT selects the cluster layouts whose name contains this text. The report goes to artifacts/.
 MINUTES ?= 30

@@ -25,7 +25,7 @@ func agentCommand() *cli.Command {
 		Description: "Give the N initial hosts the same --join list and --bootstrap-expect N: they bootstrap a cluster\n" +
 			"once all of them report that they are not in one. Without --bootstrap-expect, an agent without\n" +
 			"--join bootstraps a cluster, and agents with --join never do. Flags override the configuration\n" +
-			"file (see docs/CONFIG.md). SIGTERM stops the agent and leaves mysqld running.",
+			"file (see docs/reference/configuration.md). SIGTERM stops the agent and leaves mysqld running.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML)", EnvVars: []string{"HA_CONFIG"}},
 			&cli.StringFlag{Name: "name", Usage: "name of this node (default: the host name)"},

@@ -19,7 +19,7 @@ func configCommand() *cli.Command {
 		Name:  "config",
 		Usage: "show or change the cluster's policy, or import a configuration file",
 		Description: "The policy applies to the whole cluster. Per-host settings are in each agent's\n" +
-			"configuration file (docs/CONFIG.md).",
+			"configuration file (docs/reference/configuration.md).",
 		Subcommands: []*cli.Command{
 			{
 				Name:  "show",

@@ -27,7 +27,7 @@ func configImportCommand() *cli.Command {
 		Usage:     "convert a Xenon configuration file",
 		ArgsUsage: "FILE",
 		Description: "Run it on the host that the xenon.json belongs to. Prints the agent's configuration file and\n" +
-			"how each key was converted. Nothing else changes without --apply. See docs/XENON.md.",
+			"how each key was converted. Nothing else changes without --apply. See docs/start/xenon.md.",
 		Flags: askFlags(locate.DefaultTimeout,
 			&cli.StringFlag{Name: "output", Usage: "write the configuration to `FILE`"},
 			&cli.BoolFlag{Name: "force", Usage: "overwrite existing files"},

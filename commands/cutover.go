@@ -26,7 +26,7 @@ func cutoverCommand() *cli.Command {
 			"cluster replicates from; --timeout does not include this step.\n" +
 			"Then makes the source read-only, persistently. Once its last transaction has arrived, one\n" +
 			"of the nodes becomes the primary. If anything fails before that, the source is made\n" +
-			"writable again. See docs/TAKEOVER.md.\n" +
+			"writable again. See docs/start/migrate.md.\n" +
 			"Exit codes: 0 done, 1 not done, 3 refused, 4 outcome unknown, 5 timed out, 9 busy.",
 		Flags: askFlags(cutoverTime,
 			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` on the source that can read all data and SET PERSIST super_read_only"},

@@ -12,7 +12,7 @@ import (
 	"ha/coded"
 )
 
-// manCommand writes the manual pages for the packages. Like docs/COMMANDS.md, they are
+// manCommand writes the manual pages for the packages. Like docs/reference/commands.md, they are
 // generated from the commands' help.
 func manCommand() *cli.Command {
 	return &cli.Command{
@@ -64,7 +64,7 @@ the agent's configuration; commands find the cluster in it too
 the agent's own data
 .TP
 .I /usr/share/doc/ha
-the manual: OPERATIONS.md says how to install it and what each HA\- code means
+the manual; start with docs/README.md
 `
 
 func manHead(app *cli.App, name, usage string) string {
@@ -157,7 +157,7 @@ func describeFlag(f cli.Flag) (names []string, value, usage string) {
 func upperFirst(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
 var (
-	roffEscapes = strings.NewReplacer(`\`, `\e`, `-`, `\-`, "docs/", "/usr/share/doc/ha/")
+	roffEscapes = strings.NewReplacer(`\`, `\e`, `-`, `\-`, "docs/", "/usr/share/doc/ha/docs/")
 	quotedWords = regexp.MustCompile("`([^`]*)`")
 )
 

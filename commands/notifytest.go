@@ -16,7 +16,7 @@ func notifyTestCommand() *cli.Command {
 		Name:  "notify-test",
 		Usage: "send a test notification using this host's configuration",
 		Description: "Runs the command and calls the webhook in the [notify] section of the agent's configuration\n" +
-			"(docs/NOTIFY.md), once, as the current user. The agent does not have to be running.",
+			"(docs/guides/monitoring.md), once, as the current user. The agent does not have to be running.",
 		Flags:  []cli.Flag{&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}}},
 		Action: notifyTest,
 	}
@@ -39,7 +39,7 @@ func notifyTest(c *cli.Context) error {
 		return err
 	}
 	if !cfg.Notify.Enabled() {
-		return coded.Usage("%s has no [notify] section, so no notifications are sent", path).WithHint("See docs/NOTIFY.md for an example.")
+		return coded.Usage("%s has no [notify] section, so no notifications are sent", path).WithHint("See docs/guides/monitoring.md for an example.")
 	}
 	var failed []string
 	for _, w := range notify.Channels(&cfg.Notify) {

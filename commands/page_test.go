@@ -10,10 +10,10 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// docs/COMMANDS.md is generated from the commands' help. -rewrite regenerates it.
+// docs/reference/commands.md is generated from the commands' help. -rewrite regenerates it.
 func TestCommandsPage(t *testing.T) {
 	quiet(t)
-	const file = "../docs/COMMANDS.md"
+	const file = "../docs/reference/commands.md"
 	text, err := os.ReadFile(file)
 	if err != nil && !*rewrite {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ func takeoverCommand() *cli.Command {
 		Name:  "takeover",
 		Usage: "put this host's running mysqld under an agent's control, without copying data",
 		Description: "Run it on each host, starting with a replica. --dry-run shows what changes, what restarts\n" +
-			"and how long writes are blocked. See docs/TAKEOVER.md for migrating a whole topology.\n" +
+			"and how long writes are blocked. See docs/start/migrate.md for migrating a whole topology.\n" +
 			"Exit codes: 0 done, 1 failed, 2 invalid configuration, 3 refused, 5 timed out.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}, Value: "/etc/ha/ha.toml"},

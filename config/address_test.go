@@ -99,7 +99,7 @@ func TestCheckAddressesAndVariables(t *testing.T) {
 
 // The examples in the documentation are valid as written.
 func TestExamplesOfAddresses(t *testing.T) {
-	page, err := os.ReadFile("../docs/ADDRESSES.md")
+	page, err := os.ReadFile("../docs/guides/routing.md")
 	if err != nil {
 		t.Fatal(err)
 	}

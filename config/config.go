@@ -25,7 +25,7 @@ const (
 )
 
 // Config is an agent's configuration: the TOML file, overridden by flags.
-// docs/CONFIG.md and `ha agent --help` describe the same keys.
+// docs/reference/configuration.md and `ha agent --help` describe the same keys.
 //
 // Use: [Load] or a literal, then [Config.SetDefaults], then
 // [Config.Validate], then [Config.ReadSecret].

@@ -31,7 +31,7 @@ func LoadPartial(path string) (Config, error) {
 	if err != nil {
 		e := coded.Usage("configuration %s: %w", path, cause(err))
 		if errors.Is(err, fs.ErrNotExist) {
-			return c, e.WithHint("Give the path of an existing file with --config or HA_CONFIG; docs/CONFIG.md shows one.")
+			return c, e.WithHint("Give the path of an existing file with --config or HA_CONFIG; docs/reference/configuration.md shows one.")
 		}
 		return c, e.WithHint("Check its permissions: ls -l %s", path)
 	}
@@ -39,15 +39,15 @@ func LoadPartial(path string) (Config, error) {
 	if err != nil {
 		if wrong := wrongTypes(string(text)); len(wrong) > 0 {
 			return c, coded.Usage("configuration %s: %s", path, strings.Join(wrong, "; ")).
-				WithHint("docs/CONFIG.md shows every key with an example.")
+				WithHint("docs/reference/configuration.md shows every key with an example.")
 		}
 		var parse toml.ParseError
 		if errors.As(err, &parse) {
 			return c, coded.Usage("configuration %s is not valid TOML: %s", path, secretText.ReplaceAllString(strings.TrimSpace(parse.ErrorWithPosition()), "${1}...")).
-				WithHint("docs/CONFIG.md shows every key with an example.")
+				WithHint("docs/reference/configuration.md shows every key with an example.")
 		}
 		return c, coded.Usage("configuration %s: %w", path, err).
-			WithHint("docs/CONFIG.md shows every key with its type.")
+			WithHint("docs/reference/configuration.md shows every key with its type.")
 	}
 	c.resolve(filepath.Dir(path))
 	if unknown := meta.Undecoded(); len(unknown) > 0 {

@@ -91,7 +91,7 @@ func (h *Host) running() []finding {
 	if pid == 0 || ours {
 		return nil
 	}
-	who, do := fmt.Sprintf("process %d", pid), "ha takeover hands it over to the agent (docs/TAKEOVER.md)"
+	who, do := fmt.Sprintf("process %d", pid), "ha takeover hands it over to the agent (docs/start/migrate.md)"
 	if unit := h.unitOf(pid); unit != "" {
 		who += ", started by " + unit
 	}
@@ -163,7 +163,7 @@ func (h *Host) overrides(ctx context.Context) (out []finding) {
 	}
 	for _, p := range pairs {
 		if !strings.HasPrefix(p[0], "server_id=") || c.ServerID != 0 {
-			out = append(out, finding{code: coded.CodeOption, text: "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1], do: "nothing, if that is fine: docs/DEFAULTS.md explains why"})
+			out = append(out, finding{code: coded.CodeOption, text: "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1], do: "nothing, if that is fine: docs/reference/configuration.md explains why"})
 		}
 	}
 	return out

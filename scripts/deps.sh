@@ -3,7 +3,7 @@
 # has changed since its last run.
 #
 #   deps.sh               Debian packages (ip, iptables, ps, gcc, ...), the Go modules, and MySQL 9.7
-#                         or newer in a private prefix (docs/adr/0001-mysql-from-sid-into-prefix.md)
+#                         or newer in a private prefix (docs/design/adr/0001-mysql-from-sid-into-prefix.md)
 #   deps.sh tests         HAProxy, Prometheus, Chromium, and SeaweedFS if conda-forge is available
 #   deps.sh mariadb       MariaDB and mariadb-backup; their tests are skipped without them
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda

@@ -60,7 +60,7 @@ tool() { GOARCH="" go tool -n -modfile=tools/packages/go.mod "$1"; }
 # Convert the configuration reference to a manual page, without links and tables.
 {
 	printf '%% ha.toml 5\n# NAME\nha.toml - the configuration of an agent of ha\n\n'
-	sed -z 's/\[\([^]]*\)\]([^)]*)/\1/g; s/^# Configuration/# DESCRIPTION/' docs/CONFIG.md | awk '
+	sed -z 's/\[\([^]]*\)\]([^)]*)/\1/g; s/^# Configuration/# DESCRIPTION/' docs/reference/configuration.md | awk '
 		!/^\|/ { heads = 0; print; next }
 		/^\|[-|]*$/ { next }
 		!heads { heads = split($0, head, / *\| */); next }

@@ -547,15 +547,15 @@ func TestOutcomeOfAnOldRequest(t *testing.T) {
 	}
 }
 
-// docs/DEFAULTS.md says what is so.
+// docs/reference/configuration.md says what is so.
 func TestDefaultsAreDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/DEFAULTS.md")
+	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range Settings(raftfsm.DefaultPolicy()) {
 		if row := fmt.Sprintf("\n| `%s` | `%s` |", s.Name, s.Default); !strings.Contains(string(text), row) {
-			t.Errorf("docs/DEFAULTS.md has no row %q", row)
+			t.Errorf("docs/reference/configuration.md has no row %q", row)
 		}
 	}
 }

@@ -44,7 +44,7 @@ const intro = `<!-- Made from agent/metrics: go test ./agent/metrics -rewrite --
 # Metrics
 
 Each agent answers ` + "`GET /metrics`" + ` for Prometheus, on the port and with the token of
-[BALANCERS.md](BALANCERS.md#monitoring). Let Prometheus ask all agents, with one job for each cluster.
+[Monitoring](../guides/monitoring.md#enable-http-access). Let Prometheus ask all agents, with one job for each cluster.
 Name the job ` + "`ha` or `ha-NAME`" + `: the alerts then notice it even if none of its agents has ever answered.
 
 ` + "```yaml" + `

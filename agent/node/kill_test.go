@@ -81,7 +81,7 @@ func TestOnlyTheGateKills(t *testing.T) {
 }
 
 func TestKillReasons(t *testing.T) {
-	page, err := os.ReadFile("../../docs/SAFETY.md")
+	page, err := os.ReadFile("../../docs/design/safety.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestKillReasons(t *testing.T) {
 		}
 	}
 	if !slices.Equal(documented, supervisor.KillReasons) {
-		t.Errorf("SAFETY.md lists %v, the code %v", documented, supervisor.KillReasons)
+		t.Errorf("safety.md lists %v, the code %v", documented, supervisor.KillReasons)
 	}
 }
 

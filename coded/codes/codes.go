@@ -1,5 +1,5 @@
 // Package codes explains what each HA- code means and what to do about it. `ha status` and
-// docs/OPERATIONS.md both take their advice from here.
+// docs/reference/codes.md both take their advice from here.
 package codes
 
 import (
@@ -37,7 +37,7 @@ func Do(word, node string) string {
 	return ""
 }
 
-var markdownLink = regexp.MustCompile(`\[[^]]*\]\(([A-Z]+\.md[^)]*)\)`)
+var markdownLink = regexp.MustCompile(`\[[^]]*\]\(\.\./([^)]*)\)`)
 
 // phrase turns a sentence into a clause: lower case, without the final period.
 func phrase(s string) string {

@@ -11,11 +11,11 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate docs/OPERATIONS.md")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/codes.md")
 
 // The tables run from the line begin to the end of page.
 const (
-	page  = "../../docs/OPERATIONS.md"
+	page  = "../../docs/reference/codes.md"
 	begin = "<!-- The tables below are made from coded/codes: go test ./coded/codes -rewrite -->\n"
 )
 

@@ -23,7 +23,7 @@ import (
 // nodeConfig is the template of an agent's configuration, commented to serve as an example.
 var nodeConfig = template.Must(template.New("ha.toml").Parse(`# The configuration of the agent {{.Name}}, written by "ha sandbox up".
 # A real one looks the same: one such file on each host, for "ha agent --config FILE".
-# docs/CONFIG.md describes every key.
+# docs/reference/configuration.md describes every key.
 
 # The node's name, which must be unique in the cluster.
 name = "{{.Name}}"

@@ -146,7 +146,7 @@ func TestNothingIsForgotten(t *testing.T) {
 
 // The migration guide lists every Xenon key.
 func TestPageHasAllKeys(t *testing.T) {
-	page, err := os.ReadFile("../../docs/XENON.md")
+	page, err := os.ReadFile("../../docs/start/xenon.md")
 	if err != nil {
 		t.Fatal(err)
 	}

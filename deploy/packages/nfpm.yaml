@@ -31,7 +31,7 @@ contents:
   - { src: files/completion/ha.zsh, dst: /usr/share/zsh/vendor-completions/_ha, packager: deb }
   - { src: files/completion/ha.zsh, dst: /usr/share/zsh/site-functions/_ha, packager: rpm }
 
-  - { src: "files/docs/*.md", dst: /usr/share/doc/ha/ }
+  - { src: files/docs, dst: /usr/share/doc/ha/docs, type: tree }
   - { src: files/README.md, dst: /usr/share/doc/ha/README.md }
   - { src: files/CHANGELOG.md, dst: /usr/share/doc/ha/CHANGELOG.md }
   - { src: files/NOTICE, dst: /usr/share/doc/ha/copyright }

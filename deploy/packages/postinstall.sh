@@ -15,11 +15,11 @@ esac
 
 for unit in ha ha-step-down; do
 	if [ -f "/etc/systemd/system/$unit.service" ]; then
-		echo "ha: /etc/systemd/system/$unit.service hides the unit of this package: see /usr/share/doc/ha/PACKAGES.md" >&2
+		echo "ha: /etc/systemd/system/$unit.service hides the unit of this package: see /usr/share/doc/ha/docs/start/install.md" >&2
 	fi
 done
 if [ -z "$upgraded" ]; then
-	echo "ha: nothing is started yet. Next: /usr/share/doc/ha/PACKAGES.md"
+	echo "ha: nothing is started yet. Next: /usr/share/doc/ha/docs/start/install.md"
 	exit 0
 fi
 

@@ -1,4 +1,4 @@
-# Alerts for clusters that ha keeps available. docs/METRICS.md explains how to scrape them, with
+# Alerts for clusters that ha keeps available. docs/reference/metrics.md explains how to scrape them, with
 # one job per cluster. An alert is critical if clients cannot write or data are at risk, and a
 # warning if one more fault could make it critical.
 groups:
@@ -120,7 +120,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The agent''s own log of what it has acknowledged (`log` in `data_dir`) cannot be read. Until the node has received all again it does not say what it has, and is not in the ack set. (HA-LOG-LOST)'
-          description: 'Nothing, if it goes away by itself. Look at the disk. What was there is in `log/put-aside`. If the primary is gone for good, ACKS.md says how to accept the loss. `ha status` says more.'
+          description: 'Nothing, if it goes away by itself. Look at the disk. What was there is in `log/put-aside`. If the primary is gone for good, ../design/safety.md#agents-that-acknowledge says how to accept the loss. `ha status` says more.'
       - alert: HaWitnessFailed
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-WITNESS-FAILED",severity!="info"})
         for: 5m

@@ -119,7 +119,7 @@ var notInSandbox = map[string]string{
 }
 
 // A real Prometheus sees a failover: another primary, for how long nobody took writes, and an
-// alert. It gets each metric of docs/METRICS.md, and no agent is long about it.
+// alert. It gets each metric of docs/reference/metrics.md, and no agent is long about it.
 func TestMetrics(t *testing.T) {
 	const network = "127.0.125"
 	e := newE2E(t, network+".0")

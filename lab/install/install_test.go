@@ -219,7 +219,7 @@ func TestReadme(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := start(t, "192.0.2.", change)
 			began := time.Now()
-			n.follow(orders(n.section("README.md", "Install it")))
+			n.follow(orders(n.section("README.md", "Install")))
 			n.well("the first command", began)
 		})
 	}
@@ -235,12 +235,12 @@ func TestOperations(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := start(t, "10.0.0.", c.change)
 			began := time.Now()
-			before, after, ok := strings.Cut(n.section("docs/OPERATIONS.md", "Install"), "3. Write `/etc/ha/ha.toml`")
+			before, after, ok := strings.Cut(n.section("docs/start/install.md", "Install"), "3. Write `/etc/ha/ha.toml`")
 			if !ok {
 				t.Fatal("no step 3")
 			}
 			n.follow(orders(before))
-			examples := blocks(n.section("docs/CONFIG.md", "Smallest configuration"), "toml")
+			examples := blocks(n.section("docs/reference/configuration.md", "Smallest configuration"), "toml")
 			for i, h := range n.hosts {
 				text := examples[min(i, 1)] + "\n" + c.more
 				if c.more == "own" {

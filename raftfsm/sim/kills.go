@@ -5,7 +5,7 @@ import (
 	"ha/raftfsm"
 )
 
-// The reasons for which an agent kills mysqld, as listed in docs/SAFETY.md. Schedules are too short for the
+// The reasons for which an agent kills mysqld, as listed in docs/design/safety.md. Schedules are too short for the
 // kills that follow a timeout.
 const (
 	notFenced    = "not-fenced"

@@ -25,7 +25,7 @@ type Killable interface {
 	Kill(ctx context.Context) error
 }
 
-// KillReason identifies the guarantee that requires a kill. docs/SAFETY.md explains each one.
+// KillReason identifies the guarantee that requires a kill. docs/design/safety.md explains each one.
 type KillReason string
 
 // The reasons.
