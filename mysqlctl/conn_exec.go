@@ -74,10 +74,8 @@ func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 			gone <- nil
 		}
 	})
-	s.changed()
 	_, err = c.Conn.ExecContext(run, query, args...)
 	markReturned()
-	s.changed()
 	if stop() {
 		// An error can leave a multi-statement half done, for example with sql_log_bin=0, so such a
 		// session is not reused.

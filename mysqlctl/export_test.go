@@ -23,11 +23,11 @@ func (s *Server) SetGlobal(ctx context.Context, assignment string) error {
 	return s.exec(ctx, "SET GLOBAL "+assignment)
 }
 
-// Heard are the columns by which a look tells how long ago something came from the source.
-func (s *Server) Heard() string {
+// ArrivalColumns returns the columns of the status query that show when the source last sent anything.
+func (s *Server) ArrivalColumns() string {
 	var columns string
-	_, _ = s.info.Flavor.Summary(context.Background(), func(_ context.Context, _ func(*sql.Rows) error, query string, _ ...any) error {
-		_, columns, _ = strings.Cut(query, " AS state, ")
+	_, _ = s.info.Flavor.Status(context.Background(), func(_ context.Context, _ func(*sql.Rows) error, query string, _ ...any) error {
+		_, columns, _ = strings.Cut(query, " AS queueing, ")
 		columns, _, _ = strings.Cut(columns, "\n")
 		return nil
 	})

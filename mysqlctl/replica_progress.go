@@ -48,13 +48,6 @@ func (p *progress) update(r *ReplicaStatus, seen flavor.Progress) {
 	p.event.observe(r, seen.Writing, now, received)
 }
 
-// currentAge returns the time since anything arrived, assuming the position of the last Status.
-func (p *progress) currentAge(a flavor.Arrival) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.age(a, false, time.Now())
-}
-
 // age returns the smaller of the age that the server reports and the one that was observed. It is
 // negative if neither is known.
 func (p *progress) age(a flavor.Arrival, advanced bool, now time.Time) time.Duration {

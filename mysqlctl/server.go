@@ -58,7 +58,6 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.eventScheduler = &eventScheduler{cfg: cfg, log: log, files: s.dataFiles, conn: s.connections}
 	s.cloner = &cloner{proc: s.serverProcess, conn: s.connections}
 	s.tableData = &tableData{cfg: cfg, log: log, proc: s.serverProcess, files: s.dataFiles, conn: s.connections}
-	s.changed = s.cache.invalidate
 	return s
 }
 
@@ -87,8 +86,6 @@ type connections struct {
 	cfg  Config
 	log  *slog.Logger
 	proc *serverProcess
-
-	changed func() // called before and after each statement that changes the server
 
 	mu   sync.Mutex // guards pool and info
 	pool *conn.Pool // nil while there is no process
@@ -126,7 +123,6 @@ type statusMonitor struct {
 	source *sourceRole
 
 	progress  progress
-	cache     statusCache
 	attaching attaching
 	filters   filters
 	disk      diskProbe

@@ -60,13 +60,6 @@ type Problem struct {
 // Status reads the server's state in one round trip. It never blocks behind
 // commits that wait.
 func (s *statusMonitor) Status(ctx context.Context) (Status, error) {
-	if IsFastPoll(ctx) {
-		return s.fastPoll(ctx)
-	}
-	return s.readStatus(ctx)
-}
-
-func (s *statusMonitor) readStatus(ctx context.Context) (Status, error) {
 	info, raw, err := s.conn.queryStatus(ctx)
 	if err != nil {
 		return Status{}, err
@@ -90,7 +83,6 @@ func (s *statusMonitor) readStatus(ctx context.Context) (Status, error) {
 	semiSync := fl.Has(flavor.SemiSyncSourceLoaded) && fl.Has(flavor.SemiSyncReplicaLoaded)
 	// A dump thread of the agent's own account is not a replica: see Dump.
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
-	s.cache.observeReplicas(st.DumpThreads)
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)
 	st.Problems = append(st.Problems, s.files.refillProblems(st.Replica)...)
 	s.conn.replenishSessions(ctx, int(s.source.barriers.waiting.Load()))

@@ -70,8 +70,7 @@ type fakeMysqld struct {
 	lookFor  time.Duration // what a Status takes
 	clone    func(ctx context.Context, dir string) error
 
-	probes  int // of its disk
-	glances int // looks that may miss something
+	probes int // of its disk
 
 	log  []string // effects, in their order
 	inst atomic.Int32
@@ -309,9 +308,6 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 		return mysqlctl.Status{}, err
 	}
 	f.mu.Lock()
-	if mysqlctl.IsFastPoll(ctx) {
-		f.glances++
-	}
 	takes := f.lookFor
 	f.mu.Unlock()
 	if takes > 0 && !wait.Sleep(ctx, takes) {

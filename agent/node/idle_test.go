@@ -31,20 +31,12 @@ func TestIdleNodeReportsLessOften(t *testing.T) {
 		if got := reports(10 * time.Second); got > 12 {
 			t.Errorf("%d reports in 10 s at rest", got)
 		}
-		glances := func() (n int) {
-			b.md.set(func(f *fakeMysqld) { n = f.glances })
-			return n
-		}
-		before := glances()
 		b.n.Alert()
 		if got := reports(10 * time.Millisecond); got != 1 {
 			t.Errorf("%d reports when it was asked", got)
 		}
 		if got := reports(observer.AlertFor - 10*time.Millisecond); got < int(observer.AlertFor/observer.Heartbeat)-1 {
 			t.Errorf("%d reports in the second after that", got)
-		}
-		if after := glances(); after > before {
-			t.Errorf("%d of them may have missed who replicates from it", after-before)
 		}
 		time.Sleep(2 * time.Second)
 		b.md.crash()

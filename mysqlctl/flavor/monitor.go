@@ -12,8 +12,6 @@ import (
 type Monitor interface {
 	// Status reads the whole state in one round trip.
 	Status(ctx context.Context, q Querier) (Status, error)
-	// Summary reads the few values that change whenever anything does.
-	Summary(ctx context.Context, q Querier) (Summary, error)
 	// Stalls counts the commits and receivers that make no progress.
 	Stalls(ctx context.Context, q Querier) (Stalls, error)
 	// DiskWasFull reports whether the server has logged a full disk within the given time.
@@ -89,13 +87,6 @@ type DumpThread struct {
 	User        string `json:"user"`
 	Host        string `json:"host"`
 	SemiSync    bool   `json:"semi_sync"` // it acknowledges
-}
-
-// Summary is a cheap substitute for a [Status]. The sets are left unparsed.
-type Summary struct {
-	State              string // changes with the read-only, semi-sync and replication state
-	Executed, Received string
-	Arrival            Arrival
 }
 
 // Stalls counts what makes no progress in a server.

@@ -172,34 +172,6 @@ func arrivalOf(arrival Row) Arrival {
 	return a
 }
 
-// Summary uses a single statement, because the result of each one would wake this process.
-func (d mysqlMonitor) Summary(ctx context.Context, q Querier) (Summary, error) {
-	state := "@@global.read_only, @@global.super_read_only"
-	for _, name := range []string{d.semiSource(), d.waitCount(), d.semiSourceVar("timeout"), d.semiReplica()} {
-		if _, has := d.variables[name]; has {
-			state += ", @@global." + name
-		}
-	}
-	sets, err := q.Sets(ctx, `SELECT 'sign' AS kind, @@global.gtid_executed AS executed, c.RECEIVED_TRANSACTION_SET AS received,
- CONCAT_WS(' ', `+state+`, c.SERVICE_STATE, a.SERVICE_STATE, c.LAST_ERROR_NUMBER, c.SOURCE_UUID) AS state, `+d.arrivalColumns()+`
- FROM (SELECT 1) server LEFT JOIN (performance_schema.replication_connection_status c
- JOIN performance_schema.replication_applier_status a USING (CHANNEL_NAME)) ON TRUE`)
-	if err != nil {
-		return Summary{}, err
-	}
-	var now Summary
-	var received []string
-	for _, r := range sets["sign"] {
-		now.Executed, now.Arrival = r["executed"], arrivalOf(r)
-		now.State += r["state"] + "\n"
-		if r["received"] != "" {
-			received = append(received, r["received"])
-		}
-	}
-	now.Received = strings.Join(received, ",")
-	return now, nil
-}
-
 func (mysqlMonitor) Stalls(ctx context.Context, q Querier) (Stalls, error) {
 	var s Stalls
 	var picoseconds int64

@@ -125,7 +125,6 @@ type Observer struct {
 	news           bool          // the last report contained a change
 	resumed        time.Duration // when the agent itself resumed after a pause
 
-	exact bool          // the next poll must read everything
 	next  chan struct{} // closed when the next poll is done
 	ask   chan struct{}
 	slots chan struct{}
@@ -175,15 +174,13 @@ func (o *Observer) PostponeRefresh(until time.Duration) {
 	o.slowPostponed = until
 }
 
-// requestPoll asks for a poll that begins now, and returns a channel that is closed when it is done. A
-// poll that is not exact may miss, for a second, changes made without a transaction or an order.
-func (o *Observer) requestPoll(now time.Duration, exact bool) <-chan struct{} {
+// requestPoll asks for a poll that begins now, and returns a channel that is closed when it is done.
+func (o *Observer) requestPoll(now time.Duration) <-chan struct{} {
 	o.mu.Lock()
 	if !o.awaited {
 		o.asked, o.awaited = now, true
 	}
 	done := o.next
-	o.exact = o.exact || exact
 	o.mu.Unlock()
 	wait.Signal(o.ask)
 	return done
@@ -200,16 +197,14 @@ func (o *Observer) RunPolls(ctx context.Context) error {
 		o.mu.Lock()
 		done := o.next
 		o.next = make(chan struct{})
-		exact := o.exact
-		o.exact = false
 		o.mu.Unlock()
-		o.poll(ctx, exact)
+		o.poll(ctx)
 		close(done)
 	}
 }
 
 // poll reads the status of mysqld once.
-func (o *Observer) poll(ctx context.Context, exact bool) {
+func (o *Observer) poll(ctx context.Context) {
 	if !o.sup.IsUp() || o.sup.IsDead() {
 		return
 	}
@@ -217,11 +212,7 @@ func (o *Observer) poll(ctx context.Context, exact bool) {
 	run := o.run
 	o.mu.Unlock()
 	began, closings := o.clock.Boottime(), o.fence.DisarmCount()
-	glance := ctx
-	if !exact {
-		glance = mysqlctl.WithFastPoll(ctx)
-	}
-	st, err := o.fence.StatusWithin(glance, nodeutil.QueryTimeout)
+	st, err := o.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	if c := st.Replica; err == nil && c != nil && c.SQLError.Number != 0 {
 		limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 		c.SQLError = o.md.WorkerError(limited, c.SQLError)

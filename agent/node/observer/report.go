@@ -33,19 +33,13 @@ func (o *Observer) sourceSilent() bool {
 // AlertFor is how long a node reports at the full rate after an Alert.
 const AlertFor = time.Second
 
-// Alert makes the observer poll and report at once, and stay at the full rate with exact polls for a
-// moment. The coordinator asks for this when it has lost contact with a node.
+// Alert makes the observer poll and report at once, and stay at the full rate for a moment.
+// The coordinator asks for this when it has lost contact with a node.
 func (o *Observer) Alert() {
 	o.mu.Lock()
 	o.alert = o.clock.Boottime() + AlertFor
 	o.mu.Unlock()
 	o.Trigger()
-}
-
-func (o *Observer) alerted() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.clock.Boottime() <= o.alert
 }
 
 // pause returns the time until the next report, unless one is triggered earlier.
@@ -73,7 +67,7 @@ func (o *Observer) RunReports(ctx context.Context) error {
 		if o.md != nil {
 			patience.Reset(PollWait)
 			select {
-			case <-o.requestPoll(o.clock.Boottime(), o.alerted()):
+			case <-o.requestPoll(o.clock.Boottime()):
 			case <-o.md.Dead():
 			case <-patience.C:
 				o.sup.CheckDead()
@@ -157,7 +151,7 @@ func (o *Observer) ReportNow(ctx context.Context) {
 	timer := time.NewTimer(FreshPoll)
 	defer timer.Stop()
 	select {
-	case <-o.requestPoll(o.clock.Boottime(), true):
+	case <-o.requestPoll(o.clock.Boottime()):
 	case <-timer.C:
 	case <-ctx.Done():
 		return
