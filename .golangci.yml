@@ -20,8 +20,7 @@ linters:
     - unused
 
   settings:
-    # The arrows between packages. scripts/layout_test.go checks the same and more, on
-    # test files too; here an editor shows a wrong import while it is typed.
+    # Lets an editor flag an impure import in raftfsm. scripts/layout_test.go checks all imports.
     depguard:
       rules:
         raftfsm:
@@ -36,37 +35,8 @@ linters:
             - { pkg: crypto/rand, desc: raftfsm is deterministic }
             - { pkg: sync, desc: raftfsm has no goroutines }
             - { pkg: context, desc: raftfsm does not wait }
-            - { pkg: log, desc: raftfsm answers why in its Decision }
+            - { pkg: log, desc: raftfsm returns its reasons in a Decision }
             - { pkg: runtime, desc: raftfsm is deterministic }
-        gtid:
-          list-mode: lax
-          files: ["**/mysqlctl/gtid/**"]
-          deny: [{ pkg: ha/, desc: gtid imports nothing of ours }]
-          allow: [ha/mysqlctl/gtid]
-        mysqlctl:
-          list-mode: lax
-          files: ["**/mysqlctl/**", "!**/mysqlctl/gtid/**", "!$test"]
-          deny:
-            - { pkg: ha/agent, desc: adapters know no one above them }
-            - { pkg: ha/raftfsm, desc: adapters know no one above them }
-            - { pkg: ha/vip, desc: adapters do not know each other }
-            - { pkg: ha/xtra, desc: adapters do not know each other }
-            - { pkg: ha/gossip, desc: adapters do not know each other }
-        vip:
-          list-mode: lax
-          files: ["**/vip/**", "!$test"]
-          deny: [{ pkg: ha/, desc: vip imports nothing of ours but coded }]
-          allow: [ha/vip, ha/coded]
-        gossip:
-          list-mode: lax
-          files: ["**/gossip/**", "!$test"]
-          deny: [{ pkg: ha/, desc: gossip imports nothing of ours }]
-          allow: [ha/gossip]
-        xtra:
-          list-mode: lax
-          files: ["**/xtra/**", "!$test"]
-          deny: [{ pkg: ha/, desc: xtra imports nothing of ours but gtid }]
-          allow: [ha/xtra, ha/mysqlctl/gtid]
 
     godot:
       scope: toplevel

@@ -24,7 +24,7 @@ quick: ## run the tests that need no server (2 minutes)
 test: deps-tests ## run the linters and the tests, on real servers too (15 minutes)
 	@scripts/test.sh --background virtual,check unit real smoke
 
-test-all: deps-tests deps-older ## also run the race detector, all end-to-end tests and chaos (90 minutes)
+test-all: deps-tests deps-older build-macos ## also run the race detector, all end-to-end tests and chaos (90 minutes)
 	@scripts/test.sh --background virtual_all,check,bubble_race,sim_race unit real slow race_all lab older e2e worlds chaos
 
 check: deps ## run gofmt, go vet and golangci-lint, and check the generated pages
@@ -138,6 +138,9 @@ tutorial: deps ## start the tutorial's four hosts on this machine
 	go run ./lab/tutorial
 
 ##@ Packaging
+
+build-macos: ## build the client for macOS as artifacts/ha-darwin-arm64; option: GOARCH=amd64
+	@GOOS=darwin GOARCH=$(or $(GOARCH),arm64) scripts/build.sh artifacts/ha-darwin-$(or $(GOARCH),arm64)
 
 packages: ## write a .deb, a .rpm and a tarball to artifacts/packages
 	@scripts/packages.sh

@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -61,6 +63,7 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 		},
 	}
 	prepare(app.Commands)
+	requireLinux(app.Commands, runtime.GOOS)
 	return app
 }
 
@@ -70,6 +73,29 @@ func prepare(commands []*cli.Command) {
 		c.OnUsageError = usageError
 		c.HideHelpCommand = true
 		prepare(c.Subcommands)
+	}
+}
+
+// linuxOnly lists the commands that run, or work directly on, this host's agent or mysqld.
+var linuxOnly = []string{"agent", "doctor", "recover", "removable", "restore", "sandbox", "step-down", "takeover"}
+
+// requireLinux makes the linuxOnly commands and their subcommands refuse to run if goos is another
+// operating system. Their help still works.
+func requireLinux(commands []*cli.Command, goos string) {
+	var refuse func(*cli.Command)
+	refuse = func(command *cli.Command) {
+		command.Action = func(c *cli.Context) error {
+			return coded.Errorf(coded.ExitRefused, "%s needs Linux, but this system is %s", c.Command.HelpName, goos).
+				WithHint("Run it on a Linux host. Client commands such as `ha status` work here.")
+		}
+		for _, sub := range command.Subcommands {
+			refuse(sub)
+		}
+	}
+	for _, c := range commands {
+		if goos != "linux" && slices.Contains(linuxOnly, c.Name) {
+			refuse(c)
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"ha/coded"
 	"ha/config"
+	"ha/internal/platform"
 )
 
 // formatFlag is a flag that knows its values, for completion.
@@ -79,7 +80,7 @@ func isTerminal(w io.Writer) bool {
 	if !ok {
 		return false
 	}
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	_, err := unix.IoctlGetTermios(int(f.Fd()), platform.GetTermios)
 	return err == nil
 }
 

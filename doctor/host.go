@@ -11,9 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"ha/coded"
+	"ha/internal/platform"
 	"ha/mysqlctl"
 )
 
@@ -171,9 +170,7 @@ func (h *Host) overrides(ctx context.Context) (out []finding) {
 
 // clock reports a clock that is not synchronised.
 func (h *Host) clock() []finding {
-	const unsynchronised = 0x40 // STA_UNSYNC
-	var t unix.Timex
-	if _, err := unix.Adjtimex(&t); err != nil || t.Status&unsynchronised == 0 {
+	if !platform.ClockUnsynchronised() {
 		return nil
 	}
 	return []finding{{code: coded.CodeClock, text: "this host's clock is not synchronised", do: "start chrony or systemd-timesyncd: event times and point-in-time restores depend on the clock"}}

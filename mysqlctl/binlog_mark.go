@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"golang.org/x/sys/unix"
+	"ha/internal/platform"
 )
 
 // BinlogMark identifies one binary log file. RESET BINARY LOGS AND GTIDS makes another file
@@ -79,9 +79,10 @@ func markBinlog(path string) (BinlogMark, error) {
 	}
 	mark := BinlogMark{Path: path, Created: hex.EncodeToString(head[:]), Size: info.Size()}
 	const encryptedMagic = 0xfd // an encrypted file hides the timestamp
-	var st unix.Statx_t
-	if head[0] == encryptedMagic && unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st) == nil && st.Mask&unix.STATX_BTIME != 0 {
-		mark.Created = fmt.Sprint(st.Btime.Sec)
+	if head[0] == encryptedMagic {
+		if sec, ok := platform.BirthTime(f); ok {
+			mark.Created = fmt.Sprint(sec)
+		}
 	}
 	return mark, nil
 }

@@ -10,8 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"ha/internal/platform"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
@@ -32,12 +31,7 @@ type base struct {
 // dataMark identifies one incarnation of the data directory by its system tablespace, which is
 // created once and never replaced.
 func (s *dataFiles) dataMark() (string, error) {
-	var st unix.Statx_t
-	name := filepath.Join(s.cfg.DataDir, "ibdata1")
-	if err := unix.Statx(unix.AT_FDCWD, name, 0, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {
-		return "", fmt.Errorf("%s: %w", name, err)
-	}
-	return fmt.Sprintf("%d.%d.%d", st.Ino, st.Btime.Sec, st.Btime.Nsec), nil
+	return platform.FileID(filepath.Join(s.cfg.DataDir, "ibdata1"))
 }
 
 // saveBase writes the executed set of the server that has just been started.

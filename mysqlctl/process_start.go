@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"ha/internal/platform"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
 	"ha/mysqlctl/process"
@@ -47,7 +48,8 @@ func (s *Server) Initialize(ctx context.Context) error {
 	defer log.Close()
 	logEnd := fileSize(s.cfg.LogFile)
 	cmd := s.initCommand(ctx)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // a partial data directory is useless
+	cmd.SysProcAttr = &syscall.SysProcAttr{}
+	platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL) // a partial data directory is useless
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		said := process.LastErrorsSince(s.cfg.LogFile, logEnd)
@@ -153,7 +155,7 @@ func (s *serverProcess) spawn(args []string) (*process.Process, error) {
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if s.cfg.DieWithParent {
-		cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+		platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL)
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, err

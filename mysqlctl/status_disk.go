@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
+	"ha/internal/platform"
 )
 
 const (
@@ -144,7 +145,7 @@ func probeDisk(dir string) (took time.Duration, err error) {
 		return 0, diskError(dir, err)
 	}
 	began := time.Now()
-	err = unix.Fdatasync(int(f.Fd()))
+	err = platform.Fdatasync(int(f.Fd()))
 	if d, err := time.ParseDuration(syncTakes); err == nil {
 		time.Sleep(d)
 	}

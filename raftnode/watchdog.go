@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
+
+	"ha/internal/platform"
 )
 
 // fatal calls Config.Fatal, once.
@@ -95,7 +96,7 @@ func (s *scratchFile) probe() error {
 	if _, err := s.f.WriteAt(binary.BigEndian.AppendUint64(nil, s.seq), 0); err != nil {
 		return err
 	}
-	if err := unix.Fdatasync(int(s.f.Fd())); err != nil {
+	if err := platform.Fdatasync(int(s.f.Fd())); err != nil {
 		return os.NewSyscallError("fdatasync", err)
 	}
 	return nil

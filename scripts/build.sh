@@ -3,6 +3,7 @@
 # and the same Go release give the same bytes.
 #
 #   VERSION  overrides the release number in commands/version.go
+#   GOOS     linux, or darwin for the client commands only (default: this machine's)
 #   GOARCH   amd64 or arm64 (default: this machine's)
 set -euo pipefail
 out=$1

@@ -11,9 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ha/coded"
+	"ha/internal/platform"
 	"ha/internal/wait"
 )
 
@@ -98,7 +97,7 @@ func Open(cfg Config) (*Manager, error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Boottime == nil {
-		cfg.Boottime = boottime
+		cfg.Boottime = platform.Boottime
 	}
 	cfg.defend = cmp.Or(cfg.defend, defendEvery)
 	k, err := openKernel()
@@ -295,13 +294,4 @@ func (m *Manager) publish() {
 			m.cfg.Changed(s)
 		}
 	}
-}
-
-// boottime reads a clock that, like leases, keeps running during suspend.
-func boottime() time.Duration {
-	var t unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic(err) // every kernel that Go runs on has it
-	}
-	return time.Duration(t.Nano())
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
+	"ha/internal/platform"
 )
 
 // Hidden is the subdirectory that holds copies and old data when the data directory is a mount
@@ -146,10 +147,8 @@ func mountsBelow(dir string) ([]string, error) {
 // isMount reports whether path is a mount point. A bind mount from the same disk has its
 // parent's device number, so only statx (Linux 5.8 and later) detects it.
 func isMount(path string) bool {
-	var st unix.Statx_t
-	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st)
-	if err == nil && st.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT != 0 {
-		return st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+	if mount, known := platform.IsMountRoot(path); known {
+		return mount
 	}
 	here, err := os.Lstat(path)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
+	"ha/internal/platform"
 )
 
 // A mover replaces the data in a mount point, which cannot be renamed. It moves the entries one
@@ -261,7 +262,7 @@ func rank(name string) int {
 
 // renameNew renames a file, failing with EEXIST if the target exists.
 func renameNew(from, to string) error {
-	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
+	err := platform.Rename(from, to, platform.RenameNoReplace)
 	if !errors.Is(err, unix.EINVAL) {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
+	"ha/internal/platform"
 )
 
 // maxKept limits the number of old data directories that are kept because they hold unique data.
@@ -275,7 +276,7 @@ func (p Place) Undo() error {
 		return p.removeGone()
 	}
 	// Exchange atomically, so that the data directory is never missing.
-	err := unix.Renameat2(unix.AT_FDCWD, p.Old(), unix.AT_FDCWD, p.RealPath(), unix.RENAME_EXCHANGE)
+	err := platform.Rename(p.Old(), p.RealPath(), platform.RenameExchange)
 	if errors.Is(err, unix.EINVAL) {
 		return p.undoByRenames()
 	}

@@ -8,8 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"ha/internal/platform"
 	"ha/internal/wait"
 )
 
@@ -40,11 +39,9 @@ func (p *Paced) Write(b []byte) (int, error) {
 	if p.written-p.given < writeAhead {
 		return n, err
 	}
-	fd := int(p.File.Fd())
-	// Not all file systems can do this: the file is synced at the end.
-	_ = unix.SyncFileRange(fd, p.given, p.written-p.given, unix.SYNC_FILE_RANGE_WRITE)
+	platform.Writeback(p.File, p.given, p.written-p.given, false)
 	if p.given > p.stored {
-		_ = unix.SyncFileRange(fd, p.stored, p.given-p.stored, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
+		platform.Writeback(p.File, p.stored, p.given-p.stored, true)
 	}
 	p.stored, p.given = p.given, p.written
 	return n, err
@@ -71,7 +68,7 @@ func push(ctx context.Context, dir string) {
 				return nil //nolint:nilerr // not there yet, or not any more: it is synced at the end
 			}
 			if f, err := os.Open(name); err == nil {
-				_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+				platform.Writeback(f, 0, 0, false)
 				f.Close()
 			}
 			return ctx.Err()

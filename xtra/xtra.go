@@ -30,6 +30,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
+	"ha/internal/platform"
 )
 
 // Errors for use with errors.Is.
@@ -304,15 +305,8 @@ func exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// syncAll syncs the whole file system of dir, which takes one call for any number of files.
-func syncAll(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return unix.Syncfs(int(d.Fd()))
-}
+// syncAll makes everything below dir durable.
+func syncAll(dir string) error { return platform.SyncAll(dir) }
 
 // syncParent syncs the directory that contains the copies and Old.
 func (p Place) syncParent() error { return fsutil.SyncDir(filepath.Dir(p.Old())) }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"ha/internal/platform"
 	"ha/mysqlctl/process"
 )
 
@@ -24,7 +25,8 @@ const killTimeout = 5 * time.Second
 func tool(ctx context.Context, said *tail, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Stderr = said
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	platform.SetParentDeathSignal(cmd.SysProcAttr, syscall.SIGKILL)
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = killTimeout
 	return cmd

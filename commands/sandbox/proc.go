@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/platform"
 )
 
 // proc is a sandbox process, identified by a sandbox path in its command line. Unlike a pid
@@ -87,7 +89,7 @@ func (s *Sandbox) find(node, kind string) []proc {
 // signal sends sig to p and returns a handle to wait for its exit. It returns nil if p has
 // exited or its pid was reused.
 func (s *Sandbox) signal(p proc, sig unix.Signal) (*handle, error) {
-	fd, err := unix.PidfdOpen(p.pid, 0)
+	fd, err := platform.PidfdOpen(p.pid, 0)
 	if errors.Is(err, unix.ESRCH) {
 		return nil, nil
 	}
@@ -100,7 +102,7 @@ func (s *Sandbox) signal(p proc, sig unix.Signal) (*handle, error) {
 		h.close()
 		return nil, nil
 	}
-	if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
+	if err := platform.PidfdSendSignal(fd, sig); err != nil && !errors.Is(err, unix.ESRCH) {
 		h.close()
 		return nil, err
 	}

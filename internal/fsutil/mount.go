@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/platform"
 )
 
 // Usage describes a file system. Sizes are in bytes.
@@ -18,7 +20,7 @@ type Usage struct {
 func UsageOf(dir string) (Usage, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(dir, &st)
-	return Usage{int64(st.Blocks) * st.Bsize, int64(st.Bavail) * st.Bsize, st.Files, st.Ffree, st.Flags&unix.ST_RDONLY != 0}, err
+	return Usage{int64(st.Blocks) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), st.Files, st.Ffree, st.Flags&platform.MountReadOnly != 0}, err
 }
 
 // MountInfo lists the mounts of the calling thread.

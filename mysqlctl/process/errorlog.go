@@ -9,8 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"ha/internal/platform"
 	"ha/internal/wait"
 )
 
@@ -119,16 +118,12 @@ func (l *errorLog) open() {
 	if st, err := f.Stat(); err == nil && st.Size() > logTail {
 		_, _ = f.Seek(st.Size()-logTail, io.SeekStart)
 	}
-	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+	notify, err := platform.WatchWrites(l.path)
 	if err != nil {
 		return // fall back to polling
 	}
-	l.notify = os.NewFile(uintptr(fd), "inotify")
-	if _, err := unix.InotifyAddWatch(fd, l.path, unix.IN_MODIFY); err != nil {
-		return
-	}
-	changed, notify := make(chan struct{}, 1), l.notify
-	l.changed = changed
+	changed := make(chan struct{}, 1)
+	l.notify, l.changed = notify, changed
 	go func() { // ends when the file is closed
 		buf := make([]byte, 4096)
 		for {

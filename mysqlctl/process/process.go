@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/platform"
 )
 
 // Process is a mysqld process. It is held by a pidfd, because a pid can be reused at any time.
@@ -55,10 +57,10 @@ func Watch(pid int, child *exec.Cmd) (*Process, error) {
 // openPidfd returns nil if pidfds are unavailable: before Linux 5.3, or in a container that forbids
 // the call. It avoids PIDFD_NONBLOCK, which needs 5.10.
 func openPidfd(pid, flags int) (*os.File, error) {
-	fd, err := unix.PidfdOpen(pid, flags)
+	fd, err := platform.PidfdOpen(pid, flags)
 	switch {
 	case errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EPERM):
-		return nil, nil //nolint:nilnil //nolint:nilnil // the caller polls instead
+		return nil, nil //nolint:nilnil // the caller polls instead
 	case err != nil:
 		return nil, err
 	}
@@ -140,7 +142,7 @@ func (p *Process) Signal(sig unix.Signal) error {
 		return err
 	}
 	var sent error
-	err = raw.Control(func(fd uintptr) { sent = unix.PidfdSendSignal(int(fd), sig, nil, 0) })
+	err = raw.Control(func(fd uintptr) { sent = platform.PidfdSendSignal(int(fd), sig) })
 	return errors.Join(err, sent)
 }
 

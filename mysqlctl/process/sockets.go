@@ -5,29 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/platform"
 )
 
 // CanCloseSockets reports whether the kernel has pidfd_getfd (Linux 5.6), which CloseSockets needs.
 func CanCloseSockets() bool {
-	_, err := unix.PidfdGetfd(-1, 0, 0)
+	_, err := platform.PidfdGetfd(-1, 0, 0)
 	return !errors.Is(err, unix.ENOSYS)
 }
 
 // shutdownAll shuts down and closes sockets. It takes real-time priority if permitted, because the
 // threads that it wakes would otherwise preempt it.
 func shutdownAll(sockets []int) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	if before, err := unix.SchedGetAttr(0, 0); err == nil {
-		first := unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}
-		if unix.SchedSetAttr(0, &first, 0) == nil {
-			defer func() { _ = unix.SchedSetAttr(0, before, 0) }()
-		}
-	}
+	defer platform.RaisePriority()()
 	for _, socket := range sockets {
 		_ = unix.Shutdown(socket, unix.SHUT_RDWR)
 		_ = unix.Close(socket)
@@ -59,10 +53,10 @@ func eachSocket(ctx context.Context, pid, pidfd int, full func(), keep func(sock
 		if err != nil {
 			continue
 		}
-		socket, err := unix.PidfdGetfd(pidfd, number, 0)
+		socket, err := platform.PidfdGetfd(pidfd, number, 0)
 		if errors.Is(err, unix.EMFILE) {
 			full()
-			socket, err = unix.PidfdGetfd(pidfd, number, 0)
+			socket, err = platform.PidfdGetfd(pidfd, number, 0)
 		}
 		if errors.Is(err, unix.EBADF) { // closed meanwhile
 			continue

@@ -2,9 +2,8 @@ package lease
 
 import (
 	"time"
-	"unsafe"
 
-	"golang.org/x/sys/unix"
+	"ha/internal/platform"
 )
 
 // Clock returns the time since boot, including suspend. Go's monotonic clock stops while the
@@ -17,11 +16,4 @@ type Clock interface {
 type SystemClock struct{}
 
 // Boottime implements Clock.
-func (SystemClock) Boottime() time.Duration {
-	var ts unix.Timespec
-	// The call never blocks, so bypass the Go scheduler, which would wake a thread each time.
-	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
-		panic("clock_gettime(CLOCK_BOOTTIME): " + err.Error()) // exists since Linux 2.6.39
-	}
-	return time.Duration(ts.Nano())
-}
+func (SystemClock) Boottime() time.Duration { return platform.Boottime() }

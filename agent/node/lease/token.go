@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
+	"ha/internal/platform"
 	"ha/raftfsm"
 )
 
@@ -80,7 +81,7 @@ func (f osTokenFile) Datasync() error {
 	var synced error
 	err = raw.Control(func(fd uintptr) {
 		for synced = unix.EINTR; synced == unix.EINTR; {
-			synced = unix.Fdatasync(int(fd)) //nolint:gosec // a descriptor
+			synced = platform.Fdatasync(int(fd)) //nolint:gosec // a descriptor
 		}
 	})
 	return errors.Join(err, synced)

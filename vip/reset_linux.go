@@ -4,11 +4,12 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"os"
-	"runtime"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/platform"
 )
 
 // Connections are reset before their address is removed. Afterwards no packet from the
@@ -46,7 +47,8 @@ func EndServer(addr netip.Addr, port uint16) (n int, err error) {
 }
 
 func destroySockets(families []byte, states uint32, which func(at netip.AddrPort) bool) (n int, err error) {
-	defer raisePriority()()
+	// Each reset wakes the connection's owner, and thousands of those would starve this thread.
+	defer platform.RaisePriority()()
 	fd, err := openDiag()
 	if err != nil {
 		return 0, err
@@ -97,22 +99,6 @@ func familiesOf(addr netip.Addr) []byte {
 		return []byte{unix.AF_INET6, unix.AF_INET}
 	}
 	return []byte{unix.AF_INET6}
-}
-
-// raisePriority gives this thread real-time priority, if permitted, until done is called.
-// Each reset wakes the connection's owner, and thousands of those would starve the thread.
-func raisePriority() (done func()) {
-	runtime.LockOSThread()
-	before, err := unix.SchedGetAttr(0, 0)
-	if err == nil {
-		err = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
-	}
-	return func() {
-		if err == nil {
-			_ = unix.SchedSetAttr(0, before, 0)
-		}
-		runtime.UnlockOSThread()
-	}
 }
 
 // listConnections returns the kernel's ids of the connections whose local address matches.
