@@ -146,7 +146,7 @@ func (a *Agent) listen(ctx context.Context) (server *wire.Server, err error) {
 	a.env.HTTP, a.env.Streams = wire.HTTPClient(a.identity), wire.StreamClient(a.identity)
 	server, err = wire.Listen(ctx, a.cfg.Listen, a.identity, a.env.Log)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, coded.Failed("%w", err).WithHint("another agent, or another program, has this port: stop it, or give this agent another --listen")
+		return nil, coded.Failed("%w", err).WithHint("another agent or program uses this port: stop it, or choose another address with --listen")
 	}
 	if err != nil {
 		return nil, coded.Failed("listen: %w", err)
@@ -199,7 +199,7 @@ func (a *Agent) afterGivenUp(err error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdown.KillTimeout)
 	defer cancel()
 	if _, kill := shutdown.KillPrimary(ctx, a.cfg); kill != nil {
-		a.env.Log.Error("mysqld may be writable still: stop it", "err", kill)
+		a.env.Log.Error("mysqld may still be writable: stop it", "err", kill)
 	}
 	return err
 }

@@ -90,7 +90,7 @@ func (h *Host) running() []finding {
 	if pid == 0 || ours {
 		return nil
 	}
-	who, do := fmt.Sprintf("process %d", pid), "ha takeover hands it over to the agent (docs/start/migrate.md)"
+	who, do := fmt.Sprintf("process %d", pid), "ha takeover puts it under the agent's control (docs/start/migrate.md)"
 	if unit := h.unitOf(pid); unit != "" {
 		who += ", started by " + unit
 	}
@@ -145,7 +145,7 @@ func resolveLinks(path string) string {
 }
 
 func appendLine(path, line string) error {
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec //nolint:gosec // same mode as the packaged file
+	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec // same mode as the packaged file
 	if err != nil {
 		return err
 	}

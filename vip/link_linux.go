@@ -52,7 +52,7 @@ func (k *kernel) linkFor(a Address) (link, error) {
 	if a.Interface != "" {
 		l, err := k.h.LinkByName(a.Interface)
 		if err != nil {
-			return link{}, problem(coded.CodeVIPInterface, "see `ip link`, and correct interface", "%s: there is no interface %s: %w", a.Addr, a.Interface, err)
+			return link{}, problem(coded.CodeVIPInterface, "see `ip link`, and correct the interface setting", "%s: there is no interface %s: %w", a.Addr, a.Interface, err)
 		}
 		return usable(a, l)
 	}

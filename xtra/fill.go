@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Fill moves the data in from, a directory below Beside(x), into an empty or missing data
+// Fill moves the data in from, a directory below WorkDir(x), into an empty or missing data
 // directory. It never replaces data, because an agent may have created some meanwhile.
 func (p Place) Fill(from string) error {
 	if !p.IsMountPoint() {

@@ -59,7 +59,7 @@ func (p Place) WorkDir(suffix string) string {
 	return dir + suffix
 }
 
-// MakeWorkParent returns the parent directory of the paths from Beside. On a mount point it creates
+// MakeWorkParent returns the parent directory of the paths from WorkDir. On a mount point it creates
 // that directory with the owner of the data directory.
 func (p Place) MakeWorkParent() (string, error) {
 	dir := p.RealPath()

@@ -54,7 +54,7 @@ func (mv mover) resume(m move) (in string, err error) {
 		err = mv.finish(&m)
 	}
 	if err != nil {
-		return "", fmt.Errorf("some of the data are in %s still: %w", mv.place.hidden(""), errors.Join(forward, err))
+		return "", fmt.Errorf("some of the data are still in %s: %w", mv.place.hidden(""), errors.Join(forward, err))
 	}
 	return m.In, nil
 }

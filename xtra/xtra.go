@@ -119,7 +119,7 @@ func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) err
 	if err := verify(dir); err != nil {
 		return err
 	}
-	// With the server_uuid of another server it would issue GTIDs that exist.
+	// With the donor's server_uuid, the copy would issue GTIDs that already exist.
 	if err := os.Remove(filepath.Join(dir, "auto.cnf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -25,7 +25,7 @@ func RaftError(err error) error {
 		return e
 	}
 	if errors.Is(err, raftnode.ErrOldStore) {
-		return coded.Refused(coded.CodeOldStore, "%w: with it this node could elect a coordinator that lacks what was committed", err).
+		return coded.Refused(coded.CodeOldStore, "%w: using it could elect a coordinator that lacks committed entries", err).
 			WithHint("move all but mysqld's data out of the agent's data_dir and start it with --join: it comes back as a new node under its old name")
 	}
 	if errors.Is(err, raftnode.ErrDamaged) {
@@ -92,6 +92,6 @@ func (cn *Conn) leaveFullDisk(ctx context.Context) {
 
 // givenUpError explains [raftnode.ErrGivenUp] to an operator.
 func givenUpError(err error) error {
-	return coded.Refused(coded.CodeLeftBehind, "%w: with others that were, it could make a second primary", err).
+	return coded.Refused(coded.CodeLeftBehind, "%w: together with other abandoned nodes it could elect a second primary", err).
 		WithHint("%s", RemovedHint)
 }

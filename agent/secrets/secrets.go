@@ -66,8 +66,8 @@ func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, 
 	defer s.steps.Unlock()
 	path, name := s.Config.SecretPath, s.Config.Name
 	if path == "" {
-		return api.SecretState{}, coded.Refused(coded.CodeSecretFile, "%s has its secret in its configuration, or none: there is no file to put another one", name).
-			WithHint("put the secret into a file of its own, name that with secret_file, and restart the agent")
+		return api.SecretState{}, coded.Refused(coded.CodeSecretFile, "%s has no secret file to write the new secret to", name).
+			WithHint("move the secret to a separate file, set secret_file to it, and restart the agent")
 	}
 	if ask.Do == api.SecretLook {
 		if err := replaceable(path); err != nil {
@@ -82,13 +82,13 @@ func (s *Service) step(_ context.Context, ask api.SecretStep) (api.SecretState, 
 	next, ok := afterStep(s.now, ask.Do, ask.Secret)
 	if !ok {
 		return api.SecretState{}, coded.Refused(coded.CodeSecretStep, "%s is at another step of changing the secret: another rotation is in progress", name).
-			WithHint("repeat `ha secret rotate`: it goes on where it was left")
+			WithHint("repeat `ha secret rotate`: it resumes where it stopped")
 	}
 	if next != s.now {
 		if err := s.use(path, next); err != nil {
-			return api.SecretState{}, coded.Failed("%s: %w", name, err).WithHint("repeat `ha secret rotate` when that is mended")
+			return api.SecretState{}, coded.Failed("%s: %w", name, err).WithHint("fix the error, then repeat `ha secret rotate`")
 		}
-		s.Log.Info("a step of changing the cluster's secret is done", "step", ask.Do, "file", path)
+		s.Log.Info("secret rotation step done", "step", ask.Do, "file", path)
 	}
 	return s.state(), nil
 }
@@ -153,7 +153,7 @@ func replaceable(path string) error {
 		return err
 	}
 	if mounts, err := host.MountPoints(); err == nil && slices.Contains(mounts, file) {
-		return errors.New("it is a mount of its own")
+		return errors.New("the file is a mount point")
 	}
 	if err := unix.Access(filepath.Dir(file), unix.W_OK|unix.X_OK); err != nil {
 		return fmt.Errorf("%s: %w", filepath.Dir(file), err)
@@ -175,7 +175,7 @@ func replaceSecret(path, text string) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // in vain once it is renamed
+	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	if st, ok := old.Sys().(*syscall.Stat_t); ok && (int(st.Uid) != os.Geteuid() || int(st.Gid) != os.Getegid()) {
 		err = f.Chown(int(st.Uid), int(st.Gid))
 	}

@@ -402,7 +402,7 @@ func (k *Scheduler) overdue(now time.Time) string {
 		return ""
 	}
 	if k.waiting {
-		text += ", and this node waits for its turn to take one"
+		text += ", and this node is waiting for the backup lock"
 	}
 	return text
 }

@@ -418,7 +418,7 @@ func (s *Sandbox) Start(ctx context.Context, name string) (note string, err erro
 		return "", err
 	}
 	if !started && (n.Witness || len(s.find(name, "mysqld")) > 0) {
-		return name + " runs already", nil
+		return name + " is already running", nil
 	}
 	for began := time.Now(); ; {
 		// A newly started process briefly has no command line.

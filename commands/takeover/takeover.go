@@ -84,12 +84,12 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	pid, unit, ours := h.ExistingMysqld()
 	switch {
 	case c.Witness:
-		return nil, coded.Usage("a witness has no mysqld to be taken over").WithHint("start its agent")
+		return nil, coded.Usage("a witness has no mysqld to take over").WithHint("start its agent")
 	case pid == 0:
 		if t := interrupted(c); t != nil {
 			return t, nil
 		}
-		return nil, coded.Refused(coded.CodeMysqldDown, "no mysqld runs on %s", c.MySQL.DataDir).WithHint("there is nothing to hand over: start the agent")
+		return nil, coded.Refused(coded.CodeMysqldDown, "no mysqld runs on %s", c.MySQL.DataDir).WithHint("there is nothing to take over: start the agent")
 	case ours:
 		return nil, coded.Refused(coded.CodeAlready, "an agent has started the mysqld on %s", c.MySQL.DataDir).WithHint("ha status")
 	}
@@ -105,12 +105,12 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	h.LogInAs(doctor.Client(cmp.Or(login, doctor.ClientFile())))
 	s, err := mysqlctl.Inspect(ctx, h.Mysqld)
 	if err != nil {
-		return nil, coded.Failed("log in to mysqld: %w", err).WithHint("give an account that may do all there: --login FILE, with user and password below [client]")
+		return nil, coded.Failed("log in to mysqld: %w", err).WithHint("use --login FILE, with a [client] account that has all privileges")
 	}
 	defer s.Close()
 	st, err := s.Status(ctx)
 	if err != nil {
-		return nil, coded.Failed("ask mysqld how it is: %w", err)
+		return nil, coded.Failed("read mysqld's status: %w", err)
 	}
 	if st.Replica != nil && st.Replica.SourceHost != "" {
 		src, err := s.Origin(ctx)
@@ -139,10 +139,10 @@ func (t *Takeover) askSource(ctx context.Context) error {
 	src := *t.before.Source
 	f, err := mysqlctl.ConnectForeign(ctx, src)
 	switch {
-	case err != nil && len(t.cfg.Join) > 0: // the cluster follows it, or somebody else by now
+	case err != nil && len(t.cfg.Join) > 0: // the cluster follows this source, or another one by now
 		return nil
 	case err != nil:
-		return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
+		return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct this replica's account on the source")
 	}
 	defer f.Close()
 	acks, replicas, err := f.RequiredAcks(ctx)
@@ -160,7 +160,7 @@ func interrupted(c *config.Config) *Takeover {
 		return nil
 	}
 	return &Takeover{Host: c.Name, Role: "down: a takeover was interrupted after it had stopped mysqld", Begin: b.Begin,
-		Plan: []string{"the agent starts mysqld on the same data"}, Writers: "wait for it, if it took writes", Back: wayBack, cfg: c, before: b}
+		Plan: []string{"the agent starts mysqld on the same data"}, Writers: "wait until mysqld is back, if it accepted writes", Back: wayBack, cfg: c, before: b}
 }
 
 const wayBack = "stop the agent, then: ha takeover --back"
@@ -181,10 +181,10 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 			t.Begin = BeginJoin
 		}
 	case writable && join:
-		return coded.Refused(coded.CodeIsPrimary, "this mysqld takes writes, and is to join a cluster").
-			WithHint("run `ha cutover` on that cluster first: it closes this server when its last row has arrived")
+		return coded.Refused(coded.CodeIsPrimary, "this mysqld accepts writes, so it cannot join a cluster").
+			WithHint("run `ha cutover` on that cluster first: it makes this server read-only and waits for its last transaction")
 	case join:
-		t.Role, t.Begin, t.Writers = "closed: the cluster goes on from its last row", BeginJoin, "notice nothing"
+		t.Role, t.Begin, t.Writers = "read-only: the cluster continues from its last transaction", BeginJoin, "notice nothing"
 	case replicas > 0:
 		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and writers would wait for its restart", replicas).
 			WithHint("begin with a replica, on its host: ha takeover; this one comes last (docs/start/migrate.md)")
@@ -202,7 +202,7 @@ func (t *Takeover) describe(ctx context.Context) error {
 	if first := t.WaitsFor(); first != "" {
 		t.Plan = []string{first}
 	}
-	t.Plan = append(t.Plan, who+") is shut down in an orderly way: its clients lose their connections")
+	t.Plan = append(t.Plan, who+") is shut down cleanly: its clients lose their connections")
 	pairs, err := mysqlctl.New(host.Inherit(t.cfg, host.StoredMysqldConfig(t.cfg), t.inherited), nil).Overridden(ctx)
 	if err != nil {
 		return coded.Failed("read the options of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration")
@@ -218,8 +218,8 @@ func (t *Takeover) describe(ctx context.Context) error {
 	}
 	t.Plan = append(append(t.Plan, next), t.keptSteps()...)
 	t.Plan = append(t.Plan, map[string]string{
-		BeginFound:  "a cluster is founded with it as the primary",
-		BeginFollow: "a cluster is founded that follows " + t.source,
+		BeginFound:  "a new cluster is bootstrapped with it as the primary",
+		BeginFollow: "a new cluster is bootstrapped that follows " + t.source,
 		BeginJoin:   "it joins the cluster and follows it; its data are compared, not copied",
 	}[t.Begin])
 	t.Back = wayBack
@@ -233,7 +233,7 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 	}
 	t.before.Begin = t.Begin
 	if err := os.MkdirAll(t.cfg.DataDir, 0o700); err != nil {
-		return coded.Failed("make the agent's directory: %w", err)
+		return coded.Failed("create the agent's data directory: %w", err)
 	}
 	if err := host.WriteInheritance(t.cfg, t.inherited); err != nil {
 		return err
@@ -254,10 +254,10 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (next string, err error) {
 	b, err := readBefore(c)
 	if err != nil {
-		return "", coded.Refused(coded.CodeNotReady, "how mysqld was run before is not known: %w", err).WithHint("`ha takeover` notes it; start mysqld as you did before")
+		return "", coded.Refused(coded.CodeNotReady, "there is no record of how mysqld was run before: %w", err).WithHint("only `ha takeover` records that; start mysqld as you did before")
 	}
 	if local.Ping(ctx, c) == nil {
-		return "", coded.Refused(coded.CodeNotReady, "the agent runs, and would start mysqld again").WithHint("stop it first: systemctl disable --now ha")
+		return "", coded.Refused(coded.CodeNotReady, "the agent is running and would restart mysqld").WithHint("stop it first: systemctl disable --now ha")
 	}
 	if b.Source == nil {
 		if err := staysClosed(ctx, c); err != nil {
@@ -267,7 +267,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 	h := doctor.NewHost(c, "")
 	pid, _, ours := h.ExistingMysqld()
 	if pid == 0 && b.Source != nil && !b.Back {
-		return "", coded.Refused(coded.CodeNotReady, "mysqld does not run, and would go on replicating from this cluster").
+		return "", coded.Refused(coded.CodeNotReady, "mysqld is not running, and would keep replicating from this cluster when started").
 			WithHint("start the agent, wait until mysqld runs, stop the agent, and run this again")
 	}
 	in, err := host.ReadInheritance(c)
@@ -295,7 +295,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 		}
 	}
 	if err := datadir.RestorePersisted(c.MySQL.DataDir); err != nil {
-		return "", coded.Failed("put the persisted variables back: %w", err)
+		return "", coded.Failed("restore the persisted variables: %w", err)
 	}
 	if b.Unit != "" {
 		return "mysqld runs as before, by " + b.Unit + note, systemctl(ctx, "enable", "--now", b.Unit)
@@ -309,7 +309,7 @@ func (b before) write(c *config.Config) error {
 		err = os.WriteFile(filepath.Join(c.DataDir, beforeFile), text, 0o600) // with a password
 	}
 	if err != nil {
-		return coded.Failed("note how mysqld was run: %w", err).WithHint("nothing has changed")
+		return coded.Failed("record how mysqld was run: %w", err).WithHint("nothing has changed")
 	}
 	return nil
 }
@@ -330,11 +330,11 @@ func staysClosed(ctx context.Context, c *config.Config) error {
 	}
 	closed, err := mysqlctl.StartsReadOnly(ctx, host.StoredMysqldConfig(c))
 	if err != nil {
-		return coded.Failed("see whether mysqld would be read-only: %w", err)
+		return coded.Failed("check whether mysqld would be read-only: %w", err)
 	}
 	if !closed {
-		return coded.Refused(coded.CodeClusterLives, "the cluster lives (%s answers), and this mysqld would take writes beside it", name).
-			WithHint("put super_read_only=ON below [mysqld] into its my.cnf, and run this again; or stop the agents of the others first")
+		return coded.Refused(coded.CodeClusterLives, "the cluster is still running (%s answers), and this mysqld would take writes beside it", name).
+			WithHint("add super_read_only=ON to [mysqld] in its my.cnf and run this again, or stop the other agents first")
 	}
 	return nil
 }
@@ -344,13 +344,13 @@ func othersLive(ctx context.Context, c *config.Config) (string, error) {
 	var peers []string
 	text, err := os.ReadFile(filepath.Join(c.DataDir, locate.PeersFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return "", nil // it has joined none
+		return "", nil // this host has not joined a cluster
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &peers)
 	}
 	if err != nil {
-		return "", coded.Failed("see whether the cluster lives: %w", err)
+		return "", coded.Failed("check whether the cluster is running: %w", err)
 	}
 	answers, err := pingAll(ctx, c, peers)
 	if len(answers) == 0 {
@@ -363,11 +363,11 @@ func othersLive(ctx context.Context, c *config.Config) (string, error) {
 func pingAll(ctx context.Context, c *config.Config, addrs []string) (answers []api.Ping, err error) {
 	own := *c
 	if err := own.ReadSecret(); err != nil {
-		return nil, coded.Failed("see whether the cluster lives: %w", err)
+		return nil, coded.Failed("check whether the cluster is running: %w", err)
 	}
 	id, err := wire.NewIdentity(wire.DeriveKeys(own.Secret), "client")
 	if err != nil {
-		return nil, coded.Failed("see whether the cluster lives: %w", err)
+		return nil, coded.Failed("check whether the cluster is running: %w", err)
 	}
 	client := wire.HTTPClient(id)
 	defer client.CloseIdleConnections()
@@ -393,11 +393,11 @@ func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source
 	h.Mysqld.Account = doctor.Client(cmp.Or(login, doctor.ClientFile()))
 	s, err := mysqlctl.Inspect(ctx, h.Mysqld)
 	if err != nil {
-		return coded.Failed("log in to mysqld: %w", err).WithHint("give an account that may do all there: --login FILE")
+		return coded.Failed("log in to mysqld: %w", err).WithHint("use --login FILE, with a [client] account that has all privileges")
 	}
 	defer s.Close()
 	if err := s.Rejoin(ctx, *src); err != nil {
-		return coded.Failed("have it replicate from %s:%d again: %w", src.Host, src.Port, err)
+		return coded.Failed("restore replication from %s:%d: %w", src.Host, src.Port, err)
 	}
 	return nil
 }
@@ -413,7 +413,7 @@ func Progress(ctx context.Context, c *config.Config) (doing string, well bool) {
 	defer cancel()
 	self, err := local.Ask[api.Self](ctx, c, http.MethodGet, api.PathSelf, nil)
 	if err != nil || self.Report == nil {
-		return "the agent begins", false
+		return "the agent is starting", false
 	}
 	s, r := self.State, self.Report
 	acks := s.External != nil && s.External.Acks && s.External.Receiver == self.Node
@@ -425,7 +425,7 @@ func Progress(ctx context.Context, c *config.Config) (doing string, well bool) {
 	case channel == nil || !channel.IORunning || !channel.SQLRunning:
 		return "replication is being set up", false
 	case channel.Lag > takenLag:
-		return fmt.Sprintf("it catches up: %s late", channel.Lag.Round(time.Second)), false
+		return fmt.Sprintf("it is catching up: %s behind", channel.Lag.Round(time.Second)), false
 	case acks && !channel.Ack:
 		return "its source waits for replicas: it is about to acknowledge", false
 	}

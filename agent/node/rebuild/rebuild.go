@@ -242,17 +242,17 @@ func (rb *Rebuilder) Cancel(ctx context.Context, o raftfsm.Order) error {
 // epoch or a later one, or its server is writable.
 func (rb *Rebuilder) mayReplace(epoch uint64) error {
 	if s := rb.tokens.Now(); s.Role == lease.RolePrimary && s.Reign >= epoch {
-		return coded.Refused(coded.CodeFailed, "the primary of epoch %d is not rebuilt", s.Reign)
+		return coded.Refused(coded.CodeFailed, "cannot rebuild the primary of epoch %d", s.Reign)
 	}
 	if rb.fence.Armed() != 0 {
-		return coded.Refused(coded.CodeFailed, "a writable server is not rebuilt")
+		return coded.Refused(coded.CodeFailed, "cannot rebuild a writable server")
 	}
 	return nil
 }
 
 // run performs a rebuild and records its result.
 func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
-	rb.log.Info("rebuild begins", "lease", o.Lease, "donor", o.Source.Host, "port", o.Source.Port)
+	rb.log.Info("rebuild started", "lease", o.Lease, "donor", o.Source.Host, "port", o.Source.Port)
 	began := time.Now()
 	err := rb.tryRebuild(ctx, o)
 	if cause := context.Cause(ctx); cause != nil && err != nil && !errors.Is(err, cause) {
@@ -467,7 +467,7 @@ func (rb *Rebuilder) KillLeftoverServers(ctx context.Context) {
 }
 
 // errStillStarting means that mysqld takes longer to start than a rebuild waits.
-var errStillStarting = errors.New("it takes too long to start, and its data are to be replaced")
+var errStillStarting = errors.New("mysqld takes too long to start, and its data will be replaced")
 
 // upForCopy starts mysqld to run CLONE. It does not wait for a long crash recovery, which can take
 // hours and whose result the copy replaces anyway.
