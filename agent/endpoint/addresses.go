@@ -23,7 +23,7 @@ func (svc *addresses) ConfigureNode(c *node.Config) {
 	c.Background = append(c.Background, svc.mover.Run) // starts once the node has adopted mysqld
 }
 
-// addressState is the file in the data dir that tells which addresses are here.
+// addressState is the file in the data directory that records the addresses that point to this node.
 const addressState = "addresses.json"
 
 // NewAddresses returns the component that moves addresses to the primary with commands, or nil if none
@@ -39,11 +39,11 @@ func NewAddresses(env *component.Env) component.Component {
 			Required: x.Required, Timeout: x.Timeout, Retries: *x.Retries, Every: x.CheckEvery})
 	}
 	svc.mover = address.New(address.Config{Addresses: all, Env: svc.addressEnv, State: filepath.Join(svc.Config.DataDir, addressState),
-		Told: svc.Cluster.Record, Changed: svc.ReportNow, Log: svc.Log})
+		Record: svc.Cluster.Record, Changed: svc.ReportNow, Log: svc.Log})
 	return svc
 }
 
-// addressEnv is that of hooks, with the address.
+// addressEnv returns the environment of a hook, plus the address's name.
 func (svc *addresses) addressEnv(x *address.Address, e address.Event, epoch uint64) []string {
 	role := hook.Promote
 	if e == address.Demote {

@@ -23,7 +23,7 @@ func (svc *hooks) Run(ctx context.Context) error          { return svc.runner.Ru
 func (svc *hooks) Promoted(epoch uint64, _ time.Duration) { svc.runner.Opened(epoch) }
 func (svc *hooks) Demoted(bool)                           { svc.runner.Closed() }
 
-// hookState is the file in the data dir that tells which hooks were run.
+// hookState is the file in the data directory that records which hooks have run.
 const hookState = "hooks.json"
 
 // NewHooks returns the component that runs on_promote and on_demote, or nil if neither is configured.
@@ -62,8 +62,8 @@ func hookEnv(svc *component.Env, e hook.Event) []string {
 	}
 }
 
-// inEvent is how many bytes of a hook's output stand in the events; the log has more.
-const inEvent = 300
+// maxEventOutput is how many bytes of a hook's output an event includes; the log has more.
+const maxEventOutput = 300
 
 func (svc *hooks) hookEnded(r hook.Result) {
 	took := r.Took.Round(time.Millisecond)
@@ -75,7 +75,7 @@ func (svc *hooks) hookEnded(r hook.Result) {
 		svc.Log.Info("hook ended", "hook", r.Kind, "epoch", r.Epoch, "took", took, "output", r.Output)
 	}
 	if out := strings.Join(strings.Fields(r.Output), " "); out != "" {
-		text += ": " + strings.ToValidUTF8(out[max(0, len(out)-inEvent):], "")
+		text += ": " + strings.ToValidUTF8(out[max(0, len(out)-maxEventOutput):], "")
 	}
 	svc.Cluster.Record(text)
 }

@@ -1,4 +1,4 @@
-// Package endpoint leads clients to the primary: with virtual IPs, with commands that move other
+// Package endpoint routes clients to the primary: with virtual IPs, with commands that move other
 // addresses, and with hooks.
 package endpoint
 
@@ -29,7 +29,7 @@ import (
 // VIP holds the virtual IPs while the node's lease lasts.
 type VIP struct {
 	*component.Env
-	vip    *vip.Manager // nil: none are configured
+	vip    *vip.Manager // nil if none are configured
 	gossip func() *gossip.Gossip
 	// unserved are the virtual IPs that mysqld does not listen on.
 	unserved atomic.Pointer[[]raftfsm.Problem]
@@ -71,7 +71,7 @@ func (svc *VIP) Problems() (out []raftfsm.Problem) {
 
 // Routes receives the primary's list of connected clients.
 func (svc *VIP) Routes(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+api.PathConnected, rpc.Post(svc.takeConnected))
+	mux.HandleFunc("POST "+api.PathConnected, rpc.Post(svc.receiveConnected))
 }
 
 // Promoted holds the primary's addresses until the lease ends.
@@ -81,7 +81,7 @@ func (svc *VIP) Promoted(_ uint64, until time.Duration) {
 	}
 }
 
-// Demoted gives the primary's addresses up.
+// Demoted releases the primary's addresses.
 func (svc *VIP) Demoted(succession bool) {
 	switch {
 	case svc.vip == nil:
@@ -142,7 +142,7 @@ func (svc *VIP) vipChanged(s vip.Status) {
 	svc.ReportNow()
 }
 
-// vipReports goes into this node's reports.
+// vipReports returns the state of the virtual IPs for this node's report.
 func (svc *VIP) vipReports() []raftfsm.VIPReport {
 	var out []raftfsm.VIPReport
 	for _, s := range svc.vip.Status() {
@@ -186,24 +186,24 @@ func (svc *VIP) isMemberMAC(mac net.HardwareAddr) bool {
 	return false
 }
 
-// vipPatience is how long a virtual IP may keep answering before it counts as another host's. It is longer
-// than the lease of a cluster that was here before.
-const vipPatience = 8 * time.Second
+// vipProbeTimeout is how long a virtual IP may keep answering before it counts as another host's. It is
+// longer than the lease of a previous cluster that used the address.
+const vipProbeTimeout = 8 * time.Second
 
 // CheckUnused fails if another host has a virtual IP. Its cluster would lose the address to a new, empty
 // server.
 func (svc *VIP) CheckUnused(ctx context.Context) error {
-	if svc.vip == nil || svc.Config.Follow { // the source has it, until the cutover
+	if svc.vip == nil || svc.Config.Follow { // the external source holds the address until the cutover
 		return nil
 	}
-	claims, err := svc.vip.Probe(ctx, vipPatience)
+	claims, err := svc.vip.Probe(ctx, vipProbeTimeout)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
 		return coded.Failed("check whether the virtual IP is in use: %w", err)
 	case len(claims) > 0:
-		return coded.Refused(coded.CodeVIPAnswers, "another host has the virtual IP %s: there is a cluster already, or the address is somebody else's", claims[0]).
+		return coded.Refused(coded.CodeVIPAnswers, "another host has the virtual IP %s: a cluster already exists, or the address is used for something else", claims[0]).
 			WithHint("to join its cluster start the agent with --join and the address of one of its agents; to bootstrap a new cluster choose another virtual IP")
 	}
 	return nil

@@ -28,39 +28,39 @@ func (svc *VIP) shareConnected(ctx context.Context) {
 		node raftfsm.NodeID
 		addr netip.Addr
 	}
-	told, port := map[known]vip.Clients{}, uint16(svc.Config.MySQL.Port) //nolint:gosec // it is one
+	sent, port := map[known]vip.Clients{}, uint16(svc.Config.MySQL.Port) //nolint:gosec // a port fits in 16 bits
 	for wait.Idle(ctx, connectedEvery) == nil {
 		for _, v := range svc.vip.Status() {
 			if !v.Held {
-				maps.DeleteFunc(told, func(k known, _ vip.Clients) bool { return k.addr == v.Addr })
+				maps.DeleteFunc(sent, func(k known, _ vip.Clients) bool { return k.addr == v.Addr })
 				continue
 			}
 			now, err := vip.ClientsOf(v.Addr, port)
 			if err != nil {
-				svc.Log.Debug("clients of the virtual IP not known", "vip", v.Addr, "err", err)
+				svc.Log.Debug("cannot list the clients of the virtual IP", "vip", v.Addr, "err", err)
 				continue
 			}
 			s := svc.Cluster.State()
 			behind := slices.DeleteFunc(s.DataMembers(), func(m raftfsm.Member) bool {
-				was, ok := told[known{m.ID, v.Addr}]
+				was, ok := sent[known{m.ID, v.Addr}]
 				return m.ID == svc.ID || ok && maps.EqualFunc(was, now, slices.Equal[[]uint16])
 			})
-			for _, m := range svc.tellConnected(ctx, behind, api.Connected{VIP: v.Addr, Port: port, Clients: now}) {
-				told[known{m, v.Addr}] = now
+			for _, m := range svc.sendConnected(ctx, behind, api.Connected{VIP: v.Addr, Port: port, Clients: now}) {
+				sent[known{m, v.Addr}] = now
 			}
 		}
 	}
 }
 
-// tellConnected sends c to members and returns those that need no retry.
-func (svc *VIP) tellConnected(ctx context.Context, members []raftfsm.Member, c api.Connected) (know []raftfsm.NodeID) {
+// sendConnected sends c to members and returns those that need no retry.
+func (svc *VIP) sendConnected(ctx context.Context, members []raftfsm.Member, c api.Connected) (delivered []raftfsm.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, connectedEvery)
 	defer cancel()
 	done := make(chan raftfsm.NodeID)
 	for _, m := range members {
 		go func() {
 			_, err := rpc.Call[struct{}](ctx, svc.HTTP, m.Address, api.PathConnected, c)
-			if err != nil && !errors.Is(err, rpc.ErrNotFound) { // that one is of an earlier release
+			if err != nil && !errors.Is(err, rpc.ErrNotFound) { // an earlier release lacks the route
 				m.ID = ""
 			}
 			done <- m.ID
@@ -68,28 +68,28 @@ func (svc *VIP) tellConnected(ctx context.Context, members []raftfsm.Member, c a
 	}
 	for range members {
 		if id := <-done; id != "" {
-			know = append(know, id)
+			delivered = append(delivered, id)
 		}
 	}
-	return know
+	return delivered
 }
 
-// takeConnected answers api.PathConnected.
-func (svc *VIP) takeConnected(_ context.Context, c api.Connected) (struct{}, error) {
+// receiveConnected answers api.PathConnected.
+func (svc *VIP) receiveConnected(_ context.Context, c api.Connected) (struct{}, error) {
 	if svc.vip != nil {
 		svc.vip.Remember(c.VIP, c.Port, c.Clients)
 	}
 	return struct{}{}, nil
 }
 
-// codeNotServed: connections to the virtual IP are refused.
+// codeNotServed means that mysqld refuses connections to the virtual IP.
 const codeNotServed = coded.CodeVIPNotServed
 
 // servedEvery is the interval for checking that mysqld listens on the virtual IPs.
 const servedEvery = 10 * time.Second
 
-// watchServed notices a mysqld that was started before a virtual IP was configured:
-// it listens on the address of its host only.
+// watchServed detects a mysqld that was started before a virtual IP was configured, and so listens
+// only on its host's address.
 func (svc *VIP) watchServed(ctx context.Context) {
 	for {
 		var bad []raftfsm.Problem
@@ -97,7 +97,7 @@ func (svc *VIP) watchServed(ctx context.Context) {
 			for _, v := range svc.Config.VIPAddresses() {
 				if !host.Accepts(on[svc.Config.MySQL.Port], v.Addr) {
 					bad = append(bad, raftfsm.Problem{Code: codeNotServed, Text: fmt.Sprintf(
-						"mysqld does not listen on the virtual IP %s, as it was started before that was configured: it must be restarted", v.Addr)})
+						"mysqld does not listen on the virtual IP %s because it was started before the address was configured: restart mysqld", v.Addr)})
 				}
 			}
 		}
