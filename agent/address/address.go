@@ -13,20 +13,20 @@ import (
 	"ha/raftfsm"
 )
 
-// Address is one that commands move.
+// Address is an address that the operator's commands move.
 type Address struct {
 	Name    string
 	Command []string // points the address at this node
 	Check   []string // exits with 0 if the address points here; if empty, Command's exit status is trusted
 	Release []string // removes the address from this node; optional
-	// Required: the server does not open for writes before it leads here.
+	// Required keeps the server closed for writes until the address points to this node.
 	Required bool
 	Timeout  time.Duration // for each command
 	Retries  int           // immediate retries before a promotion fails or a problem is reported
-	Every    time.Duration // between two checks
+	Every    time.Duration // interval between checks
 }
 
-// Event is what a command is run for.
+// Event is the reason for running a command.
 type Event string
 
 // The events.
@@ -36,15 +36,15 @@ const (
 	Check   Event = "check"
 )
 
-// Config is what a [Mover] is made from.
+// Config configures a [Mover].
 type Config struct {
 	Addresses []Address
-	// Env gives the environment that is added for a command.
+	// Env returns the additional environment variables for a command.
 	Env func(a *Address, e Event, epoch uint64) []string
-	// State is a file that tells the next run of the agent which addresses are here.
+	// State is the file that records which addresses point to this node, across agent restarts.
 	State string
-	// Told records an event. Changed is called when the problems change.
-	Told    func(string)
+	// Record records an event. Changed is called when the problems change.
+	Record  func(string)
 	Changed func()
 	Log     *slog.Logger
 }
@@ -52,27 +52,27 @@ type Config struct {
 // Mover moves the addresses of one node.
 type Mover struct {
 	cfg     Config
-	keepers []*keeper
+	workers []*worker
 	state   *state
 
-	ctx    context.Context // of all that is run
+	ctx    context.Context // parent context of all commands
 	cancel context.CancelFunc
-	mu     sync.Mutex // of ended
+	mu     sync.Mutex // guards ended
 	ended  bool
 	jobs   sync.WaitGroup
 }
 
-// New reads what an earlier run of the agent has done. Nothing is run before [Mover.Take].
+// New loads the saved state. No command runs before [Mover.Take] or [Mover.Leave].
 func New(cfg Config) *Mover {
 	m := &Mover{cfg: cfg, state: readState(cfg.State, cfg.Log)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	for _, a := range cfg.Addresses {
-		m.keepers = append(m.keepers, &keeper{Address: a, m: m, changed: make(chan struct{})})
+		m.workers = append(m.workers, &worker{Address: a, m: m, changed: make(chan struct{})})
 	}
 	return m
 }
 
-// Run ends all that is run when ctx ends. The addresses stay where they are: mysqld goes on.
+// Run kills all commands when ctx ends. It releases no address, because mysqld keeps running.
 func (m *Mover) Run(ctx context.Context) error {
 	<-ctx.Done()
 	m.mu.Lock()
@@ -87,7 +87,7 @@ func (m *Mover) Run(ctx context.Context) error {
 // true. Take is idempotent and does not block; the returned function waits for the required addresses.
 func (m *Mover) Take(epoch uint64, held func() bool) (await func(context.Context) error) {
 	var waits []func(context.Context) error
-	for _, k := range m.keepers {
+	for _, k := range m.workers {
 		if wait := k.take(epoch, held); k.Required {
 			waits = append(waits, wait)
 		}
@@ -104,15 +104,15 @@ func (m *Mover) Take(epoch uint64, held func() bool) (await func(context.Context
 
 // Leave records that this node is not the primary. It is idempotent and does not block.
 func (m *Mover) Leave() {
-	for _, k := range m.keepers {
+	for _, k := range m.workers {
 		k.leave()
 	}
 }
 
-// Problems are the addresses that do not lead here, and should.
+// Problems reports the addresses that should point to this node but do not.
 func (m *Mover) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
-	for _, k := range m.keepers {
+	for _, k := range m.workers {
 		if text := k.problem(); text != "" {
 			out = append(out, raftfsm.Problem{Code: coded.CodeAddressNotMoved, Text: text})
 		}
@@ -120,8 +120,8 @@ func (m *Mover) Problems() []raftfsm.Problem {
 	return out
 }
 
-// goDo starts a job unless the agent is stopping.
-func (m *Mover) goDo(job func()) {
+// startJob starts a job unless the agent is stopping.
+func (m *Mover) startJob(job func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.ended {

@@ -15,21 +15,21 @@ import (
 	"ha/coded"
 )
 
-// bench is a mover whose commands are shell scripts in a directory of their own.
-type bench struct {
+// fixture is a Mover whose commands are shell scripts in a temporary directory.
+type fixture struct {
 	*testing.T
 	*Mover
 	dir  string
 	held atomic.Bool
 	stop func()
 
-	mu   sync.Mutex
-	told []string
+	mu       sync.Mutex
+	recorded []string
 }
 
-func begin(t *testing.T, dir string, as ...Address) *bench {
+func begin(t *testing.T, dir string, as ...Address) *fixture {
 	t.Helper()
-	b := &bench{T: t, dir: dir}
+	b := &fixture{T: t, dir: dir}
 	b.held.Store(true)
 	for i := range as {
 		as[i].Name = fmt.Sprint("a", i)
@@ -44,10 +44,10 @@ func begin(t *testing.T, dir string, as ...Address) *bench {
 		Env: func(a *Address, e Event, epoch uint64) []string {
 			return []string{"DIR=" + dir, fmt.Sprintf("SAYS=%s %s %d", e, a.Name, epoch)}
 		},
-		Told: func(s string) {
+		Record: func(s string) {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			b.told = append(b.told, s)
+			b.recorded = append(b.recorded, s)
 		},
 		Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -60,17 +60,17 @@ func begin(t *testing.T, dir string, as ...Address) *bench {
 
 func sh(script string) []string { return []string{"/bin/sh", "-c", script} }
 
-// say writes down what a command is run for.
-const say = `echo "$SAYS" >>$DIR/log`
+// logCall is a script that logs the event that it runs for.
+const logCall = `echo "$SAYS" >>$DIR/log`
 
-func (b *bench) take(epoch uint64) func(context.Context) error { return b.Take(epoch, b.held.Load) }
+func (b *fixture) take(epoch uint64) func(context.Context) error { return b.Take(epoch, b.held.Load) }
 
-func (b *bench) log() string {
+func (b *fixture) log() string {
 	text, _ := os.ReadFile(filepath.Join(b.dir, "log"))
 	return strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", ", ")
 }
 
-func (b *bench) eventually(what string, ok func() bool) {
+func (b *fixture) eventually(what string, ok func() bool) {
 	b.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
@@ -81,28 +81,28 @@ func (b *bench) eventually(what string, ok func() bool) {
 	}
 }
 
-func (b *bench) logged(want string) {
+func (b *fixture) logged(want string) {
 	b.Helper()
 	b.eventually(want, func() bool { return b.log() == want })
 }
 
-func (b *bench) mark(name string) string { return filepath.Join(b.dir, name) }
+func (b *fixture) mark(name string) string { return filepath.Join(b.dir, name) }
 
-func (b *bench) there(name string) bool {
+func (b *fixture) there(name string) bool {
 	_, err := os.Stat(b.mark(name))
 	return err == nil
 }
 
-// Once for each reign, and released after it; an agent that was started again goes on.
+// An address is moved once per epoch and released afterwards, even across agent restarts.
 func TestTakeAndLeave(t *testing.T) {
 	dir := t.TempDir()
-	a := Address{Command: sh(say), Release: sh(say)}
+	a := Address{Command: sh(logCall), Release: sh(logCall)}
 	b := begin(t, dir, a)
-	b.Leave() // it never was the primary
+	b.Leave() // the node was never the primary
 	b.take(3)
 	b.take(3)
 	b.logged("promote a0 3")
-	b.eventually("noted", func() bool { return b.state.has(&b.keepers[0].Address, 3) })
+	b.eventually("noted", func() bool { return b.state.has(&b.workers[0].Address, 3) })
 	b.take(3)
 	b.stop()
 
@@ -114,18 +114,18 @@ func TestTakeAndLeave(t *testing.T) {
 	b.eventually("noted", func() bool { _, was := b.state.of("a0"); return !was })
 	b.take(5)
 	b.logged("promote a0 3, demote a0 3, promote a0 5")
-	b.stop() // it was primary then, and is not when the next agent looks
+	b.stop() // the node is demoted while its agent is stopped
 
 	b = begin(t, dir, a)
 	b.Leave()
 	b.logged("promote a0 3, demote a0 3, promote a0 5, demote a0 5")
 }
 
-// What takes the address away never comes after what has it lead here again.
-func TestReleaseEndsBeforeTheNextReign(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh(say), Release: sh("touch $DIR/releasing; sleep 30; " + say)})
+// A release never runs after the move for the next epoch.
+func TestReleaseEndsBeforeNextEpoch(t *testing.T) {
+	b := begin(t, t.TempDir(), Address{Command: sh(logCall), Release: sh("touch $DIR/releasing; sleep 30; " + logCall)})
 	b.take(1)
-	b.eventually("moved", func() bool { return b.state.has(&b.keepers[0].Address, 1) })
+	b.eventually("moved", func() bool { return b.state.has(&b.workers[0].Address, 1) })
 	began := time.Now()
 	b.Leave()
 	if took := time.Since(began); took > 100*time.Millisecond {
@@ -136,33 +136,33 @@ func TestReleaseEndsBeforeTheNextReign(t *testing.T) {
 	b.logged("promote a0 1, promote a0 2")
 }
 
-// A reign may go on after its end has begun: a promotion that failed is ordered again.
-func TestReleaseThatWasCutOff(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh(say), Release: sh("touch $DIR/releasing; sleep 30")})
+// An epoch may resume after a release has begun, when a failed promotion is ordered again.
+func TestInterruptedRelease(t *testing.T) {
+	b := begin(t, t.TempDir(), Address{Command: sh(logCall), Release: sh("touch $DIR/releasing; sleep 30")})
 	b.take(1)
-	b.eventually("moved", func() bool { return b.state.has(&b.keepers[0].Address, 1) })
+	b.eventually("moved", func() bool { return b.state.has(&b.workers[0].Address, 1) })
 	b.Leave()
 	b.eventually("it is being released", func() bool { return b.there("releasing") })
 	b.take(1)
 	b.logged("promote a0 1, promote a0 1")
 }
 
-// An agent that is started again with another command runs that.
-func TestAnotherCommand(t *testing.T) {
+// An agent that restarts with a different command runs the new command.
+func TestChangedCommandRunsAfterRestart(t *testing.T) {
 	dir := t.TempDir()
-	b := begin(t, dir, Address{Command: sh(say)})
+	b := begin(t, dir, Address{Command: sh(logCall)})
 	b.take(1)
-	b.eventually("moved", func() bool { return b.state.has(&b.keepers[0].Address, 1) })
+	b.eventually("moved", func() bool { return b.state.has(&b.workers[0].Address, 1) })
 	b.stop()
-	b = begin(t, dir, Address{Command: sh(say + "; echo other >>$DIR/log")})
+	b = begin(t, dir, Address{Command: sh(logCall + "; echo other >>$DIR/log")})
 	b.take(1)
 	b.logged("promote a0 1, promote a0 1, other")
 }
 
-// A required address holds the opening up, others do not.
+// Only a required address delays opening for writes.
 func TestRequired(t *testing.T) {
-	slow := sh("until [ -e $DIR/go ]; do sleep 0.01; done; " + say)
-	b := begin(t, t.TempDir(), Address{Command: slow}, Address{Command: sh(say), Required: true})
+	slow := sh("until [ -e $DIR/go ]; do sleep 0.01; done; " + logCall)
+	b := begin(t, t.TempDir(), Address{Command: slow}, Address{Command: sh(logCall), Required: true})
 	if err := b.take(1)(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func TestRequired(t *testing.T) {
 	if err := wait(ctx); coded.Word(err) != coded.CodeAddressNotMoved {
 		t.Errorf("%v", err)
 	}
-	again := b.take(1) // the order comes once more
+	again := b.take(1) // the order is repeated
 	if err := os.WriteFile(b.mark("go"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -187,19 +187,19 @@ func TestRequired(t *testing.T) {
 	}
 }
 
-// A command that fails is tried again: first at once, then now and then, and whenever the
-// order comes again. People are told meanwhile.
-func TestFails(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh(say + "; echo no route; [ -e $DIR/go ]"), Required: true, Retries: 1})
+// A failed command is retried: at once, then with backoff, and whenever the order is repeated.
+// A problem is reported meanwhile.
+func TestFailedCommandIsRetried(t *testing.T) {
+	b := begin(t, t.TempDir(), Address{Command: sh(logCall + "; echo no route; [ -e $DIR/go ]"), Required: true, Retries: 1})
 	err := b.take(7)(t.Context())
 	if coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "no route") || b.log() != "promote a0 7, promote a0 7" {
 		t.Errorf("%v, %s", err, b.log())
 	}
-	if p := b.Problems(); len(p) != 1 || p[0].Code != coded.CodeAddressNotMoved || !strings.Contains(p[0].Text, "address a0 was not moved here: exit status 1: no route") {
+	if p := b.Problems(); len(p) != 1 || p[0].Code != coded.CodeAddressNotMoved || !strings.Contains(p[0].Text, "address a0 was not moved to this node: exit status 1: no route") {
 		t.Errorf("%+v", p)
 	}
 	began := time.Now()
-	if err := b.take(7)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || time.Since(began) > laterFirst/2 {
+	if err := b.take(7)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || time.Since(began) > minBackoff/2 {
 		t.Errorf("again: %v after %s", err, time.Since(began))
 	}
 	if err := os.WriteFile(b.mark("go"), nil, 0o600); err != nil {
@@ -211,9 +211,9 @@ func TestFails(t *testing.T) {
 	}
 }
 
-// The check says whether it has worked, and whether somebody else has moved it since.
+// The check detects a move that had no effect, and an address that was moved away later.
 func TestCheck(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/here; " + say), Check: sh("[ -e $DIR/here ]"), Required: true})
+	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/here; " + logCall), Check: sh("[ -e $DIR/here ]"), Required: true})
 	if err := b.take(1)(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -227,27 +227,27 @@ func TestCheck(t *testing.T) {
 	b.stop()
 
 	b = begin(t, t.TempDir(), Address{Command: sh("true"), Check: sh("echo elsewhere; false"), Required: true, Timeout: 300 * time.Millisecond})
-	if err := b.take(1)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "the check says that it does not lead here") || !strings.Contains(err.Error(), "elsewhere") {
+	if err := b.take(1)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "the check reports that the address does not point to this node") || !strings.Contains(err.Error(), "elsewhere") {
 		t.Errorf("%v", err)
 	}
 }
 
-// Somebody who takes the address away again and again does not fill the cluster's events.
-func TestToldOfAFight(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/here; " + say), Check: sh("rm $DIR/here"), Every: time.Millisecond})
+// An address that is repeatedly moved away does not flood the cluster's events.
+func TestEventsAreLimited(t *testing.T) {
+	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/here; " + logCall), Check: sh("rm $DIR/here"), Every: time.Millisecond})
 	b.take(1)
-	b.eventually("moved often", func() bool { return strings.Count(b.log(), "promote") > 2*maxTold })
+	b.eventually("moved often", func() bool { return strings.Count(b.log(), "promote") > 2*maxEvents })
 	b.stop()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if n := len(b.told); n != maxTold || !strings.HasSuffix(b.told[n-1], "in the log of this agent") {
-		t.Errorf("told %d times: %q", n, b.told)
+	if n := len(b.recorded); n != maxEvents || !strings.HasSuffix(b.recorded[n-1], "in the log of this agent") {
+		t.Errorf("told %d times: %q", n, b.recorded)
 	}
 }
 
-// Without the lease nothing is run, and what runs is ended.
+// Without the lease no command starts, and a running one is killed.
 func TestWithoutLease(t *testing.T) {
-	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/runs; until [ -e $DIR/go ]; do sleep 0.01; done; " + say)})
+	b := begin(t, t.TempDir(), Address{Command: sh("touch $DIR/runs; until [ -e $DIR/go ]; do sleep 0.01; done; " + logCall)})
 	b.held.Store(false)
 	b.take(1)
 	b.held.Store(true)
@@ -256,7 +256,7 @@ func TestWithoutLease(t *testing.T) {
 	if err := os.Remove(b.mark("runs")); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(3 * heldEvery) // long enough for it to be ended
+	time.Sleep(3 * heldEvery) // long enough for the command to be killed
 	if err := os.WriteFile(b.mark("go"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

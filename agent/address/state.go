@@ -14,8 +14,7 @@ import (
 	"ha/internal/fsutil"
 )
 
-// state is which addresses this node has moved here and not released, in a file for the next
-// run of its agent.
+// state records the addresses that were moved to this node and not released, across agent restarts.
 type state struct {
 	path string
 	log  *slog.Logger
@@ -26,8 +25,8 @@ type state struct {
 
 type taken struct {
 	Epoch uint64 `json:"epoch"`
-	Here  bool   `json:"here"` // false: it was begun, or its release was
-	// By is the hash of the command that moved it: another one may lead another address here.
+	Here  bool   `json:"here"` // false while a move or release is unfinished
+	// By is the hash of the command that moved the address: a different command may move a different address.
 	By string `json:"by,omitempty"`
 }
 
@@ -59,7 +58,7 @@ func (s *state) has(a *Address, epoch uint64) bool {
 	return t.Here && t.Epoch == epoch && t.By == hashOf(a.Command)
 }
 
-// of gives the epoch in which the address was moved here, or was about to be.
+// of returns the epoch in which the address was moved to this node, or the move was started.
 func (s *state) of(name string) (epoch uint64, was bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

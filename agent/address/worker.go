@@ -14,45 +14,43 @@ import (
 )
 
 const (
-	// retryPause is between the tries that are made at once, and between two looks whether it
-	// leads here after the command has ended well.
+	// retryPause is the delay between immediate retries, and between checks after a successful command.
 	retryPause = 200 * time.Millisecond
-	// laterFirst and laterMost are the pauses after those.
-	laterFirst = time.Second
-	laterMost  = 30 * time.Second
-	// heldEvery is how often it is looked, while a command runs, whether this node may be the
-	// primary still.
+	// minBackoff and maxBackoff bound the delay after the immediate retries.
+	minBackoff = time.Second
+	maxBackoff = 30 * time.Second
+	// heldEvery is the interval for checking that this node may still be the primary.
 	heldEvery = 250 * time.Millisecond
-	// maxTold limits events per epoch: the cluster keeps only a few hundred, and an address may be lost repeatedly.
-	maxTold = 10
-	// inText is how many bytes of a command's output stand in a problem.
-	inText = 300
+	// maxEvents limits events per epoch: the cluster keeps only a few hundred, and an address may be lost repeatedly.
+	maxEvents = 10
+	// maxOutput is how many bytes of a command's output a problem includes.
+	maxOutput = 300
 )
 
 var (
-	errNotHeld = errors.New("ended, as this node may not be the primary any more")
-	errNoCheck = errors.New("the command ended well, and the check says that it does not lead here")
+	errNotHeld     = errors.New("stopped because this node may no longer be the primary")
+	errCheckFailed = errors.New("the command succeeded, but the check reports that the address does not point to this node")
 )
 
-// keeper manages one address, one job at a time.
-type keeper struct {
+// worker manages one address, one job at a time.
+type worker struct {
 	Address
 	m *Mover
 
 	mu     sync.Mutex
-	epoch  uint64 // that the job leads clients here for; 0: it does not
+	epoch  uint64 // the epoch for which the job moves the address to this node, or 0
 	cancel context.CancelFunc
 	done   chan struct{}
-	wake   chan struct{} // has the job try again now
+	wake   chan struct{} // makes the job retry immediately
 
 	here    bool
-	rounds  int // that have failed, each of 1+Retries tries
+	rounds  int // number of failed rounds; the first has 1+Retries attempts
 	text    string
-	changed chan struct{} // closed and replaced whenever these change
+	changed chan struct{} // closed and replaced whenever the status changes
 }
 
-// next ends the job that is there and begins another one after it. The caller has the lock.
-func (k *keeper) next(job func(context.Context)) {
+// next cancels the current job and starts job when that has ended. The caller holds k.mu.
+func (k *worker) next(job func(context.Context)) {
 	before, end := k.done, k.cancel
 	ctx, cancel := context.WithCancel(k.m.ctx)
 	done := make(chan struct{})
@@ -60,7 +58,7 @@ func (k *keeper) next(job func(context.Context)) {
 	if end != nil {
 		end()
 	}
-	k.m.goDo(func() {
+	k.m.startJob(func() {
 		defer close(done)
 		defer cancel()
 		if before != nil {
@@ -70,14 +68,14 @@ func (k *keeper) next(job func(context.Context)) {
 	})
 }
 
-func (k *keeper) take(epoch uint64, held func() bool) func(context.Context) error {
+func (k *worker) take(epoch uint64, held func() bool) func(context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.epoch != epoch {
 		k.epoch, k.here, k.rounds, k.text = epoch, false, 0, ""
 		wake := make(chan struct{}, 1)
 		k.wake = wake
-		k.next(func(ctx context.Context) { k.lead(ctx, epoch, held, wake) })
+		k.next(func(ctx context.Context) { k.maintain(ctx, epoch, held, wake) })
 	} else {
 		wait.Signal(k.wake)
 	}
@@ -85,18 +83,18 @@ func (k *keeper) take(epoch uint64, held func() bool) func(context.Context) erro
 	return func(ctx context.Context) error { return k.await(ctx, before) }
 }
 
-func (k *keeper) leave() {
+func (k *worker) leave() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.done != nil && k.epoch == 0 { // it was left already
+	if k.done != nil && k.epoch == 0 { // already released
 		return
 	}
 	k.epoch, k.here, k.text = 0, false, ""
 	k.next(k.release)
 }
 
-// await waits until the address leads here, or one more round has failed.
-func (k *keeper) await(ctx context.Context, before int) error {
+// await waits until the address points to this node, or one more round has failed.
+func (k *worker) await(ctx context.Context, before int) error {
 	for {
 		k.mu.Lock()
 		here, rounds, text, changed := k.here, k.rounds, k.text, k.changed
@@ -110,15 +108,15 @@ func (k *keeper) await(ctx context.Context, before int) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return coded.Refused(coded.CodeAddressNotMoved, "address %s does not lead here yet, and is required: %w", k.Name, context.Cause(ctx))
+			return coded.Refused(coded.CodeAddressNotMoved, "required address %s does not point to this node yet: %w", k.Name, context.Cause(ctx))
 		}
 	}
 }
 
-// now records the address's status for waiters and reports.
-func (k *keeper) now(epoch uint64, here bool, text string) {
+// setStatus records the address's status for waiters and reports.
+func (k *worker) setStatus(epoch uint64, here bool, text string) {
 	k.mu.Lock()
-	if k.epoch != epoch { // of an earlier job
+	if k.epoch != epoch { // the status is from an earlier job
 		k.mu.Unlock()
 		return
 	}
@@ -135,30 +133,30 @@ func (k *keeper) now(epoch uint64, here bool, text string) {
 	}
 }
 
-func (k *keeper) problem() string {
+func (k *worker) problem() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.text
 }
 
-// lead keeps the address pointing at this node until ctx ends.
-func (k *keeper) lead(ctx context.Context, epoch uint64, held func() bool, wake <-chan struct{}) {
+// maintain keeps the address pointing at this node until ctx ends.
+func (k *worker) maintain(ctx context.Context, epoch uint64, held func() bool, wake <-chan struct{}) {
 	here := k.m.state.has(&k.Address, epoch) // an earlier run of this agent has moved it
 	if here {
-		k.now(epoch, true, "")
+		k.setStatus(epoch, true, "")
 	}
-	told := 0
-	tell := func(text string) {
-		if told++; told == maxTold {
-			text += "; what follows is in the log of this agent"
+	recorded := 0
+	record := func(text string) {
+		if recorded++; recorded == maxEvents {
+			text += "; further events are only in this agent's log"
 		}
-		if told <= maxTold {
-			k.m.cfg.Told(text)
+		if recorded <= maxEvents {
+			k.m.cfg.Record(text)
 		}
 	}
 	for fails := 0; ctx.Err() == nil; {
 		if !held() {
-			rest(ctx, heldEvery, nil)
+			sleep(ctx, heldEvery, nil)
 			continue
 		}
 		if here {
@@ -167,12 +165,12 @@ func (k *keeper) lead(ctx context.Context, epoch uint64, held func() bool, wake 
 				return
 			}
 			if err := k.run(ctx, Check, k.Check, epoch, held); err == nil {
-				rest(ctx, k.Every, nil)
+				sleep(ctx, k.Every, nil)
 				continue
 			} else if ctx.Err() != nil || errors.Is(err, errNotHeld) {
 				continue
 			} else {
-				k.m.cfg.Log.Warn("an address does not lead here any more: it is moved again", "address", k.Name, "check", err)
+				k.m.cfg.Log.Warn("address no longer points to this node; moving it back", "address", k.Name, "check", err)
 			}
 			here = false
 		}
@@ -183,27 +181,27 @@ func (k *keeper) lead(ctx context.Context, epoch uint64, held func() bool, wake 
 		case err == nil:
 			here, fails = true, 0
 			k.m.state.set(&k.Address, epoch, true)
-			k.now(epoch, true, "")
-			tell(fmt.Sprintf("address %s leads here, after %s", k.Name, took))
-			rest(ctx, k.Every, nil)
+			k.setStatus(epoch, true, "")
+			record(fmt.Sprintf("address %s was moved to this node in %s", k.Name, took))
+			sleep(ctx, k.Every, nil)
 		default:
 			if fails++; fails <= k.Retries {
-				rest(ctx, retryPause, nil)
+				sleep(ctx, retryPause, nil)
 				continue
 			}
-			text := fmt.Sprintf("address %s was not moved here: %s", k.Name, err)
+			text := fmt.Sprintf("address %s was not moved to this node: %s", k.Name, err)
 			if k.problem() == "" {
-				k.m.cfg.Log.Warn("an address was not moved here", "address", k.Name, "err", err)
-				tell(text)
+				k.m.cfg.Log.Warn("cannot move address to this node", "address", k.Name, "err", err)
+				record(text)
 			}
-			k.now(epoch, false, text)
-			rest(ctx, min(laterFirst<<min(fails-k.Retries-1, 10), laterMost), wake)
+			k.setStatus(epoch, false, text)
+			sleep(ctx, min(minBackoff<<min(fails-k.Retries-1, 10), maxBackoff), wake)
 		}
 	}
 }
 
 // move runs the command, then repeats the check until it succeeds.
-func (k *keeper) move(ctx context.Context, epoch uint64, held func() bool) error {
+func (k *worker) move(ctx context.Context, epoch uint64, held func() bool) error {
 	k.m.state.set(&k.Address, epoch, false)
 	if err := k.run(ctx, Promote, k.Command, epoch, held); err != nil || len(k.Check) == 0 {
 		return err
@@ -214,19 +212,19 @@ func (k *keeper) move(ctx context.Context, epoch uint64, held func() bool) error
 			return err
 		}
 		if time.Since(began) >= k.Timeout {
-			return fmt.Errorf("%w: %w", errNoCheck, err)
+			return fmt.Errorf("%w: %w", errCheckFailed, err)
 		}
-		rest(ctx, retryPause, nil)
+		sleep(ctx, retryPause, nil)
 	}
 }
 
-// release takes the address away from a node that is not the primary, if it had it.
-func (k *keeper) release(ctx context.Context) {
+// release removes the address from this node, if it was moved here.
+func (k *worker) release(ctx context.Context) {
 	epoch, was := k.m.state.of(k.Name)
 	if !was {
 		return
 	}
-	k.m.state.set(&k.Address, epoch, false) // it may be gone although the command is ended
+	k.m.state.set(&k.Address, epoch, false) // even an interrupted command may remove the address
 	for try := 0; len(k.Release) > 0; try++ {
 		err := k.run(ctx, Demote, k.Release, epoch, nil)
 		if ctx.Err() != nil {
@@ -235,18 +233,18 @@ func (k *keeper) release(ctx context.Context) {
 		if err == nil {
 			break
 		}
-		if try >= k.Retries { // the next primary has it moved, wherever it is
-			k.m.cfg.Log.Warn("an address was not released", "address", k.Name, "err", err)
-			k.m.cfg.Told(fmt.Sprintf("address %s was not released here: %s", k.Name, err))
+		if try >= k.Retries { // the next primary moves the address anyway
+			k.m.cfg.Log.Warn("cannot release address", "address", k.Name, "err", err)
+			k.m.cfg.Record(fmt.Sprintf("address %s was not released from this node: %s", k.Name, err))
 			break
 		}
-		rest(ctx, retryPause, nil)
+		sleep(ctx, retryPause, nil)
 	}
 	k.m.state.drop(k.Name)
 }
 
 // run runs a command and kills it when held returns false.
-func (k *keeper) run(ctx context.Context, e Event, argv []string, epoch uint64, held func() bool) error {
+func (k *worker) run(ctx context.Context, e Event, argv []string, epoch uint64, held func() bool) error {
 	if held != nil {
 		if !held() {
 			return errNotHeld
@@ -255,7 +253,7 @@ func (k *keeper) run(ctx context.Context, e Event, argv []string, epoch uint64, 
 		ctx, end = context.WithCancelCause(ctx)
 		defer end(nil)
 		go func() {
-			for rest(ctx, heldEvery, nil) {
+			for sleep(ctx, heldEvery, nil) {
 				if !held() {
 					end(errNotHeld)
 				}
@@ -266,18 +264,18 @@ func (k *keeper) run(ctx context.Context, e Event, argv []string, epoch uint64, 
 	if errors.Is(context.Cause(ctx), errNotHeld) {
 		return errNotHeld
 	}
-	k.m.cfg.Log.Debug("command for an address ended", "address", k.Name, "event", e, "took", r.Took, "err", r.Err, "output", r.Output)
+	k.m.cfg.Log.Debug("address command ended", "address", k.Name, "event", e, "took", r.Took, "err", r.Err, "output", r.Output)
 	if r.Err == nil {
 		return nil
 	}
 	if out := strings.Join(strings.Fields(r.Output), " "); out != "" {
-		return fmt.Errorf("%w: %s", r.Err, strings.ToValidUTF8(out[max(0, len(out)-inText):], ""))
+		return fmt.Errorf("%w: %s", r.Err, strings.ToValidUTF8(out[max(0, len(out)-maxOutput):], ""))
 	}
 	return r.Err
 }
 
-// rest waits for d, or until it is woken; false if ctx ended.
-func rest(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+// sleep waits for d or a signal on wake. It returns false if ctx ended.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
