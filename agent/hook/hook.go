@@ -16,19 +16,19 @@ import (
 	"ha/internal/wait"
 )
 
-// Kind is what a command is run for.
+// Kind is the role change that a hook runs for.
 type Kind string
 
 // The kinds.
 const (
 	Promote Kind = "promote" // the server is open for writes
-	Demote  Kind = "demote"  // it is not any more
+	Demote  Kind = "demote"  // the server is no longer open for writes
 )
 
 const (
 	// maxQueue limits queued events. The oldest are dropped, because the latest role matters most.
 	maxQueue = 16
-	// maxOutput is how many bytes of a command's output are kept, the last ones.
+	// maxOutput is how many trailing bytes of a command's output are kept.
 	maxOutput = 4096
 )
 
@@ -40,22 +40,22 @@ type Event struct {
 	Ended bool `json:"ended"`
 }
 
-// Result is how a command ended.
+// Result is the outcome of a command.
 type Result struct {
 	Event
 	Took   time.Duration
-	Output string // its last bytes, stdout and stderr as they came
-	Err    error  // nil: it exited with 0
+	Output string // the end of stdout and stderr, interleaved
+	Err    error  // nil if the exit status was 0
 }
 
-// Config is what a [Runner] is made from.
+// Config configures a [Runner].
 type Config struct {
-	// Commands are the argument lists; none for a kind: nothing is run then.
+	// Commands has the argument list for each kind. A kind without one runs nothing.
 	Commands map[Kind][]string
 	Timeout  time.Duration // for one command
 	// State is the file that records which hooks have run, across agent restarts.
 	State string
-	// Env gives the environment that is added for an event.
+	// Env returns the additional environment variables for an event.
 	Env func(Event) []string
 	// Ended is called after each command.
 	Ended func(Result)
@@ -84,7 +84,7 @@ func New(cfg Config) *Runner {
 
 // Opened records that this node is the primary of epoch. It is idempotent and does not block.
 func (r *Runner) Opened(epoch uint64) {
-	r.tell(func(last Event) (Event, bool) {
+	r.enqueue(func(last Event) (Event, bool) {
 		known := last.Kind == Promote && last.Epoch == epoch && last.Ended
 		return Event{Kind: Promote, Epoch: epoch, Ended: true}, !known
 	})
@@ -92,19 +92,19 @@ func (r *Runner) Opened(epoch uint64) {
 
 // Closed records that this node is not the primary. It does not block.
 func (r *Runner) Closed() {
-	r.tell(func(last Event) (Event, bool) {
+	r.enqueue(func(last Event) (Event, bool) {
 		known := last.Kind == "" || last.Kind == Demote && last.Ended
 		return Event{Kind: Demote, Epoch: last.Epoch, Ended: true}, !known
 	})
 }
 
-// tell queues the next event if there is one. In memory an event counts as ended
-// once it is queued; only one that an earlier run began does not.
-func (r *Runner) tell(next func(last Event) (Event, bool)) {
+// enqueue queues the event that next returns, if it is new. In memory a queued event counts as
+// ended, so only a hook that an earlier run of the agent left unfinished is repeated.
+func (r *Runner) enqueue(next func(last Event) (Event, bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e, news := next(r.last)
-	if !news {
+	e, isNew := next(r.last)
+	if !isNew {
 		return
 	}
 	r.last = e
@@ -127,8 +127,8 @@ func (r *Runner) next() (Event, bool) {
 	return e, true
 }
 
-// Run runs what is queued until ctx ends. A command that runs then is killed, and
-// run anew by the next agent.
+// Run runs the queued hooks until ctx ends. A hook that is still running is then killed, and runs
+// again after the agent restarts.
 func (r *Runner) Run(ctx context.Context) error {
 	for {
 		select {
@@ -157,16 +157,16 @@ func (r *Runner) do(ctx context.Context, e Event) {
 	r.save(e)
 }
 
-// run runs one command, which is killed when its time is over.
+// run runs one command and kills it after the timeout.
 func (r *Runner) run(ctx context.Context, e Event, argv []string) Result {
 	limited, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
 	began := time.Now()
-	said, err := program.Run(limited, argv, r.cfg.Env(e), nil, maxOutput)
+	output, err := program.Run(limited, argv, r.cfg.Env(e), nil, maxOutput)
 	if limited.Err() != nil && ctx.Err() == nil && err != nil {
-		err = fmt.Errorf("killed, as it had not ended after %s", r.cfg.Timeout)
+		err = fmt.Errorf("killed after the timeout of %s", r.cfg.Timeout)
 	}
-	return Result{Event: e, Took: time.Since(began), Output: said, Err: err}
+	return Result{Event: e, Took: time.Since(began), Output: output, Err: err}
 }
 
 // save persists e. If that fails, a restarted agent may repeat the hook.

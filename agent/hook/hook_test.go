@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// bench runs a runner whose hooks are shell scripts.
-type bench struct {
+// fixture runs a Runner whose hooks are shell scripts.
+type fixture struct {
 	*testing.T
 	*Runner
 	dir  string
@@ -24,9 +24,9 @@ type bench struct {
 	results []Result
 }
 
-func run(t *testing.T, dir string, timeout time.Duration, promote, demote string) *bench {
+func run(t *testing.T, dir string, timeout time.Duration, promote, demote string) *fixture {
 	t.Helper()
-	b := &bench{T: t, dir: dir}
+	b := &fixture{T: t, dir: dir}
 	b.Runner = New(Config{
 		Commands: map[Kind][]string{Promote: {"/bin/sh", "-c", promote}, Demote: {"/bin/sh", "-c", demote}},
 		Timeout:  timeout, State: filepath.Join(dir, "hooks.json"),
@@ -48,8 +48,8 @@ func run(t *testing.T, dir string, timeout time.Duration, promote, demote string
 	return b
 }
 
-// ended waits for n results in all, and gives them.
-func (b *bench) ended(n int) []Result {
+// ended waits until there are n results in total, and returns them.
+func (b *fixture) ended(n int) []Result {
 	b.Helper()
 	b.eventually(fmt.Sprintf("%d hooks ended", n), func() bool {
 		b.mu.Lock()
@@ -61,7 +61,7 @@ func (b *bench) ended(n int) []Result {
 	return b.results
 }
 
-func (b *bench) eventually(what string, ok func() bool) {
+func (b *fixture) eventually(what string, ok func() bool) {
 	b.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
@@ -74,7 +74,7 @@ func (b *bench) eventually(what string, ok func() bool) {
 
 const say = "echo $HA_EVENT $HA_EPOCH"
 
-func said(rs []Result) string {
+func describe(rs []Result) string {
 	var out []string
 	for _, r := range rs {
 		out = append(out, r.Output)
@@ -82,7 +82,7 @@ func said(rs []Result) string {
 	return strings.Join(out, ", ")
 }
 
-// Once for each reign, in order; also by an agent that was started again.
+// Hooks run once per epoch and in order, even across agent restarts.
 func TestOnce(t *testing.T) {
 	dir := t.TempDir()
 	b := run(t, dir, time.Minute, say, say)
@@ -93,26 +93,26 @@ func TestOnce(t *testing.T) {
 	b.Closed()
 	b.Opened(4)
 	b.Opened(5) // restart in place
-	if got := said(b.ended(4)); got != "promote 3, demote 3, promote 4, promote 5" {
+	if got := describe(b.ended(4)); got != "promote 3, demote 3, promote 4, promote 5" {
 		t.Errorf("%s", got)
 	}
 	b.eventually("noted", func() bool { return strings.Contains(b.state(), `"epoch":5,"ended":true`) })
 	b.stop()
 
 	b = run(t, dir, time.Minute, say, say)
-	b.Opened(5) // goes on
+	b.Opened(5) // the same epoch continues
 	b.Closed()
-	if got := said(b.ended(1)); got != "demote 5" {
+	if got := describe(b.ended(1)); got != "demote 5" {
 		t.Errorf("again: %s", got)
 	}
 }
 
-func (b *bench) state() string {
+func (b *fixture) state() string {
 	text, _ := os.ReadFile(filepath.Join(b.dir, "hooks.json"))
 	return string(text)
 }
 
-// What an agent did not see the end of is run by the next one.
+// An interrupted hook runs again after the agent restarts.
 func TestInterrupted(t *testing.T) {
 	dir := t.TempDir()
 	mark := filepath.Join(dir, "mark")
@@ -123,13 +123,13 @@ func TestInterrupted(t *testing.T) {
 	b = run(t, dir, time.Minute, say, say)
 	b.Opened(7)
 	b.Closed()
-	if got := said(b.ended(2)); got != "promote 7, demote 7" {
+	if got := describe(b.ended(2)); got != "promote 7, demote 7" {
 		t.Errorf("%s", got)
 	}
 }
 
 // A hook that hangs is killed with all that it started, and the next one is run.
-func TestHangs(t *testing.T) {
+func TestHungHookIsKilled(t *testing.T) {
 	dir := t.TempDir()
 	mark := filepath.Join(dir, "pid")
 	b := run(t, dir, 300*time.Millisecond, "sleep 100 & echo $! >"+mark+"; echo waiting; wait", say)
@@ -137,7 +137,7 @@ func TestHangs(t *testing.T) {
 	b.eventually("it runs", func() bool { _, err := os.Stat(mark); return err == nil })
 	began := time.Now()
 	b.Closed()
-	for range 3 * maxQueue { // nothing waits for it
+	for range 3 * maxQueue { // queuing does not block
 		b.Opened(1)
 		b.Closed()
 	}
@@ -148,7 +148,7 @@ func TestHangs(t *testing.T) {
 	if rs[0].Err == nil || !strings.Contains(rs[0].Err.Error(), "killed") || rs[0].Output != "waiting" {
 		t.Errorf("%+v", rs[0])
 	}
-	if rs := b.ended(1 + maxQueue); rs[maxQueue].Kind != Demote { // the last one told
+	if rs := b.ended(1 + maxQueue); rs[maxQueue].Kind != Demote { // the last event queued
 		t.Errorf("%+v", rs)
 	}
 	pid, err := os.ReadFile(mark)
@@ -161,7 +161,7 @@ func TestHangs(t *testing.T) {
 	})
 }
 
-func TestEnds(t *testing.T) {
+func TestHookResults(t *testing.T) {
 	for name, c := range map[string]struct{ script, err, output string }{
 		"well":                {"echo out; echo err >&2", "", "out\nerr"},
 		"badly":               {"echo no; exit 3", "exit status 3", "no"},
