@@ -8,10 +8,10 @@ import (
 	"ha/raftfsm"
 )
 
-// measured returns the metrics of this node and, on the coordinator, of the cluster. It does not block.
-func (svc *Service) measured() metrics.Input {
+// metricsInput returns the metrics of this node and, on the coordinator, of the cluster. It does not block.
+func (svc *Service) metricsInput() metrics.Input {
 	s := svc.Cluster.State()
-	in := metrics.Input{Node: svc.Config.Name, Version: svc.Version, Role: svc.outward(false).Role, Epoch: s.Epoch, Witness: svc.Config.Witness}
+	in := metrics.Input{Node: svc.Config.Name, Version: svc.Version, Role: svc.publicNode(false).Role, Epoch: s.Epoch, Witness: svc.Config.Witness}
 	if n := svc.Node(); n != nil {
 		r := n.Report()
 		in.Report = &r
@@ -24,15 +24,15 @@ func (svc *Service) measured() metrics.Input {
 	leader, _ := svc.conn.Raft.Leader()
 	in.Raft = metrics.Raft{Leader: leader != "", Leads: svc.conn.Raft.IsLeader(), Full: svc.conn.Raft.DiskFull() != nil, Term: svc.conn.Raft.Term(), Applied: svc.conn.Raft.AppliedIndex(),
 		Voter: slices.ContainsFunc(svc.conn.RaftServers(), func(r raftfsm.RaftServer) bool { return r.ID == svc.ID && r.Voter })}
-	in.Cluster = svc.measuredCluster()
+	in.Cluster = svc.clusterMetrics()
 	return in
 }
 
-// measuredCluster is nil where another agent coordinates, or this one has not yet heard all others.
-func (svc *Service) measuredCluster() *metrics.Cluster {
+// clusterMetrics returns nil unless this agent is the coordinator and the others have had time to report.
+func (svc *Service) clusterMetrics() *metrics.Cluster {
 	s, v, doing, leading := svc.conn.Coordinator.Status()
-	unheard := func(n raftfsm.NodeView) bool { return n.Report == nil }
-	if !leading || v.Leading < cluster.ReportGrace && slices.ContainsFunc(v.Nodes, unheard) {
+	unreported := func(n raftfsm.NodeView) bool { return n.Report == nil }
+	if !leading || v.Leading < cluster.ReportGrace && slices.ContainsFunc(v.Nodes, unreported) {
 		return nil
 	}
 	c := &metrics.Cluster{Status: svc.conn.StatusOf(s, v, doing), Copies: len(s.Rebuilds), Failed: map[string]int{}}

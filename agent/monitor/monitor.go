@@ -43,7 +43,7 @@ type Service struct {
 // New returns the service. components returns those that may implement [Measurer].
 func New(env *component.Env, conn *cluster.Conn, status func(context.Context) (api.Status, error), components func() []component.Component) *Service {
 	svc := &Service{Env: env, conn: conn, clusterStatus: status, components: components}
-	svc.Metrics = metrics.New(svc.measured)
+	svc.Metrics = metrics.New(svc.metricsInput)
 	return svc
 }
 
@@ -53,8 +53,8 @@ func (svc *Service) Promoted(uint64, time.Duration) { svc.open.Store(true) }
 // Demoted records that mysqld is closed for writes, before a report shows it.
 func (svc *Service) Demoted(bool) { svc.open.Store(false) }
 
-// lookKept is how long the node's state is cached for health checks.
-const lookKept = 5 * time.Millisecond
+// nodeCacheTTL is how long the node's state is cached for health checks.
+const nodeCacheTTL = 5 * time.Millisecond
 
 // Run answers load balancers and monitoring, if that is configured.
 func (svc *Service) Run(ctx context.Context) error {
@@ -64,15 +64,15 @@ func (svc *Service) Run(ctx context.Context) error {
 	}
 	token, err := h.Token()
 	if err != nil {
-		svc.Log.Warn("monitoring gets no answer", "err", coded.Usage("http.token_file: %w", err))
+		svc.Log.Warn("metrics and the status page are disabled", "err", coded.Usage("http.token_file: %w", err))
 	}
-	withVerdict := func(ctx context.Context) (api.Status, error) { // the page needs one, also from an older coordinator
+	withVerdict := func(ctx context.Context) (api.Status, error) { // the page needs a verdict, which an older coordinator omits
 		st, err := svc.clusterStatus(ctx)
 		state := svc.Cluster.State()
 		return status.Complete(&state, st), err
 	}
 	var handOvers handOverWatch
-	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: svc.looker(&handOvers), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
+	s := web.New(web.Config{Token: token, TLS: h.TLS(), Look: svc.cachedNode(&handOvers), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
 		Events: func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e }})
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { handOvers.run(ctx, svc.Cluster.Watch); return nil })
@@ -88,26 +88,26 @@ func (svc *Service) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// webAgain is the retry interval for a listen address that is in use or not yet assigned.
-const webAgain = 5 * time.Second
+// listenRetry is the retry interval for a listen address that is in use or not yet assigned.
+const listenRetry = 5 * time.Second
 
 // serveAt serves an address until ctx ends. Errors never stop the agent.
 func (svc *Service) serveAt(ctx context.Context, key, addr string, do func(context.Context, net.Listener) error) {
-	for said := ""; ctx.Err() == nil; {
+	for lastErr := ""; ctx.Err() == nil; {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
 		if err == nil {
 			svc.webProblems.Delete(key)
-			said, err = "", do(ctx, l)
+			lastErr, err = "", do(ctx, l)
 			_ = l.Close() // do may have done so
 		}
 		if err != nil {
 			svc.webProblems.Store(key, key+": "+err.Error())
-			if err.Error() != said {
-				svc.Log.Warn("balancers and monitoring get no answer", "key", key, "err", err)
-				said = err.Error()
+			if err.Error() != lastErr {
+				svc.Log.Warn("cannot serve health checks and monitoring", "key", key, "err", err)
+				lastErr = err.Error()
 			}
 		}
-		_ = wait.For(ctx, webAgain)
+		_ = wait.For(ctx, listenRetry)
 	}
 }
 
@@ -117,31 +117,31 @@ func (svc *Service) Problems() (out []raftfsm.Problem) {
 		return nil
 	}
 	svc.webProblems.Range(func(_, text any) bool {
-		out = append(out, raftfsm.Problem{Code: coded.CodeHTTP, Text: "balancers and monitoring get no answer: " + text.(string)})
+		out = append(out, raftfsm.Problem{Code: coded.CodeHTTP, Text: "cannot serve health checks and monitoring: " + text.(string)})
 		return true
 	})
 	return out
 }
 
-// looker returns a cached view of this node, so that frequent health checks are cheap.
-func (svc *Service) looker(handOvers *handOverWatch) func() web.Node {
-	type kept struct {
+// cachedNode returns a cached view of this node, so that frequent health checks are cheap.
+func (svc *Service) cachedNode(handOvers *handOverWatch) func() web.Node {
+	type cached struct {
 		at  time.Time
 		now web.Node
 	}
-	var last atomic.Pointer[kept]
+	var last atomic.Pointer[cached]
 	return func() web.Node {
-		if k := last.Load(); k != nil && time.Since(k.at) < lookKept {
+		if k := last.Load(); k != nil && time.Since(k.at) < nodeCacheTTL {
 			return k.now
 		}
-		now := svc.outward(handOvers.recent())
-		last.Store(&kept{time.Now(), now})
+		now := svc.publicNode(handOvers.recent())
+		last.Store(&cached{time.Now(), now})
 		return now
 	}
 }
 
-// outward returns this node as load balancers see it.
-func (svc *Service) outward(repointing bool) web.Node {
+// publicNode returns this node as load balancers see it.
+func (svc *Service) publicNode(repointing bool) web.Node {
 	out := web.Node{Role: web.RoleNone}
 	if n := svc.Node(); svc.Config.Witness {
 		out.Role = web.RoleWitness
@@ -153,11 +153,11 @@ func (svc *Service) outward(repointing bool) web.Node {
 	return out
 }
 
-// dataNode describes a node with a mysqld. open says that its server has been opened for writes and
-// not been closed since, which a report may show later. repointing says that a switchover has just ended.
+// dataNode describes a node with a mysqld. open is true if the server is open for writes, which a report
+// shows only later. repointing is true if a switchover has just ended.
 //
-// Balancers end the sessions of a server that they take out, so a switchover changes nothing here
-// while it can still be given up.
+// Load balancers close the sessions of a server that they remove, so a switchover changes nothing
+// here while it can still be abandoned.
 func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repointing bool) web.Node {
 	out := web.Node{Role: web.RoleNone, Running: r.Mysqld == raftfsm.MysqldRunning, LagLimit: s.Policy.MaxAckerLag}
 	m, member := s.Member(id)
@@ -186,7 +186,7 @@ func handsOver(s *raftfsm.State) bool {
 // repointTime is how long ackers have to connect to the primary after a switchover, whatever its outcome.
 const repointTime = 3 * time.Second
 
-// handOverWatch notes when a switchover ends, by this host's clock.
+// handOverWatch records when a switchover ends, by this host's clock.
 type handOverWatch struct {
 	underWay atomic.Bool
 	ended    atomic.Pointer[time.Time]
@@ -206,7 +206,7 @@ func (w *handOverWatch) run(ctx context.Context, watch func() (raftfsm.State, <-
 	}
 }
 
-// recent reports whether one is under way, or has ended within repointTime.
+// recent reports whether a switchover is in progress, or ended within repointTime.
 func (w *handOverWatch) recent() bool {
 	if w.underWay.Load() {
 		return true

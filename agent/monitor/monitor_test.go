@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// A switchover that may yet be given up takes no server out of a balancer.
+// A switchover that can still be abandoned removes no server from a load balancer.
 func TestBalancersDuringASwitchover(t *testing.T) {
 	switchover := &raftfsm.Request{Kind: raftfsm.RequestSwitchover, Target: "b", Chain: []raftfsm.NodeID{"c"}}
 	for _, c := range []struct {
