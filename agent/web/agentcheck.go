@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// sendBound is how long HAProxy's agent-send is waited for: it comes with the connection.
-	sendBound = 50 * time.Millisecond
-	maxSend   = 64
+	// sendTimeout is how long to wait for HAProxy's agent-send, which is sent right after connecting.
+	sendTimeout = 50 * time.Millisecond
+	maxSend     = 64
 )
 
 // ServeChecks answers HAProxy's agent-check at l until ctx ends: "up" if this node is the primary,
@@ -24,20 +24,20 @@ const (
 func (s *Server) ServeChecks(ctx context.Context, l net.Listener) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
-	crowd := wire.ConnLimiter{Max: maxConns}
+	limiter := wire.ConnLimiter{Max: maxConns}
 	for {
 		c, err := l.Accept()
 		if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			return nil
 		}
-		if err != nil { // too many open files, say
+		if err != nil { // for example, too many open files
 			s.cfg.Log.Debug("agent-check", "err", err)
-			time.Sleep(sendBound)
+			time.Sleep(sendTimeout)
 			continue
 		}
-		crowd.Add(c)
+		limiter.Add(c)
 		go func() {
-			defer crowd.Remove(c)
+			defer limiter.Remove(c)
 			defer c.Close()
 			s.check(c)
 		}()
@@ -45,9 +45,9 @@ func (s *Server) ServeChecks(ctx context.Context, l net.Listener) error {
 }
 
 func (s *Server) check(c net.Conn) {
-	_ = c.SetDeadline(time.Now().Add(sendBound))
-	asked, _ := bufio.NewReader(io.LimitReader(c, maxSend)).ReadString('\n') // nothing asks for the primary
-	_ = c.SetDeadline(time.Now().Add(headerBound))
+	_ = c.SetDeadline(time.Now().Add(sendTimeout))
+	asked, _ := bufio.NewReader(io.LimitReader(c, maxSend)).ReadString('\n') // an empty request means primary
+	_ = c.SetDeadline(time.Now().Add(headerTimeout))
 	_, _ = fmt.Fprintln(c, s.answer(asked))
 }
 
@@ -61,9 +61,9 @@ func (s *Server) answer(asked string) string {
 		limit = ""
 	}
 	lag, err := Lag(limit)
-	good, known := questions[what]
+	good, known := checks[what]
 	if !known {
-		err = fmt.Errorf("ask for primary, replica or ready, and not for %q", what)
+		err = fmt.Errorf("unknown check %q: use primary, replica or ready", what)
 	}
 	switch {
 	case err != nil:
@@ -71,5 +71,5 @@ func (s *Server) answer(asked string) string {
 	case good(s.cfg.Look(), lag):
 		return "up"
 	}
-	return "down #it is no " + what // HAProxy splits at blanks, and does not know a word like "down#it"
+	return "down #not " + what // HAProxy splits at spaces, so "down" needs one after it
 }

@@ -21,7 +21,7 @@ import (
 	"time"
 )
 
-// proxied is an agent, and a server in the place of its mysqld that greets with its name.
+// proxied is an agent with a fake mysqld that greets clients with its name.
 type proxied struct {
 	node      atomic.Pointer[Node]
 	stopAgent context.CancelFunc

@@ -15,10 +15,10 @@ import (
 // listener limits the number of open connections, and lets one port serve both HTTP and HTTPS.
 type listener struct {
 	net.Listener
-	tls   *tls.Config // nil: plain HTTP only
-	crowd *wire.ConnLimiter
-	ready chan net.Conn
-	ended chan struct{}
+	tls     *tls.Config // nil: plain HTTP only
+	limiter *wire.ConnLimiter
+	ready   chan net.Conn
+	ended   chan struct{}
 }
 
 // peekedConn is a connection whose first bytes are in a buffer.
@@ -46,10 +46,10 @@ func (l *listener) run(ctx context.Context) {
 			continue
 		}
 		peeked := &peekedConn{c, bufio.NewReader(c)}
-		l.crowd.Add(peeked)
+		l.limiter.Add(peeked)
 		pending.Go(func() {
 			if !l.handOver(ctx, peeked) {
-				l.crowd.Remove(peeked)
+				l.limiter.Remove(peeked)
 				_ = c.Close()
 			}
 		})
@@ -74,7 +74,7 @@ const tlsHandshake = 0x16
 func (l *listener) handOver(ctx context.Context, c *peekedConn) bool {
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	defer stop()
-	_ = c.SetDeadline(time.Now().Add(idleBound))
+	_ = c.SetDeadline(time.Now().Add(idleTimeout))
 	first, err := c.in.Peek(1)
 	if err != nil {
 		return false

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The roles of a node, for balancers.
+// The roles of a node, as reported to load balancers.
 const (
 	RolePrimary = "primary"
 	RoleReplica = "replica"
@@ -19,9 +19,9 @@ const (
 type Node struct {
 	Name string
 	Role string
-	// Running: mysqld answers.
+	// Running is true if mysqld responds.
 	Running bool
-	// Replicates: its source is the primary, and both threads run.
+	// Replicates is true if the source is the primary and both replication threads are running.
 	Replicates bool
 	Lag        time.Duration
 	// LagLimit is the maximum replica lag for checks that specify none.
@@ -54,8 +54,7 @@ func (n Node) MarshalJSON() ([]byte, error) {
 // Primary reports whether the node accepts writes.
 func (n Node) Primary() bool { return n.Role == RolePrimary && n.Running }
 
-// Replica says that it may serve readers who take rows that are as old as that; 0: as the
-// cluster's policy says.
+// Replica reports whether the node can serve reads with at most the given lag; 0 means LagLimit.
 func (n Node) Replica(lag time.Duration) bool {
 	if lag == 0 {
 		lag = n.LagLimit
@@ -63,8 +62,8 @@ func (n Node) Replica(lag time.Duration) bool {
 	return n.Role == RoleReplica && n.Running && n.Replicates && !n.Away && n.Lag <= lag
 }
 
-// questions are what balancers ask, over HTTP or by agent-check.
-var questions = map[string]func(n Node, lag time.Duration) bool{
+// checks are the health checks for load balancers, over HTTP or agent-check.
+var checks = map[string]func(n Node, lag time.Duration) bool{
 	"primary": func(n Node, _ time.Duration) bool { return n.Primary() },
 	"replica": Node.Replica,
 	"ready":   func(n Node, lag time.Duration) bool { return n.Primary() || n.Replica(lag) },
@@ -83,7 +82,7 @@ func Lag(text string) (time.Duration, error) {
 	}
 	lag, err := time.ParseDuration(text)
 	if err != nil || lag < 0 {
-		return 0, fmt.Errorf("lag %q is no time: use one like 5s", text)
+		return 0, fmt.Errorf("invalid lag %q: use a duration such as 5s", text)
 	}
 	return lag, nil
 }

@@ -15,8 +15,8 @@ var page embed.FS
 // pageParts are what index.html loads.
 var pageParts = []string{"page.css", "page.js", "words.js", "patch.js", "icon.svg"}
 
-// pagePolicy lets the page load its own files and ask its own agent, and do nothing else. No text
-// becomes markup.
+// pagePolicy allows the page only to load its own files and query its own agent. It also forbids
+// inserting text as markup.
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
@@ -26,10 +26,10 @@ func pageFile(name string) http.HandlerFunc {
 		h.Set("Content-Security-Policy", pagePolicy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
-		h.Set("Cache-Control", "no-store") // after an upgrade all parts are of one release
+		h.Set("Cache-Control", "no-store") // after an upgrade all files must come from the same release
 		http.ServeFileFS(w, r, page, "page/"+name)
 	}
 }
 
-// small wraps a handler to compress responses for clients that accept it.
-func small(next http.Handler) http.Handler { return gzhttp.GzipHandler(next) }
+// compressed wraps a handler to compress responses for clients that accept it.
+func compressed(next http.Handler) http.Handler { return gzhttp.GzipHandler(next) }

@@ -21,7 +21,7 @@ func ask(h http.Handler, method, path string, change func(*http.Request)) *httpt
 	return w
 }
 
-// The page comes whole to who has the credential, and may load nothing but its own parts.
+// A client with the token gets the whole page, which may load only its own files.
 func TestPage(t *testing.T) {
 	h := serverOf(primary, "t0ken").Handler()
 	w := ask(h, http.MethodGet, "/", nil)
@@ -46,7 +46,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// Who may not see the page is told why in words that a person understands.
+// A rejected client gets a readable reason.
 func TestPageRefused(t *testing.T) {
 	for _, c := range []struct {
 		name, token, method, path string
@@ -55,7 +55,7 @@ func TestPageRefused(t *testing.T) {
 		text                      string
 	}{
 		{"no token is configured", "", "GET", "/", nil, 403, "set http.token_file"},
-		{"the browser is to ask for it", "t0ken", "GET", "/", func(r *http.Request) { r.Header.Del("Authorization") }, 401, "give the token"},
+		{"the browser is to ask for it", "t0ken", "GET", "/", func(r *http.Request) { r.Header.Del("Authorization") }, 401, "send the token"},
 		{"in the clear", "t0ken", "GET", "/", func(r *http.Request) { r.RemoteAddr = "192.0.2.7:5" }, 403, "http.certificate"},
 		{"it changes nothing", "t0ken", "POST", "/", nil, 405, ""},
 		{"no list of files", "t0ken", "GET", "/page/", nil, 404, ""},
@@ -72,7 +72,7 @@ func TestPageRefused(t *testing.T) {
 	}
 }
 
-// An SSH tunnel ends on the host, at whatever address the agent listens.
+// An SSH tunnel counts as local, whichever address the agent listens on.
 func TestFromHere(t *testing.T) {
 	for from, want := range map[string]int{"10.0.0.1:5": 200, "[::ffff:10.0.0.1]:5": 200, "127.0.0.1:5": 200, "10.0.0.2:5": 403, "": 403} {
 		w := ask(serverOf(primary, "t0ken").Handler(), "GET", "/v1/status", func(r *http.Request) {
@@ -85,7 +85,7 @@ func TestFromHere(t *testing.T) {
 	}
 }
 
-// A page that asks each second gets what it has already in a few bytes.
+// Unchanged documents cost a polling page only a few bytes.
 func TestUnchanged(t *testing.T) {
 	h := serverOf(primary, "t0ken").Handler()
 	first := ask(h, "GET", "/v1/events", nil)

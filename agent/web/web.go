@@ -25,25 +25,25 @@ import (
 )
 
 const (
-	// A client that is slower than that is no balancer.
-	headerBound = 2 * time.Second
-	idleBound   = 30 * time.Second
-	writeBound  = 5 * time.Second
-	maxHeader   = 16 << 10
+	// The timeouts are short, because load balancers are fast clients.
+	headerTimeout = 2 * time.Second
+	idleTimeout   = 30 * time.Second
+	writeTimeout  = 5 * time.Second
+	maxHeader     = 16 << 10
 	// maxConns limits open connections. At the limit, the client with the most connections loses one.
 	maxConns = 512
 )
 
-// Config says what is served, and to whom.
+// Config configures a [Server].
 type Config struct {
 	// Token protects everything except health checks. If it is empty, those endpoints are disabled.
 	Token string
-	// TLS adds HTTPS on the same port; it may be nil. Plain HTTP is always answered, so that a
-	// certificate does not break a balancer's checks, but takes the credential from this host only.
+	// TLS, if not nil, adds HTTPS on the same port. Plain HTTP is always served, so that a certificate
+	// does not break health checks, but accepts the token only from this host.
 	TLS *tls.Config
 	// Look returns this node's state from memory, without blocking.
 	Look func() Node
-	// Status is the cluster's, which may take a moment.
+	// Status returns the cluster's status. It may block briefly.
 	Status func(ctx context.Context) (api.Status, error)
 	Events func() api.Events
 	// Metrics answers Prometheus.
@@ -54,50 +54,50 @@ type Config struct {
 // Server serves the health checks, metrics and status page.
 type Server struct {
 	cfg    Config
-	status recent
+	status statusCache
 }
 
 // New returns a Server.
 func New(c Config) *Server {
-	return &Server{cfg: c, status: recent{ask: c.Status}}
+	return &Server{cfg: c, status: statusCache{fetch: c.Status}}
 }
 
 // Serve answers at l until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	crowd := wire.ConnLimiter{Max: maxConns}
-	front := &listener{Listener: l, tls: s.cfg.TLS, crowd: &crowd, ready: make(chan net.Conn), ended: make(chan struct{})}
+	limiter := wire.ConnLimiter{Max: maxConns}
+	front := &listener{Listener: l, tls: s.cfg.TLS, limiter: &limiter, ready: make(chan net.Conn), ended: make(chan struct{})}
 	var accepting sync.WaitGroup
 	defer accepting.Wait() // h.Serve closes l when it returns
 	accepting.Go(func() { front.run(ctx) })
 	h := &http.Server{
-		Handler: s.Handler(), ReadHeaderTimeout: headerBound, ReadTimeout: headerBound, WriteTimeout: writeBound,
-		IdleTimeout: idleBound, MaxHeaderBytes: maxHeader, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
+		Handler: s.Handler(), ReadHeaderTimeout: headerTimeout, ReadTimeout: headerTimeout, WriteTimeout: writeTimeout,
+		IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 		ConnState: func(c net.Conn, state http.ConnState) {
 			if secure, ok := c.(*tls.Conn); ok {
 				c = secure.NetConn()
 			}
 			if state == http.StateClosed || state == http.StateHijacked {
-				crowd.Remove(c)
+				limiter.Remove(c)
 			}
 		},
 	}
 	stop := context.AfterFunc(ctx, func() { _ = h.Close() })
 	defer stop()
 	if err := h.Serve(front); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("answer balancers: %w", err)
+		return fmt.Errorf("serve HTTP: %w", err)
 	}
 	return nil
 }
 
-// Handler has all paths.
+// Handler returns the handler for all routes.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	for what, good := range questions {
+	for what, good := range checks {
 		mux.HandleFunc("/"+what, s.health(good))
 	}
 	mux.HandleFunc("/health", s.health(func(n Node, _ time.Duration) bool { return n.Healthy() }))
-	mux.Handle("GET /v1/status", small(s.known(s.tellStatus)))
-	mux.Handle("GET /v1/events", small(s.known(func(http.Header, *http.Request) (any, error) {
+	mux.Handle("GET /v1/status", compressed(s.serveJSON(s.currentStatus)))
+	mux.Handle("GET /v1/events", compressed(s.serveJSON(func(http.Header, *http.Request) (any, error) {
 		all := s.cfg.Events()
 		all.Events = slices.Clone(all.Events)
 		for i, e := range all.Events {
@@ -105,15 +105,15 @@ func (s *Server) Handler() http.Handler {
 		}
 		return all, nil
 	})))
-	mux.HandleFunc("GET /metrics", s.trusted(s.cfg.Metrics.ServeHTTP))
-	mux.Handle("GET /{$}", small(s.trusted(pageFile("index.html"))))
+	mux.HandleFunc("GET /metrics", s.requireToken(s.cfg.Metrics.ServeHTTP))
+	mux.Handle("GET /{$}", compressed(s.requireToken(pageFile("index.html"))))
 	for _, name := range pageParts {
-		mux.Handle("GET /page/"+name, small(s.trusted(pageFile(name))))
+		mux.Handle("GET /page/"+name, compressed(s.requireToken(pageFile(name))))
 	}
 	return mux
 }
 
-// health answers by the status code, as balancers want it.
+// health serves a health check. Load balancers read the result from the status code.
 func (s *Server) health(good func(Node, time.Duration) bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
@@ -142,8 +142,8 @@ func (s *Server) health(good func(Node, time.Duration) bool) http.HandlerFunc {
 	}
 }
 
-// trusted wraps a handler to require the token.
-func (s *Server) trusted(next http.HandlerFunc) http.HandlerFunc {
+// requireToken wraps a handler to require the token.
+func (s *Server) requireToken(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if code, why := s.refuse(r); code != 0 {
 			if code == http.StatusUnauthorized {
@@ -156,16 +156,16 @@ func (s *Server) trusted(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// tellStatus returns the status with its age, because the cluster may be unreachable for a while.
-func (s *Server) tellStatus(h http.Header, r *http.Request) (any, error) {
+// currentStatus returns the status with its age, because the cluster may be unreachable for a while.
+func (s *Server) currentStatus(h http.Header, r *http.Request) (any, error) {
 	st, at, err := s.status.get(r.Context())
 	h.Set("Age", strconv.Itoa(int(time.Since(at).Seconds())))
 	return st, err
 }
 
-// known serves a JSON document to authenticated clients, with ETag support.
-func (s *Server) known(answer func(http.Header, *http.Request) (any, error)) http.HandlerFunc {
-	return s.trusted(func(w http.ResponseWriter, r *http.Request) {
+// serveJSON serves a JSON document to authenticated clients, with ETag support.
+func (s *Server) serveJSON(answer func(http.Header, *http.Request) (any, error)) http.HandlerFunc {
+	return s.requireToken(func(w http.ResponseWriter, r *http.Request) {
 		out, err := answer(w.Header(), r)
 		var text bytes.Buffer
 		if err == nil {
@@ -185,23 +185,23 @@ func (s *Server) known(answer func(http.Header, *http.Request) (any, error)) htt
 // refuse returns the HTTP status and reason for rejecting a request, or 0 to allow it.
 func (s *Server) refuse(r *http.Request) (code int, why string) {
 	if s.cfg.Token == "" {
-		return http.StatusForbidden, "no credential is configured for this: set http.token_file"
+		return http.StatusForbidden, "no token is configured: set http.token_file"
 	}
 	if r.TLS == nil && !fromHere(r) {
-		return http.StatusForbidden, "the credential may not cross a network in the clear: use HTTPS (set http.certificate and http.key), or ask from this host"
+		return http.StatusForbidden, "the token must not be sent unencrypted over a network: use HTTPS (set http.certificate and http.key), or connect from this host"
 	}
 	given, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !bearer {
 		_, given, _ = r.BasicAuth()
 	}
 	if subtle.ConstantTimeCompare([]byte(given), []byte(s.cfg.Token)) != 1 {
-		return http.StatusUnauthorized, "give the token in http.token_file, as a bearer token or as the password of any user"
+		return http.StatusUnauthorized, "send the token from http.token_file as a bearer token or as the password of any user"
 	}
 	return 0, ""
 }
 
-// fromHere says that the client is on this host. It may have come to an address of the network: then
-// that is its own as well.
+// fromHere reports whether the client is on this host: its address is a loopback address, or the
+// address that it connected to.
 func fromHere(r *http.Request) bool {
 	client, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
@@ -211,54 +211,54 @@ func fromHere(r *http.Request) bool {
 	return client.Addr().Unmap().IsLoopback() || at != nil && client.Addr().Unmap() == at.AddrPort().Addr().Unmap()
 }
 
-// recent caches a result briefly, so that many requests cost as much as one.
-type recent struct {
-	ask func(ctx context.Context) (api.Status, error)
+// statusCache caches a result briefly, so that many requests cost as much as one.
+type statusCache struct {
+	fetch func(ctx context.Context) (api.Status, error)
 
-	mu    sync.Mutex
-	at    time.Time
-	now   api.Status
-	err   error
-	doing chan struct{} // closed when the next one is there; nil: nobody asks
+	mu      sync.Mutex
+	at      time.Time
+	now     api.Status
+	err     error
+	pending chan struct{} // closed when the running request ends; nil if there is none
 }
 
 const (
-	// keptFor is how old an answer may be, and patience how long a newer one is waited for
-	// where there is an older one.
-	keptFor  = time.Second
-	patience = 50 * time.Millisecond
-	askBound = 5 * time.Second
+	// cacheTTL is how long a result is reused. refreshWait is how long a caller waits for a newer
+	// result if an older one exists.
+	cacheTTL      = time.Second
+	refreshWait   = 50 * time.Millisecond
+	statusTimeout = 5 * time.Second
 )
 
 // get returns the newest result and the time it arrived.
-func (c *recent) get(ctx context.Context) (api.Status, time.Time, error) {
+func (c *statusCache) get(ctx context.Context) (api.Status, time.Time, error) {
 	c.mu.Lock()
-	if time.Since(c.at) < keptFor {
+	if time.Since(c.at) < cacheTTL {
 		defer c.mu.Unlock()
 		return c.now, c.at, c.err
 	}
-	if c.doing == nil {
-		doing := make(chan struct{})
-		c.doing = doing
+	if c.pending == nil {
+		pending := make(chan struct{})
+		c.pending = pending
 		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), askBound)
+			ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 			defer cancel()
-			now, err := c.ask(ctx)
+			now, err := c.fetch(ctx)
 			c.mu.Lock()
-			c.now, c.err, c.at, c.doing = now, err, time.Now(), nil
+			c.now, c.err, c.at, c.pending = now, err, time.Now(), nil
 			c.mu.Unlock()
-			close(doing)
+			close(pending)
 		}()
 	}
-	doing, old := c.doing, !c.at.IsZero()
+	pending, old := c.pending, !c.at.IsZero()
 	c.mu.Unlock()
 	if old {
-		limited, cancel := context.WithTimeout(ctx, patience)
+		limited, cancel := context.WithTimeout(ctx, refreshWait)
 		defer cancel()
 		ctx = limited
 	}
 	select {
-	case <-doing:
+	case <-pending:
 	case <-ctx.Done():
 	}
 	c.mu.Lock()

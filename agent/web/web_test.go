@@ -60,7 +60,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-func TestBadQuestions(t *testing.T) {
+func TestBadRequests(t *testing.T) {
 	h := serverOf(primary, "").Handler()
 	for question, want := range map[string]int{
 		"POST /primary": 405, "GET /replica?lag=10MB": 400, "GET /replica?lag=-1s": 400, "GET /replica?lag=2.5": 503, "GET /nothing": 404, "POST /v1/status": 405,
@@ -101,7 +101,7 @@ func TestCredential(t *testing.T) {
 	}
 }
 
-// serving runs do on a port of this machine's own until the test ends.
+// serving runs do on a local port until the test ends.
 func serving(t *testing.T, do func(context.Context, net.Listener) error) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -125,7 +125,7 @@ func TestAgentCheck(t *testing.T) {
 		n          Node
 		send, want string
 	}{
-		{primary, "", "up"}, {replica, "", "down #it is no primary"}, {replica, "replica\n", "up"}, {replica, "replica 1s\n", "down #it is no replica"},
+		{primary, "", "up"}, {replica, "", "down #not primary"}, {replica, "replica\n", "up"}, {replica, "replica 1s\n", "down #not replica"},
 		{replica, "replica lag=5s\n", "up"}, {primary, "ready\n", "up"}, {primary, "master\n", "down #ask for"}, {replica, strings.Repeat("x", 1000), "down #ask for"},
 	} {
 		addr := serving(t, serverOf(c.n, "").ServeChecks)
@@ -143,7 +143,7 @@ func TestAgentCheck(t *testing.T) {
 	}
 }
 
-// Whoever connects and says nothing, in any number, does not keep a balancer out.
+// Idle connections, however many, do not lock out a load balancer.
 func TestSilentClients(t *testing.T) {
 	addr := serving(t, serverOf(primary, "").Serve)
 	var silent []net.Conn
@@ -157,7 +157,7 @@ func TestSilentClients(t *testing.T) {
 	}
 	// The server has accepted them all when it has closed the older half, long before they are idle.
 	last := silent[maxConns-1]
-	_ = last.SetDeadline(time.Now().Add(idleBound / 3))
+	_ = last.SetDeadline(time.Now().Add(idleTimeout / 3))
 	if _, err := last.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Fatalf("the oldest connections are not closed: %v", err)
 	}
@@ -172,12 +172,11 @@ func TestSilentClients(t *testing.T) {
 	}
 }
 
-// A cluster that does not answer is asked once at a time, and nobody waits for it who can be told
-// something older.
-func TestRecent(t *testing.T) {
+// A slow cluster gets one status request at a time, and callers get a cached result instead of waiting.
+func TestStatusCache(t *testing.T) {
 	var asked atomic.Int32
 	hangs := make(chan struct{})
-	c := recent{ask: func(ctx context.Context) (api.Status, error) {
+	c := statusCache{fetch: func(ctx context.Context) (api.Status, error) {
 		if asked.Add(1) > 1 {
 			select {
 			case <-hangs:
@@ -190,7 +189,7 @@ func TestRecent(t *testing.T) {
 		t.Fatalf("%+v, %v", st, err)
 	}
 	c.mu.Lock()
-	c.at = c.at.Add(-2 * keptFor)
+	c.at = c.at.Add(-2 * cacheTTL)
 	c.mu.Unlock()
 	for range 3 {
 		began := time.Now()
@@ -212,8 +211,8 @@ func BenchmarkHealth(b *testing.B) {
 	}
 }
 
-// Questions come in parts, and one after the other without waiting; long ones are answered, too.
-func TestQuestionsInParts(t *testing.T) {
+// Requests may be fragmented, pipelined or long.
+func TestFragmentedRequests(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

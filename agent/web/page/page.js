@@ -1,84 +1,84 @@
-// Asks the agent again and again, and shows what it answers. It changes nothing but this page.
+// Polls the agent and renders its responses. The page is read-only.
 
 import { attribute, copy, list, prose, show, text } from "./patch.js";
 import * as words from "./words.js";
 
-const PERIOD = 1000;         // between an answer and the next question
-const SELDOM = 10e3;         // the same while nobody looks, or the agent refuses
-const PATIENCE = 10e3;       // a question that takes longer is asked anew
-const SILENCE = 4000;        // without an answer for that long, the page says so
+const PERIOD = 1000;         // delay between a response and the next request
+const SLOW_PERIOD = 10e3;         // the delay while the page is hidden or access is denied
+const TIMEOUT = 10e3;       // a slower request is aborted and retried
+const SILENCE = 4000;        // time without a response before the page reports it
 const LATEST = 5;            // changes of the primary that are always shown
 
-// A page that was opened with a password in its address may not ask by a relative one.
+// If the page's URL contains a password, browsers reject requests with relative URLs.
 const here = location.origin + location.pathname.replace(/[^/]*$/, "");
 
 const $ = id => document.getElementById(id);
-const kept = { "v1/status": {}, "v1/events": {} }; // path → its last answer, and the tag of that
-let answered = Date.now(), aged = 0, skew = 0;      // when that came, how old it was, the agent's clock
+const cache = { "v1/status": {}, "v1/events": {} }; // path → last response and its ETag
+let respondedAt = Date.now(), aged = 0, skew = 0;      // time and age of the last response; offset of the agent's clock
 let trouble = "", refused = false;
-let stop = new AbortController(), wake = () => {}, asked = 0, hurried = false;
+let stop = new AbortController(), wake = () => {}, requestedAt = 0, repoll = false;
 
 async function get(path) {
-  const last = kept[path];
+  const last = cache[path];
   const r = await fetch(here + path, { signal: stop.signal, cache: "no-store", headers: last.tag ? { "If-None-Match": last.tag } : {} });
   if (r.status !== 304) {
     if (!r.ok) throw Object.assign(new Error((await r.text()).trim() || r.statusText), { status: r.status });
-    kept[path] = { tag: r.headers.get("ETag"), document: await r.json() };
+    cache[path] = { tag: r.headers.get("ETag"), document: await r.json() };
   }
   return r.headers;
 }
 
-async function ask() {
-  [stop, asked, hurried] = [new AbortController(), Date.now(), false];
-  const bound = setTimeout(() => stop.abort(), PATIENCE);
+async function poll() {
+  [stop, requestedAt, repoll] = [new AbortController(), Date.now(), false];
+  const timer = setTimeout(() => stop.abort(), TIMEOUT);
   try {
     const [headers] = await Promise.all([get("v1/status"), get("v1/events")]);
-    answered = Date.now();
+    respondedAt = Date.now();
     aged = 1000 * (headers.get("Age") || 0);
-    skew = Date.parse(headers.get("Date")) - answered || 0;
-    if (Math.abs(skew) < 2000) skew = 0; // it has no more than seconds
+    skew = Date.parse(headers.get("Date")) - respondedAt || 0;
+    if (Math.abs(skew) < 2000) skew = 0; // the Date header has whole seconds only
     [trouble, refused] = ["", false];
   } catch (err) {
     refused = err.status === 401 || err.status === 403;
-    if (!hurried) trouble = err.status ? err.message : "it may be restarting, or its host or the network is down";
-    stop.abort(); // the other question, too
+    if (!repoll) trouble = err.status ? err.message : "it may be restarting, or its host or the network is down";
+    stop.abort(); // cancel the other request too
   } finally {
-    clearTimeout(bound);
+    clearTimeout(timer);
   }
 }
 
-// One question follows the other, so a slow agent is never asked twice at a time.
+// Polls are sequential, so they never pile up on a slow agent.
 async function run() {
   for (;;) {
-    await ask();
+    await poll();
     draw();
-    if (hurried) continue;
+    if (repoll) continue;
     await new Promise(go => {
       wake = go;
-      setTimeout(go, document.hidden || refused ? SELDOM : PERIOD);
+      setTimeout(go, document.hidden || refused ? SLOW_PERIOD : PERIOD);
     });
   }
 }
 
-// hurry asks at once when somebody looks again, and not over a connection that is gone since.
-function hurry() {
+// pollNow polls when the page is visible or online again, and aborts a request whose connection may be dead.
+function pollNow() {
   if (document.hidden) return;
-  if (Date.now() - asked > SILENCE) {
-    [hurried, trouble] = [true, ""];
+  if (Date.now() - requestedAt > SILENCE) {
+    [repoll, trouble] = [true, ""];
     stop.abort();
   }
   wake();
 }
 
 function draw() {
-  const st = kept["v1/status"].document, seen = kept["v1/events"].document;
-  const silent = Date.now() - answered, now = Date.now() + skew;
+  const st = cache["v1/status"].document, seen = cache["v1/events"].document;
+  const silent = Date.now() - respondedAt, now = Date.now() + skew;
   const lost = !st || !seen || silent > SILENCE;
   const line = lost ? silence(st, seen, silent) : words.headline(st, seen.events, now);
   tone($("headline"), line.tone);
   text($("title"), line.title);
   text($("text"), line.text);
-  text($("age"), st && seen ? (lost ? "What follows is as of " + words.clock(answered - aged) : `Live from ${seen.source}, ${words.span((silent + aged) / 1000)} old`) : "");
+  text($("age"), st && seen ? (lost ? "What follows is as of " + words.clock(respondedAt - aged) : `Live from ${seen.source}, ${words.span((silent + aged) / 1000)} old`) : "");
   document.title = { ok: "✓ ", warn: "! ", bad: "✕ ", lost: "… " }[line.tone] + line.title;
   announce(line, lost ? [] : [st.primary, ...st.issues.filter(i => i.severity !== "info").map(i => i.code + i.node)]);
   if (!st || !seen) return;
@@ -89,22 +89,22 @@ function draw() {
   underway(st);
   servers(st);
   changes(st, seen.events, now);
-  happened(st, seen.events, now);
+  eventList(st, seen.events, now);
   addresses(st);
   text($("source"), `Cluster ${st.cluster || "not formed"}, epoch ${st.epoch}. This page is read-only; to make changes, run ha on a cluster host.`);
 }
 
-// silence is the headline while the agent gives no answer.
+// silence returns the headline for an agent that does not respond.
 function silence(st, seen, silent) {
   const who = seen?.source || "the agent";
-  if (!trouble && Date.now() - asked < SILENCE) return { tone: "lost", title: "Connecting to " + who, text: "" };
+  if (!trouble && Date.now() - requestedAt < SILENCE) return { tone: "lost", title: "Connecting to " + who, text: "" };
   if (refused) return { tone: "lost", title: `${who} refuses to answer`.replace(/^the/, "The"), text: trouble + ". Then reload this page." };
   const others = st && seen ? st.nodes.filter(n => n.name !== seen.source && n.agent === "up").map(n => n.name) : [];
   return { tone: "lost", title: "No answer from " + who,
     text: `For ${words.ago(silent)}: ${trouble || "the request is still pending"}.` + (others.length ? ` Open this page on ${others.join(" or ")}.` : "") };
 }
 
-// announce has a screen reader say a headline that means something else than the last one.
+// announce makes a screen reader read the headline when its meaning changes.
 let said = "";
 function announce(line, about) {
   const key = [line.tone, line.title, ...about].join("\n");
@@ -160,7 +160,7 @@ function servers(st) {
   });
 }
 
-// when says at what time by this device something was, and how long ago.
+// when shows a time by this device's clock, and how long ago it was.
 function when(time, at, now) {
   text(time, `${words.clock(at - skew)}, ${words.ago(now - at)} ago`);
   attribute(time, "datetime", new Date(at).toISOString());
@@ -182,7 +182,7 @@ function changes(st, events, now) {
   list($("earlier").querySelector("ol"), all.slice(LATEST), c => c.key, make, fill);
 }
 
-function happened(st, events, now) {
+function eventList(st, events, now) {
   if (!$("events").open) return; // there may be hundreds
   list($("events").querySelector("ol"), [...events].reverse(), e => e.index, () => copy("event"), (li, e) => {
     when(li.querySelector("time"), e.at, now);
@@ -201,8 +201,8 @@ function addresses(st) {
   });
 }
 
-document.addEventListener("visibilitychange", hurry);
-addEventListener("online", hurry);
+document.addEventListener("visibilitychange", pollNow);
+addEventListener("online", pollNow);
 $("events").addEventListener("toggle", draw);
-setInterval(() => { if (!document.hidden) draw(); }, 1000); // a hidden page asks seldom, and that is no silence
+setInterval(() => { if (!document.hidden) draw(); }, 1000); // a hidden page polls rarely, which must not look like an outage
 run();

@@ -1,8 +1,7 @@
-// Changes only those parts of the document that differ, so that the focus, a selection and what a
-// screen reader reads survive. Data come in as text and never as markup.
+// Updates only the parts of the document that differ, to preserve the focus, the selection and a
+// screen reader's position. Data are inserted as text, never as markup.
 
-// text writes s into an element that has nothing but text. Of a text that stays in part only the
-// rest is replaced.
+// text sets the content of a text-only element, replacing only the part that changed.
 export function text(element, s) {
   if (!element.firstChild) element.append("");
   const node = element.firstChild, old = node.data;
@@ -14,13 +13,13 @@ export function text(element, s) {
   node.replaceData(head, old.length - head - tail, s.slice(head, s.length - tail));
 }
 
-// prose writes s with what stands between backquotes as code.
+// prose sets the content to s, and renders text in backquotes as code.
 export function prose(element, s) {
   const parts = s.split("`").map((part, i) => ({ part, tag: i % 2 ? "code" : "span", key: i }));
   list(element, parts.filter(p => p.part), p => p.tag + p.key, p => document.createElement(p.tag), (e, p) => text(e, p.part));
 }
 
-// attribute sets one; null takes it away.
+// attribute sets an attribute, or removes it if value is null.
 export function attribute(element, name, value) {
   if (element.getAttribute(name) === value) return;
   if (value === null) element.removeAttribute(name);
@@ -29,14 +28,14 @@ export function attribute(element, name, value) {
 
 export function show(element, yes) { if (element.hidden === yes) element.hidden = !yes; }
 
-// list has an element for each item, in their order. An item is known by its key. The element that
-// somebody is at stays where it is, and the others move around it.
+// list keeps one child element per item, in order, matched by key. The element with the focus or
+// selection stays in place, and the others move around it.
 export function list(parent, items, key, make, fill) {
   const old = new Map([...parent.children].map(e => [e.dataset.key, e]));
   const used = new Set();
   const all = items.map(item => {
     let k = String(key(item));
-    while (used.has(k)) k += "+"; // two may have the same
+    while (used.has(k)) k += "+"; // keys may repeat
     used.add(k);
     let e = old.get(k);
     if (e) old.delete(k);
@@ -46,17 +45,17 @@ export function list(parent, items, key, make, fill) {
   });
   for (const e of old.values()) e.remove();
   if (!all.length) return;
-  let fixed = all.findIndex(e => e.parentNode === parent && attended(e));
+  let fixed = all.findIndex(e => e.parentNode === parent && hasFocusOrSelection(e));
   if (fixed < 0) fixed = all.findIndex(e => e.parentNode === parent);
   if (fixed < 0) parent.append(all[fixed = 0]);
   for (let i = fixed - 1; i >= 0; i--) if (all[i].nextSibling !== all[i + 1]) parent.insertBefore(all[i], all[i + 1]);
   for (let i = fixed + 1; i < all.length; i++) if (all[i - 1].nextSibling !== all[i]) parent.insertBefore(all[i], all[i - 1].nextSibling);
 }
 
-function attended(element) {
+function hasFocusOrSelection(element) {
   const chosen = getSelection();
   return element.contains(document.activeElement) || !chosen.isCollapsed && chosen.containsNode(element, true);
 }
 
-// copy makes an element from a template of the page.
+// copy creates an element from a template in the page.
 export function copy(id) { return document.getElementById(id).content.firstElementChild.cloneNode(true); }

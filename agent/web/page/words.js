@@ -1,7 +1,6 @@
-// What the page says, made from what /v1/status and /v1/events answer. Nothing here touches the
-// document.
+// Builds the page's texts from /v1/status and /v1/events. Nothing here touches the document.
 
-const LATELY = 3600e3; // a change of the primary is worth a word in the headline for that long
+const RECENT = 3600e3; // how long the headline mentions a primary change
 
 const found = (st, code) => st.issues.find(i => i.code === code);
 
@@ -15,7 +14,7 @@ const TITLES = {
   unknown: "Unclear whether clients can write",
 };
 
-// headline says whether clients can write, and what is wrong: a tone (ok, warn, bad), a title and a text.
+// headline returns a tone (ok, warn, bad), a title and a text: whether clients can write, and what is wrong.
 export function headline(st, events, now) {
   const said = (tone, title, ...text) => ({ tone, title, text: text.filter(Boolean).map(t => sentence(t, st)).join(" ") });
   const { writes, cause, summary } = st.verdict, title = TITLES[writes];
@@ -28,15 +27,15 @@ export function headline(st, events, now) {
     return said("warn", "Clients can write" + (but && ", but " + but), (!but || more) && (wrong(st) || st.doing), summary);
   }
   const last = changes(events, st)[0];
-  const lately = last && last.from && now - last.at < LATELY && `${last.name} became the primary ${ago(now - last.at)} ago`;
+  const lately = last && last.from && now - last.at < RECENT && `${last.name} became the primary ${ago(now - last.at)} ago`;
   const urgent = st.issues.some(i => i.severity !== "info");
   return said(urgent ? "warn" : "ok", "Clients can write", urgent ? wrong(st) : "nothing is wrong", lately, summary);
 }
 
-// elsewhere is the advice of an agent that reaches no majority. The others may well have one.
+// elsewhere returns advice for an agent without a quorum. The other agents may still have one.
 const elsewhere = st => `if ${either(st.nodes.filter(n => n.agent !== "up").map(n => n.name))} runs, open this page there`;
 
-// trouble is what is wrong with the servers, in few words.
+// trouble briefly describes what is wrong with the servers.
 function trouble(st) {
   const down = st.nodes.filter(n => n.mysqld === "down" && !n.doing || n.role === "witness" && n.agent !== "up").map(n => n.name);
   const copied = underway(st).filter(w => w.to).map(w => w.to);
@@ -51,7 +50,7 @@ function following(st, said) {
     "this cluster only follows that server" + (receives ? `, ${f.lag_seconds.toFixed(1)} s behind` : ""), !receives && wrong(st));
 }
 
-// replacing says why nobody takes writes, for how long, and what comes next.
+// replacing explains why no server accepts writes, for how long, and what happens next.
 function replacing(st, events, now) {
   const none = found(st, "HA-NO-PRIMARY");
   if (st.verdict.blocked) return ["no server can take over by itself", none && "to do: " + none.next];
@@ -62,7 +61,7 @@ function replacing(st, events, now) {
   return [why, next, begun && now - begun.at >= 2000 && `it has taken ${ago(now - begun.at)} so far`];
 }
 
-// wrong sums up the issues; those that are only to be known count where there are no others.
+// wrong summarizes the issues. Informational ones count only if there are no others.
 function wrong(st) {
   const urgent = st.issues.filter(i => i.severity !== "info");
   const all = [...new Set((urgent.length ? urgent : st.issues).map(brief))];
@@ -70,14 +69,14 @@ function wrong(st) {
   return `${all[0]}; ${all[1]}; ${all.length - 2} more below`;
 }
 
-// brief is an issue's text without its details, which stand behind a colon.
+// brief returns an issue's text without the details after the colon.
 function brief(issue) {
   const whose = issue.node && issue.text.startsWith(issue.node + ": ") ? issue.node.length + 2 : 0;
   const end = issue.text.indexOf(": ", whose);
   return end < 0 ? issue.text : issue.text.slice(0, end);
 }
 
-// capital has a text begin with a capital letter, unless that changes a name.
+// capital capitalizes s, unless it starts with a name.
 function capital(s, st) {
   const named = st.nodes.some(n => s.startsWith(n.name)) || /^(mysqld|ha|systemctl)\b/.test(s);
   return named ? s : s.slice(0, 1).toUpperCase() + s.slice(1);
@@ -85,14 +84,14 @@ function capital(s, st) {
 
 export const sentence = (s, st) => capital(s, st) + (/[.!?]$/.test(s) ? "" : ".");
 
-// advice is an issue's next step; links to pages of the manual are of no use here.
+// advice returns an issue's next step without links to the manual, which do not work here.
 export const advice = (issue, st) => capital((issue.next || "").replace(/\[([^\]]+)\]\([^)]*\)/g, "$1"), st);
 
 export const severities = { critical: "Critical", warning: "Warning", info: "Note" };
 const tones = { critical: "bad", warning: "warn", info: "note" };
 export const toneOf = severity => tones[severity] || "warn";
 
-// servers are all nodes, the primary first and then those that do the most for it.
+// servers returns all nodes in order: primary, ackers, other replicas, witnesses.
 export function servers(st) {
   const rank = n => n.role === "primary" || n.role === "receiver" ? 0 : n.acker ? 1 : n.role === "witness" ? 3 : 2;
   return [...st.nodes].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
@@ -105,7 +104,7 @@ export function serverTone(n, st) {
   return n.mysqld === "starting" || n.doing && n.lag_seconds == null && n.role !== "primary" ? "note" : "ok";
 }
 
-// does says what a server does for the cluster, or why it does nothing.
+// does describes what a server is doing for the cluster, or why it is not working.
 export function does(n, st) {
   const silent = n.seen_ms < 0 ? "does not answer" : "silent for " + span(n.seen_ms / 1000);
   if (n.agent !== "up") return n.mysqld === "running" ? `agent ${silent}, mysqld runs` : silent;
@@ -123,12 +122,12 @@ export function does(n, st) {
   return (n.acker ? "replicating, not acknowledging" : "replicating") + late;
 }
 
-// undecided: it is of no use to say who could take over.
+// undecided reports whether takeover estimates are meaningless in this state.
 const undecided = st => st.follows || st.health === "no_quorum" || st.verdict.blocked;
 
 export function takeover(n, st) {
   if (undecided(st) || n.role !== "replica") return "";
-  if (n.takeover_not) return "cannot take over" + (n.agent === "up" && n.mysqld === "running" ? ` (${n.takeover_not})` : ""); // else that is why
+  if (n.takeover_not) return "cannot take over" + (n.agent === "up" && n.mysqld === "running" ? ` (${n.takeover_not})` : ""); // otherwise the reason is already shown
   if (n.takeover_seconds == null) return "";
   if (n.takeover_seconds < 1) return "can take over now";
   return `can take over in ${span(n.takeover_seconds)}` + (n.missing ? ` (${n.missing} transactions to apply)` : "");
@@ -137,7 +136,7 @@ export function takeover(n, st) {
 const joined = word => names => names.length < 2 ? names.join("") : names.slice(0, -1).join(", ") + word + names.at(-1);
 const either = joined(" or "), both = joined(" and ");
 
-// facts are what is known of a server besides: pairs of a word and a value.
+// facts returns further details of a server, as pairs of label and value.
 export function facts(n) {
   return [
     ["MySQL", n.mysql], ["Version", n.version], ["Agent", n.address],
@@ -149,7 +148,7 @@ export function facts(n) {
   ].filter(f => f[1]);
 }
 
-// underway is all that goes on: a text, a detail and how far it is in percent, if that is known.
+// underway returns the running operations: a text, a detail and, if known, the progress in percent.
 export function underway(st) {
   const out = [];
   if (st.request) out.push({ key: "request", text: `A ${st.request.kind}${st.request.target ? " to " + st.request.target : ""} was requested`, detail: st.doing });
@@ -166,7 +165,7 @@ export function underway(st) {
   return out;
 }
 
-// changes are those of the primary, the newest first.
+// changes returns the primary changes, newest first.
 export function changes(events, st) {
   const out = [];
   let from = "", why = "", loss = false;
@@ -181,7 +180,7 @@ export function changes(events, st) {
   return out;
 }
 
-// changed says what a change was.
+// changed describes a primary change.
 export function changed(c) {
   if (!c.from) return { what: `${c.name} became the primary`, why: c.why };
   return { what: c.from === c.name ? `${c.name} became the primary again` : `${c.name} took over from ${c.from}`, why: [outage(c.outage), c.why].filter(Boolean).join(": ") };
@@ -189,7 +188,7 @@ export function changed(c) {
 
 const outage = ms => ms ? `${ms < 1000 ? ms + " ms" : ms < 100e3 ? (ms / 1000).toFixed(1) + " s" : span(ms / 1000)} without writes` : "";
 
-// span is a time in few letters.
+// span formats a duration briefly.
 export function span(seconds) {
   if (seconds < 100) return Math.round(seconds) + " s";
   return seconds < 6000 ? Math.round(seconds / 60) + " min" : seconds < 172800 ? Math.round(seconds / 3600) + " h" : Math.round(seconds / 86400) + " days";
@@ -197,7 +196,7 @@ export function span(seconds) {
 
 export const ago = ms => span(Math.max(ms, 0) / 1000);
 
-// clock is a time of day, with the date if it was on another one.
+// clock formats a time of day, with the date unless it is today.
 export function clock(ms, now = Date.now()) {
   const two = n => String(n).padStart(2, "0"), t = new Date(ms);
   const day = d => [d.getFullYear(), two(d.getMonth() + 1), two(d.getDate())].join("-");
