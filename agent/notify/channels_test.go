@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// secrets are a webhook's: none may stand in an error.
+// secrets are the webhook's secrets, which must not appear in errors.
 const (
 	secretPath = "/services/T0KEN/p4th"
 	secretWord = "b34rer"
@@ -27,7 +27,7 @@ func webhookTo(to string) *Webhook {
 		func() (http.Header, error) { return http.Header{"Authorization": {"Bearer " + secretWord}}, nil })
 }
 
-// post sends the message to a server, and gives what came there.
+// post sends the message to a server and returns what the server received.
 func post(t *testing.T, serve http.HandlerFunc) (got []Message, err error) {
 	t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +50,7 @@ func post(t *testing.T, serve http.HandlerFunc) (got []Message, err error) {
 func TestWebhook(t *testing.T) {
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("a redirect led to another server: %s", r.URL) }))
 	defer elsewhere.Close()
-	stays, until := 0, make(chan struct{})
+	checkRedirect, until := 0, make(chan struct{})
 	defer close(until)
 	for _, c := range []struct {
 		name  string
@@ -70,7 +70,7 @@ func TestWebhook(t *testing.T) {
 		}, 1, "429 Too Many Requests", answerError{after: 30 * time.Second}},
 		{"to another server", func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, elsewhere.URL+"/s3cret", http.StatusTemporaryRedirect)
-		}, 1, "it redirects to " + elsewhere.URL + ", which is not followed", answerError{}},
+		}, 1, "the webhook redirects to " + elsewhere.URL + ", which is not followed", answerError{}},
 		{"on the same server", func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/other" {
 				http.Redirect(w, r, "/other", http.StatusPermanentRedirect)
@@ -82,7 +82,7 @@ func TestWebhook(t *testing.T) {
 			}
 		}, 1, "the redirect would drop the POST body", answerError{}},
 		{"in a circle", func(w http.ResponseWriter, r *http.Request) {
-			stays++
+			checkRedirect++
 			http.Redirect(w, r, "/", http.StatusTemporaryRedirect)
 		}, maxRedirects + 1, "too many redirects", answerError{}},
 		{"the connection breaks", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, 1, "EOF", answerError{}},
@@ -112,8 +112,8 @@ func TestWebhook(t *testing.T) {
 			}
 		})
 	}
-	if stays != maxRedirects+1 {
-		t.Errorf("%d redirects were followed", stays)
+	if checkRedirect != maxRedirects+1 {
+		t.Errorf("%d redirects were followed", checkRedirect)
 	}
 }
 

@@ -35,9 +35,9 @@ func TestRowValuesAreNotSent(t *testing.T) {
 		"Default database: 'app'. Query: 'INSERT INTO t VALUES (''secret'')": "Default database: 'app'. Query: '…'",
 		"n2 is silent": "n2 is silent",
 	} {
-		w, b, now := Watch{From: api.Warning}, Book{}, time.Now()
-		w.Look(now, []api.Issue{{Code: "HA-NOT-REPLICATING", Severity: api.Warning, Text: text}}, &b)
-		w.Tell(now, &b, "n1")
+		w, b, now := Watch{From: api.Warning}, Outbox{}, time.Now()
+		w.Poll(now, []api.Issue{{Code: "HA-NOT-REPLICATING", Severity: api.Warning, Text: text}}, &b)
+		w.Queue(now, &b, "n1")
 		stored, _ := json.Marshal(b)
 		if len(b.Waiting) != 1 || b.Waiting[0].What != want || strings.Contains(string(stored), "secret") {
 			t.Errorf("%q: %s", text, stored)

@@ -10,15 +10,14 @@ import (
 	"ha/internal/program"
 )
 
-// Command runs a program for each message. It gets the message on its standard input and in its
-// environment.
+// Command runs a program for each message, passing the message on standard input and in the environment.
 type Command []string
 
-// Name is the key of the configuration.
+// Name returns the channel's configuration key.
 func (Command) Name() string { return "command" }
 
-// maxSaid is how many bytes of output or response an error includes.
-const maxSaid = 200
+// maxOutput is how many bytes of output or response an error includes.
+const maxOutput = 200
 
 // Send runs the command and kills it when ctx ends.
 func (c Command) Send(ctx context.Context, m Message) error {
@@ -26,17 +25,17 @@ func (c Command) Send(ctx context.Context, m Message) error {
 	if err != nil {
 		return err
 	}
-	said, err := program.Run(ctx, c, m.env(), bytes.NewReader(text), maxSaid)
+	output, err := program.Run(ctx, c, m.env(), bytes.NewReader(text), maxOutput)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = errors.New("killed after the timeout (notify.timeout)")
 	}
-	if said = oneLine(said, maxSaid); err != nil && said != "" {
-		return fmt.Errorf("%w: %s", err, said)
+	if output = oneLine(output, maxOutput); err != nil && output != "" {
+		return fmt.Errorf("%w: %s", err, output)
 	}
 	return err
 }
 
-// document is the message in JSON.
+// document returns the message as JSON.
 func (m *Message) document() ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)

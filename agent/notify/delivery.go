@@ -7,16 +7,16 @@ import (
 
 // Delivery is the state machine that delivers messages through one channel, in order. It does no I/O.
 //
-// A message is claimed in the Book before sending and marked done afterwards, so it is sent twice only
+// A message is claimed in the Outbox before sending and marked done afterwards, so it is sent twice only
 // if the sending agent dies before recording the result.
 type Delivery struct {
-	Way  string
-	Self string // id of the agent
-	// Patience is how long another agent's claim on a message is respected.
-	Patience time.Duration
+	Channel string
+	Self    string // id of the agent
+	// ClaimTimeout is how long another agent's claim on a message is respected.
+	ClaimTimeout time.Duration
 
-	born    int64     // of the book
-	arrived uint64    // the last finished message; the Book may lag behind
+	born    int64     // identifies the Outbox
+	arrived uint64    // the last finished message; the Outbox may lag behind
 	at      uint64    // the message last attempted
 	tries   int       // number of attempts for that message
 	until   time.Time // end of the current backoff
@@ -24,23 +24,23 @@ type Delivery struct {
 	since   time.Time // when that claim was first seen
 }
 
-// Step is what a courier does next.
+// Step is the next action of a [Delivery].
 type Step int
 
 // The steps.
 const (
-	Rest Step = iota // there is nothing to do now
-	Take             // claim the message
-	Send
-	Pass // mark the message done
+	StepWait  Step = iota // there is nothing to do now
+	StepClaim             // claim the message
+	StepSend
+	StepFinish // mark the message done
 )
 
 const (
-	// between is the delay between messages: chats accept one per second.
-	between   = time.Second
-	longest   = 5 * time.Minute // pause between two tries
-	giveUp    = time.Hour       // after the message was made
-	maxRefuse = 3               // tries of a message that is refused for what it says
+	// sendInterval is the delay between messages: chats accept one per second.
+	sendInterval  = time.Second
+	maxBackoff    = 5 * time.Minute // maximum delay between attempts
+	maxMessageAge = time.Hour       // counted from when the message was queued
+	maxRejections = 3               // attempts for a message whose content is rejected
 )
 
 // answerError is an error response from a channel, with its effect on retries.
@@ -50,32 +50,32 @@ type answerError struct {
 	after   time.Duration // requested retry delay
 }
 
-// Next returns the next step. turn is true if this agent is responsible for sending.
-func (c *Delivery) Next(now time.Time, b *Book, turn bool) (Step, QueuedMessage) {
+// Next returns the next step. active is true if this agent is responsible for sending.
+func (c *Delivery) Next(now time.Time, b *Outbox, active bool) (Step, QueuedMessage) {
 	if c.born != b.Born {
-		*c = Delivery{Way: c.Way, Self: c.Self, Patience: c.Patience, born: b.Born}
+		*c = Delivery{Channel: c.Channel, Self: c.Self, ClaimTimeout: c.ClaimTimeout, born: b.Born}
 	}
-	l, ok := b.next(c.Way)
-	switch p := b.Ways[c.Way]; {
+	l, ok := b.next(c.Channel)
+	switch p := b.Channels[c.Channel]; {
 	case !ok:
 		c.other = Progress{}
-		return Rest, l
+		return StepWait, l
 	case l.Number <= c.arrived:
-		return Pass, l
-	case !turn || now.Before(c.until):
+		return StepFinish, l
+	case !active || now.Before(c.until):
 		c.other = Progress{}
-		return Rest, l
+		return StepWait, l
 	case p.Taken != l.Number:
-		return Take, l
+		return StepClaim, l
 	case p.By == c.Self:
-		return Send, l
+		return StepSend, l
 	case p != c.other:
 		c.other, c.since = p, now
-		return Rest, l
-	case now.Sub(c.since) < c.Patience:
-		return Rest, l
+		return StepWait, l
+	case now.Sub(c.since) < c.ClaimTimeout:
+		return StepWait, l
 	}
-	return Take, l
+	return StepClaim, l
 }
 
 // Ended records the result of an attempt and reports whether the message was dropped.
@@ -86,11 +86,11 @@ func (c *Delivery) Ended(now time.Time, l QueuedMessage, err error) (givenUp boo
 	c.tries++
 	var answer answerError
 	errors.As(err, &answer)
-	givenUp = err != nil && (now.Sub(time.UnixMilli(l.Made)) > giveUp || answer.refused && c.tries >= maxRefuse)
+	givenUp = err != nil && (now.Sub(time.UnixMilli(l.Made)) > maxMessageAge || answer.refused && c.tries >= maxRejections)
 	if err == nil || givenUp {
-		c.arrived, c.until = l.Number, now.Add(between)
+		c.arrived, c.until = l.Number, now.Add(sendInterval)
 		return givenUp
 	}
-	c.until = now.Add(min(max(between<<min(c.tries-1, 10), answer.after), longest))
+	c.until = now.Add(min(max(sendInterval<<min(c.tries-1, 10), answer.after), maxBackoff))
 	return false
 }

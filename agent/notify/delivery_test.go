@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// letters is a book with so many messages.
-func letters(n int) *Book {
-	var b Book
+// outboxWith returns an Outbox with n messages.
+func outboxWith(n int) *Outbox {
+	var b Outbox
 	b.open(begin, []string{"way", "other"})
 	for i := range n {
 		b.add(begin, Message{Event: Appeared, What: fmt.Sprint("message ", i+1)})
@@ -19,8 +19,8 @@ func letters(n int) *Book {
 	return &b
 }
 
-// The pauses grow up to a bound, and after an hour the next message has its turn.
-func TestPauses(t *testing.T) {
+// The backoff grows to a limit, and after an hour the message is dropped for the next one.
+func TestBackoff(t *testing.T) {
 	no := errors.New("no")
 	for _, c := range []struct {
 		name  string
@@ -34,18 +34,18 @@ func TestPauses(t *testing.T) {
 		{"it does not like the message", answerError{error: no, refused: true}, []time.Duration{1, 2}, 3, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b, now, last := letters(2), begin, begin
-			k := Delivery{Way: "way", Self: "a1", Patience: patience}
+			b, now, last := outboxWith(2), begin, begin
+			k := Delivery{Channel: "way", Self: "a1", ClaimTimeout: patience}
 			var pauses []time.Duration
 			for tries := 0; ; now = now.Add(time.Second) {
 				what, l := k.Next(now, b, true)
-				if what == Rest {
+				if what == StepWait {
 					continue
 				}
-				if what == Pass || l.Number != 1 {
+				if what == StepFinish || l.Number != 1 {
 					t.Fatalf("at %s: step %d of message %d", now.Sub(begin), what, l.Number)
 				}
-				if what == Take && !b.take("way", l.Number, "a1", b.Ways["way"]) {
+				if what == StepClaim && !b.claim("way", l.Number, "a1", b.Channels["way"]) {
 					t.Fatal("not taken")
 				}
 				if tries++; tries > 1 {
@@ -62,33 +62,33 @@ func TestPauses(t *testing.T) {
 			if len(pauses) < len(c.first) || !slices.Equal(pauses[:len(c.first)], c.first) {
 				t.Errorf("pauses %d, want %d", pauses, c.first)
 			}
-			if what, l := k.Next(now, b, false); what != Pass || l.Number != 1 {
+			if what, l := k.Next(now, b, false); what != StepFinish || l.Number != 1 {
 				t.Errorf("then: step %d of message %d", what, l.Number)
 			}
-			b.pass("way", 1)
-			if what, l := k.Next(now.Add(between), b, true); what != Take || l.Number != 2 {
+			b.finish("way", 1)
+			if what, l := k.Next(now.Add(sendInterval), b, true); what != StepClaim || l.Number != 2 {
 				t.Errorf("then: step %d of message %d", what, l.Number)
 			}
 		})
 	}
 }
 
-// Of two agents that want a message at once one gets it.
-func TestTake(t *testing.T) {
-	b := letters(1)
-	was := b.Ways["way"]
-	if !b.take("way", 1, "a1", was) || b.take("way", 1, "a2", was) {
-		t.Errorf("%+v", b.Ways)
+// If two agents claim a message at once, only one gets it.
+func TestClaim(t *testing.T) {
+	b := outboxWith(1)
+	was := b.Channels["way"]
+	if !b.claim("way", 1, "a1", was) || b.claim("way", 1, "a2", was) {
+		t.Errorf("%+v", b.Channels)
 	}
-	if b.take("none", 1, "a1", Progress{}) {
+	if b.claim("none", 1, "a1", Progress{}) {
 		t.Error("there is no such way")
 	}
 }
 
-// A way that is closed does not hold up the other one, and the book stays small.
-func TestClosedWay(t *testing.T) {
-	b := letters(3)
-	b.pass("other", 3)
+// A failing channel does not delay the other, and the Outbox stays small.
+func TestFailingChannel(t *testing.T) {
+	b := outboxWith(3)
+	b.finish("other", 3)
 	if l, ok := b.next("other"); ok {
 		t.Errorf("%+v is told again", l)
 	}
@@ -113,22 +113,22 @@ func TestClosedWay(t *testing.T) {
 	if _, ok := b.next("third"); ok {
 		t.Error("a way that was added begins with what is old")
 	}
-	b.pass("other", b.Last)
+	b.finish("other", b.Last)
 	if len(b.Waiting) > 0 {
 		t.Errorf("%d messages wait for a way that was removed", len(b.Waiting))
 	}
 }
 
-// A book that cannot be read any more is begun anew, and its messages are told.
-func TestAnotherBook(t *testing.T) {
-	b := letters(5)
-	k := Delivery{Way: "way", Self: "a1", Patience: patience}
+// An unreadable Outbox is replaced, and the messages in the new one are sent.
+func TestReplacedOutbox(t *testing.T) {
+	b := outboxWith(5)
+	k := Delivery{Channel: "way", Self: "a1", ClaimTimeout: patience}
 	_, l := k.Next(begin, b, true)
 	k.Ended(begin, l, nil)
 	lost := ReadBook("{")
 	lost.open(begin.Add(time.Second), []string{"way"})
 	lost.add(begin, Message{What: "new"})
-	if what, l := k.Next(begin.Add(time.Second), &lost, true); what != Take || l.What != "new" {
+	if what, l := k.Next(begin.Add(time.Second), &lost, true); what != StepClaim || l.What != "new" {
 		t.Errorf("step %d, %+v", what, l)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"ha/raftfsm"
 )
 
-// tellChanges queues a message for each primary change since the last call, unless it is over an hour old.
-func (b *Book) tellChanges(now time.Time, s *raftfsm.State, from api.Severity) {
+// queueChanges queues a message for each primary change since the last call, unless it is over an hour old.
+func (b *Outbox) queueChanges(now time.Time, s *raftfsm.State, from api.Severity) {
 	if last := s.LastEvent(); b.By == "" || b.Event > last { // the first call, or a different event history
 		b.Event = last
 		return
@@ -20,8 +20,8 @@ func (b *Book) tellChanges(now time.Time, s *raftfsm.State, from api.Severity) {
 		if e.Index <= b.Event || e.Kind != raftfsm.CmdSettle {
 			continue
 		}
-		if m, ok := change(s, i); ok && rank(m.Severity) >= rank(from) && now.Sub(m.Since) < rest {
-			if !b.room(now) {
+		if m, ok := change(s, i); ok && rank(m.Severity) >= rank(from) && now.Sub(m.Since) < quietPeriod {
+			if !b.allows(now) {
 				return
 			}
 			b.add(now, m)
@@ -66,7 +66,7 @@ func change(s *raftfsm.State, at int) (Message, bool) {
 	return m, true
 }
 
-// history is what led to a primary.
+// history is the sequence of events that led to a promotion.
 type history struct {
 	closed *raftfsm.Event // the event that revoked the old primary
 	asked  bool           // an operator requested a switchover

@@ -10,7 +10,7 @@ import (
 	"ha/raftfsm"
 )
 
-// cluster is one of three nodes to which things happen every second.
+// cluster is a three-node cluster that applies one command per second.
 type cluster struct {
 	*testing.T
 	raftfsm.Machine
@@ -57,23 +57,23 @@ func (c *cluster) becomes(id raftfsm.NodeID, why string, loss bool) {
 	c.apply(settle)
 }
 
-// news are what a book has, which is read.
-func news(b *Book) (out []string) {
+// drain returns the queued messages and removes them.
+func drain(b *Outbox) (out []string) {
 	for _, l := range b.Waiting {
 		out = append(out, string(l.Event)+" "+string(l.Severity)+" "+l.Node+": "+l.What)
 	}
-	b.pass("way", b.Last)
+	b.finish("way", b.Last)
 	return out
 }
 
 func TestChanges(t *testing.T) {
 	c := newCluster(t, raftfsm.LevelCurrent)
-	var b Book
+	var b Outbox
 	look := func(from api.Severity) []string {
 		b.open(c.now(), []string{"way"})
-		b.tellChanges(c.now(), &c.State, from)
+		b.queueChanges(c.now(), &c.State, from)
 		b.By = "id1"
-		return news(&b)
+		return drain(&b)
 	}
 	expect := func(what string, got []string, want ...string) {
 		t.Helper()
@@ -117,15 +117,15 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// Events that the first release has recorded say who it was in their text only.
+// Events from the first release name the node only in their text.
 func TestChangesOfLevel1(t *testing.T) {
 	c := newCluster(t, 1)
-	b := Book{By: "id1"}
+	b := Outbox{By: "id1"}
 	b.open(c.now(), []string{"way"})
 	c.becomes("id2", "mysqld of n1 is gone", false)
 	b.Event = c.index - 5
-	b.tellChanges(c.now(), &c.State, api.Info)
-	if got := news(&b); len(got) != 1 || got[0] != "failover warning n2: n2 is the primary, replacing n1; mysqld of n1 is gone" {
+	b.queueChanges(c.now(), &c.State, api.Info)
+	if got := drain(&b); len(got) != 1 || got[0] != "failover warning n2: n2 is the primary, replacing n1; mysqld of n1 is gone" {
 		t.Errorf("%q", got)
 	}
 }

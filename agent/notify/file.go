@@ -9,7 +9,7 @@ import (
 	"ha/internal/fsutil"
 )
 
-// File keeps the book of one agent. Without a disk it is forgotten when the agent ends.
+// File stores one agent's [Outbox]. If the file cannot be written, the Outbox lasts until the agent exits.
 type File struct {
 	path string
 	log  *slog.Logger
@@ -17,7 +17,7 @@ type File struct {
 	text string
 }
 
-// OpenFile reads what an earlier run of the agent has kept.
+// OpenFile loads the Outbox that an earlier run of the agent saved.
 func OpenFile(path string, log *slog.Logger) *File {
 	text, err := os.ReadFile(path)
 	if err != nil && !os.IsNotExist(err) {
@@ -26,18 +26,18 @@ func OpenFile(path string, log *slog.Logger) *File {
 	return &File{path: path, log: log, text: string(text)}
 }
 
-// Read gives a copy.
-func (f *File) Read() Book { return ReadBook(f.Text()) }
+// Read returns a copy of the Outbox.
+func (f *File) Read() Outbox { return ReadBook(f.Text()) }
 
-// Text is the book as it is stored.
+// Text returns the Outbox as it is stored.
 func (f *File) Text() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.text
 }
 
-// Change changes the book.
-func (f *File) Change(_ context.Context, change func(*Book)) error {
+// Change applies change to the Outbox and saves it.
+func (f *File) Change(_ context.Context, change func(*Outbox)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	text := Changed(f.text, change)
@@ -51,8 +51,8 @@ func (f *File) Change(_ context.Context, change func(*Book)) error {
 	return nil
 }
 
-// Changed gives the text of a book after a change; the same one if that has changed nothing.
-func Changed(text string, change func(*Book)) string {
+// Changed applies change to an encoded Outbox. It returns text itself if nothing changed.
+func Changed(text string, change func(*Outbox)) string {
 	b := ReadBook(text)
 	was := b.String()
 	change(&b)

@@ -24,7 +24,7 @@ const (
 	Test       Event = "test"
 )
 
-// Message is what is posted, and what a command reads. Fields are only ever added.
+// Message is the body of a webhook request and the input of a command. Fields are only ever added.
 type Message struct {
 	// ID stays the same when a message is resent.
 	ID       string       `json:"id"`
@@ -38,7 +38,7 @@ type Message struct {
 	Since    time.Time    `json:"since"`
 	Until    *time.Time   `json:"until,omitempty"` // when the issue was resolved
 	Primary  string       `json:"primary"`         // empty: none
-	// Former and Outage are those of a change of the primary.
+	// Former and Outage are set for a primary change.
 	Former  string `json:"former_primary,omitempty"`
 	Outage  int64  `json:"outage_ms,omitempty"` // duration of the write outage
 	Cluster string `json:"cluster"`             // its id
@@ -80,7 +80,7 @@ func (m *Message) sentence() string {
 	case Appeared:
 		fmt.Fprintf(&b, "%s: ", m.Severity)
 	case Gone:
-		fmt.Fprintf(&b, "over after %s: ", lasted(m.Until.Sub(m.Since)))
+		fmt.Fprintf(&b, "resolved after %s: ", lasted(m.Until.Sub(m.Since)))
 	default:
 		fmt.Fprintf(&b, "%s: ", m.Event)
 	}
@@ -123,7 +123,7 @@ func (m *Message) env() []string {
 	return append(out, "HA_UNTIL="+until)
 }
 
-// rank orders severities; 0: none.
+// rank orders severities. It returns 0 for none.
 func rank(s api.Severity) int {
 	switch s {
 	case api.Critical:

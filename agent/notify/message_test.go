@@ -19,7 +19,7 @@ func TestSentence(t *testing.T) {
 		{Message{Event: Appeared, Severity: api.Warning, Code: "HA-LAG", What: "n2 applies 40 s late", Next: "wait", Name: "shop"},
 			"[shop] warning: n2 applies 40 s late (HA-LAG). Next: wait"},
 		{Message{Event: Gone, Severity: api.Warning, Code: "HA-LAG", What: "n2 applies 40 s late", Since: begin, Until: &until},
-			"over after 4m10s: n2 applies 40 s late (HA-LAG)"},
+			"resolved after 4m10s: n2 applies 40 s late (HA-LAG)"},
 		{Message{Event: Failover, Code: "HA-FAILOVER", What: "n2 is the primary, replacing n1"}, "failover: n2 is the primary, replacing n1 (HA-FAILOVER)"},
 		{Message{Event: Test, What: "it works"}, "test: it works"},
 	} {
@@ -34,7 +34,7 @@ func TestSentence(t *testing.T) {
 	}
 }
 
-// What a server says reaches a mail's subject, a shell and a terminal as text.
+// Text from a server is safe in a mail subject, a shell and a terminal.
 func TestOneLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"Duplicate entry 'a\nb'\t\x00for key": "Duplicate entry 'a b' for key",
@@ -48,7 +48,7 @@ func TestOneLine(t *testing.T) {
 	}
 }
 
-// Scripts know these fields.
+// Users' scripts depend on these fields.
 func TestDocument(t *testing.T) {
 	until := begin
 	m := Message{ID: "x-1", Event: Gone, Code: "c", Severity: api.Info, Node: "n", What: `a "b" <c>`, Next: "x", Since: begin, Until: &until, Primary: "p", Former: "f", Outage: 1, Cluster: "c", Name: "s", By: "n"}

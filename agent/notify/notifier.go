@@ -14,59 +14,59 @@ import (
 	"ha/raftfsm"
 )
 
-// Store stores a [Book].
+// Store stores an [Outbox].
 type Store interface {
-	Read() Book
+	Read() Outbox
 	// Change may call change again after a concurrent update.
-	Change(ctx context.Context, change func(*Book)) error
+	Change(ctx context.Context, change func(*Outbox)) error
 }
 
 // Channel is a notification channel.
 type Channel interface {
-	Name() string // the key of the configuration
+	Name() string // the channel's configuration key
 	Send(context.Context, Message) error
 }
 
-// Desk pairs a source of issues with the store for its notifications.
-type Desk struct {
-	Shelf Store
-	// Look returns the current status, or false if another agent is responsible for sending.
-	Look func(context.Context) (Snapshot, bool)
-	turn atomic.Bool
-	last atomic.Pointer[Snapshot]
+// Source pairs a source of issues with the store for its notifications.
+type Source struct {
+	Store Store
+	// Poll returns the current status, or false if another agent is responsible for sending.
+	Poll   func(context.Context) (Snapshot, bool)
+	active atomic.Bool
+	last   atomic.Pointer[Snapshot]
 }
 
 // Snapshot is a snapshot of the cluster status.
 type Snapshot struct {
 	Issues  []api.Issue
 	Primary string
-	// Health and Outlook are those of the status; empty if it is not known here.
+	// Health and Outlook come from the status, and are empty if this agent does not know it.
 	Health  api.Health
 	Outlook string
-	// State has the events that tell of changes of the primary; nil: nobody is told of them here.
+	// State supplies the events for primary changes. If it is nil, none are reported.
 	State *raftfsm.State
 }
 
-// Config is what a [Notifier] is made from.
+// Config configures a [Notifier].
 type Config struct {
-	Self    string // id of the agent
-	By      string // its name
-	Cluster func() string
-	Name    string // what people call the cluster
-	From    api.Severity
-	After   time.Duration
-	Timeout time.Duration // for one message
-	Ways    []Channel
-	Desks   []*Desk
-	Log     *slog.Logger
+	Self     string // id of the agent
+	By       string // name of the agent
+	Cluster  func() string
+	Name     string // display name of the cluster
+	From     api.Severity
+	After    time.Duration
+	Timeout  time.Duration // for one message
+	Channels []Channel
+	Sources  []*Source
+	Log      *slog.Logger
 }
 
 // Notifier sends notifications without blocking the rest of the agent.
 type Notifier struct {
 	Config
-	names   []string // of the ways
+	names   []string // of the channels
 	mu      sync.Mutex
-	trouble map[place]trouble
+	trouble map[origin]trouble
 }
 
 // trouble is the error of the last failed attempt.
@@ -75,115 +75,115 @@ type trouble struct {
 	at   time.Time
 }
 
-// place is where something fails: at a desk, on a way or, without one, with its book.
-type place struct {
-	desk *Desk
-	way  string
+// origin identifies what failed: a channel of a source or, if channel is empty, the source's store.
+type origin struct {
+	source  *Source
+	channel string
 }
 
-// New returns a Teller. Call [Notifier.Run] to start it.
+// New returns a Notifier. Call [Notifier.Run] to start it.
 func New(c Config) *Notifier {
-	t := &Notifier{Config: c, trouble: map[place]trouble{}}
-	for _, w := range c.Ways {
+	t := &Notifier{Config: c, trouble: map[origin]trouble{}}
+	for _, w := range c.Channels {
 		t.names = append(t.names, w.Name())
 	}
 	return t
 }
 
 const (
-	lookEvery  = time.Second
-	carryEvery = 500 * time.Millisecond
-	noteBound  = 5 * time.Second
-	// slack is how long an agent may take beside the time limit to note how a message ended.
-	slack = 2 * noteBound
-	// quietly is how many failures are tolerated before the status reports them.
-	quietly = 2
+	pollEvery    = time.Second
+	deliverEvery = 500 * time.Millisecond
+	storeTimeout = 5 * time.Second
+	// claimGrace is the time, beyond the send timeout, that an agent has to record a message's result.
+	claimGrace = 2 * storeTimeout
+	// toleratedFailures is how many failures are tolerated before the status reports them.
+	toleratedFailures = 2
 )
 
 // Run sends notifications until ctx ends.
 func (t *Notifier) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	for _, d := range t.Desks {
+	for _, d := range t.Sources {
 		wg.Go(func() { t.watch(ctx, d) })
 	}
-	for _, w := range t.Ways {
-		wg.Go(func() { t.carry(ctx, w) })
+	for _, w := range t.Channels {
+		wg.Go(func() { t.deliver(ctx, w) })
 	}
 	wg.Wait()
 }
 
 // watch polls for issues and queues messages.
-func (t *Notifier) watch(ctx context.Context, d *Desk) {
+func (t *Notifier) watch(ctx context.Context, d *Source) {
 	w := Watch{After: t.After, From: t.From}
-	for failed := 0; ctx.Err() == nil; _ = wait.Idle(ctx, lookEvery) {
-		seen, turn := d.Look(ctx)
+	for failed := 0; ctx.Err() == nil; _ = wait.Idle(ctx, pollEvery) {
+		seen, active := d.Poll(ctx)
 		d.last.Store(&Snapshot{Health: seen.Health, Outlook: seen.Outlook})
-		if d.turn.Store(turn); !turn {
+		if d.active.Store(active); !active {
 			w = Watch{After: t.After, From: t.From}
 			failed = 0
-			t.calm(d)
+			t.clearErrors(d)
 			continue
 		}
-		now, b := time.Now(), d.Shelf.Read()
-		w.Look(now, seen.Issues, &b)
-		limited, cancel := context.WithTimeout(ctx, noteBound)
-		err := d.Shelf.Change(limited, func(b *Book) { t.tell(now, b, &w, seen) })
+		now, b := time.Now(), d.Store.Read()
+		w.Poll(now, seen.Issues, &b)
+		limited, cancel := context.WithTimeout(ctx, storeTimeout)
+		err := d.Store.Change(limited, func(b *Outbox) { t.queue(now, b, &w, seen) })
 		cancel()
 		if failed++; err == nil {
 			failed = 0
-			t.say(place{desk: d}, "")
-		} else if failed > quietly {
-			t.say(place{desk: d}, "cannot save the notification state: "+err.Error())
+			t.setError(origin{source: d}, "")
+		} else if failed > toleratedFailures {
+			t.setError(origin{source: d}, "cannot save the notification state: "+err.Error())
 		}
 	}
 }
 
-// tell queues the messages that are due.
-func (t *Notifier) tell(now time.Time, b *Book, w *Watch, seen Snapshot) {
+// queue queues the messages that are due.
+func (t *Notifier) queue(now time.Time, b *Outbox, w *Watch, seen Snapshot) {
 	b.open(now, t.names)
 	if seen.State != nil {
-		b.tellChanges(now, seen.State, t.From)
+		b.queueChanges(now, seen.State, t.From)
 	}
 	b.By = t.Self
 	b.forget(now)
-	w.Tell(now, b, seen.Primary)
+	w.Queue(now, b, seen.Primary)
 }
 
-// carry delivers messages through one channel.
-func (t *Notifier) carry(ctx context.Context, w Channel) {
-	couriers := make([]*Delivery, len(t.Desks))
-	for i := range couriers {
-		couriers[i] = &Delivery{Way: w.Name(), Self: t.Self, Patience: t.Timeout + slack}
+// deliver delivers messages through one channel.
+func (t *Notifier) deliver(ctx context.Context, w Channel) {
+	deliveries := make([]*Delivery, len(t.Sources))
+	for i := range deliveries {
+		deliveries[i] = &Delivery{Channel: w.Name(), Self: t.Self, ClaimTimeout: t.Timeout + claimGrace}
 	}
 	for ctx.Err() == nil {
 		again := false
-		for i, d := range t.Desks {
-			again = t.step(ctx, w, d, couriers[i]) || again
+		for i, d := range t.Sources {
+			again = t.step(ctx, w, d, deliveries[i]) || again
 		}
 		if !again {
-			_ = wait.For(ctx, carryEvery)
+			_ = wait.For(ctx, deliverEvery)
 		}
 	}
 }
 
 // step performs the next step of c and reports whether it made progress.
-func (t *Notifier) step(ctx context.Context, w Channel, d *Desk, c *Delivery) bool {
-	b, turn := d.Shelf.Read(), d.turn.Load()
-	what, l := c.Next(time.Now(), &b, turn)
+func (t *Notifier) step(ctx context.Context, w Channel, d *Source, c *Delivery) bool {
+	b, active := d.Store.Read(), d.active.Load()
+	what, l := c.Next(time.Now(), &b, active)
 	switch what {
-	case Rest:
+	case StepWait:
 		return false
-	case Pass:
-		return t.note(ctx, d, func(b *Book) { b.pass(c.Way, c.arrived) }) == nil
-	case Take:
-		if lost := l.Number - b.Ways[c.Way].Done - 1; lost > 0 {
-			t.Log.Error("notification queue full; oldest messages dropped", "way", c.Way, "lost", lost)
+	case StepFinish:
+		return t.update(ctx, d, func(b *Outbox) { b.finish(c.Channel, c.arrived) }) == nil
+	case StepClaim:
+		if lost := l.Number - b.Channels[c.Channel].Done - 1; lost > 0 {
+			t.Log.Error("notification queue full; oldest messages dropped", "way", c.Channel, "lost", lost)
 		}
 		mine := false
-		if t.note(ctx, d, func(now *Book) { mine = now.take(c.Way, l.Number, c.Self, b.Ways[c.Way]) }) != nil || !mine {
+		if t.update(ctx, d, func(now *Outbox) { mine = now.claim(c.Channel, l.Number, c.Self, b.Channels[c.Channel]) }) != nil || !mine {
 			return false
 		}
-	case Send:
+	case StepSend:
 	}
 	m := l.Message
 	if last := d.last.Load(); last != nil {
@@ -194,14 +194,14 @@ func (t *Notifier) step(ctx context.Context, w Channel, d *Desk, c *Delivery) bo
 		return false
 	}
 	givenUp := c.Ended(time.Now(), l, err)
-	t.report(place{d, c.Way}, l, c.tries, err, givenUp)
+	t.report(origin{d, c.Channel}, l, c.tries, err, givenUp)
 	return true
 }
 
-func (t *Notifier) note(ctx context.Context, d *Desk, change func(*Book)) error {
-	ctx, cancel := context.WithTimeout(ctx, noteBound)
+func (t *Notifier) update(ctx context.Context, d *Source, change func(*Outbox)) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	return d.Shelf.Change(ctx, change)
+	return d.Store.Change(ctx, change)
 }
 
 func (t *Notifier) send(ctx context.Context, w Channel, id string, m Message) error {
@@ -213,24 +213,24 @@ func (t *Notifier) send(ctx context.Context, w Channel, id string, m Message) er
 }
 
 // report logs the result of a delivery attempt.
-func (t *Notifier) report(at place, l QueuedMessage, tries int, err error, givenUp bool) {
-	about := []any{"way", at.way, "event", l.Event, "code", l.Code, "node", l.Node}
+func (t *Notifier) report(at origin, l QueuedMessage, tries int, err error, givenUp bool) {
+	about := []any{"way", at.channel, "event", l.Event, "code", l.Code, "node", l.Node}
 	switch {
 	case err == nil:
 		t.Log.Info("notification sent", append(about, "what", l.What)...)
-		t.say(at, "")
+		t.setError(at, "")
 		return
 	case givenUp:
 		t.Log.Error("notification dropped", append(about, "what", l.What, "err", err)...)
 	case tries == 1:
 		t.Log.Warn("cannot send notification", append(about, "err", err)...)
 	}
-	if tries > quietly || givenUp {
-		t.say(at, "notify."+at.way+": "+err.Error())
+	if tries > toleratedFailures || givenUp {
+		t.setError(at, "notify."+at.channel+": "+err.Error())
 	}
 }
 
-func (t *Notifier) say(at place, text string) {
+func (t *Notifier) setError(at origin, text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.trouble[at] = (trouble{text, time.Now()}); text == "" {
@@ -238,11 +238,11 @@ func (t *Notifier) say(at place, text string) {
 	}
 }
 
-// calm clears the errors of a Desk that another agent is now responsible for.
-func (t *Notifier) calm(d *Desk) {
+// clearErrors clears the errors of a Source that another agent is now responsible for.
+func (t *Notifier) clearErrors(d *Source) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.trouble, func(at place, _ trouble) bool { return at.desk == d })
+	maps.DeleteFunc(t.trouble, func(at origin, _ trouble) bool { return at.source == d })
 }
 
 // Trouble returns the current delivery errors. With a single channel an error expires, because the
@@ -252,7 +252,7 @@ func (t *Notifier) Trouble() []string {
 	defer t.mu.Unlock()
 	var out []string
 	for _, x := range t.trouble {
-		if len(t.Ways) > 1 || time.Since(x.at) < giveUp {
+		if len(t.Channels) > 1 || time.Since(x.at) < maxMessageAge {
 			out = append(out, x.text)
 		}
 	}

@@ -15,26 +15,26 @@ import (
 	"ha/api"
 )
 
-// office has tellers that share a book; one of them is to tell.
-type office struct {
+// fixture has notifiers that share an Outbox; one of them is responsible for sending.
+type fixture struct {
 	t      *testing.T
 	mu     sync.Mutex
 	text   string
 	issues []api.Issue
-	turn   string
-	closed bool // nobody reaches the book
+	active string
+	closed bool // the Outbox is unreachable
 	phone  error
 	told   []string
 	slow   time.Duration
 }
 
-func (o *office) Read() Book {
+func (o *fixture) Read() Outbox {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return ReadBook(o.text)
 }
 
-func (o *office) Change(_ context.Context, change func(*Book)) error {
+func (o *fixture) Change(_ context.Context, change func(*Outbox)) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
@@ -44,15 +44,15 @@ func (o *office) Change(_ context.Context, change func(*Book)) error {
 	return nil
 }
 
-// phoneOf is the way of one teller.
-type phoneOf struct {
-	*office
+// fakeChannel is the channel of one notifier.
+type fakeChannel struct {
+	*fixture
 	name string
 }
 
-func (phoneOf) Name() string { return "phone" }
+func (fakeChannel) Name() string { return "phone" }
 
-func (p phoneOf) Send(ctx context.Context, m Message) error {
+func (p fakeChannel) Send(ctx context.Context, m Message) error {
 	p.mu.Lock()
 	slow, err := p.slow, p.phone
 	p.mu.Unlock()
@@ -70,15 +70,15 @@ func (p phoneOf) Send(ctx context.Context, m Message) error {
 	return err
 }
 
-func (o *office) teller(name string, own Store) *Notifier {
+func (o *fixture) notifier(name string, own Store) *Notifier {
 	look := func(context.Context) (Snapshot, bool) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		return Snapshot{Issues: o.issues, Primary: "n1"}, o.turn == name
+		return Snapshot{Issues: o.issues, Primary: "n1"}, o.active == name
 	}
-	desks := []*Desk{{Shelf: o, Look: look}}
+	desks := []*Source{{Store: o, Poll: look}}
 	if own != nil {
-		desks = append(desks, &Desk{Shelf: own, Look: func(context.Context) (Snapshot, bool) {
+		desks = append(desks, &Source{Store: own, Poll: func(context.Context) (Snapshot, bool) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
 			if o.closed {
@@ -88,11 +88,11 @@ func (o *office) teller(name string, own Store) *Notifier {
 		}})
 	}
 	return New(Config{Self: "id of " + name, By: name, Cluster: func() string { return "x" }, From: api.Warning, After: after, Timeout: 10 * time.Second,
-		Ways: []Channel{phoneOf{o, name}}, Desks: desks, Log: slog.New(slog.NewTextHandler(o.t.Output(), nil))})
+		Channels: []Channel{fakeChannel{o, name}}, Sources: desks, Log: slog.New(slog.NewTextHandler(o.t.Output(), nil))})
 }
 
-// set changes the world, and lets some time go by.
-func (o *office) set(d time.Duration, f func()) {
+// set changes the fixture and lets time pass.
+func (o *fixture) set(d time.Duration, f func()) {
 	o.mu.Lock()
 	f()
 	o.mu.Unlock()
@@ -100,7 +100,7 @@ func (o *office) set(d time.Duration, f func()) {
 	synctest.Wait()
 }
 
-func (o *office) expect(what string, want ...string) {
+func (o *fixture) expect(what string, want ...string) {
 	o.t.Helper()
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -110,13 +110,13 @@ func (o *office) expect(what string, want ...string) {
 	o.told = nil
 }
 
-// Whoever's turn it is goes on where the last one has ended.
-func TestTellers(t *testing.T) {
+// The notifier that takes over continues where the previous one stopped.
+func TestNotifierHandover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &office{t: t, turn: "a"}
+		o := &fixture{t: t, active: "a"}
 		ctx, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
-		a, b := o.teller("a", nil), o.teller("b", nil)
+		a, b := o.notifier("a", nil), o.notifier("b", nil)
 		wg.Go(func() { a.Run(ctx) })
 		wg.Go(func() { b.Run(ctx) })
 		defer wg.Wait()
@@ -125,7 +125,7 @@ func TestTellers(t *testing.T) {
 		lag, down := issuesOf("HA-LAG:n2:warning"), issuesOf("HA-NODE-DOWN:n3:warning")
 		o.set(time.Minute, func() { o.issues = lag })
 		o.expect("it lasts", "a appeared HA-LAG")
-		o.set(time.Minute, func() { o.turn = "b" })
+		o.set(time.Minute, func() { o.active = "b" })
 		o.expect("another coordinator")
 		o.set(time.Minute, func() { o.issues = nil })
 		o.expect("it is over", "b gone HA-LAG")
@@ -134,15 +134,15 @@ func TestTellers(t *testing.T) {
 		if got := b.Trouble(); len(got) != 1 || got[0] != "notify.phone: nobody answers" || len(a.Trouble()) > 0 {
 			t.Errorf("%q, %q", got, a.Trouble())
 		}
-		o.set(time.Minute, func() { o.turn, o.phone = "a", nil })
+		o.set(time.Minute, func() { o.active, o.phone = "a", nil })
 		o.expect("it is told when the phone works, by who coordinates", "a appeared HA-NODE-DOWN")
 		if len(a.Trouble())+len(b.Trouble()) > 0 {
 			t.Errorf("%q, %q", a.Trouble(), b.Trouble())
 		}
 
-		// The turn changes while somebody speaks.
+		// Another notifier takes over while a message is being sent.
 		o.set(11*time.Second, func() { o.issues, o.slow = nil, 5*time.Second })
-		o.set(time.Minute, func() { o.turn = "b" })
+		o.set(time.Minute, func() { o.active = "b" })
 		o.expect("whoever has begun ends it", "a gone HA-NODE-DOWN")
 
 		o.set(time.Minute, func() { o.closed, o.issues = true, lag })
@@ -155,13 +155,13 @@ func TestTellers(t *testing.T) {
 	})
 }
 
-// A message that was given up is no trouble for ever: nothing may be told for weeks.
-func TestTroubleEnds(t *testing.T) {
+// The error of a dropped message expires, because there may be nothing to send for weeks.
+func TestErrorExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &office{t: t, turn: "a", phone: errors.New("nobody answers"), issues: issuesOf("HA-LAG:n2:warning")}
+		o := &fixture{t: t, active: "a", phone: errors.New("nobody answers"), issues: issuesOf("HA-LAG:n2:warning")}
 		ctx, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
-		a := o.teller("a", nil)
+		a := o.notifier("a", nil)
 		wg.Go(func() { a.Run(ctx) })
 		defer wg.Wait()
 		defer stop()
@@ -179,16 +179,15 @@ func TestTroubleEnds(t *testing.T) {
 	})
 }
 
-// Without a coordinator each agent tells by itself, from a book of its own, also if it was started
-// again in between.
-func TestTellerAlone(t *testing.T) {
+// Without a coordinator each agent notifies from its own Outbox, which survives a restart.
+func TestNotifierWithoutCoordinator(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "book")
 	synctest.Test(t, func(t *testing.T) {
-		o := &office{t: t, turn: "nobody"}
+		o := &fixture{t: t, active: "nobody"}
 		run := func(f func()) {
 			ctx, stop := context.WithCancel(t.Context())
 			var wg sync.WaitGroup
-			wg.Go(func() { o.teller("a", OpenFile(file, slog.New(slog.NewTextHandler(t.Output(), nil)))).Run(ctx) })
+			wg.Go(func() { o.notifier("a", OpenFile(file, slog.New(slog.NewTextHandler(t.Output(), nil)))).Run(ctx) })
 			f()
 			stop()
 			wg.Wait()

@@ -13,27 +13,27 @@ import (
 	"ha/api"
 )
 
-// world has agents that share a book, of which one at most may tell, and a person who is told.
+// world has agents that share an Outbox, at most one of which may send, and a recipient.
 type world struct {
 	t      *rapid.T
 	now    time.Time
-	text   string // of the book
-	turn   int
-	agents []*teller
-	issues map[string]api.Severity // there now, by code
-	told   []QueuedMessage         // as they came
+	text   string // the encoded Outbox
+	active int
+	agents []*sender
+	issues map[string]api.Severity // current issues, by code
+	told   []QueuedMessage         // in order of arrival
 	count  map[string]int          // by id
 	excuse map[string]bool         // ids that may come twice
 }
 
-// teller is an agent, with the message that it is sending.
-type teller struct {
+// sender is an agent, with the message that it is sending.
+type sender struct {
 	id      string
-	cut     bool // it does not reach the book
+	cut     bool // cannot reach the Outbox
 	watch   Watch
 	courier Delivery
 	sending *QueuedMessage
-	of      string // id of that
+	of      string // id of the message being sent
 	until   time.Time
 }
 
@@ -45,25 +45,25 @@ const (
 
 func (w *world) start(i int) {
 	id := fmt.Sprint("a", i)
-	w.agents[i] = &teller{id: id, watch: Watch{After: after, From: api.Warning}, courier: Delivery{Way: "way", Self: id, Patience: patience}}
+	w.agents[i] = &sender{id: id, watch: Watch{After: after, From: api.Warning}, courier: Delivery{Channel: "way", Self: id, ClaimTimeout: patience}}
 }
 
-func (w *world) change(a *teller, f func(*Book)) bool {
+func (w *world) change(a *sender, f func(*Outbox)) bool {
 	if !a.cut {
 		w.text = Changed(w.text, f)
 	}
 	return !a.cut
 }
 
-func (w *world) arrive(a *teller) {
+func (w *world) arrive(a *sender) {
 	w.told = append(w.told, *a.sending)
 	w.count[a.of]++
 }
 
-// step is what package agent does with the parts of this one.
+// step does what a Notifier does, without I/O.
 func (w *world) step(i int) {
 	a := w.agents[i]
-	mine := i == w.turn && !a.cut
+	mine := i == w.active && !a.cut
 	if !mine {
 		a.watch = Watch{After: after, From: api.Warning}
 	} else {
@@ -72,11 +72,11 @@ func (w *world) step(i int) {
 			issues = append(issues, api.Issue{Code: code, Severity: severity, Text: code})
 		}
 		b := ReadBook(w.text)
-		a.watch.Look(w.now, issues, &b)
-		w.change(a, func(b *Book) {
+		a.watch.Poll(w.now, issues, &b)
+		w.change(a, func(b *Outbox) {
 			b.open(w.now, []string{"way"})
 			b.forget(w.now)
-			a.watch.Tell(w.now, b, "n1")
+			a.watch.Queue(w.now, b, "n1")
 		})
 	}
 	if a.sending != nil {
@@ -95,19 +95,19 @@ func (w *world) step(i int) {
 	b := ReadBook(w.text)
 	what, l := a.courier.Next(w.now, &b, mine)
 	switch what {
-	case Rest:
+	case StepWait:
 		return
-	case Pass:
-		if !w.change(a, func(b *Book) { b.pass("way", a.courier.arrived) }) {
+	case StepFinish:
+		if !w.change(a, func(b *Outbox) { b.finish("way", a.courier.arrived) }) {
 			w.excuse[b.id(l.Number)] = true
 		}
 		return
-	case Take:
+	case StepClaim:
 		ok := false
-		if !w.change(a, func(now *Book) { ok = now.take("way", l.Number, a.id, b.Ways["way"]) }) || !ok {
+		if !w.change(a, func(now *Outbox) { ok = now.claim("way", l.Number, a.id, b.Channels["way"]) }) || !ok {
 			return
 		}
-	case Send:
+	case StepSend:
 	}
 	a.sending, a.of, a.until = &l, b.id(l.Number), w.now.Add(time.Duration(rapid.IntRange(0, int(longSend/tick)).Draw(w.t, "takes"))*tick)
 }
@@ -118,9 +118,9 @@ func (w *world) chaos() {
 	a := w.agents[i]
 	switch rapid.IntRange(0, 9).Draw(w.t, "what") {
 	case 0, 1:
-		w.turn = i
+		w.active = i
 	case 2:
-		w.turn = -1
+		w.active = -1
 	case 3: // it dies, perhaps just after the message had arrived
 		if a.sending != nil {
 			w.excuse[a.of] = true
@@ -149,11 +149,11 @@ func (w *world) chaos() {
 	}
 }
 
-// Whoever coordinates, dies or is cut off: each issue is told once and ended once, in order, and in
-// the end people know how things are.
-func TestToldOnce(t *testing.T) {
+// Despite coordinator changes, crashes and partitions, each issue and its resolution are reported
+// once and in order, and the last messages match the final state.
+func TestEachIssueIsReportedOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &world{t: t, now: begin, agents: make([]*teller, 3), issues: map[string]api.Severity{}, count: map[string]int{}, excuse: map[string]bool{}}
+		w := &world{t: t, now: begin, agents: make([]*sender, 3), issues: map[string]api.Severity{}, count: map[string]int{}, excuse: map[string]bool{}}
 		for i := range w.agents {
 			w.start(i)
 		}
@@ -171,8 +171,8 @@ func TestToldOnce(t *testing.T) {
 		for _, a := range w.agents {
 			a.cut = false
 		}
-		w.turn = 0
-		run(longestCalm + 5*time.Minute)
+		w.active = 0
+		run(maxResolveDelay + 5*time.Minute)
 		w.check()
 	})
 }
@@ -197,7 +197,7 @@ func (w *world) check() {
 	known := map[string]api.Severity{}
 	for i, l := range w.told {
 		if i > 0 && w.told[i-1].Number == l.Number {
-			continue // again
+			continue // a duplicate
 		}
 		was := known[l.Code]
 		switch {
@@ -212,7 +212,7 @@ func (w *world) check() {
 	}
 	for _, code := range []string{"HA-A", "HA-B", "HA-C"} {
 		is := rank(w.issues[code])
-		if is < rank(api.Warning) { // which nobody wants to know
+		if is < rank(api.Warning) { // below the minimum severity
 			is = 0
 		}
 		if (is > 0) != (known[code] != "") || is > rank(known[code]) {

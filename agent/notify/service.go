@@ -11,7 +11,7 @@ import (
 	"ha/raftfsm"
 )
 
-// StatusSource is where notifications get the cluster's status from.
+// StatusSource supplies the cluster's status.
 type StatusSource interface {
 	Leader() (id, addr string)
 	Status(ctx context.Context) api.Status
@@ -20,18 +20,18 @@ type StatusSource interface {
 
 type service struct {
 	*component.Env
-	conn   StatusSource
-	teller *Notifier
+	conn     StatusSource
+	notifier *Notifier
 }
 
 func (svc *service) Run(ctx context.Context) error {
-	svc.teller.Run(ctx)
+	svc.notifier.Run(ctx)
 	return nil
 }
 
 const (
-	// notifyPage is where agents keep for each other what people were told.
-	notifyPage   = "notify"
+	// recordKey is the key of the shared record that holds the cluster's Outbox.
+	recordKey    = "notify"
 	notifyFile   = "notify.json"
 	notifyShared = "notify-cluster.json"
 )
@@ -44,23 +44,23 @@ func NewService(env *component.Env, conn StatusSource) component.Component {
 	if !n.Enabled() {
 		return nil
 	}
-	ways := Channels(n)
+	channels := Channels(n)
 	file := func(name string) *File { return OpenFile(filepath.Join(svc.Config.DataDir, name), svc.Log) }
-	svc.teller = New(Config{
+	svc.notifier = New(Config{
 		Self: string(svc.ID), By: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Name: n.Name,
-		From: api.Severity(n.Severity), After: n.After, Timeout: n.Timeout, Ways: ways, Log: svc.Log,
-		Desks: []*Desk{
-			{Shelf: file(notifyFile), Look: svc.lookAlone},
-			{Shelf: &notifyShelf{env, file(notifyShared)}, Look: func(ctx context.Context) (Snapshot, bool) {
-				return svc.lookForAll(ctx, len(ways) > 1)
+		From: api.Severity(n.Severity), After: n.After, Timeout: n.Timeout, Channels: channels, Log: svc.Log,
+		Sources: []*Source{
+			{Store: file(notifyFile), Poll: svc.pollLocal},
+			{Store: &sharedStore{env, file(notifyShared)}, Poll: func(ctx context.Context) (Snapshot, bool) {
+				return svc.pollCluster(ctx, len(channels) > 1)
 			}},
 		},
 	})
 	return svc
 }
 
-// lookForAll returns what the coordinator reports. A failing channel can only be reported through another.
-func (svc *service) lookForAll(ctx context.Context, another bool) (Snapshot, bool) {
+// pollCluster returns what the coordinator reports. A failing channel can only be reported through another.
+func (svc *service) pollCluster(ctx context.Context, another bool) (Snapshot, bool) {
 	st, leading := svc.conn.CoordinatorStatus(ctx)
 	if !leading {
 		return Snapshot{}, false
@@ -70,53 +70,53 @@ func (svc *service) lookForAll(ctx context.Context, another bool) (Snapshot, boo
 	return Snapshot{Issues: issues, Primary: st.Primary, Health: st.Health, Outlook: st.Verdict.Summary, State: &s}, true
 }
 
-// lookAlone returns what each agent reports itself: that no coordinator sends notifications.
-func (svc *service) lookAlone(ctx context.Context) (Snapshot, bool) {
+// pollLocal returns what each agent reports itself: that no coordinator sends notifications.
+func (svc *service) pollLocal(ctx context.Context) (Snapshot, bool) {
 	var out Snapshot
 	s := svc.Cluster.State()
 	leader, _ := svc.conn.Leader()
-	switch by := ReadBook(s.SharedRecord(notifyPage).Text).By; {
+	switch by := ReadBook(s.SharedRecord(recordKey).Text).By; {
 	case svc.Cluster.Removed() || s.Cluster == "":
 	case leader == "":
 		out.Issues = slices.DeleteFunc(svc.conn.Status(ctx).Issues, func(i api.Issue) bool { return i.Code != coded.CodeNoQuorum })
-	case leader != string(svc.ID) && leader != by && s.At(pageLevel()):
+	case leader != string(svc.ID) && leader != by && s.At(recordLevel()):
 		name := s.Name(raftfsm.NodeID(leader))
 		out.Issues = []api.Issue{{Code: coded.CodeNotify, Severity: api.Warning, Node: name, Text: name + " is the coordinator but sends no notifications",
-			Next: "give every host the same [notify], and see the log of the agent on " + name}}
+			Next: "use the same [notify] section on every host, and check the agent's log on " + name}}
 	}
 	return out, true
 }
 
 // Problems reports why notifications are not delivered.
 func (svc *service) Problems() (out []raftfsm.Problem) {
-	for _, text := range svc.teller.Trouble() {
+	for _, text := range svc.notifier.Trouble() {
 		out = append(out, raftfsm.Problem{Code: coded.CodeNotify, Text: "notifications are failing: " + text})
 	}
 	return out
 }
 
-// notifyShelf keeps the book on the page. Until all agents know of pages each has a book of its
-// own, and the page begins with that of who writes it first.
-type notifyShelf struct {
+// sharedStore keeps the Outbox in a shared record. Until all agents support shared records, each uses
+// its own file. The first agent to write the record initializes it from that file.
+type sharedStore struct {
 	*component.Env
 	own *File
 }
 
-func pageLevel() int { return raftfsm.Command{Kind: raftfsm.CmdSharedRecord}.MinLevel() }
+func recordLevel() int { return raftfsm.Command{Kind: raftfsm.CmdSharedRecord}.MinLevel() }
 
-func (n *notifyShelf) Read() Book {
+func (n *sharedStore) Read() Outbox {
 	s := n.Cluster.State()
-	if p := s.SharedRecord(notifyPage); p.Text != "" {
+	if p := s.SharedRecord(recordKey); p.Text != "" {
 		return ReadBook(p.Text)
 	}
 	return n.own.Read()
 }
 
-func (n *notifyShelf) Change(ctx context.Context, change func(*Book)) error {
-	if s := n.Cluster.State(); !s.At(pageLevel()) {
+func (n *sharedStore) Change(ctx context.Context, change func(*Outbox)) error {
+	if s := n.Cluster.State(); !s.At(recordLevel()) {
 		return n.own.Change(ctx, change)
 	}
-	return n.Cluster.WritePage(ctx, notifyPage, func(text string) (string, error) {
+	return n.Cluster.WritePage(ctx, recordKey, func(text string) (string, error) {
 		if text == "" {
 			text = n.own.Text()
 		}

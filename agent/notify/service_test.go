@@ -12,8 +12,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Until all agents know of pages each has a book of its own. Then the page counts.
-func TestNotifyShelf(t *testing.T) {
+// Each agent uses its own Outbox until all of them support shared records.
+func TestSharedStore(t *testing.T) {
 	conn := agentcluster.New(&component.Env{})
 	index := uint64(0)
 	apply := func(c raftfsm.Command) {
@@ -26,8 +26,8 @@ func TestNotifyShelf(t *testing.T) {
 	policy := raftfsm.DefaultPolicy()
 	apply(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: 1})
 	path := filepath.Join(t.TempDir(), notifyShared)
-	shelf := &notifyShelf{conn.Env, OpenFile(path, slog.New(slog.DiscardHandler))}
-	if err := shelf.Change(t.Context(), func(b *Book) { b.By = "own" }); err != nil {
+	shelf := &sharedStore{conn.Env, OpenFile(path, slog.New(slog.DiscardHandler))}
+	if err := shelf.Change(t.Context(), func(b *Outbox) { b.By = "own" }); err != nil {
 		t.Fatal(err)
 	}
 	if by := shelf.Read().By; by != "own" {
@@ -37,7 +37,7 @@ func TestNotifyShelf(t *testing.T) {
 	if by := shelf.Read().By; by != "own" {
 		t.Errorf("before there is a page: %q", by)
 	}
-	apply(raftfsm.Command{Kind: raftfsm.CmdSharedRecord, SharedRecord: &raftfsm.SharedRecord{Key: notifyPage, Text: Changed("", func(b *Book) { b.By = "all" })}})
+	apply(raftfsm.Command{Kind: raftfsm.CmdSharedRecord, SharedRecord: &raftfsm.SharedRecord{Key: recordKey, Text: Changed("", func(b *Outbox) { b.By = "all" })}})
 	if by := shelf.Read().By; by != "all" {
 		t.Errorf("with a page: %q", by)
 	}

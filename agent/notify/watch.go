@@ -15,62 +15,62 @@ type Watch struct {
 	After time.Duration
 	From  api.Severity // minimum severity to report
 	last  time.Time
-	seen  map[key]*sight
+	seen  map[key]*observation
 }
 
 // key identifies an issue. The text is excluded because it changes often.
 type key struct{ code, node string }
 
-// sight is what was seen of an issue.
-type sight struct {
+// observation tracks one issue across polls.
+type observation struct {
 	api.Issue
-	rank  int // now; 0: it is not there
+	rank  int // current severity; 0 if the issue is absent
 	since time.Time
 	// worse grows while the issue is more severe than reported and shrinks otherwise, so that constant
 	// flapping is reported but brief occurrences are not.
 	worse time.Duration
-	gone  time.Duration // since when it has been away
+	gone  time.Duration // how long the issue has been absent
 }
 
 const (
 	// longestStep caps the time credited per poll: a stalled agent has observed nothing.
-	longestStep = 5 * time.Second
-	longestCalm = 15 * time.Minute
+	longestStep     = 5 * time.Second
+	maxResolveDelay = 15 * time.Minute
 )
 
-// Look records the current issues, comparing them with those already reported in b.
-func (w *Watch) Look(now time.Time, issues []api.Issue, b *Book) {
+// Poll records the current issues, comparing them with those already reported in b.
+func (w *Watch) Poll(now time.Time, issues []api.Issue, b *Outbox) {
 	step := time.Duration(0)
 	if !w.last.IsZero() {
 		step = min(max(now.Sub(w.last), 0), longestStep)
 	}
 	w.last = now
 	if w.seen == nil {
-		w.seen = map[key]*sight{}
+		w.seen = map[key]*observation{}
 	}
 	there := merged(issues)
-	for _, t := range b.Told {
+	for _, t := range b.Reported {
 		if k := (key{t.Code, t.Node}); t.Severity != "" && w.seen[k] == nil {
-			w.seen[k] = &sight{Issue: api.Issue{Code: t.Code, Node: t.Node, Text: t.What}, since: now}
+			w.seen[k] = &observation{Issue: api.Issue{Code: t.Code, Node: t.Node, Text: t.What}, since: now}
 		}
 	}
 	for k := range there {
 		if w.seen[k] == nil {
-			w.seen[k] = &sight{since: now}
+			w.seen[k] = &observation{since: now}
 		}
 	}
 	for k, s := range w.seen {
 		is, here := there[k]
-		t, _ := b.told(k)
-		s.look(is, here && rank(is.Severity) >= rank(w.From), rank(t.Severity), now, step, w.After)
+		t, _ := b.reported(k)
+		s.update(is, here && rank(is.Severity) >= rank(w.From), rank(t.Severity), now, step, w.After)
 		if s.rank == 0 && s.worse == 0 && t.Severity == "" {
 			delete(w.seen, k)
 		}
 	}
 }
 
-// look counts the time since the last look for what held at both ends of it.
-func (s *sight) look(is api.Issue, here bool, known int, now time.Time, step, after time.Duration) {
+// update credits the time since the last poll to a condition only if it held at both polls.
+func (s *observation) update(is api.Issue, here bool, known int, now time.Time, step, after time.Duration) {
 	before := s.rank
 	s.rank = 0
 	if here {
@@ -115,31 +115,31 @@ func merged(issues []api.Issue) map[key]api.Issue {
 	return out
 }
 
-// Tell queues due messages, most severe first, and reports whether it queued any. Rate-limited messages stay due.
-func (w *Watch) Tell(now time.Time, b *Book, primary string) bool {
-	var due []*sight
+// Queue queues due messages, most severe first, and reports whether it queued any. Rate-limited messages stay due.
+func (w *Watch) Queue(now time.Time, b *Outbox, primary string) bool {
+	var due []*observation
 	for k, s := range w.seen {
-		t, _ := b.told(k)
-		if s.rank > rank(t.Severity) && s.worse >= w.After || t.Severity != "" && s.rank == 0 && s.gone >= calm(w.After, t.Times) {
+		t, _ := b.reported(k)
+		if s.rank > rank(t.Severity) && s.worse >= w.After || t.Severity != "" && s.rank == 0 && s.gone >= resolveDelay(w.After, t.Times) {
 			due = append(due, s)
 		}
 	}
-	slices.SortFunc(due, func(x, y *sight) int {
+	slices.SortFunc(due, func(x, y *observation) int {
 		return cmp.Or(cmp.Compare(y.rank, x.rank), cmp.Compare(x.Code, y.Code), cmp.Compare(x.Node, y.Node))
 	})
-	told := false
+	queued := false
 	for _, s := range due {
-		if !b.room(now) {
+		if !b.allows(now) {
 			break
 		}
-		told = s.tell(now, b, primary) || told
+		queued = s.queue(now, b, primary) || queued
 	}
-	return told
+	return queued
 }
 
-// tell queues a message for the issue and reports whether b had room.
-func (s *sight) tell(now time.Time, b *Book, primary string) bool {
-	t, known := b.told(key{s.Code, s.Node})
+// queue queues a message for the issue and reports whether b had room.
+func (s *observation) queue(now time.Time, b *Outbox, primary string) bool {
+	t, known := b.reported(key{s.Code, s.Node})
 	m := Message{Code: s.Code, Node: s.Node, Primary: primary}
 	switch {
 	case s.rank == 0:
@@ -149,7 +149,7 @@ func (s *sight) tell(now time.Time, b *Book, primary string) bool {
 		}
 		m.Event, m.Severity, m.What, m.Since, m.Until = Gone, t.Severity, t.What, since, &until
 		t.Severity, t.Since, t.What = "", until.UnixMilli(), ""
-	case !known && len(b.Told) >= maxTold:
+	case !known && len(b.Reported) >= maxReported:
 		return false
 	default:
 		m.Event, m.Severity, m.What, m.Next, m.Since = Appeared, s.Severity, s.Text, s.Next, s.since.UTC()
@@ -164,7 +164,7 @@ func (s *sight) tell(now time.Time, b *Book, primary string) bool {
 	return true
 }
 
-// calm returns how long an issue must be absent to count as resolved. It grows with each recurrence to damp flapping.
-func calm(after time.Duration, times int) time.Duration {
-	return max(after, min(after<<min(max(times-1, 0), 10), longestCalm))
+// resolveDelay returns how long an issue must be absent to count as resolved. It grows with each recurrence to damp flapping.
+func resolveDelay(after time.Duration, times int) time.Duration {
+	return max(after, min(after<<min(max(times-1, 0), 10), maxResolveDelay))
 }

@@ -15,7 +15,7 @@ const after = 10 * time.Second
 // begin is when all of these tests begin.
 var begin = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// stretch is for how long some issues are there: "HA-LAG:n2:warning HA-ASYNC::critical".
+// stretch is a period during which some issues exist: "HA-LAG:n2:warning HA-ASYNC::critical".
 type stretch struct {
 	of     time.Duration
 	issues string
@@ -29,21 +29,21 @@ func issuesOf(text string) (out []api.Issue) {
 	return out
 }
 
-// play looks every second, and gives what people were told as "SECOND EVENT CODE NODE SEVERITY".
+// play polls every second and returns the notifications as "SECOND EVENT CODE NODE SEVERITY".
 func play(w *Watch, stretches []stretch) (told []string) {
-	now, b := begin, Book{}
+	now, b := begin, Outbox{}
 	b.open(now, []string{"way"})
 	for _, s := range stretches {
 		for end := now.Add(s.of); now.Before(end); now = now.Add(time.Second) {
-			w.Look(now, issuesOf(s.issues), &b)
+			w.Poll(now, issuesOf(s.issues), &b)
 			was := b.Last
-			w.Tell(now, &b, "n1")
+			w.Queue(now, &b, "n1")
 			for _, l := range b.Waiting {
 				if l.Number > was {
 					told = append(told, strings.Join(strings.Fields(fmt.Sprintf("%.0f %s %s %s %s", now.Sub(begin).Seconds(), l.Event, l.Code, l.Node, l.Severity)), " "))
 				}
 			}
-			b.pass("way", b.Last)
+			b.finish("way", b.Last)
 			b.forget(now)
 		}
 	}
@@ -86,7 +86,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-// What comes and goes for ever is told ever more rarely, and anew after an hour of rest.
+// A flapping issue is reported less and less often, and counts as new after a quiet hour.
 func TestFlapping(t *testing.T) {
 	var what []stretch
 	for range 60 {
@@ -102,8 +102,8 @@ func TestFlapping(t *testing.T) {
 	}
 }
 
-// A whole site that fails does not flood anybody, and nothing is lost: what lasts is told later.
-func TestPace(t *testing.T) {
+// A site failure causes no flood of messages, and issues that persist are reported later.
+func TestRateLimit(t *testing.T) {
 	var all []string
 	for i := range 50 {
 		all = append(all, fmt.Sprintf("HA-NODE-DOWN:n%d:warning", i))
@@ -125,13 +125,13 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// An agent that stood still for long has not seen anything meanwhile.
-func TestWatchStoodStill(t *testing.T) {
-	w, b := Watch{After: after, From: api.Info}, Book{}
+// A stalled agent has observed nothing during the stall.
+func TestWatchAfterStall(t *testing.T) {
+	w, b := Watch{After: after, From: api.Info}, Outbox{}
 	b.open(begin, []string{"way"})
 	for _, at := range []time.Duration{0, time.Second, time.Hour} {
-		w.Look(begin.Add(at), issuesOf("HA-LAG:n2:warning"), &b)
-		if w.Tell(begin.Add(at), &b, "n1") {
+		w.Poll(begin.Add(at), issuesOf("HA-LAG:n2:warning"), &b)
+		if w.Queue(begin.Add(at), &b, "n1") {
 			t.Errorf("told after %s", at)
 		}
 	}

@@ -24,19 +24,19 @@ type Webhook struct {
 // NewWebhook returns a Webhook that honors proxy variables such as HTTPS_PROXY.
 func NewWebhook(address func() (*url.URL, error), headers func() (http.Header, error)) *Webhook {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.DisableKeepAlives = true // there are hours between two messages
-	return &Webhook{URL: address, Headers: headers, client: http.Client{Transport: t, CheckRedirect: stays}}
+	t.DisableKeepAlives = true // messages are usually hours apart
+	return &Webhook{URL: address, Headers: headers, client: http.Client{Transport: t, CheckRedirect: checkRedirect}}
 }
 
-// Name is the key of the configuration.
+// Name returns the channel's configuration key.
 func (*Webhook) Name() string { return "webhook" }
 
-// stays allows only redirects with the same scheme, host and method, to protect the message and credentials.
-func stays(to *http.Request, via []*http.Request) error {
+// checkRedirect allows only redirects with the same scheme, host and method, to protect the message and credentials.
+func checkRedirect(to *http.Request, via []*http.Request) error {
 	from := via[0]
 	switch {
 	case to.URL.Scheme != from.URL.Scheme || to.URL.Host != from.URL.Host:
-		return fmt.Errorf("it redirects to %s://%s, which is not followed: configure that address if it is right", to.URL.Scheme, to.URL.Host)
+		return fmt.Errorf("the webhook redirects to %s://%s, which is not followed: configure that URL if it is correct", to.URL.Scheme, to.URL.Host)
 	case to.Method != from.Method:
 		return errors.New("the redirect would drop the POST body: configure the target URL instead")
 	case len(via) > maxRedirects:
@@ -76,7 +76,7 @@ func (w *Webhook) Send(ctx context.Context, m Message) error {
 	where := to.Scheme + "://" + to.Host
 	resp, err := w.client.Do(req)
 	if err != nil {
-		var of *url.Error // has the whole address
+		var of *url.Error // contains the whole URL, which is secret
 		if errors.As(err, &of) {
 			err = of.Err
 		}
@@ -89,29 +89,29 @@ func (w *Webhook) Send(ctx context.Context, m Message) error {
 	if resp.StatusCode/100 == 2 {
 		return nil
 	}
-	answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer)) // it only explains the code
-	said := oneLine(hidden(to, headers).Replace(string(answer)), maxSaid)
-	if said != "" {
-		said = ": " + said
+	answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer)) // the body only explains the status code
+	output := oneLine(redactor(to, headers).Replace(string(answer)), maxOutput)
+	if output != "" {
+		output = ": " + output
 	}
-	return judged(resp, fmt.Errorf("%s: %s%s", where, resp.Status, said))
+	return classify(resp, fmt.Errorf("%s: %s%s", where, resp.Status, output))
 }
 
-// judged classifies err for retries by the HTTP status.
-func judged(resp *http.Response, err error) error {
+// classify classifies err for retries by the HTTP status.
+func classify(resp *http.Response, err error) error {
 	a := answerError{error: err}
 	switch resp.StatusCode {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
 		a.refused = true
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		n, _ := strconv.Atoi(resp.Header.Get("Retry-After")) // or a date, which nobody sends
-		a.after = time.Duration(min(n, int(longest.Seconds()))) * time.Second
+		n, _ := strconv.Atoi(resp.Header.Get("Retry-After")) // the date form is rare and is ignored
+		a.after = time.Duration(min(n, int(maxBackoff.Seconds()))) * time.Second
 	}
 	return a
 }
 
-// hidden returns a replacer that redacts secrets from a response.
-func hidden(to *url.URL, headers http.Header) *strings.Replacer {
+// redactor returns a replacer that redacts secrets from a response.
+func redactor(to *url.URL, headers http.Header) *strings.Replacer {
 	var pairs []string
 	hide := func(secrets ...string) {
 		for _, s := range secrets {

@@ -10,23 +10,23 @@ import (
 	"ha/api"
 )
 
-// Book records reported issues and queued messages. The agents of a cluster share one Book, so that a
+// Outbox records reported issues and queued messages. The agents of a cluster share one Outbox, so that a
 // new coordinator continues where the previous one stopped.
-type Book struct {
-	Born int64  `json:"born,omitempty"` // creation time in Unix milliseconds; identifies the book
+type Outbox struct {
+	Born int64  `json:"born,omitempty"` // creation time in Unix milliseconds; identifies the Outbox
 	Last uint64 `json:"last,omitempty"` // number of the last message
 	// Event is the index of the last cluster event processed.
 	Event uint64 `json:"event,omitempty"`
 	By    string `json:"by,omitempty"` // ID of the agent responsible for sending
 	// Busy is the rate limiter's state: when all messages would be sent at the steady rate, in Unix milliseconds.
-	Busy    int64               `json:"busy,omitempty"`
-	Told    []Told              `json:"told,omitempty"`
-	Waiting []QueuedMessage     `json:"waiting,omitempty"`
-	Ways    map[string]Progress `json:"ways,omitempty"`
+	Busy     int64               `json:"busy,omitempty"`
+	Reported []Reported          `json:"told,omitempty"`
+	Waiting  []QueuedMessage     `json:"waiting,omitempty"`
+	Channels map[string]Progress `json:"ways,omitempty"`
 }
 
-// Told is a reported issue that is still open or was resolved within the last hour.
-type Told struct {
+// Reported is a reported issue that is still open or was resolved within the last hour.
+type Reported struct {
 	Code     string       `json:"code"`
 	Node     string       `json:"node,omitempty"`
 	Severity api.Severity `json:"severity,omitempty"` // highest severity reported; empty once resolved
@@ -35,7 +35,7 @@ type Told struct {
 	What     string       `json:"what,omitempty"`
 }
 
-// QueuedMessage is a queued message.
+// QueuedMessage is a message with its position in the queue.
 type QueuedMessage struct {
 	Number uint64 `json:"number"`
 	Made   int64  `json:"made"` // Unix milliseconds
@@ -52,26 +52,26 @@ type Progress struct {
 
 const (
 	// maxWaiting limits the queue, so that a failing channel cannot fill the cluster state. The oldest are dropped.
-	maxWaiting = 32
-	maxTold    = 64
-	maxText    = 60 << 10 // of the book
-	// rest is how long an issue must be absent before it counts as new.
-	rest = time.Hour
-	// A burst of messages may go out at once, and then one each pace.
+	maxWaiting  = 32
+	maxReported = 64
+	maxText     = 60 << 10 // size of the encoded Outbox
+	// quietPeriod is how long an issue must be absent before it counts as new.
+	quietPeriod = time.Hour
+	// The rate limit allows burst messages at once, and then one per pace.
 	burst = 20
 	pace  = 30 * time.Second
 )
 
-// ReadBook parses the output of String. Invalid text yields an empty Book: duplicates are better than silence.
-func ReadBook(text string) Book {
-	var b Book
+// ReadBook parses the output of String. Invalid text yields an empty Outbox: duplicates are better than silence.
+func ReadBook(text string) Outbox {
+	var b Outbox
 	if text != "" && json.Unmarshal([]byte(text), &b) != nil {
-		return Book{}
+		return Outbox{}
 	}
 	return b
 }
 
-func (b *Book) String() string {
+func (b *Outbox) String() string {
 	for {
 		var text strings.Builder
 		enc := json.NewEncoder(&text)
@@ -86,42 +86,42 @@ func (b *Book) String() string {
 	}
 }
 
-// told gives the entry of an issue.
-func (b *Book) told(k key) (Told, bool) {
-	i := slices.IndexFunc(b.Told, func(t Told) bool { return t.Code == k.code && t.Node == k.node })
+// reported returns the record of an issue, and whether it exists.
+func (b *Outbox) reported(k key) (Reported, bool) {
+	i := slices.IndexFunc(b.Reported, func(t Reported) bool { return t.Code == k.code && t.Node == k.node })
 	if i < 0 {
-		return Told{Code: k.code, Node: k.node}, false
+		return Reported{Code: k.code, Node: k.node}, false
 	}
-	return b.Told[i], true
+	return b.Reported[i], true
 }
 
-func (b *Book) put(t Told) {
-	i := slices.IndexFunc(b.Told, func(o Told) bool { return t.Code == o.Code && t.Node == o.Node })
+func (b *Outbox) put(t Reported) {
+	i := slices.IndexFunc(b.Reported, func(o Reported) bool { return t.Code == o.Code && t.Node == o.Node })
 	if i < 0 {
-		b.Told = append(b.Told, t)
+		b.Reported = append(b.Reported, t)
 		return
 	}
-	b.Told[i] = t
+	b.Reported[i] = t
 }
 
 // forget removes issues that were resolved more than an hour ago.
-func (b *Book) forget(now time.Time) {
-	b.Told = slices.DeleteFunc(b.Told, func(t Told) bool {
-		return t.Severity == "" && now.Sub(time.UnixMilli(t.Since)) > rest
+func (b *Outbox) forget(now time.Time) {
+	b.Reported = slices.DeleteFunc(b.Reported, func(t Reported) bool {
+		return t.Severity == "" && now.Sub(time.UnixMilli(t.Since)) > quietPeriod
 	})
 }
 
-// room reports whether the rate limit allows another message.
-func (b *Book) room(now time.Time) bool {
+// allows reports whether the rate limit allows another message.
+func (b *Outbox) allows(now time.Time) bool {
 	return b.busy(now).Sub(now) <= (burst-1)*pace
 }
 
-func (b *Book) busy(now time.Time) time.Time {
-	return time.UnixMilli(min(b.Busy, now.Add(burst*pace).UnixMilli())) // or a clock was set back
+func (b *Outbox) busy(now time.Time) time.Time {
+	return time.UnixMilli(min(b.Busy, now.Add(burst*pace).UnixMilli())) // the limit matters if a clock was set back
 }
 
-// add puts a message at the end.
-func (b *Book) add(now time.Time, m Message) {
+// add appends a message to the queue.
+func (b *Outbox) add(now time.Time, m Message) {
 	b.Last++
 	b.Busy = max(b.busy(now).UnixMilli(), now.UnixMilli()) + pace.Milliseconds()
 	m.What, m.Next = oneLine(m.What, maxWhat), oneLine(m.Next, maxNext)
@@ -132,26 +132,26 @@ func (b *Book) add(now time.Time, m Message) {
 }
 
 // open registers the configured channels. A new channel starts with the next message.
-func (b *Book) open(now time.Time, ways []string) {
+func (b *Outbox) open(now time.Time, channels []string) {
 	if b.Born == 0 {
 		b.Born = now.UnixMilli()
 	}
 	next := map[string]Progress{}
-	for _, w := range ways {
-		p, known := b.Ways[w]
+	for _, w := range channels {
+		p, known := b.Channels[w]
 		if !known {
 			p.Done = b.Last
 		}
 		next[w] = p
 	}
-	b.Ways = next
+	b.Channels = next
 	b.tidy()
 }
 
 // tidy removes messages that every channel has finished with.
-func (b *Book) tidy() {
+func (b *Outbox) tidy() {
 	b.Waiting = slices.DeleteFunc(b.Waiting, func(l QueuedMessage) bool {
-		for _, p := range b.Ways {
+		for _, p := range b.Channels {
 			if p.Done < l.Number {
 				return false
 			}
@@ -161,8 +161,8 @@ func (b *Book) tidy() {
 }
 
 // next returns the first message still to be sent through a channel.
-func (b *Book) next(way string) (QueuedMessage, bool) {
-	p, known := b.Ways[way]
+func (b *Outbox) next(channel string) (QueuedMessage, bool) {
+	p, known := b.Channels[channel]
 	for _, l := range b.Waiting {
 		if known && l.Number > p.Done {
 			return l, true
@@ -171,24 +171,24 @@ func (b *Book) next(way string) (QueuedMessage, bool) {
 	return QueuedMessage{}, false
 }
 
-// take claims a message for an agent. It fails if the channel's progress no longer equals was.
-func (b *Book) take(way string, number uint64, by string, was Progress) bool {
-	if p, known := b.Ways[way]; !known || p != was {
+// claim claims a message for an agent. It fails if the channel's progress no longer equals was.
+func (b *Outbox) claim(channel string, number uint64, by string, was Progress) bool {
+	if p, known := b.Channels[channel]; !known || p != was {
 		return false
 	}
-	b.Ways[way] = Progress{Done: was.Done, Taken: number, By: by}
+	b.Channels[channel] = Progress{Done: was.Done, Taken: number, By: by}
 	return true
 }
 
-// pass marks all messages up to number as done for a channel.
-func (b *Book) pass(way string, number uint64) {
-	if p, known := b.Ways[way]; known && p.Done < number {
-		b.Ways[way] = Progress{Done: number}
+// finish marks all messages up to number as done for a channel.
+func (b *Outbox) finish(channel string, number uint64) {
+	if p, known := b.Channels[channel]; known && p.Done < number {
+		b.Channels[channel] = Progress{Done: number}
 		b.tidy()
 	}
 }
 
 // id returns the unique ID of a message.
-func (b *Book) id(number uint64) string {
+func (b *Outbox) id(number uint64) string {
 	return strconv.FormatInt(b.Born, 36) + "-" + strconv.FormatUint(number, 10)
 }
