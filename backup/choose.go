@@ -72,11 +72,11 @@ func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member
 		}
 		switch no := raftfsm.Fitness(s, v, m.ID, raftfsm.UseBackup); no.Code {
 		case "":
-			return m, "it was asked for", nil
+			return m, "it was requested", nil
 		case coded.CodeDonorBusy, coded.CodeRebuilding, coded.CodeLoading:
-			return m, "", coded.Busy("%s cannot give a backup now: %s", m.Name, no.Text).WithHint("wait for it to finish, or choose another donor with --from")
+			return m, "", coded.Busy("%s cannot be backed up now: %s", m.Name, no.Text).WithHint("wait for it to finish, or choose another donor with --from")
 		default:
-			return m, "", coded.Refused(coded.CodeNoDonor, "%s cannot give a backup: %s", m.Name, no.Text).WithHint("choose another donor with --from, or --from best")
+			return m, "", coded.Refused(coded.CodeNoDonor, "%s cannot be backed up: %s", m.Name, no.Text).WithHint("choose another donor with --from, or --from best")
 		}
 	}
 	slices.Sort(names)
@@ -85,7 +85,7 @@ func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member
 
 func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, error) {
 	var reasons []string
-	var replicas, others []raftfsm.Member // others are taken only if no replica is fit
+	var replicas, others []raftfsm.Member // others are used only if no replica is eligible
 	for _, m := range s.DataMembers() {
 		no, r := raftfsm.Fitness(s, v, m.ID, raftfsm.UseBackup), v.Node(m.ID).Report
 		switch {
@@ -109,9 +109,9 @@ func chooseBest(s *raftfsm.State, v *raftfsm.View) (raftfsm.Member, string, erro
 		m := slices.MinFunc(replicas, func(a, b raftfsm.Member) int { return cmp.Or(cmp.Compare(lag(a), lag(b)), cmp.Compare(a.Name, b.Name)) })
 		return m, fmt.Sprintf("the replica with the least lag (%.1f s)", lag(m).Seconds()), nil
 	case len(others) == 0:
-		return raftfsm.Member{}, "", coded.Refused(coded.CodeNoDonor, "no node can give a backup: %s", because).WithHint("`ha status` shows what is wrong")
+		return raftfsm.Member{}, "", coded.Refused(coded.CodeNoDonor, "no node can be backed up: %s", because).WithHint("`ha status` shows what is wrong")
 	case others[0].ID == s.Primary:
-		return others[0], "no replica can give one (" + because + "): it is the primary", nil
+		return others[0], "the primary, because no replica is eligible (" + because + ")", nil
 	}
-	return others[0], "no other node can give one (" + because + ")", nil
+	return others[0], "no other node is eligible (" + because + ")", nil
 }

@@ -32,7 +32,7 @@ func TestChoose(t *testing.T) {
 		"witness by name":     {"w", "HA-NO-DONOR", nil},
 		"nobody of that name": {"n9", "no node", nil},
 		"both in a rebuild":   {Best, "n1", rebuild},
-		"busy, by name":       {"n2", "cannot give a backup now", rebuild},
+		"busy, by name":       {"n2", "cannot be backed up now", rebuild},
 		"diverged":            {Best, "n3", diverge},
 		"diverged, by name":   {"n2", "HA-NO-DONOR", diverge},
 		"filtered follower":   {Best, "n1", says(coded.CodeFilter)},

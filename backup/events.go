@@ -25,7 +25,7 @@ func saveEventStates(ctx context.Context, md *mysqlctl.Server) (unknown []string
 		err = md.ExpectEvents(ctx, known)
 	}
 	if err != nil {
-		return nil, coded.Failed("keep the state of scheduled events: %w", err)
+		return nil, coded.Failed("save the state of scheduled events: %w", err)
 	}
 	return unknown, nil
 }

@@ -105,8 +105,8 @@ func makePartial(dir string) (path string, release func(), err error) {
 }
 
 // receive requests a backup, stores the stream with take and compares the result with the donor's
-// checksums. room checks that the announced size fits.
-func receive(ctx context.Context, client *http.Client, addr string, req api.BackupRequest, progress func(Progress), room func(total int64) error,
+// checksums. checkSpace checks that the announced size fits.
+func receive(ctx context.Context, client *http.Client, addr string, req api.BackupRequest, progress func(Progress), checkSpace func(total int64) error,
 	take func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error),
 ) (xtra.Manifest, error) {
 	var m xtra.Manifest
@@ -126,7 +126,7 @@ func receive(ctx context.Context, client *http.Client, addr string, req api.Back
 			}
 			progress(at)
 			if at.Phase == "send" {
-				return room(at.Total)
+				return checkSpace(at.Total)
 			}
 		}
 		return nil
@@ -137,7 +137,7 @@ func receive(ctx context.Context, client *http.Client, addr string, req api.Back
 	}
 	got, end, err := take(in.Context(), in, note, took)
 	if errors.Is(err, xtra.ErrTruncated) {
-		err = coded.Failed("the donor is gone: %w", err)
+		err = coded.Failed("lost the connection to the donor: %w", err)
 	}
 	if err != nil {
 		return m, in.Because(err)
@@ -146,7 +146,7 @@ func receive(ctx context.Context, client *http.Client, addr string, req api.Back
 		return m, fmt.Errorf("read the donor's list of files: %w", err)
 	}
 	if err := xtra.SameTree(got, m.Tree); err != nil {
-		return m, coded.Failed("the backup is not what the donor sent: %w", err)
+		return m, coded.Failed("the backup differs from what the donor sent: %w", err)
 	}
 	return m, nil
 }

@@ -113,14 +113,14 @@ func Find(all []Stored, begin *gtid.Set, until binlog.Until) []Stored {
 
 // FindIn applies Find to a backup store. If no backup fits, the error describes what can be
 // restored instead. logs may be nil.
-func FindIn(ctx context.Context, shelf Store, logs archive.Logs, until binlog.Until) ([]Stored, error) {
-	all, err := shelf.Backups(ctx)
+func FindIn(ctx context.Context, store Store, logs archive.Logs, until binlog.Until) ([]Stored, error) {
+	all, err := store.Backups(ctx)
 	if err != nil {
 		return nil, err
 	}
 	whole := Find(all, nil, binlog.Until{})
 	if len(whole) == 0 {
-		return nil, coded.Refused(coded.CodeNoBackup, "%s has no whole backup", shelf)
+		return nil, coded.Refused(coded.CodeNoBackup, "%s has no complete backup", store)
 	}
 	if logs == nil {
 		return whole, nil
@@ -148,11 +148,11 @@ func FindIn(ctx context.Context, shelf Store, logs archive.Logs, until binlog.Un
 		r = r.Without(loads, all)
 	}
 	if err != nil || r.From.IsZero() {
-		return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s has binary logs that follow on it", shelf).WithHint("%s", hint)
+		return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is followed by the available binary logs", store).WithHint("%s", hint)
 	}
 	if early := Find(all, nil, until); len(early) > 0 {
 		return nil, coded.Refused(coded.CodeNoBackup, "%s is early enough, but the binary logs begin after it: %s can be restored", early[0].Where, r).
 			WithHint("give the logs that follow it with --binlogs, or restore it without logs: `ha restore %s`", early[0].Where)
 	}
-	return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is early enough: %s can be restored", shelf, r).WithHint("%s", hint)
+	return nil, coded.Refused(coded.CodeNoBackup, "no backup in %s is early enough: %s can be restored", store, r).WithHint("%s", hint)
 }

@@ -22,7 +22,7 @@ func without(keys, have []string) []string {
 	return slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return slices.Contains(have, k) })
 }
 
-// reuseKey has a CLONE recipient encrypt the copy with a key of the live server. A recipient
+// reuseKey makes a CLONE recipient encrypt the copy with a key of the live server. A recipient
 // uses the first key of its own UUID and creates it if necessary; a new key would be lost.
 func reuseKey(ctx context.Context, live *mysqlctl.Server, recipient string) error {
 	keys, err := live.KeyringKeys(ctx)

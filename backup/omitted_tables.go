@@ -17,12 +17,12 @@ const tablesNamed = 5
 func (d *Donor) omittedTables(ctx context.Context, live *mysqlctl.Server, allowed bool) ([]string, error) {
 	tables, err := live.Uncloned(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("look for tables that CLONE does not copy: %w", err)
+		return nil, fmt.Errorf("list the tables that CLONE does not copy: %w", err)
 	}
 	if allowed || len(tables) == 0 {
 		return tables, nil
 	}
-	return nil, coded.Refused(coded.CodeNotCloned, "a backup of %s would have these tables without their rows, as CLONE copies InnoDB only: %s", d.Node, NamesOf(tables)).
+	return nil, coded.Refused(coded.CodeNotCloned, "a backup of %s would omit the rows of these tables, because CLONE copies only InnoDB: %s", d.Node, NamesOf(tables)).
 		WithHint("convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or dump them separately and use --without-rows")
 }
 

@@ -39,7 +39,7 @@ func runPhase(ctx context.Context, s *xtra.Sender, phase string, run func(ctx co
 		select {
 		case err := <-done:
 			if lost != nil {
-				return fmt.Errorf("the client is gone: %w", lost)
+				return fmt.Errorf("the client disconnected: %w", lost)
 			}
 			return err
 		case <-tick.C:

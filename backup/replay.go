@@ -42,7 +42,7 @@ func ParseUntil(text, logs string) (binlog.Until, error) {
 	if set, err := gtid.Parse(text); err == nil && set.Count() == 1 {
 		return binlog.Until{GTID: set}, nil
 	}
-	return binlog.Until{}, coded.Usage("--until: %q is neither a time nor one transaction", text).
+	return binlog.Until{}, coded.Usage("--until: %q is neither a time nor a single GTID", text).
 		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
 }
 
@@ -77,7 +77,7 @@ func (r *Restore) logsIn(dir string, have gtid.Set) (names []string, size int64,
 			continue
 		}
 		if base != "" && stem != base {
-			return nil, 0, coded.Usage("%s has binary logs of two names, %s and %s", dir, base, stem).WithHint("give a directory with the logs of only one server")
+			return nil, 0, coded.Usage("%s has binary logs with two base names, %s and %s", dir, base, stem).WithHint("give a directory with the logs of only one server")
 		}
 		name := filepath.Join(dir, e.Name())
 		if plain != e.Name() {
@@ -206,7 +206,7 @@ func (r *Restore) prepare(ctx context.Context, md *mysqlctl.Server, m *Restored,
 	case errors.Is(err, binlog.ErrUnreadable) && slices.ContainsFunc(logs, binlog.IsEncrypted):
 		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("only their own server reads encrypted binary logs: use an archive, or fetch them with `mysqlbinlog --read-from-remote-server --raw`")
 	case errors.Is(err, binlog.ErrUnreadable):
-		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or stop before the damage: `mysqlbinlog --verify-binlog-checksum` shows what can be read, --until leaves the rest out")
+		return found, coded.Refused(coded.CodeBadLog, "%w", err).WithHint("use another server's logs, or stop before the damage: `mysqlbinlog --verify-binlog-checksum` shows what can be read, and --until skips the rest")
 	case err != nil:
 		return found, coded.Failed("read logs: %w", err)
 	}

@@ -45,13 +45,13 @@ func RestoreNode(ctx context.Context, cfg config.Config, r Restore, progress fun
 func checkFresh(cfg *config.Config, r *Restore) error {
 	switch _, err := os.Stat(filepath.Join(cfg.DataDir, raftnode.IDFile)); {
 	case err == nil:
-		return coded.Refused(coded.CodeNotEmpty, "%s is the data dir of an agent that belongs to a cluster", cfg.DataDir).
-			WithHint("stop that agent and move what is in there away (node-id, token, raft.db ...); to only read the backup, use --rescue")
+		return coded.Refused(coded.CodeNotEmpty, "%s is the data directory of an agent that belongs to a cluster", cfg.DataDir).
+			WithHint("stop that agent and move the directory's contents elsewhere (node-id, token, raft.db ...); to only read the backup, use --rescue")
 	case !errors.Is(err, fs.ErrNotExist):
-		return coded.Failed("look for a node id: %w", err)
+		return coded.Failed("check for a node id: %w", err)
 	}
 	if cfg.OnlyJoins() && r.Logs != "" {
-		return coded.Usage("logs are replayed for a new cluster only, and the configuration has join").
+		return coded.Usage("binary logs can be replayed only for a new cluster, but the configuration sets join").
 			WithHint("a node that joins gets what it lacks from the primary: omit --binlogs and --until. For a new cluster remove join, or with bootstrap_expect add --found")
 	}
 	return nil

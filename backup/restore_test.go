@@ -99,7 +99,7 @@ func TestRestoreLogs(t *testing.T) {
 		want  string // base names, or the error text
 	}{
 		"order":       {[]string{"db.1-bin.999999", "db.1-bin.1000000", "db.1-bin.index", "relay-bin.000001", "notes", ".ha_cut.db.1-bin.999999.15432"}, "db.1-bin.999999 db.1-bin.1000000"},
-		"two servers": {[]string{"a.000001", "b.000001"}, "two names"},
+		"two servers": {[]string{"a.000001", "b.000001"}, "two base names"},
 		"none":        {[]string{"relay-bin.000001", "binlog.index"}, "no binary logs"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 // Data that were loaded with sql_log_bin=0 are in no archive. From the start of such a load until
 // the next backup, no moment can be reproduced.
 
-// Without leaves out the moments that the loads make unreachable with these backups.
+// Without removes from the window the times that cannot be restored because of unlogged loads.
 func (r Window) Without(loads []archive.Span, all []Stored) Window {
 	loads = slices.SortedFunc(slices.Values(loads), func(a, b archive.Span) int { return a.From.Compare(b.From) })
 	for _, load := range loads {

@@ -15,7 +15,7 @@ import (
 	"ha/xtra"
 )
 
-func TestReachLeavesOutLoads(t *testing.T) {
+func TestWindowExcludesUnloggedLoads(t *testing.T) {
 	at := func(n int) time.Time { return time.Unix(int64(1_800_000_000+60*n), 0) }
 	span := func(from, to int) archive.Span { return archive.Span{From: at(from), To: at(to)} }
 	var all []Stored

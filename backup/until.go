@@ -18,7 +18,7 @@ type logsEnd struct {
 	last time.Time
 	// complete is a time up to which no transaction is missing, which can be after the last one.
 	complete time.Time
-	// idle is the archive's record, if that reaches --until. It holds for logs that contain its set.
+	// idle is the archive's completeness record, if it reaches --until. It applies to logs that contain its GTID set.
 	idle archive.Complete
 }
 

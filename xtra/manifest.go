@@ -259,7 +259,7 @@ func ListBackups(dir string) ([]Backup, error) {
 		if b.Manifest, err = ReadManifest(path); err == nil {
 			err = sizes(filepath.Join(path, BackupData), b.Files)
 		} else if _, no := os.Stat(filepath.Join(path, BackupData)); no != nil && errors.Is(err, ErrIncomplete) {
-			continue // something else
+			continue // not a backup
 		}
 		if err != nil {
 			b.State, b.Why = BackupBroken, err.Error()

@@ -22,7 +22,7 @@ func smallDisk(t *testing.T) string {
 	return dir
 }
 
-func TestCheckRoom(t *testing.T) {
+func TestCheckSpace(t *testing.T) {
 	dir := filepath.Join(smallDisk(t), "not", "made", "yet")
 	must(t, CheckSpace(dir, 38<<20))
 	if err := CheckSpace(dir, 38<<20+1); !errors.Is(err, ErrNoSpace) || !errors.Is(err, unix.ENOSPC) {

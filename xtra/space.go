@@ -9,7 +9,7 @@ import (
 // Space describes the file system on which copies of the data are made.
 func (p Place) Space() (Space, error) { return SpaceOf(p.spaceDir()) }
 
-// CheckSpace returns ErrNoSpace unless need more bytes fit beside the data.
+// CheckSpace returns ErrNoSpace unless need more bytes fit on the file system that holds the copies.
 func (p Place) CheckSpace(need int64) error { return CheckSpace(p.spaceDir(), need) }
 
 func (p Place) spaceDir() string {

@@ -17,8 +17,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A stream is a zstd-compressed tar archive. Entries below notes report progress and the result;
-// the others are files, sorted by path. A stream without the "end" note is invalid.
+// A stream is a zstd-compressed tar archive. Entries under .ha/ are notes, which report progress and
+// the result; the others are files, sorted by path. A stream without the "end" note is invalid.
 const (
 	notes   = ".ha/"
 	endNote = "end"
@@ -181,7 +181,7 @@ func Receive(ctx context.Context, in io.Reader, dir string, note func(kind strin
 	end, err := receive(in, note, func(h *tar.Header, r io.Reader) error {
 		path := strings.TrimSuffix(h.Name, "/")
 		if !filepath.IsLocal(filepath.FromSlash(path)) {
-			return fmt.Errorf("the stream has a file %q, which is outside", path)
+			return fmt.Errorf("the stream has a file %q, which is outside the target directory", path)
 		}
 		name := filepath.Join(dir, filepath.FromSlash(path))
 		if h.Typeflag == tar.TypeDir {
@@ -267,7 +267,7 @@ func ReceiveTo(in io.Reader, note func(kind string, text []byte) error, put func
 	end, err := receive(in, note, func(h *tar.Header, r io.Reader) error {
 		path := strings.TrimSuffix(h.Name, "/")
 		if !filepath.IsLocal(filepath.FromSlash(path)) {
-			return fmt.Errorf("the stream has a file %q, which is outside", path)
+			return fmt.Errorf("the stream has a file %q, which is outside the target directory", path)
 		}
 		if h.Typeflag == tar.TypeDir {
 			t.Dirs = append(t.Dirs, path)

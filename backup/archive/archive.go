@@ -22,11 +22,11 @@ import (
 )
 
 const (
-	fileSize   = 64 << 20    // at which a file is rotated and compressed
-	syncEvery  = time.Second // interval between syncs
-	minPause   = time.Second // before restarting a failed dump
-	maxPause   = 5 * time.Second
-	askTimeout = 5 * time.Second
+	fileSize     = 64 << 20    // at which a file is rotated and compressed
+	syncEvery    = time.Second // interval between syncs
+	minPause     = time.Second // before restarting a failed dump
+	maxPause     = 5 * time.Second
+	queryTimeout = 5 * time.Second
 	// maxHold limits how long a dump waits for a transaction to become safe. The dump then
 	// restarts, because the server's history may have changed.
 	maxHold = 30 * time.Second
@@ -67,7 +67,7 @@ type Archive struct {
 	cfg   Config
 	store *logstore.Store // nil: not open
 	safe  gtid.Set
-	room  xtra.Meter
+	meter xtra.Meter
 	// large is the length of the last transaction, if it alone fills a file.
 	large int64
 
@@ -78,7 +78,7 @@ type Archive struct {
 // New returns an Archive without accessing the disk.
 func New(cfg Config) *Archive {
 	cfg.Size = cmp.Or(cfg.Size, fileSize)
-	return &Archive{cfg: cfg, room: xtra.Meter{Dir: cfg.Dir}}
+	return &Archive{cfg: cfg, meter: xtra.Meter{Dir: cfg.Dir}}
 }
 
 // Status returns the current state. It is safe for concurrent use.
@@ -161,7 +161,7 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 func lock(dir string) (release func(), err error) {
 	release, err = xtra.LockDir(dir)
 	if errors.Is(err, xtra.ErrLocked) {
-		return nil, fmt.Errorf("another agent has the archive %s: %w", dir, err)
+		return nil, fmt.Errorf("another agent is using the archive %s: %w", dir, err)
 	}
 	return release, err
 }
@@ -169,7 +169,7 @@ func lock(dir string) (release func(), err error) {
 // checkContinuity checks that the server's history continues where the archive ends, and returns
 // the archive's GTID set. An empty archive starts at the server's oldest log.
 func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
-	limited, cancel := context.WithTimeout(ctx, askTimeout)
+	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	executed, purged, err := a.cfg.Source.History(limited)
 	if err != nil {
@@ -203,7 +203,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 	case s.Idle:
 		return failed(a.sync())
 	case s.Begins == nil:
-		if err := a.room.Take(len(s.Raw)); err != nil {
+		if err := a.meter.Take(len(s.Raw)); err != nil {
 			return a.full(err)
 		}
 		if err := a.store.Append(s.Raw); err != nil {
@@ -213,7 +213,7 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 		if err := a.hold(ctx, s.Begins); err != nil {
 			return err
 		}
-		if err := a.roomFor(s.Begins.Length); err != nil {
+		if err := a.reserve(s.Begins.Length); err != nil {
 			return a.full(err)
 		}
 		if err := a.store.Begin(s.Begins, s.Raw); err != nil {
@@ -229,21 +229,21 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 	return nil
 }
 
-// roomFor checks that a transaction fits before it is begun. After a large one the store first
-// compresses that file, which needs room too.
-func (a *Archive) roomFor(length int64) error {
+// reserve checks that a transaction fits before it is begun. After a large transaction the store
+// first compresses that file, which also needs space.
+func (a *Archive) reserve(length int64) error {
 	if a.large > 0 {
 		if err := xtra.CheckSpace(a.cfg.Dir, a.large); err != nil {
 			return err
 		}
 	}
-	return a.room.Take(int(length))
+	return a.meter.Take(int(length))
 }
 
 // full reports a lack of space without figures, so that the problem is logged only once.
 func (a *Archive) full(err error) error {
 	if errors.Is(err, xtra.ErrNoSpace) {
-		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when there is room", xtra.ErrNoSpace, a.cfg.Dir)
+		err = fmt.Errorf("%w in %s: the archive stops before the disk is full, and continues when space is free", xtra.ErrNoSpace, a.cfg.Dir)
 	}
 	return failed(err)
 }

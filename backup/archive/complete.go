@@ -54,7 +54,7 @@ func (a *Archive) recordComplete(ctx context.Context) {
 				err = fsutil.ReplaceDurably(filepath.Join(a.cfg.Dir, completeFile), text, 0o640)
 			}
 			if err != nil {
-				a.cfg.Log.Debug("end of the idle archive not recorded", "err", err)
+				a.cfg.Log.Debug("cannot record that the idle archive is complete", "err", err)
 			}
 		}
 		had, earlier, earlierAt = st.Has, r, time.Now()

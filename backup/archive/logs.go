@@ -67,7 +67,7 @@ func (d Dir) Remove(_ context.Context, name string) error {
 	return os.Remove(filepath.Join(string(d), name))
 }
 
-// End reads an uncompressed file, as the last one always is, to its end. Of others it reads the head.
+// End reads an uncompressed file, such as the last one, to its end. For a compressed file it uses the header.
 func (d Dir) End(ctx context.Context, name string) (gtid.Set, time.Time, error) {
 	if strings.HasSuffix(name, binlog.CompressedSuffix) {
 		h, err := Head(ctx, d, name)

@@ -28,8 +28,8 @@ type Span struct {
 	To   time.Time `json:"to"`
 }
 
-// Unlogged returns the spans in which data bypassed the binary log, the oldest first. A backup that
-// was begun before the end of one cannot be replayed to a moment after its start.
+// Unlogged returns the spans in which data bypassed the binary log, oldest first. A backup that began
+// before a span ended cannot be replayed past the start of that span.
 func (d Dir) Unlogged(context.Context) (spans []Span, err error) {
 	text, err := os.ReadFile(filepath.Join(string(d), unloggedFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +75,7 @@ func (a *Archive) recordUnlogged(ctx context.Context) {
 		if err == nil {
 			noted = at
 		} else if !failing {
-			a.cfg.Log.Warn("load without the binary log not recorded in the archive", "err", err)
+			a.cfg.Log.Warn("cannot record in the archive that data bypassed the binary log", "err", err)
 		}
 		failing = err != nil
 	}

@@ -60,7 +60,7 @@ func (s *Store) describe(ctx context.Context, name string, files map[string]obje
 	k := backup.Stored{Backup: xtra.Backup{Name: name, State: xtra.BackupPartial}, Where: s.where(name)}
 	manifest, ok := files[xtra.ManifestFile]
 	if !ok {
-		k.Why = "it is being copied, or that was interrupted"
+		k.Why = "the upload is in progress or was interrupted"
 		for _, o := range files {
 			if o.at.After(k.At) {
 				k.At = o.at

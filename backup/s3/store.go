@@ -86,7 +86,7 @@ func (s *Store) checkCredentials() error {
 	if v, err := s.creds.GetWithContext(nil); err == nil && v.AccessKeyID != "" {
 		return nil
 	}
-	return coded.Usage("%s has no credentials for the store of backups", cmp.Or(s.file, "the environment")).
+	return coded.Usage("%s has no credentials for the backup store", cmp.Or(s.file, "the environment")).
 		WithHint("set backup.credentials_file to a file like ~/.aws/credentials, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 }
 

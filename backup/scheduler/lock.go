@@ -11,77 +11,77 @@ import (
 	"ha/raftfsm"
 )
 
-// backupsPage says whose turn it is to take a backup, and when each node took its last.
-const backupsPage = "backups"
+// recordKey is the key of the shared record with the backup lock and the time of each node's last backup.
+const recordKey = "backups"
 
-type backupsText struct {
-	Turn *turn `json:"turn,omitempty"`
-	// Taken is when it was begun, by the node's own clock: nobody else reads it.
+type backupRecord struct {
+	Lock *lockState `json:"turn,omitempty"`
+	// Taken is when each node began its last backup, by its own clock. No other node uses the value.
 	Taken map[raftfsm.NodeID]time.Time `json:"taken,omitempty"`
 }
 
-// turn is held by a node for as long as it writes other beats. Hosts' clocks differ, so
-// others see by their own how long that is ago.
-type turn struct {
+// lockState is the backup lock. A node holds it as long as it keeps incrementing Beat. Clocks
+// differ between hosts, so each waiting node times the heartbeats with its own clock.
+type lockState struct {
 	Node raftfsm.NodeID `json:"node"`
 	Beat int            `json:"beat"`
 }
 
 const (
 	beatEvery = 20 * time.Second
-	// beatBound is after how long without a beat a holder gives up, and turnBound after
-	// how long others take the turn from it.
-	beatBound = time.Minute
-	turnBound = 3 * time.Minute
-	// askEvery is how often a node that waits looks for one that was silent.
-	askEvery = 5 * time.Second
+	// renewTimeout is how long a holder continues without a successful heartbeat. After lockExpiry
+	// without one, another node may take the lock.
+	renewTimeout = time.Minute
+	lockExpiry   = 3 * time.Minute
+	// retryEvery is how often a waiting node checks whether the lock has expired.
+	retryEvery = 5 * time.Second
 )
 
-var errNotMyTurn = errors.New("it is another node's turn")
+var errLockHeld = errors.New("another node holds the backup lock")
 
-func readBackups(text string) (b backupsText) {
-	_ = json.Unmarshal([]byte(text), &b) // what is no page of ours is written anew
+func readBackups(text string) (b backupRecord) {
+	_ = json.Unmarshal([]byte(text), &b) // an invalid record is overwritten
 	return b
 }
 
-func (b backupsText) text() (string, error) {
+func (b backupRecord) text() (string, error) {
 	text, err := json.Marshal(b)
 	return string(text), err
 }
 
-// claim takes the turn if nobody has it, or the one who has is the holder that was silent.
-func (b backupsText) claim(self raftfsm.NodeID, silent turn) (backupsText, error) {
-	if b.Turn != nil && b.Turn.Node != self && *b.Turn != silent {
-		return b, errNotMyTurn
+// claim takes the lock if it is free, already held by self, or still equal to expired.
+func (b backupRecord) claim(self raftfsm.NodeID, expired lockState) (backupRecord, error) {
+	if b.Lock != nil && b.Lock.Node != self && *b.Lock != expired {
+		return b, errLockHeld
 	}
-	next := turn{Node: self, Beat: 1}
-	if b.Turn != nil {
-		next.Beat = b.Turn.Beat + 1
+	next := lockState{Node: self, Beat: 1}
+	if b.Lock != nil {
+		next.Beat = b.Lock.Beat + 1
 	}
-	b.Turn = &next
+	b.Lock = &next
 	return b, nil
 }
 
-// beat goes on with it.
-func (b backupsText) beat(self raftfsm.NodeID) (backupsText, error) {
-	if b.Turn == nil || b.Turn.Node != self {
-		return b, errNotMyTurn
+// beat renews the lock.
+func (b backupRecord) beat(self raftfsm.NodeID) (backupRecord, error) {
+	if b.Lock == nil || b.Lock.Node != self {
+		return b, errLockHeld
 	}
-	b.Turn = &turn{self, b.Turn.Beat + 1}
+	b.Lock = &lockState{self, b.Lock.Beat + 1}
 	return b, nil
 }
 
-// end gives it back.
-func (b backupsText) end(self raftfsm.NodeID) (backupsText, error) {
-	if b.Turn == nil || b.Turn.Node != self {
-		return b, errNotMyTurn
+// end releases the lock.
+func (b backupRecord) end(self raftfsm.NodeID) (backupRecord, error) {
+	if b.Lock == nil || b.Lock.Node != self {
+		return b, errLockHeld
 	}
-	b.Turn = nil
+	b.Lock = nil
 	return b, nil
 }
 
-func (svc *Service) writeBackups(ctx context.Context, change func(backupsText) (backupsText, error)) error {
-	return svc.Cluster.WritePage(ctx, backupsPage, func(text string) (string, error) {
+func (svc *Service) writeBackups(ctx context.Context, change func(backupRecord) (backupRecord, error)) error {
+	return svc.Cluster.WritePage(ctx, recordKey, func(text string) (string, error) {
 		b, err := change(readBackups(text))
 		if err != nil {
 			return "", err
@@ -90,17 +90,17 @@ func (svc *Service) writeBackups(ctx context.Context, change func(backupsText) (
 	})
 }
 
-// inTurn runs something while no other node of the cluster does so. It is ended if the
-// turn is lost: then this node was cut off, and another one may take it.
-func (svc *Service) inTurn(ctx context.Context, run func(context.Context) error) error {
-	if err := svc.awaitTurn(ctx); err != nil {
+// withLock calls run while holding the backup lock. It cancels run if the lock is lost, because
+// this node is then cut off and another node may take the lock.
+func (svc *Service) withLock(ctx context.Context, run func(context.Context) error) error {
+	if err := svc.acquireLock(ctx); err != nil {
 		return err
 	}
 	held, lose := context.WithCancelCause(ctx)
 	defer lose(nil)
 	renewing, stop := context.WithCancel(held)
 	var renewal sync.WaitGroup
-	renewal.Go(func() { svc.keepTurn(renewing, lose) })
+	renewal.Go(func() { svc.renewLock(renewing, lose) })
 	err := run(held)
 	if lost := context.Cause(held); err != nil && lost != nil && ctx.Err() == nil {
 		err = lost
@@ -109,60 +109,60 @@ func (svc *Service) inTurn(ctx context.Context, run func(context.Context) error)
 	renewal.Wait()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
-	if err := svc.writeBackups(last, func(b backupsText) (backupsText, error) { return b.end(svc.ID) }); err != nil {
-		svc.Log.Debug("turn not given back: the others wait for its end", "err", err)
+	if err := svc.writeBackups(last, func(b backupRecord) (backupRecord, error) { return b.end(svc.ID) }); err != nil {
+		svc.Log.Debug("backup lock not released; it will expire", "err", err)
 	}
 	return err
 }
 
-func (svc *Service) awaitTurn(ctx context.Context) error {
-	var seen turn
+func (svc *Service) acquireLock(ctx context.Context) error {
+	var seen lockState
 	since := time.Now()
 	for {
 		s, changed := svc.Cluster.Watch()
-		holder := turn{}
-		if t := readBackups(s.SharedRecord(backupsPage).Text).Turn; t != nil {
+		holder := lockState{}
+		if t := readBackups(s.SharedRecord(recordKey).Text).Lock; t != nil {
 			holder = *t
 		}
 		if holder != seen {
 			seen, since = holder, time.Now()
 		}
-		silent := turn{}
-		if _, member := s.Member(holder.Node); !member || time.Since(since) > turnBound {
-			silent = holder
+		expired := lockState{}
+		if _, member := s.Member(holder.Node); !member || time.Since(since) > lockExpiry {
+			expired = holder
 		}
-		err := svc.writeBackups(ctx, func(b backupsText) (backupsText, error) { return b.claim(svc.ID, silent) })
+		err := svc.writeBackups(ctx, func(b backupRecord) (backupRecord, error) { return b.claim(svc.ID, expired) })
 		if err == nil {
 			return nil
 		}
-		if !errors.Is(err, errNotMyTurn) { // there is no coordinator, or one of an older release
-			svc.Log.Debug("no turn to take a backup", "err", err)
+		if !errors.Is(err, errLockHeld) { // no coordinator, or one from an older release
+			svc.Log.Debug("cannot acquire the backup lock", "err", err)
 			changed = nil
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-changed:
-			_ = wait.For(ctx, time.Second) // much changes
-		case <-time.After(askEvery):
+			_ = wait.For(ctx, time.Second) // the state changes often
+		case <-time.After(retryEvery):
 		}
 	}
 }
 
-func (svc *Service) keepTurn(ctx context.Context, lose func(error)) {
+func (svc *Service) renewLock(ctx context.Context, lose func(error)) {
 	for last := time.Now(); wait.For(ctx, beatEvery) == nil; {
 		now := time.Now()
 		limited, cancel := context.WithTimeout(ctx, beatEvery)
-		err := svc.writeBackups(limited, func(b backupsText) (backupsText, error) { return b.beat(svc.ID) })
+		err := svc.writeBackups(limited, func(b backupRecord) (backupRecord, error) { return b.beat(svc.ID) })
 		cancel()
 		switch {
 		case err == nil:
 			last = now
-		case errors.Is(err, errNotMyTurn):
-			lose(errNotMyTurn)
+		case errors.Is(err, errLockHeld):
+			lose(errLockHeld)
 			return
-		case time.Since(last) > beatBound:
-			lose(errors.New("the cluster cannot be asked whose turn it is: " + err.Error()))
+		case time.Since(last) > renewTimeout:
+			lose(errors.New("cannot renew the backup lock: " + err.Error()))
 			return
 		}
 	}

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// The turn to take a backup is one node's until it gives it back, or is silent for too long.
-func TestTurn(t *testing.T) {
-	var b backupsText
-	must := func(next backupsText, err error) {
+// A node holds the backup lock until it releases it or stops renewing it.
+func TestBackupLock(t *testing.T) {
+	var b backupRecord
+	must := func(next backupRecord, err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -19,26 +19,26 @@ func TestTurn(t *testing.T) {
 		}
 		b = readBackups(text)
 	}
-	refused := func(_ backupsText, err error) {
+	refused := func(_ backupRecord, err error) {
 		t.Helper()
-		if !errors.Is(err, errNotMyTurn) {
-			t.Fatalf("%+v: %v", b.Turn, err)
+		if !errors.Is(err, errLockHeld) {
+			t.Fatalf("%+v: %v", b.Lock, err)
 		}
 	}
-	must(b.claim("a", turn{}))
-	refused(b.claim("b", turn{}))
+	must(b.claim("a", lockState{}))
+	refused(b.claim("b", lockState{}))
 	refused(b.beat("b"))
 	refused(b.end("b"))
-	seen := *b.Turn
+	seen := *b.Lock
 	must(b.beat("a"))
-	refused(b.claim("b", seen)) // it was not silent
-	must(b.claim("b", *b.Turn))
+	refused(b.claim("b", seen)) // the holder renewed the lock
+	must(b.claim("b", *b.Lock))
 	refused(b.beat("a"))
 	refused(b.end("a"))
-	must(b.claim("b", turn{})) // its agent was started anew
+	must(b.claim("b", lockState{})) // the holder's agent restarted
 	must(b.end("b"))
-	must(b.claim("a", turn{}))
-	if b = readBackups("what another release wrote"); b.Turn != nil {
+	must(b.claim("a", lockState{}))
+	if b = readBackups("what another release wrote"); b.Lock != nil {
 		t.Errorf("%+v", b)
 	}
 }

@@ -29,12 +29,12 @@ type needs struct {
 }
 
 // find returns the reasons for an extra backup. It ignores errors, which are reported elsewhere.
-func (n *needs) find(ctx context.Context, cfg *Config, shelf backup.Store) []string {
+func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
 	begin, unlogged := n.archiveBegin(ctx, cfg.Archive), cfg.Unlogged()
 	if n.enough != nil && len(lacks(n.enough, cfg.Cluster(), begin, unlogged)) == 0 {
 		return nil
 	}
-	all, err := shelf.Backups(ctx)
+	all, err := store.Backups(ctx)
 	if err != nil {
 		return nil
 	}

@@ -41,7 +41,7 @@ type Service struct {
 	Streams *http.Client
 	Log     *slog.Logger
 
-	scheduler     *Scheduler // nil: nothing is scheduled
+	scheduler     *Scheduler // nil if there is no schedule
 	storeProblems []raftfsm.Problem
 }
 
@@ -63,13 +63,13 @@ func NewService(c *config.Config, id raftfsm.NodeID, cluster Cluster, streams *h
 	store, err := s3.OpenConfigured(&c.Backup)
 	if err != nil {
 		svc.storeProblems = []raftfsm.Problem{{Code: coded.CodeBackupFailed, Text: err.Error()}}
-		log.Warn("no store for backups", "err", err)
+		log.Warn("cannot open the object store for backups", "err", err)
 		if c.Backup.To == "" {
 			return svc
 		}
 	}
 	svc.scheduler = New(Config{Plan: plan, Keep: svc.Config.Backup.KeepFor(), Verify: svc.Config.Backup.VerifyEvery(), Dir: svc.Config.Backup.To, Store: store,
-		Archive: svc.Config.Archive.Dir, Cluster: svc.Cluster.ClusterID, Last: svc.lastBackup, Took: svc.tookBackup, WithLock: svc.inTurn, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
+		Archive: svc.Config.Archive.Dir, Cluster: svc.Cluster.ClusterID, Last: svc.lastBackup, Took: svc.recordBackup, WithLock: svc.withLock, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
 		Donor: func(ctx context.Context) error {
 			_, _, err := bestDonor(ctx, svc.Streams, svc.Cluster.State())
 			return err
@@ -86,7 +86,7 @@ func (svc *Service) Run(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		svc.tidyTrial()
+		svc.cleanUpRestoreTest()
 		svc.scheduler.Run(ctx)
 	}()
 	<-ctx.Done()
@@ -99,12 +99,12 @@ func (svc *Service) Run(ctx context.Context) error {
 
 func (svc *Service) lastBackup() time.Time {
 	s := svc.Cluster.State()
-	return readBackups(s.SharedRecord(backupsPage).Text).Taken[svc.ID]
+	return readBackups(s.SharedRecord(recordKey).Text).Taken[svc.ID]
 }
 
-// tookBackup tells the cluster, and has it forget the nodes that it no longer has.
-func (svc *Service) tookBackup(ctx context.Context, began time.Time) {
-	err := svc.writeBackups(ctx, func(b backupsText) (backupsText, error) {
+// recordBackup records this node's backup in the cluster, and drops the entries of former members.
+func (svc *Service) recordBackup(ctx context.Context, began time.Time) {
+	err := svc.writeBackups(ctx, func(b backupRecord) (backupRecord, error) {
 		taken := map[raftfsm.NodeID]time.Time{}
 		maps.Copy(taken, b.Taken)
 		s := svc.Cluster.State()
@@ -117,11 +117,11 @@ func (svc *Service) tookBackup(ctx context.Context, began time.Time) {
 		return b, nil
 	})
 	if err != nil {
-		svc.Log.Warn("the cluster does not know of a backup", "err", err)
+		svc.Log.Warn("cannot record the backup in the cluster state", "err", err)
 	}
 }
 
-// bestDonor chooses the member that gives a scheduled backup.
+// bestDonor chooses the donor of a scheduled backup.
 func bestDonor(ctx context.Context, client *http.Client, s raftfsm.State) (donor raftfsm.Member, why string, err error) {
 	var agents []string
 	for _, m := range s.DataMembers() {
@@ -130,7 +130,7 @@ func bestDonor(ctx context.Context, client *http.Client, s raftfsm.State) (donor
 	return backup.Choose(ctx, client, agents, backup.Best)
 }
 
-// takeBackup has the best replica give one.
+// takeBackup takes a backup from the best donor.
 func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
 	donor, why, err := bestDonor(ctx, svc.Streams, svc.Cluster.State())
 	if err != nil {
@@ -149,12 +149,12 @@ func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
 	return backup.FetchTo(ctx, svc.Streams, donor.Address, svc.Cluster.ClusterID(), store, req, quiet)
 }
 
-// trialOf restores backups on a throw-away server beside the real one.
-func (svc *Service) trialOf(path string) *backup.Restore {
+// restoreTest prepares a restore to a temporary server next to the live one.
+func (svc *Service) restoreTest(path string) *backup.Restore {
 	return &backup.Restore{Server: host.MysqldConfig(svc.Config, 1, host.RandomHex(16)), StartTimeout: svc.Config.MySQL.StartTimeout, Backup: path, Logs: svc.Config.Archive.Dir, Log: svc.Log}
 }
 
-// tryBackup restores one. A witness has no mysqld for that: it reads all of it.
+// tryBackup runs a restore test. A witness has no mysqld, so it only verifies the checksums.
 func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
 	var store *s3.Store
 	var err error
@@ -164,7 +164,7 @@ func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
 		}
 	}
 	if !svc.Config.Witness {
-		r := svc.trialOf(b.Where)
+		r := svc.restoreTest(b.Where)
 		if logs, err := logstore.Files(r.Logs); err == nil && len(logs) == 0 { // the archive has not begun yet
 			r.Logs = ""
 		}
@@ -185,11 +185,11 @@ func (svc *Service) tryBackup(ctx context.Context, b backup.Stored) error {
 	return err
 }
 
-func (svc *Service) tidyTrial() {
+func (svc *Service) cleanUpRestoreTest() {
 	if svc.Config.Witness {
 		return
 	}
-	if err := svc.trialOf("").CleanUpTest(); err != nil {
-		svc.Log.Warn("unfinished trial of a backup not removed", "err", err)
+	if err := svc.restoreTest("").CleanUpTest(); err != nil {
+		svc.Log.Warn("cannot clean up an unfinished restore test", "err", err)
 	}
 }

@@ -24,8 +24,8 @@ const (
 	upWithin       = 90 * time.Second
 )
 
-// Start runs a server on a loopback address of its own until the test ends, with an empty
-// bucket. A test is skipped where there is no weed.
+// Start runs a server with an empty bucket on the loopback address ip until the test ends. It
+// skips the test if weed is not installed.
 func Start(t testing.TB, ip string) s3.Config {
 	t.Helper()
 	program := find(t)
@@ -95,7 +95,7 @@ func awaitBucket(t testing.TB, addr string, ended chan error) {
 			t.Fatalf("weed is not up within %s: %v", upWithin, err)
 		case err := <-ended:
 			ended <- err
-			t.Fatalf("weed has ended: %v", err)
+			t.Fatalf("weed exited: %v", err)
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
