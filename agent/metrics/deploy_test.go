@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// promtool is on PATH, or make deps got it.
+// promtool returns the path of promtool, from PATH or HA_DEPS_DIR.
 func promtool(t *testing.T) string {
 	t.Helper()
 	if path, err := exec.LookPath("promtool"); err == nil {
@@ -31,7 +31,7 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// expressions gives those of the dashboard, as Prometheus gets them.
+// expressions returns the dashboard's queries with their variables expanded.
 func expressions(t *testing.T) []string {
 	t.Helper()
 	text, err := os.ReadFile(dashboardFile)

@@ -47,25 +47,25 @@ type Raft struct {
 	Applied uint64 // index
 }
 
-// Cluster is what only a coordinator knows.
+// Cluster is the data that only the coordinator has.
 type Cluster struct {
 	Status api.Status
-	Copies int // under way
+	Copies int // rebuilds in progress
 	// Failed counts consecutive failed rebuilds by node name.
 	Failed map[string]int
 }
 
 // Exporter answers Prometheus.
 type Exporter struct {
-	look     func() Input
-	descs    []*prometheus.Desc // as the table
+	input    func() Input
+	descs    []*prometheus.Desc // in the order of Table
 	outages  *prometheus.HistogramVec
 	registry *prometheus.Registry
 }
 
-// New returns an exporter for the named node. The look function must not block.
-func New(look func() Input) *Exporter {
-	e := &Exporter{look: look, registry: prometheus.NewRegistry()}
+// New returns an Exporter. It calls input for each scrape, and input must not block.
+func New(input func() Input) *Exporter {
+	e := &Exporter{input: input, registry: prometheus.NewRegistry()}
 	for _, m := range Table {
 		e.descs = append(e.descs, prometheus.NewDesc(m.Name, m.Help, m.Labels, nil))
 		if m.Name == outageName {
@@ -105,7 +105,7 @@ func (e *Exporter) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (e *Exporter) Collect(to chan<- prometheus.Metric) {
-	in := e.look()
+	in := e.input()
 	for i, m := range Table {
 		if m.values == nil {
 			continue

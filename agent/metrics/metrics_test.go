@@ -35,7 +35,7 @@ func set(t *testing.T, text string) gtid.Set {
 	return s
 }
 
-// busy is a replica that does all that there is a metric for, on the coordinator's host.
+// busy returns the input of a replica on the coordinator's host, with a value for every metric.
 func busy(t *testing.T) Input {
 	const uuid = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
 	lag, takeover, missing := 2.5, 1.5, uint64(7)
@@ -81,9 +81,9 @@ func TestScrape(t *testing.T) {
 	}
 }
 
-// Who does not coordinate says nothing of the cluster, and an agent that has just been started or
-// has no mysqld nothing of that.
-func TestLessToTell(t *testing.T) {
+// Only the coordinator exports cluster metrics. An agent that has just started, or has no mysqld,
+// exports no mysqld metrics.
+func TestOmittedMetrics(t *testing.T) {
 	replica, down, witness := busy(t), busy(t), busy(t)
 	replica.Cluster = nil
 	r := *down.Report

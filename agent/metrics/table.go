@@ -48,14 +48,14 @@ const (
 var outageBuckets = []float64{.05, .1, .2, .5, 1, 2, 5, 10, 30, 60, 300}
 
 var (
-	own    = []string{"node"}
-	roles  = []string{web.RolePrimary, web.RoleReplica, web.RoleWitness, web.RoleNone}
-	health = []api.Health{api.HealthOK, api.HealthDegraded, api.HealthNoPrimary}
+	nodeLabel = []string{"node"}
+	roles     = []string{web.RolePrimary, web.RoleReplica, web.RoleWitness, web.RoleNone}
+	health    = []api.Health{api.HealthOK, api.HealthDegraded, api.HealthNoPrimary}
 )
 
 // Groups are all metrics.
 var Groups = []Group{
-	{"Each agent, of its own node", "These are available even without a quorum. A witness has no mysqld metrics.", []Metric{
+	{"Node", "These are available even without a quorum. A witness has no mysqld metrics.", []Metric{
 		{"ha_agent_info", Gauge, "Always 1; the labels show the agent and MySQL versions", []string{"node", "version", "mysql_version"}, func(in *Input, put func(float64, ...string)) {
 			mysql := ""
 			if in.Report != nil {
@@ -65,48 +65,50 @@ var Groups = []Group{
 		}},
 		{"ha_role", Gauge, "1 for the current role of the node: primary (accepts writes), replica, witness, none", []string{"node", "role"}, func(in *Input, put func(float64, ...string)) {
 			for _, r := range roles {
-				put(truth(r == in.Role), r)
+				put(boolValue(r == in.Role), r)
 			}
 		}},
-		{"ha_epoch", Gauge, "Latest epoch known to the node; increases by one with each primary change", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Epoch)) }},
-		{"ha_mysqld_up", Gauge, "Whether mysqld responds", own, mysqld(func(r *raftfsm.Report, put func(float64)) { put(truth(r.Mysqld == raftfsm.MysqldRunning)) })},
-		{"ha_commits_waiting", Gauge, "Commits that wait for acknowledgements", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.Waiting)) })},
-		{"ha_commits_waiting_seconds", Gauge, "Time that commits have been waiting without any acknowledgement", own, running(func(r *raftfsm.Report, put func(float64)) { put(r.WaitingFor.Seconds()) })},
-		{"ha_commits_unacknowledged_total", Counter, "Commits completed without an acknowledgement since mysqld started", own, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.NoTx)) })},
-		{"ha_acks_throttled", Gauge, "Whether the agent delays acknowledgements so that its replica can take over within max_takeover", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(raftfsm.HasProblem(r, coded.CodeThrottled))) })},
-		{"ha_replication_up", Gauge, "Whether the replication I/O and SQL threads are both running", own, replica(func(r *raftfsm.Report, put func(float64)) { put(truth(r.Replica.IORunning && r.Replica.SQLRunning)) })},
-		{"ha_replication_lag_seconds", Gauge, "Replication lag according to MySQL timestamps; used by /replica?lag=", own, replica(func(r *raftfsm.Report, put func(float64)) { put(r.Replica.Lag.Seconds()) })},
-		{"ha_replication_backlog_transactions", Gauge, "Transactions that a replica has received and not applied", own, replica(func(r *raftfsm.Report, put func(float64)) {
+		{"ha_epoch", Gauge, "Latest epoch known to the node; increases by one with each primary change", nodeLabel, func(in *Input, put func(float64, ...string)) { put(float64(in.Epoch)) }},
+		{"ha_mysqld_up", Gauge, "Whether mysqld responds", nodeLabel, mysqld(func(r *raftfsm.Report, put func(float64)) { put(boolValue(r.Mysqld == raftfsm.MysqldRunning)) })},
+		{"ha_commits_waiting", Gauge, "Commits that wait for acknowledgements", nodeLabel, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.Waiting)) })},
+		{"ha_commits_waiting_seconds", Gauge, "Time that commits have been waiting without any acknowledgement", nodeLabel, running(func(r *raftfsm.Report, put func(float64)) { put(r.WaitingFor.Seconds()) })},
+		{"ha_commits_unacknowledged_total", Counter, "Commits completed without an acknowledgement since mysqld started", nodeLabel, running(func(r *raftfsm.Report, put func(float64)) { put(float64(r.NoTx)) })},
+		{"ha_acks_throttled", Gauge, "Whether the agent delays acknowledgements so that its replica can take over within max_takeover", nodeLabel, replica(func(r *raftfsm.Report, put func(float64)) { put(boolValue(raftfsm.HasProblem(r, coded.CodeThrottled))) })},
+		{"ha_replication_up", Gauge, "Whether the replication I/O and SQL threads are both running", nodeLabel, replica(func(r *raftfsm.Report, put func(float64)) {
+			put(boolValue(r.Replica.IORunning && r.Replica.SQLRunning))
+		})},
+		{"ha_replication_lag_seconds", Gauge, "Replication lag according to MySQL timestamps; used by /replica?lag=", nodeLabel, replica(func(r *raftfsm.Report, put func(float64)) { put(r.Replica.Lag.Seconds()) })},
+		{"ha_replication_backlog_transactions", Gauge, "Transactions that a replica has received and not applied", nodeLabel, replica(func(r *raftfsm.Report, put func(float64)) {
 			put(float64(r.Received.Minus(r.Executed).Count()))
 		})},
 	}},
 	{"Raft", "Each agent exports these for its own node.", []Metric{
-		{"ha_raft_leader_known", Gauge, "Whether the node knows a coordinator. 0 on all nodes: there is no quorum", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Leader)) }},
-		{"ha_raft_leader", Gauge, "Whether the node is the coordinator", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Leads)) }},
-		{"ha_raft_voter", Gauge, "Whether the node has a vote", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Voter)) }},
-		{"ha_raft_term", Gauge, "Current Raft term; increases with each election", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Raft.Term)) }},
-		{"ha_raft_applied_index", Gauge, "Index of the last Raft log entry that the node has applied", own, func(in *Input, put func(float64, ...string)) { put(float64(in.Raft.Applied)) }},
-		{"ha_raft_disk_full", Gauge, "Whether the agent's data_dir is out of disk space", own, func(in *Input, put func(float64, ...string)) { put(truth(in.Raft.Full)) }},
+		{"ha_raft_leader_known", Gauge, "Whether the node knows a coordinator. 0 on all nodes: there is no quorum", nodeLabel, func(in *Input, put func(float64, ...string)) { put(boolValue(in.Raft.Leader)) }},
+		{"ha_raft_leader", Gauge, "Whether the node is the coordinator", nodeLabel, func(in *Input, put func(float64, ...string)) { put(boolValue(in.Raft.Leads)) }},
+		{"ha_raft_voter", Gauge, "Whether the node has a vote", nodeLabel, func(in *Input, put func(float64, ...string)) { put(boolValue(in.Raft.Voter)) }},
+		{"ha_raft_term", Gauge, "Current Raft term; increases with each election", nodeLabel, func(in *Input, put func(float64, ...string)) { put(float64(in.Raft.Term)) }},
+		{"ha_raft_applied_index", Gauge, "Index of the last Raft log entry that the node has applied", nodeLabel, func(in *Input, put func(float64, ...string)) { put(float64(in.Raft.Applied)) }},
+		{"ha_raft_disk_full", Gauge, "Whether the agent's data_dir is out of disk space", nodeLabel, func(in *Input, put func(float64, ...string)) { put(boolValue(in.Raft.Full)) }},
 	}},
 	{"Disks, copies, backups, the archive and virtual IPs", "Each agent exports these for its own node. Unknown values and unconfigured features are omitted.", []Metric{
-		{"ha_data_bytes", Gauge, "Size of a copy of the MySQL data", own, size(func(r *raftfsm.Report) int64 { return r.DataSize })},
-		{"ha_disk_free_bytes", Gauge, "Free space on the file system of the MySQL data directory", own, size(func(r *raftfsm.Report) int64 { return r.DiskFree })},
-		{"ha_old_data_bytes", Gauge, "Disk space still used by old data that rebuilds replaced", own, mysqld(func(r *raftfsm.Report, put func(float64)) { put(float64(r.OldData)) })},
-		{"ha_copy_done_bytes", Gauge, "Bytes received so far by the running rebuild of this node", own, copying(func(r *raftfsm.RebuildReport) int64 { return r.Bytes })},
-		{"ha_copy_size_bytes", Gauge, "Estimated total size of the running rebuild of this node", own, copying(func(r *raftfsm.RebuildReport) int64 { return r.Total })},
+		{"ha_data_bytes", Gauge, "Size of a copy of the MySQL data", nodeLabel, size(func(r *raftfsm.Report) int64 { return r.DataSize })},
+		{"ha_disk_free_bytes", Gauge, "Free space on the file system of the MySQL data directory", nodeLabel, size(func(r *raftfsm.Report) int64 { return r.DiskFree })},
+		{"ha_old_data_bytes", Gauge, "Disk space still used by old data that rebuilds replaced", nodeLabel, mysqld(func(r *raftfsm.Report, put func(float64)) { put(float64(r.OldData)) })},
+		{"ha_copy_done_bytes", Gauge, "Bytes received so far by the running rebuild of this node", nodeLabel, copying(func(r *raftfsm.RebuildReport) int64 { return r.Bytes })},
+		{"ha_copy_size_bytes", Gauge, "Estimated total size of the running rebuild of this node", nodeLabel, copying(func(r *raftfsm.RebuildReport) int64 { return r.Total })},
 		{"ha_backups_total", Counter, "Backups taken from this node since its agent was started, by result: done, failed", []string{"node", "result"}, func(in *Input, put func(float64, ...string)) {
 			if !in.Witness {
 				put(float64(in.Backups.Done), "done")
 				put(float64(in.Backups.Failed), "failed")
 			}
 		}},
-		{"ha_backup_last_timestamp_seconds", Gauge, "Completion time of the last successful backup of this node since its agent started", own, func(in *Input, put func(float64, ...string)) { stamp(in.Backups.Last, put) }},
-		{"ha_archive_up", Gauge, "Whether binary log archiving is working", own, func(in *Input, put func(float64, ...string)) {
+		{"ha_backup_last_timestamp_seconds", Gauge, "Completion time of the last successful backup of this node since its agent started", nodeLabel, func(in *Input, put func(float64, ...string)) { stamp(in.Backups.Last, put) }},
+		{"ha_archive_up", Gauge, "Whether binary log archiving is working", nodeLabel, func(in *Input, put func(float64, ...string)) {
 			if in.Archive {
-				put(truth(!in.ArchiveFails))
+				put(boolValue(!in.ArchiveFails))
 			}
 		}},
-		{"ha_archive_last_timestamp_seconds", Gauge, "Commit time of the newest archived transaction", own, func(in *Input, put func(float64, ...string)) {
+		{"ha_archive_last_timestamp_seconds", Gauge, "Commit time of the newest archived transaction", nodeLabel, func(in *Input, put func(float64, ...string)) {
 			if in.Report != nil {
 				stamp(in.Report.Archived, put)
 			}
@@ -114,18 +116,18 @@ var Groups = []Group{
 		{"ha_vip_held", Gauge, "Whether the node holds the virtual IP", []string{"node", "address"}, func(in *Input, put func(float64, ...string)) {
 			if in.Report != nil {
 				for _, v := range in.Report.VIPs {
-					put(truth(v.Held), v.Addr)
+					put(boolValue(v.Held), v.Addr)
 				}
 			}
 		}},
 	}},
-	{"Changes of the primary", "Each agent counts the changes that it coordinated; sum over all agents for the cluster total. An outage is measured from the former primary's last sign of life.", []Metric{
+	{"Primary changes", "Each agent counts the changes that it coordinated; sum over all agents for the cluster total. An outage is measured from the former primary's last sign of life.", []Metric{
 		{outageName, Histogram, "Duration of write outages, by kind: failover, switchover", []string{"kind"}, nil},
 	}},
-	{"The cluster", "Only the coordinator exports these, so that nothing is counted three times. They move to another instance with it, and are missing without a quorum.", []Metric{
+	{"Cluster", "Only the coordinator exports these, so that nothing is counted twice. They move to another instance when the coordinator changes, and are missing without a quorum.", []Metric{
 		{"ha_cluster_health", Gauge, "1 for the current health in `ha status`: ok, degraded, no_primary", []string{"health"}, cluster(func(c *Cluster, put func(float64, ...string)) {
 			for _, h := range health {
-				put(truth(c.Status.Health == h), string(h))
+				put(boolValue(c.Status.Health == h), string(h))
 			}
 		})},
 		{"ha_cluster_issue", Gauge, "1 for each `HA-` code currently in `ha status`, with its severity (critical, warning, info); node is empty for cluster-wide issues", []string{"code", "severity", "node"}, cluster(func(c *Cluster, put func(float64, ...string)) {
@@ -145,26 +147,26 @@ var Groups = []Group{
 				put(math.Inf(1))
 			}
 		})},
-		{"ha_cluster_paused", Gauge, "Whether automatic failover is paused", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(truth(c.Status.Paused)) })},
+		{"ha_cluster_paused", Gauge, "Whether automatic failover is paused", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(boolValue(c.Status.Paused)) })},
 		{"ha_cluster_acks", Gauge, "Number of replicas that currently must acknowledge each commit", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Status.Acks)) })},
 		{"ha_cluster_acks_wanted", Gauge, "Number of acknowledgements per commit that the policy requests", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Status.AcksWanted)) })},
-		{"ha_cluster_node_up", Gauge, "Whether the node's agent is sending reports", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) { put(truth(n.Agent == "up"), n.Name) })},
-		{"ha_cluster_node_acknowledges", Gauge, "Whether the replica's acknowledgements count now", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
+		{"ha_cluster_node_up", Gauge, "Whether the node's agent is sending reports", nodeLabel, nodes(func(n *api.NodeStatus, put func(float64, ...string)) { put(boolValue(n.Agent == "up"), n.Name) })},
+		{"ha_cluster_node_acknowledges", Gauge, "Whether the replica's acknowledgements count now", nodeLabel, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
 			if n.Role != "witness" && n.Role != "primary" {
-				put(truth(n.Attached), n.Name)
+				put(boolValue(n.Attached), n.Name)
 			}
 		})},
-		{"ha_cluster_node_lag_seconds", Gauge, "Age of the oldest transaction of the primary that the replica lacks; absent while it is not replicating", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
+		{"ha_cluster_node_lag_seconds", Gauge, "Age of the oldest transaction of the primary that the replica lacks; absent while it is not replicating", nodeLabel, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
 			if n.LagSeconds != nil {
 				put(*n.LagSeconds, n.Name)
 			}
 		})},
-		{"ha_cluster_node_lag_transactions", Gauge, "Transactions that the primary has executed and the replica has not", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
+		{"ha_cluster_node_lag_transactions", Gauge, "Transactions that the primary has executed and the replica has not", nodeLabel, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
 			if n.Missing != nil {
 				put(float64(*n.Missing), n.Name)
 			}
 		})},
-		{"ha_cluster_node_takeover_seconds", Gauge, "Estimated time for the replica to become the primary; +Inf if it cannot", own, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
+		{"ha_cluster_node_takeover_seconds", Gauge, "Estimated time for the replica to become the primary; +Inf if it cannot", nodeLabel, nodes(func(n *api.NodeStatus, put func(float64, ...string)) {
 			switch {
 			case n.TakeoverSeconds != nil:
 				put(*n.TakeoverSeconds, n.Name)
@@ -173,7 +175,7 @@ var Groups = []Group{
 			}
 		})},
 		{"ha_cluster_copies", Gauge, "Number of data copies in progress between nodes", nil, cluster(func(c *Cluster, put func(float64, ...string)) { put(float64(c.Copies)) })},
-		{"ha_cluster_node_copies_failed", Gauge, "Number of consecutive failed rebuilds of the node", own, cluster(func(c *Cluster, put func(float64, ...string)) {
+		{"ha_cluster_node_copies_failed", Gauge, "Number of consecutive failed rebuilds of the node", nodeLabel, cluster(func(c *Cluster, put func(float64, ...string)) {
 			for name, n := range c.Failed {
 				put(float64(n), name)
 			}
@@ -189,7 +191,7 @@ var Table = func() (all []Metric) {
 	return all
 }()
 
-func truth(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}
