@@ -126,7 +126,7 @@ func TestAgentCheck(t *testing.T) {
 		send, want string
 	}{
 		{primary, "", "up"}, {replica, "", "down #not primary"}, {replica, "replica\n", "up"}, {replica, "replica 1s\n", "down #not replica"},
-		{replica, "replica lag=5s\n", "up"}, {primary, "ready\n", "up"}, {primary, "master\n", "down #ask for"}, {replica, strings.Repeat("x", 1000), "down #ask for"},
+		{replica, "replica lag=5s\n", "up"}, {primary, "ready\n", "up"}, {primary, "master\n", "down #unknown check"}, {replica, strings.Repeat("x", 1000), "down #unknown check"},
 	} {
 		addr := serving(t, serverOf(c.n, "").ServeChecks)
 		conn, err := net.Dial("tcp", addr)
