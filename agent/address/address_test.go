@@ -240,8 +240,8 @@ func TestEventsAreLimited(t *testing.T) {
 	b.stop()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if n := len(b.recorded); n != maxEvents || !strings.HasSuffix(b.recorded[n-1], "in the only in this agent's log") {
-		t.Errorf("told %d times: %q", n, b.recorded)
+	if n := len(b.recorded); n != maxEvents || !strings.HasSuffix(b.recorded[n-1], "only in this agent's log") {
+		t.Errorf("recorded %d events: %q", n, b.recorded)
 	}
 }
 
