@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -18,15 +19,15 @@ import (
 // saveEvery is how often the position alone is saved.
 const saveEvery = time.Minute
 
-// ledger is what is known of one server's history.
+// ledger is the saved record of one server's GTID history and of the findings about it.
 type ledger struct {
 	ServerUUID string   `json:"server_uuid"`
 	Position   position `json:"position"`
-	// Break is kept until the state has it and its load has ended.
+	// Break is kept until the replicated state has recorded it and the load that caused it has ended.
 	Break *raftfsm.Break `json:"break,omitempty"`
 	// Skipped is the code of a setting with which this replica may have left out changes.
 	Skipped string `json:"skipped,omitempty"`
-	// DumpLoads is the last value of [Server.DumpLoads] that is accounted for; nil: it was never read.
+	// DumpLoads is the last value of [Server.DumpLoads] that is accounted for, or nil if none was read.
 	DumpLoads *int64 `json:"dump_loads,omitempty"`
 	// Suspects are the members that have not been found equal since a dump was loaded here.
 	Suspects []suspect `json:"suspects,omitempty"`
@@ -41,9 +42,9 @@ type position struct {
 	Newest   mysqlctl.BinlogMark `json:"newest"` // the newest after that
 }
 
-// standsFor reports whether the next agent would find the same breaks from p as from a later position.
-// It would take the purged transactions of a server that p does not name for an import.
-func (p position) standsFor(later position) bool {
+// equivalent reports whether a restarted agent would find the same breaks from p as from later. It
+// would mistake purged transactions for an import if their server_uuid is not in p.
+func (p position) equivalent(later position) bool {
 	return p.Process == later.Process && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
 }
 
@@ -70,7 +71,7 @@ func (w *Watcher) saveLoop(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		l := w.findings()
-		if ctx.Err() != nil || time.Since(at) < saveEvery && saved.Position.standsFor(l.Position) {
+		if ctx.Err() != nil || time.Since(at) < saveEvery && saved.Position.equivalent(l.Position) {
 			saved.Position = l.Position
 		}
 		if reflect.DeepEqual(l, saved) {
@@ -89,16 +90,8 @@ func writeLedger(path string, l ledger) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
+	if l.Break == nil && l.Skipped == "" && len(l.Suspects) == 0 { // a position alone is of no use after a reboot
+		return fsutil.Replace(path, text, 0o600)
 	}
-	_, err = f.Write(text)
-	if err == nil && (l.Break != nil || l.Skipped != "" || len(l.Suspects) > 0) { // a position is of no use after a reboot
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return fsutil.ReplaceDurably(path, text, 0o600)
 }
