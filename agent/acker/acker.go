@@ -23,10 +23,10 @@ import (
 	"ha/raftfsm"
 )
 
-// SourceTLS returns how a source is verified, or nil for a connection without TLS.
+// SourceTLS returns the TLS configuration for connecting to a source, or nil for no TLS.
 type SourceTLS = func(ctx context.Context, host string, port int) (*tls.Config, error)
 
-// acker gives a log what it needs from the replicated state.
+// acker supplies a witness.Log with values from the replicated state.
 type acker struct{ *component.Env }
 
 // witnessLog is the component of a witness that keeps the binary log. The node runs the log.
@@ -43,7 +43,7 @@ func (w *witnessLog) Routes(mux *http.ServeMux) {
 	}))
 }
 
-// logDir is where a witness keeps the log, or an agent what it acknowledges, in its data directory.
+// logDir is the subdirectory of data_dir in which a witness or a replica's agent stores the binary log.
 const logDir = "log"
 
 // OpenWitness opens the log of a witness that acknowledges. It returns nil for any other node.
@@ -59,13 +59,13 @@ func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, 
 	l, err := witness.Open(witness.Config{Dir: dir, Host: svc.Config.MySQL.Host, Port: svc.Config.MySQL.Port, ServerID: svc.ServerID, Limit: svc.Config.LogLimit(),
 		Marks: svc.logMarks(), Node: string(svc.ID), Held: svc.heldByAll, Password: svc.replicaPassword, TLS: sourceTLS, Log: svc.Log})
 	if err != nil {
-		return nil, coded.Failed("the log of the witness in %s: %w", dir, err)
+		return nil, coded.Failed("open the witness log in %s: %w", dir, err)
 	}
 	return &witnessLog{log: l}, nil
 }
 
-// Attach decorates the server in c so that the agent can acknowledge in its place. server is the same one
-// without decorators. usedID returns its server_id, or 0 if that is not known yet.
+// Attach wraps c.Mysqld so that the agent can acknowledge instead of mysqld. server is the unwrapped
+// mysqld. usedID returns mysqld's server_id, or 0 if that is not known yet.
 func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID func() uint32, sourceTLS SourceTLS) error {
 	svc := &acker{Env: env}
 	var slow acks.Slow
@@ -79,16 +79,16 @@ func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID 
 		Wanted: func() bool {
 			s := svc.Cluster.State()
 			if s.External != nil && s.External.Receiver == svc.ID {
-				return false // a server outside the cluster relies on its replica's mysqld, as it did before
+				return false // an external source expects acknowledgements from mysqld itself
 			}
 			by := s.Policy.AcksBy
-			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Look(time.Now(), server.SyncTime())
+			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Observe(time.Now(), server.SyncTime())
 		},
 		Dismissed: func() bool {
 			s, n := svc.Cluster.State(), svc.Node()
 			return n != nil && s.Dismissed(svc.ID, n.Report().Token)
 		},
-		MostTakeover: func() time.Duration {
+		TakeoverLimit: func() time.Duration {
 			s := svc.Cluster.State()
 			if !s.ThrottleHelps(svc.ID) {
 				return 0
@@ -102,15 +102,15 @@ func Attach(env *component.Env, c *node.Config, server *mysqlctl.Server, usedID 
 		},
 	})
 	if err != nil {
-		return coded.Failed("the log of what the agent acknowledges, in %s: %w", dir, err)
+		return coded.Failed("open the agent's acknowledgement log in %s: %w", dir, err)
 	}
 	c.Mysqld = s
 	c.Background = append(c.Background, s.Run)
 	return nil
 }
 
-// logMarks are the directories that record how much of the log is durable. The one in data_dir
-// survives a reboot, and the one in runtime_dir a data_dir that is restored from a copy.
+// logMarks returns the directories that record how much of the log is durable. The mark in data_dir
+// survives a reboot; the mark in runtime_dir survives restoring data_dir from a copy.
 func (svc *acker) logMarks() []string { return []string{svc.Config.DataDir, svc.Config.RuntimeDir} }
 
 // heldByAll returns the transactions that every host with a mysqld is known to have.

@@ -25,28 +25,28 @@ import (
 )
 
 const (
-	// ownerFile names the server_uuid of the data that the log belongs to.
+	// ownerFile holds the server_uuid of the data that the log belongs to.
 	ownerFile = "beside"
-	// sourceFile names the source for which the agent acknowledges, so that an agent that is
-	// started after a crash goes on.
+	// sourceFile names the source to which the agent acknowledges, so that the agent can resume
+	// after a crash.
 	sourceFile = "source"
 	// catchUpWait is how long a seal waits for mysqld to catch up with its agent.
 	catchUpWait = 10 * time.Millisecond
-	levelLook   = time.Millisecond
+	catchUpPoll = time.Millisecond
 )
 
 // Config configures a Server.
 type Config struct {
 	Mysqld node.Mysqld
-	Log    witness.Config // its OnLost, Beside, Held and Pause are filled in
+	Log    witness.Config // New sets its OnLost, LocalUUID, Held and Pause
 	// Wanted reports whether the cluster's policy is that agents acknowledge.
 	Wanted func() bool
 	// Dismissed reports whether the recorded ack set excludes this node.
 	Dismissed func() bool
-	// MostTakeover is the longest time this replica may need to take over. Acknowledgements are
+	// TakeoverLimit returns the longest time this replica may need to take over. Acknowledgements are
 	// increasingly delayed as the limit approaches. It is 0 if delaying cannot help.
-	MostTakeover func() time.Duration
-	// Account is this node's replication account.
+	TakeoverLimit func() time.Duration
+	// Account returns this node's replication account.
 	Account func() (user, password string)
 }
 
@@ -57,21 +57,21 @@ type Server struct {
 	own *witness.Log
 	log *slog.Logger
 
-	turn orderLock // held while changing who acknowledges
+	lock orderLock // held while changing who acknowledges
 
-	owner, source, lost, unsynced *note // see the constants that name their files
+	owner, source, lost, unsynced *stateFile // see the constants that name their files
 
-	executed atomic.Pointer[gtid.Set] // of the server that the log is of, as last seen
-	acking   atomic.Bool              // the agent is to acknowledge
-	seen     atomic.Pointer[polledStatus]
-	looked   chan struct{} // wakes Run after each status poll, several times a second
-	pace     throttle
-	failures failures
-	loan     loan
+	executed  atomic.Pointer[gtid.Set] // mysqld's gtid_executed at the last poll
+	acking    atomic.Bool              // the agent is supposed to acknowledge
+	seen      atomic.Pointer[polledStatus]
+	polled    chan struct{} // wakes Run after each status poll, several times a second
+	throttle  throttle
+	failures  failures
+	logServer logServer
 
 	// Only Run uses these.
-	used   time.Time // when the log was last in use, or tidied
-	placed time.Time // when the agent was last seen not to acknowledge outside the ack set
+	used       time.Time // when the log was last used or cleaned up
+	consistent time.Time // when the agent was last seen either in the ack set or not acknowledging
 }
 
 // polledStatus is the result of a status poll of mysqld.
@@ -82,34 +82,34 @@ type polledStatus struct {
 
 // New opens the log.
 func New(c Config) (*Server, error) {
-	s := &Server{Mysqld: c.Mysqld, cfg: c, log: c.Log.Log, looked: make(chan struct{}, 1)}
+	s := &Server{Mysqld: c.Mysqld, cfg: c, log: c.Log.Log, polled: make(chan struct{}, 1)}
 	s.executed.Store(&gtid.Set{})
 	var errs [4]error
-	s.owner, errs[0] = readNote(filepath.Join(c.Log.Dir, ownerFile), true)
-	s.source, errs[1] = readNote(filepath.Join(c.Log.Dir, sourceFile), false)
-	s.lost, errs[2] = readNote(filepath.Join(c.Log.Dir, lostFile), true)
-	s.unsynced, errs[3] = readNote(filepath.Join(c.Log.Dir, unsyncedFile), true)
+	s.owner, errs[0] = readStateFile(filepath.Join(c.Log.Dir, ownerFile), true)
+	s.source, errs[1] = readStateFile(filepath.Join(c.Log.Dir, sourceFile), false)
+	s.lost, errs[2] = readStateFile(filepath.Join(c.Log.Dir, lostFile), true)
+	s.unsynced, errs[3] = readStateFile(filepath.Join(c.Log.Dir, unsyncedFile), true)
 	err := errors.Join(errs[:]...)
 	if err != nil {
 		return nil, err
 	}
 	c.Log.OnLost = func() error { return s.lost.set("") }
-	c.Log.Beside = s.owner.text
+	c.Log.LocalUUID = s.owner.text
 	c.Log.Held = func() gtid.Set { return *s.executed.Load() }
-	c.Log.Pause = s.pace.now
+	c.Log.Pause = s.throttle.delay
 	if s.own, err = witness.Open(c.Log); err != nil {
 		return nil, err
 	}
-	s.acking.Store(s.source.text() != "") // as long as its mysqld receives
+	s.acking.Store(s.source.text() != "") // resumes only while mysqld still receives from that source
 	return s, nil
 }
 
 func (s *Server) wake() {
-	wait.Signal(s.looked)
+	wait.Signal(s.polled)
 }
 
-// beyond returns the transactions that the agent has and mysqld lacks.
-func (s *Server) beyond(pos mysqlctl.Position) gtid.Set {
+// agentOnly returns the transactions that the agent has and mysqld lacks.
+func (s *Server) agentOnly(pos mysqlctl.Position) gtid.Set {
 	if s.owner.text() != pos.ServerUUID {
 		return gtid.Set{}
 	}
@@ -121,14 +121,14 @@ func (s *Server) beyond(pos mysqlctl.Position) gtid.Set {
 func (s *Server) Position(ctx context.Context) (mysqlctl.Position, error) {
 	pos, err := s.Mysqld.Position(ctx)
 	if err == nil {
-		pos.Received = pos.Received.Union(s.beyond(pos))
+		pos.Received = pos.Received.Union(s.agentOnly(pos))
 	}
 	return pos, err
 }
 
 // Status includes what the agent received, and shows the replica as acknowledging if its agent does.
 func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
-	changes := s.turn.changes()
+	changes := s.lock.stepRunning()
 	st, err := s.Mysqld.Status(ctx)
 	if err != nil {
 		return st, err
@@ -136,7 +136,7 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	s.seen.Store(&polledStatus{st, time.Now()})
 	s.wake()
 	st.Problems = slices.Clone(st.Problems) // mysqlctl reuses the slice
-	st.Received = st.Received.Union(s.beyond(mysqlctl.Position{ServerUUID: st.ServerUUID, Executed: st.Executed, Received: st.Received}))
+	st.Received = st.Received.Union(s.agentOnly(mysqlctl.Position{ServerUUID: st.ServerUUID, Executed: st.Executed, Received: st.Received}))
 	if st.ServerUUID == s.owner.text() {
 		executed := st.Executed
 		s.executed.Store(&executed)
@@ -148,16 +148,16 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	}
 	var most time.Duration
 	if !st.ReplicaAckWanted { // else commits do not wait for the agent
-		most = s.cfg.MostTakeover()
+		most = s.cfg.TakeoverLimit()
 	}
 	runs := st.Replica != nil && st.Replica.SQLState == "Yes"
-	s.pace.observe(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), runs, most)
+	s.throttle.observe(time.Now(), st.Executed.Count(), st.Received.Minus(st.Executed).Count(), runs, most)
 	_, connected := s.own.Receives()
 	st.ReplicaAckWanted, st.ReplicaAck = true, st.ReplicaAck || connected
 	if connected && st.Replica != nil {
-		s.pace.report(&st)
+		s.throttle.report(&st)
 		st.Replica = s.withAgentStatus(*st.Replica)
-		if changes || s.turn.changes() { // the agent keeps receiving while mysqld reconnects
+		if changes || s.lock.stepRunning() { // the agent keeps receiving while mysqld reconnects
 			st.Replica.IOState = "Yes"
 		}
 	}
@@ -180,9 +180,9 @@ func (s *Server) withAgentStatus(r mysqlctl.ReplicaStatus) *mysqlctl.ReplicaStat
 // Follow replicates from src. With ack, the agent acknowledges if the policy asks for it and the agent can.
 // If mysqld or the agent already acknowledges to src, it continues: Run switches without delaying commits.
 func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
-	defer s.turn.take()()
+	defer s.lock.acquire()()
 	defer s.wake()
-	s.loan.end()
+	s.logServer.end()
 	if !ack {
 		s.leave()
 		return s.Mysqld.Follow(ctx, src, false)
@@ -198,10 +198,10 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 	}
 	err := s.unsynced.set("")
 	if err == nil && !attached {
-		err = s.begin(ctx)
+		err = s.prepareLog(ctx)
 	}
 	if err != nil {
-		return s.fallBack(ctx, src, fmt.Errorf("the agent cannot keep its log: %w", err))
+		return s.fallBack(ctx, src, fmt.Errorf("the agent cannot write its log: %w", err))
 	}
 	s.enter(src)
 	var both errgroup.Group
@@ -234,7 +234,7 @@ func (s *Server) fallBack(ctx context.Context, src mysqlctl.Source, why error) e
 	if ctx.Err() != nil {
 		return why
 	}
-	s.log.Warn("mysqld acknowledges in the place of its agent", "why", why)
+	s.log.Warn("mysqld acknowledges instead of the agent", "why", why)
 	s.failures.add(why)
 	s.leave()
 	return s.follow(ctx, src)
@@ -244,8 +244,8 @@ func source(src mysqlctl.Source) raftfsm.Source {
 	return raftfsm.Source{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password}
 }
 
-// begin ensures that the log belongs to this server's data and continues from its position.
-func (s *Server) begin(ctx context.Context) error {
+// prepareLog ensures that the log belongs to this server's data and continues from its position.
+func (s *Server) prepareLog(ctx context.Context) error {
 	if err := s.own.Seal(); err != nil { // otherwise the log's position is not exact
 		return err
 	}
@@ -279,25 +279,25 @@ func (s *Server) leave() {
 	s.acking.Store(false)
 }
 
-// stop ends the agent's receiver for good: the next agent does not start it again.
+// stop stops the agent's receiver and clears sourceFile, so that a restarted agent does not resume.
 func (s *Server) stop() {
 	s.own.Stop()
-	s.pace.release()
+	s.throttle.release()
 	if err := s.source.clear(); err != nil {
 		s.log.Debug("cannot remove the source file", "err", err)
 	}
 }
 
-// SetReplicaAck ends the agent's acknowledgements as well.
+// SetReplicaAck stops the agent's acknowledgements and turns mysqld's on or off.
 func (s *Server) SetReplicaAck(ctx context.Context, ack bool) error {
-	defer s.turn.take()()
+	defer s.lock.acquire()()
 	s.leave()
 	return s.Mysqld.SetReplicaAck(ctx, ack)
 }
 
 // SealReplica stops both mysqld and the agent from acknowledging.
 func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
-	defer s.turn.take()()
+	defer s.lock.acquire()()
 	if err := s.own.Verified(ctx); err != nil {
 		return mysqlctl.Position{}, err
 	}
@@ -308,10 +308,10 @@ func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	if s.stop(); from != nil {
 		s.awaitCatchUp(ctx)
 	}
-	defer s.loan.end()
+	defer s.logServer.end()
 	pos, err := s.Mysqld.SealReplica(ctx)
 	if err == nil {
-		pos.Received = pos.Received.Union(s.beyond(pos))
+		pos.Received = pos.Received.Union(s.agentOnly(pos))
 	}
 	return pos, err
 }
@@ -322,15 +322,15 @@ func (s *Server) awaitCatchUp(ctx context.Context) {
 	defer cancel()
 	for {
 		pos, err := s.Mysqld.Position(ctx)
-		if err != nil || s.beyond(pos).IsEmpty() || wait.For(ctx, levelLook) != nil {
+		if err != nil || s.agentOnly(pos).IsEmpty() || wait.For(ctx, catchUpPoll) != nil {
 			return
 		}
 	}
 }
 
-// DiscardReceived throws away what the agent has received and the server has not applied, too.
+// DiscardReceived discards the unapplied transactions in both the relay logs and the agent's log.
 func (s *Server) DiscardReceived(ctx context.Context) error {
-	defer s.turn.take()()
+	defer s.lock.acquire()()
 	s.leave()
 	if err := s.Mysqld.DiscardReceived(ctx); err != nil {
 		return err
@@ -341,7 +341,7 @@ func (s *Server) DiscardReceived(ctx context.Context) error {
 // dropLog restarts the log at the server's position.
 func (s *Server) dropLog(ctx context.Context) error {
 	pos, err := s.Mysqld.Position(ctx)
-	if err != nil || s.beyond(pos).IsEmpty() {
+	if err != nil || s.agentOnly(pos).IsEmpty() {
 		return err
 	}
 	return s.own.Reset(pos.Executed)
@@ -354,12 +354,12 @@ func (s *Server) OfflineReceived() (gtid.Set, error) {
 		return set, err
 	}
 	uuid, err := s.ServerUUIDOnDisk()
-	return set.Union(s.beyond(mysqlctl.Position{ServerUUID: uuid, Received: set})), err
+	return set.Union(s.agentOnly(mysqlctl.Position{ServerUUID: uuid, Received: set})), err
 }
 
 // Start starts mysqld with neither it nor the agent acknowledging.
 func (s *Server) Start(ctx context.Context) error {
-	defer s.turn.take()()
+	defer s.lock.acquire()()
 	s.leave()
 	if err := s.Mysqld.Start(ctx); err != nil {
 		return err

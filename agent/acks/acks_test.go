@@ -36,7 +36,7 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, a: nodes[0], b: nodes[1]}
 	mysqltest.Primary(t, 0, r.a)
 	r.wanted.Store(true)
-	r.cfg = Config{Mysqld: r.b.Server, Wanted: r.wanted.Load, Dismissed: r.dismissed.Load, MostTakeover: func() time.Duration { return time.Minute },
+	r.cfg = Config{Mysqld: r.b.Server, Wanted: r.wanted.Load, Dismissed: r.dismissed.Load, TakeoverLimit: func() time.Duration { return time.Minute },
 		Account: func() (string, string) { return r.a.Source().User, r.a.Source().Password },
 		Log: witness.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
 			Password: func(user string) (string, bool) { return r.a.Source().Password, user == r.a.Source().User },
@@ -48,7 +48,7 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// start is a start of the agent.
+// start simulates a start of the agent.
 func (r *rig) start() {
 	r.t.Helper()
 	var err error
@@ -60,7 +60,7 @@ func (r *rig) start() {
 	s := r.Server
 	go func() { done <- s.Run(ctx) }()
 	looking := make(chan struct{})
-	go func() { // as a node does
+	go func() { // polls the status, as a node does
 		defer close(looking)
 		for ctx.Err() == nil {
 			if s.Alive() {
@@ -81,11 +81,11 @@ func (r *rig) start() {
 func (r *rig) follow() {
 	r.t.Helper()
 	ctx := mysqltest.Ctx(r.t, 10*time.Second)
-	// The agent may have to begin.
+	// The agent may still be starting.
 	mysqltest.Eventually(r.t, 5*time.Second, "the replica follows", func() bool { return r.Follow(ctx, r.a.Source(), true) == nil })
 }
 
-// by says who acknowledges to the primary for the replica: its mysqld, its agent, or both.
+// by returns who acknowledges for the replica: its mysqld, its agent, or both.
 func (r *rig) by() string {
 	st, err := r.b.Status(r.t.Context())
 	if err != nil {
@@ -111,7 +111,7 @@ func (r *rig) eventuallyBy(who string) {
 	mysqltest.Eventually(r.t, 5*time.Second, who+" acknowledges", func() bool { return r.by() == who })
 }
 
-// load writes with 8 clients until it is ended, and says how many rows were acknowledged.
+// load writes with 8 clients until end is called. end returns the number of acknowledged rows.
 func (r *rig) load() (end func() int64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
@@ -130,8 +130,8 @@ func (r *rig) load() (end func() int64) {
 	return func() int64 { cancel(); writers.Wait(); return rows.Load() }
 }
 
-// The primary dies, and the replica's host loses its relay logs, which nobody had synced: what was
-// acknowledged is in the agent's log.
+// The primary dies and the replica's host loses its unsynced relay logs. The agent's log still has
+// every acknowledged transaction.
 func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -167,8 +167,8 @@ func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 	}
 }
 
-// The replica's host loses power while it has much to apply: of its relay logs there are holes left. It
-// throws them away, and goes on.
+// A power loss leaves holes in the relay logs of a replica with a large backlog. The replica discards
+// them and continues.
 func TestDamagedRelayLogs(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -187,7 +187,7 @@ func TestDamagedRelayLogs(t *testing.T) {
 		text, err := os.ReadFile(name)
 		must(t, err)
 		begins := 4
-		for range 2 { // the description of the file, and what came before it
+		for range 2 { // the format description and previous-GTIDs events
 			begins += int(binary.LittleEndian.Uint32(text[begins+9:]))
 		}
 		clear(text[begins:])
@@ -198,8 +198,8 @@ func TestDamagedRelayLogs(t *testing.T) {
 	mysqltest.CaughtUp(t, r.a, r.b)
 }
 
-// The log ends where the agent last acknowledged, and the source has purged what came next: the log begins
-// anew, as mysqld has it all.
+// The source has purged the transactions that follow the agent's log. mysqld has them all, so the log
+// is reset.
 func TestSourceHasPurged(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -214,8 +214,7 @@ func TestSourceHasPurged(t *testing.T) {
 	r.eventuallyBy("agent")
 }
 
-// What the agent has acknowledged cannot be read any more: its node says nothing of what it has until it has
-// received all again.
+// After the agent's log is damaged, the node reports no position until it has received everything again.
 func TestLostLog(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -239,7 +238,7 @@ func TestLostLog(t *testing.T) {
 	}
 }
 
-// While clients write the two take turns: by the policy, as the agent ends, and as it was killed.
+// Under load, agent and mysqld switch roles after a policy change, an agent shutdown and an agent crash.
 func TestWhoAcknowledges(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -270,8 +269,8 @@ func TestWhoAcknowledges(t *testing.T) {
 	}
 }
 
-// The only acker's mysqld and agent take turns: commits do not wait for the second that a source may take to
-// listen to the new one, and the replica never seems to have stopped.
+// While the only acker switches between mysqld and agent, commits do not wait the second that a source
+// may need to notice the new acker, and the replica never appears stopped.
 func TestHandoverIsTransparent(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -283,7 +282,7 @@ func TestHandoverIsTransparent(t *testing.T) {
 	for turn := range 12 {
 		r.wanted.Store(turn%2 == 1)
 		for done := false; !done; {
-			done = r.by() == []string{"mysqld", "agent"}[turn%2] && !r.turn.changes()
+			done = r.by() == []string{"mysqld", "agent"}[turn%2] && !r.lock.stepRunning()
 			began := time.Now()
 			must(t, r.a.Insert(ctx, began.Format(time.StampMicro)))
 			if time.Since(began) > 800*time.Millisecond {
@@ -296,7 +295,7 @@ func TestHandoverIsTransparent(t *testing.T) {
 			}
 		}
 	}
-	if late > 1 { // a disk may take as long, once
+	if late > 1 { // allow for one slow disk write
 		t.Errorf("commits waited for a second in %d of 12 turns", late)
 	}
 }

@@ -21,7 +21,7 @@ import (
 const (
 	// maxCatchUpLag is how far the new acker may lag. It exceeds an idle source's heartbeat interval.
 	maxCatchUpLag = 600 * time.Millisecond
-	catchUpLook   = 10 * time.Millisecond
+	handoverPoll  = 10 * time.Millisecond
 	// yieldPause holds the agent's acknowledgements back while mysqld catches up. mysqld syncs
 	// each event, and would never reach an agent that lets writers go at full speed.
 	yieldPause = 300 * time.Millisecond
@@ -32,7 +32,7 @@ const (
 	retryMax   = time.Minute
 )
 
-var errNotWanted = errors.New("the cluster wants it so")
+var errNotWanted = errors.New("the cluster's policy asks for it")
 
 // obstacle returns the reason why the agent must not acknowledge now, or nil.
 func (s *Server) obstacle() error {
@@ -40,7 +40,7 @@ func (s *Server) obstacle() error {
 		return errNotWanted
 	}
 	if err := s.own.Unfit(); err != nil {
-		return fmt.Errorf("the agent cannot keep its log: %w", err)
+		return fmt.Errorf("the agent cannot write its log: %w", err)
 	}
 	return s.failures.waiting()
 }
@@ -51,15 +51,15 @@ func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 	lasted, failure := s.own.Connection()
 	switch r := st.Replica; {
 	case from == nil:
-	case crowded(r):
-		return fmt.Errorf("the source has no connection left for both agent and mysqld: %s", r.IOError.Text)
+	case hitConnectionLimit(r):
+		return fmt.Errorf("the source's connection limit does not allow both the agent and mysqld: %s", r.IOError.Text)
 	case !connected && lasted > connectTimeout && failure != "" && r.IOState == "Yes" && r.HeartbeatAge >= 0 && r.HeartbeatAge < connectTimeout:
 		return fmt.Errorf("the agent cannot receive from the source: %s", failure)
 	}
 	return nil
 }
 
-func crowded(r *mysqlctl.ReplicaStatus) bool {
+func hitConnectionLimit(r *mysqlctl.ReplicaStatus) bool {
 	class := r.IOError.Class()
 	return r.IOState != "Yes" && (class == flavor.TooManyConnections || class == flavor.UserLimit)
 }
@@ -82,12 +82,12 @@ func (s *Server) sourceOf(r *mysqlctl.ReplicaStatus) mysqlctl.Source {
 // join starts the agent's receiver, and leaves mysqld as it is.
 func (s *Server) join(ctx context.Context, st *mysqlctl.Status) {
 	src := s.sourceOf(st.Replica)
-	err := s.begin(ctx)
+	err := s.prepareLog(ctx)
 	if err == nil {
 		s.enter(src)
 		err = s.own.Follow(ctx, source(src), true)
 	}
-	if err != nil && !s.turn.ordered() { // an order resets everything
+	if err != nil && !s.lock.ordered() { // an order resets everything
 		s.failures.add(fmt.Errorf("the agent cannot receive from the source: %w", err))
 		s.wake()
 	}
@@ -105,11 +105,11 @@ func (s *Server) takeOver(ctx context.Context, st *mysqlctl.Status) {
 		return
 	}
 	if err := s.Mysqld.SetReplicaAck(ctx, false); err != nil {
-		s.log.Debug("mysqld still acknowledges beside its agent", "err", err)
+		s.log.Debug("cannot turn off mysqld's acknowledgements", "err", err)
 		return
 	}
 	s.failures.reset()
-	s.log.Info("the agent acknowledges in the place of mysqld")
+	s.log.Info("the agent acknowledges instead of mysqld")
 }
 
 // lagsBehind reports whether the agent has yet to catch up with mysqld since connecting.
@@ -126,7 +126,7 @@ func (s *Server) askMysqld(ctx context.Context, _ *mysqlctl.Status) { _ = s.mysq
 func (s *Server) mysqldAcks(ctx context.Context) error {
 	err := s.Mysqld.SetReplicaAck(ctx, true)
 	if err != nil && !errors.Is(err, mysqlctl.ErrNotConnected) { // the receiver retries by itself
-		s.log.Warn("mysqld does not acknowledge in the place of its agent yet", "err", err)
+		s.log.Warn("cannot hand acknowledgements back to mysqld yet", "err", err)
 		return err
 	}
 	s.relaySynced()
@@ -138,7 +138,7 @@ func (s *Server) mysqldAcks(ctx context.Context) error {
 func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (catchingUp bool) {
 	r := st.Replica
 	_, connected := s.own.Receives()
-	helps := connected && !crowded(r)
+	helps := connected && !hitConnectionLimit(r)
 	if !helps {
 		s.own.Stop()
 	}
@@ -158,7 +158,7 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 		if !overlap(ctx, func() time.Duration { return s.mysqldSilence(ctx) }) {
 			return true
 		}
-		s.pace.yield(time.Now())
+		s.throttle.yield(time.Now())
 		has, _ := s.own.Position()
 		if !s.catchesUp(ctx, func() bool {
 			pos, err := s.Mysqld.Position(ctx)
@@ -168,14 +168,14 @@ func (s *Server) handBack(ctx context.Context, st *mysqlctl.Status, why error) (
 		}
 	}
 	s.leave()
-	s.log.Info("mysqld acknowledges in the place of its agent", "why", why)
+	s.log.Info("mysqld acknowledges instead of the agent", "why", why)
 	return false
 }
 
 // catchesUp briefly waits for reached. It fails while a long transaction is in transit,
 // because agent and mysqld may have received very different amounts of it.
 func (s *Server) catchesUp(ctx context.Context, reached func() bool) bool {
-	return soon(ctx, func() bool {
+	return waitBriefly(ctx, func() bool {
 		_, long := s.own.Activity()
 		return long == "" && reached()
 	})
@@ -187,11 +187,11 @@ func (s *Server) catchesUp(ctx context.Context, reached func() bool) bool {
 func overlap(ctx context.Context, silence func() time.Duration) bool {
 	silence() // the first call counts older traffic as new
 	began := time.Now()
-	return soon(ctx, func() bool { since := time.Since(began); return silence() < since })
+	return waitBriefly(ctx, func() bool { since := time.Since(began); return silence() < since })
 }
 
-func soon(ctx context.Context, reached func() bool) bool {
-	for end := time.Now().Add(maxCatchUpLag); time.Now().Before(end) && wait.For(ctx, catchUpLook) == nil; {
+func waitBriefly(ctx context.Context, reached func() bool) bool {
+	for end := time.Now().Add(maxCatchUpLag); time.Now().Before(end) && wait.For(ctx, handoverPoll) == nil; {
 		if reached() {
 			return true
 		}
@@ -217,7 +217,7 @@ func (s *Server) reportObstacle(st *mysqlctl.Status) {
 		why = s.failures.last()
 	}
 	if why != nil {
-		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeAgentAcks, Text: "mysqld acknowledges in the place of its agent: " + why.Error()})
+		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeAgentAcks, Text: "mysqld acknowledges instead of the agent: " + why.Error()})
 	}
 }
 

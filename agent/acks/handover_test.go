@@ -13,7 +13,7 @@ import (
 )
 
 // The agent's receiver ends when the node has left the ack set, and when its mysqld is gone.
-// It does not start while the source has room for one connection only.
+// It does not start while the source allows only one connection.
 func TestReceiverEnds(t *testing.T) {
 	r := newRig(t)
 	receives := func() bool { from, _ := r.own.Receives(); return from != nil }
@@ -43,7 +43,7 @@ func TestReceiverEnds(t *testing.T) {
 	mysqltest.Eventually(t, 5*time.Second, "the receiver ends with mysqld", func() bool { return !receives() && !r.source.present() })
 }
 
-// Neither of the two stops acknowledging before the other one has caught up.
+// Neither agent nor mysqld stops acknowledging before the other has caught up.
 func TestHandOverWaitsForTheBacklog(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)

@@ -14,8 +14,8 @@ type orderLock struct {
 	cancel context.CancelFunc
 }
 
-// take acquires the lock for an order.
-func (t *orderLock) take() (release func()) {
+// acquire acquires the lock for an order.
+func (t *orderLock) acquire() (release func()) {
 	t.mu.Lock()
 	t.orders++
 	if t.cancel != nil {
@@ -38,15 +38,15 @@ func (t *orderLock) ordered() bool {
 	return t.orders > 0
 }
 
-// changes reports whether one of the agent's own steps is running.
-func (t *orderLock) changes() bool {
+// stepRunning reports whether one of the agent's own steps is running.
+func (t *orderLock) stepRunning() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.cancel != nil
 }
 
-// aside calls f, unless there is an order.
-func (t *orderLock) aside(ctx context.Context, f func(ctx context.Context)) {
+// tryStep calls f under the lock, unless an order holds or waits for it. A later order cancels f.
+func (t *orderLock) tryStep(ctx context.Context, f func(ctx context.Context)) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	t.mu.Lock()

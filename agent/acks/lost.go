@@ -7,15 +7,15 @@ import (
 	"ha/mysqlctl"
 )
 
-// lostFile exists from when the log was found damaged until the node has everything again.
-// Until then it may lack rows that its agent acknowledged, and must not report its position.
+// lostFile exists from when the log is found damaged until the node has received everything again.
+// Meanwhile the node may lack rows that its agent acknowledged, and must not report its position.
 const lostFile = "lost"
 
-var errLost = coded.Refused(coded.CodeLogLost, "what the agent has acknowledged cannot be read")
+var errLost = coded.Refused(coded.CodeLogLost, "the agent's log of acknowledged transactions is damaged")
 
 func (s *Server) reportLost(st *mysqlctl.Status) {
 	if s.lost.present() {
-		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeLogLost, Text: "what its agent has acknowledged cannot be read, and is received again"})
+		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeLogLost, Text: "the agent's log of acknowledged transactions is damaged; they are being fetched from the source again"})
 	}
 }
 
@@ -28,7 +28,7 @@ func (s *Server) recovered(st *mysqlctl.Status) bool {
 
 // receiveAgain fills the new log without acknowledging.
 func (s *Server) receiveAgain(ctx context.Context, st *mysqlctl.Status) {
-	err := s.begin(ctx)
+	err := s.prepareLog(ctx)
 	if err == nil {
 		err = s.own.Follow(ctx, source(s.sourceOf(st.Replica)), false)
 	}

@@ -14,7 +14,7 @@ const (
 	// idleAfter is how long a log is unused before it is emptied or repaired.
 	idleAfter = 5 * time.Second
 	// dismissedAfter is how long the state must show the node outside the ack set. The order to
-	// acknowledge may arrive before the entry that it follows from.
+	// acknowledge may arrive before the Raft entry that adds the node.
 	dismissedAfter = time.Second
 	// stepTimeout is the timeout for one step of a handover, shutdownTimeout for all steps at shutdown.
 	stepTimeout     = 10 * time.Second
@@ -39,7 +39,7 @@ func (s *Server) Run(ctx context.Context) error {
 	steps, cut := context.WithCancel(serving)
 	defer cut()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stepGrace, cut) })()
-	s.used, s.placed = time.Now(), time.Now()
+	s.used, s.consistent = time.Now(), time.Now()
 	for ctx.Err() == nil {
 		var exited <-chan struct{}
 		var again <-chan time.Time // a hung mysqld produces no status polls
@@ -47,27 +47,27 @@ func (s *Server) Run(ctx context.Context) error {
 			exited, again = s.Exited(), time.After(dismissedAfter)
 		}
 		select {
-		case <-s.looked:
+		case <-s.polled:
 			s.runNextStep(steps)
 		case <-again:
 			s.runNextStep(steps)
 		case <-exited:
-			s.endWithMysqld()
+			s.stopAfterMysqldExit()
 		case <-ctx.Done():
 		case err := <-served:
 			return err
 		}
 	}
-	s.retire(serving)
-	s.loan.end()
+	s.handBackAtShutdown(serving)
+	s.logServer.end()
 	end()
 	return errors.Join(ctx.Err(), <-served)
 }
 
-// endWithMysqld ends the receiver when mysqld has exited. The node's reports show no
-// replication then, so the cluster takes it for one that does not acknowledge.
-func (s *Server) endWithMysqld() {
-	defer s.turn.take()()
+// stopAfterMysqldExit stops the receiver when mysqld has exited. The node's reports then show no
+// replication, so the cluster assumes that the node does not acknowledge.
+func (s *Server) stopAfterMysqldExit() {
+	defer s.lock.acquire()()
 	select {
 	case <-s.Exited():
 		s.leave()
@@ -75,14 +75,14 @@ func (s *Server) endWithMysqld() {
 	}
 }
 
-// retire hands back to mysqld before the agent ends.
-func (s *Server) retire(ctx context.Context) {
+// handBackAtShutdown has mysqld take over acknowledging before the agent stops.
+func (s *Server) handBackAtShutdown(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	for again := true; again && ctx.Err() == nil && s.acking.Load() && s.Alive(); {
 		again = false
 		s.run(ctx, func(ctx context.Context, st *mysqlctl.Status) {
-			again = s.acksFor(st) && s.handBack(ctx, st, errors.New("the agent ends"))
+			again = s.acksFor(st) && s.handBack(ctx, st, errors.New("the agent is stopping"))
 		})
 	}
 }
@@ -93,10 +93,10 @@ func (s *Server) runNextStep(ctx context.Context) {
 		s.used = time.Now()
 	}
 	if !s.acking.Load() || !s.cfg.Dismissed() {
-		s.placed = time.Now()
-	} else if time.Since(s.placed) > dismissedAfter {
-		s.turn.aside(ctx, func(context.Context) {
-			s.log.Warn("the node is not in the ack set: its agent stops acknowledging")
+		s.consistent = time.Now()
+	} else if time.Since(s.consistent) > dismissedAfter {
+		s.lock.tryStep(ctx, func(context.Context) {
+			s.log.Warn("the agent stops acknowledging because the node is not in the ack set")
 			s.leave()
 		})
 		return
@@ -119,7 +119,7 @@ func (s *Server) runNextStep(ctx context.Context) {
 
 // run calls f unless an order holds the lock. An order that arrives meanwhile cancels f.
 func (s *Server) run(ctx context.Context, f step) {
-	s.turn.aside(ctx, func(ctx context.Context) {
+	s.lock.tryStep(ctx, func(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, statusTimeout)
 		st, err := s.Mysqld.Status(limited)
 		cancel()
@@ -129,7 +129,7 @@ func (s *Server) run(ctx context.Context, f step) {
 	})
 }
 
-// next chooses the step that is due; nil if none is.
+// next returns the step that is due, or nil.
 func (s *Server) next(st *mysqlctl.Status) step {
 	from, _ := s.own.Receives()
 	agent := s.acksFor(st)
@@ -155,14 +155,14 @@ func (s *Server) next(st *mysqlctl.Status) step {
 		return func(context.Context, *mysqlctl.Status) { s.own.Stop() }
 	case from == nil && s.lost.present() && receives && s.own.Unfit() == nil && s.failures.waiting() == nil:
 		return s.receiveAgain
-	case from == nil && time.Since(s.used) > idleAfter && (s.spent(st) || s.own.Unfit() != nil):
-		return s.tidy
+	case from == nil && time.Since(s.used) > idleAfter && (s.obsolete(st) || s.own.Unfit() != nil):
+		return s.cleanUp
 	}
 	return nil
 }
 
-// spent reports whether the log is non-empty and mysqld needs none of it.
-func (s *Server) spent(st *mysqlctl.Status) bool {
+// obsolete reports whether the log is non-empty and mysqld needs none of it.
+func (s *Server) obsolete(st *mysqlctl.Status) bool {
 	has, _ := s.own.Position()
 	return !has.IsEmpty() && !s.stillNeeded(st)
 }
@@ -172,9 +172,9 @@ func (s *Server) stillNeeded(st *mysqlctl.Status) bool {
 	return s.owner.text() == st.ServerUUID && !st.Executed.Contains(has)
 }
 
-// tidy empties a log that is not needed, so that damage to it costs nothing, and tries files
-// again that could not be written.
-func (s *Server) tidy(_ context.Context, st *mysqlctl.Status) {
+// cleanUp empties a log that is not needed, so that damage to it costs nothing, and retries after a
+// write failure.
+func (s *Server) cleanUp(_ context.Context, st *mysqlctl.Status) {
 	s.used = time.Now()
 	var err error
 	if !s.stillNeeded(st) {

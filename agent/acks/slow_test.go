@@ -22,7 +22,7 @@ func TestSlow(t *testing.T) {
 		{10 * time.Minute, 5 * time.Millisecond, true},
 	} {
 		now = now.Add(step.after)
-		if got := s.Look(now, step.sync); got != step.want {
+		if got := s.Observe(now, step.sync); got != step.want {
 			t.Errorf("step %d: syncs of %s are slow: %v, want %v", i, step.sync, got, step.want)
 		}
 	}

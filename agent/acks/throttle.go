@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// easeFrom is the fraction of the takeover limit at which delaying starts.
-	easeFrom = 0.25
+	// throttleFrom is the fraction of the takeover limit at which delaying starts.
+	throttleFrom = 0.25
 	// maxPause is the longest delay of an acknowledgement.
 	maxPause = time.Second
 	// blockedAfter is how long an applier may finish no transaction and still count as moving.
@@ -24,19 +24,19 @@ const (
 )
 
 // throttle delays acknowledgements when mysqld applies more slowly than its agent receives, to limit the
-// takeover time. It does not while the applier is blocked by a long statement or a lock, since
+// takeover time. It adds no delay while the applier is blocked by a long statement or a lock, since
 // fewer writes would not help.
 type throttle struct {
 	mu       sync.Mutex
 	began    time.Time
 	meter    raftfsm.ApplyMeter
 	executed uint64
-	moved    time.Time // when the applier last finished a transaction, or had none
+	moved    time.Time // when the applier last finished a transaction or was idle
 	pause    time.Duration
 	yields   time.Time // until then mysqld is given time to catch up with the agent
 }
 
-func (p *throttle) now() time.Duration {
+func (p *throttle) delay() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if time.Now().Before(p.yields) {
@@ -76,8 +76,8 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, m
 	if most == 0 || !moves || backlog < raftfsm.NegligibleBacklog || p.meter.Rate == 0 {
 		return
 	}
-	if late := float64(backlog)/p.meter.Rate/most.Seconds() - easeFrom; late > 0 {
-		part := min(1, late/(1-easeFrom))
+	if late := float64(backlog)/p.meter.Rate/most.Seconds() - throttleFrom; late > 0 {
+		part := min(1, late/(1-throttleFrom))
 		p.pause = time.Duration(part * part * float64(maxPause))
 	}
 }
@@ -88,7 +88,7 @@ func (p *throttle) report(st *mysqlctl.Status) {
 	defer p.mu.Unlock()
 	if p.pause >= shownPause {
 		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeThrottled, Text: fmt.Sprintf(
-			"acknowledgements are held back by %s so that a takeover stays within max_takeover: it applies %.0f transactions a second, and %d wait",
+			"acknowledgements are delayed by %s to keep a takeover within max_takeover: the replica applies %.0f transactions a second and has a backlog of %d",
 			p.pause.Round(time.Millisecond), p.meter.Rate, p.meter.Backlog)})
 	}
 }

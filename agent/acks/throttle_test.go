@@ -8,20 +8,20 @@ import (
 	"ha/mysqlctl"
 )
 
-// An applier that is level now and then, as few write, is not taken for a slow one.
+// An applier that is often idle because there are few writes does not count as slow.
 func TestThrottleWithFastApplier(t *testing.T) {
 	var p throttle
 	now, executed := time.Now(), uint64(0)
 	for i := range 200 {
 		now, executed = now.Add(200*time.Millisecond), executed+5
-		if p.observe(now, executed, uint64(i%40), true, 5*time.Second); p.now() != 0 {
-			t.Fatalf("acknowledgements are held back by %s", p.now())
+		if p.observe(now, executed, uint64(i%40), true, 5*time.Second); p.delay() != 0 {
+			t.Fatalf("acknowledgements are held back by %s", p.delay())
 		}
 	}
 }
 
-// The applier of a former primary begins late and then catches up at once. A moment's backlog later is no
-// reason to hold writers back: in the next switchover they would wait for this replica alone.
+// The applier of a former primary starts late and then catches up at once. A brief backlog afterwards
+// must not throttle writers: in the next switchover they would wait for this replica alone.
 func TestThrottleWithLateApplier(t *testing.T) {
 	var p throttle
 	now := time.Now()
@@ -39,20 +39,20 @@ func TestThrottleWithLateApplier(t *testing.T) {
 		now = now.Add(l.after)
 		p.observe(now, l.executed, l.backlog, l.runs, 5*time.Second)
 	}
-	if p.now() != 0 {
-		t.Errorf("acknowledgements are held back by %s", p.now())
+	if p.delay() != 0 {
+		t.Errorf("acknowledgements are held back by %s", p.delay())
 	}
 }
 
-// Writers that would commit five times as fast as the replica applies are held back until the two are
-// level, long before a takeover takes too long; then they go on.
+// Writers five times as fast as the applier are slowed to its speed well before the takeover limit is
+// reached, and keep making progress.
 func TestPace(t *testing.T) {
 	const most, step, writers, applies = 5 * time.Second, 200 * time.Millisecond, 32, 500.0
 	var p throttle
 	now := time.Now()
 	var executed, backlog float64
 	for range 5 * 60 {
-		commits := writers / (0.013 + p.now().Seconds()) * step.Seconds()
+		commits := writers / (0.013 + p.delay().Seconds()) * step.Seconds()
 		applied := min(backlog+commits, applies*step.Seconds())
 		executed, backlog, now = executed+applied, backlog+commits-applied, now.Add(step)
 		p.observe(now, uint64(executed), uint64(backlog), true, most)
@@ -60,20 +60,20 @@ func TestPace(t *testing.T) {
 			t.Fatalf("a takeover would take %.1f s", drain)
 		}
 	}
-	if rate := writers / (0.013 + p.now().Seconds()); rate < applies*0.9 {
+	if rate := writers / (0.013 + p.delay().Seconds()); rate < applies*0.9 {
 		t.Errorf("%.0f commits a second, and the replica applies %.0f", rate, applies)
 	}
 	for range 100 {
 		now, executed = now.Add(step), executed+1
 		p.observe(now, uint64(executed), 0, true, most)
 	}
-	if p.now() != 0 {
-		t.Errorf("acknowledgements are held back by %s with nothing to apply", p.now())
+	if p.delay() != 0 {
+		t.Errorf("acknowledgements are held back by %s with nothing to apply", p.delay())
 	}
 }
 
-// Writers are not slowed down while the applier stands at one long statement, nor for that
-// reason afterwards. When they are, the status says so.
+// One long statement in the applier throttles writers neither while it runs nor afterwards. Actual
+// throttling appears in the status.
 func TestThrottleWithLongStatement(t *testing.T) {
 	const most, step = 5 * time.Second, 200 * time.Millisecond
 	var p throttle
@@ -91,14 +91,14 @@ func TestThrottleWithLongStatement(t *testing.T) {
 		look(100, 200)
 	}
 	for i := range uint64(225) {
-		if look(0, 200+20*i); p.now() != 0 || said() {
-			t.Fatalf("held back by %s after %s of one statement", p.now(), time.Duration(i)*step)
+		if look(0, 200+20*i); p.delay() != 0 || said() {
+			t.Fatalf("held back by %s after %s of one statement", p.delay(), time.Duration(i)*step)
 		}
 	}
-	if look(100, 500); p.now() != 0 {
-		t.Errorf("held back by %s for what takes a second to apply", p.now())
+	if look(100, 500); p.delay() != 0 {
+		t.Errorf("held back by %s for what takes a second to apply", p.delay())
 	}
-	if look(100, 5000); p.now() == 0 || !said() {
-		t.Errorf("held back by %s for what takes ten seconds to apply; reported: %t", p.now(), said())
+	if look(100, 5000); p.delay() == 0 || !said() {
+		t.Errorf("held back by %s for what takes ten seconds to apply; reported: %t", p.delay(), said())
 	}
 }

@@ -23,7 +23,7 @@ func (s *Server) dropUnsynced(ctx context.Context) error {
 	if !s.unsynced.present() {
 		return nil
 	}
-	for s.own.Verified(ctx) != nil { // they are the only copy if the log is damaged
+	for s.own.Verified(ctx) != nil { // the relay logs are the only copy if the agent's log is damaged
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -39,7 +39,7 @@ func (s *Server) dropUnsynced(ctx context.Context) error {
 	return s.Mysqld.DiscardReceived(ctx)
 }
 
-// follow has mysqld follow and acknowledge, and records that it syncs what it receives.
+// follow has mysqld replicate from src and acknowledge, and records that the relay logs are synced.
 func (s *Server) follow(ctx context.Context, src mysqlctl.Source) error {
 	err := s.Mysqld.Follow(ctx, src, true)
 	if err == nil {

@@ -33,7 +33,7 @@ func NewArchive(env *component.Env, admin *mysqlctl.Server) component.Component 
 		return nil
 	}
 	svc := &archiver{Env: env}
-	fitness := fitnessBesidePrimary(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
+	fitness := localFitness(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
 	source := fitSource{Source: admin, dir: svc.Config.Archive.Dir, state: svc.Cluster.State, fitness: fitness}
 	primary := func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) }
 	svc.archive = archive.New(archive.Config{Dir: svc.Config.Archive.Dir, Source: source, Safe: svc.safe, Primary: primary, Log: svc.Log,
@@ -78,7 +78,7 @@ func primaryReport(ctx context.Context, client *http.Client, s raftfsm.State) *r
 	return nil
 }
 
-// reportOf asks a member for its last report; nil if it does not answer, or its mysqld does not run.
+// reportOf returns a member's last report, or nil if the member does not answer or its mysqld is down.
 func reportOf(ctx context.Context, client *http.Client, m raftfsm.Member) *raftfsm.Report {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
@@ -89,9 +89,9 @@ func reportOf(ctx context.Context, client *http.Client, m raftfsm.Member) *raftf
 	return nil
 }
 
-// fitnessBesidePrimary returns a function that judges this node, for one goroutine. A filter of the
-// binary log counts only if the primary does not have it, so the primary is asked before that refusal.
-func fitnessBesidePrimary(state func() raftfsm.State, own func() raftfsm.Report, ask func(raftfsm.Member) *raftfsm.Report) func(raftfsm.Use) raftfsm.Refusal {
+// localFitness returns a function that judges this node; it is not safe for concurrent use. A binary log
+// filter counts only if the primary lacks it, so the function asks the primary before refusing for one.
+func localFitness(state func() raftfsm.State, own func() raftfsm.Report, ask func(raftfsm.Member) *raftfsm.Report) func(raftfsm.Use) raftfsm.Refusal {
 	var known raftfsm.Report // only the primary's problems: the rest goes stale quickly
 	return func(use raftfsm.Use) raftfsm.Refusal {
 		s := state() // first: its checkpoint must not be newer than the report
@@ -121,7 +121,7 @@ func awaitArchived(ctx context.Context, status func() archive.Status, set gtid.S
 			return
 		}
 		if s.Code != "" || wait.For(ctx, archivedPause) != nil {
-			log.Warn("data are replaced whose binary logs are not in the archive", "lacks", lacks, "code", s.Code)
+			log.Warn("replacing the data although some of its binary logs are not archived", "lacks", lacks, "code", s.Code)
 			return
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"ha/raftfsm"
 )
 
-// A swap waits for the archive as long as it goes on, and not for one that stands.
+// A swap waits for an archive that is making progress, but not for one that has failed.
 const (
 	serverA = "11111111-1111-1111-1111-111111111111"
 )
@@ -56,7 +56,7 @@ func TestArchiveAcceptsTheBinlogFilterOfThePrimary(t *testing.T) {
 	s := raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
 	filter := []raftfsm.Problem{{Code: coded.CodeBinlogFilter, Text: "binlog-ignore-db=test"}}
 	var primary *raftfsm.Report
-	fitness := fitnessBesidePrimary(func() raftfsm.State { return s },
+	fitness := localFitness(func() raftfsm.State { return s },
 		func() raftfsm.Report {
 			return raftfsm.Report{Node: "b", Mysqld: raftfsm.MysqldRunning, Problems: filter}
 		},

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// archiveResetFile, in the archive, names the last reset of GTIDs before its first log.
+	// archiveResetFile, in the archive, identifies the last GTID reset before the archive's first log.
 	archiveResetFile = "archive-reset"
-	// archiveCheckEvery is how often fitness is checked while events come.
+	// archiveCheckEvery is how often fitness is checked while events arrive.
 	archiveCheckEvery = 200 * time.Millisecond
 )
 
-// fitSource feeds the archive only while the server is fit for that.
+// fitSource feeds the archive only while the server is fit to be archived.
 type fitSource struct {
 	archive.Source
 	dir     string
@@ -75,10 +75,10 @@ func (f fitSource) continues(ctx context.Context, have gtid.Set) error {
 
 func (f fitSource) check(needsReport bool) error {
 	switch no := f.fitness(raftfsm.UseArchive); {
-	case no.Code == coded.CodeSilent && needsReport: // without a code: the server has a status of its own
+	case no.Code == coded.CodeSilent && needsReport: // no code: the server's own status already shows the problem
 		return errors.New(no.Text)
 	case no.Code != "" && no.Code != coded.CodeSilent:
-		return coded.Coded(coded.CodeArchiveUnfit, "the archive %s is not written: %s", f.dir, no.Text)
+		return coded.Coded(coded.CodeArchiveUnfit, "archiving to %s is suspended: %s", f.dir, no.Text)
 	}
 	if b := f.state().Break; b != nil && b.Reset != "" {
 		return beganAfterReset(f.dir, b.Reset)
@@ -86,12 +86,12 @@ func (f fitSource) check(needsReport bool) error {
 	return nil
 }
 
-// beganAfterReset refuses an archive with logs from before a reset: their GTIDs stand for other
-// transactions now.
+// beganAfterReset refuses an archive with logs from before a GTID reset: their GTIDs now identify
+// other transactions.
 func beganAfterReset(dir, reset string) error {
 	path := filepath.Join(dir, archiveResetFile)
-	noted, err := os.ReadFile(path)
-	if string(noted) == reset {
+	recorded, err := os.ReadFile(path)
+	if string(recorded) == reset {
 		return nil
 	}
 	var logs []int

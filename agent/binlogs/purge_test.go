@@ -10,8 +10,8 @@ import (
 	"ha/raftfsm"
 )
 
-// The logs of a server are kept for the other data members and its own archive: for one
-// that is new, or being copied anew, all of them.
+// A server keeps its logs for the other data members and its own archive. It keeps all of them for a
+// member that is new or being rebuilt.
 func TestHolders(t *testing.T) {
 	has := gtid.MustParse("00000000-0000-0000-0000-00000000000a:1-9")
 	var s raftfsm.State

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"ha/api"
 	"ha/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"
@@ -67,16 +66,16 @@ type Coordinator struct {
 	Config
 	kick chan struct{}
 
-	mu      sync.Mutex
-	seen    *raftfsm.Observations // nil while this node does not lead
-	began   time.Time             // zero point of the observations' clock
-	doing   string
-	subject raftfsm.NodeID // the member that doing is about
-	tracker outageTracker
-	proven  time.Time // when leadership was last proven
-	renewed time.Time // when the primary's lease was last renewed
-	asking  map[raftfsm.NodeID]bool
-	orderWG sync.WaitGroup
+	mu       sync.Mutex
+	seen     *raftfsm.Observations // nil while this node does not lead
+	began    time.Time             // zero point of the observations' clock
+	activity string
+	subject  raftfsm.NodeID // the member that doing is about
+	tracker  outageTracker
+	proven   time.Time // when leadership was last proven
+	renewed  time.Time // when the primary's lease was last renewed
+	asking   map[raftfsm.NodeID]bool
+	orderWG  sync.WaitGroup
 }
 
 // New returns a coordinator that is not leading yet.
@@ -94,7 +93,7 @@ func (c *Coordinator) Lead(ctx context.Context) {
 	first := c.FSM.State()
 	c.mu.Lock()
 	c.began = c.Now()
-	c.seen, c.proven, c.doing, c.subject, c.tracker = raftfsm.NewObservations(c.Self, 0), c.began, "", "", outageTracker{}
+	c.seen, c.proven, c.activity, c.subject, c.tracker = raftfsm.NewObservations(c.Self, 0), c.began, "", "", outageTracker{}
 	c.tracker.setPrimary(first.Primary, c.began)
 	c.mu.Unlock()
 	c.Log.Info("coordinating")
@@ -175,7 +174,7 @@ func (c *Coordinator) step(ctx context.Context) (again bool, next time.Duration)
 		}
 	}
 	if d.Handover != "" {
-		c.Handover(ctx, s, d.Handover, "this is the primary's host")
+		c.Handover(ctx, s, d.Handover, "the coordinator should not run on the primary's host")
 	}
 	switch {
 	case d.Recheck > 0:
@@ -226,7 +225,7 @@ func (c *Coordinator) commit(ctx context.Context, cmds []raftfsm.Command) bool {
 		_, dropped, err := c.Apply(ctx, cmd)
 		if err != nil {
 			if ctx.Err() == nil {
-				c.Log.Warn("not committed", "cmd", cmd.Kind, "err", err)
+				c.Log.Warn("cannot commit a command", "cmd", cmd.Kind, "err", err)
 			}
 			return false
 		}
@@ -238,7 +237,7 @@ func (c *Coordinator) commit(ctx context.Context, cmds []raftfsm.Command) bool {
 }
 
 // errLevel rejects a command that an older agent would not understand.
-var errLevel = errors.New("not before all agents are upgraded")
+var errLevel = errors.New("not supported until all agents are upgraded")
 
 // Apply commits one command. dropped is the reason if it changed nothing. After an error the command
 // may still be committed.
@@ -318,8 +317,8 @@ func ackNames(s *raftfsm.State) []string {
 // setActivity records what the coordinator is doing, for `ha status`.
 func (c *Coordinator) setActivity(s raftfsm.State, why string, subject raftfsm.NodeID) {
 	c.mu.Lock()
-	changed := why != c.doing
-	c.doing, c.subject = why, subject
+	changed := why != c.activity
+	c.activity, c.subject = why, subject
 	c.mu.Unlock()
 	if changed && why != "" {
 		c.Log.Debug("waiting", "epoch", s.Epoch, "phase", s.Phase, "why", why)
@@ -354,7 +353,7 @@ func (c *Coordinator) verify(ctx context.Context, leads func(context.Context) er
 
 // send sends an order and records its answer in the background.
 func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
-	bound := raftfsm.OrderTimeout(o.Op)
+	timeout := raftfsm.OrderTimeout(o.Op)
 	c.mu.Lock()
 	if c.seen == nil {
 		c.mu.Unlock()
@@ -362,7 +361,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 	}
 	c.seen.Sent(o)
 	if o.Op == raftfsm.OpSeal && o.Gentle {
-		c.tracker.handed = c.Now()
+		c.tracker.sealSent = c.Now()
 	}
 	c.mu.Unlock()
 	c.Log.Debug("order", "op", o.Op, "to", o.To, "token", o.Token.String())
@@ -370,7 +369,7 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 	c.orderWG.Add(1)
 	go func() {
 		defer c.orderWG.Done()
-		octx, cancel := context.WithTimeout(ctx, bound)
+		octx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		began := c.Now()
 		a, err := c.Order(octx, o)
@@ -393,20 +392,6 @@ func (c *Coordinator) send(ctx context.Context, o raftfsm.Order) {
 	}()
 }
 
-// Handover gives coordination to another node.
-func (c *Coordinator) Handover(ctx context.Context, s raftfsm.State, to raftfsm.NodeID, why string) {
-	m, ok := s.Member(to)
-	if !ok {
-		return
-	}
-	hctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	c.Log.Info("handing coordination over", "to", m.Name, "why", why)
-	if err := c.Raft.TransferLeadership(hctx, string(to), m.Address); err != nil && ctx.Err() == nil {
-		c.Log.Warn("coordination not handed over", "to", m.Name, "err", err)
-	}
-}
-
 // adjustVoters makes one change towards the desired Raft configuration. It returns false if none is
 // needed or possible now.
 func (c *Coordinator) adjustVoters(ctx context.Context) bool {
@@ -424,10 +409,10 @@ func (c *Coordinator) adjustVoters(ctx context.Context) bool {
 	}
 	cctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	c.Log.Info("Raft configuration", "op", ch.Kind, "node", s.Name(ch.Node))
+	c.Log.Info("changing the Raft configuration", "op", ch.Kind, "node", s.Name(ch.Node))
 	if err := c.Change(cctx, ch, s); err != nil {
 		if ctx.Err() == nil {
-			c.Log.Warn("Raft configuration not changed", "op", ch.Kind, "node", s.Name(ch.Node), "err", err)
+			c.Log.Warn("cannot change the Raft configuration", "op", ch.Kind, "node", s.Name(ch.Node), "err", err)
 		}
 		return false
 	}
@@ -469,9 +454,9 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	began, leads := c.Now(), c.Raft.VerifyLeader
 	if r.LeaseEpoch == s.Epoch && !r.GrantOnly { // the primary still holds a lease
 		c.mu.Lock()
-		long := began.Sub(c.renewed) < min(renewEvery, s.Policy.Lease/renewsInLease)
+		recent := began.Sub(c.renewed) < min(renewEvery, s.Policy.Lease/renewsInLease)
 		c.mu.Unlock()
-		if long {
+		if recent {
 			g.Lease = 0
 			return g, nil
 		}
@@ -486,9 +471,9 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.renewed = began
 	c.mu.Unlock()
 	s = c.FSM.State()
-	rest := g.IdleInterval
+	idle := g.IdleInterval
 	g = raftfsm.GrantFor(&s, r.Node)
-	g.IdleInterval = rest
+	g.IdleInterval = idle
 	return g, nil
 }
 
@@ -522,90 +507,5 @@ func (c *Coordinator) Status() (s raftfsm.State, v raftfsm.View, doing string, l
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v.Subject = c.subject
-	return s, v, c.doing, leading
-}
-
-// Join adds a node to the cluster, or replies with the reason why it cannot.
-func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinReply {
-	s, v, leading := c.Snapshot()
-	switch {
-	case !leading:
-		return api.JoinReply{Err: "not the coordinator"}
-	case s.Cluster == "":
-		return api.JoinReply{Err: "the cluster is being founded"}
-	case req.Cluster != "" && req.Cluster != s.Cluster:
-		return api.JoinReply{Refused: true, Code: coded.CodeOtherCluster,
-			Err: "this node belongs to cluster " + req.Cluster + ", not to " + s.Cluster}
-	case max(req.Level, 1) < s.Level:
-		return api.JoinReply{Refused: true, Code: coded.CodeOldRelease,
-			Err: "the cluster uses features that this agent's release lacks: install the release that the other nodes run"}
-	}
-	ok := api.JoinReply{OK: true, Cluster: s.Cluster, AgentPassword: s.AgentPassword}
-	m := req.Member
-	m.Follower = m.Follower && s.At(raftfsm.LevelFollower)
-	m.KeepsLog = m.KeepsLog && s.At(raftfsm.LevelKeepsLog)
-	if _, known := s.Member(m.ID); req.Was && !known {
-		return refuseRemoved(m.Name)
-	}
-	if old, taken := conflictingMember(&s, m); taken {
-		if reply, gone := c.replaceMember(ctx, s, v, old); !gone {
-			return reply
-		}
-		return api.JoinReply{Err: "the dead node of that name or address was forgotten; joining"} // the node retries at once
-	}
-	if old, known := s.Member(m.ID); known {
-		if m = m.WithRecorded(old); m == old {
-			return ok
-		}
-		if m.Address != old.Address {
-			if twin := c.FindDuplicate(ctx, old, m.Address); twin != "" {
-				return api.JoinReply{Refused: true, Code: coded.CodeSameID, Err: "the agent at " + twin + " has the same node id: one of the two has a copy of the other's data_dir"}
-			}
-		}
-	}
-	cmd := raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m}
-	if req.Level < raftfsm.LevelCurrent {
-		cmd.On = s.Version // the level may be raised at this moment
-	}
-	if _, dropped, err := c.Apply(ctx, cmd); err != nil || dropped != "" && cmd.On != 0 {
-		return api.JoinReply{Err: "not committed; try again"}
-	}
-	c.wake()
-	return ok
-}
-
-// conflictingMember returns another member with the joining node's name or address. Raft rejects duplicate
-// addresses, so a host that was reinstalled under another name could otherwise never join.
-func conflictingMember(s *raftfsm.State, m raftfsm.Member) (raftfsm.Member, bool) {
-	if old, taken := s.MemberByName(m.Name); taken && old.ID != m.ID {
-		return old, true
-	}
-	for _, old := range s.Members {
-		if old.Address == m.Address && old.ID != m.ID {
-			return old, true
-		}
-	}
-	return raftfsm.Member{}, false
-}
-
-// replaceMember removes a dead member whose name or address a new node uses. It refuses if the member
-// is alive.
-func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raftfsm.View, old raftfsm.Member) (api.JoinReply, bool) {
-	n := v.Node(old.ID)
-	_, acker := s.Acker(old.ID)
-	switch {
-	case c.Answers(ctx, old):
-		return api.JoinReply{Refused: true, Code: coded.CodeNameTaken,
-			Err: "a live node at " + old.Address + " is called " + old.Name}, false
-	case n.Report != nil && n.Age <= s.Policy.DeadAfter:
-		return api.JoinReply{Err: old.Name + " at " + old.Address + " was alive a moment ago"}, false
-	case v.Leading <= s.Policy.DeadAfter:
-		return api.JoinReply{Err: "not yet known whether " + old.Name + " at " + old.Address + " is alive"}, false
-	case old.ID == s.Primary || acker:
-		return api.JoinReply{Err: "the dead " + old.Name + " is still the primary or in the ack set"}, false
-	}
-	if err := c.stillSeen(&s, &v, old); err != nil {
-		return api.JoinReply{Err: err.Error()}, false // it may still acknowledge
-	}
-	return api.JoinReply{}, c.commit(ctx, []raftfsm.Command{{Kind: raftfsm.CmdRemoveMember, Node: old.ID, On: s.Version}})
+	return s, v, c.activity, leading
 }

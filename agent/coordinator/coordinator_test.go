@@ -17,8 +17,7 @@ import (
 	"ha/raftnode/state"
 )
 
-// oneNodeGroup is a Raft group whose only log is this process's, for tests of
-// the coordinator's loop. It notes what happens in which order.
+// oneNodeGroup is an in-process Raft group for tests of the coordinator's loop. It records the order of calls.
 type oneNodeGroup struct {
 	mu     sync.Mutex
 	fsm    *state.FSM
@@ -27,7 +26,7 @@ type oneNodeGroup struct {
 	verify error
 }
 
-func (g *oneNodeGroup) note(format string, args ...any) {
+func (g *oneNodeGroup) record(format string, args ...any) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.events = append(g.events, fmt.Sprintf(format, args...))
@@ -50,12 +49,12 @@ func (g *oneNodeGroup) Apply(_ context.Context, b []byte) (uint64, any, error) {
 	g.mu.Unlock()
 	r, _ := g.fsm.Apply(&raft.Log{Index: index, Data: b}).(raftfsm.Result)
 	if r.Dropped == "" {
-		g.note("commit %s", c.Kind)
+		g.record("commit %s", c.Kind)
 	}
 	return index, r, nil
 }
 
-func (g *oneNodeGroup) Barrier(context.Context) error { g.note("barrier"); return nil }
+func (g *oneNodeGroup) Barrier(context.Context) error { g.record("barrier"); return nil }
 
 func (g *oneNodeGroup) VerifyLeader(context.Context) error {
 	g.mu.Lock()
@@ -68,11 +67,11 @@ func (g *oneNodeGroup) Leads(ctx context.Context) error { return g.VerifyLeader(
 func (g *oneNodeGroup) LastIndex() uint64 { return 0 }
 
 func (g *oneNodeGroup) TransferLeadership(_ context.Context, id, _ string) error {
-	g.note("handover %s", id)
+	g.record("handover %s", id)
 	return nil
 }
 
-// newTestCoordinator has a founded cluster of data members; orders go to answer.
+// newTestCoordinator returns the coordinator of a bootstrapped cluster. answer handles its orders.
 func newTestCoordinator(t *testing.T, answer func(raftfsm.Order) (raftfsm.Answer, error), members ...string) (*Coordinator, *oneNodeGroup) {
 	t.Helper()
 	f := state.New()
@@ -94,7 +93,7 @@ func newTestCoordinator(t *testing.T, answer func(raftfsm.Order) (raftfsm.Answer
 		RequestReport: func(context.Context, raftfsm.Member) {},
 		FindDuplicate: func(context.Context, raftfsm.Member, string) string { return "" },
 		Order: func(_ context.Context, o raftfsm.Order) (raftfsm.Answer, error) {
-			g.note("order %s to %s under %d", o.Op, o.To, o.Token.Index)
+			g.record("order %s to %s under %d", o.Op, o.To, o.Token.Index)
 			return answer(o)
 		}})
 	return c, g
@@ -239,7 +238,7 @@ func TestCoordinatorTakesOverNames(t *testing.T) {
 	})
 }
 
-// A lease is prolonged well before it ends, and not with each report: a majority is asked for that.
+// A lease is renewed well before it expires, but not with every report: each renewal needs a majority.
 func TestLeaseRenewalIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ok := func(o raftfsm.Order) (raftfsm.Answer, error) {
@@ -272,8 +271,8 @@ func TestLeaseRenewalIsRateLimited(t *testing.T) {
 				t.Errorf("prolonged %d times in 10 s", granted)
 			}
 			for what, change := range map[string]func(*raftfsm.Report){
-				"it has none":            func(*raftfsm.Report) {},
-				"somebody waits for one": func(r *raftfsm.Report) { r.LeaseEpoch, r.GrantOnly = 1, true },
+				"it has none":        func(*raftfsm.Report) {},
+				"a grant is awaited": func(r *raftfsm.Report) { r.LeaseEpoch, r.GrantOnly = 1, true },
 			} {
 				if report(held); report(change).Lease == 0 {
 					t.Errorf("%s, and gets none", what)

@@ -19,7 +19,7 @@ func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun,
 			return nil, raftfsm.Refusal{}, nil
 		}
 		if m, ok := raftfsm.MemberAhead(s, v, in.Node, in.Floor); in.Off && ok {
-			return nil, raftfsm.Refusal{Code: coded.CodeBehind, Text: m.Name + " has received rows that " + b.Name + " lacks: it will take over within seconds"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeBehind, Text: m.Name + " has received transactions that " + b.Name + " lacks: it will take over within seconds"}, nil
 		}
 		cmd := raftfsm.PlanCutover(s, v, in.Node, in.Floor)
 		return &cmd, raftfsm.Refusal{}, nil
@@ -40,9 +40,9 @@ func (c *Coordinator) HandBack(ctx context.Context, in api.CutoverAt) (api.Begun
 			b.Already = true
 			return nil, raftfsm.Refusal{}, nil
 		case in.Confirm:
-			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "the cluster follows its source through " + s.Name(in.Node) + " no longer"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "the cluster no longer replicates from its external source through " + s.Name(in.Node)}, nil
 		case s.FormerExternal == nil || s.Primary != in.Node:
-			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "it is not the primary of a cluster that was taken over"}, nil
+			return nil, raftfsm.Refusal{Code: coded.CodeNotSettled, Text: "this node is not the primary, or the cluster was not migrated from an external source"}, nil
 		case s.Phase != raftfsm.PhaseSettled || s.Request != nil || s.Intent != nil:
 			return nil, raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another change is under way"}, nil
 		}

@@ -18,7 +18,7 @@ func (c *Coordinator) RecordEvent(ctx context.Context, n api.Note) (struct{}, er
 	}
 	_, _, err := c.Apply(ctx, raftfsm.Command{Kind: raftfsm.CmdNote, Node: n.Node, Why: n.Text[:min(len(n.Text), MaxEventText)]})
 	if err != nil {
-		return struct{}{}, fmt.Errorf("record a note: %w", err)
+		return struct{}{}, fmt.Errorf("record the event: %w", err)
 	}
 	return struct{}{}, nil
 }

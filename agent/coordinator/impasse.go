@@ -32,15 +32,15 @@ func planImpasse(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request, b *api.Be
 	case !r.AllowLoss:
 		return raftfsm.Refusal{Code: code, Text: im.Why + "; " + im.Advice + ", or accept a loss with --allow-data-loss"}
 	}
-	heir := s.Name(im.Successor)
+	successor := s.Name(im.Successor)
 	b.Plan = []string{
-		"no failover without a loss is possible: " + im.Why,
-		fmt.Sprintf("%s is opened as the primary of epoch %d with what it has, and the others follow it", heir, s.Epoch+1),
+		"a failover without data loss is not possible: " + im.Why,
+		fmt.Sprintf("%s becomes the primary of epoch %d with the data it has, and the others replicate from it", successor, s.Epoch+1),
 	}
-	b.Loss = "rows that " + s.Name(s.Primary) + " wrote and " + heir + " lacks"
+	b.Loss = "rows that " + s.Name(s.Primary) + " wrote and " + successor + " lacks"
 	if !im.Lost.IsEmpty() {
 		b.Loss = fmt.Sprintf("%s that %s lacks and that may have been acknowledged (%s)",
-			status.Plural(int(im.Lost.Count()), "transaction", "transactions"), heir, im.Lost)
+			status.Plural(int(im.Lost.Count()), "transaction", "transactions"), successor, im.Lost)
 	}
 	return raftfsm.Refusal{}
 }

@@ -15,12 +15,12 @@ type outageTracker struct {
 	alive      time.Time // its last sign of life, to the coordinator or a replica; zero if unknown
 	lost       time.Time // when its server stopped accepting writes; zero while it accepts them
 	diskFailed time.Time // when its disk developed a problem that causes a failover
-	// closed is the epoch whose closing began the outage. gone is how long its primary was already down.
-	closed uint64
-	gone   time.Duration
-	// handed is when the primary was last ordered to seal for a switchover. It accepted writes until then.
-	handed time.Time
-	steps  []step // since the last epoch was closed
+	// closed is the epoch whose closing began the outage. downBefore is how long its primary was already down.
+	closed     uint64
+	downBefore time.Duration
+	// sealSent is when the primary was last ordered to seal for a switchover. It accepted writes until then.
+	sealSent time.Time
+	steps    []step // since the last epoch was closed
 }
 
 // step is a completed step of a failover or switchover.
@@ -109,10 +109,10 @@ func (g *outageTracker) reported(s *raftfsm.State, r *raftfsm.Report, now time.T
 func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
 	g.setPrimary(s.Primary, now)
 	if first := firstClosing(s); first >= 0 && s.Events[first].Epoch < s.Epoch {
-		g.handed = time.Time{}
+		g.sealSent = time.Time{}
 		return // this epoch's primary never settled, so the outage continues
 	}
-	g.closed, g.gone, g.handed, g.steps = s.Epoch, 0, time.Time{}, nil
+	g.closed, g.downBefore, g.sealSent, g.steps = s.Epoch, 0, time.Time{}, nil
 	last, usual := g.alive, maxSignGap
 	if last.IsZero() {
 		last = g.known
@@ -122,11 +122,11 @@ func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
 	}
 	switch silent := now.Sub(last); {
 	case !g.lost.IsZero():
-		g.gone = now.Sub(g.lost)
+		g.downBefore = now.Sub(g.lost)
 	case !g.diskFailed.IsZero() && s.Request == nil:
-		g.gone = now.Sub(g.diskFailed)
+		g.downBefore = now.Sub(g.diskFailed)
 	case silent > usual:
-		g.gone = silent
+		g.downBefore = silent
 	}
 }
 
@@ -161,10 +161,10 @@ func (g *outageTracker) outage(s *raftfsm.State, now time.Time) (took time.Durat
 	}
 	took = max(now.Sub(time.UnixMilli(s.Events[first].At)), 0)
 	if g.closed == s.Events[first].Epoch {
-		took += g.gone
-		switchover = switchover && g.gone == 0 // otherwise the primary died before the switchover
-		if switchover && !g.handed.IsZero() {
-			took = max(now.Sub(g.handed), 0)
+		took += g.downBefore
+		switchover = switchover && g.downBefore == 0 // otherwise the primary died before the switchover
+		if switchover && !g.sealSent.IsZero() {
+			took = max(now.Sub(g.sealSent), 0)
 		}
 	}
 	return took, switchover, true

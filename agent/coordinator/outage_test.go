@@ -41,8 +41,8 @@ func TestOutage(t *testing.T) {
 		name       string
 		reports    []report
 		events     []raftfsm.Event // before the closing, which is at 5000
-		other      bool            // another one closed the epoch
-		handed     int             // when the primary was told to end its reign
+		other      bool            // another coordinator closed the epoch
+		handed     int             // when the primary was ordered to seal
 		took       int
 		switchover bool
 	}{
@@ -74,7 +74,7 @@ func TestOutage(t *testing.T) {
 				g.closing(&s, at(5000))
 			}
 			if c.handed > 0 {
-				g.handed = at(c.handed)
+				g.sealSent = at(c.handed)
 			}
 			s.Epoch, s.Primary = 4, "b"
 			s.Events = append(s.Events, event(raftfsm.CmdPromote, 5050, 4), event(raftfsm.CmdSettle, 5100, 4))
@@ -95,7 +95,7 @@ func TestSteps(t *testing.T) {
 	began := time.Now()
 	at := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
 	var g outageTracker
-	g.answered(raftfsm.Order{Op: raftfsm.OpBarrier}, at(-2)) // of the reign before
+	g.answered(raftfsm.Order{Op: raftfsm.OpBarrier}, at(-2)) // from the previous epoch
 	g.answered(raftfsm.Order{Op: raftfsm.OpPrepare}, at(-1))
 	g.answered(raftfsm.Order{Op: raftfsm.OpSeal}, at(1))
 	g.answered(raftfsm.Order{Op: raftfsm.OpSeal, Gentle: true}, at(4))

@@ -15,11 +15,11 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 	first := slices.IndexFunc(s.Events, func(e raftfsm.Event) bool { return e.Index >= index })
 	switch {
 	case first < 0:
-		o.Doing = "waiting for an agent that knows of it"
+		o.Doing = "waiting for the request to reach this agent"
 		return o
 	case s.Events[first].Index != index:
 		o.Done, o.Exit = true, coded.ExitTimeout
-		o.Text, o.Next = "its outcome is no longer recorded", "`ha status` shows the current primary"
+		o.Text, o.Next = "the outcome of the request is no longer recorded", "`ha status` shows the current primary"
 		return o
 	}
 	before := "" // the primary at the time of the request
@@ -62,11 +62,11 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 			if now == target || target == "" && o.Primary != before {
 				return end(coded.ExitOK, "", text, "")
 			}
-			want := "another one than " + before
+			want := "a node other than " + before
 			if target != "" {
 				want = s.Name(target)
 			}
-			return end(coded.ExitFailed, coded.CodeOtherPrimary, text+", and not "+want, "`ha events` shows what happened; `ha switchover --to NODE` moves it again")
+			return end(coded.ExitFailed, coded.CodeOtherPrimary, text+", but the request was for "+want, "`ha events` shows what happened; `ha switchover --to NODE` changes the primary again")
 		}
 	}
 	return o
@@ -82,9 +82,9 @@ func Removal(s *raftfsm.State, index uint64, id raftfsm.NodeID, doing string) ap
 	}
 	switch m, ok := s.Member(id); {
 	case s.LastEvent() < index:
-		o.Doing = "waiting for an agent that knows of it"
+		o.Doing = "waiting for the request to reach this agent"
 	case !ok:
-		o.Done, o.OK, o.Doing, o.Text = true, true, "", "it was forgotten"
+		o.Done, o.OK, o.Doing, o.Text = true, true, "", "the node was removed"
 	case !m.Leaving:
 		o.Done, o.Doing, o.Exit, o.Code = true, "", coded.ExitFailed, coded.CodeGivenUp
 		o.Text = m.Name + " is no longer being removed"

@@ -29,7 +29,7 @@ func (c *Coordinator) SetPolicy(ctx context.Context, in api.SetPolicy) (api.Poli
 	var out api.Policy
 	_, err := c.record(ctx, func(s *raftfsm.State, _ *raftfsm.View) (*raftfsm.Command, raftfsm.Refusal, error) {
 		if s.Cluster == "" {
-			return nil, raftfsm.Refusal{}, coded.Busy("the cluster is being founded").WithHint("try again in a second")
+			return nil, raftfsm.Refusal{}, coded.Busy("the cluster is being bootstrapped").WithHint("try again in a second")
 		}
 		if err := CheckSettings(in.Set); err != nil {
 			return nil, raftfsm.Refusal{}, err
@@ -70,7 +70,7 @@ func CheckSettings(set []string) error {
 		case i < 0 && near != "":
 			wrong = append(wrong, fmt.Sprintf("%s: no such setting; did you mean %s?", name, near))
 		case i < 0:
-			wrong = append(wrong, fmt.Sprintf("%s: no such setting; there are %s", name, strings.Join(known, ", ")))
+			wrong = append(wrong, fmt.Sprintf("%s: no such setting; the settings are %s", name, strings.Join(known, ", ")))
 		case seen[name]:
 			wrong = append(wrong, name+": given twice")
 		default:
@@ -99,7 +99,7 @@ func valueError(value string, err error) string {
 	case errors.As(err, &number):
 		return fmt.Sprintf("%q is not a number", value)
 	case strings.HasPrefix(err.Error(), "time: "):
-		return fmt.Sprintf("%q is not a time like 1500ms, 30s or 10m", value)
+		return fmt.Sprintf("%q is not a duration like 1500ms, 30s or 10m", value)
 	}
 	return err.Error()
 }

@@ -8,7 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-func TestReaderOf(t *testing.T) {
+func TestReader(t *testing.T) {
 	const second = time.Second
 	for _, c := range []struct {
 		name   string

@@ -59,9 +59,9 @@ func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) [
 		add("%s leaves the ack set", name)
 	}
 	if w.InPlace {
-		add("mysqld of %s is stopped and its data are removed: until the copy is complete it has none", name)
+		add("mysqld on %s is stopped and its data is removed: the node has no data until the copy is complete", name)
 	}
-	where := "next to its own, which are not touched"
+	where := "next to its current data, which is not touched"
 	if w.InPlace {
 		where = "by a temporary server"
 	}
@@ -72,19 +72,19 @@ func describeRebuild(s *raftfsm.State, w raftfsm.RebuildRequest, donor string) [
 	by := ""
 	if w.Engine.Streams() {
 		by = " by " + string(w.Engine)
-		if where = "next to its own, which are not touched"; w.InPlace {
-			where = "in their place"
+		if where = "next to its current data, which is not touched"; w.InPlace {
+			where = "in place of its old data"
 		}
 	}
-	add("the data of %s are copied to %s%s, %s%s", donor, name, by, where, slow)
-	add("mysqld of %s is stopped, the copy is put in place by renaming it, and mysqld is started on it under a new server_uuid", name)
-	add("it follows %s and acknowledges again", s.Name(s.Primary))
+	add("the data of %s is copied to %s%s, %s%s", donor, name, by, where, slow)
+	add("mysqld on %s is stopped, the copy is renamed into place, and mysqld is started with a new server_uuid", name)
+	add("it replicates from %s and acknowledges again", s.Name(s.Primary))
 	switch {
 	case w.InPlace:
 	case s.Policy.RebuildKeepOld:
-		add("its old data are kept until the next copy (rebuild_keep_old)")
+		add("its old data is kept until the next rebuild (rebuild_keep_old)")
 	default:
-		add("its old data are removed once the copy holds all of them; data that no other node has are kept")
+		add("its old data is removed once the copy contains all of it; data that no other node has is kept")
 	}
 	return plan
 }

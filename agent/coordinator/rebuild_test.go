@@ -11,8 +11,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Each refusal of a rebuild has its word, a reason and its exit code, and nothing is
-// recorded.
+// Each refusal of a rebuild has an error code, a reason and an exit code, and records nothing.
 func TestRebuildRefused(t *testing.T) {
 	const big = 100 << 30
 	only := []string{"a", "b"}
@@ -56,7 +55,7 @@ func TestRebuildRefused(t *testing.T) {
 			settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 				policy := raftfsm.DefaultPolicy()
 				if policy.RebuildDiverged = false; len(tc.members) > len(only) {
-					policy.Acks = 0 // nobody is needed
+					policy.Acks = 0 // no acker is needed
 				}
 				srv.commit(t, raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: &policy})
 				time.Sleep(2 * time.Second)
@@ -79,7 +78,7 @@ func TestRebuildRefused(t *testing.T) {
 	}
 }
 
-// errantRow gives c a row that nobody else has.
+// errantRow gives c a row that no other node has.
 func errantRow(r map[raftfsm.NodeID]*raftfsm.Report) {
 	r["c"].Executed = r["c"].Executed.Union(gtid.MustParse(uuidOf("c") + ":1"))
 }

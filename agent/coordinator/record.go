@@ -27,7 +27,7 @@ const (
 
 // ErrNoCoordinator means that the cluster has no coordinator.
 var ErrNoCoordinator = coded.NoQuorum("no coordinator is elected: a majority of the agents has to be up").
-	WithHint("`ha status` shows which agents are silent")
+	WithHint("`ha status` shows which agents are unreachable")
 
 // verifiedView verifies leadership and then returns the state and the view.
 func (c *Coordinator) verifiedView(ctx context.Context) (raftfsm.State, raftfsm.View, error) {
@@ -111,11 +111,11 @@ func refusal(no raftfsm.Refusal) error {
 }
 
 // FindNode returns the member with the given name or ID.
-func FindNode(s *raftfsm.State, word string) (raftfsm.Member, error) {
-	if m, ok := s.MemberByName(word); ok {
+func FindNode(s *raftfsm.State, name string) (raftfsm.Member, error) {
+	if m, ok := s.MemberByName(name); ok {
 		return m, nil
 	}
-	if m, ok := s.Member(raftfsm.NodeID(word)); ok {
+	if m, ok := s.Member(raftfsm.NodeID(name)); ok {
 		return m, nil
 	}
 	var known []string
@@ -123,8 +123,8 @@ func FindNode(s *raftfsm.State, word string) (raftfsm.Member, error) {
 		known = append(known, m.Name)
 	}
 	slices.Sort(known)
-	e := coded.Usage("there is no node %q", word)
-	if near := config.Nearest(word, known); near != "" {
+	e := coded.Usage("there is no node %q", name)
+	if near := config.Nearest(name, known); near != "" {
 		return raftfsm.Member{}, e.WithHint("Did you mean %s? Nodes: %s.", near, strings.Join(known, ", "))
 	}
 	return raftfsm.Member{}, e.WithHint("Nodes: %s.", strings.Join(known, ", "))

@@ -20,7 +20,7 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 		m, err := FindNode(s, in.Node)
 		if err != nil {
 			if s.WasRemoved(in.Node) {
-				b.Already, b.Text = true, in.Node+" was forgotten already"
+				b.Already, b.Text = true, in.Node+" was already removed"
 				err = nil
 			}
 			return nil, raftfsm.Refusal{}, err
@@ -35,7 +35,7 @@ func (c *Coordinator) Remove(ctx context.Context, in api.Ask) (api.Begun, error)
 			}
 			return &raftfsm.Command{Kind: raftfsm.CmdRemoveMember, Node: m.ID, Why: "its host is gone for good"}, raftfsm.Refusal{}, nil
 		case m.Leaving:
-			b.Index, b.Text = s.LastEvent(), m.Name+" is leaving already"
+			b.Index, b.Text = s.LastEvent(), m.Name+" is already being removed"
 			return nil, raftfsm.Refusal{}, nil
 		}
 		if no, err := c.checkRemovable(s, v, m, silent && !in.Gone); no.Code != "" || err != nil {
@@ -70,7 +70,7 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 		return raftfsm.Refusal{}, coded.Refused(coded.CodeIsPrimary, "%s is the primary", m.Name).
 			WithHint("make another node the primary first: ha switchover, then ha remove %s", m.Name)
 	case silent && m.HoldsLog() && v.Leading <= s.Policy.DeadAfter:
-		return raftfsm.Refusal{Code: coded.CodeSilent, Text: "nothing is known of " + m.Name + " yet"}, nil
+		return raftfsm.Refusal{Code: coded.CodeSilent, Text: m.Name + " has not reported yet"}, nil
 	case silent && m.HoldsLog():
 		return raftfsm.Refusal{}, coded.Refused(coded.CodeSilent, "%s does not answer: its mysqld may still be running and acknowledging", m.Name).
 			WithHint("start its agent and remove it then; if its host is gone for good: ha remove %s --gone", m.Name)
@@ -79,7 +79,7 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 	var voters, up []string
 	for _, r := range c.Servers() {
 		if _, member := s.Member(r.ID); !member {
-			return raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another node is being taken out of the Raft group"}, nil
+			return raftfsm.Refusal{Code: coded.CodeInProgress, Text: "another node is being removed from the Raft group"}, nil
 		}
 		if !r.Voter || r.ID == m.ID {
 			continue
@@ -91,7 +91,7 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 	}
 	if 2*len(up) <= len(voters) {
 		slices.Sort(voters)
-		return needed("without %s only %d of the remaining %d voting agents (%s) would answer: nothing could be decided any more; start the others, or remove those first",
+		return needed("without %s only %d of the remaining %d voting agents (%s) would answer: the cluster would lose its quorum; start the unreachable agents, or remove them first",
 			m.Name, len(up), len(voters), strings.Join(voters, ", "))
 	}
 	after := s.Clone()
@@ -105,7 +105,7 @@ func (c *Coordinator) checkRemovable(s *raftfsm.State, v *raftfsm.View, m raftfs
 		}
 	}
 	if _, acker := s.Acker(m.ID); acker && attached < min(s.K, after.KPolicy()) {
-		return needed("commits wait for acknowledgements of %s: no other replica can give them now", m.Name)
+		return needed("commits need acknowledgements from %s: no other replica can acknowledge now", m.Name)
 	}
 	return raftfsm.Refusal{}, nil
 }
@@ -115,29 +115,9 @@ func (c *Coordinator) stillSeen(s *raftfsm.State, v *raftfsm.View, m raftfsm.Mem
 	for _, o := range s.DataMembers() {
 		r := v.Node(o.ID).Report
 		if m.ServerUUID != "" && r != nil && v.Node(o.ID).Age <= s.Policy.DeadAfter && slices.Contains(r.Dumps, m.ServerUUID) {
-			return coded.Refused(coded.CodeNeeded, "mysqld of %s is not gone: it replicates from %s", m.Name, o.Name).
+			return coded.Refused(coded.CodeNeeded, "mysqld on %s is not gone: it still replicates from %s", m.Name, o.Name).
 				WithHint("stop it, or start its agent and remove %s without --gone", m.Name)
 		}
 	}
 	return nil
-}
-
-// resign hands coordination over because this node is leaving.
-func (c *Coordinator) resign(ctx context.Context) {
-	s, v, leading := c.Snapshot()
-	if !leading {
-		return
-	}
-	for _, n := range v.Nodes {
-		m, _ := s.Member(n.ID)
-		if n.ID != c.Self && n.Voter && !m.Leaving && n.Report != nil && n.Age <= s.Policy.DeadAfter {
-			c.Handover(ctx, s, n.ID, "this node leaves the cluster")
-			return
-		}
-	}
-}
-
-// refuseRemoved answers a node that does not know that it was removed.
-func refuseRemoved(name string) api.JoinReply {
-	return api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: name + " was removed from the cluster"}
 }

@@ -105,53 +105,53 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	}
 	old, need := s.Name(s.Primary), raftfsm.Need(s.Ackers, s.K)
 	up := answering(s, v, ackers)
-	closing := "no other node could close it: commits wait for no replica"
+	closing := "no other node could close the epoch, because replication is asynchronous"
 	if s.K > 0 {
-		closing = fmt.Sprintf("%d of its %d ackers (%s) would have to be closed, and %d answer now",
+		closing = fmt.Sprintf("%d of its %d ackers (%s) would have to be sealed, and %d are reachable now",
 			need, len(ackers), strings.Join(namesOf(s, ackers), ", "), len(up))
 	}
 	to := s.Name(r.Target)
 	if r.Kind == raftfsm.RequestSwitchover {
-		add("%s is made ready: it applies all that %s has, and begins a new binary log", to, old)
+		add("%s is prepared: it catches up with %s and starts a new binary log", to, old)
 		if len(r.Chain) > 0 {
-			add("%s replicates from %s beforehand, so that the first commit there finds its acknowledgement", strings.Join(namesOf(s, r.Chain), " and "), to)
+			add("%s replicates from %s in advance, so that the new primary's first commit is acknowledged at once", strings.Join(namesOf(s, r.Chain), " and "), to)
 		}
 		if r.EndBlockers {
 			add("%s is made read-only, which closes epoch %d; sessions that block this are killed", old, s.Epoch)
 		} else {
-			add("%s is made read-only, which closes epoch %d; if a session blocks this, %s stays the primary and nothing has changed (--end-blockers ends such sessions)", old, s.Epoch, old)
+			add("%s is made read-only, which closes epoch %d; if a session blocks this, %s stays the primary and nothing has changed (--end-blockers kills such sessions)", old, s.Epoch, old)
 		}
 		if p := v.Node(s.Primary).Report; p != nil && p.Waiting > 0 {
-			add("%s on %s for acknowledgements now: they come first", status.Plural(p.Waiting, "commit waits", "commits wait"), old)
+			add("%s on %s for acknowledgements now: the switchover waits for them", status.Plural(p.Waiting, "commit waits", "commits wait"), old)
 		}
-		add("without %s, should it die meanwhile, %s", old, closing)
-		add("%s is opened as the primary of epoch %d, and the others follow it", to, s.Epoch+1)
+		add("if %s fails during the switchover, %s", old, closing)
+		add("%s becomes the primary of epoch %d, and the others replicate from it", to, s.Epoch+1)
 		return plan, ""
 	}
 	primaryUp := len(answering(s, v, []raftfsm.NodeID{s.Primary})) > 0
 	if primaryUp {
-		add("%s is made read-only, or killed if it does not become so in time: its position closes epoch %d", old, s.Epoch)
+		add("%s is made read-only, or killed if that takes too long: its position closes epoch %d", old, s.Epoch)
 	} else {
 		add("epoch %d is closed without %s, which does not answer: %s", s.Epoch, old, closing)
 	}
 	live := answering(s, v, others)
 	if !primaryUp && (s.K == 0 || len(up) < need) {
 		wait := s.Policy.Lease + raftfsm.FenceSlack
-		add("it cannot be closed by those that answer: after the lease and a moment (%s) it is given up, and the best of those that answer (%s) takes over without it", wait, strings.Join(live, ", "))
+		add("the reachable nodes cannot close the epoch: once the lease has safely expired (%s), the best reachable node (%s) takes over anyway", wait, strings.Join(live, ", "))
 		silent := slices.DeleteFunc(namesOf(s, ackers), func(name string) bool { return slices.Contains(up, name) })
 		loss = "rows that " + old + " wrote and no other node has"
 		if len(silent) > 0 {
-			loss = fmt.Sprintf("rows that %s wrote and, of the others, only %s may have", old, strings.Join(silent, ", "))
+			loss = fmt.Sprintf("rows that %s wrote and that, apart from it, only %s may have", old, strings.Join(silent, ", "))
 		}
-		loss += "; they do not come back by themselves when those hosts return"
+		loss += "; they are not recovered automatically when those hosts return"
 	}
 	switch {
 	case to == "" && len(live) == 1:
-		add("%s is opened as the primary of epoch %d", live[0], s.Epoch+1)
+		add("%s becomes the primary of epoch %d", live[0], s.Epoch+1)
 	case to == "":
-		add("the most advanced of %s is opened as the primary of epoch %d, and the others follow it", strings.Join(live, ", "), s.Epoch+1)
+		add("the most advanced of %s becomes the primary of epoch %d, and the others replicate from it", strings.Join(live, ", "), s.Epoch+1)
 	default:
-		add("%s is opened as the primary of epoch %d if it has every row that can have been acknowledged, else the best one that has; the others follow it", to, s.Epoch+1)
+		add("%s becomes the primary of epoch %d if it has every row that may have been acknowledged, otherwise the best node that does; the others replicate from it", to, s.Epoch+1)
 	}
 	return plan, loss
 }

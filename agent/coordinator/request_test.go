@@ -20,22 +20,21 @@ import (
 	"ha/raftfsm"
 )
 
-// fakeServers are the servers of a cluster of which a coordinator under test sees
-// reports: they do at once what they are ordered, as far as reports show it.
+// fakeServers simulates the servers of a cluster. Their reports reflect each order at once.
 type fakeServers struct {
 	c *Coordinator
 	g *oneNodeGroup
 
-	turn    sync.Mutex // one round of reports at a time
+	round   sync.Mutex // one round of reports at a time
 	mu      sync.Mutex
 	reports map[raftfsm.NodeID]*raftfsm.Report
 	silent  map[raftfsm.NodeID]bool
-	alone   map[raftfsm.NodeID]bool // mysqld of a silent node goes on
+	alone   map[raftfsm.NodeID]bool // silent nodes whose mysqld keeps running
 	refuse  map[raftfsm.Op]raftfsm.Answer
-	hold    map[raftfsm.Op]bool // no answer comes
+	hold    map[raftfsm.Op]bool // orders that get no answer
 }
 
-// set changes what becomes of a node in one of the maps.
+// set sets a node's flag in one of the maps.
 func (srv *fakeServers) set(of map[raftfsm.NodeID]bool, node raftfsm.NodeID, is bool) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
@@ -84,7 +83,7 @@ func settledCluster(t *testing.T, f func(t *testing.T, c *Coordinator, srv *fake
 	})
 }
 
-// prepare commits the first reign as if it had come about.
+// prepare commits the first epoch directly.
 func (srv *fakeServers) prepare(t *testing.T, members []string) {
 	t.Helper()
 	set := gtid.MustParse(uuidOf("a") + ":1-10")
@@ -140,8 +139,8 @@ func (srv *fakeServers) open(id raftfsm.NodeID, k int, token raftfsm.Token) {
 
 // report lets every server that is not silent report once, the first one last.
 func (srv *fakeServers) report(ctx context.Context) {
-	srv.turn.Lock()
-	defer srv.turn.Unlock()
+	srv.round.Lock()
+	defer srv.round.Unlock()
 	srv.mu.Lock()
 	var out []*raftfsm.Report
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(srv.reports))) {
@@ -204,7 +203,7 @@ func (srv *fakeServers) answer(o raftfsm.Order) (raftfsm.Answer, error) {
 	return a, nil
 }
 
-// end waits for the outcome of what was begun.
+// end waits for the outcome of a request.
 func end(t *testing.T, c *Coordinator, b api.Begun) api.Outcome {
 	t.Helper()
 	var o api.Outcome
@@ -267,7 +266,7 @@ func TestAnswerLost(t *testing.T) {
 			defer srv.mu.Unlock()
 			srv.hold[raftfsm.OpReady] = on
 		}
-		hold(true) // it takes no time else, and may be done before the next question
+		hold(true) // otherwise the request may finish before it is repeated
 		first, err := c.Switchover(t.Context(), ask)
 		if err != nil {
 			t.Fatal(err)
@@ -315,7 +314,7 @@ func TestSwitchoverRefused(t *testing.T) {
 	}, "a", "b", "c", "w")
 }
 
-// A primary that does not become read-only goes on, and the asker learns why.
+// A primary that cannot become read-only stays the primary, and the client gets the reason.
 func TestSwitchoverBlocked(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		srv.mu.Lock()
@@ -350,9 +349,9 @@ func TestSwitchoverNotPrepared(t *testing.T) {
 	}, "a", "b", "c")
 }
 
-// A failover that was not allowed to lose rows is refused where the epoch cannot
-// be closed; one that was waits for the lease.
-func TestFailoverByHand(t *testing.T) {
+// If the epoch cannot be closed, a failover is refused unless it may lose rows. In that case it
+// waits for the lease to expire.
+func TestManualFailover(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		srv.commit(t, raftfsm.Command{Kind: raftfsm.CmdPolicy, Policy: paused()})
 		srv.mu.Lock()
@@ -449,8 +448,8 @@ func TestRemove(t *testing.T) {
 	}, "a", "b", "c", "w")
 }
 
-// A node that does not answer stays, unless a person says that its host is gone
-// and nobody sees its server.
+// An unreachable node is removed only if an operator declares its host gone and no node sees its
+// mysqld replicating.
 func TestRemoveSilent(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		srv.set(srv.silent, "b", true)
@@ -472,7 +471,7 @@ func TestRemoveSilent(t *testing.T) {
 
 // A silent node keeps its name while its mysqld is seen replicating: it could acknowledge without
 // being counted.
-func TestNameOfALivingServer(t *testing.T) {
+func TestReplicatingNodeKeepsItsName(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		c.Answers = func(context.Context, raftfsm.Member) bool { return false }
 		srv.set(srv.silent, "b", true)
@@ -485,13 +484,13 @@ func TestNameOfALivingServer(t *testing.T) {
 		}
 		srv.set(srv.alone, "b", false)
 		time.Sleep(time.Second)
-		if r := c.Join(t.Context(), req); !strings.Contains(r.Err, "forgotten") {
+		if r := c.Join(t.Context(), req); !strings.Contains(r.Err, "was removed") {
 			t.Errorf("%+v", r)
 		}
 	}, "a", "b", "c", "w")
 }
 
-// Without the node too few voters would be left that answer.
+// Removal is refused if too few reachable voters would remain.
 func TestRemoveKeepsQuorum(t *testing.T) {
 	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
 		srv.set(srv.silent, "b", true)
@@ -542,12 +541,12 @@ func TestOutcomeOfAnOldRequest(t *testing.T) {
 	s.Members = []raftfsm.Member{{ID: "b", Name: "b"}, {ID: "c", Name: "c"}}
 	s.History = []raftfsm.EpochRecord{{Epoch: 2, Primary: "c"}}
 	s.Events = append(s.Events, raftfsm.Event{Index: 10, Kind: raftfsm.CmdPromote, Epoch: 2}, raftfsm.Event{Index: 11, Kind: raftfsm.CmdSettle, Epoch: 2})
-	if o := Outcome(&s, 9, "b", ""); !o.Done || o.OK || o.Code != coded.CodeOtherPrimary || !strings.Contains(o.Text, "and not b") {
+	if o := Outcome(&s, 9, "b", ""); !o.Done || o.OK || o.Code != coded.CodeOtherPrimary || !strings.Contains(o.Text, "the request was for b") {
 		t.Errorf("another one: %+v", o)
 	}
 }
 
-// docs/reference/configuration.md says what is so.
+// docs/reference/configuration.md lists the actual defaults.
 func TestDefaultsAreDocumented(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {

@@ -13,7 +13,7 @@ func (c *Coordinator) WriteRecord(ctx context.Context, p raftfsm.SharedRecord) (
 		return p, ErrNotCoordinator
 	}
 	if _, _, err := c.Apply(ctx, raftfsm.Command{Kind: raftfsm.CmdSharedRecord, SharedRecord: &p}); err != nil {
-		return p, fmt.Errorf("write the page %s: %w", p.Key, err)
+		return p, fmt.Errorf("write shared record %s: %w", p.Key, err)
 	}
 	s, _, _, _ := c.Status()
 	return s.SharedRecord(p.Key), nil

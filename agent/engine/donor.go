@@ -21,7 +21,7 @@ import (
 
 // outputTimeout is how long a tool may write nothing while the recipient is ready. DDL on the donor can block
 // the tool for a while, and so can a commit waiting for its acknowledgement, since the tool needs a position
-// between transactions. There is no limit before the first byte, while the tool opens all tables.
+// between transactions. Before the first byte, while the tool opens all tables, CPU or disk use counts as output.
 const outputTimeout = 2 * time.Minute
 
 // Login is how a tool reaches the server that it copies.
@@ -38,20 +38,20 @@ type Donor struct {
 	Dir string
 	// Version asks the server for its version.
 	Version func(ctx context.Context) (string, error)
-	// Size, if set, estimates what a copy takes, in bytes.
+	// Size, if set, estimates the size of a copy in bytes.
 	Size func() (uint64, error)
 	// Busy, if set, returns why a copy cannot start now, or "".
 	Busy func() string
 	Log  *slog.Logger
 
-	turn    sync.Mutex
+	busy    sync.Mutex
 	timeout time.Duration // overrides the default timeout in tests
 }
 
-// Tidy removes what an earlier run of the agent left. Its tool died with it.
+// Tidy removes the working directory that a crashed agent left behind. The tool died with that agent.
 func (d *Donor) Tidy() {
-	d.turn.Lock()
-	defer d.turn.Unlock()
+	d.busy.Lock()
+	defer d.busy.Unlock()
 	d.remove()
 }
 
@@ -61,19 +61,18 @@ func (d *Donor) remove() {
 	}
 }
 
-// ServeHTTP makes a copy and answers with the stream. The request is an
-// api.CopyRequest.
+// ServeHTTP answers an api.CopyRequest with a stream of the copy.
 func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var req api.CopyRequest
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&req); err != nil {
 		api.WriteError(w, coded.Usage("read request: %w", err))
 		return
 	}
-	if !d.turn.TryLock() {
-		api.WriteError(w, coded.Busy("%s is already serving another copy", d.Node).WithHint("wait for it, or take another donor with --from"))
+	if !d.busy.TryLock() {
+		api.WriteError(w, coded.Busy("%s is already serving another copy", d.Node).WithHint("wait for it, or choose another donor with --from"))
 		return
 	}
-	defer d.turn.Unlock()
+	defer d.busy.Unlock()
 	e, version, err := d.check(r.Context(), req.Engine)
 	if err != nil {
 		api.WriteError(w, err)
@@ -85,7 +84,7 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.Abort()
-	d.Log.Info("copy begins", "engine", e.Name)
+	d.Log.Info("copy started", "engine", e.Name)
 	began := time.Now()
 	var sum xtra.Sum
 	// The tool spools the redo log to d.Dir while it copies.
@@ -112,7 +111,7 @@ func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) 
 	}
 	if d.Busy != nil {
 		if why := d.Busy(); why != "" {
-			return e, "", coded.Busy("%s cannot give a copy now: %s", d.Node, why).WithHint("take another donor with --from")
+			return e, "", coded.Busy("%s cannot be a donor now: %s", d.Node, why).WithHint("choose another donor with --from")
 		}
 	}
 	version, err := d.Version(ctx)
@@ -120,8 +119,8 @@ func (d *Donor) check(ctx context.Context, name string) (Engine, string, error) 
 		return e, "", coded.Failed("version of %s's server: %w", d.Node, err)
 	}
 	if why := e.Check(ctx, version); why != "" {
-		return e, "", coded.Refused(coded.CodeNoEngine, "%s cannot give a copy: %s", d.Node, why).
-			WithHint("install what is missing there, or take another donor with --from")
+		return e, "", coded.Refused(coded.CodeNoEngine, "%s cannot be a donor: %s", d.Node, why).
+			WithHint("install the missing tool on that host, or choose another donor with --from")
 	}
 	return e, version, nil
 }
@@ -152,9 +151,9 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 	if throttle > 0 {
 		parallel = 1 // parallel reads would defeat the throttle
 	}
-	said := &tail{}
+	stderr := &tail{}
 	args := append([]string{"--defaults-file=" + options, "--backup", "--stream=xbstream"}, e.options...)
-	cmd := tool(ctx, said, e.backup, append(args, "--target-dir="+d.Dir, "--tmpdir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))...)
+	cmd := tool(ctx, stderr, e.backup, append(args, "--target-dir="+d.Dir, "--tmpdir="+d.Dir, fmt.Sprintf("--parallel=%d", parallel))...)
 	blocks := make(chan []byte)
 	cmd.Stdout = writeFunc(func(p []byte) (int, error) {
 		select {
@@ -165,19 +164,19 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 		}
 	})
 	if err := cmd.Start(); err != nil {
-		return xtra.Sum{}, exitError(ctx, cmd, said, err)
+		return xtra.Sum{}, exitError(ctx, cmd, stderr, err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- exitError(ctx, cmd, said, cmd.Wait()) }()
+	go func() { done <- exitError(ctx, cmd, stderr, cmd.Wait()) }()
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()
 	var sum xtra.Digest
 	// Throttle the tool's output, as CLONE does. The aim is to protect the donor's disk, and far
 	// fewer bytes may cross the network.
 	pace := stream.Pace{Limit: throttle}
-	patience := cmp.Or(d.timeout, outputTimeout)
+	timeout := cmp.Or(d.timeout, outputTimeout)
 	moved := time.Now()
-	opening := work{pid: cmd.Process.Pid, every: min(patience/4, pollEvery)}
+	opening := work{pid: cmd.Process.Pid, every: min(timeout/4, pollEvery)}
 	lost := s.Note(stream.NoteProgress, at)
 	for {
 		if lost != nil {
@@ -194,12 +193,12 @@ func (d *Donor) send(ctx context.Context, e Engine, s *xtra.Sender, throttle int
 			if at.Done == 0 && opening.progressed() {
 				moved = time.Now()
 			}
-			if lost = s.Note(stream.NoteProgress, at); lost == nil && time.Since(moved) > patience {
-				cancel(fmt.Errorf("%s has written nothing for %s", e.backup, patience))
+			if lost = s.Note(stream.NoteProgress, at); lost == nil && time.Since(moved) > timeout {
+				cancel(fmt.Errorf("%s has written nothing for %s", e.backup, timeout))
 			}
 		case err := <-done:
-			if err == nil && !said.done() {
-				err = fmt.Errorf("%s exited without reporting success: %s", e.backup, said.last(3))
+			if err == nil && !stderr.done() {
+				err = fmt.Errorf("%s exited without reporting success: %s", e.backup, stderr.last(3))
 			}
 			d.remove() // before the recipient learns that the copy is done
 			return sum.Sum(), err

@@ -77,11 +77,11 @@ func (e Engine) Check(ctx context.Context, server string) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
-	said, err := exec.CommandContext(ctx, path, "--no-defaults", "--version").CombinedOutput()
+	output, err := exec.CommandContext(ctx, path, "--no-defaults", "--version").CombinedOutput()
 	if err != nil {
 		return fmt.Sprintf("%s --version: %s", e.backup, errors.Join(err, ctx.Err()))
 	}
-	return e.fits(string(said), server)
+	return e.fits(string(output), server)
 }
 
 // based extracts the server version that a tool was built from, as in
@@ -92,8 +92,8 @@ var (
 	release = regexp.MustCompile(`^(\d+)\.(\d+)\.(\d+)`)
 )
 
-// fits returns why a tool cannot read the data of a server; "" if it can. The format of
-// the redo log changes between releases, and MySQL 8.0 changed it within one.
+// fits returns why a tool cannot read a server's data, or "" if it can. The format of
+// the redo log changes between series, and between patch releases of MySQL 8.0.
 func (e Engine) fits(tool, server string) string {
 	is := "MySQL"
 	if strings.Contains(strings.ToLower(server), "mariadb") {
@@ -104,12 +104,12 @@ func (e Engine) fits(tool, server string) string {
 	}
 	t, s := based.FindStringSubmatch(tool), release.FindStringSubmatch(server)
 	if t == nil || t[1] != e.Server || s == nil {
-		return fmt.Sprintf("it is not known whether %q can copy %s %s", strings.TrimSpace(tool), is, server)
+		return fmt.Sprintf("cannot determine whether %q can copy %s %s", strings.TrimSpace(tool), is, server)
 	}
 	patch, _ := strconv.Atoi(t[4])
 	need, _ := strconv.Atoi(s[3])
 	if t[2] != s[1] || t[3] != s[2] || s[1]+"."+s[2] == "8.0" && patch < need {
-		return fmt.Sprintf("%s is of %s %s.%s.%s, and the server is %s", e.backup, is, t[2], t[3], t[4], server)
+		return fmt.Sprintf("%s was built for %s %s.%s.%s, but the server is %s", e.backup, is, t[2], t[3], t[4], server)
 	}
 	return ""
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The words of xtrabackup are from its documentation, those of mariadb-backup are its own.
+// The xtrabackup output is from its documentation; the mariadb-backup output is real.
 func TestFits(t *testing.T) {
 	const (
 		pxb80 = "xtrabackup version 8.0.35-31 based on MySQL server 8.0.35 Linux (x86_64) (revision id: 55ec21d7)"

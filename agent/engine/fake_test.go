@@ -18,7 +18,7 @@ import (
 	"ha/xtra"
 )
 
-// fakeTool behaves as $FAKE says; else it does what a good one does.
+// fakeTool simulates the failure named in $FAKE, or else a working tool.
 const fakeTool = `#!/bin/sh
 case "$*" in
 *--version*) echo "x based on MySQL server 9.7.4 Linux" ;;
@@ -74,7 +74,7 @@ func fakes(t *testing.T, how string) {
 	t.Setenv("FAKE", how)
 }
 
-// serve answers on a port like an agent's, with its TLS.
+// serve serves h with TLS, as an agent does.
 func serve(t *testing.T, h http.Handler) (addr string, client *http.Client) {
 	t.Helper()
 	keys := wire.DeriveKeys(wire.NewSecret())
@@ -154,12 +154,12 @@ func TestToolIsMissing(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	addr, client := serve(t, fakeDonor(t, "9.7.4"))
 	_, err := XtraBackup.Fetch(t.Context(), client, addr, filepath.Join(t.TempDir(), "data"), 0, func(api.BackupProgress) {})
-	if coded.ExitCode(err) != coded.ExitRefused || !strings.Contains(err.Error(), "n1 cannot give a copy: xbstream is not installed") {
+	if coded.ExitCode(err) != coded.ExitRefused || !strings.Contains(err.Error(), "n1 cannot be a donor: xbstream is not installed") {
 		t.Errorf("exit code %d: %v", coded.ExitCode(err), err)
 	}
 }
 
-// A donor that says it sent something else than what came.
+// The donor reports a checksum that does not match the data.
 func TestChecksumMismatch(t *testing.T) {
 	fakes(t, "")
 	end := api.CopyEnd{Bytes: 4, Server: "9.7.4"}
@@ -190,8 +190,8 @@ func TestChecksumMismatch(t *testing.T) {
 	}
 }
 
-// Who waits for a tool that hangs can go away, and a tool that writes nothing is ended:
-// nothing is left on either side.
+// A recipient can cancel a hung tool, and a tool that writes nothing is killed. Nothing is left
+// on either side.
 func TestToolsThatHang(t *testing.T) {
 	for name, c := range map[string]struct {
 		how, want string
@@ -226,8 +226,7 @@ func TestToolsThatHang(t *testing.T) {
 	}
 }
 
-// The throttle is for data, however well they can be compressed, and no other reader
-// goes on meanwhile.
+// The throttle applies to uncompressed data, and the tool does not read in parallel.
 func TestThrottle(t *testing.T) {
 	fakes(t, "big")
 	t.Setenv("PARALLEL", "1")
@@ -239,7 +238,7 @@ func TestThrottle(t *testing.T) {
 	}
 }
 
-// A tool that opens many tables writes nothing for long, and is not ended for that.
+// A tool that writes nothing for a long time while it opens many tables is not killed.
 func TestToolThatIsBusyFirst(t *testing.T) {
 	fakes(t, "busy-first")
 	d := fakeDonor(t, "9.7.4")
@@ -252,8 +251,7 @@ func TestToolThatIsBusyFirst(t *testing.T) {
 	}
 }
 
-// A donor gives one copy at a time, and none while it may not; what was left of an
-// earlier one is removed.
+// A donor serves one copy at a time and none while busy. It removes the leftovers of an earlier copy.
 func TestDonorIsBusy(t *testing.T) {
 	fakes(t, "hangs")
 	d := fakeDonor(t, "9.7.4")
@@ -290,10 +288,10 @@ func TestDonorIsBusy(t *testing.T) {
 	end()
 	<-ended
 	within(t, 10*time.Second, "the donor is free", func() bool {
-		if !d.turn.TryLock() {
+		if !d.busy.TryLock() {
 			return false
 		}
-		d.turn.Unlock()
+		d.busy.Unlock()
 		return true
 	})
 	d.Busy = func() string { return "it is being rebuilt" }

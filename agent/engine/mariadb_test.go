@@ -15,10 +15,10 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// password has what option files and shells give a meaning.
+// password contains characters that are special in option files and shells.
 const password = `a"b\c#d 'e`
 
-// mariadb puts MariaDB's programs on the path and gives their prefix.
+// mariadb puts MariaDB's programs on the path and returns their prefix.
 func mariadb(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
@@ -48,7 +48,7 @@ type server struct {
 	db     *sql.DB
 }
 
-// newServer makes one with its own data.
+// newServer creates a server with its own data directory.
 func newServer(t *testing.T, prefix string) *server {
 	t.Helper()
 	// A short path: a socket's name may have 107 bytes at most.
@@ -73,7 +73,7 @@ func serverUser() string {
 	return os.Getenv("USER")
 }
 
-// start starts it and connects, with id as its server_id.
+// start starts the server with id as its server_id, and connects.
 func (s *server) start(id int, user, password string) {
 	s.t.Helper()
 	log := s.login.Socket + ".log"
@@ -125,7 +125,7 @@ func (s *server) get(query string) string {
 	return v.String
 }
 
-// sums are the checksums of the tables of the schema app.
+// sums returns the checksums of the tables in the schema app.
 func (s *server) sums() string {
 	s.t.Helper()
 	rows, err := s.db.Query("CHECKSUM TABLE app.big, app.small, app.aria")
@@ -147,8 +147,8 @@ func (s *server) sums() string {
 	return out.String()
 }
 
-// load writes until it is told to stop, and then gives the number of its commits. It
-// does not write faster than a copy reads, which then would not end.
+// load writes until stop is called, which returns the number of commits. It writes more slowly than
+// a copy reads, or the copy would never finish.
 func (s *server) load() (stop func() int) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	done := make(chan int, 1)
@@ -169,7 +169,7 @@ func (s *server) load() (stop func() int) {
 	return func() int { cancel(); return <-done }
 }
 
-// within waits for what has to come.
+// within waits until ok returns true, and fails the test after limit.
 func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(limit)
@@ -183,8 +183,7 @@ func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	}
 }
 
-// processes gives the command lines, by pid, of the programs that a test has started
-// and that have all of the words in them.
+// processes returns the command lines, by pid, of the test's programs that contain all of the words.
 func processes(t *testing.T, words ...string) map[int]string {
 	t.Helper()
 	names, err := filepath.Glob("/proc/[0-9]*/cmdline")

@@ -25,12 +25,12 @@ type Position struct {
 func parsePosition(text string) (Position, error) {
 	fields := strings.SplitN(strings.TrimSpace(text), "\t", 3)
 	if len(fields) < 2 || fields[0] == "" {
-		return Position{}, fmt.Errorf("no position: %q", text)
+		return Position{}, fmt.Errorf("invalid binary log position: %q", text)
 	}
 	p := Position{File: fields[0]}
 	var err error
 	if p.Offset, err = strconv.ParseUint(fields[1], 10, 64); err != nil {
-		return Position{}, fmt.Errorf("no position: %q", text)
+		return Position{}, fmt.Errorf("invalid binary log position: %q", text)
 	}
 	if len(fields) == 3 {
 		p.GTID = strings.Join(strings.Fields(fields[2]), "")
@@ -64,7 +64,7 @@ func (e Engine) checkPrepared(dir string) error {
 		}
 		return nil
 	}
-	return errors.New("the copy does not say whether it is prepared")
+	return errors.New("the copy's checkpoints file has no backup_type")
 }
 
 // readFirst reads the first of these files that exists.

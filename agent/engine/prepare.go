@@ -22,23 +22,23 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	meminfo, _ := os.ReadFile("/proc/meminfo") // without it the lower limit applies
-	said := &tail{}
+	stderr := &tail{}
 	// Its other options are in the copy itself.
-	cmd := tool(ctx, said, e.backup, "--no-defaults", "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
+	cmd := tool(ctx, stderr, e.backup, "--no-defaults", "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
 	if err := cmd.Start(); err != nil {
-		return exitError(ctx, cmd, said, err)
+		return exitError(ctx, cmd, stderr, err)
 	}
 	go stopWhenIdle(ctx, cmd.Process.Pid, cancel)
-	if err := exitError(ctx, cmd, said, cmd.Wait()); err != nil {
+	if err := exitError(ctx, cmd, stderr, cmd.Wait()); err != nil {
 		return err
 	}
-	if !said.done() {
-		return fmt.Errorf("%s exited without reporting success: %s", e.backup, said.last(3))
+	if !stderr.done() {
+		return fmt.Errorf("%s exited without reporting success: %s", e.backup, stderr.last(3))
 	}
 	return nil
 }
 
-// prepareMemory is a quarter of the available memory, within the limits: mysqld may run beside the tool.
+// prepareMemory returns a quarter of the available memory, within the limits: mysqld may be running too.
 func prepareMemory(meminfo string) int64 {
 	var kB int64
 	_, rest, _ := strings.Cut(meminfo, "MemAvailable:")
@@ -60,5 +60,5 @@ func stopWhenIdle(ctx context.Context, pid int, stop context.CancelCauseFunc) {
 			moved = time.Now()
 		}
 	}
-	stop(fmt.Errorf("it has done nothing for %s", prepareIdle))
+	stop(fmt.Errorf("no CPU or disk activity for %s", prepareIdle))
 }

@@ -19,16 +19,16 @@ import (
 	"ha/xtra"
 )
 
-// slow lets a copy take long enough to be broken, in bytes per second of the stream.
+// slow is a throttle, in bytes per second, that leaves time to interrupt a copy.
 const slow = 20 << 20
 
-// realDonor is a MariaDB with some 80 MB, under load, and what gives copies of it.
+// realDonor returns a MariaDB with about 80 MB of data under load, and its Donor.
 func realDonor(t *testing.T) (*server, *Donor) {
 	s := newServer(t, mariadb(t))
 	s.start(1, "root", "")
 	s.exec("CREATE USER ha@localhost IDENTIFIED BY 'a\"b\\\\c#d ''e'; GRANT ALL ON *.* TO ha@localhost WITH GRANT OPTION")
 	s.exec("CREATE DATABASE app; CREATE TABLE app.small (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(900)); CREATE TABLE app.aria (id INT PRIMARY KEY) ENGINE=Aria; INSERT INTO app.aria VALUES (1), (2)")
-	// Random bytes: what can be compressed is sent in no time.
+	// Random bytes, because compressible data would be sent too quickly.
 	s.exec("CREATE TABLE app.big (id INT PRIMARY KEY, n INT DEFAULT 0, b LONGBLOB) AS SELECT seq AS id, 0 AS n, CONCAT(RANDOM_BYTES(1024), RANDOM_BYTES(300)) AS b FROM app.seq_1_to_3000")
 	for i := range 4 {
 		s.exec("INSERT INTO app.big SELECT id + 3000 * (1 << " + strconv.Itoa(i) + "), n, CONCAT(RANDOM_BYTES(1024), RANDOM_BYTES(300)) FROM app.big")
@@ -40,7 +40,7 @@ func realDonor(t *testing.T) (*server, *Donor) {
 	return s, d
 }
 
-// place is an empty data directory, with a server of its own to be.
+// place returns an empty data directory and a server for it that is not started yet.
 func place(t *testing.T, prefix string) (*server, xtra.Place) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "ha-mdb")
@@ -65,8 +65,8 @@ func sequence(t *testing.T, id string) int {
 	return n
 }
 
-// A copy under load becomes a replica of its donor: so its position is exactly that of
-// its rows. One transaction too many or too few would end the replication, or differ.
+// A copy taken under load replicates from its donor, which proves that its position is exact. Being
+// one transaction off would stop replication or change the checksums.
 func TestMariaDBCopyFollowsItsDonor(t *testing.T) {
 	for name, throttle := range map[string]int64{"throttled": slow, "in parallel": 0} {
 		t.Run(name, func(t *testing.T) { testMariaDBCopy(t, throttle) })
@@ -129,7 +129,7 @@ func testMariaDBCopy(t *testing.T, throttle int64) {
 	}
 }
 
-// nothingLeft says that no tool runs and that its directory is gone.
+// nothingLeft checks that no tool is running and that its directory is gone.
 func nothingLeft(t *testing.T, d *Donor, p xtra.Place) {
 	t.Helper()
 	within(t, 10*time.Second, "tools and their directories gone", func() bool {
@@ -144,7 +144,7 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 	var flip atomic.Bool
 	addr, client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if flip.Load() {
-			w = &flipper{ResponseWriter: w}
+			w = &bitFlipper{ResponseWriter: w}
 		}
 		d.ServeHTTP(w, r)
 	}))
@@ -168,7 +168,7 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 		"unpacking tool killed": {func(t *testing.T, p xtra.Place, _, _ func()) { kill(t, "mbstream", p.DataDir) }, "mbstream: signal: killed"},
 		"connection cut":        {func(_ *testing.T, _ xtra.Place, cut, _ func()) { cut() }, "lost the connection to the donor"},
 		"canceled":              {func(_ *testing.T, _ xtra.Place, _, cancel func()) { cancel() }, context.Canceled.Error()},
-		// Whose sum finds it first, zstd's, the unpacking tool's or ours, is chance.
+		// Any checksum may detect it first: zstd's, the unpacking tool's or ours.
 		"flipped byte": {func(*testing.T, xtra.Place, func(), func()) {}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -179,7 +179,7 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 			}
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			through, cut := cable(t, addr)
+			through, cut := breakableProxy(t, addr)
 			var harmed atomic.Bool
 			err := p.Take(ctx, func(ctx context.Context, dir string, _ xtra.Progress) error {
 				_, err := MariaDBBackup.Fetch(ctx, client, through, dir, slow, func(at api.BackupProgress) {
@@ -201,7 +201,7 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 			nothingLeft(t, d, p)
 		})
 	}
-	// The donor is as good as before.
+	// The donor still works.
 	flip.Store(false)
 	_, p := place(t, src.prefix)
 	if _, err := MariaDBBackup.Fetch(t.Context(), client, addr, p.DataDir+".copy", 0, func(api.BackupProgress) {}); err != nil {
@@ -209,13 +209,13 @@ func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 	}
 }
 
-// flipper turns one bit of what it sends, some way in.
-type flipper struct {
+// bitFlipper flips one bit in the middle of the response.
+type bitFlipper struct {
 	http.ResponseWriter
 	sent int
 }
 
-func (f *flipper) Write(p []byte) (int, error) {
+func (f *bitFlipper) Write(p []byte) (int, error) {
 	if before := f.sent; before < 20<<20 && before+len(p) >= 20<<20 {
 		p = append([]byte(nil), p...)
 		p[len(p)/2] ^= 1
@@ -224,10 +224,10 @@ func (f *flipper) Write(p []byte) (int, error) {
 	return f.ResponseWriter.Write(p)
 }
 
-func (f *flipper) Unwrap() http.ResponseWriter { return f.ResponseWriter }
+func (f *bitFlipper) Unwrap() http.ResponseWriter { return f.ResponseWriter }
 
-// cable passes connections on to addr until it is cut.
-func cable(t *testing.T, addr string) (through string, cut func()) {
+// breakableProxy forwards connections to addr until cut is called.
+func breakableProxy(t *testing.T, addr string) (through string, cut func()) {
 	t.Helper()
 	return pass(t, "tcp", addr)
 }

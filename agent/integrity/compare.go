@@ -42,38 +42,38 @@ func (cp *Comparer) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathData, verify.Data(cp.reader.Open))
 }
 
-// handler serves a comparison, and gives its result to w, if that is not nil.
+// handler serves a comparison and records its result in w, unless w is nil.
 func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
-	return verify.Notes(func(ctx context.Context, q api.AskVerify, say func(api.VerifyNote)) {
-		note := func(api.VerifyResult) {}
+	return verify.Notes(func(ctx context.Context, q api.AskVerify, send func(api.VerifyNote)) {
+		record := func(api.VerifyResult) {}
 		if w != nil {
 			c := w.BeginComparison()
-			note = func(result api.VerifyResult) {
+			record = func(result api.VerifyResult) {
 				s := cp.Cluster.State()
 				recordComparison(c, &s, q, result)
 			}
 		}
-		result, err := cp.compareData(ctx, q, say)
+		result, err := cp.compareData(ctx, q, send)
 		if err != nil {
 			e := coded.From(err)
-			say(api.VerifyNote{Error: &e})
+			send(api.VerifyNote{Error: &e})
 			return
 		}
-		note(result)
-		say(api.VerifyNote{Result: &result})
+		record(result)
+		send(api.VerifyNote{Result: &result})
 	})
 }
 
 // compareData compares this primary's data with other members'. It stops if the primary changes.
-func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(api.VerifyNote)) (api.VerifyResult, error) {
+func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, send func(api.VerifyNote)) (api.VerifyResult, error) {
 	s := cp.Cluster.State().WithReceiverAsPrimary()
 	if s.Primary != cp.ID || s.Phase != raftfsm.PhaseSettled {
-		return api.VerifyResult{}, coded.Busy("%s is not the settled primary now", cp.Config.Name).WithHint("try again when `ha status` shows one")
+		return api.VerifyResult{}, coded.Busy("%s is not the primary, or a change of primary is in progress", cp.Config.Name).WithHint("try again when `ha status` shows a primary")
 	}
-	c := verify.Comparer{Primary: cp.Config.Name, Tables: q.Tables, Share: q.Share, Tell: say}
+	c := verify.Comparer{Primary: cp.Config.Name, Tables: q.Tables, Share: q.Share, Tell: send}
 	var open []api.Difference
 	if o := s.External; o != nil && q.Outside {
-		f, err := outsideReference(ctx, o, q)
+		f, err := connectExternal(ctx, o, q)
 		switch {
 		case err == nil:
 			defer f.Close()
@@ -94,7 +94,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(a
 				return api.VerifyResult{}, err
 			}
 			if m.Witness || m.ID == cp.ID && inside && open == nil {
-				return api.VerifyResult{}, coded.Usage("%s is the primary or a witness: others are compared with the primary", m.Name)
+				return api.VerifyResult{}, coded.Usage("%s is the primary or a witness: name a replica to compare with the primary", m.Name)
 			}
 			members = append(members, m)
 		}
@@ -125,7 +125,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(a
 	watching.Go(func() {
 		for wait.For(ctx, epochCheckEvery) == nil {
 			if now := cp.Cluster.State().WithReceiverAsPrimary(); now.Epoch != s.Epoch || now.Primary != s.Primary {
-				cancel(coded.Busy("the primary has changed meanwhile").WithHint("compare again"))
+				cancel(coded.Busy("the primary changed during the comparison").WithHint("run the comparison again"))
 			}
 		}
 	})
@@ -139,8 +139,8 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, say func(a
 
 const accountHint = "give an account for the source: ha verify --data --user ACCOUNT --password-file FILE"
 
-// outsideReference logs in to the external source for a comparison.
-func outsideReference(ctx context.Context, o *raftfsm.ExternalSource, q api.AskVerify) (*mysqlctl.Foreign, error) {
+// connectExternal logs in to the external source for a comparison.
+func connectExternal(ctx context.Context, o *raftfsm.ExternalSource, q api.AskVerify) (*mysqlctl.Foreign, error) {
 	if q.User == "" {
 		q.User, q.Password = o.User, o.Password
 	}

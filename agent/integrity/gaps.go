@@ -27,11 +27,11 @@ const (
 )
 
 // ErrBehind is returned by Config.CompareTables for a member that has not caught up in time.
-var ErrBehind = errors.New("the member has not applied what the primary has")
+var ErrBehind = errors.New("the member has not caught up with the primary")
 
 type tableDiff struct{ lacks, extra string }
 
-// suspect is a member whose rows differ from this primary's, or may since a dump was loaded.
+// suspect is a member whose rows differ from this primary's, or may differ because a dump was loaded.
 type suspect struct {
 	raftfsm.Gap
 	// Replacing is the member's server_uuid when its rebuild was first seen; a different UUID then means
@@ -48,8 +48,8 @@ func (w *Watcher) compareTablesLoop(ctx context.Context) {
 	var checked uint64
 	for ctx.Err() == nil {
 		s, changed := w.cfg.State()
-		w.forgetOthers(&s)
-		if w.takeOverGaps(&s) {
+		w.dropStaleFindings(&s)
+		if w.adoptGaps(&s) {
 			timer.Reset(tablesAgain)
 		}
 		if r := s.Request; r != nil && r.Kind == raftfsm.RequestSwitchover && r.Index != checked && s.Primary == w.cfg.Self {
@@ -125,9 +125,9 @@ func (w *Watcher) compareTables(ctx context.Context, m raftfsm.Member) error {
 	return nil
 }
 
-// forgetOthers drops the findings about removed or rebuilt members, and all findings once
+// dropStaleFindings drops the findings about removed or rebuilt members, and all findings once
 // another member is the primary.
-func (w *Watcher) forgetOthers(s *raftfsm.State) {
+func (w *Watcher) dropStaleFindings(s *raftfsm.State) {
 	if s.Cluster == "" {
 		return
 	}
@@ -149,21 +149,21 @@ func (w *Watcher) forgetOthers(s *raftfsm.State) {
 	}
 }
 
-// takeOverGaps adopts the recorded gaps, which an earlier primary or agent may have found.
+// adoptGaps adopts the recorded gaps, which an earlier primary or agent may have found.
 // Each is adopted once per epoch. It reports whether any were new.
-func (w *Watcher) takeOverGaps(s *raftfsm.State) (taken bool) {
+func (w *Watcher) adoptGaps(s *raftfsm.State) (taken bool) {
 	if s.Primary != w.cfg.Self {
 		return false
 	}
 	w.update(func(l *ledger) {
 		if w.epoch != s.Epoch {
-			w.epoch, w.taken = s.Epoch, nil
+			w.epoch, w.adopted = s.Epoch, nil
 		}
 		for _, g := range s.Gaps {
-			if slices.Contains(w.taken, g.Node) {
+			if slices.Contains(w.adopted, g.Node) {
 				continue
 			}
-			w.taken, taken = append(w.taken, g.Node), true
+			w.adopted, taken = append(w.adopted, g.Node), true
 			if _, compared := w.tables[g.Node]; !g.AffectsRows() && !compared {
 				w.tables[g.Node] = tableDiff{lacks: g.Text}
 			}
@@ -192,7 +192,7 @@ func (w *Watcher) dropSuspects(drop func(suspect) bool) {
 
 // countDumps reports whether a dump was loaded since the last count.
 func (w *Watcher) countDumps(ctx context.Context) (more bool) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	n, err := w.cfg.Server.DumpLoads(ctx)
 	if err != nil {
@@ -225,7 +225,7 @@ type Comparison struct {
 	loading bool
 }
 
-// BeginComparison has to be called before any data are read.
+// BeginComparison starts a Comparison. Call it before reading any data.
 func (w *Watcher) BeginComparison() Comparison {
 	return Comparison{w: w, loads: w.findings().DumpLoads, loading: w.Integrity().Loading != ""}
 }
@@ -245,7 +245,7 @@ func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string
 	case difference == "" && !c.loading && w.Integrity().Loading == "" && !w.loadedSince(c.loads):
 		w.dropSuspects(func(x suspect) bool { return x.Node == id })
 	case difference != "" && !known:
-		x := suspect{Gap: raftfsm.Gap{Node: id, Kind: raftfsm.GapCompared, Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + ", at first in " + difference}}
+		x := suspect{Gap: raftfsm.Gap{Node: id, Kind: raftfsm.GapCompared, Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + "; first difference: " + difference}}
 		w.update(func(l *ledger) { l.Suspects = append(slices.Clip(l.Suspects), x) })
 	}
 	w.cfg.Notify()
@@ -265,7 +265,7 @@ func (w *Watcher) compareRowsLoop(ctx context.Context) {
 
 // compareRows returns how long to wait before the next comparison.
 func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
-	limited, cancel := context.WithTimeout(ctx, lookTimeout)
+	limited, cancel := context.WithTimeout(ctx, pollTimeout)
 	sessions, err := w.cfg.Server.UnloggedSessions(limited)
 	cancel()
 	if err != nil || len(sessions) > 0 {
@@ -276,12 +276,12 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 	loads := w.findings().DumpLoads
 	differs, err := w.cfg.CompareRows(ctx, m)
 	if err != nil {
-		w.cfg.Log.Info("data not compared after a dump was loaded", "member", m.Name, "err", err)
+		w.cfg.Log.Info("cannot compare data after a dump was loaded", "member", m.Name, "err", err)
 		return rowsAgain
 	}
 	if differs != "" {
 		w.changeSuspect(x, func(x *suspect) {
-			x.Text = m.Name + " differs from " + s.Name(w.cfg.Self) + ", at first in " + differs
+			x.Text = m.Name + " differs from " + s.Name(w.cfg.Self) + "; first difference: " + differs
 		})
 		return rowsAgainLater
 	}

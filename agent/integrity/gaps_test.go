@@ -16,8 +16,8 @@ func TestNewPrimaryContinuesWithRecordedGaps(t *testing.T) {
 		Members: []raftfsm.Member{{ID: "a", ServerUUID: "1"}, {ID: "b", ServerUUID: "2"}, {ID: "c", ServerUUID: "3"}}}
 	expect := func(when string, want ...raftfsm.Gap) {
 		t.Helper()
-		w.forgetOthers(&s)
-		w.takeOverGaps(&s)
+		w.dropStaleFindings(&s)
+		w.adoptGaps(&s)
 		if i := w.Integrity(); !slices.Equal(i.Gaps, want) || i.Epoch != 2 {
 			t.Fatalf("%s: %+v", when, i)
 		}

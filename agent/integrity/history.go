@@ -18,14 +18,14 @@ import (
 // Dumps are often loaded back to back.
 const loadPause = 10 * time.Second
 
-var errUnsteady = errors.New("the server changed while it was being read")
+var errChanged = errors.New("the server changed while it was being read")
 
 // poll compares the server's history with the previous poll. Unless exact is set, it
 // runs no query while the node's reports show no change.
 func (w *Watcher) poll(ctx context.Context, exact bool) {
-	w.looking.Lock()
-	defer w.looking.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	w.polling.Lock()
+	defer w.polling.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	r := w.cfg.Report()
 	if r.Mysqld != raftfsm.MysqldRunning || r.ServerUUID == "" {
@@ -52,7 +52,7 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 // advance reads the server's position and records what changed since the previous poll.
 func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Report, exact bool) error {
 	if raftfsm.HasProblem(r, coded.CodeBinlogOff) { // everything that it applies goes into gtid_purged
-		return errors.New("the server does not log what it applies")
+		return errors.New("the server does not write replicated transactions to its binary log")
 	}
 	l := w.findings()
 	last, srv := l.Position, w.cfg.Server
@@ -89,7 +89,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	}
 	now.Newest = newest
 	if again, err := fateOfLast(); err != nil || again != fate || srv.ProcessID() != now.Process {
-		return errors.Join(errUnsteady, err)
+		return errors.Join(errChanged, err)
 	}
 
 	if l.DumpLoads == nil {
@@ -119,7 +119,7 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 	return nil
 }
 
-// findBreak compares two positions of one process. fate describes the file that was newest at last,
+// findBreak compares two positions of one process. fate describes the file that was newest in last,
 // and purging is true if the oldest file has changed.
 func findBreak(last, now position, fate mysqlctl.BinlogFate, purging bool, r *raftfsm.Report) *raftfsm.Break {
 	// Busy clients may have pushed the set past its former end already, so check the files too.
@@ -147,7 +147,7 @@ func brief(set gtid.Set) string {
 	return first
 }
 
-// skipping returns the code of a setting with which a replica leaves out changes.
+// skipping returns the code of a setting that makes this replica skip changes, or "".
 func skipping(r *raftfsm.Report) string {
 	for _, code := range raftfsm.SkippingProblems {
 		if r.Replica != nil && raftfsm.HasProblem(r, code) {
@@ -160,7 +160,7 @@ func skipping(r *raftfsm.Report) string {
 // beginLoad assumes that a load follows a break, until the sessions have been checked.
 func (w *Watcher) beginLoad() {
 	w.lastLoader = time.Now()
-	w.setLoading("a session may write with sql_log_bin=0")
+	w.setLoading("a session may be writing with sql_log_bin=0")
 }
 
 func (w *Watcher) setLoading(why string) {
@@ -198,8 +198,8 @@ func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
 	}
 }
 
-// distrustReplica has a replica's data compared with the primary's after a break, and after a
-// setting that left out changes was taken back: the rows are still missing then.
+// distrustReplica marks a replica's data as unverified after a break, and after a setting that
+// skipped changes was removed: the skipped rows are still missing.
 func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 	w.setLoading("")
 	// Require two polls in a row: one report may catch the temporary filter for refilling MEMORY tables.
@@ -212,14 +212,14 @@ func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 	case l.Break != nil && (s.Break == nil || s.Break.ID != l.Break.ID):
 		why = l.Break.Text
 	case l.Skipped != "" && r.Replica != nil && skipping(r) == "":
-		why = "it has replicated with a setting that leaves out changes (" + l.Skipped + ")"
+		why = "the server replicated with a setting that skips changes (" + l.Skipped + ")"
 	case l.Break == nil:
 		return
 	}
-	// A receiver has no primary to be compared with. The cutover compares it with its source.
+	// A replica of an external source has no primary to compare with. The cutover compares it with that source.
 	if why != "" && (s.External == nil || s.External.Receiver != w.cfg.Self) {
 		if err := w.cfg.Distrust(why); err != nil {
-			w.cfg.Log.Warn("the data of this node could not be marked as unverified", "why", why, "err", err)
+			w.cfg.Log.Warn("cannot mark this node's data as unverified", "why", why, "err", err)
 			return
 		}
 		w.cfg.Notify()

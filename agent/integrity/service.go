@@ -24,7 +24,7 @@ type service struct {
 	announce func(context.Context) (bool, error)
 }
 
-// integrityFile, in the agent's data_dir, keeps what is known of the server's history.
+// integrityFile is the file in the agent's data_dir that holds the ledger.
 const integrityFile = "history.json"
 
 // NewService returns the component that watches this node's data, or nil for a witness. admin is nil for a
@@ -58,7 +58,7 @@ func (svc *service) Run(ctx context.Context) error {
 
 func (svc *service) Problems() (out []raftfsm.Problem) {
 	if text, err := os.ReadFile(filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)); err == nil {
-		out = append(out, raftfsm.Problem{Code: coded.CodeUnverified, Text: "its data are not proven to be the primary's, and it does not acknowledge: " + string(text)})
+		out = append(out, raftfsm.Problem{Code: coded.CodeUnverified, Text: "its data has not been verified against the primary, so it does not acknowledge commits: " + string(text)})
 	}
 	if svc.watcher == nil {
 		return out
@@ -98,14 +98,14 @@ func integrityProblems(s *raftfsm.State, self raftfsm.NodeID, w *Watcher) (out [
 	}
 	i := w.Integrity()
 	if b := i.Break; b != nil && (s.Break == nil || s.Break.ID != b.ID) {
-		out = append(out, raftfsm.Problem{Code: b.Code, Text: b.Text + ": no other member has its data"})
+		out = append(out, raftfsm.Problem{Code: b.Code, Text: b.Text + ": the other members do not have this server's data"})
 	}
 	if found := w.Differences(); len(found) > 0 {
-		out = append(out, raftfsm.Problem{Code: coded.CodeUnlogged, Text: strings.Join(found, "; ") + ". The cause is a write without the binary log (sql_log_bin=0). " +
-			"Repeat it with the log, or rebuild the others from the node that has it (ha rebuild --node NODE --from NODE). `ha verify --data` names what differs, and clears this if nothing does"})
+		out = append(out, raftfsm.Problem{Code: coded.CodeUnlogged, Text: strings.Join(found, "; ") + ". The cause is a write that bypassed the binary log (sql_log_bin=0). " +
+			"Repeat the write with binary logging on, or rebuild the other nodes from the node that has it (ha rebuild --node NODE --from NODE). `ha verify --data` lists the differences, and clears this problem if there are none"})
 	}
 	if i.Loading != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeLoading, Text: "it is not copied while data may be loading without the binary log: " + i.Loading})
+		out = append(out, raftfsm.Problem{Code: coded.CodeLoading, Text: "it cannot be a donor while a load that bypasses the binary log may be running: " + i.Loading})
 	}
 	return out
 }

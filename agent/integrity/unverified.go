@@ -18,25 +18,25 @@ import (
 )
 
 const (
-	// proveEvery is how often to check whether unverified data can be compared. proveSoon is the retry
-	// delay after a comparison that could not run, proveAgain after one that found a difference.
-	proveEvery = 2 * time.Second
-	proveSoon  = 20 * time.Second
-	proveAgain = 5 * time.Minute
+	// verifyEvery is how often to check whether unverified data can be compared. retryAfterError is the delay
+	// after a comparison that could not run, retryAfterDifference after one that found a difference.
+	verifyEvery          = 2 * time.Second
+	retryAfterError      = 20 * time.Second
+	retryAfterDifference = 5 * time.Minute
 )
 
-// oldShare is the share of time spent reading tables if the comparison only serves to remove old data.
-const oldShare = 0.2
+// backgroundShare is the share of time spent reading tables if the comparison only serves to remove old data.
+const backgroundShare = 0.2
 
 // verifyLoop verifies data that this node joined with, and copies for which old data is still kept.
 func (svc *service) verifyLoop(ctx context.Context) {
-	rest := proveEvery
-	for was := host.Unverified(svc.Config); wait.Idle(ctx, rest) == nil; {
-		if rest = proveEvery; host.Unverified(svc.Config) || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
-			rest = svc.verifyOwn(ctx)
+	pause := verifyEvery
+	for was := host.Unverified(svc.Config); wait.Idle(ctx, pause) == nil; {
+		if pause = verifyEvery; host.Unverified(svc.Config) || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
+			pause = svc.verifyOwn(ctx)
 		}
 		if now := host.Unverified(svc.Config); was && !now {
-			if told, err := svc.announce(ctx); err != nil || !told { // it may be promoted from now on
+			if announced, err := svc.announce(ctx); err != nil || !announced { // it may be promoted from now on
 				continue
 			}
 			was = now
@@ -52,7 +52,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	path := filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)
 	n := svc.Node()
 	if n == nil {
-		return proveEvery
+		return verifyEvery
 	}
 	state := svc.Cluster.State()
 	s := state.WithReceiverAsPrimary()
@@ -61,37 +61,37 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	switch {
 	case state.Primary == svc.ID && state.Phase == raftfsm.PhaseSettled: // its data is the reference
 		_ = os.Remove(path)
-		return proveEvery
+		return verifyEvery
 	case s.Primary == svc.ID: // it replicates from an external source, so there is no reference
-		return proveEvery
+		return verifyEvery
 	case !ok || r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning || !r.Replica.SQLRunning:
-		return proveEvery
-	case !doubted && r.Replica.Lag > proveEvery: // not urgent
-		return proveEvery
+		return verifyEvery
+	case !doubted && r.Replica.Lag > verifyEvery: // not urgent
+		return verifyEvery
 	}
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}
 	if !doubted {
-		ask.Share = oldShare
+		ask.Share = backgroundShare
 	}
 	svc.Log.Info("comparing the data of this node with the primary's", "primary", p.Name)
 	began := time.Now()
 	result, err := verify.Ask(ctx, svc.Streams, p.Address, ask, func(api.VerifyNote) {})
-	said, again := "", proveSoon
+	reason, again := "", retryAfterError
 	switch {
 	case ctx.Err() != nil:
-		return proveEvery
+		return verifyEvery
 	case err != nil:
-		said = "they could not be compared yet: " + err.Error()
+		reason = "the comparison could not run yet: " + err.Error()
 	case len(result.Differences) > 0:
-		again = proveAgain
+		again = retryAfterDifference
 		d := result.Differences[0]
-		said = strings.TrimSpace("they differ, at first in "+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text + ". Copy them again (ha rebuild --node " + svc.Config.Name + " --from best), or mend them: they are compared again"
+		reason = strings.TrimSpace("first difference: "+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text + ". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
 	case len(result.Open) > 0:
-		said = "not all of them could be compared yet: " + result.Open[0].Text
+		reason = "the comparison is incomplete: " + result.Open[0].Text
 	}
 	switch {
-	case said == "":
-		svc.Log.Info("the data of this node are the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
+	case reason == "":
+		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
 		if err = os.Remove(path); errors.Is(err, os.ErrNotExist) {
 			err = nil
 		}
@@ -99,10 +99,10 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 			err = errors.Join(err, xtra.Place{DataDir: svc.Config.MySQL.DataDir}.SetCompared())
 		}
 	case doubted || len(result.Differences) > 0:
-		svc.Log.Warn("the data of this node are not proven to be the primary's", "why", said)
-		err = os.WriteFile(path, []byte(said), 0o644) //nolint:gosec // no secret
+		svc.Log.Warn("cannot verify this node's data against the primary", "why", reason)
+		err = os.WriteFile(path, []byte(reason), 0o644) //nolint:gosec // no secret
 	default:
-		svc.Log.Info("the copy could not be compared yet, and the data that it replaced are kept", "why", said)
+		svc.Log.Info("cannot verify the copy yet; keeping the old data", "why", reason)
 	}
 	if err != nil {
 		svc.Log.Warn("cannot record the result of the comparison", "path", path, "err", err)

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	lookEvery   = time.Second
-	lookTimeout = 10 * time.Second
+	pollEvery   = time.Second
+	pollTimeout = 10 * time.Second
 )
 
 // Server is the local mysqld.
@@ -38,7 +38,7 @@ type Config struct {
 	Server Server
 	// State returns the replicated state, and a channel that is closed when it changes.
 	State func() (raftfsm.State, <-chan struct{})
-	// Report returns this node's last report, and Notify has it send a new one.
+	// Report returns this node's last report, and Notify makes the node send a new one.
 	Report func() raftfsm.Report
 	Notify func()
 	// CompareTables compares the names of a member's tables with this server's. It returns what the
@@ -56,7 +56,7 @@ type Watcher struct {
 	cfg  Config
 	save chan struct{}
 
-	looking     sync.Mutex // held while the server's history is read; guards the next two
+	polling     sync.Mutex // held while the server's history is read; guards the next two
 	lastLoader  time.Time  // when a load was last seen
 	wasSkipping bool       // the last poll saw a setting that leaves out changes
 
@@ -67,7 +67,7 @@ type Watcher struct {
 	tables   map[raftfsm.NodeID]tableDiff
 	checked  uint64
 	epoch    uint64           // the last one in which this node was the primary
-	taken    []raftfsm.NodeID // members whose recorded gaps were adopted in that epoch
+	adopted  []raftfsm.NodeID // members whose recorded gaps were adopted in that epoch
 }
 
 // New returns a Watcher that starts from the saved findings.
@@ -90,7 +90,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	wg.Go(func() { w.saveLoop(ctx) })
 	wg.Go(func() { w.compareTablesLoop(ctx) })
 	wg.Go(func() { w.compareRowsLoop(ctx) })
-	for wait.Idle(ctx, lookEvery) == nil {
+	for wait.Idle(ctx, pollEvery) == nil {
 		w.poll(ctx, false)
 	}
 }
@@ -121,7 +121,7 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 	return out
 }
 
-// Differences lists what was written on some members only, without the binary log.
+// Differences describes the changes that bypassed the binary log and exist on some members only.
 func (w *Watcher) Differences() []string {
 	var out []string
 	for _, gap := range w.Integrity().Gaps {

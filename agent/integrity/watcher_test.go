@@ -15,7 +15,7 @@ import (
 	"ha/raftfsm"
 )
 
-// rig is a real server with a watcher that looks when the test says so.
+// rig is a real server with a watcher that the test polls explicitly.
 type rig struct {
 	*testing.T
 	*mysqltest.Node
@@ -39,12 +39,12 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// begin starts a watcher that knows nothing yet.
+// begin starts a watcher without any findings.
 func (r *rig) begin(primary raftfsm.NodeID) {
 	r.state = raftfsm.State{Cluster: "x", Primary: primary, Phase: raftfsm.PhaseSettled, Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}}
 	r.w, r.distrusted, r.problems = New(r.cfg), "", nil
 	r.write(3)
-	r.found("")
+	r.expectBreak("")
 }
 
 func (r *rig) write(rows int) {
@@ -55,8 +55,8 @@ func (r *rig) write(rows int) {
 	}
 }
 
-// found looks, and checks the code of the break that is reported.
-func (r *rig) found(want string) {
+// expectBreak polls, and checks the code of the reported break.
+func (r *rig) expectBreak(want string) {
 	r.Helper()
 	r.w.poll(r.Context(), false)
 	i, got := r.w.Integrity(), ""
@@ -68,8 +68,8 @@ func (r *rig) found(want string) {
 	}
 }
 
-// saved looks until the ledger's file has the server's position.
-func (r *rig) saved() {
+// awaitSaved polls until the ledger's file has the server's position.
+func (r *rig) awaitSaved() {
 	r.Helper()
 	mysqltest.Eventually(r.T, 10*time.Second, "the position is saved", func() bool {
 		r.w.poll(r.Context(), true)
@@ -108,20 +108,20 @@ func TestWatcher(t *testing.T) {
 	dumpHead := []string{"SET @MYSQLDUMP_TEMP_LOG_BIN = @@SESSION.SQL_LOG_BIN", "SET @@SESSION.SQL_LOG_BIN= 0",
 		"SET @@GLOBAL.GTID_PURGED=/*!80000 '+'*/ '" + foreign + ":1-500'"}
 
-	t.Log("a reset, after which clients pass the former end before the next look")
+	t.Log("a reset, after which clients pass the former end before the next poll")
 	r.begin("a")
-	time.Sleep(1100 * time.Millisecond) // files tell their age in seconds
+	time.Sleep(1100 * time.Millisecond) // file times have a resolution of one second
 	count := r.MustStatus().Executed.Count()
 	r.Exec(reset)
 	r.write(int(count) + 50)
-	r.found(coded.CodeGTIDReset)
+	r.expectBreak(coded.CodeGTIDReset)
 
-	t.Log("rotations and purges, also of transactions that no look has seen, are no break")
+	t.Log("rotations and purges, also of transactions that no poll has seen, are no break")
 	r.begin("a")
 	for range 3 {
 		r.write(2)
 		r.purge()
-		r.found("")
+		r.expectBreak("")
 	}
 
 	t.Log("nor is the purge of another server's transactions, for the next agent")
@@ -129,28 +129,28 @@ func TestWatcher(t *testing.T) {
 	var saver sync.WaitGroup
 	r.w = New(r.cfg)
 	saver.Go(func() { r.w.saveLoop(saving) })
-	r.saved()
+	r.awaitSaved()
 	r.session("SET gtid_next = '22222222-2222-2222-2222-222222222222:1'", "BEGIN", "COMMIT", "SET gtid_next = AUTOMATIC")()
-	r.saved()
+	r.awaitSaved()
 	stop()
 	saver.Wait()
 	r.purge()
 	r.w = New(r.cfg)
-	r.found("")
+	r.expectBreak("")
 	if err := os.Remove(r.cfg.File); err != nil {
 		t.Fatal(err)
 	}
 
-	t.Log("a reset that removes the file of the last look")
+	t.Log("a reset that removes the file of the last poll")
 	count = r.MustStatus().Executed.Count()
 	r.Exec(reset)
 	r.write(int(count) + 1)
-	r.found(coded.CodeGTIDReset)
+	r.expectBreak(coded.CodeGTIDReset)
 
 	t.Log("an import lasts as long as its session, also across a restart of the agent")
 	r.begin("a")
 	end := r.session(dumpHead...)
-	r.found(coded.CodeUnlogged)
+	r.expectBreak(coded.CodeUnlogged)
 	file := r.cfg.File + ".kept"
 	if err := writeLedger(file, r.w.findings()); err != nil {
 		t.Fatal(err)
@@ -159,15 +159,15 @@ func TestWatcher(t *testing.T) {
 	restarted.File = file
 	r.w = New(restarted)
 	r.w.lastLoader = time.Time{}
-	if r.found(coded.CodeUnlogged); !strings.Contains(r.w.Integrity().Loading, "of root@") {
+	if r.expectBreak(coded.CodeUnlogged); !strings.Contains(r.w.Integrity().Loading, "of root@") {
 		t.Errorf("during the load: %+v", r.w.Integrity())
 	}
 	end()
 	r.w.lastLoader, r.state.Break = time.Time{}, r.w.Integrity().Break
-	if r.found(coded.CodeUnlogged); r.w.Integrity().Loading != "" {
+	if r.expectBreak(coded.CodeUnlogged); r.w.Integrity().Loading != "" {
 		t.Errorf("after the load: %+v", r.w.Integrity())
 	}
-	r.found("")
+	r.expectBreak("")
 
 	t.Log("a dump whose GTIDs are there already counts only if it goes on after the error")
 	r.session(dumpHead...)()
@@ -188,16 +188,16 @@ func TestWatcher(t *testing.T) {
 	t.Log("a replica is unverified after a reset, and after a filter was removed")
 	r.begin("b")
 	r.Exec(reset)
-	if r.found(""); !strings.Contains(r.distrusted, "reset") {
+	if r.expectBreak(""); !strings.Contains(r.distrusted, "reset") {
 		t.Errorf("after a reset: %q", r.distrusted)
 	}
 	r.begin("b")
 	r.problems = []raftfsm.Problem{{Code: coded.CodeFilter}}
-	r.found("")
+	r.expectBreak("")
 	r.write(1)
-	r.found("")
+	r.expectBreak("")
 	r.problems = nil
-	if r.found(""); !strings.Contains(r.distrusted, coded.CodeFilter) {
+	if r.expectBreak(""); !strings.Contains(r.distrusted, coded.CodeFilter) {
 		t.Errorf("after a filter: %q", r.distrusted)
 	}
 }

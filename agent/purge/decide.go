@@ -33,7 +33,7 @@ type Holder struct {
 // facts are the inputs of decide.
 type facts struct {
 	now        time.Time
-	keep       time.Duration // binlog_expire_logs_seconds
+	retention  time.Duration // binlog_expire_logs_seconds
 	size, free int64         // of the file system
 	holders    []Holder
 }
@@ -56,9 +56,9 @@ func decide(files []mysqlctl.Binlog, holds func(i int) (gtid.Set, error), f fact
 		return v, nil
 	}
 	var size int64
-	for i := 0; i < len(files)-1 && i < maxFiles && size < maxBytes && f.keep > 0; i++ {
+	for i := 0; i < len(files)-1 && i < maxFiles && size < maxBytes && f.retention > 0; i++ {
 		age, short := f.now.Sub(files[i].Closed), missing > 0
-		if age <= f.keep && !short {
+		if age <= f.retention && !short {
 			break
 		}
 		set, err := holds(i)
@@ -69,7 +69,7 @@ func decide(files []mysqlctl.Binlog, holds func(i int) (gtid.Set, error), f fact
 		for _, h := range f.holders {
 			switch {
 			case h.Has.Contains(set):
-			case h.Archive || age <= f.keep+grace && !short:
+			case h.Archive || age <= f.retention+grace && !short:
 				v.held = fmt.Sprintf("%s lacks transactions in %s", h.Name, files[i].Name)
 				return v, nil
 			default:
@@ -77,7 +77,7 @@ func decide(files []mysqlctl.Binlog, holds func(i int) (gtid.Set, error), f fact
 			}
 		}
 		v.n++
-		v.early = v.early || age <= f.keep
+		v.early = v.early || age <= f.retention
 		v.lack = slices.Compact(slices.Sorted(slices.Values(append(v.lack, lack...))))
 		missing -= files[i].Size
 		size += files[i].Size

@@ -14,8 +14,7 @@ import (
 
 const uuid = "00000000-0000-0000-0000-00000000000a"
 
-// upTo is what a holder has that has the first n files of the table below: ten
-// transactions are in each.
+// upTo returns the transactions in the first n files of the table below, ten per file.
 func upTo(n int) gtid.Set {
 	if n == 0 {
 		return gtid.Set{}
@@ -23,9 +22,8 @@ func upTo(n int) gtid.Set {
 	return gtid.MustParse(fmt.Sprintf("%s:1-%d", uuid, 10*n))
 }
 
-// Logs go from the oldest on, when their time is over and nobody lacks them; a member
-// is waited for no longer than a weekend, and not where room is short; the archive is
-// waited for.
+// Expired logs that no holder lacks are purged, oldest first. A member delays the purge by at most the
+// grace period, and not at all if space is short. The archive delays it indefinitely.
 func TestDecide(t *testing.T) {
 	const day, gb = 24 * time.Hour, int64(1) << 30
 	now := time.Date(2026, 1, 31, 0, 0, 0, 0, time.UTC)
@@ -35,7 +33,7 @@ func TestDecide(t *testing.T) {
 	const plenty = 500 * gb // of 1000; 10 have to be free
 	for _, c := range []struct {
 		name    string
-		ages    []time.Duration // of files of 1 GB, without the last, which is young
+		ages    []time.Duration // of 1 GB files, except the newest
 		keep    time.Duration
 		free    int64
 		holders []Holder
@@ -92,7 +90,7 @@ func TestDecide(t *testing.T) {
 				asked++
 				return upTo(i + 1).Minus(upTo(i)), nil
 			}
-			v, err := decide(files, holds, facts{now: now, keep: c.keep, size: 1000 * gb, free: c.free, holders: c.holders})
+			v, err := decide(files, holds, facts{now: now, retention: c.keep, size: 1000 * gb, free: c.free, holders: c.holders})
 			if err != nil || v.n != c.n || v.early != c.early || strings.Join(v.lack, " ") != c.lack || v.held != c.held {
 				t.Errorf("%+v, %v", v, err)
 			}
@@ -103,8 +101,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// A replica's logs are short: as many bytes of them go as of long ones, in so many files as
-// are not too many to ask for what is in them.
+// A replica's logs are short. The same number of bytes is purged as with long logs, up to maxFiles files.
 func TestDecideShortLogs(t *testing.T) {
 	for _, c := range []struct {
 		size int64
@@ -114,14 +111,14 @@ func TestDecideShortLogs(t *testing.T) {
 		for i := range files {
 			files[i].Size = c.size
 		}
-		v, err := decide(files, func(int) (gtid.Set, error) { return upTo(1), nil }, facts{now: time.Now(), keep: time.Hour, size: 1 << 40, free: 1 << 40})
+		v, err := decide(files, func(int) (gtid.Set, error) { return upTo(1), nil }, facts{now: time.Now(), retention: time.Hour, size: 1 << 40, free: 1 << 40})
 		if v.n != c.n || err != nil {
 			t.Errorf("of files of %d bytes: %d, %v", c.size, v.n, err)
 		}
 	}
 }
 
-// What cannot be read is kept, and what is before it goes.
+// An unreadable log is kept, and the logs before it are purged.
 func TestDecideUnreadable(t *testing.T) {
 	bad := errors.New("unreadable")
 	files := make([]mysqlctl.Binlog, 4)
@@ -130,13 +127,13 @@ func TestDecideUnreadable(t *testing.T) {
 			return gtid.Set{}, bad
 		}
 		return upTo(1), nil
-	}, facts{now: time.Now(), keep: time.Hour, size: 1 << 30, free: 1 << 30})
+	}, facts{now: time.Now(), retention: time.Hour, size: 1 << 30, free: 1 << 30})
 	if v.n != 1 || !errors.Is(err, bad) {
 		t.Errorf("%+v, %v", v, err)
 	}
 }
 
-// A twentieth of a disk is to stay free, on a large one 10 GB.
+// A twentieth of the disk must stay free, up to 10 GB.
 func TestMissing(t *testing.T) {
 	const gb = int64(1) << 30
 	for _, c := range []struct{ size, free, want int64 }{

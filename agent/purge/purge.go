@@ -33,9 +33,9 @@ type Server interface {
 
 // Config configures a Purger.
 type Config struct {
-	Server  Server
-	Holders func() []Holder
-	Note    func(text string) // records that logs were purged that may still be needed
+	Server      Server
+	Holders     func() []Holder
+	RecordEvent func(text string) // records that logs were purged that may still be needed
 	// HandsOff, if set, reports whether an operator has taken control of the server.
 	HandsOff func() bool
 	Every    time.Duration // default Every
@@ -103,7 +103,7 @@ func (p *Purger) round(ctx context.Context) error {
 		p.setProblem("", err)
 		return err
 	}
-	f := facts{now: time.Now(), keep: keep, holders: p.cfg.Holders()}
+	f := facts{now: time.Now(), retention: keep, holders: p.cfg.Holders()}
 	if f.size, f.free, err = p.cfg.Server.BinlogRoom(); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (p *Purger) setProblem(held string, err error) {
 		held = err.Error()
 	}
 	if held != "" {
-		held = "binary logs are kept though their time is over: " + held
+		held = "expired binary logs are not purged: " + held
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,16 +144,16 @@ func (p *Purger) purge(ctx context.Context, files []mysqlctl.Binlog, v verdict, 
 	if err != nil || len(left) == 0 || left[0].Name == files[0].Name { // a replica is reading it
 		return err
 	}
-	text := fmt.Sprintf("binary logs from %s up to before %s purged", files[0].Name, left[0].Name)
+	text := fmt.Sprintf("binary logs from %s up to but not including %s purged", files[0].Name, left[0].Name)
 	if v.early {
 		text += fmt.Sprintf(" early: only %s were free on their disk", size.Text(int64(f.free)))
 	}
 	if len(v.lack) > 0 {
-		text += "; what was in them is missing on " + strings.Join(v.lack, ", ")
+		text += "; some of their transactions are missing on " + strings.Join(v.lack, ", ")
 	}
 	p.cfg.Log.Info("purged", "what", text)
 	if v.early || len(v.lack) > 0 {
-		p.cfg.Note(text)
+		p.cfg.RecordEvent(text)
 	}
 	return nil
 }

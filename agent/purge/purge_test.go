@@ -19,7 +19,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// rig is a server, its purger, and who may need its logs.
+// rig is a server, its purger, and the holders of its logs.
 type rig struct {
 	t *testing.T
 	*mysqltest.Node
@@ -28,10 +28,10 @@ type rig struct {
 	mu      sync.Mutex
 	holders []Holder
 	notes   []string
-	free    int64 // < 0: what there is
+	free    int64 // negative for the real value
 }
 
-// BinlogRoom stands before the server's own.
+// BinlogRoom overrides the server's free space.
 func (r *rig) BinlogRoom() (size, free int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -45,8 +45,8 @@ func (r *rig) BinlogRoom() (size, free int64, err error) {
 func watch(t *testing.T, n *mysqltest.Node) *rig {
 	r := &rig{t: t, Node: n, free: 50 << 30}
 	r.p = New(Config{Server: r, Every: 50 * time.Millisecond, Log: slog.New(slog.DiscardHandler),
-		Holders: func() []Holder { r.mu.Lock(); defer r.mu.Unlock(); return r.holders },
-		Note:    func(text string) { r.mu.Lock(); defer r.mu.Unlock(); r.notes = append(r.notes, text) }})
+		Holders:     func() []Holder { r.mu.Lock(); defer r.mu.Unlock(); return r.holders },
+		RecordEvent: func(text string) { r.mu.Lock(); defer r.mu.Unlock(); r.notes = append(r.notes, text) }})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { r.p.Run(ctx); close(done) }()
@@ -60,13 +60,13 @@ func (r *rig) set(free int64, holders ...Holder) {
 	r.free, r.holders = free, holders
 }
 
-func (r *rig) noted() string {
+func (r *rig) events() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return strings.Join(r.notes, "\n")
 }
 
-// files lists the logs. While mysqld removes some there is no index for a moment.
+// files lists the logs. It retries because the index briefly disappears during a purge.
 func (r *rig) files() (files []mysqlctl.Binlog) {
 	r.t.Helper()
 	mysqltest.Eventually(r.t, 5*time.Second, "an index of the logs", func() bool {
@@ -77,7 +77,7 @@ func (r *rig) files() (files []mysqlctl.Binlog) {
 	return files
 }
 
-// next begins a log and makes all before it look as old as that.
+// next rotates the log and backdates all earlier logs by age.
 func (r *rig) next(age time.Duration) {
 	r.t.Helper()
 	r.Exec("FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
@@ -90,8 +90,8 @@ func (r *rig) next(age time.Duration) {
 	}
 }
 
-// left waits until so many logs are left and the problem begins with these words.
-func (r *rig) left(n int, problem string) {
+// awaitFiles waits until n logs are left and the reported problem contains the given text.
+func (r *rig) awaitFiles(n int, problem string) {
 	r.t.Helper()
 	mysqltest.Eventually(r.t, 20*time.Second, "logs are purged", func() bool {
 		files, err := r.Binlogs()
@@ -100,8 +100,8 @@ func (r *rig) left(n int, problem string) {
 	})
 }
 
-// stays sees that nothing is purged in some rounds, which the server takes part in.
-func (r *rig) stays(n int) {
+// expectNoPurge checks that nothing is purged for several rounds.
+func (r *rig) expectNoPurge(n int) {
 	r.t.Helper()
 	for end := time.Now().Add(500 * time.Millisecond); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if now := r.files(); len(now) != n {
@@ -116,8 +116,8 @@ func (r *rig) row() gtid.Set {
 	return r.MustStatus().Executed
 }
 
-// The agent purges in mysqld's place: what is old, what nobody lacks, on a primary and
-// on a replica; and replication goes on.
+// The agent, instead of mysqld, purges expired logs that no holder lacks, on a primary and on a
+// replica. Replication continues.
 func TestPurge(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	r := watch(t, mysqltest.Primary(t, 1, nodes...))
@@ -132,23 +132,23 @@ func TestPurge(t *testing.T) {
 	r.next(31 * day)
 	all := r.row()
 	r.next(31 * day)
-	r.left(4, "n2 lacks transactions in binlog.000001")
+	r.awaitFiles(4, "n2 lacks transactions in binlog.000001")
 	r.set(room, Holder{Name: "n2", Has: one})
-	r.left(2, "n2 lacks transactions in binlog.000003")
+	r.awaitFiles(2, "n2 lacks transactions in binlog.000003")
 	r.set(room, Holder{Name: "n2", Has: all}, Holder{Name: "the archive", Has: one, Archive: true})
-	r.left(2, "the archive lacks")
+	r.awaitFiles(2, "the archive lacks")
 	r.set(room, Holder{Name: "n2", Has: all})
-	r.left(1, "")
-	// What a member lacks that is in no log here is no reason to keep one.
+	r.awaitFiles(1, "")
+	// Missing transactions that are in none of these logs do not prevent a purge.
 	r.set(room, Holder{Name: "n2", Has: r.row().Minus(all)})
 	r.next(31 * day)
-	r.left(1, "")
-	if r.noted() != "" {
-		t.Errorf("a purge in its time is an event: %s", r.noted())
+	r.awaitFiles(1, "")
+	if r.events() != "" {
+		t.Errorf("a purge in its time is an event: %s", r.events())
 	}
 
-	// The server's own retention, which people may change; and it is told again not to
-	// purge by itself, which it would do when a log ends.
+	// Operators may change the server's retention. mysqld's own purging, which would run at each
+	// rotation, is turned off again.
 	r.Exec("SET GLOBAL binlog_expire_logs_seconds = 7200, GLOBAL binlog_expire_logs_auto_purge = ON")
 	mysqltest.Eventually(t, 20*time.Second, "it purges by itself no longer", func() bool {
 		return r.Value("SELECT @@global.binlog_expire_logs_auto_purge") == "0"
@@ -156,34 +156,34 @@ func TestPurge(t *testing.T) {
 	r.set(room)
 	r.row()
 	r.next(time.Hour)
-	r.stays(2)
+	r.expectNoPurge(2)
 	r.Exec("SET GLOBAL binlog_expire_logs_seconds = 1800")
-	r.left(1, "")
+	r.awaitFiles(1, "")
 	r.Exec("SET GLOBAL binlog_expire_logs_seconds = 0")
 	r.row()
 	r.next(900 * day)
 	r.set(1 << 30)
-	r.stays(2)
+	r.expectNoPurge(2)
 
-	// Without room the young go as well, and what a member lacks: that is told.
+	// When space is short, unexpired logs and logs that a member lacks are purged too, with an event.
 	r.Exec("SET GLOBAL binlog_expire_logs_seconds = 864000")
-	r.left(1, "")
+	r.awaitFiles(1, "")
 	r.set(room, Holder{Name: "n3"})
 	r.row()
 	r.next(time.Hour)
-	r.stays(2)
+	r.expectNoPurge(2)
 	r.set(1<<30, Holder{Name: "n3"})
-	r.left(1, "")
+	r.awaitFiles(1, "")
 	mysqltest.Eventually(t, 10*time.Second, "an event tells of it", func() bool {
-		got := r.noted()
-		return strings.Contains(got, "early: only 1073 MB") && strings.HasSuffix(got, "what was in them is missing on n3")
+		got := r.events()
+		return strings.Contains(got, "early: only 1073 MB") && strings.HasSuffix(got, "some of their transactions are missing on n3")
 	})
 
 	// A replica's logs, while it is read-only.
 	on := watch(t, nodes[1])
 	on.set(room, Holder{Name: "n1", Has: r.MustStatus().Executed})
 	on.next(900 * day)
-	on.left(1, "")
+	on.awaitFiles(1, "")
 	if st := on.MustStatus(); !st.SuperReadOnly {
 		t.Error("the replica is writable")
 	}
@@ -191,13 +191,12 @@ func TestPurge(t *testing.T) {
 	mysqltest.CaughtUp(t, r.Node, nodes[1])
 }
 
-// A log that a replica is reading stays, whatever the decision was, and the next round
-// removes it.
+// A log that a replica is reading survives the purge, and the next round removes it.
 func TestPurgeInUse(t *testing.T) {
 	r := watch(t, mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...))
 	r.set(50<<30, Holder{Name: "n2"})
 	r.Exec("CREATE TABLE app.big (id INT PRIMARY KEY, v LONGBLOB)")
-	for _, id := range []string{"1", "2", "3", "4"} { // more than a connection holds
+	for _, id := range []string{"1", "2", "3", "4"} { // more than the connection can buffer
 		r.Exec("INSERT INTO app.big VALUES (" + id + ", REPEAT('x', 4000000))")
 	}
 	r.next(31 * 24 * time.Hour) // less than a weekend too old
@@ -221,19 +220,19 @@ func TestPurgeInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.set(50 << 30)
-	r.stays(2)
-	if got := r.noted(); got != "" {
+	r.expectNoPurge(2)
+	if got := r.events(); got != "" {
 		t.Errorf("nothing went, and the events say %q", got)
 	}
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	r.left(1, "")
+	r.awaitFiles(1, "")
 }
 
-// While commits wait for an acknowledgement, and a rotation behind them, nothing of
-// this lasts longer than a round; what waits goes on waiting.
+// While commits wait for an acknowledgement and a rotation waits behind them, a round still times
+// out and does not release them.
 func TestPurgeBehindWaitingCommits(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	r := watch(t, mysqltest.Primary(t, 1, nodes...))
@@ -251,7 +250,7 @@ func TestPurgeBehindWaitingCommits(t *testing.T) {
 		return r.Value("SELECT COUNT(*) FROM performance_schema.processlist WHERE INFO LIKE 'FLUSH NO_WRITE%'") == "1"
 	})
 	r.set(50 << 30)
-	for range 3 { // beside those of the purger
+	for range 3 { // in addition to the purger's rounds
 		began := time.Now()
 		if err := r.p.round(r.t.Context()); time.Since(began) > timeout+mysqlctl.KillGrace+time.Second {
 			t.Errorf("a round took %s: %v", time.Since(began), err)
@@ -273,8 +272,8 @@ func TestPurgeBehindWaitingCommits(t *testing.T) {
 	mysqltest.Eventually(t, 20*time.Second, "the old one goes", func() bool { return r.files()[0].Name != "binlog.000001" })
 }
 
-// A disk that gets full has room again, without a word of how old the logs are. Where
-// it is full nothing more is begun that would hang in the server.
+// A nearly full disk is freed whatever the age of the logs. On a full disk no PURGE is started,
+// because it would hang.
 func TestPurgeDisk(t *testing.T) {
 	logs := t.TempDir()
 	if err := unix.Mount("tmpfs", logs, "tmpfs", 0, "size=64m"); err != nil {
@@ -296,7 +295,7 @@ func TestPurgeDisk(t *testing.T) {
 		n.Exec("INSERT INTO app.big VALUES ("+id+", REPEAT('x', 5000000))", "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")
 	}
 	r := &rig{t: t, Node: n, free: -1}
-	r.p = New(Config{Server: r, Holders: func() []Holder { return []Holder{{Name: "n2"}} }, Note: func(text string) { r.notes = append(r.notes, text) },
+	r.p = New(Config{Server: r, Holders: func() []Holder { return []Holder{{Name: "n2"}} }, RecordEvent: func(text string) { r.notes = append(r.notes, text) },
 		Log: slog.New(slog.DiscardHandler)})
 	fill := func(leave int64) {
 		t.Helper()
@@ -315,7 +314,7 @@ func TestPurgeDisk(t *testing.T) {
 			t.Errorf("on a full disk: %v, %v", err, r.files())
 		}
 	}
-	// A PURGE that was begun all the same is not followed by another.
+	// If a PURGE hangs anyway, no second one is started.
 	limited, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
 	if err := r.PurgeTo(limited, r.files()[1].Name); !errors.Is(err, mysqlctl.ErrAbandoned) {
@@ -330,7 +329,7 @@ func TestPurgeDisk(t *testing.T) {
 	if err := os.Remove(filepath.Join(logs, "full")); err != nil {
 		t.Fatal(err)
 	}
-	mysqltest.Eventually(t, 90*time.Second, "the PURGE ends", func() bool { return r.p.round(ctx) == nil }) // it looks once a minute
+	mysqltest.Eventually(t, 90*time.Second, "the PURGE ends", func() bool { return r.p.round(ctx) == nil }) // mysqld checks for space once a minute
 	had := len(r.files())
 	fill(3 << 20) // of 64
 	if err := r.p.round(ctx); err != nil || len(r.files()) != had-1 {
@@ -339,7 +338,7 @@ func TestPurgeDisk(t *testing.T) {
 	if _, free, err := n.BinlogRoom(); err != nil || free < 7<<20 {
 		t.Errorf("%d bytes are free, %v", free, err)
 	}
-	if got := r.noted(); !strings.Contains(got, "early: only 2 MB") && !strings.Contains(got, "early: only 3 MB") {
+	if got := r.events(); !strings.Contains(got, "early: only 2 MB") && !strings.Contains(got, "early: only 3 MB") {
 		t.Errorf("the events say %q", got)
 	}
 }

@@ -35,7 +35,7 @@ func (svc *service) newCopier(s raftfsm.State) *engine.Donor {
 			if v := svc.serverVersion(); v != "" {
 				return v, nil
 			}
-			return "", errors.New("mysqld does not run")
+			return "", errors.New("mysqld is not running")
 		}}
 }
 
@@ -83,11 +83,11 @@ func (svc *service) ConfigureNode(c *node.Config) {
 	c.NoCopy = func() string {
 		for _, own := range []string{svc.Config.DataDir, svc.Config.RuntimeDir} {
 			if config.Within(svc.Config.MySQL.DataDir, own) || config.Within(host.ResolveLinks(svc.Config.MySQL.DataDir), host.ResolveLinks(own)) {
-				return "the agent's own directory " + own + " is inside mysql.data_dir, and would be replaced with it: move it out"
+				return "the agent's own directory " + own + " is inside mysql.data_dir and a rebuild would replace it: move it elsewhere"
 			}
 		}
 		if option := svc.outsideData.Load(); option != nil && *option != "" {
-			return "files of its data are not in its data directory (" + *option + "), and would not be replaced with it"
+			return "some data files are outside the data directory (" + *option + ") and would not be replaced by a rebuild"
 		}
 		return ""
 	}

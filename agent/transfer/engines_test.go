@@ -22,7 +22,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Which tools there are is known where mysqld does not start, too: from its binary.
+// Tools are detected even if mysqld does not start: its version is read from the binary.
 func TestEnginesOfAHost(t *testing.T) {
 	dir := t.TempDir()
 	for name, says := range map[string]string{
@@ -61,8 +61,8 @@ func TestEnginesOfAHost(t *testing.T) {
 	}
 }
 
-// What the replicated state calls an engine and what copies with one go by the same
-// names; and an agent that cannot give a copy says so.
+// The replicated state and package engine use the same engine names. An agent that cannot be a
+// donor returns an error.
 func TestUnusableEngines(t *testing.T) {
 	a := &service{Env: cluster.New(&component.Env{}).Env}
 	for _, e := range raftfsm.Engines {

@@ -19,7 +19,7 @@ import (
 	"ha/verify"
 )
 
-// NewMemoryDonor returns the component that gives replicas the rows of this primary's MEMORY tables.
+// NewMemoryDonor returns the component that serves this primary's MEMORY tables to replicas.
 func NewMemoryDonor(env *component.Env) component.Component {
 	return &memoryDonor{Env: env, reader: &localdb.Reader{Env: env}}
 }
@@ -35,19 +35,19 @@ func (m *memoryDonor) Routes(mux *http.ServeMux) {
 }
 
 // memory serves the rows of this primary's MEMORY tables.
-func (m *memoryDonor) memory(ctx context.Context, q api.AskMemory, say func(api.MemoryNote)) {
+func (m *memoryDonor) memory(ctx context.Context, q api.AskMemory, send func(api.MemoryNote)) {
 	r, err := m.memoryRows(ctx, q)
 	if err != nil {
 		e := coded.From(err)
-		say(api.MemoryNote{Error: &e})
+		send(api.MemoryNote{Error: &e})
 		return
 	}
-	say(api.MemoryNote{Refill: &r})
+	send(api.MemoryNote{Refill: &r})
 }
 
 func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (mysqlctl.Refill, error) {
 	if s := m.Cluster.State(); s.Primary != m.ID || s.Phase != raftfsm.PhaseSettled {
-		return mysqlctl.Refill{}, coded.Busy("%s is not the settled primary now", m.Config.Name)
+		return mysqlctl.Refill{}, coded.Busy("%s is not the primary, or a change of primary is in progress", m.Config.Name)
 	}
 	if why, _ := localdb.Unreadable(m.Env); why != "" { // the caller is starting its mysqld and must not wait for this one
 		return mysqlctl.Refill{}, coded.Busy("%s cannot be read: %s", m.Config.Name, why)
@@ -73,13 +73,13 @@ const (
 func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
 	var last error
 	for began := time.Now(); ; {
-		s, patience := svc.Cluster.State(), refillTimeout
+		s, timeout := svc.Cluster.State(), refillTimeout
 		p, known := s.Member(s.Primary)
 		switch {
 		case s.Epoch < order.Epoch || s.Epoch == order.Epoch && s.AuthIndex < order.Index:
-			last, patience = errors.New("the primary was not known yet"), lateState
+			last, timeout = errors.New("the primary was not known yet"), lateState
 		case !known || s.Phase != raftfsm.PhaseSettled:
-			return nil, errors.New("there was no primary then")
+			return nil, errors.New("there was no primary when mysqld started")
 		case p.ID == svc.ID:
 			return nil, errors.New("this node was the primary")
 		default:
@@ -89,7 +89,7 @@ func (svc *service) refillFrom(ctx context.Context, order raftfsm.Token, tables 
 			}
 			last = fmt.Errorf("%s: %w", p.Name, err)
 		}
-		if time.Since(began) > patience || wait.For(ctx, refillRetry) != nil {
+		if time.Since(began) > timeout || wait.For(ctx, refillRetry) != nil {
 			return nil, last
 		}
 	}
@@ -101,14 +101,14 @@ func askMemory(ctx context.Context, client *http.Client, addr string, tables []m
 		return nil, err
 	}
 	defer in.Close()
-	var note api.MemoryNote
-	switch err := json.NewDecoder(in).Decode(&note); {
+	var reply api.MemoryNote
+	switch err := json.NewDecoder(in).Decode(&reply); {
 	case err != nil:
 		return nil, in.Because(err)
-	case note.Error != nil:
-		return nil, note.Error
-	case note.Refill == nil:
-		return nil, errors.New("it gave no answer")
+	case reply.Error != nil:
+		return nil, reply.Error
+	case reply.Refill == nil:
+		return nil, errors.New("empty response")
 	}
-	return note.Refill, nil
+	return reply.Refill, nil
 }

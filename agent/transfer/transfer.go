@@ -17,7 +17,7 @@ import (
 	"ha/raftfsm"
 )
 
-// New returns the component that gives and fetches copies, or nil for a witness. s is the state after joining.
+// New returns the component that serves and fetches copies, or nil for a witness. s is the state after joining.
 func New(env *component.Env, s raftfsm.State) component.Component {
 	if env.Config.Witness {
 		return nil
@@ -52,26 +52,25 @@ func (svc *service) Measure(in *metrics.Input) { in.Backups = svc.donor.Stats() 
 
 // Unavailable answers requests for a copy while this node has no mysqld.
 func Unavailable(w http.ResponseWriter, _ *http.Request) {
-	api.WriteError(w, coded.Busy("this agent has no mysqld, or is starting").WithHint("take another donor with --from"))
+	api.WriteError(w, coded.Busy("this agent has no mysqld, or is starting").WithHint("choose another donor with --from"))
 }
 
 // newDonor returns the donor that serves backups of this node's mysqld.
 func (svc *service) newDonor(s raftfsm.State) *backup.Donor {
 	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
 		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor,
-		Busy: svc.noBackup, Log: svc.Log}
+		Busy: svc.backupRefusal, Log: svc.Log}
 }
 
-// selfAsDonor is where a replica on this host would find this node's mysqld, with the
-// account that the node has on every server.
+// selfAsDonor returns the address of this node's mysqld and the node's replication account.
 func (svc *service) selfAsDonor() mysqlctl.Source {
 	s := svc.Cluster.State()
 	m, _ := s.Member(svc.ID)
 	return mysqlctl.Source{Host: m.MySQLHost, Port: m.MySQLPort, User: m.ReplicationUser(), Password: m.ReplicationPassword}
 }
 
-// noBackup returns why a backup cannot start now, or "". A server serves one copy at a time.
-func (svc *service) noBackup() string {
+// backupRefusal returns why a backup cannot start now, or "". A server serves one copy at a time.
+func (svc *service) backupRefusal() string {
 	if why := localdb.AwaitReadable(svc.Env); why != "" {
 		return why
 	}

@@ -8,7 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-// That parts of a long transaction come is progress; that many short ones come is none.
+// Receiving parts of a long transaction counts as progress; receiving many short transactions does not.
 func TestOnlyALongTransactionIsProgress(t *testing.T) {
 	l := &Log{to: &target{}}
 	progress := func() time.Duration {
@@ -18,21 +18,21 @@ func TestOnlyALongTransactionIsProgress(t *testing.T) {
 	}
 	a := &acker{l: l}
 	for n := range uint64(3) {
-		a.heard = time.Time{}
+		a.lastActivity = time.Time{}
 		a.recordActivity(&binlog.TxHeader{Number: n}, true)
-		a.heard = time.Time{}
+		a.lastActivity = time.Time{}
 		a.recordActivity(nil, true)
 	}
 	if _, long := l.Activity(); long != "" || progress() != 0 {
 		t.Errorf("short transactions: %q, progress %s ago", long, progress())
 	}
 	a.began = a.began.Add(-time.Second)
-	a.heard = time.Time{}
+	a.lastActivity = time.Time{}
 	a.recordActivity(nil, true)
 	if _, long := l.Activity(); long != ":2" || progress() == 0 || progress() > time.Second {
 		t.Errorf("a long one: %q, progress %s ago", long, progress())
 	}
-	a.heard = time.Time{}
+	a.lastActivity = time.Time{}
 	a.recordActivity(nil, false)
 	if _, long := l.Activity(); long != "" || progress() == 0 {
 		t.Errorf("a heartbeat behind it: %q, progress %s ago", long, progress())

@@ -10,7 +10,7 @@ import (
 // stallAfter is how long one operation on the files may take before the log counts as stalled.
 const stallAfter = 2 * time.Second
 
-var errStalled = errors.New("its disk does not answer")
+var errStalled = errors.New("the disk is not responding")
 
 // started is the origin of monotonic readings.
 var started = time.Now()

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	uuidFile = "server-uuid"
-	asideDir = "put-aside"
+	uuidFile         = "server-uuid"
+	quarantineSubdir = "put-aside"
 )
 
 // readUUID returns the log's identity. A new log gets one before anything else is written, so that
@@ -64,7 +64,7 @@ func (l *Log) closeStore() {
 // open opens the files. The caller holds l.files.
 func (l *Log) open() error {
 	size := int64(fileSize)
-	if l.cfg.Beside != nil {
+	if l.cfg.LocalUUID != nil {
 		size = agentFileSize
 	}
 	durable, err := l.marks.Durable()
@@ -80,7 +80,7 @@ func (l *Log) open() error {
 	return l.publish()
 }
 
-// sync makes all whole transactions durable, and marks that. The caller holds l.files.
+// sync makes all complete transactions durable and advances the marks. The caller holds l.files.
 func (l *Log) sync() error {
 	if err := l.store.Sync(); err != nil {
 		return l.failed(err)
@@ -95,7 +95,7 @@ func (l *Log) publish() error {
 	if err != nil {
 		return err
 	}
-	purged, size, err := l.begin()
+	purged, size, err := l.purgedAndSize()
 	if err != nil {
 		return err
 	}
@@ -112,8 +112,8 @@ func (s *status) setDurable(set gtid.Set) {
 	}
 }
 
-// begin returns the transactions that precede the log, and the log's size.
-func (l *Log) begin() (purged gtid.Set, size int64, err error) {
+// purgedAndSize returns the transactions that precede the log, and the log's size.
+func (l *Log) purgedAndSize() (purged gtid.Set, size int64, err error) {
 	numbers, err := logstore.Files(l.cfg.Dir)
 	if err != nil {
 		return purged, 0, err
@@ -155,7 +155,7 @@ func (l *Log) purge() {
 		err = os.Remove(logstore.Name(l.cfg.Dir, numbers[i]))
 	}
 	if err == nil {
-		purged, size, err := l.begin()
+		purged, size, err := l.purgedAndSize()
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if err == nil {
@@ -177,8 +177,8 @@ func fromOtherEpoch(b *binlog.TxHeader, floor gtid.Set, primary string) bool {
 	return b.UUID != primary && !floor.Has(b.UUID, b.Tag, b.Number)
 }
 
-// surplus finds where the log's leftover transactions from an earlier epoch begin.
-func (l *Log) surplus(floor gtid.Set, primary string) (at filePos, found bool, err error) {
+// findStale finds where the log's leftover transactions from an earlier epoch begin.
+func (l *Log) findStale(floor gtid.Set, primary string) (at filePos, found bool, err error) {
 	has, _ := l.Position()
 	if rest := has.Minus(floor); rest.Minus(rest.Only(primary)).IsEmpty() {
 		return at, false, nil
@@ -205,19 +205,19 @@ func (l *Log) surplus(floor gtid.Set, primary string) (at filePos, found bool, e
 	return at, found, err
 }
 
-// TruncateStale truncates transactions that are not part of the current epoch. It calls sure first,
+// TruncateStale truncates transactions that are not part of the current epoch. It calls confirm first,
 // because an order from a past epoch must not truncate the log.
-func (l *Log) TruncateStale(floor gtid.Set, primary string, sure func() error) error {
+func (l *Log) TruncateStale(floor gtid.Set, primary string, confirm func() error) error {
 	l.files.Lock()
 	defer l.files.Unlock()
 	if err := l.sync(); err != nil {
 		return err
 	}
-	at, found, err := l.surplus(floor, primary)
+	at, found, err := l.findStale(floor, primary)
 	if err != nil || !found {
 		return err
 	}
-	if err := sure(); err != nil {
+	if err := confirm(); err != nil {
 		return err
 	}
 	l.closeDumps()
@@ -232,7 +232,7 @@ func (l *Log) truncate(at filePos) error {
 	if err := l.marks.Reset(uuid, logstore.Extent{Number: at.number, Size: at.off}); err != nil {
 		return err
 	}
-	aside, err := l.quarantineDir()
+	quarantine, err := l.quarantineDir()
 	if err != nil {
 		return err
 	}
@@ -241,22 +241,22 @@ func (l *Log) truncate(at filePos) error {
 		return err
 	}
 	name := logstore.Name(l.cfg.Dir, at.number)
-	if err := fsutil.Copy(name, filepath.Join(aside, filepath.Base(name)), os.O_EXCL, 0o640); err != nil {
+	if err := fsutil.Copy(name, filepath.Join(quarantine, filepath.Base(name)), os.O_EXCL, 0o640); err != nil {
 		return err
 	}
 	for i := len(numbers) - 1; i >= 0 && numbers[i] > at.number; i-- {
 		later := logstore.Name(l.cfg.Dir, numbers[i])
-		if err := os.Rename(later, filepath.Join(aside, filepath.Base(later))); err != nil {
+		if err := os.Rename(later, filepath.Join(quarantine, filepath.Base(later))); err != nil {
 			return err
 		}
 	}
-	l.cfg.Log.Warn("moved transactions of a past epoch out of the log", "in", aside)
-	return errors.Join(fsutil.SyncDir(aside), os.Truncate(name, at.off), fsutil.SyncDir(l.cfg.Dir))
+	l.cfg.Log.Warn("moved transactions of a past epoch out of the log", "in", quarantine)
+	return errors.Join(fsutil.SyncDir(quarantine), os.Truncate(name, at.off), fsutil.SyncDir(l.cfg.Dir))
 }
 
 // quarantineDir creates a quarantine directory for removed parts of the log.
 func (l *Log) quarantineDir() (string, error) {
-	in := filepath.Join(l.cfg.Dir, asideDir)
+	in := filepath.Join(l.cfg.Dir, quarantineSubdir)
 	if err := os.MkdirAll(in, 0o750); err != nil {
 		return "", err
 	}
@@ -300,18 +300,18 @@ func (l *Log) reset(has gtid.Set) error {
 	if err != nil {
 		return err
 	}
-	aside := ""
+	quarantine := ""
 	if len(numbers) > 0 && (end.IsEmpty() || !has.Contains(end)) {
-		if aside, err = l.quarantineDir(); err != nil {
+		if quarantine, err = l.quarantineDir(); err != nil {
 			return err
 		}
 	}
 	for _, n := range numbers {
 		name := logstore.Name(l.cfg.Dir, n)
-		if aside == "" {
+		if quarantine == "" {
 			err = os.Remove(name)
 		} else {
-			err = os.Rename(name, filepath.Join(aside, filepath.Base(name)))
+			err = os.Rename(name, filepath.Join(quarantine, filepath.Base(name)))
 		}
 		if err != nil {
 			return err

@@ -16,11 +16,11 @@ import (
 
 var largeMB = flag.Int("large", 50, "MB that the large transaction of TestLargeTransaction has, 1000 at most")
 
-// peak calls f and returns by how much the memory of this process grew at most meanwhile, in MB.
+// peak calls f and returns the peak growth of this process's memory, in MB.
 func peak(t *testing.T, f func()) int {
 	t.Helper()
 	debug.FreeOSMemory()
-	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil { // VmHWM begins anew
+	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil { // resets VmHWM
 		t.Skip(err)
 	}
 	before := memory(t, "VmRSS:")
@@ -28,7 +28,7 @@ func peak(t *testing.T, f func()) int {
 	return (memory(t, "VmHWM:") - before) >> 10
 }
 
-// memory reads a figure of this process, in kB.
+// memory reads a memory statistic of this process, in kB.
 func memory(t *testing.T, name string) int {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/status")
@@ -39,7 +39,7 @@ func memory(t *testing.T, name string) int {
 	return n
 }
 
-// One event may have a gigabyte. The witness takes it, acknowledges it and serves it without ever having
+// An event may be a gigabyte long. The witness receives, acknowledges and serves it without holding
 // all of it in memory.
 func TestLargeTransaction(t *testing.T) {
 	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) {

@@ -32,7 +32,7 @@ const (
 
 // receive stays connected to the source until ctx is done. first gets the result of the first attempt.
 func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
-	tell := func(err error) {
+	report := func(err error) {
 		select {
 		case first <- err:
 		default:
@@ -43,22 +43,22 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 		if err == nil {
 			l.mu.Lock()
 			l.seen.connected, l.seen.err, l.seen.errno = ctx.Err() == nil, "", 0
-			l.seen.heard, l.seen.since = time.Now(), time.Now()
+			l.seen.lastReceived, l.seen.since = time.Now(), time.Now()
 			l.mu.Unlock()
-			tell(nil)
-			err = l.take(ctx, stream, to)
+			report(nil)
+			err = l.consume(ctx, stream, to)
 			_ = c.Close()
 			err = errors.Join(err, l.repair())
 		}
-		l.lost(ctx, err)
-		tell(fmt.Errorf("%w: %w", mysqlctl.ErrNotConnected, err))
+		l.recordDisconnect(ctx, err)
+		report(fmt.Errorf("%w: %w", mysqlctl.ErrNotConnected, err))
 		wait.Sleep(ctx, connectPause)
 	}
-	tell(ctx.Err())
+	report(ctx.Err())
 }
 
-// lost records why the connection failed.
-func (l *Log) lost(ctx context.Context, err error) {
+// recordDisconnect records why the connection failed.
+func (l *Log) recordDisconnect(ctx context.Context, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.seen.connected {
@@ -77,7 +77,7 @@ func (l *Log) lost(ctx context.Context, err error) {
 	}
 }
 
-// errReplaced keeps a new log from acknowledging on the strength of an order to the old one.
+// errReplaced keeps a new log from acknowledging under an order that was given to the old log.
 var errReplaced = errors.New("the log was damaged and has been replaced")
 
 // attach connects as a replica, with semi-sync if the target asks for it.
@@ -134,9 +134,9 @@ func (l *Log) requestDump(c *client.Conn, to target) (*binlog.Stream, error) {
 	}
 	var have gtid.Set
 	var uuid, acksFor string
-	if l.cfg.Beside != nil {
+	if l.cfg.LocalUUID != nil {
 		have, uuid, err = l.prepareAgentLog(purged)
-		acksFor = l.cfg.Beside()
+		acksFor = l.cfg.LocalUUID()
 	} else {
 		have, uuid, err = l.prepareWitnessLog(executed, purged, to.ack)
 		acksFor = uuid
@@ -183,7 +183,7 @@ func (l *Log) prepareWitnessLog(executed, purged gtid.Set, ack bool) (have gtid.
 	l.mu.Unlock()
 	if !have.IsEmpty() && (!have.Contains(purged) || full && !ack) {
 		if ack {
-			return have, "", coded.Refused(coded.CodeFailed, "the source has purged what comes next in the log of the witness")
+			return have, "", coded.Refused(coded.CodeFailed, "the source has purged transactions that the witness log needs next")
 		}
 		l.cfg.Log.Warn("resetting the witness log", "full", full, "ends", have, "source_begins_behind", purged)
 		gone := executed
@@ -211,7 +211,7 @@ func (l *Log) prepareWitnessLog(executed, purged gtid.Set, ack bool) (have gtid.
 }
 
 // ErrGap means that the source has purged transactions that both the log and the local mysqld lack.
-var ErrGap = errors.New("the source has purged what comes next")
+var ErrGap = errors.New("the source has purged transactions that are still needed")
 
 // prepareAgentLog replaces prepareWitnessLog alongside a mysqld. An empty log starts from mysqld's executed set.
 func (l *Log) prepareAgentLog(purged gtid.Set) (have gtid.Set, uuid string, err error) {
@@ -233,16 +233,16 @@ func (l *Log) prepareAgentLog(purged gtid.Set) (have gtid.Set, uuid string, err 
 	return have, l.seen.uuid, nil
 }
 
-// take stores what the source sends, and acknowledges what is durable.
-func (l *Log) take(ctx context.Context, from *binlog.Stream, to target) error {
+// consume stores what the source sends, and acknowledges what is durable.
+func (l *Log) consume(ctx context.Context, from *binlog.Stream, to target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	in, room := make(chan binlog.Piece, queueEvents), semaphore.NewWeighted(queueBytes)
+	in, queued := make(chan binlog.Piece, queueEvents), semaphore.NewWeighted(queueBytes)
 	go func() {
 		defer close(in)
 		for {
 			err := from.Next(func(p binlog.Piece) error {
-				if err := room.Acquire(ctx, int64(len(p.Raw))); err != nil {
+				if err := queued.Acquire(ctx, int64(len(p.Raw))); err != nil {
 					return err
 				}
 				select {
@@ -258,7 +258,7 @@ func (l *Log) take(ctx context.Context, from *binlog.Stream, to target) error {
 			}
 		}
 	}()
-	a := &acker{l: l, to: from, on: to.ack, log: to.log, events: binlog.NewDecoder(), ends: ctx.Done()}
+	a := &acker{l: l, to: from, on: to.ack, log: to.log, events: binlog.NewDecoder(), done: ctx.Done()}
 	for {
 		var p binlog.Piece
 		var more bool
@@ -273,11 +273,11 @@ func (l *Log) take(ctx context.Context, from *binlog.Stream, to target) error {
 		if !more {
 			return context.Cause(ctx)
 		}
-		if err := a.take(p); err != nil {
+		if err := a.write(p); err != nil {
 			return err
 		}
-		room.Release(int64(len(p.Raw)))
-		if a.late() {
+		queued.Release(int64(len(p.Raw)))
+		if a.syncDue() {
 			if err := a.acknowledge(); err != nil {
 				return err
 			}
@@ -287,28 +287,28 @@ func (l *Log) take(ctx context.Context, from *binlog.Stream, to target) error {
 
 // acker tracks the position in the source's log, which acknowledgements refer to.
 type acker struct {
-	l      *Log
-	to     *binlog.Stream
-	on     bool
-	log    string             // the identity of the log that may acknowledge
-	taken  []*binlog.TxHeader // since the last sync
-	events *binlog.Decoder
-	file   string
-	pos    uint64
-	told   uint64 // the position of the last acknowledgement, in that file
-	due    bool
-	idle   bool // the source has nothing more to send
-	synced time.Time
-	noted  time.Time
-	heard  time.Time // when activity was last recorded for reports
-	begun  *binlog.TxHeader
-	began  time.Time       // when the current transaction began
-	ends   <-chan struct{} // closed when the connection is given up
+	l            *Log
+	to           *binlog.Stream
+	on           bool
+	log          string             // the identity of the log that may acknowledge
+	unsynced     []*binlog.TxHeader // since the last sync
+	events       *binlog.Decoder
+	file         string
+	pos          uint64
+	acked        uint64 // the last acknowledged position in file
+	due          bool
+	idle         bool // the source has nothing more to send
+	synced       time.Time
+	published    time.Time
+	lastActivity time.Time // when activity was last recorded for reports
+	begun        *binlog.TxHeader
+	began        time.Time       // when the current transaction began
+	done         <-chan struct{} // closed when the connection is given up
 }
 
-func (a *acker) take(p binlog.Piece) error {
+func (a *acker) write(p binlog.Piece) error {
 	if p.First {
-		a.follow(p.Raw)
+		a.trackPosition(p.Raw)
 	}
 	e, ours, err := a.events.Read(p)
 	if err != nil {
@@ -316,7 +316,7 @@ func (a *acker) take(p binlog.Piece) error {
 	}
 	a.due = a.due || p.NeedsAck
 	if e.Idle { // if an acknowledgement was lost, its commit waits for the next one
-		a.due = a.due || a.on && a.pos != a.told
+		a.due = a.due || a.on && a.pos != a.acked
 	}
 	a.idle = e.Idle
 	a.recordActivity(e.Begins, ours && !e.Idle && !e.Format)
@@ -332,7 +332,7 @@ func (a *acker) take(p binlog.Piece) error {
 	case e.Format:
 		s.SetFormat(e.Raw)
 	case e.Begins != nil:
-		a.taken = append(a.taken, e.Begins)
+		a.unsynced = append(a.unsynced, e.Begins)
 		err = s.Begin(e.Begins, e.Raw)
 	default:
 		err = s.Append(e.Raw)
@@ -350,27 +350,27 @@ func (a *acker) recordActivity(begins *binlog.TxHeader, part bool) {
 	if begins != nil {
 		a.begun, a.began = begins, now
 	}
-	if now.Sub(a.heard) < publishEvery {
+	if now.Sub(a.lastActivity) < publishEvery {
 		return
 	}
-	a.heard = now
+	a.lastActivity = now
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
-	a.l.seen.heard, a.l.seen.long = now, ""
+	a.l.seen.lastReceived, a.l.seen.long = now, ""
 	if part && a.begun != nil && now.Sub(a.began) > longTransaction {
-		a.l.seen.part, a.l.seen.long = now, a.begun.String()
+		a.l.seen.lastPart, a.l.seen.long = now, a.begun.String()
 	}
 }
 
-// follow tracks the source's file and position. Events carry only 32 bits of the position.
-func (a *acker) follow(raw []byte) {
+// trackPosition tracks the source's file and position. Events carry only 32 bits of the position.
+func (a *acker) trackPosition(raw []byte) {
 	if replication.EventType(raw[4]) == replication.ROTATE_EVENT {
 		body := raw[replication.EventHeaderSize:]
-		if n := len(raw) - checksum; n > replication.EventHeaderSize+8 && crc32.ChecksumIEEE(raw[:n]) == binary.LittleEndian.Uint32(raw[n:]) {
-			body = body[:len(body)-checksum]
+		if n := len(raw) - checksumSize; n > replication.EventHeaderSize+8 && crc32.ChecksumIEEE(raw[:n]) == binary.LittleEndian.Uint32(raw[n:]) {
+			body = body[:len(body)-checksumSize]
 		}
 		if len(body) > 8 {
-			a.pos, a.file, a.told = binary.LittleEndian.Uint64(body), string(body[8:]), 0
+			a.pos, a.file, a.acked = binary.LittleEndian.Uint64(body), string(body[8:]), 0
 		}
 		return
 	}
@@ -383,12 +383,12 @@ func (a *acker) follow(raw []byte) {
 	}
 }
 
-const checksum = 4
+const checksumSize = 4
 
 // syncEvery is the sync interval while the source sends continuously.
 const syncEvery = 200 * time.Millisecond
 
-func (a *acker) late() bool { return time.Since(a.synced) > syncEvery }
+func (a *acker) syncDue() bool { return time.Since(a.synced) > syncEvery }
 
 // acknowledge syncs everything received and acknowledges it.
 func (a *acker) acknowledge() error {
@@ -396,8 +396,8 @@ func (a *acker) acknowledge() error {
 	l.files.Lock()
 	whole := l.store.AtBoundary()
 	// Otherwise a long transaction would reach the disk only once complete, delaying its commit.
-	early := !whole && a.late() && time.Since(a.began) > longTransaction
-	if !whole && !early || !a.due && !a.idle && !a.late() {
+	early := !whole && a.syncDue() && time.Since(a.began) > longTransaction
+	if !whole && !early || !a.due && !a.idle && !a.syncDue() {
 		l.files.Unlock()
 		return nil
 	}
@@ -407,7 +407,7 @@ func (a *acker) acknowledge() error {
 	if err != nil || !whole {
 		return err
 	}
-	wanted, err := a.vouch()
+	wanted, err := a.recordSynced()
 	if err != nil {
 		return err
 	}
@@ -416,47 +416,47 @@ func (a *acker) acknowledge() error {
 			return err
 		}
 	}
-	if !a.idle && time.Since(a.noted) < publishEvery {
+	if !a.idle && time.Since(a.published) < publishEvery {
 		return nil
 	}
-	a.noted = time.Now()
+	a.published = time.Now()
 	return l.failed(l.publishSet())
 }
 
-// vouch adds what was synced to the log's position, before it is acknowledged. It returns false
+// recordSynced adds what was synced to the log's position, before it is acknowledged. It returns false
 // once the receiver has been stopped: a seal may have reported the position already.
-func (a *acker) vouch() (wanted bool, err error) {
+func (a *acker) recordSynced() (wanted bool, err error) {
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
 	if a.on && a.log != a.l.seen.uuid {
 		return false, errReplaced
 	}
 	select {
-	case <-a.ends:
+	case <-a.done:
 		return false, nil
 	default:
 	}
-	a.l.seen.recent, a.taken = append(a.l.seen.recent, a.taken...), a.taken[:0]
+	a.l.seen.recent, a.unsynced = append(a.l.seen.recent, a.unsynced...), a.unsynced[:0]
 	return true, nil
 }
 
 // publishEvery is how often the reported position is refreshed under load: large sets are slow to read.
 const publishEvery = 50 * time.Millisecond
 
-// sendAck sends the acknowledgement.
+// sendAck sends the acknowledgement, after the delay that Config.Pause asks for.
 func (a *acker) sendAck() error {
 	l := a.l
 	if l.cfg.Pause != nil {
 		if d := l.cfg.Pause(); d > 0 {
 			select {
-			case <-a.ends:
+			case <-a.done:
 				return nil
 			case <-time.After(d):
 				a.synced = time.Now() // data that arrived meanwhile shares one sync and one pause
 			}
 		}
 	}
-	a.due, a.told = false, a.pos
+	a.due, a.acked = false, a.pos
 	return a.to.Acknowledge(a.file, a.pos)
 }
 
@@ -469,7 +469,7 @@ func (l *Log) publishSet() error {
 	defer l.mu.Unlock()
 	if err == nil {
 		l.seen.setDurable(set)
-		l.seen.heard = time.Now()
+		l.seen.lastReceived = time.Now()
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 // probeSize is the size of the test write that must succeed after a write failure.
 const probeSize = 1 << 20
 
-// failed marks the files as unwritable in reports until they recover.
+// failed records a non-nil err, so that reports show the log as unwritable until it is repaired.
 func (l *Log) failed(err error) error {
 	if err != nil {
 		l.mu.Lock()
@@ -19,9 +19,8 @@ func (l *Log) failed(err error) error {
 	return err
 }
 
-// reserve returns an error if an event would use the disk's reserve. A large transaction is
-// refused at its start, and not again and again when most of it has been written. The caller
-// holds l.files.
+// reserve returns an error if an event would use the disk's reserve. A large transaction is refused
+// at its start, so that it does not repeatedly fail near its end. The caller holds l.files.
 func (l *Log) reserve(e binlog.Event) error {
 	if e.Begins != nil && e.Begins.Length > probeSize {
 		if err := xtra.CheckSpace(l.cfg.Dir, e.Begins.Length); err != nil {
@@ -29,7 +28,7 @@ func (l *Log) reserve(e binlog.Event) error {
 			return err
 		}
 	}
-	return l.room.Take(len(e.Raw))
+	return l.space.Take(len(e.Raw))
 }
 
 // checkFreeSpace checks whether there is free space again after a write failure. A witness skips a
@@ -37,7 +36,7 @@ func (l *Log) reserve(e binlog.Event) error {
 func (l *Log) checkFreeSpace() error {
 	if b := l.oversized; b != nil {
 		err := xtra.CheckSpace(l.cfg.Dir, b.Length+probeSize)
-		if held := l.cfg.Held(); err != nil && l.cfg.Beside == nil && held.Has(b.UUID, b.Tag, b.Number) {
+		if held := l.cfg.Held(); err != nil && l.cfg.LocalUUID == nil && held.Has(b.UUID, b.Tag, b.Number) {
 			err = l.reset(held)
 		}
 		if err != nil {

@@ -27,10 +27,10 @@ import (
 )
 
 const (
-	maxDumps   = 16
-	loginBound = 5 * time.Second
-	pollEvery  = 50 * time.Millisecond // poll interval for new events
-	// emptyVersion is announced while the log has no file. It is one that has tagged GTIDs.
+	maxDumps     = 16
+	loginTimeout = 5 * time.Second
+	pollEvery    = 50 * time.Millisecond // poll interval for new events
+	// emptyVersion is the server version announced while the log has no file. It supports tagged GTIDs.
 	emptyVersion = "8.4.0"
 )
 
@@ -63,7 +63,7 @@ func (l *Log) serve(ctx context.Context, in net.Listener) {
 				l.mu.Unlock()
 				<-slots
 			}()
-			if err := l.answer(ctx, c); err != nil {
+			if err := l.serveConn(ctx, c); err != nil {
 				l.cfg.Log.Debug("a replica of the witness disconnected", "from", c.RemoteAddr(), "err", err)
 			}
 		}()
@@ -93,7 +93,7 @@ func (l *Log) version() string {
 
 // servedID is the server_id shown to replicas, which refuse a source with their own ID.
 func (l *Log) servedID() uint32 {
-	if l.cfg.Beside != nil {
+	if l.cfg.LocalUUID != nil {
 		return l.cfg.ServerID() ^ 1<<30
 	}
 	return l.cfg.ServerID()
@@ -122,12 +122,12 @@ func (l *Log) OnAuthFailure(c *server.Conn, err error) {
 	l.cfg.Log.Warn("rejected a login to the witness log", "user", c.GetUser(), "err", err)
 }
 
-// answer serves one replica connection.
-func (l *Log) answer(ctx context.Context, raw net.Conn) error {
+// serveConn serves one replica connection.
+func (l *Log) serveConn(ctx context.Context, raw net.Conn) error {
 	conf := server.NewServer(l.version()+"-ha", mysql.DEFAULT_COLLATION_ID, mysql.AUTH_CACHING_SHA2_PASSWORD, nil,
 		&tls.Config{Certificates: []tls.Certificate{l.cert}, MinVersion: tls.VersionTLS12})
 	r := &reader{l: l, ctx: ctx, raw: raw}
-	_ = raw.SetDeadline(time.Now().Add(loginBound))
+	_ = raw.SetDeadline(time.Now().Add(loginTimeout))
 	c, err := conf.NewCustomizedConn(raw, l, r)
 	if err != nil {
 		return err
@@ -207,12 +207,12 @@ func (r *reader) dump(data []byte) error {
 	if lacks := purged.Minus(has); !lacks.IsEmpty() { // the replica would not notice the gap
 		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness begins after "+lacks.String()+", which the replica lacks")
 	}
-	d := &dump{reader: r, has: has, sums: true}
+	d := &dump{reader: r, has: has, checksums: true}
 	for r.ctx.Err() == nil {
-		if err := d.more(); err != nil {
+		if err := d.sendNew(); err != nil {
 			return err
 		}
-		if err := d.beat(); err != nil {
+		if err := d.sendHeartbeat(); err != nil {
 			return err
 		}
 		select {
@@ -226,17 +226,17 @@ func (r *reader) dump(data []byte) error {
 // dump tracks what has been sent to a replica.
 type dump struct {
 	*reader
-	has    gtid.Set
-	number int      // of the file
-	off    int64    // end of what was sent or skipped
-	sums   bool     // its events have checksums
-	held   gtid.Set // what the log holds up to off
-	pos    uint64   // not less than the position that the replica has counted in this file
-	beatAt time.Time
+	has       gtid.Set
+	number    int      // of the current file
+	off       int64    // end of what was sent or skipped
+	checksums bool     // events in this file have checksums
+	held      gtid.Set // what the log holds up to off
+	pos       uint64   // not less than the position that the replica has counted in this file
+	beatAt    time.Time
 }
 
-// more sends the complete transactions that arrived since the last call.
-func (d *dump) more() error {
+// sendNew sends the complete transactions that arrived since the last call.
+func (d *dump) sendNew() error {
 	numbers, err := logstore.Files(d.l.cfg.Dir)
 	if err != nil {
 		return err
@@ -289,7 +289,7 @@ func (d *dump) file(number int, name string) error {
 			}
 		}
 		d.off = end
-		return d.beat() // skipping what the replica has may take long
+		return d.sendHeartbeat() // skipping what the replica has may take long
 	})
 	return err
 }
@@ -309,7 +309,7 @@ func (d *dump) begin(f *os.File, name string) error {
 	}
 	d.off = int64(len(replication.BinLogFileHeader) + len(format))
 	d.pos = uint64(d.off)
-	d.sums = replication.BinlogChecksum(format[len(format)-checksum-1]) == replication.BINLOG_CHECKSUM_ALG_CRC32
+	d.checksums = replication.BinlogChecksum(format[len(format)-checksumSize-1]) == replication.BINLOG_CHECKSUM_ALG_CRC32
 	return nil
 }
 
@@ -336,7 +336,7 @@ func sizeAt(f io.ReaderAt, off int64) (size int64, pos uint32, err error) {
 	}
 	size = int64(binary.LittleEndian.Uint32(head[9:]))
 	if size < replication.EventHeaderSize {
-		return 0, 0, errors.New("an event without a length")
+		return 0, 0, errors.New("invalid event length")
 	}
 	return size, binary.LittleEndian.Uint32(head[13:]), nil
 }
@@ -352,9 +352,9 @@ func formatOf(f io.ReaderAt) ([]byte, error) {
 	return e, err
 }
 
-// beat periodically sends a heartbeat. A replica stops its receiver if a heartbeat names an unknown
+// sendHeartbeat periodically sends a heartbeat. A replica stops its receiver if a heartbeat names an unknown
 // file or a position below its own, so heartbeats that could be wrong are skipped.
-func (d *dump) beat() error {
+func (d *dump) sendHeartbeat() error {
 	if d.number == 0 || d.pos > math.MaxUint32 || time.Since(d.beatAt) < heartbeat {
 		return nil
 	}
@@ -365,8 +365,8 @@ func (d *dump) beat() error {
 // event builds an artificial event.
 func (d *dump) event(kind replication.EventType, flags uint16, pos uint32, body []byte) []byte {
 	size := replication.EventHeaderSize + len(body)
-	if d.sums {
-		size += checksum
+	if d.checksums {
+		size += checksumSize
 	}
 	e := make([]byte, replication.EventHeaderSize, size)
 	e[4] = byte(kind)
@@ -375,7 +375,7 @@ func (d *dump) event(kind replication.EventType, flags uint16, pos uint32, body 
 	binary.LittleEndian.PutUint32(e[13:], pos)
 	binary.LittleEndian.PutUint16(e[17:], flags)
 	e = append(e, body...)
-	if d.sums {
+	if d.checksums {
 		e = binary.LittleEndian.AppendUint32(e, crc32.ChecksumIEEE(e))
 	}
 	return e

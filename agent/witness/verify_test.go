@@ -13,8 +13,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Whatever takes a synced transaction out of the log makes it another log. A write that was
-// interrupted does not.
+// Any loss of a synced transaction gives the log a new identity. An interrupted write does not.
 func TestDamageChangesTheIdentity(t *testing.T) {
 	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -73,7 +72,7 @@ func TestDamageChangesTheIdentity(t *testing.T) {
 		if c.same && (now != uuid || !has.Equal(all)) || !c.same && (now == uuid || !has.IsEmpty()) {
 			t.Errorf("%s: the log was %s with %s, and is %s with %s", c.name, uuid, all, now, has)
 		}
-		if kept, _ := filepath.Glob(name(asideDir + "/*/*")); len(kept) == 0 != c.same {
+		if kept, _ := filepath.Glob(name(quarantineSubdir + "/*/*")); len(kept) == 0 != c.same {
 			t.Errorf("%s: put aside: %v", c.name, kept)
 		}
 		r.stop()
@@ -92,14 +91,14 @@ func TestDamageChangesTheIdentity(t *testing.T) {
 	})
 }
 
-// While the disk hangs the log says so, and whoever stops it learns all that it has acknowledged.
+// While the disk hangs the log reports it, and its position after Stop includes everything acknowledged.
 func TestStalledDisk(t *testing.T) {
 	a, r := onlyAcker(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	for range 5 { // faster than the position is read from the store
 		must(t, a.Insert(ctx, "acknowledged"))
 	}
-	r.log.files.Lock() // as a write that does not return
+	r.log.files.Lock() // simulates a hung write
 	unlock := time.AfterFunc(time.Minute, r.log.files.Unlock)
 	acked := a.MustStatus().Executed
 	waiting := a.InsertWaiting("not acknowledged")

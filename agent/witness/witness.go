@@ -52,8 +52,8 @@ type Config struct {
 	Node  string
 	// OnLost, if set, is called before a damaged log is replaced.
 	OnLost func() error
-	// Beside, if set, returns the server_uuid of the local mysqld for which this log acknowledges.
-	Beside func() string
+	// LocalUUID, if set, returns the server_uuid of the local mysqld for which this log acknowledges.
+	LocalUUID func() string
 	// Held returns transactions that no replica will request: all data hosts, or the local mysqld, have them.
 	Held func() gtid.Set
 	// Pause, if set, returns how long to delay an acknowledgement.
@@ -65,7 +65,7 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Log is the log of one witness. Its orders come one at a time.
+// Log is the binary log that a witness or an agent stores. Orders must not be concurrent.
 type Log struct {
 	cfg  Config
 	cert tls.Certificate
@@ -76,21 +76,21 @@ type Log struct {
 	files     diskLock
 	store     *logstore.Store
 	marks     *logstore.Marks
-	room      xtra.Meter
+	space     xtra.Meter
 	oversized *binlog.TxHeader // the next transaction, if it does not fit on the disk
 	rewrites  int              // how often the log was truncated or replaced
 
 	mu     sync.Mutex
 	seen   status
 	to     *target
-	ended  chan struct{} // of the last receiver; nil: there was none
+	ended  chan struct{} // closed when the last receiver has exited; nil if there was none
 	cancel context.CancelFunc
 	sealed bool // nothing was received since the last seal
 	dumps  map[net.Conn]bool
 	run    context.Context // of Run
 }
 
-// target is the source of an order.
+// target is the source that an order told the log to follow.
 type target struct {
 	raftfsm.Source
 	ack bool
@@ -99,27 +99,27 @@ type target struct {
 
 // status is the log's state as shown in reports.
 type status struct {
-	uuid      string
-	has       gtid.Set           // durable, or before the log
-	recent    []*binlog.TxHeader // durable too, and not in has yet
-	frozen    bool               // has does not grow any more: see Stop
-	since     time.Time          // when connected last changed
-	purged    gtid.Set
-	size      int64
-	connected bool
-	source    string // its server_uuid
-	heard     time.Time
-	part      time.Time // when a part of a long transaction came last
-	long      string    // that transaction, while it is coming
-	err       string
-	errno     int
-	broken    string   // the files cannot be used
-	goal      gtid.Set // the source's gtid_executed at the last connect
+	uuid         string
+	has          gtid.Set           // durable, or before the log
+	recent       []*binlog.TxHeader // durable, but not merged into has yet
+	frozen       bool               // has must not grow until Reset; see Stop
+	since        time.Time          // when connected last changed
+	purged       gtid.Set
+	size         int64
+	connected    bool
+	source       string // the source's server_uuid
+	lastReceived time.Time
+	lastPart     time.Time // when part of a long transaction last arrived
+	long         string    // the GTID of the long transaction in transit
+	err          string
+	errno        int
+	broken       string   // the write error, until the files are repaired
+	goal         gtid.Set // the source's gtid_executed at the last connect
 }
 
-// Open opens the log, or makes a new one.
+// Open opens the log, or creates it.
 func Open(cfg Config) (*Log, error) {
-	l := &Log{cfg: cfg, dumps: map[net.Conn]bool{}, sealed: true, verified: make(chan struct{}), room: xtra.Meter{Dir: cfg.Dir}}
+	l := &Log{cfg: cfg, dumps: map[net.Conn]bool{}, sealed: true, verified: make(chan struct{}), space: xtra.Meter{Dir: cfg.Dir}}
 	l.setVerified = sync.OnceFunc(func() { close(l.verified) })
 	var err error
 	if l.cert, err = certificate(cfg.Dir, cfg.Host); err != nil {
@@ -140,8 +140,8 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Lend serves the log on a port (0 for any) until end is called.
-func (l *Log) Lend(ctx context.Context, at int) (port int, end func(), err error) {
+// Listen serves the log on a port (0 for any) until end is called.
+func (l *Log) Listen(ctx context.Context, at int) (port int, end func(), err error) {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(l.cfg.Host, fmt.Sprint(at)))
 	if err != nil {
 		return 0, nil, err
@@ -162,13 +162,13 @@ func (l *Log) Certificates() mysqlctl.Certificates {
 	return mysqlctl.Certificates{Chain: encode(l.cert)}
 }
 
-// Run receives and purges until ctx is done. A witness also serves its log; an agent uses [Log.Lend].
+// Run receives and purges until ctx is done. A witness also serves its log; an agent uses [Log.Listen].
 func (l *Log) Run(ctx context.Context) error {
 	end := func() {}
-	if l.cfg.Beside == nil {
+	if l.cfg.LocalUUID == nil {
 		var err error
-		if _, end, err = l.Lend(ctx, l.cfg.Port); err != nil {
-			return coded.Failed("the witness cannot serve its log: %w", err).WithHint("set mysql.port to one that is free")
+		if _, end, err = l.Listen(ctx, l.cfg.Port); err != nil {
+			return coded.Failed("the witness cannot serve its log: %w", err).WithHint("set mysql.port to a free port")
 		}
 	}
 	l.mu.Lock()
@@ -232,8 +232,8 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 	}
 }
 
-// stop ends the receiver. The position then includes all that it has acknowledged or still
-// can, even if the receiver is stuck on the disk and has not ended within limit.
+// stop stops the receiver. The position then includes everything that the receiver has acknowledged
+// or still can, even if it is stuck on the disk and has not exited within limit.
 func (l *Log) stop(limit time.Duration) error {
 	l.mu.Lock()
 	if l.cancel != nil {
@@ -299,7 +299,7 @@ func (l *Log) Stop() {
 		return
 	}
 	if err := l.seal(stopTimeout); err != nil {
-		l.cfg.Log.Warn("the end of the agent's log is not durable", "err", err)
+		l.cfg.Log.Warn("cannot sync the end of the agent's log", "err", err)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.sealed, l.seen.frozen = true, true
@@ -317,19 +317,19 @@ func (l *Log) Fill(r *raftfsm.Report) {
 	r.Mysqld, r.ServerUUID, r.ReadOnly, r.SuperReadOnly = raftfsm.MysqldRunning, s.uuid, true, true
 	r.Executed, r.Received, r.Purged = s.has, s.has, s.purged
 	if s.broken != "" {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFailed, Text: "the log of the witness cannot be written: " + s.broken})
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFailed, Text: "the witness log cannot be written: " + s.broken})
 	}
 	if l.full() {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFull, Text: fmt.Sprintf("the log of the witness has %d MB, and keep_log allows %d MB: a host that lacks it is away", s.size>>20, l.cfg.Limit>>20)})
+		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFull, Text: fmt.Sprintf("the witness log has grown to %d MB, over the keep_log limit of %d MB: a host that still needs it is down or behind", s.size>>20, l.cfg.Limit>>20)})
 	}
 	if l.to == nil {
 		return
 	}
 	r.Replica = &raftfsm.ReplicaReport{SourceHost: l.to.Host, SourcePort: l.to.Port, SourceUUID: s.source,
 		IORunning: s.connected, IOWanted: true, SQLRunning: true, IOError: s.err, IOErrno: s.errno,
-		Silence: time.Since(s.heard), Ack: s.connected && l.to.ack, AckWanted: l.to.ack}
-	if !s.part.IsZero() {
-		r.Replica.Progress = max(time.Since(s.part), 1)
+		Silence: time.Since(s.lastReceived), Ack: s.connected && l.to.ack, AckWanted: l.to.ack}
+	if !s.lastPart.IsZero() {
+		r.Replica.Progress = max(time.Since(s.lastPart), 1)
 	}
 }
 
@@ -351,7 +351,7 @@ func (l *Log) Stalled() bool { return l.files.stalled() }
 func (l *Log) Activity() (silence time.Duration, long string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Since(l.seen.heard), l.seen.long
+	return time.Since(l.seen.lastReceived), l.seen.long
 }
 
 // Connection returns how long the receiver has been connected or disconnected, and the last failure.
@@ -378,9 +378,9 @@ func (l *Log) Unfit() error {
 	case l.seen.broken != "":
 		return errors.New(l.seen.broken)
 	case l.seen.frozen:
-		return errors.New("its end could not be synced in time")
+		return errors.New("the last sync timed out")
 	case l.full():
-		return fmt.Errorf("it has %d MB, and keep_log allows %d MB", l.seen.size>>20, l.cfg.Limit>>20)
+		return fmt.Errorf("the log has grown to %d MB, over the keep_log limit of %d MB", l.seen.size>>20, l.cfg.Limit>>20)
 	}
 	return nil
 }

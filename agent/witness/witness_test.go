@@ -19,7 +19,7 @@ import (
 	"ha/raftfsm"
 )
 
-// rig is a witness beside real servers.
+// rig is a witness for tests with real servers.
 type rig struct {
 	t    *testing.T
 	cfg  Config
@@ -35,7 +35,7 @@ func newRig(t *testing.T) *rig { return rigIn(t, t.TempDir()) }
 func rigIn(t *testing.T, dir string) *rig {
 	r := &rig{t: t}
 	r.held.Store(&gtid.Set{})
-	free := mysqltest.Config(t, t.TempDir()) // has a port that nobody uses
+	free := mysqltest.Config(t, t.TempDir()) // for its free port
 	r.cfg = Config{Dir: dir, Marks: []string{t.TempDir()}, Host: free.Host, Port: free.Port, ServerID: func() uint32 { return 99 }, Log: mysqltest.Logger(t),
 		Held:     func() gtid.Set { return *r.held.Load() },
 		Password: func(user string) (string, bool) { return secret, user == replicaUser },
@@ -47,7 +47,7 @@ func rigIn(t *testing.T, dir string) *rig {
 	return r
 }
 
-// onlyAcker is a witness without which its source acknowledges nothing.
+// onlyAcker returns a source and a witness that is its only acker.
 func onlyAcker(t *testing.T) (*mysqltest.Node, *rig) {
 	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -101,8 +101,8 @@ func (r *rig) has(set gtid.Set) {
 	})
 }
 
-// The witness alone acknowledges; its primary dies, and a server that had not received anything
-// gets all from the witness.
+// The witness is the only acker. Its primary dies, and a server that has received nothing fetches
+// everything from the witness.
 func TestTheLastRows(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]
@@ -172,8 +172,8 @@ func TestAgentOfTheWitnessDies(t *testing.T) {
 	}
 }
 
-// While clients write without a pause the source never says that there is no more: what is durable is
-// told all the same, for a witness that is behind does not enter the ack set.
+// Under constant load the source is never idle. The witness must still report its durable position,
+// because a witness that is behind does not enter the ack set.
 func TestPositionUnderLoad(t *testing.T) {
 	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	r := newRig(t)
@@ -194,7 +194,7 @@ func TestPositionUnderLoad(t *testing.T) {
 	}
 }
 
-// Rows that another reign does not have are put aside, and not served any more.
+// Transactions that are not part of the new epoch are quarantined and no longer served.
 func TestPutAside(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]
@@ -211,7 +211,7 @@ func TestPutAside(t *testing.T) {
 	asked := 0
 	sure := func() error { asked++; return nil }
 	own := a.MustStatus().ServerUUID
-	must(t, r.log.TruncateStale(floor, own, sure)) // the same reign
+	must(t, r.log.TruncateStale(floor, own, sure)) // the same epoch
 	if has, _ := r.log.Position(); !has.Equal(all) || asked != 0 {
 		t.Fatalf("the rows of this reign were put aside: %s, %d", has, asked)
 	}
@@ -223,7 +223,7 @@ func TestPutAside(t *testing.T) {
 	if !has.Equal(floor) || asked != 1 {
 		t.Errorf("it has %s, want %s", has, floor)
 	}
-	if kept, _ := filepath.Glob(filepath.Join(r.cfg.Dir, asideDir, "1", "*")); len(kept) != 1 {
+	if kept, _ := filepath.Glob(filepath.Join(r.cfg.Dir, quarantineSubdir, "1", "*")); len(kept) != 1 {
 		t.Errorf("%v is put aside", kept)
 	}
 	r.follow(a, false)
@@ -234,7 +234,7 @@ func TestPutAside(t *testing.T) {
 	}
 }
 
-// What all hosts have is removed, and who lacks it is sent away.
+// Files that all hosts have are purged, and a replica that lacks them is refused.
 func TestPurge(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]
@@ -267,7 +267,7 @@ func TestPurge(t *testing.T) {
 	}
 }
 
-// A log that cannot be read is another log from then on.
+// An unreadable log is replaced by one with a new identity.
 func TestDamagedLog(t *testing.T) {
 	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	r := newRig(t)

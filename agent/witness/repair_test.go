@@ -16,8 +16,8 @@ import (
 	"ha/xtra"
 )
 
-// A witness whose disk is full says so all the time, and stays away from its source: attached now and then
-// it would pass for an acker, and commits would wait for it. It goes on by itself when there is room.
+// A witness with a full disk keeps reporting it and stays disconnected: if it reconnected, it would count
+// as an acker and commits would wait for it. It resumes by itself when there is free space.
 func TestFullDisk(t *testing.T) {
 	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	const size = 4 << 20

@@ -12,17 +12,17 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Drain has mysqld apply what its agent has received, too.
+// Drain has mysqld apply all received transactions, including those that only the agent has.
 func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 	pos, err := s.Mysqld.Position(ctx)
 	if err != nil {
 		return gtid.Set{}, err
 	}
-	if missing := s.beyond(pos); !missing.IsEmpty() {
-		if err := s.complete(ctx, missing); err != nil {
+	if missing := s.agentOnly(pos); !missing.IsEmpty() {
+		if err := s.fetchMissing(ctx, missing); err != nil {
 			return pos.Executed, fmt.Errorf("receive %s from the agent's own log: %w", missing, err)
 		}
-	} else if s.loan.end() { // an earlier attempt has finished meanwhile
+	} else if s.logServer.end() { // an earlier attempt has finished meanwhile
 		if _, err := s.Mysqld.SealReplica(ctx); err != nil {
 			return pos.Executed, err
 		}
@@ -30,10 +30,10 @@ func (s *Server) Drain(ctx context.Context) (gtid.Set, error) {
 	return s.Mysqld.Drain(ctx)
 }
 
-// complete has mysqld receive from the agent's log.
-func (s *Server) complete(ctx context.Context, missing gtid.Set) error {
+// fetchMissing has mysqld replicate the missing transactions from the agent's log.
+func (s *Server) fetchMissing(ctx context.Context, missing gtid.Set) error {
 	began := time.Now()
-	port, err := s.loan.begin(ctx, s.own)
+	port, err := s.logServer.begin(ctx, s.own)
 	if err != nil {
 		return err
 	}
@@ -42,30 +42,30 @@ func (s *Server) complete(ctx context.Context, missing gtid.Set) error {
 	if err := node.Fetch(ctx, s.Mysqld, src, missing); err != nil {
 		return err
 	}
-	s.loan.end()
-	s.log.Info("mysqld has received from its agent what it lacked", "transactions", missing.Count(), "took", time.Since(began).Round(time.Millisecond))
+	s.logServer.end()
+	s.log.Info("mysqld fetched missing transactions from the agent's log", "transactions", missing.Count(), "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
-// loan serves the log to the local mysqld. It outlives an order that times out, so that
+// logServer serves the log to the local mysqld. It outlives an order that times out, so that
 // the next order does not restart a large transaction from its first byte.
-type loan struct {
+type logServer struct {
 	mu   sync.Mutex
 	port int
 	stop func() // nil while the log is not served
 }
 
-func (l *loan) begin(ctx context.Context, log *witness.Log) (port int, err error) {
+func (l *logServer) begin(ctx context.Context, log *witness.Log) (port int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stop == nil {
-		l.port, l.stop, err = log.Lend(context.WithoutCancel(ctx), 0)
+		l.port, l.stop, err = log.Listen(context.WithoutCancel(ctx), 0)
 	}
 	return l.port, err
 }
 
 // end stops serving and reports whether the log was being served.
-func (l *loan) end() bool {
+func (l *logServer) end() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stop == nil {

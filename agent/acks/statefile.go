@@ -13,84 +13,85 @@ import (
 )
 
 const (
-	// writeTimeout is the timeout for writing a note without a sync.
+	// writeTimeout is the timeout for writing a state file without a sync.
 	writeTimeout = 100 * time.Millisecond
-	// syncTimeout is the timeout for writing a note with a sync.
+	// syncTimeout is the timeout for writing a state file with a sync.
 	syncTimeout = 2 * time.Second
 )
 
-// note is a fact that the next agent must know, kept as a small file beside the log. Its value
-// is in memory, and a change waits for the disk for a bounded time only: mysqld must be able
-// to take over when that disk hangs.
-type note struct {
+// stateFile is a small file in the log's directory that keeps a value across agent restarts. The value
+// is cached, and writes time out: mysqld must be able to take over when that disk hangs.
+type stateFile struct {
 	path    string
 	durable bool // the file is synced when it is written
 
 	disk sync.Mutex // held while the file is changed
 
 	mu      sync.Mutex
-	value   noteValue
+	value   stateValue
 	stored  bool // the file matches value
 	pending int  // changes that have not returned
 }
 
-type noteValue struct {
+type stateValue struct {
 	present bool
 	text    string
 }
 
-func readNote(path string, durable bool) (*note, error) {
+func readStateFile(path string, durable bool) (*stateFile, error) {
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	return &note{path: path, durable: durable, stored: true, value: noteValue{err == nil, strings.TrimSpace(string(text))}}, nil
+	return &stateFile{path: path, durable: durable, stored: true, value: stateValue{err == nil, strings.TrimSpace(string(text))}}, nil
 }
 
-func (n *note) get() noteValue {
+func (n *stateFile) get() stateValue {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.value
 }
 
-func (n *note) present() bool { return n.get().present }
+func (n *stateFile) present() bool { return n.get().present }
 
-func (n *note) text() string { return n.get().text }
+func (n *stateFile) text() string { return n.get().text }
 
-func (n *note) set(text string) error { return n.change(noteValue{true, text}) }
+func (n *stateFile) set(text string) error { return n.change(stateValue{true, text}) }
 
-func (n *note) clear() error { return n.change(noteValue{}) }
+func (n *stateFile) clear() error { return n.change(stateValue{}) }
 
-func (n *note) change(v noteValue) error {
+func (n *stateFile) change(v stateValue) error {
 	n.mu.Lock()
 	if n.value == v && (n.stored || n.pending > 0) {
 		defer n.mu.Unlock()
 		if n.stored {
 			return nil
 		}
-		return n.slow()
+		return n.timeoutError()
 	}
 	n.value, n.stored = v, false
 	n.pending++
 	n.mu.Unlock()
 	done := make(chan error, 1)
 	go func() { done <- n.store() }()
-	bound := writeTimeout
+	timeout := writeTimeout
 	if n.durable && v.present {
-		bound = syncTimeout
+		timeout = syncTimeout
 	}
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(bound):
-		return n.slow()
+	case <-time.After(timeout):
+		return n.timeoutError()
 	}
 }
 
-func (n *note) slow() error { return fmt.Errorf("write %s: the disk does not answer", n.path) }
+func (n *stateFile) timeoutError() error {
+	return fmt.Errorf("write %s: the disk is not responding", n.path)
+}
 
 // store writes the latest value.
-func (n *note) store() (err error) {
+func (n *stateFile) store() (err error) {
 	n.disk.Lock()
 	defer n.disk.Unlock()
 	v := n.get()

@@ -7,9 +7,9 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A witness that is the only acker keeps its connection for as long as the source speaks: each new one
-// would hold up commits for a second.
-func TestAloneForLong(t *testing.T) {
+// A witness that is the only acker stays connected while the source sends: each reconnect would
+// delay commits for a second.
+func TestOnlyAckerStaysConnected(t *testing.T) {
 	a, _ := onlyAcker(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	connection := a.Rows("SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'")

@@ -1,0 +1,55 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+func hasFullRaftDisk(r *raftfsm.Report) bool {
+	return raftfsm.HasProblem(r, coded.CodeRaftDisk)
+}
+
+// OtherVoter returns a live voter to hand coordination to, preferably not the primary, or "".
+func OtherVoter(s *raftfsm.State, v *raftfsm.View) (to raftfsm.NodeID) {
+	for _, n := range v.Nodes {
+		if n.ID == v.Self || !n.Voter || n.Report == nil || n.Age > s.Policy.DeadAfter {
+			continue
+		}
+		if to == "" || to == s.Primary {
+			to = n.ID
+		}
+	}
+	return to
+}
+
+// Handover gives coordination to another node.
+func (c *Coordinator) Handover(ctx context.Context, s raftfsm.State, to raftfsm.NodeID, why string) {
+	m, ok := s.Member(to)
+	if !ok {
+		return
+	}
+	hctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	c.Log.Info("handing coordination over", "to", m.Name, "why", why)
+	if err := c.Raft.TransferLeadership(hctx, string(to), m.Address); err != nil && ctx.Err() == nil {
+		c.Log.Warn("cannot hand coordination over", "to", m.Name, "err", err)
+	}
+}
+
+// resign hands coordination over because this node is leaving.
+func (c *Coordinator) resign(ctx context.Context) {
+	s, v, leading := c.Snapshot()
+	if !leading {
+		return
+	}
+	for _, n := range v.Nodes {
+		m, _ := s.Member(n.ID)
+		if n.ID != c.Self && n.Voter && !m.Leaving && n.Report != nil && n.Age <= s.Policy.DeadAfter {
+			c.Handover(ctx, s, n.ID, "this node is leaving the cluster")
+			return
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package coordinator
+
+import (
+	"context"
+
+	"ha/api"
+	"ha/coded"
+	"ha/raftfsm"
+)
+
+// Join adds a node to the cluster, or replies with the reason why it cannot.
+func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinReply {
+	s, v, leading := c.Snapshot()
+	switch {
+	case !leading:
+		return api.JoinReply{Err: "not the coordinator"}
+	case s.Cluster == "":
+		return api.JoinReply{Err: "the cluster is being bootstrapped"}
+	case req.Cluster != "" && req.Cluster != s.Cluster:
+		return api.JoinReply{Refused: true, Code: coded.CodeOtherCluster,
+			Err: "this node belongs to cluster " + req.Cluster + ", not to " + s.Cluster}
+	case max(req.Level, 1) < s.Level:
+		return api.JoinReply{Refused: true, Code: coded.CodeOldRelease,
+			Err: "the cluster uses features that this agent's release lacks: install the release that the other nodes run"}
+	}
+	ok := api.JoinReply{OK: true, Cluster: s.Cluster, AgentPassword: s.AgentPassword}
+	m := req.Member
+	m.Follower = m.Follower && s.At(raftfsm.LevelFollower)
+	m.KeepsLog = m.KeepsLog && s.At(raftfsm.LevelKeepsLog)
+	if _, known := s.Member(m.ID); req.Was && !known {
+		return refuseRemoved(m.Name)
+	}
+	if old, taken := conflictingMember(&s, m); taken {
+		if reply, gone := c.replaceMember(ctx, s, v, old); !gone {
+			return reply
+		}
+		return api.JoinReply{Err: "a dead node with the same name or address was removed; joining"} // the node retries at once
+	}
+	if old, known := s.Member(m.ID); known {
+		if m = m.WithRecorded(old); m == old {
+			return ok
+		}
+		if m.Address != old.Address {
+			if duplicate := c.FindDuplicate(ctx, old, m.Address); duplicate != "" {
+				return api.JoinReply{Refused: true, Code: coded.CodeSameID, Err: "the agent at " + duplicate + " has the same node id: one of the two has a copy of the other's data_dir"}
+			}
+		}
+	}
+	cmd := raftfsm.Command{Kind: raftfsm.CmdMember, Member: &m}
+	if req.Level < raftfsm.LevelCurrent {
+		cmd.On = s.Version // the level may be raised at this moment
+	}
+	if _, dropped, err := c.Apply(ctx, cmd); err != nil || dropped != "" && cmd.On != 0 {
+		return api.JoinReply{Err: "the join was not committed; try again"}
+	}
+	c.wake()
+	return ok
+}
+
+// conflictingMember returns another member with the joining node's name or address. Raft rejects duplicate
+// addresses, so a host that was reinstalled under another name could otherwise never join.
+func conflictingMember(s *raftfsm.State, m raftfsm.Member) (raftfsm.Member, bool) {
+	if old, taken := s.MemberByName(m.Name); taken && old.ID != m.ID {
+		return old, true
+	}
+	for _, old := range s.Members {
+		if old.Address == m.Address && old.ID != m.ID {
+			return old, true
+		}
+	}
+	return raftfsm.Member{}, false
+}
+
+// replaceMember removes a dead member whose name or address a new node uses. It refuses if the member
+// is alive.
+func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raftfsm.View, old raftfsm.Member) (api.JoinReply, bool) {
+	n := v.Node(old.ID)
+	_, acker := s.Acker(old.ID)
+	switch {
+	case c.Answers(ctx, old):
+		return api.JoinReply{Refused: true, Code: coded.CodeNameTaken,
+			Err: "a live node at " + old.Address + " is called " + old.Name}, false
+	case n.Report != nil && n.Age <= s.Policy.DeadAfter:
+		return api.JoinReply{Err: old.Name + " at " + old.Address + " was alive a moment ago"}, false
+	case v.Leading <= s.Policy.DeadAfter:
+		return api.JoinReply{Err: "not yet known whether " + old.Name + " at " + old.Address + " is alive"}, false
+	case old.ID == s.Primary || acker:
+		return api.JoinReply{Err: old.Name + " is down but is still the primary or in the ack set"}, false
+	}
+	if err := c.stillSeen(&s, &v, old); err != nil {
+		return api.JoinReply{Err: err.Error()}, false // it may still acknowledge
+	}
+	return api.JoinReply{}, c.commit(ctx, []raftfsm.Command{{Kind: raftfsm.CmdRemoveMember, Node: old.ID, On: s.Version}})
+}
+
+// refuseRemoved answers a node that does not know that it was removed.
+func refuseRemoved(name string) api.JoinReply {
+	return api.JoinReply{Refused: true, Code: coded.CodeRemoved, Err: name + " was removed from the cluster"}
+}
