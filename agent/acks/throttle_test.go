@@ -15,7 +15,7 @@ func TestThrottleWithFastApplier(t *testing.T) {
 	for i := range 200 {
 		now, executed = now.Add(200*time.Millisecond), executed+5
 		if p.observe(now, executed, uint64(i%40), true, 5*time.Second); p.delay() != 0 {
-			t.Fatalf("acknowledgements are held back by %s", p.delay())
+			t.Fatalf("acknowledgements are delayed by %s", p.delay())
 		}
 	}
 }
@@ -40,7 +40,7 @@ func TestThrottleWithLateApplier(t *testing.T) {
 		p.observe(now, l.executed, l.backlog, l.runs, 5*time.Second)
 	}
 	if p.delay() != 0 {
-		t.Errorf("acknowledgements are held back by %s", p.delay())
+		t.Errorf("acknowledgements are delayed by %s", p.delay())
 	}
 }
 
@@ -68,7 +68,7 @@ func TestPace(t *testing.T) {
 		p.observe(now, uint64(executed), 0, true, most)
 	}
 	if p.delay() != 0 {
-		t.Errorf("acknowledgements are held back by %s with nothing to apply", p.delay())
+		t.Errorf("acknowledgements are delayed by %s with nothing to apply", p.delay())
 	}
 }
 

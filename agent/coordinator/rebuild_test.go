@@ -26,16 +26,16 @@ func TestRebuildRefused(t *testing.T) {
 	}{
 		"the primary":        {all, nil, api.AskRebuild{Node: "a"}, coded.ExitRefused, coded.CodeIsPrimary, "a is the primary"},
 		"a witness":          {all, nil, api.AskRebuild{Node: "w"}, coded.ExitRefused, coded.CodeNoData, "no data"},
-		"the last acker":     {only, nil, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNeeded, "commits would wait"},
+		"the last acker":     {only, nil, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNeeded, "too few replicas would acknowledge"},
 		"from a diverged":    {all, errantRow, api.AskRebuild{Node: "b", From: "c"}, coded.ExitRefused, coded.CodeErrant, "that the primary lacks: " + uuidOf("c") + ":1"},
-		"in place, diverged": {all, errantRow, api.AskRebuild{Node: "c", Copying: raftfsm.Copying{InPlace: true}}, coded.ExitRefused, coded.CodeErrant, "lost if they are removed first"},
+		"in place, diverged": {all, errantRow, api.AskRebuild{Node: "c", Copying: raftfsm.Copying{InPlace: true}}, coded.ExitRefused, coded.CodeErrant, "an in-place rebuild would lose them"},
 		"the only good copy": {only, func(r map[raftfsm.NodeID]*raftfsm.Report) { r["b"].Replica.AckWanted = false },
 			api.AskRebuild{Node: "b", Copying: raftfsm.Copying{InPlace: true}}, coded.ExitRefused, coded.CodeNeeded, "b"},
 		"no space": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
 			for _, one := range r {
 				one.DataSize, one.DiskFree = big, big/2
 			}
-		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNoSpace, "make room, or have its old data removed first"},
+		}, api.AskRebuild{Node: "b"}, coded.ExitRefused, coded.CodeNoSpace, "free some disk space, or rebuild in place"},
 		"a full disk": {all, func(r map[raftfsm.NodeID]*raftfsm.Report) {
 			r["a"].DataSize, r["c"].DataSize, r["b"].DiskFree = big, big, 1
 		},

@@ -18,17 +18,17 @@ func TestFits(t *testing.T) {
 	}{
 		"same":               {XtraBackup, pxb80, "8.0.35", ""},
 		"older server":       {XtraBackup, pxb80, "8.0.30-log", ""},
-		"newer 8.0":          {XtraBackup, pxb80, "8.0.36", "is of MySQL 8.0.35, and the server is 8.0.36"},
+		"newer 8.0":          {XtraBackup, pxb80, "8.0.36", "was built for MySQL 8.0.35, but the server is 8.0.36"},
 		"8.4 is one format":  {XtraBackup, pxb84, "8.4.6", ""},
-		"another release":    {XtraBackup, pxb84, "9.7.4-2", "is of MySQL 8.4.0, and the server is 9.7.4-2"},
+		"another release":    {XtraBackup, pxb84, "9.7.4-2", "was built for MySQL 8.4.0, but the server is 9.7.4-2"},
 		"MariaDB":            {XtraBackup, pxb84, "10.11.19-MariaDB", "copies MySQL, and the server is MariaDB"},
 		"MariaDB same":       {MariaDBBackup, mdb, "10.11.19-MariaDB-0+deb12u1-log", ""},
-		"MariaDB release":    {MariaDBBackup, mdb, "11.8.3-MariaDB", "and the server is 11.8.3"},
+		"MariaDB release":    {MariaDBBackup, mdb, "11.8.3-MariaDB", "but the server is 11.8.3"},
 		"MySQL":              {MariaDBBackup, mdb, "9.7.4", "copies MariaDB, and the server is MySQL 9.7.4"},
-		"another tool":       {MariaDBBackup, pxb80, "10.11.19-MariaDB", "it is not known"},
-		"says nothing":       {XtraBackup, "", "8.0.35", "it is not known"},
-		"unknown server":     {XtraBackup, pxb80, "", "it is not known"},
-		"two digits, not 10": {MariaDBBackup, mdb, "10.1.48-MariaDB", "and the server is 10.1.48"},
+		"another tool":       {MariaDBBackup, pxb80, "10.11.19-MariaDB", "cannot determine"},
+		"says nothing":       {XtraBackup, "", "8.0.35", "cannot determine"},
+		"unknown server":     {XtraBackup, pxb80, "", "cannot determine"},
+		"two digits, not 10": {MariaDBBackup, mdb, "10.1.48-MariaDB", "but the server is 10.1.48"},
 	} {
 		got := c.e.fits(c.tool, c.server)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {

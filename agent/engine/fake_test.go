@@ -117,7 +117,7 @@ func TestWhatToolsDoWrong(t *testing.T) {
 		"prepare-fails":  {"9.7.4", "corrupt page"},
 		"silent-prepare": {"9.7.4", "exited without reporting success"},
 		"no-position":    {"9.7.4", "no xtrabackup_binlog_info"},
-		"other-server":   {"8.4.0", "n1 cannot give a copy: xtrabackup is of MySQL 9.7.4"},
+		"other-server":   {"8.4.0", "n1 cannot be a donor: xtrabackup was built for MySQL 9.7.4"},
 		"half-prepared":  {"9.7.4", "full-backuped, not full-prepared"},
 	} {
 		t.Run(how, func(t *testing.T) {
@@ -295,7 +295,7 @@ func TestDonorIsBusy(t *testing.T) {
 		return true
 	})
 	d.Busy = func() string { return "it is being rebuilt" }
-	refused("n1 cannot give a copy now: it is being rebuilt")
+	refused("n1 cannot be a donor now: it is being rebuilt")
 	if _, err := (Engine{Name: "tar"}).Fetch(t.Context(), client, addr, two, 0, nil); err == nil || !strings.Contains(err.Error(), `no engine "tar"`) {
 		t.Errorf("%v", err)
 	}
