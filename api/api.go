@@ -140,7 +140,7 @@ type Self struct {
 	Node   raftfsm.NodeID `json:"node"`
 	Name   string         `json:"name"`
 	Leader raftfsm.NodeID `json:"leader"` // as its Raft sees it; empty: none
-	// State is its copy of the replicated state, without passwords.
+	// State is the agent's copy of the replicated state, without passwords.
 	State  raftfsm.State   `json:"state"`
 	Report *raftfsm.Report `json:"report"`
 	Raft   []RaftServer    `json:"raft"`

@@ -47,8 +47,8 @@ func closedPort(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// deafPort accepts connections but never responds, like a frozen agent.
-func deafPort(t *testing.T) string {
+// unresponsivePort accepts connections but never responds, like a frozen agent.
+func unresponsivePort(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -68,7 +68,7 @@ func TestClientGet(t *testing.T) {
 	refuses := agentAt(t, "one", func(w http.ResponseWriter, _ *http.Request) {
 		api.WriteError(w, coded.Refused("HA-ERRANT", "n2 is errant").WithHint("rebuild it"))
 	})
-	closed, deaf := closedPort(t), deafPort(t)
+	closed, deaf := closedPort(t), unresponsivePort(t)
 	for _, tt := range []struct {
 		name  string
 		addrs []string

@@ -28,7 +28,7 @@ type MysqldDone struct {
 	// Code and Hint belong to Failed: its HA- code, and what to do.
 	Code string `json:"code,omitempty"`
 	Hint string `json:"hint,omitempty"`
-	// Started means that a start has succeeded, although it may still wait for the node's duties.
+	// Started is true once mysqld has started, even if it does not replicate or acknowledge yet.
 	Started bool `json:"started,omitempty"`
 	// Warnings lists risks that did not prevent the action.
 	Warnings []string `json:"warnings,omitempty"`

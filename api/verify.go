@@ -89,7 +89,7 @@ type DataNote struct {
 	Sum         *compare.Sum      `json:"sum,omitempty"`
 	// Version is the mysqld version. Agents that do not support ShowAll omit it.
 	Version string `json:"version,omitempty"`
-	// Missing is true if the table or one of its columns does not exist.
+	// Missing is the error message if the table or one of its columns does not exist.
 	Missing string       `json:"missing,omitempty"`
 	Error   *coded.Error `json:"error,omitempty"`
 }

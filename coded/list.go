@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// mostNamed is how many items a message lists.
-const mostNamed = 5
+// maxListed is how many items a message lists.
+const maxListed = 5
 
 // List joins the first few items for a message, and counts the rest.
 func List[T fmt.Stringer](all []T) string {
 	var names []string
-	for _, item := range all[:min(len(all), mostNamed)] {
+	for _, item := range all[:min(len(all), maxListed)] {
 		names = append(names, item.String())
 	}
 	if more := len(all) - len(names); more > 0 {

@@ -16,7 +16,7 @@ import (
 
 // An agent exits with 0 when asked to stop, and with 1 if its port is in use.
 func TestAgentStops(t *testing.T) {
-	dir := quiet(t)
+	dir := isolateEnv(t)
 	argv := func(name string) []string {
 		return []string{"ha", "agent", "--witness", "--name", name, "--listen", "127.0.49.1",
 			"--data-dir", filepath.Join(dir, name), "--runtime-dir", filepath.Join(dir, name)}
@@ -41,7 +41,7 @@ func TestAgentStops(t *testing.T) {
 		}
 	}
 	var talk bytes.Buffer
-	taken, stop := context.WithTimeout(t.Context(), 20*time.Second) // it would run for ever if the port were free
+	taken, stop := context.WithTimeout(t.Context(), 20*time.Second) // the agent would keep running if the port were free
 	defer stop()
 	if code := run(taken, argv("w2"), &talk, &talk); code != coded.ExitFailed || !strings.Contains(talk.String(), "in use") {
 		t.Errorf("port taken: exit code %d: %s", code, talk.String())

@@ -11,9 +11,9 @@ import (
 	"ha/config"
 )
 
-// arrange moves flags before arguments, because urfave/cli treats everything after the first
+// reorderArgs moves flags before arguments, because urfave/cli treats everything after the first
 // argument as an argument. For an unknown command or flag, the error suggests the closest match.
-func arrange(app *cli.App, argv []string) ([]string, error) {
+func reorderArgs(app *cli.App, argv []string) ([]string, error) {
 	if len(argv) == 0 {
 		return nil, errors.New("no program name")
 	}
@@ -35,7 +35,7 @@ func arrange(app *cli.App, argv []string) ([]string, error) {
 		}
 		if word == "help" {
 			// `ha help status` is `ha status --help`.
-			return arrange(app, append(append(out, rest[1:]...), "--help"))
+			return reorderArgs(app, append(append(out, rest[1:]...), "--help"))
 		}
 		if strings.HasPrefix(word, "-") {
 			return nil, coded.Usage("%s: the flag %s must come after the command", strings.Join(path, " "), word).

@@ -11,15 +11,15 @@ import (
 	"ha/coded"
 )
 
-// leaves lists every command that has an action, with its path.
-func leaves(commands []*cli.Command, path ...string) map[string]*cli.Command {
+// leafCommands lists every command that has an action, with its path.
+func leafCommands(commands []*cli.Command, path ...string) map[string]*cli.Command {
 	out := map[string]*cli.Command{}
 	for _, c := range commands {
 		p := append(slices.Clone(path), c.Name)
 		if len(c.Subcommands) == 0 {
 			out[strings.Join(p, " ")] = c
 		}
-		for name, leaf := range leaves(c.Subcommands, p...) {
+		for name, leaf := range leafCommands(c.Subcommands, p...) {
 			out[name] = leaf
 		}
 	}
@@ -29,7 +29,7 @@ func leaves(commands []*cli.Command, path ...string) map[string]*cli.Command {
 // Each flag of each command means the same before and after the arguments, and
 // with = or a blank.
 func TestFlagsInAnyPosition(t *testing.T) {
-	for path, leaf := range leaves(newApp(io.Discard, io.Discard).Commands) {
+	for path, leaf := range leafCommands(newApp(io.Discard, io.Discard).Commands) {
 		for _, f := range leaf.Flags {
 			t.Run(path+" --"+f.Names()[0], func(t *testing.T) {
 				name, value := "--"+f.Names()[0], ""
@@ -66,14 +66,14 @@ func checkSeen(t *testing.T, argv []string, path, flag string) {
 	t.Helper()
 	app := newApp(io.Discard, io.Discard)
 	ran := false
-	leaves(app.Commands)[path].Action = func(c *cli.Context) error {
+	leafCommands(app.Commands)[path].Action = func(c *cli.Context) error {
 		ran = true
 		if !c.IsSet(flag) || !slices.Equal(c.Args().Slice(), []string{"A", "B"}) {
 			t.Errorf("%v: flag set %v, arguments %v", argv, c.IsSet(flag), c.Args().Slice())
 		}
 		return nil
 	}
-	arranged, err := arrange(app, argv)
+	arranged, err := reorderArgs(app, argv)
 	if err == nil {
 		err = app.RunContext(t.Context(), arranged)
 	}
@@ -101,7 +101,7 @@ func TestArrange(t *testing.T) {
 		{"ha status --adr x", "", "unknown flag --adr"},
 		{"ha status --addr", "", "needs a value"},
 	} {
-		got, err := arrange(newApp(io.Discard, io.Discard), strings.Fields(tt.in))
+		got, err := reorderArgs(newApp(io.Discard, io.Discard), strings.Fields(tt.in))
 		switch {
 		case tt.err == "" && (err != nil || strings.Join(got, " ") != tt.out):
 			t.Errorf("%s: %q %v, want %q", tt.in, strings.Join(got, " "), err, tt.out)
@@ -113,7 +113,7 @@ func TestArrange(t *testing.T) {
 
 func TestJoinKeepsCommas(t *testing.T) {
 	app := newApp(io.Discard, io.Discard)
-	leaves(app.Commands)["agent"].Action = func(c *cli.Context) error {
+	leafCommands(app.Commands)["agent"].Action = func(c *cli.Context) error {
 		if got := c.StringSlice("join"); !slices.Equal(got, []string{"a", "b,c"}) {
 			t.Errorf("%q", got)
 		}

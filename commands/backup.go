@@ -99,18 +99,18 @@ func takeBackup(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	talk := newProgress(c.App.ErrWriter)
-	defer talk.done()
-	talk.line(fmt.Sprintf("backup of %s: %s", donor.Name, why))
+	prog := newProgress(c.App.ErrWriter)
+	defer prog.done()
+	prog.line(fmt.Sprintf("backup of %s: %s", donor.Name, why))
 	left, err := backup.Leftovers(dir)
 	if err != nil {
 		return coded.Failed("list %s: %w", dir, err)
 	}
 	for _, name := range left {
-		talk.line(fmt.Sprintf("%s is left over from an interrupted backup: remove it with ha backup delete", filepath.Join(dir, name)))
+		prog.line(fmt.Sprintf("%s is left over from an interrupted backup: remove it with ha backup delete", filepath.Join(dir, name)))
 	}
-	m, err := backup.Fetch(c.Context, stream, donor.Address, dir, api.BackupRequest{Throttle: rate, WithoutRows: c.Bool("without-rows")}, meter(talk))
-	talk.done()
+	m, err := backup.Fetch(c.Context, stream, donor.Address, dir, api.BackupRequest{Throttle: rate, WithoutRows: c.Bool("without-rows")}, meter(prog))
+	prog.done()
 	if err != nil {
 		return err
 	}
@@ -118,18 +118,18 @@ func takeBackup(c *cli.Context) error {
 		return printJSON(c.App.Writer, m)
 	}
 	if len(m.Without) > 0 {
-		talk.line("these tables were backed up without their rows: " + backup.NamesOf(m.Without))
+		prog.line("these tables were backed up without their rows: " + backup.NamesOf(m.Without))
 	}
-	printKeys(talk, m.Keys, m.Donor)
+	printKeys(prog, m.Keys, m.Donor)
 	_, err = fmt.Fprintf(c.App.Writer, "%s\n%s in %d files from %s (MySQL %s), %.1f s, GTID set %s\n", filepath.Join(dir, m.Name),
 		size.Text(m.Bytes), len(m.Files), m.Donor, m.MySQL, m.Ended.Sub(m.Began).Seconds(), m.Executed)
 	return err
 }
 
 // printKeys prints the keys needed to restore an encrypted backup.
-func printKeys(talk *progress, keys []string, donor string) {
+func printKeys(prog *progress, keys []string, donor string) {
 	if len(keys) > 0 {
-		talk.line("the backup has encrypted data. A restore needs these keys from the keyring of " + donor + ", which is not in the backup: " + strings.Join(keys, ", "))
+		prog.line("the backup has encrypted data. A restore needs these keys from the keyring of " + donor + ", which is not in the backup: " + strings.Join(keys, ", "))
 	}
 }
 
@@ -144,22 +144,22 @@ func backupTo(c *cli.Context) (string, error) {
 
 // meter prints backup progress: continuously on a terminal, otherwise at the start of
 // each phase and about every ten seconds.
-func meter(talk *progress) func(backup.Progress) {
+func meter(prog *progress) func(backup.Progress) {
 	phase := ""
-	var began, told time.Time
+	var began, printedAt time.Time
 	return func(p backup.Progress) {
 		now := time.Now()
 		if p.Phase != phase {
-			phase, began, told = p.Phase, now, time.Time{}
+			phase, began, printedAt = p.Phase, now, time.Time{}
 		}
 		every := 10 * time.Second
-		if talk.terminal {
+		if prog.terminal {
 			every = 200 * time.Millisecond
 		}
-		if now.Sub(told) < every {
+		if now.Sub(printedAt) < every {
 			return
 		}
-		told = now
+		printedAt = now
 		text := p.Phase
 		switch {
 		case p.Phase == backup.PhaseReplay:
@@ -172,7 +172,7 @@ func meter(talk *progress) func(backup.Progress) {
 				text += fmt.Sprintf(", %s/s, %.0f s left", size.Text(int64(rate)), left)
 			}
 		}
-		talk.update(text)
+		prog.update(text)
 	}
 }
 
@@ -218,13 +218,13 @@ func verifyBackup(c *cli.Context) error {
 	if err := arguments(c, "DIR/NAME"); err != nil {
 		return err
 	}
-	talk := newProgress(c.App.ErrWriter)
-	m, err := backup.Verify(c.Context, c.Args().First(), meter(talk))
-	talk.done()
+	prog := newProgress(c.App.ErrWriter)
+	m, err := backup.Verify(c.Context, c.Args().First(), meter(prog))
+	prog.done()
 	if err != nil {
 		return err
 	}
-	printKeys(talk, m.Keys, m.Donor)
+	printKeys(prog, m.Keys, m.Donor)
 	_, err = fmt.Fprintf(c.App.Writer, "%s is whole: %s in %d files\n", c.Args().First(), size.Text(m.Bytes), len(m.Files))
 	return err
 }

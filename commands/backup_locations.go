@@ -73,8 +73,8 @@ type scheduled struct {
 	backup.Window
 	Backups []backup.Entry `json:"backups"`
 
-	logs bool
-	cut  bool // loads with sql_log_bin=0 have shortened the restorable range
+	logs      bool
+	shortened bool // loads with sql_log_bin=0 have shortened the restorable range
 }
 
 // listScheduled lists the backups in the configured locations, with the restorable time range.
@@ -90,7 +90,7 @@ func listScheduled(c *cli.Context) error {
 	storeAt(&cfg, c.Args().First())
 	places, err := backupLocations(c.Context, &cfg)
 	if len(places) == 0 && err == nil {
-		return coded.Usage("ha backup list: DIR is missing, and no configuration has backup.to").WithHint("Usage: ha backup list [DIR] [flags]")
+		return coded.Usage("ha backup list: DIR is missing, and the configuration has no backup.to").WithHint("Usage: ha backup list [DIR] [flags]")
 	}
 	all := []scheduled{}
 	for _, p := range places {
@@ -112,7 +112,7 @@ func listScheduled(c *cli.Context) error {
 		if err := printBackups(c, s.Backups); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.App.Writer, "\n%s\n", s.reach())
+		fmt.Fprintf(c.App.Writer, "\n%s\n", s.restorableText())
 	}
 	return err
 }
@@ -136,21 +136,21 @@ func (p backupLocation) scheduled(ctx context.Context) (scheduled, error) {
 		s.Window, loads = s.Extended(r), append(loads, more...)
 	}
 	left := s.Without(loads, all)
-	s.Window, s.cut = left, left.String() != s.Window.String()
+	s.Window, s.shortened = left, left.String() != s.Window.String()
 	return s, nil
 }
 
-// reach describes the restorable time range.
-func (s scheduled) reach() string {
+// restorableText describes the restorable time range.
+func (s scheduled) restorableText() string {
 	text := s.Window.String() + " can be restored: ha restore --until TIME"
 	switch {
 	case !s.logs:
 		text = "only the backups themselves can be restored: there is no archive of binary logs"
 	case s.From.IsZero():
-		text = "only the backups themselves can be restored: the archive has no later transactions that follow on them"
+		text = "only the backups themselves can be restored: the archive has no transactions that continue from them"
 	}
-	if s.cut {
-		text += "\nmoments between a load without the binary log (sql_log_bin=0) and the next backup are left out"
+	if s.shortened {
+		text += "\nthe time between a load without binary logging (sql_log_bin=0) and the next backup cannot be restored"
 	}
 	var last *backup.Entry
 	for i, b := range s.Backups {
@@ -164,16 +164,16 @@ func (s scheduled) reach() string {
 	return text
 }
 
-// choice is a suitable backup with its binary logs.
-type choice struct {
+// backupChoice is a suitable backup with its binary logs.
+type backupChoice struct {
 	backupLocation
 	backup.Stored
 	logs archive.Logs // nil if no logs are replayed
 }
 
-// whatToRestore interprets the command line. Unless it names a backup directory, found lists
+// planRestore interprets the command line. Unless it names a backup directory, found lists
 // the suitable backups, best first.
-func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []choice, err error) {
+func planRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []backupChoice, err error) {
 	r = backup.Restore{Backup: c.Args().First(), Logs: c.String("binlogs"), Log: slog.New(slog.DiscardHandler)}
 	name := path.Base(r.Backup)
 	stored := strings.HasPrefix(r.Backup, s3.Scheme) && storeAt(cfg, s3.Scheme+path.Dir(strings.TrimPrefix(r.Backup, s3.Scheme)))
@@ -205,12 +205,12 @@ func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found 
 	}
 	replay := c.IsSet("until") || r.Logs != "" || !stored && (!cfg.OnlyJoins() || c.Bool("rescue"))
 	for _, p := range places {
-		some, failed := p.fitting(c.Context, replay, r.Until)
+		some, failed := p.suitableBackups(c.Context, replay, r.Until)
 		err = cmp.Or(err, failed)
 		found = append(found, some...)
 	}
 	if stored {
-		found = slices.DeleteFunc(found, func(f choice) bool { return f.Name != name })
+		found = slices.DeleteFunc(found, func(f backupChoice) bool { return f.Name != name })
 	}
 	if len(found) == 0 {
 		return r, nil, cmp.Or(err, error(coded.Refused(coded.CodeNoBackup, "%s is not a complete backup, or cannot be restored to the requested point", r.Backup)))
@@ -218,8 +218,8 @@ func whatToRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found 
 	return r, found, nil
 }
 
-// fitting returns the location's backups from which the requested point can be restored.
-func (p backupLocation) fitting(ctx context.Context, replay bool, until backup.Until) (found []choice, err error) {
+// suitableBackups returns the location's backups from which the requested point can be restored.
+func (p backupLocation) suitableBackups(ctx context.Context, replay bool, until backup.Until) (found []backupChoice, err error) {
 	logs := p.logs
 	switch {
 	case len(logs) == 0 && (!until.Time.IsZero() || !until.GTID.IsEmpty()):
@@ -231,7 +231,7 @@ func (p backupLocation) fitting(ctx context.Context, replay bool, until backup.U
 		some, failed := backup.FindIn(ctx, p, l, until)
 		err = cmp.Or(err, failed)
 		for _, k := range some {
-			found = append(found, choice{p, k, l})
+			found = append(found, backupChoice{p, k, l})
 		}
 	}
 	return found, err
@@ -239,22 +239,22 @@ func (p backupLocation) fitting(ctx context.Context, replay bool, until backup.U
 
 // restoreFirst restores the first of found, or the backup that r names. If clock skew made
 // a backup look older than it is, the next one is tried.
-func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []choice, talk *progress) (m backup.Restored, err error) {
+func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []backupChoice, prog *progress) (m backup.Restored, err error) {
 	if len(found) == 0 {
-		return backup.RestoreNode(c.Context, cfg, *r, meter(talk))
+		return backup.RestoreNode(c.Context, cfg, *r, meter(prog))
 	}
 	for _, f := range found {
-		f.into(r)
-		talk.line("restoring " + f.Where)
-		if m, err = backup.RestoreNode(c.Context, cfg, *r, meter(talk)); coded.Word(err) != coded.CodeTooLate {
+		f.applyTo(r)
+		prog.line("restoring " + f.Where)
+		if m, err = backup.RestoreNode(c.Context, cfg, *r, meter(prog)); coded.Word(err) != coded.CodeTooLate {
 			break
 		}
 	}
 	return m, err
 }
 
-// into sets r to restore this backup.
-func (f choice) into(r *backup.Restore) {
+// applyTo sets r to restore this backup.
+func (f backupChoice) applyTo(r *backup.Restore) {
 	r.Backup, r.Logs, r.From, r.Archive = f.Where, "", nil, nil
 	if f.store != nil {
 		r.From = f.store.Source(f.Name)

@@ -26,9 +26,9 @@ func clientOf(c *cli.Context) (*api.Client, error) {
 	return cluster.Client()
 }
 
-// askAgents calls do with a context limited by --timeout, an API client and the output format.
+// withClient calls do with a context limited by --timeout, an API client and the output format.
 // text is the name of the command's default format; the alternative is json.
-func askAgents(c *cli.Context, text string, do func(ctx context.Context, client *api.Client, format string) error) error {
+func withClient(c *cli.Context, text string, do func(ctx context.Context, client *api.Client, format string) error) error {
 	format, err := output(c, text, "json")
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func isTerminalInput(r io.Reader) bool {
 
 // show fetches a document from any agent and prints it.
 func show[T any](c *cli.Context, path string, doc *T, table func() string) error {
-	return askAgents(c, "table", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
 		if _, err := client.Get(ctx, path, doc); err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func statusOf(c *cli.Context) (locate.Cluster, api.Status, error) {
 	if err != nil {
 		return cluster, api.Status{}, err
 	}
-	st, err := askStatus(c.Context, client, c.Duration("timeout"))
+	st, err := fetchStatus(c.Context, client, c.Duration("timeout"))
 	return cluster, st, err
 }
 

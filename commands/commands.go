@@ -33,7 +33,7 @@ func Main() int {
 func run(ctx context.Context, argv []string, stdout, stderr io.Writer) int {
 	stdout, stderr = &screen{to: stdout}, &screen{to: stderr}
 	app := newApp(stdout, stderr)
-	arranged, err := arrange(app, argv)
+	arranged, err := reorderArgs(app, argv)
 	if err == nil {
 		err = app.RunContext(ctx, arranged)
 	}

@@ -57,7 +57,7 @@ func printWords(c *cli.Context) error {
 	}
 	var b strings.Builder
 	for _, w := range candidates(c.App, typed, &cluster{ctx: c.Context}) {
-		fmt.Fprintf(&b, "%s\t%s\n", w.text, firstLine(w.means))
+		fmt.Fprintf(&b, "%s\t%s\n", w.text, firstLine(w.description))
 	}
 	_, _ = io.WriteString(c.App.Writer, b.String())
 	return nil

@@ -23,20 +23,20 @@ type cluster struct {
 }
 
 // nodes returns the current members, or nil if no agent answers.
-func (c *cluster) nodes() []word {
+func (c *cluster) nodes() []candidate {
 	if strings.HasPrefix(c.line.path, "ha sandbox ") {
-		return within(c.ctx, func(context.Context) (out []word) {
+		return withCompletionTimeout(c.ctx, func(context.Context) (out []candidate) {
 			s, err := sandbox.Find(c.line.flags["dir"], c.line.flags["addr"])
 			if err != nil {
 				return nil
 			}
 			for _, n := range s.Nodes {
-				out = append(out, word{n.Name, n.Agent})
+				out = append(out, candidate{n.Name, n.Agent})
 			}
 			return out
 		})
 	}
-	return within(c.ctx, func(ctx context.Context) (out []word) {
+	return withCompletionTimeout(c.ctx, func(ctx context.Context) (out []candidate) {
 		var self api.Self // the agent's local state, available without a coordinator
 		if !c.get(ctx, api.PathSelf, &self) {
 			return nil
@@ -49,22 +49,22 @@ func (c *cluster) nodes() []word {
 			case m.Witness:
 				role = "witness"
 			}
-			out = append(out, word{m.Name, role})
+			out = append(out, candidate{m.Name, role})
 		}
-		slices.SortFunc(out, func(a, b word) int { return cmp.Compare(a.text, b.text) })
+		slices.SortFunc(out, func(a, b candidate) int { return cmp.Compare(a.text, b.text) })
 		return out
 	})
 }
 
 // settings returns the settings of the cluster's policy.
-func (c *cluster) settings() []word {
-	return within(c.ctx, func(ctx context.Context) (out []word) {
+func (c *cluster) settings() []candidate {
+	return withCompletionTimeout(c.ctx, func(ctx context.Context) (out []candidate) {
 		var p api.Policy
 		if !c.get(ctx, api.PathPolicy, &p) {
 			return nil
 		}
 		for _, s := range p.Settings {
-			out = append(out, word{s.Name + "=", "is " + s.Value})
+			out = append(out, candidate{s.Name + "=", "is " + s.Value})
 		}
 		return out
 	})
@@ -83,11 +83,11 @@ func (c *cluster) get(ctx context.Context, path string, doc any) bool {
 	return err == nil
 }
 
-// within calls ask with a timeout that holds even if DNS or a disk hangs.
-func within(ctx context.Context, ask func(context.Context) []word) []word {
+// withCompletionTimeout calls ask with a timeout that holds even if DNS or a disk hangs.
+func withCompletionTimeout(ctx context.Context, ask func(context.Context) []candidate) []candidate {
 	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
-	answer := make(chan []word, 1)
+	answer := make(chan []candidate, 1)
 	go func() { answer <- ask(ctx) }()
 	select {
 	case words := <-answer:

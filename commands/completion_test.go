@@ -14,8 +14,8 @@ import (
 	"ha/api"
 )
 
-// asked returns the completion candidates for the last word of a line.
-func asked(t *testing.T, typed ...string) []string {
+// completions returns the completion candidates for the last word of a line.
+func completions(t *testing.T, typed ...string) []string {
 	t.Helper()
 	var out, talk bytes.Buffer
 	code := run(t.Context(), append([]string{"ha", "completion", "words", "--", "ha"}, typed...), &out, &talk)
@@ -31,7 +31,7 @@ func asked(t *testing.T, typed ...string) []string {
 }
 
 func TestCompletionWords(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	for _, tt := range []struct{ typed, has, not string }{
 		{"", "status switchover sandbox completion", "man removable words --help"},
 		{"help ", "status", ""},
@@ -51,7 +51,7 @@ func TestCompletionWords(t *testing.T) {
 		{"status --timeout ", "", "--watch"},
 		{"frobnicate ", "", "status"},
 	} {
-		words := strings.Join(asked(t, strings.Split(tt.typed, " ")...), " ")
+		words := strings.Join(completions(t, strings.Split(tt.typed, " ")...), " ")
 		for w := range strings.FieldsSeq(tt.has) {
 			if !strings.Contains(" "+words+" ", " "+w+" ") {
 				t.Errorf("%q: no %s in %s", tt.typed, w, words)
@@ -67,7 +67,7 @@ func TestCompletionWords(t *testing.T) {
 
 // Node names come from the cluster that the command line refers to.
 func TestCompletionAsksTheCluster(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	addr := serve(t, "", func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case api.PathSelf:
@@ -77,17 +77,17 @@ func TestCompletionAsksTheCluster(t *testing.T) {
 		}
 	})
 	for _, typed := range []string{"switchover --addr " + addr + " --to ", "mysqld stop --addr " + addr + " ", "remove --addr=" + addr + " d"} {
-		if words := asked(t, strings.Split(typed, " ")...); strings.Join(words, " ") != "db1 db2" {
+		if words := completions(t, strings.Split(typed, " ")...); strings.Join(words, " ") != "db1 db2" {
 			t.Errorf("%s: %q", typed, words)
 		}
 	}
-	if words := asked(t, "config", "set", "--addr", addr, "x=1", ""); strings.Join(words, " ") != "acks=" {
+	if words := completions(t, "config", "set", "--addr", addr, "x=1", ""); strings.Join(words, " ") != "acks=" {
 		t.Errorf("settings: %q", words)
 	}
 
 	mute := serve(t, "", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	began := time.Now()
-	if words := asked(t, "remove", "--addr", mute, ""); len(words) > 0 || time.Since(began) > 2*completionTimeout {
+	if words := completions(t, "remove", "--addr", mute, ""); len(words) > 0 || time.Since(began) > 2*completionTimeout {
 		t.Errorf("a cluster that does not answer: %q after %s", words, time.Since(began))
 	}
 }
@@ -105,7 +105,7 @@ func TestCompletionInBash(t *testing.T) {
 	if err != nil {
 		t.Skip("no bash here")
 	}
-	dir := quiet(t)
+	dir := isolateEnv(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

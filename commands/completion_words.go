@@ -11,13 +11,13 @@ import (
 	"ha/coded/codes"
 )
 
-// word is a completion candidate with its description.
-type word struct{ text, means string }
+// candidate is a completion candidate with its description.
+type candidate struct{ text, description string }
 
 // Markers that make the shell complete paths itself.
 var (
-	files       = []word{{text: ":files"}}
-	directories = []word{{text: ":directories"}}
+	files       = []candidate{{text: ":files"}}
+	directories = []candidate{{text: ":directories"}}
 )
 
 // line is the part of the command line typed so far.
@@ -30,7 +30,7 @@ type line struct {
 
 // candidates returns the candidates for the last word of typed. The values that flags and
 // arguments accept are derived from the placeholders in their help.
-func candidates(app *cli.App, typed []string, live *cluster) []word {
+func candidates(app *cli.App, typed []string, live *cluster) []candidate {
 	current, typed := typed[len(typed)-1], typed[1:len(typed)-1]
 	if len(typed) > 0 && typed[0] == "help" {
 		typed = typed[1:]
@@ -55,7 +55,7 @@ func candidates(app *cli.App, typed []string, live *cluster) []word {
 		if f == nil {
 			return nil
 		}
-		var out []word
+		var out []candidate
 		for _, w := range valuesOf(f, live) {
 			if !strings.HasPrefix(w.text, ":") {
 				w.text = name + "=" + w.text
@@ -116,26 +116,26 @@ func takesValue(f cli.Flag) bool {
 }
 
 // flagWords returns the flags that are unused so far or may be repeated.
-func flagWords(command *cli.Command, l line) []word {
-	var out []word
+func flagWords(command *cli.Command, l line) []candidate {
+	var out []candidate
 	for _, f := range command.Flags {
 		name := f.Names()[0]
 		_, there := l.flags[name]
 		_, repeats := f.(*cli.StringSliceFlag)
 		if doc, ok := f.(cli.DocGenerationFlag); ok && (!there || repeats) {
-			out = append(out, word{"--" + name, doc.GetUsage()})
+			out = append(out, candidate{"--" + name, doc.GetUsage()})
 		}
 	}
-	return append(out, word{"--help", "show help"})
+	return append(out, candidate{"--help", "show help"})
 }
 
 // argumentWords returns the subcommands, or the candidates for the next argument in ArgsUsage.
 // wanted reports whether an argument is expected, even if there are no candidates.
-func argumentWords(command *cli.Command, live *cluster) (out []word, wanted bool) {
+func argumentWords(command *cli.Command, live *cluster) (out []candidate, wanted bool) {
 	if live.line.args == 0 {
 		for _, c := range command.Subcommands {
 			if !c.Hidden {
-				out = append(out, word{c.Name, c.Usage})
+				out = append(out, candidate{c.Name, c.Usage})
 			}
 		}
 		if len(out) > 0 {
@@ -154,12 +154,12 @@ func argumentWords(command *cli.Command, live *cluster) (out []word, wanted bool
 }
 
 // valuesOf returns the values that a flag accepts.
-func valuesOf(f cli.Flag, live *cluster) []word {
+func valuesOf(f cli.Flag, live *cluster) []candidate {
 	doc, ok := f.(cli.DocGenerationFlag)
 	if !ok {
 		return nil
 	}
-	var out []word
+	var out []candidate
 	if _, rest, quoted := strings.Cut(doc.GetUsage(), "`"); quoted {
 		placeholder, _, _ := strings.Cut(rest, "`")
 		out = placeholderWords(placeholder, live)
@@ -170,20 +170,20 @@ func valuesOf(f cli.Flag, live *cluster) []word {
 	}
 	switch f.Names()[0] {
 	case "from":
-		out = append(out, word{backup.Best, "let ha choose"})
+		out = append(out, candidate{backup.Best, "let ha choose"})
 	case "log-level":
 		values = []string{"debug", "info", "warn", "error"}
 	case "engine":
 		values = api.Engines()
 	}
 	for _, v := range values {
-		out = append(out, word{text: v})
+		out = append(out, candidate{text: v})
 	}
 	return out
 }
 
 // placeholderWords returns the candidates for a help placeholder such as NODE.
-func placeholderWords(name string, live *cluster) []word {
+func placeholderWords(name string, live *cluster) []candidate {
 	switch name {
 	case "NODE":
 		return live.nodes()
@@ -199,18 +199,18 @@ func placeholderWords(name string, live *cluster) []word {
 	if !strings.Contains(name, "|") || strings.ToLower(name) != name {
 		return nil
 	}
-	var out []word
+	var out []candidate
 	for w := range strings.SplitSeq(name, "|") {
-		out = append(out, word{text: w})
+		out = append(out, candidate{text: w})
 	}
 	return out
 }
 
-func codeWords() []word {
-	var out []word
+func codeWords() []candidate {
+	var out []candidate
 	for _, g := range codes.Groups {
 		for _, c := range g.Codes {
-			out = append(out, word{c.Word, c.Means})
+			out = append(out, candidate{c.Word, c.Means})
 		}
 	}
 	return out

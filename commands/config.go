@@ -26,7 +26,7 @@ func configCommand() *cli.Command {
 				Usage: "show all settings and their defaults",
 				Description: "With --node, shows the options that the node's mysqld is started with, and which options\n" +
 					"in its my.cnf ha overrides and why.",
-				Flags: append(askFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
+				Flags: append(timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
 				Action: func(c *cli.Context) error {
 					if err := noArguments(c); err != nil {
 						return err
@@ -42,7 +42,7 @@ func configCommand() *cli.Command {
 				Usage:       "change settings atomically",
 				ArgsUsage:   "NAME=VALUE...",
 				Description: "Prints what has changed.",
-				Flags:       askFlags(locate.DefaultTimeout, outputFlag("text", "json")),
+				Flags:       timeoutFlags(locate.DefaultTimeout, outputFlag("text", "json")),
 				Action: func(c *cli.Context) error {
 					if c.NArg() == 0 {
 						return arguments(c, "NAME=VALUE...")
@@ -61,7 +61,7 @@ func configCommand() *cli.Command {
 }
 
 func setPolicy(c *cli.Context, set []string, text func(api.Policy) string) error {
-	return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
 		var p api.Policy
 		if err := client.Post(ctx, api.PathPolicy, api.SetPolicy{Set: set}, &p); err != nil {
 			return err
@@ -92,7 +92,7 @@ func showPolicy(c *cli.Context) error {
 
 // showStarted shows how a node's mysqld is started.
 func showStarted(c *cli.Context, name string) error {
-	return askAgents(c, "table", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
 		n, own, err := mysqldNode(ctx, client, "ha config show", name)
 		if err != nil {
 			return err

@@ -28,7 +28,7 @@ func configImportCommand() *cli.Command {
 		ArgsUsage: "FILE",
 		Description: "Run it on the host that the xenon.json belongs to. Prints the agent's configuration file and\n" +
 			"how each key was converted. Nothing else changes without --apply. See docs/start/xenon.md.",
-		Flags: askFlags(locate.DefaultTimeout,
+		Flags: timeoutFlags(locate.DefaultTimeout,
 			&cli.StringFlag{Name: "output", Usage: "write the configuration to `FILE`"},
 			&cli.BoolFlag{Name: "force", Usage: "overwrite existing files"},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, on all hosts but the first; may be repeated"},
@@ -61,25 +61,25 @@ func importConfig(c *cli.Context) error {
 	if err := writeImport(c, in); err != nil {
 		return err
 	}
-	talk := c.App.Writer
+	report := c.App.Writer
 	for _, path := range []string{to, c.String("login")} {
 		if path != "" {
 			fmt.Fprintf(c.App.ErrWriter, "wrote %s\n", path)
 		}
 	}
 	if to == "" { // stdout carries the configuration file
-		if _, err := io.WriteString(talk, in.Config); err != nil {
+		if _, err := io.WriteString(report, in.Config); err != nil {
 			return err
 		}
-		talk = c.App.ErrWriter
+		report = c.App.ErrWriter
 	}
-	if _, err := io.WriteString(talk, renderImport(in, cmp.Or(to, "FILE"), c.Bool("apply"))); err != nil {
+	if _, err := io.WriteString(report, renderImport(in, cmp.Or(to, "FILE"), c.Bool("apply"))); err != nil {
 		return err
 	}
 	if !c.Bool("apply") || len(in.Policy) == 0 {
 		return nil
 	}
-	if err := applyPolicy(c, talk, in.Policy); err != nil {
+	if err := applyPolicy(c, report, in.Policy); err != nil {
 		return fmt.Errorf("the policy was not changed (run `ha config set %s`): %w", strings.Join(in.Policy, " "), err)
 	}
 	return nil
@@ -130,7 +130,7 @@ func writeImport(c *cli.Context, in xenon.Import) error {
 	}
 	for _, f := range files {
 		if _, err := os.Lstat(f.path); f.path != "" && err == nil && !c.Bool("force") {
-			return coded.Errorf(coded.ExitRefused, "%s exists already", f.path).WithHint("Name another file, or replace it with --force.")
+			return coded.Errorf(coded.ExitRefused, "%s already exists", f.path).WithHint("Name another file, or replace it with --force.")
 		}
 	}
 	for _, f := range files {
@@ -186,7 +186,7 @@ func renderImport(in xenon.Import, to string, applied bool) string {
 	return b.String()
 }
 
-func applyPolicy(c *cli.Context, talk io.Writer, set []string) error {
+func applyPolicy(c *cli.Context, report io.Writer, set []string) error {
 	client, err := clientOf(c)
 	if err != nil {
 		return err
@@ -197,6 +197,6 @@ func applyPolicy(c *cli.Context, talk io.Writer, set []string) error {
 	if err := client.Post(ctx, api.PathPolicy, api.SetPolicy{Set: set}, &p); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(talk, "\nThe policy of the cluster:\n%s", changes(p))
+	_, err = fmt.Fprintf(report, "\nThe policy of the cluster:\n%s", changes(p))
 	return err
 }

@@ -34,7 +34,7 @@ func xenonFile(t *testing.T, dir, start string) string {
 
 func TestImportWritesFiles(t *testing.T) {
 	for start, mode := range map[string]os.FileMode{"/opt/tell up": 0o644, "mysql -psesame -e 'DO 1'": 0o600} {
-		dir := quiet(t)
+		dir := isolateEnv(t)
 		from, to, login := xenonFile(t, dir, start), filepath.Join(dir, "ha.toml"), filepath.Join(dir, "login.cnf")
 		var out bytes.Buffer
 		if code := run(t.Context(), []string{"ha", "config", "import", from, "--output", to, "--login", login}, &out, &out); code != 0 {
@@ -60,7 +60,7 @@ func TestImportWritesFiles(t *testing.T) {
 
 // With --force, two paths to the same file would overwrite the configuration.
 func TestImportOneFileTwice(t *testing.T) {
-	dir := quiet(t)
+	dir := isolateEnv(t)
 	to := filepath.Join(dir, "ha.toml")
 	var out bytes.Buffer
 	code := run(t.Context(), []string{"ha", "config", "import", xenonFile(t, dir, "nop"), "--force", "--output", to, "--login", dir + "/./ha.toml"}, &out, &out)
@@ -70,7 +70,7 @@ func TestImportOneFileTwice(t *testing.T) {
 }
 
 func TestImportAppliesPolicy(t *testing.T) {
-	dir := quiet(t)
+	dir := isolateEnv(t)
 	var asked api.SetPolicy
 	addr := serve(t, "", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != api.PathPolicy || r.Method != http.MethodPost || json.NewDecoder(r.Body).Decode(&asked) != nil {

@@ -47,9 +47,9 @@ func TestToConnect(t *testing.T) {
 		{"a follower is the last choice", followers, "", true, "n2", 0},
 		{"a node", st, "n2", false, "n2", 0},
 		{"no such node", st, "n9", false, "", coded.ExitUsage},
-		{"nobody takes writes", statusFile(t, "no_primary"), "", false, "", coded.ExitNoPrimary},
-		{"the last primary is down, and nobody can decide", statusFile(t, "no_quorum"), "", false, "", coded.ExitNoPrimary},
-		{"nobody replicates", api.Status{}, "", true, "", coded.ExitFailed},
+		{"no writable server", statusFile(t, "no_primary"), "", false, "", coded.ExitNoPrimary},
+		{"the last primary is down, and there is no quorum", statusFile(t, "no_quorum"), "", false, "", coded.ExitNoPrimary},
+		{"no replica", api.Status{}, "", true, "", coded.ExitFailed},
 		{"an outside source", api.Status{Follows: &api.Follows{Address: "db9:3306"}}, "", false, "", coded.ExitNoPrimary},
 	} {
 		n, err := toConnect(tt.st, tt.node, tt.replica)
@@ -75,12 +75,12 @@ func TestClientArgs(t *testing.T) {
 
 // The socket is used if the agent's configuration names it and a server listens on it.
 func TestSocketOf(t *testing.T) {
-	dir := quiet(t)
+	dir := isolateEnv(t)
 	socket := filepath.Join(dir, "m.sock")
 	own := []config.Config{{Advertise: "10.0.0.1:8801", MySQL: config.MySQL{Socket: socket}}}
 	here := api.NodeStatus{Address: "10.0.0.1:8801"}
 	if got := socketOf(own, here); got != "" {
-		t.Errorf("nobody listens at %s", got)
+		t.Errorf("nothing listens at %s", got)
 	}
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -96,7 +96,7 @@ func TestSocketOf(t *testing.T) {
 }
 
 func TestMysqlClient(t *testing.T) {
-	dir := quiet(t)
+	dir := isolateEnv(t)
 	if _, err := mysqlClient(nil); coded.ExitCode(err) != coded.ExitFailed {
 		t.Errorf("there is none: %v", err)
 	}
@@ -115,7 +115,7 @@ func TestMysqlClient(t *testing.T) {
 }
 
 func TestConnectRefuses(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	var out, talk bytes.Buffer
 	code := run(t.Context(), []string{"ha", "connect", "--addr", serveFile(t, "../testdata/status/no_primary.json"), "--", "-e", "SELECT 1"}, &out, &talk)
 	if code != coded.ExitNoPrimary || !strings.Contains(talk.String(), "no server accepts writes now") {

@@ -28,7 +28,7 @@ func cutoverCommand() *cli.Command {
 			"of the nodes becomes the primary. If anything fails before that, the source is made\n" +
 			"writable again. See docs/start/migrate.md.\n" +
 			"Exit codes: 0 done, 1 not done, 3 refused, 4 outcome unknown, 5 timed out, 9 busy.",
-		Flags: askFlags(cutoverTime,
+		Flags: timeoutFlags(cutoverTime,
 			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` on the source that can read all data and SET PERSIST super_read_only"},
 			passwordFlag(),
 			&cli.BoolFlag{Name: "skip-verify", Usage: "do not compare the data with the source first"},
@@ -67,7 +67,7 @@ func cutOver(c *cli.Context) error {
 	ask := api.AskCutover{ID: rand.Text(), User: c.String("user"), SkipVerify: c.Bool("skip-verify"), Discard: c.StringSlice("discard"),
 		Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: operatorName()}
 	if ask.Off && ask.Back {
-		return coded.Usage("ha cutover: --source-is-off and --back exclude each other").WithHint("--back needs a running source.")
+		return coded.Usage("ha cutover: --source-is-off and --back cannot be used together").WithHint("--back needs a running source.")
 	}
 	if ask.Timeout <= 0 {
 		return coded.Usage("--wait: %s is not a positive duration", ask.Timeout).WithHint("Give how long writes may be blocked, like 5s.")
@@ -76,7 +76,7 @@ func cutOver(c *cli.Context) error {
 	if ask.Password, err = sourcePassword(c); err != nil {
 		return err
 	}
-	return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
 		var st api.Status
 		if _, err := client.Get(ctx, api.PathStatus, &st); err != nil {
 			return err
@@ -86,15 +86,15 @@ func cutOver(c *cli.Context) error {
 		case st.Follows != nil:
 			name = st.Follows.Receiver
 		case !ask.Back:
-			return coded.Refused(coded.CodeNoReplica, "ha cutover: this cluster follows no other server").WithHint("`ha status` shows its state. To change its primary: ha switchover")
+			return coded.Refused(coded.CodeNoReplica, "ha cutover: this cluster does not replicate from an external source").WithHint("`ha status` shows its state. To change its primary: ha switchover")
 		}
 		i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
 		if i < 0 {
 			return coded.Busy("ha cutover: there is no primary now, and no node replicates from the source").WithHint("`ha status` shows why")
 		}
 		own := &api.Client{HTTP: client.HTTP, Addrs: []string{st.Nodes[i].Address}}
-		talk := newProgress(c.App.ErrWriter)
-		defer talk.done()
+		prog := newProgress(c.App.ErrWriter)
+		defer prog.done()
 		var done api.Cutover
 		for deadline, _ := ctx.Deadline(); !done.Done; {
 			if done.Preparing {
@@ -108,10 +108,10 @@ func cutOver(c *cli.Context) error {
 				return err
 			}
 			if !done.Done {
-				talk.update(done.Doing)
+				prog.update(done.Doing)
 			}
 		}
-		talk.done()
+		prog.done()
 		if format == "json" {
 			return printJSON(c.App.Writer, done)
 		}

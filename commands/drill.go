@@ -35,7 +35,7 @@ func drillCommand() *cli.Command {
 			"switch back does not succeed in time, the new primary keeps the role.\n" +
 			"Exit codes: 0 switched back, 1 not done, 3 refused, 5 timed out, 9 busy, or blocked by a\n" +
 			"session.",
-		Flags: askFlags(drillTimeout, outputFlag("text", "json"),
+		Flags: timeoutFlags(drillTimeout, outputFlag("text", "json"),
 			&cli.StringFlag{Name: "to", Usage: "`NODE` (name or id) that temporarily becomes the primary; default: the best candidate"},
 			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with the [client] account for the test client"},
 			&cli.StringFlag{Name: "database", Usage: "`NAME` of the database that the test client writes to; default: the one in --login"},
@@ -48,16 +48,16 @@ func drillCommand() *cli.Command {
 // drill is the state of a running drill.
 type drill struct {
 	client *api.Client
-	talk   *progress
+	prog   *progress
 	writer *writer.Writer // nil without --login
 
-	Done    bool       `json:"done"`    // the original primary has the role again
-	Primary string     `json:"primary"` // the current primary; empty if unknown
-	Changes []drillLeg `json:"changes"`
+	Done    bool              `json:"done"`    // the original primary has the role again
+	Primary string            `json:"primary"` // the current primary; empty if unknown
+	Changes []drillSwitchover `json:"changes"`
 }
 
-// drillLeg is one of the drill's switchovers.
-type drillLeg struct {
+// drillSwitchover is one of the drill's switchovers.
+type drillSwitchover struct {
 	From string `json:"from"`
 	To   string `json:"to"`
 	// OutageMS is how long writes were blocked, or 0 if the agents did not report it.
@@ -79,14 +79,14 @@ func runDrill(c *cli.Context) error {
 		return err
 	}
 	if !c.Bool("yes") && !c.Bool("dry-run") && !isTerminalInput(c.App.Reader) {
-		return coded.Usage("ha drill: it needs --yes when there is no terminal").WithHint("`ha drill --dry-run` shows what it would do.")
+		return coded.Usage("ha drill: --yes is required when there is no terminal").WithHint("`ha drill --dry-run` shows what it would do.")
 	}
 	client, err := clientOf(c)
 	if err != nil {
 		return err
 	}
-	d := &drill{client: client, talk: newProgress(c.App.ErrWriter), Changes: []drillLeg{}}
-	defer d.talk.done()
+	d := &drill{client: client, prog: newProgress(c.App.ErrWriter), Changes: []drillSwitchover{}}
+	defer d.prog.done()
 	plan, st, err := d.plan(c.Context, c.String("to"))
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func runDrill(c *cli.Context) error {
 	if c.Bool("dry-run") {
 		return answerDrillPlan(c, plan, format)
 	}
-	if err := agreeToDrill(c, plan); err != nil {
+	if err := confirmDrill(c, plan); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
@@ -107,7 +107,7 @@ func runDrill(c *cli.Context) error {
 	err = d.run(ctx, plan.Primary, plan.Name)
 	if d.writer != nil {
 		if left := d.writer.Close(); left != nil {
-			d.talk.line("ha: " + left.Error())
+			d.prog.line("ha: " + left.Error())
 		}
 	}
 	return d.answer(c, format, plan.Primary, err)
@@ -142,11 +142,11 @@ func serversOf(st api.Status) []string {
 
 // plan checks that the cluster is healthy and selects the temporary primary.
 func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, error) {
-	st, err := askStatus(ctx, d.client, pollTimeout)
+	st, err := fetchStatus(ctx, d.client, pollTimeout)
 	if err != nil {
 		return api.Begun{}, st, err
 	}
-	if err := fitForDrill(st); err != nil {
+	if err := checkDrillSafe(st); err != nil {
 		return api.Begun{}, st, err
 	}
 	var self api.Self
@@ -169,8 +169,8 @@ func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, err
 	return plan, st, err
 }
 
-// fitForDrill returns an error if a drill could leave the cluster in a worse state.
-func fitForDrill(st api.Status) error {
+// checkDrillSafe returns an error if a drill could leave the cluster in a worse state.
+func checkDrillSafe(st api.Status) error {
 	refuse := func(code, format string, args ...any) error {
 		return coded.Refused(code, "ha drill: "+format, args...).WithHint("`ha status` shows what to do.")
 	}
@@ -211,7 +211,7 @@ func answerDrillPlan(c *cli.Context, plan api.Begun, format string) error {
 	return err
 }
 
-func agreeToDrill(c *cli.Context, plan api.Begun) error {
+func confirmDrill(c *cli.Context, plan api.Begun) error {
 	w := c.App.ErrWriter
 	fmt.Fprint(w, drillText(plan))
 	if c.Bool("yes") {
@@ -248,7 +248,7 @@ func (d *drill) run(ctx context.Context, from, to string) error {
 			return err
 		}
 		last = err
-		d.talk.update("not yet: " + err.Error())
+		d.prog.update("not yet: " + err.Error())
 		_ = wait.For(ctx, drillPause)
 	}
 }
@@ -256,7 +256,7 @@ func (d *drill) run(ctx context.Context, from, to string) error {
 // awaitFit waits until the original primary can take the role back.
 func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 	for {
-		st, err := askStatus(ctx, d.client, pollTimeout)
+		st, err := fetchStatus(ctx, d.client, pollTimeout)
 		why := st.Doing
 		switch {
 		case ctx.Err() != nil:
@@ -270,7 +270,7 @@ func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 		case len(st.Issues) > 0:
 			why = st.Issues[0].Text
 		}
-		d.talk.update("waiting until the role can go back to " + from + status.Colon(why))
+		d.prog.update("waiting until the role can go back to " + from + status.Colon(why))
 		if err := wait.For(ctx, 4*pollInterval); err != nil {
 			return err
 		}
@@ -310,8 +310,8 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	out, err := o.await(ctx, d.client, begun, d.talk)
-	d.talk.done()
+	out, err := o.await(ctx, d.client, begun, d.prog)
+	d.prog.done()
 	switch {
 	case err != nil:
 		return o.stillRunning(fmt.Errorf("the switchover to %s did not finish in time: %w", to, err))
@@ -320,7 +320,7 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 		e.Word = out.Code
 		return e.WithHint("%s", out.Next)
 	}
-	d.Changes = append(d.Changes, drillLeg{From: from, To: to, OutageMS: out.Outage().Milliseconds(), ClientMS: d.measured(ctx, to)})
+	d.Changes = append(d.Changes, drillSwitchover{From: from, To: to, OutageMS: out.Outage().Milliseconds(), ClientMS: d.measured(ctx, to)})
 	return nil
 }
 
@@ -334,7 +334,7 @@ func (d *drill) measured(ctx context.Context, primary string) int64 {
 	defer cancel()
 	waited, err := d.writer.LongestGap(ctx)
 	if err != nil {
-		d.talk.line("ha: the client cannot write to " + primary)
+		d.prog.line("ha: the client cannot write to " + primary)
 		return 0
 	}
 	return waited.Milliseconds()
@@ -342,8 +342,8 @@ func (d *drill) measured(ctx context.Context, primary string) int64 {
 
 // answer prints the measurements and the current primary, also after a failure.
 func (d *drill) answer(c *cli.Context, format, before string, failed error) error {
-	d.talk.done()
-	st, err := askStatus(context.WithoutCancel(c.Context), d.client, pollTimeout)
+	d.prog.done()
+	st, err := fetchStatus(context.WithoutCancel(c.Context), d.client, pollTimeout)
 	if err == nil {
 		d.Primary = st.Primary
 	}
@@ -360,7 +360,7 @@ func (d *drill) answer(c *cli.Context, format, before string, failed error) erro
 	case failed == nil && d.Primary == before:
 		return nil
 	case failed == nil:
-		failed = coded.Failed("ha drill: the role is not back")
+		failed = coded.Failed("ha drill: the original primary did not get its role back")
 	case !errors.As(failed, &own):
 		failed = coded.Timeout("ha drill: not done after %s: %w", c.Duration("timeout"), failed)
 	}

@@ -12,19 +12,19 @@ import (
 	"ha/coded"
 )
 
-// practised serves a fake cluster that performs requested switchovers.
-type practised struct {
+// fakeDrillCluster serves a fake cluster that performs requested switchovers.
+type fakeDrillCluster struct {
 	*testing.T
 	mu      sync.Mutex
 	st      api.Status
-	refuse  map[string]int // how often a node does not get the role
-	instead string         // who is the primary once the first change is done
-	early   string         // who is it once the drill was planned
-	misses  int            // how often the way back ends where it began
+	refuse  map[string]int // number of switchovers that fail, by target
+	instead string         // the primary after the first switchover
+	early   string         // the primary after the drill was planned
+	misses  int            // number of switches back that leave the primary unchanged
 	asked   []string
 }
 
-func (p *practised) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *fakeDrillCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch r.URL.Path {
@@ -78,7 +78,7 @@ func TestDrill(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		args   string
-		change func(p *practised)
+		change func(p *fakeDrillCluster)
 		code   int
 		asked  string
 		texts  []string
@@ -87,24 +87,24 @@ func TestDrill(t *testing.T) {
 		{"to a node", "--yes --to n3", nil, 0, "n3 n1", []string{"n1 to n3: "}},
 		{"as a document", "--yes -o json", nil, 0, "n2 n1", []string{`"done": true`, `"outage_ms": 143`, `"primary": "n1"`}},
 		{"only looked at", "--dry-run", nil, 0, "", []string{" 2. two\n", "Nothing was changed."}},
-		{"nobody can be asked", "", nil, coded.ExitUsage, "", []string{"needs --yes"}},
-		{"not well", "--yes", func(p *practised) { p.st = statusFile(p.T, "degraded") }, coded.ExitRefused, "", []string{"the cluster is not healthy"}},
-		{"paused", "--yes", func(p *practised) {
+		{"no terminal", "", nil, coded.ExitUsage, "", []string{"--yes is required"}},
+		{"unhealthy", "--yes", func(p *fakeDrillCluster) { p.st = statusFile(p.T, "degraded") }, coded.ExitRefused, "", []string{"the cluster is not healthy"}},
+		{"paused", "--yes", func(p *fakeDrillCluster) {
 			p.st.Issues = []api.Issue{{Code: "HA-PAUSED", Severity: api.Info, Text: "automatic failover is paused"}}
 		}, coded.ExitRefused, "", []string{"[HA-PAUSED]", "no node would take over"}},
-		{"nobody can take over", "--yes", func(p *practised) { p.refuse["n2"] = 1 }, coded.ExitRefused, "", []string{"[HA-BEHIND]"}},
-		{"the way back is refused at first", "--yes", func(p *practised) { p.refuse["n1"] = 1 }, 0, "n2 n1", append([]string{"not yet: n1 lacks 4000 transactions"}, both...)},
-		{"the way back is refused", "--yes --timeout 2s", func(p *practised) { p.refuse["n1"] = 1000 }, coded.ExitTimeout, "n2",
+		{"no node can take over", "--yes", func(p *fakeDrillCluster) { p.refuse["n2"] = 1 }, coded.ExitRefused, "", []string{"[HA-BEHIND]"}},
+		{"the way back is refused at first", "--yes", func(p *fakeDrillCluster) { p.refuse["n1"] = 1 }, 0, "n2 n1", append([]string{"not yet: n1 lacks 4000 transactions"}, both...)},
+		{"the way back is refused", "--yes --timeout 2s", func(p *fakeDrillCluster) { p.refuse["n1"] = 1000 }, coded.ExitTimeout, "n2",
 			[]string{"n1 lacks 4000 transactions", "n2 is the primary, and not n1 as before", "`ha switchover --to n1` moves the role back"}},
-		{"a third one took over", "--yes", func(p *practised) { p.instead = "n3" }, coded.ExitFailed, "n2", []string{"n3 became the primary meanwhile [HA-OTHER-PRIMARY]", "n3 is the primary, and not n1"}},
-		{"another one took over before it began", "--yes", func(p *practised) { p.early = "n3" }, coded.ExitFailed, "", []string{"n3 became the primary meanwhile [HA-OTHER-PRIMARY]"}},
-		{"the way back does not succeed at first", "--yes", func(p *practised) { p.misses = 1 }, 0, "n2 n1 n1", append([]string{"not yet: n2 is the primary of epoch 5"}, both...)},
+		{"a third one took over", "--yes", func(p *fakeDrillCluster) { p.instead = "n3" }, coded.ExitFailed, "n2", []string{"n3 became the primary meanwhile [HA-OTHER-PRIMARY]", "n3 is the primary, and not n1"}},
+		{"another one took over before it began", "--yes", func(p *fakeDrillCluster) { p.early = "n3" }, coded.ExitFailed, "", []string{"n3 became the primary meanwhile [HA-OTHER-PRIMARY]"}},
+		{"the way back does not succeed at first", "--yes", func(p *fakeDrillCluster) { p.misses = 1 }, 0, "n2 n1 n1", append([]string{"not yet: n2 is the primary of epoch 5"}, both...)},
 		{"a database without an account", "--yes --database x", nil, coded.ExitUsage, "", []string{"--database requires --login"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			quiet(t)
+			isolateEnv(t)
 			now := 0.0
-			p := &practised{T: t, st: statusFile(t, "ok"), refuse: map[string]int{}}
+			p := &fakeDrillCluster{T: t, st: statusFile(t, "ok"), refuse: map[string]int{}}
 			for i := range p.st.Nodes {
 				p.st.Nodes[i].TakeoverSeconds = &now
 			}

@@ -25,7 +25,7 @@ func eventsCommand() *cli.Command {
 		Description: "Every node keeps the last 300 events. --since takes a duration (90m, 2h, 3d) or a time\n" +
 			"(14:30, 2026-01-31, \"2026-01-31 14:30\", 2026-01-31T14:30:00Z). With --follow, -o json\n" +
 			"prints one event per line, until Ctrl-C (exit code 130).",
-		Flags: askFlags(locate.DefaultTimeout, outputFlag("table", "json"),
+		Flags: timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json"),
 			&cli.IntFlag{Name: "number", Aliases: []string{"n"}, Usage: "`NUMBER` of events to show; --since alone shows all", Value: 20},
 			&cli.StringFlag{Name: "since", Usage: "show only events since `TIME`"},
 			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing events as they happen"}),
@@ -40,7 +40,7 @@ func eventsCommand() *cli.Command {
 			if c.Bool("follow") {
 				return followEvents(c, w)
 			}
-			return askAgents(c, "table", func(ctx context.Context, client *api.Client, format string) error {
+			return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
 				e, _, err := w.first(ctx, client)
 				switch {
 				case err != nil:

@@ -23,7 +23,7 @@ type eventFollower struct {
 	client  *api.Client
 	timeout time.Duration
 	out     io.Writer
-	talk    io.Writer
+	errOut  io.Writer
 	json    bool
 
 	seen   uint64 // index of the last event that was printed
@@ -40,7 +40,7 @@ func followEvents(c *cli.Context, w wantedEvents) error {
 	if err != nil {
 		return err
 	}
-	f := &eventFollower{client: client, timeout: c.Duration("timeout"), out: c.App.Writer, talk: c.App.ErrWriter, json: format == "json"}
+	f := &eventFollower{client: client, timeout: c.Duration("timeout"), out: c.App.Writer, errOut: c.App.ErrWriter, json: format == "json"}
 	ctx, cancel := context.WithTimeout(c.Context, f.timeout)
 	e, newest, err := w.first(ctx, client)
 	cancel()
@@ -72,7 +72,7 @@ func followEvents(c *cli.Context, w wantedEvents) error {
 
 // learn adds all members to the client's addresses, in case the first agent goes away.
 func (f *eventFollower) learn(ctx context.Context) {
-	st, err := askStatus(ctx, f.client, f.timeout)
+	st, err := fetchStatus(ctx, f.client, f.timeout)
 	if err != nil {
 		return // continue with the known addresses
 	}
@@ -97,7 +97,7 @@ func (f *eventFollower) next(ctx context.Context) (api.Events, error) {
 		return e, err
 	case !f.lost && !errors.Is(context.Cause(ctx), context.Canceled):
 		f.lost = true
-		fmt.Fprintln(f.talk, "ha: no agent answers; retrying")
+		fmt.Fprintln(f.errOut, "ha: no agent answers; retrying")
 	}
 	return api.Events{}, nil
 }
@@ -105,7 +105,7 @@ func (f *eventFollower) next(ctx context.Context) (api.Events, error) {
 func (f *eventFollower) print(ctx context.Context, e api.Events) error {
 	if e.Source != "" && (f.lost || e.Source != f.source) {
 		if f.source != "" {
-			fmt.Fprintf(f.talk, "ha: now reading events from %s\n", e.Source)
+			fmt.Fprintf(f.errOut, "ha: now reading events from %s\n", e.Source)
 		}
 		f.lost, f.source = false, e.Source
 		f.learn(ctx)

@@ -32,7 +32,7 @@ func eventsDocument(t *testing.T, n int) api.Events {
 }
 
 func TestEventsSince(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	addr := serve(t, "", func(w http.ResponseWriter, r *http.Request) {
 		e := eventsDocument(t, 30)
 		if n, err := strconv.Atoi(r.URL.Query().Get("n")); err == nil && n < 30 {
@@ -69,7 +69,7 @@ func TestSinceTime(t *testing.T) {
 	}
 }
 
-// until cancels when a text was written.
+// until cancels a context once a given text has been written.
 type until struct {
 	written strings.Builder
 	text    string
@@ -90,7 +90,7 @@ func (u *until) Write(p []byte) (int, error) {
 func TestEventsFollow(t *testing.T) {
 	for _, format := range []string{"table", "json"} {
 		t.Run(format, func(t *testing.T) {
-			quiet(t)
+			isolateEnv(t)
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			var asked atomic.Int32
@@ -100,7 +100,7 @@ func TestEventsFollow(t *testing.T) {
 					api.WriteJSON(w, api.Status{Nodes: []api.NodeStatus{{Address: others}}})
 					return
 				}
-				e := eventsDocument(t, min(5, 2+int(asked.Add(1))/2)) // as an agent that does not know after=
+				e := eventsDocument(t, min(5, 2+int(asked.Add(1))/2)) // like an older agent that ignores after=
 				e.Source = source
 				api.WriteJSON(w, e)
 			}

@@ -21,7 +21,7 @@ func explainCommand() *cli.Command {
 		Description: "Shows which node detected the failure, which nodes had to answer, which was chosen and why,\n" +
 			"and how long writes were blocked. Then shows whether each node could take over now.\n" +
 			"--epoch explains an earlier change; `ha events` lists the epochs.",
-		Flags: askFlags(locate.DefaultTimeout, outputFlag("text", "json"),
+		Flags: timeoutFlags(locate.DefaultTimeout, outputFlag("text", "json"),
 			&cli.IntFlag{Name: "epoch", DefaultText: "the current epoch, with a forecast", Usage: "explain only how `EPOCH` began"}),
 		Action: func(c *cli.Context) error {
 			if err := noArguments(c); err != nil {
@@ -31,22 +31,22 @@ func explainCommand() *cli.Command {
 			if c.IsSet("epoch") && epoch < 1 {
 				return coded.Usage("--epoch: epochs start at 1").WithHint("`ha events` shows them.")
 			}
-			return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
-				told, err := explained(ctx, client, uint64(epoch))
+			return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+				explanation, err := fetchExplanation(ctx, client, uint64(epoch))
 				switch {
 				case err != nil:
 					return err
 				case format == "json":
-					return printJSON(c.App.Writer, told)
+					return printJSON(c.App.Writer, explanation)
 				}
-				_, err = io.WriteString(c.App.Writer, renderExplanation(told))
+				_, err = io.WriteString(c.App.Writer, renderExplanation(explanation))
 				return err
 			})
 		},
 	}
 }
 
-func explained(ctx context.Context, client *api.Client, epoch uint64) (explain.Explanation, error) {
+func fetchExplanation(ctx context.Context, client *api.Client, epoch uint64) (explain.Explanation, error) {
 	var st api.Status
 	if _, err := client.Get(ctx, api.PathStatus, &st); err != nil {
 		return explain.Explanation{}, err

@@ -16,7 +16,7 @@ import (
 )
 
 // Golden files: ../testdata/explain/NAME.json is rendered as NAME.txt.
-func TestRenderStory(t *testing.T) {
+func TestRenderExplanation(t *testing.T) {
 	zone := time.Local
 	time.Local = time.UTC
 	defer func() { time.Local = zone }()
@@ -46,7 +46,7 @@ func TestRenderStory(t *testing.T) {
 
 // The state is read from the coordinator, whichever agent was named.
 func TestExplainAsksTheCoordinator(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	self := func(events string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			var s api.Self

@@ -20,10 +20,10 @@ import (
 	"ha/wire"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate the golden files")
 
-// quiet isolates the test from the host's directories and environment.
-func quiet(t *testing.T) string {
+// isolateEnv isolates the test from the host's directories and environment.
+func isolateEnv(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	for k, v := range map[string]string{
@@ -36,7 +36,7 @@ func quiet(t *testing.T) string {
 }
 
 // Golden sessions: each file in ../testdata/cli holds lines "$ ha ..." with what is
-// printed, stderr lines marked with "! ", and the exit code. -rewrite renews them.
+// printed, stderr lines marked with "! ", and the exit code. -rewrite regenerates them.
 func TestSessions(t *testing.T) {
 	files, err := filepath.Glob("../testdata/cli/*.txt")
 	if err != nil || len(files) == 0 {
@@ -44,7 +44,7 @@ func TestSessions(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			dir := quiet(t)
+			dir := isolateEnv(t)
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -106,7 +106,7 @@ func TestRenderStatus(t *testing.T) {
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".json"), func(t *testing.T) {
 			var out, talk bytes.Buffer
-			quiet(t)
+			isolateEnv(t)
 			want := statusCode(t, file)
 			for _, format := range []string{"table", "wide"} {
 				code := run(t.Context(), []string{"ha", "status", "--addr", serveFile(t, file), "-o", format}, &out, &talk)
@@ -163,7 +163,7 @@ func serve(t *testing.T, secret string, h http.HandlerFunc) string {
 }
 
 func TestStatusJSON(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	var out, talk bytes.Buffer
 	if code := run(t.Context(), []string{"ha", "status", "-o", "json", "--addr", serveFile(t, "../testdata/status/ok.json")}, &out, &talk); code != 0 {
 		t.Fatalf("exit code %d: %s", code, talk.String())
@@ -177,7 +177,7 @@ func TestStatusJSON(t *testing.T) {
 }
 
 func TestStatusOfAnotherCluster(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	addr := serve(t, "0123456789abcdef", func(http.ResponseWriter, *http.Request) {})
 	var out, talk bytes.Buffer
 	code := run(t.Context(), []string{"ha", "status", "--addr", addr}, &out, &talk)
@@ -187,7 +187,7 @@ func TestStatusOfAnotherCluster(t *testing.T) {
 }
 
 func TestInterrupted(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	addr := serve(t, "", func(_ http.ResponseWriter, r *http.Request) {
 		cancel()
@@ -223,7 +223,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// The table of nodes fits a terminal of 80 columns, with addresses as they are.
+// The node table fits in 80 columns with typical addresses.
 func TestStatusFits80Columns(t *testing.T) {
 	text, err := os.ReadFile("../testdata/status/behind.json")
 	if err != nil {

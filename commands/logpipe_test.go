@@ -18,18 +18,18 @@ import (
 func TestLogPipe(t *testing.T) {
 	r, w := io.Pipe()
 	log, flush := newLogger(w, config.Log{Level: "info"})
-	for range logBufferLines + 100 { // nobody reads
+	for range logBufferLines + 100 { // the pipe is not read
 		log.Info("hello")
 	}
 	lines := bufio.NewScanner(r)
-	kept, told := 0, false
-	for !told && lines.Scan() {
-		told = strings.Contains(lines.Text(), "lines were dropped")
-		if !told {
+	kept, reported := 0, false
+	for !reported && lines.Scan() {
+		reported = strings.Contains(lines.Text(), "lines were dropped")
+		if !reported {
 			kept++
 		}
 	}
-	if kept < logBufferLines || kept > logBufferLines+1 { // one was on its way
+	if kept < logBufferLines || kept > logBufferLines+1 { // one line was already being written
 		t.Errorf("%d lines were kept", kept)
 	}
 	log.Info("the last one")
@@ -37,7 +37,7 @@ func TestLogPipe(t *testing.T) {
 	if !lines.Scan() || !strings.Contains(lines.Text(), "the last one") || lines.Scan() {
 		t.Errorf("it ends with %q", lines.Text())
 	}
-	log.Info("too late") // and nobody is hurt
+	log.Info("too late") // must not panic or block
 }
 
 // The process survives the death of its log reader, but its children still die of SIGPIPE,
@@ -63,7 +63,7 @@ func TestLogSurvivesClosedPipe(t *testing.T) {
 	}
 	r.Close()
 	defer w.Close()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLogSurvivesClosedPipe$") //nolint:gosec // this very program
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLogSurvivesClosedPipe$") //nolint:gosec // the test binary itself
 	cmd.Env = append(os.Environ(), "HA_TEST_DEAF=1")
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, w

@@ -39,14 +39,14 @@ func maintain(c *cli.Context) error {
 	case ask.For < 0:
 		return coded.Usage("ha maintenance: --for %s is negative", ask.For)
 	}
-	return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
 		var b api.Begun
 		if err := client.Post(ctx, api.PathMaintenance, ask, &b); err != nil {
 			return err
 		}
-		text := "the maintenance of " + b.Name + " has ended: it follows " + b.Primary + " again"
+		text := "the maintenance of " + b.Name + " has ended: it replicates from " + b.Primary + " again"
 		if ask.On {
-			if err := awaitFree(ctx, client, b, newProgress(c.App.ErrWriter)); err != nil {
+			if err := awaitLeftAckSet(ctx, client, b, newProgress(c.App.ErrWriter)); err != nil {
 				return err
 			}
 			text = b.Name + " is in maintenance until `ha maintenance " + b.Name + " off`"
@@ -59,9 +59,9 @@ func maintain(c *cli.Context) error {
 	})
 }
 
-// awaitFree waits until the node has left the ack set.
-func awaitFree(ctx context.Context, client *api.Client, b api.Begun, talk *progress) error {
-	defer talk.done()
+// awaitLeftAckSet waits until the node has left the ack set.
+func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog *progress) error {
+	defer prog.done()
 	for {
 		var st api.Status
 		_, err := client.Get(ctx, api.PathStatus, &st)
@@ -69,7 +69,7 @@ func awaitFree(ctx context.Context, client *api.Client, b api.Begun, talk *progr
 		if err == nil && i >= 0 && st.Nodes[i].Maintenance != "" && !st.Nodes[i].Acker {
 			return nil
 		}
-		talk.update("commits still depend on " + b.Name)
+		prog.update("commits still depend on " + b.Name)
 		if !wait.Sleep(ctx, pollInterval) {
 			return coded.Timeout("ha maintenance: commits still depend on %s: %w", b.Name, ctx.Err()).WithHint("Leave its mysqld alone until `ha status` shows that it does not acknowledge.")
 		}

@@ -20,7 +20,7 @@ func TestManPages(t *testing.T) {
 		}
 		for _, f := range c.Flags {
 			if names, _, _ := describeFlag(f); ok && !strings.Contains(page, roff(names[0])) {
-				t.Errorf("%s: nothing is said of %s", c.Name, names[0])
+				t.Errorf("%s: %s is not mentioned", c.Name, names[0])
 			}
 		}
 	}

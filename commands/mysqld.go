@@ -29,7 +29,7 @@ func mysqldCommand() *cli.Command {
 			Name: do, Usage: usage, ArgsUsage: "NODE",
 			Description: more + "\nExit codes: 0 done or nothing to do, 1 failed, 3 refused (no other node could take over, or mysqld\n" +
 				"rejects its configuration), 5 not done within --timeout (it continues), 6 its agent does not\nanswer, 9 busy.",
-			Flags:  askFlags(mysqldTimeout, outputFlag("text", "json")),
+			Flags:  timeoutFlags(mysqldTimeout, outputFlag("text", "json")),
 			Action: func(c *cli.Context) error { return doMysqld(c, do) },
 		}
 	}
@@ -52,15 +52,15 @@ func doMysqld(c *cli.Context, do string) error {
 	if err := arguments(c, "NODE"); err != nil {
 		return err
 	}
-	return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
 		n, own, err := mysqldNode(ctx, client, "ha mysqld "+do, c.Args().First())
 		if err != nil {
 			return err
 		}
-		talk := newProgress(c.App.ErrWriter)
-		defer talk.done()
-		d, err := awaitMysqld(ctx, own, api.AskMysqld{Node: n.ID, Do: do, ID: rand.Text(), By: operatorName()}, talk)
-		talk.done()
+		prog := newProgress(c.App.ErrWriter)
+		defer prog.done()
+		d, err := awaitMysqld(ctx, own, api.AskMysqld{Node: n.ID, Do: do, ID: rand.Text(), By: operatorName()}, prog)
+		prog.done()
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return coded.Timeout("ha mysqld %s: not done yet: %w", do, ctx.Err()).WithHint("The agent of %s continues: check `ha status` for the result.", n.Name)
@@ -103,14 +103,14 @@ func mysqldNode(ctx context.Context, client *api.Client, command, name string) (
 }
 
 // awaitMysqld repeats the request until the operation is done. The first request starts it.
-func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *progress) (api.MysqldDone, error) {
+func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, prog *progress) (api.MysqldDone, error) {
 	begun, warned := false, 0
 	var last api.MysqldDone
 	for {
 		var d api.MysqldDone
 		err := own.Post(ctx, api.PathMysqld, ask, &d)
 		for ; warned < len(d.Warnings); warned++ {
-			talk.line("warning: " + d.Warnings[warned])
+			prog.line("warning: " + d.Warnings[warned])
 		}
 		var refused *coded.Error
 		switch {
@@ -118,7 +118,7 @@ func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *
 			return d, nil
 		case err == nil:
 			begun, last = true, d
-			talk.update(d.Doing)
+			prog.update(d.Doing)
 		case last.Started && ctx.Err() != nil:
 		case !begun || errors.As(err, &refused) && refused.Code != coded.ExitUnreachable && refused.Code != coded.ExitTimeout:
 			return d, err
@@ -127,7 +127,7 @@ func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, talk *
 			if !last.Started {
 				return d, ctx.Err()
 			}
-			talk.line("warning: " + last.Doing)
+			prog.line("warning: " + last.Doing)
 			last.Done, last.Doing, last.Warnings = true, "", append(last.Warnings, last.Doing)
 			return last, nil
 		}

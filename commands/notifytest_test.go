@@ -17,7 +17,7 @@ import (
 
 // The test message goes to every channel, and errors do not reveal the webhook's secret.
 func TestNotifyTest(t *testing.T) {
-	dir := quiet(t)
+	dir := isolateEnv(t)
 	status := http.StatusOK
 	var got notify.Message
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

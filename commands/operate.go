@@ -29,7 +29,7 @@ const (
 )
 
 func operationFlags(more ...cli.Flag) []cli.Flag {
-	return askFlags(operationTimeout, append(more, outputFlag("text", "json"))...)
+	return timeoutFlags(operationTimeout, append(more, outputFlag("text", "json"))...)
 }
 
 // operation is a request that the coordinator starts and the command waits for.
@@ -49,9 +49,9 @@ func operate(c *cli.Context, o operation) error {
 			return err
 		}
 	}
-	return askAgents(c, "text", func(ctx context.Context, client *api.Client, format string) error {
-		talk := newProgress(c.App.ErrWriter)
-		defer talk.done()
+	return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
+		prog := newProgress(c.App.ErrWriter)
+		defer prog.done()
 
 		if !removing {
 			// Do a dry run first. The real request then starts only once, even if a reply is lost
@@ -72,8 +72,8 @@ func operate(c *cli.Context, o operation) error {
 		if begun.Already {
 			return o.answerPlan(c, begun, format, nil)
 		}
-		out, err := o.await(ctx, client, begun, talk)
-		talk.done()
+		out, err := o.await(ctx, client, begun, prog)
+		prog.done()
 		if err != nil {
 			return o.unfinished(c, err)
 		}
@@ -116,12 +116,12 @@ func (o *operation) warn(ctx context.Context, c *cli.Context, plan api.Begun) er
 }
 
 // await polls until the operation is done, and prints its progress.
-func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, talk *progress) (api.Outcome, error) {
+func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, prog *progress) (api.Outcome, error) {
 	q := url.Values{"index": {strconv.FormatUint(b.Index, 10)}, "target": {string(b.Target)}}
 	if o.path == api.PathRemove {
 		q = url.Values{"index": {strconv.FormatUint(b.Index, 10)}, "removed": {string(b.Target)}}
 	}
-	var told uint64
+	var lastPrinted uint64
 	for n := 0; ; n++ {
 		var out api.Outcome
 		actx, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -131,7 +131,7 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		case ctx.Err() != nil:
 			return out, ctx.Err()
 		case err != nil:
-			talk.update("no agent answers; the operation continues")
+			prog.update("no agent answers; the operation continues")
 		}
 		answer := -1 // the event that ended the request, which the caller prints
 		if out.Done && o.path != api.PathRemove {
@@ -140,10 +140,10 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 			})
 		}
 		for i, e := range out.Events {
-			if e.Index > told {
-				told = e.Index
+			if e.Index > lastPrinted {
+				lastPrinted = e.Index
 				if i != answer {
-					talk.line(e.Text)
+					prog.line(e.Text)
 				}
 			}
 		}
@@ -151,7 +151,7 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 			return out, nil
 		}
 		if out.Doing != "" {
-			talk.update(out.Doing)
+			prog.update(out.Doing)
 		}
 		if o.ask.Gone && n%10 == 9 { // request the next step, which succeeds once nothing depends on the node
 			actx, cancel := context.WithTimeout(ctx, pollTimeout)

@@ -13,8 +13,8 @@ import (
 	"ha/coded"
 )
 
-// operated serves a fake cluster whose outcomes come from out.
-func operated(t *testing.T, asked *atomic.Int32, out func() api.Outcome) string {
+// serveOperation serves a fake cluster whose outcomes come from out.
+func serveOperation(t *testing.T, asked *atomic.Int32, out func() api.Outcome) string {
 	t.Helper()
 	return serve(t, "", func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
@@ -55,11 +55,11 @@ func TestOperate(t *testing.T) {
 		{"switchover --timeout 300ms", api.Outcome{Doing: "preparing"}, 5, 1, []string{"preparing", "the outcome is unknown", "`ha events`"}},
 		{"failover --allow-data-loss --yes", done, 0, 1, []string{"MAY BE LOST: rows"}},
 	} {
-		quiet(t)
+		isolateEnv(t)
 		var asked atomic.Int32
 		var out bytes.Buffer
 		args := append([]string{"ha"}, strings.Fields(tt.args)...)
-		code := run(t.Context(), append(args, "--addr", operated(t, &asked, func() api.Outcome { return tt.out })), &out, &out)
+		code := run(t.Context(), append(args, "--addr", serveOperation(t, &asked, func() api.Outcome { return tt.out })), &out, &out)
 		if code != tt.code || asked.Load() != tt.asked {
 			t.Errorf("%s: exit code %d, asked %d times\n%s", tt.args, code, asked.Load(), out.String())
 		}
@@ -73,10 +73,10 @@ func TestOperate(t *testing.T) {
 
 // After Ctrl-C, the command reports that the operation continues.
 func TestOperateInterrupted(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	var asked atomic.Int32
-	addr := operated(t, &asked, func() api.Outcome { cancel(); return api.Outcome{} })
+	addr := serveOperation(t, &asked, func() api.Outcome { cancel(); return api.Outcome{} })
 	var out bytes.Buffer
 	if code := run(ctx, []string{"ha", "switchover", "--addr", addr}, &out, &out); code != coded.ExitInterrupted || !strings.Contains(out.String(), "continues in the agents") {
 		t.Errorf("exit code %d: %s", code, out.String())

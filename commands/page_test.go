@@ -12,7 +12,7 @@ import (
 
 // docs/reference/commands.md is generated from the commands' help. -rewrite regenerates it.
 func TestCommandsPage(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	const file = "../docs/reference/commands.md"
 	text, err := os.ReadFile(file)
 	if err != nil && !*rewrite {

@@ -22,7 +22,7 @@ func resumeCommand() *cli.Command {
 func switchCommand(name, paused, usage, description, done, already string) *cli.Command {
 	return &cli.Command{
 		Name: name, Usage: usage, Description: description,
-		Flags: askFlags(locate.DefaultTimeout, outputFlag("text", "json")),
+		Flags: timeoutFlags(locate.DefaultTimeout, outputFlag("text", "json")),
 		Action: func(c *cli.Context) error {
 			if err := noArguments(c); err != nil {
 				return err

@@ -36,7 +36,7 @@ func rebuildCommand() *cli.Command {
 			"both hosts.\n" +
 			"Exit codes: 0 done (--detach: started), 1 failed or canceled, 3 refused, 5 not done\n" +
 			"within --wait, 9 busy, 130 interrupted (the rebuild continues).",
-		Flags: askFlags(locate.DefaultTimeout,
+		Flags: timeoutFlags(locate.DefaultTimeout,
 			&cli.StringFlag{Name: "node", Usage: "`NODE` (name or id) to rebuild (default: the node of the contacted agent)"},
 			&cli.StringFlag{Name: "from", Usage: "`NODE` to copy from, or best; required"},
 			&cli.StringFlag{Name: "engine", Usage: "`ENGINE` that makes the copy: " + strings.Join(api.Engines(), ", ") + "; default: the first one that both hosts can use"},
@@ -53,7 +53,7 @@ func rebuildCommand() *cli.Command {
 				Name:        "status",
 				Usage:       "show running rebuilds and the results of recent ones",
 				Description: "--follow waits until the rebuild has ended.",
-				Flags: askFlags(locate.DefaultTimeout,
+				Flags: timeoutFlags(locate.DefaultTimeout,
 					&cli.StringFlag{Name: "node", Usage: "show only `NODE`"},
 					&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "wait until it is done"},
 					&cli.DurationFlag{Name: "wait", Usage: "`TIME` to wait with --follow; 0: no limit"},
@@ -64,7 +64,7 @@ func rebuildCommand() *cli.Command {
 				Name:        "cancel",
 				Usage:       "cancel a rebuild; the node keeps its old data",
 				Description: "Also cancels an automatic rebuild, which then does not restart until you request it.",
-				Flags: askFlags(locate.DefaultTimeout,
+				Flags: timeoutFlags(locate.DefaultTimeout,
 					&cli.StringFlag{Name: "node", Usage: "`NODE` whose rebuild is canceled (default: the node of the contacted agent)"},
 					outputFlag("text", "json")),
 				Action: rebuildCancel,
@@ -137,7 +137,7 @@ func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
 
 // operatorName returns user@host, which identifies the operator in events.
 func operatorName() string {
-	name := "somebody"
+	name := "unknown"
 	if u, err := user.Current(); err == nil {
 		name = u.Username
 	}
@@ -157,7 +157,7 @@ func targetNode(c *cli.Context, client *api.Client) (string, error) {
 	var p api.Ping
 	first := api.Client{HTTP: client.HTTP, Addrs: client.Addrs[:min(1, len(client.Addrs))]}
 	if _, err := first.Get(ctx, api.PathPing, &p); err != nil {
-		return "cannot determine the node (use --node): %w", fmt.Errorf("which node is meant? %w", err)
+		return "", fmt.Errorf("cannot determine the node (use --node): %w", err)
 	}
 	return string(p.Node), nil
 }
@@ -244,16 +244,16 @@ func awaitRebuild(ctx context.Context, client *api.Client, node string, index ui
 		case ctx.Err() != nil:
 			return st, ctx.Err()
 		case err != nil:
-			view.say("no agent answers; the rebuild continues")
+			view.setMessage("no agent answers; the rebuild continues")
 		case found && st.Request == index:
 			if st.Done {
 				return st, nil
 			}
 			view.show(st)
 		case all.LastSeen < index && time.Since(began) < propagationTimeout:
-			view.say("waiting for an agent to learn of the rebuild")
+			view.setMessage("waiting for an agent to learn of the rebuild")
 		default:
-			return st, coded.Timeout("its outcome is no longer recorded: another rebuild came after it, or the node is gone").WithHint("`ha events` shows what happened.")
+			return st, coded.Timeout("the outcome of the rebuild is no longer recorded: another rebuild has replaced it, or the node was removed").WithHint("`ha events` shows what happened.")
 		}
 		if !wait.Sleep(ctx, rebuildEvery) {
 			return st, ctx.Err()
@@ -274,7 +274,7 @@ func rebuildStatus(c *cli.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	return askAgents(c, "table", func(ctx context.Context, client *api.Client, format string) error {
+	return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
 		var err error
 		var all api.Rebuilds
 		if _, err := client.Get(ctx, api.PathRebuild, &all); err != nil {

@@ -13,8 +13,8 @@ import (
 	"ha/coded"
 )
 
-// rebuilding serves a fake cluster whose rebuild status comes from st.
-func rebuilding(t *testing.T, asked *atomic.Int32, st func() api.RebuildStatus) string {
+// serveRebuild serves a fake cluster whose rebuild status comes from st.
+func serveRebuild(t *testing.T, asked *atomic.Int32, st func() api.RebuildStatus) string {
 	t.Helper()
 	return serve(t, "", func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -73,14 +73,14 @@ func TestRebuild(t *testing.T) {
 		{"rebuild status --follow", with(func(s *api.RebuildStatus) { s.Done, s.OK = true, true }), 0, 0, []string{"n3 was rebuilt"}},
 		{"rebuild cancel", st, 0, 1, []string{"the rebuild of n3 is canceled"}},
 	} {
-		quiet(t)
+		isolateEnv(t)
 		var asked atomic.Int32
 		var out bytes.Buffer
 		args := append([]string{"ha"}, strings.Fields(tt.args)...)
 		if strings.Contains(tt.args, "cancel") {
 			args = append(args, "--node", "c")
 		}
-		code := run(t.Context(), append(args, "--addr", rebuilding(t, &asked, func() api.RebuildStatus { return tt.st })), &out, &out)
+		code := run(t.Context(), append(args, "--addr", serveRebuild(t, &asked, func() api.RebuildStatus { return tt.st })), &out, &out)
 		if code != tt.code || asked.Load() != tt.asked {
 			t.Errorf("%s: exit code %d, asked %d times\n%s", tt.args, code, asked.Load(), out.String())
 		}
@@ -94,10 +94,10 @@ func TestRebuild(t *testing.T) {
 
 // After Ctrl-C, the command shows how to follow the rebuild again.
 func TestRebuildInterrupted(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	var asked atomic.Int32
-	addr := rebuilding(t, &asked, func() api.RebuildStatus {
+	addr := serveRebuild(t, &asked, func() api.RebuildStatus {
 		cancel()
 		return api.RebuildStatus{Node: "c", Name: "n3", Request: 9}
 	})

@@ -59,17 +59,17 @@ func recoverCluster(c *cli.Context) error {
 	case !ask && len(lost) == 0:
 		return coded.Usage("ha recover: --yes requires --lost").WithHint("Name each lost host: --lost NODE. `ha recover --dry-run` lists them.")
 	case ask && !isTerminalInput(c.App.Reader):
-		return coded.Usage("ha recover: without a terminal it needs --lost for each lost host, and --yes").
+		return coded.Usage("ha recover: --yes and a --lost for each lost host are required when there is no terminal").
 			WithHint("`ha recover --dry-run` lists them.")
 	}
 	cfg, err := hostConfig(c.String("config"))
 	if err != nil {
 		return err
 	}
-	talk := newProgress(c.App.ErrWriter)
-	talk.update("looking for the other hosts")
+	prog := newProgress(c.App.ErrWriter)
+	prog.update("looking for the other hosts")
 	r, err := local.Recover(c.Context, cfg, api.AskRecover{DryRun: true})
-	talk.done()
+	prog.done()
 	if err != nil {
 		return err
 	}
@@ -87,9 +87,9 @@ func recoverCluster(c *cli.Context) error {
 			return err
 		}
 	}
-	talk.update("checking the other hosts again")
+	prog.update("checking the other hosts again")
 	r, err = local.Recover(c.Context, cfg, api.AskRecover{Lost: lost})
-	talk.done()
+	prog.done()
 	if err != nil {
 		return err
 	}
@@ -160,9 +160,9 @@ func confirmLost(c *cli.Context, r api.Recovery) ([]string, error) {
 func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	talk := newProgress(c.App.ErrWriter)
-	defer talk.done()
-	talk.update("restarting the agent")
+	prog := newProgress(c.App.ErrWriter)
+	defer prog.done()
+	prog.update("restarting the agent")
 	for {
 		st, err := local.Status(ctx, cfg)
 		switch {
@@ -177,10 +177,10 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 			r.Next = "`ha failover --allow-data-loss` accepts their loss and promotes the best reachable node"
 			return nil
 		case !r.Closes:
-			talk.update("asking for a failover")
-			return acceptLoss(ctx, c, talk, r)
+			prog.update("asking for a failover")
+			return acceptLoss(ctx, c, prog, r)
 		default:
-			talk.update("waiting for a primary: " + st.Doing)
+			prog.update("waiting for a primary: " + st.Doing)
 		}
 		select {
 		case <-ctx.Done():
@@ -198,7 +198,7 @@ func recoveredText(st *api.Status) string {
 	return fmt.Sprintf("recovered: %s is the primary of epoch %d", st.Primary, st.Epoch)
 }
 
-func acceptLoss(ctx context.Context, c *cli.Context, talk *progress, r *api.Recovery) error {
+func acceptLoss(ctx context.Context, c *cli.Context, prog *progress, r *api.Recovery) error {
 	client, err := clientOf(c)
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func acceptLoss(ctx context.Context, c *cli.Context, talk *progress, r *api.Reco
 	if err != nil {
 		return err
 	}
-	out, err := o.await(ctx, client, begun, talk)
+	out, err := o.await(ctx, client, begun, prog)
 	if err != nil {
 		return o.unfinished(c, err)
 	}

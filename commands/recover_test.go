@@ -21,7 +21,7 @@ import (
 // localAgent serves a fake agent on the local socket and returns the host's configuration.
 func localAgent(t *testing.T, h http.Handler) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "ha") // a socket's path is short
+	dir, err := os.MkdirTemp("", "ha") // socket paths are limited in length
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func localAgent(t *testing.T, h http.Handler) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := &http.Server{Handler: h} //nolint:gosec // a test's
+	srv := &http.Server{Handler: h} //nolint:gosec // test server
 	go srv.Serve(l)
 	t.Cleanup(func() { srv.Close() })
 	return filepath.Join(dir, "ha.toml")
@@ -66,7 +66,7 @@ func TestRecover(t *testing.T) {
 		{"no primary in time", plan, api.HealthNoPrimary, []string{"--lost", "n1", "--lost", "n2", "--yes", "--timeout", "300ms"}, coded.ExitTimeout, []string{"no primary after 300ms"}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			quiet(t)
+			isolateEnv(t)
 			var begun atomic.Bool
 			mux := http.NewServeMux()
 			mux.HandleFunc("POST "+api.PathRecover, func(w http.ResponseWriter, r *http.Request) {
@@ -86,7 +86,7 @@ func TestRecover(t *testing.T) {
 			})
 			looks := 0
 			mux.HandleFunc("GET "+api.PathStatus, func(w http.ResponseWriter, _ *http.Request) {
-				st := api.Status{Health: api.HealthNoQuorum} // as long as the agent has not started anew
+				st := api.Status{Health: api.HealthNoQuorum} // until the agent has restarted
 				if looks++; looks > 2 {
 					st = api.Status{Health: c.health, Coordinator: "n3", Primary: "n3", Epoch: 6}
 				}

@@ -17,8 +17,8 @@ import (
 	"ha/config"
 )
 
-// Whatever scripts and programs could build on in a release is still there: commands, flags, codes,
-// the keys of the configuration and the fields of all documents. A line may go only if its result was wrong.
+// The released interface stays compatible: commands, flags, codes, configuration keys and the
+// fields of all documents. An entry may be removed only if its result was wrong.
 func TestReleasedSurfaceStays(t *testing.T) {
 	today := surface()
 	for _, release := range []string{"d7daf90", "05f16fe"} {
@@ -74,7 +74,7 @@ func flagsOf(path string, commands []*cli.Command) []string {
 	return out
 }
 
-// fieldsOf lists the fields below a type as a document holds them, by a struct tag.
+// fieldsOf lists the fields of a type recursively, under the names in the given struct tag.
 func fieldsOf(path, tag string, t reflect.Type, within ...reflect.Type) []string {
 	text := reflect.TypeFor[encoding.TextMarshaler]()
 	for t.Kind() == reflect.Pointer {

@@ -14,7 +14,7 @@ import (
 
 // Package removal is refused only on the primary's host.
 func TestRemovable(t *testing.T) {
-	dir := quiet(t)
+	dir := isolateEnv(t)
 	for _, tt := range []struct {
 		primary string
 		down    bool

@@ -13,10 +13,10 @@ func renderDrill(d *drill, before string) string {
 		if l.OutageMS == 0 {
 			b.WriteString("done")
 		} else {
-			b.WriteString("writes waited " + waited(l.OutageMS))
+			b.WriteString("writes waited " + formatOutage(l.OutageMS))
 		}
 		if l.ClientMS != 0 {
-			b.WriteString("; the client waited " + waited(l.ClientMS))
+			b.WriteString("; the client waited " + formatOutage(l.ClientMS))
 		}
 		b.WriteString("\n")
 	}

@@ -10,7 +10,7 @@ func eventText(text string, outageMS int64) string {
 	if outageMS == 0 {
 		return text
 	}
-	return text + ", writes waited " + waited(outageMS)
+	return text + ", writes waited " + formatOutage(outageMS)
 }
 
 // eventTime formats an event's time in the local zone.
@@ -18,8 +18,8 @@ func eventTime(ms int64) string {
 	return time.UnixMilli(ms).Local().Format("2006-01-02 15:04:05.000")
 }
 
-// waited formats the length of an outage.
-func waited(ms int64) string {
+// formatOutage formats the length of an outage.
+func formatOutage(ms int64) string {
 	if ms < 1000 {
 		return fmt.Sprintf("%d ms", ms)
 	}

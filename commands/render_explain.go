@@ -20,49 +20,49 @@ func renderExplanation(s explain.Explanation) string {
 		if s.Change != nil {
 			b.WriteString("\n")
 		}
-		b.WriteString(renderAhead(s.Now))
+		b.WriteString(renderForecast(s.Now))
 	}
 	return b.String()
 }
 
 func renderChange(c *explain.Change) string {
 	var b strings.Builder
-	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	say("%s", changeHeadline(c))
+	printf := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	printf("%s", changeHeadline(c))
 	switch {
 	case c.Before == "":
 	case c.Asked:
-		say("why: requested by an operator (%s)", c.Why)
+		printf("why: requested by an operator (%s)", c.Why)
 	case c.SeenBy != "":
-		say("why: %s (seen by %s)", c.Why, c.SeenBy)
+		printf("why: %s (seen by %s)", c.Why, c.SeenBy)
 	case c.Why != "":
-		say("why: %s", c.Why)
+		printf("why: %s", c.Why)
 	}
 	if closing := closingOf(c); closing != "" {
-		say("%s", closing)
+		printf("%s", closing)
 	}
 	if c.Chosen != "" && !c.Asked {
-		say("why %s: %s", c.Primary, c.Chosen)
+		printf("why %s: %s", c.Primary, c.Chosen)
 	}
 	if c.Loss {
-		say("ACKNOWLEDGED ROWS MAY HAVE BEEN LOST: epoch %d was not closed", c.Epoch-1)
+		printf("ACKNOWLEDGED ROWS MAY HAVE BEEN LOST: epoch %d was not closed", c.Epoch-1)
 	}
 	if c.Seen != nil && len(c.Seen.Nodes) > 0 {
 		var rows []table.Row
 		for _, n := range c.Seen.Nodes {
-			rows = append(rows, table.Row{n.Name, saidText(n)})
+			rows = append(rows, table.Row{n.Name, sealedNodeText(n)})
 		}
-		say("\n%s", plainTable(table.Row{"node", "what it had"}, rows))
+		printf("\n%s", plainTable(table.Row{"node", "what it had"}, rows))
 	}
 	if len(c.Events) > 0 {
 		var rows []table.Row
 		for _, e := range c.Events {
 			for _, s := range e.Steps {
-				rows = append(rows, table.Row{"", fmt.Sprintf("after %s: %s", waited(s.After), s.What)})
+				rows = append(rows, table.Row{"", fmt.Sprintf("after %s: %s", formatOutage(s.After), s.What)})
 			}
 			rows = append(rows, table.Row{eventTime(e.At), eventText(e.Text, e.Outage)})
 		}
-		say("\n%s", plainTable(table.Row{"time", "what"}, rows))
+		printf("\n%s", plainTable(table.Row{"time", "what"}, rows))
 	}
 	return b.String()
 }
@@ -88,7 +88,7 @@ func changeHeadline(c *explain.Change) string {
 	}
 	text += fmt.Sprintf(", epoch %d", c.Epoch)
 	if c.OutageMS != 0 {
-		text += "; writes waited " + waited(c.OutageMS)
+		text += "; writes waited " + formatOutage(c.OutageMS)
 	}
 	return text
 }
@@ -108,7 +108,7 @@ func closingOf(c *explain.Change) string {
 	return text
 }
 
-func saidText(n explain.SealedNode) string {
+func sealedNodeText(n explain.SealedNode) string {
 	if !n.Answered {
 		return "nothing" + status.Colon(n.Error)
 	}
@@ -131,26 +131,26 @@ func saidText(n explain.SealedNode) string {
 	return text
 }
 
-func renderAhead(a *explain.Forecast) string {
+func renderForecast(a *explain.Forecast) string {
 	var b strings.Builder
-	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	printf := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	if a.Primary == "" {
 		if a.Elsewhere {
-			say("the external source accepts the writes; no node takes over from it without `ha cutover`")
+			printf("the external source accepts the writes; no node takes over from it without `ha cutover`")
 		} else {
-			say("no node accepts writes now%s", status.Colon(a.Doing))
+			printf("no node accepts writes now%s", status.Colon(a.Doing))
 		}
 		for _, i := range a.Issues {
-			say("%s %s", i.Code, i.Text)
+			printf("%s %s", i.Code, i.Text)
 			if i.Next != "" {
-				say("    next: %s", i.Next)
+				printf("    next: %s", i.Next)
 			}
 		}
 	} else {
-		say("if mysqld of %s died now: %s", a.Primary, outlook(a.Mysqld, a.Primary, inTime))
-		say("if its host died: %s", outlook(a.Host, a.Primary, atLatest))
+		printf("if mysqld of %s died now: %s", a.Primary, outlook(a.Mysqld, a.Primary, inTime))
+		printf("if its host died: %s", outlook(a.Host, a.Primary, atLatest))
 		if a.HangWait > 0 {
-			say("if its mysqld hung: no node would take over in the next %s (cool_down)", span(max(1, a.HangWait)))
+			printf("if its mysqld hung: no node would take over in the next %s (cool_down)", span(max(1, a.HangWait)))
 		}
 	}
 	if len(a.Nodes) == 0 {
@@ -164,7 +164,7 @@ func renderAhead(a *explain.Forecast) string {
 		}
 		rows = append(rows, table.Row{n.Name, could})
 	}
-	say("\n%s", plainTable(table.Row{"node", "could take over"}, rows))
+	printf("\n%s", plainTable(table.Row{"node", "could take over"}, rows))
 	return b.String()
 }
 

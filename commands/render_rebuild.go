@@ -16,7 +16,7 @@ import (
 // copyView shows a rebuild's progress: as a bar on a terminal, otherwise as lines.
 type copyView interface {
 	show(st api.RebuildStatus)
-	say(what string)
+	setMessage(what string)
 	end()
 }
 
@@ -24,27 +24,27 @@ func newCopyView(w io.Writer) copyView {
 	if isTerminal(w) {
 		return newCopyBar(w)
 	}
-	return &copyLines{talk: newProgress(w)}
+	return &copyLines{prog: newProgress(w)}
 }
 
 // copyLines prints a line for each phase, and the progress periodically.
 type copyLines struct {
-	talk  *progress
+	prog  *progress
 	phase string
 	at    time.Time
 }
 
 const copyLineEvery = 5 * time.Second
 
-func (l *copyLines) say(what string) { l.talk.update(what) }
-func (l *copyLines) end()            { l.talk.done() }
+func (l *copyLines) setMessage(what string) { l.prog.update(what) }
+func (l *copyLines) end()                   { l.prog.done() }
 
 func (l *copyLines) show(st api.RebuildStatus) {
 	if st.Phase == l.phase && (st.Phase != api.PhaseCopying || time.Since(l.at) < copyLineEvery) {
 		return
 	}
 	l.phase, l.at = st.Phase, time.Now()
-	l.talk.update(st.Name + ": " + copyText(st))
+	l.prog.update(st.Name + ": " + copyText(st))
 }
 
 // copyBar is a progress bar with bytes, rate and remaining time.
@@ -75,14 +75,14 @@ func newCopyBar(w io.Writer) *copyBar {
 	return b
 }
 
-func (b *copyBar) say(what string) { b.tracker.UpdateMessage(clean(what)) }
+func (b *copyBar) setMessage(what string) { b.tracker.UpdateMessage(clean(what)) }
 
 func (b *copyBar) show(st api.RebuildStatus) {
 	if st.Total > 0 {
 		b.tracker.UpdateTotal(st.Total)
 		b.tracker.SetValue(min(st.Bytes, st.Total-1)) // at Total the tracker would stop
 	}
-	b.say(fmt.Sprintf("%s: %s", st.Name, copyPhase(st)))
+	b.setMessage(fmt.Sprintf("%s: %s", st.Name, copyPhase(st)))
 }
 
 func (b *copyBar) end() {

@@ -65,7 +65,7 @@ func restore(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	r, found, err := whatToRestore(c, &cfg)
+	r, found, err := planRestore(c, &cfg)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"time"
 
@@ -171,7 +170,7 @@ func sandboxKill(c *cli.Context) error {
 		return err
 	}
 	if n == 0 {
-		fmt.Fprintf(c.App.ErrWriter, "%s of %s does not run\n", what, node)
+		fmt.Fprintf(c.App.ErrWriter, "%s of %s is not running\n", what, node)
 		return nil
 	}
 	fmt.Fprintf(c.App.ErrWriter, "killed %s of %s\n", what, node)
@@ -251,39 +250,4 @@ func checkTimeout(c *cli.Context) error {
 		return coded.Usage("--timeout: %s is not a positive duration", d).WithHint("Use something like 60s.")
 	}
 	return nil
-}
-
-// progress prints the current activity: one updating line on a terminal, otherwise a line per change.
-type progress struct {
-	w        io.Writer
-	terminal bool
-	last     string
-}
-
-func newProgress(w io.Writer) *progress { return &progress{w: w, terminal: isTerminal(w)} }
-
-func (p *progress) update(what string) {
-	if what == p.last {
-		return
-	}
-	p.last = what
-	if p.terminal {
-		fmt.Fprintf(p.w, "\r\x1b[K%s", what)
-		return
-	}
-	fmt.Fprintln(p.w, what)
-}
-
-// line prints a permanent line.
-func (p *progress) line(what string) {
-	p.done()
-	p.last = ""
-	fmt.Fprintln(p.w, what)
-}
-
-// done erases the updating line.
-func (p *progress) done() {
-	if p.terminal && p.last != "" {
-		fmt.Fprint(p.w, "\r\x1b[K")
-	}
 }

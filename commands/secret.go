@@ -24,7 +24,7 @@ func secretCommand() *cli.Command {
 			Usage: "give all agents a new secret, without an outage",
 			Description: "Every agent replaces its secret_file. All agents must be up. If the command is\n" +
 				"interrupted, run it again.",
-			Flags:  askFlags(time.Minute),
+			Flags:  timeoutFlags(time.Minute),
 			Action: rotateSecret,
 		}},
 	}
@@ -71,7 +71,7 @@ func members(ctx context.Context, cluster locate.Cluster, s wire.Secrets) ([]rot
 		return nil, err
 	}
 	defer client.HTTP.CloseIdleConnections()
-	st, err := askStatus(ctx, client, locate.DefaultTimeout)
+	st, err := fetchStatus(ctx, client, locate.DefaultTimeout)
 	if err != nil {
 		return nil, err
 	}

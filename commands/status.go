@@ -18,9 +18,9 @@ import (
 const watchPeriod = time.Second
 
 // clientFlags returns the flags shared by all commands that contact the cluster.
-func clientFlags(more ...cli.Flag) []cli.Flag { return askFlags(locate.DefaultTimeout, more...) }
+func clientFlags(more ...cli.Flag) []cli.Flag { return timeoutFlags(locate.DefaultTimeout, more...) }
 
-func askFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
+func timeoutFlags(timeout time.Duration, more ...cli.Flag) []cli.Flag {
 	return append(more,
 		&cli.StringFlag{Name: "addr", Usage: "`ADDRESS` of the agent to contact first, host[:port]"},
 		&cli.StringFlag{Name: "config", Usage: "configuration `FILE` with the cluster's secret", EnvVars: []string{"HA_CONFIG"}},
@@ -65,7 +65,7 @@ func showStatus(c *cli.Context, cluster locate.Cluster) error {
 		return err
 	}
 	show := func(ctx context.Context, w io.Writer) error {
-		st, err := askStatus(ctx, client, c.Duration("timeout"))
+		st, err := fetchStatus(ctx, client, c.Duration("timeout"))
 		if err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func printStatus(w io.Writer, st api.Status, wide, colours bool) error {
 	return err
 }
 
-func askStatus(ctx context.Context, client *api.Client, timeout time.Duration) (api.Status, error) {
+func fetchStatus(ctx context.Context, client *api.Client, timeout time.Duration) (api.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var st api.Status
@@ -116,7 +116,7 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 	ticker := time.NewTicker(watchPeriod)
 	defer ticker.Stop()
 	for {
-		var p page
+		var p screenBuffer
 		err := show(ctx, &p)
 		var health healthCode
 		if err != nil && !errors.As(err, &health) {
@@ -145,10 +145,10 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 	}
 }
 
-// page buffers one screen of output.
-type page []byte
+// screenBuffer buffers one screen of output.
+type screenBuffer []byte
 
-func (t *page) Write(p []byte) (int, error) {
+func (t *screenBuffer) Write(p []byte) (int, error) {
 	*t = append(*t, p...)
 	return len(p), nil
 }

@@ -49,7 +49,7 @@ func stepDown(c *cli.Context) error {
 	cfg.SetDefaults()
 	stop := c.Bool("stop-mysqld") && !cfg.Witness
 	if stop && shutdown.StopSoleMysqld(c.Context, cfg) {
-		_, err := fmt.Fprintln(c.App.Writer, "mysqld is stopped; no other node has one")
+		_, err := fmt.Fprintln(c.App.Writer, "mysqld is stopped; no other node has a mysqld")
 		return err
 	}
 	r, err := shutdown.StepDown(c.Context, cfg, c.Duration("timeout"))

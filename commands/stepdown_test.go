@@ -14,7 +14,7 @@ import (
 
 // A typo added to the configuration after the agent started must not prevent the switchover.
 func TestStepDownWithInvalidConfig(t *testing.T) {
-	dir, err := os.MkdirTemp("", "ha") // a socket's path is short
+	dir, err := os.MkdirTemp("", "ha") // socket paths are limited in length
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestStepDownWithInvalidConfig(t *testing.T) {
 	mux.HandleFunc("POST "+api.PathStepDown, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"done":"switched","primary":"n2"}`))
 	})
-	server := &http.Server{Handler: mux} //nolint:gosec // a test's
+	server := &http.Server{Handler: mux} //nolint:gosec // test server
 	go func() { _ = server.Serve(l) }()
 	defer server.Close()
 	var out, talk bytes.Buffer

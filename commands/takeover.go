@@ -72,32 +72,32 @@ func takeOver(c *cli.Context) error {
 	if err != nil || c.Bool("dry-run") {
 		return err
 	}
-	talk := newProgress(c.App.ErrWriter)
-	defer talk.done()
-	talk.update("stopping mysqld")
+	prog := newProgress(c.App.ErrWriter)
+	defer prog.done()
+	prog.update("stopping mysqld")
 	if err := t.StopOld(ctx); err != nil {
 		return err
 	}
 	cfg.Follow = t.Begin == takeover.BeginFollow
 	cfg.Found = t.Begin != takeover.BeginJoin
-	if err := runTemporaryAgent(ctx, c, cfg, talk); err != nil {
+	if err := runTemporaryAgent(ctx, c, cfg, prog); err != nil {
 		return err
 	}
-	talk.done()
+	prog.done()
 	_, err = fmt.Fprintf(c.App.Writer, "done: now enable the agent: systemctl enable --now ha ha-step-down (mysqld keeps running)\n")
 	return err
 }
 
 // planTakeover returns a plan that can be carried out at once, unless this is a dry run.
 func planTakeover(ctx context.Context, c *cli.Context, cfg *config.Config) (*takeover.Takeover, error) {
-	talk := newProgress(c.App.ErrWriter)
-	defer talk.done()
+	prog := newProgress(c.App.ErrWriter)
+	defer prog.done()
 	for {
 		t, err := takeover.Plan(ctx, cfg, c.String("login"), c.StringSlice("discard"))
 		if err != nil || c.Bool("dry-run") || t.WaitsFor() == "" {
 			return t, err
 		}
-		talk.update(t.WaitsFor())
+		prog.update(t.WaitsFor())
 		if err := t.AwaitCluster(ctx); err != nil {
 			return nil, err
 		}
@@ -114,7 +114,7 @@ func printTakeover(c *cli.Context, t *takeover.Takeover) error {
 }
 
 // runTemporaryAgent runs a temporary agent until it manages mysqld. mysqld keeps running afterwards.
-func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, talk *progress) error {
+func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, prog *progress) error {
 	log, flush := newLogger(raw(logOf(cfg)), cfg.Log)
 	defer flush()
 	a, err := agent.New(cfg, log, version)
@@ -134,9 +134,9 @@ func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, t
 			return err
 		case <-tick.C:
 		}
-		doing, well := takeover.Progress(run, &cfg)
-		talk.update(doing)
-		if well {
+		doing, healthy := takeover.Progress(run, &cfg)
+		prog.update(doing)
+		if healthy {
 			stop()
 			if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
 				return err

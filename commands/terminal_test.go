@@ -15,22 +15,22 @@ import (
 	"ha/coded"
 )
 
-// evil is what a hook's output, an error of SQL or another host's name may hold: a
-// window's title, a cleared screen, an eight-bit introducer, a text that runs backwards.
-const evil = "a\x1b]0;owned\x07b\x1b[2Jc\u009b31md\u202ee\rf\x7f"
+// controlSequences holds sequences that a hook's output, an SQL error or a host name may contain: a window
+// title, a screen clear, an 8-bit control sequence introducer and a right-to-left override.
+const controlSequences = "a\x1b]0;owned\x07b\x1b[2Jc\u009b31md\u202ee\rf\x7f"
 
 // Control sequences in external text never reach the terminal.
 func TestControlSequencesAreEscaped(t *testing.T) {
-	quiet(t)
-	st := api.Status{Health: api.HealthOK, Primary: evil, Doing: evil, Cluster: evil, Source: evil,
-		AckSet: []string{evil}, Nodes: []api.NodeStatus{{Name: evil, Doing: evil, Version: evil}},
-		Issues: []api.Issue{{Code: "HA-X", Text: evil, Next: evil}}}
+	isolateEnv(t)
+	st := api.Status{Health: api.HealthOK, Primary: controlSequences, Doing: controlSequences, Cluster: controlSequences, Source: controlSequences,
+		AckSet: []string{controlSequences}, Nodes: []api.NodeStatus{{Name: controlSequences, Doing: controlSequences, Version: controlSequences}},
+		Issues: []api.Issue{{Code: "HA-X", Text: controlSequences, Next: controlSequences}}}
 	answer := func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == api.PathStatus {
 			_ = json.NewEncoder(w).Encode(st)
 			return
 		}
-		api.WriteError(w, coded.Refused("HA-X", "%s", evil).WithHint("%s", evil))
+		api.WriteError(w, coded.Refused("HA-X", "%s", controlSequences).WithHint("%s", controlSequences))
 	}
 	addr := serve(t, "", answer)
 	for _, args := range []string{"status", "status -o wide", "events", "switchover --to x", "config show"} {
@@ -52,7 +52,7 @@ func TestControlSequencesAreEscaped(t *testing.T) {
 	var out, talk bytes.Buffer
 	run(t.Context(), []string{"ha", "status", "-o", "json", "--addr", addr}, &out, &talk)
 	var got api.Status
-	if err := json.Unmarshal(out.Bytes(), &got); err != nil || got.Doing != evil || got.Nodes[0].Name != evil {
+	if err := json.Unmarshal(out.Bytes(), &got); err != nil || got.Doing != controlSequences || got.Nodes[0].Name != controlSequences {
 		t.Errorf("JSON is not exact: %q, %v", got.Doing, err)
 	}
 	if bytes.ContainsFunc(out.Bytes(), dangerous) {
@@ -82,7 +82,7 @@ func TestScreenHandlesSplitCharacters(t *testing.T) {
 
 // With --watch and JSON output, errors go to stderr and stdout holds only JSON.
 func TestWatchedJSONIsJSONOnly(t *testing.T) {
-	quiet(t)
+	isolateEnv(t)
 	asked := 0
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

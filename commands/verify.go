@@ -23,7 +23,7 @@ func verifyCommand() *cli.Command {
 			"primary, or before a cutover with the server that the cluster follows. Nothing is changed.\n" +
 			"Exit codes: 0 equal, 1 something differs, 5 something could not be compared, 6 a node\n" +
 			"does not answer, 9 no settled primary.",
-		Flags: askFlags(operationTimeout,
+		Flags: timeoutFlags(operationTimeout,
 			&cli.BoolFlag{Name: "data", Usage: "compare all data (required)"},
 			&cli.StringSliceFlag{Name: "node", Usage: "`NODE` to compare with the primary; may be repeated; default: all"},
 			&cli.StringSliceFlag{Name: "table", Usage: "`PATTERN` of the tables to compare, like 'shop.*'; may be repeated; default: all"},
@@ -50,7 +50,7 @@ func verifyData(c *cli.Context) error {
 		return err
 	}
 	if !c.Bool("data") {
-		return coded.Usage("ha verify: --data is missing").WithHint("Say what to compare: ha verify --data")
+		return coded.Usage("ha verify: --data is missing").WithHint("Specify what to compare: ha verify --data")
 	}
 	format, err := output(c, "text", "json")
 	if err != nil {
@@ -89,10 +89,10 @@ func verifyData(c *cli.Context) error {
 		return err
 	}
 	defer streams.CloseIdleConnections()
-	talk := newProgress(c.App.ErrWriter)
-	defer talk.done()
-	result, err := verify.Ask(c.Context, streams, primary, ask, verifyMeter(talk))
-	talk.done()
+	prog := newProgress(c.App.ErrWriter)
+	defer prog.done()
+	result, err := verify.Ask(c.Context, streams, primary, ask, verifyMeter(prog))
+	prog.done()
 	if err != nil {
 		return err
 	}
@@ -116,18 +116,18 @@ func verifyData(c *cli.Context) error {
 }
 
 // verifyMeter prints progress: continuously on a terminal, otherwise about every ten seconds.
-func verifyMeter(talk *progress) func(api.VerifyNote) {
-	told := time.Time{}
+func verifyMeter(prog *progress) func(api.VerifyNote) {
+	printedAt := time.Time{}
 	return func(note api.VerifyNote) {
-		if !talk.terminal && time.Since(told) < 10*time.Second {
+		if !prog.terminal && time.Since(printedAt) < 10*time.Second {
 			return
 		}
-		told = time.Now()
+		printedAt = time.Now()
 		text := "definitions in " + note.Table
 		if note.Total > 0 {
 			text = fmt.Sprintf("%d of %d tables, %d rows: %s", note.Done, note.Total, note.Rows, note.Table)
 		}
-		talk.update(text)
+		prog.update(text)
 	}
 }
 
@@ -151,7 +151,7 @@ func printVerified(w io.Writer, r *api.VerifyResult) error {
 	case len(r.Differences) > 0:
 		verdict = fmt.Sprintf("%d differences", len(r.Differences))
 	case len(r.Open) > 0:
-		verdict = "not all could be compared"
+		verdict = "some objects could not be compared"
 	}
 	_, err := fmt.Fprintf(w, "%s: %d rows in %d tables of %s compared with %s\n", verdict, r.Rows, r.Tables, r.Primary, strings.Join(r.Nodes, " "))
 	return err

@@ -9,16 +9,16 @@ import (
 
 var onlyMinutes = regexp.MustCompile(`^\d+m$`)
 
-// doubts reports periods that are valid and probably not meant. They are not refused, because
+// warnings reports durations that are valid but probably mistakes. They are not rejected, because
 // an agent must still start with a file that an earlier release accepted.
-func (b *Backup) doubts(doubt func(key, text, do string)) {
+func (b *Backup) warnings(warn func(key, text, do string)) {
 	const minutes, days = `: "m" means minutes, not months`, `write months as days, like "30d"; if minutes are meant, add the seconds, like "90m0s"`
 	if onlyMinutes.MatchString(b.Verify) {
-		doubt("backup.verify", "is "+b.VerifyEvery().String()+minutes, days)
+		warn("backup.verify", "is "+b.VerifyEvery().String()+minutes, days)
 	}
 	keep := b.KeepFor()
 	if onlyMinutes.MatchString(b.Keep) {
-		doubt("backup.keep", "is "+keep.String()+minutes+", and older backups are deleted", days)
+		warn("backup.keep", "is "+keep.String()+minutes+", and older backups are deleted", days)
 		return
 	}
 	plan, err := schedule.ParsePlan(b.Schedule)
@@ -26,6 +26,6 @@ func (b *Backup) doubts(doubt func(key, text, do string)) {
 		return
 	}
 	if next := plan.Next(time.Now()); keep < plan.Next(next).Sub(next) {
-		doubt("backup.keep", "is "+keep.String()+", less than the time between two backups: older backups and their binary logs are deleted", `use something like "14d"`)
+		warn("backup.keep", "is "+keep.String()+", less than the time between two backups: older backups and their binary logs are deleted", `use something like "14d"`)
 	}
 }

@@ -13,7 +13,7 @@ func TestBackupWarnings(t *testing.T) {
 		{Schedule: "@daily", Verify: "never"}:  "",
 	} {
 		got := ""
-		b.doubts(func(key, _, _ string) { got += key })
+		b.warnings(func(key, _, _ string) { got += key })
 		if got != want {
 			t.Errorf("%+v: %q, want %q", b, got, want)
 		}

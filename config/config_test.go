@@ -306,7 +306,7 @@ func TestDurationsWithoutUnit(t *testing.T) {
 }
 
 // LoadPartial returns the valid settings of a file that has an error.
-func TestLoadAnyway(t *testing.T) {
+func TestLoadPartial(t *testing.T) {
 	path := writeFile(t, "ha.toml", "data_dir = \"/data/ha\"\nlisen = \"192.0.2.1\"\n", 0o600)
 	if c, err := LoadPartial(path); c.DataDir != "/data/ha" || err == nil {
 		t.Errorf("%+v, %v", c, err)

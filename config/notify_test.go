@@ -35,7 +35,7 @@ func TestNotify(t *testing.T) {
 func TestNotifyErrors(t *testing.T) {
 	url := writeFile(t, "url", "https://hooks.example.com/s3cret\n", 0o600)
 	for _, c := range []struct{ name, text, want string }{
-		{"nobody to tell", "severity = \"info\"", "notify: names neither a command nor a webhook"},
+		{"no channel", "severity = \"info\"", "notify: names neither a command nor a webhook"},
 		{"headers for nobody", "command = \"true\"\nheaders_file = \"x\"", "notify.headers_file: is set without a webhook"},
 		{"no such command", "command = [\"/nonexistent/x\"]", "notify.command: /nonexistent/x cannot be run"},
 		{"an empty command", "command = \"\"", "empty hook"},

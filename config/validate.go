@@ -91,7 +91,7 @@ func (c *Config) checkNode(f *problems) {
 		}
 		others++
 		if loopback(c.Listen) && !loopback(a) && c.Listen == c.Advertise {
-			f.add("listen", "%s cannot be reached from %s, which join names: set listen to this host's own address", c.Listen, a)
+			f.add("listen", "%s cannot be reached from %s, which is listed in join: set listen to this host's own address", c.Listen, a)
 		}
 	}
 	switch {
@@ -103,7 +103,7 @@ func (c *Config) checkNode(f *problems) {
 		f.add("join", "names this agent only: name another agent, or remove join on the agent that bootstraps the cluster")
 	}
 	if (c.Found || c.Follow) && len(c.Join) > 0 && c.BootstrapExpect == 0 {
-		f.add("found", "cannot be combined with join, nor can follow: an agent that joins never bootstraps a cluster")
+		f.add("found", "found and follow cannot be combined with join: an agent that joins never bootstraps a cluster")
 	}
 	switch {
 	case c.Role != "" && c.Role != RoleFollower:

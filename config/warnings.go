@@ -29,7 +29,7 @@ func Warnings(path string) []Warning {
 	}
 	at := positions(string(text))
 	var found []Warning
-	doubt := func(key, text, do string) {
+	warn := func(key, text, do string) {
 		found = append(found, Warning{at[key].String(), key + " " + text, do})
 	}
 	for _, d := range []struct {
@@ -40,18 +40,18 @@ func Warnings(path string) []Warning {
 		switch {
 		case !meta.IsDefined(key...):
 		case meta.Type(key...) == "Integer" && d.value != 0:
-			doubt(d.key, "has no unit, and is read as "+inSeconds(d.value).String(), `add a unit: "10m", "30s"`)
+			warn(d.key, "has no unit, and is read as "+inSeconds(d.value).String(), `add a unit: "10m", "30s"`)
 		case d.value == 0:
-			doubt(d.key, "is 0, and the default is used", "remove it, or give it a value")
+			warn(d.key, "is 0, and the default is used", "remove it, or give it a value")
 		}
 	}
 	if info, err := os.Stat(path); err == nil && c.Notify.Webhook != "" && info.Mode().Perm()&0o007 != 0 {
-		doubt("notify.webhook", "is readable by all users of this host, who can then post to it", "chmod 600 "+path+", or move the URL to notify.webhook_file")
+		warn("notify.webhook", "is readable by all users of this host, who can then post to it", "chmod 600 "+path+", or move the URL to notify.webhook_file")
 	}
-	c.Backup.doubts(doubt)
+	c.Backup.warnings(warn)
 	if c.MySQL.User != "" {
 		if _, err := Lookup(c.MySQL.User); err != nil {
-			doubt("mysql.user", "names "+c.MySQL.User+", a user that does not exist on this host: mysqld would not start", "create the user, or name the owner of the data")
+			warn("mysql.user", "names "+c.MySQL.User+", a user that does not exist on this host: mysqld would not start", "create the user, or name the owner of the data")
 		}
 	}
 	for _, p := range []struct{ key, value string }{
@@ -61,7 +61,7 @@ func Warnings(path string) []Warning {
 		{"notify.webhook_file", c.Notify.WebhookFile}, {"notify.headers_file", c.Notify.HeadersFile},
 	} {
 		if strings.HasPrefix(p.value, "~") {
-			doubt(p.key, "begins with ~, which only a shell expands: here it is a literal directory name", "write the full path")
+			warn(p.key, "begins with ~, which only a shell expands: here it is a literal directory name", "write the full path")
 		}
 	}
 	return found

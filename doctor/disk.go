@@ -61,21 +61,21 @@ func (h *Host) disks() (out []finding) {
 			continue
 		}
 		seen[m.Point] = true
-		say := func(code, text string) {
+		report := func(code, text string) {
 			out = append(out, finding{code: code, text: fmt.Sprintf("%s (%s): %s", d.whose, d.dir, text)})
 		}
 		switch {
 		case strings.HasPrefix(m.Type, "nfs"), slices.Contains([]string{"cifs", "smb3", "fuse.sshfs"}, m.Type):
-			say(coded.CodeNetworkDisk, "stored on a network file system ("+m.Type+"): if the network fails, mysqld and anything that monitors it will hang")
+			report(coded.CodeNetworkDisk, "stored on a network file system ("+m.Type+"): if the network fails, mysqld and anything that monitors it will hang")
 		case m.Type == "tmpfs", m.Type == "ramfs":
-			say(coded.CodeMemoryDisk, "stored in memory ("+m.Type+"): a power loss or a reboot destroys all of it")
+			report(coded.CodeMemoryDisk, "stored in memory ("+m.Type+"): a power loss or a reboot destroys all of it")
 		}
 		if m.ReadOnly {
-			say(coded.CodeReadOnlyFS, m.Point+" is mounted read-only")
+			report(coded.CodeReadOnlyFS, m.Point+" is mounted read-only")
 			continue
 		}
 		if usage, err := fsutil.UsageOf(d.dir); err == nil && usage.Inodes > 0 && usage.FreeInodes < fewInodes { // file systems without an inode limit report 0
-			say(coded.CodeInodes, fmt.Sprintf("%s has only %d free inodes", m.Point, usage.FreeInodes))
+			report(coded.CodeInodes, fmt.Sprintf("%s has only %d free inodes", m.Point, usage.FreeInodes))
 		}
 	}
 	return out

@@ -35,7 +35,7 @@ type finding struct {
 	fix func(context.Context) (string, error)
 }
 
-// CheckHost checks the host without querying mysqld; see [Host.Ask].
+// CheckHost checks the host without querying mysqld; see [Host.CheckServer].
 func (h *Host) CheckHost(ctx context.Context, fix bool) []api.Finding {
 	found := slices.Concat(h.configWarnings(), h.managers(), h.clock(), h.mounted())
 	if !h.Config.Witness {

@@ -32,18 +32,18 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// patient is a host with a real mysqld, and files of a system that a test may change.
-type patient struct {
+// testHost is a host with a real mysqld and system files that a test may change.
+type testHost struct {
 	t    *testing.T
-	root string // of the system's files; its /proc has the real mysqld in it
+	root string // root of the system files; its /proc contains the real mysqld
 	node *mysqltest.Node
 	cfg  config.Config
 	file string
 }
 
-func newPatient(t *testing.T, n *mysqltest.Node) *patient {
+func newTestHost(t *testing.T, n *mysqltest.Node) *testHost {
 	t.Helper()
-	p := &patient{t: t, root: t.TempDir(), node: n}
+	p := &testHost{t: t, root: t.TempDir(), node: n}
 	dir := t.TempDir()
 	c := n.Config
 	p.cfg = config.Config{Name: "n1", Listen: unusedAddress(t), DataDir: filepath.Join(dir, "agent"), RuntimeDir: dir,
@@ -66,15 +66,15 @@ func newPatient(t *testing.T, n *mysqltest.Node) *patient {
 	return p
 }
 
-func (p *patient) must(err error) {
+func (p *testHost) must(err error) {
 	p.t.Helper()
 	if err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-// write makes a file of the system, and its directory.
-func (p *patient) write(name, text string) string {
+// write creates a system file and its directory.
+func (p *testHost) write(name, text string) string {
 	p.t.Helper()
 	path := filepath.Join(p.root, name)
 	p.must(os.MkdirAll(filepath.Dir(path), 0o750))
@@ -82,14 +82,14 @@ func (p *patient) write(name, text string) string {
 	return path
 }
 
-// link shows something of the real /proc.
-func (p *patient) link(name string) {
+// link exposes a path of the real /proc.
+func (p *testHost) link(name string) {
 	p.t.Helper()
 	p.must(os.MkdirAll(filepath.Join(p.root, "proc"), 0o750))
 	p.must(os.Symlink("/proc/"+name, filepath.Join(p.root, "proc", name)))
 }
 
-func (p *patient) wants(unit, target string) string {
+func (p *testHost) wants(unit, target string) string {
 	p.t.Helper()
 	link := filepath.Join(p.root, "etc/systemd/system/multi-user.target.wants", unit)
 	p.must(os.MkdirAll(filepath.Dir(link), 0o750))
@@ -97,51 +97,51 @@ func (p *patient) wants(unit, target string) string {
 	return link
 }
 
-// replaced gives a file of the system another text, until the function is called.
-func (p *patient) replaced(name string, change func(string) string) func() {
+// replaced replaces the contents of a system file and returns a function that restores them.
+func (p *testHost) replaced(name string, change func(string) string) func() {
 	p.t.Helper()
 	path := filepath.Join(p.root, name)
 	old, err := os.ReadFile(path)
 	p.must(err)
-	was := path + ".was" // also a link is kept as it is
+	was := path + ".was" // this also preserves a symbolic link
 	p.must(os.Rename(path, was))
 	p.write(name, change(string(old)))
 	return func() { p.must(os.Rename(was, path)) }
 }
 
-// look is what `ha doctor` does with an agent, but for the cluster's own issues.
-func (p *patient) look(fix bool) []api.Finding {
+// diagnose runs the checks of `ha doctor` with an agent, except for the cluster's own issues.
+func (p *testHost) diagnose(fix bool) []api.Finding {
 	p.t.Helper()
 	h := doctor.NewHost(&p.cfg, p.file)
 	h.Root, h.Mysqld = p.root, p.node.Config
-	h.Agent = fix // what is mended for an agent that runs
+	h.Agent = fix // findings that a running agent corrects
 	ctx := mysqltest.Ctx(p.t, time.Minute)
 	own, err := h.CheckServer(ctx, fix)
 	if err != nil {
 		p.t.Errorf("not looked at: %v", err)
 	}
 	found := append(h.CheckHost(ctx, fix), own...)
-	return slices.DeleteFunc(found, func(f api.Finding) bool { return f.Code == "HA-CLOCK" }) // the machine's own
+	return slices.DeleteFunc(found, func(f api.Finding) bool { return f.Code == "HA-CLOCK" }) // caused by the test machine
 }
 
-// fault is planted and taken back; one without a code only looks like one.
+// fault is injected and then undone. A fault without a code is harmless and must not be reported.
 type fault struct {
 	code  string
-	plant func(p *patient) (undo func())
+	plant func(p *testHost) (undo func())
 }
 
-// statements is a fault of the server: statements that plant it, and those that cure it.
+// statements returns a server fault, given the statements that inject it and those that undo it.
 func statements(code, plant, cure string) fault {
-	return fault{code, func(p *patient) func() {
+	return fault{code, func(p *testHost) func() {
 		p.t.Helper()
 		p.node.Exec(strings.Split(plant, "; ")...)
 		return func() { p.node.Exec(strings.Split(cure, "; ")...) }
 	}}
 }
 
-// variable is one of a server that has a wrong value.
+// variable returns the fault of a server variable with a wrong value.
 func variable(code, name, wrong string) fault {
-	return fault{code, func(p *patient) func() {
+	return fault{code, func(p *testHost) func() {
 		p.t.Helper()
 		was := p.node.Value("SELECT VARIABLE_VALUE FROM performance_schema.global_variables WHERE VARIABLE_NAME = ?", name)
 		if _, err := strconv.Atoi(was); err != nil {
@@ -181,7 +181,7 @@ var faults = []fault{
 	statements("HA-SCHEDULER", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DO SELECT 1", "DROP EVENT app.e"),
 	statements("", "CREATE EVENT app.e ON SCHEDULE EVERY 1 YEAR DISABLE DO SELECT 1", "DROP EVENT app.e"),
 	statements("HA-PRIVILEGES", "REVOKE CLONE_ADMIN ON *.* FROM ha_agent@localhost", "GRANT CLONE_ADMIN ON *.* TO ha_agent@localhost WITH GRANT OPTION"),
-	// As an upgrade leaves them behind.
+	// An upgrade leaves these behind.
 	statements("HA-OLD-LOGIN", "CREATE USER old; UPDATE mysql.user SET plugin='mysql_native_password' WHERE User='old'; FLUSH PRIVILEGES",
 		"DELETE FROM mysql.user WHERE User='old'; FLUSH PRIVILEGES"),
 	statements("HA-OLD-SEMISYNC", "INSERT INTO mysql.plugin VALUES ('rpl_semi_sync_master', 'semisync_master.so')", "DELETE FROM mysql.plugin"),
@@ -192,7 +192,7 @@ var faults = []fault{
 	statements("HA-COMPRESSED", "SET GLOBAL binlog_transaction_compression = ON, GLOBAL replica_max_allowed_packet = 16777216",
 		"SET GLOBAL binlog_transaction_compression = OFF, GLOBAL replica_max_allowed_packet = DEFAULT"),
 	{"HA-COMPRESSED", foreignReader},
-	{"HA-OTHER-MANAGER", func(p *patient) func() {
+	{"HA-OTHER-MANAGER", func(p *testHost) func() {
 		_, port, _ := net.SplitHostPort(unusedAddress(p.t)) // it takes the address of an interface only
 		p.node.Exec("INSTALL PLUGIN group_replication SONAME 'group_replication.so'", "SET GLOBAL group_replication_group_name = 'aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa'",
 			"SET GLOBAL group_replication_local_address = '127.0.0.1:"+port+"'", "SET GLOBAL group_replication_bootstrap_group = ON", "START GROUP_REPLICATION")
@@ -202,20 +202,20 @@ var faults = []fault{
 	}},
 	{"HA-CERTIFICATE", oldCertificate},
 	{"HA-LONG-LOG", longLog},
-	{"", func(p *patient) func() { // logrotate will come
+	{"", func(p *testHost) func() { // logrotate will rotate it
 		rule, undo := p.write("etc/logrotate.d/mysql", filepath.Dir(p.cfg.MySQL.LogFile)+"/*.log {\n\tweekly\n}\n"), longLog(p)
 		return func() { undo(); p.must(os.Remove(rule)) }
 	}},
-	{"HA-LIMITS", func(p *patient) func() {
+	{"HA-LIMITS", func(p *testHost) func() {
 		var was unix.Rlimit
 		p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, nil, &was))
 		p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 5000, Max: was.Max}, nil))
 		return func() { p.must(unix.Prlimit(p.node.PID(), unix.RLIMIT_NOFILE, &was, nil)) }
 	}},
-	{"HA-BUFFER-POOL", func(p *patient) func() {
+	{"HA-BUFFER-POOL", func(p *testHost) func() {
 		return p.replaced("proc/meminfo", func(string) string { return "MemTotal:       32768 kB\n" })
 	}},
-	{"HA-OTHER-MANAGER", func(p *patient) func() {
+	{"HA-OTHER-MANAGER", func(p *testHost) func() {
 		program := filepath.Join(p.t.TempDir(), "orchestrator")
 		text, err := os.ReadFile("/bin/sleep")
 		p.must(err)
@@ -225,78 +225,78 @@ var faults = []fault{
 		p.link(strconv.Itoa(other.Process.Pid))
 		return func() { p.must(other.Process.Kill()); _ = other.Wait() }
 	}},
-	{"HA-MYSQL-UNIT", func(p *patient) func() {
+	{"HA-MYSQL-UNIT", func(p *testHost) func() {
 		link := p.wants("mysql.service", "/lib/systemd/system/mysql.service")
 		return func() { p.must(os.Remove(link)) }
 	}},
-	{"HA-UNIT", func(p *patient) func() {
+	{"HA-UNIT", func(p *testHost) func() {
 		return p.replaced("etc/systemd/system/ha.service", func(s string) string { return strings.Replace(s, "KillMode=process\n", "", 1) })
 	}},
-	{"HA-UNIT", func(p *patient) func() {
+	{"HA-UNIT", func(p *testHost) func() {
 		over := p.write("etc/systemd/system/ha.service.d/mine.conf", "[Service]\nOOMPolicy=stop\n")
 		return func() { p.must(os.Remove(over)) }
 	}},
-	{"HA-NO-STEP-DOWN", func(p *patient) func() {
+	{"HA-NO-STEP-DOWN", func(p *testHost) func() {
 		link := filepath.Join(p.root, "etc/systemd/system/multi-user.target.wants/ha-step-down.service")
 		p.must(os.Rename(link, p.root+"/away"))
 		return func() { p.must(os.Rename(p.root+"/away", link)) }
 	}},
-	{"HA-APPARMOR", func(p *patient) func() {
+	{"HA-APPARMOR", func(p *testHost) func() {
 		profile := p.write("sys/kernel/security/apparmor/profiles", "/usr/sbin/mysqld (enforce)\n")
 		return func() { p.must(os.Remove(profile)) }
 	}},
-	{"HA-CONFIG", func(p *patient) func() {
+	{"HA-CONFIG", func(p *testHost) func() {
 		return p.replaced("etc/ha/ha.toml", func(string) string { return "[mysql]\nstart_timeout = 10\n" })
 	}},
-	{"HA-PORT", func(p *patient) func() {
+	{"HA-PORT", func(p *testHost) func() {
 		l, err := net.Listen("tcp", p.cfg.Listen)
 		p.must(err)
 		return func() { p.must(l.Close()) }
 	}},
-	{"HA-PORT", func(p *patient) func() {
+	{"HA-PORT", func(p *testHost) func() {
 		l, err := net.ListenPacket("udp", p.cfg.Listen)
 		p.must(err)
 		return func() { p.must(l.Close()) }
 	}},
-	{"HA-OPTION", func(p *patient) func() {
+	{"HA-OPTION", func(p *testHost) func() {
 		p.node.Config.DefaultsFile = p.write("etc/mysql/my.cnf", "[mysqld]\nsync_binlog = 100\n")
 		return func() { p.node.Config.DefaultsFile = "" }
 	}},
-	{"HA-MYSQLD-RUNNING", func(p *patient) func() { // an agent would have had another socket
+	{"HA-MYSQLD-RUNNING", func(p *testHost) func() { // an agent would have used another socket
 		was := p.node.Config.Socket
 		link := was + ".link"
 		p.must(os.Symlink(was, link))
 		p.node.Config.Socket = link
 		return func() { p.node.Config.Socket = was; p.must(os.Remove(link)) }
 	}},
-	{"HA-ADDRESS", func(p *patient) func() {
+	{"HA-ADDRESS", func(p *testHost) func() {
 		was := p.cfg.Listen
 		p.cfg.Listen = "192.0.2.1:8801"
 		return func() { p.cfg.Listen = was }
 	}},
-	{"HA-IPV6-DONOR", func(p *patient) func() {
+	{"HA-IPV6-DONOR", func(p *testHost) func() {
 		was := p.cfg.MySQL.Host
 		p.cfg.MySQL.Host = "2001:db8::1"
 		return func() { p.cfg.MySQL.Host = was }
 	}},
-	{"HA-NETWORK-DISK", func(p *patient) func() {
+	{"HA-NETWORK-DISK", func(p *testHost) func() {
 		p.must(os.Remove(p.root + "/proc/thread-self"))
 		p.write("proc/thread-self/mountinfo", "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 0:50 / "+p.cfg.DataDir+" rw,noatime shared:1 - nfs4 10.0.0.9:/data rw,vers=4.2\n")
 		return func() { p.must(os.RemoveAll(p.root + "/proc/thread-self")); p.link("thread-self") }
 	}},
 }
 
-// mounts are faults of the disk that the agent's data are on.
+// mounts are faults of the disk that holds the agent's data.
 var mounts = []struct{ code, kind, options string }{
 	{"HA-MEMORY-DISK", "tmpfs", "size=10m"},
 	{"HA-INODES", "tmpfs", "size=10m,nr_inodes=100"},
 	{"HA-READ-ONLY-FS", "tmpfs", "size=10m,ro"},
 }
 
-// Each fault is found by its code, and nothing on the host before and after it.
-func TestDoctorFindsPlantedFaults(t *testing.T) {
+// Each fault is reported with its code, and the host has no findings before or after it.
+func TestDoctorFindsInjectedFaults(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
-	p := newPatient(t, n)
+	p := newTestHost(t, n)
 	n.Exec("SET GLOBAL super_read_only = OFF")
 	p.healthy("at first")
 	codes := map[string]bool{}
@@ -335,9 +335,9 @@ func TestDoctorFindsPlantedFaults(t *testing.T) {
 	t.Logf("%d kinds of faults were found", len(codes))
 }
 
-func (p *patient) finds(code string) {
+func (p *testHost) finds(code string) {
 	p.t.Helper()
-	found := p.look(false)
+	found := p.diagnose(false)
 	i := slices.IndexFunc(found, func(f api.Finding) bool { return f.Code == code })
 	if i < 0 {
 		p.t.Errorf("%s is not found: %+v", code, found)
@@ -348,23 +348,23 @@ func (p *patient) finds(code string) {
 	}
 }
 
-func (p *patient) healthy(when string) {
+func (p *testHost) healthy(when string) {
 	p.t.Helper()
-	if found := p.look(false); len(found) > 0 {
+	if found := p.diagnose(false); len(found) > 0 {
 		p.t.Errorf("%s: found on a good host: %+v", when, found)
 	}
 }
 
-// longLog makes the error log long; it takes no room.
-func longLog(p *patient) func() {
+// longLog enlarges the error log as a sparse file.
+func longLog(p *testHost) func() {
 	was, err := os.Stat(p.cfg.MySQL.LogFile)
 	p.must(err)
 	p.must(os.Truncate(p.cfg.MySQL.LogFile, 3<<30))
 	return func() { p.must(os.Truncate(p.cfg.MySQL.LogFile, was.Size())) }
 }
 
-// plainLogin has a client of C's library log in without TLS, as the server remembers the password.
-func plainLogin(p *patient) func() {
+// plainLogin logs in with the C client library without TLS, relying on the server's password cache.
+func plainLogin(p *testHost) func() {
 	c := p.node.Config
 	client := func(mode string) (*exec.Cmd, io.Closer) {
 		cmd := exec.Command(filepath.Join(filepath.Dir(c.Mysqld), "mysql"), "--no-defaults", "--protocol=TCP", "-h"+c.Host, fmt.Sprintf("-P%d", c.Port),
@@ -385,7 +385,7 @@ func plainLogin(p *patient) func() {
 }
 
 // foreignReader reads a compressed binary log with an account that is not a member's.
-func foreignReader(p *patient) func() {
+func foreignReader(p *testHost) func() {
 	const dumps = "FROM performance_schema.threads WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'"
 	c := p.node.Config
 	p.node.Exec("SET GLOBAL binlog_transaction_compression = ON")
@@ -397,8 +397,8 @@ func foreignReader(p *patient) func() {
 	return func() { reader.Close(); p.node.Exec("SET GLOBAL binlog_transaction_compression = OFF") }
 }
 
-// oldCertificate gives mysqld one that ends tomorrow.
-func oldCertificate(p *patient) func() {
+// oldCertificate gives mysqld a certificate that expires tomorrow.
+func oldCertificate(p *testHost) func() {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	p.must(err)
 	is := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
@@ -417,14 +417,14 @@ func oldCertificate(p *patient) func() {
 	return func() { set(wasCert, wasKey) }
 }
 
-// --fix does what is safe, says so, and leaves the rest.
+// --fix applies and reports the safe fixes, and leaves the other findings.
 func TestDoctorFixes(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
-	p := newPatient(t, n)
+	p := newTestHost(t, n)
 	n.Exec("SET GLOBAL sync_binlog = 0", "SET GLOBAL replica_exec_mode = IDEMPOTENT")
 	link := p.wants("mysql.service", "/lib/systemd/system/mysql.service")
 	fixed := map[string]string{}
-	for _, f := range p.look(true) {
+	for _, f := range p.diagnose(true) {
 		if f.NotFixed != "" {
 			t.Errorf("%+v", f)
 		}
@@ -433,30 +433,30 @@ func TestDoctorFixes(t *testing.T) {
 	if len(fixed) != 3 || fixed["HA-SYNC-BINLOG"] != "SET GLOBAL sync_binlog = 1" || !strings.Contains(fixed["HA-MYSQL-UNIT"], link) || fixed["HA-EXEC-MODE"] != "" {
 		t.Errorf("fixed: %q", fixed)
 	}
-	if now := p.look(false); len(now) != 1 || now[0].Code != "HA-EXEC-MODE" {
+	if now := p.diagnose(false); len(now) != 1 || now[0].Code != "HA-EXEC-MODE" {
 		t.Errorf("left: %+v", now)
 	}
 }
 
-// Two servers that replicate have a server_id of their own each.
+// A source and its replica must have different server_ids.
 func TestDoctorComparesServerIDs(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	mysqltest.Primary(t, 1, nodes...)
-	p := newPatient(t, nodes[0])
+	p := newTestHost(t, nodes[0])
 	p.healthy("with a replica")
 	nodes[1].Exec("STOP REPLICA", "SET GLOBAL server_id = "+nodes[0].Value("SELECT @@server_id"), "START REPLICA")
-	shared := func(p *patient) bool {
-		return slices.ContainsFunc(p.look(false), func(f api.Finding) bool { return f.Code == "HA-SERVER-ID" })
+	shared := func(p *testHost) bool {
+		return slices.ContainsFunc(p.diagnose(false), func(f api.Finding) bool { return f.Code == "HA-SERVER-ID" })
 	}
 	mysqltest.Eventually(t, 10*time.Second, "the source sees it", func() bool { return shared(p) })
-	if !shared(newPatient(t, nodes[1])) {
+	if !shared(newTestHost(t, nodes[1])) {
 		t.Error("the replica does not see it")
 	}
 	nodes[1].Exec("STOP REPLICA", "SET GLOBAL server_id = "+nodes[2].Value("SELECT @@server_id"), "START REPLICA")
 	mysqltest.Eventually(t, 20*time.Second, "the source sees that two replicas share one", func() bool { return shared(p) })
 }
 
-// unusedAddress is one that an agent could listen on.
+// unusedAddress returns an address that an agent could listen on.
 func unusedAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.3.1:0")

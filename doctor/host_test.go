@@ -40,7 +40,7 @@ func TestCheckHost(t *testing.T) {
 			}
 			mustWrite(t, path, text)
 		}
-		found := tt.look(&Host{Root: root, Config: c})
+		found := tt.diagnose(&Host{Root: root, Config: c})
 		if (tt.code == "") != (len(found) == 0) || len(found) > 0 && (found[0].code != tt.code || found[0].do == "") {
 			t.Errorf("%v: %+v, want %q", tt.files, found, tt.code)
 		}

@@ -14,7 +14,7 @@ import (
 // usualSockets lists the socket paths that MySQL packages use.
 var usualSockets = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock", "/tmp/mysql.sock"}
 
-// LogInAs makes Ask use the operator's account. It also finds the socket of a mysqld that no
+// LogInAs makes CheckServer use the operator's account. It also finds the socket of a mysqld that no
 // agent started.
 func (h *Host) LogInAs(account mysqlctl.Account) {
 	h.Mysqld.Account = account

@@ -18,14 +18,13 @@ import (
 	"ha/config/host"
 )
 
-// doctorBound is what an agent may need to look at its mysqld: each question to that has a
-// bound of its own.
-const doctorBound = 2 * time.Minute
+// agentCheckTimeout is how long the agent may take to check its mysqld. Each query has its own timeout.
+const agentCheckTimeout = 2 * time.Minute
 
-// NewHost describes this host as an agent with the configuration c, read from file, would find it.
+// NewHost returns this host as seen by an agent with the configuration c, which was read from file.
 func NewHost(c *config.Config, file string) *Host {
 	if p, decides := host.InitialPaths(context.Background(), c, slog.New(slog.DiscardHandler)); decides {
-		c.ApplyPaths(p) // as the agent will
+		c.ApplyPaths(p) // the agent will choose the same paths
 	}
 	return &Host{Root: "/", Config: c, File: file, Mysqld: host.StoredMysqldConfig(c), Locked: host.LockedBy,
 		Missing: func() error { return host.MissingDisk(c) }}
@@ -35,7 +34,7 @@ func NewHost(c *config.Config, file string) *Host {
 func CheckHost(ctx context.Context, c *config.Config, file string) []api.Finding {
 	h := NewHost(c, file)
 	err := local.Ping(ctx, c)
-	h.Agent = err == nil || errors.Is(err, fs.ErrPermission) // somebody else's may run
+	h.Agent = err == nil || errors.Is(err, fs.ErrPermission) // another user's agent may be running
 	return h.CheckHost(ctx, false)
 }
 
@@ -44,7 +43,7 @@ func CheckHost(ctx context.Context, c *config.Config, file string) []api.Finding
 func Run(ctx context.Context, c *config.Config, file string, login string, fix bool) (api.Diagnosis, error) {
 	for _, dir := range []string{c.DataDir, c.MySQL.DataDir} {
 		if _, err := os.ReadDir(dir); errors.Is(err, fs.ErrPermission) {
-			return api.Diagnosis{}, coded.Usage("this user may not look: %w", err).WithHint("run it as the agent's user, which is root as a rule")
+			return api.Diagnosis{}, coded.Usage("the current user cannot read the data directories: %w", err).WithHint("run the command as the agent's user, usually root")
 		}
 	}
 	h := NewHost(c, file)
@@ -54,23 +53,23 @@ func Run(ctx context.Context, c *config.Config, file string, login string, fix b
 		return d, nil
 	}
 	if h.Agent {
-		actx, cancel := context.WithTimeout(ctx, doctorBound)
+		actx, cancel := context.WithTimeout(ctx, agentCheckTimeout)
 		defer cancel()
 		own, err := local.Ask[api.Diagnosis](actx, c, http.MethodPost, api.PathDoctor, api.AskDoctor{Fix: fix})
 		if err == nil {
 			return api.Diagnosis{Findings: append(d.Findings, own.Findings...), Advice: own.Advice, Skipped: own.Skipped}, nil
 		}
-		d.Skipped = append(d.Skipped, "what the agent knows: "+err.Error()) // an older one does not know the question
+		d.Skipped = append(d.Skipped, "the agent's own checks: "+err.Error()) // older agents do not support this request
 	}
 	if pid, _ := host.LockedBy(filepath.Join(c.MySQL.DataDir, "ibdata1")); pid == 0 {
-		d.Skipped = append(d.Skipped, "variables, accounts and tables: no mysqld runs on "+c.MySQL.DataDir)
+		d.Skipped = append(d.Skipped, "variables, accounts and tables: no mysqld is running on "+c.MySQL.DataDir)
 		return d, nil
 	}
 	h.LogInAs(Client(cmp.Or(login, ClientFile())))
 	found, err := h.CheckServer(ctx, fix)
 	d.Findings = append(d.Findings, found...)
 	if err != nil {
-		d.Skipped = append(d.Skipped, "variables, accounts and tables: "+err.Error()+" (start the agent, or name a my.cnf that may log in: --login FILE)")
+		d.Skipped = append(d.Skipped, "variables, accounts and tables: "+err.Error()+" (start the agent, or give a my.cnf with a valid account: --login FILE)")
 	}
 	return d, nil
 }

@@ -30,7 +30,7 @@ func (h *Host) unitFile() (out []finding) {
 	for _, n := range requiredSettings {
 		if !slices.Contains(n.values, set[n.key]) {
 			out = append(out, finding{code: coded.CodeUnit, text: file + " lacks " + n.key + "=" + n.values[0] + ": " + n.why,
-				do: "take deploy/systemd/ha.service, or add that line under [Service], then: systemctl daemon-reload"})
+				do: "install deploy/systemd/ha.service, or add that line under [Service], then: systemctl daemon-reload"})
 		}
 	}
 	if set["RuntimeDirectory"] != "" && !slices.Contains([]string{"yes", "restart"}, set["RuntimeDirectoryPreserve"]) {

@@ -124,7 +124,7 @@ func TestDeadPeerIsNoticedAndComesBack(t *testing.T) {
 				t.Errorf("c: %+v", p)
 			}
 		}
-		// On the same port, with the same id, as an agent that was restarted.
+		// Same port and id, like a restarted agent.
 		mustStart(t, n.hosts[netip.MustParseAddrPort(seedC)].config("c", seedA))
 		within(t, 2*time.Second, "c is back", func() bool { return sees(a, "b", "c") && sees(b, "a", "c") })
 	})
@@ -133,7 +133,7 @@ func TestDeadPeerIsNoticedAndComesBack(t *testing.T) {
 func TestQuickRestartIsNoConflict(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		a, b, c := trio(t, n)
-		c.Stop() // and back under another address before anyone has noticed: others call it a conflict
+		c.Stop() // back at another address before the failure is detected: peers see a conflict
 		c = mustStart(t, n.host("10.0.0.9:8801").config("c", seedA))
 		took := within(t, 10*time.Second, "c is seen at its new address", func() bool {
 			for _, g := range []*Gossip{a, b} {
@@ -199,7 +199,7 @@ func TestMetaChangeSpreads(t *testing.T) {
 func TestForeignCluster(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		ca, cb, cc := n.host(seedA).config("a"), n.host(seedB).config("b", seedA), n.host(seedC).config("c", seedA)
-		ca.Meta.Cluster, cb.Meta.Cluster = "one", "two" // c belongs to none yet
+		ca.Meta.Cluster, cb.Meta.Cluster = "one", "two" // c is not in a cluster yet
 		var log buffer
 		ca.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		a, b, c := mustStart(t, ca), mustStart(t, cb), mustStart(t, cc)
@@ -258,7 +258,7 @@ func TestJoin(t *testing.T) {
 	})
 }
 
-// A seed's name may have addresses that never answer: they are asked seldom, and nothing is logged.
+// Addresses of a seed's name that never answer are rarely contacted, and nothing is logged.
 func TestNameWithSeveralAddresses(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		mustStart(t, n.host(seedB).config("b"))
@@ -310,7 +310,7 @@ func TestSeedDown(t *testing.T) {
 	})
 }
 
-// A healthy idle cluster logs nothing and dials nobody, whatever the seeds are called.
+// A healthy idle cluster logs nothing and makes no connections, whatever the seeds' names.
 func TestHealthyIsQuiet(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *memnet) {
 		var dials atomic.Int32
@@ -389,7 +389,7 @@ func TestMetaLimits(t *testing.T) {
 // Over real sockets, once.
 func TestRealSockets(t *testing.T) {
 	t.Parallel()
-	t.Cleanup(func() { // a probe that was begun ends
+	t.Cleanup(func() { // let a running probe finish
 		mc := Config{}.memberlistConfig()
 		time.Sleep(mc.ProbeInterval * time.Duration(mc.AwarenessMaxMultiplier))
 	})

@@ -22,7 +22,7 @@ type Meta struct {
 	MACs string `json:"m,omitempty"`
 }
 
-// ErrMeta means that a Meta cannot be sent.
+// ErrMeta means that a Meta is invalid or too large.
 var ErrMeta = errors.New("gossip meta")
 
 // Validate returns [ErrMeta] if m has no ID or exceeds 512 bytes.

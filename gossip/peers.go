@@ -21,8 +21,8 @@ type Peer struct {
 	Since time.Time
 }
 
-// deadKept is how long a dead peer is remembered.
-const deadKept = time.Hour
+// deadRetention is how long a dead peer is remembered.
+const deadRetention = time.Hour
 
 // peer is a Peer with the address that memberlist has for it.
 type peer struct {
@@ -43,7 +43,7 @@ func (g *Gossip) listed(foreign bool) []Peer {
 	defer g.mu.Unlock()
 	var list []Peer
 	for id, p := range g.peers {
-		if !p.Alive && time.Since(p.Since) > deadKept {
+		if !p.Alive && time.Since(p.Since) > deadRetention {
 			delete(g.peers, id)
 			continue
 		}

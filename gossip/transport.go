@@ -35,7 +35,7 @@ func startTransport(ctx context.Context, cfg Config) *transport {
 		done:    make(chan struct{}),
 		failed:  map[string]error{},
 	}
-	cfg.Packets.SetReadDeadline(time.Time{}) // an earlier Stop has set one
+	cfg.Packets.SetReadDeadline(time.Time{}) // clear the deadline that an earlier Stop has set
 	t.wg.Go(t.readPackets)
 	t.wg.Go(t.acceptStreams)
 	return t

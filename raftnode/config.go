@@ -102,7 +102,7 @@ func (c Config) raftConfig() *raft.Config {
 	rc.TrailingLogs = trailingLogs
 	rc.ShutdownOnRemove = false // it fires on a leader only; the caller handles removal
 	rc.NoLegacyTelemetry = true
-	// Open has restored the snapshot and more, see replay.
+	// Open has already restored the snapshot and the committed entries; see replay.
 	rc.NoSnapshotRestoreOnStart = true
 	rc.Logger = newLogger(c.Logger)
 	return rc

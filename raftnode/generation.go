@@ -21,7 +21,7 @@ import (
 
 // ErrGivenUp means that an operator declared this node lost and recovered the group without it. The
 // node must not run: the excluded nodes could form a majority of the old group and elect a second primary.
-var ErrGivenUp = errors.New("this node was given up when its group was recovered")
+var ErrGivenUp = errors.New("this node was declared lost when its group was recovered")
 
 // Generation identifies a recovery generation of a group. It changes when an operator recovers the group
 // from the loss of its majority. Each node stores the newest generation that it has seen.
@@ -58,7 +58,7 @@ func (l Generation) String() string {
 	return fmt.Sprintf("%d-%s", l.Number, l.ID)
 }
 
-// ParseGeneration parses the result of [Lineage.String]. Other input yields the zero value.
+// ParseGeneration parses the result of [Generation.String]. Other input yields the zero value.
 func ParseGeneration(s string) Generation {
 	var l Generation
 	if n, err := fmt.Sscanf(s, "%d-%s", &l.Number, &l.ID); n != 2 || err != nil {

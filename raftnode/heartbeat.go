@@ -15,22 +15,22 @@ import (
 type heartbeatLimiter struct {
 	interval time.Duration
 
-	mu     sync.Mutex
-	last   map[raft.ServerID]time.Time
-	asking int           // number of leadership checks in progress
-	asked  chan struct{} // closed when a leadership check starts
+	mu           sync.Mutex
+	last         map[raft.ServerID]time.Time
+	checks       int           // number of leadership checks in progress
+	checkStarted chan struct{} // closed when a leadership check starts
 }
 
 func newHeartbeatLimiter(apart time.Duration) *heartbeatLimiter {
-	return &heartbeatLimiter{interval: apart, last: map[raft.ServerID]time.Time{}, asked: make(chan struct{})}
+	return &heartbeatLimiter{interval: apart, last: map[raft.ServerID]time.Time{}, checkStarted: make(chan struct{})}
 }
 
 // wait blocks until the next heartbeat is due or needed. It returns false if stop is closed first.
 func (s *heartbeatLimiter) wait(id raft.ServerID, stop <-chan struct{}) bool {
 	s.mu.Lock()
-	left, asked := s.interval-time.Since(s.last[id]), s.asked
+	left, asked := s.interval-time.Since(s.last[id]), s.checkStarted
 	left = wait.Within(left) // send to all peers together
-	if s.asking > 0 {
+	if s.checks > 0 {
 		left = 0
 	}
 	s.mu.Unlock()
@@ -54,12 +54,12 @@ func (s *heartbeatLimiter) wait(id raft.ServerID, stop <-chan struct{}) bool {
 func (s *heartbeatLimiter) bypass() (answered func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asking++
-	close(s.asked)
-	s.asked = make(chan struct{})
+	s.checks++
+	close(s.checkStarted)
+	s.checkStarted = make(chan struct{})
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.asking--
+		s.checks--
 	}
 }

@@ -97,16 +97,16 @@ func (l *logger) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, args...
 func (l *logger) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
 func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
-func (l *logger) debugs() bool         { return l.to.Enabled(context.Background(), slog.LevelDebug) }
+func (l *logger) debugEnabled() bool   { return l.to.Enabled(context.Background(), slog.LevelDebug) }
 func (l *logger) IsTrace() bool        { return false }
-func (l *logger) IsDebug() bool        { return l.debugs() }
-func (l *logger) IsInfo() bool         { return l.debugs() }
+func (l *logger) IsDebug() bool        { return l.debugEnabled() }
+func (l *logger) IsInfo() bool         { return l.debugEnabled() }
 func (l *logger) IsWarn() bool         { return true }
 func (l *logger) IsError() bool        { return true }
 func (l *logger) SetLevel(hclog.Level) {}
 
 func (l *logger) GetLevel() hclog.Level {
-	if l.debugs() {
+	if l.debugEnabled() {
 		return hclog.Debug
 	}
 	return hclog.Warn

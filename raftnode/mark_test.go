@@ -95,7 +95,7 @@ func TestOldStoreIsRefused(t *testing.T) {
 				t.Errorf("%s was not overwritten: %v, %v", name, m, ok)
 			}
 		}
-		// A term is enough: a vote may have been given in it.
+		// A newer term alone rejects the store: the node may have voted in that term.
 		other := filepath.Join(g.dir, "mark-of-term")
 		if err := os.WriteFile(other, mark2("c", 99, 1, 1), 0o600); err != nil {
 			t.Fatal(err)
@@ -117,8 +117,8 @@ func must(b []byte, err error) []byte {
 	return b
 }
 
-// An entry is committed by a and c, and c forgets it: c and b could elect b, which never had it, and what
-// b commits in its place would be another history. Without marks that happens; with them it does not.
+// a and c commit an entry, and c forgets it. c and b could then elect b, which never had the entry,
+// and the histories would diverge. That happens without marks, and not with them.
 func TestOldStoreWouldLoseACommit(t *testing.T) {
 	for _, marked := range []bool{false, true} {
 		inBubble(t, func(t *testing.T, g *group) {
@@ -160,8 +160,8 @@ func TestOldStoreWouldLoseACommit(t *testing.T) {
 	}
 }
 
-// An idle group writes no marks, and a busy one at most one a second. A swapped directory gets
-// its mark again, and one that is not ready does not.
+// An idle group writes no marks, and a busy group at most one a second. The mark is rewritten in a
+// swapped directory, but not in a directory that is not ready.
 func TestMarksAreWrittenRarely(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		var ready atomic.Bool

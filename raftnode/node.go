@@ -37,7 +37,7 @@ type Node struct {
 }
 
 // Open starts the node from its directory. It never bootstraps: with an empty directory the node
-// waits for a leader to add it, after [Node.Expect]. When Open returns, the FSM has applied every entry
+// waits for a leader to add it, after [Node.ExpectJoin]. When Open returns, the FSM has applied every entry
 // that the store records as committed: all after a [Node.Shutdown], all but the last second's after
 // a crash. If the store is in use, Open returns [ErrLocked] within a second.
 func Open(cfg Config) (*Node, error) {

@@ -236,7 +236,7 @@ func TestShutdownCompletesFutures(t *testing.T) {
 	})
 }
 
-// A voter that was away for long counts at once when it is back. Raft by itself would not send it an
+// A voter that returns after a long absence counts at once. Raft alone would not send it an
 // entry for up to 10 s.
 func TestReturningVoterCountsAtOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
@@ -253,7 +253,7 @@ func TestReturningVoterCountsAtOnce(t *testing.T) {
 		if took := time.Since(start); took > 500*time.Millisecond {
 			t.Errorf("committed after %v", took)
 		}
-		// Retries to a peer that is gone for good eventually stop.
+		// Retries to a permanently lost peer eventually stop.
 		ctx := ctxFor(t, 5*time.Second)
 		if err := g.nodes["a"].Remove(ctx, "c"); err != nil {
 			t.Error(err)
@@ -264,7 +264,7 @@ func TestReturningVoterCountsAtOnce(t *testing.T) {
 	})
 }
 
-// A host may move: Resolve knows before the configuration does.
+// When a host changes its address, Resolve has the new one before the Raft configuration does.
 func TestResolve(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		g.tune = func(c *Config) {

@@ -132,7 +132,7 @@ func TestRecovery(t *testing.T) {
 		g.apply(leader, "4")
 		g.agree("1", "2", "3", "4")
 
-		// The lost ones come back with their old directories. They are three of five.
+		// The lost nodes, three of five, return with their old directories.
 		for _, id := range []string{"b", "c", "d"} {
 			g.start(id)
 		}
@@ -285,7 +285,7 @@ func TestTwoRecoveries(t *testing.T) {
 	})
 }
 
-func TestLineage(t *testing.T) {
+func TestGeneration(t *testing.T) {
 	one, two := Generation{Number: 1, ID: "B"}, Generation{Number: 2, ID: "A"}
 	other := Generation{Number: 1, ID: "C"}
 	for _, c := range []struct {

@@ -133,7 +133,7 @@ func (p *transport) checkResponsive(id raft.ServerID) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.lost[id] {
-		return fmt.Errorf("%s does not answer, or cannot store", id)
+		return fmt.Errorf("%s does not respond, or cannot store entries", id)
 	}
 	return nil
 }

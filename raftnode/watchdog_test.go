@@ -71,7 +71,7 @@ func TestHungDiskOfLeader(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		hangs.Store(old)
 		well := sync.OnceFunc(func() { hangs.Store(""); close(release) })
-		defer well() // or nothing ends
+		defer well() // otherwise the shutdown would hang
 		// 0.5 s to the next check, 2 s until the leader is muted, 0.6 to 1.2 s to an election, and
 		// as much again after a split vote.
 		took := within(t, 5*time.Second, "another leads", func() bool {

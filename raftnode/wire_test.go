@@ -19,29 +19,29 @@ import (
 	"ha/wire"
 )
 
-// tape is the smallest FSM that can be compared.
-type tape struct {
+// listFSM is a minimal FSM whose state can be compared.
+type listFSM struct {
 	mu sync.Mutex
 	s  string
 }
 
-func (f *tape) Apply(l *raft.Log) any {
+func (f *listFSM) Apply(l *raft.Log) any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.s += string(l.Data) + " "
 	return nil
 }
 
-func (f *tape) text() string {
+func (f *listFSM) text() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.s
 }
 
-func (f *tape) Snapshot() (raft.FSMSnapshot, error) {
+func (f *listFSM) Snapshot() (raft.FSMSnapshot, error) {
 	return nil, errors.New("too few entries for one")
 }
-func (f *tape) Restore(io.ReadCloser) error { return errors.New("there is no snapshot") }
+func (f *listFSM) Restore(io.ReadCloser) error { return errors.New("there is no snapshot") }
 
 // agent is a node on its own port.
 type agent struct {
@@ -49,7 +49,7 @@ type agent struct {
 	addr   string
 	server *wire.Server
 	node   *raftnode.Node
-	fsm    *tape
+	fsm    *listFSM
 }
 
 func startAgent(t *testing.T, dir, name, addr, secret string) *agent {
@@ -68,7 +68,7 @@ func startAgent(t *testing.T, dir, name, addr, secret string) *agent {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &agent{id: id, addr: server.Addr().String(), server: server, fsm: &tape{}}
+	a := &agent{id: id, addr: server.Addr().String(), server: server, fsm: &listFSM{}}
 	a.node, err = raftnode.Open(raftnode.Config{
 		Dir:      dir,
 		ID:       id,
@@ -195,7 +195,7 @@ func TestOverTheWire(t *testing.T) {
 	t.Logf("a leader %v after the restart of the last", leader.Round(time.Millisecond))
 }
 
-// A node with another secret gets nowhere.
+// A node with a different secret cannot join.
 func TestWrongSecretStaysOut(t *testing.T) {
 	dir := t.TempDir()
 	a, b := startAgent(t, dir, "a", "127.0.0.1:0", "one"), startAgent(t, dir, "b", "127.0.0.1:0", "two")

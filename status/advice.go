@@ -32,14 +32,14 @@ var transientCodes = []string{
 	coded.CodeMysqldStarting, coded.CodeNotAcking, coded.CodeErrant, coded.CodeRebuild, coded.CodeGTIDReset,
 }
 
-// review returns the next step for an issue. Every issue passes through here: advice to wait is
+// reviewAdvice returns the next step for an issue. Every issue passes through here: advice to wait is
 // replaced if what would be waited for makes no progress.
-func (b *statusBuilder) review(code, node string, next advice) advice {
+func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	m, member := b.State.MemberByName(node)
 	if member && curedByRebuild(code, next) {
 		switch why, commitsWait := raftfsm.NotRebuilt(&b.State, b.View, m.ID); {
 		case commitsWait:
-			return advice{text: "no rebuild begins while " + why + ": `ha config set availability=available` until " + m.Name + " is rebuilt, then set it back"}
+			return advice{text: "no rebuild starts while " + why + ": `ha config set availability=available` until " + m.Name + " is rebuilt, then set it back"}
 		case why != "":
 			return advice{text: "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild starts automatically: " + why}
 		}
@@ -59,7 +59,7 @@ func (b *statusBuilder) review(code, node string, next advice) advice {
 	return next
 }
 
-// curedByRebuild reports whether the cure of an issue is a rebuild of its node.
+// curedByRebuild reports whether a rebuild of its node resolves an issue.
 func curedByRebuild(code string, next advice) bool {
 	return code == coded.CodeErrant || code == coded.CodeGTIDReset || code == coded.CodeUnlogged || code == coded.CodeNotReplicating && next.rebuild
 }
@@ -68,7 +68,7 @@ func curedByRebuild(code string, next advice) bool {
 func (b *statusBuilder) changeStalled() string {
 	switch {
 	case !b.Quorum:
-		return withoutQuorum
+		return restoreQuorumAdvice
 	case b.impasse != nil:
 		return b.impasseAdvice()
 	case b.State.Phase == raftfsm.PhaseSettled:
@@ -98,7 +98,7 @@ func (b *statusBuilder) changeStalled() string {
 	return ""
 }
 
-const withoutQuorum = "restore the quorum first: nothing changes without it"
+const restoreQuorumAdvice = "restore the quorum first: nothing changes without it"
 
 func (b *statusBuilder) impasseAdvice() string {
 	if b.impasse.Successor == "" {
@@ -127,7 +127,7 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 	_, acker := b.State.Acker(m.ID)
 	switch failing := raftfsm.FailingOrder(&b.State, b.View, m.ID); {
 	case !b.Quorum:
-		return withoutQuorum
+		return restoreQuorumAdvice
 	case failing != "":
 		return "see the log of the agent on " + m.Name + ": " + failing
 	case (code == coded.CodeErrant || code == coded.CodeRebuild || code == coded.CodeGTIDReset) && !copying && b.View.Subject == m.ID:
@@ -136,7 +136,7 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 	case acker && n.Detached >= attachTimeout:
 		return "see the log of the agent on " + m.Name + ", and whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)
 	case !acker && n.StalledFor >= raftfsm.StalledAfter:
-		return "see SHOW PROCESSLIST on " + m.Name + ": it does not catch up"
+		return "see SHOW PROCESSLIST on " + m.Name + ": it is not catching up"
 	}
 	return ""
 }

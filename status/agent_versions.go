@@ -27,7 +27,7 @@ func (b *statusBuilder) levelIssues() {
 		b.issue(api.Info, coded.CodeMixedReleases, "", "upgrade those agents; until then the upgrade can be rolled back",
 			"the agents of %s run an older release: new features are disabled", strings.Join(behind, ", "))
 	case len(silent) > 0:
-		b.issue(api.Info, coded.CodeMixedReleases, "", "start the agents there, or, if a host is permanently lost: ha remove NODE --gone",
+		b.issue(api.Info, coded.CodeMixedReleases, "", "start the agents on those hosts, or, if a host is permanently lost: ha remove NODE --gone",
 			"the release of %s is not known: new features are disabled", strings.Join(silent, ", "))
 	}
 }

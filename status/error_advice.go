@@ -65,9 +65,9 @@ var applyAdvice = map[raftfsm.ErrorClass]advice{
 	raftfsm.ClassOther:             {text: "see mysqld's error log on NODE"},
 }
 
-// fillRemedies holds the advice for an empty member that cannot be cloned, by the code of the
+// provisionRemedies holds the advice for an empty member that cannot be cloned, by the code of the
 // cause. The member is cloned automatically once the cause is fixed.
-var fillRemedies = map[string]string{
+var provisionRemedies = map[string]string{
 	coded.CodeNotCloned: "convert these tables to InnoDB (ALTER TABLE … ENGINE=InnoDB on SOURCE), or install xtrabackup on SOURCE and NODE",
 	coded.CodeNoEngine:  "load the plugin named in the error, or install xtrabackup on SOURCE and NODE",
 	coded.CodeVersion:   "install the MySQL version of SOURCE on NODE",
@@ -75,9 +75,9 @@ var fillRemedies = map[string]string{
 	coded.CodePlace:     "give mysqld of NODE a data directory that can be renamed and that holds all its files",
 }
 
-// fillAdvice returns the advice for an empty member that cannot be cloned.
-func fillAdvice(code, node, source string) string {
-	text, known := fillRemedies[code]
+// provisionAdvice returns the advice for an empty member that cannot be cloned.
+func provisionAdvice(code, node, source string) string {
+	text, known := provisionRemedies[code]
 	if !known {
 		text = "`ha rebuild --node NODE --from best --dry-run` shows why each donor is rejected"
 	}

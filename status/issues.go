@@ -27,7 +27,7 @@ func (b *statusBuilder) advisedIssue(sev api.Severity, code, node string, next a
 	if next.text == "" {
 		next = advice{text: codes.Do(code, node), wait: slices.Contains(transientCodes, code)}
 	}
-	next = b.review(code, node, next)
+	next = b.reviewAdvice(code, node, next)
 	if code == coded.CodeNoPrimary {
 		b.needsAction = !next.wait
 	}
@@ -91,7 +91,7 @@ func (b *statusBuilder) noQuorum() {
 	switch {
 	case len(voters) == 0:
 		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the other agents; `ha agent` without --join bootstraps a cluster",
-			"no cluster is formed yet")
+			"no cluster has been bootstrapped yet")
 	case up >= need:
 		b.issue(api.Critical, coded.CodeNoQuorum, "", "wait a second; if this persists, check the agents' logs and the network between the hosts",
 			"%d of %d voting agents answer, but no coordinator is elected", up, len(voters))
@@ -115,7 +115,7 @@ func (b *statusBuilder) primaryIssues() {
 		return
 	case s.Phase == raftfsm.PhaseNone && s.Primary == "":
 		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", waitAdvice("wait; if this persists, check the log of the agent that bootstrapped the cluster"),
-			"no primary was chosen yet")
+			"no primary has been chosen yet")
 	case s.Phase == raftfsm.PhaseRevoke && !b.serving:
 		next := waitAdvice("wait: a new primary is being chosen")
 		missing := b.hostsToStart()
@@ -134,7 +134,7 @@ func (b *statusBuilder) primaryIssues() {
 		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary of epoch %d and not writable yet",
 			b.primary.Name, s.Epoch)
 	case !b.serving:
-		next := waitAdvice("wait: a failover follows")
+		next := waitAdvice("wait: a failover will start")
 		missing := b.hostsToStart()
 		if missing != "" {
 			next = advice{text: missing}
@@ -176,7 +176,7 @@ func (b *statusBuilder) hostsToStart() string {
 	return fmt.Sprintf("start %s, or %s", b.primary.Name, either(silent, missing))
 }
 
-// blockedIssue reports why no failover is possible. missing is the result of unsealed.
+// blockedIssue reports why no failover is possible. missing is the result of hostsToStart.
 func (b *statusBuilder) blockedIssue(missing string) {
 	switch {
 	case missing != "":
@@ -268,8 +268,8 @@ func (b *statusBuilder) ackIssues() {
 	}
 }
 
-// maintenance reports that a node is under maintenance, as a warning once it is overdue.
-func (b *statusBuilder) maintenance(m raftfsm.Member) {
+// maintenanceIssue reports that a node is under maintenance, as a warning once it is overdue.
+func (b *statusBuilder) maintenanceIssue(m raftfsm.Member) {
 	until := time.UnixMilli(m.MaintainedUntil)
 	switch {
 	case m.MaintainedUntil == 0:
@@ -277,7 +277,7 @@ func (b *statusBuilder) maintenance(m raftfsm.Member) {
 	case b.Now.Before(until):
 		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance until %s %s", m.Name, until.Format(time.DateTime), m.Maintenance)
 	default:
-		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "", "%s is still under maintenance, which was to end at %s, %s", m.Name, until.Format(time.DateTime), m.Maintenance)
+		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "", "%s is still under maintenance, which should have ended at %s, %s", m.Name, until.Format(time.DateTime), m.Maintenance)
 	}
 }
 
@@ -291,7 +291,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		b.advisedIssue(api.Info, coded.CodeLeaving, m.Name, next, "%s is leaving the cluster", m.Name)
 	}
 	if m.Maintained() {
-		if b.maintenance(m); m.ID != b.State.Primary {
+		if b.maintenanceIssue(m); m.ID != b.State.Primary {
 			return
 		}
 	}
@@ -367,7 +367,7 @@ func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
 	}
 }
 
-// lastPrimary is the primary of the epoch before, unless it is known to have become read-only.
+// lastPrimary returns the primary of the previous epoch, unless it is known to have become read-only.
 func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
 	h := b.State.History
 	if len(h) < 2 || h[len(h)-2].Primary == b.State.Primary {
@@ -401,12 +401,12 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	switch no := raftfsm.NotProvisioned(&b.State, b.View, m.ID); {
 	case no.Code != "":
 		b.degraded = true
-		b.issue(api.Warning, coded.CodeNotFilled, m.Name, fillAdvice(no.Code, m.Name, b.primary.Name),
+		b.issue(api.Warning, coded.CodeNotFilled, m.Name, provisionAdvice(no.Code, m.Name, b.primary.Name),
 			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s", m.Name, b.primary.Name, no.Text)
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.
 		if b.serving {
-			b.notReplicating(m, waitAdvice("wait: the coordinator points it at "+b.primary.Name), "it has no source")
+			b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "it has no source")
 		}
 	case rep.SQLError != "":
 		next := b.adviceFor(applyAdvice, rep.Decoded().SQLClass, m.Name, "")
@@ -417,7 +417,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		}
 		b.notReplicating(m, next, "it cannot apply: "+rep.SQLError)
 	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
-		b.notReplicating(m, waitAdvice("wait: the coordinator points it at "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
+		b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
 	case !rep.IORunning && rep.IOWanted && rep.IOError == "": // the I/O thread restarts whenever acknowledgements are enabled
 		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: it is connecting"), "%s is connecting to %s", m.Name, b.primary.Name)
 	case !rep.IORunning:
@@ -442,7 +442,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	}
 	late := m.Follower && raftfsm.HasProblem(b.Reports[m.ID].Report, coded.CodeDelay)
 	switch apply := b.Reports[m.ID].Applying; {
-	case late: // on purpose
+	case late: // the delay is configured
 	case apply.StalledFor >= raftfsm.StalledAfter:
 		b.issue(api.Warning, coded.CodeStands, m.Name, "",
 			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.StalledFor), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))

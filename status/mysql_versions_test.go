@@ -8,7 +8,7 @@ import (
 )
 
 // During a MySQL upgrade the status shows the next step.
-func TestStatusOfAnUpgradeOfMySQL(t *testing.T) {
+func TestStatusDuringMySQLUpgrade(t *testing.T) {
 	for versions, want := range map[[3]string]string{ // of the primary n1, and of n2 and n3
 		{"8.0.33", "8.0.33", "8.0.33"}: "",
 		{"8.0.33", "8.0.40", ""}:       "",

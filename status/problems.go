@@ -15,12 +15,12 @@ type problemKind struct {
 	severity api.Severity
 	// degrades is true if the cluster is not ok while any node has the problem.
 	degrades bool
-	// stopsClients is true if clients may be unable to write while the primary has it.
+	// stopsClients is true if clients may be unable to write while the primary has the problem.
 	stopsClients bool
-	// losesRows is true if commits may reach no replica while the primary has it.
+	// losesRows is true if commits may reach no replica while the primary has the problem.
 	losesRows bool
-	// followersMay is true for settings that followers have on purpose.
-	followersMay bool
+	// allowedOnFollower is true for settings that followers have on purpose.
+	allowedOnFollower bool
 }
 
 var problemKinds = map[string]problemKind{
@@ -41,10 +41,10 @@ var problemKinds = map[string]problemKind{
 
 	coded.CodeBinlogFilter: {losesRows: true},
 
-	coded.CodeDelay:      {followersMay: true},
-	coded.CodeFilter:     {followersMay: true},
-	coded.CodeSyncBinlog: {followersMay: true},
-	coded.CodeFlushLog:   {followersMay: true},
+	coded.CodeDelay:      {allowedOnFollower: true},
+	coded.CodeFilter:     {allowedOnFollower: true},
+	coded.CodeSyncBinlog: {allowedOnFollower: true},
+	coded.CodeFlushLog:   {allowedOnFollower: true},
 }
 
 // ProblemSeverity returns the severity with which the status shows a reported problem.
@@ -56,7 +56,7 @@ func ProblemSeverity(code string) api.Severity {
 func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 	for _, p := range r.Problems {
 		kind := problemKinds[p.Code]
-		if p.Code == "" && p.Text == "" || m.Follower && kind.followersMay { // older agents report empty problems
+		if p.Code == "" && p.Text == "" || m.Follower && kind.allowedOnFollower { // older agents report empty problems
 			continue
 		}
 		if kind.degrades || m.ID == b.State.Primary && (kind.stopsClients || kind.losesRows && len(b.State.DataMembers()) > 1) {

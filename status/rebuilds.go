@@ -39,7 +39,7 @@ func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.
 				st.Doing = doing
 			}
 			if w.Failed != "" {
-				st.Last = "the copy of " + s.Name(w.Failed) + " failed" + Colon(w.Err)
+				st.Last = "the copy from " + s.Name(w.Failed) + " failed" + Colon(w.Err)
 			}
 		case i >= 0:
 			fillResult(&st, s, v, s.RebuildResults[i], now)
@@ -74,7 +74,7 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 	switch {
 	case r.OK:
 	case r.InPlace:
-		st.Holds = "its old data may be gone, and it may have none: rebuild it again"
+		st.Holds = "its old data may have been deleted: rebuild it again"
 	default:
 		st.Holds = "it has its old data"
 	}
@@ -88,7 +88,7 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 	case m.Follower && !stopped && v.Node(r.Recipient).Report != nil: // it never acknowledges
 	case since <= rejoinTimeout || behind:
 		if doing == noChannel || doing == channelStopped { // normal until the node is ordered to replicate
-			doing = "it starts to replicate"
+			doing = "it is starting to replicate"
 		}
 		st.Phase, st.Done, st.OK, st.Doing = api.PhaseFollowing, false, false, doing
 	case stopped:
@@ -106,7 +106,7 @@ const (
 func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stopped, behind bool) {
 	switch {
 	case r == nil: // only the coordinator has reports
-		return "it catches up", false, false
+		return "it is catching up", false, false
 	case r.Mysqld != raftfsm.MysqldRunning:
 		return "its mysqld does not run" + Colon(r.MysqldErr), true, false
 	case r.Replica == nil:
@@ -118,5 +118,5 @@ func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stoppe
 	case !r.Replica.IORunning || !r.Replica.SQLRunning:
 		return channelStopped, true, false
 	}
-	return "it catches up", false, r.Replica.Lag > s.Policy.MaxAckerLag
+	return "it is catching up", false, r.Replica.Lag > s.Policy.MaxAckerLag
 }

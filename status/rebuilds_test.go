@@ -24,7 +24,7 @@ func TestRebuildResult(t *testing.T) {
 		text    string // expected in the result
 	}{
 		"at once":        {raftfsm.RebuildResult{OK: true}, &good, false, time.Second, api.PhaseFollowing, false, ""},
-		"no channel yet": {raftfsm.RebuildResult{OK: true}, nil, false, time.Second, api.PhaseFollowing, false, "it starts to replicate"},
+		"no channel yet": {raftfsm.RebuildResult{OK: true}, nil, false, time.Second, api.PhaseFollowing, false, "it is starting to replicate"},
 		"follows":        {raftfsm.RebuildResult{OK: true}, &good, false, 2 * rejoinTimeout, api.PhaseDone, true, ""},
 		"far behind":     {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * rejoinTimeout, api.PhaseFollowing, false, ""},
 		"for long":       {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * catchUpTimeout, api.PhaseDone, true, ""},

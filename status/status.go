@@ -50,11 +50,11 @@ type Seen struct {
 func Build(in Input) api.Status {
 	b := newStatusBuilder(in)
 	for _, m := range b.members {
-		b.node(m)
+		b.addNode(m)
 	}
 	for _, r := range in.Raft {
 		if _, ok := in.State.Member(r.ID); !ok {
-			b.formerMember(r)
+			b.addFormerMember(r)
 		}
 	}
 	b.vips()
@@ -214,7 +214,7 @@ func (b *statusBuilder) primaryAppearsUp() bool {
 	return true
 }
 
-func (b *statusBuilder) node(m raftfsm.Member) {
+func (b *statusBuilder) addNode(m raftfsm.Member) {
 	seen, known := b.Reports[m.ID]
 	n := api.NodeStatus{
 		ID: string(m.ID), Name: m.Name, Address: m.Address,
@@ -248,7 +248,7 @@ func (b *statusBuilder) node(m raftfsm.Member) {
 	case b.alive(m):
 		n.Mysqld = raftfsm.MysqldRunning
 	}
-	b.takeover(&n, m)
+	b.setTakeoverTime(&n, m)
 	b.st.Nodes = append(b.st.Nodes, n)
 }
 
@@ -288,9 +288,9 @@ func (b *statusBuilder) fromReport(n *api.NodeStatus, m raftfsm.Member, r *raftf
 	}
 }
 
-// formerMember adds a Raft server that is no longer a member. It cannot be a joining node, because
+// addFormerMember adds a Raft server that is no longer a member. It cannot be a joining node, because
 // those become members first.
-func (b *statusBuilder) formerMember(r api.RaftServer) {
+func (b *statusBuilder) addFormerMember(r api.RaftServer) {
 	n := api.NodeStatus{ID: string(r.ID), Name: string(r.ID), Role: "leaving", Raft: b.raftRole(r.ID),
 		Agent: "down", SeenMS: -1, Mysqld: raftfsm.MysqldNone}
 	if b.up(r.ID) {

@@ -121,7 +121,7 @@ func TestStatus(t *testing.T) {
 			in.State.Request = &raftfsm.Request{Kind: raftfsm.RequestSwitchover, Target: "a2", Index: 9}
 		}, api.HealthOK, []string{coded.CodeRequest}},
 		{"a node that is to leave", func(in *Input) { in.State.Members[2].Leaving = true }, api.HealthOK, []string{coded.CodeLeaving}},
-		{"host lost, nobody can take over", func(in *Input) { lost(in); silence(in, "a3", time.Minute) }, api.HealthNoPrimary,
+		{"host lost, no node can take over", func(in *Input) { lost(in); silence(in, "a3", time.Minute) }, api.HealthNoPrimary,
 			[]string{coded.CodeNoPrimary, coded.CodeCannotClose, coded.CodeNodeDown, coded.CodeNodeDown}},
 		{"paused and lost", func(in *Input) { lost(in); in.State.Policy.Paused = true }, api.HealthNoPrimary,
 			[]string{coded.CodeNoPrimary, coded.CodeNodeDown, coded.CodePaused}},
@@ -187,7 +187,7 @@ func TestStatus(t *testing.T) {
 		{"nobody is meant to take over", func(in *Input) {
 			in.State.Members[1].NoPromote, in.State.Members[2].NoPromote = true, true
 		}, api.HealthOK, nil},
-		{"nobody holds the virtual IP", func(in *Input) {
+		{"no node holds the virtual IP", func(in *Input) {
 			for _, seen := range in.Reports {
 				seen.Report.VIPs = []raftfsm.VIPReport{{Addr: "10.0.0.100", Interface: "eth0"}}
 			}
@@ -387,7 +387,7 @@ func TestStatusOfMixedReleases(t *testing.T) {
 }
 
 // An empty member that cannot be provisioned is reported, with advice, until the cause is fixed.
-func TestStatusOfAMemberThatIsNotFilled(t *testing.T) {
+func TestStatusOfUnprovisionedMember(t *testing.T) {
 	leaves := raftfsm.EngineReport{Engine: raftfsm.EngineClone, SkippedTables: "shop.log (MyISAM)"}
 	unlogged := raftfsm.EngineReport{Engine: raftfsm.EngineReplay, Unavailable: "some data may be in no binary log"}
 	purged := func(in *Input) {

@@ -179,7 +179,7 @@ func TestEveryIssueHasACodeAndAText(t *testing.T) {
 }
 
 // After an import and a restart of the primary no replica can connect.
-func TestNoCopyIsPromisedWhileCommitsWait(t *testing.T) {
+func TestNoRebuildIsPromisedWhileCommitsWait(t *testing.T) {
 	st := statusOf(func(in *Input) {
 		in.State.Policy.Availability, in.State.Phase = raftfsm.Strict, raftfsm.PhasePromote
 		in.State.Break = &raftfsm.Break{Code: coded.CodeUnlogged, Text: "x", Outdated: in.State.Ackers}

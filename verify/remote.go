@@ -107,8 +107,8 @@ func (n Remote) Ask(ctx context.Context, q api.AskData, ready func()) (api.DataN
 	}
 }
 
-// Ask requests a comparison from the primary's agent at addr, and passes its progress to tell.
-func Ask(ctx context.Context, client *http.Client, addr string, q api.AskVerify, tell func(api.VerifyNote)) (api.VerifyResult, error) {
+// Ask requests a comparison from the primary's agent at addr, and passes its progress to onProgress.
+func Ask(ctx context.Context, client *http.Client, addr string, q api.AskVerify, onProgress func(api.VerifyNote)) (api.VerifyResult, error) {
 	in, err := stream.Open(ctx, client, addr, api.PathVerify, q)
 	if err != nil {
 		return api.VerifyResult{}, err
@@ -117,7 +117,7 @@ func Ask(ctx context.Context, client *http.Client, addr string, q api.AskVerify,
 	for d := json.NewDecoder(in); ; {
 		var note api.VerifyNote
 		if err := d.Decode(&note); err != nil {
-			return api.VerifyResult{}, coded.Unreachable("lost the connection to the primary's agent: %w", in.Because(err)).WithHint("compare again")
+			return api.VerifyResult{}, coded.Unreachable("lost the connection to the primary's agent: %w", in.Because(err)).WithHint("run the comparison again")
 		}
 		switch {
 		case note.Error != nil:
@@ -125,6 +125,6 @@ func Ask(ctx context.Context, client *http.Client, addr string, q api.AskVerify,
 		case note.Result != nil:
 			return *note.Result, nil
 		}
-		tell(note)
+		onProgress(note)
 	}
 }

@@ -17,7 +17,7 @@ import (
 const maxRequestSize = 16 << 20
 
 // Notes serves a stream of JSON documents, one per line. do is canceled if the client disconnects.
-func Notes[In, Out any](do func(ctx context.Context, in In, say func(Out))) http.HandlerFunc {
+func Notes[In, Out any](do func(ctx context.Context, in In, send func(Out))) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestSize)).Decode(&in); err != nil {
@@ -49,17 +49,17 @@ func Notes[In, Out any](do func(ctx context.Context, in In, say func(Out))) http
 
 // Data serves api.PathData. open returns the server to read and a function that releases it.
 func Data(open func(ctx context.Context) (*mysqlctl.Server, func(), error)) http.HandlerFunc {
-	return Notes(func(ctx context.Context, q api.AskData, say func(api.DataNote)) {
+	return Notes(func(ctx context.Context, q api.AskData, send func(api.DataNote)) {
 		own, free, err := open(ctx)
 		if err == nil {
 			defer free()
 			var note api.DataNote
-			if note, err = answer(ctx, own, q, func() { say(api.DataNote{Ready: true}) }); err == nil {
-				say(note)
+			if note, err = answer(ctx, own, q, func() { send(api.DataNote{Ready: true}) }); err == nil {
+				send(note)
 				return
 			}
 		}
 		e := coded.From(err)
-		say(api.DataNote{Error: &e})
+		send(api.DataNote{Error: &e})
 	})
 }

@@ -23,22 +23,22 @@ import (
 )
 
 const (
-	chunkTime  = 100 * time.Millisecond // target time to checksum one chunk on the primary
-	firstChunk = 1000                   // rows
-	mostPiece  = 1 << 20
-	fewRows    = 20 // a range this small is locked instead of halved
-	quickTries = 3  // attempts before a chunk is halved
+	chunkTime    = 100 * time.Millisecond // target time to checksum one chunk on the primary
+	firstChunk   = 1000                   // rows
+	maxChunkRows = 1 << 20
+	fewRows      = 20 // a range this small is locked instead of halved
+	quickTries   = 3  // attempts before a chunk is halved
 	// lockTimeout is how long a few rows, or a table without a key, may stay locked. There are
-	// holdTries attempts.
+	// lockTries attempts.
 	lockTimeout = 300 * time.Millisecond
 	lockTries   = 6
-	holdPause   = 500 * time.Millisecond
+	retryPause  = 500 * time.Millisecond
 	// gtidWaitTimeout is how long to wait for the last change of locked rows to appear in gtid_executed:
 	// a commit releases its locks slightly earlier.
 	gtidWaitTimeout = 10 * time.Millisecond
 	// maxRanges is the maximum number of differing ranges reported per table and node.
-	maxRanges = 5
-	noteEvery = 500 * time.Millisecond
+	maxRanges        = 5
+	progressInterval = 500 * time.Millisecond
 )
 
 // Reference is the server that others are compared with: the primary, or an external source.
@@ -55,12 +55,12 @@ type Comparer struct {
 	Share   float64  // fraction of time spent reading tables
 	Tell    func(api.VerifyNote)
 
-	r       *compare.Reader
-	result  api.VerifyResult
-	total   int
-	showAll bool // all agents support AskData.ShowAll
-	told    time.Time
-	found   map[string]int // ranges, by node and table
+	r            *compare.Reader
+	result       api.VerifyResult
+	total        int
+	showAll      bool // all agents support AskData.ShowAll
+	lastProgress time.Time
+	found        map[string]int // ranges, by node and table
 }
 
 // Run compares all selected schemas and tables.
@@ -118,10 +118,10 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 }
 
 func (c *Comparer) reportProgress(what string, often bool) {
-	if often && time.Since(c.told) < noteEvery {
+	if often && time.Since(c.lastProgress) < progressInterval {
 		return
 	}
-	c.told = time.Now()
+	c.lastProgress = time.Now()
 	c.Tell(api.VerifyNote{Table: what, Done: c.result.Tables, Total: c.total, Rows: c.result.Rows})
 }
 
@@ -168,8 +168,8 @@ func (c *Comparer) schemas(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(own)), err
 }
 
-// excuseAccounts removes from an answer the differences that a replica may have.
-func (c *Comparer) excuseAccounts(own map[string]string, a api.DataNote) {
+// ignoreAccountDifferences removes from an answer the account differences that are normal on a replica.
+func (c *Comparer) ignoreAccountDifferences(own map[string]string, a api.DataNote) {
 	otherVersion := a.Version != c.r.Version()
 	maps.DeleteFunc(a.Definitions, func(object, _ string) bool {
 		_, here := own[object]
@@ -214,7 +214,7 @@ func (c *Comparer) definitions(ctx context.Context, schema string) (alike func(o
 		all := maps.Clone(own)
 		for _, a := range answers {
 			if schema == compare.AccountSchema {
-				c.excuseAccounts(own, a)
+				c.ignoreAccountDifferences(own, a)
 			}
 			maps.Copy(all, a.Definitions)
 		}
@@ -228,7 +228,7 @@ func (c *Comparer) definitions(ctx context.Context, schema string) (alike func(o
 			break
 		}
 		if try < quickTries-1 {
-			if err := sleep(ctx, holdPause); err != nil {
+			if err := sleep(ctx, retryPause); err != nil {
 				return nil, err
 			}
 		}
@@ -294,7 +294,7 @@ func (c *Comparer) table(ctx context.Context, t compare.Table, with []Remote) er
 		}
 		took := max(time.Since(began), time.Millisecond)
 		c.reportProgress(t.String(), true)
-		rows = min(max(int64(float64(rows)*min(float64(chunkTime)/float64(took), 4)), fewRows), mostPiece)
+		rows = min(max(int64(float64(rows)*min(float64(chunkTime)/float64(took), 4)), fewRows), maxChunkRows)
 		if err := sleep(ctx, time.Duration(float64(took)*(1/c.Share-1))); err != nil {
 			return err
 		}
@@ -388,7 +388,7 @@ func (c *Comparer) compareLocked(ctx context.Context, t compare.Table, g compare
 			}
 			return nil
 		}
-		if err := sleep(ctx, holdPause); err != nil {
+		if err := sleep(ctx, retryPause); err != nil {
 			return err
 		}
 	}

@@ -103,18 +103,18 @@ func TestCompare(t *testing.T) {
 	}
 	must(t, loaded.Close())
 	got = compare()
-	var said strings.Builder
+	var printed strings.Builder
 	for _, d := range got.Differences {
-		fmt.Fprintf(&said, "%s: %s %s (%s) %s\n", d.Node, d.Schema, d.Object, d.Range, d.Text)
+		fmt.Fprintf(&printed, "%s: %s %s (%s) %s\n", d.Node, d.Schema, d.Object, d.Range, d.Text)
 	}
 	for _, want := range []string{"r: app table t (id > ", "r: app table nokey () 3 rows, and 4 on the primary", "r: app table types (", "r: app view seen () it is missing",
 		"r: app table odd`name (", "r: app table hot () its definition differs", "r: dump schema () it is missing, with 1 object"} {
-		if strings.Count(said.String(), want) != 1 {
-			t.Errorf("%q is not said once", want)
+		if strings.Count(printed.String(), want) != 1 {
+			t.Errorf("%q is not reported exactly once", want)
 		}
 	}
 	if len(got.Differences) != 7 || len(got.Open) > 0 {
-		t.Errorf("%s%+v", said.String(), got.Open)
+		t.Errorf("%s%+v", printed.String(), got.Open)
 	}
 	if got := compare("app.hott*"); len(got.Differences) > 0 || got.Tables != 1 {
 		t.Errorf("one table: %+v", got)
@@ -155,7 +155,7 @@ func TestCompare(t *testing.T) {
 	for _, d := range compare().Differences {
 		if d.Schema != "app" && d.Schema != "dump" {
 			more = append(more, d.Object)
-		} else if !strings.Contains(said.String(), d.Object) {
+		} else if !strings.Contains(printed.String(), d.Object) {
 			t.Errorf("only with an outside source: %s", d)
 		}
 	}

@@ -58,15 +58,15 @@ func (m *Manager) announce() (next time.Duration) {
 			if a.on {
 				m.wakeClients(a, now)
 			}
-			a.announceAt = now + a.pause(now)
+			a.announceAt = now + a.interval(now)
 		}
 		next = min(next, a.announceAt-now)
 	}
 	return max(next, time.Millisecond)
 }
 
-// pause returns the interval between announcements or probes.
-func (a *address) pause(now time.Duration) time.Duration {
+// interval returns the interval between announcements or probes.
+func (a *address) interval(now time.Duration) time.Duration {
 	switch {
 	case a.probeUntil > 0:
 		return initialProbeEvery

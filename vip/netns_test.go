@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Two hosts in network namespaces of their own, joined by a cable: this one, which
-// the test's thread is in, and a peer.
+// Two hosts in separate network namespaces, connected by a veth pair: the local host, where the
+// test's thread runs, and a peer.
 type hosts struct {
 	here, there *netlink.Handle
 	ns, far     netns.NsHandle

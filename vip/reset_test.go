@@ -28,7 +28,7 @@ func (h *hosts) connect(t *testing.T, at net.Listener, addr netip.Addr) (client,
 	return client, server
 }
 
-// listenBoth listens as mysqld does: IPv4 comes as IPv6.
+// listenBoth listens as mysqld does: IPv4 clients arrive on an IPv6 socket.
 func listenBoth(t *testing.T) net.Listener {
 	t.Helper()
 	c := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) {

@@ -381,7 +381,7 @@ func TestForgedClaim(t *testing.T) {
 		}
 		return time.Since(calm) > 2*announceContested
 	})
-	// Again and again for 2 s: one answer to all of it.
+	// Repeated claims for 2 s get a single response.
 	answers := map[netip.Addr]int{}
 	for range 20 {
 		for vip, s := range ears {
@@ -408,7 +408,7 @@ func TestForgedClaim(t *testing.T) {
 		return h.cachedMAC(t, vip4) == h.mac(t) || len(ears[vip4].claimants(vip4)) > 0
 	})
 
-	// No lease comes any more: a member that claims the address may have the next epoch.
+	// Without new leases, a member that claims the address may be in the next epoch.
 	stop()
 	m.Hold(Primary, boottime()+30*time.Second)
 	m.Drop(Reader) // waits for a pass

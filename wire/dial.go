@@ -29,7 +29,7 @@ func Dial(ctx context.Context, addr, proto string, id *Identity) (net.Conn, erro
 	}
 	if got := conn.ConnectionState().NegotiatedProtocol; got != proto {
 		conn.Close()
-		return nil, fmt.Errorf("dial %s: it speaks %q, not %q", addr, got, proto)
+		return nil, fmt.Errorf("dial %s: the peer negotiated protocol %q instead of %q", addr, got, proto)
 	}
 	return conn, nil
 }

@@ -47,7 +47,7 @@ func startGossip(t *testing.T, secret, name string, seeds ...string) (*gossip.Go
 	return g, addr
 }
 
-// Gossip over the one port: TLS streams and UDP packets, and an error that tells a wrong secret.
+// Gossip works over the agent's port with TLS streams and UDP packets, and detects a wrong secret.
 func TestGossipOverTheWire(t *testing.T) {
 	t.Parallel()
 	// Run last. memberlist does not end a probe that is under way: that waits up to 2 s for its answer.

@@ -25,7 +25,7 @@ func (s *Server) requireTrusted(h http.Handler) http.Handler {
 	})
 }
 
-// trackConn records which HTTP connections are idle, for [Server.Forget].
+// trackConn records which HTTP connections are idle, for [Server.CloseUntrusted].
 func (s *Server) trackConn(c net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// goldenKey begins the gossip key of the secret "golden".
+// goldenKey is the prefix of the gossip key derived from the secret "golden".
 var goldenKey = []byte{0x65, 0x9e, 0xfc, 0x26}
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -121,7 +121,7 @@ func TestSameSecretGivesSameKeys(t *testing.T) {
 	if err1 != nil || err2 != nil || !bytes.Equal(ca1.Raw, ca2.Raw) {
 		t.Errorf("CA certificates differ (%v, %v)", err1, err2)
 	}
-	// Clusters live for years: a changed derivation would cut them in two at an upgrade.
+	// The key derivation must never change: an upgrade would split the cluster.
 	if got := DeriveKeys("golden").GossipKey()[:4]; !bytes.Equal(got, goldenKey) {
 		t.Errorf("derivation changed: %x", got)
 	}
@@ -217,7 +217,7 @@ func TestWrongSecretOnBothSides(t *testing.T) {
 	}
 }
 
-// A client that trusts the server but has no certificate learns of it when it reads.
+// A client without a certificate gets the error on its first read.
 func TestServerRefusesOurCertificate(t *testing.T) {
 	s, log := mustServer(t, mustIdentity(t, "x", "a"), http.NotFoundHandler())
 	cfg := mustIdentity(t, "x", "b").ClientTLS(ProtoRaft)
@@ -247,7 +247,7 @@ func TestClassifyLeavesOthersAlone(t *testing.T) {
 	}
 }
 
-// Old TLS, an unknown protocol, and protocols nobody listens to are refused.
+// Old TLS versions, unknown protocols and protocols without a listener are refused.
 func TestRefused(t *testing.T) {
 	s, _ := mustServer(t, mustIdentity(t, "x", "a"), http.NotFoundHandler())
 	id := mustIdentity(t, "x", "b")

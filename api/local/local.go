@@ -38,7 +38,7 @@ func Socket(runtimeDir, id string) string {
 func Ask[Out any](ctx context.Context, c *config.Config, method, path string, in any) (out Out, err error) {
 	id, err := os.ReadFile(filepath.Join(c.DataDir, raftnode.IDFile))
 	if err != nil {
-		return out, coded.Failed("no agent has run here: %w", err)
+		return out, coded.Failed("no agent has run on this host: %w", err)
 	}
 	return AskSocket[Out](ctx, Socket(c.RuntimeDir, strings.TrimSpace(string(id))), method, path, in)
 }

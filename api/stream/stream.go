@@ -71,7 +71,7 @@ func (i *Reader) open(client *http.Client, addr, path string, body []byte) error
 	}
 	resp, err := client.Do(post)
 	if err != nil {
-		return coded.Unreachable("ask %s for a copy: %w", addr, wire.ClassifyDialError(err))
+		return coded.Unreachable("open a stream from %s: %w", addr, wire.ClassifyDialError(err))
 	}
 	i.body = resp.Body
 	if resp.StatusCode == http.StatusOK {

@@ -32,7 +32,7 @@ func (w *stallingClient) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestOutletIsThrottled(t *testing.T) {
+func TestWriterIsThrottled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := NewWriter(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder()}, 10<<20)
 		block := make([]byte, 1<<20)
@@ -61,7 +61,7 @@ func TestOutletIsThrottled(t *testing.T) {
 	})
 }
 
-func TestOutletEnds(t *testing.T) {
+func TestWriterEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stuck := NewWriter(t.Context(), &stallingClient{ResponseWriter: httptest.NewRecorder(), stuck: true}, 0)
 		began := time.Now()
@@ -91,19 +91,19 @@ func open(t *testing.T, f answers) (*Reader, error) {
 	return Open(t.Context(), &http.Client{Transport: f}, "n2:1", "/copy", map[string]int{"throttle": 7})
 }
 
-func said(status int, body io.Reader) answers {
+func respond(status int, body io.Reader) answers {
 	return func(*http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: status, Status: http.StatusText(status), Body: io.NopCloser(body)}, nil
 	}
 }
 
-func TestInlet(t *testing.T) {
+func TestReader(t *testing.T) {
 	in, err := open(t, func(r *http.Request) (*http.Response, error) {
 		asked, _ := io.ReadAll(r.Body)
 		if r.Method != http.MethodPost || r.URL.String() != "https://n2:1/copy" || string(asked) != `{"throttle":7}` {
 			t.Errorf("%s %s %s", r.Method, r.URL, asked)
 		}
-		return said(http.StatusOK, strings.NewReader("all of it"))(r)
+		return respond(http.StatusOK, strings.NewReader("all of it"))(r)
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func TestInlet(t *testing.T) {
 }
 
 // A refusal is returned as the other agent's own error, with its exit code.
-func TestInletIsRefused(t *testing.T) {
+func TestOpenIsRefused(t *testing.T) {
 	own, err := json.Marshal(coded.From(coded.Refused("HA-NO-ENGINE", "no tool").WithHint("install it")))
 	if err != nil {
 		t.Fatal(err)
@@ -129,9 +129,9 @@ func TestInletIsRefused(t *testing.T) {
 		code   int
 		text   string
 	}{
-		"refused":       {said(http.StatusConflict, strings.NewReader(string(own))), coded.ExitRefused, "no tool"},
-		"another story": {said(http.StatusNotFound, strings.NewReader("404 page not found\n")), coded.ExitFailed, "404 page not found"},
-		"gone":          {gone, coded.ExitCode(coded.Unreachable("x")), "no route"},
+		"refused":      {respond(http.StatusConflict, strings.NewReader(string(own))), coded.ExitRefused, "no tool"},
+		"unknown path": {respond(http.StatusNotFound, strings.NewReader("404 page not found\n")), coded.ExitFailed, "404 page not found"},
+		"gone":         {gone, coded.ExitCode(coded.Unreachable("x")), "no route"},
 	} {
 		_, err := open(t, c.answer)
 		if coded.ExitCode(err) != c.code || !strings.Contains(err.Error(), c.text) {
@@ -147,7 +147,7 @@ func TestInletIsRefused(t *testing.T) {
 }
 
 // A stalled donor times out, both before and after its first response. A slow donor does not.
-func TestInletTimesOutOnStall(t *testing.T) {
+func TestReaderTimesOutOnStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		_, err := open(t, func(r *http.Request) (*http.Response, error) {
@@ -158,7 +158,7 @@ func TestInletTimesOutOnStall(t *testing.T) {
 			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 		r, w := io.Pipe()
-		in, err := open(t, said(http.StatusOK, r))
+		in, err := open(t, respond(http.StatusOK, r))
 		if err != nil {
 			t.Fatal(err)
 		}

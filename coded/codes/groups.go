@@ -195,7 +195,7 @@ var Groups = []Group{
 		{coded.CodePrivileges, "The agent's account lacks privileges.", "`ha mysqld restart NODE`: the agent grants the missing privileges at every start."},
 		{coded.CodeServerID, "Two servers have the same `server_id`.", "Change `mysql.server_id` in the configuration of one node, restart its agent, then run `ha mysqld restart` for it. A newly initialized node starts automatically once its my.cnf has a different `server_id`, or none."},
 		{coded.CodeCertificate, "mysqld's certificate expires soon.", "Replace the files that `ssl_cert` and `ssl_key` name, then run `ALTER INSTANCE RELOAD TLS`."},
-		{coded.CodeCompressed, "The binary log is compressed, and a reader may not cope: a program outside the cluster (gh-ost, Maxwell, AWS DMS and others cannot read it), or a replica with a lowered `replica_max_allowed_packet`.", "Unless all readers support it: `ha config set compress_log=false`, and remove `binlog_transaction_compression` from my.cnf."},
+		{coded.CodeCompressed, "The binary log is compressed, and some readers may not support that: a program outside the cluster (gh-ost, Maxwell, AWS DMS and others cannot read it), or a replica with a lowered `replica_max_allowed_packet`.", "Unless all readers support it: `ha config set compress_log=false`, and remove `binlog_transaction_compression` from my.cnf."},
 		{coded.CodeSlowSync, "Syncs on this host's disk are slow, and a replica's mysqld syncs several times for each transaction that it acknowledges. This is advice: it does not change the exit code.", "For faster commits: `ha config set acks_by=agent`."},
 		{coded.CodeConnections, "`max_connections` leaves too few connections for the agent and the replicas.", "Raise it: `SET PERSIST max_connections = 200`."},
 	}},

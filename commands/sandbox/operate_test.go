@@ -12,15 +12,15 @@ import (
 )
 
 // wants runs ha and checks the exit code, and that stdout or stderr contains each text.
-func (r *try) wants(code int, texts []string, args ...string) string {
+func (r *testSandbox) wants(code int, texts []string, args ...string) string {
 	r.t.Helper()
-	got, out, talk := r.ha(args...)
-	r.t.Logf("$ ha %s\n%s%s=> %d", strings.Join(args, " "), out, talk, got)
+	got, out, stderr := r.ha(args...)
+	r.t.Logf("$ ha %s\n%s%s=> %d", strings.Join(args, " "), out, stderr, got)
 	if got != code {
 		r.t.Errorf("ha %v: exit code %d, want %d", args, got, code)
 	}
 	for _, text := range texts {
-		if !strings.Contains(out+talk, text) {
+		if !strings.Contains(out+stderr, text) {
 			r.t.Errorf("ha %v: no %q", args, text)
 		}
 	}
@@ -29,7 +29,7 @@ func (r *try) wants(code int, texts []string, args ...string) string {
 
 // Routine operations on a healthy cluster.
 func TestOperate(t *testing.T) {
-	r := newTry(t, "127.0.49.0")
+	r := newTestSandbox(t, "127.0.49.0")
 	r.up()
 	st := r.awaitHealthy()
 
@@ -87,8 +87,8 @@ func TestOperate(t *testing.T) {
 	// may have been the target.
 	done := make(chan string, 1)
 	go func() {
-		_, out, talk := r.ha("switchover", "--timeout", "40s")
-		done <- out + talk
+		_, out, stderr := r.ha("switchover", "--timeout", "40s")
+		done <- out + stderr
 	}()
 	time.Sleep(40 * time.Millisecond)
 	coordinator := st.Coordinator

@@ -37,16 +37,16 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// try is one sandbox of a test, with its own addresses and its own registry.
-type try struct {
+// testSandbox is a test's sandbox, with its own addresses and registry.
+type testSandbox struct {
 	t    *testing.T
 	home string // XDG_STATE_HOME
 	dir  string
 	base string
 }
 
-// newTry skips the test if there is no mysqld, builds the binary once, and registers cleanup.
-func newTry(t *testing.T, base string) *try {
+// newTestSandbox skips the test if there is no mysqld, builds the binary once, and registers cleanup.
+func newTestSandbox(t *testing.T, base string) *testSandbox {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD, and no -short")
@@ -62,20 +62,20 @@ func newTry(t *testing.T, base string) *try {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &try{t: t, home: home, dir: filepath.Join(home, "s"), base: base}
+	r := &testSandbox{t: t, home: home, dir: filepath.Join(home, "s"), base: base}
 	t.Cleanup(func() { os.RemoveAll(home) })
 	r.cleanUp()
 	return r
 }
 
-// beside returns another sandbox of the same user.
-func (r *try) beside(base string) *try {
-	o := &try{t: r.t, home: r.home, dir: r.dir + "2", base: base}
+// sibling returns another sandbox of the same user.
+func (r *testSandbox) sibling(base string) *testSandbox {
+	o := &testSandbox{t: r.t, home: r.home, dir: r.dir + "2", base: base}
 	o.cleanUp()
 	return o
 }
 
-func (r *try) cleanUp() {
+func (r *testSandbox) cleanUp() {
 	r.t.Cleanup(func() {
 		if r.t.Failed() {
 			logs, _ := filepath.Glob(r.dir + "/n*/agent.log")
@@ -95,56 +95,56 @@ func (r *try) cleanUp() {
 }
 
 // ha runs a command and returns its exit code.
-func (r *try) ha(args ...string) (code int, stdout, stderr string) {
+func (r *testSandbox) ha(args ...string) (code int, stdout, stderr string) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Env = append(os.Environ(), "XDG_STATE_HOME="+r.home, "XDG_CONFIG_HOME="+r.home+"/config", "HA_CONFIG=")
-	var out, talk bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &talk
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &stderr
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		r.t.Fatalf("ha %v: %v", args, err)
 	}
-	return cmd.ProcessState.ExitCode(), out.String(), talk.String()
+	return cmd.ProcessState.ExitCode(), out.String(), stderr.String()
 }
 
 // sandbox runs ha sandbox COMMAND --dir ... and checks the exit code.
-func (r *try) sandbox(want int, command string, args ...string) (stdout, stderr string) {
+func (r *testSandbox) sandbox(want int, command string, args ...string) (stdout, stderr string) {
 	r.t.Helper()
-	code, out, talk := r.ha(append([]string{"sandbox", command, "--dir", r.dir}, args...)...)
+	code, out, stderr := r.ha(append([]string{"sandbox", command, "--dir", r.dir}, args...)...)
 	if code != want {
-		r.t.Fatalf("ha sandbox %s %v: exit code %d, want %d\n%s%s", command, args, code, want, out, talk)
+		r.t.Fatalf("ha sandbox %s %v: exit code %d, want %d\n%s%s", command, args, code, want, out, stderr)
 	}
-	return out, talk
+	return out, stderr
 }
 
-func (r *try) up(args ...string) {
+func (r *testSandbox) up(args ...string) {
 	r.t.Helper()
 	r.sandbox(0, "up", append([]string{"--base-address", r.base}, args...)...)
 }
 
 // status queries the agent at an address, or any agent if it is empty.
-func (r *try) status(addr string) (int, api.Status) {
+func (r *testSandbox) status(addr string) (int, api.Status) {
 	r.t.Helper()
 	args := []string{"status", "-o", "json"}
 	if addr != "" {
 		args = append(args, "--addr", addr)
 	}
-	code, out, talk := r.ha(args...)
+	code, out, stderr := r.ha(args...)
 	var st api.Status
 	if out != "" {
 		if err := json.Unmarshal([]byte(out), &st); err != nil {
-			r.t.Fatalf("status: %v\n%s%s", err, out, talk)
+			r.t.Fatalf("status: %v\n%s%s", err, out, stderr)
 		}
 	}
 	return code, st
 }
 
 // await polls until ha status has the exit code.
-func (r *try) await(want int) api.Status {
+func (r *testSandbox) await(want int) api.Status {
 	r.t.Helper()
 	var code int
 	var st api.Status
@@ -159,7 +159,7 @@ func (r *try) await(want int) api.Status {
 
 // awaitSuccessor polls until a node other than old is the primary. The period without a
 // primary is shorter than the polling interval, so a test cannot wait for it.
-func (r *try) awaitSuccessor(old string) {
+func (r *testSandbox) awaitSuccessor(old string) {
 	r.t.Helper()
 	for deadline := time.Now().Add(90 * time.Second); ; time.Sleep(50 * time.Millisecond) {
 		code, st := r.status("")
@@ -167,13 +167,13 @@ func (r *try) awaitSuccessor(old string) {
 			return
 		}
 		if time.Now().After(deadline) {
-			r.t.Fatalf("nobody succeeds %s: exit code %d, %+v", old, code, st)
+			r.t.Fatalf("no node took over from %s: exit code %d, %+v", old, code, st)
 		}
 	}
 }
 
 // awaitHealthy polls until the cluster is as healthy as after up.
-func (r *try) awaitHealthy() api.Status {
+func (r *testSandbox) awaitHealthy() api.Status {
 	r.t.Helper()
 	s, err := sandbox.Open(r.dir)
 	if err != nil {
@@ -183,12 +183,12 @@ func (r *try) awaitHealthy() api.Status {
 	defer cancel()
 	st, err := s.AwaitHealthy(ctx, nil)
 	if err != nil {
-		r.t.Fatalf("not well again: %v", err)
+		r.t.Fatalf("not healthy again: %v", err)
 	}
 	return st
 }
 
-func (r *try) processes() int {
+func (r *testSandbox) processes() int {
 	s, err := sandbox.Open(r.dir)
 	if err != nil {
 		return 0
@@ -196,7 +196,7 @@ func (r *try) processes() int {
 	return len(s.PIDs("", ""))
 }
 
-func (r *try) exec(node, statement string) error {
+func (r *testSandbox) exec(node, statement string) error {
 	s, err := sandbox.Open(r.dir)
 	if err != nil {
 		return err
@@ -227,7 +227,7 @@ func other(st api.Status, not ...string) string {
 
 // The life cycle of a sandbox, covering each exit code of ha status.
 func TestLife(t *testing.T) {
-	r := newTry(t, "127.0.41.0")
+	r := newTestSandbox(t, "127.0.41.0")
 	began := time.Now()
 	r.up()
 	t.Logf("up in an empty directory: %.1f s", time.Since(began).Seconds())
@@ -278,19 +278,19 @@ func TestLife(t *testing.T) {
 }
 
 func TestAllAgentsKilled(t *testing.T) {
-	r := newTry(t, "127.0.42.0")
+	r := newTestSandbox(t, "127.0.42.0")
 	r.up()
 	_, st := r.status("")
 	for _, n := range st.Nodes {
 		r.sandbox(0, "kill", n.Name, "agent")
 	}
-	code, out, talk := r.ha("status")
+	code, out, stderr := r.ha("status")
 	if code != coded.ExitUnreachable || out != "" {
 		t.Fatalf("exit code %d\n%s", code, out)
 	}
 	for _, n := range st.Nodes {
-		if !strings.Contains(talk, n.Address) {
-			t.Errorf("%s is not named: %s", n.Address, talk)
+		if !strings.Contains(stderr, n.Address) {
+			t.Errorf("%s is not named: %s", n.Address, stderr)
 		}
 	}
 	r.sandbox(0, "start", "n2")
@@ -319,7 +319,7 @@ func TestAllAgentsKilled(t *testing.T) {
 }
 
 func TestWitness(t *testing.T) {
-	r := newTry(t, "127.0.43.0")
+	r := newTestSandbox(t, "127.0.43.0")
 	r.up("--nodes", "2", "--witnesses", "1")
 	code, st := r.status("127.0.43.3")
 	if code != 0 || st.Nodes[2].Role != "witness" || st.Nodes[2].MySQL != "" || len(st.AckSet) != 1 {
@@ -334,8 +334,8 @@ func TestWitness(t *testing.T) {
 }
 
 func TestSideBySide(t *testing.T) {
-	a := newTry(t, "127.0.44.0")
-	b := a.beside("127.0.45.0")
+	a := newTestSandbox(t, "127.0.44.0")
+	b := a.sibling("127.0.45.0")
 	a.up("--nodes", "1")
 	b.up("--nodes", "1", "--port", "8811", "--mysql-port", "3316")
 	if code, st := a.status("127.0.44.1"); code != 0 || st.Nodes[0].Address != "127.0.44.1:8801" {
@@ -344,8 +344,8 @@ func TestSideBySide(t *testing.T) {
 	if code, st := a.status("127.0.45.1:8811"); code != 0 || st.Nodes[0].MySQL != "127.0.45.1:3316" {
 		t.Errorf("exit code %d: %+v", code, st)
 	}
-	if code, _, talk := a.ha("status"); code != coded.ExitUsage || !strings.Contains(talk, "2 sandboxes") {
-		t.Errorf("exit code %d: %s", code, talk)
+	if code, _, stderr := a.ha("status"); code != coded.ExitUsage || !strings.Contains(stderr, "2 sandboxes") {
+		t.Errorf("exit code %d: %s", code, stderr)
 	}
 	a.sandbox(0, "down")
 	if a.processes() != 0 || b.processes() != 2 {
@@ -357,15 +357,15 @@ func TestSideBySide(t *testing.T) {
 }
 
 func TestPortTaken(t *testing.T) {
-	r := newTry(t, "127.0.46.0")
+	r := newTestSandbox(t, "127.0.46.0")
 	l, err := net.Listen("tcp", "127.0.46.2:3306")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	_, talk := r.sandbox(1, "up", "--base-address", r.base)
-	if !strings.Contains(talk, "127.0.46.2:3306 is taken") {
-		t.Error(talk)
+	_, stderr := r.sandbox(1, "up", "--base-address", r.base)
+	if !strings.Contains(stderr, "127.0.46.2:3306 is taken") {
+		t.Error(stderr)
 	}
 	if n := r.processes(); n != 0 {
 		t.Errorf("%d processes were started", n)
@@ -373,20 +373,20 @@ func TestPortTaken(t *testing.T) {
 }
 
 func TestNoMysqld(t *testing.T) {
-	r := newTry(t, "127.0.47.0")
-	_, talk := r.sandbox(1, "up", "--mysqld", "/nonexistent/mysqld")
-	if !strings.Contains(talk, "make deps") {
-		t.Error(talk)
+	r := newTestSandbox(t, "127.0.47.0")
+	_, stderr := r.sandbox(1, "up", "--mysqld", "/nonexistent/mysqld")
+	if !strings.Contains(stderr, "make deps") {
+		t.Error(stderr)
 	}
 }
 
 // An interrupted up reports that its processes keep running.
 func TestInterrupt(t *testing.T) {
-	r := newTry(t, "127.0.48.0")
+	r := newTestSandbox(t, "127.0.48.0")
 	cmd := exec.Command(binary, "sandbox", "up", "--dir", r.dir, "--base-address", r.base)
 	cmd.Env = append(os.Environ(), "XDG_STATE_HOME="+r.home)
-	var talk bytes.Buffer
-	cmd.Stderr = &talk
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -399,8 +399,8 @@ func TestInterrupt(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := cmd.Wait()
-	if code := cmd.ProcessState.ExitCode(); code != coded.ExitInterrupted || !strings.Contains(talk.String(), "keeps running") {
-		t.Errorf("%v, exit code %d: %s", err, code, talk.String())
+	if code := cmd.ProcessState.ExitCode(); code != coded.ExitInterrupted || !strings.Contains(stderr.String(), "keeps running") {
+		t.Errorf("%v, exit code %d: %s", err, code, stderr.String())
 	}
 	r.up()
 }

@@ -131,14 +131,14 @@ func TestFindMysqld(t *testing.T) {
 	if coded.ExitCode(err) != coded.ExitFailed || !strings.Contains(err.Error(), dir+"/.deps/mysql/bin/mysqld") {
 		t.Errorf("%v", err)
 	}
-	beside := filepath.Join(dir, ".deps/mysql/bin/mysqld")
-	if err := os.MkdirAll(filepath.Dir(beside), 0o755); err != nil {
+	sibling := filepath.Join(dir, ".deps/mysql/bin/mysqld")
+	if err := os.MkdirAll(filepath.Dir(sibling), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(beside, []byte("#!/bin/sh\n"), 0o755); err != nil {
+	if err := os.WriteFile(sibling, []byte("#!/bin/sh\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := FindMysqld("", filepath.Join(dir, "ha")); err != nil || got != beside {
+	if got, err := FindMysqld("", filepath.Join(dir, "ha")); err != nil || got != sibling {
 		t.Errorf("%q %v", got, err)
 	}
 	t.Setenv("HA_MYSQLD", "/nonexistent/mysqld")

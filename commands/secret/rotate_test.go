@@ -129,15 +129,15 @@ func (c *cluster) agents(context.Context, wire.Secrets) ([]Agent, error) {
 func TestRotate(t *testing.T) {
 	const old = "the secret of a test, long enough"
 	c := start(t, old)
-	var said []string
-	r := Rotation{Secret: old, Agents: c.agents, Progress: func(s string) { said = append(said, s) }}
+	var printed []string
+	r := Rotation{Secret: old, Agents: c.agents, Progress: func(s string) { printed = append(printed, s) }}
 
-	nobody := r
-	nobody.Agents = func(ctx context.Context, s wire.Secrets) ([]Agent, error) {
+	withDeadAgent := r
+	withDeadAgent.Agents = func(ctx context.Context, s wire.Secrets) ([]Agent, error) {
 		all, err := c.agents(ctx, s)
 		return append(all, Agent{"n4", "127.0.0.1:1"}), err
 	}
-	_, err := nobody.Run(t.Context())
+	_, err := withDeadAgent.Run(t.Context())
 	var own *coded.Error
 	if !errors.As(err, &own) || own.Code != coded.ExitUnreachable || !strings.Contains(own.Hint, "ha remove n4 --gone") {
 		t.Errorf("with an agent that is down: %v", err)
@@ -153,7 +153,7 @@ func TestRotate(t *testing.T) {
 	for step := 1; step <= 2; step++ { // interrupted after the first step, and after the second
 		ctx, cancel := context.WithCancel(t.Context())
 		r.Progress = func(s string) {
-			if said = append(said, s); strings.HasPrefix(s, fmt.Sprint(step)) {
+			if printed = append(printed, s); strings.HasPrefix(s, fmt.Sprint(step)) {
 				cancel()
 			}
 		}
@@ -164,7 +164,7 @@ func TestRotate(t *testing.T) {
 			return c.agents(ctx, s)
 		}
 		if _, err := r.Run(ctx); err == nil {
-			t.Error("it was interrupted and ended well")
+			t.Error("an interrupted rotation returned no error")
 		}
 		r.Secret = c.secrets()[0] // as a command on an agent's host reads it
 		c.await(r.Secret)
@@ -175,7 +175,7 @@ func TestRotate(t *testing.T) {
 	}
 	states, err := r.Run(t.Context())
 	if err != nil {
-		t.Fatal(err, said)
+		t.Fatal(err, printed)
 	}
 	for i, s := range c.secrets() {
 		if s != began.Uses || states[i].Uses != s || states[i].File != c.files[i] {
@@ -190,8 +190,8 @@ func TestRotate(t *testing.T) {
 	if _, err := thief.Get(t.Context(), api.PathPing, &api.Ping{}); err == nil {
 		t.Error("a connection that the old secret had opened is still of use")
 	}
-	if len(said) == 0 || said[len(said)-1] != "3 of 3: no agent accepts the old secret any more" {
-		t.Errorf("it said %q", said)
+	if len(printed) == 0 || printed[len(printed)-1] != "3 of 3: no agent accepts the old secret any more" {
+		t.Errorf("it printed %q", printed)
 	}
 }
 

@@ -131,7 +131,7 @@ func (t *translation) node() {
 	if len(t.Join) > 0 {
 		t.file.set("join", t.Join, "")
 	} else {
-		t.out.Todo = append(t.out.Todo, "on all hosts but the first name another agent: join = [\"ADDRESS\"] (--join ADDRESS writes that)")
+		t.out.Todo = append(t.out.Todo, "on all hosts but the first, name another agent: join = [\"ADDRESS\"] (--join ADDRESS writes that)")
 	}
 	t.file.set("secret_file", "/etc/ha/secret", "the same on all hosts: create it with `ha keygen`")
 	if e, given := t.get("raft.super-idle"); given {

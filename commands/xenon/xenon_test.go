@@ -40,7 +40,7 @@ func sample(t *testing.T, name string) string {
 	return string(text)
 }
 
-// load reads a configuration as an agent does that has all the files that it names.
+// load reads a configuration as an agent would if all the files that it names existed.
 func load(t *testing.T, text string) config.Config {
 	t.Helper()
 	dir := t.TempDir()
@@ -106,9 +106,9 @@ func TestVIP(t *testing.T) {
 		t.Errorf("login %q", in.Login)
 	}
 	in.Login = ""
-	said := strings.ToLower(strings.Join([]string{in.Config, strings.Join(in.Todo, " "), text(in.Became), text(in.Left)}, " "))
+	printed := strings.ToLower(strings.Join([]string{in.Config, strings.Join(in.Todo, " "), text(in.Became), text(in.Left)}, " "))
 	for _, password := range []string{"not to be seen", "nor this", "nor that"} {
-		if strings.Contains(said, password) {
+		if strings.Contains(printed, password) {
 			t.Errorf("%q is shown", password)
 		}
 	}
@@ -122,7 +122,7 @@ func text(notes []Note) (out string) {
 }
 
 // Each key that Xenon writes is either translated or listed with a reason.
-func TestNothingIsForgotten(t *testing.T) {
+func TestEveryKeyIsHandled(t *testing.T) {
 	all := sample(t, "idle")
 	in := translate(t, all, Options{Join: []string{"10.0.0.1"}})
 	f, err := Parse([]byte(all))
@@ -131,7 +131,7 @@ func TestNothingIsForgotten(t *testing.T) {
 	}
 	for _, e := range f.entries {
 		if e.value != "" && !regexp.MustCompile(`\b`+regexp.QuoteMeta(e.key)+`\b`).MatchString(text(in.Became)+text(in.Left)) {
-			t.Errorf("nothing is said of %s", e.key)
+			t.Errorf("%s is not mentioned", e.key)
 		}
 	}
 	for _, n := range in.Left {
@@ -159,7 +159,7 @@ func TestPageHasAllKeys(t *testing.T) {
 }
 
 // Encoding and formatting do not change the result.
-func TestSavedOtherwise(t *testing.T) {
+func TestEncodingAndFormatting(t *testing.T) {
 	plain := sample(t, "vip")
 	want := translate(t, plain, Options{})
 	wide := func(order binary.AppendByteOrder, mark []byte) string {
@@ -189,7 +189,7 @@ func TestSavedOtherwise(t *testing.T) {
 	}
 }
 
-func TestFaults(t *testing.T) {
+func TestInvalidInput(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"", "is empty"},
 		{" \r\n", "is empty"},
@@ -305,7 +305,7 @@ func TestVariables(t *testing.T) {
 	}
 }
 
-func TestUnknownAndTwice(t *testing.T) {
+func TestUnknownAndDuplicateKeys(t *testing.T) {
 	in := translate(t, `{"server": {"endpoint": "10.0.0.1"}, "mysql": {"prot": 1, "port": 3307, "port": 3308, "admit-defeat-ping-cnt": 4}}`, Options{DataDir: "/data"})
 	c := load(t, in.Config)
 	if left := text(in.Left); c.MySQL.Port != 3308 || c.MySQL.DataDir != "/data" || !strings.Contains(left, "mysql.prot: Xenon does not know this key either (mysql.port?)") ||

@@ -72,7 +72,7 @@ func Waiting(self Candidate, others []Candidate, silent []string) string {
 		return "no answer from " + strings.Join(silent, ", ")
 	}
 	if len(all) != self.Expect {
-		return fmt.Sprintf("join leads to %d hosts including this one, and bootstrap_expect is %d", len(all), self.Expect)
+		return fmt.Sprintf("the join list resolves to %d hosts including this one, and bootstrap_expect is %d", len(all), self.Expect)
 	}
 	founder, list := all[0], List(self, others)
 	for _, c := range all {

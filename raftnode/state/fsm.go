@@ -24,13 +24,13 @@ type FSM struct {
 }
 
 // ErrTooNew means that the state was written by agents of a later release.
-var ErrTooNew = errors.New("the cluster uses what a later release has brought")
+var ErrTooNew = errors.New("the cluster uses features of a later release")
 
 // New returns an empty state.
 func New() *FSM { return &FSM{changed: make(chan struct{})} }
 
-// Apply applies one committed entry. An entry that cannot be read means that
-// this node would diverge from the others: it must not go on.
+// Apply applies one committed entry. It panics on an entry that cannot be decoded, because this
+// node would otherwise diverge from the others.
 func (f *FSM) Apply(l *raft.Log) any {
 	c, err := raftfsm.Decode(l.Data)
 	if err != nil {
@@ -53,7 +53,7 @@ func (f *FSM) checkLevel() error {
 	if level <= raftfsm.LevelCurrent {
 		return nil
 	}
-	f.ended = fmt.Errorf("%w: level %d is in force, and this one understands %d", ErrTooNew, level, raftfsm.LevelCurrent)
+	f.ended = fmt.Errorf("%w: its feature level is %d, and this release supports up to %d", ErrTooNew, level, raftfsm.LevelCurrent)
 	if f.TooNew != nil {
 		f.TooNew(f.ended)
 	}

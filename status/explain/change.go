@@ -56,7 +56,7 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	}
 	switch {
 	case epoch == 0 || epoch > lastEpoch(s):
-		return nil, coded.Usage("there was no epoch %d yet", epoch).WithHint("The last one is %d; `ha events` shows them.", lastEpoch(s))
+		return nil, coded.Usage("epoch %d does not exist yet", epoch).WithHint("The latest epoch is %d; `ha events` lists the epochs.", lastEpoch(s))
 	case !known:
 		return nil, coded.Failed("there is no record of how epoch %d began", epoch).WithHint("The last 300 events are kept: `ha events -n 300`.")
 	}
@@ -70,7 +70,7 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 			c.Primary, c.Settled, c.OutageMS = e.Name, e.At, e.Outage
 		}
 	}
-	c.before(s.Events)
+	c.setPrevious(s.Events)
 	c.SeenBy, c.Asked = seenBy(cause, c.Before), cause == raftfsm.CauseSwitchover || cause == raftfsm.CauseFailover
 	c.Pending = epoch == lastEpoch(s) && s.Phase != raftfsm.PhaseSettled
 	for _, seen := range decodeRecord(s.SharedRecord(Page).Text) {
@@ -82,7 +82,7 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	case target != "" && target == c.Primary:
 		c.Chosen = "it was the requested target"
 	case c.Seen != nil:
-		c.Chosen = c.Seen.best(c.Primary)
+		c.Chosen = c.Seen.choiceReason(c.Primary)
 	}
 	return c, nil
 }
@@ -122,8 +122,8 @@ func changeEvents(events []raftfsm.Event, epoch uint64) []raftfsm.Event {
 	return slices.Clone(events[from:to])
 }
 
-// before sets the previous primary and ack set from the events that precede the closing.
-func (c *Change) before(events []raftfsm.Event) {
+// setPrevious sets the previous primary and ack set from the events that precede the closing.
+func (c *Change) setPrevious(events []raftfsm.Event) {
 	closing := slices.IndexFunc(c.Events, func(e raftfsm.Event) bool { return e.Kind == raftfsm.CmdRevoke })
 	if closing < 0 {
 		return

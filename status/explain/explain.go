@@ -21,7 +21,7 @@ func Explain(self api.Self, st api.Status, epoch uint64, now time.Time) (Explana
 		c, err := changeTo(&self.State, epoch)
 		return Explanation{Change: c}, err
 	}
-	ahead := ahead(&self.State, st, now)
+	ahead := forecastOf(&self.State, st, now)
 	out := Explanation{Now: &ahead}
 	if at := lastEpoch(&self.State); at > 0 && self.State.External == nil {
 		c, err := changeTo(&self.State, at)

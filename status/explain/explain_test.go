@@ -14,14 +14,14 @@ import (
 
 const uuid = "aaaaaaaa-0000-0000-0000-000000000000"
 
-// past is a cluster's state, made by the commands that coordinators commit.
-type past struct {
+// history is a cluster's state, built from the commands that coordinators commit.
+type history struct {
 	*testing.T
 	raftfsm.Machine
 	index uint64
 }
 
-func (p *past) do(c raftfsm.Command) {
+func (p *history) do(c raftfsm.Command) {
 	p.Helper()
 	p.index++
 	if c.Kind != raftfsm.CmdMember {
@@ -41,7 +41,7 @@ func of(ids ...string) (out []raftfsm.Acker) {
 }
 
 // promoted closes the current epoch and settles the next one.
-func (p *past) promoted(why, primary string, k int, ackers ...string) {
+func (p *history) promoted(why, primary string, k int, ackers ...string) {
 	p.Helper()
 	p.do(raftfsm.Command{Kind: raftfsm.CmdRevoke, Epoch: p.State.Epoch, Why: why})
 	p.do(raftfsm.Command{Kind: raftfsm.CmdPromote, Epoch: p.State.Epoch + 1, Primary: raftfsm.NodeID(primary), PrimaryUUID: primary,
@@ -54,9 +54,9 @@ func (p *past) promoted(why, primary string, k int, ackers ...string) {
 }
 
 // settledCluster returns a cluster whose primary is n1, with two ackers.
-func settledCluster(t *testing.T) *past {
+func settledCluster(t *testing.T) *history {
 	t.Helper()
-	p, policy := &past{T: t}, raftfsm.DefaultPolicy()
+	p, policy := &history{T: t}, raftfsm.DefaultPolicy()
 	p.do(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: 2})
 	for _, id := range []string{"a", "b", "c"} {
 		p.do(raftfsm.Command{Kind: raftfsm.CmdMember, Member: &raftfsm.Member{ID: raftfsm.NodeID(id), Name: map[string]string{"a": "n1", "b": "n2", "c": "n3"}[id], ServerUUID: id}})
@@ -68,22 +68,22 @@ func settledCluster(t *testing.T) *past {
 func TestChange(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		past  func(p *past)
+		past  func(p *history)
 		epoch uint64
 		want  Change
 		kinds string
 	}{
-		{"the first primary", func(*past) {}, 1,
+		{"the first primary", func(*history) {}, 1,
 			Change{Epoch: 1, Primary: "n1", Why: "first primary", Settled: 7000}, "revoke promote settle"},
-		{"a crash", func(p *past) { p.promoted("mysqld of n1 is gone", "b", 1, "c") }, 2,
+		{"a crash", func(p *history) { p.promoted("mysqld of n1 is gone", "b", 1, "c") }, 2,
 			Change{Epoch: 2, Primary: "n2", Before: "n1", Why: "mysqld of n1 is gone", SeenBy: "the agent of n1", Settled: 10000, OutageMS: 143,
 				Ackers: []string{"n2", "n3"}, Need: 2}, "revoke promote settle"},
-		{"silence, after the ack set had shrunk", func(p *past) {
+		{"silence, after the ack set had shrunk", func(p *history) {
 			p.do(raftfsm.Command{Kind: raftfsm.CmdAcks, Ackers: of("b", "c"), K: 0, Why: "nobody is attached"})
 			p.promoted("nothing was heard of n1, by its replicas neither", "b", 0)
 		}, 2, Change{Epoch: 2, Primary: "n2", Before: "n1", Why: "nothing was heard of n1, by its replicas neither",
 			SeenBy: "the coordinator and the replicas", Settled: 11000, OutageMS: 143}, "revoke promote settle"},
-		{"a switchover, after one that was given up", func(p *past) {
+		{"a switchover, after one that was given up", func(p *history) {
 			ask := raftfsm.Command{Kind: raftfsm.CmdRequest, Request: &raftfsm.Request{Kind: raftfsm.RequestSwitchover, Target: "b"}}
 			p.do(ask)
 			p.do(raftfsm.Command{Kind: raftfsm.CmdRevoke, Epoch: 1, Why: "switchover to n2"})
@@ -92,15 +92,15 @@ func TestChange(t *testing.T) {
 			p.promoted("switchover to n2", "b", 1, "a", "c")
 		}, 2, Change{Epoch: 2, Primary: "n2", Before: "n1", Why: "switchover to n2", Asked: true, Settled: 14000, OutageMS: 143,
 			Ackers: []string{"n2", "n3"}, Need: 2, Chosen: "it was the requested target"}, "request revoke promote settle"},
-		{"an older one", func(p *past) {
+		{"an older one", func(p *history) {
 			p.promoted("mysqld of n1 is gone", "b", 1, "a", "c")
 			p.promoted("the disk of n2 is not well (HA-DISK-FULL)", "a", 1, "b", "c")
 		}, 2, Change{Epoch: 2, Primary: "n2", Before: "n1", Why: "mysqld of n1 is gone", SeenBy: "the agent of n1", Settled: 10000, OutageMS: 143,
 			Ackers: []string{"n2", "n3"}, Need: 2}, "revoke promote settle"},
-		{"nobody is promoted yet", func(p *past) {
+		{"nobody is promoted yet", func(p *history) {
 			p.do(raftfsm.Command{Kind: raftfsm.CmdRevoke, Epoch: 1, Why: "mysqld of n1 hangs"})
 		}, 2, Change{Epoch: 2, Before: "n1", Why: "mysqld of n1 hangs", Pending: true, SeenBy: "the agent of n1", Ackers: []string{"n2", "n3"}, Need: 2}, "revoke"},
-		{"only the history has it", func(p *past) {
+		{"only the history has it", func(p *history) {
 			p.promoted("mysqld of n1 is gone", "b", 1, "a", "c")
 			p.State.Events = nil
 		}, 2, Change{Epoch: 2, Primary: "n2", Before: "n1", Why: "mysqld of n1 is gone", SeenBy: "the agent of n1"}, ""},
@@ -139,14 +139,14 @@ func TestUnknownChange(t *testing.T) {
 	}
 }
 
-func TestUnfitReplicaIsNoRival(t *testing.T) {
+func TestUnfitReplicaIsNotACandidate(t *testing.T) {
 	p := settledCluster(t)
 	p.promoted("mysqld of n1 is gone", "b", 1, "c")
 	sealed := []raftfsm.OrderView{{Order: raftfsm.Order{Op: raftfsm.OpSeal, Token: raftfsm.Token{Epoch: 1}},
 		Answer: &raftfsm.Answer{OK: true, Running: true, Executed: p.State.Floor}}}
 	differs := &raftfsm.Report{Problems: []raftfsm.Problem{{Code: coded.CodeUnverified, Text: "shop.o differs"}}}
 	seen := Observe(&p.State, &raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Orders: sealed}, {ID: "c", Orders: sealed, Report: differs}}})
-	if got := seen.best("n2"); got != "no other node that answered could be promoted" {
+	if got := seen.choiceReason("n2"); got != "no other node that answered could be promoted" {
 		t.Errorf("why n2: %s", got)
 	}
 	if got := seen.Nodes[1].Barred; got != "it may lack rows: shop.o differs" {
@@ -194,7 +194,7 @@ func TestSeen(t *testing.T) {
 	}
 }
 
-func TestPageIsBounded(t *testing.T) {
+func TestRecordSizeIsLimited(t *testing.T) {
 	page, nodes := "an older release's", []SealedNode{}
 	for range 9 {
 		nodes = append(nodes, SealedNode{Name: strings.Repeat("n", 60), Error: strings.Repeat("e", 200)})
@@ -210,25 +210,25 @@ func TestPageIsBounded(t *testing.T) {
 	}
 }
 
-func TestAhead(t *testing.T) {
+func TestForecast(t *testing.T) {
 	now, late := 0.0, 40.0
 	for _, tt := range []struct {
 		name         string
 		change       func(s *raftfsm.State, st *api.Status)
 		mysqld, host Outlook
 	}{
-		{"all is well", func(*raftfsm.State, *api.Status) {}, Outlook{Next: []string{"n2", "n3"}}, Outlook{Next: []string{"n2", "n3"}, After: 1.5}},
+		{"healthy", func(*raftfsm.State, *api.Status) {}, Outlook{Next: []string{"n2", "n3"}}, Outlook{Next: []string{"n2", "n3"}, After: 1.5}},
 		{"one is preferred", func(s *raftfsm.State, _ *api.Status) { s.Members[2].Priority = 5 }, Outlook{Next: []string{"n3"}}, Outlook{Next: []string{"n3"}, After: 1.5}},
 		{"one is behind", func(_ *raftfsm.State, st *api.Status) { st.Nodes[1].TakeoverSeconds = &late }, Outlook{Next: []string{"n3"}}, Outlook{Next: []string{"n3"}, After: 1.5}},
 		{"paused", func(s *raftfsm.State, _ *api.Status) { s.Policy.Paused = true }, Outlook{Not: "paused"}, Outlook{Not: "paused"}},
 		{"no quorum", func(_ *raftfsm.State, st *api.Status) { st.Health = api.HealthNoQuorum }, Outlook{Not: "too few agents"}, Outlook{Not: "too few agents"}},
-		{"nobody could", func(_ *raftfsm.State, st *api.Status) {
+		{"no candidate", func(_ *raftfsm.State, st *api.Status) {
 			for i := range st.Nodes {
 				st.Nodes[i].TakeoverSeconds = nil
 				st.Nodes[i].TakeoverNot = "is silent"
 			}
 		}, Outlook{Restart: true}, Outlook{Not: "no other node"}},
-		{"nobody acknowledges", func(s *raftfsm.State, _ *api.Status) { s.K = 0 }, Outlook{Next: []string{"n2", "n3"}, Restart: true}, Outlook{Not: "commits wait for no replica"}},
+		{"no acker", func(s *raftfsm.State, _ *api.Status) { s.K = 0 }, Outlook{Next: []string{"n2", "n3"}, Restart: true}, Outlook{Not: "commits wait for no replica"}},
 		{"an acker is silent", func(_ *raftfsm.State, st *api.Status) {
 			st.Nodes[2].Agent, st.Nodes[2].TakeoverSeconds, st.Nodes[2].TakeoverNot = "down", nil, "is silent"
 			st.Nodes = append(st.Nodes, api.NodeStatus{Name: "w1", Agent: "up", Raft: "voter"}, api.NodeStatus{Name: "w2", Agent: "up", Raft: "voter"})
@@ -269,7 +269,7 @@ func TestCoolDown(t *testing.T) {
 	p.promoted("mysqld of n1 is gone", "b", 1, "a", "c")
 	st := api.Status{Health: api.HealthOK, Primary: "n2"}
 	for at, want := range map[int64]float64{1000: 10, 10000: 10, 14000: 6, 60000: 0} {
-		if a := ahead(&p.State, st, time.UnixMilli(at)); a.HangWait != want {
+		if a := forecastOf(&p.State, st, time.UnixMilli(at)); a.HangWait != want {
 			t.Errorf("at %d: %v", at, a.HangWait)
 		}
 	}

@@ -37,7 +37,7 @@ type Candidate struct {
 	Not   string   `json:"not,omitempty"`
 }
 
-func ahead(s *raftfsm.State, st api.Status, now time.Time) Forecast {
+func forecastOf(s *raftfsm.State, st api.Status, now time.Time) Forecast {
 	a := Forecast{Primary: st.Primary, Doing: st.Doing, Nodes: []Candidate{}}
 	for _, n := range st.Nodes {
 		if n.TakeoverSeconds == nil && n.TakeoverNot == "" {
@@ -56,15 +56,15 @@ func ahead(s *raftfsm.State, st api.Status, now time.Time) Forecast {
 		return a
 	}
 	a.Mysqld, a.Host = *verdict.MysqldDies, *verdict.HostDies
-	if promoted := settled(s); len(s.History) > 1 && !promoted.IsZero() {
+	if promoted := promotedAt(s); len(s.History) > 1 && !promoted.IsZero() {
 		since := max(0, now.Sub(promoted)) // promoted comes from another host's clock
 		a.HangWait = max(0, s.Policy.CoolDown-since).Seconds()
 	}
 	return a
 }
 
-// settled returns when the current primary took over, or the zero time if unknown.
-func settled(s *raftfsm.State) time.Time {
+// promotedAt returns when the current primary took over, or the zero time if unknown.
+func promotedAt(s *raftfsm.State) time.Time {
 	for _, e := range slices.Backward(s.Events) {
 		if e.Kind == raftfsm.CmdSettle && e.Epoch == s.Epoch && e.At != 0 {
 			return time.UnixMilli(e.At)

@@ -53,7 +53,7 @@ func Observe(s *raftfsm.State, v *raftfsm.View) Seen {
 }
 
 func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.OrderView) SealedNode {
-	n := SealedNode{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, Barred: barred(s, v, m)}
+	n := SealedNode{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, Barred: promotionObstacle(s, v, m)}
 	a := o.Answer
 	switch {
 	case a == nil:
@@ -67,7 +67,7 @@ func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.
 	return n
 }
 
-func barred(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) string {
+func promotionObstacle(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member) string {
 	switch {
 	case m.Maintained():
 		return "it is under maintenance"
@@ -101,8 +101,8 @@ func decodeRecord(page string) (all []Seen) {
 	return all
 }
 
-// best returns the reason why the named node was preferred to the others that answered.
-func (s *Seen) best(name string) string {
+// choiceReason returns the reason why the named node was preferred to the others that answered.
+func (s *Seen) choiceReason(name string) string {
 	i := slices.IndexFunc(s.Nodes, func(n SealedNode) bool { return n.Name == name })
 	if i < 0 || !s.Nodes[i].Answered {
 		return ""

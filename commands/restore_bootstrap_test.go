@@ -11,7 +11,7 @@ import (
 	"ha/coded"
 )
 
-// With bootstrap_expect every host has a join list, also the one that is restored for a new cluster.
+// With bootstrap_expect every host has a join list, including the host restored for a new cluster.
 func TestRestoreForNewClusterWithBootstrapExpect(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "ha.toml")
@@ -26,7 +26,7 @@ func TestRestoreForNewClusterWithBootstrapExpect(t *testing.T) {
 	if err := run(); coded.ExitCode(err) != coded.ExitUsage || !strings.Contains(err.Error(), "join") {
 		t.Errorf("without --found: %v", err)
 	}
-	if err := run("--found"); coded.Word(err) != coded.CodeBadBackup { // it gets as far as reading the backup
+	if err := run("--found"); coded.Word(err) != coded.CodeBadBackup { // the restore gets as far as reading the backup
 		t.Errorf("with --found: %v", err)
 	}
 }

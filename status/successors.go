@@ -22,8 +22,8 @@ func viewOf(reports map[raftfsm.NodeID]Seen) *raftfsm.View {
 	return &v
 }
 
-// takeover fills in how soon the node could become the primary, or why it could not.
-func (b *statusBuilder) takeover(n *api.NodeStatus, m raftfsm.Member) {
+// setTakeoverTime fills in how soon the node could become the primary, or why it could not.
+func (b *statusBuilder) setTakeoverTime(n *api.NodeStatus, m raftfsm.Member) {
 	if m.Witness || m.ID == b.State.Primary {
 		return
 	}
@@ -95,7 +95,7 @@ func (b *statusBuilder) survivalIssue() {
 		no = f.noClosing()
 	}
 	if no.Not == "" && b.report != nil && raftfsm.EnforcedAcks(b.report) < s.K {
-		no = api.Outlook{Not: "its mysqld waits for fewer acknowledgements than are recorded", Do: "find out who changes the semi-sync variables on " + b.primary.Name}
+		no = api.Outlook{Not: "its mysqld waits for fewer acknowledgements than the cluster state requires", Do: "find out who changes the semi-sync variables on " + b.primary.Name}
 	}
 	if no.Not != "" {
 		b.degraded = true

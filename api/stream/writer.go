@@ -14,7 +14,7 @@ type Writer struct {
 	pace Pace
 }
 
-// NewWriter returns an Outlet for one response. limit is in bytes per second, or 0 for none. The
+// NewWriter returns a Writer for one response. limit is in bytes per second, or 0 for none. The
 // connection is not reused afterwards.
 func NewWriter(ctx context.Context, w http.ResponseWriter, limit int64) *Writer {
 	w.Header().Set("Connection", "close") // the write deadlines must not affect a later request
