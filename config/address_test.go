@@ -63,7 +63,7 @@ func TestCheckAddressesAndVariables(t *testing.T) {
 		"checked often":    {"[[address]]\ncommand = \"true\"\ncheck_every = \"1ms\"", "address.check_every: 1ms is too short"},
 		"a virtual IP":     {"[[vip]]\naddress = \"10.0.0.9\"\n[[address]]\ncommand = \"true 10.0.0.9\"", "address.command: names 10.0.0.9, which is a [[vip]]"},
 		"witness":          {"witness = true\n[[address]]\ncommand = \"true\"", "address: a witness has no mysqld"},
-		"read_only":        {"[mysql.primary_variables]\nread-only = false", "mysql.primary_variables: read_only is set by ha (ha opens and closes servers by it): remove it"},
+		"read_only":        {"[mysql.primary_variables]\nread-only = false", "mysql.primary_variables: read_only is set by ha (ha uses it to allow and stop writes): remove it"},
 		"semi-sync":        {"[mysql.replica_variables]\nRPL_semi_sync_source_enabled = 1", "mysql.replica_variables: rpl_semi_sync_source_enabled is set by ha"},
 		"sync_binlog":      {"[mysql.replica_variables]\nsync_binlog = 0", "Only a server with role = \"follower\" may have another value"},
 		"server_id":        {"[mysql.primary_variables]\nserver_id = 7", "use mysql.server_id"},

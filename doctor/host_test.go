@@ -16,7 +16,7 @@ func TestCheckHost(t *testing.T) {
 	for _, tt := range []struct {
 		code  string
 		files map[string]string
-		look  func(h *Host) []finding
+		check func(h *Host) []finding
 	}{
 		{"HA-MYSQL-UNIT", map[string]string{"etc/systemd/system/multi-user.target.wants/mysql.service": ""}, (*Host).units},
 		{"", map[string]string{"etc/systemd/system/multi-user.target.wants/mysqld@replica1.service": ""}, (*Host).units},
@@ -40,7 +40,7 @@ func TestCheckHost(t *testing.T) {
 			}
 			mustWrite(t, path, text)
 		}
-		found := tt.diagnose(&Host{Root: root, Config: c})
+		found := tt.check(&Host{Root: root, Config: c})
 		if (tt.code == "") != (len(found) == 0) || len(found) > 0 && (found[0].code != tt.code || found[0].do == "") {
 			t.Errorf("%v: %+v, want %q", tt.files, found, tt.code)
 		}

@@ -34,7 +34,7 @@ func TestRebuildResult(t *testing.T) {
 		"mysqld is down": {raftfsm.RebuildResult{OK: true}, &good, true, 2 * rejoinTimeout, api.PhaseDone, false, "its mysqld does not run"},
 		"history":        {raftfsm.RebuildResult{OK: true}, nil, true, 2 * catchUpTimeout, api.PhaseDone, true, ""},
 		"failed":         {raftfsm.RebuildResult{Err: "no room"}, &good, false, 0, api.PhaseDone, false, "no room it has its old data"},
-		"in place":       {raftfsm.RebuildResult{Err: "no way", InPlace: true}, &good, false, 0, api.PhaseDone, false, "no way its old data may be gone"},
+		"in place":       {raftfsm.RebuildResult{Err: "no way", InPlace: true}, &good, false, 0, api.PhaseDone, false, "no way its old data may have been deleted"},
 		"canceled":       {raftfsm.RebuildResult{Canceled: true, Err: "by me"}, &good, false, 0, api.PhaseDone, false, "by me it has its old data"},
 	} {
 		t.Run(name, func(t *testing.T) {

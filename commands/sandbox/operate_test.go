@@ -40,7 +40,7 @@ func TestOperate(t *testing.T) {
 	r.wants(0, []string{"already resumed"}, "resume")
 
 	r.wants(0, []string{"lease: 5s -> 6s", "cool_down: 10s -> 1s"}, "config", "set", "lease=6s", "cool_down=1s", "acks=half")
-	r.wants(0, []string{"it is so already"}, "config", "set", "lease=6s")
+	r.wants(0, []string{"already set"}, "config", "set", "lease=6s")
 	r.wants(0, []string{"default 5s"}, "config", "show")
 	r.wants(2, []string{"dead_after"}, "config", "set", "dead_after=10s")
 	r.wants(2, []string{"2 settings are wrong", "did you mean lease?"}, "config", "set", "leese=1s", "acks=x")

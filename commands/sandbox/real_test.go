@@ -95,7 +95,7 @@ func (r *testSandbox) cleanUp() {
 }
 
 // ha runs a command and returns its exit code.
-func (r *testSandbox) ha(args ...string) (code int, stdout, stderr string) {
+func (r *testSandbox) ha(args ...string) (code int, stdout, errOutput string) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
@@ -399,7 +399,7 @@ func TestInterrupt(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := cmd.Wait()
-	if code := cmd.ProcessState.ExitCode(); code != coded.ExitInterrupted || !strings.Contains(stderr.String(), "keeps running") {
+	if code := cmd.ProcessState.ExitCode(); code != coded.ExitInterrupted || !strings.Contains(stderr.String(), "keep running") {
 		t.Errorf("%v, exit code %d: %s", err, code, stderr.String())
 	}
 	r.up()
