@@ -60,8 +60,8 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 
 // build lists the components of a node that has joined. To add a feature, add a line here.
 //
-// Problems are reported in this order. An early component may be listed for its place in that order; it is
-// not started again.
+// Problems are reported in this order. An early component may be listed to set its position in that
+// order; it is not started again.
 func (a *Agent) build(s raftfsm.State, db database) []component.Component {
 	env, e := a.env, &a.early
 	archive := binlogs.NewArchive(env, db.admin)

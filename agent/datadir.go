@@ -22,26 +22,26 @@ import (
 func (a *Agent) openDataDir() (fresh bool, err error) {
 	for _, dir := range []string{a.cfg.DataDir, a.cfg.RuntimeDir} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return false, coded.Failed("make directory: %w", err)
+			return false, coded.Failed("create directory: %w", err)
 		}
 	}
 	if err := makePrivate(&a.cfg); err != nil {
-		a.env.Log.Warn("others on this host may read the agent's files, which hold passwords", "dir", a.cfg.DataDir, "err", err)
+		a.env.Log.Warn("other users of this host may be able to read the agent's files, which contain passwords", "dir", a.cfg.DataDir, "err", err)
 	}
 	id, fresh, err := raftnode.LoadOrCreateID(a.cfg.DataDir)
 	if err != nil {
 		return false, cluster.DataDirError("node id", err)
 	}
 	a.env.ID = raftfsm.NodeID(id)
-	return fresh, openStored(a.cfg.DataDir, fresh)
+	return fresh, checkTokenFile(a.cfg.DataDir, fresh)
 }
 
-// openStored creates the token file of a new node, and fails if an existing node has lost it: an agent
+// checkTokenFile creates the token file of a new node, and fails if an existing node has lost it: an agent
 // that forgot which orders it carried out would accept old ones again.
-func openStored(dir string, fresh bool) error {
+func checkTokenFile(dir string, fresh bool) error {
 	if _, err := os.Stat(filepath.Join(dir, lease.TokenFile)); !fresh && errors.Is(err, fs.ErrNotExist) {
-		return coded.Refused(coded.CodeTorn, "%s has a node id but no token file: part of it was lost", dir).
-			WithHint("move all but mysqld's data out of it and start the agent with --join: it comes back as a new node under its old name")
+		return coded.Refused(coded.CodeTorn, "%s has a node id but no token file: part of the directory was lost", dir).
+			WithHint("move everything except MySQL's data out of the directory and start the agent with --join: the host rejoins as a new node under its old name")
 	}
 	t, err := lease.OpenTokens(dir)
 	if err != nil {
@@ -69,14 +69,14 @@ func makePrivate(c *config.Config) error {
 		path := filepath.Join(c.DataDir, e.Name())
 		switch {
 		case slices.Contains(own, e.Name()):
-		case slices.ContainsFunc(shared(c), func(s string) bool { return strings.HasPrefix(s, path) || strings.HasPrefix(path, s) }):
+		case slices.ContainsFunc(sharedPaths(c), func(s string) bool { return strings.HasPrefix(s, path) || strings.HasPrefix(path, s) }):
 			closed = 0o711
 		case strings.HasPrefix(e.Name(), "lease-"), strings.HasPrefix(e.Name(), raftnode.IDFile+"."), e.Type()&os.ModeSocket != 0:
 		default:
-			return nil // others use this directory
+			return nil // other programs use this directory
 		}
 	}
-	if slices.ContainsFunc(shared(c), func(s string) bool { return config.Within(c.DataDir, s) }) {
+	if slices.ContainsFunc(sharedPaths(c), func(s string) bool { return config.Within(c.DataDir, s) }) {
 		closed = 0o711
 	}
 	info, err := os.Stat(c.DataDir)
@@ -86,8 +86,8 @@ func makePrivate(c *config.Config) error {
 	return os.Chmod(c.DataDir, info.Mode().Perm()&closed)
 }
 
-// shared returns the configured paths that other programs use.
-func shared(c *config.Config) []string {
+// sharedPaths returns the configured paths that other programs use.
+func sharedPaths(c *config.Config) []string {
 	all := []string{c.MySQL.DataDir, c.MySQL.Socket, c.MySQL.PidFile, c.MySQL.LogFile, c.MySQL.DefaultsFile, c.MySQL.Mysqld, c.Archive.Dir}
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }

@@ -26,7 +26,7 @@ type serving struct {
 	routes     *http.ServeMux
 }
 
-// components returns those of a node that has joined, and none before.
+// components returns the components that were started after the node joined, or nil before that.
 func (a *Agent) components() []component.Component {
 	if s := a.serving.Load(); s != nil {
 		return s.components
@@ -37,7 +37,7 @@ func (a *Agent) components() []component.Component {
 // serve is the second phase of the start. It builds the node and the remaining components, and runs them
 // until ctx ends.
 func (a *Agent) serve(ctx context.Context) error {
-	a.tellInit("READY=1\nSTATUS=" + a.cfg.Name + " is a member of a cluster: ha status")
+	a.tellInit("READY=1\nSTATUS=" + a.cfg.Name + " is a member of a cluster; see `ha status`")
 	stopGossip, err := a.startGossip()
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	}
 	defer func() {
 		if err := n.Close(); err != nil {
-			a.env.Log.Debug("close node", "err", err)
+			a.env.Log.Debug("cannot close the node", "err", err)
 		}
 	}()
 	a.env.SetNode(&component.LocalNode{Node: n, Mysqld: c.Mysqld, Admin: db.admin})
@@ -75,8 +75,8 @@ func (a *Agent) serve(ctx context.Context) error {
 	return group.Wait()
 }
 
-// connect makes the node call the components and report their problems. Both lists hold all components:
-// all in the order of the calls, reporting in that of the problems.
+// connect makes the node call the components and report their problems. Both lists hold every component:
+// all sets the order of the calls, and reporting sets the order of the problems.
 func connect(c *node.Config, all, reporting []component.Component) {
 	for _, configurer := range only[component.NodeConfigurer](all) {
 		configurer.ConfigureNode(c)

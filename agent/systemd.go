@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// notifySocket is where systemd listens for a service of Type=notify.
+// notifySocket is the environment variable that names systemd's socket for a service of Type=notify.
 const notifySocket = "NOTIFY_SOCKET"
 
 // notifyTimeout is the timeout for writing to the init system.
@@ -17,13 +17,13 @@ const notifyTimeout = time.Second
 // initNotifier returns a function that reports the agent's progress with sd_notify(3). mysqld and hooks do
 // not inherit the socket, so they cannot report for the agent. STOPPING=1 is never sent: systemd would
 // then kill the process, in which [Run] may start another agent.
-func initNotifier(ctx context.Context, log *slog.Logger) (tell func(state string)) {
+func initNotifier(ctx context.Context, log *slog.Logger) (report func(state string)) {
 	path := os.Getenv(notifySocket)
 	_ = os.Unsetenv(notifySocket)
 	if path == "" {
 		return func(string) {}
 	}
-	tell = func(state string) {
+	report = func(state string) {
 		if ctx.Err() != nil {
 			return
 		}
@@ -34,9 +34,9 @@ func initNotifier(ctx context.Context, log *slog.Logger) (tell func(state string
 			_ = c.Close()
 		}
 		if err != nil {
-			log.Warn("the init system does not hear the agent", "socket", path, "err", err)
+			log.Warn("cannot notify the init system", "socket", path, "err", err)
 		}
 	}
-	tell("STATUS=no member of a cluster yet; see the log")
-	return tell
+	report("STATUS=not a member of a cluster yet; see the log")
+	return report
 }

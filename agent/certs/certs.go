@@ -30,8 +30,8 @@ type Service struct {
 
 	mu      sync.Mutex
 	own     *mysqlctl.Certificates
-	ownPID  int // of the mysqld that showed them
-	others  map[raftfsm.NodeID]known
+	ownPID  int // of the mysqld that presented own
+	others  map[raftfsm.NodeID]peerCerts
 	problem []raftfsm.Problem
 }
 
@@ -40,7 +40,7 @@ func New(env *component.Env, admin *mysqlctl.Server) *Service {
 	return &Service{Env: env, admin: admin}
 }
 
-// ConfigureNode takes the node's server, with all its decorators.
+// ConfigureNode stores the node's server, with all its decorators.
 func (t *Service) ConfigureNode(c *node.Config) { t.md = c.Mysqld }
 
 // Run keeps the certificates of all servers up to date.
@@ -51,7 +51,7 @@ func (t *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-// Routes gives other agents the certificates of this node's mysqld.
+// Routes serves the certificates of this node's mysqld to other agents.
 func (t *Service) Routes(mux *http.ServeMux) {
 	if t.md != nil {
 		mux.HandleFunc("GET "+api.PathCertificates, rpc.Get(t.certificates))
@@ -61,7 +61,7 @@ func (t *Service) Routes(mux *http.ServeMux) {
 // Unavailable answers requests for certificates while this node has no server.
 func Unavailable(name string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		api.WriteError(w, coded.Failed("%s has no mysqld, or not yet", name))
+		api.WriteError(w, coded.Failed("%s has no mysqld, or has not started it yet", name))
 	}
 }
 
@@ -70,28 +70,28 @@ func Unavailable(name string) http.HandlerFunc {
 const levelTrust = 2
 
 const (
-	certificatesEvery = 10 * time.Second       // others are asked that often
-	certificatesOld   = 20 * time.Second       // the own server is asked again, as it may have been given others
-	certificatesLook  = time.Second            // it is looked that often whether it was started anew
-	certificatesAsk   = 500 * time.Millisecond // an agent answers from memory
-	certificatesLogin = 5 * time.Second
+	peerInterval  = 10 * time.Second       // between requests to the other agents
+	localMaxAge   = 20 * time.Second       // then the local certificates are read again, in case they were replaced
+	localInterval = time.Second            // between checks for a restarted mysqld
+	fetchTimeout  = 500 * time.Millisecond // an agent answers from memory
+	queryTimeout  = 5 * time.Second
 )
 
-// known holds the certificates of a member's mysqld, as its agent reports them.
-type known struct {
+// peerCerts holds the certificates of a member's mysqld, as its agent reports them.
+type peerCerts struct {
 	mysqlctl.Trust
-	off bool   // it has no TLS
-	why string // it cannot be verified
+	off bool   // the server has no TLS
+	why string // why the server cannot be verified, or ""
 }
 
 // certificates answers api.PathCertificates.
 func (t *Service) certificates(ctx context.Context) (mysqlctl.Certificates, error) {
-	own := t.shows()
+	own := t.local()
 	if own == nil || t.restarted() { // after a rebuild it has new certificates
-		ctx, cancel := context.WithTimeout(ctx, certificatesAsk*4/5)
+		ctx, cancel := context.WithTimeout(ctx, fetchTimeout*4/5)
 		defer cancel()
 		t.readLocal(ctx)
-		own = t.shows()
+		own = t.local()
 	}
 	if own == nil {
 		return mysqlctl.Certificates{}, coded.Failed("the certificates of %s are not known yet", t.Config.Name)
@@ -99,7 +99,7 @@ func (t *Service) certificates(ctx context.Context) (mysqlctl.Certificates, erro
 	return *own, nil
 }
 
-func (t *Service) shows() *mysqlctl.Certificates {
+func (t *Service) local() *mysqlctl.Certificates {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.own
@@ -118,11 +118,11 @@ func (t *Service) readLocal(ctx context.Context) (ok bool) {
 	pid := t.md.PID()
 	var c mysqlctl.Certificates
 	if t.admin != nil {
-		ctx, cancel := context.WithTimeout(ctx, certificatesLogin)
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
 		var err error
 		if c, err = t.admin.Certificates(ctx); err != nil {
-			t.Log.Debug("certificates of mysqld", "err", err)
+			t.Log.Debug("cannot read mysqld's certificates", "err", err)
 			if c.Chain == "" {
 				return false
 			}
@@ -137,8 +137,8 @@ func (t *Service) readLocal(ctx context.Context) (ok bool) {
 // refreshLocal rereads the local server's certificates after each start, and periodically.
 func (t *Service) refreshLocal(ctx context.Context) {
 	var at time.Time
-	for wait.Idle(ctx, certificatesLook) == nil {
-		if t.md.Alive() && (t.restarted() || time.Since(at) > certificatesOld) && t.readLocal(ctx) {
+	for wait.Idle(ctx, localInterval) == nil {
+		if t.md.Alive() && (t.restarted() || time.Since(at) > localMaxAge) && t.readLocal(ctx) {
 			at = time.Now()
 		}
 	}
@@ -152,12 +152,12 @@ func (t *Service) refreshPeers(ctx context.Context) {
 				if m.ID == t.ID {
 					continue
 				}
-				k, err := t.ask(ctx, m)
+				k, err := t.fetch(ctx, m)
 				if err == nil && t.admin != nil && t.md.Alive() {
 					err = t.admin.Keep(k.Trust)
 				}
-				if err != nil { // what it said before is still known
-					t.Log.Debug("certificates of another member's mysqld", "name", m.Name, "err", err)
+				if err != nil { // the previous certificates stay in use
+					t.Log.Debug("cannot refresh the certificates of another member's mysqld", "name", m.Name, "err", err)
 				}
 			}
 			if t.admin != nil {
@@ -167,18 +167,18 @@ func (t *Service) refreshPeers(ctx context.Context) {
 				t.mu.Unlock()
 			}
 		}
-		if wait.Idle(ctx, certificatesEvery) != nil {
+		if wait.Idle(ctx, peerInterval) != nil {
 			return
 		}
 	}
 }
 
-// ask fetches another agent's certificates.
-func (t *Service) ask(ctx context.Context, m raftfsm.Member) (known, error) {
-	ctx, cancel := context.WithTimeout(ctx, certificatesAsk)
+// fetch fetches another agent's certificates.
+func (t *Service) fetch(ctx context.Context, m raftfsm.Member) (peerCerts, error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	c, err := rpc.Call[mysqlctl.Certificates](ctx, t.HTTP, m.Address, api.PathCertificates, nil)
-	k := known{off: c.Off}
+	k := peerCerts{off: c.Off}
 	switch {
 	case errors.Is(err, rpc.ErrNotFound):
 		k.why = "its agent runs a release that does not publish mysqld's certificates"
@@ -193,7 +193,7 @@ func (t *Service) ask(ctx context.Context, m raftfsm.Member) (known, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.others == nil {
-		t.others = map[raftfsm.NodeID]known{}
+		t.others = map[raftfsm.NodeID]peerCerts{}
 	}
 	t.others[m.ID] = k
 	return k, nil
@@ -204,52 +204,52 @@ func memberAt(s *raftfsm.State, host string, port int) int {
 	return slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.MySQLHost == host && m.MySQLPort == port })
 }
 
-// of returns how to verify the mysqld at an address. why is set if it is to be used without verification.
-func (t *Service) of(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
+// trustFor returns how to verify the mysqld at an address. why is set if it is to be used unverified.
+func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
 	i := memberAt(s, host, port)
 	if o := s.External; i < 0 && o != nil && o.Host == host && o.Port == port {
-		return mysqlctl.Trust{Plain: o.Plain}, "", nil // as its replicas have always followed it
+		return mysqlctl.Trust{Plain: o.Plain}, "", nil // as its replicas were configured before the takeover
 	}
 	if i < 0 {
-		return how, "it is no member", nil
+		return how, "it is not a member of the cluster", nil
 	}
 	m := s.Members[i]
 	t.mu.Lock()
 	k, ok := t.others[m.ID]
 	t.mu.Unlock()
 	if !ok {
-		k, err = t.ask(ctx, m)
+		k, err = t.fetch(ctx, m)
 		answered := (*coded.Error)(nil)
 		switch {
 		case err == nil:
-		case t.admin != nil && t.admin.Kept(string(m.ID)).CA != "": // from before this agent was started
-			k = known{Trust: t.admin.Kept(string(m.ID))}
+		case t.admin != nil && t.admin.Kept(string(m.ID)).CA != "": // saved by an earlier run of this agent
+			k = peerCerts{Trust: t.admin.Kept(string(m.ID))}
 		case errors.As(err, &answered):
 			k.why = answered.Error()
-		default: // whoever answers there for its mysqld may be anybody
+		default: // without certificates, any server could pose as that mysqld
 			return how, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and no other agent has its mysqld's certificates: %w", m.Name, err).
-				WithHint("start it")
+				WithHint("start that agent")
 		}
 	}
 	return k.judge(s.Policy.SourceTLS, m.Name)
 }
 
-// ofDonor is like of, but asks the donor's agent first. A receiver reconnects until its CA file is
-// right; CLONE tries once, and a donor that was just rebuilt has new certificates.
-func (t *Service) ofDonor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
+// trustForDonor is like trustFor, but asks the donor's agent first. A receiver reconnects until its CA file
+// is right; CLONE tries once, and a donor that was just rebuilt has new certificates.
+func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host string, port int) (how mysqlctl.Trust, why string, err error) {
 	if i := memberAt(s, host, port); i >= 0 {
-		if _, err := t.ask(ctx, s.Members[i]); err != nil { // what it said before is still known
-			t.Log.Debug("certificates of the donor", "err", err)
+		if _, err := t.fetch(ctx, s.Members[i]); err != nil { // the previous certificates stay in use
+			t.Log.Debug("cannot refresh the donor's certificates", "err", err)
 		}
 	}
-	return t.of(ctx, s, host, port)
+	return t.trustFor(ctx, s, host, port)
 }
 
 // noTLSHint tells an operator how to fix a mysqld without TLS.
 const noTLSHint = "give it certificates that have not expired (its error log shows why it has none; tls_version must not be empty), or allow replication without TLS: ha config set source_tls=any"
 
 // judge returns how the policy requires a member's mysqld to be verified.
-func (k known) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust, why string, err error) {
+func (k peerCerts) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust, why string, err error) {
 	switch {
 	case policy == raftfsm.TLSAny:
 		return mysqlctl.Trust{Plain: k.off}, "", nil
@@ -260,7 +260,7 @@ func (k known) judge(policy raftfsm.SourceTLS, name string) (how mysqlctl.Trust,
 		return k.Trust, "", nil
 	case policy == raftfsm.TLSVerified:
 		return how, "", coded.Refused(coded.CodeSourceUnverified, "%s cannot be verified: %s", name, k.why).
-			WithHint("mend that, or have it followed all the same: ha config set source_tls=%s", raftfsm.TLSAuto)
+			WithHint("fix that, or allow replication from unverified sources: ha config set source_tls=%s", raftfsm.TLSAuto)
 	}
 	return how, k.why, nil
 }
@@ -271,28 +271,28 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	if !ok || s.Phase != raftfsm.PhaseSettled || !t.md.Alive() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, certificatesLogin)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	own, whoever := t.shows(), s.Policy.SourceTLS == raftfsm.TLSAny
-	bare := own != nil && own.Off
-	if p.ID == t.ID && own != nil && (whoever || !bare) {
-		if err := t.admin.RequireTLS(ctx, !whoever); err != nil {
+	own, allowAny := t.local(), s.Policy.SourceTLS == raftfsm.TLSAny
+	noTLS := own != nil && own.Off
+	if p.ID == t.ID && own != nil && (allowAny || !noTLS) {
+		if err := t.admin.RequireTLS(ctx, !allowAny); err != nil {
 			t.Log.Warn("cannot update the TLS requirement of the replication accounts", "err", err)
 		}
 	}
-	if bare && !whoever {
-		return []raftfsm.Problem{{Code: coded.CodeNoTLS, Text: "its mysqld has no TLS, so that no replica follows it as the primary: " + noTLSHint}}
+	if noTLS && !allowAny {
+		return []raftfsm.Problem{{Code: coded.CodeNoTLS, Text: "its mysqld has no TLS, so no replica can replicate from it when it is the primary: " + noTLSHint}}
 	}
 	if p.ID == t.ID {
 		return nil
 	}
-	how, why, err := t.of(ctx, s, p.MySQLHost, p.MySQLPort)
+	how, why, err := t.trustFor(ctx, s, p.MySQLHost, p.MySQLPort)
 	if e := (*coded.Error)(nil); errors.As(err, &e) {
 		code := e.Word
-		if code == coded.CodeNoTLS { // that one is the source's
+		if code == coded.CodeNoTLS { // the source reports that code itself
 			code = coded.CodeSourceUnverified
 		}
-		return []raftfsm.Problem{{Code: code, Text: "it begins no connection to its source: " + e.Error() + ": " + e.Hint}}
+		return []raftfsm.Problem{{Code: code, Text: "it refuses to connect to its source: " + e.Error() + ": " + e.Hint}}
 	}
 	c, err := t.admin.Channel(ctx)
 	if err != nil || c.Host != p.MySQLHost || c.Port != p.MySQLPort {
@@ -300,20 +300,20 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	}
 	if c.Connecting && !c.Matches(how) {
 		// Retrying cannot help: the source has changed. The coordinator reconfigures a stopped receiver.
-		t.Log.Info("the receiver is stopped, as its source is known by something else now", "primary", p.Name)
+		t.Log.Info("stopping the replication receiver thread because its source's certificates have changed", "primary", p.Name)
 		if _, err := t.md.SealReplica(ctx); err != nil {
-			t.Log.Warn("stop the receiver", "err", err)
+			t.Log.Warn("cannot stop the replication receiver thread", "err", err)
 		}
 	}
 	switch {
-	case whoever:
+	case allowAny:
 	case c.VerificationFailed():
-		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("it refuses who answers for %s at %s:%d, as that shows another certificate than %s has (%s): see who has that address; if it is %s: ha config set source_tls=%s",
+		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("it rejects the server that answers for %s at %s:%d, whose certificate is not that of %s (%s): check which host has that address; if it is %s: ha config set source_tls=%s",
 			p.Name, p.MySQLHost, p.MySQLPort, p.Name, tlsReason(c.Error.Text), p.Name, raftfsm.TLSAny)}}
 	case why != "":
 		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "it cannot verify that its source is " + p.Name + ": " + why}}
 	case !c.Verifies && !c.Connecting:
-		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "its channel does not verify its source yet: it does from the next change of the primary on, or after `ha mysqld restart " + t.Config.Name + "`"}}
+		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "its replication channel does not verify the source yet: verification starts at the next change of primary, or after `ha mysqld restart " + t.Config.Name + "`"}}
 	}
 	return nil
 }

@@ -12,10 +12,10 @@ import (
 // said; whoever wants verified ones only, or anyone, gets that.
 func TestJudge(t *testing.T) {
 	ca, any := mysqlctl.Trust{CA: "its own", Source: "n1"}, mysqlctl.Trust{}
-	good, over, bare := known{Trust: ca}, known{why: "expired"}, known{off: true}
+	good, over, bare := peerCerts{Trust: ca}, peerCerts{why: "expired"}, peerCerts{off: true}
 	for _, c := range []struct {
 		policy raftfsm.SourceTLS
-		is     known
+		is     peerCerts
 		how    mysqlctl.Trust
 		why    string
 		word   string

@@ -27,14 +27,14 @@ type verified struct {
 
 // Follow adds the options that verify the source.
 func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
-	if s := v.Cluster.State(); s.At(levelTrust) && !v.verifiesOutside(ctx, &s, src) {
-		how, _, err := v.certs.of(ctx, &s, src.Host, src.Port)
+	if s := v.Cluster.State(); s.At(levelTrust) && !v.verifiesExternal(ctx, &s, src) {
+		how, _, err := v.certs.trustFor(ctx, &s, src.Host, src.Port)
 		if err != nil {
 			return component.WithCodeInText(err)
 		}
-		told := mysqlctl.WithTrust(ctx, how)
-		err = v.Mysqld.Follow(told, src, ack)
-		if errors.Is(err, mysqlctl.ErrNotConnected) && v.changed(ctx, &s, src, how) {
+		trusting := mysqlctl.WithTrust(ctx, how)
+		err = v.Mysqld.Follow(trusting, src, ack)
+		if errors.Is(err, mysqlctl.ErrNotConnected) && v.stopIfCertsChanged(ctx, &s, src, how) {
 			return v.Follow(ctx, src, ack)
 		}
 		return err
@@ -42,9 +42,9 @@ func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) err
 	return v.Mysqld.Follow(ctx, src, ack)
 }
 
-// verifiesOutside reports whether the channel leads to the outside source and verifies it with a
+// verifiesExternal reports whether the channel leads to the external source and verifies it with a
 // CA that the user has configured. Its TLS options then stay as they are.
-func (v verified) verifiesOutside(ctx context.Context, s *raftfsm.State, src mysqlctl.Source) bool {
+func (v verified) verifiesExternal(ctx context.Context, s *raftfsm.State, src mysqlctl.Source) bool {
 	if o := s.External; v.admin == nil || o == nil || o.Host != src.Host || o.Port != src.Port {
 		return false
 	}
@@ -52,9 +52,9 @@ func (v verified) verifiesOutside(ctx context.Context, s *raftfsm.State, src mys
 	return err == nil && c.Verifies && c.Host == src.Host && c.Port == src.Port
 }
 
-// changed reports whether a rejected source has new certificates that this agent had not fetched yet.
+// stopIfCertsChanged reports whether a rejected source has new certificates that this agent had not fetched yet.
 // If so, the receiver is stopped so that it gets reconfigured.
-func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, how mysqlctl.Trust) bool {
+func (v verified) stopIfCertsChanged(ctx context.Context, s *raftfsm.State, src mysqlctl.Source, how mysqlctl.Trust) bool {
 	i := memberAt(s, src.Host, src.Port)
 	if v.admin == nil || i < 0 {
 		return false
@@ -62,7 +62,7 @@ func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.So
 	if c, err := v.admin.Channel(ctx); err != nil || !c.VerificationFailed() {
 		return false
 	}
-	if k, err := v.certs.ask(ctx, s.Members[i]); err != nil || k.Trust == how {
+	if k, err := v.certs.fetch(ctx, s.Members[i]); err != nil || k.Trust == how {
 		return false
 	}
 	_, err := v.SealReplica(ctx)
@@ -72,12 +72,12 @@ func (v verified) changed(ctx context.Context, s *raftfsm.State, src mysqlctl.So
 // Clone clones from a verified donor.
 func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error {
 	if s := v.Cluster.State(); v.admin != nil && s.At(levelTrust) {
-		how, why, err := v.certs.ofDonor(ctx, &s, donor.Host, donor.Port)
+		how, why, err := v.certs.trustForDonor(ctx, &s, donor.Host, donor.Port)
 		if err != nil {
 			return component.WithCodeInText(err)
 		}
 		if why != "" {
-			v.Log.Warn("the donor of a copy is not verified", "donor", donor.Host, "why", why)
+			v.Log.Warn("cloning from a donor whose certificate is not verified", "donor", donor.Host, "why", why)
 		}
 		donor.NoTLS = how.Plain
 		if err := v.admin.KnowDonor(ctx, how); err != nil {

@@ -13,22 +13,22 @@ import (
 // SourceTLS returns how this node's mysqld verifies a source.
 func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
 	s := t.Cluster.State()
-	how, _, err := t.of(ctx, &s, host, port)
+	how, _, err := t.trustFor(ctx, &s, host, port)
 	if err != nil {
 		return nil, err
 	}
 	return tlsOf(how, host)
 }
 
-// WitnessTLS returns how a witness verifies a source. While the source's agent does not answer, its last
-// answer counts.
+// WitnessTLS returns how a witness verifies a source. If the source's agent does not answer, the
+// certificates from its last answer are used.
 func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
 	s := t.Cluster.State()
 	i := memberAt(&s, host, port)
 	if i < 0 {
-		return nil, fmt.Errorf("%s:%d is no member", host, port)
+		return nil, fmt.Errorf("%s:%d is not a member of the cluster", host, port)
 	}
-	k, err := t.ask(ctx, s.Members[i])
+	k, err := t.fetch(ctx, s.Members[i])
 	if err != nil {
 		t.mu.Lock()
 		last, known := t.others[s.Members[i].ID]
@@ -51,14 +51,14 @@ func tlsOf(how mysqlctl.Trust, host string) (*tls.Config, error) {
 	case how.Plain:
 		return nil, nil //nolint:nilnil // no TLS
 	case how.CA == "":
-		return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // as the policy wants it
+		return &tls.Config{InsecureSkipVerify: true}, nil //nolint:gosec // the policy allows it
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(how.CA)) {
 		return nil, errors.New("the source's certificates cannot be read")
 	}
 	if how.Named {
-		return &tls.Config{RootCAs: roots, ServerName: host}, nil //nolint:gosec // TLS 1.2 is the least by default
+		return &tls.Config{RootCAs: roots, ServerName: host}, nil //nolint:gosec // TLS 1.2 is the default minimum
 	}
 	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(c tls.ConnectionState) error { //nolint:gosec // verified here
 		between := x509.NewCertPool()

@@ -29,14 +29,14 @@ type Conn struct {
 	outage    func(took time.Duration, switchover bool)
 	gossip    atomic.Pointer[gossip.Gossip]
 	macs      func() string
-	notes     chan string
+	events    chan string
 	failovers chan explain.Seen
 	removed   atomic.Bool
 }
 
-// New returns a connection that is not open yet, and makes it the cluster of env.
+// New returns a connection that is not open yet, and stores it in env.Cluster.
 func New(env *component.Env) *Conn {
-	cn := &Conn{Env: env, FSM: state.New(), notes: make(chan string, maxQueuedEvents), failovers: make(chan explain.Seen, maxQueuedEvents)}
+	cn := &Conn{Env: env, FSM: state.New(), events: make(chan string, maxQueuedEvents), failovers: make(chan explain.Seen, maxQueuedEvents)}
 	env.Cluster = cn
 	return cn
 }
@@ -72,7 +72,7 @@ func (cn *Conn) Open(o Options) (err error) {
 	return nil
 }
 
-// Run coordinates while this agent leads, and delivers its events.
+// Run runs the coordinator while this agent is the Raft leader, and delivers this node's events.
 func (cn *Conn) Run(ctx context.Context) error {
 	component.RunAll(ctx, cn.coordinate, cn.leaveFullDisk, cn.watchRemoval, cn.deliverEvents, cn.saveFailovers)
 	return nil

@@ -19,7 +19,7 @@ import (
 // newCoordinator returns a coordinator that is connected to Raft and can send orders.
 func (cn *Conn) newCoordinator(step func(string)) *coordinator.Coordinator {
 	return coordinator.New(coordinator.Config{Self: cn.ID, FSM: cn.FSM, Raft: cn.Raft, Servers: cn.RaftServers, Change: cn.changeVoters,
-		Order: cn.sendOrder, Answers: cn.answers, RequestReport: cn.requestReport, FindDuplicate: cn.duplicateAgent, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.changed})
+		Order: cn.sendOrder, Answers: cn.responds, RequestReport: cn.requestReport, FindDuplicate: cn.duplicateAgent, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.primarySettled})
 }
 
 // coordinate runs the coordinator whenever this node is the Raft leader.
@@ -67,8 +67,8 @@ func (cn *Conn) changeVoters(ctx context.Context, ch raftfsm.VoterChange, s raft
 	return fmt.Errorf("unknown change %q", ch.Kind)
 }
 
-// answers reports whether an agent with the member's ID responds at the member's address.
-func (cn *Conn) answers(ctx context.Context, m raftfsm.Member) bool {
+// responds reports whether an agent with the member's ID responds at the member's address.
+func (cn *Conn) responds(ctx context.Context, m raftfsm.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
 	p, err := rpc.Call[api.Ping](ctx, cn.HTTP, m.Address, api.PathPing, nil)
@@ -134,8 +134,8 @@ func (cn *Conn) RecordCutover(ctx context.Context, at api.CutoverAt) error {
 	return nil
 }
 
-// RecordHandBack has the coordinator close the cluster for its former source. With confirm it only checks
-// that the cluster follows that source.
+// RecordHandBack asks the coordinator to make the cluster read-only, so that the former source can take the
+// writes. With confirm it only checks that the cluster still replicates from that source.
 func (cn *Conn) RecordHandBack(ctx context.Context, confirm bool) error {
 	ctx, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
 	defer cancel()

@@ -25,9 +25,9 @@ const (
 // be delivered within a minute is only logged.
 func (cn *Conn) Record(text string) {
 	select {
-	case cn.notes <- text[:min(len(text), coordinator.MaxEventText)]:
+	case cn.events <- text[:min(len(text), coordinator.MaxEventText)]:
 	default:
-		cn.Log.Warn("too much happens: not in the events", "what", text)
+		cn.Log.Warn("event dropped: too many events are queued", "what", text)
 	}
 }
 
@@ -37,13 +37,13 @@ func (cn *Conn) deliverEvents(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case text := <-cn.notes:
-			cn.sendNote(ctx, text)
+		case text := <-cn.events:
+			cn.deliverEvent(ctx, text)
 		}
 	}
 }
 
-func (cn *Conn) sendNote(ctx context.Context, text string) {
+func (cn *Conn) deliverEvent(ctx context.Context, text string) {
 	var err error
 	for range eventAttempts {
 		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
@@ -53,7 +53,7 @@ func (cn *Conn) sendNote(ctx context.Context, text string) {
 			return
 		}
 	}
-	cn.Log.Warn("not in the events", "what", text, "err", err)
+	cn.Log.Warn("event dropped: cannot deliver it to the coordinator", "what", text, "err", err)
 }
 
 // RecordNow adds an event about this node to the cluster's events, and waits for the coordinator.
@@ -62,9 +62,9 @@ func (cn *Conn) RecordNow(ctx context.Context, text string) error {
 	return err
 }
 
-// changed is called by the coordinator when a new primary has settled. It saves what this agent observed
-// for `ha explain`, because the next coordinator will not have seen it.
-func (cn *Conn) changed(took time.Duration, switchover bool) {
+// primarySettled is called by the coordinator when a new primary has settled. It saves what this agent
+// observed for `ha explain`, because the next coordinator will not have seen it.
+func (cn *Conn) primarySettled(took time.Duration, switchover bool) {
 	cn.outage(took, switchover)
 	s, v, _, leading := cn.Coordinator.Status()
 	if !leading {
@@ -96,8 +96,8 @@ func (cn *Conn) saveFailovers(ctx context.Context) {
 // recordAttempts limits the attempts to update a shared record that others write concurrently.
 const recordAttempts = 10
 
-// WritePage updates a record that all agents share. change maps its text to the next one, and is called
-// again if another agent was faster.
+// WritePage updates a record that all agents share. change maps the current text to the new text, and is
+// called again if another agent wrote the record first.
 func (cn *Conn) WritePage(ctx context.Context, key string, change func(text string) (string, error)) error {
 	s := cn.State()
 	for p, try := s.SharedRecord(key), 1; ; try++ {
@@ -112,7 +112,7 @@ func (cn *Conn) WritePage(ctx context.Context, key string, change func(text stri
 		case now.Text == next:
 			return nil
 		case try == recordAttempts || ctx.Err() != nil:
-			return errors.Join(errors.New("others write the page "+key+" all the time"), ctx.Err())
+			return errors.Join(errors.New("cannot update the shared record "+key+": other agents keep changing it"), ctx.Err())
 		}
 		p = now
 	}

@@ -10,7 +10,7 @@ import (
 	"ha/gossip"
 )
 
-// StartGossip announces this agent to the members and seeds. macs lists this host's network links. dial
+// StartGossip announces this agent to the members and seeds. macs returns this host's MAC addresses. dial
 // opens a stream to a peer.
 func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Context, string) (net.Conn, error)) (stop func(), err error) {
 	addr, err := net.ResolveUDPAddr("udp", cn.Config.Advertise)
@@ -26,7 +26,7 @@ func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Co
 	cn.gossip.Store(g)
 	return func() {
 		if err := g.Stop(); err != nil {
-			cn.Log.Debug("stop gossip", "err", err)
+			cn.Log.Debug("cannot stop gossip", "err", err)
 		}
 	}, nil
 }
@@ -36,8 +36,8 @@ func (cn *Conn) meta() gossip.Meta {
 	return gossip.Meta{ID: string(cn.ID), Name: cn.Config.Name, Addr: cn.Config.Advertise, Cluster: cn.ClusterID(), Version: cn.Version, Witness: cn.Config.Witness, Lineage: cn.Raft.Generation().String(), MACs: cn.macs()}
 }
 
-// RunGossip announces changed MAC addresses, as a bond may have, and logs when another agent uses this
-// one's ID.
+// RunGossip announces changes of this host's MAC addresses, which happen with bonded interfaces, and logs
+// an error when another agent uses this node's ID.
 func (cn *Conn) RunGossip(ctx context.Context) {
 	g := cn.Gossip()
 	tick := time.NewTicker(metaInterval)
@@ -50,13 +50,13 @@ func (cn *Conn) RunGossip(ctx context.Context) {
 			cn.Log.Error("another host has a copy of this agent's data_dir", "why", why)
 		case <-tick.C:
 			if err := g.SetMeta(cn.meta()); err != nil {
-				cn.Log.Warn("cannot announce this agent's new network links", "err", err)
+				cn.Log.Warn("cannot announce this host's new MAC addresses", "err", err)
 			}
 		}
 	}
 }
 
-// metaInterval is the interval between checks for changed network links.
+// metaInterval is the interval between checks for changed MAC addresses.
 const metaInterval = 10 * time.Second
 
 func unmapped(ap netip.AddrPort) netip.AddrPort {

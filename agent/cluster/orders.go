@@ -16,7 +16,7 @@ import (
 // execute carries out an order that came from a coordinator.
 func (cn *Conn) execute(ctx context.Context, o raftfsm.Order) (raftfsm.Answer, error) {
 	if o.To != cn.ID {
-		return raftfsm.Answer{}, fmt.Errorf("an order for %s came to %s", o.To, cn.ID)
+		return raftfsm.Answer{}, fmt.Errorf("an order for node %s was sent to node %s", o.To, cn.ID)
 	}
 	n := cn.Node()
 	if n == nil {
@@ -25,7 +25,7 @@ func (cn *Conn) execute(ctx context.Context, o raftfsm.Order) (raftfsm.Answer, e
 	return n.Execute(ctx, o), nil
 }
 
-// sendOrder gives an order to its agent, which may be this one.
+// sendOrder sends an order to its agent, which may be this agent.
 func (cn *Conn) sendOrder(ctx context.Context, o raftfsm.Order) (raftfsm.Answer, error) {
 	if err := cn.fromOldGroup(o.To); err != nil {
 		return raftfsm.Answer{}, err
@@ -35,7 +35,7 @@ func (cn *Conn) sendOrder(ctx context.Context, o raftfsm.Order) (raftfsm.Answer,
 	}
 	addr, ok := cn.addressOf(string(o.To))
 	if !ok {
-		return raftfsm.Answer{}, fmt.Errorf("no address of %s is known", o.To)
+		return raftfsm.Answer{}, fmt.Errorf("the address of %s is unknown", o.To)
 	}
 	return rpc.Call[raftfsm.Answer](ctx, cn.HTTP, addr, api.PathOrder, o)
 }
@@ -53,7 +53,7 @@ func (cn *Conn) SendReport(ctx context.Context, r raftfsm.Report) (raftfsm.Grant
 	if now, ok := cn.addressOf(id); ok {
 		addr = now
 	}
-	// HTTP/1.1 costs both ends a third of HTTP/2, and there are five of these a second.
+	// HTTP/1.1 needs a third of HTTP/2's CPU time on both ends, and a node sends five reports a second.
 	return rpc.Call[raftfsm.Grant](ctx, cn.Streams, addr, api.PathReport, r)
 }
 
@@ -63,18 +63,18 @@ const reportTimeout = 500 * time.Millisecond
 // requestReport asks a member's agent to report immediately.
 func (cn *Conn) requestReport(ctx context.Context, m raftfsm.Member) {
 	if m.ID == cn.ID {
-		_, _ = cn.news(ctx, struct{}{})
+		_, _ = cn.handleReportRequest(ctx, struct{}{})
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	if _, err := rpc.Call[struct{}](ctx, cn.HTTP, m.Address, api.PathNews, struct{}{}); err != nil && !errors.Is(err, rpc.ErrNotFound) {
-		cn.Log.Debug("not asked for news", "name", m.Name, "err", err)
+		cn.Log.Debug("cannot request a report", "name", m.Name, "err", err)
 	}
 }
 
-// news answers api.PathNews.
-func (cn *Conn) news(context.Context, struct{}) (struct{}, error) {
+// handleReportRequest serves api.PathNews: it makes the node report immediately.
+func (cn *Conn) handleReportRequest(context.Context, struct{}) (struct{}, error) {
 	if n := cn.Node(); n != nil {
 		n.Alert()
 	}

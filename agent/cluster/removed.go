@@ -46,7 +46,7 @@ func (cn *Conn) MarkRemoved() {
 	}
 }
 
-// fromOldGroup reports whether a node belongs to the Raft group from before a recovery, and must be ignored.
+// fromOldGroup returns an error if a recovery has excluded the node id or this node from the Raft group.
 func (cn *Conn) fromOldGroup(id raftfsm.NodeID) error {
 	l := cn.Raft.Generation()
 	if l.Excludes(string(cn.ID)) {
@@ -58,9 +58,9 @@ func (cn *Conn) fromOldGroup(id raftfsm.NodeID) error {
 	return coded.Refused(coded.CodeLeftBehind, "the cluster was recovered without %s (recovery %s)", id, l).WithHint("%s", RemovedHint)
 }
 
-// RejectAbandoned keeps out agents that a recovery gave up: they may coordinate the old group and send
-// orders. The routes left open tell them so. Agents of an earlier release learn only that they were
-// removed.
+// RejectAbandoned rejects requests from agents that a recovery has excluded: they may coordinate the old
+// Raft group and send orders. They learn of the recovery through the routes that stay open. Agents of an
+// earlier release learn only that they were removed.
 func (cn *Conn) RejectAbandoned(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := cn.fromOldGroup(raftfsm.NodeID(wire.PeerName(r.TLS)))

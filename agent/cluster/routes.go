@@ -20,18 +20,18 @@ import (
 
 // Routes serves the coordinator's part of the API, and orders for this node.
 func (cn *Conn) Routes(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+api.PathCoordinator, rpc.Get(cn.coordinates))
-	mux.HandleFunc("POST "+api.PathSwitchover, operate(cn, api.PathSwitchover, cn.Coordinator.Switchover))
-	mux.HandleFunc("POST "+api.PathFailover, operate(cn, api.PathFailover, cn.Coordinator.Failover))
-	mux.HandleFunc("POST "+api.PathRemove, operate(cn, api.PathRemove, cn.Coordinator.Remove))
-	mux.HandleFunc("GET "+api.PathRequest, look(cn, requestOf))
-	mux.HandleFunc("GET "+api.PathPolicy, look(cn, policyOf))
-	mux.HandleFunc("POST "+api.PathPolicy, operate(cn, api.PathPolicy, cn.Coordinator.SetPolicy))
-	mux.HandleFunc("GET "+api.PathEvents, look(cn, cn.Events))
-	mux.HandleFunc("POST "+api.PathMaintenance, operate(cn, api.PathMaintenance, cn.Coordinator.Maintain))
+	mux.HandleFunc("GET "+api.PathCoordinator, rpc.Get(cn.handleStatus))
+	mux.HandleFunc("POST "+api.PathSwitchover, serveOperation(cn, api.PathSwitchover, cn.Coordinator.Switchover))
+	mux.HandleFunc("POST "+api.PathFailover, serveOperation(cn, api.PathFailover, cn.Coordinator.Failover))
+	mux.HandleFunc("POST "+api.PathRemove, serveOperation(cn, api.PathRemove, cn.Coordinator.Remove))
+	mux.HandleFunc("GET "+api.PathRequest, serveQuery(cn, requestOf))
+	mux.HandleFunc("GET "+api.PathPolicy, serveQuery(cn, policyOf))
+	mux.HandleFunc("POST "+api.PathPolicy, serveOperation(cn, api.PathPolicy, cn.Coordinator.SetPolicy))
+	mux.HandleFunc("GET "+api.PathEvents, serveQuery(cn, cn.Events))
+	mux.HandleFunc("POST "+api.PathMaintenance, serveOperation(cn, api.PathMaintenance, cn.Coordinator.Maintain))
 	mux.HandleFunc("GET "+api.PathRebuild, cn.rebuilds)
-	mux.HandleFunc("POST "+api.PathRebuild, operate(cn, api.PathRebuild, cn.Coordinator.AskRebuild))
-	mux.HandleFunc("POST "+api.PathRebuildCancel, operate(cn, api.PathRebuildCancel, cn.Coordinator.CancelRebuild))
+	mux.HandleFunc("POST "+api.PathRebuild, serveOperation(cn, api.PathRebuild, cn.Coordinator.AskRebuild))
+	mux.HandleFunc("POST "+api.PathRebuildCancel, serveOperation(cn, api.PathRebuildCancel, cn.Coordinator.CancelRebuild))
 	mux.HandleFunc("POST "+api.PathReport, rpc.FromNode(func(r raftfsm.Report) raftfsm.NodeID { return r.Node }, cn.Coordinator.Report))
 	mux.HandleFunc("POST "+api.PathHandOver, rpc.FromNode(func(h api.HandOver) raftfsm.NodeID { return h.From }, cn.Coordinator.RequestHandOver))
 	mux.HandleFunc("POST "+api.PathCutoverAt, rpc.FromNode(func(c api.CutoverAt) raftfsm.NodeID { return c.Node }, cn.Coordinator.Cutover))
@@ -39,10 +39,10 @@ func (cn *Conn) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("POST "+api.PathNote, rpc.FromNode(func(n api.Note) raftfsm.NodeID { return n.Node }, cn.Coordinator.RecordEvent))
 	mux.HandleFunc("POST "+api.PathPage, rpc.Post(cn.Coordinator.WriteRecord))
 	mux.HandleFunc("POST "+api.PathOrder, rpc.Post(cn.execute))
-	mux.HandleFunc("POST "+api.PathNews, rpc.Post(cn.news))
+	mux.HandleFunc("POST "+api.PathNews, rpc.Post(cn.handleReportRequest))
 }
 
-func (cn *Conn) coordinates(ctx context.Context) (api.Status, error) {
+func (cn *Conn) handleStatus(ctx context.Context) (api.Status, error) {
 	st, ok := cn.CoordinatorStatus(ctx)
 	if !ok {
 		return st, coordinator.ErrNotCoordinator
@@ -85,9 +85,9 @@ func requestOf(s raftfsm.State, doing string, q url.Values) (api.Outcome, error)
 	return coordinator.Outcome(&s, index, raftfsm.NodeID(q.Get("target")), doing), nil
 }
 
-// operate serves a request that only the coordinator handles. A request is forwarded at most once,
+// serveOperation serves a request that only the coordinator handles. A request is forwarded at most once,
 // because two agents may each take the other for the coordinator.
-func operate[In, Out any](cn *Conn, path string, do func(context.Context, In) (Out, error)) http.HandlerFunc {
+func serveOperation[In, Out any](cn *Conn, path string, do func(context.Context, In) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if wire.PeerName(r.TLS) != clientName {
 			rpc.Post(do)(w, r)
@@ -107,8 +107,8 @@ func operate[In, Out any](cn *Conn, path string, do func(context.Context, In) (O
 	}
 }
 
-// look serves a query from the replicated state, preferring the coordinator's copy, which is the newest.
-func look[Out any](cn *Conn, own func(s raftfsm.State, doing string, q url.Values) (Out, error)) http.HandlerFunc {
+// serveQuery serves a query from the replicated state, preferring the coordinator's copy, which is the newest.
+func serveQuery[Out any](cn *Conn, own func(s raftfsm.State, doing string, q url.Values) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s, _, doing, leading := cn.Coordinator.Status(); leading {
 			out, err := own(s, doing, r.URL.Query())

@@ -13,8 +13,7 @@ import (
 	"ha/status"
 )
 
-// Status returns the cluster's status: from the coordinator if there is one, else from what each agent
-// knows.
+// Status returns the cluster's status from the coordinator or, if there is none, from the reachable agents.
 func (cn *Conn) Status(ctx context.Context) api.Status {
 	if st, ok := cn.CoordinatorStatus(ctx); ok {
 		return st
@@ -60,12 +59,12 @@ func withoutSecrets(s raftfsm.State) raftfsm.State {
 	return s
 }
 
-// CoordinatorStatus returns the cluster's status if this agent coordinates. A new coordinator first gives
-// the others a moment to report.
+// CoordinatorStatus returns the cluster's status if this agent is the coordinator. A new coordinator first
+// waits up to [ReportGrace] for the other agents' reports.
 func (cn *Conn) CoordinatorStatus(ctx context.Context) (api.Status, bool) {
 	s, v, doing, leading := cn.Coordinator.Status()
-	unheard := func(n raftfsm.NodeView) bool { return n.Report == nil }
-	for leading && v.Leading < ReportGrace && slices.ContainsFunc(v.Nodes, unheard) && wait.For(ctx, 20*time.Millisecond) == nil {
+	unreported := func(n raftfsm.NodeView) bool { return n.Report == nil }
+	for leading && v.Leading < ReportGrace && slices.ContainsFunc(v.Nodes, unreported) && wait.For(ctx, 20*time.Millisecond) == nil {
 		s, v, doing, leading = cn.Coordinator.Status()
 	}
 	if !leading {

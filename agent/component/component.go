@@ -15,28 +15,28 @@ import (
 
 // Component is one feature of the agent.
 type Component interface {
-	// Run works until ctx ends, and may return earlier. An error stops the agent.
+	// Run does the component's work until ctx ends, and may return earlier. An error stops the agent.
 	Run(ctx context.Context) error
-	// Problems go into every report of this node. It must return at once.
+	// Problems returns the problems for this node's reports. It must not block.
 	Problems() []raftfsm.Problem
 }
 
-// RoleListener is a component that follows the node's role. Its methods must return at once.
+// RoleListener is a component that is notified of the node's role. Its methods must not block.
 type RoleListener interface {
 	// Promoted is called when the node starts to serve as the primary, and again with each renewal of
 	// its lease. until is the end of the lease on the boottime clock.
 	Promoted(epoch uint64, until time.Duration)
-	// Demoted is called when it stops serving, and at the start if it does not serve. succession means
-	// that another primary may be about to take over.
+	// Demoted is called when the node stops serving as the primary, and at startup if it does not serve.
+	// succession means that another primary may be about to take over.
 	Demoted(succession bool)
 }
 
-// Router is a component that answers other agents and commands.
+// Router is a component that serves requests from other agents and from commands.
 type Router interface {
 	Routes(mux *http.ServeMux)
 }
 
-// LocalRouter is a component that answers at the Unix socket. It has to start before the node joins.
+// LocalRouter is a component that serves requests on the Unix socket. It has to start before the node joins.
 type LocalRouter interface {
 	LocalRoutes(mux *http.ServeMux)
 }
@@ -52,9 +52,9 @@ type Cluster interface {
 	ClusterID() string
 	// State returns this node's copy of the replicated state.
 	State() raftfsm.State
-	// Watch also returns a channel that is closed at the next change.
+	// Watch returns the state and a channel that is closed at its next change.
 	Watch() (raftfsm.State, <-chan struct{})
-	// Record adds to the cluster's events without waiting.
+	// Record adds an event to the cluster's history without waiting.
 	Record(event string)
 	// WritePage updates a record that all agents share.
 	WritePage(ctx context.Context, key string, change func(text string) (string, error)) error

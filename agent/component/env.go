@@ -16,7 +16,7 @@ import (
 	"ha/raftfsm"
 )
 
-// Env is what every component gets. Its fields do not change once components run.
+// Env holds the dependencies that all components share. Its fields do not change once components run.
 type Env struct {
 	Config  *config.Config
 	ID      raftfsm.NodeID
@@ -79,7 +79,7 @@ func (e *Env) MysqldRuns() bool {
 	return n != nil && n.Report().Mysqld == raftfsm.MysqldRunning
 }
 
-// Fitness judges this node for a use, by its last report.
+// Fitness judges from this node's last report whether it is fit for a use.
 func (e *Env) Fitness(use raftfsm.Use) raftfsm.Refusal {
 	s := e.Cluster.State() // first: its checkpoint must not be newer than the report
 	r := e.LastReport()
@@ -102,7 +102,7 @@ func (e *Env) ServerID() uint32 { return host.ServerID(e.Config, string(e.ID)) }
 
 // WithCodeInText puts an error's code and hint into its text, for callers that pass on only the text.
 func WithCodeInText(e error) error {
-	if e, ok := e.(*coded.Error); ok { //nolint:errorlint // it is no other's
+	if e, ok := e.(*coded.Error); ok { //nolint:errorlint // a wrapped error must stay as it is
 		return fmt.Errorf("%s: %w: %s", e.Word, e, e.Hint)
 	}
 	return e

@@ -26,17 +26,17 @@ const (
 // cutoverCheck determines, before writes are stopped, what a cutover or its reversal would lose.
 type cutoverCheck struct {
 	*Service
-	own     *mysqlctl.Server
-	outside *mysqlctl.Foreign // nil if it is off
-	address string            // of the outside server
-	discard []string          // settings whose loss is accepted
+	own      *mysqlctl.Server
+	external *mysqlctl.Foreign // nil if the external source is down
+	address  string            // of the external source
+	discard  []string          // settings whose loss is accepted
 	// plan holds the findings for the plan. Those in notes are repeated after the cutover.
 	plan, notes []string
 }
 
 func (svc *Service) newCheck(o *raftfsm.ExternalSource, f *mysqlctl.Foreign, discard []string) (*cutoverCheck, error) {
 	if n := svc.Node(); n != nil && n.Admin != nil {
-		return &cutoverCheck{Service: svc, own: n.Admin, outside: f, address: o.Address(), discard: discard}, nil
+		return &cutoverCheck{Service: svc, own: n.Admin, external: f, address: o.Address(), discard: discard}, nil
 	}
 	return nil, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
 }
@@ -56,26 +56,26 @@ func (c *cutoverCheck) addTo(done *api.Cutover) {
 
 func addNote(done *api.Cutover, text string) { done.Note = strings.TrimSpace(done.Note + "\n" + text) }
 
-// data compares this node with the outside source, and refuses unless they are equal.
-func (c *cutoverCheck) data(ctx context.Context, s *raftfsm.State) error {
+// compareData compares this node's data with the external source's, and refuses unless they are equal.
+func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error {
 	const skip = "to cut over without a comparison: --skip-verify"
-	if err := verify.CheckPrivileges(ctx, c.outside, c.address); err != nil {
+	if err := verify.CheckPrivileges(ctx, c.external, c.address); err != nil {
 		return coded.Refused(coded.CodeNotReady, "%w", err).WithHint("grant them, or give another --user; %s", skip)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer wait.Every(time.Second, func() {
-		if !c.attended() {
+		if !c.clientWaiting() {
 			cancel()
 		}
 	})()
-	defer c.preparing("")
+	defer c.setCheck("")
 	me, _ := s.Member(c.ID)
-	comparer := verify.Comparer{Primary: c.address, Own: c.outside, Others: []verify.Remote{{Name: me.Name, Addr: me.Address, Client: c.Streams}},
+	comparer := verify.Comparer{Primary: c.address, Own: c.external, Others: []verify.Remote{{Name: me.Name, Addr: me.Address, Client: c.Streams}},
 		Tell: func(n api.VerifyNote) {
-			c.preparing(fmt.Sprintf("comparing data: %d of %d tables, %d rows", n.Done, n.Total, n.Rows))
+			c.setCheck(fmt.Sprintf("comparing data: %d of %d tables, %d rows", n.Done, n.Total, n.Rows))
 		}}
-	c.preparing("comparing data")
+	c.setCheck("comparing data")
 	first, err := comparer.Run(ctx)
 	result := first
 	for try := 1; try < compareTries && err == nil && len(result.Differences) == 0 && len(result.Open) > 0; try++ {
@@ -87,7 +87,7 @@ func (c *cutoverCheck) data(ctx context.Context, s *raftfsm.State) error {
 		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).WithHint("nothing has changed: try again; %s", skip)
 	case len(result.Differences) > 0:
 		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, coded.List(result.Differences)).
-			WithHint("%s still takes the writes: keep its data. Repair the replica or set it up again from there; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
+			WithHint("%s still accepts writes: keep its data. Repair the replica or rebuild it from that server; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
 	case len(result.Open) > 0:
 		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", coded.List(result.Open)).WithHint("try again when fewer clients write; %s", skip)
 	}
@@ -95,7 +95,7 @@ func (c *cutoverCheck) data(ctx context.Context, s *raftfsm.State) error {
 	return nil
 }
 
-// eventsAndSettings refuses if this node would run other events than the outside source, or
+// eventsAndSettings refuses if this node would run events that the external source does not, or
 // would lock clients out or stop encrypting.
 func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 	here, err := c.own.EventStates(ctx)
@@ -103,8 +103,8 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 		return coded.Failed("read the events of %s: %w", c.Config.Name, err)
 	}
 	var there []mysqlctl.EventState
-	if c.outside != nil {
-		if there, err = c.outside.EventStates(ctx); err != nil {
+	if c.external != nil {
+		if there, err = c.external.EventStates(ctx); err != nil {
 			return coded.Failed("read the events of %s: %w", c.address, err)
 		}
 	}
@@ -129,57 +129,57 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 	if len(unknown) > 0 {
 		c.warn("events stay disabled because their state on %s cannot be read: %s; enable those that should run with ALTER EVENT", c.address, coded.List(unknown))
 	}
-	if c.outside == nil {
+	if c.external == nil {
 		return nil
 	}
-	own, outside, err := c.profiles(ctx)
+	own, external, err := c.profiles(ctx)
 	if err != nil {
 		return err
 	}
-	return c.handOver(outside, own, c.Config.Name, enabled)
+	return c.compareSettings(external, own, c.Config.Name, enabled)
 }
 
-// reverse is eventsAndSettings for handing the writes back.
-func (c *cutoverCheck) reverse(ctx context.Context) error {
+// checkHandBack is like eventsAndSettings, for handing the writes back.
+func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 	events, err := c.own.EventStates(ctx)
 	if err != nil {
 		return coded.Failed("read the events of %s: %w", c.Config.Name, err)
 	}
 	enabled := slices.ContainsFunc(events, func(e mysqlctl.EventState) bool { return e.Enabled })
 	if enabled {
-		missing, err := c.outside.MissingPrivileges(ctx, "EVENT")
+		missing, err := c.external.MissingPrivileges(ctx, "EVENT")
 		if err != nil {
 			return coded.Failed("read the account's privileges on %s: %w", c.address, err)
 		}
 		if len(missing) > 0 {
-			return coded.Refused(coded.CodeSettingsLost, "the account may not enable the cluster's events on %s", c.address).WithHint("grant it EVENT ON *.*, or give another --user")
+			return coded.Refused(coded.CodeSettingsLost, "the account lacks the privilege to enable the cluster's events on %s", c.address).WithHint("grant it EVENT ON *.*, or give another --user")
 		}
 	}
-	own, outside, err := c.profiles(ctx)
+	own, external, err := c.profiles(ctx)
 	if err != nil {
 		return err
 	}
-	return c.handOver(own, outside, c.address, enabled)
+	return c.compareSettings(own, external, c.address, enabled)
 }
 
 // profiles reads the settings of both servers, using those that this node would have as the primary.
-func (c *cutoverCheck) profiles(ctx context.Context) (own, outside mysqlctl.Profile, err error) {
+func (c *cutoverCheck) profiles(ctx context.Context) (own, external mysqlctl.Profile, err error) {
 	if own, err = c.own.Profile(ctx); err != nil {
-		return own, outside, coded.Failed("read the settings of %s: %w", c.Config.Name, err)
+		return own, external, coded.Failed("read the settings of %s: %w", c.Config.Name, err)
 	}
 	for _, v := range c.Config.MySQL.PrimaryVariables.List() {
 		own.Set(v)
 	}
-	if outside, err = c.outside.Profile(ctx); err != nil {
-		return own, outside, coded.Failed("read the settings of %s: %w", c.address, err)
+	if external, err = c.external.Profile(ctx); err != nil {
+		return own, external, coded.Failed("read the settings of %s: %w", c.address, err)
 	}
-	return own, outside, nil
+	return own, external, nil
 }
 
-func (c *cutoverCheck) handOver(now, next mysqlctl.Profile, name string, enabledEvents bool) error {
+func (c *cutoverCheck) compareSettings(now, next mysqlctl.Profile, name string, enabledEvents bool) error {
 	lost, changed := now.HandOver(next, enabledEvents, c.discard)
 	if len(lost) > 0 {
-		return coded.Refused(coded.CodeSettingsLost, "giving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).
+		return coded.Refused(coded.CodeSettingsLost, "moving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).
 			WithHint("nothing has changed: configure both servers alike and try again, or accept the loss: --discard %s", strings.Join(slices.Sorted(maps.Keys(lost)), " --discard "))
 	}
 	if len(changed) > 0 {
@@ -188,10 +188,10 @@ func (c *cutoverCheck) handOver(now, next mysqlctl.Profile, name string, enabled
 	return nil
 }
 
-// ackers waits until enough replicas are attached for the first commit to be acknowledged, and
+// awaitAckers waits until enough replicas are attached for the first commit to be acknowledged, and
 // returns the last part of the plan. A dry run does not wait.
-func (c *cutoverCheck) ackers(ctx context.Context, dryRun bool) (string, error) {
-	defer c.preparing("")
+func (c *cutoverCheck) awaitAckers(ctx context.Context, dryRun bool) (string, error) {
+	defer c.setCheck("")
 	for until := time.Now().Add(ackerWait); ; {
 		s := c.Cluster.State()
 		var ready, others []string
@@ -206,15 +206,15 @@ func (c *cutoverCheck) ackers(ctx context.Context, dryRun bool) (string, error) 
 			}
 		}
 		enough := len(ready) >= s.KPolicy()
-		if !enough && len(others) > 0 && !dryRun && c.outside != nil && time.Now().Before(until) {
-			c.preparing("waiting until " + strings.Join(others, ", ") + " can acknowledge")
+		if !enough && len(others) > 0 && !dryRun && c.external != nil && time.Now().Before(until) {
+			c.setCheck("waiting until " + strings.Join(others, ", ") + " can acknowledge")
 			if err := wait.For(ctx, 200*time.Millisecond); err != nil {
 				return "", err
 			}
 			continue
 		}
 		switch {
-		case !enough && len(others) > 0 && s.Policy.Availability == raftfsm.Strict && c.outside != nil:
+		case !enough && len(others) > 0 && s.Policy.Availability == raftfsm.Strict && c.external != nil:
 			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge yet, and availability is strict", strings.Join(others, ", ")).WithHint("`ha status` shows why")
 		case len(ready) > 0:
 			return "commits are acknowledged by " + strings.Join(ready, ", "), nil

@@ -34,7 +34,7 @@ type Coordinator interface {
 type Service struct {
 	*component.Env
 	conn Coordinator
-	// sourceClosed is true while the external source takes no writes.
+	// sourceClosed is true while the external source stays read-only.
 	sourceClosed atomic.Bool
 
 	mu    sync.Mutex
@@ -42,8 +42,8 @@ type Service struct {
 	ended chan struct{}
 	now   api.Cutover
 	err   error
-	asked atomic.Int64 // when somebody asked last, in Unix milliseconds
-	check atomic.Value // the check that is under way, as a string for people
+	asked atomic.Int64 // time of the client's last request, in Unix milliseconds
+	check atomic.Value // string that describes the check in progress
 }
 
 // recordPause is the interval between attempts to record a cutover.
@@ -68,12 +68,12 @@ func (svc *Service) Problems() []raftfsm.Problem {
 	if !svc.sourceClosed.Load() {
 		return nil
 	}
-	return []raftfsm.Problem{{Code: coded.CodeSourceClosed, Text: "the source that it receives from is read-only, and so is the cluster: nobody takes writes"}}
+	return []raftfsm.Problem{{Code: coded.CodeSourceClosed, Text: "the external source is read-only, and so is the cluster: no server accepts writes"}}
 }
 
 // Routes serves `ha cutover`.
 func (svc *Service) Routes(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+api.PathCutover, rpc.Post(svc.take))
+	mux.HandleFunc("POST "+api.PathCutover, rpc.Post(svc.handleRequest))
 }
 
 const (
@@ -86,26 +86,26 @@ const (
 	writableTimeout = 30 * time.Second
 	// checkTimeout is the timeout for checking events and settings.
 	checkTimeout = time.Minute
-	cutoverLook  = 5 * time.Millisecond
+	pollInterval = 5 * time.Millisecond
 )
 
 // progressInterval is how long a request waits for a running cutover before it returns the progress.
 const progressInterval = time.Second
 
-// preparing notes which check is under way; "" means none.
-func (svc *Service) preparing(what string) { svc.check.Store(what) }
+// setCheck records which check is in progress; "" means none.
+func (svc *Service) setCheck(what string) { svc.check.Store(what) }
 
-// attended reports whether a client is still waiting for the cutover.
-func (svc *Service) attended() bool {
-	return time.Since(time.UnixMilli(svc.asked.Load())) < unattended
+// clientWaiting reports whether a client is still waiting for the cutover.
+func (svc *Service) clientWaiting() bool {
+	return time.Since(time.UnixMilli(svc.asked.Load())) < clientTimeout
 }
 
-// unattended is how long after its last request a client counts as gone. A cutover that has not begun by
+// clientTimeout is how long after its last request a client counts as gone. A cutover that has not begun by
 // then is canceled.
-const unattended = 10 * time.Second
+const clientTimeout = 10 * time.Second
 
-// take starts the requested cutover once, and returns its progress on repeated requests.
-func (svc *Service) take(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
+// handleRequest starts the requested cutover once, and returns its progress on repeated requests.
+func (svc *Service) handleRequest(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	svc.asked.Store(time.Now().UnixMilli())
 	svc.mu.Lock()
 	if svc.jobID != ask.ID {
@@ -114,7 +114,7 @@ func (svc *Service) take(ctx context.Context, ask api.AskCutover) (api.Cutover, 
 		default:
 			if svc.ended != nil {
 				svc.mu.Unlock()
-				return api.Cutover{}, coded.Busy("another cutover is under way").WithHint("wait until that is done")
+				return api.Cutover{}, coded.Busy("another cutover is in progress").WithHint("wait until it has finished")
 			}
 		}
 		ended := make(chan struct{})
@@ -136,9 +136,9 @@ func (svc *Service) take(ctx context.Context, ask api.AskCutover) (api.Cutover, 
 		if check, _ := svc.check.Load().(string); check != "" {
 			return api.Cutover{Doing: check, Preparing: true}, nil
 		}
-		doing := "the last row is on its way"
+		doing := "waiting for the source's last transaction"
 		if ask.Back {
-			doing = "the server gets what it has missed"
+			doing = "the former source is catching up"
 		}
 		return api.Cutover{Doing: doing}, nil
 	}
@@ -148,7 +148,7 @@ func (svc *Service) take(ctx context.Context, ask api.AskCutover) (api.Cutover, 
 // the source committed. If it fails before that is recorded, the source is made writable again.
 func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	if ask.Back {
-		ctx, cancel := context.WithTimeout(ctx, catchUp+ask.Timeout+writableTimeout)
+		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout+ask.Timeout+writableTimeout)
 		defer cancel()
 		return svc.handBack(ctx, ask)
 	}
@@ -156,9 +156,9 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	o := s.External
 	switch {
 	case o == nil:
-		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster follows no outside source").WithHint("`ha status` shows the cluster's state")
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster does not replicate from an external source").WithHint("`ha status` shows the cluster's state")
 	case o.Receiver != svc.ID:
-		return api.Cutover{}, coded.Busy("%s receives from %s now", s.Name(o.Receiver), o.Address()).WithHint("try again")
+		return api.Cutover{}, coded.Busy("%s is now the node that replicates from %s", s.Name(o.Receiver), o.Address()).WithHint("try again")
 	}
 	done := api.Cutover{Source: o.Address()}
 	if err := svc.mayCutOver(&s, ask.Off); err != nil {
@@ -170,7 +170,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		defer cancel()
 		var err error
 		if f, err = verify.ConnectExternal(connect, o, ask.User, ask.Password); err != nil {
-			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is off for good: ha cutover --source-is-off")
+			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("give an account that may SET PERSIST super_read_only there; if the source is permanently down: ha cutover --source-is-off")
 		}
 		defer f.Close()
 	}
@@ -180,10 +180,10 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	}
 	if ask.SkipVerify || ask.Off {
 		check.plan = append(check.plan, "the data are not compared with those of "+o.Address())
-	} else if err := check.data(ctx, &s); err != nil { // as long as somebody waits for it
+	} else if err := check.compareData(ctx, &s); err != nil { // no timeout: runs as long as a client is waiting
 		return done, err
 	}
-	acks, err := check.ackers(ctx, ask.DryRun)
+	acks, err := check.awaitAckers(ctx, ask.DryRun)
 	if err != nil {
 		return done, err
 	}
@@ -200,15 +200,15 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	if ask.Off {
 		return svc.cutOverAlone(ctx, *o, done)
 	}
-	svc.Log.Info("closing the outside source", "addr", o.Address(), "by", ask.By)
+	svc.Log.Info("making the external source read-only", "addr", o.Address(), "by", ask.By)
 	began := time.Now()
 	durable, err := f.CloseWrites(ctx)
 	if err != nil {
-		return done, svc.openAgain(ctx, f, o, fmt.Errorf("%s was not closed: %w", o.Address(), err), "stop what is blocking it, or give an account with the privilege, and try again")
+		return done, svc.openAgain(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err), "stop what is blocking it, or give an account with the privilege, and try again")
 	}
-	last, err := svc.lastArrives(ctx, f, ask.Timeout)
+	last, err := svc.awaitLastTransaction(ctx, f, ask.Timeout)
 	if err != nil {
-		return done, svc.openAgain(ctx, f, o, fmt.Errorf("the last row of %s did not arrive: %w", o.Address(), err), "look at the lag in `ha status` and try again")
+		return done, svc.openAgain(ctx, f, o, fmt.Errorf("the last transaction of %s did not arrive: %w", o.Address(), err), "check the lag in `ha status` and try again")
 	}
 	events, err := f.EventStates(ctx)
 	if err == nil {
@@ -218,13 +218,13 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		return done, svc.openAgain(ctx, f, o, fmt.Errorf("the state of the events of %s could not be saved: %w", o.Address(), err), "try again")
 	}
 	if !durable {
-		addNote(&done, "put super_read_only=ON into the my.cnf of "+o.Address()+": it would take writes after a restart")
+		addNote(&done, "put super_read_only=ON into the my.cnf of "+o.Address()+": otherwise it will accept writes after a restart")
 	}
 	return svc.recordCutover(ctx, done, last, began, false)
 }
 
-// quickChecks are the checks of the source and of what clients would lose, without the comparison
-// of data. f is nil if the source is off.
+// quickChecks checks the source and what clients would lose, without comparing data. f is nil if the
+// source is down.
 func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -247,10 +247,10 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 	}
 	s := svc.Cluster.State()
 	switch {
-	case !svc.attended():
+	case !svc.clientWaiting():
 		return coded.Timeout("no client is waiting for the cutover any more").WithHint("nothing has changed: run it again")
 	case s.External == nil || *s.External != *o:
-		return coded.Busy("%s no longer receives from %s", svc.Config.Name, o.Address()).WithHint("nothing has changed: try again")
+		return coded.Busy("%s no longer replicates from %s", svc.Config.Name, o.Address()).WithHint("nothing has changed: try again")
 	}
 	return svc.mayCutOver(&s, ask.Off)
 }
@@ -259,28 +259,28 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 // it: another node may have taken over the writes. It returns the message for the operator.
 func (svc *Service) openAgain(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, why error, next string) error {
 	if follows := svc.conn.RecordHandBack(ctx, true); follows != nil {
-		return coded.NoQuorum("%w; it may be closed: %w", why, follows).WithHint("%s", openByHand(o.Address()))
+		return coded.NoQuorum("%w; the source may still be read-only: %w", why, follows).WithHint("%s", reopenHint(o.Address()))
 	}
 	if opened := f.OpenWrites(ctx); opened != nil {
-		return coded.Failed("%w; it may be closed: %w", why, opened).WithHint("%s", openByHand(o.Address()))
+		return coded.Failed("%w; the source may still be read-only: %w", why, opened).WithHint("%s", reopenHint(o.Address()))
 	}
-	return coded.Refused(coded.CodeNotReady, "%w", why).WithHint("%s takes writes again: %s", o.Address(), next)
+	return coded.Refused(coded.CodeNotReady, "%w", why).WithHint("%s accepts writes again: %s", o.Address(), next)
 }
 
-// openByHand tells an operator what to do about a source that stays read-only.
-func openByHand(source string) string {
-	return "only while `ha status` says \"follows " + source + "\" may you open that server: RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"
+// reopenHint tells an operator what to do about a source that stays read-only.
+func reopenHint(source string) string {
+	return "make that server writable only while `ha status` shows \"follows " + source + "\": RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"
 }
 
 func cutoverPlan(source, node, acks string, off bool) []string {
 	first := source + " becomes read-only, also after a restart; writers wait from here on"
 	if off {
-		first = source + " is declared off: what did not arrive is lost"
+		first = source + " is declared down: transactions that were not replicated are lost"
 	}
-	return []string{first, node + " applies the last row", node + " becomes the primary and takes writes; " + acks}
+	return []string{first, node + " applies the last transaction", node + " becomes the primary and accepts writes; " + acks}
 }
 
-// mayCutOver refuses if writers would wait too long.
+// mayCutOver refuses if this node is not fit to become the primary, or if writers would wait too long.
 func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	n := svc.Node()
 	if n == nil {
@@ -290,17 +290,17 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	c, unfit := r.Replica, svc.Fitness(raftfsm.UseCutover)
 	switch {
 	case r.Mysqld != raftfsm.MysqldRunning || c == nil || c.SQLError != "" || !c.SQLRunning:
-		return coded.Refused(coded.CodeNotReady, "%s does not apply what it receives", svc.Config.Name).WithHint("`ha status` shows why")
+		return coded.Refused(coded.CodeNotReady, "the replication SQL thread of %s is not running", svc.Config.Name).WithHint("`ha status` shows why")
 	case !c.IORunning && !off:
-		return coded.Refused(coded.CodeNotReady, "%s does not receive: %s", svc.Config.Name, c.IOError).WithHint("`ha status` shows what to do; if the source is gone for good: ha cutover --source-is-off")
+		return coded.Refused(coded.CodeNotReady, "the replication receiver thread of %s is not running: %s", svc.Config.Name, c.IOError).WithHint("`ha status` shows what to do; if the source is permanently down: ha cutover --source-is-off")
 	case unfit.Code == coded.CodeMaintenance:
-		return coded.Refused(unfit.Code, "%s receives, and is under maintenance", svc.Config.Name).WithHint("ha maintenance %s off", svc.Config.Name)
+		return coded.Refused(unfit.Code, "%s replicates from the source, but is under maintenance", svc.Config.Name).WithHint("ha maintenance %s off", svc.Config.Name)
 	case unfit.Code != "":
-		return coded.Refused(coded.CodeNotReady, "%s receives, and may not become the primary (%s): %s", svc.Config.Name, unfit.Code, unfit.Text).WithHint("fix that, or let another node receive: `ha status`")
+		return coded.Refused(coded.CodeNotReady, "%s replicates from the source, but cannot become the primary (%s): %s", svc.Config.Name, unfit.Code, unfit.Text).WithHint("fix that, or let another node replicate from the source: `ha status`")
 	case c.Lag > cutoverLag && !off:
-		return coded.Refused(coded.CodeNotReady, "%s applies %s late, and writers would wait as long", svc.Config.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
+		return coded.Refused(coded.CodeNotReady, "%s lags by %s, and writers would wait as long", svc.Config.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
 	case len(s.Rebuilds) > 0:
-		return coded.Busy("data are being copied").WithHint("wait until that is done: ha rebuild status")
+		return coded.Busy("a rebuild is in progress").WithHint("wait until it has finished: ha rebuild status")
 	}
 	return nil
 }
@@ -318,13 +318,13 @@ func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfs
 	}
 	own, err := missingAtSource(ctx, f, r.Executed.Minus(r.NoOps))
 	if err != nil {
-		return coded.Failed("read what the source has: %w", err)
+		return coded.Failed("read the source's gtid_executed: %w", err)
 	}
 	if !own.IsEmpty() {
 		return coded.Refused(coded.CodeErrant, "%s has transactions that its source lacks: %s", svc.Config.Name, own).
-			WithHint("a client has written there, or the source has lost its last rows: compare the two. Or let another node receive: ha mysqld stop %s", svc.Config.Name)
+			WithHint("a client has written to this node, or the source has lost its last transactions: compare the two. Or let another node replicate from the source: ha mysqld stop %s", svc.Config.Name)
 	}
-	return noOthersReplica(ctx, f, s)
+	return refuseChainedSource(ctx, f, s)
 }
 
 // sourceBehind is how long a source may lag its own replica: it sends a transaction before committing it.
@@ -340,29 +340,29 @@ func missingAtSource(ctx context.Context, f interface {
 		if err != nil || own.IsEmpty() || time.Now().After(end) {
 			return own, err
 		}
-		if err := wait.For(ctx, cutoverLook); err != nil {
+		if err := wait.For(ctx, pollInterval); err != nil {
 			return own, err
 		}
 	}
 }
 
-// noOthersReplica refuses a server that replicates from a server outside the cluster.
-func noOthersReplica(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
+// refuseChainedSource refuses a server that replicates from a server outside the cluster.
+func refuseChainedSource(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
 	sources, err := f.Sources(ctx)
 	if err != nil {
-		return coded.Failed("read whom the source follows: %w", err)
+		return coded.Failed("read the source's replication channels: %w", err)
 	}
 	for _, from := range sources {
 		if !slices.ContainsFunc(s.Members, func(m raftfsm.Member) bool { return net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort)) == from }) {
-			return coded.Refused(coded.CodeNotReady, "the source replicates from %s itself, which would go on taking writes", from).
+			return coded.Refused(coded.CodeNotReady, "the source is itself a replica of %s, which would keep accepting writes", from).
 				WithHint("have this cluster follow that server, or stop that replication: STOP REPLICA; RESET REPLICA ALL")
 		}
 	}
 	return nil
 }
 
-// lastArrives waits until this node has applied the read-only source's last transaction.
-func (svc *Service) lastArrives(ctx context.Context, f *mysqlctl.Foreign, limit time.Duration) (gtid.Set, error) {
+// awaitLastTransaction waits until this node has applied the read-only source's last transaction.
+func (svc *Service) awaitLastTransaction(ctx context.Context, f *mysqlctl.Foreign, limit time.Duration) (gtid.Set, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	last, err := f.Executed(ctx)
@@ -377,15 +377,15 @@ func (svc *Service) lastArrives(ctx context.Context, f *mysqlctl.Foreign, limit 
 // cutOverAlone continues with the transactions received so far, when an operator declares the source down.
 func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, done api.Cutover) (api.Cutover, error) {
 	if _, takes := probeWrites(ctx, o, false); takes {
-		return done, coded.Refused(coded.CodeNotReady, "%s is not off: it answers, and takes writes", done.Source).WithHint("leave out --source-is-off: it is closed then, and loses nothing")
+		return done, coded.Refused(coded.CodeNotReady, "%s is not down: it answers and accepts writes", done.Source).WithHint("leave out --source-is-off: the source is then made read-only, and nothing is lost")
 	}
 	began := time.Now()
 	md := svc.Node().Mysqld
 	executed, err := md.Drain(ctx)
 	if err != nil {
-		return done, coded.Refused(coded.CodeNotReady, "%s does not apply what it has received: %w", svc.Config.Name, err).WithHint("`ha status` shows why")
+		return done, coded.Refused(coded.CodeNotReady, "%s cannot apply its relay log: %w", svc.Config.Name, err).WithHint("`ha status` shows why")
 	}
-	addNote(&done, "never start "+done.Source+" as it was: it would take writes that the cluster does not see")
+	addNote(&done, "never start "+done.Source+" as a writable server: its writes would not reach the cluster")
 	return svc.recordCutover(ctx, done, executed, began, true)
 }
 
@@ -401,8 +401,8 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 			return done, err
 		}
 		if time.Now().After(until) || wait.For(ctx, recordPause) != nil {
-			return done, coded.NoQuorum("%s is closed, and it is not sure whether the cluster goes on from there: %w", done.Source, err).
-				WithHint("when `ha status` shows a coordinator run `ha cutover` again, or: %s", openByHand(done.Source))
+			return done, coded.NoQuorum("%s is read-only, and it is unknown whether the cutover was recorded: %w", done.Source, err).
+				WithHint("when `ha status` shows a coordinator, run `ha cutover` again, or: %s", reopenHint(done.Source))
 		}
 	}
 	for until := time.Now().Add(writableTimeout); time.Now().Before(until); {
@@ -410,11 +410,11 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 			done.Primary, done.ClosedMS = s.Name(s.Primary), time.Since(began).Milliseconds()
 			return done, nil
 		}
-		if wait.For(ctx, cutoverLook) != nil {
+		if wait.For(ctx, pollInterval) != nil {
 			break
 		}
 	}
-	return done, coded.Timeout("the cluster goes on from %s, and its primary is not open yet", done.Source).WithHint("`ha status` shows what it is waiting for")
+	return done, coded.Timeout("the cluster has taken over from %s, but its primary is not writable yet", done.Source).WithHint("`ha status` shows what it is waiting for")
 }
 
 // serves reports whether the primary accepts writes. Another node counts once its epoch is settled.

@@ -14,57 +14,57 @@ import (
 	"ha/verify"
 )
 
-// catchUp is the time that the former source has to catch up. Writers are not blocked meanwhile.
-const catchUp = time.Hour
+// catchUpTimeout is the time that the former source has to catch up. Writers are not blocked meanwhile.
+const catchUpTimeout = time.Hour
 
 // handBack returns the writes to the former source: it catches up as a replica, the cluster stops
 // accepting writes, and it becomes writable once it has the last transaction.
 func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
 	s := svc.Cluster.State()
 	o := s.FormerExternal
-	if s.External != nil { // it was closed, and the source not opened
+	if s.External != nil { // an earlier attempt made the cluster read-only, but not the source writable
 		o = s.External
 	}
 	if o == nil {
-		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has followed no other server").WithHint("only a cluster that was taken over can be handed back")
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has never replicated from an external source").WithHint("only a cluster that was taken over can be handed back")
 	}
 	if now := s.WithReceiverAsPrimary(); now.Primary != svc.ID || now.Phase != raftfsm.PhaseSettled {
 		return api.Cutover{}, coded.Busy("%s is not the settled primary now", svc.Config.Name).WithHint("try again when `ha status` shows one")
 	}
 	done := api.Cutover{Source: o.Address(), Plan: []string{
-		o.Address() + " follows " + svc.Config.Name + " and gets what it has missed",
+		o.Address() + " replicates from " + svc.Config.Name + " and catches up",
 		svc.Config.Name + " becomes read-only; writers wait from here on",
-		o.Address() + " applies the last row and takes the writes; the cluster follows it",
+		o.Address() + " applies the last transaction and accepts writes; the cluster replicates from it",
 	}}
 	f, err := verify.ConnectExternal(ctx, o, ask.User, ask.Password)
 	if err != nil {
-		return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("start that server and give an account that may do all there")
+		return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("start that server and give an account with all privileges on it")
 	}
 	defer f.Close()
 	if err := f.LockCutover(ctx); err != nil {
 		return done, coded.Busy("%w", err).WithHint("wait until that has finished")
 	}
-	if err := noOthersReplica(ctx, f, &s); err != nil {
+	if err := refuseChainedSource(ctx, f, &s); err != nil {
 		return done, err
 	}
 	check, err := svc.newCheck(o, f, ask.Discard)
 	if err == nil {
-		err = check.reverse(ctx)
+		err = check.checkHandBack(ctx)
 	}
 	if err != nil {
 		return done, err
 	}
 	check.addTo(&done)
 	if s.External == nil {
-		if err := svc.follower(ctx, f, o, ask); err != nil {
+		if err := svc.catchUpSource(ctx, f, o, ask); err != nil {
 			return done, err
 		}
 	}
 	if ask.DryRun {
 		return done, nil
 	}
-	if !svc.attended() {
-		return done, coded.Timeout("no client is waiting any more for %s to take the writes", o.Address()).WithHint("it goes on following: run this again")
+	if !svc.clientWaiting() {
+		return done, coded.Timeout("no client is waiting any more for %s to take the writes", o.Address()).WithHint("it keeps replicating: run this again")
 	}
 	began := time.Now()
 	if err := svc.conn.RecordHandBack(ctx, false); err != nil {
@@ -77,38 +77,38 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	limited, cancel := context.WithTimeout(ctx, ask.Timeout)
 	defer cancel()
 	if err := f.Await(limited, s.Floor); err != nil {
-		return done, coded.Failed("%s is not opened: %w", o.Address(), err).
-			WithHint("the cluster is closed and has every row. Mend that server and run this again, or go on with the cluster: ha cutover --source-is-off")
+		return done, coded.Failed("%s was not made writable: %w", o.Address(), err).
+			WithHint("the cluster is read-only and has every transaction. Repair that server and run this again, or continue with the cluster: ha cutover --source-is-off")
 	}
-	events, eventsErr := check.own.EventStates(ctx) // the cluster is closed, so they are final
+	events, eventsErr := check.own.EventStates(ctx) // the cluster is read-only, so the states are final
 	if err := errors.Join(f.Leave(ctx), f.OpenWrites(ctx)); err != nil {
-		return done, coded.Failed("open %s: %w", o.Address(), err).WithHint("it has every row: SET GLOBAL super_read_only=OFF, read_only=OFF there")
+		return done, coded.Failed("make %s writable: %w", o.Address(), err).WithHint("it has every transaction: run SET GLOBAL super_read_only=OFF, read_only=OFF on it")
 	}
 	done.Primary, done.ClosedMS = o.Address(), time.Since(began).Milliseconds()
 	if eventsErr == nil {
 		eventsErr = f.RestoreEvents(ctx, events)
 	}
 	if eventsErr != nil {
-		addNote(&done, "enable the events that should run on "+o.Address()+" with ALTER EVENT, because that failed: "+eventsErr.Error())
+		addNote(&done, "enable the events that should run on "+o.Address()+" with ALTER EVENT, because enabling them automatically failed: "+eventsErr.Error())
 	}
 	return done, nil
 }
 
-// follower makes the former source replicate from this primary until it has caught up.
-func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, ask api.AskCutover) error {
-	if !ask.DryRun { // nobody writes there while it gets what it has missed
+// catchUpSource makes the former source replicate from this primary until it has caught up.
+func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, ask api.AskCutover) error {
+	if !ask.DryRun { // no client may write to it while it catches up
 		if _, err := f.CloseWrites(ctx); err != nil {
 			return coded.Refused(coded.CodeNotReady, "%s was not made read-only: %w", o.Address(), err)
 		}
 	}
 	has, err := f.Executed(ctx)
 	if err != nil {
-		return coded.Failed("read what %s has: %w", o.Address(), err)
+		return coded.Failed("read gtid_executed of %s: %w", o.Address(), err)
 	}
 	md := svc.Node().Mysqld
-	own, err := md.WaitExecuted(ctx, gtid.Set{}) // what it has now
+	own, err := md.WaitExecuted(ctx, gtid.Set{}) // returns the current gtid_executed
 	if err != nil {
-		return coded.Failed("read what %s has: %w", svc.Config.Name, err)
+		return coded.Failed("read gtid_executed of %s: %w", svc.Config.Name, err)
 	}
 	if more := has.Minus(own); !more.IsEmpty() {
 		hint := "a client wrote there after the cutover: inspect those transactions first"
@@ -121,21 +121,21 @@ func (svc *Service) follower(ctx context.Context, f *mysqlctl.Foreign, o *raftfs
 		return nil
 	}
 	if err := f.FollowFor(ctx, mysqlctl.Source{Host: svc.Config.MySQL.Host, Port: svc.Config.MySQL.Port, User: o.User, Password: o.Password, NoTLS: o.Plain}); err != nil {
-		return coded.Failed("have %s follow %s: %w", o.Address(), svc.Config.Name, err).WithHint("nothing has changed for the cluster")
+		return coded.Failed("make %s replicate from %s: %w", o.Address(), svc.Config.Name, err).WithHint("nothing has changed for the cluster")
 	}
-	limited, cancel := context.WithTimeout(ctx, catchUp)
+	limited, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	for { // until what is written meanwhile arrives at once
+	for { // until the lag is below handBackLag
 		began := time.Now()
 		if err := f.Await(limited, own); err != nil {
-			return coded.Failed("%s does not get what it has missed: %w", o.Address(), err).
-				WithHint("nothing has changed for the cluster. Where its binary logs do not go back that far, copy the data by hand")
+			return coded.Failed("%s cannot catch up: %w", o.Address(), err).
+				WithHint("nothing has changed for the cluster. If its binary logs do not go back far enough, copy the data manually")
 		}
 		if time.Since(began) < handBackLag {
 			return nil
 		}
-		if own, err = md.WaitExecuted(ctx, own); err != nil { // what it has now
-			return coded.Failed("read what %s has: %w", svc.Config.Name, err)
+		if own, err = md.WaitExecuted(ctx, own); err != nil { // returns the current gtid_executed
+			return coded.Failed("read gtid_executed of %s: %w", svc.Config.Name, err)
 		}
 	}
 }
@@ -154,10 +154,10 @@ func (svc *Service) awaitClosed(ctx context.Context) error {
 		case s.External != nil:
 			return nil
 		case began && s.Phase == raftfsm.PhaseSettled:
-			return coded.Busy("the cluster goes on: %s was not closed in time", s.Name(s.Primary)).WithHint("`ha events` shows why; stop what is blocking it and try again")
+			return coded.Busy("the cluster keeps the writes: %s could not be made read-only in time", s.Name(s.Primary)).WithHint("`ha events` shows why; stop what is blocking it and try again")
 		}
-		if wait.For(ctx, cutoverLook) != nil {
-			return coded.Timeout("the cluster is not closed yet").WithHint("`ha status` shows what it is waiting for; then run this again")
+		if wait.For(ctx, pollInterval) != nil {
+			return coded.Timeout("the cluster is not read-only yet").WithHint("`ha status` shows what it is waiting for; then run this again")
 		}
 	}
 }

@@ -13,10 +13,10 @@ import (
 // sourceInterval is the interval between checks whether the external source accepts writes.
 const sourceInterval = 10 * time.Second
 
-// watchSource checks whether the external source takes writes. If a failed cutover or an operator left it
+// watchSource checks whether the external source accepts writes. If a failed cutover or an operator left it
 // read-only, no server does.
 func (svc *Service) watchSource(ctx context.Context) {
-	opened := "" // a source that has taken writes
+	opened := "" // address of a source that was seen writable
 	for before := false; wait.Idle(ctx, sourceInterval) == nil; {
 		if svc.Node() == nil || svc.HandsOff() {
 			continue
@@ -28,7 +28,7 @@ func (svc *Service) watchSource(ctx context.Context) {
 				opened = o.Address()
 			}
 		}
-		svc.sourceClosed.Store(closed && before) // for longer than a cutover takes
+		svc.sourceClosed.Store(closed && before) // two checks in a row, which is longer than a cutover takes
 		before = closed
 	}
 }
@@ -41,7 +41,7 @@ func probeWrites(ctx context.Context, o raftfsm.ExternalSource, wasOpen bool) (c
 	defer cancel()
 	f, err := verify.ConnectExternal(ctx, &o, o.User, o.Password)
 	if err != nil {
-		return false, false // HA-NOT-RECEIVED says that it does not answer
+		return false, false // HA-NOT-RECEIVED reports an unreachable source
 	}
 	defer f.Close()
 	if closed, err = f.IsReadOnly(ctx); err != nil || !closed {

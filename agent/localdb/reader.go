@@ -12,8 +12,8 @@ import (
 	"ha/raftfsm"
 )
 
-// verifyIdle is how long unused connections stay open.
-const verifyIdle = time.Minute
+// readerIdleTimeout is how long unused connections stay open.
+const readerIdleTimeout = time.Minute
 
 // Reader holds connections to mysqld for long reads, apart from the node's own, so that orders need not
 // wait for them.
@@ -21,8 +21,8 @@ type Reader struct {
 	*component.Env
 
 	mu    sync.Mutex
-	own   *mysqlctl.Server // one for good: each watches its mysqld for as long as that lives
-	up    bool             // it is connected
+	own   *mysqlctl.Server // reused, because each instance watches its mysqld until that exits
+	up    bool             // own is connected
 	users int
 	idle  *time.Timer
 }
@@ -38,7 +38,7 @@ func (d *Reader) Open(ctx context.Context) (own *mysqlctl.Server, free func(), e
 		s := d.Cluster.State()
 		d.own = mysqlctl.New(d.MysqldConfig(s.AgentPassword), d.Log)
 	}
-	if !d.up || !d.own.Alive() { // there may be another mysqld
+	if !d.up || !d.own.Alive() { // mysqld may have restarted
 		found, err := d.own.Adopt(ctx)
 		if err == nil && !found {
 			err = mysqlctl.ErrNotRunning
@@ -59,7 +59,7 @@ func (d *Reader) free() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.users--; d.users == 0 {
-		d.idle = time.AfterFunc(verifyIdle, d.Close)
+		d.idle = time.AfterFunc(readerIdleTimeout, d.Close)
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package localdb looks after this host's mysqld apart from its role: how it is started, its server_id,
-// its settings and the marker files in its data directory.
+// Package localdb manages the aspects of this host's mysqld that do not depend on replication: how it is
+// started, its server_id, its settings and the marker files in its data directory.
 package localdb
 
 import (
@@ -20,8 +20,8 @@ import (
 	"ha/vip"
 )
 
-// NewServer adds the preparation of the host to md, the local server that run configures. open returns
-// the server that initializes a new data directory.
+// NewServer decorates md, the local server that run configures, so that it prepares the host before it
+// starts. open returns the server that initializes a new data directory.
 func NewServer(env *component.Env, md node.Mysqld, run mysqlctl.Config, open func(mysqlctl.Config) Base) node.Mysqld {
 	return ownServer{Mysqld: md, cfg: env.Config, run: run, mysqld: open, log: env.Log}
 }
@@ -29,7 +29,7 @@ func NewServer(env *component.Env, md node.Mysqld, run mysqlctl.Config, open fun
 // Base is a mysqld without the agent's decorators.
 type Base struct {
 	node.Mysqld
-	// ReadID returns the server_id that it has or would start with, and whether its data have had it before.
+	// ReadID returns the server's current or next server_id, and whether its data have used that ID before.
 	ReadID func() (id uint32, kept bool, err error)
 	// Admin is the same server, for the features outside the node. It is nil for a simulated server.
 	Admin *mysqlctl.Server
@@ -53,7 +53,7 @@ func (s ownServer) Initialized() (bool, error) {
 	return false, component.WithCodeInText(host.CheckMounted(s.cfg.MySQL.DataDir))
 }
 
-// Initialize creates a new server at which the agent's user can log in as root.
+// Initialize creates a new server on which the agent's operating system user can log in as root.
 func (s ownServer) Initialize(ctx context.Context) error {
 	if err := host.PrepareDirs(s.cfg); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (s ownServer) Initialize(ctx context.Context) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	s.log.Warn("no root@localhost by auth_socket: a new server is made whose root has no password; give it one", "err", err)
+	s.log.Warn("cannot set up auth_socket for root@localhost: initializing the server with an empty root password; set a password", "err", err)
 	return s.Mysqld.Initialize(ctx)
 }
 
@@ -84,13 +84,13 @@ func (s ownServer) Start(ctx context.Context) error {
 	}
 	m := &s.cfg.MySQL
 	if a, other := m.OtherUser(); other && config.Owner(m.DataDir) != m.User {
-		s.log.Info("the data are given to the user that runs mysqld", "dir", m.DataDir, "user", m.User)
+		s.log.Info("changing the owner of the data directory to the user that runs mysqld", "dir", m.DataDir, "user", m.User)
 		if err := fsutil.Chown(m.DataDir, a.Uid, a.Gid); err != nil {
 			return err
 		}
 	}
 	if _, err := config.Lookup(config.DefaultMySQLUser); err == nil && m.User == "root" && m.UserFound {
-		s.log.Warn("mysqld runs as root, as its data are root's or user mysql cannot get there; to change it set mysql.user = \"mysql\"", "dir", m.DataDir)
+		s.log.Warn("mysqld runs as root because root owns its data or user mysql cannot access them; to change that, set mysql.user = \"mysql\"", "dir", m.DataDir)
 	}
 	if err := host.LinkSocket(m); err != nil {
 		s.log.Warn("mysqld's socket is not at the path in my.cnf, so clients will not find it", "err", err)
@@ -115,9 +115,9 @@ func ScratchConfig(env *component.Env, dir, password string) mysqlctl.Config {
 func CloseConnections(env *component.Env) {
 	c := host.MysqldConfig(env.Config, 0, "")
 	at, err := netip.ParseAddr(c.Host)
-	if err != nil && c.Host != "*" || c.Port == 0 { // it may not be alone on that port
+	if err != nil && c.Host != "*" || c.Port == 0 { // another process may use the same port on another address
 		return
 	}
-	ended, err := vip.EndServer(at.Unmap(), uint16(c.Port)) //nolint:gosec // it is one
+	ended, err := vip.EndServer(at.Unmap(), uint16(c.Port)) //nolint:gosec // a port fits in 16 bits
 	env.Log.Debug("closed the connections to the dead mysqld", "connections", ended, "err", err)
 }

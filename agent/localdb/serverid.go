@@ -22,7 +22,7 @@ const pingTimeout = 500 * time.Millisecond
 // ServerIDs keeps the server_id of this node's mysqld unique in the cluster.
 type ServerIDs struct {
 	*component.Env
-	// Used is mysqld's server_id, Wanted one that it is about to take. Other agents ask for both.
+	// Used is mysqld's server_id, and Wanted is the ID that it is about to take. Other agents ask for both.
 	Used, Wanted atomic.Uint32
 }
 
@@ -40,23 +40,23 @@ type checkedServer struct {
 func (ids *ServerIDs) claim(ctx context.Context, server Base) error {
 	id, kept, err := server.ReadID()
 	if err != nil || id == 0 {
-		return nil //nolint:nilerr // the start says so itself
+		return nil //nolint:nilerr // starting mysqld reports the error
 	}
 	if !kept {
 		ids.Wanted.Store(id)
 		defer ids.Wanted.Store(0)
-		if other := ids.whoHasID(ctx, id); other != "" {
-			return coded.Refused(coded.CodeServerID, "the mysqld of %s has server_id %d as well, and replicas with the same one throw each other out", other, id).
-				WithHint("give this one another in my.cnf, or none: ha makes one up then. mysql.server_id in the agent's configuration goes before it")
+		if other := ids.memberWithID(ctx, id); other != "" {
+			return coded.Refused(coded.CodeServerID, "the mysqld of %s has server_id %d as well, and replicas with the same server_id disconnect each other", other, id).
+				WithHint("set another server_id in this server's my.cnf, or remove it so that ha generates one. mysql.server_id in the agent's configuration takes precedence")
 		}
 	}
 	ids.Used.Store(id)
 	return nil
 }
 
-// whoHasID asks the other members who uses a server_id. If an unreachable member does, mysqld reports
-// the conflict later. If two nodes want the same one, the lower node ID wins.
-func (ids *ServerIDs) whoHasID(ctx context.Context, id uint32) string {
+// memberWithID returns the name of another member that uses a server_id, or "". If an unreachable member
+// uses it, mysqld reports the conflict later. If two nodes want the same ID, the lower node ID wins.
+func (ids *ServerIDs) memberWithID(ctx context.Context, id uint32) string {
 	s := ids.Cluster.State()
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()

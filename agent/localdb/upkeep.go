@@ -34,7 +34,7 @@ type upkeep struct {
 }
 
 func (svc *upkeep) Run(ctx context.Context) error {
-	component.RunBounded(ctx, svc.keepMarks, svc.keepDelay)
+	component.RunBounded(ctx, svc.maintainFiles, svc.maintainDelay)
 	return nil
 }
 
@@ -45,28 +45,28 @@ func (svc *upkeep) ConfigureNode(c *node.Config) {
 }
 
 const (
-	compressLook  = time.Second
-	compressBound = 2 * time.Second
+	compressInterval = time.Second
+	compressTimeout  = 2 * time.Second
 )
 
 // compress applies the policy on binary log compression, unless something else sets it.
 func (svc *upkeep) compress(ctx context.Context) error {
-	type told struct {
+	type setting struct {
 		pid int
 		on  bool
 	}
-	var last told
-	for wait.Idle(ctx, compressLook) == nil {
+	var last setting
+	for wait.Idle(ctx, compressInterval) == nil {
 		s := svc.Cluster.State()
-		now := told{svc.Node().Mysqld.PID(), s.Policy.CompressLog}
+		now := setting{svc.Node().Mysqld.PID(), s.Policy.CompressLog}
 		if now.pid == 0 || now == last || svc.HandsOff() || !svc.MysqldRuns() {
 			continue
 		}
-		limited, cancel := context.WithTimeout(ctx, compressBound)
+		limited, cancel := context.WithTimeout(ctx, compressTimeout)
 		err := svc.admin.CompressLog(limited, now.on)
 		cancel()
 		if err != nil {
-			svc.Log.Debug("binary log not compressed yet", "err", err)
+			svc.Log.Debug("cannot set binary log compression yet", "err", err)
 			continue
 		}
 		last = now
@@ -77,15 +77,15 @@ func (svc *upkeep) compress(ctx context.Context) error {
 // delayInterval is the interval between checks of a follower's delay.
 const delayInterval = 10 * time.Second
 
-// keepDelay applies a follower's configured delay, which may have changed.
-func (svc *upkeep) keepDelay(ctx context.Context) {
+// maintainDelay applies a follower's configured delay, which may have changed.
+func (svc *upkeep) maintainDelay(ctx context.Context) {
 	for svc.Config.Delay != 0 && svc.admin != nil && wait.Idle(ctx, delayInterval) == nil {
 		if svc.HandsOff() || !svc.Node().Mysqld.Alive() {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, local.AskTimeout)
 		if err := svc.admin.KeepDelay(limited); err != nil {
-			svc.Log.Debug("delay not set", "err", err)
+			svc.Log.Debug("cannot set the replication delay", "err", err)
 		}
 		cancel()
 	}
@@ -94,11 +94,11 @@ func (svc *upkeep) keepDelay(ctx context.Context) {
 // markInterval is the interval between checks of the marker file.
 const markInterval = 2 * time.Second
 
-func (svc *upkeep) keepMarks(ctx context.Context) {
+func (svc *upkeep) maintainFiles(ctx context.Context) {
 	failing := false
 	for wait.Idle(ctx, markInterval) == nil {
-		svc.keepMark()
-		err := svc.keepReadOnlyPersisted()
+		svc.writeClusterFile()
+		err := svc.persistReadOnly()
 		if err != nil && !failing {
 			svc.Log.Warn("super_read_only is not persisted: mysqld would be writable if it were started without the agent", "err", err)
 		}
@@ -106,9 +106,9 @@ func (svc *upkeep) keepMarks(ctx context.Context) {
 	}
 }
 
-// keepMark writes the cluster ID to mysqld's data directory once that is initialized, and again after a
+// writeClusterFile writes the cluster ID to mysqld's data directory once that is initialized, and again after a
 // rebuild has replaced it.
-func (svc *upkeep) keepMark() {
+func (svc *upkeep) writeClusterFile() {
 	dir := svc.Config.MySQL.DataDir
 	path := filepath.Join(dir, host.ClusterFile)
 	if b, err := os.ReadFile(path); err == nil && strings.TrimSpace(string(b)) == svc.Cluster.ClusterID() {
@@ -117,16 +117,16 @@ func (svc *upkeep) keepMark() {
 	if n := svc.Node(); n == nil || n.Report().Mysqld != raftfsm.MysqldRunning {
 		return
 	}
-	if err := os.WriteFile(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil { //nolint:gosec // no secret; people may read it
-		svc.Log.Warn("cluster not named in the data dir", "path", path, "err", err)
+	if err := os.WriteFile(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil { //nolint:gosec // not a secret; operators may read it
+		svc.Log.Warn("cannot write the cluster ID to MySQL's data directory", "path", path, "err", err)
 		return
 	}
-	_ = os.Remove(filepath.Join(dir, backup.RestoredFile)) // they are this cluster's now, and found no other
+	_ = os.Remove(filepath.Join(dir, backup.RestoredFile)) // the data belong to this cluster now, and must not bootstrap another
 }
 
-// keepReadOnlyPersisted restores the persisted super_read_only of a running server: RESET PERSIST removes
+// persistReadOnly restores the persisted super_read_only of a running server: RESET PERSIST removes
 // it, and an earlier release did not write it.
-func (svc *upkeep) keepReadOnlyPersisted() error {
+func (svc *upkeep) persistReadOnly() error {
 	if n := svc.Node(); n == nil || n.Report().Mysqld != raftfsm.MysqldRunning || svc.HandsOff() || svc.Cluster.Removed() {
 		return nil
 	}

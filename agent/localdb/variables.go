@@ -20,20 +20,20 @@ func NewVariables(env *component.Env, admin *mysqlctl.Server) component.Componen
 
 type variables struct {
 	component.Defaults
-	keeper *sysvar.Keeper
+	reconciler *sysvar.Reconciler
 }
 
 func newVariables(env *component.Env, server sysvar.Server) *variables {
 	m := &env.Config.MySQL
-	return &variables{keeper: sysvar.New(maintenanceServer{server, env.HandsOff}, m.PrimaryVariables.List(), m.ReplicaVariables.List(), env.Log)}
+	return &variables{reconciler: sysvar.New(maintenanceServer{server, env.HandsOff}, m.PrimaryVariables.List(), m.ReplicaVariables.List(), env.Log)}
 }
 
-func (v *variables) Problems() []raftfsm.Problem    { return v.keeper.Problems() }
-func (v *variables) Promoted(uint64, time.Duration) { v.keeper.Primary() }
-func (v *variables) Demoted(bool)                   { v.keeper.Replica() }
+func (v *variables) Problems() []raftfsm.Problem    { return v.reconciler.Problems() }
+func (v *variables) Promoted(uint64, time.Duration) { v.reconciler.Primary() }
+func (v *variables) Demoted(bool)                   { v.reconciler.Replica() }
 
 func (v *variables) ConfigureNode(c *node.Config) {
-	c.Background = append(c.Background, v.keeper.Run) // starts once the node has adopted mysqld
+	c.Background = append(c.Background, v.reconciler.Run) // starts once the node has adopted mysqld
 }
 
 // maintenanceServer reports no process while an operator works on mysqld. Afterwards all variables are set again.

@@ -28,11 +28,11 @@ import (
 // bootstrapCluster creates a new cluster with this node as its only member.
 func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	if id, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
-		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data dir is new: refusing to bootstrap another cluster on them", svc.Config.MySQL.DataDir, orUnknown(id)).
-			WithHint("start it with --join and the address of an agent of that cluster")
+		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data_dir is new: refusing to bootstrap another cluster on these data", svc.Config.MySQL.DataDir, orUnknown(id)).
+			WithHint("start this agent with --join and the address of an agent of that cluster")
 	}
 	if s := host.UserSchemas(svc.Config.MySQL.DataDir); len(s) > 0 && !svc.Config.Found && !restored(svc.Config.MySQL.DataDir) {
-		return coded.Refused(coded.CodeNotEmpty, "%s holds schemas (%s) that did not come from ha", svc.Config.MySQL.DataDir, strings.Join(s, ", ")).
+		return coded.Refused(coded.CodeNotEmpty, "%s holds schemas (%s) that do not belong to an ha cluster", svc.Config.MySQL.DataDir, strings.Join(s, ", ")).
 			WithHint("use --found to bootstrap a cluster on these data, or --join to join one")
 	}
 	if !svc.conn.Raft.HasState() {
@@ -48,24 +48,24 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	if svc.Cluster.ClusterID() != "" || svc.conn.Raft.Barrier(ctx) == nil && svc.Cluster.ClusterID() != "" {
 		return nil // already bootstrapped
 	}
-	if svc.Config.Found && !svc.looked && (len(host.UserSchemas(svc.Config.MySQL.DataDir)) > 0 || mayBeReplica(svc.Config.MySQL.DataDir, true)) { // an earlier bootstrap was interrupted
+	if svc.Config.Found && !svc.inspected && (len(host.UserSchemas(svc.Config.MySQL.DataDir)) > 0 || mayBeReplica(svc.Config.MySQL.DataDir, true)) { // an earlier bootstrap was interrupted
 		if err := svc.checkExistingData(ctx); err != nil {
 			return err
 		}
 	}
 	policy := raftfsm.DefaultPolicy()
 	m := svc.member()
-	c := raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: host.RandomHex(8), Policy: &policy, AgentPassword: host.RandomHex(16), Member: &m, External: svc.outside, Level: raftfsm.LevelCurrent, At: time.Now().UnixMilli()}
+	c := raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: host.RandomHex(8), Policy: &policy, AgentPassword: host.RandomHex(16), Member: &m, External: svc.external, Level: raftfsm.LevelCurrent, At: time.Now().UnixMilli()}
 	if _, _, err := svc.conn.Raft.Apply(ctx, c.Encode()); err != nil {
 		return coded.Failed("bootstrap the cluster: %w", err)
 	}
-	svc.Log.Info("cluster founded", "cluster", svc.Cluster.ClusterID(), "node", svc.Config.Name)
+	svc.Log.Info("cluster bootstrapped", "cluster", svc.Cluster.ClusterID(), "node", svc.Config.Name)
 	return nil
 }
 
 func orUnknown(s string) string {
 	if s == "" {
-		return "(unreadable without a server)"
+		return "(ID unknown until mysqld runs)"
 	}
 	return s
 }
@@ -99,7 +99,7 @@ func (svc *Service) bootstrapRequested() bool {
 	return svc.Config.Found || restored(svc.Config.MySQL.DataDir)
 }
 
-// knownPeers are the addresses of a cluster's agents that this host has met in earlier runs.
+// knownPeers returns the addresses of the cluster's agents that this host saved in earlier runs.
 func (svc *Service) knownPeers() []string {
 	var addrs []string
 	text, err := os.ReadFile(filepath.Join(svc.Config.DataDir, locate.PeersFile))
@@ -117,11 +117,11 @@ func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err 
 	}
 	dir := svc.Config.MySQL.DataDir
 	id, named := host.ClusterOfData(dir)
-	brings := !named && len(host.UserSchemas(dir)) > 0
+	hasData := !named && len(host.UserSchemas(dir)) > 0
 	switch {
-	case brings && !svc.Config.Found && !restored(dir):
-		return false, nil // refused for that
-	case brings && svc.Config.Found, !named && !restored(dir) && mayBeReplica(dir, svc.Config.Found):
+	case hasData && !svc.Config.Found && !restored(dir):
+		return false, nil // bootstrapCluster refuses these data
+	case hasData && svc.Config.Found, !named && !restored(dir) && mayBeReplica(dir, svc.Config.Found):
 		if err := svc.checkExistingData(ctx); err != nil {
 			return false, err
 		}
@@ -129,37 +129,37 @@ func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err 
 	if known := svc.knownPeers(); len(known) > 0 && !named {
 		return true, svc.joinBack(ctx, known...)
 	}
-	addr, p, err := svc.elsewhere(ctx)
+	addr, p, err := svc.awaitContact(ctx)
 	switch {
 	case err != nil:
 		return false, err
 	case addr != "" && (svc.bootstrapRequested() || id != "" && p.Cluster != "" && id != p.Cluster):
-		return false, coded.Refused(coded.CodeClusterLives, "cluster %s lives and has this host as a member: %s at %s says so", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
-			WithHint("to take this host back into it start the agent with --join %s; to bootstrap another one, remove it there (ha remove NODE --gone)", addr)
+		return false, coded.Refused(coded.CodeClusterLives, "cluster %s is running and has this host as a member, according to %s at %s", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
+			WithHint("to rejoin that cluster, start the agent with --join %s; to bootstrap a new cluster, first remove this host from the running one (ha remove NODE --gone)", addr)
 	case addr != "":
 		svc.Log.Info("this host is a member of a running cluster: joining it instead of bootstrapping", "cluster", p.Cluster, "seed", addr)
 		return true, svc.joinBack(ctx, addr)
 	case named:
-		return false, nil // refused for that
-	case svc.conn.Raft.HasState(): // an agent of an earlier release took part in elections without its memory
-		return false, coded.Refused(coded.CodeTorn, "%s knows of a group, and of nothing that was decided there", svc.Config.DataDir).
-			WithHint("start the agent with --join; or, to bootstrap a cluster, move node-id, token and raft.db out of there")
+		return false, nil // bootstrapCluster refuses these data
+	case svc.conn.Raft.HasState(): // an agent of an earlier release voted in an election after its disk was wiped
+		return false, coded.Refused(coded.CodeTorn, "%s holds Raft election state but no log entries", svc.Config.DataDir).
+			WithHint("start the agent with --join; or, to bootstrap a cluster, move node-id, token and raft.db out of that directory")
 	}
 	return false, svc.checkVIP(ctx)
 }
 
-// joinBack joins the cluster of agents that this host has met, and remembers them first.
+// joinBack saves the addresses of known agents, and then joins their cluster.
 func (svc *Service) joinBack(ctx context.Context, known ...string) error {
 	if err := writePeers(filepath.Join(svc.Config.DataDir, locate.PeersFile), known); err != nil {
-		return cluster.DataDirError("note the cluster's agents", err)
+		return cluster.DataDirError("save the members' addresses", err)
 	}
 	svc.candidate.Store(nil)
 	return svc.join(ctx, known...)
 }
 
-// elsewhere returns an agent of a cluster that has this host as a member, or nothing if none made
-// contact. p is empty if that agent did not respond when called back.
-func (svc *Service) elsewhere(ctx context.Context) (addr string, p api.Ping, err error) {
+// awaitContact returns the address of an agent whose cluster has this host as a member, or "" if none makes
+// contact within bootstrapDelay. p is empty if that agent did not respond when called back.
+func (svc *Service) awaitContact(ctx context.Context) (addr string, p api.Ping, err error) {
 	enough := time.NewTimer(bootstrapDelay)
 	defer enough.Stop()
 	for {
@@ -170,7 +170,7 @@ func (svc *Service) elsewhere(ctx context.Context) (addr string, p api.Ping, err
 		case <-ctx.Done():
 			return "", p, ctx.Err()
 		}
-		pctx, cancel := context.WithTimeout(ctx, seedBound)
+		pctx, cancel := context.WithTimeout(ctx, seedTimeout)
 		p, err = rpc.Call[api.Ping](pctx, svc.HTTP, addr, api.PathPing, nil)
 		cancel()
 		if err == nil && p.Cluster != "" && p.Node != svc.ID {
@@ -183,12 +183,12 @@ func (svc *Service) elsewhere(ctx context.Context) (addr string, p api.Ping, err
 func (svc *Service) checkExistingData(ctx context.Context) error {
 	c := svc.Config.MySQL
 	if pid, running := host.LockedBy(filepath.Join(c.DataDir, "ibdata1")); running {
-		return coded.Refused(coded.CodeMysqldRunning, "a mysqld (process %d) runs on %s", pid, c.DataDir).
-			WithHint("the agent starts mysqld itself: stop this one, see to it that nothing starts it again (systemctl disable mysql), and start the agent again")
+		return coded.Refused(coded.CodeMysqldRunning, "a mysqld (process %d) is running on %s", pid, c.DataDir).
+			WithHint("the agent starts mysqld itself: stop this mysqld, make sure that nothing restarts it (systemctl disable mysql), and start the agent again")
 	}
 	if addr, err := netip.ParseAddr(c.Host); err == nil && host.Accepts(host.Listeners("/proc/net/tcp", "/proc/net/tcp6")[c.Port], addr) {
-		return coded.Refused(coded.CodeMysqldRunning, "something listens on port %d of %s already, another mysqld most likely", c.Port, c.Host).
-			WithHint("stop it, or give this one another port (mysql.port)")
+		return coded.Refused(coded.CodeMysqldRunning, "port %d of %s is already in use, probably by another mysqld", c.Port, c.Host).
+			WithHint("stop that process, or give this server another port (mysql.port)")
 	}
 	return svc.detectSource(ctx)
 }
@@ -199,7 +199,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 	if err := host.PrepareDirs(svc.Config); err != nil {
 		return coded.Failed("prepare directories for mysqld's socket: %w", err)
 	}
-	svc.Log.Info("looking whether the data that are to be taken over are a replica's", "dir", svc.Config.MySQL.DataDir)
+	svc.Log.Info("checking whether the existing data belong to a replica", "dir", svc.Config.MySQL.DataDir)
 	c := svc.MysqldConfig(host.RandomHex(16))
 	md := backup.TemporaryServer(c, c.DataDir, c.LogFile, ".scratch", svc.Log)
 	ctx, cancel := md.Starting(ctx, svc.Config.MySQL.StartTimeout)
@@ -215,23 +215,23 @@ func (svc *Service) detectSource(ctx context.Context) error {
 		src, err = md.Origin(ctx)
 	}
 	err = errors.Join(err, backup.StopTemporary(md, err != nil))
-	svc.looked = err == nil
+	svc.inspected = err == nil
 	switch {
 	case errors.Is(err, mysqlctl.ErrNoGTIDs):
 		return host.SourceError(err)
 	case err != nil:
-		return coded.Failed("open the data that are to be taken over: %w", err).WithHint("see %s", c.LogFile)
+		return coded.Failed("start mysqld on the existing data: %w", err).WithHint("see %s", c.LogFile)
 	}
 	switch r := st.Replica; {
 	case replicates && svc.Config.Follow:
 		waits, err := sourceWaits(ctx, src)
 		if err != nil {
-			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct the account that this replica has there")
+			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or correct this replica's replication account on it")
 		}
-		svc.outside = &raftfsm.ExternalSource{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: svc.ID}
+		svc.external = &raftfsm.ExternalSource{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: svc.ID}
 	case replicates:
-		return coded.Refused(coded.CodeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would take writes that its source does not know of", c.DataDir, r.SourceHost, r.SourcePort).
-			WithHint("to take over its source as well start the agent with --follow (docs/start/migrate.md); if it is to leave its source for good: start it by hand, STOP REPLICA; RESET REPLICA ALL; stop it, and start the agent again")
+		return coded.Refused(coded.CodeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would accept writes that never reach its source", c.DataDir, r.SourceHost, r.SourcePort).
+			WithHint("to take over from its source, start the agent with --follow (docs/start/migrate.md); to detach it from its source permanently, start mysqld manually, run STOP REPLICA; RESET REPLICA ALL; stop mysqld, and start the agent again")
 	case svc.Config.Follow:
 		return coded.Refused(coded.CodeNoReplica, "the server on %s has no replication source that a cluster could follow", c.DataDir).
 			WithHint("start the agent with --follow on a replica, or with --found on a server that is to be the primary")

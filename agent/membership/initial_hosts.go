@@ -51,7 +51,7 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 		return svc.joinBack(ctx, known...)
 	}
 	defer svc.candidate.Store(nil)
-	self, said, saidAt := svc.newCandidate(), "", time.Time{}
+	self, logged, loggedAt := svc.newCandidate(), "", time.Time{}
 	for {
 		published := self
 		svc.candidate.Store(&published)
@@ -64,7 +64,7 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 			return r.err
 		}
 		if r.member != "" && restored(svc.Config.MySQL.DataDir) {
-			return coded.Refused(coded.CodeClusterLives, "the data were restored for a new cluster, and the agent at %s belongs to a running one", r.member).
+			return coded.Refused(coded.CodeClusterLives, "the data were restored for a new cluster, and the agent at %s belongs to a running cluster", r.member).
 				WithHint("to bootstrap the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; to join the running one, restore without --found")
 		}
 		if r.member != "" {
@@ -75,12 +75,12 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 		if why == "" {
 			return svc.bootstrapUnlessMember(ctx)
 		}
-		if why != said || time.Since(saidAt) > time.Minute {
-			said, saidAt = why, time.Now()
+		if why != logged || time.Since(loggedAt) > time.Minute {
+			logged, loggedAt = why, time.Now()
 			svc.Log.Info("waiting for the initial hosts", "bootstrap_expect", self.Expect, "why", why)
-			svc.tellInit("STATUS=waiting for the initial hosts: " + why)
+			svc.notifyInit("STATUS=waiting for the initial hosts: " + why)
 		}
-		if err := wait.For(ctx, seedPause); err != nil {
+		if err := wait.For(ctx, seedInterval); err != nil {
 			return err
 		}
 	}
@@ -100,7 +100,7 @@ func (svc *Service) askCandidates(ctx context.Context) (r round) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	ask := func(i int, addr string) {
-		ctx, cancel := context.WithTimeout(ctx, seedBound)
+		ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 		defer cancel()
 		p, err := rpc.Call[api.Ping](ctx, svc.HTTP, addr, api.PathPing, nil)
 		var c api.Candidate

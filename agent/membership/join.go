@@ -22,12 +22,12 @@ import (
 )
 
 const (
-	seedBound            = 2 * time.Second
-	seedPause            = 300 * time.Millisecond
+	seedTimeout          = 2 * time.Second
+	seedInterval         = 300 * time.Millisecond
 	noBootstrapWarnAfter = 10 * time.Second // delay before reporting that no host has bootstrapped
 )
 
-// member is this node's description of itself.
+// member returns this node's member record as the cluster's current level allows it.
 func (svc *Service) member() raftfsm.Member {
 	c := svc.Config
 	m := raftfsm.Member{ID: svc.ID, Name: c.Name, Address: c.Advertise, Witness: c.Witness,
@@ -44,8 +44,8 @@ func (svc *Service) member() raftfsm.Member {
 	return m
 }
 
-// introduction is member for a coordinator, which leaves out what the cluster does not know yet.
-func (svc *Service) introduction() raftfsm.Member {
+// requestedMember returns the record for a join request. The coordinator drops what its level does not allow.
+func (svc *Service) requestedMember() raftfsm.Member {
 	m := svc.member()
 	m.Follower, m.KeepsLog = svc.Config.Role == config.RoleFollower, svc.Config.Acknowledge
 	return m
@@ -56,14 +56,14 @@ func (svc *Service) introduction() raftfsm.Member {
 func (svc *Service) join(ctx context.Context, known ...string) error {
 	svc.conn.Raft.ExpectJoin()
 	dataOf, named := host.ClusterOfData(svc.Config.MySQL.DataDir)
-	if err := svc.bringsData(); err != nil {
-		return coded.Failed("note that the data are this node's own: %w", err)
+	if err := svc.markUnverified(); err != nil {
+		return coded.Failed("mark the existing data as unverified: %w", err)
 	}
-	req := api.JoinRequest{Member: svc.introduction(), Cluster: dataOf, Version: svc.Version}
+	req := api.JoinRequest{Member: svc.requestedMember(), Cluster: dataOf, Version: svc.Version}
 	if named && dataOf == "" {
-		svc.Log.Warn("the data dir belongs to a cluster; which one will be known when mysqld runs", "dir", svc.Config.MySQL.DataDir)
+		svc.Log.Warn("MySQL's data directory belongs to a cluster whose ID is unknown until mysqld runs", "dir", svc.Config.MySQL.DataDir)
 	}
-	began, told := time.Now(), false
+	began, warned := time.Now(), false
 	for {
 		var last error
 		select {
@@ -80,26 +80,26 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 			}
 			last = err
 		}
-		if !told && time.Since(began) > noBootstrapWarnAfter && len(known) > 0 {
-			told = true
-			svc.Log.Warn("this host has met a cluster and waits to join it; to bootstrap a new one instead, start the agent with --found",
+		if !warned && time.Since(began) > noBootstrapWarnAfter && len(known) > 0 {
+			warned = true
+			svc.Log.Warn("this host was contacted by a cluster earlier and is waiting to join it; to bootstrap a new one instead, start the agent with --found",
 				"agents", strings.Join(known, " "), "err", last)
 		}
-		if !told && time.Since(began) > noBootstrapWarnAfter {
-			told = true
+		if !warned && time.Since(began) > noBootstrapWarnAfter {
+			warned = true
 			svc.Log.Warn("no seed belongs to a cluster yet: has an agent been started without --join, to bootstrap it?",
 				"seeds", strings.Join(svc.Config.Join, " "), "err", last)
 		}
-		if err := wait.For(ctx, seedPause); err != nil {
+		if err := wait.For(ctx, seedInterval); err != nil {
 			return err
 		}
 	}
 }
 
-// askToJoin asks one seed. done means that the join has succeeded or failed for good.
+// askToJoin sends a join request to one seed. done means that the join succeeded or failed permanently.
 func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequest) (done bool, err error) {
 	req.Level = raftfsm.LevelCurrent
-	sctx, cancel := context.WithTimeout(ctx, seedBound)
+	sctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	r, err := rpc.Call[api.JoinReply](sctx, svc.HTTP, seed, api.PathJoin, req)
 	switch {
@@ -123,7 +123,7 @@ func (svc *Service) askToJoin(ctx context.Context, seed string, req api.JoinRequ
 }
 
 func wrongSecret(seed string) error {
-	return coded.Refused(coded.CodeWrongSecret, "%s has another cluster secret than this agent", seed).
+	return coded.Refused(coded.CodeWrongSecret, "%s has a different cluster secret from this agent", seed).
 		WithHint("give all agents of a cluster the same secret (secret_file)")
 }
 
@@ -161,7 +161,7 @@ func (svc *Service) handleJoin(ctx context.Context, req api.JoinRequest) (api.Jo
 	}
 	r, err := rpc.Call[api.JoinReply](ctx, svc.HTTP, addr, api.PathJoin, req)
 	if err != nil {
-		return api.JoinReply{Err: "pass on to the coordinator: " + err.Error()}, nil //nolint:nilerr // said in the reply
+		return api.JoinReply{Err: "forward the request to the coordinator: " + err.Error()}, nil //nolint:nilerr // the reply carries the error
 	}
 	return r, nil
 }
@@ -173,31 +173,31 @@ func (svc *Service) resume(ctx context.Context) error {
 		if err := svc.checkSeeds(ctx); err != nil {
 			return err
 		}
-		switch told, err := svc.Announce(ctx); {
+		switch answered, err := svc.Announce(ctx); {
 		case isRemovedError(err):
 			svc.conn.MarkRemoved()
 			return nil
 		case err != nil:
 			return err
-		case told && svc.upToDate(svc.Cluster.State()):
+		case answered && svc.upToDate(svc.Cluster.State()):
 			return nil
 		}
-		if err := wait.For(ctx, seedPause); err != nil {
+		if err := wait.For(ctx, seedInterval); err != nil {
 			return nil //nolint:nilerr // the agent is being stopped
 		}
 	}
 	return nil
 }
 
-// checkSeeds refuses a join list that leads to another cluster only. It is no mistake in the list if
-// a member's host has founded a second cluster: this agent goes on then, and reports the conflict.
+// checkSeeds refuses a join list that leads only to another cluster. If a member's host has bootstrapped a
+// second cluster, the list is not at fault: this agent then continues and reports the conflict.
 func (svc *Service) checkSeeds(ctx context.Context) error {
 	s := svc.Cluster.State()
 	var other error
 	ours := false
 	for _, entry := range svc.conn.Seeds() {
 		for _, seed := range resolveAll(ctx, []string{entry}) {
-			sctx, cancel := context.WithTimeout(ctx, seedBound)
+			sctx, cancel := context.WithTimeout(ctx, seedTimeout)
 			p, err := rpc.Call[api.Ping](sctx, svc.HTTP, seed, api.PathPing, nil)
 			cancel()
 			member := func(m raftfsm.Member) bool {
@@ -210,8 +210,8 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 			case p.Cluster == s.Cluster || slices.ContainsFunc(s.Members, member):
 				ours = true
 			default:
-				other = coded.Refused(coded.CodeOtherCluster, "%s belongs to cluster %s, and this agent's data dir %s to %s", seed, p.Cluster, svc.Config.DataDir, s.Cluster).
-					WithHint("point --join at its own cluster, or start it with a new data dir")
+				other = coded.Refused(coded.CodeOtherCluster, "%s belongs to cluster %s, but this agent's data_dir %s belongs to cluster %s", seed, p.Cluster, svc.Config.DataDir, s.Cluster).
+					WithHint("point --join at this agent's own cluster, or start the agent with a new data_dir")
 			}
 		}
 	}
@@ -221,12 +221,12 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 	return other
 }
 
-// Announce tells the cluster how this node is configured now. Any member passes that on, because a leader
-// that knows only the old address cannot reach this node.
-func (svc *Service) Announce(ctx context.Context) (told bool, err error) {
+// Announce sends this node's current configuration to the cluster. It goes through any member, because a
+// leader that knows only the old address cannot reach this node.
+func (svc *Service) Announce(ctx context.Context) (answered bool, err error) {
 	own := svc.Cluster.ClusterID()
 	// The node learned of its cluster through Raft, so it was a member.
-	req := api.JoinRequest{Member: svc.introduction(), Cluster: own, Version: svc.Version, Level: raftfsm.LevelCurrent, Was: own != ""}
+	req := api.JoinRequest{Member: svc.requestedMember(), Cluster: own, Version: svc.Version, Level: raftfsm.LevelCurrent, Was: own != ""}
 	if svc.conn.Raft.IsLeader() {
 		return svc.conn.Coordinator.Join(ctx, req).OK, nil
 	}
@@ -254,9 +254,9 @@ func (svc *Service) keepsLog() bool {
 	return svc.Config.Acknowledge && s.At(raftfsm.LevelKeepsLog)
 }
 
-// bringsData records that this node joins with data from outside the cluster. Its rows may differ from
-// the primary's even if the GTIDs match.
-func (svc *Service) bringsData() error {
+// markUnverified records that this node joins with data from outside the cluster, if it does. Its rows may
+// differ from the primary's even if the GTIDs match.
+func (svc *Service) markUnverified() error {
 	dir := svc.Config.MySQL.DataDir
 	if _, named := host.ClusterOfData(dir); svc.Config.Witness || named || len(host.UserSchemas(dir)) == 0 {
 		return nil

@@ -29,22 +29,22 @@ import (
 type Service struct {
 	*component.Env
 	component.Defaults
-	conn     *cluster.Conn
-	checkVIP func(context.Context) error
-	tellInit func(state string)
+	conn       *cluster.Conn
+	checkVIP   func(context.Context) error
+	notifyInit func(state string)
 
 	// candidate is set while this host waits for the other initial hosts.
 	candidate atomic.Pointer[api.Candidate]
-	// outside is the external source that a new cluster is to follow, if any.
-	outside *raftfsm.ExternalSource
-	// looked is true once this run has inspected the data that are taken over.
-	looked bool
+	// external is the external source that a new cluster is to replicate from, if any.
+	external *raftfsm.ExternalSource
+	// inspected is true once this run has checked whether the existing data are a replica's.
+	inspected bool
 }
 
-// New returns the service. checkVIP fails if another host has a virtual IP. tellInit reports progress to
+// New returns the service. checkVIP fails if another host has a virtual IP. notifyInit reports progress to
 // the init system.
-func New(env *component.Env, conn *cluster.Conn, checkVIP func(context.Context) error, tellInit func(state string)) *Service {
-	return &Service{Env: env, conn: conn, checkVIP: checkVIP, tellInit: tellInit}
+func New(env *component.Env, conn *cluster.Conn, checkVIP func(context.Context) error, notifyInit func(state string)) *Service {
+	return &Service{Env: env, conn: conn, checkVIP: checkVIP, notifyInit: notifyInit}
 }
 
 // Routes serves hosts that want to join or create a cluster.
@@ -62,9 +62,9 @@ func (svc *Service) RunAsMember(ctx context.Context) {
 	})
 }
 
-// Join makes this node a member of a cluster: the one in its data directory, that of its seeds, or a new
-// one. fresh means that the node ID is new. A node that is a member already checks in with the cluster in
-// a task that it passes to background.
+// Join makes this node a member of the cluster recorded in its data directory, of its seeds' cluster, or of
+// a new cluster. fresh means that the node ID is new. An existing member checks in with the cluster in a
+// task that is passed to background.
 func (svc *Service) Join(ctx context.Context, fresh bool, background func(func() error)) error {
 	servers := svc.conn.RaftServers()
 	begun := svc.Cluster.ClusterID() == "" && len(servers) == 1 && servers[0].ID == svc.ID // bootstrap was interrupted
@@ -74,7 +74,7 @@ func (svc *Service) Join(ctx context.Context, fresh bool, background func(func()
 	case svc.Config.BootstrapExpect > 0 && !svc.conn.Raft.HasState():
 		return svc.awaitInitialHosts(ctx)
 	case svc.conn.Raft.HasState() && (len(svc.Config.Join) > 0 || svc.Cluster.ClusterID() != ""):
-		if len(svc.Config.Join) > 0 { // it may have ended before it had stored its first entry
+		if len(svc.Config.Join) > 0 { // the agent may have exited before it stored its first log entry
 			svc.conn.Raft.ExpectJoin()
 		}
 		background(func() error { return svc.resume(ctx) })
@@ -90,11 +90,11 @@ func (svc *Service) Join(ctx context.Context, fresh bool, background func(func()
 
 // Status returns the cluster's status, with a warning if this node was removed.
 func (svc *Service) Status(ctx context.Context) (api.Status, error) {
-	return svc.removedIssue(ctx, svc.conn.Status(ctx)), nil
+	return svc.withRemovedIssue(ctx, svc.conn.Status(ctx)), nil
 }
 
-// removedIssue is shown by the agent of a removed node.
-func (svc *Service) removedIssue(ctx context.Context, st api.Status) api.Status {
+// withRemovedIssue adds a warning to st if this node was removed.
+func (svc *Service) withRemovedIssue(ctx context.Context, st api.Status) api.Status {
 	known := slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.ID == string(svc.ID) })
 	if _, member := svc.conn.FSM.Member(svc.ID); member && !known && !svc.Cluster.Removed() {
 		ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
@@ -103,13 +103,13 @@ func (svc *Service) removedIssue(ctx context.Context, st api.Status) api.Status 
 	}
 	if svc.Cluster.Removed() {
 		st.Issues = slices.Insert(st.Issues, 0, api.Issue{Code: coded.CodeRemoved, Severity: api.Warning, Node: svc.Config.Name,
-			Text: svc.Config.Name + ", whose agent answers, was removed from this cluster: its mysqld stays read-only", Next: cluster.RemovedHint})
+			Text: svc.Config.Name + ", whose agent reports this status, was removed from this cluster: its mysqld stays read-only", Next: cluster.RemovedHint})
 	}
 	return st
 }
 
-// askRemoved learns whether this node was removed. Raft may have cut it off before its own copy of the state
-// said so: it had just started, or was away.
+// askRemoved asks the cluster whether this node was removed. A node that had just started or was unreachable
+// may have left the Raft group before the removal reached its copy of the state.
 func (svc *Service) askRemoved(ctx context.Context) {
 	if _, err := svc.Announce(ctx); isRemovedError(err) {
 		svc.conn.MarkRemoved()
@@ -133,7 +133,7 @@ func (svc *Service) savePeers(ctx context.Context) {
 		}
 		if !slices.Equal(last, now) {
 			if err := writePeers(filepath.Join(svc.Config.DataDir, locate.PeersFile), now); err != nil {
-				svc.Log.Warn("peers not written", "err", err)
+				svc.Log.Warn("cannot save the members' addresses", "err", err)
 			}
 			last = now
 		}
@@ -141,7 +141,7 @@ func (svc *Service) savePeers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-changed:
-			_ = wait.For(ctx, 100*time.Millisecond) // many changes, one write
+			_ = wait.For(ctx, 100*time.Millisecond) // batch several changes into one write
 		}
 	}
 }
@@ -154,12 +154,12 @@ func writePeers(path string, addrs []string) error {
 	return fsutil.Replace(path, b, 0o600)
 }
 
-// announceEvery is how often a node checks that the cluster knows its configuration.
-const announceEvery = 10 * time.Second
+// announceInterval is the interval between checks that the cluster knows this node's configuration.
+const announceInterval = 10 * time.Second
 
 // keepAnnounced announces settings that the cluster's level did not support when this node joined.
 func (svc *Service) keepAnnounced(ctx context.Context) {
-	for !svc.Config.Witness && wait.Idle(ctx, announceEvery) == nil {
+	for !svc.Config.Witness && wait.Idle(ctx, announceInterval) == nil {
 		s := svc.Cluster.State()
 		if _, member := s.Member(svc.ID); !member || svc.upToDate(s) {
 			continue
@@ -170,7 +170,7 @@ func (svc *Service) keepAnnounced(ctx context.Context) {
 	}
 }
 
-// Problems names the other clusters that gossip has met. Their agents report this cluster in turn.
+// Problems reports agents of other clusters that gossip has found. Those agents report this cluster in turn.
 func (svc *Service) Problems() []raftfsm.Problem {
 	g := svc.conn.Gossip()
 	if g == nil {
@@ -185,5 +185,5 @@ func (svc *Service) Problems() []raftfsm.Problem {
 		hosts = append(hosts, fmt.Sprintf("%s at %s (cluster %s)", p.Name, p.Addr, p.Cluster))
 	}
 	slices.Sort(hosts)
-	return []raftfsm.Problem{{Code: coded.CodeTwoClusters, Text: "it has met agents of another cluster, which may take writes too: " + strings.Join(hosts, ", ")}}
+	return []raftfsm.Problem{{Code: coded.CodeTwoClusters, Text: "found agents of another cluster, which may also accept writes: " + strings.Join(hosts, ", ")}}
 }

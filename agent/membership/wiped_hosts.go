@@ -25,14 +25,14 @@ func (svc *Service) handleInvitation(_ context.Context, k api.Known) (struct{}, 
 	return struct{}{}, nil
 }
 
-// inviteWipedHosts tells hosts that have a member's address but a new node ID where their cluster is.
-// While there is a leader, Raft finds them.
+// inviteWipedHosts sends this agent's address to hosts that have a member's address but a new node ID, so
+// that they rejoin. While there is a leader, Raft detects such hosts.
 func (svc *Service) inviteWipedHosts(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	var busy sync.Map   // addresses
+	var busy sync.Map   // addresses with a call in progress
 	var led atomic.Bool // other agents have a leader that this one cannot reach
-	tell := func(addr string, first func(context.Context) bool) {
+	invite := func(addr string, needed func(context.Context) bool) {
 		if _, is := busy.LoadOrStore(addr, true); is {
 			return
 		}
@@ -40,7 +40,7 @@ func (svc *Service) inviteWipedHosts(ctx context.Context) {
 			defer busy.Delete(addr)
 			tctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 			defer cancel()
-			if first(tctx) {
+			if needed(tctx) {
 				_, err := rpc.Call[struct{}](tctx, svc.HTTP, addr, api.PathKnown, api.Known{Address: svc.Config.Advertise})
 				svc.Log.Debug("another node answers at a member's address", "addr", addr, "err", err)
 			}
@@ -55,13 +55,13 @@ func (svc *Service) inviteWipedHosts(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case s := <-svc.conn.Raft.ReplacedPeers():
-			tell(s.Addr, func(context.Context) bool { return true })
+			invite(s.Addr, func(context.Context) bool { return true })
 		case <-tick.C:
 			if id, _ := svc.conn.Raft.Leader(); id != "" && svc.conn.Raft.LastContact() < leaderlessAfter || svc.Cluster.Removed() {
 				continue
 			}
 			if led.Swap(false) {
-				tell("", func(ctx context.Context) bool {
+				invite("", func(ctx context.Context) bool {
 					svc.askRemoved(ctx)
 					return false
 				})
@@ -70,7 +70,7 @@ func (svc *Service) inviteWipedHosts(ctx context.Context) {
 				if m.ID == svc.ID {
 					continue
 				}
-				tell(m.Address, func(ctx context.Context) bool {
+				invite(m.Address, func(ctx context.Context) bool {
 					p, err := rpc.Call[api.Ping](ctx, svc.HTTP, m.Address, api.PathPing, nil)
 					if err == nil && p.Leader != "" {
 						led.Store(true)

@@ -24,12 +24,12 @@ import (
 // generationInterval is the interval between checks for a later recovery.
 const generationInterval = time.Second
 
-// Run watches for recoveries that this agent has missed, and removes the hosts that a recovery gave up.
+// Run watches for recoveries that this agent has missed, and removes the hosts that a recovery declared lost.
 func (svc *Service) Run(ctx context.Context) error {
 	svc.askGeneration(ctx, svc.conn.Peers()) // gossip begins later
 	for wait.Idle(ctx, generationInterval) == nil {
 		svc.askGeneration(ctx, svc.newerPeers())
-		svc.forgetGivenUp(ctx)
+		svc.removeLostHosts(ctx)
 	}
 	return nil
 }
@@ -69,15 +69,15 @@ func (svc *Service) askGeneration(ctx context.Context, addrs []string) {
 				return
 			}
 			if err := svc.conn.Raft.Learn(s.Lineage); err != nil {
-				svc.Log.Warn("a recovery of the cluster is not noted", "recovery", s.Lineage, "err", err)
+				svc.Log.Warn("cannot record a recovery of the cluster", "recovery", s.Lineage, "err", err)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-// forgetGivenUp removes the lost hosts of a recovery once nothing depends on them.
-func (svc *Service) forgetGivenUp(ctx context.Context) {
+// removeLostHosts removes the lost hosts of a recovery once nothing depends on them.
+func (svc *Service) removeLostHosts(ctx context.Context) {
 	l := svc.conn.Raft.Generation()
 	if l.Number == 0 {
 		return
@@ -86,16 +86,16 @@ func (svc *Service) forgetGivenUp(ctx context.Context) {
 	if !leading {
 		return
 	}
-	if g := forgettable(&s, l); g.ID != "" { // one at a time
+	if g := removableHost(&s, l); g.ID != "" { // one at a time
 		if _, err := svc.conn.Coordinator.Remove(ctx, api.Ask{Node: g.ID, Gone: true}); err != nil {
-			svc.Log.Debug("a lost host is not removed yet", "name", g.Name, "err", err)
+			svc.Log.Debug("cannot remove a lost host yet", "name", g.Name, "err", err)
 		}
 	}
 }
 
-// forgettable returns a lost host that nothing depends on. A cluster that follows an external source has
+// removableHost returns a lost host that nothing depends on. A cluster that follows an external source has
 // a receiver in place of a settled primary.
-func forgettable(s *raftfsm.State, l raftnode.Generation) raftnode.GivenUp {
+func removableHost(s *raftfsm.State, l raftnode.Generation) raftnode.GivenUp {
 	now := s.WithReceiverAsPrimary()
 	if now.Phase != raftfsm.PhaseSettled || now.Request != nil || now.Intent != nil {
 		return raftnode.GivenUp{}
@@ -114,7 +114,7 @@ func (svc *Service) KillIfGivenUp(reason error) {
 	if !errors.Is(reason, raftnode.ErrGivenUp) {
 		return
 	}
-	svc.Log.Error("this node was given up while it was away: it ends", "code", coded.CodeLeftBehind, "next", cluster.RemovedHint)
+	svc.Log.Error("the cluster was recovered without this node: the agent is stopping", "code", coded.CodeLeftBehind, "next", cluster.RemovedHint)
 	n := svc.Node()
 	if n == nil {
 		return
@@ -126,7 +126,7 @@ func (svc *Service) KillIfGivenUp(reason error) {
 	}
 }
 
-// Problems names hosts that were given up and are back. An agent of this release stops by itself.
+// Problems reports hosts that were declared lost and have returned. An agent of this release stops by itself.
 func (svc *Service) Problems() []raftfsm.Problem {
 	l, g := svc.conn.Raft.Generation(), svc.conn.Gossip()
 	if l.Number == 0 || g == nil {
@@ -135,7 +135,7 @@ func (svc *Service) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	for _, p := range g.Peers() {
 		if p.Alive && l.Excludes(p.ID) && time.Since(p.Since) > lostBackAfter {
-			out = append(out, raftfsm.Problem{Code: coded.CodeLostBack, Text: p.Name + " was given up as lost and its old agent runs: with others it could make a second primary"})
+			out = append(out, raftfsm.Problem{Code: coded.CodeLostBack, Text: p.Name + " was declared lost, but its old agent is running: together with other lost hosts it could elect a second primary"})
 		}
 	}
 	return out

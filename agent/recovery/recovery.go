@@ -49,18 +49,18 @@ func (svc *Service) LocalRoutes(mux *http.ServeMux) {
 }
 
 // ErrRestart stops an agent whose Raft group has to be formed again. The caller starts a new agent.
-var ErrRestart = coded.Failed("the Raft group is formed again when this agent starts").WithHint("start it")
+var ErrRestart = coded.Failed("the agent has to restart to form a new Raft group").WithHint("start the agent again")
 
-// Recover answers `ha recover`. Its refusals are a part of the answer, which says what was found.
+// Recover serves `ha recover`. A refusal is returned in the reply, together with the findings.
 func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recovery, error) {
 	ctx, cancel := context.WithTimeout(ctx, local.RecoverTimeout)
 	defer cancel()
-	svc.conn.AwaitLeader(ctx) // an election is no lost majority
-	r := svc.remains(ctx)
+	svc.conn.AwaitLeader(ctx) // do not mistake an election for a lost majority
+	r := svc.survey(ctx)
 	doc := r.document()
-	no := r.refused()
+	no := r.refusal()
 	if no == nil && !ask.DryRun {
-		if no = r.named(ask.Lost); no == nil {
+		if no = r.checkConfirmed(ask.Lost); no == nil {
 			no = svc.giveUp(ctx, r)
 		}
 		doc.Begun = no == nil
@@ -72,7 +72,7 @@ func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recove
 }
 
 // giveUp records that the lost hosts are abandoned. After that write the recovery cannot be undone.
-func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
+func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 	if busy := svc.conn.Raft.Promise(string(svc.ID)); busy != "" {
 		return recovering(r.state.Name(raftfsm.NodeID(busy)))
 	}
@@ -83,10 +83,10 @@ func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
 			now, err := rpc.Call[api.Survivor](ctx, svc.HTTP, m.Address, api.PathSurvivor, api.AskSurvivor{By: svc.ID})
 			if err != nil {
 				svc.conn.Raft.ReleasePromise(string(svc.ID))
-				return coded.Busy("%s does not answer any more: %w", m.Name, err).WithHint("run `ha recover` again")
+				return coded.Busy("%s no longer answers: %w", m.Name, err).WithHint("run `ha recover` again")
 			}
 			busy = now.Busy
-			_ = svc.conn.Raft.Learn(now.Lineage) // of a recovery that did not reach this host
+			_ = svc.conn.Raft.Learn(now.Lineage) // an earlier recovery may not have reached this host
 			s = now
 		}
 		if busy != "" {
@@ -106,17 +106,17 @@ func (svc *Service) giveUp(ctx context.Context, r *remains) *coded.Error {
 	if later := r.laterEpoch(); later != nil {
 		f.Epoch, f.Primary = later.epoch, later.primary
 	}
-	note, err := json.Marshal(f)
+	formation, err := json.Marshal(f)
 	if err != nil {
 		return coded.Failed("%w", err)
 	}
-	l, err := svc.conn.Raft.GiveUp(lost, above, note)
+	l, err := svc.conn.Raft.GiveUp(lost, above, formation)
 	if err != nil {
 		svc.conn.Raft.ReleasePromise(string(svc.ID))
 		return coded.Failed("nothing was changed: %w", err)
 	}
-	svc.Log.Warn("the cluster goes on without the lost hosts", "recovery", l, "lost", r.names(r.lost))
-	r.ask(ctx, r.survivors(), api.AskSurvivor{Lineage: &l}) // else they hear of it by gossip
+	svc.Log.Warn("the cluster continues without the lost hosts", "recovery", l, "lost", r.names(r.lost))
+	r.ask(ctx, r.survivors(), api.AskSurvivor{Lineage: &l}) // on failure they learn of the recovery through gossip
 	time.AfterFunc(restartDelay, func() { svc.stop(ErrRestart) })
 	return nil
 }
@@ -132,7 +132,7 @@ func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Surv
 	s := api.Survivor{Node: svc.ID, Name: svc.Config.Name, Cluster: svc.Cluster.ClusterID(), Leader: svc.coordinating(ctx), Lineage: svc.conn.Raft.Generation()}
 	if ask.Lineage != nil {
 		if err := svc.conn.Raft.Learn(*ask.Lineage); err != nil {
-			return s, coded.Failed("%s does not note the recovery: %w", svc.Config.Name, err)
+			return s, coded.Failed("%s cannot record the recovery: %w", svc.Config.Name, err)
 		}
 	}
 	var err error
@@ -151,7 +151,7 @@ func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Surv
 	}
 	if len(ask.Reach) > 0 {
 		st := svc.Cluster.State()
-		s.Reached = svc.reached(ctx, slices.DeleteFunc(slices.Clone(st.Members), func(m raftfsm.Member) bool { return !slices.Contains(ask.Reach, m.ID) }))
+		s.Reached = svc.probeHosts(ctx, slices.DeleteFunc(slices.Clone(st.Members), func(m raftfsm.Member) bool { return !slices.Contains(ask.Reach, m.ID) }))
 	}
 	return s, nil
 }

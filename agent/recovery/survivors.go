@@ -24,24 +24,24 @@ import (
 	"ha/status"
 )
 
-// remains are what is left of a cluster, as one survivor finds it.
-type remains struct {
-	svc     *Service
-	state   raftfsm.State
-	members []raftfsm.Member // and what is in the Raft group besides
-	here    api.Survivor
-	up      []api.Survivor // here among them
-	lost    []raftfsm.Member
-	older   []string // of an earlier release
-	reached map[raftfsm.NodeID]string
-	heard   time.Time
+// survey is the state of the cluster's hosts, as seen from one survivor.
+type survey struct {
+	svc      *Service
+	state    raftfsm.State
+	members  []raftfsm.Member // includes Raft servers that are no longer members
+	here     api.Survivor
+	up       []api.Survivor // includes here
+	lost     []raftfsm.Member
+	older    []string // names of the agents that run an earlier release
+	reached  map[raftfsm.NodeID]string
+	lastSeen time.Time
 }
 
-// remains surveys the cluster. Every agent that responds probes those that do not.
-func (svc *Service) remains(ctx context.Context) *remains {
-	r := &remains{svc: svc, state: svc.Cluster.State(), heard: svc.conn.Raft.LastSeen(), reached: map[raftfsm.NodeID]string{}}
+// survey finds the surviving and the lost hosts. Every agent that responds probes those that do not.
+func (svc *Service) survey(ctx context.Context) *survey {
+	r := &survey{svc: svc, state: svc.Cluster.State(), lastSeen: svc.conn.Raft.LastSeen(), reached: map[raftfsm.NodeID]string{}}
 	r.members = slices.Clone(r.state.Members)
-	for _, s := range svc.conn.Raft.Servers() { // one that is being removed votes yet
+	for _, s := range svc.conn.Raft.Servers() { // a node that is being removed still votes
 		if _, member := r.state.Member(raftfsm.NodeID(s.ID)); !member {
 			r.members = append(r.members, raftfsm.Member{ID: raftfsm.NodeID(s.ID), Name: s.ID, Address: s.Addr, Witness: true})
 		}
@@ -56,7 +56,7 @@ func (svc *Service) remains(ctx context.Context) *remains {
 			r.older = append(r.older, m.Name)
 		case got.err == nil && got.Node == m.ID:
 			r.up = append(r.up, got.Survivor)
-		default: // or another node is at its address: its directory was emptied
+		default: // no answer, or another node has its address because its data_dir was emptied
 			r.lost = append(r.lost, m)
 		}
 	}
@@ -64,7 +64,7 @@ func (svc *Service) remains(ctx context.Context) *remains {
 	for _, m := range r.lost {
 		ids = append(ids, m.ID)
 	}
-	for id, what := range svc.reached(ctx, r.lost) {
+	for id, what := range svc.probeHosts(ctx, r.lost) {
 		r.reached[id] = what + " from " + svc.Config.Name
 	}
 	for _, got := range r.ask(ctx, r.survivors(), api.AskSurvivor{Reach: ids}) {
@@ -75,14 +75,14 @@ func (svc *Service) remains(ctx context.Context) *remains {
 	return r
 }
 
-type answered struct {
+type survivorReply struct {
 	api.Survivor
 	err error
 }
 
-// ask asks other agents, all at once.
-func (r *remains) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSurvivor) map[raftfsm.NodeID]answered {
-	out := map[raftfsm.NodeID]answered{}
+// ask sends a request to other agents concurrently.
+func (r *survey) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSurvivor) map[raftfsm.NodeID]survivorReply {
+	out := map[raftfsm.NodeID]survivorReply{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, m := range whom {
@@ -95,7 +95,7 @@ func (r *remains) ask(ctx context.Context, whom []raftfsm.Member, what api.AskSu
 			s, err := rpc.Call[api.Survivor](ctx, r.svc.HTTP, m.Address, api.PathSurvivor, what)
 			mu.Lock()
 			defer mu.Unlock()
-			out[m.ID] = answered{s, err}
+			out[m.ID] = survivorReply{s, err}
 		})
 	}
 	wg.Wait()
@@ -109,14 +109,14 @@ const (
 	gossipGrace = 10 * time.Second
 )
 
-// reached reports what still responds on members whose agents do not.
-func (svc *Service) reached(ctx context.Context, members []raftfsm.Member) map[raftfsm.NodeID]string {
+// probeHosts describes what still responds on each of the members, whose agents do not answer.
+func (svc *Service) probeHosts(ctx context.Context, members []raftfsm.Member) map[raftfsm.NodeID]string {
 	out := map[raftfsm.NodeID]string{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, m := range members {
 		wg.Go(func() {
-			if what := svc.reach(ctx, m); what != "" {
+			if what := svc.probeHost(ctx, m); what != "" {
 				mu.Lock()
 				defer mu.Unlock()
 				out[m.ID] = what
@@ -127,10 +127,10 @@ func (svc *Service) reached(ctx context.Context, members []raftfsm.Member) map[r
 	return out
 }
 
-func (svc *Service) reach(ctx context.Context, m raftfsm.Member) string {
+func (svc *Service) probeHost(ctx context.Context, m raftfsm.Member) string {
 	limited, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if what := svc.answersAt(limited, m); what != "" {
+	if what := svc.probePorts(limited, m); what != "" {
 		return what
 	}
 	limited, cancel = context.WithTimeout(ctx, gossipGrace)
@@ -149,17 +149,17 @@ func (svc *Service) gossips(id raftfsm.NodeID) bool {
 	return g != nil && slices.ContainsFunc(g.Peers(), func(p gossip.Peer) bool { return p.ID == string(id) && p.Alive })
 }
 
-func (svc *Service) answersAt(ctx context.Context, m raftfsm.Member) string {
-	mysqld, at := make(chan bool, 1), mysqlAt(m) // at the same time: a dead host does not refuse, it is silent
-	go func() { mysqld <- at != "" && svc.knock(ctx, at) }()
+func (svc *Service) probePorts(ctx context.Context, m raftfsm.Member) string {
+	mysqld, at := make(chan bool, 1), mysqlAt(m) // probe concurrently: a dead host causes a timeout, not a refusal
+	go func() { mysqld <- at != "" && svc.accepts(ctx, at) }()
 	pctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
 	defer cancel()
 	switch p, err := rpc.Call[api.Ping](pctx, svc.HTTP, m.Address, api.PathPing, nil); {
 	case err == nil && p.Node == m.ID:
 		return "its agent answers, as seen"
 	case err == nil:
-		return "" // its host has another node now
-	case svc.knock(ctx, m.Address):
+		return "" // another node runs on its host now
+	case svc.accepts(ctx, m.Address):
 		return "the port of its agent (" + m.Address + ") is open, as seen"
 	case <-mysqld:
 		return "its mysqld (" + at + ") accepts connections, as seen"
@@ -174,8 +174,8 @@ func mysqlAt(m raftfsm.Member) string {
 	return net.JoinHostPort(m.MySQLHost, strconv.Itoa(m.MySQLPort))
 }
 
-// knock reports whether an address accepts connections.
-func (svc *Service) knock(ctx context.Context, addr string) bool {
+// accepts reports whether an address accepts TCP connections.
+func (svc *Service) accepts(ctx context.Context, addr string) bool {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	}
@@ -190,7 +190,7 @@ func (svc *Service) knock(ctx context.Context, addr string) bool {
 	return true
 }
 
-func (r *remains) member(id raftfsm.NodeID) (raftfsm.Member, bool) {
+func (r *survey) member(id raftfsm.NodeID) (raftfsm.Member, bool) {
 	i := slices.IndexFunc(r.members, func(m raftfsm.Member) bool { return m.ID == id })
 	if i < 0 {
 		return raftfsm.Member{}, false
@@ -198,15 +198,15 @@ func (r *remains) member(id raftfsm.NodeID) (raftfsm.Member, bool) {
 	return r.members[i], true
 }
 
-func (r *remains) survivors() []raftfsm.Member {
+func (r *survey) survivors() []raftfsm.Member {
 	return slices.DeleteFunc(slices.Clone(r.members), func(m raftfsm.Member) bool { return !r.isUp(m.ID) })
 }
 
-func (r *remains) isUp(id raftfsm.NodeID) bool {
+func (r *survey) isUp(id raftfsm.NodeID) bool {
 	return slices.ContainsFunc(r.up, func(s api.Survivor) bool { return s.Node == id })
 }
 
-func (*remains) names(members []raftfsm.Member) string {
+func (*survey) names(members []raftfsm.Member) string {
 	var out []string
 	for _, m := range members {
 		out = append(out, m.Name)
@@ -215,8 +215,8 @@ func (*remains) names(members []raftfsm.Member) string {
 	return strings.Join(out, ", ")
 }
 
-// refused returns why a recovery must not run, at all or on this host.
-func (r *remains) refused() *coded.Error {
+// refusal returns why a recovery must not run, at all or on this host.
+func (r *survey) refusal() *coded.Error {
 	voters, up := 0, 0
 	for _, s := range r.svc.conn.RaftServers() {
 		if s.Voter {
@@ -232,37 +232,37 @@ func (r *remains) refused() *coded.Error {
 	case r.svc.Cluster.Removed():
 		return coded.Refused(coded.CodeRemoved, "%s was removed from the cluster", r.svc.Config.Name).WithHint("%s", cluster.RemovedHint)
 	case len(r.older) > 0:
-		return coded.Refused(coded.CodeOldRelease, "the agents of %s are of an earlier release, which cannot be recovered", strings.Join(r.older, ", ")).
-			WithHint("install the release of this host there and restart those agents; their mysqlds run on")
+		return coded.Refused(coded.CodeOldRelease, "the agents of %s run an earlier release, which does not support recovery", strings.Join(r.older, ", ")).
+			WithHint("install this host's release there and restart those agents; mysqld keeps running meanwhile")
 	}
 	for _, s := range r.up {
 		if s.Leader == s.Node { // other agents' view may be out of date
-			return coded.Refused(coded.CodeQuorum, "%s coordinates: nothing is to be recovered", s.Name).
-				WithHint("`ha status` shows what is wrong; a host that is gone for good is removed with `ha remove NODE --gone`")
+			return coded.Refused(coded.CodeQuorum, "%s is the coordinator: the cluster needs no recovery", s.Name).
+				WithHint("`ha status` shows what is wrong; remove a permanently lost host with `ha remove NODE --gone`")
 		}
 	}
 	if 2*up > voters {
-		return coded.Refused(coded.CodeQuorum, "%d of %d voting agents answer: they elect a coordinator by themselves", up, voters).
-			WithHint("wait some seconds, then see `ha status`")
+		return coded.Refused(coded.CodeQuorum, "%d of %d voting agents answer: they will elect a coordinator without a recovery", up, voters).
+			WithHint("wait a few seconds, then see `ha status`")
 	}
 	for _, m := range r.lost {
 		if what := r.reached[m.ID]; what != "" {
 			return coded.Refused(coded.CodeNotLost, "%s is not lost: %s", m.Name, what).
-				WithHint("start its agent: with it there may be a majority again. If it is to be given up, switch its host off first")
+				WithHint("start its agent, which may restore the majority. To declare the host lost, power it off first")
 		}
 	}
 	if !slices.ContainsFunc(r.survivors(), func(m raftfsm.Member) bool { return !m.Witness }) {
 		return coded.Refused(coded.CodeNothingLeft, "no host with data is left").
-			WithHint("start one of the lost hosts if that can be done; else make a new cluster from a backup: ha restore")
+			WithHint("start one of the lost hosts if possible; otherwise create a new cluster from a backup: ha restore")
 	}
-	if best := slices.MaxFunc(r.up, func(a, b api.Survivor) int { return beyond(a.Stored, b.Stored) }); best.Stored.AheadOf(r.here.Stored) {
-		return coded.Refused(coded.CodeNewerLog, "%s knows more of what the cluster decided than %s", best.Name, r.svc.Config.Name).
+	if best := slices.MaxFunc(r.up, func(a, b api.Survivor) int { return compareLogs(a.Stored, b.Stored) }); best.Stored.AheadOf(r.here.Stored) {
+		return coded.Refused(coded.CodeNewerLog, "%s has a more recent Raft log than %s", best.Name, r.svc.Config.Name).
 			WithHint("run `ha recover` on %s", best.Name)
 	}
 	return nil
 }
 
-func beyond(a, b raftnode.Stored) int {
+func compareLogs(a, b raftnode.Stored) int {
 	switch {
 	case a.AheadOf(b):
 		return 1
@@ -272,10 +272,10 @@ func beyond(a, b raftnode.Stored) int {
 	return 0
 }
 
-// named checks that the operator confirmed exactly the lost hosts.
-func (r *remains) named(lost []string) *coded.Error {
-	for _, word := range lost {
-		m, err := coordinator.FindNode(&raftfsm.State{Members: r.members}, word)
+// checkConfirmed checks that the operator confirmed exactly the lost hosts.
+func (r *survey) checkConfirmed(lost []string) *coded.Error {
+	for _, name := range lost {
+		m, err := coordinator.FindNode(&raftfsm.State{Members: r.members}, name)
 		var own *coded.Error
 		if errors.As(err, &own) {
 			return own
@@ -304,14 +304,14 @@ type unknownEpoch struct {
 }
 
 // laterEpoch finds a later epoch in the orders that survivors have stored.
-func (r *remains) laterEpoch() *unknownEpoch {
+func (r *survey) laterEpoch() *unknownEpoch {
 	var later *unknownEpoch
 	for _, s := range r.up {
 		if s.Report == nil || s.Report.Token.Epoch <= r.state.Epoch || later != nil && s.Report.Token.Epoch <= later.epoch {
 			continue
 		}
 		later = &unknownEpoch{epoch: s.Report.Token.Epoch, primary: r.state.Primary}
-		if s.Report.LeaseEpoch == later.epoch { // it was opened for it
+		if s.Report.LeaseEpoch == later.epoch { // it held that epoch's lease
 			later.primary = s.Node
 		} else if i := slices.IndexFunc(r.lost, func(m raftfsm.Member) bool { return !m.Witness }); i >= 0 && (later.primary == "" || r.isUp(later.primary)) {
 			later.primary = r.lost[i].ID
@@ -320,16 +320,16 @@ func (r *remains) laterEpoch() *unknownEpoch {
 	return later
 }
 
-// last returns the latest known epoch.
-func (r *remains) last() unknownEpoch {
+// lastEpoch returns the latest known epoch.
+func (r *survey) lastEpoch() unknownEpoch {
 	if later := r.laterEpoch(); later != nil {
 		return *later
 	}
 	return unknownEpoch{r.state.Epoch, r.state.Primary}
 }
 
-// closes reports whether the reachable hosts can close the last epoch.
-func (r *remains) closes() bool {
+// canClose reports whether the reachable hosts can close the last epoch.
+func (r *survey) canClose() bool {
 	s, later := &r.state, r.laterEpoch()
 	switch {
 	case later != nil:
@@ -348,15 +348,15 @@ func (r *remains) closes() bool {
 	return r.isUp(s.Primary) || s.K > 0 && n >= raftfsm.Need(s.Ackers, s.K)
 }
 
-func (r *remains) document() api.Recovery {
-	s, last := &r.state, r.last()
-	doc := api.Recovery{Cluster: s.Cluster, Node: r.svc.Config.Name, Epoch: last.epoch, Closes: r.closes(), Survivors: []string{}, Lost: []api.LostHost{}, Plan: []string{}, Loss: []string{}}
+func (r *survey) document() api.Recovery {
+	s, last := &r.state, r.lastEpoch()
+	doc := api.Recovery{Cluster: s.Cluster, Node: r.svc.Config.Name, Epoch: last.epoch, Closes: r.canClose(), Survivors: []string{}, Lost: []api.LostHost{}, Plan: []string{}, Loss: []string{}}
 	if last.primary != "" {
 		doc.Primary = s.Name(last.primary)
 	}
-	if !r.heard.IsZero() {
-		heard := r.heard.UTC()
-		doc.Heard = &heard
+	if !r.lastSeen.IsZero() {
+		seen := r.lastSeen.UTC()
+		doc.Heard = &seen
 	}
 	var have gtid.Set
 	for _, u := range r.up {
@@ -376,40 +376,40 @@ func (r *remains) document() api.Recovery {
 }
 
 // plan describes what the recovery will do.
-func (r *remains) plan(doc *api.Recovery) []string {
-	forms := r.svc.Config.Name + " goes on alone"
+func (r *survey) plan(doc *api.Recovery) []string {
+	forms := r.svc.Config.Name + " continues alone"
 	if others := slices.DeleteFunc(slices.Clone(doc.Survivors), func(name string) bool { return name == r.svc.Config.Name }); len(others) > 0 {
-		forms = r.svc.Config.Name + " goes on, and " + strings.Join(others, ", ") + " with it"
+		forms = r.svc.Config.Name + " continues together with " + strings.Join(others, ", ")
 	}
-	plan := []string{forms, "the lost hosts (" + r.names(r.lost) + ") are removed from the cluster for good"}
+	plan := []string{forms, "the lost hosts (" + r.names(r.lost) + ") are permanently removed from the cluster"}
 	switch {
 	case doc.Primary == "":
 		return plan
 	case r.state.Policy.Paused:
-		return append(plan, "automatic failover is paused: nobody takes writes before `ha resume` or `ha failover`")
-	case r.isUp(r.last().primary):
-		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, answers: it or a replica takes the writes again", doc.Primary, doc.Epoch))
+		return append(plan, "automatic failover is paused: no server accepts writes until you run `ha resume` or `ha failover`")
+	case r.isUp(r.lastEpoch().primary):
+		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, is reachable: it or a replica will accept writes again", doc.Primary, doc.Epoch))
 	case doc.Closes:
-		return append(plan, fmt.Sprintf("epoch %d of %s, which is lost, can be closed: the best replica becomes the primary", doc.Epoch, doc.Primary))
+		return append(plan, fmt.Sprintf("epoch %d of the lost primary %s can be closed: the best replica becomes the primary", doc.Epoch, doc.Primary))
 	}
-	return append(plan, fmt.Sprintf("nobody takes writes yet: acknowledged rows of epoch %d may be on lost hosts only, and `ha failover --allow-data-loss` gives them up", doc.Epoch))
+	return append(plan, fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; `ha failover --allow-data-loss` accepts their loss", doc.Epoch))
 }
 
 // loss describes what may be lost. What the lost hosts committed among themselves is unknown.
-func (r *remains) loss(doc *api.Recovery) []string {
+func (r *survey) loss(doc *api.Recovery) []string {
 	if len(r.lost) == 0 {
 		return []string{}
 	}
-	since := "at a time that is not known"
+	since := "at an unknown time"
 	if doc.Heard != nil {
 		since = "at " + doc.Heard.Format(time.DateTime) + " UTC"
 	}
-	loss := []string{fmt.Sprintf("%s last heard of a working majority %s: if the lost hosts went on after that, all that they acknowledged since", r.svc.Config.Name, since)}
+	loss := []string{fmt.Sprintf("everything that the lost hosts acknowledged, if they kept running, after %s last had contact with a majority %s", r.svc.Config.Name, since)}
 	if later := r.laterEpoch(); later != nil {
-		loss = append(loss, fmt.Sprintf("they did go on: epoch %d was begun, of which %s knows nothing", later.epoch, r.svc.Config.Name))
+		loss = append(loss, fmt.Sprintf("the lost hosts did keep running: they began epoch %d, of which %s has no record", later.epoch, r.svc.Config.Name))
 	}
 	if !doc.Closes && doc.Primary != "" {
-		loss = append(loss, fmt.Sprintf("rows that %s wrote last: not enough of the replicas that acknowledged them answer", doc.Primary))
+		loss = append(loss, fmt.Sprintf("the last rows that %s wrote: too few of the replicas that acknowledged them are reachable", doc.Primary))
 	}
 	for _, l := range doc.Lost {
 		if n := l.Missing.Count(); n > 0 {

@@ -39,7 +39,7 @@ func TestRemainsCloses(t *testing.T) {
 		{"a later primary is left", 1, []api.Survivor{report("b", 6, 6), report("c", 6, 0)}, true, 6, "b", "epoch 6 was begun"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := &remains{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "here"}}}, members: members, up: c.up, state: raftfsm.State{Cluster: "x", Members: members, Epoch: 5, Primary: "a",
+			r := &survey{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "here"}}}, members: members, up: c.up, state: raftfsm.State{Cluster: "x", Members: members, Epoch: 5, Primary: "a",
 				Ackers: ackers, K: c.k, Checkpoints: []raftfsm.Checkpoint{{Node: "a", Set: had("1-12")}}}}
 			for _, m := range members {
 				if !r.isUp(m.ID) {
@@ -63,25 +63,25 @@ func TestRemainsOfFollowers(t *testing.T) {
 	members := []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}, {ID: "c", Name: "n3"}}
 	s := raftfsm.State{Cluster: "x", Members: members, Founder: "a", External: &raftfsm.ExternalSource{Host: "192.0.2.9", Receiver: "a"}}
 	up := api.Survivor{Node: "c", Report: &raftfsm.Report{Node: "c"}}
-	r := &remains{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "here"}}}, members: members, lost: members[:2], up: []api.Survivor{up}, state: s}
+	r := &survey{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "here"}}}, members: members, lost: members[:2], up: []api.Survivor{up}, state: s}
 	if doc := r.document(); !doc.Closes || len(doc.Plan) != 2 || len(doc.Loss) != 1 {
 		t.Errorf("before the cutover: %+v", doc)
 	}
 	up.Report.Token.Epoch = 1
-	if later := r.laterEpoch(); later == nil || later.primary != "a" || r.closes() {
-		t.Errorf("after the cutover: %+v, closes: %v", later, r.closes())
+	if later := r.laterEpoch(); later == nil || later.primary != "a" || r.canClose() {
+		t.Errorf("after the cutover: %+v, closes: %v", later, r.canClose())
 	}
 
 	lost := raftnode.Generation{Number: 1, GivenUp: []raftnode.GivenUp{{ID: "gone"}, {ID: "a"}, {ID: "b"}}}
-	if g := forgettable(&s, lost); g.ID != "b" {
+	if g := removableHost(&s, lost); g.ID != "b" {
 		t.Errorf("%q is removed, want b: a receives yet", g.ID)
 	}
 	s.External.Receiver = "c"
-	if g := forgettable(&s, lost); g.ID != "a" {
+	if g := removableHost(&s, lost); g.ID != "a" {
 		t.Errorf("%q is removed, want a", g.ID)
 	}
 	s.External = nil // the cutover is under way
-	if g := forgettable(&s, lost); g.ID != "" {
+	if g := removableHost(&s, lost); g.ID != "" {
 		t.Errorf("%s is removed while an epoch is begun", g.ID)
 	}
 }

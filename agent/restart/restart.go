@@ -1,5 +1,5 @@
-// Package restart decides when a member's mysqld can be stopped without leaving the primary short of
-// acknowledgements, and when a restarted one has its duties back. It does no I/O.
+// Package restart stops, starts and restarts this node's mysqld. It decides when mysqld can be stopped without
+// leaving the primary short of acknowledgements, and when a restarted node has its duties back.
 package restart
 
 import (
@@ -27,7 +27,7 @@ func (c Cluster) fitToAcknowledge(id raftfsm.NodeID) raftfsm.Refusal {
 	return raftfsm.Fitness(&c.State, &v, id, raftfsm.UseAck)
 }
 
-// primary is the report of the primary if it takes writes, else nil.
+// primary returns the primary's report if it accepts writes, or nil.
 func (c Cluster) primary() *raftfsm.Report {
 	if r := c.Reports[c.State.Primary]; r != nil && c.State.External == nil && r.Mysqld == raftfsm.MysqldRunning && !r.SuperReadOnly {
 		return r
@@ -93,10 +93,10 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 	for _, m := range s.Members {
 		switch {
 		case m.ID == id:
-		case c.Stopping[m.ID]: // whatever it reports meanwhile: a mysqld that shuts down may look hung
+		case c.Stopping[m.ID]: // regardless of its report: a mysqld that is shutting down may appear hung
 			v.WaitFor = m.Name
 			if m.ID == s.Primary {
-				left-- // its successor
+				left-- // one acker will succeed the primary
 			}
 		case c.acknowledges(m.ID):
 			left++
@@ -124,7 +124,7 @@ func (c Cluster) MayStop(id raftfsm.NodeID) Verdict {
 type Duties struct {
 	id      raftfsm.NodeID
 	serves  bool     // it was the primary, or replicated
-	ackers  int      // how many acknowledged; 0 if it was neither one of them nor the primary
+	ackers  int      // number of ackers; 0 if the member was neither an acker nor the primary
 	k       int      // how many acknowledgements a commit waited for
 	readers []string // the readers' addresses that it held
 }

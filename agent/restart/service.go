@@ -20,7 +20,7 @@ import (
 	"ha/mysqlctl"
 )
 
-// Coordinator is what stopping a primary needs of the coordinator.
+// Coordinator holds the requests to the coordinator that are needed to stop a primary.
 type Coordinator interface {
 	RequestHandOver(ctx context.Context) error
 	LeaveLeadership(ctx context.Context)
@@ -49,10 +49,10 @@ type Service struct {
 const (
 	// switchoverTimeout limits the switchover before a primary's mysqld is stopped. If it expires, nothing has changed.
 	switchoverTimeout = 20 * time.Second
-	// handOverAgain is the interval between requests for that switchover.
-	handOverAgain = 500 * time.Millisecond
-	// slotLength is the length of each replica's time slot for restarting its mysqld unasked. The restart has
-	// to begin in the first half.
+	// handOverInterval is the interval between requests for that switchover.
+	handOverInterval = 500 * time.Millisecond
+	// slotLength is the length of each replica's time slot for restarting its mysqld automatically. The
+	// restart has to begin in the first half.
 	slotLength = 10 * time.Second
 )
 
@@ -72,7 +72,7 @@ func (svc *Service) Run(ctx context.Context) error {
 // Routes serves `ha mysqld`.
 func (svc *Service) Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+api.PathStarted, rpc.Get(svc.started))
-	mux.HandleFunc("POST "+api.PathMysqld, rpc.Post(svc.take))
+	mux.HandleFunc("POST "+api.PathMysqld, rpc.Post(svc.handleRequest))
 	mux.HandleFunc("GET "+api.PathMysqld, rpc.Get(svc.isStopping))
 }
 
@@ -105,23 +105,23 @@ func (svc *Service) set(change func(*api.MysqldDone)) {
 	change(&svc.now)
 }
 
-// take starts the requested job once, and returns its progress on repeated requests.
-func (svc *Service) take(_ context.Context, ask api.AskMysqld) (api.MysqldDone, error) {
+// handleRequest starts the requested job once, and returns its progress on repeated requests.
+func (svc *Service) handleRequest(_ context.Context, ask api.AskMysqld) (api.MysqldDone, error) {
 	p := svc.Node()
 	switch {
 	case ask.Node != string(svc.ID):
-		return api.MysqldDone{}, coded.Failed("%s was asked, and the question is for %s", svc.Config.Name, ask.Node)
+		return api.MysqldDone{}, coded.Failed("%s received a request that is meant for node %s", svc.Config.Name, ask.Node)
 	case svc.Config.Witness:
 		return api.MysqldDone{}, coded.Usage("%s is a witness: it has no mysqld", svc.Config.Name)
 	case p == nil:
 		return api.MysqldDone{}, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("Try again in a moment.")
 	}
 	if ask.Do != api.MysqldStop && ask.Do != api.MysqldStart && ask.Do != api.MysqldRestart {
-		return api.MysqldDone{}, coded.Usage("%q cannot be done with a mysqld", ask.Do)
+		return api.MysqldDone{}, coded.Usage("unknown mysqld action %q: use start, stop or restart", ask.Do)
 	}
 	svc.mu.Lock()
 	defer svc.mu.Unlock()
-	if svc.previousID == ask.ID && ask.ID != "" { // its client still asks: do not do it a second time
+	if svc.previousID == ask.ID && ask.ID != "" { // its client is still polling: do not run the job again
 		return svc.previous, nil
 	}
 	if svc.jobID != ask.ID {
@@ -132,10 +132,10 @@ func (svc *Service) take(_ context.Context, ask api.AskMysqld) (api.MysqldDone, 
 			svc.mu.Lock()
 		}
 		if svc.jobID != "" && !svc.now.Done {
-			return api.MysqldDone{}, coded.Busy("%s is at it already: %s", svc.Config.Name, svc.now.Doing).WithHint("Wait until that is done.")
+			return api.MysqldDone{}, coded.Busy("%s is busy with another request: %s", svc.Config.Name, svc.now.Doing).WithHint("Wait until it has finished.")
 		}
 		svc.previousID, svc.previous = svc.jobID, svc.now
-		svc.jobID, svc.now = ask.ID, api.MysqldDone{Name: svc.Config.Name, Do: ask.Do, Doing: "it begins"}
+		svc.jobID, svc.now = ask.ID, api.MysqldDone{Name: svc.Config.Name, Do: ask.Do, Doing: "starting the request"}
 		svc.Log.Info("operator request for mysqld", "what", ask.Do, "by", ask.By)
 		svc.done = make(chan struct{})
 		go svc.do(p, ask)
@@ -191,20 +191,20 @@ func (svc *Service) run(ctx context.Context, n component.Node, ask api.AskMysqld
 }
 
 func (svc *Service) start(ctx context.Context, n component.Node) error {
-	svc.doing("mysqld starts")
-	ctx, cancel := context.WithTimeout(ctx, svc.startBound())
+	svc.doing("starting mysqld")
+	ctx, cancel := context.WithTimeout(ctx, svc.startTimeout())
 	defer cancel()
 	return n.StartMysqld(ctx)
 }
 
-func (svc *Service) startBound() time.Duration {
+func (svc *Service) startTimeout() time.Duration {
 	if m := svc.Config.MySQL; m.StartTimeout > 0 && !m.Found.StartTimeout {
 		return m.StartTimeout
 	}
-	return 24 * time.Hour // the node itself ends a start that stands still
+	return 24 * time.Hour // the node aborts a start that makes no progress
 }
 
-// stop hands the primary's role over, if this node has it, and stops mysqld then. It returns the
+// stop hands over the primary role, if this node has it, and then stops mysqld. It returns the
 // duties that the node had.
 func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysqld) (Duties, error) {
 	c, err := svc.awaitAckers(ctx, ask.Do)
@@ -213,7 +213,7 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 		return duties, err
 	}
 	if others := len(c.State.DataMembers()) > 1; others && svc.isPrimary(n) {
-		svc.doing("another node becomes the primary")
+		svc.doing("switching over to another node")
 		hctx, cancel := context.WithTimeout(ctx, switchoverTimeout)
 		err := svc.handOver(hctx, n)
 		cancel()
@@ -224,7 +224,7 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 			return duties, err
 		}
 	}
-	svc.doing("mysqld ends")
+	svc.doing("stopping mysqld")
 	by := ask.By
 	if ask.Do == api.MysqldRestart {
 		by = ""
@@ -251,11 +251,11 @@ func (svc *Service) started(ctx context.Context) (mysqlctl.Started, error) {
 	}
 	server := p.Admin
 	if server == nil {
-		return mysqlctl.Started{}, coded.Failed("how the mysqld of %s is started is not known", svc.Config.Name)
+		return mysqlctl.Started{}, coded.Failed("cannot determine the startup options of the mysqld of %s", svc.Config.Name)
 	}
 	st, err := server.Started(ctx)
 	if err != nil {
-		return st, coded.Failed("how mysqld is started is not known: %w", err).WithHint("See mysql.defaults_file and mysql.options in the configuration of %s.", svc.Config.Name)
+		return st, coded.Failed("cannot determine mysqld's startup options: %w", err).WithHint("See mysql.defaults_file and mysql.options in the configuration of %s.", svc.Config.Name)
 	}
 	return st, nil
 }

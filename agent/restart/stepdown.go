@@ -38,7 +38,7 @@ func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDow
 	kctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdown.KillTimeout)
 	defer cancel()
 	if err := n.KillAndKeepDown(kctx, supervisor.KillShutdown, fmt.Errorf("its host is stopping: %w", why)); err != nil {
-		return api.StepDownReply{}, fmt.Errorf("no switchover (%w), and mysqld is not dead: %w", why, err)
+		return api.StepDownReply{}, fmt.Errorf("the switchover failed (%w), and mysqld could not be killed: %w", why, err)
 	}
 	svc.Log.Warn("stepped down by killing mysqld, which stays down", "why", why)
 	svc.conn.LeaveLeadership(ctx)
@@ -69,7 +69,7 @@ func (svc *Service) handOver(ctx context.Context, n component.Node) error {
 		}
 		if s.Primary == svc.ID && s.Phase == raftfsm.PhaseSettled && s.Request == nil {
 			if err := svc.conn.RequestHandOver(ctx); err == nil {
-				why = errors.New("it was asked for and did not come about")
+				why = errors.New("the switchover was requested but did not complete")
 			} else if ctx.Err() == nil {
 				why = err
 			}
@@ -78,7 +78,7 @@ func (svc *Service) handOver(ctx context.Context, n component.Node) error {
 		case <-ctx.Done():
 			return fmt.Errorf("no switchover in time: %w", why)
 		case <-changed:
-		case <-time.After(handOverAgain):
+		case <-time.After(handOverInterval):
 		}
 	}
 }

@@ -21,13 +21,13 @@ import (
 const (
 	// validateTimeout is how long mysqld may take to check its configuration.
 	validateTimeout = 30 * time.Second
-	// ackerTimeout is how long a stop waits for another acker to return, and a start for this one.
+	// ackerTimeout is how long a stop waits for another acker to return, and a start for this node to acknowledge.
 	ackerTimeout = time.Minute
-	// ackerGrace is how long that wait outlasts a missed answer or a passing problem of that acker.
+	// ackerGrace is how long a stop keeps waiting for an acker that missed an answer or has a transient problem.
 	ackerGrace = 10 * time.Second
 	// dutiesTimeout is how long a restarted node may take to get its duties back.
 	dutiesTimeout = 10 * time.Minute
-	// restartPoll is how often the other agents are asked meanwhile.
+	// restartPoll is the interval between requests to the other agents during these waits.
 	restartPoll = 300 * time.Millisecond
 )
 
@@ -67,7 +67,7 @@ func (svc *Service) validate(ctx context.Context, n component.Node) error {
 	defer cancel()
 	err := server.ValidateConfig(ctx)
 	if errors.Is(err, mysqlctl.ErrInvalidConfig) {
-		return coded.Refused(coded.CodeMysqldConfig, "%s is not restarted: %w", svc.Config.Name, err).WithHint("%s", codes.Do(coded.CodeMysqldConfig, svc.Config.Name))
+		return coded.Refused(coded.CodeMysqldConfig, "%s was not restarted: %w", svc.Config.Name, err).WithHint("%s", codes.Do(coded.CodeMysqldConfig, svc.Config.Name))
 	}
 	if err != nil {
 		svc.warn("mysqld's configuration could not be checked: " + err.Error())
@@ -99,7 +99,7 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 		svc.stopping.Store(false)
 		if late {
 			name := svc.Config.Name
-			return c, coded.Busy("%s is not restarted: %s does not acknowledge yet, and too few others do", name, v.WaitFor).
+			return c, coded.Busy("%s was not restarted: %s does not acknowledge yet, and too few others do", name, v.WaitFor).
 				WithHint("Try again when `ha status` shows that %s acknowledges. To restart regardless: `ha mysqld stop %s`, then `ha mysqld start %[2]s`.", v.WaitFor, name)
 		}
 		svc.doing("waiting until " + v.WaitFor + " acknowledges again")
@@ -121,9 +121,9 @@ func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks 
 		if missing == "" {
 			return nil
 		}
-		svc.doing("mysqld runs; " + missing)
+		svc.doing("mysqld is running; " + missing)
 		if wait.For(ctx, restartPoll) != nil {
-			return coded.Timeout("mysqld runs again, but %s", missing)
+			return coded.Timeout("mysqld is running again, but %s", missing)
 		}
 	}
 }
@@ -133,8 +133,8 @@ func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks 
 func (svc *Service) mayRestart(ctx context.Context) bool {
 	s := svc.Cluster.State()
 	data := s.DataMembers()
-	turn, into := time.Now().UnixMilli()/slotLength.Milliseconds(), time.Now().UnixMilli()%slotLength.Milliseconds()
-	if len(data) == 0 || data[turn%int64(len(data))].ID != svc.ID || into > slotLength.Milliseconds()/2 {
+	slot, into := time.Now().UnixMilli()/slotLength.Milliseconds(), time.Now().UnixMilli()%slotLength.Milliseconds()
+	if len(data) == 0 || data[slot%int64(len(data))].ID != svc.ID || into > slotLength.Milliseconds()/2 {
 		return false
 	}
 	return svc.restartView(ctx).MayStop(svc.ID).WaitFor == ""

@@ -18,7 +18,7 @@ import (
 	"ha/wire"
 )
 
-// StatusTimeout is how long an agent waits for another one while it answers for the cluster.
+// StatusTimeout limits a request to another agent while this agent collects the cluster's status.
 const StatusTimeout = time.Second
 
 // Any agent accepts an operator's request and forwards it to the coordinator, which records it. The result
@@ -27,7 +27,7 @@ const StatusTimeout = time.Second
 // CoordinatorTimeout limits one request to the coordinator.
 const CoordinatorTimeout = 10 * time.Second
 
-// maxBody bounds a request: GTID sets can be long, nothing else is.
+// Size limits for bodies and for error replies. Only GTID sets make a body long.
 const (
 	maxBody  = 16 << 20
 	maxError = 64 << 10
@@ -54,7 +54,7 @@ func Post[In, Out any](do func(context.Context, In) (Out, error)) http.HandlerFu
 	}
 }
 
-// FromNode is like [Post], but accepts only what an agent says about its own node.
+// FromNode is like [Post], but accepts a request only from the agent of the node that it is about.
 func FromNode[In, Out any](node func(In) raftfsm.NodeID, do func(context.Context, In) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		Post(func(ctx context.Context, in In) (out Out, err error) {
@@ -85,7 +85,7 @@ func Reply(w http.ResponseWriter, doc any, err error) {
 }
 
 // ErrNotFound means that the other agent's release does not know the route.
-var ErrNotFound = errors.New("of another release")
+var ErrNotFound = errors.New("the agent runs another release")
 
 // Call sends in to another agent and returns the reply. It uses GET if in is nil.
 func Call[Out any](ctx context.Context, client *http.Client, addr, path string, in any) (Out, error) {
@@ -122,7 +122,7 @@ func Call[Out any](ctx context.Context, client *http.Client, addr, path string, 
 		return out, err
 	}
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxBody)).Decode(&out); err != nil {
-		return out, fmt.Errorf("read answer of %s: %w", addr, err)
+		return out, fmt.Errorf("read the reply of %s: %w", addr, err)
 	}
 	return out, nil
 }

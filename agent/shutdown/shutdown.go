@@ -30,12 +30,12 @@ const (
 	CleanStopTimeout = 5 * time.Minute
 )
 
-// StepDown asks the agent to prepare this host for a shutdown. If no agent answers, it makes sure itself
-// that no waiting commit is acknowledged.
+// StepDown asks the agent to prepare this host for a shutdown. If the agent fails or does not answer,
+// StepDown kills a primary's mysqld itself, so that no waiting commit is acknowledged.
 func StepDown(ctx context.Context, cfg config.Config, timeout time.Duration) (api.StepDownReply, error) {
 	id, err := os.ReadFile(filepath.Join(cfg.DataDir, raftnode.IDFile))
 	if err != nil {
-		return api.StepDownReply{}, coded.Failed("no agent has run here: %w", err).WithHint("give the agent's own configuration with --config")
+		return api.StepDownReply{}, coded.Failed("no agent has run on this host: %w", err).WithHint("give the agent's own configuration with --config")
 	}
 	actx, cancel := context.WithTimeout(ctx, timeout+KillTimeout+local.ReplyMargin)
 	defer cancel()
@@ -45,15 +45,15 @@ func StepDown(ctx context.Context, cfg config.Config, timeout time.Duration) (ap
 	}
 	r, err = KillPrimary(context.WithoutCancel(ctx), cfg)
 	if err != nil {
-		return r, coded.Failed("the agent did not do it (%w), and neither could this: %w", agentErr, err)
+		return r, coded.Failed("the agent did not step down (%w), and this command could not kill mysqld: %w", agentErr, err)
 	}
 	if r.Done == api.StepDownKilled {
-		r.Why = "the agent did not do it: " + agentErr.Error()
+		r.Why = "the agent did not step down: " + agentErr.Error()
 	}
 	return r, nil
 }
 
-// storedRole is the role that the last order gave this node.
+// storedRole returns the role that the last order gave this node.
 func storedRole(dataDir string) (lease.Role, error) {
 	if _, err := os.Stat(filepath.Join(dataDir, lease.TokenFile)); errors.Is(err, fs.ErrNotExist) {
 		return lease.RoleNone, nil
@@ -78,15 +78,15 @@ func KillPrimary(ctx context.Context, cfg config.Config) (api.StepDownReply, err
 	md := withoutLogin(cfg.MySQL)
 	ctx, cancel := context.WithTimeout(ctx, KillTimeout)
 	defer cancel()
-	found, _ := md.Adopt(ctx) // it cannot log in, and need not
+	found, _ := md.Adopt(ctx) // the login fails, but only the process is needed
 	if !found {
 		return api.StepDownReply{Done: api.StepDownNothing}, nil
 	}
 	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx, md, cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
 }
 
-// StopSoleMysqld shuts down the mysqld of a cluster that has no other one, and reports whether it did.
-// No server could take over, and [StepDown] would kill this one.
+// StopSoleMysqld shuts mysqld down if it is the cluster's only server, and reports whether it did.
+// No other server could take over, so [StepDown] would kill it.
 func StopSoleMysqld(ctx context.Context, cfg config.Config) bool {
 	actx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
@@ -106,14 +106,14 @@ func StopMysqld(ctx context.Context, cfg config.Config) error {
 		}
 	}
 	md := withoutLogin(cfg.MySQL)
-	if found, _ := md.Adopt(ctx); !found { // it cannot log in, and need not
+	if found, _ := md.Adopt(ctx); !found { // the login fails, but only the process is needed
 		return nil
 	}
 	if role, err := storedRole(cfg.DataDir); err != nil || role == lease.RolePrimary {
-		return coded.Failed("mysqld is not stopped, as it may be the primary: %w", errors.Join(agentErr, err))
+		return coded.Failed("mysqld was not stopped because it may be the primary: %w", errors.Join(agentErr, err))
 	}
 	if err := md.Terminate(ctx); err != nil {
-		return coded.Failed("the agent did not stop mysqld (%w), and neither could this: %w", agentErr, err)
+		return coded.Failed("the agent did not stop mysqld (%w), and neither could this command: %w", agentErr, err)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func askStop(ctx context.Context, cfg *config.Config) error {
 	return err
 }
 
-// withoutLogin is this host's mysqld for a command that has no password: it can be found and signalled.
+// withoutLogin returns this host's mysqld without a password, which is enough to find and signal the process.
 func withoutLogin(m config.MySQL) *mysqlctl.Server {
 	return mysqlctl.New(mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.Socket, PidFile: m.PidFile, LogFile: m.LogFile,
 		Host: m.Host, Port: m.Port, Account: mysqlctl.Account{User: host.AgentAccount}}, nil)

@@ -19,29 +19,29 @@ import (
 )
 
 const (
-	lookEvery = time.Second // whether there is another mysqld
-	readEvery = 10 * time.Second
-	setTime   = 2 * time.Second // for one variable
+	pollInterval = time.Second // between checks for a restarted mysqld
+	readEvery    = 10 * time.Second
+	setTimeout   = 2 * time.Second // for one variable
 )
 
-// Server is the mysqld.
+// Server is the mysqld whose variables are maintained.
 type Server interface {
-	PID() int // 0: there is none
+	PID() int // 0 if mysqld is not running
 	SetVariable(ctx context.Context, v mysqlctl.Variable) (now string, err error)
 	ReadVariable(ctx context.Context, name string) (string, error)
 }
 
-// Keeper maintains the variables of one mysqld.
-type Keeper struct {
+// Reconciler maintains the variables of one mysqld.
+type Reconciler struct {
 	server           Server
 	primary, replica []mysqlctl.Variable
 	log              *slog.Logger
 	readEvery        time.Duration
 
-	wake chan struct{}
-	mu   sync.Mutex
-	role role
-	bad  []raftfsm.Problem
+	wake     chan struct{}
+	mu       sync.Mutex
+	role     role
+	problems []raftfsm.Problem
 }
 
 type role int
@@ -52,51 +52,51 @@ const (
 	isReplica
 )
 
-// New returns a Keeper, which sets nothing before [Keeper.Primary] or [Keeper.Replica] is called.
-func New(server Server, primary, replica []mysqlctl.Variable, log *slog.Logger) *Keeper {
-	return &Keeper{server: server, primary: primary, replica: replica, log: log, readEvery: readEvery, wake: make(chan struct{}, 1)}
+// New returns a Reconciler, which sets nothing before [Reconciler.Primary] or [Reconciler.Replica] is called.
+func New(server Server, primary, replica []mysqlctl.Variable, log *slog.Logger) *Reconciler {
+	return &Reconciler{server: server, primary: primary, replica: replica, log: log, readEvery: readEvery, wake: make(chan struct{}, 1)}
 }
 
-// Primary records that the server accepts writes. It returns at once and may be called repeatedly.
-func (k *Keeper) Primary() { k.be(isPrimary) }
+// Primary records that the server is the primary. It does not block and may be called repeatedly.
+func (k *Reconciler) Primary() { k.setRole(isPrimary) }
 
-// Replica is the opposite of Primary.
-func (k *Keeper) Replica() { k.be(isReplica) }
+// Replica records that the server is not the primary.
+func (k *Reconciler) Replica() { k.setRole(isReplica) }
 
-func (k *Keeper) be(r role) {
+func (k *Reconciler) setRole(r role) {
 	k.mu.Lock()
-	news := k.role != r
+	changed := k.role != r
 	k.role = r
 	k.mu.Unlock()
-	if news && r == isPrimary { // one that is being closed has other things to do first
+	if changed && r == isPrimary { // a server that is being demoted has more urgent work
 		wait.Signal(k.wake)
 	}
 }
 
 // Problems reports the variables that could not be set.
-func (k *Keeper) Problems() []raftfsm.Problem {
+func (k *Reconciler) Problems() []raftfsm.Problem {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.bad
+	return k.problems
 }
 
 // Run maintains the variables until ctx ends.
-func (k *Keeper) Run(ctx context.Context) error {
-	tick := time.NewTimer(lookEvery)
+func (k *Reconciler) Run(ctx context.Context) error {
+	tick := time.NewTimer(pollInterval)
 	defer tick.Stop()
-	var now pass
+	var now applied
 	for {
 		k.mu.Lock()
 		role := k.role
 		k.mu.Unlock()
 		pid := k.server.PID()
 		if role != now.role || pid != now.pid {
-			now = pass{role: role, pid: pid, values: make(map[string]string)}
+			now = applied{role: role, pid: pid, values: make(map[string]string)}
 		}
 		if role != unknown && pid != 0 && time.Since(now.at) >= k.readEvery {
-			k.keep(ctx, &now)
+			k.reconcile(ctx, &now)
 		}
-		tick.Reset(wait.About(lookEvery))
+		tick.Reset(wait.About(pollInterval))
 		select {
 		case <-k.wake:
 		case <-tick.C:
@@ -106,25 +106,25 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 }
 
-// pass is what was set in one mysqld for one role.
-type pass struct {
+// applied records the values that were set in one mysqld process for one role.
+type applied struct {
 	role   role
 	pid    int
 	at     time.Time
-	values map[string]string // as the server writes them
+	values map[string]string // as the server reports them
 }
 
-// keep resets variables that have changed, and records failures.
-func (k *Keeper) keep(ctx context.Context, now *pass) {
+// reconcile resets variables that have changed, and records failures.
+func (k *Reconciler) reconcile(ctx context.Context, now *applied) {
 	variables := k.replica
 	if now.role == isPrimary {
 		variables = k.primary
 	}
 	var bad []raftfsm.Problem
 	for _, v := range variables {
-		err := k.one(ctx, v, now.values)
+		err := k.reconcileVariable(ctx, v, now.values)
 		if err != nil && !conn.IsServerError(err) && !errors.Is(err, context.DeadlineExceeded) {
-			return // mysqld is starting, or ends
+			return // mysqld is starting or stopping
 		}
 		if err != nil {
 			bad = append(bad, raftfsm.Problem{Code: coded.CodeVariable, Text: fmt.Sprintf("%s is not set to %v: %s", v.Name, v.Value, err)})
@@ -132,18 +132,18 @@ func (k *Keeper) keep(ctx context.Context, now *pass) {
 	}
 	now.at = time.Now()
 	k.mu.Lock()
-	before := k.bad
-	k.bad = bad
+	before := k.problems
+	k.problems = bad
 	k.mu.Unlock()
 	for _, p := range bad {
 		if !slices.Contains(before, p) {
-			k.log.Warn("a variable of mysqld cannot be set", "why", p.Text)
+			k.log.Warn("cannot set a mysqld variable", "why", p.Text)
 		}
 	}
 }
 
-func (k *Keeper) one(ctx context.Context, v mysqlctl.Variable, values map[string]string) error {
-	ctx, cancel := context.WithTimeout(ctx, setTime)
+func (k *Reconciler) reconcileVariable(ctx context.Context, v mysqlctl.Variable, values map[string]string) error {
+	ctx, cancel := context.WithTimeout(ctx, setTimeout)
 	defer cancel()
 	if want, set := values[v.Name]; set {
 		is, err := k.server.ReadVariable(ctx, v.Name)

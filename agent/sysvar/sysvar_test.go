@@ -35,7 +35,7 @@ func TestKeep(t *testing.T) {
 		mysqltest.Eventually(t, 20*time.Second, want, func() bool { return n.Value(all) == want })
 	}
 	before := n.Value(all)
-	time.Sleep(2 * lookEvery)
+	time.Sleep(2 * pollInterval)
 	if got := n.Value(all); got != before {
 		t.Errorf("set before the role is known: %s, was %s", got, before)
 	}

@@ -21,7 +21,7 @@ const clusterPoll = time.Second
 // lacksCluster reports whether this host is to join a cluster, and none answers. Its agent would
 // not start mysqld then.
 func lacksCluster(ctx context.Context, c *config.Config) (bool, error) {
-	if _, err := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); len(c.Join) == 0 || err == nil { // or it is a member already
+	if _, err := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); len(c.Join) == 0 || err == nil { // a peers file means that it is a member already
 		return false, nil
 	}
 	answers, err := pingAll(ctx, c, c.Join)
@@ -34,7 +34,7 @@ func (t *Takeover) checkCluster(ctx context.Context) (err error) {
 	if t.lacksCluster, err = lacksCluster(ctx, t.cfg); err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
 		return err
 	}
-	return coded.Refused(coded.CodeNotReady, "no host in join belongs to a cluster that has a coordinator, and mysqld would stay down until one is founded").
+	return coded.Refused(coded.CodeNotReady, "no host in join belongs to a cluster that has a coordinator, and mysqld would stay down until a cluster is bootstrapped").
 		WithHint("nothing has changed: take the first server over without join and bootstrap_expect, and add them afterwards")
 }
 
@@ -43,7 +43,7 @@ func (t *Takeover) WaitsFor() string {
 	if !t.lacksCluster {
 		return ""
 	}
-	return "mysqld runs on until a cluster answers at " + strings.Join(t.cfg.Join, ", ")
+	return "mysqld keeps running until a cluster answers at " + strings.Join(t.cfg.Join, ", ")
 }
 
 // AwaitCluster waits until the cluster answers. The plan is out of date afterwards.

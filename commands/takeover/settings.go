@@ -17,14 +17,14 @@ import (
 // checkSettings finds the running server's settings that are missing from its configuration, and refuses
 // if any cannot be preserved.
 func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discard []string) error {
-	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", t.pid)) // only its owner may
+	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", t.pid)) // readable only by the process's owner
 	in, err := s.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
 	if err != nil {
 		return coded.Failed("read the settings of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration, and --login")
 	}
 	if len(in.Lost) > 0 {
 		return coded.Refused(coded.CodeSettingsLost, "a restart by the agent would lose: %s", coded.List(in.Lost)).
-			WithHint("nothing has changed: do that and try again, or accept the loss: ha takeover --discard %s", in.Lost[0].Name)
+			WithHint("nothing has changed: make those changes and try again, or accept the loss: ha takeover --discard %s", in.Lost[0].Name)
 	}
 	if in.BindAddress == t.cfg.MySQL.Host {
 		in.BindAddress = ""
@@ -65,7 +65,7 @@ func (t *Takeover) keptSteps() []string {
 	if len(kept) == 0 {
 		return t.inherited.Changes
 	}
-	return append([]string{"it keeps these settings, which other nodes do not get, in " + filepath.Join(t.cfg.DataDir, host.InheritedFile) + ": " + strings.Join(kept, ", ")}, t.inherited.Changes...)
+	return append([]string{"these settings are kept for this node only, in " + filepath.Join(t.cfg.DataDir, host.InheritedFile) + ": " + strings.Join(kept, ", ")}, t.inherited.Changes...)
 }
 
 // startAsBefore returns the command that starts mysqld as before the takeover, and the variables

@@ -9,8 +9,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// writeWatch is how long a writable replica is watched for writes of its own.
-const writeWatch = time.Second
+// writeCheckDuration is how long a writable replica is watched for writes of its own.
+const writeCheckDuration = time.Second
 
 // refuseActiveWriter refuses the server that takes the writes in a pair that replicates both
 // ways. It looks like a replica, but its clients would not be able to write after the takeover.
@@ -18,16 +18,16 @@ func refuseActiveWriter(ctx context.Context, s *mysqlctl.Server, st mysqlctl.Sta
 	if st.ReadOnly || st.SuperReadOnly {
 		return nil
 	}
-	if err := wait.For(ctx, writeWatch); err != nil {
+	if err := wait.For(ctx, writeCheckDuration); err != nil {
 		return err
 	}
 	later, err := s.Status(ctx)
 	if err != nil {
-		return coded.Failed("ask mysqld how it is: %w", err)
+		return coded.Failed("read mysqld's status: %w", err)
 	}
 	if own := later.Executed.Minus(st.Executed).Only(st.ServerUUID); !own.IsEmpty() {
-		return coded.Refused(coded.CodeIsPrimary, "this replica takes writes of its own (%s), and would be read-only afterwards", own).
-			WithHint("begin with a server that takes none; this one comes last (docs/start/migrate.md)")
+		return coded.Refused(coded.CodeIsPrimary, "this replica accepts writes from clients (%s), and would be read-only after the takeover", own).
+			WithHint("begin with a server that clients do not write to, and take this server over last (docs/start/migrate.md)")
 	}
 	return nil
 }

@@ -25,10 +25,10 @@ func CheckMounted(path string) error {
 	path = ResolveLinks(path)
 	now, err := MountPoints()
 	if err != nil {
-		return nil //nolint:nilerr // no /proc: nothing can be said
+		return nil //nolint:nilerr // without /proc the mounts are unknown
 	}
 	for dir := path; ; dir = filepath.Dir(dir) {
-		if dir == "/" || slices.Contains(now, dir) { // what is above it is hidden
+		if dir == "/" || slices.Contains(now, dir) { // a mount hides the mounts above it
 			return nil
 		}
 		mark := mountMark(dir)
@@ -37,13 +37,13 @@ func CheckMounted(path string) error {
 		if !marked && !wanted {
 			continue
 		}
-		e := coded.Failed("%s is empty, and no disk is mounted on %s, where one belongs: nothing new is made there", path, dir)
+		e := coded.Failed("%s is empty, and the disk that belongs on %s is not mounted: refusing to create new files there", path, dir)
 		e.Word = coded.CodeNotMounted
-		why := fstab + " names it: correct that line"
+		why := "correct its line in " + fstab
 		if marked {
 			why = "remove " + mark
 		}
-		return e.WithHint("mount it: mount %s; if there is to be none any more, %s", dir, why)
+		return e.WithHint("mount it: mount %s; if the disk is no longer used, %s", dir, why)
 	}
 }
 
@@ -60,7 +60,7 @@ func CheckMounts(c *config.Config) error {
 	}
 	for _, dir := range dirs {
 		if entries, err := os.ReadDir(dir); err == nil && len(entries) > 0 && dir != c.DataDir {
-			continue // there are data
+			continue // the directory holds data
 		}
 		if err := CheckMounted(dir); err != nil {
 			return err
@@ -98,7 +98,7 @@ func MissingDisk(c *config.Config) error {
 	return nil
 }
 
-// RecordMount leaves a marker beside the mount point of path or its parent, so that [CheckMounted] notices
+// RecordMount leaves a marker next to the mount point of path or its parent, so that [CheckMounted] notices
 // when that disk is missing.
 func RecordMount(path string) {
 	now, err := MountPoints()
@@ -112,7 +112,7 @@ func RecordMount(path string) {
 		}
 		if _, err := os.Lstat(mountMark(dir)); errors.Is(err, fs.ErrNotExist) {
 			// If the marker cannot be written, go on without it.
-			_ = os.WriteFile(mountMark(dir), []byte("A disk belongs on "+dir+": ha keeps data on it. Remove this file if it does not any more.\n"), 0o600)
+			_ = os.WriteFile(mountMark(dir), []byte("A disk belongs on "+dir+": ha keeps data on it. Remove this file if that is no longer true.\n"), 0o600)
 		}
 		return
 	}
@@ -152,7 +152,7 @@ func shouldBeMounted(file string) []string {
 	return dirs
 }
 
-// column reads the paths in one column of such a file.
+// column returns the paths in column n of a file like /etc/fstab.
 func column(file string, n int) ([]string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -30,7 +30,7 @@ const ProbeTimeout = 5 * time.Second
 // MysqldConfig returns how this node's mysqld is run.
 func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.Config {
 	m := c.MySQL
-	if len(c.VIPs)+len(c.Addresses) > 0 { // they are not on this host when it starts
+	if len(c.VIPs)+len(c.Addresses) > 0 { // virtual IPs are not on this host when mysqld starts
 		m.Host = "*"
 	}
 	return withInheritance(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.EffectivePath(m.Socket), PidFile: m.EffectivePath(m.PidFile), LogFile: m.LogFile,
@@ -41,7 +41,7 @@ func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.C
 // StoredMysqldConfig returns how this host's mysqld is run, for commands that inspect it without its
 // agent.
 func StoredMysqldConfig(c *config.Config) mysqlctl.Config {
-	id, _ := os.ReadFile(filepath.Join(c.DataDir, raftnode.IDFile)) // no agent has run yet
+	id, _ := os.ReadFile(filepath.Join(c.DataDir, raftnode.IDFile)) // empty if no agent has run yet
 	return MysqldConfig(c, ServerID(c, strings.TrimSpace(string(id))), "")
 }
 
@@ -54,7 +54,7 @@ func ServerID(c *config.Config, node string) uint32 {
 }
 
 // InheritedFile in the agent's data directory holds the settings that mysqld had at the takeover and that
-// its configuration lacked. It is not beside the data, which a rebuild replaces.
+// its configuration lacked. It is not in MySQL's data directory, which a rebuild replaces.
 const InheritedFile = "inherited.json"
 
 // ReadInheritance reads [InheritedFile]. A missing file is not an error.
@@ -96,10 +96,10 @@ func Inherit(c *config.Config, run mysqlctl.Config, in mysqlctl.Inheritance) mys
 // SourceError explains why a replica's source could not be read.
 func SourceError(err error) error {
 	if errors.Is(err, mysqlctl.ErrNoGTIDs) {
-		return coded.Refused(coded.CodeNoGTIDs, "%w: only with them another replica can take over", err).
+		return coded.Refused(coded.CodeNoGTIDs, "%w: failover to another replica requires GTIDs", err).
 			WithHint("switch gtid_mode to ON on all servers, step by step while they run (OFF_PERMISSIVE, ON_PERMISSIVE, ON), and try again")
 	}
-	return coded.Failed("read where this replica replicates from: %w", err)
+	return coded.Failed("read this replica's source settings: %w", err)
 }
 
 // RandomHex returns n random bytes in hexadecimal.

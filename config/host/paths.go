@@ -30,7 +30,7 @@ func SavePaths(ctx context.Context, c *config.Config, log *slog.Logger) {
 	if err == nil {
 		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, config.PathsFile), append(text, '\n'), 0o600))
 	}
-	if err != nil { // the next start would have them elsewhere
+	if err != nil { // without the record, the next start would use other paths
 		log.Warn("mysqld's socket, pid file and error log are next to its data, not at the paths in my.cnf", "err", err)
 		return
 	}
@@ -101,7 +101,7 @@ func LinkSocket(m *config.MySQL) error {
 	if to, err := os.Readlink(link); err == nil && to == m.Socket {
 		return nil
 	}
-	if info, err := os.Lstat(link); err == nil && info.Mode()&(os.ModeSocket|os.ModeSymlink) != 0 { // of a mysqld that had it there
+	if info, err := os.Lstat(link); err == nil && info.Mode()&(os.ModeSocket|os.ModeSymlink) != 0 { // left by a mysqld whose socket was there
 		if err := os.Remove(link); err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ func UseMyCnfUser(ctx context.Context, c *config.Config, log *slog.Logger) {
 	theirs, err := mysqlctl.ConfiguredUser(ctx, MysqldConfig(c, 0, ""))
 	switch {
 	case err != nil:
-		log.Warn("whom the my.cnf has run mysqld is not known", "file", c.MySQL.DefaultsFile, "err", err)
+		log.Warn("cannot read mysqld's user from my.cnf", "file", c.MySQL.DefaultsFile, "err", err)
 	case theirs != "" && theirs != c.MySQL.User:
 		log.Warn("mysqld runs as the user in its my.cnf", "user", theirs, "file", c.MySQL.DefaultsFile, "not", c.MySQL.User)
 		c.MySQL.User = theirs
@@ -50,7 +50,7 @@ func PrepareDirs(c *config.Config) error {
 		real := c.MySQL.EffectivePath(path)
 		dir := filepath.Dir(real)
 		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-			if err := datadir.MakePublicDir(dir); err != nil { // clients go through it to the socket
+			if err := datadir.MakePublicDir(dir); err != nil { // clients need access to reach the socket
 				return err
 			}
 			if err := os.Chown(dir, a.Uid, a.Gid); err != nil {
@@ -63,7 +63,7 @@ func PrepareDirs(c *config.Config) error {
 		if to, err := os.Readlink(path); err == nil && to == real {
 			continue
 		}
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // of a mysqld that ran as root
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a mysqld that ran as root
 			return err
 		}
 		if err := os.Symlink(real, path); err != nil {
