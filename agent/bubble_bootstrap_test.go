@@ -10,8 +10,8 @@ import (
 	"ha/coded"
 )
 
-// expecting adds three hosts with the same join list and bootstrap_expect.
-func (b *bubble) expecting() {
+// addInitialHosts adds three hosts with the same join list and bootstrap_expect.
+func (b *bubble) addInitialHosts() {
 	for range 3 {
 		b.host(hostIP(1)+":8801", hostIP(2)+":8801", hostIP(3)+":8801").cfg.BootstrapExpect = 3
 	}
@@ -31,40 +31,40 @@ func (b *bubble) staysWithoutCluster(hosts ...*bubbleHost) {
 func TestBubbleBootstrapExpect(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(b *bubble) {
-		b.expecting()
+		b.addInitialHosts()
 		n1, n2, n3 := b.hosts[0], b.hosts[1], b.hosts[2]
 		n1.start()
 		n2.start()
 		b.staysWithoutCluster(n1, n2)
 		n3.start()
-		b.within(formBound, "one cluster", b.oneCluster)
+		b.within(formTimeout, "one cluster", b.oneCluster)
 		was := n1.conn.ClusterID()
 
 		// A host loses its disk while the others are down.
 		n2.kill()
 		n3.kill()
-		n1.empty()
+		n1.wipe()
 		n1.start()
 		b.staysWithoutCluster(n1)
 		for _, h := range b.hosts[1:] {
 			h.join()
 			h.start()
 		}
-		b.within(formBound, "one cluster again", b.oneCluster)
+		b.within(formTimeout, "one cluster again", b.oneCluster)
 		if got := n1.conn.ClusterID(); got != was {
 			t.Errorf("cluster %s became %s", was, got)
 		}
 	})
 }
 
-// A first host without join that was called by its cluster does not found another one, not even
-// after a restart at which nobody calls.
+// A first host without a join list that its cluster has contacted does not bootstrap another cluster,
+// even after a restart during which no agent contacts it.
 func TestBubbleSeenClusterIsRemembered(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(b *bubble) {
-		was, n1, n2, n3 := b.three(), b.hosts[0], b.hosts[1], b.hosts[2]
+		was, n1, n2, n3 := b.threeWitnesses(), b.hosts[0], b.hosts[1], b.hosts[2]
 		n3.kill()
-		n1.empty()
+		n1.wipe()
 		n1.start()
 		b.staysWithoutCluster(n1)
 		n2.kill()
@@ -76,26 +76,26 @@ func TestBubbleSeenClusterIsRemembered(t *testing.T) {
 			h.join()
 			h.start()
 		}
-		b.within(formBound, "one cluster again", b.oneCluster)
+		b.within(formTimeout, "one cluster again", b.oneCluster)
 		if got := n1.conn.ClusterID(); got != was {
 			t.Errorf("cluster %s became %s", was, got)
 		}
 	})
 }
 
-// Without bootstrap_expect an emptied first host that hears nobody founds a second cluster. The
-// members of the first one start all the same, and both clusters report the other.
+// Without bootstrap_expect, a wiped first host that no agent contacts bootstraps a second cluster. The
+// members of the first cluster still start, and each cluster reports the other.
 func TestBubbleTwoClustersMeet(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(b *bubble) {
-		b.three()
-		time.Sleep(2 * time.Second) // until all have stored who the members are
+		b.threeWitnesses()
+		time.Sleep(2 * time.Second) // until all agents have stored the member list
 		n1 := b.hosts[0]
 		b.hosts[1].kill()
 		b.hosts[2].kill()
-		n1.empty()
+		n1.wipe()
 		n1.start()
-		b.within(formBound, "a second cluster", func() (bool, string) { return n1.conn.ClusterID() != "", "" })
+		b.within(formTimeout, "a second cluster", func() (bool, string) { return n1.conn.ClusterID() != "", "" })
 		for _, h := range b.hosts[1:] {
 			h.join()
 			h.start()
@@ -105,7 +105,7 @@ func TestBubbleTwoClustersMeet(t *testing.T) {
 			if isOver(h.done) {
 				b.t.Fatalf("%s has ended: %v", h.name, h.err)
 			}
-			b.within(formBound, h.name+" reports the conflict", func() (bool, string) {
+			b.within(formTimeout, h.name+" reports the conflict", func() (bool, string) {
 				st := h.conn.Status(b.t.Context())
 				critical := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeTwoClusters && i.Severity == api.Critical })
 				return critical && st.Health != api.HealthOK, fmt.Sprint(st.Health, st.Issues)

@@ -10,16 +10,15 @@ import (
 	"ha/raftfsm"
 )
 
-// The coordinator's agent is killed at each point of a failover: after each
-// command that it committed, before each order that it gives, and after each
-// answer. Whoever coordinates next finishes what was begun: one primary, no row
-// lost, no epoch more than needed, and soon.
+// The coordinator's agent is killed at each step of a failover: after each committed command, before
+// each order and after each answer. The next coordinator must finish the failover promptly, with one
+// primary, no lost row and no unnecessary epoch.
 func TestBubbleCoordinatorDies(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		data int
 		host bool          // the primary's host dies, not only its mysqld
-		back time.Duration // the coordinator's agent comes back after that; 0: when all is over
+		back time.Duration // when the coordinator's agent restarts; 0 means after the failover
 		took time.Duration // the longest that clients may wait: an election takes up to 2.5 s
 	}{
 		{"mysqld dies, the coordinator for good", 3, false, 0, 6 * time.Second},
@@ -31,7 +30,7 @@ func TestBubbleCoordinatorDies(t *testing.T) {
 			t.Parallel()
 			inBubble(t, func(b *bubble) {
 				b.dataCluster(c.data, 0)
-				b.policy(func(p *raftfsm.Policy) { p.CoolDown = 0 }) // failovers come thick and fast
+				b.policy(func(p *raftfsm.Policy) { p.CoolDown = 0 }) // failovers follow each other quickly
 				for n := 1; ; n++ {
 					f := failover{b: b, at: n, host: c.host, back: c.back}
 					f.run()
@@ -48,7 +47,7 @@ func TestBubbleCoordinatorDies(t *testing.T) {
 	}
 }
 
-// failover is one, in which a coordinator dies at its nth step.
+// failover is a failover in which the coordinator dies at its nth step.
 type failover struct {
 	b    *bubble
 	at   int
@@ -58,8 +57,8 @@ type failover struct {
 	mu     sync.Mutex
 	steps  int
 	over   bool
-	victim *bubbleHost // nil: it was over before
-	step   string      // at which it died
+	victim *bubbleHost // nil if the failover finished before step n
+	step   string      // the step at which the victim died
 	died   time.Duration
 	first  bool // the victim's host was to be the next primary
 
@@ -75,7 +74,7 @@ func (f *failover) String() string {
 	return fmt.Sprintf("%s dies at step %d, %q: +%d epochs, primary %s, %v without a row", f.victim.name, f.at, f.step, f.epochs, f.next, f.outage)
 }
 
-// onStep counts what coordinators do until the next reign is settled.
+// onStep counts the coordinators' steps until the next epoch is settled.
 func (f *failover) onStep(h *bubbleHost, step string) {
 	word, _, _ := strings.Cut(step, " ")
 	f.mu.Lock()
@@ -109,7 +108,7 @@ func (f *failover) run() {
 	primary.db.crash()
 
 	returned := false
-	var after raftfsm.State // what the coordinator knew that perhaps dies right then
+	var after raftfsm.State // the state of the coordinator, which may die at this moment
 	b.within(time.Minute, fmt.Sprintf("a settled primary (%d)", f.at), func() (bool, string) {
 		f.mu.Lock()
 		victim, died := f.victim, f.died
@@ -145,13 +144,13 @@ func (f *failover) run() {
 		primary.join()
 		primary.start()
 	}
-	b.within(time.Minute, fmt.Sprintf("all is well again (%d: %s)", f.at, f.step), b.isWell)
+	b.within(time.Minute, fmt.Sprintf("all is well again (%d: %s)", f.at, f.step), b.isHealthy)
 	_, after = b.coordinator()
 	b.checkRows(b.primaryOf(&after))
 	f.outage = b.longestGap(began)
 	most := uint64(1)
 	if f.first {
-		most = 2 // the one that was to be opened lost its agent
+		most = 2 // the node that was being promoted lost its agent
 	}
 	if after.Epoch-before.Epoch > most {
 		b.t.Errorf("%v: %s: %d epochs", b.now(), f, after.Epoch-before.Epoch)
@@ -163,7 +162,7 @@ func (f *failover) run() {
 	}
 }
 
-// longestGap is the longest time in which nobody was told OK.
+// longestGap returns the longest time without an acknowledged commit.
 func (b *bubble) longestGap(since time.Duration) time.Duration {
 	last, longest := since, time.Duration(0)
 	for _, r := range b.acked(since) {

@@ -30,25 +30,24 @@ var (
 	fiftyProfile = flag.String("profile", "", "where TestFifty leaves what the agents do with the processor, for go tool pprof -tagfocus=node=n1")
 )
 
-// What is promised of a coordinator of fifty nodes.
+// The limits for a coordinator of fifty nodes.
 const (
 	fiftyCPU    = 10.0                  // percent of a core
-	fiftyDecide = 10 * time.Millisecond // to look at all nodes and to decide
+	fiftyDecide = 10 * time.Millisecond // to evaluate all nodes and decide
 )
 
 const (
-	fiftyWindow = 30 * time.Second      // in which the processor's time is measured
-	fiftyPace   = 20 * time.Millisecond // between two rows of the client
-	fiftyBound  = 5 * time.Minute       // for all to follow
+	fiftyWindow  = 30 * time.Second      // period over which CPU time is measured
+	fiftyPace    = 20 * time.Millisecond // between two rows of the client
+	fiftyTimeout = 5 * time.Minute       // for all replicas to attach
 )
 
-// What does the coordinator of fifty nodes cost, and how soon does it decide when the
-// primary's mysqld dies?
+// TestFifty measures the CPU usage of a coordinator of fifty nodes, and how fast it reacts when the
+// primary's mysqld dies.
 //
-// The agents live in a bubble: the clock waits for the processor, so that a busy machine
-// changes nothing. Their processor time is real, but for the kernel's part in the network,
-// which is in memory, as their files are. The coordinator is a witness: no fake server's time
-// is taken for its own.
+// The agents run in a synctest bubble, so a busy machine does not affect the virtual clock. Their CPU
+// time is real, except for the kernel's share of networking: the network and the files are in memory.
+// The coordinator is a witness, so that no fake server's CPU time is attributed to it.
 func TestFifty(t *testing.T) {
 	if *fiftyNodes == 0 {
 		t.Skip("make bench-fifty")
@@ -65,10 +64,10 @@ func TestFifty(t *testing.T) {
 		for range *fiftyNodes - 1 {
 			b.dataHost(all...).start()
 		}
-		took := b.within(fiftyBound, "all follow", b.allFollow)
+		took := b.within(fiftyTimeout, "all follow", b.allFollow)
 		t.Logf("%d nodes, one of them a witness: all follow after %.1f s", len(b.hosts), took.Seconds())
 		b.oneClient()
-		time.Sleep(10 * time.Second) // what starting has left to do is not idleness
+		time.Sleep(10 * time.Second) // let the startup work finish before measuring
 
 		if used := b.idle(outside); used > fiftyCPU {
 			t.Errorf("the coordinator of %d nodes uses %.1f %% of a core: more than %.0f %%", len(b.hosts), used, fiftyCPU)
@@ -76,7 +75,7 @@ func TestFifty(t *testing.T) {
 		var d decisions
 		for range *fiftyRounds {
 			b.timedFailover(&d)
-			b.within(fiftyBound, "all follow again", b.allFollow)
+			b.within(fiftyTimeout, "all follow again", b.allFollow)
 		}
 		b.sizes()
 		slices.Sort(d.all)
@@ -88,7 +87,7 @@ func TestFifty(t *testing.T) {
 	})
 }
 
-// allFollow says that every replica acknowledges and the first host coordinates.
+// allFollow reports whether every replica acknowledges and the first host is the coordinator.
 func (b *bubble) allFollow() (bool, string) {
 	c, s := b.coordinator()
 	if c == nil {
@@ -102,14 +101,14 @@ func (b *bubble) allFollow() (bool, string) {
 		fmt.Sprintf("%d members, epoch %d, phase %s, primary %s, k %d, %d ackers: %s", len(s.Members), s.Epoch, s.Phase, s.Name(s.Primary), s.K, len(s.Ackers), c.doing())
 }
 
-// oneClient writes to whichever server takes its rows.
+// oneClient writes to whichever server accepts its rows.
 func (b *bubble) oneClient() {
 	ctx, cancel := context.WithCancel(context.Background())
 	b.stop = cancel
 	b.load.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			pause := time.Millisecond
-			if h := b.open(); h != nil {
+			if h := b.writableHost(); h != nil {
 				body := fmt.Sprintf("row %d", i)
 				if key, err := h.db.insert(ctx, body); err == nil {
 					b.mu.Lock()
@@ -123,8 +122,8 @@ func (b *bubble) oneClient() {
 	})
 }
 
-// open gives the host whose server takes writes; nil: there is none.
-func (b *bubble) open() *bubbleHost {
+// writableHost returns the host whose server accepts writes, or nil.
+func (b *bubble) writableHost() *bubbleHost {
 	i := slices.IndexFunc(b.hosts, func(h *bubbleHost) bool { return h.db != nil && h.writable() })
 	if i < 0 {
 		return nil
@@ -132,8 +131,8 @@ func (b *bubble) open() *bubbleHost {
 	return b.hosts[i]
 }
 
-// idle measures what the agents use of the processor while a client writes a little and
-// nothing else happens. It gives what the coordinator uses, in percent of a core.
+// idle measures the agents' CPU usage under a light write load. It returns the coordinator's usage in
+// percent of a core.
 func (b *bubble) idle(outside outside) float64 {
 	b.t.Helper()
 	path := *fiftyProfile
@@ -147,9 +146,9 @@ func (b *bubble) idle(outside outside) float64 {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	before := processorTime()
+	before := cpuTime()
 	time.Sleep(fiftyWindow)
-	all := processorTime() - before
+	all := cpuTime() - before
 	err = outside.run(func() error { pprof.StopCPUProfile(); return f.Close() })
 	if err != nil {
 		b.t.Fatal(err)
@@ -162,7 +161,7 @@ func (b *bubble) idle(outside outside) float64 {
 	return lead
 }
 
-// outside does what cannot be done in a bubble: the profiler's goroutine would stop its clock.
+// outside runs functions outside the bubble: the profiler's goroutine would stop the bubble's clock.
 type outside struct {
 	do   chan func() error
 	done chan error
@@ -180,8 +179,8 @@ func newOutside() outside {
 
 func (o outside) run(f func() error) error { o.do <- f; return <-o.done }
 
-// processorTime is what this process has used of it.
-func processorTime() time.Duration {
+// cpuTime returns the CPU time that this process has used.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		panic(err)
@@ -189,8 +188,8 @@ func processorTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// shareOf reads from a profile who has used which part of the processor's time. What the Go
-// runtime does for all, as to collect garbage, is divided as the rest is.
+// shareOf returns each host's share of the CPU time in a profile. Shared work of the Go runtime, such
+// as garbage collection, is divided proportionally.
 func shareOf(t *testing.T, profile string) map[string]float64 {
 	t.Helper()
 	out, err := exec.Command("go", "tool", "pprof", "-tags", "-unit=ms", profile).CombinedOutput()
@@ -215,13 +214,13 @@ func shareOf(t *testing.T, profile string) map[string]float64 {
 	return shares
 }
 
-// decisions are the processor's times that it took to look at all nodes and to decide.
+// decisions holds the CPU time of each of the coordinator's decisions.
 type decisions struct {
 	mu  sync.Mutex
 	all []time.Duration
 }
 
-// time does what a coordinator does next, and measures it.
+// time computes the coordinator's next decision, and measures the CPU time for it.
 func (d *decisions) time(h *bubbleHost) time.Duration {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -238,7 +237,7 @@ func (d *decisions) time(h *bubbleHost) time.Duration {
 	return took
 }
 
-// threadTime is what this thread has used of the processor.
+// threadTime returns the CPU time that this thread has used.
 func threadTime() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &ts); err != nil {
@@ -247,10 +246,10 @@ func threadTime() time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// timedFailover kills the primary's mysqld and prints what was done when.
+// timedFailover kills the primary's mysqld and prints a timeline of the failover.
 func (b *bubble) timedFailover(d *decisions) {
 	b.t.Helper()
-	old := b.open()
+	old := b.writableHost()
 	if old == nil {
 		b.t.Fatal("no server takes writes")
 	}
@@ -275,14 +274,14 @@ func (b *bubble) timedFailover(d *decisions) {
 		}
 	}
 	b.mu.Unlock()
-	before := processorTime()
+	before := cpuTime()
 	old.db.crash()
 	select {
 	case <-settled:
-	case <-time.After(fiftyBound):
+	case <-time.After(fiftyTimeout):
 		b.t.Fatal("no other primary is settled")
 	}
-	used := processorTime() - before
+	used := cpuTime() - before
 	var first time.Duration
 	b.within(time.Minute, "a row on the new primary", func() (bool, string) {
 		rows := b.acked(began)
@@ -296,7 +295,7 @@ func (b *bubble) timedFailover(d *decisions) {
 		strings.Join(steps, ", "), first.Milliseconds(), used.Milliseconds())
 }
 
-// sizes prints how large what is replicated is, and the file with its log.
+// sizes prints the sizes of the replicated state and of the Raft log file.
 func (b *bubble) sizes() {
 	text, err := json.Marshal(b.hosts[0].conn.FSM.State())
 	if err != nil {

@@ -19,9 +19,8 @@ func formRuns() int {
 	return 200
 }
 
-// Agents that are started in any order, at any time, with the same seeds or with
-// some of them, while the network is cut in two or one way here and there and an
-// agent or two is killed and started again: always exactly one cluster, with all.
+// Agents always form exactly one cluster that includes them all, whatever their start order, timing and
+// seeds, and despite network partitions (also one-way) and restarts of one or two agents.
 func TestBubbleForm(t *testing.T) {
 	for seed := range formRuns() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -31,7 +30,7 @@ func TestBubbleForm(t *testing.T) {
 	}
 }
 
-// event is something that happens at a time.
+// event is an action that is scheduled for a time.
 type event struct {
 	at   time.Duration
 	what string
@@ -51,10 +50,10 @@ func (b *bubble) form(r *rand.Rand) {
 	for i := range n {
 		var join []string
 		switch {
-		case i == 0: // founds
+		case i == 0: // bootstraps
 		case sameSeeds:
 			join = all
-		default: // some of those before it
+		default: // some of the earlier hosts
 			for _, j := range r.Perm(i)[:1+r.IntN(i)] {
 				join = append(join, all[j])
 			}
@@ -81,19 +80,19 @@ func (b *bubble) form(r *rand.Rand) {
 		time.Sleep(e.at - b.now())
 		b.t.Logf("%v: %s", b.now(), e.what)
 		e.do()
-		b.noteClusters(clusters)
+		b.recordClusters(clusters)
 	}
-	took := b.within(formBound, fmt.Sprintf("one cluster of %d", n), func() (bool, string) { return b.oneCluster() })
+	took := b.within(formTimeout, fmt.Sprintf("one cluster of %d", n), func() (bool, string) { return b.oneCluster() })
 	b.t.Logf("%v: one cluster, %v after the last event", b.now(), took)
-	if b.noteClusters(clusters); len(clusters) != 1 {
+	if b.recordClusters(clusters); len(clusters) != 1 {
 		b.t.Errorf("there were clusters %v", clusters)
 	}
 }
 
-// formBound is the longest that forming may take once all runs and is connected.
-const formBound = 30 * time.Second
+// formTimeout is how long forming may take once all agents run and are connected.
+const formTimeout = 30 * time.Second
 
-// randomCut cuts the hosts in two, or one host from another in one direction.
+// randomCut partitions the hosts in two, or blocks one direction between two hosts.
 func randomCut(r *rand.Rand, n int) (string, func(from, to string) bool) {
 	if r.IntN(3) == 0 {
 		p := r.Perm(n)
@@ -107,8 +106,8 @@ func randomCut(r *rand.Rand, n int) (string, func(from, to string) bool) {
 	return fmt.Sprintf("cut off %v", in), func(from, to string) bool { return in[from] != in[to] }
 }
 
-// noteClusters notes the clusters that somebody belongs to.
-func (b *bubble) noteClusters(seen map[string]bool) {
+// recordClusters adds the cluster ID of each host to seen.
+func (b *bubble) recordClusters(seen map[string]bool) {
 	for _, h := range b.hosts {
 		if h.Agent != nil && h.conn.ClusterID() != "" {
 			seen[h.conn.ClusterID()] = true
@@ -116,16 +115,16 @@ func (b *bubble) noteClusters(seen map[string]bool) {
 	}
 }
 
-// oneCluster says that all agents are members of the same cluster with the same
-// coordinator and as many voters as there should be; else what is seen.
+// oneCluster reports whether all agents are members of one cluster, with the same coordinator and the
+// expected number of voters. If not, it describes what it found.
 func (b *bubble) oneCluster() (bool, string) {
-	var first looked
+	var first agentView
 	for i, h := range b.hosts {
 		if !h.alive() || h.env.Node() == nil {
 			return false, h.name + " has no node side yet"
 		}
 		s := h.conn.FSM.State()
-		l := looked{cluster: s.Cluster, members: len(s.Members)}
+		l := agentView{cluster: s.Cluster, members: len(s.Members)}
 		l.leader, _ = h.conn.Raft.Leader()
 		for _, srv := range h.conn.RaftServers() {
 			if srv.Voter {

@@ -7,10 +7,9 @@ import (
 	"ha/raftfsm"
 )
 
-// Hosts are cut off, in both ways or in one; their agents and servers live. A
-// primary that gets no lease is closed when the last one ends, and another takes
-// over, as soon as nobody hears it. A coordinator that is cut off is replaced, and
-// no client notices.
+// Hosts are disconnected in one or both directions while their agents and servers keep running. A
+// primary that gets no new lease is fenced when its lease expires, and another node takes over once no
+// host can reach it. A disconnected coordinator is replaced without any client noticing.
 func TestBubbleIsolated(t *testing.T) {
 	type cut = func(from, to string) bool
 	whole := func(h string) cut { return func(from, to string) bool { return from == h || to == h } }
@@ -21,15 +20,15 @@ func TestBubbleIsolated(t *testing.T) {
 	between := func(p, c string) cut {
 		return func(from, to string) bool { return from == p && to == c || from == c && to == p }
 	}
-	// An agent fences at its lease's end; where commits wait it gives them half a
-	// second, and kills then.
+	// An agent fences mysqld when its lease expires. If commits are waiting, it kills mysqld half a
+	// second later.
 	closed := raftfsm.DefaultPolicy().Lease + 600*time.Millisecond
 	for _, c := range []struct {
 		name   string
 		cut    func(primary, coordinator string) cut
 		idle   bool          // no client writes
-		fenced time.Duration // the longest until the old primary is closed; 0: it goes on
-		waits  time.Duration // the longest that clients wait
+		fenced time.Duration // limit for fencing the old primary; 0 if it stays the primary
+		waits  time.Duration // limit for how long clients wait
 	}{
 		{"the primary", primary(whole), false, closed, 3 * time.Second},
 		{"the primary of an idle cluster", primary(whole), true, closed, 3 * time.Second},
@@ -89,7 +88,7 @@ func (b *bubble) isolated(cut func(p, c string) func(from, to string) bool, fenc
 		b.t.Errorf("%v without a row, more than %v", gap, waits)
 	}
 	b.net.Cut(nil)
-	took := b.within(time.Minute, "all is well again", b.isWell)
+	took := b.within(time.Minute, "all is well again", b.isHealthy)
 	b.t.Logf("well %v after the cut was healed", took)
 	_, after = b.coordinator()
 	if n := after.Epoch - before.Epoch; n > 1 || n == 1 && fenced == 0 {

@@ -20,7 +20,7 @@ type ackedRow struct {
 
 var errSessionEnded = errors.New("this session was ended")
 
-// insert is a client's transaction.
+// insert runs a client's transaction.
 func (s *fakeServer) insert(ctx context.Context, body string) (key string, err error) {
 	var w *fakeWaiter
 	for {
@@ -62,8 +62,7 @@ func (s *fakeServer) insert(ctx context.Context, body string) (key string, err e
 // writePause is the longest pause between two rows of a client.
 const writePause = 20 * time.Millisecond
 
-// clients has one client write to each server, on the server's own host, for as
-// long as the bubble lasts.
+// clients starts one client for each server, on the server's own host. They write until the bubble ends.
 func (b *bubble) clients() {
 	ctx, cancel := context.WithCancel(context.Background())
 	b.stop = cancel
@@ -79,13 +78,13 @@ func (b *bubble) clients() {
 					b.rows = append(b.rows, ackedRow{key, body, h, b.now()})
 					b.mu.Unlock()
 				}
-				_ = wait.For(ctx, some(writePause))
+				_ = wait.For(ctx, randomUpTo(writePause))
 			}
 		})
 	}
 }
 
-// acked gives the rows that were acknowledged since then.
+// acked returns the rows that were acknowledged since the given time.
 func (b *bubble) acked(since time.Duration) []ackedRow {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -96,7 +95,7 @@ func (b *bubble) acked(since time.Duration) []ackedRow {
 	}
 }
 
-// checkRows looks for each acknowledged row on a server, with its content.
+// checkRows checks that a server has every acknowledged row with the right content.
 func (b *bubble) checkRows(on *bubbleHost) {
 	b.t.Helper()
 	rows := b.acked(0)
@@ -115,7 +114,7 @@ func (b *bubble) checkRows(on *bubbleHost) {
 	}
 }
 
-// coordinator gives the host whose agent coordinates, as its own state has it.
+// coordinator returns the host whose agent considers itself the coordinator, and its state.
 func (b *bubble) coordinator() (*bubbleHost, raftfsm.State) {
 	for _, h := range b.hosts {
 		if h.alive() && h.env.Node() != nil && h.conn.Raft.IsLeader() {
@@ -127,14 +126,13 @@ func (b *bubble) coordinator() (*bubbleHost, raftfsm.State) {
 	return nil, raftfsm.State{}
 }
 
-// doing says what the coordinator waits for.
+// doing returns what the coordinator is waiting for.
 func (h *bubbleHost) doing() string {
 	_, _, doing, _ := h.conn.Coordinator.Status()
 	return doing
 }
 
-// primaryOf finds the primary's host, by name: an agent that was started just now does not
-// know its id yet.
+// primaryOf finds the primary's host by name, because an agent that has just started has no ID yet.
 func (b *bubble) primaryOf(s *raftfsm.State) *bubbleHost {
 	for _, h := range b.hosts {
 		if h.name == s.Name(s.Primary) {
@@ -145,8 +143,8 @@ func (b *bubble) primaryOf(s *raftfsm.State) *bubbleHost {
 	return nil
 }
 
-// isWell says that all is as it should be at rest: else what is not.
-func (b *bubble) isWell() (bool, string) {
+// isHealthy reports whether the cluster is healthy and settled. If not, it describes the problem.
+func (b *bubble) isHealthy() (bool, string) {
 	if ok, seen := b.oneCluster(); !ok {
 		return false, seen
 	}
@@ -169,22 +167,22 @@ func (b *bubble) isWell() (bool, string) {
 	return true, ""
 }
 
-// follows says whether that server receives the other's transactions. Being an
-// acker does not: one that perhaps acknowledges counts as well.
+// follows reports whether h receives the primary's transactions. Membership of the ack set does not
+// show that: the set also includes replicas that only might acknowledge.
 func (h *bubbleHost) follows(primary *bubbleHost) bool {
 	h.db.db.mu.Lock()
 	defer h.db.db.mu.Unlock()
 	return h.db.alive && h.db.link != nil && h.db.link.src == primary.db
 }
 
-// writable says whether clients of that server can write now.
+// writable reports whether clients can write to the host's server now.
 func (h *bubbleHost) writable() bool {
 	h.db.db.mu.Lock()
 	defer h.db.db.mu.Unlock()
 	return h.db.alive && !h.db.superRO
 }
 
-// policy changes the cluster's.
+// policy changes the cluster's policy.
 func (b *bubble) policy(change func(*raftfsm.Policy)) {
 	b.t.Helper()
 	c, s := b.coordinator()
@@ -194,7 +192,7 @@ func (b *bubble) policy(change func(*raftfsm.Policy)) {
 	}
 }
 
-// dataCluster starts a cluster of so many data hosts and witnesses, under load.
+// dataCluster starts a cluster with the given numbers of data hosts and witnesses, under load.
 func (b *bubble) dataCluster(data, witnesses int) {
 	var all []string
 	for i := range data + witnesses {
@@ -212,5 +210,5 @@ func (b *bubble) dataCluster(data, witnesses int) {
 		}
 	}
 	b.clients()
-	b.within(time.Minute, "the cluster is well", b.isWell)
+	b.within(time.Minute, "the cluster is well", b.isHealthy)
 }

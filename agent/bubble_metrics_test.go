@@ -16,8 +16,8 @@ import (
 	"ha/raftfsm"
 )
 
-// notHere are metrics of what a cluster in a bubble has not: why is behind each.
-var notHere = map[string]string{
+// absentMetrics maps the metrics that a cluster in a bubble does not export to the reason.
+var absentMetrics = map[string]string{
 	"ha_copy_done_bytes":                "nothing is copied",
 	"ha_copy_size_bytes":                "nothing is copied",
 	"ha_backup_last_timestamp_seconds":  "no backup is taken",
@@ -31,13 +31,13 @@ func (h *bubbleHost) scraped() string {
 	w := httptest.NewRecorder()
 	began := time.Now()
 	h.early.monitor.Metrics.Handler(slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	if took := time.Since(began); took != 0 || w.Code != http.StatusOK { // time goes on in a bubble only where somebody waits
+	if took := time.Since(began); took != 0 || w.Code != http.StatusOK { // a bubble's clock advances only while goroutines block
 		h.b.t.Errorf("%s: %d after %s", h.name, w.Code, took)
 	}
 	return w.Body.String()
 }
 
-// sample gives a value; series is a regular expression.
+// sample returns the value of a series, which is given as a regular expression.
 func sample(text, series string) float64 {
 	m := regexp.MustCompile(`(?m)^` + series + ` (\S+)$`).FindStringSubmatch(text)
 	if m == nil {
@@ -47,16 +47,16 @@ func sample(text, series string) float64 {
 	return v
 }
 
-// Live agents export each metric of the table. Only the coordinator speaks of the cluster; it has
-// timed the failover as clients did. Without a quorum the last agent answers at once, too.
+// Running agents export every documented metric. Only the coordinator exports the cluster's metrics, and its
+// failover time matches what clients saw. Without a quorum, the last agent still answers at once.
 func TestBubbleMetrics(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.dataCluster(3, 0)
-		b.within(time.Minute, "all is well", b.isWell)
+		b.within(time.Minute, "all is well", b.isHealthy)
 		_, before := b.coordinator()
 		primary := b.primaryOf(&before)
 		began := b.now()
-		b.net.Isolate(primary.ip) // its host dies: only silence tells
+		b.net.Isolate(primary.ip) // its host dies, which only a timeout can detect
 		primary.kill()
 		primary.db.crash()
 		b.within(time.Minute, "another primary", func() (bool, string) {
@@ -68,9 +68,9 @@ func TestBubbleMetrics(t *testing.T) {
 		b.net.Cut(nil)
 		primary.join()
 		primary.start()
-		b.within(time.Minute, "all is well again", b.isWell)
-		b.policy(func(p *raftfsm.Policy) { p.Paused = true }) // an issue
-		time.Sleep(cluster.ReportGrace)                       // it may have only just begun to coordinate
+		b.within(time.Minute, "all is well again", b.isHealthy)
+		b.policy(func(p *raftfsm.Policy) { p.Paused = true }) // causes an issue
+		time.Sleep(cluster.ReportGrace)                       // it may have only just become the coordinator
 		c, s := b.coordinator()
 		all, outages, primaries := "", 0.0, 0
 		for _, h := range b.hosts {
@@ -97,7 +97,7 @@ func TestBubbleMetrics(t *testing.T) {
 			t.Errorf("%d primaries, %v failovers", primaries, outages)
 		}
 		for _, m := range metrics.Table {
-			if has, why := strings.Contains(all, "\n# TYPE "+m.Name+" "), notHere[m.Name]; has == (why != "") {
+			if has, why := strings.Contains(all, "\n# TYPE "+m.Name+" "), absentMetrics[m.Name]; has == (why != "") {
 				t.Errorf("%s is exported: %v; %q", m.Name, has, why)
 			}
 		}

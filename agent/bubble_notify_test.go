@@ -16,16 +16,16 @@ import (
 	"ha/raftfsm"
 )
 
-// letterbox is where the agents of a bubble leave their messages.
-type letterbox struct {
+// inbox collects the notifications of a bubble's agents.
+type inbox struct {
 	*bubble
 	file string
 	read int
 }
 
 // notified starts a cluster of three whose agents run a command for each message.
-func notified(b *bubble) *letterbox {
-	l := &letterbox{bubble: b, file: filepath.Join(b.dir, "messages")}
+func notified(b *bubble) *inbox {
+	l := &inbox{bubble: b, file: filepath.Join(b.dir, "messages")}
 	all := []string{hostIP(1), hostIP(2), hostIP(3)}
 	for i := range all {
 		join := all
@@ -37,12 +37,12 @@ func notified(b *bubble) *letterbox {
 		h.start()
 	}
 	b.clients()
-	b.within(time.Minute, "the cluster is well", b.isWell)
+	b.within(time.Minute, "the cluster is well", b.isHealthy)
 	return l
 }
 
-// after gives what has been told since the last time, once so much time has gone by.
-func (l *letterbox) after(d time.Duration) (out []notify.Message) {
+// after waits for d and returns the notifications that arrived since the last call.
+func (l *inbox) after(d time.Duration) (out []notify.Message) {
 	l.t.Helper()
 	time.Sleep(d)
 	text, err := os.ReadFile(l.file)
@@ -60,7 +60,7 @@ func (l *letterbox) after(d time.Duration) (out []notify.Message) {
 	return out
 }
 
-func (l *letterbox) expect(what string, got []notify.Message, want ...string) {
+func (l *inbox) expect(what string, got []notify.Message, want ...string) {
 	l.t.Helper()
 	var told []string
 	for _, m := range got {
@@ -74,8 +74,8 @@ func (l *letterbox) expect(what string, got []notify.Message, want ...string) {
 	}
 }
 
-// Agents tell of a failover and of what lasts, once, although the coordinator dies in between. The
-// last one that is left tells that nothing can be decided.
+// Agents send one notification for a failover and one for each lasting issue, even if the coordinator
+// dies in between. The last remaining agent reports the loss of the quorum.
 func TestBubbleNotify(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		l := notified(b)
@@ -85,7 +85,7 @@ func TestBubbleNotify(t *testing.T) {
 		old := b.primaryOf(&s)
 		old.db.crash()
 		got := l.after(time.Minute)
-		b.within(time.Minute, "all is well again", b.isWell)
+		b.within(time.Minute, "all is well again", b.isHealthy)
 		_, s = b.coordinator()
 		l.expect("a failover", got, "failover HA-FAILOVER "+s.Name(s.Primary))
 		if len(got) == 1 && (got[0].Former != old.name || got[0].Outage <= 0 || got[0].Cluster != s.Cluster) {
@@ -110,7 +110,7 @@ func TestBubbleNotify(t *testing.T) {
 		c.kill()
 		c.join()
 		c.start()
-		b.within(time.Minute, "all is well again", b.isWell)
+		b.within(time.Minute, "all is well again", b.isHealthy)
 		l.expect("it is back, and another agent coordinates", l.after(time.Minute), "gone HA-NODE-DOWN "+replica.name)
 
 		for _, h := range b.hosts[1:] {
@@ -125,14 +125,14 @@ func TestBubbleNotify(t *testing.T) {
 		for _, h := range b.hosts[1:] {
 			h.start()
 		}
-		b.within(time.Minute, "all is well again", b.isWell)
+		b.within(time.Minute, "all is well again", b.isHealthy)
 		got = l.after(time.Minute)
-		got = slices.DeleteFunc(got, func(m notify.Message) bool { return m.Event == notify.Failover }) // its lease had ended
+		got = slices.DeleteFunc(got, func(m notify.Message) bool { return m.Event == notify.Failover }) // its lease had expired
 		l.expect("they are back", got, "gone HA-NO-QUORUM")
 	})
 }
 
-// Where the coordinator's configuration tells nobody, the others say so.
+// If the coordinator has no notification target configured, the other agents report that.
 func TestBubbleNotifyMissing(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		l := notified(b)
@@ -143,7 +143,7 @@ func TestBubbleNotifyMissing(t *testing.T) {
 				h.join()
 				h.cfg.Notify = config.Notify{}
 				h.start()
-				b.within(time.Minute, "all is well", b.isWell)
+				b.within(time.Minute, "all is well", b.isHealthy)
 			}
 		}
 		l.after(time.Minute)
@@ -154,7 +154,7 @@ func TestBubbleNotifyMissing(t *testing.T) {
 			return now != nil && now.env.ID != s.Primary && s.Phase == raftfsm.PhaseSettled, s.Name(s.Primary)
 		})
 		c.start()
-		b.within(time.Minute, "all is well", b.isWell)
+		b.within(time.Minute, "all is well", b.isHealthy)
 		now, _ := b.coordinator()
 		l.expect("it has no [notify]", l.after(time.Minute), "appeared HA-NOTIFY "+now.name)
 	})

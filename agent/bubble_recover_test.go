@@ -15,16 +15,16 @@ import (
 	"ha/raftnode"
 )
 
-// Most hosts are lost at once. One that is left recovers the cluster: writes go on, and every row is there
-// where it was promised. Then the lost ones come back with their old directories, as many as would be a
-// majority of the old cluster: they end, and nobody writes there.
+// Most hosts are lost at once, and a survivor recovers the cluster: writes resume, and every row that was
+// guaranteed is present. Then a majority of the old cluster returns with its old data directories.
+// Those agents exit, and their servers accept no writes.
 func TestBubbleRecover(t *testing.T) {
 	for _, c := range []struct {
 		name            string
 		data, witnesses int
-		primary         bool // is lost
-		lost            int  // besides
-		loss            bool // has to be accepted
+		primary         bool // the primary is lost
+		lost            int  // number of other lost hosts
+		loss            bool // data loss has to be accepted
 	}{
 		{"three, with the primary", 3, 0, true, 1, true},
 		{"three, the replicas", 3, 0, false, 2, false},
@@ -96,7 +96,7 @@ func TestBubbleRecover(t *testing.T) {
 	}
 }
 
-// loseHosts has hosts burn: the primary or none, and replicas and witnesses as many. Witnesses come first.
+// loseHosts destroys the primary, if requested, and the given number of other hosts, witnesses first.
 func (b *bubble) loseHosts(s *raftfsm.State, primary bool, others int) (lost []*bubbleHost) {
 	p := b.primaryOf(s)
 	if primary {
@@ -124,7 +124,7 @@ func (b *bubble) anyWritable() bool {
 	return slices.ContainsFunc(b.hosts, func(h *bubbleHost) bool { return h.db != nil && h.writable() })
 }
 
-// recoverOn recovers the cluster on the host that has to do it, which any other one names.
+// recoverOn recovers the cluster on the host that has to do it, which the other hosts name in their refusal.
 func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 	b.t.Helper()
 	var names []string
@@ -169,7 +169,7 @@ func (b *bubble) recoverOn(lost []*bubbleHost, loss bool) *bubbleHost {
 	return nil
 }
 
-// isRecovered says that the survivors are a cluster of their own.
+// isRecovered reports whether the survivors form a working cluster.
 func (b *bubble) isRecovered(lost []*bubbleHost, since time.Duration) (bool, string) {
 	co, s := b.coordinator()
 	if co == nil {
@@ -180,7 +180,7 @@ func (b *bubble) isRecovered(lost []*bubbleHost, since time.Duration) (bool, str
 	return s.Phase == raftfsm.PhaseSettled && len(s.Members) == len(b.hosts)-len(lost) && s.K == s.KPolicy() && len(s.Ackers) == len(s.DataMembers())-1 && s.Intent == nil && len(rows) > 10, seen
 }
 
-// checkRecovered looks for all rows, or where a loss was accepted for those since then.
+// checkRecovered checks all rows or, if a loss was accepted, those written since the given time.
 func (b *bubble) checkRecovered(loss bool, since time.Duration) {
 	b.t.Helper()
 	_, s := b.coordinator()
@@ -207,14 +207,14 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		refused(n1, coded.CodeQuorum, "coordinates")
 		refused(n1, coded.CodeQuorum, "coordinates", "n2", "n3")
 
-		// n3 is cut off from n1 only, and n2 is lost: n1 takes n3 for lost, too.
+		// n2 is lost, and n3 is disconnected from n1 only, so n1 considers n3 lost too.
 		n2.kill()
 		n2.db.crash()
 		n2.join()
 		time.Sleep(5 * time.Second)
 		refused(n1, coded.CodeQuorum, "coordinates", "n2")
 
-		// Its agent is dead and its port open all the same: a frozen process, say.
+		// The agent does not answer but its port is open, as with a frozen process.
 		n3.kill()
 		n3.join()
 		time.Sleep(5 * time.Second)
@@ -241,11 +241,11 @@ func TestBubbleRecoverRefused(t *testing.T) {
 		}
 		n2.start()
 		n3.start()
-		b.within(time.Minute, "all is well again", b.isWell)
+		b.within(time.Minute, "all is well again", b.isHealthy)
 	})
-	inBubble(t, func(b *bubble) { // what is left has no data
+	inBubble(t, func(b *bubble) { // no survivor has data
 		b.dataCluster(2, 1)
-		last := b.hosts[2] // has coordinated, and does not know yet that its majority has died
+		last := b.hosts[2] // was the coordinator, and has not noticed yet that its majority is gone
 		if leader, _ := b.coordinator(); leader != last {
 			if err := leader.conn.Raft.TransferLeadership(b.t.Context(), string(last.env.ID), last.ip+":8801"); err != nil {
 				b.t.Fatal(err)
@@ -266,10 +266,10 @@ func TestBubbleRecoverRefused(t *testing.T) {
 	})
 }
 
-// The lost hosts come back where nobody that was left can reach them: they are a majority of the old cluster,
-// and take writes. That is what a person is warned of. When the way is free again they end, whatever epoch
-// they have come to, and the recovered cluster has not noticed them: no order of theirs is obeyed.
-func TestBubbleLostComeBackUnseen(t *testing.T) {
+// The lost hosts return while no survivor can reach them. As a majority of the old cluster they accept
+// writes, which is the risk that the operator is warned of. Once the network heals they exit, whatever
+// epoch they have reached, and the recovered cluster obeys none of their orders.
+func TestBubbleLostHostsReturnUnreachable(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.dataCluster(5, 0)
 		b.policy(func(p *raftfsm.Policy) { p.CoolDown = 0 })
@@ -288,7 +288,7 @@ func TestBubbleLostComeBackUnseen(t *testing.T) {
 		for _, h := range lost {
 			h.start()
 		}
-		old := func() (*bubbleHost, raftfsm.State) { // who coordinates the old group, and its state
+		old := func() (*bubbleHost, raftfsm.State) { // returns the old group's coordinator and its state
 			for _, h := range lost {
 				if h.env.Node() == nil {
 					continue
@@ -343,7 +343,7 @@ func TestBubbleLostComeBackUnseen(t *testing.T) {
 	})
 }
 
-// survivors gives the coordinator of the recovered cluster.
+// survivors returns the coordinator of the recovered cluster and its state.
 func (b *bubble) survivors(lost []*bubbleHost) (*bubbleHost, raftfsm.State) {
 	for _, h := range b.hosts {
 		if s, _, _, leading := h.conn.Coordinator.Status(); h.alive() && !slices.Contains(lost, h) && leading {

@@ -8,8 +8,8 @@ import (
 	"ha/api"
 )
 
-// A host that was away is removed for good, and comes back with an agent that has not ended: Raft does not
-// speak to it any more, and it learns from the others what it is.
+// A host is removed while it is unreachable, and returns with its agent still running. Raft no longer
+// contacts it, so it learns of its removal from the other agents.
 func TestBubbleRemovedWhileAway(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.dataCluster(3, 0)

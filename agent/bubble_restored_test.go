@@ -15,7 +15,7 @@ import (
 func TestBubbleRestoredHostJoinsNoCluster(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(b *bubble) {
-		b.three()
+		b.threeWitnesses()
 		h := b.dataHost(hostIP(1)+":8801", hostIP(2)+":8801", hostIP(4)+":8801")
 		h.cfg.BootstrapExpect = 3
 		dir := h.cfg.MySQL.DataDir

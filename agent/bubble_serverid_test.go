@@ -8,8 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Hosts whose my.cnf say the same server_id, as copied ones do: the first gets it, and the
-// others say who has it until theirs is changed.
+// Of hosts with the same server_id in my.cnf, as after copying a host, the first gets the ID. The others
+// report which member has it until their setting is changed.
 func TestServerIDOfAnotherMember(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		var all []string

@@ -20,9 +20,8 @@ import (
 	"ha/wire/wiretest"
 )
 
-// The tests on bubbles run whole agents, with real Raft, gossip and TLS, on a
-// network in memory and in virtual time. Their servers are fakes: see
-// fakedb_test.go.
+// The bubble tests run whole agents, with real Raft, gossip and TLS, on an in-memory network and in
+// virtual time. Their servers are fakes: see fakedb_test.go.
 
 // bubble is a cluster in a synctest bubble.
 type bubble struct {
@@ -37,7 +36,7 @@ type bubble struct {
 	mu     sync.Mutex
 	onStep func(h *bubbleHost, step string)
 	rows   []ackedRow
-	stop   context.CancelFunc // of the clients
+	stop   context.CancelFunc // stops the clients
 	load   sync.WaitGroup
 }
 
@@ -52,10 +51,10 @@ type bubbleHost struct {
 	stop context.CancelFunc
 	done chan struct{}
 	err  error       // of Run, once done is closed
-	db   *fakeServer // nil: a witness
+	db   *fakeServer // nil for a witness
 }
 
-// inBubble runs f with a bubble, and fails if something of the agents outlives it.
+// inBubble runs f in a bubble, and fails if a goroutine of the agents outlives it.
 func inBubble(t *testing.T, f func(b *bubble)) {
 	t.Helper()
 	dir := bubbleDir(t)
@@ -67,8 +66,8 @@ func inBubble(t *testing.T, f func(b *bubble)) {
 	})
 }
 
-// bubbleDir is in memory where that is possible: the agents sync a lot, and disks
-// are not what is tested here.
+// bubbleDir returns a temporary directory, in memory if possible: the agents call fsync often, and these
+// tests are not about disks.
 func bubbleDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "ha-bubble-*")
 	if err != nil {
@@ -88,16 +87,16 @@ func (b *bubble) end() {
 	}
 	b.db.end()
 	b.load.Wait()
-	time.Sleep(time.Minute) // what Raft has begun ends within its time limits
+	time.Sleep(time.Minute) // let Raft's pending operations time out
 	if b.t.Failed() {
 		b.t.Logf("log:\n%s", b.log.text())
 	}
 }
 
-// now is the virtual time since the bubble began.
+// now returns the virtual time since the bubble began.
 func (b *bubble) now() time.Duration { return time.Since(b.began) }
 
-// host adds a host, a witness; its agent is not started.
+// host adds a witness host without starting its agent.
 func (b *bubble) host(join ...string) *bubbleHost {
 	i := len(b.hosts) + 1
 	h := &bubbleHost{b: b, name: fmt.Sprintf("n%d", i), ip: hostIP(i)}
@@ -151,7 +150,7 @@ func (h *bubbleHost) start() {
 	})
 }
 
-// kill ends the agent as SIGKILL does: nothing of it reaches anybody any more.
+// kill stops the agent as SIGKILL would: it sends nothing more.
 func (h *bubbleHost) kill() {
 	if h.proc != nil {
 		h.proc.Kill()
@@ -161,14 +160,14 @@ func (h *bubbleHost) kill() {
 
 func (h *bubbleHost) alive() bool { return h.proc != nil && !isOver(h.proc.Dead()) }
 
-// join waits until nothing of a killed agent is left.
+// join waits until a killed agent has exited.
 func (h *bubbleHost) join() {
 	if h.done != nil {
 		<-h.done
 	}
 }
 
-// within waits until ok holds and gives how long that took.
+// within waits until ok holds and returns how long that took.
 func (b *bubble) within(d time.Duration, what string, ok func() (bool, string)) time.Duration {
 	b.t.Helper()
 	began := time.Now()
@@ -184,12 +183,12 @@ func (b *bubble) within(d time.Duration, what string, ok func() (bool, string)) 
 	}
 }
 
-// bubbleClock is the time since an imagined boot.
+// bubbleClock is a boottime clock in virtual time.
 type bubbleClock struct{ began time.Time }
 
 func (c bubbleClock) Boottime() time.Duration { return time.Since(c.began) + time.Hour }
 
-// quietSocket is one that nobody knocks at.
+// quietSocket is a listener that never gets a connection.
 type quietSocket struct {
 	net.Listener
 	done chan struct{}
@@ -210,7 +209,7 @@ func logLevel() slog.Level {
 	return slog.LevelInfo
 }
 
-// safeBuffer may be written to by many.
+// safeBuffer is a buffer that is safe for concurrent use.
 type safeBuffer struct {
 	mu sync.Mutex
 	bytes.Buffer

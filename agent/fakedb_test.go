@@ -15,28 +15,26 @@ import (
 	"ha/wire/wiretest"
 )
 
-// Fake MySQL servers for bubbles. They have what the promises rest on: binary
-// logs, GTID sets, replication with receivers and appliers over the bubble's
-// network, semi-sync acknowledgements after the binary log (AFTER_SYNC), commits
-// that wait, recovery after a crash, read-only servers. fakesql_test.go lets an
-// agent at them.
+// Fake MySQL servers for bubbles. They model what the guarantees depend on: binary logs, GTID sets,
+// receiver and applier threads over the bubble's network, semisynchronous acknowledgements (AFTER_SYNC),
+// waiting commits, crash recovery and read-only mode. fakesql_test.go is the agent's interface to them.
 
 const (
-	fakeTransit   = 6 * time.Millisecond   // from a binary log to a replica, at most
-	fakeApply     = 3 * time.Millisecond   // from there to its own, at most
-	fakeBeat      = 250 * time.Millisecond // of a source that has nothing to send
+	fakeTransit   = 6 * time.Millisecond   // maximum delay from the binary log to a replica
+	fakeApply     = 3 * time.Millisecond   // maximum delay for applying a received transaction
+	fakeBeat      = 250 * time.Millisecond // heartbeat period of an idle source
 	fakeNetLost   = 4 * time.Second        // replica_net_timeout
 	fakeReconnect = time.Second
 	fakeStart     = 700 * time.Millisecond
 )
 
-// fakeDB is all servers of a bubble. Its lock is never held while something waits.
+// fakeDB holds all servers of a bubble. Its lock is never held while a goroutine waits.
 type fakeDB struct {
 	net *wiretest.Network
 	wg  sync.WaitGroup
 
 	mu      sync.Mutex
-	images  map[string]*fakeImage  // by the text of the file that stands for them
+	images  map[string]*fakeImage  // by the content of the file that represents the image
 	servers map[string]*fakeServer // by data directory
 	uuids   int
 }
@@ -45,7 +43,7 @@ func newFakeDB(net *wiretest.Network) *fakeDB {
 	return &fakeDB{net: net, images: map[string]*fakeImage{}, servers: map[string]*fakeServer{}}
 }
 
-// fakeTxn is a transaction with its content: rows of GTIDs alone say nothing.
+// fakeTxn is a transaction with its content, because equal GTIDs do not prove equal rows.
 type fakeTxn struct {
 	key  string // GTID
 	set  gtid.Set
@@ -54,7 +52,7 @@ type fakeTxn struct {
 
 type loggedTxn struct {
 	*fakeTxn
-	at time.Time // of a received one: when it will be applied
+	at time.Time // when a received transaction will be applied
 }
 
 type fakeAccount struct {
@@ -67,39 +65,39 @@ type fakeImage struct {
 	uuid     string
 	next     uint64
 	binlog   []loggedTxn
-	fileAt   int               // where the last file of it begins
-	logged   gtid.Set          // what is in it
+	fileAt   int               // index at which the last binary log file begins
+	logged   gtid.Set          // GTIDs in the binary log
 	executed gtid.Set          // in the engine
 	purged   gtid.Set          // executed and not in the binary log
-	rows     map[string]string // content by GTID, of what is executed
+	rows     map[string]string // content of the executed transactions, by GTID
 	relay    []loggedTxn       // received and not applied
 	received gtid.Set
 	channel  *mysqlctl.Source
-	source   string // uuid of the channel's
+	source   string // server UUID of the channel's source
 	accounts map[string]fakeAccount
 	cluster  string
 }
 
 // fakeServer is a mysqld on a data directory, running or not.
 type fakeServer struct {
-	serverID uint32 // that my.cnf says; 0: none
+	serverID uint32 // from my.cnf; 0 if unset
 	db       *fakeDB
 	dir      string
 	ip       string
 
-	img     *fakeImage // nil: nothing is in the directory
+	img     *fakeImage // nil if the directory is empty
 	alive   bool
 	runs    int
-	exit    chan struct{} // closed with the process
+	exit    chan struct{} // closed when the process exits
 	changed chan struct{} // closed and replaced at each change
-	clients chan struct{} // closed when client sessions are ended
+	clients chan struct{} // closed when client sessions are killed
 
 	superRO bool
-	setting int // SETs of super_read_only that wait
+	setting int // number of blocked SET super_read_only statements
 	semi    bool
 	k       int
 	waiters []*fakeWaiter
-	acked   map[string]int // by replica uuid: so much of the binary log
+	acked   map[string]int // acknowledged binary log position, by replica UUID
 	links   []*fakeLink
 	yes, no int64
 
@@ -114,7 +112,7 @@ type fakeServer struct {
 // fakeWaiter is a commit that is in the binary log and not acknowledged.
 type fakeWaiter struct {
 	t    *fakeTxn
-	at   int // place in the binary log
+	at   int // position in the binary log
 	from time.Time
 	done chan struct{}
 }
@@ -125,16 +123,16 @@ type fakeLink struct {
 	run          int // of the source
 	uuid         string
 	ack          bool
-	next         int // place in the source's binary log
-	told         int // acknowledged so far
+	next         int // position in the source's binary log
+	acked        int // acknowledged so far
 	delay        time.Duration
 	ended        bool
 }
 
-// some is a random part of d: replicas are not equally fast.
-func some(d time.Duration) time.Duration { return time.Duration(1 + rand.Int64N(int64(d))) }
+// randomUpTo returns a random duration up to d, so that replicas differ in speed.
+func randomUpTo(d time.Duration) time.Duration { return time.Duration(1 + rand.Int64N(int64(d))) }
 
-// server gives the server on a data directory.
+// server returns the server for a data directory.
 func (db *fakeDB) server(dir, ip string) *fakeServer {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -171,7 +169,7 @@ func (s *fakeServer) notify() {
 
 const imageFile = "ibdata1"
 
-// put writes the files that stand for an image.
+// put writes the files that represent an image.
 func (db *fakeDB) put(dir string, img *fakeImage) error {
 	key := fmt.Sprintf("image %d", len(db.images)+1)
 	db.images[key] = img
@@ -188,7 +186,7 @@ func (s *fakeServer) load() {
 	s.img = s.db.images[string(b)]
 }
 
-// copyOf is a clone: what is in the engine, and no identity.
+// copyOf returns a clone of d: the engine's data without the server's identity.
 func copyOf(d *fakeImage) *fakeImage {
 	img := &fakeImage{next: 1, executed: d.executed, purged: d.executed, rows: map[string]string{}, accounts: map[string]fakeAccount{}, cluster: d.cluster}
 	for k, v := range d.rows {
@@ -204,12 +202,12 @@ func copyOf(d *fakeImage) *fakeImage {
 	return img
 }
 
-// has says that the transaction was received or executed.
+// has reports whether the transaction was received or executed.
 func (i *fakeImage) has(t *fakeTxn) bool {
 	return i.executed.Contains(t.set) || i.received.Contains(t.set)
 }
 
-// execute commits in the engine. Some bodies mean something.
+// execute commits in the engine. Some bodies have side effects.
 func (i *fakeImage) execute(t *fakeTxn) {
 	i.executed = i.executed.Union(t.set)
 	i.rows[t.key] = t.body
@@ -253,7 +251,7 @@ func (s *fakeServer) begin() {
 	s.db.wg.Go(func() { s.replicate(exit) })
 }
 
-// die is SIGKILL; the lock is held. Nobody is answered.
+// die simulates SIGKILL: no client gets a reply. The lock is held.
 func (s *fakeServer) die() {
 	if !s.alive {
 		return
@@ -285,8 +283,8 @@ func (db *fakeDB) end() {
 
 // --- the source's side.
 
-// write puts a transaction into the binary log; the lock is held. The waiter is
-// nil if nothing has to be waited for.
+// write appends a transaction to the binary log; the lock is held. The waiter is nil if the commit needs
+// no acknowledgement.
 func (s *fakeServer) write(body string) (*fakeTxn, *fakeWaiter) {
 	img := s.img
 	var t *fakeTxn
@@ -331,8 +329,7 @@ func (s *fakeServer) release() {
 	}
 }
 
-// attached are the dump threads: one whose replica hung up without our hearing of
-// it stays.
+// attached returns the dump threads, including those whose replica disconnected unnoticed.
 func (s *fakeServer) attached() []*fakeLink {
 	var out []*fakeLink
 	for _, l := range s.links {
@@ -383,8 +380,8 @@ func isOver(c <-chan struct{}) bool {
 	}
 }
 
-// hangUp ends the receiver's connection; the lock is held.
-func (s *fakeServer) hangUp() {
+// disconnect closes the receiver's connection; the lock is held.
+func (s *fakeServer) disconnect() {
 	if s.link != nil {
 		s.link.ended = true
 		s.link = nil
@@ -392,10 +389,10 @@ func (s *fakeServer) hangUp() {
 	}
 }
 
-// receive takes in what there is and gives when to look again; the lock is held.
+// receive reads the available transactions and returns the delay until the next poll; the lock is held.
 func (s *fakeServer) receive(now time.Time) time.Duration {
 	if !s.io || s.img.channel == nil {
-		s.hangUp()
+		s.disconnect()
 		return time.Hour
 	}
 	if s.link == nil {
@@ -413,11 +410,11 @@ func (s *fakeServer) receive(now time.Time) time.Duration {
 		if silent := now.Sub(s.heard); silent < fakeNetLost {
 			return fakeNetLost - silent
 		}
-		s.hangUp()
+		s.disconnect()
 		return 0
 	}
 	if l.ended || !l.src.alive || l.src.runs != l.run {
-		s.hangUp()
+		s.disconnect()
 		return 0
 	}
 	s.heard = now
@@ -427,21 +424,21 @@ func (s *fakeServer) receive(now time.Time) time.Duration {
 		if wait := t.at.Add(l.delay).Sub(now); wait > 0 {
 			return wait
 		}
-		l.delay = some(fakeTransit)
+		l.delay = randomUpTo(fakeTransit)
 		if !s.img.has(t.fakeTxn) {
-			s.img.relay = append(s.img.relay, loggedTxn{t.fakeTxn, now.Add(some(fakeApply))})
+			s.img.relay = append(s.img.relay, loggedTxn{t.fakeTxn, now.Add(randomUpTo(fakeApply))})
 			s.img.received = s.img.received.Union(t.set)
 		}
 	}
-	if l.ack && l.told < l.next && s.db.net.Reaches(s.ip, l.src.ip) {
-		l.told = l.next
+	if l.ack && l.acked < l.next && s.db.net.Reaches(s.ip, l.src.ip) {
+		l.acked = l.next
 		l.src.acked[l.uuid] = max(l.src.acked[l.uuid], l.next)
 		l.src.release()
 	}
 	return fakeBeat
 }
 
-// connect tries to; the lock is held.
+// connect tries to connect the receiver to its source; the lock is held.
 func (s *fakeServer) connect(now time.Time) {
 	c := s.img.channel
 	src := s.db.at(c.Host)
@@ -477,7 +474,7 @@ func (s *fakeServer) connect(now time.Time) {
 	s.notify()
 }
 
-// apply executes what was received and gives when to look again; the lock is held.
+// apply executes the received transactions and returns the delay until the next poll; the lock is held.
 func (s *fakeServer) apply(now time.Time) time.Duration {
 	if !s.sql {
 		return time.Hour

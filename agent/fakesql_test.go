@@ -15,7 +15,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// fakeSQL is one agent's hold on a fake server.
+// fakeSQL is one agent's handle on a fake server.
 type fakeSQL struct {
 	nodetest.Defaults
 	s    *fakeServer
@@ -26,7 +26,7 @@ var errAgentGone = errors.New("this agent was killed")
 
 const fakeStatement = 200 * time.Microsecond
 
-// do carries a statement out on a running server, the lock held.
+// do runs a statement on a running server, with the lock held.
 func (c fakeSQL) do(ctx context.Context, f func(s *fakeServer) error) error {
 	time.Sleep(fakeStatement)
 	s := c.s
@@ -45,7 +45,7 @@ func (c fakeSQL) do(ctx context.Context, f func(s *fakeServer) error) error {
 	return err
 }
 
-// await looks at each change of a running server until ok, the lock held.
+// await calls ok, with the lock held, at each change of a running server until it returns true.
 func (c fakeSQL) await(ctx context.Context, ok func(s *fakeServer) (bool, error)) error {
 	for {
 		var changed <-chan struct{}
@@ -76,7 +76,7 @@ func (c fakeSQL) await(ctx context.Context, ok func(s *fakeServer) (bool, error)
 	}
 }
 
-// commit waits for its acknowledgements; its transaction waits on without it.
+// commit waits for acknowledgements. If it is canceled, the transaction keeps waiting.
 func (c fakeSQL) commit(ctx context.Context, body string) error {
 	time.Sleep(fakeStatement)
 	var w *fakeWaiter
@@ -198,14 +198,14 @@ func (c fakeSQL) Kill(context.Context) error {
 func (c fakeSQL) StopFast(ctx context.Context) error {
 	return c.do(ctx, func(s *fakeServer) error {
 		s.semi = false
-		s.release() // a clean end answers OK to what waits
+		s.release() // a clean shutdown returns OK to waiting commits
 		s.img.fileAt = len(s.img.binlog)
 		s.die()
 		return nil
 	})
 }
 
-// --- looks.
+// --- queries.
 
 func (c fakeSQL) Status(ctx context.Context) (mysqlctl.Status, error) {
 	var st mysqlctl.Status
@@ -454,7 +454,7 @@ func (c fakeSQL) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	var p mysqlctl.Position
 	err := c.do(ctx, func(s *fakeServer) error {
 		s.io = false
-		s.hangUp()
+		s.disconnect()
 		p = s.position()
 		return nil
 	})
@@ -513,7 +513,7 @@ func (c fakeSQL) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 	err := c.do(ctx, func(s *fakeServer) error {
 		now := s.img.channel
 		if now == nil || !reflect.DeepEqual(*now, src) || s.ackFlag != ack || !s.io {
-			s.hangUp()
+			s.disconnect()
 			s.img.channel, s.ackFlag, s.io, s.ioErr, s.retryAt = &src, ack, true, "", time.Time{}
 		}
 		s.sql = true
@@ -541,7 +541,7 @@ func (c fakeSQL) SetReplicaAck(ctx context.Context, ack bool) error {
 	runs := false
 	err := c.do(ctx, func(s *fakeServer) error {
 		if s.ackFlag != ack || s.link != nil && s.link.ack != ack {
-			s.hangUp()
+			s.disconnect()
 			s.ackFlag, s.retryAt = ack, time.Time{}
 		}
 		runs = s.io
@@ -567,17 +567,17 @@ func (c fakeSQL) DiscardReceived(ctx context.Context) error {
 	return c.do(ctx, func(s *fakeServer) error { s.reset(); return nil })
 }
 
-// reset removes the channel with all that is received only; the lock is held.
+// reset removes the channel and its unapplied transactions; the lock is held.
 func (s *fakeServer) reset() {
-	s.hangUp()
+	s.disconnect()
 	s.io, s.sql = false, false
 	s.img.channel, s.img.relay, s.img.received, s.img.source = nil, nil, gtid.Set{}, ""
 }
 
-// --- copies and cuts.
+// --- cloning and truncation.
 
-// TruncateBinlog takes what keep lacks off the end of the last binary log file, as long
-// as the engine has not committed it.
+// TruncateBinlog removes the transactions that are not in keep from the end of the last binary log file,
+// provided that the engine has not committed them.
 func (c fakeSQL) TruncateBinlog(_ context.Context, keep gtid.Set) (mysqlctl.Truncation, error) {
 	s := c.s
 	s.db.mu.Lock()

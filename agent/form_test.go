@@ -37,8 +37,8 @@ type runningAgent struct {
 
 var testHosts atomic.Uint32
 
-// testAddr gives a free loopback address, TCP and UDP, at a host that no other has:
-// at 127.0.0.1 a port found free may be the next one that an outgoing connection gets.
+// testAddr returns a free TCP and UDP address on a loopback IP of its own. On 127.0.0.1, an outgoing
+// connection could take the port before the test uses it.
 func testAddr(t *testing.T) string {
 	t.Helper()
 	i := testHosts.Add(1)
@@ -79,7 +79,7 @@ func mustStart(t *testing.T, cfg config.Config) *runningAgent {
 	return r
 }
 
-// halt stops the agent and gives the error of its Run.
+// halt stops the agent and checks the result of its Run.
 func (r *runningAgent) halt(t *testing.T) {
 	t.Helper()
 	began := time.Now()
@@ -94,7 +94,7 @@ func (r *runningAgent) halt(t *testing.T) {
 	}
 }
 
-// ended gives the error with which an agent ended by itself.
+// ended waits for an agent to exit by itself and returns its error.
 func (r *runningAgent) ended(t *testing.T) error {
 	t.Helper()
 	select {
@@ -107,7 +107,7 @@ func (r *runningAgent) ended(t *testing.T) error {
 	}
 }
 
-// eventually polls until ok or the bound is over.
+// eventually polls until ok holds or the timeout expires.
 func eventually(t *testing.T, bound time.Duration, what string, ok func() (bool, string)) {
 	t.Helper()
 	end := time.Now().Add(bound)
@@ -131,9 +131,9 @@ func oneCluster(t *testing.T, agents []*runningAgent, n int) string {
 	eventually(t, 30*time.Second, fmt.Sprintf("one cluster of %d", n), func() (bool, string) {
 		var leader string
 		cluster = ""
-		var all []looked
+		var all []agentView
 		for _, a := range agents {
-			st, err := a.look()
+			st, err := a.view()
 			if err != nil { // an agent that ended does not come back
 				t.Fatal(err)
 			}
@@ -160,19 +160,19 @@ func oneCluster(t *testing.T, agents []*runningAgent, n int) string {
 	return cluster
 }
 
-type looked struct {
+type agentView struct {
 	cluster, leader string
 	members, voters int
 }
 
-func (r *runningAgent) look() (looked, error) {
+func (r *runningAgent) view() (agentView, error) {
 	select {
 	case err := <-r.done:
 		r.done <- err
-		return looked{}, fmt.Errorf("%s ended: %w", r.cfg.Name, err)
+		return agentView{}, fmt.Errorf("%s ended: %w", r.cfg.Name, err)
 	default:
 	}
-	var out looked
+	var out agentView
 	if r.env.Node() == nil {
 		return out, nil // still starting
 	}
@@ -187,8 +187,8 @@ func (r *runningAgent) look() (looked, error) {
 	return out, nil
 }
 
-// Any order of starts, with pauses, seeds that answer late and the same list on
-// all but the founder: always one cluster.
+// Agents form one cluster in any start order, with pauses and late seeds. All but the bootstrapping
+// host have the same join list.
 func TestFormInRandomOrders(t *testing.T) {
 	runs := 40
 	if testing.Short() {
@@ -230,7 +230,7 @@ func TestRestartBringsTheSameClusterBack(t *testing.T) {
 		agents = append(agents, mustStart(t, voteOnly(t, fmt.Sprintf("n%d", i+1), addr, join...)))
 	}
 	before := oneCluster(t, agents, 3)
-	for _, order := range [][]int{{2, 1, 0}, {1, 0, 2}} { // the founder last, too
+	for _, order := range [][]int{{2, 1, 0}, {1, 0, 2}} { // includes starting the bootstrapping host last
 		for _, a := range agents {
 			a.halt(t)
 		}
@@ -243,7 +243,7 @@ func TestRestartBringsTheSameClusterBack(t *testing.T) {
 			t.Fatalf("cluster %s became %s", before, after)
 		}
 	}
-	// One alone is restarted, at another address: the group learns it.
+	// One agent restarts at another address, and the group learns the address.
 	one := agents[0]
 	one.halt(t)
 	cfg := one.cfg
@@ -256,7 +256,7 @@ func TestRestartBringsTheSameClusterBack(t *testing.T) {
 		return m.Address == cfg.Listen, m.Address
 	})
 
-	// Its host is copied, and both are started.
+	// That agent's data_dir is copied, and both agents are started.
 	agents[0].halt(t)
 	copied := cfg
 	copied.DataDir, copied.Listen = t.TempDir(), testAddr(t)
@@ -282,7 +282,7 @@ func indexOf(agents []*runningAgent, name string) int {
 	return -1
 }
 
-// refused checks an agent's end: its exit code, its code word and what it says.
+// refused checks the exit code, the error code and the text of an agent's error.
 func refused(t *testing.T, err error, code int, word string, says ...string) {
 	t.Helper()
 	var e *coded.Error
@@ -352,8 +352,8 @@ func mustWrite(t *testing.T, path, text string) {
 	}
 }
 
-// A founder that lost its disk does not found again on data that name a cluster.
-func TestFounderThatLostItsDisk(t *testing.T) {
+// A host that lost its data_dir does not bootstrap again on MySQL data that belong to a cluster.
+func TestNoBootstrapOnClusterData(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		make func(dir string)
@@ -376,7 +376,7 @@ func TestFounderThatLostItsDisk(t *testing.T) {
 	}
 }
 
-// A dead node's name is taken over by a new one; its old id is forgotten.
+// A new node takes over a dead node's name, and the old ID is removed.
 func TestReplacedUnderItsOldName(t *testing.T) {
 	addrs := []string{testAddr(t), testAddr(t), testAddr(t)}
 	agents := []*runningAgent{
@@ -437,8 +437,8 @@ func TestAckProblemsAreReported(t *testing.T) {
 	}
 }
 
-// A lone founder that is started again does not found another cluster.
-func TestLoneFounderRestarts(t *testing.T) {
+// A single node does not bootstrap another cluster when it restarts.
+func TestSingleNodeRestarts(t *testing.T) {
 	cfg := voteOnly(t, "n1", testAddr(t))
 	a := mustStart(t, cfg)
 	before := oneCluster(t, []*runningAgent{a}, 1)

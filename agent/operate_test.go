@@ -13,8 +13,8 @@ import (
 	"ha/wire"
 )
 
-// Any agent answers for the coordinator, and the agent of a removed node stays up,
-// says so and does not come back by itself.
+// Any agent forwards requests to the coordinator. The agent of a removed node keeps running, reports
+// its removal and does not rejoin by itself.
 func TestOperateThroughAnyAgent(t *testing.T) {
 	addrs := []string{testAddr(t), testAddr(t), testAddr(t)}
 	agents := []*runningAgent{mustStart(t, voteOnly(t, "n1", addrs[0]))}
@@ -46,7 +46,7 @@ func TestOperateThroughAnyAgent(t *testing.T) {
 	if err := client.Post(ctx, api.PathRemove, api.Ask{Node: string(last.env.ID)}, &b); err != nil || b.Name != "n3" {
 		t.Fatalf("%+v %v", b, err)
 	}
-	// Without a settled primary nothing is forgotten; TestRemove has that part.
+	// Without a settled primary no node is deleted; TestRemove covers that part.
 	eventually(t, 20*time.Second, "n3 is forgotten", func() (bool, string) {
 		for _, a := range agents[:2] {
 			s := a.conn.FSM.State()
@@ -76,7 +76,7 @@ func TestOperateThroughAnyAgent(t *testing.T) {
 	})
 }
 
-// clientFor makes a command line's client.
+// clientFor returns the API client that commands use.
 func clientFor(t *testing.T, secret string) *api.Client {
 	t.Helper()
 	id, err := wire.NewIdentity(wire.DeriveKeys(secret), "client")
@@ -86,8 +86,8 @@ func clientFor(t *testing.T, secret string) *api.Client {
 	return &api.Client{HTTP: wire.HTTPClient(id)}
 }
 
-// What asks for a lease only says nothing of mysqld: it may be older than what others
-// have said since.
+// A request that only asks for a lease does not count as a report: it may be older than reports that
+// have arrived since.
 func TestGrantOnlyIsNoReport(t *testing.T) {
 	a := mustStart(t, voteOnly(t, "w1", testAddr(t)))
 	oneCluster(t, []*runningAgent{a}, 1)
@@ -110,7 +110,7 @@ func TestGrantOnlyIsNoReport(t *testing.T) {
 	if got := send(raftfsm.Report{GrantOnly: true, AgentVersion: "asks"}); got == "asks" {
 		t.Error("it is taken for a report")
 	}
-	eventually(t, 5*time.Second, "others are", func() (bool, string) { // its own come in between
+	eventually(t, 5*time.Second, "others are", func() (bool, string) { // the agent's own reports arrive in between
 		got := send(raftfsm.Report{AgentVersion: "tells"})
 		return got == "tells", got
 	})

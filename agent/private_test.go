@@ -9,7 +9,7 @@ import (
 	"ha/mysqlctl/datadir"
 )
 
-// layout makes files with modes, directories by a slash at the end.
+// layout creates files with the given modes. A name with a trailing slash is a directory.
 func layout(t *testing.T, dir string, modes map[string]os.FileMode) {
 	t.Helper()
 	for name, mode := range modes {
@@ -30,9 +30,8 @@ func layout(t *testing.T, dir string, modes map[string]os.FileMode) {
 	}
 }
 
-// An agent's files are closed at its start, whatever modes they had; those of mysqld
-// and its clients below the same directory stay usable, and somebody else's directory
-// is left alone.
+// An agent makes its files private at startup, whatever their modes were. Files of mysqld and its clients
+// in the same directory stay usable, and a directory that other programs use is left alone.
 func TestFilesAreMadePrivate(t *testing.T) {
 	own := map[string]os.FileMode{
 		"snapshots/": 0o755, "snapshots/1-2-3/": 0o755, "snapshots/1-2-3/state.bin": 0o644,

@@ -31,9 +31,8 @@ func smallDisk(t *testing.T, dir string, more uintptr) {
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 }
 
-// The leader's disk becomes full: it hands leadership over before a commit fails,
-// status names it, it goes on reporting (so that a primary beside it keeps its
-// lease), and all is well again by itself when there is room.
+// When the leader's disk fills up, it transfers leadership before a commit fails, and the status names it.
+// It keeps reporting, so that a primary on its host keeps the lease, and recovers once there is free space.
 func TestRaftDiskFull(t *testing.T) {
 	addrs := []string{testAddr(t), testAddr(t), testAddr(t)}
 	var agents []*runningAgent
@@ -68,7 +67,7 @@ func TestRaftDiskFull(t *testing.T) {
 		st, err := agents[0].early.members.Status(t.Context())
 		return err == nil && st.Health != api.HealthOK && issue(st) >= 0 && st.Issues[issue(st)].Next != "", ""
 	})
-	// A busy machine may cost one election; a node that cannot vote may not cost one after the other.
+	// A busy machine may cause one election, but a node that cannot vote must not cause repeated elections.
 	term, since := agents[1].conn.Raft.Term(), time.Now()
 	eventually(t, 20*time.Second, "2 s without an election", func() (bool, string) {
 		if now := agents[1].conn.Raft.Term(); now != term {
@@ -85,8 +84,7 @@ func TestRaftDiskFull(t *testing.T) {
 	})
 }
 
-// An agent whose Raft store cannot be written at all ends with a clear error,
-// whether it finds that out while it runs or at its start.
+// An agent whose Raft store is read-only exits with a clear error, both while running and at startup.
 func TestRaftDiskReadOnly(t *testing.T) {
 	cfg := voteOnly(t, "w1", testAddr(t))
 	smallDisk(t, cfg.DataDir, 0)
@@ -109,8 +107,8 @@ func TestRaftDiskReadOnly(t *testing.T) {
 	clear(mustStart(t, cfg).ended(t))
 }
 
-// A data dir that is put back from a backup is refused, also at the second try;
-// what the hint says brings the node back under its old name.
+// A data_dir that was restored from a backup is refused, also on the second attempt. Following the hint
+// brings the node back under its old name.
 func TestOldStore(t *testing.T) {
 	addrs := []string{testAddr(t), testAddr(t), testAddr(t)}
 	var agents []*runningAgent
@@ -126,7 +124,7 @@ func TestOldStore(t *testing.T) {
 	if err := os.CopyFS(backup, os.DirFS(cfg.DataDir)); err != nil {
 		t.Fatal(err)
 	}
-	cfg.Zone = "elsewhere" // the group goes on: it notes this
+	cfg.Zone = "elsewhere" // makes the group commit another entry
 	agents[2] = mustStart(t, cfg)
 	eventually(t, 10*time.Second, "the zone known to w3", func() (bool, string) {
 		s := agents[2].conn.FSM.State()
@@ -152,7 +150,7 @@ func TestOldStore(t *testing.T) {
 	})
 }
 
-// What the cluster has outgrown is told what to install.
-func TestOldReleaseIsTold(t *testing.T) {
+// An agent that is too old for its cluster reports which release to install.
+func TestOldReleaseGetsUpgradeHint(t *testing.T) {
 	refused(t, cluster.RaftError(fmt.Errorf("level 9: %w", state.ErrTooNew)), coded.ExitRefused, "HA-OLD-RELEASE")
 }

@@ -31,9 +31,8 @@ import (
 // mysqlUser is the account of the test's host.
 const mysqlUser = 4711
 
-// onHostWithMysql runs the calling test once more, as root of a host where there is a
-// user mysql: with a /etc/passwd and processes of its own, which end with it. It returns
-// true there.
+// onHostWithMysql runs the calling test again as root, with its own /etc/passwd that has a user mysql, and
+// its own processes, which end with the test. It returns true in that second run.
 func onHostWithMysql(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv("HA_TEST_HOST") != "" {
@@ -53,7 +52,7 @@ func onHostWithMysql(t *testing.T) bool {
 		if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
 			t.Fatal(err)
 		}
-		unix.Umask(0o077) // as a closed host has it
+		unix.Umask(0o077) // as on a hardened host
 		return true
 	}
 	if os.Geteuid() != 0 {
@@ -102,9 +101,9 @@ func rootAs(ctx context.Context, socket string, uid int) (err error) {
 	return err
 }
 
-// An agent that is root makes and runs a new server as the user mysql, also where only root
-// may write to the socket's directory, and root@localhost is for root of the host alone.
-func TestNewServerIsClosed(t *testing.T) {
+// An agent that runs as root initializes and runs a new server as the user mysql, even if only root may
+// write to the socket's directory. Only the host's root can log in as root@localhost.
+func TestNewServerRestrictsRoot(t *testing.T) {
 	binary := mysqltest.Mysqld(t)
 	if !onHostWithMysql(t) {
 		return
@@ -160,7 +159,7 @@ func TestNewServerIsClosed(t *testing.T) {
 	}
 }
 
-// Data that are root's stay so until somebody is configured: who gets them then.
+// Data that root owns stay root's until mysql.user is configured, and then belong to that user.
 func TestWhoRunsMysqld(t *testing.T) {
 	if !onHostWithMysql(t) {
 		return

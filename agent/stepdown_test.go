@@ -18,9 +18,8 @@ import (
 	"ha/wire"
 )
 
-// A node that is not the primary has nothing to do but to leave the coordination
-// to others; the socket by which it is asked is its owner's alone, and no other
-// agent can ask in a primary's name.
+// A node that is not the primary only transfers Raft leadership. Only its owner can use the agent's
+// socket, and no other agent can request a handover on a primary's behalf.
 func TestStepDownOfACoordinator(t *testing.T) {
 	addrs := []string{testAddr(t), testAddr(t), testAddr(t)}
 	var agents []*runningAgent
@@ -58,9 +57,9 @@ func TestStepDownOfACoordinator(t *testing.T) {
 	}
 }
 
-// Where no agent answers, only a mysqld that the last order made a primary is
-// ended, and nothing is made in a directory that has none.
-func TestStepDownAlone(t *testing.T) {
+// If no agent answers, mysqld is killed only if the last order made it the primary, and no file is
+// created in a directory that holds no node.
+func TestStepDownWithoutAgent(t *testing.T) {
 	dir := t.TempDir()
 	cfg := config.Config{Name: "n1", DataDir: dir, RuntimeDir: dir, Secret: wire.NewSecret()}
 	cfg.SetDefaults()

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// The init system hears of the agent's steps, and what the agent starts cannot speak for it.
-func TestHeedInit(t *testing.T) {
+// The agent reports its progress to the init system, and its child processes cannot do so on its behalf.
+func TestInitNotifier(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
@@ -46,14 +46,14 @@ func TestHeedInit(t *testing.T) {
 		t.Fatal(err)
 	}
 	tell("READY=1")
-	if !strings.Contains(log.String(), "does not hear") {
+	if !strings.Contains(log.String(), "cannot notify the init system") {
 		t.Error("nobody is told that systemd waits in vain")
 	}
 }
 
-// An agent that ends to start anew in the same process, as a recovery has it do, is not said to stop: systemd
-// would kill that process after TimeoutStopSec=.
-func TestHeedInitWhileStartingAnew(t *testing.T) {
+// An agent that restarts within its process, as after a recovery, does not send STOPPING=1: systemd
+// would kill the process after TimeoutStopSec=.
+func TestInitNotifierDuringRestart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// What worked before sources were verified works by the policy that nobody has changed, and what is not verified is
-// said; whoever wants verified ones only, or anyone, gets that.
+// The default policy allows everything that worked before sources were verified, and reports unverified
+// sources. The other policies allow only verified sources, or any source.
 func TestJudge(t *testing.T) {
 	ca, any := mysqlctl.Trust{CA: "its own", Source: "n1"}, mysqlctl.Trust{}
 	good, over, bare := peerCerts{Trust: ca}, peerCerts{why: "expired"}, peerCerts{off: true}
@@ -32,7 +32,7 @@ func TestJudge(t *testing.T) {
 	} {
 		how, why, err := c.is.judge(c.policy, "n1")
 		word := ""
-		if e, ok := err.(*coded.Error); ok { //nolint:errorlint // it is no other's
+		if e, ok := err.(*coded.Error); ok { //nolint:errorlint // judge does not wrap its errors
 			word = e.Word
 		}
 		if how != c.how || why != c.why || word != c.word || (err == nil) != (word == "") {

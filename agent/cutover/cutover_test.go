@@ -9,7 +9,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// committing has a transaction only after a while, though it was sent before.
+// committing is a source that commits a transaction some time after it has sent it.
 type committing struct {
 	had, has gtid.Set
 	at       time.Time
@@ -22,7 +22,7 @@ func (c committing) Executed(context.Context) (gtid.Set, error) {
 	return c.has, nil
 }
 
-// A replica may have a transaction that its source is still committing: nobody has written there.
+// A replica may have a transaction that its source is still committing. That is not an errant transaction.
 func TestSourceThatStillCommits(t *testing.T) {
 	const uuid = "11111111-1111-1111-1111-111111111111"
 	had, has := gtid.MustParse(uuid+":1-6"), gtid.MustParse(uuid+":1-7")

@@ -9,14 +9,14 @@ import (
 	"ha/raftfsm"
 )
 
-// takenOver is a node whose agent takes its mysqld over in a while.
-type takenOver struct {
+// adoptingNode is a node whose agent adopts its mysqld after a delay.
+type adoptingNode struct {
 	component.Node
 	at     time.Time
 	report raftfsm.Report
 }
 
-func (n takenOver) Report() raftfsm.Report {
+func (n adoptingNode) Report() raftfsm.Report {
 	r := n.report
 	if r.Mysqld == "" {
 		if r.Mysqld = raftfsm.MysqldStarting; !time.Now().Before(n.at) {
@@ -26,9 +26,9 @@ func (n takenOver) Report() raftfsm.Report {
 	return r
 }
 
-// An agent that has just been started ends the sessions of the one before it, and so would
-// those of a copy: a backup begun then failed (TestArchive saw it).
-func TestNoCopyBeforeMysqldIsTakenOver(t *testing.T) {
+// A starting agent kills its predecessor's sessions, and would also kill those of a backup that began
+// before mysqld was adopted.
+func TestNoCopyBeforeMysqldIsAdopted(t *testing.T) {
 	for name, tc := range map[string]struct {
 		in     time.Duration
 		report raftfsm.Report
@@ -45,7 +45,7 @@ func TestNoCopyBeforeMysqldIsTakenOver(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				env := &component.Env{}
-				env.SetNode(&component.LocalNode{Node: takenOver{at: began.Add(tc.in), report: tc.report}})
+				env.SetNode(&component.LocalNode{Node: adoptingNode{at: began.Add(tc.in), report: tc.report}})
 				says := AwaitReadable(env)
 				if took := time.Since(began); says != tc.says || took < tc.waits || took > tc.waits+50*time.Millisecond {
 					t.Errorf("%q after %s", says, took)

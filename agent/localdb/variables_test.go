@@ -18,7 +18,7 @@ import (
 	"ha/raftfsm"
 )
 
-// oneVariable is a mysqld that runs and has one.
+// oneVariable is a running mysqld with a single variable.
 type oneVariable struct {
 	node.Mysqld
 	mu    sync.Mutex
@@ -44,7 +44,7 @@ func (o *oneVariable) set(value string) string {
 	return value
 }
 
-// Whoever works on a mysqld by hand keeps what he sets, until the maintenance ends.
+// Values that an operator sets during maintenance stay until the maintenance ends.
 func TestVariablesUnderMaintenance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn := cluster.New(&component.Env{ID: "a", Config: &config.Config{}, Log: slog.New(slog.DiscardHandler)})
@@ -76,7 +76,7 @@ func TestVariablesUnderMaintenance(t *testing.T) {
 		expect := func(when, want string) {
 			t.Helper()
 			time.Sleep(30 * time.Second)
-			synctest.Wait() // it looks at this very moment, too
+			synctest.Wait() // the reconciler also polls at this moment
 			if got, _ := server.ReadVariable(ctx, "x"); got != want {
 				t.Errorf("%s: %q, want %q", when, got, want)
 			}

@@ -15,8 +15,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// Data are taken over for a new cluster only from a server that is stopped and
-// replicates from nobody.
+// A cluster is bootstrapped on existing data only if their server is stopped and is not a replica.
 func TestMayTakeOver(t *testing.T) {
 	n := mysqltest.New(t)
 	c := n.Config
@@ -53,7 +52,7 @@ func TestMayTakeOver(t *testing.T) {
 	}
 	start()
 	refused(try(), coded.CodeMysqldRunning, c.DataDir, "systemctl disable")
-	cfg.MySQL.DataDir = t.TempDir() // beside it
+	cfg.MySQL.DataDir = t.TempDir() // another data directory on the same host
 	refused(try(), coded.CodeMysqldRunning, "listens on port", "mysql.port")
 	cfg.MySQL.DataDir = c.DataDir
 	n.Exec("CHANGE REPLICATION SOURCE TO SOURCE_HOST='192.0.2.7', SOURCE_PORT=3307, SOURCE_USER='x', SOURCE_PASSWORD='y'")

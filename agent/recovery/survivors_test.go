@@ -12,8 +12,9 @@ import (
 	"ha/raftnode"
 )
 
-// What can be promised rests on who answers, and on what survivors were told of which this host knows nothing.
-func TestRemainsCloses(t *testing.T) {
+// Whether the last epoch can be closed depends on which hosts answer, and on orders that other survivors
+// have received for epochs that this host does not know.
+func TestSurveyCanCloseEpoch(t *testing.T) {
 	had := func(set string) gtid.Set { return gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:" + set) }
 	members := []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}, {ID: "c", Name: "n3"}, {ID: "w", Name: "w1", Witness: true}}
 	ackers := []raftfsm.Acker{{Node: "b", ServerUUID: "ub"}, {Node: "c", ServerUUID: "uc"}}
@@ -26,7 +27,7 @@ func TestRemainsCloses(t *testing.T) {
 		up     []api.Survivor
 		closes bool
 		later  uint64
-		by     raftfsm.NodeID // who may have reigned later
+		by     raftfsm.NodeID // the possible primary of a later epoch
 		says   string
 	}{
 		{"the primary is left", 1, []api.Survivor{report("a", 5, 5)}, true, 0, "", ""},
@@ -57,9 +58,9 @@ func TestRemainsCloses(t *testing.T) {
 	}
 }
 
-// A cluster that follows another server has no epoch that would have to be closed, but for one that the lost hosts
-// began with the cutover. Its lost hosts are removed as any others.
-func TestRemainsOfFollowers(t *testing.T) {
+// A cluster that replicates from an external source has no epoch to close, unless the lost hosts began one
+// with a cutover. Its lost hosts are removed as usual.
+func TestSurveyWithExternalSource(t *testing.T) {
 	members := []raftfsm.Member{{ID: "a", Name: "n1"}, {ID: "b", Name: "n2"}, {ID: "c", Name: "n3"}}
 	s := raftfsm.State{Cluster: "x", Members: members, Founder: "a", External: &raftfsm.ExternalSource{Host: "192.0.2.9", Receiver: "a"}}
 	up := api.Survivor{Node: "c", Report: &raftfsm.Report{Node: "c"}}

@@ -9,7 +9,7 @@ import (
 	"ha/raftfsm"
 )
 
-// healthy is a cluster whose first member is the primary, and all others acknowledge.
+// healthy returns a cluster whose first member is the primary and whose other members acknowledge.
 func healthy(ids ...raftfsm.NodeID) Cluster {
 	c := Cluster{Reports: map[raftfsm.NodeID]*raftfsm.Report{}, Stopping: map[raftfsm.NodeID]bool{},
 		State: raftfsm.State{Primary: ids[0], PrimaryUUID: string(ids[0]), Phase: raftfsm.PhaseSettled, Policy: raftfsm.DefaultPolicy(), K: len(ids) / 2}}

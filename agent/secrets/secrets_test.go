@@ -7,7 +7,7 @@ import (
 	"ha/wire"
 )
 
-// A step may come again, at any time, and none may be left out: no two agents are ever without a secret in common.
+// A step may be repeated at any time but never skipped, so any two agents always share a secret.
 func TestAfterStep(t *testing.T) {
 	before, accepts, uses, ended := wire.Secrets{Uses: "a"}, wire.Secrets{Uses: "a", Next: "b"}, wire.Secrets{Uses: "b", Last: "a"}, wire.Secrets{Uses: "b"}
 	for _, c := range []struct {
@@ -21,7 +21,7 @@ func TestAfterStep(t *testing.T) {
 		{before, api.SecretUse, "b", before, false},
 		{before, api.SecretEnd, "b", before, false},
 		{accepts, api.SecretAccept, "b", accepts, true},
-		{accepts, api.SecretAccept, "c", accepts, false}, // two who change it at a time
+		{accepts, api.SecretAccept, "c", accepts, false}, // two concurrent rotations
 		{accepts, api.SecretUse, "b", uses, true},
 		{accepts, api.SecretEnd, "b", accepts, false},
 		{uses, api.SecretAccept, "b", uses, true},

@@ -12,9 +12,9 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A real server has the variables of its role: after a change of that, after a restart, and
-// after somebody has changed them. What it does not take is told, and stops nothing.
-func TestKeep(t *testing.T) {
+// A real server has its role's variables after a change of role, a restart and an external change. A value
+// that the server rejects is reported and does not block the others.
+func TestVariablesFollowRole(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	k := New(n.Server, []mysqlctl.Variable{
 		{Name: "event_scheduler", Value: true}, {Name: "innodb_buffer_pool_size", Value: "64M"}, {Name: "innodb_read_only", Value: true},

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestListening(t *testing.T) {
+func TestListeners(t *testing.T) {
 	v4 := tempFile(t, `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100000A:0CEA 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1
    1: 0200000A:0CEA 0300000A:C000 01 00000000:00000000 00:00000000 00000000     0        0 1

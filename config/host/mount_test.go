@@ -19,8 +19,8 @@ func notMounted(err error) bool {
 	return errors.As(err, &e) && e.Word == coded.CodeNotMounted && strings.Contains(e.Hint, "mount ")
 }
 
-// A disk that was there once, or that /etc/fstab names, and is not mounted is not an
-// empty directory; one that is mounted and empty is.
+// An unmounted disk that was used before, or that /etc/fstab lists, is not treated as an empty directory.
+// A mounted, empty disk is.
 func TestMissingMount(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
@@ -42,7 +42,7 @@ func TestMissingMount(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		RecordMount(data) // there is none
+		RecordMount(data) // nothing is mounted
 		check("before there was one", data, false)
 		mount(disk)
 		check("an empty disk", data, false)
@@ -57,7 +57,7 @@ func TestMissingMount(t *testing.T) {
 		check("back", data, false)
 
 		node := config.Config{DataDir: filepath.Join(disk, "ha"), Witness: true}
-		if err := CheckMounts(&node); err != nil { // an empty disk takes a new node
+		if err := CheckMounts(&node); err != nil { // a new node may be created on an empty disk
 			t.Error(err)
 		}
 		if err := unix.Unmount(disk, 0); err != nil {
@@ -80,7 +80,7 @@ func TestMissingMount(t *testing.T) {
 	})
 }
 
-// fstabOf lays another /etc/fstab over the host's, for this test's mounts only.
+// fstabOf mounts another /etc/fstab over the host's, in this test's mount namespace only.
 func fstabOf(t *testing.T, text string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "fstab")

@@ -12,11 +12,11 @@ import (
 	"ha/raftnode"
 )
 
-// Clients find mysqld where its my.cnf says, from the first start of an agent on; where one has
-// run before, or the configuration names a place, they find it there.
-func TestPlacesOfMyCnf(t *testing.T) {
+// From an agent's first start, mysqld's files are at the paths in my.cnf. If an agent has run before, or
+// the configuration sets a path, they stay where they are.
+func TestPathsFromMyCnf(t *testing.T) {
 	binary, logs := mysqltest.Mysqld(t), t.TempDir()
-	taken, err := os.MkdirTemp("", "ha") // a path short enough
+	taken, err := os.MkdirTemp("", "ha") // short enough for a socket path
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestPlacesOfMyCnf(t *testing.T) {
 			first.SetDefaults()
 			SavePaths(t.Context(), &first, slog.New(slog.DiscardHandler))
 			again.MySQL.DefaultsFile = tempFile(t, "[mysqld]\nsocket=/run/y/later.sock\n")
-			again.SetDefaults() // as the next start, and commands, do
+			again.SetDefaults() // as the next start and the commands do
 			SavePaths(t.Context(), &again, slog.New(slog.DiscardHandler))
 			for _, got := range []config.MySQL{first.MySQL, again.MySQL} {
 				if got.Socket != at(c.socket) || got.PidFile != at(c.pid) || got.LogFile != at(c.log) || got.SocketLink != at(c.link) {

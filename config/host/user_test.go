@@ -10,7 +10,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// mysqld runs as its my.cnf says, whatever mysql.user is: its files have to be that one's.
+// mysqld runs as the user in its my.cnf, whatever mysql.user is, so that user has to own its files.
 func TestUserOfMyCnf(t *testing.T) {
 	binary := mysqltest.Mysqld(t)
 	if os.Geteuid() != 0 {

@@ -11,8 +11,8 @@ import (
 	"ha/mysqlctl/datadir"
 )
 
-// openPath lets everybody get to a program below directories that may be closed, in a mount
-// namespace of the test's own: what is beside them is gone there.
+// openPath makes a program accessible to all users even if its parent directories are not. It uses the
+// test's own mount namespace, in which the other contents of those directories are hidden.
 func openPath(t *testing.T, program string) {
 	t.Helper()
 	program, err := filepath.EvalSymlinks(program)

@@ -10,8 +10,8 @@ import (
 	"ha/config"
 )
 
-// Commands find an agent that was started with flags only by what it has noted.
-func TestNoteForClients(t *testing.T) {
+// Commands find an agent that was started without a configuration file through the file that it writes.
+func TestClientInfoFile(t *testing.T) {
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "secret")
 	if err := os.WriteFile(secret, []byte("0123456789abcdef0123\n"), 0o600); err != nil {

@@ -9,8 +9,8 @@ import (
 	"ha/coded"
 )
 
-// three is a cluster of three witnesses, of which the first has founded.
-func (b *bubble) three() (cluster string) {
+// threeWitnesses starts a cluster of three witnesses, which the first one bootstraps.
+func (b *bubble) threeWitnesses() (cluster string) {
 	b.t.Helper()
 	all := []string{hostIP(1) + ":8801", hostIP(2) + ":8801", hostIP(3) + ":8801"}
 	b.host()
@@ -19,12 +19,12 @@ func (b *bubble) three() (cluster string) {
 	for _, h := range b.hosts {
 		h.start()
 	}
-	b.within(formBound, "one cluster", b.oneCluster)
+	b.within(formTimeout, "one cluster", b.oneCluster)
 	return b.hosts[0].conn.ClusterID()
 }
 
-// empty kills the agent and removes all that it had.
-func (h *bubbleHost) empty() {
+// wipe kills the agent and removes all its files.
+func (h *bubbleHost) wipe() {
 	h.kill()
 	h.join()
 	if err := os.RemoveAll(h.cfg.DataDir); err != nil {
@@ -32,19 +32,19 @@ func (h *bubbleHost) empty() {
 	}
 }
 
-// A founder whose disks were emptied, started with its old file, which has no join,
-// finds the cluster that it founded.
-func TestBubbleEmptiedFounder(t *testing.T) {
+// The host that bootstrapped a cluster rejoins it after its disks were wiped, although its
+// configuration has no join list.
+func TestBubbleWipedFirstHostRejoins(t *testing.T) {
 	for name, rename := range map[string]string{"same name": "n1", "another name": "db1"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			inBubble(t, func(b *bubble) {
-				was, n1 := b.three(), b.hosts[0]
+				was, n1 := b.threeWitnesses(), b.hosts[0]
 				old := n1.env.ID
-				n1.empty()
+				n1.wipe()
 				n1.cfg.Name = rename
 				n1.start()
-				b.within(formBound, "one cluster again", b.oneCluster)
+				b.within(formTimeout, "one cluster again", b.oneCluster)
 				s := b.hosts[1].conn.FSM.State()
 				if m, ok := s.Member(n1.env.ID); s.Cluster != was || n1.env.ID == old || !ok || m.Name != rename {
 					t.Errorf("cluster %s was %s; members %+v", s.Cluster, was, s.Members)
@@ -54,14 +54,14 @@ func TestBubbleEmptiedFounder(t *testing.T) {
 	}
 }
 
-// Where only one other agent is left there is no majority: the emptied one neither makes
-// one with its vote nor founds a cluster of its own, and joins when there is one again.
-func TestBubbleEmptiedFounderIsNoVoter(t *testing.T) {
+// With only one other agent left there is no majority. The wiped host neither votes nor bootstraps
+// a new cluster, and joins once there is a majority again.
+func TestBubbleWipedFirstHostDoesNotVote(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(b *bubble) {
-		was, n1, n2, n3 := b.three(), b.hosts[0], b.hosts[1], b.hosts[2]
+		was, n1, n2, n3 := b.threeWitnesses(), b.hosts[0], b.hosts[1], b.hosts[2]
 		n3.kill()
-		n1.empty()
+		n1.wipe()
 		n1.start()
 		for began := time.Now(); time.Since(began) < 30*time.Second; time.Sleep(50 * time.Millisecond) {
 			if n2.conn.Raft.IsLeader() || n1.conn.ClusterID() != "" {
@@ -70,19 +70,19 @@ func TestBubbleEmptiedFounderIsNoVoter(t *testing.T) {
 		}
 		n3.join()
 		n3.start()
-		b.within(formBound, "one cluster again", b.oneCluster)
+		b.within(formTimeout, "one cluster again", b.oneCluster)
 		if got := n1.conn.ClusterID(); got != was {
 			t.Errorf("cluster %s was %s", got, was)
 		}
 	})
 }
 
-// A host that was a member and is told to found all the same is told why not.
-func TestBubbleFoundedElsewhere(t *testing.T) {
+// A member's host that is started with --found is refused with an explanation.
+func TestBubbleMemberRefusesToBootstrap(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(b *bubble) {
-		was, n1 := b.three(), b.hosts[0]
-		n1.empty()
+		was, n1 := b.threeWitnesses(), b.hosts[0]
+		n1.wipe()
 		n1.cfg.Found = true
 		n1.start()
 		n1.join()
@@ -95,20 +95,20 @@ func TestBubbleFoundedElsewhere(t *testing.T) {
 		}
 		n1.cfg.Found = false
 		n1.start()
-		b.within(formBound, "one cluster again", b.oneCluster)
+		b.within(formTimeout, "one cluster again", b.oneCluster)
 	})
 }
 
-// A host that was installed anew under another name, and joins, replaces its former self.
+// A host that was reinstalled under another name replaces its former node when it joins.
 func TestBubbleRenamedHost(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(b *bubble) {
-		b.three()
+		b.threeWitnesses()
 		n3 := b.hosts[2]
-		n3.empty()
+		n3.wipe()
 		n3.cfg.Name = "db3"
 		n3.start()
-		b.within(formBound, "one cluster again", b.oneCluster)
+		b.within(formTimeout, "one cluster again", b.oneCluster)
 		if s := b.hosts[0].conn.FSM.State(); len(s.Members) != 3 {
 			t.Errorf("members: %+v", s.Members)
 		}
