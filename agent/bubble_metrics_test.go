@@ -76,8 +76,8 @@ func TestBubbleMetrics(t *testing.T) {
 		for _, h := range b.hosts {
 			text := h.scraped()
 			all += text
-			if tells := strings.Contains(text, "\nha_cluster_"); tells != (h == c) {
-				t.Errorf("%s coordinates: %v, tells of the cluster: %v", h.name, h == c, tells)
+			if exports := strings.Contains(text, "\nha_cluster_"); exports != (h == c) {
+				t.Errorf("%s coordinates: %v, exports of the cluster: %v", h.name, h == c, exports)
 			}
 			if sample(text, `ha_role\{node="`+h.name+`",role="primary"\}`) == 1 {
 				primaries++

@@ -204,15 +204,15 @@ func TestBubbleRecoverRefused(t *testing.T) {
 			}
 		}
 		n1, n2, n3 := b.hosts[0], b.hosts[1], b.hosts[2]
-		refused(n1, coded.CodeQuorum, "coordinates")
-		refused(n1, coded.CodeQuorum, "coordinates", "n2", "n3")
+		refused(n1, coded.CodeQuorum, "is the coordinator")
+		refused(n1, coded.CodeQuorum, "is the coordinator", "n2", "n3")
 
 		// n2 is lost, and n3 is disconnected from n1 only, so n1 considers n3 lost too.
 		n2.kill()
 		n2.db.crash()
 		n2.join()
 		time.Sleep(5 * time.Second)
-		refused(n1, coded.CodeQuorum, "coordinates", "n2")
+		refused(n1, coded.CodeQuorum, "is the coordinator", "n2")
 
 		// The agent does not answer but its port is open, as with a frozen process.
 		n3.kill()

@@ -21,31 +21,31 @@ func TestInitNotifier(t *testing.T) {
 	}
 	defer socket.Close()
 	t.Setenv(notifySocket, path)
-	hears := func(want string) {
+	expect := func(want string) {
 		t.Helper()
 		buf := make([]byte, 1000)
 		_ = socket.SetReadDeadline(time.Now().Add(10 * time.Second))
 		if n, err := socket.Read(buf); err != nil || !strings.HasPrefix(string(buf[:n]), want) {
-			t.Errorf("heard %q (%v), want %s", buf[:n], err, want)
+			t.Errorf("received %q (%v), want %s", buf[:n], err, want)
 		}
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var log bytes.Buffer
-	tell := initNotifier(ctx, slog.New(slog.NewTextHandler(&log, nil)))
-	hears("STATUS=")
+	report := initNotifier(ctx, slog.New(slog.NewTextHandler(&log, nil)))
+	expect("STATUS=")
 	if left, is := os.LookupEnv(notifySocket); is {
 		t.Errorf("mysqld would inherit %s=%s", notifySocket, left)
 	}
-	tell("READY=1")
-	hears("READY=1")
+	report("READY=1")
+	expect("READY=1")
 	if log.Len() > 0 {
 		t.Error(log.String())
 	}
 	if err := socket.Close(); err != nil {
 		t.Fatal(err)
 	}
-	tell("READY=1")
+	report("READY=1")
 	if !strings.Contains(log.String(), "cannot notify the init system") {
 		t.Error("nobody is told that systemd waits in vain")
 	}
@@ -64,16 +64,16 @@ func TestInitNotifierDuringRestart(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	initNotifier(ctx, slog.New(slog.DiscardHandler))
 	stop()
-	var heard []string
+	var received []string
 	for buf := make([]byte, 1000); ; {
 		_ = socket.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
 		n, err := socket.Read(buf)
 		if err != nil {
 			break
 		}
-		heard = append(heard, string(buf[:n]))
+		received = append(received, string(buf[:n]))
 	}
-	if len(heard) != 1 || !strings.HasPrefix(heard[0], "STATUS=") {
-		t.Errorf("heard %q", heard)
+	if len(received) != 1 || !strings.HasPrefix(received[0], "STATUS=") {
+		t.Errorf("received %q", received)
 	}
 }

@@ -53,7 +53,7 @@ func TestMayTakeOver(t *testing.T) {
 	start()
 	refused(try(), coded.CodeMysqldRunning, c.DataDir, "systemctl disable")
 	cfg.MySQL.DataDir = t.TempDir() // another data directory on the same host
-	refused(try(), coded.CodeMysqldRunning, "listens on port", "mysql.port")
+	refused(try(), coded.CodeMysqldRunning, "is already in use", "mysql.port")
 	cfg.MySQL.DataDir = c.DataDir
 	n.Exec("CHANGE REPLICATION SOURCE TO SOURCE_HOST='192.0.2.7', SOURCE_PORT=3307, SOURCE_USER='x', SOURCE_PASSWORD='y'")
 	stop()

@@ -31,13 +31,13 @@ func TestSurveyCanCloseEpoch(t *testing.T) {
 		says   string
 	}{
 		{"the primary is left", 1, []api.Survivor{report("a", 5, 5)}, true, 0, "", ""},
-		{"one of two ackers is left", 1, []api.Survivor{report("c", 5, 0)}, false, 0, "", "rows that n1 wrote last"},
+		{"one of two ackers is left", 1, []api.Survivor{report("c", 5, 0)}, false, 0, "", "the last rows that n1 wrote"},
 		{"both ackers are left", 1, []api.Survivor{report("b", 5, 0), report("c", 5, 0)}, true, 0, "", ""},
 		{"one is enough", 2, []api.Survivor{report("b", 5, 0)}, true, 0, "", "at least 2 transactions that n1 had"},
 		{"nobody acknowledged", 0, []api.Survivor{report("b", 5, 0), report("c", 5, 0)}, false, 0, "", ""},
-		{"the lost ones went on", 1, []api.Survivor{report("b", 5, 0), report("c", 7, 0)}, false, 7, "a", "epoch 7 was begun"},
-		{"the lost ones went on without the primary", 1, []api.Survivor{report("a", 6, 5)}, false, 6, "b", "epoch 6 was begun"},
-		{"a later primary is left", 1, []api.Survivor{report("b", 6, 6), report("c", 6, 0)}, true, 6, "b", "epoch 6 was begun"},
+		{"the lost ones went on", 1, []api.Survivor{report("b", 5, 0), report("c", 7, 0)}, false, 7, "a", "began epoch 7"},
+		{"the lost ones went on without the primary", 1, []api.Survivor{report("a", 6, 5)}, false, 6, "b", "began epoch 6"},
+		{"a later primary is left", 1, []api.Survivor{report("b", 6, 6), report("c", 6, 0)}, true, 6, "b", "began epoch 6"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := &survey{svc: &Service{Env: &component.Env{Config: &config.Config{Name: "here"}}}, members: members, up: c.up, state: raftfsm.State{Cluster: "x", Members: members, Epoch: 5, Primary: "a",
@@ -51,7 +51,7 @@ func TestSurveyCanCloseEpoch(t *testing.T) {
 			if doc.Closes != c.closes || (later == nil) != (c.later == 0) || later != nil && (later.epoch != c.later || later.primary != c.by) {
 				t.Errorf("closes %v, later %+v", doc.Closes, later)
 			}
-			if text := strings.Join(doc.Loss, "\n"); !strings.Contains(text, c.says) || !strings.Contains(text, "at a time that is not known") {
+			if text := strings.Join(doc.Loss, "\n"); !strings.Contains(text, c.says) || !strings.Contains(text, "at an unknown time") {
 				t.Errorf("it does not say %q: %s", c.says, text)
 			}
 		})
