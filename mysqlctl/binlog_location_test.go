@@ -46,8 +46,8 @@ func byHand(t *testing.T, n *mysqltest.Node, more ...string) (kill func()) {
 	return kill
 }
 
-// waitsForAck commits a row that is in the binary log and waits for an acknowledgement: only the
-// log tells a start that it is to be committed.
+// waitsForAck commits a row that is in the binary log and waits for an acknowledgement. Crash recovery
+// commits it only if it finds that log.
 func waitsForAck(t *testing.T, n *mysqltest.Node) {
 	t.Helper()
 	n.Exec("SET GLOBAL super_read_only = OFF", "SET GLOBAL read_only = OFF", "CREATE TABLE IF NOT EXISTS app.t (id INT PRIMARY KEY)",

@@ -19,8 +19,8 @@ import (
 
 var manyLogs = flag.Int("logs", 2000, "binary logs that the source of TestManyLogs has")
 
-// multiplyLogs gives a server that does not run so many copies of its last binary log but one: each of them has to
-// be opened for a replica that lacks what was before it.
+// multiplyLogs adds copies of a stopped server's second-to-last binary log. The server must open each
+// of them for a replica that lacks earlier transactions.
 func multiplyLogs(t *testing.T, n *mysqltest.Node, count int) {
 	t.Helper()
 	index := filepath.Join(n.Config.DataDir, "binlog.index")

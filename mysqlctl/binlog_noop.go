@@ -21,11 +21,11 @@ import (
 // because the agent's account may not write them (see FillGaps). It reads the files that contain set
 // and the headers of the others. mysqld must be running only if the logs are encrypted.
 func (s *binaryLogs) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
-	void, err := s.findVoid(ctx, set)
+	noOps, err := s.findVoid(ctx, set)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("find no-op transactions: %w", err)
 	}
-	return void, nil
+	return noOps, nil
 }
 
 func (s *binaryLogs) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, error) {
@@ -44,17 +44,17 @@ func (s *binaryLogs) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, erro
 	var found gtid.Set
 	for _, name := range slices.Backward(files) {
 		if binlog.IsEncrypted(name) {
-			void, err := s.dumpVoid(ctx, left)
+			noOps, err := s.dumpVoid(ctx, left)
 			if err != nil {
 				return gtid.Set{}, fmt.Errorf("%s is encrypted: %w", filepath.Base(name), err)
 			}
-			return void.Union(found), nil
+			return noOps.Union(found), nil
 		}
-		var void gtid.Set
-		if void, left, err = binlog.ReadNoOps(ctx, name, left); err != nil {
+		var noOps gtid.Set
+		if noOps, left, err = binlog.ReadNoOps(ctx, name, left); err != nil {
 			return gtid.Set{}, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}
-		found = found.Union(void)
+		found = found.Union(noOps)
 		if left.IsEmpty() {
 			break
 		}
@@ -91,11 +91,11 @@ var errAllSeen = errors.New("all transactions were seen")
 
 // dumpVoid is binlog.ReadNoOps for encrypted logs: the running server decrypts them and sends only
 // the requested transactions.
-func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set, err error) {
+func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (noOps gtid.Set, err error) {
 	executed, purged, err := s.History(ctx)
 	left := set.Intersect(executed).Minus(purged)
 	if err != nil || left.IsEmpty() {
-		return void, err
+		return noOps, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
@@ -124,7 +124,7 @@ func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set,
 				if err != nil {
 					return err
 				}
-				void = void.Union(one)
+				noOps = noOps.Union(one)
 			}
 		}
 		begun = nil
@@ -137,7 +137,7 @@ func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (void gtid.Set,
 		err = stream.Next(each)
 	}
 	if errors.Is(err, errAllSeen) {
-		return void, nil
+		return noOps, nil
 	}
 	return gtid.Set{}, conn.OrDeadline(ctx, err)
 }

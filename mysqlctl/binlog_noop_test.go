@@ -60,7 +60,7 @@ func TestNoOpTransactions(t *testing.T) {
 	for _, s := range []string{"REPAIR TABLE mysql.user USE_FRM", "CREATE DATABASE other", "CREATE TABLE other.t (id INT PRIMARY KEY, v TEXT)", "INSERT INTO other.t VALUES (1, 'FLUSH STATUS')",
 		"/*!80000 DELETE FROM other.t */", "/* FLUSH */ TRUNCATE TABLE other.t", "CREATE USER flush",
 		"SET binlog_transaction_compression = ON; INSERT INTO other.t VALUES (2, REPEAT('x', 9999)); SET binlog_transaction_compression = OFF",
-		"SET gtid_next = '" + other + ":5'; BEGIN; COMMIT; SET gtid_next = 'AUTOMATIC'", // somebody skips a row of another server
+		"SET gtid_next = '" + other + ":5'; BEGIN; COMMIT; SET gtid_next = 'AUTOMATIC'", // an operator skips a transaction of another server
 		"SET gtid_next = 'AUTOMATIC:tagged'; FLUSH STATUS; SET gtid_next = 'AUTOMATIC'", // the primary may not write that
 		"SET gtid_next = '" + other + ":6'; FLUSH STATUS; SET gtid_next = 'AUTOMATIC'"} {
 		if strings.Contains(s, ":tagged") && !mysqlctl.AtLeast(n.Version(), 8, 3, 0) {

@@ -11,8 +11,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// Binary logs are listed and read where they are, tags included; those before a name
-// go, and nothing but the agent removes any, whatever my.cnf says.
+// Binary logs are listed, read (with tagged GTIDs) and purged up to a name. Only the agent purges
+// them, regardless of my.cnf.
 func TestBinlogs(t *testing.T) {
 	logs := t.TempDir()
 	n := mysqltest.New(t, func(c *mysqlctl.Config) {

@@ -90,7 +90,7 @@ func (x *pair) crash(t *testing.T, transactions int, wait func(p *mysqltest.Node
 	must(t, x.p.Kill(ctx))
 }
 
-// again makes both what they were, for a primary that was not cut.
+// again restores both servers' roles after a refused truncation.
 func (x *pair) again(t *testing.T) {
 	t.Helper()
 	ctx := mysqltest.Ctx(t, enough)
@@ -114,7 +114,7 @@ func (x *pair) promote(t *testing.T) {
 	must(t, x.r.Insert(ctx, "the new primary goes on"))
 }
 
-// rejoin cuts the dead primary, starts it and lets it follow the new one.
+// rejoin truncates the dead primary's log, starts it and makes it follow the new primary.
 func (x *pair) rejoin(t *testing.T, transactions int) mysqlctl.Truncation {
 	t.Helper()
 	ctx := mysqltest.Ctx(t, enough)
@@ -257,7 +257,7 @@ func TestTruncateAndRejoin(t *testing.T) {
 				p.InsertWaiting("behind them")
 			}, transactions: 3},
 		{name: "accounts", wait: func(t *testing.T, p *mysqltest.Node) { waits(t, p, "CREATE USER doomed IDENTIFIED BY 'x'") }, transactions: 1},
-		// One at a time: a second XA PREPARE stands in "starting" behind the first.
+		// One at a time: a second XA PREPARE would block in "starting" behind the first.
 		{name: "XA", acked: []string{"CREATE TABLE app.xa (id INT PRIMARY KEY)"},
 			wait: func(t *testing.T, p *mysqltest.Node) {
 				waits(t, p, "XA START 'doomed'", "INSERT INTO app.xa VALUES (1)", "XA END 'doomed'", "XA PREPARE 'doomed'")
@@ -411,7 +411,7 @@ func TestTruncateRefusesUnsafeCases(t *testing.T) {
 	})
 }
 
-// everything sums up the files of a data directory.
+// everything summarizes the files of a data directory.
 func everything(t *testing.T, n *mysqltest.Node) string {
 	t.Helper()
 	var all strings.Builder

@@ -69,7 +69,7 @@ func (s *connections) execOn(ctx context.Context, c *conn.Session, grace time.Du
 		case flavor.EffectOf(query)&flavor.StartsThread == 0:
 			gone <- s.endSession(c, grace)
 		case wait.Sleep(returned, grace):
-			gone <- fmt.Errorf("session %d is left to finish", c.ID)
+			gone <- fmt.Errorf("session %d is still running: killing a statement that starts a replication thread is unsafe", c.ID)
 		default:
 			gone <- nil
 		}
@@ -98,7 +98,7 @@ func (s *connections) endSession(c *conn.Session, grace time.Duration) error {
 		return nil
 	}
 	if p, err := s.connected(); err != nil || p != c.Pool {
-		return errors.New("connections were closed meanwhile")
+		return errors.New("the agent's connections were closed in the meantime")
 	}
 	return s.killSession(c.ID, grace)
 }

@@ -15,8 +15,7 @@ import (
 	"ha/mysqlctl/process"
 )
 
-// Clients are cut off however they have come and whatever they do; a replica, and the
-// agent's own sessions, stay.
+// Clients are disconnected whatever their transport and state. Replicas and the agent's sessions stay.
 func TestKillClientsOfAllKinds(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 0, nodes...)
@@ -138,8 +137,7 @@ func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 	must(t, n.Kill(long))
 }
 
-// While CLONE makes and syncs files its threads work though no bytes come. They do nothing
-// while the donor is silent.
+// The clone's threads use CPU time while they create and sync files, but not while the donor is silent.
 func TestCloneReportsCPUTime(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]

@@ -39,8 +39,8 @@ var harmless = strings.Fields(`
 	transaction_allow_batching transaction_prealloc_size transaction_write_set_extraction unique_checks updatable_views_with_limit use_secondary_engine
 	windowing_use_high_precision xa_detach_on_prepare`)
 
-// Each session variable of the server is either set by our sessions or known to change
-// nothing of ours: whoever adds a version of MySQL decides on what is new in it.
+// Each session variable is either set by the agent's sessions or known to be harmless. Classify the new
+// ones when adding a version of MySQL.
 func TestSessionVariables(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := context.Background()

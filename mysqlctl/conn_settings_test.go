@@ -29,7 +29,7 @@ var hostile = []string{
 	"--init-connect=INSERT INTO audit.logins VALUES (1)",
 }
 
-// globals are of the same kind, and no options of mysqld.
+// globals are like hostile, but cannot be given as options of mysqld.
 var globals = []string{"sql_safe_updates = 1", "sql_select_limit = 1", "sql_big_selects = 0", "parser_max_mem_size = 10000000", "transaction_read_only = 1"}
 
 // The server's settings neither affect the agent's sessions nor lock out its accounts.

@@ -125,7 +125,7 @@ func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress fun
 	tick := time.NewTicker(clonePoll)
 	defer tick.Stop()
 	var at CloneProgress
-	look := func() {
+	poll := func() {
 		limited, cancel := context.WithTimeout(ctx, cloneQueryTimeout)
 		defer cancel()
 		if now, err := s.cloneProgress(limited); err == nil {
@@ -137,11 +137,11 @@ func (s *cloner) watchClone(ctx context.Context, done <-chan error, progress fun
 		select {
 		case err := <-done:
 			if err == nil {
-				look()
+				poll()
 			}
 			return err
 		case <-tick.C:
-			look()
+			poll()
 		}
 	}
 }

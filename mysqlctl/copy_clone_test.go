@@ -50,7 +50,7 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	executed := n.MustStatus().Executed
 	must(t, n.Kill(ctx))
 	wantSet(t, "a dead clone", offline(t, n), executed)
-	// The base is what makes it so: the clone's own log does not tell.
+	// This comes from the base file: the clone's own binary log does not show it.
 	must(t, os.Remove(filepath.Join(c.DataDir, ".ha_gtid_base")))
 	_, err = n.OfflinePosition()
 	mustBe(t, err, binlog.ErrUnreadable)

@@ -47,14 +47,14 @@ const (
 const printDefaultsTimeout = 10 * time.Second
 
 // settings is the only place that decides the log locations and the server_id. It only reads the
-// disk. theirs are the options from my.cnf and Options.
+// disk. userOpts are the options from my.cnf and Options.
 //
 //   - Data that ha has run keep their settings. Releases before settingsFile used DATADIR/binlog.
 //   - Other data, including new data, follow my.cnf.
 //   - A directory that was copied from elsewhere has only the logs inside it.
 //   - An operator may move the logs: see currentBinaryLog.
-func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
-	wanted := s.wanted(theirs)
+func (s *dataFiles) settings(userOpts map[string]string) (ownSettings, error) {
+	wanted := s.wanted(userOpts)
 	wanted.ID = newSettingsID()
 	var err error
 	if wanted.Data, err = s.dataMark(); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -105,9 +105,9 @@ func (s *dataFiles) settings(theirs map[string]string) (ownSettings, error) {
 }
 
 // wanted returns the settings that my.cnf and Options ask for.
-func (s *dataFiles) wanted(theirs map[string]string) ownSettings {
-	w := ownSettings{Binary: s.wantedBinary(theirs), Relay: s.wantedRelay(theirs), ServerID: s.cfg.ServerID}
-	if id, err := strconv.ParseUint(theirs["server_id"], 0, 32); err == nil && id > 0 && s.cfg.ServerIDIsDefault {
+func (s *dataFiles) wanted(userOpts map[string]string) ownSettings {
+	w := ownSettings{Binary: s.wantedBinary(userOpts), Relay: s.wantedRelay(userOpts), ServerID: s.cfg.ServerID}
+	if id, err := strconv.ParseUint(userOpts["server_id"], 0, 32); err == nil && id > 0 && s.cfg.ServerIDIsDefault {
 		w.ServerID = uint32(id)
 	}
 	return w
@@ -198,11 +198,11 @@ func (s *dataFiles) currentSettings() (ownSettings, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), printDefaultsTimeout)
 	defer cancel()
-	theirs, err := configured(ctx, s.cfg)
+	userOpts, err := configured(ctx, s.cfg)
 	if err != nil {
 		return ownSettings{}, err
 	}
-	w, err := s.settings(theirs)
+	w, err := s.settings(userOpts)
 	if err == nil && s.proc.Alive() {
 		s.activeSettings.Store(&w)
 	}
@@ -238,11 +238,11 @@ func (s *dataFiles) commitSettings(w ownSettings) error {
 	}{{"binary log", &w.Binary}, {"relay log", &w.Relay}} {
 		if log.at.outside() {
 			if err := s.claim(*log.at, w.ID); err != nil {
-				cure := "or change my.cnf"
+				hint := "or change my.cnf"
 				if !w.Open {
-					cure = "changing my.cnf does not move the log of existing data"
+					hint = "changing my.cnf does not move the log of existing data"
 				}
-				return fmt.Errorf("%s %s: %w (%s)", log.what, log.at.Base, err, cure)
+				return fmt.Errorf("%s %s: %w (%s)", log.what, log.at.Base, err, hint)
 			}
 		}
 		log.at.Take = ""
@@ -258,11 +258,11 @@ func (s *dataFiles) commitSettings(w ownSettings) error {
 // beginSettings writes the settings of a newly initialized server. Existing logs at its log
 // locations belong to other data.
 func (s *dataFiles) beginSettings(ctx context.Context) error {
-	theirs, err := configured(ctx, s.cfg)
+	userOpts, err := configured(ctx, s.cfg)
 	if err != nil {
 		return err
 	}
-	w, err := s.settings(theirs)
+	w, err := s.settings(userOpts)
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (s *accountManager) EnsureAccount(ctx context.Context, user, password strin
 	return s.grant(ctx, user, grants)
 }
 
-// Checks returns the settings that break a promise, the same as in Status.
+// Checks returns the problems that Status reports.
 func (s *statusMonitor) Checks(ctx context.Context) ([]Problem, error) {
 	st, err := s.Status(ctx)
 	return st.Problems, err

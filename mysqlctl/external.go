@@ -33,7 +33,7 @@ type Foreign struct {
 var ErrCutover = errors.New("another cutover of this server is under way")
 
 // ErrHeldOpen means that a session prevents the server from becoming read-only.
-var ErrHeldOpen = errors.New("a session keeps it from becoming read-only")
+var ErrHeldOpen = errors.New("a session prevents the server from becoming read-only")
 
 // closeWait is the lock_wait_timeout for making the server read-only. New writes block for as long.
 const closeWait = 1 // s
@@ -177,19 +177,19 @@ func (f *Foreign) Leave(ctx context.Context) error {
 
 // Await waits until the server has executed set, ctx ends, or the applier stops with an error.
 func (f *Foreign) Await(ctx context.Context, set gtid.Set) error {
-	for looked := time.Now(); ; {
+	for checked := time.Now(); ; {
 		has, err := f.Executed(ctx)
 		if err != nil || has.Contains(set) {
 			return err
 		}
 		ended := !wait.Sleep(ctx, 5*time.Millisecond)
-		if !ended && time.Since(looked) < time.Second {
+		if !ended && time.Since(checked) < time.Second {
 			continue
 		}
-		looked = time.Now()
+		checked = time.Now()
 		why, stands := f.replicationError(context.WithoutCancel(ctx))
 		if ended || stands {
-			return fmt.Errorf("it lacks %s: %w %s", set.Minus(has), cmp.Or(ctx.Err(), ErrApplier), why)
+			return fmt.Errorf("the server lacks %s: %w %s", set.Minus(has), cmp.Or(ctx.Err(), ErrApplier), why)
 		}
 	}
 }

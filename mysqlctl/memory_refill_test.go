@@ -45,8 +45,8 @@ func refillProblems(st mysqlctl.Status) []mysqlctl.Problem {
 	return slices.DeleteFunc(slices.Clone(st.Problems), func(p mysqlctl.Problem) bool { return p.Code == "HA-SYNC-RELAY" })
 }
 
-// A copy made by CLONE has no row of MEMORY tables, nor a sign that there are any. Started
-// for the first time, it gets them as well.
+// CLONE copies no rows of MEMORY tables, and no sign that there are any. They are refilled at the
+// copy's first start.
 func TestRefillOfACopy(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

@@ -62,7 +62,7 @@ func (s *dataFiles) persisted(out bool) []string {
 		err = datadir.ReplacePersisted(name, text, changed)
 	}
 	if err != nil {
-		s.log.Warn("mysqld-auto.cnf is ignored", "why", fmt.Sprintf("it sets %s, and is not changed: %v", strings.Join(found, ", "), err))
+		s.log.Warn("mysqld-auto.cnf is ignored", "why", fmt.Sprintf("it sets %s and cannot be edited: %v", strings.Join(found, ", "), err))
 		return nil
 	}
 	return found
@@ -91,11 +91,11 @@ func withoutGuarded(m map[string]any) (names []string) {
 // StartsReadOnly reports whether a server would start read-only after [RestorePersisted]: because of
 // its my.cnf or a variable that its user has persisted.
 func StartsReadOnly(ctx context.Context, c Config) (bool, error) {
-	theirs, err := configured(ctx, c)
+	userOpts, err := configured(ctx, c)
 	if err != nil {
 		return false, err
 	}
-	value, named := theirs["super_read_only"]
+	value, named := userOpts["super_read_only"]
 	closed := named && datadir.SameValue(value, "ON")
 	for _, name := range []string{datadir.PersistedFile + ".before-ha", datadir.PersistedFile} {
 		text, err := os.ReadFile(filepath.Join(c.DataDir, name))

@@ -24,16 +24,16 @@ func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		pid, work, said := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
+		pid, work, logSize := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
 		for idle := 0; idle < startChecks; idle++ {
 			if !wait.Sleep(ctx, d/startChecks) {
 				return
 			}
-			newPID, now, saying := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
-			if newPID != pid || saying != said || now.Busy(work, d/startChecks) {
+			newPID, now, newLogSize := s.PID(), process.ReadUsage(s.PID()), fileSize(s.cfg.LogFile)
+			if newPID != pid || newLogSize != logSize || now.Busy(work, d/startChecks) {
 				idle = -1
 			}
-			pid, work, said = newPID, now, saying
+			pid, work, logSize = newPID, now, newLogSize
 		}
 		cancel(fmt.Errorf("mysqld has done nothing for %s: %w", d, context.DeadlineExceeded))
 	}()

@@ -38,7 +38,7 @@ func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
 	}
 	if theirs, err := os.Stat(path); err == nil {
 		if ours, err := os.Stat(s.cfg.LogFile); err == nil && !os.SameFile(theirs, ours) {
-			return fmt.Errorf("%w: that is %s, not %s", ErrErrorLog, path, s.cfg.LogFile)
+			return fmt.Errorf("%w: log_error is %s, not %s", ErrErrorLog, path, s.cfg.LogFile)
 		}
 	}
 	if verbosity < warningsVerbosity {

@@ -9,8 +9,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A stop, and the commits that it lets go, are seen on a server that was configured to log errors only,
-// and only as JSON.
+// A shutdown and the unacknowledged commits that it releases are detected on a server that was
+// configured to log only errors, and only as JSON.
 func TestKeepErrorLog(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, time.Minute)

@@ -55,7 +55,7 @@ func inheritable(name string) bool {
 	return slices.Contains(placements, name) || overrideReason(name) == "" && !notInherited.MatchString(name)
 }
 
-// Inheritance compares a server opened by Visit with the Config given there. args and env are those
+// Inheritance compares a server opened by Inspect with the Config given there. args and env are those
 // of its process. Settings named in discard are omitted.
 func (s *startOptions) Inheritance(ctx context.Context, args, env, discard []string) (Inheritance, error) {
 	var in Inheritance
@@ -207,7 +207,7 @@ func (in *Inheritance) addVariables(ctx context.Context, s *startOptions, own []
 			in.lose(name, fmt.Sprintf("it is %q, and persisted as %q", value, stored), "SET PERSIST the value that it should have")
 		case isPersisted, builtIn && sameSetting(start, value), setOnly[name] != "" && sameSetting(setOnly[name], value):
 		case utf8.RuneCountInString(value) >= shownLength:
-			in.lose(name, "its value is too long to be read whole", "SET PERSIST it, or put it into my.cnf and restart mysqld")
+			in.lose(name, "its value is too long to be read in full", "SET PERSIST it, or put it into my.cnf and restart mysqld")
 		default: // a later series may lack the variable, and a new data directory its plugin or component
 			in.keep("--loose-"+option+"="+value, own, true)
 		}
@@ -265,7 +265,7 @@ func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map
 		in.lose("version", fmt.Sprintf("it is MySQL %s, and %s would convert its data to %s irreversibly", now, s.cfg.Mysqld, next), "set mysql.mysqld")
 	}
 	if port := running["port"]; running["skip_networking"] != "ON" && port != fmt.Sprint(s.cfg.Port) {
-		in.lose("port", fmt.Sprintf("it listens on port %s, and would on %d", port, s.cfg.Port), "set mysql.port")
+		in.lose("port", fmt.Sprintf("it listens on port %s, but would listen on %d", port, s.cfg.Port), "set mysql.port")
 	}
 	if i := slices.IndexFunc(env, func(e string) bool { return strings.HasPrefix(e, "TZ=") }); i >= 0 && running["time_zone"] == "SYSTEM" && env[i] != "TZ="+os.Getenv("TZ") {
 		in.lose("time_zone", "it comes from "+env[i]+" in the environment of mysqld", "SET PERSIST time_zone")
@@ -275,7 +275,7 @@ func (in *Inheritance) addRest(ctx context.Context, s *startOptions, running map
 	}
 	volatile, err := s.conn.lastInfo().Flavor.VolatileState(ctx, s.conn.read)
 	if volatile.XProtocol > 0 {
-		in.lose("mysqlx", "clients have used the X Protocol, which ha switches off", "move them to the classic protocol")
+		in.lose("mysqlx", "clients have used the X Protocol, which ha disables", "move them to the classic protocol")
 	}
 	if volatile.Filters > 0 {
 		in.lose("replication_filters", "CHANGE REPLICATION FILTER does not survive a restart", "put the filters into my.cnf and restart mysqld")

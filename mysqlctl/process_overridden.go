@@ -18,31 +18,31 @@ var agentManaged = []string{"init_file", "plugin_load_add", "super_read_only", "
 var overrideReasons = map[string]string{
 	"super_read_only": "a server must not accept writes until it is promoted", "read_only": "a server must not accept writes until it is promoted",
 	"skip_replica_start": "the agent decides when replication starts", "skip_slave_start": "the agent decides when replication starts",
-	"gtid_mode": "any replica can become the primary", "enforce_gtid_consistency": "any replica can become the primary",
-	"log_replica_updates": "any replica can become the primary", "log_slave_updates": "any replica can become the primary",
-	"binlog_format":                  "replicas have the same rows",
+	"gtid_mode": "any replica must be able to become the primary", "enforce_gtid_consistency": "any replica must be able to become the primary",
+	"log_replica_updates": "any replica must be able to become the primary", "log_slave_updates": "any replica must be able to become the primary",
+	"binlog_format":                  "replicas must have the same rows as the primary",
 	"sync_binlog":                    "acknowledged commits survive a power loss",
 	"innodb_flush_log_at_trx_commit": "acknowledged commits survive a power loss",
-	"sync_relay_log":                 "what a replica has acknowledged survives a power loss",
-	"relay_log_recovery":             "a replica that starts keeps what it has acknowledged",
-	"master_info_repository":         "a replica's position survives a crash",
-	"relay_log_info_repository":      "a replica's position survives a crash",
-	"transaction_read_only":          "with it a replica cannot record its position, and stops",
+	"sync_relay_log":                 "transactions that a replica has acknowledged must survive a power loss",
+	"relay_log_recovery":             "a replica must keep acknowledged transactions across a restart",
+	"master_info_repository":         "a replica's position must survive a crash",
+	"relay_log_info_repository":      "a replica's position must survive a crash",
+	"transaction_read_only":          "it would stop replication, because a replica could not record its position",
 	"binlog_expire_logs_auto_purge":  "the agent purges logs, and keeps those that a member needs",
-	"replica_net_timeout":            "a replica notices a dead source in 4 s", "slave_net_timeout": "a replica notices a dead source in 4 s",
-	"replicate_same_server_id": "a server restored from a backup gets its own rows back",
+	"replica_net_timeout":            "a replica must detect a dead source within 4 s", "slave_net_timeout": "a replica must detect a dead source within 4 s",
+	"replicate_same_server_id": "a server restored from a backup must be able to replicate its own earlier transactions",
 	"performance_schema":       "the agent uses it to detect waiting commits", "mysqlx": "only the agent may open the server to clients",
 	"persisted_globals_load": "persisted variables would make the server writable",
-	"ignore_db_dir":          "copies may be in the data directory",
-	"log_bin":                "any replica can become the primary; data that ha has run keep the log that they have",
-	"log_bin_index":          "data that ha has run keep the log that they have",
+	"ignore_db_dir":          "the data directory may contain the working directories of a rebuild",
+	"log_bin":                "any replica must be able to become the primary; the log's location is fixed once ha has started the server",
+	"log_bin_index":          "the log's location is fixed once ha has started the server",
 	"relay_log":              "the existing relay log may hold unapplied transactions",
 	"relay_log_index":        "the existing relay log may hold unapplied transactions",
-	"server_id":              "data that ha has run keep theirs: see mysql.server_id",
+	"server_id":              "the ID is fixed once ha has started the server: see mysql.server_id",
 	"datadir":                "the agent replaces it in a rebuild: see mysql.data_dir",
-	"socket":                 "the agent connects there: see mysql.socket", "pid_file": "the agent finds mysqld by it: see mysql.pid_file",
+	"socket":                 "the agent connects through this socket: see mysql.socket", "pid_file": "the agent uses this file to find mysqld: see mysql.pid_file",
 	"log_error": "the agent reads it to report why mysqld exited: see mysql.log_file", "user": "see mysql.user",
-	"port": "members find each other there: see mysql.port", "bind_address": "members find each other there: see mysql.host, and mysql.bind_address for more addresses",
+	"port": "members connect to each other on this port: see mysql.port", "bind_address": "members connect to each other at this address: see mysql.host, and mysql.bind_address for more addresses",
 }
 
 // overrideReason returns why ha sets an option, or "" if it does not.
@@ -54,8 +54,8 @@ func overrideReason(name string) string {
 }
 
 // logOverridden logs each of the user's options that the command line overrides.
-func (s *startOptions) logOverridden(theirs map[string]string, args []string) {
-	for _, o := range overridden(s.normalizeLogOptions(theirs), args) {
+func (s *startOptions) logOverridden(userOpts map[string]string, args []string) {
+	for _, o := range overridden(s.normalizeLogOptions(userOpts), args) {
 		name, _, _ := strings.Cut(o[0], "=")
 		s.log.Warn("ha overrides a configured mysqld option", "configured", o[0], "used", o[1], "why", overrideReason(name))
 	}
@@ -84,7 +84,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 	if err != nil {
 		return Started{}, err
 	}
-	theirs, err := configured(ctx, s.cfg)
+	userOpts, err := configured(ctx, s.cfg)
 	if err != nil {
 		return Started{}, err
 	}
@@ -98,7 +98,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 		first := slices.IndexFunc(all, func(arg string) bool { return strings.HasPrefix(arg, "--defaults-file=") || arg == "--no-defaults" })
 		st.Running, st.Args = true, all[max(first, 0):] // skip the program and its loader
 	}
-	for _, o := range differing(s.normalizeLogOptions(theirs), st.Args) {
+	for _, o := range differing(s.normalizeLogOptions(userOpts), st.Args) {
 		name, was, _ := strings.Cut(o[0], "=")
 		_, used, _ := strings.Cut(o[1], "=")
 		if name != "init_file" && name != "plugin_load_add" { // ha adds to them
@@ -114,33 +114,33 @@ func (s *startOptions) Overridden(ctx context.Context) ([][2]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	theirs, err := configured(ctx, s.cfg)
+	userOpts, err := configured(ctx, s.cfg)
 	if err != nil {
 		return nil, err
 	}
-	w, err := s.files.settings(theirs)
+	w, err := s.files.settings(userOpts)
 	if err != nil {
 		return nil, err
 	}
-	return overridden(s.normalizeLogOptions(theirs), s.startArgs(fl, "", w)), nil
+	return overridden(s.normalizeLogOptions(userOpts), s.startArgs(fl, "", w)), nil
 }
 
 // normalizeLogOptions rewrites the user's log options in the form that ha passes them.
-func (s *startOptions) normalizeLogOptions(theirs map[string]string) map[string]string {
-	out := maps.Clone(theirs)
-	wanted := s.files.wanted(theirs)
+func (s *startOptions) normalizeLogOptions(userOpts map[string]string) map[string]string {
+	out := maps.Clone(userOpts)
+	wanted := s.files.wanted(userOpts)
 	for name, value := range map[string]string{
 		"log_bin": wanted.Binary.Base, "log_bin_index": wanted.Binary.Index, "relay_log": wanted.Relay.Base, "relay_log_index": wanted.Relay.Index,
 	} {
-		if _, named := theirs[name]; named {
+		if _, named := userOpts[name]; named {
 			out[name] = value
 		}
 	}
-	if theirs["server_id"] == "0" { // 0 means unset
+	if userOpts["server_id"] == "0" { // 0 means unset
 		delete(out, "server_id")
 	}
 	for _, off := range []string{"skip_log_bin", "disable_log_bin"} {
-		if _, named := theirs[off]; named {
+		if _, named := userOpts[off]; named {
 			delete(out, off)
 			out["log_bin"] = "OFF"
 		}
@@ -149,18 +149,18 @@ func (s *startOptions) normalizeLogOptions(theirs map[string]string) map[string]
 }
 
 // overridden is differing without the options that the agent manages.
-func overridden(theirs map[string]string, args []string) [][2]string {
-	return slices.DeleteFunc(differing(theirs, args), func(o [2]string) bool {
+func overridden(userOpts map[string]string, args []string) [][2]string {
+	return slices.DeleteFunc(differing(userOpts, args), func(o [2]string) bool {
 		name, _, _ := strings.Cut(o[0], "=")
 		return slices.Contains(agentManaged, name) || strings.HasPrefix(name, "rpl_semi_sync_")
 	})
 }
 
 // differing returns a pair of configured and effective setting for each option that args override.
-func differing(theirs map[string]string, args []string) [][2]string {
+func differing(userOpts map[string]string, args []string) [][2]string {
 	used := options(args)
 	var found [][2]string
-	for name, value := range theirs {
+	for name, value := range userOpts {
 		if ours, is := used[name]; is && !datadir.SameValue(value, ours) {
 			found = append(found, [2]string{name + "=" + value, name + "=" + ours})
 		}

@@ -48,6 +48,6 @@ func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
 
 func (s *dataFiles) restoreCarriedPersisted() {
 	if err := datadir.AdoptPersisted(s.cfg.DataDir); err != nil {
-		s.log.Warn("the variables that were persisted before the rebuild are not restored", "err", err)
+		s.log.Warn("cannot restore the variables that were persisted before the rebuild", "err", err)
 	}
 }

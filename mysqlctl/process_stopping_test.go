@@ -18,7 +18,7 @@ func TestAwaitStop(t *testing.T) {
 	stopped := func(want string, stop func()) {
 		t.Helper()
 		go func() { told <- n.AwaitStop(ctx) }()
-		time.Sleep(100 * time.Millisecond) // it watches, or finds what was said before
+		time.Sleep(100 * time.Millisecond) // AwaitStop is watching by now, or finds the earlier lines
 		stop()
 		select {
 		case by := <-told:

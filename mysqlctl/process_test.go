@@ -280,9 +280,8 @@ exec %q "$@"
 	t.Fatal("mysqld had its locks first each time")
 }
 
-// lockBetween takes the lock of ibdata1 between InnoDB's first look at that file and its
-// second, when InnoDB holds only the lock of its doublewrite file. The function it returns
-// gives the lock back.
+// lockBetween locks ibdata1 between InnoDB's first and second access to it, when InnoDB holds only the
+// lock of its doublewrite file. It returns a function that releases the lock.
 func lockBetween(t *testing.T, dataDir string) (release func()) {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dataDir, "#ib_*_0.dblwr"))
@@ -340,7 +339,7 @@ func TestStopEndsCleanly(t *testing.T) {
 	must(t, n.Stop(ctx))
 }
 
-// Data that are replaced are not flushed before; they can be opened again nevertheless.
+// Data that will be replaced are not flushed, but can still be opened again.
 func TestStopFastFlushesNothing(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)

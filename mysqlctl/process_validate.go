@@ -31,17 +31,17 @@ func (s *startOptions) ValidateConfig(ctx context.Context) error {
 	if !fl.Has(flavor.ValidateConfig) {
 		return nil
 	}
-	theirs, err := configured(ctx, s.cfg)
+	userOpts, err := configured(ctx, s.cfg)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidConfig, err)
 	}
-	w, err := s.files.settings(theirs)
+	w, err := s.files.settings(userOpts)
 	if err != nil {
 		return err
 	}
 	args := s.startArgs(fl, os.DevNull, w)
 	var piped []string
-	for range len(theirs) + 1 { // mysqld stops at the first unknown option
+	for range len(userOpts) + 1 { // mysqld stops at the first unknown option
 		out, err := mysqldCommand(ctx, s.cfg.Mysqld, append(args, "--validate-config"), piped).CombinedOutput()
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()

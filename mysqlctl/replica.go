@@ -150,8 +150,8 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.conn.exec(ctx, fl.StopReplica(flavor.ApplierThread)) }()
 	began := time.Now()
-	patience := time.NewTimer(applierStopGrace)
-	defer patience.Stop()
+	killTimer := time.NewTimer(applierStopGrace)
+	defer killTimer.Stop()
 	for {
 		select {
 		case err := <-stopped:
@@ -159,12 +159,12 @@ func (s *replicaRole) StopApplier(ctx context.Context) error {
 				return fmt.Errorf("stop applier: %w", err)
 			}
 			return nil
-		case <-patience.C:
+		case <-killTimer.C:
 			// Do not rely on performance_schema to report a partial transaction: it forgets at a restart.
 			if err := s.killApplier(ctx, fl); err != nil && ctx.Err() == nil {
 				s.log.Warn("cannot kill applier threads", "err", err)
 			}
-			patience.Reset(max(applierStopGrace, time.Since(began)/4)) // a long statement may take hours
+			killTimer.Reset(max(applierStopGrace, time.Since(began)/4)) // a long statement may take hours
 		}
 	}
 }
@@ -203,7 +203,7 @@ func (s *replicaRole) ResetReplica(ctx context.Context) error {
 		return err
 	}
 	if !a.Drained() {
-		return fmt.Errorf("%w: %s is received and not executed", ErrApplier, a.Received.Minus(a.Executed))
+		return fmt.Errorf("%w: %s was received but not executed", ErrApplier, a.Received.Minus(a.Executed))
 	}
 	if err := s.StopApplier(ctx); err != nil {
 		return err

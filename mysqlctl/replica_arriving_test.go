@@ -11,7 +11,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// linkTo leads to a server. there carries what is sent to it, back what comes from there.
+// linkTo returns a proxy to a server. there copies what is sent to the server, and back its replies.
 func linkTo(t *testing.T, to mysqlctl.Source, there, back func(to, from net.Conn)) mysqlctl.Source {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.3.251:0")
@@ -82,8 +82,7 @@ func TestALargeEventArrives(t *testing.T) {
 	}
 }
 
-// A source that opens its binary logs one by one sends nothing meanwhile. Its replica waits for it, also for longer
-// than for one that is dead.
+// A source sends nothing while it scans its binary logs. Its replica waits longer than for a dead source.
 func TestReplicaWaitsWhileSourceScansLogs(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]

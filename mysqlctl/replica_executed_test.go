@@ -8,8 +8,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// A replica is told of transactions that its binary log never saw: it takes them for
-// executed, adds none of its own, and still does after a restart.
+// Transactions added to a replica's executed set stay there after a restart, although they are not
+// in its binary log. The replica logs none of its own.
 func TestAddExecuted(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, time.Minute)

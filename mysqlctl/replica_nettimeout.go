@@ -90,8 +90,8 @@ func (a *attaching) isKnown() bool {
 	return a.known
 }
 
-func (a *attaching) record(told int) {
+func (a *attaching) record(seconds int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.known, a.serverValue = true, told
+	a.known, a.serverValue = true, seconds
 }

@@ -8,7 +8,7 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
-// A receiver that has moved has done so now, unless the server says when.
+// A change of the receiver's position counts as progress now, unless the server reports its time.
 func TestProgressFromReceiverPosition(t *testing.T) {
 	for what, c := range map[string]struct {
 		heard flavor.Arrival

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrNoGTIDs means that a replica's source does not assign GTIDs.
-var ErrNoGTIDs = errors.New("the source gives its transactions no GTIDs")
+var ErrNoGTIDs = errors.New("the source does not assign GTIDs to its transactions")
 
 // Origin reads this replica's source and replication credentials from the server's own tables.
 func (s *replicaRole) Origin(ctx context.Context) (Source, error) {
@@ -39,7 +39,7 @@ func (s *replicaRole) sourceHasGTIDs(ctx context.Context, src Source) error {
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("find out whether the source has GTIDs: %w", err)
+		return fmt.Errorf("check whether the source uses GTIDs: %w", err)
 	case !has:
 		return ErrNoGTIDs
 	}

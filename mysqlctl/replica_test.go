@@ -273,7 +273,7 @@ func TestFollowKeepsWhatWasReceivedWithBothThreadsStopped(t *testing.T) {
 	sameRows(t, p, r)
 }
 
-// Replication's own threads heed the global value, whoever set it.
+// The replication threads use the global value, whoever set it.
 func TestFollowWhereTransactionsAreReadOnly(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
@@ -379,7 +379,7 @@ func TestFollowReportsUnreachableSource(t *testing.T) {
 	}
 }
 
-// The whole flip between living servers, and the old primary as a replica.
+// A full switchover between running servers, after which the old primary is a replica.
 func TestPromoteAndDemote(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	a, b, c := mysqltest.Primary(t, 1, nodes...), nodes[1], nodes[2]
@@ -545,8 +545,7 @@ func TestEnsureSchemaAndAccounts(t *testing.T) {
 	}
 }
 
-// The applier removes a relay log file that it is through with, and the receiver
-// acknowledges nothing meanwhile: so they are short, however much is received.
+// Relay logs stay short, because the receiver acknowledges nothing while the applier removes one.
 func TestRelayLogsAreShort(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

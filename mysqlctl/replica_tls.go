@@ -126,13 +126,13 @@ func (c Certificates) Trust(host string, now time.Time) (Trust, error) {
 		return Trust{}, err
 	}
 	var signers [][]byte
-	const greets = x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageKeyAgreement
-	if use := chain[0].KeyUsage; use != 0 && use&greets == 0 {
-		return Trust{}, errors.New("its certificate is not for a server (its key usage)")
+	const handshakeUsage = x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageKeyAgreement
+	if use := chain[0].KeyUsage; use != 0 && use&handshakeUsage == 0 {
+		return Trust{}, errors.New("its certificate's key usage does not allow use by a server")
 	}
 	for i, at := range paths[0] {
 		if key, ok := at.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < minRSA {
-			return Trust{}, fmt.Errorf("the key of %s has %d bits, and less than %d are not accepted", at.Subject, key.N.BitLen(), minRSA)
+			return Trust{}, fmt.Errorf("the key of %s has %d bits, but at least %d are required", at.Subject, key.N.BitLen(), minRSA)
 		}
 		if i > 0 || len(paths[0]) == 1 {
 			signers = append(signers, at.Raw)

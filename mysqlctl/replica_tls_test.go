@@ -18,7 +18,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// issuer is a CA as a company has one, with what it needs to sign more.
+// issuer is a CA with its signing key.
 type issuer struct {
 	cert *x509.Certificate
 	key  *rsa.PrivateKey
@@ -51,7 +51,7 @@ func (i *issuer) pem() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: i.cert.Raw}))
 }
 
-// What MySQL will make of a source's certificates is known before it is asked to follow.
+// Trust predicts whether MySQL will accept a source's certificates.
 func TestTrust(t *testing.T) {
 	ca := issue(t, nil, "company", isCA)
 	between := issue(t, ca, "department", isCA)
@@ -122,7 +122,7 @@ func TestSourceIsVerified(t *testing.T) {
 	if kept := r.Kept("donor"); kept.CA != wrong.CA || r.Kept("nobody").CA != "" {
 		t.Errorf("kept: %+v", kept)
 	}
-	must(t, r.Keep(right)) // it is told of new certificates: the receiver goes on by itself
+	must(t, r.Keep(right)) // with the new certificates the receiver reconnects by itself
 	mysqltest.Eventually(t, 10*time.Second, "the receiver connected", func() bool {
 		c, err := r.Channel(ctx)
 		return err == nil && !c.Connecting && c.Verifies && c.Matches(right)

@@ -196,17 +196,17 @@ func (s *sourceRole) KillDump(ctx context.Context, replicaUUID, account string) 
 
 // endAll kills the sessions of a list, once each, until it is empty or ctx ends.
 func (s *sourceRole) endAll(ctx context.Context, what string, list func() ([]uint64, error)) error {
-	told := make(map[uint64]bool)
+	killSent := make(map[uint64]bool)
 	for {
 		ids, err := list()
 		if err != nil || len(ids) == 0 {
 			return err
 		}
 		for _, id := range ids {
-			if told[id] {
+			if killSent[id] {
 				continue
 			}
-			told[id] = true
+			killSent[id] = true
 			if err := s.conn.killSession(id, 0); err != nil {
 				return fmt.Errorf("kill session %d: %w", id, err)
 			}

@@ -20,7 +20,7 @@ const (
 )
 
 // ErrUnproven means that a barrier returned OK without proof that it was acknowledged.
-var ErrUnproven = errors.New("the barrier proves nothing")
+var ErrUnproven = errors.New("the barrier commit is inconclusive")
 
 // barriers counts the barriers that are waiting.
 type barriers struct {
@@ -145,7 +145,7 @@ func proves(before, after flavor.CommitEvidence, gtid string) error {
 	case !before.Enabled && !after.Enabled:
 		return nil // no acknowledgement is required
 	case !before.Enabled || !after.Enabled || !before.On || !after.On || before.Fallbacks != after.Fallbacks || before.Acks != after.Acks:
-		return fmt.Errorf("%w: the server did not wait for acknowledgements all the time", ErrUnproven)
+		return fmt.Errorf("%w: semi-sync was inactive for part of the commit", ErrUnproven)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ const replicaSideStatuses = "('REPLICA_SIDE_DISABLED', 'SLAVESIDE_DISABLED')"
 // expectedEventsFile in the data directory holds the states given to ExpectEvents.
 const expectedEventsFile = "ha.events"
 
-// EventState says whether a scheduled event should run on the primary.
+// EventState records whether a scheduled event should run on the primary.
 type EventState struct {
 	Schema  string `json:"schema"`
 	Name    string `json:"name"`
@@ -241,7 +241,7 @@ func (s *eventScheduler) expectedEventsPath() string {
 
 // ExpectEvents stores the states that events have on the outside source, for RestoreEvents.
 // The source must be read-only, and this server must have applied all its transactions. A
-// stored state is void once the event is altered.
+// stored state is invalid once the event is altered.
 func (s *eventScheduler) ExpectEvents(ctx context.Context, source []EventState) error {
 	if len(source) == 0 {
 		if err := os.Remove(s.expectedEventsPath()); !errors.Is(err, fs.ErrNotExist) {

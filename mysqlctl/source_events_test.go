@@ -102,7 +102,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	if got := x.p.Rows("SELECT EVENT_NAME, STATUS FROM information_schema.EVENTS WHERE EVENT_NAME IN ('once', 'later', 'straße') ORDER BY EVENT_NAME"); got != "later\tENABLED\nonce\tDISABLED\nstraße\tENABLED\n" {
 		t.Errorf("those of other sessions:\n%s", got)
 	}
-	// What a person enables or drops is forgotten.
+	// An event that an operator enables or drops is forgotten.
 	x.p.Exec("ALTER EVENT app.stopped ENABLE", "DROP EVENT app.never", "DROP EVENT app.once")
 	must(t, x.p.NoteEvents(ctx))
 	if got := x.p.Rows("SELECT * FROM ha.event_off"); strings.TrimSpace(got) != "" {

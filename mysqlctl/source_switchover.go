@@ -80,7 +80,7 @@ func (s *sourceRole) Blockers(ctx context.Context) ([]Blocker, error) {
 	}
 	out, err := fl.Blockers(ctx, s.conn.read, s.cfg.Account.User)
 	if err != nil {
-		return nil, fmt.Errorf("look for blockers: %w", err)
+		return nil, fmt.Errorf("list blocking sessions: %w", err)
 	}
 	return out, nil
 }

@@ -210,8 +210,8 @@ func TestBarriersWaitConcurrently(t *testing.T) {
 	must(t, next.Barrier(ctx, 2, 1))
 }
 
-// A commit that passed its flush before the source was told to wait is counted as let
-// go when it ends after it. Once a barrier is through there is none of those left.
+// A commit that was flushed before semi-sync was enabled, and ends afterwards, counts as unacknowledged.
+// None of those is left once a barrier has committed.
 func TestCommitsLetGoAreFromBeforeTheBarrier(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)
@@ -378,9 +378,8 @@ func TestStatementsPastTheirDeadlineAreGone(t *testing.T) {
 	}
 }
 
-// A receiver that does not acknowledge may leave syncing to the kernel; one that
-// does has everything on disk. So it is too when the server was started anew: one that
-// syncs each event and acknowledges none never reaches a source that waits for nobody.
+// A receiver that acknowledges syncs everything, and any other may leave that to the kernel. This also
+// holds after a restart: a receiver that syncs each event never catches up with an asynchronous source.
 func TestRelaySyncFollowsTheAckFlag(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 0, nodes...)
@@ -405,8 +404,8 @@ func TestRelaySyncFollowsTheAckFlag(t *testing.T) {
 	}
 }
 
-// Sessions that were ended, and those that a SET has let go, look for a moment longer like
-// commits that wait for an acknowledgement.
+// Killed sessions, and those that a SET has released, briefly still look like commits that wait for an
+// acknowledgement.
 func TestFenceAfterKillingClients(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)

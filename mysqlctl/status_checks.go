@@ -20,23 +20,23 @@ type check struct {
 var checks = []check{
 	{coded.CodeGTIDOff, "gtid_mode", "", []string{"ON"}, "positions cannot be compared"},
 	{coded.CodeGTIDOff, "enforce_gtid_consistency", "", []string{"ON"}, "some statements are not safe with GTIDs"},
-	{coded.CodeBinlogOff, "log_bin", "", []string{"ON"}, "it cannot become primary"},
-	{coded.CodeBinlogOff, "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary it could not serve what it applied"},
-	{coded.CodeBinlogFormat, "binlog_format", "", []string{"ROW"}, "replicas may compute other rows"},
+	{coded.CodeBinlogOff, "log_bin", "", []string{"ON"}, "this server cannot become the primary"},
+	{coded.CodeBinlogOff, "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary, this server could not send replicas the transactions that it has applied"},
+	{coded.CodeBinlogFormat, "binlog_format", "", []string{"ROW"}, "replicas may end up with different rows"},
 	{coded.CodeSyncBinlog, "sync_binlog", "", []string{"1"}, "a power loss can lose acknowledged commits"},
 	{coded.CodeFlushLog, "innodb_flush_log_at_trx_commit", "", []string{"1"}, "a power loss can lose acknowledged commits"},
-	{coded.CodeDoublewrite, "innodb_doublewrite", "", []string{"ON", "DETECT_AND_RECOVER"}, "a power loss may tear pages"},
-	{coded.CodeSyncRelay, "sync_relay_log", "", []string{"1"}, "a power loss can lose transactions that it has acknowledged"},
-	{coded.CodeRelayRecovery, "relay_log_recovery", "", []string{"OFF"}, "a restart throws away what it has acknowledged"},
-	{coded.CodeCommitOrder, "replica_preserve_commit_order", "slave_preserve_commit_order", []string{"ON"}, "its executed set has gaps while it applies"},
-	{coded.CodeOfflineMode, "offline_mode", "", []string{"OFF"}, "replicas and applications are kept out"},
+	{coded.CodeDoublewrite, "innodb_doublewrite", "", []string{"ON", "DETECT_AND_RECOVER"}, "a power loss may leave partially written pages"},
+	{coded.CodeSyncRelay, "sync_relay_log", "", []string{"1"}, "a power loss can lose transactions that this replica has acknowledged"},
+	{coded.CodeRelayRecovery, "relay_log_recovery", "", []string{"OFF"}, "a restart discards transactions that this replica has acknowledged"},
+	{coded.CodeCommitOrder, "replica_preserve_commit_order", "slave_preserve_commit_order", []string{"ON"}, "gtid_executed has gaps while this replica applies transactions"},
+	{coded.CodeOfflineMode, "offline_mode", "", []string{"OFF"}, "replicas and applications cannot connect"},
 	{coded.CodeRefusesWrites, "transaction_read_only", "", []string{"OFF"}, "new sessions cannot write"},
 	{coded.CodeRefusesWrites, "innodb_force_recovery", "", []string{"0"}, "InnoDB refuses changes to rows"},
-	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "others see rows that no replica has"},
-	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that it cannot apply are skipped silently. Remove it from the configuration, restart mysqld, and see what differs: ha verify --data"},
+	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "other sessions can read rows that no replica has received"},
+	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that cannot be applied are skipped silently. Remove it from the configuration, restart mysqld, and see what differs: ha verify --data"},
 	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "changes to missing rows are skipped silently. SET GLOBAL replica_exec_mode=STRICT, also in its configuration, and see what differs: ha verify --data"},
-	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"}, "once its binary log cannot be written it goes on without one, and no replica gets anything. SET GLOBAL binlog_error_action=ABORT_SERVER, also in its configuration"},
-	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting when replicas leave"},
+	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"}, "if the binary log cannot be written, mysqld continues without it and replicas receive nothing. SET GLOBAL binlog_error_action=ABORT_SERVER, also in its configuration"},
+	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting for acknowledgements when replicas disconnect"},
 }
 
 // checkedNames are the variables that problems needs.
@@ -82,7 +82,7 @@ func problems(semiSync bool, globals map[string]string, r *ReplicaStatus) []Prob
 		found = append(found, Problem{coded.CodeDelay, fmt.Sprintf("the applier is delayed by %s on purpose", r.Delay)})
 	}
 	if r.Filtered {
-		found = append(found, Problem{coded.CodeFilter, "a replication filter leaves out data: it acknowledges what it does not hold"})
+		found = append(found, Problem{coded.CodeFilter, "a replication filter leaves out data: this replica acknowledges changes that it does not store"})
 	}
 	// CREATE TABLE is logged as it was typed.
 	if strings.EqualFold(globals["default_storage_engine"], "BLACKHOLE") {

@@ -15,7 +15,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
-// smallDisk mounts one with room for 4 MB, which fill takes all and give gives back.
+// smallDisk mounts a 4 MB file system. fill uses up its space, and give frees it.
 func smallDisk(t *testing.T) (dir string, fill, give func()) {
 	t.Helper()
 	dir = t.TempDir()
@@ -40,7 +40,7 @@ func smallDisk(t *testing.T) (dir string, fill, give func()) {
 	}, func() { t.Helper(); must(t, os.Remove(ballast)) }
 }
 
-// seenToWait waits until a probe, of a disk that is well again, says that mysqld waits on.
+// seenToWait waits until a probe of the recovered disk reports that mysqld is still waiting for space.
 func seenToWait(t *testing.T, n *mysqltest.Node) {
 	t.Helper()
 	var err error

@@ -56,10 +56,10 @@ func (s *statusMonitor) Hazards(ctx context.Context) ([]Problem, error) {
 			found = append(found, Problem{h.code, listed(names) + ": " + explanation})
 		}
 	}
-	for _, look := range []func(context.Context, flavor.Flavor) ([]Problem, error){
+	for _, find := range []func(context.Context, flavor.Flavor) ([]Problem, error){
 		s.missingPrivileges, s.sharedID, s.certificate, s.connectionHazards, s.compressionHazards,
 	} {
-		more, err := look(ctx, fl)
+		more, err := find(ctx, fl)
 		found, errs = append(found, more...), append(errs, err)
 	}
 	return found, errors.Join(errs...)

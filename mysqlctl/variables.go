@@ -35,24 +35,24 @@ func VariableName(name string) string {
 // reserved lists, with the reason, variables that users may not change. So does overrideReasons.
 var reserved = map[string]string{
 	"read_only": "ha uses it to allow and stop writes", "super_read_only": "ha uses it to allow and stop writes",
-	"tx_read_only":          "with it a replica cannot record its position, and stops",
-	"offline_mode":          "it keeps replicas and applications out",
-	"innodb_force_recovery": "with it InnoDB refuses changes to rows",
-	"sql_log_bin":           "replicas have all rows", "binlog_error_action": "replicas have all rows",
-	"gtid_purged": "ha compares servers by it", "gtid_next": "ha compares servers by it", "gtid_executed": "ha compares servers by it",
-	"server_uuid":        "ha compares servers by it",
-	"innodb_doublewrite": "a power loss tears no pages",
+	"tx_read_only":          "it would stop replication, because a replica could not record its position",
+	"offline_mode":          "it would prevent replicas and applications from connecting",
+	"innodb_force_recovery": "it would make InnoDB refuse changes to rows",
+	"sql_log_bin":           "every change must reach the replicas", "binlog_error_action": "every change must reach the replicas",
+	"gtid_purged": "ha relies on it to compare the servers' transactions", "gtid_next": "ha relies on it to compare the servers' transactions", "gtid_executed": "ha relies on it to compare the servers' transactions",
+	"server_uuid":        "ha relies on it to compare the servers' transactions",
+	"innodb_doublewrite": "a power loss must not leave partially written pages",
 	"replica_exec_mode":  "a replica must not skip changes", "slave_exec_mode": "a replica must not skip changes",
 	"replica_skip_errors": "a replica must not skip changes", "slave_skip_errors": "a replica must not skip changes",
 	"sql_replica_skip_counter": "a replica must not skip changes", "sql_slave_skip_counter": "a replica must not skip changes",
-	"replica_preserve_commit_order": "what a replica has executed has no gaps", "slave_preserve_commit_order": "what a replica has executed has no gaps",
+	"replica_preserve_commit_order": "a replica's gtid_executed must have no gaps", "slave_preserve_commit_order": "a replica's gtid_executed must have no gaps",
 }
 
 // ReservedReason returns why users may not change a variable, or "" if they may.
 func ReservedReason(name string) string { return cmp.Or(reserved[name], overrideReason(name)) }
 
 // ErrStaticVariable means that a variable cannot be changed while mysqld runs.
-var ErrStaticVariable = errors.New("it cannot be changed while mysqld runs: name it in mysql.options or in your my.cnf")
+var ErrStaticVariable = errors.New("it cannot be changed while mysqld runs: set it in mysql.options or in your my.cnf")
 
 // SetVariable sets a global variable until mysqld exits, and returns the resulting value. The string
 // DEFAULT selects the server's default.

@@ -193,8 +193,8 @@ func (b *bench) lead(epoch uint64) {
 	b.mustOrder(raftfsm.Order{Token: tok(epoch, 10*epoch, 1), Op: raftfsm.OpPromote, K: 1})
 }
 
-// within polls each millisecond of the bubble's time and gives how long it took. All that is done in the
-// same millisecond has been done then.
+// within polls cond every simulated millisecond and returns how long it took to hold. All other work
+// of that millisecond has finished by then.
 func (b *bench) within(d time.Duration, what string, ok func() bool) time.Duration {
 	b.t.Helper()
 	began := time.Now()

@@ -189,7 +189,7 @@ func write(t *testing.T, db *sql.DB, clients int) *writers {
 
 func pause(ctx context.Context) bool { return wait.Sleep(ctx, 10*time.Millisecond) }
 
-// lost gives how many acknowledged rows the server lacks.
+// lost returns how many acknowledged rows the server lacks.
 func (w *writers) lost(t *testing.T, m *cellNode) (lost int) {
 	t.Helper()
 	have := map[string]bool{}

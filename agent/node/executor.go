@@ -137,7 +137,7 @@ func (e *executor) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	limit, known := orderTimeouts[o.Op]
 	switch {
 	case o.To != e.cfg.ID:
-		return coded.Refused(coded.CodeFailed, "the order is for %s, this is %s", o.To, e.cfg.ID)
+		return coded.Refused(coded.CodeFailed, "the order is addressed to node %s, but this is node %s", o.To, e.cfg.ID)
 	case !known:
 		return coded.Refused(coded.CodeFailed, "operation %q is not known to this agent", o.Op)
 	case e.md == nil && e.cfg.WitnessLog == nil:

@@ -40,7 +40,7 @@ func TestStaleOrdersDoNothing(t *testing.T) {
 		if got := b.md.effects(); got != "" {
 			t.Errorf("a stale order did %s", got)
 		}
-		// The same order again is carried out again.
+		// A repeated order is executed again.
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpFollow, Source: source("n2"), Ack: true})
 		if got := b.md.effects(); got != "Follow" {
 			t.Errorf("again: %s", got)
@@ -75,7 +75,7 @@ func TestSealSupersedesHangingFollow(t *testing.T) {
 	})
 }
 
-// Of three orders the last one is carried out, and the one in the middle never.
+// Of three orders the last is executed, and the second never starts.
 func TestOnlyTheNewestOrderWaits(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -173,7 +173,7 @@ func TestPromote(t *testing.T) {
 	})
 }
 
-// R8: no grant, no opening.
+// R8: without a grant the server does not become writable.
 func TestNoGrantNoOpening(t *testing.T) {
 	good := raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease}
 	for name, change := range map[string]func(*coordinator){
@@ -215,7 +215,7 @@ func TestPromoteReportsBeforeAnswering(t *testing.T) {
 			f.after["OpenWrites"] = func(f *fakeMysqld) { opened, f.lookFor, f.executed = time.Now(), 0, f.executed.Union(late) }
 		})
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease} })
-		time.Sleep(2 * observer.Heartbeat) // a look is under way
+		time.Sleep(2 * observer.Heartbeat) // a poll is in progress
 		reports, _ := b.co.all()
 		began, before := time.Now(), len(reports)
 		b.mustOrder(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpPromote, K: 1})
@@ -284,7 +284,7 @@ func TestSealSupersedesPromotion(t *testing.T) {
 	}
 }
 
-// grantOnce has the coordinator give one lease for an epoch, and none after it.
+// grantOnce makes the coordinator grant a single lease for an epoch.
 func (b *bench) grantOnce(epoch uint64) {
 	b.co.set(func(c *coordinator) {
 		c.grant = raftfsm.Grant{Epoch: epoch, Primary: "n1", Lease: testLease}
@@ -311,7 +311,7 @@ func TestLeaseEndsWhileOpening(t *testing.T) {
 	})
 }
 
-// What comes before the opening may outlast the lease, or the agent be stopped there.
+// The lease may expire during the steps before OpenWrites, or while the agent is paused there.
 func TestLeaseEndsBeforeOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -322,7 +322,7 @@ func TestLeaseEndsBeforeOpening(t *testing.T) {
 	})
 }
 
-// The fence may come between the arming and the statement that opens.
+// The fence may fire after it is armed and before the statement that allows writes.
 func TestFencedWhileOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -358,7 +358,7 @@ func TestSealReplicaThatDoesNotStop(t *testing.T) {
 		if !a.Running || b.md.io {
 			t.Errorf("%+v, %s", a, b.md.effects())
 		}
-		// Nothing unseals it but an order.
+		// Only an order unseals the replica.
 		b.md.crash()
 		b.within(5*time.Second, "started again", func() bool { return b.n.sup.IsUp() })
 		time.Sleep(time.Minute)
@@ -412,8 +412,8 @@ func TestSealPrimary(t *testing.T) {
 	}
 }
 
-// A former primary that was killed is started by order, and may be supervised
-// from then on; that it follows makes it a replica.
+// A killed former primary starts only by order, and is supervised from then on. Following a source
+// makes it a replica.
 func TestFormerPrimaryComesBack(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -447,7 +447,7 @@ func TestFollowOfAZombie(t *testing.T) {
 		if a.OK || !b.md.did("Kill") || b.md.did("Follow") {
 			t.Errorf("%+v, %s", a, b.md.effects())
 		}
-		// Given for a report from before the end.
+		// The grant answers a report that was sent before the lease ended.
 		if a := b.order(raftfsm.Order{Token: tok(2, 21, 1), Op: raftfsm.OpFollow, Source: source("n2")}); a.OK {
 			t.Errorf("%+v, %s", a, b.md.effects())
 		}
@@ -508,7 +508,7 @@ func TestBarrierWithStrays(t *testing.T) {
 	})
 }
 
-// Fewer acks release commits: only on a primary with a lease for the epoch.
+// Requiring fewer acks releases commits, so it needs a primary with a lease for the epoch.
 func TestSetAcks(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -642,7 +642,7 @@ func TestReplicaKeepsItsBinlogShort(t *testing.T) {
 	})
 }
 
-// An applier waits for acknowledgements like any commit, and nobody acknowledges a replica's.
+// An applier waits for acknowledgements like any commit, but a replica has no ackers.
 func TestReplicaSwitchesTheSourceSideOff(t *testing.T) {
 	for _, tc := range []struct {
 		name    string

@@ -38,13 +38,13 @@ type fakeMysqld struct {
 	runs     int
 	exit     chan struct{}
 	dead     chan struct{} // closed before exit
-	untold   bool          // that it is dead is seen by who looks
+	untold   bool          // only CheckDead detects its death
 	superRO  bool
 	k        int // 0: semi-sync off
 	waiting  int // commits that wait: a Fence does not return
 	waitFor  time.Duration
 	events   int   // scheduled ones that are off
-	yes, no  int64 // commits acknowledged, and let go without
+	yes, no  int64 // commits completed with and without an acknowledgement
 	frozen   bool
 	blocked  bool          // a client's statement holds up a Fence, until its session is ended
 	rollback time.Duration // and for this long after that
@@ -57,7 +57,7 @@ type fakeMysqld struct {
 	binlog   int64 // bytes in the one that is written to
 	executed gtid.Set
 	received gtid.Set
-	heard    time.Time // from its source, for the last time; zero: all the time
+	heard    time.Time // when the source last sent anything; zero means continuously
 	void     gtid.Set  // transactions that change no row
 	offline  gtid.Set
 	uuid     string
@@ -84,7 +84,7 @@ func newFake(t *testing.T) *fakeMysqld {
 		executed: gtid.MustParse(otherUUID + ":1-10"), offline: gtid.MustParse(otherUUID + ":1-10")}
 }
 
-// set changes the server behind the node's back.
+// set changes the server without the node's knowledge.
 func (f *fakeMysqld) set(change func(*fakeMysqld)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,7 +103,7 @@ func (f *fakeMysqld) did(effect string) bool {
 
 func (f *fakeMysqld) forget() { f.set(func(f *fakeMysqld) { f.log = nil }) }
 
-// run starts the process: as mysqld always starts.
+// run starts the process in mysqld's initial state.
 func (f *fakeMysqld) run() {
 	f.alive, f.superRO, f.io, f.k, f.frozen, f.dumping, f.waiting = true, true, false, 0, false, false, 0
 	f.exit, f.dead, f.untold = make(chan struct{}), make(chan struct{}), false
@@ -133,7 +133,7 @@ func (f *fakeMysqld) doom() {
 // crash ends the process by itself.
 func (f *fakeMysqld) crash() { f.set(func(f *fakeMysqld) { f.die() }) }
 
-// changes is a method with an effect: one at a time, but for the fence's.
+// changes simulates a method with an effect. Only one runs at a time, except for the fence's.
 func (f *fakeMysqld) changes(ctx context.Context, name string, effect func() error) error {
 	switch name {
 	case "Fence", "KillClients", "KillOwnSessions":
@@ -180,7 +180,7 @@ func (f *fakeMysqld) changes(ctx context.Context, name string, effect func() err
 	return err
 }
 
-// reads is a method without an effect.
+// reads simulates a method without an effect.
 func (f *fakeMysqld) reads(ctx context.Context, name string) error {
 	f.mu.Lock()
 	alive, stuck, err := f.alive, f.frozen || f.hang[name], f.fail[name]
@@ -358,7 +358,7 @@ func (f *fakeMysqld) OfflineReceived() (gtid.Set, error) {
 	return f.received, f.fail["OfflineReceived"]
 }
 
-// TruncateBinlog cuts what the binary log has beyond keep, and takes the uuid away.
+// TruncateBinlog removes the transactions beyond keep, and the server's UUID.
 func (f *fakeMysqld) TruncateBinlog(ctx context.Context, keep gtid.Set) (mysqlctl.Truncation, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -105,7 +105,7 @@ func (e *executor) housekeep(ctx context.Context) error {
 	case e.tokens.Now().Role == lease.RolePrimary && !st.SuperReadOnly:
 		err = e.housekeepPrimary(limited, st)
 	case appliesAsSource(e.tokens.Now().Role, st) && !e.inMaintenance():
-		e.log.Warn("switching off the source side of semi-sync: on a replica it blocks the applier")
+		e.log.Warn("disabling the source side of semi-sync: on a replica it blocks the applier")
 		if err = e.md.Fence(limited); err == nil { // no client's commit may be released by it
 			err = e.md.ConfigureSource(limited, 0)
 		}

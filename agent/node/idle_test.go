@@ -102,7 +102,7 @@ func TestDiskIsSeldomProbedUnderLoad(t *testing.T) {
 		if got := probes(true) + probes(true) + probes(true); b.md.SyncTime() == 0 {
 			t.Errorf("%d probes in the first 30 s under load: the time of a sync is not known", got)
 		}
-		time.Sleep(2 * observer.ProbeEvery) // the last transaction is seen by a look, and then by a probe
+		time.Sleep(2 * observer.ProbeEvery) // the last transaction is seen by a poll, and then by a probe
 		if got := probes(false); got < 9 {
 			t.Errorf("%d probes in 10 s at rest", got)
 		}

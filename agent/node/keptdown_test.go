@@ -43,7 +43,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 		if err := b.n.StartMysqld(ctx); err != nil || !b.n.sup.IsUp() {
 			t.Errorf("%v, up %v", err, b.n.sup.IsUp())
 		}
-		// Somebody else starts it.
+		// mysqld is started manually.
 		if err := b.n.StopMysqld(ctx, "ops"); err != nil {
 			t.Fatal(err)
 		}

@@ -62,7 +62,7 @@ func TestOnlyTheGateKills(t *testing.T) {
 			switch pkg, _ := sel.X.(*ast.Ident); {
 			case name == mayKill[0]:
 				inGate++
-			case sel.Sel.Name == "Kill" && pkg != nil && (pkg.Name == "unix" || pkg.Name == "syscall"): // its signal tells
+			case sel.Sel.Name == "Kill" && pkg != nil && (pkg.Name == "unix" || pkg.Name == "syscall"): // the signal decides
 			case !allowed:
 				t.Errorf("%s: only agent/node/supervisor/kill.go may kill mysqld", files.Position(n.Pos()))
 			}

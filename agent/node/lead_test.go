@@ -80,8 +80,7 @@ func TestLead(t *testing.T) {
 	})
 }
 
-// A primary that was fenced for a moment, and goes on after a switchover that was declined, has
-// clients come back.
+// Clients are routed back to a primary that resumes after a declined switchover.
 func TestLeadAgainAfterADeclinedSwitchover(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var l led
@@ -119,7 +118,7 @@ func TestLeadFails(t *testing.T) {
 		if took := time.Since(began); took >= raftfsm.OrderTimeout(raftfsm.OpPromote) {
 			t.Errorf("took %s", took)
 		}
-		// A seal does not wait for it, and leads clients away from a server that never opened.
+		// A seal does not wait for the address, and routes clients away from a server that never became writable.
 		go b.order(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpPromote, K: 1})
 		time.Sleep(time.Second)
 		began = time.Now()
@@ -143,7 +142,7 @@ func TestLeadNeedsTheLease(t *testing.T) {
 	})
 }
 
-// A server that dies while it is promoted has clients led away, whatever comes first.
+// Clients are routed away from a server that dies during its promotion, in any order of events.
 func TestLeadAndDie(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var l led

@@ -99,7 +99,7 @@ func TestFenceAfterSuspend(t *testing.T) {
 	})
 }
 
-// A grant that names another primary in a later epoch leaves nothing to wait for.
+// A grant that names another primary in a later epoch fences the server at once.
 func TestFenceWhenDeposed(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -229,7 +229,7 @@ func TestFrozenPrimaryIsFoundUnderItsLease(t *testing.T) {
 		b.end()
 		b.co.set(func(c *coordinator) { c.grant.Lease = time.Minute })
 		b.md.set(func(f *fakeMysqld) { f.frozen = true })
-		b.clock.jump.Store(-int64(2 * testLease)) // the lease lasts longer than the look at mysqld
+		b.clock.jump.Store(-int64(2 * testLease)) // the lease outlasts the poll of mysqld
 		b.begin()
 		b.within(20*time.Second, "reported", func() bool {
 			r := b.co.last()

@@ -12,8 +12,8 @@ import (
 	"ha/raftfsm"
 )
 
-// Nodes whose logs are on another disk than their data: a copy begins logs of its own there,
-// data that are put back have theirs again, and those of data that are removed go with them.
+// With logs on a separate disk, a copy starts its own logs there. Restored data get their logs back,
+// and removed data are removed with their logs.
 func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 	c := newCell(t, 2, func(c *mysqlctl.Config) {
 		logs := t.TempDir()

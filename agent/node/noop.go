@@ -22,35 +22,35 @@ type examined struct {
 	mu         sync.Mutex
 	generation int // counts starts of mysqld: a GTID can be reused after a crash
 	read       gtid.Set
-	void       gtid.Set // the subset of read that changes no row
+	noOps      gtid.Set // the subset of read that changes no row
 }
 
 func (e *examined) forget() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.generation++
-	e.read, e.void = gtid.Set{}, gtid.Set{}
+	e.read, e.noOps = gtid.Set{}, gtid.Set{}
 }
 
 func (e *examined) fill(r *raftfsm.Report) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	read := e.read
-	r.Examined, r.NoOps = &read, e.void
+	r.Examined, r.NoOps = &read, e.noOps
 }
 
-func (e *examined) known(set gtid.Set) (void gtid.Set, all bool, generation int) {
+func (e *examined) known(set gtid.Set) (noOps gtid.Set, all bool, generation int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return set.Intersect(e.void), e.read.Contains(set), e.generation
+	return set.Intersect(e.noOps), e.read.Contains(set), e.generation
 }
 
 // add caches a result, unless mysqld has restarted since it was read.
-func (e *examined) add(generation int, read, void gtid.Set) {
+func (e *examined) add(generation int, read, noOps gtid.Set) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.generation == generation {
-		e.read, e.void = e.read.Union(read), e.void.Union(void)
+		e.read, e.noOps = e.read.Union(read), e.noOps.Union(noOps)
 	}
 }
 
@@ -61,16 +61,16 @@ func (e *executor) examine(ctx context.Context, set gtid.Set) error {
 	if all {
 		return nil
 	}
-	void, err := e.md.Void(ctx, set)
+	noOps, err := e.md.Void(ctx, set)
 	if err != nil && ctx.Err() != nil && !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return err // the order was cancelled
 	}
 	if err != nil {
 		e.log.Warn("cannot examine errant transactions: assuming that they change rows", "gtid", set, "err", err)
-		void = gtid.Set{}
+		noOps = gtid.Set{}
 	}
-	e.log.Info("examined errant transactions", "gtid", set, "changes_no_row", void)
-	e.examined.add(generation, set, void)
+	e.log.Info("examined errant transactions", "gtid", set, "changes_no_row", noOps)
+	e.examined.add(generation, set, noOps)
 	return nil
 }
 
@@ -80,17 +80,17 @@ func (e *executor) answerNoOps(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		return
 	}
 	errant := raftfsm.Errant(a.Executed, a.Received, o.Keep, o.UUID).Only(a.ServerUUID)
-	void, all, _ := e.examined.known(errant)
+	noOps, all, _ := e.examined.known(errant)
 	if !all {
 		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 		defer cancel()
 		var err error
-		if void, err = e.md.Void(ctx, errant); err != nil { // if in doubt, assume that they change rows
+		if noOps, err = e.md.Void(ctx, errant); err != nil { // if in doubt, assume that they change rows
 			e.log.Warn("cannot examine errant transactions", "gtid", errant, "err", err)
 			return
 		}
 	}
-	a.NoOps = void
+	a.NoOps = noOps
 }
 
 // fillGaps commits empty transactions. It checks the role and the lease first, because a read-only

@@ -53,7 +53,7 @@ func TestExamine(t *testing.T) {
 	})
 }
 
-// A sealed node says which of its own transactions change no row, and soon.
+// A sealed node promptly reports which of its own transactions change no row.
 func TestSealReportsNoOpTransactions(t *testing.T) {
 	void, others := gtid.MustParse(ownUUID+":5"), gtid.MustParse("00000000-0000-0000-0000-00000000000c:5")
 	for name, c := range map[string]struct {

@@ -184,7 +184,7 @@ func (e *executor) requestGrant(ctx context.Context, epoch uint64) error {
 	g, err := e.obs.RequestGrant(ctx)
 	switch {
 	case err != nil:
-		return coded.Refused(coded.CodeNoGrant, "ask for a lease: %w", err)
+		return coded.Refused(coded.CodeNoGrant, "request a lease: %w", err)
 	case g.Primary != e.cfg.ID || g.Epoch != epoch || g.Lease <= 0:
 		return coded.Refused(coded.CodeNoGrant, "no lease for epoch %d: the coordinator answered epoch %d, primary %q, lease %s", epoch, g.Epoch, g.Primary, g.Lease)
 	case e.lease.Held() != epoch:
@@ -264,9 +264,9 @@ func (e *executor) checkAckers(ctx context.Context, allowed []string) error {
 	case err != nil:
 		return err
 	case len(strays) > 0:
-		return coded.Refused(coded.CodeStrayAcker, "attached and not in the ack set: %v", strays)
+		return coded.Refused(coded.CodeStrayAcker, "semi-sync replicas are attached that are not in the ack set: %v", strays)
 	case st.Source.Enabled && !st.Source.On:
-		return coded.Refused(coded.CodeFailed, "semi-sync is off, though it is enabled: the server committed without acknowledgements")
+		return coded.Refused(coded.CodeFailed, "semi-sync is enabled but inactive: the server committed without acknowledgements")
 	}
 	return nil
 }
@@ -284,7 +284,7 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	}
 	if e.tokens.Now().Role == lease.RolePrimary && !e.sup.IsUp() {
 		// Starting it would recover its last transactions, which may have to be truncated first (R9).
-		return coded.Refused(coded.CodeFailed, "mysqld of a former primary is down: it needs a start order")
+		return coded.Refused(coded.CodeFailed, "mysqld is down, and on a former primary only a start order may start it")
 	}
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
@@ -335,12 +335,12 @@ func (e *executor) depose(ctx context.Context) error {
 		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && conn.Refused(err) {
 			return err
 		}
-		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("it must follow another primary: %w", err)); killed != nil {
+		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("the server must replicate from another primary: %w", err)); killed != nil {
 			return errors.Join(err, killed)
 		}
 		e.fence.Disarm(gen)
 		e.fence.NotifyClosed(false)
-		return fmt.Errorf("killed, as it could not be made read-only: %w", err)
+		return fmt.Errorf("mysqld was killed because it could not be made read-only: %w", err)
 	}
 	e.fence.Disarm(gen)
 	e.fence.NotifyClosed(false)

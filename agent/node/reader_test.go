@@ -8,7 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-// The readers' address is held as long as answers say so, and given up with mysqld.
+// The readers' address is held while grants allow it, and released when mysqld stops.
 func TestReader(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.Reader = func(until time.Duration) { b.note(fmt.Sprint(until > b.clock.Boottime()+testLease-time.Second)) }
@@ -25,7 +25,7 @@ func TestReader(t *testing.T) {
 	})
 }
 
-// Answers that overtake each other, and leases that are over.
+// Grants that arrive out of order, and expired leases.
 func TestTakeReader(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var got []time.Duration

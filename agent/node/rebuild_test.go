@@ -30,8 +30,8 @@ func (b *bench) next() raftfsm.Token {
 	return t
 }
 
-// ended waits for the end of the rebuild under a lease, as a coordinator does: a copy
-// that is ready is put in place by order, and ended where the agent refuses that.
+// ended waits for the rebuild under a lease to end. Like a coordinator, it orders the swap of a ready
+// copy, and cancels the rebuild if the agent refuses.
 func (b *bench) ended(lease uint64) raftfsm.RebuildReport {
 	b.t.Helper()
 	var last raftfsm.RebuildReport
@@ -86,7 +86,7 @@ func TestACopyThatCannotBePutInPlace(t *testing.T) {
 			r := b.co.last().Rebuild
 			return r != nil && r.Phase == raftfsm.CopyReady
 		})
-		// As on a disk that is full: what the data hold cannot be noted.
+		// As on a full disk, the position of the old data cannot be recorded.
 		if err := os.Mkdir(filepath.Join(b.md.dir, "ha.replaced"), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -196,7 +196,7 @@ func TestAbandonedCopyKills(t *testing.T) {
 	})
 }
 
-// A failed copy leaves the data as they were, and nothing beside them.
+// A failed copy leaves the data unchanged, and no leftovers.
 func TestRebuildFails(t *testing.T) {
 	for name, change := range map[string]func(*fakeMysqld){
 		"clone fails": func(f *fakeMysqld) { f.fail["Clone"] = errTest },
@@ -290,7 +290,7 @@ func TestRebuildRefused(t *testing.T) {
 		if a := b.order(raftfsm.Order{Token: tok(2, 30, 1), Op: raftfsm.OpRebuild, Lease: 30, Source: source("n2")}); a.OK {
 			t.Errorf("of the primary: %+v", a)
 		}
-		// Of a later epoch, but the server is open still.
+		// The order is of a later epoch, but the server is still writable.
 		if a := b.order(raftfsm.Order{Token: tok(3, 30, 1), Op: raftfsm.OpRebuild, Lease: 30, Source: source("n2")}); a.OK {
 			t.Errorf("of a writable server: %+v", a)
 		}
@@ -303,8 +303,8 @@ func TestRebuildRefused(t *testing.T) {
 	})
 }
 
-// A deposed primary that was closed is rebuilt; one that is promoted while it is
-// copied, opened or not, keeps its data.
+// A deposed, read-only primary is rebuilt. A node that is promoted during the copy keeps its data,
+// whether or not it became writable.
 func TestRebuildOfAFormerPrimary(t *testing.T) {
 	for _, change := range []string{"none", "promoted", "opened"} {
 		promoted, opened := change != "none", change == "opened"
@@ -313,7 +313,7 @@ func TestRebuildOfAFormerPrimary(t *testing.T) {
 			b.up()
 			b.lead(1)
 			b.mustOrder(raftfsm.Order{Token: tok(1, 15, 1), Op: raftfsm.OpSeal, Former: true})
-			time.Sleep(time.Second) // a look that was under way has found it writable still
+			time.Sleep(time.Second) // a poll in progress has still found it writable
 			b.md.set(func(f *fakeMysqld) {
 				f.clone = func(ctx context.Context, dir string) error {
 					if !wait.Sleep(ctx, 10*time.Second) {
@@ -336,7 +336,7 @@ func TestRebuildOfAFormerPrimary(t *testing.T) {
 	}
 }
 
-// Data that mysqld does not start on are replaced with the help of another one.
+// If mysqld does not start on the data, a temporary server makes the copy.
 func TestRebuildOfBrokenData(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
@@ -435,8 +435,8 @@ func TestCopyIsTakenBack(t *testing.T) {
 	}
 }
 
-// Old data are removed once the copy is known to hold all of them, also where mysqld did
-// not run and the disk alone tells. What could not be read is kept.
+// Old data are removed once the copy is known to contain them, also if their position was read
+// offline. Unreadable data are kept.
 func TestOldDataOfADeadServer(t *testing.T) {
 	errant := gtid.MustParse(ownUUID + ":1-3")
 	for name, tc := range map[string]struct {

@@ -9,7 +9,7 @@ import (
 	"ha/raftfsm"
 )
 
-// emptied is a fake whose MEMORY tables are empty after each start, but for what is put in.
+// emptied is a fake whose MEMORY tables are empty after each start, unless they are refilled.
 type emptied struct {
 	*fakeMysqld
 	tables []mysqlctl.MemoryTable
@@ -47,8 +47,8 @@ func (f *emptied) SayEmptied(context.Context) error {
 
 func (f *emptied) Stop(context.Context) error { f.crash(); return nil }
 
-// MEMORY tables are refilled while mysqld starts; where the primary did not answer then, it
-// is restarted for that once it does, and not again.
+// MEMORY tables are refilled while mysqld starts. If the primary did not answer then, mysqld is
+// restarted once when it does.
 func TestRefill(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		md := &emptied{fakeMysqld: b.md, tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m"}}}

@@ -41,7 +41,7 @@ const (
 	maxBlockers = 5
 )
 
-var errDumping = errors.New("it has crashed, and a failover does not wait for its core file")
+var errDumping = errors.New("mysqld has crashed, and the failover cannot wait for the core file")
 
 // seal stops this node from acknowledging and answers with its final position (R3). Only an order
 // unseals the node, because mysqld always starts read-only and without replication.
@@ -95,7 +95,7 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 		case e.fence.NewestEpoch() > o.Token.Epoch, e.cfg.Alone() && e.sup.ShuttingDown():
 			return false, err
 		case e.obs.Hangs():
-			return true, fmt.Errorf("it does not answer: %w", err)
+			return true, fmt.Errorf("mysqld does not answer: %w", err)
 		case errors.Is(err, fence.ErrRollingBack) && e.cfg.Alone():
 			return false, err
 		case e.clock.Boottime()-began >= sealKillAfter:
@@ -129,7 +129,7 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		if !kill {
 			return err
 		}
-		if err := e.sup.KillFor(ctx, supervisor.KillNotSealed, fmt.Errorf("a failover waits for it to stop receiving: %w", err)); err != nil {
+		if err := e.sup.KillFor(ctx, supervisor.KillNotSealed, fmt.Errorf("a failover is waiting for the replication I/O thread to stop: %w", err)); err != nil {
 			return err
 		}
 		if err := e.sup.EnsureUp(ctx); err != nil {
@@ -186,7 +186,7 @@ func (e *executor) sealPrimary(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	if !kill || !needed { // for example, a replica that an operator made writable
 		return err
 	}
-	if err := e.sup.PoisonAndKill(ctx, reason, fmt.Errorf("its epoch is being closed: %w", err)); err != nil {
+	if err := e.sup.PoisonAndKill(ctx, reason, fmt.Errorf("the primary's epoch is being closed: %w", err)); err != nil {
 		return err
 	}
 	e.fence.Disarm(gen)
@@ -228,7 +228,7 @@ func (e *executor) sealGently(ctx context.Context, o raftfsm.Order, a *raftfsm.A
 		return errors.Join(err, back)
 	}
 	e.declined = o.Token
-	return coded.Refused(coded.CodeBlocked, "it does not become read-only within %s: %s", gentleTimeout, cmp.Or(blocking, err.Error()))
+	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", gentleTimeout, cmp.Or(blocking, err.Error()))
 }
 
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {

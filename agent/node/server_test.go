@@ -38,7 +38,7 @@ func TestRealFailover(t *testing.T) {
 	w := write(t, a.App, 8)
 	mysqltest.Eventually(t, 10*time.Second, "load", func() bool { return w.count.Load() > 200 })
 
-	// kill -9: the report says so within 300 ms.
+	// kill -9 is reported within 300 ms.
 	began := time.Now()
 	a.Signal(syscall.SIGKILL)
 	mysqltest.Eventually(t, 5*time.Second, "exit reported", func() bool { return a.report().Mysqld == raftfsm.MysqldDown })
@@ -154,15 +154,15 @@ func TestRealRebuildOfBrokenData(t *testing.T) {
 	if a.Rows(allRows) != b.Rows(allRows) {
 		t.Error("rows differ")
 	}
-	// Nobody knows what the broken data held, and nobody said that it was something.
+	// The position of the broken data is unknown, and the order required none.
 	mysqltest.Eventually(t, 30*time.Second, "nothing left beside the data", func() bool {
 		left, _ := filepath.Glob(b.Config.DataDir + ".*")
 		return len(left) == 0
 	})
 }
 
-// A seal of a replica under load: nothing is acknowledged by it afterwards, and
-// its position holds every row that was.
+// A replica that is sealed under load acknowledges nothing more, and its position includes every
+// acknowledged row.
 func TestRealSealUnderLoad(t *testing.T) {
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
@@ -199,7 +199,7 @@ func TestRealSealUnderLoad(t *testing.T) {
 	}
 }
 
-// committed is what the primary itself issued.
+// committed returns the transactions that originated on the primary.
 func committed(set gtid.Set, uuid string) gtid.Set { return set.Only(uuid) }
 
 // A primary without its ackers is sealed by SIGKILL, and a barrier that hangs
@@ -268,7 +268,7 @@ func TestRealSupersede(t *testing.T) {
 	}
 }
 
-// A frozen mysqld: reports go on and say so, a seal ends it.
+// A frozen mysqld is reported as hung, and a seal kills it.
 func TestRealFrozenPrimary(t *testing.T) {
 	c := newCell(t, 1)
 	a := c.nodes[0]
@@ -349,8 +349,7 @@ func cpu(t *testing.T) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// A replica's binary log stays short under load, so that the others find their places in
-// it at once when it is promoted.
+// A replica's binary log stays short under load, so that the others can attach at once when it is promoted.
 func TestRealReplicaKeepsItsBinlogShort(t *testing.T) {
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]

@@ -65,7 +65,7 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 			return fmt.Errorf("cannot recover the data directory, so mysqld is not started: %w", err)
 		}
 		if swapped {
-			n.log.Info("an interrupted swap of the data was finished")
+			n.log.Info("completed an interrupted swap of the data directory")
 			if err := n.tokens.SetRole(n.tokens.Now().Token, lease.RoleNone); err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 	}
 	if !ok {
 		if n.tokens.Now().Role == lease.RolePrimary {
-			return errors.New("the data of a former primary are gone")
+			return errors.New("the data directory of this former primary is empty")
 		}
 		if err := n.md.Initialize(ctx); err != nil {
 			return supervisor.StartFailed(err)

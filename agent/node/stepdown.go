@@ -35,7 +35,7 @@ func (n *Node) KillAndKeepDown(ctx context.Context, reason supervisor.KillReason
 // server could succeed. It stays down until StartMysqld, even across agent restarts unless by is "".
 func (n *Node) StopMysqld(ctx context.Context, by string) error {
 	if n.md == nil {
-		return errors.New("there is no mysqld here")
+		return errors.New("this node has no mysqld")
 	}
 	if !n.exec.lockOrders(ctx) { // no order may see a half-stopped server
 		return fmt.Errorf("another order is in progress: %w", ctx.Err())
@@ -77,7 +77,7 @@ func (n *Node) startAgain(ctx context.Context) error {
 	}
 	n.exec.unlockOrders()
 	if by != "" {
-		return fmt.Errorf("it was stopped by %s meanwhile", by)
+		return fmt.Errorf("mysqld was stopped by %s in the meantime", by)
 	}
 	return n.sup.AwaitUp(ctx, failed)
 }

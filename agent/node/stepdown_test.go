@@ -41,7 +41,7 @@ func TestEndForGood(t *testing.T) {
 	})
 }
 
-// Nor does a start that was under way.
+// A start that was in progress does not bring mysqld up either.
 func TestEndForGoodDuringStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.md.set(func(f *fakeMysqld) { f.startFor = 20 * time.Second })

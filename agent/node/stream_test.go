@@ -14,8 +14,8 @@ import (
 	"ha/raftfsm"
 )
 
-// A copy by a tool is put in place like one by CLONE, also where mysqld does not start
-// on the old data; one that fails, or of which nothing comes, leaves them.
+// A copy made by an external tool is installed like a clone, also if mysqld does not start on the old
+// data. A failed or stalled copy leaves the data unchanged.
 func TestRebuildByATool(t *testing.T) {
 	for how, ok := range map[string]bool{"good": true, "broken data": true, "in place": true, "fails": false, "stalls": false} {
 		t.Run(how, func(t *testing.T) {
@@ -68,7 +68,7 @@ func TestRebuildByATool(t *testing.T) {
 	}
 }
 
-// A server that an earlier agent had opened a copy with ends before the copy goes.
+// A server that an earlier agent started on a copy is killed before the copy is removed.
 func TestServerOnAnUnfinishedCopyIsEnded(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()

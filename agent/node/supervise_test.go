@@ -110,14 +110,14 @@ func TestNothingStartsWithoutTheDisk(t *testing.T) {
 		if got := b.md.effects(); got != "" {
 			t.Errorf("did %s", got)
 		}
-		if err := os.Remove(mark); err != nil { // a person: there is to be no disk any more
+		if err := os.Remove(mark); err != nil { // the operator gives up the disk
 			t.Fatal(err)
 		}
 		b.within(time.Minute, "up", b.n.sup.IsUp)
 	})
 }
 
-// halfWay leaves a swap that has ended when the data were away, and the copy was not in.
+// halfWay simulates a swap that was interrupted after the data were moved and before the copy was installed.
 func (b *bench) halfWay(mounted bool) {
 	b.t.Helper()
 	must := func(err error) {
@@ -138,7 +138,7 @@ func (b *bench) halfWay(mounted bool) {
 	must(os.WriteFile(filepath.Join(hidden, "moving"), []byte(`{"out":"old","in":"new","emptied":true}`), 0o600))
 }
 
-// A crash loop is backed off from: 1 s, doubling to 30 s; an order does not wait.
+// The restart delay doubles from 1 s to 30 s. An order does not wait for it.
 func TestRestartBacksOff(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -201,7 +201,7 @@ func TestStartErrorIsReportedUntilStarted(t *testing.T) {
 	})
 }
 
-// So is one that comes up and dies each time.
+// A mysqld that crashes after each successful start is also restarted with a growing delay.
 func TestCrashLoopBacksOff(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.begin()
@@ -223,8 +223,7 @@ func TestCrashLoopBacksOff(t *testing.T) {
 	})
 }
 
-// A seal that comes during a start waits for it, as far as its deadline goes,
-// and the start goes on when the order has gone.
+// A seal waits for a start until its deadline, and the start continues after the order ends.
 func TestSealDuringStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.md.set(func(f *fakeMysqld) { f.startFor = 10 * time.Second })
@@ -283,7 +282,7 @@ func TestStartTimeout(t *testing.T) {
 	})
 }
 
-// One that is found in its crash recovery is waited for and then cleaned up.
+// A mysqld that is found in crash recovery is awaited and then cleaned up.
 func TestAdoptWhileStarting(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.md.set(func(f *fakeMysqld) { f.run(); f.hang["Adopt"] = true })
@@ -393,7 +392,7 @@ func TestCoreDumpCountsAsDown(t *testing.T) {
 	})
 }
 
-// Nobody waits until a killed mysqld has given its memory back, and it is started when it has.
+// A killed mysqld is reported as down at once, and restarted only after it has released its memory.
 func TestDeadCountsAsDown(t *testing.T) {
 	for name, tc := range map[string]struct {
 		kill   func(*fakeMysqld)
@@ -449,7 +448,7 @@ func TestReplicaThatWaitsForRoomIsLeftRunning(t *testing.T) {
 	})
 }
 
-// What one mysqld waited for, the next one does not.
+// A wait for disk space is not attributed to the next mysqld.
 func TestTheNextMysqldDoesNotWaitForRoom(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()

@@ -51,7 +51,7 @@ func TestSealGently(t *testing.T) {
 	}
 }
 
-// The variable shows ON while the SET is blocked. The reports say so only once it has returned.
+// The variable shows ON while the SET is blocked. Reports show it only once the SET has returned.
 func TestBlockedSetIsNotReportedAsReadOnly(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -80,7 +80,7 @@ func TestBlockedSetIsNotReportedAsReadOnly(t *testing.T) {
 	})
 }
 
-// A SET that returned though commits wait has to be taken back.
+// A SET that returned although commits are waiting must be undone.
 func TestDeclinedSwitchoverOpensAgain(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -95,7 +95,7 @@ func TestDeclinedSwitchoverOpensAgain(t *testing.T) {
 	})
 }
 
-// An order that was declined, and so given up, may come once more: the primary goes on.
+// A declined order that is repeated is declined again, and the primary keeps serving.
 func TestDeclinedSealIsDeclinedAgain(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
@@ -130,7 +130,7 @@ func TestSealAwaits(t *testing.T) {
 		if !a.Executed.Contains(all) || time.Since(began) > 300*time.Millisecond {
 			t.Errorf("%+v after %s", a, time.Since(began))
 		}
-		// What never comes is not waited for.
+		// The wait for transactions that never arrive times out.
 		began = time.Now()
 		a = b.mustOrder(raftfsm.Order{Token: tok(2, 20, 2), Op: raftfsm.OpSeal, Await: gtid.MustParse(otherUUID + ":1-99")})
 		if took := time.Since(began); took > awaitTimeout+time.Second/10 || !a.Executed.Equal(all) {

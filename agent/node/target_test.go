@@ -97,7 +97,7 @@ func TestTargetSealsWhileItApplies(t *testing.T) {
 	})
 }
 
-// One that never gets them is not opened, and says that it is behind.
+// A target that never gets the last rows stays read-only, and reports that it is behind.
 func TestTargetWithoutTheLastRows(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()

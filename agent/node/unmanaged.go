@@ -55,7 +55,7 @@ func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, unmanagedShutdown)
 	defer cancel()
 	if err := n.md.Terminate(ctx); err != nil {
-		n.log.Warn("mysqld does not shut down", "err", err)
+		n.log.Warn("mysqld did not shut down", "err", err)
 	}
 	return true
 }

@@ -8,7 +8,7 @@ import (
 	"ha/raftfsm"
 )
 
-// resettable is a log that notes whether it was reset.
+// resettable is a log that records whether it was reset.
 type resettable struct {
 	WitnessLog
 	reset bool
@@ -21,7 +21,7 @@ func (*resettable) TruncateStale(gtid.Set, string, func() error) error { return 
 func (*resettable) Follow(context.Context, raftfsm.Source, bool) error { return nil }
 func (l *resettable) Reset(gtid.Set) error                             { l.reset = true; return nil }
 
-// An order of an epoch that is over does not reset the log that a later one may rest on.
+// An order of a past epoch does not reset the log, on which a later epoch may depend.
 func TestLateOrderKeepsTheLog(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		log := &resettable{}

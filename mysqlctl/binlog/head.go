@@ -60,7 +60,7 @@ func parseHead(text []byte) (h Head, begun bool, err error) {
 	r := &binlogReader{file: bytes.NewReader(text), size: int64(len(text)), parser: replication.NewBinlogParser()}
 	r.parser.SetVerifyChecksum(true)
 	if !bytes.HasPrefix(text, replication.BinLogFileHeader) {
-		return h, false, fmt.Errorf("%w: it begins with % x: encrypted?", ErrUnreadable, text[:min(4, len(text))])
+		return h, false, fmt.Errorf("%w: the file begins with % x and may be encrypted", ErrUnreadable, text[:min(4, len(text))])
 	}
 	for off := int64(len(replication.BinLogFileHeader)); off < r.size; {
 		e, err := r.header(off)

@@ -13,11 +13,11 @@ import (
 
 // ReadNoOps returns the transactions of left that are in this log and change no row, and those that
 // were logged earlier. If the log has no Previous_gtids yet, all of left counts as earlier.
-func ReadNoOps(ctx context.Context, name string, left gtid.Set) (void, earlier gtid.Set, err error) {
+func ReadNoOps(ctx context.Context, name string, left gtid.Set) (noOps, earlier gtid.Set, err error) {
 	var found gtidCollector
 	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
-		return void, left, err
+		return noOps, left, err
 	}
 	defer f.Close()
 	r := &binlogReader{file: f, size: size, parser: replication.NewBinlogParser()}
@@ -32,19 +32,19 @@ func ReadNoOps(ctx context.Context, name string, left gtid.Set) (void, earlier g
 		if t.tag != "" || !left.Has(uuidText(t.sid), t.tag, t.number) {
 			return nil
 		}
-		void, err := r.changesNothing(t)
-		if void {
+		noOp, err := r.changesNothing(t)
+		if noOp {
 			found.add(t.sid, t.tag, t.number, t.number)
 		}
 		return err
 	}
 	if err := r.walk(); err != nil && !errors.Is(err, errEarlier) {
-		return void, left, err
+		return noOps, left, err
 	}
-	if void, err = found.set(); err != nil || !r.begun {
-		return void, left, err
+	if noOps, err = found.set(); err != nil || !r.begun {
+		return noOps, left, err
 	}
-	return void, left.Intersect(r.previous), nil
+	return noOps, left.Intersect(r.previous), nil
 }
 
 // errEarlier stops reading a log when all the wanted transactions precede it.

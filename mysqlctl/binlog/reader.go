@@ -142,7 +142,7 @@ func (r *binlogReader) header(off int64) (event, error) {
 		return e, errTorn
 	}
 	if e.size < headerSize {
-		return e, fmt.Errorf("%w: an event of %d bytes at %d", ErrUnreadable, e.size, off)
+		return e, fmt.Errorf("%w: invalid event size of %d bytes at %d", ErrUnreadable, e.size, off)
 	}
 	if e.end() > r.size {
 		return e, errTorn
@@ -159,7 +159,7 @@ func (r *binlogReader) walk() error {
 		return err
 	}
 	if !bytes.Equal(magic, replication.BinLogFileHeader) {
-		return fmt.Errorf("%w: it begins with % x: encrypted?", ErrUnreadable, magic)
+		return fmt.Errorf("%w: the file begins with % x and may be encrypted", ErrUnreadable, magic)
 	}
 	for off := int64(len(magic)); off < r.size; {
 		next, err := r.step(off)
@@ -274,7 +274,7 @@ func (r *binlogReader) verify(off, end int64) (last event, err error) {
 	for off < end {
 		e, err := r.header(off)
 		if errors.Is(err, errTorn) && !r.onlyZeros(off+sizeOffset) {
-			return e, fmt.Errorf("%w: an event of %d bytes at %d", ErrUnreadable, e.size, off)
+			return e, fmt.Errorf("%w: invalid event size of %d bytes at %d", ErrUnreadable, e.size, off)
 		}
 		if err != nil {
 			return e, err
@@ -297,7 +297,7 @@ func (r *binlogReader) verify(off, end int64) (last event, err error) {
 				if r.onlyZeros(e.end() - checksumSize) {
 					return e, errTorn
 				}
-				return e, fmt.Errorf("%w: checksum of the event at %d", ErrUnreadable, e.off)
+				return e, fmt.Errorf("%w: wrong checksum in the event at %d", ErrUnreadable, e.off)
 			}
 		}
 		off, last = e.end(), e

@@ -201,7 +201,7 @@ func (t *splitter) begin(b []byte) ([]byte, error) {
 		t.needsAck, b = b[1] == 1, b[2:]
 	}
 	if len(b) < headerSize {
-		return nil, fmt.Errorf("%w: an event of %d bytes", ErrUnreadable, len(b))
+		return nil, fmt.Errorf("%w: an event of %d bytes is too short", ErrUnreadable, len(b))
 	}
 	t.left = int64(binary.LittleEndian.Uint32(b[sizeOffset:]))
 	if t.left < headerSize {

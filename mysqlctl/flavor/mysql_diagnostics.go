@@ -45,10 +45,10 @@ var hazards = map[Hazard]hazard{
 		"no primary key: a replica reads the whole table for each row that changes"},
 	NonTransactionalTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, ' (', ENGINE, ')') FROM information_schema.TABLES
  WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA ` + userSchemas + ` AND ENGINE IN ('MyISAM', 'ARCHIVE', 'CSV', 'MRG_MYISAM')`,
-		"not in InnoDB: a crash may damage them, and no transaction covers them"},
+		"not in InnoDB: these tables are not transactional, and a crash may damage them"},
 	MemoryTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES
  WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA ` + userSchemas + ` AND ENGINE = 'MEMORY'`,
-		"MEMORY tables: when the primary's mysqld ends their rows may be gone"},
+		"MEMORY tables: their rows may be lost when mysqld stops on the primary"},
 	MissingDefiners: {`SELECT CONCAT('event ', EVENT_SCHEMA, '.', EVENT_NAME, ' (', DEFINER, ')') FROM information_schema.EVENTS
  WHERE STATUS <> 'DISABLED' AND ` + noDefiner + `
  UNION ALL SELECT CONCAT('trigger ', TRIGGER_SCHEMA, '.', TRIGGER_NAME, ' (', DEFINER, ')') FROM information_schema.TRIGGERS
@@ -60,13 +60,13 @@ var hazards = map[Hazard]hazard{
 		"defined by accounts that do not exist: each use fails"},
 	OtherManager: {`SELECT CONCAT(MEMBER_HOST, ':', MEMBER_PORT) FROM performance_schema.replication_group_members
  WHERE MEMBER_ID <> '' AND MEMBER_STATE <> 'OFFLINE'`,
-		"members of a replication group, which has a primary of its own choice: STOP GROUP_REPLICATION, and take the plugin out of the configuration"},
+		"members of a replication group, which elects its own primary: run STOP GROUP_REPLICATION, and remove the plugin from the configuration"},
 	LoginsWithoutTLS: {`SELECT DISTINCT CONCAT(t.PROCESSLIST_USER, '@', t.PROCESSLIST_HOST) FROM performance_schema.threads t
  JOIN performance_schema.session_connect_attrs a ON a.PROCESSLIST_ID = t.PROCESSLIST_ID AND a.ATTR_NAME = '_client_name'
  WHERE t.CONNECTION_TYPE = 'TCP/IP' AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND a.ATTR_VALUE IN ('libmysql', 'MySQL Connector/J', 'MariaDB Connector/J', 'Node-MySQL-2')
  AND t.PROCESSLIST_USER IN (SELECT User FROM mysql.user WHERE plugin = 'caching_sha2_password')
  AND t.PROCESSLIST_USER NOT IN (SELECT User FROM mysql.user WHERE plugin <> 'caching_sha2_password')`,
-		"logged in without TLS: that works while this server remembers the password (caching_sha2_password), and a new primary does not, unless the client may ask for the server's key"},
+		"logged in without TLS: with caching_sha2_password that works only while the password is cached, so it fails on a new primary unless the client may request the server's public key"},
 }
 
 func (d mysqlDiagnostics) FindHazard(ctx context.Context, q Querier, kind Hazard) ([]string, string, error) {
@@ -99,9 +99,9 @@ func (d mysqlDiagnostics) nativeLogins() hazard {
 
 // oldSemiSync finds the semi-sync plugins under their names from before 8.0.26.
 func (d mysqlDiagnostics) oldSemiSync() hazard {
-	text := "installed under the former names: those of today do not work beside them, and ha starts mysqld without them"
+	text := "installed under the old names, which conflict with the current plugins: ha starts mysqld without the old ones"
 	if d.atLeast(9, 0, 0) {
-		text = "installed, and gone from this version: each start of mysqld logs an error"
+		text = "installed, but removed from this version of MySQL: mysqld logs an error at each start"
 	}
 	return hazard{`SELECT name FROM mysql.plugin WHERE name IN ('rpl_semi_sync_master', 'rpl_semi_sync_slave')
  UNION SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_NAME IN ('rpl_semi_sync_master', 'rpl_semi_sync_slave')`, text}

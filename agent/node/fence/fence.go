@@ -205,7 +205,7 @@ func (f *Fence) Enforce(ctx context.Context, waitRollback bool) bool {
 	attempt := f.beginReadOnly(ctx)
 	attempt.wait(ctx, Timeout)
 	if waitRollback && attempt.rollingBack() {
-		f.log.Warn("fenced: no client can write, and mysqld becomes read-only when a rollback has ended")
+		f.log.Warn("fenced: no client can write, and mysqld becomes read-only once a rollback finishes")
 		f.unfinished.Store(true)
 		attempt.waitForRollback(ctx)
 	}
@@ -221,7 +221,7 @@ func (f *Fence) Enforce(ctx context.Context, waitRollback bool) bool {
 		}
 		return false
 	default:
-		if killed := f.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("it holds no lease: %w", err)); killed != nil {
+		if killed := f.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("the node holds no lease: %w", err)); killed != nil {
 			f.log.Error("not fenced", "err", err, "kill", killed)
 			return false
 		}

@@ -108,7 +108,7 @@ func (o *Observer) killIfDeadlocked(ctx context.Context) {
 	diskIsWell := o.disk == nil
 	o.mu.Unlock()
 	if silent := o.silentFor(); silent >= DeadlockedAfter && diskIsWell && o.md.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
-		if err := o.sup.KillFor(ctx, supervisor.KillHung, fmt.Errorf("it has not answered for %s, and a statement of the agent is stuck in it", silent.Round(time.Second))); err != nil {
+		if err := o.sup.KillFor(ctx, supervisor.KillHung, fmt.Errorf("mysqld has not answered for %s, and one of the agent's statements is stuck", silent.Round(time.Second))); err != nil {
 			o.log.Error("cannot kill mysqld", "err", err)
 		}
 	}
@@ -145,7 +145,7 @@ func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: fmt.Sprintf(
 			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); %s restores it", refusal, filepath.Join(o.cfg.DataDir, repairFile))})
 	case refusal != nil:
-		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: "mysqld runs and refuses the agent: " + refusal.Error()})
+		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: "mysqld is running but refuses the agent's connections: " + refusal.Error()})
 	}
 	if o.fence.Unfinished() && refusal == nil {
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeStatementStuck,

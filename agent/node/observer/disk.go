@@ -49,9 +49,9 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 		o.mu.Unlock()
 		if (before == nil) != (problem == nil) || before != nil && before.Code != problem.Code {
 			if problem != nil {
-				o.log.Warn("disk of mysqld is unhealthy", "code", problem.Code, "err", err)
+				o.log.Warn("mysqld's disk is unhealthy", "code", problem.Code, "err", err)
 			} else {
-				o.log.Info("disk of mysqld works again")
+				o.log.Info("mysqld's disk is healthy again")
 			}
 			o.Trigger()
 		}

@@ -312,10 +312,10 @@ func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.St
 		accounts = []string{}
 	}
 	logins, loginsErr := loginProblems(ctx, o.md)
-	var asleepErr error
-	asleep := 0
+	var disabledErr error
+	disabled := 0
 	if !st.SuperReadOnly {
-		asleep, asleepErr = o.md.DisabledEvents(ctx)
+		disabled, disabledErr = o.md.DisabledEvents(ctx)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -334,8 +334,8 @@ func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.St
 	if loginsErr == nil {
 		o.logins = logins
 	}
-	if asleepErr == nil {
-		o.disabledEvents = asleep
+	if disabledErr == nil {
+		o.disabledEvents = disabled
 	}
 }
 

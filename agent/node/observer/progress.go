@@ -47,8 +47,8 @@ func (o *Observer) withProgress(r raftfsm.Report) raftfsm.Report {
 		t.seen = at
 		t.update(c, at)
 	}
-	told := *r.Replica
-	t.fill(&told, o.clock.Boottime())
-	r.Replica = &told
+	replica := *r.Replica
+	t.fill(&replica, o.clock.Boottime())
+	r.Replica = &replica
 	return r
 }

@@ -44,11 +44,11 @@ func (o *Observer) Alert() {
 
 // pause returns the time until the next report, unless one is triggered earlier.
 func (o *Observer) pause() time.Duration {
-	pause, hushed, now := wait.Next(), o.sourceSilent(), o.clock.Boottime()
+	pause, silent, now := wait.Next(), o.sourceSilent(), o.clock.Boottime()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
-	case hushed:
+	case silent:
 		pause = min(pause, SilenceEvery)
 	case o.idleInterval > Heartbeat && !o.news && !o.awaited && now > o.alert:
 		pause = wait.About(o.idleInterval)
@@ -60,16 +60,16 @@ func (o *Observer) pause() time.Duration {
 // RunReports sends a report at each heartbeat, and at once when triggered. It slows down while nothing
 // happens, if the coordinator allows that.
 func (o *Observer) RunReports(ctx context.Context) error {
-	tick, patience := time.NewTimer(0), time.NewTimer(0)
+	tick, timeout := time.NewTimer(0), time.NewTimer(0)
 	defer tick.Stop()
-	defer patience.Stop()
+	defer timeout.Stop()
 	for {
 		if o.md != nil {
-			patience.Reset(PollWait)
+			timeout.Reset(PollWait)
 			select {
 			case <-o.requestPoll(o.clock.Boottime()):
 			case <-o.md.Dead():
-			case <-patience.C:
+			case <-timeout.C:
 				o.sup.CheckDead()
 			case <-ctx.Done():
 			}
@@ -113,14 +113,14 @@ func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration)
 	defer cancel()
 	g, err := o.cfg.Send(ctx, o.withProgress(r))
 	o.mu.Lock()
-	rested := o.idleInterval > 0
+	wasIdle := o.idleInterval > 0
 	o.idleInterval = 0
 	if err == nil {
 		o.idleInterval = g.IdleInterval
 	}
 	o.mu.Unlock()
 	if err != nil {
-		if rested { // the coordinator may have changed
+		if wasIdle { // the coordinator may have changed
 			o.Trigger()
 		}
 		return g, err
@@ -200,7 +200,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	switch {
 	case r.Mysqld != raftfsm.MysqldRunning:
 	case o.dumping:
-		r.Mysqld, stateErr = raftfsm.MysqldDown, errors.New("mysqld crashed and is dumping its core")
+		r.Mysqld, stateErr = raftfsm.MysqldDown, errors.New("mysqld crashed and is writing a core file")
 	case dead:
 		r.Mysqld, stateErr = raftfsm.MysqldDown, supervisor.ErrExited
 	default:

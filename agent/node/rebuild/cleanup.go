@@ -128,13 +128,13 @@ func someOf(tables []string) string {
 
 // RunCleanup removes leftovers of rebuilds and obsolete old data, and measures the free space.
 func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
-	said := ""
+	lastErr := ""
 	for {
 		if rb.sup.IsUp() && rb.dirs.TryLock() {
 			err := rb.clean(ctx)
 			rb.dirs.Unlock()
-			if err != nil && err.Error() != said {
-				said = err.Error()
+			if err != nil && err.Error() != lastErr {
+				lastErr = err.Error()
 				rb.log.Warn("cannot remove leftovers of earlier rebuilds", "err", err)
 			}
 		}
@@ -173,7 +173,7 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	done, err := rb.place.DropOld(more)
 	if err == nil && done {
 		rb.space.forget()
-		rb.log.Info("old data removed: the copy holds all of them", "dir", rb.place.Old())
+		rb.log.Info("old data removed: the copy contains all their transactions", "dir", rb.place.Old())
 	}
 	return err
 }
@@ -186,7 +186,7 @@ func whyKept(old xtra.Replaced, there bool, r *raftfsm.Report) string {
 	case !there:
 		return ""
 	case !old.Known || err != nil:
-		return "what they hold could not be read"
+		return "their GTID set could not be read"
 	case r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning:
 		return ""
 	}

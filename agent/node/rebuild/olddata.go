@@ -26,11 +26,11 @@ func doubt(p xtra.Place, old xtra.Replaced) string {
 // knownDifference describes what the replaced data are known to hold and the copy lacks, or returns "".
 func knownDifference(p xtra.Place, old xtra.Replaced) string {
 	if text, err := os.ReadFile(filepath.Join(p.Old(), xtra.UnverifiedFile)); err == nil {
-		return "they were never proven to be the primary's (" + strings.TrimSpace(string(text)) + ")"
+		return "they were never verified to match the primary (" + strings.TrimSpace(string(text)) + ")"
 	}
 	if old.Unlogged {
 		if only := p.OnlyOld(); len(only) > 0 {
-			return "they have tables that were made without the binary log, and that the copy lacks: " + someOf(only)
+			return "they have tables that were created without binary logging, and that the copy lacks: " + someOf(only)
 		}
 	}
 	return ""

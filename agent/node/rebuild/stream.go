@@ -90,7 +90,7 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 	w.reported = now
 	w.rb.cfg.Trigger()
 	if now-w.moved > copyStall {
-		w.cancel(fmt.Errorf("nothing has come from the donor for %s", copyStall))
+		w.cancel(fmt.Errorf("no data received from the donor for %s", copyStall))
 	}
 	if first { // fail early by the estimate; xtra.Place.Take watches the disk from then on
 		if err := w.rb.place.CheckSpace(max(p.Estimate-p.Done, 0)); errors.Is(err, xtra.ErrNoSpace) {

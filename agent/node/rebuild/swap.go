@@ -117,7 +117,7 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 	}
 	rb.handOnLogs()
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil {
-		return fmt.Errorf("keep the persisted variables: %w", err)
+		return fmt.Errorf("save the persisted variables: %w", err)
 	}
 	if err := rb.place.Mark(o.Lease, old); err != nil {
 		return err
@@ -142,7 +142,7 @@ func (rb *Rebuilder) awaitArchived(ctx context.Context, held gtid.Set) {
 // lastPosition returns the final position of the data. The server receives nothing after it.
 func (rb *Rebuilder) lastPosition(ctx context.Context) (gtid.Set, error) {
 	if !rb.sup.IsUp() {
-		return gtid.Set{}, errors.New("mysqld does not run")
+		return gtid.Set{}, errors.New("mysqld is not running")
 	}
 	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
@@ -209,7 +209,7 @@ func (rb *Rebuilder) verifyCopy(ctx context.Context, floor gtid.Set) error {
 		return fmt.Errorf("read the position of the copy: %w", err)
 	}
 	if lacks := floor.Minus(position.Executed); !lacks.IsEmpty() {
-		return fmt.Errorf("the copy lacks %s, which its donor had when it began", lacks)
+		return fmt.Errorf("the copy lacks %s, which the donor had when the copy began", lacks)
 	}
 	return nil
 }
@@ -225,10 +225,10 @@ func (rb *Rebuilder) rollBack(o raftfsm.Order) error {
 	if err := rb.mayReplace(o.Token.Epoch); err != nil {
 		return err
 	}
-	if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errors.New("it runs on a copy that is unusable")); err != nil {
+	if err := rb.sup.KillFor(ctx, supervisor.KillReplaced, errors.New("mysqld is running on an unusable copy")); err != nil {
 		return err
 	}
-	rb.log.Warn("the copy is unusable: the old data are put back")
+	rb.log.Warn("the copy is unusable: restoring the old data")
 	if _, there := rb.place.Replaced(); there {
 		if _, err := rb.md.DropLogs(rb.place.DataDir, nil); err != nil {
 			rb.log.Warn("cannot remove the logs of the copy", "err", err)
@@ -257,9 +257,9 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil { // a full disk is the usual reason to be here
-		rb.log.Warn("the persisted variables are lost with the data", "err", err)
+		rb.log.Warn("cannot save the persisted variables: they are removed with the data", "err", err)
 	}
-	rb.log.Warn("data removed to make room for a copy", "dir", rb.place.DataDir)
+	rb.log.Warn("data removed to free space for a copy", "dir", rb.place.DataDir)
 	if _, err := rb.md.DropLogs(rb.place.DataDir, nil); err != nil {
 		return err
 	}

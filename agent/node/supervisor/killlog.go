@@ -84,7 +84,7 @@ func (k *killLog) add(pid int, text string) bool {
 	go func() {
 		defer close(u.saved)
 		if err := fsutil.WriteDurably(u.file, u.text); err != nil {
-			k.log.Warn("a kill is not stored: its event is lost if the agent stops first", "err", err)
+			k.log.Warn("cannot save the record of a kill: the event is lost if the agent stops before reporting it", "err", err)
 		}
 	}()
 	wait.Signal(k.wake)

@@ -73,12 +73,12 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 	defer s.stopped.mu.Unlock()
 	s.stopped.left = s.stopped.left && (s.stopped.ends || !receives)
 	if ago := s.clock.Boottime() - s.stopped.at; !isKept && s.stopped.by != "" && ago < StopReportedFor {
-		out = append(out, raftfsm.Problem{Code: coded.CodeStopped, Text: "somebody stopped mysqld " + ago.Round(time.Second).String() + " ago (" + s.stopped.by + ")"})
+		out = append(out, raftfsm.Problem{Code: coded.CodeStopped, Text: "mysqld was stopped " + ago.Round(time.Second).String() + " ago (" + s.stopped.by + ")"})
 	}
 	stored := s.tokens.Now()
 	if stored.Role != lease.RolePrimary {
 		if s.stopped.left {
-			out = append(out, raftfsm.Problem{Code: coded.CodeLeftFirst, Text: "mysqld was stopped while it replicated, and is not connected yet"})
+			out = append(out, raftfsm.Problem{Code: coded.CodeLeftFirst, Text: "mysqld was stopped while replicating, and has not reconnected to its source yet"})
 		}
 		return out
 	}
@@ -86,7 +86,7 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 		s.stopped.epoch, s.stopped.unacked = stored.Reign, s.md.LetGo()
 	}
 	if s.stopped.epoch == stored.Reign && s.stopped.unacked { // even if mysqld has been restarted
-		out = append(out, raftfsm.Problem{Code: coded.CodeLetGo, Text: "when it was stopped mysqld answered commits that no replica had acknowledged"})
+		out = append(out, raftfsm.Problem{Code: coded.CodeLetGo, Text: "during its shutdown, mysqld returned OK for commits that no replica had acknowledged"})
 	}
 	return out
 }
@@ -153,7 +153,7 @@ func (s *Supervisor) killStopping(ctx context.Context, by string) {
 	case <-quick.Done(): // the attempt ends when the server dies
 	}
 	cancel()
-	cause := fmt.Errorf("a primary that stops (%s) would answer commits that no replica has acknowledged", by)
+	cause := fmt.Errorf("shutting down the primary (%s) would return OK for commits that no replica has acknowledged", by)
 	if err := s.KillFor(ctx, KillShutdown, cause); err != nil {
 		s.log.Error("cannot kill mysqld", "err", err)
 	}

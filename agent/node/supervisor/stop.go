@@ -173,5 +173,5 @@ func (s *Supervisor) StopForReplace(ctx context.Context, timeout time.Duration) 
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return s.KillFor(ctx, KillReplaced, errors.Join(errors.New("it does not shut down"), err))
+	return s.KillFor(ctx, KillReplaced, errors.Join(errors.New("mysqld did not shut down"), err))
 }

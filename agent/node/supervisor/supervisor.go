@@ -216,7 +216,7 @@ func (s *Supervisor) Adopt(ctx context.Context) {
 		}
 	})
 	if found && err == nil {
-		s.log.Info("mysqld found running", "pid", s.md.PID())
+		s.log.Info("mysqld is already running", "pid", s.md.PID())
 	}
 }
 
