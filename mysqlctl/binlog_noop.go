@@ -21,14 +21,14 @@ import (
 // because the agent's account may not write them (see FillGaps). It reads the files that contain set
 // and the headers of the others. mysqld must be running only if the logs are encrypted.
 func (s *binaryLogs) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
-	noOps, err := s.findVoid(ctx, set)
+	noOps, err := s.findNoOps(ctx, set)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("find no-op transactions: %w", err)
 	}
 	return noOps, nil
 }
 
-func (s *binaryLogs) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+func (s *binaryLogs) findNoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	uuid, err := s.files.ServerUUIDOnDisk()
 	if err != nil {
 		return gtid.Set{}, err
@@ -44,7 +44,7 @@ func (s *binaryLogs) findVoid(ctx context.Context, set gtid.Set) (gtid.Set, erro
 	var found gtid.Set
 	for _, name := range slices.Backward(files) {
 		if binlog.IsEncrypted(name) {
-			noOps, err := s.dumpVoid(ctx, left)
+			noOps, err := s.dumpNoOps(ctx, left)
 			if err != nil {
 				return gtid.Set{}, fmt.Errorf("%s is encrypted: %w", filepath.Base(name), err)
 			}
@@ -84,14 +84,14 @@ func (s *binaryLogs) FillGaps(ctx context.Context, set gtid.Set) error {
 	return nil
 }
 
-// voidServerID differs from the archive's: a server ends the older of two dumps with one id.
-const voidServerID = dumpServerID - 7
+// noOpServerID differs from the archive's: a server ends the older of two dumps with one id.
+const noOpServerID = dumpServerID - 7
 
 var errAllSeen = errors.New("all transactions were seen")
 
-// dumpVoid is binlog.ReadNoOps for encrypted logs: the running server decrypts them and sends only
+// dumpNoOps is binlog.ReadNoOps for encrypted logs: the running server decrypts them and sends only
 // the requested transactions.
-func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (noOps gtid.Set, err error) {
+func (s *binaryLogs) dumpNoOps(ctx context.Context, set gtid.Set) (noOps gtid.Set, err error) {
 	executed, purged, err := s.History(ctx)
 	left := set.Intersect(executed).Minus(purged)
 	if err != nil || left.IsEmpty() {
@@ -99,7 +99,7 @@ func (s *binaryLogs) dumpVoid(ctx context.Context, set gtid.Set) (noOps gtid.Set
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the connection
-	stream, err := s.subscribe(ctx, voidServerID, executed.Minus(left))
+	stream, err := s.subscribe(ctx, noOpServerID, executed.Minus(left))
 	events, unseen := binlog.NewDecoder(), left.Count()
 	var begun *binlog.TxHeader // the transaction whose second event is next
 	var rest int64             // its length after the GTID event

@@ -66,7 +66,7 @@ func (s *cloner) Clone(ctx context.Context, src Source, dataDir string, limit in
 	}
 	begun, end := s.cancelAfterFirstData(ctx)
 	defer end()
-	progress = s.withWork(ctx, c.ID, progress)
+	progress = s.withCPUTime(ctx, c.ID, progress)
 	done := make(chan error, 1)
 	go func() {
 		keep, err := s.conn.execOn(begun, c, cloneGrace, clone)

@@ -25,7 +25,7 @@ func (s *cloner) CloneLocal(ctx context.Context, dataDir string, progress func(C
 	if err != nil {
 		return err
 	}
-	progress = s.withWork(ctx, c.ID, progress)
+	progress = s.withCPUTime(ctx, c.ID, progress)
 	done := make(chan error, 1)
 	go func() {
 		keep, err := s.conn.execOn(ctx, c, cloneGrace, fl.CloneLocal(dataDir))

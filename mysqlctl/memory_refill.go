@@ -180,8 +180,8 @@ func (s *dataFiles) refilled() (refillNote, bool) {
 	return n, true
 }
 
-// Unfilled returns why MEMORY tables are still empty after a restart, or "" if none are.
-func (s *dataFiles) Unfilled() string {
+// UnfilledReason returns why MEMORY tables are still empty after a restart, or "" if none are.
+func (s *dataFiles) UnfilledReason() string {
 	n, ok := s.refilled()
 	if !ok || !s.proc.Alive() {
 		return ""
@@ -189,9 +189,9 @@ func (s *dataFiles) Unfilled() string {
 	return n.Why
 }
 
-// SayEmptied makes the replicas of this writable primary empty the MEMORY tables that a restart
+// LogEmptiedTables makes the replicas of this writable primary empty the MEMORY tables that a restart
 // emptied here. mysqld logs that when a table is first opened. The empty tables are authoritative then.
-func (s *tableData) SayEmptied(ctx context.Context) error {
+func (s *tableData) LogEmptiedTables(ctx context.Context) error {
 	n, ok := s.files.refilled()
 	if !ok {
 		return nil

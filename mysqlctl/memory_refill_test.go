@@ -66,8 +66,8 @@ func TestRefillOfACopy(t *testing.T) {
 		must(t, n.Follow(ctx, p.Source(), false))
 		return n.MustStatus().Executed.Equal(p.MustStatus().Executed)
 	})
-	if got := n.Rows("SELECT * FROM app.m UNION ALL SELECT * FROM other.m"); got != "3\n3\n" || n.Unfilled() != "" {
-		t.Errorf("the copy has %q, unfilled %q\n%s", got, n.Unfilled(), n.Log())
+	if got := n.Rows("SELECT * FROM app.m UNION ALL SELECT * FROM other.m"); got != "3\n3\n" || n.UnfilledReason() != "" {
+		t.Errorf("the copy has %q, unfilled %q\n%s", got, n.UnfilledReason(), n.Log())
 	}
 }
 
@@ -108,7 +108,7 @@ func TestRefill(t *testing.T) {
 	must(t, err)
 	r.RefillNext(&fill)
 	must(t, r.Start(ctx))
-	if why := r.Unfilled(); why != "" {
+	if why := r.UnfilledReason(); why != "" {
 		t.Errorf("not refilled: %s\n%s", why, r.Log())
 	}
 	p.Exec("INSERT INTO app.since VALUES (2)", "UPDATE later.m SET id = 2")
@@ -153,8 +153,8 @@ func TestRefill(t *testing.T) {
 	p.Exec("UPDATE app.m SET n = 0", "INSERT INTO app.t (v) VALUES ('last')")
 	mysqltest.CaughtUp(t, p, r)
 	st := r.MustStatus()
-	if ps := refillProblems(st); st.Replica.SQLState != "Yes" || len(ps) != 1 || ps[0].Code != mysqlctl.CodeNotRefilled || r.Unfilled() != "nobody answers" {
-		t.Errorf("applier %s, problems %v, unfilled %q", st.Replica.SQLState, st.Problems, r.Unfilled())
+	if ps := refillProblems(st); st.Replica.SQLState != "Yes" || len(ps) != 1 || ps[0].Code != mysqlctl.CodeNotRefilled || r.UnfilledReason() != "nobody answers" {
+		t.Errorf("applier %s, problems %v, unfilled %q", st.Replica.SQLState, st.Problems, r.UnfilledReason())
 	}
 
 	// Opening an emptied table logs a no-op transaction.
@@ -169,9 +169,9 @@ func TestRefill(t *testing.T) {
 	// It becomes the primary like that: what is empty here is empty for its replicas, too.
 	must(t, r.OpenWrites(ctx))
 	before := r.MustStatus().Executed
-	must(t, r.SayEmptied(ctx))
-	if made := r.MustStatus().Executed.Minus(before); r.Unfilled() != "" || made.Count() != uint64(len(own)-2) {
-		t.Errorf("%d tables were emptied, one is known, one is gone, and it made %s; unfilled %q", len(own), made, r.Unfilled())
+	must(t, r.LogEmptiedTables(ctx))
+	if made := r.MustStatus().Executed.Minus(before); r.UnfilledReason() != "" || made.Count() != uint64(len(own)-2) {
+		t.Errorf("%d tables were emptied, one is known, one is gone, and it made %s; unfilled %q", len(own), made, r.UnfilledReason())
 	}
 
 	// A locked table does not block other writers for long.

@@ -40,8 +40,8 @@ func (s *serverProcess) Starting(ctx context.Context, d time.Duration) (context.
 	return ctx, func() { cancel(nil) }
 }
 
-// withWork wraps progress to add the CPU time of the clone's threads.
-func (s *cloner) withWork(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
+// withCPUTime wraps progress to add the CPU time of the clone's threads.
+func (s *cloner) withCPUTime(ctx context.Context, session uint64, progress func(CloneProgress)) func(CloneProgress) {
 	if progress == nil {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (s *cloner) withWork(ctx context.Context, session uint64, progress func(Clo
 	return func(p CloneProgress) {
 		limited, cancel := context.WithTimeout(ctx, cloneQueryTimeout)
 		defer cancel()
-		now, err := s.workOf(limited, session)
+		now, err := s.cpuTime(limited, session)
 		switch {
 		case err != nil:
 		case now >= before+workStep:
@@ -63,8 +63,8 @@ func (s *cloner) withWork(ctx context.Context, session uint64, progress func(Clo
 	}
 }
 
-// workOf returns the CPU time of a session's thread and of the threads that it has started.
-func (s *cloner) workOf(ctx context.Context, session uint64) (time.Duration, error) {
+// cpuTime returns the CPU time of a session's thread and of the threads that it has started.
+func (s *cloner) cpuTime(ctx context.Context, session uint64) (time.Duration, error) {
 	fl, err := s.conn.flavor()
 	if err != nil {
 		return 0, err

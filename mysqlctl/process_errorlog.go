@@ -23,7 +23,7 @@ const (
 // ErrErrorLog means that mysqld does not write what the agent needs to the file that the agent reads.
 var ErrErrorLog = errors.New("the agent would not see a shutdown in mysqld's error log")
 
-// KeepErrorLog makes mysqld write what [Server.AwaitStop] and [Server.LetGo] look for: it adds the
+// KeepErrorLog makes mysqld write what [Server.AwaitStop] and [Server.ReleasedUnacked] look for: it adds the
 // file sink to log_error_services, and raises log_error_verbosity to warnings. Other sinks stay.
 func (s *statusMonitor) KeepErrorLog(ctx context.Context) error {
 	fl, err := s.conn.flavor()
@@ -77,9 +77,9 @@ func (s *serverProcess) markStart() error {
 	return errors.Join(err, f.Close())
 }
 
-// LetGo reports whether the last mysqld on these data was shut down and returned OK to unacknowledged
+// ReleasedUnacked reports whether the last mysqld on these data was shut down and returned OK to unacknowledged
 // commits as a result. Those commits are in its binary log.
-func (s *serverProcess) LetGo() bool { return process.ForcedSemiSyncShutdown(s.cfg.LogFile) }
+func (s *serverProcess) ReleasedUnacked() bool { return process.ForcedSemiSyncShutdown(s.cfg.LogFile) }
 
 // WasStopped returns who shut down the last mysqld on these data, or "" if it was not shut down.
 func (s *serverProcess) WasStopped() string { return process.StoppedBy(s.cfg.LogFile) }

@@ -28,7 +28,7 @@ func TestKeepErrorLog(t *testing.T) {
 		t.Errorf("stopped by %q", by)
 	}
 	<-n.Exited()
-	if !n.LetGo() {
+	if !n.ReleasedUnacked() {
 		t.Errorf("the commit that was let go is not seen:\n%s", n.Log())
 	}
 }

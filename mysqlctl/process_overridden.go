@@ -21,8 +21,8 @@ var overrideReasons = map[string]string{
 	"gtid_mode": "any replica must be able to become the primary", "enforce_gtid_consistency": "any replica must be able to become the primary",
 	"log_replica_updates": "any replica must be able to become the primary", "log_slave_updates": "any replica must be able to become the primary",
 	"binlog_format":                  "replicas must have the same rows as the primary",
-	"sync_binlog":                    "acknowledged commits survive a power loss",
-	"innodb_flush_log_at_trx_commit": "acknowledged commits survive a power loss",
+	"sync_binlog":                    "acknowledged commits must survive a power loss",
+	"innodb_flush_log_at_trx_commit": "acknowledged commits must survive a power loss",
 	"sync_relay_log":                 "transactions that a replica has acknowledged must survive a power loss",
 	"relay_log_recovery":             "a replica must keep acknowledged transactions across a restart",
 	"master_info_repository":         "a replica's position must survive a crash",
@@ -70,7 +70,7 @@ type Started struct {
 	Otherwise []Otherwise `json:"otherwise"`
 }
 
-// Otherwise is an option that is configured, and that ha sets to something else.
+// Otherwise is a configured option that ha overrides.
 type Otherwise struct {
 	Option     string `json:"option"`
 	Configured string `json:"configured"`

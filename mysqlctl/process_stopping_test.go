@@ -33,7 +33,7 @@ func TestAwaitStop(t *testing.T) {
 	must(t, os.Rename(n.Config.LogFile, n.Config.LogFile+".1"))
 	n.Exec("FLUSH ERROR LOGS")
 	stopped("SHUTDOWN by root", func() { n.Exec("SHUTDOWN") })
-	if n.LetGo() {
+	if n.ReleasedUnacked() {
 		t.Error("nothing waited, and something was let go")
 	}
 
@@ -44,12 +44,12 @@ func TestAwaitStop(t *testing.T) {
 	mysqltest.Primary(t, 1, n)
 	answer := n.InsertWaiting("nobody has it")
 	stopped("SIGTERM", func() { n.Signal(syscall.SIGTERM) })
-	if err := <-answer; err != nil || !n.LetGo() {
-		t.Errorf("MySQL answered the commit that waited: %v, and that is seen: %v", err, n.LetGo())
+	if err := <-answer; err != nil || !n.ReleasedUnacked() {
+		t.Errorf("MySQL answered the commit that waited: %v, and that is seen: %v", err, n.ReleasedUnacked())
 	}
 
 	must(t, n.Start(ctx))
-	if n.LetGo() {
+	if n.ReleasedUnacked() {
 		t.Error("what an earlier mysqld did is said of this one")
 	}
 	stopped("", func() { must(t, n.Stop(ctx)) })

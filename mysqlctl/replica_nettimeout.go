@@ -21,8 +21,8 @@ const netTimeout = 4
 // so that an agent recognizes those of its predecessor and leaves unmanaged servers alone.
 var attachTimeouts = []int{netTimeout, 61, 601}
 
-// attachSoon is how long a source with few binary logs needs for the scan.
-const attachSoon = 2 * time.Second
+// shortScanTime is how long a source with few binary logs needs for the scan.
+const shortScanTime = 2 * time.Second
 
 // attaching tracks a connecting receiver. Its integers are indexes into attachTimeouts.
 type attaching struct {
@@ -78,7 +78,7 @@ func (a *attaching) observe(r *ReplicaStatus, now time.Time) (next int, change b
 		a.since, a.has = now, a.serverValue
 	case r.HeartbeatAge >= 0 && now.Add(-r.HeartbeatAge).After(a.since):
 		a.next = 0
-	case now.Sub(a.since) > attachSoon:
+	case now.Sub(a.since) > shortScanTime:
 		a.next = min(a.has+1, len(attachTimeouts)-1)
 	}
 	return a.next, a.serverValue >= 0 && a.next != a.serverValue

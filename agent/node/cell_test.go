@@ -137,8 +137,8 @@ func (m *cellNode) source() *raftfsm.Source {
 	return &raftfsm.Source{Node: m.cfg.ID, Host: m.Config.Host, Port: m.Config.Port, User: mysqltest.ReplUser, Password: mysqltest.ReplPassword}
 }
 
-// reign makes a node the primary of the next epoch, with the others as ackers.
-func (c *cell) reign(p *cellNode, k int, ackers ...*cellNode) {
+// promoteNext makes a node the primary of the next epoch, with the others as ackers.
+func (c *cell) promoteNext(p *cellNode, k int, ackers ...*cellNode) {
 	c.t.Helper()
 	c.mu.Lock()
 	c.epoch++

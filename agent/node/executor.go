@@ -114,8 +114,8 @@ var mayStart = map[raftfsm.Op]bool{
 	raftfsm.OpSeal: true, raftfsm.OpPrepare: true, raftfsm.OpFollow: true, raftfsm.OpStart: true,
 }
 
-// hurryFor is how long clients are assumed to be waiting after a step of a failover or switchover.
-const hurryFor = 150 * time.Millisecond
+// clientsWaitFor is how long clients are assumed to be waiting after a step of a failover or switchover.
+const clientsWaitFor = 150 * time.Millisecond
 
 // pollAfter requests a poll after an order. While clients wait, it avoids queries that the next step
 // does not need: a seal's answer is already complete, and a new primary has just reported.
@@ -123,8 +123,8 @@ func (e *executor) pollAfter(op raftfsm.Op, ok bool) {
 	e.obs.Refresh()
 	switch {
 	case ok && (op == raftfsm.OpSeal || op == raftfsm.OpPromote):
-		e.obs.PostponeRefresh(e.clock.Boottime() + hurryFor)
-		time.AfterFunc(hurryFor, e.obs.Trigger)
+		e.obs.PostponeRefresh(e.clock.Boottime() + clientsWaitFor)
+		time.AfterFunc(clientsWaitFor, e.obs.Trigger)
 		return
 	case op == raftfsm.OpBarrier: // commits are acknowledged again
 		e.obs.PostponeRefresh(0)

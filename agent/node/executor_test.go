@@ -182,7 +182,7 @@ func TestNoGrantNoOpening(t *testing.T) {
 		"another primary": func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n2", Lease: testLease} },
 		"earlier epoch":   func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 1, Primary: "n1", Lease: testLease} },
 		"later epoch":     func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 3, Primary: "n1", Lease: testLease} },
-		"over when it came": func(c *coordinator) {
+		"arrived expired": func(c *coordinator) {
 			c.grant, c.delay = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: time.Second}, 1100*time.Millisecond
 		},
 	} {
@@ -211,8 +211,8 @@ func TestPromoteReportsBeforeAnswering(t *testing.T) {
 		late := gtid.MustParse(otherUUID + ":1-9")
 		var opened time.Time
 		b.md.set(func(f *fakeMysqld) {
-			f.lookFor = observer.FreshPoll / 2
-			f.after["OpenWrites"] = func(f *fakeMysqld) { opened, f.lookFor, f.executed = time.Now(), 0, f.executed.Union(late) }
+			f.statusDelay = observer.FreshPoll / 2
+			f.after["OpenWrites"] = func(f *fakeMysqld) { opened, f.statusDelay, f.executed = time.Now(), 0, f.executed.Union(late) }
 		})
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease} })
 		time.Sleep(2 * observer.Heartbeat) // a poll is in progress

@@ -31,44 +31,44 @@ type fakeMysqld struct {
 	nodetest.Defaults
 	t *testing.T
 
-	mu       sync.Mutex
-	dir      string
-	inited   bool
-	alive    bool
-	runs     int
-	exit     chan struct{}
-	dead     chan struct{} // closed before exit
-	untold   bool          // only CheckDead detects its death
-	superRO  bool
-	k        int // 0: semi-sync off
-	waiting  int // commits that wait: a Fence does not return
-	waitFor  time.Duration
-	events   int   // scheduled ones that are off
-	yes, no  int64 // commits completed with and without an acknowledgement
-	frozen   bool
-	blocked  bool          // a client's statement holds up a Fence, until its session is ended
-	rollback time.Duration // and for this long after that
-	fences   int           // that wait for it
-	deaf     time.Duration // for how long a statement that hangs heeds no KILL
-	dumping  bool
-	channel  string // host of the source; "" none
-	io, ack  bool
-	attached []string
-	binlog   int64 // bytes in the one that is written to
-	executed gtid.Set
-	received gtid.Set
-	heard    time.Time // when the source last sent anything; zero means continuously
-	void     gtid.Set  // transactions that change no row
-	offline  gtid.Set
-	uuid     string
-	named    bool // a copy has got a uuid of its own
-	hang     map[string]bool
-	fail     map[string]error
-	after    map[string]func(*fakeMysqld) // what else happens by the time a method returns
-	noClone  bool
-	startFor time.Duration
-	lookFor  time.Duration // what a Status takes
-	clone    func(ctx context.Context, dir string) error
+	mu             sync.Mutex
+	dir            string
+	inited         bool
+	alive          bool
+	runs           int
+	exit           chan struct{}
+	dead           chan struct{} // closed before exit
+	diedSilently   bool          // only CheckDead detects its death
+	superRO        bool
+	k              int // 0: semi-sync off
+	waiting        int // commits that wait: a Fence does not return
+	waitFor        time.Duration
+	events         int   // scheduled ones that are off
+	yes, no        int64 // commits completed with and without an acknowledgement
+	frozen         bool
+	blocked        bool          // a client's statement holds up a Fence, until its session is ended
+	rollback       time.Duration // and for this long after that
+	fences         int           // that wait for it
+	ignoresKillFor time.Duration // for how long a statement that hangs heeds no KILL
+	dumping        bool
+	channel        string // host of the source; "" none
+	io, ack        bool
+	attached       []string
+	binlog         int64 // bytes in the one that is written to
+	executed       gtid.Set
+	received       gtid.Set
+	lastReceived   time.Time // when the source last sent anything; zero means continuously
+	noOps          gtid.Set  // transactions that change no row
+	offline        gtid.Set
+	uuid           string
+	named          bool // a copy has got a uuid of its own
+	hang           map[string]bool
+	fail           map[string]error
+	after          map[string]func(*fakeMysqld) // what else happens by the time a method returns
+	noClone        bool
+	startFor       time.Duration
+	statusDelay    time.Duration // what a Status takes
+	clone          func(ctx context.Context, dir string) error
 
 	probes int // of its disk
 
@@ -106,7 +106,7 @@ func (f *fakeMysqld) forget() { f.set(func(f *fakeMysqld) { f.log = nil }) }
 // run starts the process in mysqld's initial state.
 func (f *fakeMysqld) run() {
 	f.alive, f.superRO, f.io, f.k, f.frozen, f.dumping, f.waiting = true, true, false, 0, false, false, 0
-	f.exit, f.dead, f.untold = make(chan struct{}), make(chan struct{}), false
+	f.exit, f.dead, f.diedSilently = make(chan struct{}), make(chan struct{}), false
 	f.runs++
 }
 
@@ -145,7 +145,7 @@ func (f *fakeMysqld) changes(ctx context.Context, name string, effect func() err
 	}
 	f.mu.Lock()
 	alive, frozen, hang, err := f.alive, f.frozen, f.hang[name] || name == "Fence" && f.waiting > 0, f.fail[name]
-	exit, deaf := f.exit, f.deaf
+	exit, deaf := f.exit, f.ignoresKillFor
 	f.mu.Unlock()
 	switch {
 	case !alive:
@@ -278,7 +278,7 @@ func (f *fakeMysqld) Dead() <-chan struct{} {
 func (f *fakeMysqld) CheckDead() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.untold {
+	if f.diedSilently {
 		f.doom()
 	}
 }
@@ -308,7 +308,7 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 		return mysqlctl.Status{}, err
 	}
 	f.mu.Lock()
-	takes := f.lookFor
+	takes := f.statusDelay
 	f.mu.Unlock()
 	if takes > 0 && !wait.Sleep(ctx, takes) {
 		return mysqlctl.Status{}, ctx.Err()
@@ -325,8 +325,8 @@ func (f *fakeMysqld) Status(ctx context.Context) (mysqlctl.Status, error) {
 	if f.channel != "" {
 		state := map[bool]string{true: "Yes", false: "No"}
 		st.Replica = &mysqlctl.ReplicaStatus{SourceHost: f.channel, SourcePort: 3306, SourceUUID: otherUUID, IOState: state[f.io], SQLState: "Yes", Channels: 1}
-		if !f.heard.IsZero() {
-			st.Replica.HeartbeatAge = time.Since(f.heard)
+		if !f.lastReceived.IsZero() {
+			st.Replica.HeartbeatAge = time.Since(f.lastReceived)
 		}
 	}
 	return st, nil
@@ -440,7 +440,7 @@ func (f *fakeMysqld) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	err := f.reads(ctx, "Void")
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return set.Intersect(f.void), err
+	return set.Intersect(f.noOps), err
 }
 
 func (f *fakeMysqld) FillGaps(ctx context.Context, set gtid.Set) error {

@@ -60,9 +60,9 @@ func TestIdleTimeIsNotAHang(t *testing.T) {
 		b.co.set(func(c *coordinator) { c.grant.IdleInterval = time.Second })
 		time.Sleep(3 * time.Second)
 		for range 5 {
-			b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * observer.PollWait })
+			b.md.set(func(f *fakeMysqld) { f.statusDelay = 2 * observer.PollWait })
 			time.Sleep(2 * time.Second)
-			b.md.set(func(f *fakeMysqld) { f.lookFor = 0 })
+			b.md.set(func(f *fakeMysqld) { f.statusDelay = 0 })
 			time.Sleep(3 * time.Second)
 		}
 		reports, _ := b.co.all()
@@ -71,7 +71,7 @@ func TestIdleTimeIsNotAHang(t *testing.T) {
 				t.Fatalf("mysqld answers within %s, and is said to have hung for %s", 2*observer.PollWait, r.HungFor)
 			}
 		}
-		b.md.set(func(f *fakeMysqld) { f.lookFor = 10 * time.Second })
+		b.md.set(func(f *fakeMysqld) { f.statusDelay = 10 * time.Second })
 		b.within(time.Second+nodeutil.QueryTimeout+observer.Heartbeat, "that it hangs", func() bool { return b.co.last().Mysqld == raftfsm.MysqldHung })
 	})
 }

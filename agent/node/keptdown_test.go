@@ -11,14 +11,14 @@ import (
 	"ha/raftfsm"
 )
 
-func (f told) Stop(ctx context.Context) error {
+func (f slowShutdown) Stop(ctx context.Context) error {
 	return f.changes(ctx, "Stop", func() error { f.die(); return nil })
 }
 
 // Neither an order nor a later agent starts a mysqld that an operator has stopped.
 func TestStoppedMysqldIsKeptDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.cfg.Mysqld = told{fakeMysqld: b.md, by: make(chan string)}
+		b.cfg.Mysqld = slowShutdown{fakeMysqld: b.md, by: make(chan string)}
 		b.up()
 		ctx := b.t.Context()
 		b.md.set(func(f *fakeMysqld) { f.fail["Stop"] = errTest })
@@ -60,7 +60,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 // A manual start is noticed even if mysqld was already down when stopped. Earlier failed starts do not count.
 func TestStoppedWhileItIsDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.cfg.Mysqld = told{fakeMysqld: b.md, by: make(chan string)}
+		b.cfg.Mysqld = slowShutdown{fakeMysqld: b.md, by: make(chan string)}
 		b.up()
 		ctx := b.t.Context()
 		b.md.set(func(f *fakeMysqld) { f.fail["Start"] = errTest; f.die() })

@@ -14,7 +14,7 @@ import (
 func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 	c := newCell(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--event-scheduler=ON") })
 	a := c.nodes[0]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)", "INSERT INTO app.t (v) VALUES ('one')")
 	pid := a.PID()
 	const sleeps = "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'User sleep'"
@@ -43,7 +43,7 @@ func TestRealFenceEndsWhatIsInItsWay(t *testing.T) {
 		}
 		<-ended
 		mysqltest.Eventually(t, 10*time.Second, "clients are ended", func() bool { return a.n.fence.Disconnects() > cuts })
-		c.reign(a, 0)
+		c.promoteNext(a, 0)
 	}
 
 	// A rollback outlasts the half second of a fence. Nothing is written meanwhile.

@@ -278,7 +278,7 @@ func TestDeposedPrimaryIsFencedBeforeMaintenance(t *testing.T) {
 func TestOnlyHostShutsDownInOrder(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		by := make(chan string)
-		b.cfg.Mysqld, b.cfg.Alone = told{fakeMysqld: b.md, by: by}, func() bool { return true }
+		b.cfg.Mysqld, b.cfg.Alone = slowShutdown{fakeMysqld: b.md, by: by}, func() bool { return true }
 		b.up()
 		b.lead(1)
 		by <- "SHUTDOWN by root"

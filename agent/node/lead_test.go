@@ -12,14 +12,14 @@ import (
 	"ha/raftfsm"
 )
 
-// led records where clients are routed, and waits for ready.
-type led struct {
+// routing records where clients are routed, and waits for ready.
+type routing struct {
 	said  []string
 	held  func() bool
 	ready func(context.Context) error
 }
 
-func (l *led) on(b *bench) {
+func (l *routing) on(b *bench) {
 	b.cfg.Lead = func(epoch uint64, held func() bool) func(context.Context) error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -43,7 +43,7 @@ func (l *led) on(b *bench) {
 	}
 }
 
-func (l *led) all(b *bench) string {
+func (l *routing) all(b *bench) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return strings.Join(l.said, " ")
@@ -53,7 +53,7 @@ func (l *led) all(b *bench) string {
 // it is fenced. A restarted agent keeps routing them here.
 func TestLead(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		var l led
+		var l routing
 		l.on(b)
 		l.ready = func(ctx context.Context) error {
 			if b.open() || b.n.lease.Held() != 2 || !l.held() {
@@ -83,7 +83,7 @@ func TestLead(t *testing.T) {
 // Clients are routed back to a primary that resumes after a declined switchover.
 func TestLeadAgainAfterADeclinedSwitchover(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		var l led
+		var l routing
 		l.on(b)
 		b.up()
 		b.lead(1)
@@ -102,7 +102,7 @@ func TestLeadAgainAfterADeclinedSwitchover(t *testing.T) {
 // A required address that does not come up keeps the server read-only, within the coordinator's timeout.
 func TestLeadFails(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		var l led
+		var l routing
 		l.on(b)
 		l.ready = func(ctx context.Context) error {
 			<-ctx.Done()
@@ -132,7 +132,7 @@ func TestLeadFails(t *testing.T) {
 // A late order does not reroute clients, because it gets no lease.
 func TestLeadNeedsTheLease(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		var l led
+		var l routing
 		l.on(b)
 		b.up()
 		b.co.set(func(c *coordinator) { c.grant = raftfsm.Grant{Epoch: 3, Primary: "n2"} })
@@ -145,7 +145,7 @@ func TestLeadNeedsTheLease(t *testing.T) {
 // Clients are routed away from a server that dies during its promotion, in any order of events.
 func TestLeadAndDie(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		var l led
+		var l routing
 		l.on(b)
 		l.ready = func(context.Context) error { b.md.crash(); return errTest }
 		b.up()

@@ -24,7 +24,7 @@ func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 	if logs == filepath.Dir(b.Value("SELECT @@datadir")) {
 		t.Fatal("its logs are among the data")
 	}
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source()})
 	a.Exec("INSERT INTO app.t (v) VALUES ('one')")

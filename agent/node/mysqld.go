@@ -37,9 +37,9 @@ type unmanaged interface {
 // memoryTables refills MEMORY tables while the server starts.
 type memoryTables interface {
 	MemoryTables() ([]mysqlctl.MemoryTable, error)
-	RefillNext(r *mysqlctl.Refill)        // sets the rows for the next start
-	Unfilled() (why string)               // why the tables are still empty, or ""
-	SayEmptied(ctx context.Context) error // makes a primary log that they are empty
+	RefillNext(r *mysqlctl.Refill)              // sets the rows for the next start
+	UnfilledReason() (why string)               // why the tables are still empty, or ""
+	LogEmptiedTables(ctx context.Context) error // makes a primary log that they are empty
 }
 
 // binlogs reads and truncates the server's files. The server need not run.

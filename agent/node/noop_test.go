@@ -15,7 +15,7 @@ func TestExamine(t *testing.T) {
 	void, row, late := gtid.MustParse(ownUUID+":5"), gtid.MustParse(ownUUID+":6"), gtid.MustParse(ownUUID+":7")
 	inBubble(t, func(b *bench) {
 		b.up()
-		b.md.set(func(f *fakeMysqld) { f.void = void.Union(late) })
+		b.md.set(func(f *fakeMysqld) { f.noOps = void.Union(late) })
 		step := uint64(0)
 		examine := func(set gtid.Set) raftfsm.Order {
 			step++
@@ -71,7 +71,7 @@ func TestSealReportsNoOpTransactions(t *testing.T) {
 				b.up()
 				b.md.set(func(f *fakeMysqld) {
 					f.executed = f.executed.Union(void).Union(others)
-					f.void, f.hang["Void"] = void.Union(others), c.hang
+					f.noOps, f.hang["Void"] = void.Union(others), c.hang
 				})
 				c.order.Token, c.order.Op = tok(1, 11, 1), raftfsm.OpSeal
 				began := time.Now()

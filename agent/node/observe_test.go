@@ -93,7 +93,7 @@ func TestDisabledEvents(t *testing.T) {
 // No report is sent before the first poll: it would wrongly show that commits wait for no replica.
 func TestNoReportBeforeFirstPoll(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.lookFor = 10 * observer.PollWait })
+		b.md.set(func(f *fakeMysqld) { f.statusDelay = 10 * observer.PollWait })
 		b.up()
 		time.Sleep(3 * nodeutil.QueryTimeout)
 		b.co.set(func(c *coordinator) {
@@ -116,11 +116,11 @@ func TestNoSlowPollWhileClientsWait(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.events = 2 })
 		b.lead(1)
 		b.n.Trigger()
-		time.Sleep(hurryFor / 2)
+		time.Sleep(clientsWaitFor / 2)
 		if r := b.co.last(); r.SuperReadOnly || r.DisabledEvents != 0 {
 			t.Errorf("read-only %v, and %d events were counted", r.SuperReadOnly, r.DisabledEvents)
 		}
-		time.Sleep(hurryFor/2 + time.Millisecond)
+		time.Sleep(clientsWaitFor/2 + time.Millisecond)
 		if r := b.co.last(); r.DisabledEvents != 2 {
 			t.Errorf("%d of 2 events told", r.DisabledEvents)
 		}

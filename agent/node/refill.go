@@ -65,14 +65,14 @@ func (n *Node) runRefill(ctx context.Context) error {
 	pause, restarts := unfilledEvery, 0
 	next := n.cfg.Clock.Boottime() // earliest next request; each request blocks the primary's writers
 	for wait.Idle(ctx, unfilledEvery) == nil {
-		if n.md.Unfilled() != "" && n.fence.IsOpen() {
+		if n.md.UnfilledReason() != "" && n.fence.IsOpen() {
 			limited, cancel := context.WithTimeout(ctx, refillTimeout)
-			if err := n.md.SayEmptied(limited); err != nil {
+			if err := n.md.LogEmptiedTables(limited); err != nil {
 				n.log.Debug("cannot log yet that MEMORY tables are empty", "err", err)
 			}
 			cancel()
 		}
-		if n.md.Unfilled() == "" {
+		if n.md.UnfilledReason() == "" {
 			pause, restarts = unfilledEvery, 0
 			continue
 		}
@@ -92,7 +92,7 @@ func (n *Node) runRefill(ctx context.Context) error {
 			continue
 		}
 		restarts++
-		n.log.Info("restarting mysqld to refill its MEMORY tables", "why", n.md.Unfilled())
+		n.log.Info("restarting mysqld to refill its MEMORY tables", "why", n.md.UnfilledReason())
 		limited, cancel := context.WithTimeout(ctx, restartTimeout)
 		if err = n.StopMysqld(limited, ""); err == nil {
 			err = n.startAgain(limited)

@@ -22,7 +22,7 @@ func (f *emptied) MemoryTables() ([]mysqlctl.MemoryTable, error) { return f.tabl
 
 func (f *emptied) RefillNext(r *mysqlctl.Refill) { f.set(func(*fakeMysqld) { f.next = r }) }
 
-func (f *emptied) Unfilled() (why string) {
+func (f *emptied) UnfilledReason() (why string) {
 	f.set(func(*fakeMysqld) { why = f.why })
 	return why
 }
@@ -40,8 +40,8 @@ func (f *emptied) Start(ctx context.Context) error {
 	return err
 }
 
-func (f *emptied) SayEmptied(context.Context) error {
-	f.set(func(*fakeMysqld) { f.why, f.log = "", append(f.log, "SayEmptied") })
+func (f *emptied) LogEmptiedTables(context.Context) error {
+	f.set(func(*fakeMysqld) { f.why, f.log = "", append(f.log, "LogEmptiedTables") })
 	return nil
 }
 
@@ -73,8 +73,8 @@ func TestRefill(t *testing.T) {
 		b.md.crash()
 		time.Sleep(time.Millisecond)
 		b.within(10*time.Second, "started", b.n.sup.IsUp)
-		if took := time.Since(began); took > refillTimeout+2*time.Second || md.Unfilled() == "" {
-			t.Errorf("it was up after %s, not refilled: %q", took, md.Unfilled())
+		if took := time.Since(began); took > refillTimeout+2*time.Second || md.UnfilledReason() == "" {
+			t.Errorf("it was up after %s, not refilled: %q", took, md.UnfilledReason())
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpFollow, Source: source("n2")})
 		time.Sleep(time.Minute)
@@ -83,7 +83,7 @@ func TestRefill(t *testing.T) {
 			t.Errorf("started %d times though nobody gives rows", first-1)
 		}
 		answers = true
-		b.within(refillMaxPause, "refilled", func() bool { return md.Unfilled() == "" && b.n.sup.IsUp() })
+		b.within(refillMaxPause, "refilled", func() bool { return md.UnfilledReason() == "" && b.n.sup.IsUp() })
 		time.Sleep(time.Hour)
 		if n := runs(); n != first+1 {
 			t.Errorf("restarted %d times, want once", n-first)
@@ -108,7 +108,7 @@ func TestRefill(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		b.within(10*time.Second, "started again", b.n.sup.IsUp)
 		b.lead(2)
-		b.within(2*unfilledEvery, "the others are told", func() bool { return b.md.did("SayEmptied") })
+		b.within(2*unfilledEvery, "the empty tables are logged", func() bool { return b.md.did("LogEmptiedTables") })
 		b.mustOrder(raftfsm.Order{Token: tok(3, 30, 1), Op: raftfsm.OpFollow, Source: source("n2")})
 
 		md.tables = nil

@@ -20,7 +20,7 @@ import (
 func TestRealFailover(t *testing.T) {
 	c := newCell(t, 3)
 	a, b, d := c.nodes[0], c.nodes[1], c.nodes[2]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	a.must(raftfsm.Order{Op: raftfsm.OpAccounts, Accounts: []raftfsm.Account{{User: "ha_r_n1", Password: "x"}}})
 	for _, r := range []*cellNode{b, d} {
@@ -64,7 +64,7 @@ func TestRealFailover(t *testing.T) {
 	if !prepared.Executed.Contains(sb.Position().Union(sd.Position())) {
 		t.Errorf("drained only %s", prepared.Executed)
 	}
-	c.reign(best, 1, other)
+	c.promoteNext(best, 1, other)
 	t.Logf("failed over in %s", time.Since(began))
 	w.stop()
 	if lost := w.lost(t, best); lost > 0 {
@@ -129,7 +129,7 @@ func (m *cellNode) rebuilt(lease uint64) {
 func TestRealRebuildOfBrokenData(t *testing.T) {
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)", "INSERT INTO app.t (v) VALUES ('one'), ('two')")
 	b.stop()
 	if err := b.Kill(mysqltest.Ctx(t, 10*time.Second)); err != nil {
@@ -166,7 +166,7 @@ func TestRealRebuildOfBrokenData(t *testing.T) {
 func TestRealSealUnderLoad(t *testing.T) {
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source(), Ack: true})
 	a.must(raftfsm.Order{Op: raftfsm.OpSetAcks, K: 1})
@@ -192,7 +192,7 @@ func TestRealSealUnderLoad(t *testing.T) {
 	if n := w.count.Load(); !sealed.Executed.Contains(a.MustStatus().Executed) {
 		t.Errorf("%d: committed after the seal: %s", n, a.MustStatus().Executed.Minus(sealed.Executed))
 	}
-	c.reign(a, 1, b)
+	c.promoteNext(a, 1, b)
 	w.stop()
 	if lost := w.lost(t, a); lost > 0 {
 		t.Errorf("%d rows lost", lost)
@@ -207,7 +207,7 @@ func committed(set gtid.Set, uuid string) gtid.Set { return set.Only(uuid) }
 func TestRealSealOfAStarvedPrimary(t *testing.T) {
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source(), Ack: true})
 	a.must(raftfsm.Order{Op: raftfsm.OpSetAcks, K: 1})
@@ -241,7 +241,7 @@ func TestRealSealOfAStarvedPrimary(t *testing.T) {
 func TestRealSupersede(t *testing.T) {
 	c := newCell(t, 1)
 	a := c.nodes[0]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	locker, err := a.Root.Conn(ctx)
 	if err != nil {
@@ -272,7 +272,7 @@ func TestRealSupersede(t *testing.T) {
 func TestRealFrozenPrimary(t *testing.T) {
 	c := newCell(t, 1)
 	a := c.nodes[0]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	a.Freeze()
 	mysqltest.Eventually(t, 5*time.Second, "hung", func() bool {
 		return a.report().Mysqld == raftfsm.MysqldHung && a.report().HungFor > 1500*time.Millisecond
@@ -292,7 +292,7 @@ func TestRealFrozenPrimary(t *testing.T) {
 func TestRealAgentRestart(t *testing.T) {
 	c := newCell(t, 1)
 	a := c.nodes[0]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	w := write(t, a.App, 2)
 	pid := a.PID()
@@ -328,7 +328,7 @@ func TestRealAgentRestart(t *testing.T) {
 func TestRealIdleCost(t *testing.T) {
 	c := newCell(t, 1)
 	a := c.nodes[0]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	mysqltest.Eventually(t, 5*time.Second, "settled", func() bool { return a.report().LeaseEpoch == 1 })
 	const window = 4 * time.Second
 	before := cpu(t)
@@ -353,7 +353,7 @@ func cpu(t *testing.T) time.Duration {
 func TestRealReplicaKeepsItsBinlogShort(t *testing.T) {
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
-	c.reign(a, 0)
+	c.promoteNext(a, 0)
 	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source(), Ack: true})
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v LONGBLOB)")
 	size := func(m *cellNode) int64 {

@@ -8,10 +8,10 @@ import (
 	"ha/raftfsm"
 )
 
-// patientMysqld keeps making progress while it starts.
-type patientMysqld struct{ *fakeMysqld }
+// progressingMysqld keeps making progress while it starts.
+type progressingMysqld struct{ *fakeMysqld }
 
-func (patientMysqld) Starting(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
+func (progressingMysqld) Starting(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
@@ -19,7 +19,7 @@ func (patientMysqld) Starting(ctx context.Context, _ time.Duration) (context.Con
 func TestStartWithProgressOutlastsTimeout(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.StartTimeout = 10 * time.Second
-		b.cfg.Mysqld = patientMysqld{b.md}
+		b.cfg.Mysqld = progressingMysqld{b.md}
 		b.md.set(func(f *fakeMysqld) { f.startFor = 2 * time.Minute })
 		b.begin()
 		time.Sleep(time.Minute)
@@ -38,7 +38,7 @@ func TestCopyDoesNotWaitForALongStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.cfg.StartTimeout = 20 * time.Second
-		b.cfg.Mysqld = patientMysqld{b.md}
+		b.cfg.Mysqld = progressingMysqld{b.md}
 		scratch := newFake(t)
 		b.cfg.Scratch = func(string) Mysqld { return scratch }
 		b.md.set(func(f *fakeMysqld) { f.startFor = 100 * time.Hour })

@@ -11,14 +11,14 @@ import (
 	"ha/raftfsm"
 )
 
-// told is a fake that takes 10 s to shut down after an external request.
-type told struct {
+// slowShutdown is a fake that takes 10 s to shut down after an external request.
+type slowShutdown struct {
 	*fakeMysqld
-	by    chan string
-	letGo bool
+	by       chan string
+	released bool
 }
 
-func (f told) AwaitStop(ctx context.Context) string {
+func (f slowShutdown) AwaitStop(ctx context.Context) string {
 	select {
 	case by := <-f.by:
 		return by
@@ -28,9 +28,9 @@ func (f told) AwaitStop(ctx context.Context) string {
 	return ""
 }
 
-func (f told) LetGo() bool { return f.letGo }
+func (f slowShutdown) ReleasedUnacked() bool { return f.released }
 
-func (f told) WasStopped() string { return "" }
+func (f slowShutdown) WasStopped() string { return "" }
 
 func problem(r raftfsm.Report, code string) bool {
 	return slices.ContainsFunc(r.Problems, func(p raftfsm.Problem) bool { return p.Code == code })
@@ -41,7 +41,7 @@ func problem(r raftfsm.Report, code string) bool {
 func TestStoppedPrimaryIsKilled(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		by := make(chan string)
-		b.cfg.Mysqld = told{fakeMysqld: b.md, by: by, letGo: true}
+		b.cfg.Mysqld = slowShutdown{fakeMysqld: b.md, by: by, released: true}
 		b.up()
 		by <- "SHUTDOWN by root"
 		time.Sleep(time.Second)

@@ -318,14 +318,14 @@ func TestSilentSourceIsReportedSoon(t *testing.T) {
 		for phase := range 10 {
 			time.Sleep(observer.Heartbeat / 10 * time.Duration(phase))
 			began := time.Now()
-			b.md.set(func(f *fakeMysqld) { f.heard = began })
+			b.md.set(func(f *fakeMysqld) { f.lastReceived = began })
 			for _, silence := range []time.Duration{450 * time.Millisecond, 800 * time.Millisecond} {
 				b.within(2*time.Second, "reported", func() bool { return b.co.last().Replica.Silence >= silence })
 				if took := time.Since(began); took > silence+observer.SilenceEvery+10*time.Millisecond {
 					t.Errorf("a silence of %s was reported after %s", silence, took)
 				}
 			}
-			b.md.set(func(f *fakeMysqld) { f.heard = time.Time{} })
+			b.md.set(func(f *fakeMysqld) { f.lastReceived = time.Time{} })
 			time.Sleep(time.Second)
 		}
 		before, _ := b.co.all()
@@ -366,7 +366,7 @@ func TestHungMysqld(t *testing.T) {
 // An agent that was stopped itself does not blame mysqld for the time.
 func TestAgentPauseIsNotAHang(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		b.md.set(func(f *fakeMysqld) { f.lookFor = 2 * observer.PollWait }) // starved, as it will be
+		b.md.set(func(f *fakeMysqld) { f.statusDelay = 2 * observer.PollWait }) // starved, as it will be
 		b.up()
 		time.Sleep(time.Second)
 		for range 5 {
@@ -399,7 +399,7 @@ func TestDeadCountsAsDown(t *testing.T) {
 		within time.Duration
 	}{
 		"a kernel that tells":           {(*fakeMysqld).doom, 5 * time.Millisecond},
-		"one where it has to be looked": {func(f *fakeMysqld) { f.untold, f.frozen = true, true }, observer.Heartbeat + observer.PollWait + 5*time.Millisecond},
+		"one where it has to be looked": {func(f *fakeMysqld) { f.diedSilently, f.frozen = true, true }, observer.Heartbeat + observer.PollWait + 5*time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {

@@ -60,8 +60,8 @@ func bit(on bool) string {
 	return "0"
 }
 
-// alsoKept are the options in Source.Also, with their columns in mysql.slave_master_info.
-var alsoKept = []struct {
+// extraChannelOptions are the options in Source.Also, with their columns in mysql.slave_master_info.
+var extraChannelOptions = []struct {
 	column, name string
 	number       bool
 }{
@@ -80,7 +80,7 @@ func (mysqlReplication) SavedSource(ctx context.Context, q Querier) (src Source,
 	}
 	src.NoTLS = !tls
 	src.Also = map[string]string{}
-	for _, o := range alsoKept {
+	for _, o := range extraChannelOptions {
 		var value sql.NullString
 		if err := q.One(ctx, []any{&value}, "SELECT "+o.column+" FROM mysql.slave_master_info WHERE Channel_name = ''"); err != nil {
 			return src, false, fmt.Errorf("read the replica's channel options: %w", err)
@@ -94,7 +94,7 @@ func (mysqlReplication) SavedSource(ctx context.Context, q Querier) (src Source,
 
 func (d mysqlReplication) RestoreChannel(src Source) string {
 	saved := []option{{"AUTO_POSITION", "1"}}
-	for _, o := range alsoKept {
+	for _, o := range extraChannelOptions {
 		value, kept := src.Also[o.name]
 		switch {
 		case src.Also == nil: // saved by an older agent

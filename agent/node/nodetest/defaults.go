@@ -47,8 +47,8 @@ func (Defaults) AwaitStop(context.Context) string { return "" }
 // WasStopped reports nothing.
 func (Defaults) WasStopped() string { return "" }
 
-// LetGo reports nothing.
-func (Defaults) LetGo() bool { return false }
+// ReleasedUnacked reports nothing.
+func (Defaults) ReleasedUnacked() bool { return false }
 
 // HasAbandoned reports nothing.
 func (Defaults) HasAbandoned() bool { return false }
@@ -83,8 +83,8 @@ func (Defaults) MemoryTables() ([]mysqlctl.MemoryTable, error) { return nil, nil
 // RefillNext does nothing.
 func (Defaults) RefillNext(*mysqlctl.Refill) {}
 
-// Unfilled reports nothing.
-func (Defaults) Unfilled() string { return "" }
+// UnfilledReason reports nothing.
+func (Defaults) UnfilledReason() string { return "" }
 
-// SayEmptied does nothing.
-func (Defaults) SayEmptied(context.Context) error { return nil }
+// LogEmptiedTables does nothing.
+func (Defaults) LogEmptiedTables(context.Context) error { return nil }

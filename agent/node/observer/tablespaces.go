@@ -8,8 +8,8 @@ import (
 	"ha/raftfsm"
 )
 
-// tablespacesAgain is the pause after a check that has failed, or has confirmed a problem.
-const tablespacesAgain = 30 * time.Second
+// tablespaceRetry is the pause after a check that has failed, or has confirmed a problem.
+const tablespaceRetry = 30 * time.Second
 
 // tablespaceCheck looks for tablespaces that mysqld could not open. That happens at its start, so one
 // check that finds nothing is the last for that process.
@@ -31,7 +31,7 @@ func (c *tablespaceCheck) problems(ctx context.Context, md Checkable, now time.D
 			c.clean, c.confirmed, c.last = found == "", found != "" && c.last != "", found
 		}
 		if err != nil || c.confirmed {
-			c.due = now + tablespacesAgain
+			c.due = now + tablespaceRetry
 		}
 	}
 	if !c.confirmed {

@@ -40,8 +40,8 @@ func TestTablespaceCheck(t *testing.T) {
 		{2, checkEvery, "app/lost", ""},
 		{2, checkEvery, "app/lost", "app/lost"},
 		{2, checkEvery, "-", "app/lost"},
-		{2, tablespacesAgain, "error", "app/lost"},
-		{2, tablespacesAgain, "", ""}, // the table was dropped
+		{2, tablespaceRetry, "error", "app/lost"},
+		{2, tablespaceRetry, "", ""}, // the table was dropped
 	} {
 		md := &withTablespaces{pid: step.pid, results: []string{step.asked}}
 		now += step.after

@@ -112,14 +112,14 @@ func (rb *Rebuilder) findUncloned(ctx context.Context) {
 	}
 	rb.space.mu.Lock()
 	defer rb.space.mu.Unlock()
-	rb.space.uncloned = someOf(tables)
+	rb.space.uncloned = abbreviateTables(tables)
 }
 
 // tablesNamed is how many tables a report names.
 const tablesNamed = 5
 
-// someOf lists the first few tables and counts the rest.
-func someOf(tables []string) string {
+// abbreviateTables lists the first few tables and counts the rest.
+func abbreviateTables(tables []string) string {
 	if more := len(tables) - tablesNamed; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(tables[:tablesNamed], ", "), more)
 	}
@@ -161,7 +161,7 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 	r := rb.cfg.LastReport()
 	why := whyKept(old, there, &r)
 	if there && why == "" {
-		why = doubt(rb.place, old)
+		why = reasonToKeep(rb.place, old)
 	}
 	rb.space.kept(why)
 	if !there || old.Keep || ctx.Err() != nil || r.Replica == nil || !r.Replica.IORunning || !rb.mayRemove(old) {

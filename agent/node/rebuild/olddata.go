@@ -9,10 +9,10 @@ import (
 	"ha/xtra"
 )
 
-// doubt returns why the replaced data may hold rows that the copy lacks although it has all their GTIDs,
+// reasonToKeep returns why the replaced data may hold rows that the copy lacks although it has all their GTIDs,
 // or "". Such data are removed only after the copy has been compared with the primary, and never if
 // they are known to differ.
-func doubt(p xtra.Place, old xtra.Replaced) string {
+func reasonToKeep(p xtra.Place, old xtra.Replaced) string {
 	why := knownDifference(p, old)
 	if why == "" && AwaitsComparison(p.DataDir) {
 		why = "some of their rows may be in no binary log: they are removed once the copy is verified to match the primary"
@@ -30,7 +30,7 @@ func knownDifference(p xtra.Place, old xtra.Replaced) string {
 	}
 	if old.Unlogged {
 		if only := p.OnlyOld(); len(only) > 0 {
-			return "they have tables that were created without binary logging, and that the copy lacks: " + someOf(only)
+			return "they have tables that were created without binary logging, and that the copy lacks: " + abbreviateTables(only)
 		}
 	}
 	return ""
@@ -45,5 +45,5 @@ func AwaitsComparison(dataDir string) bool {
 
 // mayRemove reports whether this server has everything that the replaced data held.
 func (rb *Rebuilder) mayRemove(old xtra.Replaced) bool {
-	return rb.holdsAll(old) && doubt(rb.place, old) == ""
+	return rb.holdsAll(old) && reasonToKeep(rb.place, old) == ""
 }

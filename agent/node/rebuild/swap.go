@@ -96,7 +96,7 @@ func (rb *Rebuilder) mayCopyOver(ctx context.Context, o raftfsm.Order) error {
 }
 
 func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.Replaced) error {
-	if err := rb.makeWay(); err != nil {
+	if err := rb.clearEarlierOldData(); err != nil {
 		return err
 	}
 	held, err := rb.lastPosition(ctx)
@@ -115,7 +115,7 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 	if err == nil {
 		old.Position, old.Known = held.String(), true
 	}
-	rb.handOnLogs()
+	rb.passLogLocations()
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil {
 		return fmt.Errorf("save the persisted variables: %w", err)
 	}
@@ -163,9 +163,9 @@ func (rb *Rebuilder) lastOnDisk() (gtid.Set, error) {
 	return executed.Union(received), err
 }
 
-// makeWay clears away the old data of an earlier rebuild. It keeps them permanently if they may hold
+// clearEarlierOldData clears away the old data of an earlier rebuild. It keeps them permanently if they may hold
 // something that this server lacks.
-func (rb *Rebuilder) makeWay() error {
+func (rb *Rebuilder) clearEarlierOldData() error {
 	old, there := rb.place.Replaced()
 	if !there {
 		return nil
@@ -268,9 +268,9 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	return errors.Join(err, rb.tokens.SetRole(o.Token, lease.RoleNone))
 }
 
-// handOnLogs gives the copy the current log locations before the swap. If that fails, for example
+// passLogLocations gives the copy the current log locations before the swap. If that fails, for example
 // because the log disk is gone, the copy uses the locations in my.cnf.
-func (rb *Rebuilder) handOnLogs() {
+func (rb *Rebuilder) passLogLocations() {
 	if err := rb.md.HandOn(rb.place.WorkDir(".new")); err != nil {
 		rb.log.Warn("cannot keep the current log locations: the copy uses those in my.cnf", "err", err)
 	}

@@ -83,7 +83,7 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 		return out
 	}
 	if s.stopped.epoch != stored.Reign && s.IsDead() { // an epoch's primary does not outlive its mysqld
-		s.stopped.epoch, s.stopped.unacked = stored.Reign, s.md.LetGo()
+		s.stopped.epoch, s.stopped.unacked = stored.Reign, s.md.ReleasedUnacked()
 	}
 	if s.stopped.epoch == stored.Reign && s.stopped.unacked { // even if mysqld has been restarted
 		out = append(out, raftfsm.Problem{Code: coded.CodeLetGo, Text: "during its shutdown, mysqld returned OK for commits that no replica had acknowledged"})

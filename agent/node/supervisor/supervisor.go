@@ -48,7 +48,7 @@ type Server interface {
 	// AwaitStop returns who asked mysqld to shut down, or "" if it exited without such a request.
 	AwaitStop(ctx context.Context) (by string)
 	WasStopped() (by string) // who shut down the previous process
-	LetGo() bool             // whether that shutdown completed commits that no replica had acknowledged
+	ReleasedUnacked() bool   // whether that shutdown completed commits that no replica had acknowledged
 }
 
 // Config configures a [Supervisor]. All callbacks are required, and run without its locks.
