@@ -122,7 +122,7 @@ func TestLogFileTorn(t *testing.T) {
 }
 
 // A packed log reports its size and replays unchanged, and damage is detected.
-func TestLogPacked(t *testing.T) {
+func TestLogFileCompressed(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	must(t, p.Insert(t.Context(), "row"))
 	all := p.MustStatus().Executed

@@ -61,7 +61,7 @@ func TestKillClientsOfAllKinds(t *testing.T) {
 }
 
 // Clients that are idle in one moment and busy in the next are cut off too.
-func TestKillClientsThatComeAndGo(t *testing.T) {
+func TestKillClientsThatAlternateIdleAndBusy(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)
 	var clients sync.WaitGroup

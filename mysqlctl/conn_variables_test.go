@@ -11,7 +11,7 @@ import (
 )
 
 // A CREATE USER that waits for its ack holds the privilege cache lock, which the agent must not need.
-func TestAWaitingAccountDoesNotHoldUpTheAgent(t *testing.T) {
+func TestWaitingCreateUserDoesNotBlockTheAgent(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)

@@ -12,7 +12,7 @@ import (
 
 // A data directory at a mount point may hold lost+found, a home directory, and clones in a hidden
 // directory. mysqld takes none of them for a schema, and recovery ignores the clones' tablespaces.
-func TestDataDirectoryOnADisk(t *testing.T) {
+func TestDataDirectoryAtAMountPoint(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())
 	theirs := filepath.Join(c.DataDir, "lost+found", "#12")
 	must(t, os.MkdirAll(theirs, 0o750))

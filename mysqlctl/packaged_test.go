@@ -9,7 +9,7 @@ import (
 )
 
 // Packages differ in what they name in their my.cnf and what they build into mysqld.
-func TestPackagedPlaces(t *testing.T) {
+func TestPackagedPaths(t *testing.T) {
 	for name, tt := range map[string]struct{ help, printed, dataDir, socket, pid, log string }{
 		"Debian":          {"datadir /var/lib/mysql/\nsocket /var/run/mysqld/mysqld.sock", "--user=mysql --log_error=/var/log/mysql/error.log", "/var/lib/mysql", "/var/run/mysqld/mysqld.sock", "/var/run/mysqld/mysqld.pid", "/var/log/mysql/error.log"},
 		"RPM":             {"datadir /var/lib/mysql/\nsocket /var/lib/mysql/mysql.sock", "--datadir=/var/lib/mysql --socket=/var/lib/mysql/mysql.sock --log-error=/var/log/mysqld.log --pid-file=/var/run/mysqld/mysqld.pid", "/var/lib/mysql", "/var/lib/mysql/mysql.sock", "/var/run/mysqld/mysqld.pid", "/var/log/mysqld.log"},

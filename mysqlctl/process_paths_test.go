@@ -12,7 +12,7 @@ import (
 )
 
 // Files of the data that lie elsewhere are found in my.cnf and in the options.
-func TestOutside(t *testing.T) {
+func TestOutsideFindsExternalDataFiles(t *testing.T) {
 	mysqld, dir := mysqltest.Mysqld(t), t.TempDir()
 	for _, tc := range []struct{ file, option, want string }{
 		{"", "", ""},

@@ -193,7 +193,7 @@ func TestAdoptAfterTheAgentDied(t *testing.T) {
 }
 
 // An unmanaged mysqld starts at the same moment and gets the locks. Ours is killed and the other adopted.
-func TestStartedByTwoAtOnce(t *testing.T) {
+func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, enough)
 	argv, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.PID()))

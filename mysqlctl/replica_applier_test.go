@@ -9,7 +9,7 @@ import (
 )
 
 // The worker's error is reported with its number, table and column, instead of the coordinator thread's.
-func TestApplierErrorIsTheWorkers(t *testing.T) {
+func TestApplierErrorComesFromTheWorker(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)

@@ -43,7 +43,7 @@ func linkTo(t *testing.T, to mysqlctl.Source, there, back func(to, from net.Conn
 func copyAll(to, from net.Conn) { _, _ = io.Copy(to, from) }
 
 // A replica that takes in one large event over a slow link is not silent.
-func TestALargeEventArrives(t *testing.T) {
+func TestLargeEventIsNotSilence(t *testing.T) {
 	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-allowed-packet=1G") })
 	a, b := nodes[0], nodes[1]
 	mysqltest.Primary(t, 0, a)

@@ -235,7 +235,7 @@ func TestFollowRepointsUnderLoadAndLosesNothing(t *testing.T) {
 
 // A server that lost its last rows, as with a disk that failed under it, gets them back
 // from those that received them, though it wrote them itself.
-func TestFollowBringsBackRowsThatTheServerWroteItself(t *testing.T) {
+func TestFollowRecoversTheServersOwnTransactions(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -274,7 +274,7 @@ func TestFollowKeepsWhatWasReceivedWithBothThreadsStopped(t *testing.T) {
 }
 
 // The replication threads use the global value, whoever set it.
-func TestFollowWhereTransactionsAreReadOnly(t *testing.T) {
+func TestFollowWithTransactionReadOnly(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, enough)

@@ -282,7 +282,7 @@ func TestKillOwnSessionsOfPreviousAgent(t *testing.T) {
 }
 
 // Connections that were lost are open again before they are needed.
-func TestLostConnectionsComeBack(t *testing.T) {
+func TestLostConnectionsAreReopened(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ours := "SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_USER = 'ha_agent'"
 	count := func() int {

@@ -14,7 +14,7 @@ func TestVariableName(t *testing.T) {
 }
 
 // Users may not set a variable that one of ha's guarantees depends on.
-func TestKeptVariable(t *testing.T) {
+func TestReservedReason(t *testing.T) {
 	names := []string{"read_only", "super_read_only", "rpl_semi_sync_source_timeout", "rpl_semi_sync_slave_enabled", "gtid_mode", "log_bin", "server_id", "sync_relay_log"}
 	for _, c := range checks {
 		names = append(names, c.name)

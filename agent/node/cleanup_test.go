@@ -58,7 +58,7 @@ func (b *bench) link() {
 
 // Leftovers of a rebuild are removed while mysqld runs, not only at its next start: they use space
 // that the next copy needs.
-func TestLeftoversGoWhileMysqldRuns(t *testing.T) {
+func TestLeftoversAreRemovedWhileMysqldRuns(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.up()

@@ -125,7 +125,7 @@ func TestSealBehindASlowOrder(t *testing.T) {
 }
 
 // Clients are disconnected only if they block a candidate's applier for long.
-func TestPrepareEndsBlockers(t *testing.T) {
+func TestPrepareKillsBlockers(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpSeal})
@@ -174,7 +174,7 @@ func TestPromote(t *testing.T) {
 }
 
 // R8: without a grant the server does not become writable.
-func TestNoGrantNoOpening(t *testing.T) {
+func TestPromoteWithoutGrantStaysReadOnly(t *testing.T) {
 	good := raftfsm.Grant{Epoch: 2, Primary: "n1", Lease: testLease}
 	for name, change := range map[string]func(*coordinator){
 		"no coordinator":  func(c *coordinator) { c.grant, c.err = good, errTest },
@@ -438,7 +438,7 @@ func TestFormerPrimaryComesBack(t *testing.T) {
 }
 
 // A primary that cannot be fenced does not follow: its waiting commits exist nowhere else.
-func TestFollowOfAZombie(t *testing.T) {
+func TestFollowOfAnUnfenceablePrimary(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
@@ -532,7 +532,7 @@ func TestSetAcks(t *testing.T) {
 	})
 }
 
-func TestSmallOrders(t *testing.T) {
+func TestSimpleOrders(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
@@ -643,7 +643,7 @@ func TestReplicaKeepsItsBinlogShort(t *testing.T) {
 }
 
 // An applier waits for acknowledgements like any commit, but a replica has no ackers.
-func TestReplicaSwitchesTheSourceSideOff(t *testing.T) {
+func TestReplicaDisablesSemiSyncSource(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		order   raftfsm.Order

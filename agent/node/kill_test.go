@@ -275,7 +275,7 @@ func TestDeposedPrimaryIsFencedBeforeMaintenance(t *testing.T) {
 	})
 }
 
-func TestOnlyHostShutsDownInOrder(t *testing.T) {
+func TestOnlyHostShutsDownCleanly(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		by := make(chan string)
 		b.cfg.Mysqld, b.cfg.Alone = slowShutdown{fakeMysqld: b.md, by: by}, func() bool { return true }
@@ -336,7 +336,7 @@ func TestKillIsRecordedLater(t *testing.T) {
 	})
 }
 
-func TestRefusalIsNoHang(t *testing.T) {
+func TestRefusalIsNotAHang(t *testing.T) {
 	for name, tc := range map[string]struct {
 		err            error
 		restart, after bool // of the agent; the refusals follow timeouts

@@ -143,7 +143,7 @@ func TestLeadNeedsTheLease(t *testing.T) {
 }
 
 // Clients are routed away from a server that dies during its promotion, in any order of events.
-func TestLeadAndDie(t *testing.T) {
+func TestLeadWhenMysqldDies(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		var l routing
 		l.on(b)

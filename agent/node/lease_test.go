@@ -42,7 +42,7 @@ func TestFenceAtTheEndOfTheLease(t *testing.T) {
 
 // A commit that waits holds up the SET: SIGKILL after half a second, and a
 // former primary is not started again.
-func TestFenceKillsWhereCommitsWait(t *testing.T) {
+func TestFenceKillsWhenCommitsWait(t *testing.T) {
 	for name, change := range map[string]func(*fakeMysqld){
 		"waiting commits": func(f *fakeMysqld) { f.waiting = 1 },
 		"frozen":          func(f *fakeMysqld) { f.frozen = true },

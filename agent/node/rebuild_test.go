@@ -77,7 +77,7 @@ func (b *bench) leftovers() []string {
 
 // A rebuild whose swap fails ends even if the coordinator misses the answer, which frees its lease,
 // donor and disk space.
-func TestACopyThatCannotBePutInPlace(t *testing.T) {
+func TestFailedSwapEndsTheRebuild(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.up()
@@ -483,7 +483,7 @@ func TestOldDataOfADeadServer(t *testing.T) {
 
 // An interrupted swap is completed when mysqld starts or the order is repeated. The moved files are not
 // mistaken for older data.
-func TestSwapComesAgain(t *testing.T) {
+func TestInterruptedSwapIsCompleted(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.up()

@@ -11,7 +11,7 @@ import (
 
 // A primary is poisoned, then killed, and neither time nor an order brings it up
 // again. Its position can still be read.
-func TestEndForGood(t *testing.T) {
+func TestKillAndKeepDown(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
@@ -42,7 +42,7 @@ func TestEndForGood(t *testing.T) {
 }
 
 // A start that was in progress does not bring mysqld up either.
-func TestEndForGoodDuringStart(t *testing.T) {
+func TestKillAndKeepDownDuringStart(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.md.set(func(f *fakeMysqld) { f.startFor = 20 * time.Second })
 		b.begin()

@@ -69,7 +69,7 @@ func TestRebuildByATool(t *testing.T) {
 }
 
 // A server that an earlier agent started on a copy is killed before the copy is removed.
-func TestServerOnAnUnfinishedCopyIsEnded(t *testing.T) {
+func TestServerOnAnUnfinishedCopyIsKilled(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		left := newFake(t)
@@ -94,7 +94,7 @@ func TestServerOnAnUnfinishedCopyIsEnded(t *testing.T) {
 	})
 }
 
-func TestRebuildByAToolThatIsNotKnown(t *testing.T) {
+func TestRebuildByAnUnknownTool(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.oldData()
 		b.up()

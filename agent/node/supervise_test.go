@@ -49,7 +49,7 @@ func TestPrimaryIsNotReinitialized(t *testing.T) {
 
 // During a swap the data directory looks empty. Recover runs first, even during a rebuild. If it fails,
 // nothing is initialized or started, and the reason is reported.
-func TestNoServerIsMadeAmongMovedData(t *testing.T) {
+func TestNoInitializationDuringASwap(t *testing.T) {
 	for _, mounted := range []bool{false, true} {
 		t.Run(fmt.Sprint("mount point ", mounted), func(t *testing.T) {
 			inBubble(t, func(b *bench) {
@@ -437,7 +437,7 @@ func TestDiskProblems(t *testing.T) {
 }
 
 // A replica that waits for disk space resumes by itself within a minute once there is some.
-func TestReplicaThatWaitsForRoomIsLeftRunning(t *testing.T) {
+func TestReplicaThatWaitsForSpaceIsLeftRunning(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.md.set(func(f *fakeMysqld) { f.fail["ProbeDisk"] = mysqlctl.ErrDiskWait })
@@ -449,7 +449,7 @@ func TestReplicaThatWaitsForRoomIsLeftRunning(t *testing.T) {
 }
 
 // A wait for disk space is not attributed to the next mysqld.
-func TestTheNextMysqldDoesNotWaitForRoom(t *testing.T) {
+func TestDiskWaitEndsWithItsMysqld(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		waits := func(r raftfsm.Report) bool {

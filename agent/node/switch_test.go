@@ -166,7 +166,7 @@ func TestTruncateBeforeStart(t *testing.T) {
 }
 
 // Clients that are disconnected before the next primary is writable would just reconnect.
-func TestClientsAreSentAwayOnceAfterAHandOver(t *testing.T) {
+func TestClientsAreDisconnectedOnceAfterASwitchover(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)

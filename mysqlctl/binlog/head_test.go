@@ -10,7 +10,7 @@ import (
 )
 
 // The head of a log is read the same way whether it is compressed or not.
-func TestReadLogHead(t *testing.T) {
+func TestReadHead(t *testing.T) {
 	text, err := os.ReadFile(crashed)
 	if err != nil {
 		t.Fatal(err)

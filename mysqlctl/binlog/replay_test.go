@@ -7,7 +7,7 @@ import (
 )
 
 // The logs of a cloned server start after the cloned transactions.
-func TestUnfollowed(t *testing.T) {
+func TestMissingBefore(t *testing.T) {
 	const a, b = "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa", "bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb"
 	have := gtid.MustParse(a + ":1-500")
 	for _, tt := range []struct {

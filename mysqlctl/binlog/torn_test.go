@@ -7,7 +7,7 @@ import (
 )
 
 // Wherever a log ends, less than one event is removed, and a second call removes nothing.
-func TestCutTorn(t *testing.T) {
+func TestTruncateTorn(t *testing.T) {
 	whole, err := os.ReadFile("../testdata/crashed.binlog")
 	if err != nil {
 		t.Fatal(err)
