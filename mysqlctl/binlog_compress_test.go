@@ -38,6 +38,6 @@ func TestCompressLog(t *testing.T) {
 	free.Exec("SET GLOBAL replica_max_allowed_packet = DEFAULT", "SET GLOBAL binlog_transaction_compression = OFF")
 	must(t, free.CompressLog(ctx, true))
 	if got := is(free); got == "ON" {
-		t.Error("what a person has set by hand is changed")
+		t.Error("a value that an operator has set was changed")
 	}
 }

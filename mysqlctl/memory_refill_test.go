@@ -163,7 +163,7 @@ func TestRefill(t *testing.T) {
 	void, err := r.Void(ctx, errant)
 	must(t, err)
 	if errant.IsEmpty() || !void.Equal(errant) {
-		t.Errorf("a look at an emptied table made %q, of which %q changes no row", errant, void)
+		t.Errorf("reading an emptied table logged %q, of which %q changes no row", errant, void)
 	}
 
 	// It becomes the primary like that: what is empty here is empty for its replicas, too.
@@ -183,6 +183,6 @@ func TestRefill(t *testing.T) {
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if _, err := p.MemoryRows(short, own); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("read though somebody holds it: %v", err)
+		t.Errorf("read although the table is locked: %v", err)
 	}
 }

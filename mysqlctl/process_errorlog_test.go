@@ -29,6 +29,6 @@ func TestKeepErrorLog(t *testing.T) {
 	}
 	<-n.Exited()
 	if !n.ReleasedUnacked() {
-		t.Errorf("the commit that was let go is not seen:\n%s", n.Log())
+		t.Errorf("the unacknowledged commit was not detected:\n%s", n.Log())
 	}
 }

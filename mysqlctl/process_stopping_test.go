@@ -23,7 +23,7 @@ func TestAwaitStop(t *testing.T) {
 		select {
 		case by := <-told:
 			if by != want || want != "" && !n.Alive() {
-				t.Errorf("told by %q, not %q, alive %v", by, want, n.Alive())
+				t.Errorf("stopped by %q, want %q, alive %v", by, want, n.Alive())
 			}
 		case <-time.After(30 * time.Second):
 			t.Fatalf("nothing is seen of %q", want)
@@ -34,7 +34,7 @@ func TestAwaitStop(t *testing.T) {
 	n.Exec("FLUSH ERROR LOGS")
 	stopped("SHUTDOWN by root", func() { n.Exec("SHUTDOWN") })
 	if n.ReleasedUnacked() {
-		t.Error("nothing waited, and something was let go")
+		t.Error("ReleasedUnacked is true although no commit was waiting")
 	}
 
 	must(t, n.Start(ctx))
@@ -50,7 +50,7 @@ func TestAwaitStop(t *testing.T) {
 
 	must(t, n.Start(ctx))
 	if n.ReleasedUnacked() {
-		t.Error("what an earlier mysqld did is said of this one")
+		t.Error("ReleasedUnacked reports the shutdown of an earlier mysqld")
 	}
 	stopped("", func() { must(t, n.Stop(ctx)) })
 	must(t, n.Start(ctx))

@@ -27,6 +27,6 @@ func TestUnmanagedMysqld(t *testing.T) {
 	must(t, n.Terminate(ctx))
 	must(t, n.Start(ctx))
 	if !n.Ours() {
-		t.Error("ours is taken for a stranger's")
+		t.Error("a mysqld that ha started is reported as unmanaged")
 	}
 }

@@ -78,7 +78,7 @@ func TestLargeEventIsNotSilence(t *testing.T) {
 	}
 	t.Logf("%d looks, %s of silence at most", seen, silence)
 	if seen < 10 || silence > time.Second {
-		t.Errorf("%d looks, %s of silence at most", seen, silence)
+		t.Errorf("%d polls, %s of silence at most", seen, silence)
 	}
 }
 

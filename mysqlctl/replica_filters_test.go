@@ -17,7 +17,7 @@ func TestFiltersAreReported(t *testing.T) {
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
 	want := []string{"HA-BINLOG-ERROR", "HA-BINLOG-FILTER", "HA-EXEC-MODE", "HA-FILTER", "HA-SKIP-ERRORS"}
 	var codes []string
-	mysqltest.Eventually(t, 30*time.Second, "all are said", func() bool {
+	mysqltest.Eventually(t, 30*time.Second, "all are reported", func() bool {
 		codes = nil
 		for _, p := range n.MustStatus().Problems {
 			codes = append(codes, p.Code)
@@ -26,6 +26,6 @@ func TestFiltersAreReported(t *testing.T) {
 		return len(codes) >= len(want)
 	})
 	if !slices.Equal(codes, want) {
-		t.Errorf("said: %v, want %v", codes, want)
+		t.Errorf("codes = %v, want %v", codes, want)
 	}
 }

@@ -108,11 +108,11 @@ func TestDrainSaysThatTheApplierStands(t *testing.T) {
 	}
 	must(t, p.Insert(ctx, "collides"))
 	if e := r.AwaitApplierError(); e.Number != 1062 {
-		t.Errorf("the applier stands on %d %s", e.Number, e.Text)
+		t.Errorf("the applier stopped with %d %s", e.Number, e.Text)
 	}
 	_, err = r.SealReplica(ctx)
 	must(t, err)
-	within(t, time.Second, "drain of an applier that stands", func() { _, err = r.Drain(ctx) })
+	within(t, time.Second, "drain of a stopped applier", func() { _, err = r.Drain(ctx) })
 	mustBe(t, err, mysqlctl.ErrApplier)
 	// A repoint would throw the received row away.
 	other := p.Source()
@@ -185,7 +185,7 @@ func TestPartialTransactionDoesNotBlock(t *testing.T) {
 		t.Errorf("half a transaction counts: %s, want %s", pos.All(), before)
 	}
 	var drained error
-	within(t, 500*time.Millisecond, "drain beside half a transaction", func() { _, drained = r.Drain(ctx) })
+	within(t, 500*time.Millisecond, "drain with a partial transaction", func() { _, drained = r.Drain(ctx) })
 	must(t, drained)
 	within(t, 100*time.Millisecond, "status", func() { r.MustStatus() })
 	within(t, 5*time.Second, "stop the applier", func() { must(t, r.StopApplier(ctx)) })

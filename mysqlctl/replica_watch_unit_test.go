@@ -63,7 +63,7 @@ func TestBytesOfALargeEvent(t *testing.T) {
 		look("u:1", 0)
 	}
 	if got := look("u:1", 0); got != silence {
-		t.Errorf("nothing has come for %s, and %s is said", silence, got)
+		t.Errorf("nothing has come for %s, but HeartbeatAge is %s", silence, got)
 	}
 	for range 20 {
 		if got := look("u:1", 5<<20); got != 0 {
@@ -74,7 +74,7 @@ func TestBytesOfALargeEvent(t *testing.T) {
 		look("u:1", 0)
 	}
 	if got := look("u:1", 0); got < time.Second {
-		t.Errorf("its source is dead, and %s is said", got)
+		t.Errorf("its source is dead, but HeartbeatAge is %s", got)
 	}
 	look("u:1", 1)
 	writing = true
@@ -87,7 +87,7 @@ func TestBytesOfALargeEvent(t *testing.T) {
 		look("u:1", 0)
 	}
 	if got := look("u:1", 0); got < 5*time.Second {
-		t.Errorf("its disk stands, and %s is said", got)
+		t.Errorf("its disk hangs, but HeartbeatAge is %s", got)
 	}
 	if got := look("u:2", 0); got != silence {
 		t.Errorf("another transaction: %s, want %s", got, silence)

@@ -168,7 +168,7 @@ func TestBlockers(t *testing.T) {
 			}
 			for _, b := range bs {
 				if t.Log(b); strings.Contains(b.String(), "secret") || len(b.Statement) > 80 {
-					t.Errorf("told: %s", b)
+					t.Errorf("blocker = %s", b)
 				}
 			}
 			if ro := p.Value("SELECT @@global.super_read_only"); (ro == "1") != tc.fenced {

@@ -64,7 +64,7 @@ func TestStatusIsCheapAndNeverBlocks(t *testing.T) {
 	mysqltest.Eventually(t, enough, "flush hangs", func() bool {
 		return p.Value("SELECT COUNT(*) FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'FLUSH BINARY%' AND PROCESSLIST_TIME > 0") == "1"
 	})
-	within(t, 200*time.Millisecond, "status beside a hanging FLUSH", func() { st = p.MustStatus() })
+	within(t, 200*time.Millisecond, "status during a hanging FLUSH", func() { st = p.MustStatus() })
 	if st.Waiting != 1 || st.WaitingFor <= 0 || st.WaitingFor > enough {
 		t.Errorf("waiting %d for %s", st.Waiting, st.WaitingFor)
 	}

@@ -77,7 +77,7 @@ func TestDiskWaitOfCommits(t *testing.T) {
 	// Every probe reports it, because the caller acts only if it persists.
 	for i := range 200 {
 		if err := n.ProbeDisk(ctx); !errors.Is(err, mysqlctl.ErrDiskWait) {
-			t.Fatalf("look %d: %v", i, err)
+			t.Fatalf("probe %d: %v", i, err)
 		}
 	}
 	select {

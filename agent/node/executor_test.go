@@ -232,7 +232,7 @@ func TestPromoteReportsBeforeAnswering(t *testing.T) {
 			}
 		}
 		if asked != 1 || told == 0 {
-			t.Errorf("asked %d times for a lease, told %d times: %+v", asked, told, reports[before:])
+			t.Errorf("%d lease requests, %d reports: %+v", asked, told, reports[before:])
 		}
 	})
 }

@@ -24,12 +24,12 @@ func TestIdleNodeReportsLessOften(t *testing.T) {
 		}
 		usual := int(10 * time.Second / observer.Heartbeat)
 		if got := reports(10 * time.Second); got < usual-1 {
-			t.Errorf("%d reports in 10 s, though nobody has allowed it to rest", got)
+			t.Errorf("%d reports in 10 s, although no idle interval was granted", got)
 		}
 		b.co.set(func(c *coordinator) { c.grant.IdleInterval = time.Second })
 		time.Sleep(time.Second)
 		if got := reports(10 * time.Second); got > 12 {
-			t.Errorf("%d reports in 10 s at rest", got)
+			t.Errorf("%d reports in 10 s while idle", got)
 		}
 		b.n.Alert()
 		if got := reports(10 * time.Millisecond); got != 1 {
@@ -68,7 +68,7 @@ func TestIdleTimeIsNotAHang(t *testing.T) {
 		reports, _ := b.co.all()
 		for _, r := range reports {
 			if r.Mysqld == raftfsm.MysqldHung {
-				t.Fatalf("mysqld answers within %s, and is said to have hung for %s", 2*observer.PollWait, r.HungFor)
+				t.Fatalf("mysqld answers within %s, but is reported as hung for %s", 2*observer.PollWait, r.HungFor)
 			}
 		}
 		b.md.set(func(f *fakeMysqld) { f.statusDelay = 10 * time.Second })
@@ -104,7 +104,7 @@ func TestDiskIsSeldomProbedUnderLoad(t *testing.T) {
 		}
 		time.Sleep(2 * observer.ProbeEvery) // the last transaction is seen by a poll, and then by a probe
 		if got := probes(false); got < 9 {
-			t.Errorf("%d probes in 10 s at rest", got)
+			t.Errorf("%d probes in 10 s while idle", got)
 		}
 		if got := probes(true) + probes(true); got < 1 || got > 3 {
 			t.Errorf("%d probes in 20 s under load", got)

@@ -52,7 +52,7 @@ func TestStoppedMysqldIsKeptDown(t *testing.T) {
 		b.within(10*time.Second, "found", b.n.sup.IsUp)
 		time.Sleep(2 * supervisor.ManualStartEvery)
 		if problem(b.co.last(), coded.CodeKeptDown) {
-			t.Error("it runs, and is said to be kept down")
+			t.Error("mysqld runs, but is reported as kept down")
 		}
 	})
 }

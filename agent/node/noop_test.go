@@ -76,7 +76,7 @@ func TestSealReportsNoOpTransactions(t *testing.T) {
 				c.order.Token, c.order.Op = tok(1, 11, 1), raftfsm.OpSeal
 				began := time.Now()
 				if a := b.mustOrder(c.order); !a.NoOps.Equal(c.want) {
-					t.Errorf("void: %s, want %s", a.NoOps, c.want)
+					t.Errorf("NoOps = %s, want %s", a.NoOps, c.want)
 				}
 				if took := time.Since(began); took > 2*time.Second {
 					t.Errorf("clients waited %s", took)

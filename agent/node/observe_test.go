@@ -45,12 +45,12 @@ func TestUnackedCommitsAreReported(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.no += 2 })
 		time.Sleep(time.Second)
 		if r := b.co.last(); r.Unacked != 2 {
-			t.Errorf("%d told, 2 let go", r.Unacked)
+			t.Errorf("Unacked = %d, want 2", r.Unacked)
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpSetAcks, K: 1})
 		time.Sleep(time.Second)
 		if r := b.co.last(); r.Unacked != 0 {
-			t.Errorf("%d after it was told to wait again", r.Unacked)
+			t.Errorf("Unacked = %d after semi-sync was configured again", r.Unacked)
 		}
 		// One that was being committed meanwhile: the barrier holds for it.
 		b.md.set(func(f *fakeMysqld) { f.no++ })
@@ -63,7 +63,7 @@ func TestUnackedCommitsAreReported(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.no++ })
 		time.Sleep(time.Second)
 		if r := b.co.last(); r.Unacked != 1 {
-			t.Errorf("%d told, 1 let go after the barrier", r.Unacked)
+			t.Errorf("Unacked = %d after the barrier, want 1", r.Unacked)
 		}
 	})
 }
@@ -75,12 +75,12 @@ func TestDisabledEvents(t *testing.T) {
 		b.md.set(func(f *fakeMysqld) { f.events = 2 })
 		time.Sleep(observer.RefreshEvery + time.Second)
 		if r := b.co.last(); r.DisabledEvents != 0 {
-			t.Errorf("a replica tells of %d events", r.DisabledEvents)
+			t.Errorf("a replica reports %d events", r.DisabledEvents)
 		}
 		b.lead(1)
 		time.Sleep(observer.RefreshEvery + time.Second)
 		if r := b.co.last(); r.DisabledEvents != 2 {
-			t.Errorf("%d of 2 events told", r.DisabledEvents)
+			t.Errorf("%d of 2 events reported", r.DisabledEvents)
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(1, 12, 1), Op: raftfsm.OpEvents})
 		time.Sleep(time.Second)
@@ -122,7 +122,7 @@ func TestNoSlowPollWhileClientsWait(t *testing.T) {
 		}
 		time.Sleep(clientsWaitFor/2 + time.Millisecond)
 		if r := b.co.last(); r.DisabledEvents != 2 {
-			t.Errorf("%d of 2 events told", r.DisabledEvents)
+			t.Errorf("%d of 2 events reported", r.DisabledEvents)
 		}
 	})
 }

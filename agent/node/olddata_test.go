@@ -35,7 +35,7 @@ func TestOldDataWithRowsThatAreInNoLog(t *testing.T) {
 	}{
 		"all came through the log":      {[]string{"ha/barrier.ibd", "ha/whole.ibd", "app/t.ibd"}, false, "", false},
 		"some may not":                  {[]string{"ha/barrier.ibd"}, false, waits, true},
-		"never verified":                {[]string{"ha/barrier.ibd", "ha/whole.ibd", "ha.unverified"}, false, "never proven to be the primary's (they differ)", false},
+		"never verified":                {[]string{"ha/barrier.ibd", "ha/whole.ibd", "ha.unverified"}, false, "never verified to match the primary (they differ)", false},
 		"a table that the copy lacks":   {[]string{"ha/barrier.ibd", "ha/whole.ibd", "app/t#p#p0.ibd", "app/m_367.sdi"}, true, "that the copy lacks: app.m, app.t", false},
 		"tables that others lack alone": {[]string{"ha/barrier.ibd", "ha/whole.ibd"}, true, waits, true},
 	} {

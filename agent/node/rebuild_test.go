@@ -100,7 +100,7 @@ func TestFailedSwapEndsTheRebuild(t *testing.T) {
 		if r := b.co.last().Rebuild; r.Done || strings.Count(r.Err, "is a directory") != 1 {
 			t.Errorf("%+v", r)
 		}
-		b.within(time.Minute, "mysqld runs on the old data, and nothing is left beside them", func() bool {
+		b.within(time.Minute, "mysqld runs on the old data, and no leftovers remain", func() bool {
 			return b.n.sup.IsUp() && b.data() == "old" && len(b.leftovers()) == 0
 		})
 	})
@@ -142,7 +142,7 @@ func TestRebuild(t *testing.T) {
 			t.Errorf("did %s", got)
 		}
 		if b.data() != "new" || len(b.leftovers()) != 1 || !b.n.sup.IsUp() || b.n.tokens.Now().Role != lease.RoleNone {
-			t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
+			t.Errorf("data %q, leftovers %v", b.data(), b.leftovers())
 		}
 		o := rebuildOrder(3, 19) // done is done
 		o.Token = b.next()
@@ -222,7 +222,7 @@ func TestRebuildFails(t *testing.T) {
 				}
 				b.within(time.Minute, "up", b.n.sup.IsUp)
 				if b.data() != "old" || len(b.leftovers()) != 0 {
-					t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
+					t.Errorf("data %q, leftovers %v", b.data(), b.leftovers())
 				}
 			})
 		})
@@ -277,7 +277,7 @@ func TestRebuildEndsWithTheAgent(t *testing.T) {
 		b.begin()
 		b.within(10*time.Second, "up", b.n.sup.IsUp)
 		if b.data() != "old" || len(b.leftovers()) != 0 || b.n.Report().Rebuild != nil {
-			t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
+			t.Errorf("data %q, leftovers %v", b.data(), b.leftovers())
 		}
 	})
 }
@@ -363,7 +363,7 @@ func TestRebuildOfBrokenData(t *testing.T) {
 			t.Errorf("the temporary server on %s did %s", at, got)
 		}
 		if b.data() != "new" || !b.n.sup.IsUp() || len(b.leftovers()) != 1 {
-			t.Errorf("data %q, beside them %v", b.data(), b.leftovers())
+			t.Errorf("data %q, leftovers %v", b.data(), b.leftovers())
 		}
 	})
 }
@@ -428,7 +428,7 @@ func TestCopyIsTakenBack(t *testing.T) {
 				}
 				r := b.ended(19)
 				if tc.err == "" && (!r.Done || b.data() != "new") || tc.err != "" && (!strings.Contains(r.Err, tc.err) || b.data() != "old" || len(b.leftovers()) > 0) {
-					t.Errorf("%+v, data %q, beside them %v", r, b.data(), b.leftovers())
+					t.Errorf("%+v, data %q, leftovers %v", r, b.data(), b.leftovers())
 				}
 			})
 		})

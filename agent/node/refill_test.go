@@ -80,7 +80,7 @@ func TestRefill(t *testing.T) {
 		time.Sleep(time.Minute)
 		first := runs()
 		if first != 2 {
-			t.Errorf("started %d times though nobody gives rows", first-1)
+			t.Errorf("started %d times although no rows are available", first-1)
 		}
 		answers = true
 		b.within(refillMaxPause, "refilled", func() bool { return md.UnfilledReason() == "" && b.n.sup.IsUp() })

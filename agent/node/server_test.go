@@ -155,7 +155,7 @@ func TestRealRebuildOfBrokenData(t *testing.T) {
 		t.Error("rows differ")
 	}
 	// The position of the broken data is unknown, and the order required none.
-	mysqltest.Eventually(t, 30*time.Second, "nothing left beside the data", func() bool {
+	mysqltest.Eventually(t, 30*time.Second, "no leftovers", func() bool {
 		left, _ := filepath.Glob(b.Config.DataDir + ".*")
 		return len(left) == 0
 	})

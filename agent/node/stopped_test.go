@@ -78,11 +78,11 @@ func TestStoppedPrimaryIsKilled(t *testing.T) {
 		b.lead(2)
 		time.Sleep(time.Second)
 		if problem(b.co.last(), coded.CodeLetGo) {
-			t.Error("told of the next reign")
+			t.Error("the problem is still reported in the next epoch")
 		}
 		time.Sleep(supervisor.StopReportedFor)
 		if r := b.co.last(); problem(r, coded.CodeStopped) {
-			t.Errorf("told for ever: %+v", r.Problems)
+			t.Errorf("the problem never expires: %+v", r.Problems)
 		}
 	})
 }

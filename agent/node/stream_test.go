@@ -89,7 +89,7 @@ func TestServerOnAnUnfinishedCopyIsKilled(t *testing.T) {
 		}
 		b.up()
 		if !left.did("Kill") || b.data() != "old" || len(b.leftovers()) != 0 {
-			t.Errorf("it did %s; data %q, beside them %v", left.effects(), b.data(), b.leftovers())
+			t.Errorf("it did %s; data %q, leftovers %v", left.effects(), b.data(), b.leftovers())
 		}
 	})
 }

@@ -103,7 +103,7 @@ func TestNothingStartsWithoutTheDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.begin()
-		b.within(time.Minute, "told", func() bool {
+		b.within(time.Minute, "the problem is reported", func() bool {
 			why := b.co.last().MysqldErr
 			return strings.Contains(why, "HA-NOT-MOUNTED") && strings.Contains(why, mark)
 		})
@@ -194,7 +194,7 @@ func TestStartErrorIsReportedUntilStarted(t *testing.T) {
 			t.Errorf("looked at %v only", states)
 		}
 		b.md.set(func(f *fakeMysqld) { f.startFor = time.Second })
-		b.within(time.Minute, "up, and nothing to tell", func() bool {
+		b.within(time.Minute, "up without an error", func() bool {
 			r := b.co.last()
 			return r.Mysqld == raftfsm.MysqldRunning && r.MysqldErr == ""
 		})
@@ -331,7 +331,7 @@ func TestSilentSourceIsReportedSoon(t *testing.T) {
 		before, _ := b.co.all()
 		time.Sleep(10 * time.Second)
 		if after, _ := b.co.all(); len(after)-len(before) > int(10*time.Second/observer.Heartbeat)+1 {
-			t.Errorf("%d reports in 10 s of a source that is heard", len(after)-len(before))
+			t.Errorf("%d reports in 10 s although the source is not silent", len(after)-len(before))
 		}
 	})
 }
@@ -465,7 +465,7 @@ func TestDiskWaitEndsWithItsMysqld(t *testing.T) {
 		reports, _ := b.co.all()
 		for _, r := range reports[len(before):] {
 			if r.Mysqld == raftfsm.MysqldRunning && waits(r) {
-				t.Errorf("report %d says so of the next one", r.Seq)
+				t.Errorf("report %d attributes the wait to the next mysqld", r.Seq)
 			}
 		}
 	})

@@ -174,7 +174,7 @@ func TestClientsAreDisconnectedOnceAfterASwitchover(t *testing.T) {
 		b.mustOrder(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true})
 		time.Sleep(successorOpens / 3)
 		if b.md.did("KillClients") {
-			t.Error("they were sent away while nobody was open")
+			t.Error("clients were disconnected while no server was writable")
 		}
 		b.mustOrder(raftfsm.Order{Token: tok(2, 12, 1), Op: raftfsm.OpFollow, Source: source("n2")})
 		time.Sleep(2 * successorOpens)

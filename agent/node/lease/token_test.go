@@ -54,7 +54,7 @@ func TestTokensVerdicts(t *testing.T) {
 		}
 	}
 	if s.Now().Reign != 2 {
-		t.Errorf("reign %d, want 2", s.Now().Reign)
+		t.Errorf("epoch %d, want 2", s.Now().Reign)
 	}
 	if err := s.SetRole(tokenOf(1, 1, 1), RoleReplica); err != nil || s.Now().Role != RolePrimary {
 		t.Errorf("an older order's role was stored: %v", err)
