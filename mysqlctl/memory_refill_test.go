@@ -30,7 +30,7 @@ var memoryTables = []string{
 	"INSERT INTO app.later VALUES (1), (2)",
 }
 
-// all of these tables and what belongs to them, in an order of its own.
+// memoryRows returns the rows of these tables and of related ones, in a stable order.
 func memoryRows(n *mysqltest.Node) string {
 	var columns []string
 	for _, c := range []string{"`i d`", "b", "d", "CAST(f AS DOUBLE)", "g", "t", "dt", "da", "ti", "y", "HEX(c)", "HEX(v)", "HEX(l)", "HEX(bi)", "HEX(vb)", "e+0", "s+0", "bt+0", "h"} {

@@ -212,7 +212,7 @@ func (rb *Rebuilder) noCopy() string {
 	if err := rb.place.Check(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err.Error()
 	}
-	// This mirrors what makeWay does during a swap.
+	// This mirrors what clearEarlierOldData does during a swap.
 	if old, there := rb.place.Replaced(); there && !rb.mayRemove(old) {
 		if err := rb.place.MayKeep(); err != nil {
 			return err.Error()

@@ -172,7 +172,7 @@ type startError struct{ error }
 
 func (e startError) Unwrap() error { return e.error }
 
-// StartFailed marks err as a failure to initialize or start mysqld, for [reportError].
+// StartFailed marks err as a failure to initialize or start mysqld, for [ReportError].
 func StartFailed(err error) error { return startError{err} }
 
 // ReportError records in a report why mysqld is not running. While mysqld is starting, any error
