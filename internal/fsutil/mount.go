@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-
-	"ha/internal/platform"
 )
 
 // Usage describes a file system. Sizes are in bytes.
@@ -18,9 +16,10 @@ type Usage struct {
 
 // UsageOf describes the file system of dir. An error is the bare errno of statfs.
 func UsageOf(dir string) (Usage, error) {
+	const readOnly = 1 // ST_RDONLY on Linux, MNT_RDONLY on macOS
 	var st unix.Statfs_t
 	err := unix.Statfs(dir, &st)
-	return Usage{int64(st.Blocks) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), st.Files, st.Ffree, st.Flags&platform.MountReadOnly != 0}, err
+	return Usage{int64(st.Blocks) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), st.Files, st.Ffree, st.Flags&readOnly != 0}, err
 }
 
 // MountInfo lists the mounts of the calling thread.

@@ -13,8 +13,6 @@ import (
 const (
 	// GetTermios is the ioctl that reads a terminal's settings.
 	GetTermios = unix.TCGETS
-	// MountReadOnly is the statfs flag of a read-only file system.
-	MountReadOnly = unix.ST_RDONLY
 	// RenameNoReplace makes [Rename] fail if the target exists.
 	RenameNoReplace = unix.RENAME_NOREPLACE
 	// RenameExchange makes [Rename] swap the two paths.

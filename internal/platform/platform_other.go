@@ -16,7 +16,6 @@ import (
 
 const (
 	GetTermios      = unix.TIOCGETA
-	MountReadOnly   = unix.MNT_RDONLY
 	RenameNoReplace = 1
 	RenameExchange  = 2
 )
