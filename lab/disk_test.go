@@ -37,7 +37,7 @@ func init() {
 				s.must(s.host(r).Fill(lab.MySQLDisk))
 			}
 			s.wait(8 * time.Second)
-			s.seen("status says %s", s.codes())
+			s.seen("status reports %s", s.codes())
 			for _, r := range replicas(st) {
 				s.must(s.host(r).Free(lab.MySQLDisk))
 			}
@@ -191,5 +191,5 @@ func (s *scene) storm(host string, long time.Duration) {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	s.seen("%s", fmt.Sprintf("%d connections were taken", held))
+	s.seen("%s", fmt.Sprintf("%d connections were accepted", held))
 }

@@ -134,7 +134,7 @@ func (s *scene) noVIP(name string, since time.Time) {
 		has, err := s.host(name).Addresses()
 		return err == nil && !slices.Contains(has, lab.VIP), fmt.Sprint(has, err)
 	})
-	s.seen("virtual IP gone from there after %s", time.Since(since).Round(100*time.Millisecond))
+	s.seen("virtual IP released after %s", time.Since(since).Round(100*time.Millisecond))
 }
 
 // phase waits until an agent sees the given phase, and returns the primary or the candidate.

@@ -50,7 +50,7 @@ func (s *scene) closed(name string, since time.Time) (at time.Time) {
 		at = time.Now()
 		return err == nil && ro || errors.As(err, &down) && ctx.Err() == nil, fmt.Sprint("read-only: ", ro, " ", err)
 	})
-	s.seen("the old primary closed after %s", at.Sub(since).Round(100*time.Millisecond))
+	s.seen("the old primary was read-only or stopped after %s", at.Sub(since).Round(100*time.Millisecond))
 	s.eventually(time.Until(since.Add(leaseOver)), name+" is without virtual IP", func() (bool, string) {
 		has, err := h.Addresses()
 		return err == nil && !slices.Contains(has, lab.VIP), fmt.Sprint(has, err)
@@ -112,7 +112,7 @@ func (s *scene) follows(name string, healed time.Time) {
 		}
 		return false, fmt.Sprint(err)
 	})
-	s.seen("it follows %s after the cut", time.Since(healed).Round(100*time.Millisecond))
+	s.seen("it replicates %s after the partition healed", time.Since(healed).Round(100*time.Millisecond))
 }
 
 // notRebuilt checks that the old primary rejoined without a rebuild.
@@ -151,7 +151,7 @@ func (s *scene) awaitDisconnect(told <-chan time.Time, since time.Time) {
 	s.Helper()
 	select {
 	case at := <-told:
-		s.seen("a client that waits for ever was told after %s", at.Sub(since).Round(100*time.Millisecond))
+		s.seen("a client without a timeout got an error after %s", at.Sub(since).Round(100*time.Millisecond))
 	case <-time.After(time.Until(since.Add(leaseOver + time.Second))):
 		s.Errorf("a client that was connected to the virtual IP on the old primary waits still")
 	}

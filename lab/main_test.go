@@ -28,7 +28,7 @@ var (
 func needLab(t *testing.T) {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	if m := lab.Missing(); m != "" {
 		t.Skip("NOT TESTED: no lab can be made here: " + m)

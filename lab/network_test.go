@@ -134,7 +134,7 @@ func init() {
 				n := s.count("gossip: peer does not answer") - calls
 				return n >= 6, fmt.Sprint(n)
 			})
-			s.seen("every agent calls both others dead after %s", took.Round(100*time.Millisecond))
+			s.seen("every agent reports both others dead after %s", took.Round(100*time.Millisecond))
 			s.wait(10 * time.Second)
 			if n := s.count("gossip: peer is alive"); s.Heal() == nil && os.Remove(deaf) == nil {
 				s.eventually(10*time.Second, "and knows afterwards that they live", func() (bool, string) {

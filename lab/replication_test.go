@@ -62,7 +62,7 @@ func init() {
 				defer s.freeze(r, lab.Mysqld)()
 			}
 			s.wait(15 * time.Second)
-			s.seen("status says %s", s.codes())
+			s.seen("status reports %s", s.codes())
 		}},
 		{name: "all ackers killed", direct: 4 * time.Second, recovery: 30 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, r := range replicas(st) {

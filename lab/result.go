@@ -25,17 +25,28 @@ var Groups = []string{"Process", "Network", "Disk and machine", "Replication", "
 const (
 	docHead = `# Faults
 
-What ` + "`make lab-all`" + ` saw: it wrote this page, and a change by hand is lost. Each fault strikes a cluster of three hosts with real
-servers in network namespaces (lab/), while a writer on each host, one from elsewhere to each host and two through the virtual IP write,
-100 rows a second each at most. After each the same is checked: (i) every acknowledged row is there once, everywhere; (ii) two
-servers never acknowledged, (iii) nor did a deposed one; (iv) no errant GTID; (v) no read through the virtual IP was older than lease + 1.5 s;
-(vi) writable again with all ackers; (vii) semi-sync is set right; (viii) nothing is left over.
+` + "`make lab-all`" + ` generates this page; manual changes are overwritten. Each fault is injected into a
+cluster of three hosts with real servers in network namespaces (lab/). Meanwhile, writers insert up
+to 100 rows per second each: one on each host, one remote writer for each host, and two through the
+virtual IP. After each fault, the test checks that:
 
-*direct* and *through VIP*: the longest time without an acknowledged row, of writers that know all servers and of those that know the
-virtual IP. *stalest read*: how old a row was that a read through the virtual IP did not see. *well after*: from the end of
-the fault to a healthy cluster with all ackers. One run each on a machine with two cores.
+- (i) Every acknowledged row exists exactly once on every server.
+- (ii) No two servers acknowledged commits at the same time.
+- (iii) No deposed primary acknowledged a commit.
+- (iv) No server has an errant GTID.
+- (v) No read through the virtual IP was staler than the lease plus 1.5 s.
+- (vi) The cluster is writable again, with all ackers.
+- (vii) Semi-sync is configured correctly.
+- (viii) Nothing is left behind.
+
+The figures are from one run of each fault on a machine with two cores:
+
+- *direct* and *through VIP*: the longest time without an acknowledged row, for writers that know
+  all servers and for writers that use the virtual IP.
+- *stalest read*: the age of the oldest row that a read through the virtual IP missed.
+- *healthy after*: the time from the end of the fault to a healthy cluster with all ackers.
 `
-	tableHead = "| fault | direct | through VIP | stalest read | well after | seen |\n|---|---|---|---|---|---|\n"
+	tableHead = "| fault | direct | through VIP | stalest read | healthy after | observations |\n|---|---|---|---|---|---|\n"
 )
 
 func (r Result) row() string {

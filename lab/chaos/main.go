@@ -46,8 +46,8 @@ var layouts = []layout{
 }
 
 func run(ctx context.Context) error {
-	minutes := flag.Float64("minutes", 3, "how long, of all layouts together")
-	seed := flag.Uint64("seed", uint64(time.Now().Unix()), "of the blows")
+	minutes := flag.Float64("minutes", 3, "total duration for all layouts")
+	seed := flag.Uint64("seed", uint64(time.Now().Unix()), "seed for the choice of faults")
 	agents := flag.Bool("agents", false, "agents acknowledge in every layout")
 	heavy := flag.Bool("heavy", false, "add large transactions and long statements to the load")
 	only := flag.String("layout", "", "only the layout whose name contains this")

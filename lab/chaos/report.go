@@ -25,7 +25,7 @@ func (c *chaos) report(seed uint64, err error) string {
 	if err != nil {
 		verdict = "**FAILED**: " + err.Error()
 	}
-	return fmt.Sprintf("\n## %s\n\nSeed %d: %d blows, %d rows acknowledged, %s\n\n%s", c.layout.name, seed, c.steps, c.rows, verdict, tables(c.outages))
+	return fmt.Sprintf("\n## %s\n\nSeed %d: %d faults, %d rows acknowledged, %s\n\n%s", c.layout.name, seed, c.steps, c.rows, verdict, tables(c.outages))
 }
 
 // tables formats the outages by fault and by overlapping pair. A pair's outage counts for both faults.
@@ -46,12 +46,12 @@ func tables(all []outage) string {
 		}
 	}
 	var b strings.Builder
-	b.WriteString("How long clients of the virtual IP waited:\n\n| blow | alone | p50 | max | with another | p50 | max |\n|---|---|---|---|---|---|---|\n")
+	b.WriteString("How long clients of the virtual IP waited:\n\n| fault | alone | p50 | max | with another | p50 | max |\n|---|---|---|---|---|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", name, cells(alone[name]), cells(together[name]))
 	}
 	if len(pairs) > 0 {
-		b.WriteString("\n| blows that overlapped | times | p50 | max |\n|---|---|---|---|\n")
+		b.WriteString("\n| faults that overlapped | times | p50 | max |\n|---|---|---|---|\n")
 	}
 	for _, name := range slices.Sorted(maps.Keys(pairs)) {
 		fmt.Fprintf(&b, "| %s | %s |\n", name, cells(pairs[name]))

@@ -282,7 +282,7 @@ func TestRemoveWhileJoining(t *testing.T) {
 	h.run("systemctl start --no-block ha")
 	h.until("it waits for its cluster", time.Minute, func() bool {
 		out, _ := h.try("systemctl show --value -p StatusText ha")
-		return strings.Contains(out, "no member of a cluster yet")
+		return strings.Contains(out, "not a member of a cluster yet")
 	})
 	h.run("dpkg -r ha")
 	if out, err := h.try("pgrep -x ha"); err == nil {

@@ -314,7 +314,7 @@ func TestUpgradeMySQL(t *testing.T) {
 		t.Errorf("with one series: %s", said)
 	}
 	c.upgrade(replicas[0], from, to)
-	want(c.mixed(), "on "+replicas[0], "next: upgrade "+replicas[1]+", one after the other; "+st.Primary+" is the last")
+	want(c.mixed(), "on "+replicas[0], "next: upgrade "+replicas[1]+", one at a time; upgrade "+st.Primary+" last")
 	want(c.ha(coded.ExitRefused, "switchover", "--to", replicas[0]), "HA-NEWER")
 	c.upgrade(replicas[1], from, to)
 	want(c.mixed(), "next: ha switchover, then upgrade "+st.Primary)

@@ -111,7 +111,7 @@ type lab struct {
 
 func newLab(t *testing.T) *lab {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	if out, err := exec.Command("unshare", "-m", "true").CombinedOutput(); err != nil {
 		t.Skipf("needs mount namespaces (root): %s", out)
@@ -339,7 +339,7 @@ func TestTakeover(t *testing.T) {
 	meanwhile, err := l.try(1, fmt.Sprintf(`{ echo "LOCK TABLES app.big WRITE;"; for _ in $(seq 600); do %s && break; sleep 0.1; done
 		mysql --defaults-file=/etc/mysql/my.cnf -e "CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s1', SOURCE_USER='nobody'; START REPLICA IO_THREAD"
 		} | mysql --defaults-file=/etc/mysql/my.cnf & ha cutover%s`, comparing, l.base, account))
-	if err == nil || !strings.Contains(meanwhile, "the source replicates from") {
+	if err == nil || !strings.Contains(meanwhile, "the source is itself a replica of") {
 		t.Fatalf("a cutover from a source that has changed since the first check: %v: %s", err, meanwhile)
 	}
 	sql(1, "STOP REPLICA; RESET REPLICA ALL")

@@ -179,7 +179,7 @@ func newReader(t *testing.T, mysqld string) *reader {
 
 func TestTutorial(t *testing.T) {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	if out, err := exec.CommandContext(t.Context(), os.Getenv("HA_MYSQLD"), "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), "Debian") {
 		t.Skipf("NOT TESTED: the page is for Debian's package of MySQL, which has its files elsewhere than %s", out)

@@ -58,7 +58,7 @@ func build(t *testing.T, overlay map[string]string) string {
 func options(t *testing.T) Options {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	o := Options{Settings: settings(t), Size: *size, Seed: *seed, Agents: *agents, Binary: *binary, Mysqld: os.Getenv("HA_MYSQLD"), Out: os.Stdout}
 	if o.Binary == "" {
