@@ -191,7 +191,7 @@ func TestBackupInterrupted(t *testing.T) {
 		{"client", "send", func(r running) { _ = r.cmd.Process.Kill() }, -1}, // last, because it leaves files behind
 	}
 	if os.Getenv("HA_COPIES") != "all" {
-		all = append(ofToday(all[:4], 2), all[4])
+		all = []interruption{all[0], all[1], all[4]}
 	}
 	for _, c := range all {
 		e.healthy()

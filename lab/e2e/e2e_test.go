@@ -37,7 +37,7 @@ type e2e struct {
 func newE2E(t *testing.T, base string) *e2e {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	return loaded(t, up(t, "", base))
 }
@@ -106,16 +106,6 @@ func needsTwoReplicas(t *testing.T) {
 	if strings.Contains(os.Getenv("HA_LAYOUT"), "witness") {
 		t.Skip("there is no second replica")
 	}
-}
-
-// ofToday returns a sample of n cases that changes daily. With HA_COPIES=all, callers run every case.
-func ofToday[T any](all []T, n int) []T {
-	day := time.Now().YearDay()
-	var out []T
-	for i := range min(n, len(all)) {
-		out = append(out, all[(day*n+i)%len(all)])
-	}
-	return out
 }
 
 // grow waits until n more rows are acknowledged.

@@ -46,7 +46,7 @@ func standIns(t *testing.T) (install func()) {
 	t.Helper()
 	mysqld := os.Getenv("HA_MYSQLD")
 	if testing.Short() || mysqld == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	client := filepath.Join(filepath.Dir(mysqld), "mysql")
 	if _, err := os.Stat(client); err != nil {
@@ -121,7 +121,7 @@ func TestCopyByATool(t *testing.T) {
 			t.Errorf("the data were not copied by the tool: %v", err)
 		}
 	}
-	faults := ofToday(toolFaults[:2], 1)
+	faults := toolFaults[:1]
 	if os.Getenv("HA_COPIES") == "all" {
 		faults = slices.Concat(toolFaults, copyFaults)
 	}
@@ -135,7 +135,7 @@ func TestCopyByATool(t *testing.T) {
 	c.check()
 }
 
-// toolFaults are specific to rebuilds by a tool. Without HA_COPIES=all, one of the first two runs.
+// toolFaults are specific to rebuilds by a tool. Without HA_COPIES=all, only the first runs.
 var toolFaults = []copyFault{
 	{"donor's tool killed", func(c copies, _, from string) { c.killAt(toolDir(c, from)) }, true, 0},
 	{"recipient's agent killed while the copy is opened", func(c copies, to, _ string) {

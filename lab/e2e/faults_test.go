@@ -67,7 +67,7 @@ func TestMakeFaultsPlaysThemAll(t *testing.T) {
 func newFaulty(t *testing.T, base string) (*e2e, string) {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	dir := t.TempDir()
 	if err := stage.Build(t.Context(), dir+"/", "ha", "ha/lab/faulty"); err != nil {

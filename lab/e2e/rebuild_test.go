@@ -297,7 +297,7 @@ func TestCopyFaults(t *testing.T) {
 	c := newCopies(t, "127.0.111.0")
 	faults := copyFaults
 	if os.Getenv("HA_COPIES") != "all" {
-		faults = ofToday(slices.DeleteFunc(slices.Clone(faults), func(f copyFault) bool { return f.fast == 0 }), 2)
+		faults = slices.DeleteFunc(slices.Clone(faults), func(f copyFault) bool { return f.fast == 0 })[:2]
 	}
 	for _, f := range faults {
 		points := []int64{10, 50, 90}

@@ -102,7 +102,7 @@ func TestRecover(t *testing.T) {
 func newWide(t *testing.T, base string, nodes int) *e2e {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	st, err := stage.Up(t.Context(), "", base)
 	if err != nil {

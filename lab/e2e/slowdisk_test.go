@@ -19,7 +19,7 @@ import (
 // they take over. Writers notice nothing of that, and lose nothing when the primary's host dies.
 func TestSlowDisk(t *testing.T) {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	binary := filepath.Join(t.TempDir(), "ha")
 	if err := stage.Build(t.Context(), binary, "-ldflags", "-X ha/mysqlctl.syncTakes=2ms", "ha"); err != nil {

@@ -56,7 +56,7 @@ func newLAN(t *testing.T, names ...string) *lan {
 	t.Helper()
 	switch {
 	case testing.Short() || os.Getenv("HA_MYSQLD") == "":
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	case os.Geteuid() != 0:
 		t.Skip("NOT TESTED: network namespaces need root; run as root to test the virtual IP")
 	}

@@ -14,7 +14,7 @@ import (
 func newWitnessed(t *testing.T, base string) *e2e {
 	t.Helper()
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
-		t.Skip("needs a mysqld: set HA_MYSQLD (make test does), and no -short")
+		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")
 	}
 	st, err := stage.UpWith(t.Context(), "", sandbox.Options{Base: base, Nodes: 2, Witnesses: 1, KeepLog: true})
 	if err != nil {
