@@ -208,8 +208,8 @@ func TestBackupInterrupted(t *testing.T) {
 		e.noLeftover()
 	}
 	// The killed client's files are reported, and removed on request.
-	if _, out := e.try("backup", "--to", dir); !strings.Contains(out, "is left of an interrupted backup") {
-		t.Errorf("the leftover is not told:\n%s", out)
+	if _, out := e.try("backup", "--to", dir); !strings.Contains(out, "is left over from an interrupted backup") {
+		t.Errorf("the leftover is not reported:\n%s", out)
 	}
 	if code, out := e.local("backup", "delete", dir, "--keep", "1"); code != 0 || !strings.Contains(out, "never finished") {
 		t.Errorf("delete: exit %d\n%s", code, out)

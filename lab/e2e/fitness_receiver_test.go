@@ -149,7 +149,7 @@ func (r *receiver) memberReports(string) {
 var receiverProbes = map[raftfsm.Use]probe[*receiver]{raftfsm.UseCutover: (*receiver).cutOver}
 
 // The GTIDs of an import never arrive, and those from before a reset end the replication.
-var aboutReceiversData = regexp.MustCompile(`may not become the primary|that its source lacks|HA-DATA-DIFFER|has not applied within|does not receive: .*more GTIDs`)
+var aboutReceiversData = regexp.MustCompile(`but cannot become the primary|that its source lacks|HA-DATA-DIFFER|did not catch up with the primary within|receiver thread of \S+ is not running: .*more GTIDs`)
 
 func (r *receiver) cutOver(fit bool) (bool, string) {
 	code, said := r.try("cutover", "--user", "admin", "--password-file", r.file("password"), fmt.Sprint("--dry-run=", fit))

@@ -163,7 +163,7 @@ func (e *e2e) followed() func(changes int) {
 		})
 		_ = cmd.Process.Signal(os.Interrupt)
 		_ = cmd.Wait()
-		if code := cmd.ProcessState.ExitCode(); code != coded.ExitInterrupted || !strings.Contains(talk.String(), "answers from here on") {
+		if code := cmd.ProcessState.ExitCode(); code != coded.ExitInterrupted || !strings.Contains(talk.String(), "now reading events from") {
 			e.Errorf("ha events --follow: exit %d: %s", code, talk.String())
 		}
 		last := uint64(0)

@@ -215,7 +215,7 @@ func TestCopy(t *testing.T) {
 	})
 	c.awaitClean(node)
 	t.Logf("broken: copied again and well after %s", time.Since(at).Round(10*time.Millisecond))
-	if said := c.must(0, "events"); !strings.Contains(said, "for 2s its applier has stood on: ") {
+	if said := c.must(0, "events"); !strings.Contains(said, "its applier has been stopped for 2s by this error: ") {
 		t.Errorf("said %s", said)
 	}
 

@@ -64,7 +64,7 @@ func TestRowsThatAreInNoLog(t *testing.T) {
 
 	unlogged(st.Primary, "INSERT INTO app.early VALUES (2)") // the donor lacks it
 	c.must(0, "rebuild", "--node", node, "--from", other, "--wait", "50s")
-	e.issue("HA-UNVERIFIED", "they differ, at first in app, table early", true)
+	e.issue("HA-UNVERIFIED", "first difference: app, table early", true)
 	e.issue("HA-OLD-DATA", "some of their rows may be in no binary log", true)
 	if _, err := os.Stat(old); err != nil {
 		t.Errorf("the old data are gone: %v", err)
@@ -105,7 +105,7 @@ func TestComparisonOfACopyBreaksOff(t *testing.T) {
 	e.kill(st.Primary, sandbox.KillAgent)
 	do("UNLOCK TABLES")
 	e.start(st.Primary)
-	says("the data that it replaced are kept")
+	says("cannot verify the copy yet; keeping the old data")
 	says("old data removed")
 	e.healthy()
 	e.check()
