@@ -263,7 +263,7 @@ func TestRoutedAddress(t *testing.T) {
 	}
 	healthy := func() {
 		t.Helper()
-		// One variable is unknown, and that is all.
+		// The only issue is the unknown variable.
 		l.eventually(3*time.Minute, "healthy", func() bool {
 			out, code := l.ask("status")
 			return code == coded.ExitOK && strings.Count(out, "HA-VARIABLE") == 1 && strings.Count(out, " running ") == 3 && !strings.Contains(out, "HA-ADDRESS")

@@ -18,11 +18,11 @@ import (
 	"ha/lab/load"
 )
 
-// checkEvery is how often the configuration in docs/guides/routing.md has HAProxy ask.
+// checkEvery is how often the configuration in docs/guides/routing.md makes HAProxy check.
 const checkEvery = 500 * time.Millisecond
 
-// answering has all agents answer over HTTP, with what more gives for the end of the
-// configuration of a node, and says where.
+// answering enables HTTP on all agents and returns their addresses. The text that more returns
+// is appended to each node's configuration.
 func (e *e2e) answering(more func(node, host string) string) (addr map[string]string) {
 	e.Helper()
 	addr = map[string]string{}
@@ -46,7 +46,7 @@ func (e *e2e) answering(more func(node, host string) string) (addr map[string]st
 	return addr
 }
 
-// beside runs a program until the test ends. What it said is shown where that fails.
+// beside runs a program until the test ends. Its output is logged if the test fails.
 func beside(t *testing.T, program string, args ...string) {
 	t.Helper()
 	cmd := exec.Command(program, args...)
@@ -65,7 +65,7 @@ func beside(t *testing.T, program string, args ...string) {
 	})
 }
 
-// haproxy starts it at an address, with the configuration in docs/guides/routing.md for the nodes of a
+// haproxy starts HAProxy at an address, with the configuration in docs/guides/routing.md for the nodes of a
 // network.
 func haproxy(t *testing.T, network, at string) {
 	t.Helper()
@@ -89,7 +89,7 @@ func haproxy(t *testing.T, network, at string) {
 	beside(t, program, "-db", "-f", file)
 }
 
-// What a balancer is told follows the primary and never names two. Clients of HAProxy wait for a
+// The health checks follow the primary and never report two. Clients of HAProxy wait for a
 // failover and two of its checks at most.
 func TestBalancer(t *testing.T) {
 	const network = "127.0.124"

@@ -349,8 +349,8 @@ func TestTwoDeathsOneAfterTheOther(t *testing.T) {
 	e.check()
 }
 
-// Both ackers are gone: writes do not hang in silence. The group records that
-// nothing is waited for, says so, and goes back when the ackers are back.
+// Both ackers are gone: writes do not hang. The cluster records and reports that
+// commits wait for no acknowledgement, until the ackers return.
 func TestAckersGone(t *testing.T) {
 	e := newE2E(t, "127.0.54.0")
 	st := e.healthy()

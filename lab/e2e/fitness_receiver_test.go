@@ -137,7 +137,7 @@ func (r *receiver) reports(code string) {
 	})
 }
 
-// memberReports waits only until the code of an earlier row is gone: the cutover has to find out by itself.
+// memberReports waits only until the code of an earlier row is gone: the cutover must detect the problem itself.
 func (r *receiver) memberReports(string) {
 	r.Helper()
 	eventually(r.T, 40*time.Second, "the end of "+r.reported, func() (bool, string) {

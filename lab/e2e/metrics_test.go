@@ -21,7 +21,7 @@ import (
 	"ha/lab/load"
 )
 
-// prometheus is one that watches a sandbox.
+// prometheus is a Prometheus server that scrapes a sandbox.
 type prometheus struct {
 	*e2e
 	url string
@@ -57,7 +57,7 @@ scrape_configs:
 	return &prometheus{e, "http://" + at}
 }
 
-// series is one of an answer.
+// series is one time series in a query result.
 type series struct {
 	Metric map[string]string `json:"metric"`
 	Value  [2]any            `json:"value"`
@@ -96,7 +96,7 @@ func (p *prometheus) query(q string) ([]series, error) {
 	return answer.Data.Result, err
 }
 
-// await waits until a query gives one series that ok likes.
+// await waits until a query returns a single series that satisfies ok.
 func (p *prometheus) await(q string, ok func(s series) bool) series {
 	p.Helper()
 	var got series
@@ -111,15 +111,15 @@ func (p *prometheus) await(q string, ok func(s series) bool) series {
 	return got
 }
 
-// notInSandbox are metrics of what this test has not.
+// notInSandbox are the metrics of features that this test does not use.
 var notInSandbox = map[string]string{
 	"ha_copy_done_bytes": "nothing is copied",
 	"ha_copy_size_bytes": "nothing is copied",
 	"ha_vip_held":        "no virtual IP is configured",
 }
 
-// A real Prometheus sees a failover: another primary, for how long nobody took writes, and an
-// alert. It gets each metric of docs/reference/metrics.md, and no agent is long about it.
+// A real Prometheus sees a failover: the new primary, the length of the outage, and an
+// alert. It gets each metric of docs/reference/metrics.md, and every scrape is fast.
 func TestMetrics(t *testing.T) {
 	const network = "127.0.125"
 	e := newE2E(t, network+".0")
@@ -175,7 +175,7 @@ func TestMetrics(t *testing.T) {
 	e.check()
 }
 
-// scrapes measures what one costs, under load.
+// scrapes measures the duration of a scrape under load.
 func (e *e2e) scrapes(addr map[string]string, tokenFile string) {
 	e.Helper()
 	token, err := os.ReadFile(tokenFile)

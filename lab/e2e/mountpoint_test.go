@@ -129,7 +129,7 @@ func TestMountPoint(t *testing.T) {
 	}
 	c.tidy(data)
 
-	// It becomes the primary, dies, and lacks logs that are purged when it is back.
+	// The node becomes the primary and dies. The logs that it needs are purged before it returns.
 	c.must(0, "switchover", "--to", node)
 	c.healthy()
 	at = time.Now()

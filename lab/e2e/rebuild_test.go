@@ -32,7 +32,7 @@ const (
 
 type copies struct{ *e2e }
 
-// newCopies is a sandbox with something to copy.
+// newCopies returns a sandbox with filler data to clone.
 func newCopies(t *testing.T, base string) copies {
 	t.Helper()
 	c := copies{newE2E(t, base)}
@@ -219,7 +219,7 @@ func TestCopy(t *testing.T) {
 		t.Errorf("said %s", said)
 	}
 
-	// The last acker is needed, and stays.
+	// The last acker is needed, so its rebuild is refused.
 	other := c.replicas(c.healthy())[1]
 	c.kill(other, sandbox.KillHost)
 	c.eventually(20*time.Second, "the other one has left", func() (bool, string) {

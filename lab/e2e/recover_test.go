@@ -156,7 +156,7 @@ func (e *e2e) recoverArgs(on string, lost []string) []string {
 	return args
 }
 
-// recovers asks the hosts that are left which of them has to recover the cluster.
+// recovers returns the surviving host on which ha recover must run.
 func (e *e2e) recovers(up, lost []string) string {
 	e.Helper()
 	on := up[0]

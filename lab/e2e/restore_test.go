@@ -88,7 +88,7 @@ func TestRestore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
 	path, _ := e.taken(dir)
 	acks := e.load.Stop()
-	// Some rows come after the backup, and a mistake.
+	// After the backup, a table is filled and then dropped by mistake.
 	e.exec(st.Primary, "CREATE TABLE app.precious (id INT PRIMARY KEY)", "INSERT INTO app.precious VALUES (1), (2), (3)")
 	moment := time.Now()
 	e.exec(st.Primary, "DROP TABLE app.precious")

@@ -158,7 +158,7 @@ func (e *e2e) stopHost(node string, timeout time.Duration) string {
 		}
 		e.signal(node, "agent", unix.SIGTERM) // KillMode=process: the main one
 	}
-	e.signal(node, "mysqld", unix.SIGTERM) // the last act: to every process
+	e.signal(node, "mysqld", unix.SIGTERM) // systemd finally signals every process
 	return said
 }
 
@@ -248,7 +248,7 @@ func TestHostStoppedWhileCommitsWait(t *testing.T) {
 				others = append(others, n.Name)
 			}
 		}
-		kinds, timeout := []string{"mysqld"}, 500*time.Millisecond // sooner than the group lowers the number of acks
+		kinds, timeout := []string{"mysqld"}, 500*time.Millisecond // before the cluster lowers the number of acks
 		if what != "mysqld" {
 			kinds, timeout = []string{"agent", "mysqld"}, 2*time.Second
 		}
