@@ -34,7 +34,7 @@ type Agent struct {
 	Step func(step string)
 	// Whisper, if set before Run, is called before gossip opens a stream to a peer. Tests return an error
 	// to have peers declared dead.
-	Whisper func() error
+	BeforeGossipDial func() error
 
 	cfg   config.Config
 	sys   environment
@@ -44,9 +44,9 @@ type Agent struct {
 	fatal chan error
 
 	// These are set by Run before any component runs.
-	tellInit func(state string)
-	identity *wire.Identity
-	early    earlyComponents
+	notifyInit func(state string)
+	identity   *wire.Identity
+	early      earlyComponents
 
 	// serving is nil until the node has joined.
 	serving atomic.Pointer[serving]
@@ -82,7 +82,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		}
 	}()
 	log := a.env.Log
-	a.tellInit = initNotifier(ctx, log)
+	a.notifyInit = initNotifier(ctx, log)
 	host.UseMyCnfUser(ctx, &a.cfg, log)
 	host.SavePaths(ctx, &a.cfg, log)
 	vip, err := endpoint.OpenVIP(a.env, a.sys.clock, a.conn.Gossip)

@@ -41,7 +41,7 @@ type earlyComponents struct {
 func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	env, conn, e := a.env, a.conn, &a.early
 	e.vip = vip
-	e.members = membership.New(env, conn, vip.CheckUnused, a.tellInit)
+	e.members = membership.New(env, conn, vip.CheckUnused, a.notifyInit)
 	e.recovery = recovery.New(env, conn, a.sys.network, a.stopWith)
 	e.secrets = secrets.New(env, a.identity, server, conn.Gossip)
 	e.monitor = monitor.New(env, conn, e.members.Status, a.components)

@@ -294,8 +294,8 @@ func (c fakeSQL) ReplicationAccounts(ctx context.Context) ([]string, error) {
 	return out, err
 }
 
-func (c fakeSQL) Void(context.Context, gtid.Set) (gtid.Set, error) { return gtid.Set{}, nil }
-func (c fakeSQL) FillGaps(context.Context, gtid.Set) error         { return nil }
+func (c fakeSQL) NoOps(context.Context, gtid.Set) (gtid.Set, error) { return gtid.Set{}, nil }
+func (c fakeSQL) FillGaps(context.Context, gtid.Set) error          { return nil }
 
 func (c fakeSQL) LockedAccounts(ctx context.Context) ([]string, error) {
 	out := []string{}
@@ -321,7 +321,7 @@ func (c fakeSQL) KillReadLocks(context.Context) ([]uint64, error) { return nil, 
 func (c fakeSQL) Blockers(context.Context) ([]mysqlctl.Blocker, error) { return nil, nil }
 func (c fakeSQL) DisabledEvents(context.Context) (int, error)          { return 0, nil }
 func (c fakeSQL) EnableEvents(context.Context) error                   { return nil }
-func (c fakeSQL) NoteEvents(context.Context) error                     { return nil }
+func (c fakeSQL) RecordEvents(context.Context) error                   { return nil }
 func (c fakeSQL) BinlogSize() (int64, error)                           { return 0, nil }
 func (c fakeSQL) FlushBinlog(ctx context.Context) error {
 	return c.do(ctx, func(*fakeServer) error { return nil })
@@ -419,7 +419,7 @@ func (c fakeSQL) LogReplicationAccount(context.Context, string, string) error {
 	return errors.ErrUnsupported
 }
 
-func (c fakeSQL) EnsureAccountHere(context.Context, string, string) error {
+func (c fakeSQL) EnsureLocalAccount(context.Context, string, string) error {
 	return errors.ErrUnsupported
 }
 

@@ -37,7 +37,7 @@ func (a *Agent) components() []component.Component {
 // serve is the second phase of the start. It builds the node and the remaining components, and runs them
 // until ctx ends.
 func (a *Agent) serve(ctx context.Context) error {
-	a.tellInit("READY=1\nSTATUS=" + a.cfg.Name + " is a member of a cluster; see `ha status`")
+	a.notifyInit("READY=1\nSTATUS=" + a.cfg.Name + " is a member of a cluster; see `ha status`")
 	stopGossip, err := a.startGossip()
 	if err != nil {
 		return err
@@ -102,8 +102,8 @@ func connect(c *node.Config, all, reporting []component.Component) {
 
 func (a *Agent) startGossip() (stop func(), err error) {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		if a.Whisper != nil {
-			if err := a.Whisper(); err != nil {
+		if a.BeforeGossipDial != nil {
+			if err := a.BeforeGossipDial(); err != nil {
 				return nil, err
 			}
 		}
@@ -118,7 +118,7 @@ func (a *Agent) nodeConfig() node.Config {
 	env := a.env
 	return node.Config{ID: env.ID, Version: env.Version, DataDir: a.cfg.DataDir, RuntimeDir: a.cfg.RuntimeDir,
 		StartTimeout: a.cfg.MySQL.StartTimeout, Cluster: a.conn.ClusterID, LastIndex: a.conn.Raft.LastIndex, Send: a.conn.SendReport,
-		Record: a.conn.RecordNow, InMaintenance: env.HandsOff, Step: a.Step, Clock: a.sys.clock, Log: env.Log,
+		Record: a.conn.RecordNow, InMaintenance: env.InMaintenance, Step: a.Step, Clock: a.sys.clock, Log: env.Log,
 		HangUp: func() { localdb.CloseConnections(env) },
 		Alone: func() bool {
 			s := a.conn.State()

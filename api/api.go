@@ -169,7 +169,7 @@ type Ping struct {
 type Started = mysqlctl.Started
 
 // Otherwise is an option whose configured value differs from the one that mysqld was started with.
-type Otherwise = mysqlctl.Otherwise
+type Otherwise = mysqlctl.OverriddenOption
 
 // JoinRequest asks to become a member. Any agent forwards it to the leader.
 type JoinRequest struct {

@@ -65,7 +65,7 @@ func TestEncryptedServer(t *testing.T) {
 	rows := n.MustStatus().Executed
 	n.Exec("FLUSH STATUS")
 	all := n.MustStatus().Executed
-	if void, err := n.Void(ctx, all); err != nil || !void.Equal(all.Minus(rows)) || void.IsEmpty() {
+	if void, err := n.NoOps(ctx, all); err != nil || !void.Equal(all.Minus(rows)) || void.IsEmpty() {
 		t.Errorf("of %s, %s changes no row: %v", all, void, err)
 	}
 	before, err := os.ReadFile(keys)

@@ -53,8 +53,8 @@ func Entries(all []Stored) []Entry {
 		case xtra.BackupWhole:
 			e.Cluster, e.Donor, e.MySQL, e.Executed = b.Cluster, b.Donor, b.MySQL, b.Executed.String()
 			e.Began, e.Ended, e.Bytes, e.Files, e.Keys = b.Began, b.Ended, b.Bytes, len(b.Files), b.Keys
-			if b.Trial != nil {
-				e.Verified = b.Trial.At
+			if b.LastTest != nil {
+				e.Verified = b.LastTest.At
 			}
 		}
 		out = append(out, e)

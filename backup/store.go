@@ -29,9 +29,9 @@ type Store interface {
 // Stored is a backup in a store.
 type Stored struct {
 	xtra.Backup
-	Where string       // the location that `ha restore` accepts
-	At    time.Time    // when it was completed, by the store's clock
-	Trial *RestoreTest // nil if it was never tested
+	Where    string       // the location that `ha restore` accepts
+	At       time.Time    // when it was completed, by the store's clock
+	LastTest *RestoreTest // nil if it was never tested
 }
 
 // RestoreTestFile, next to a backup's manifest, holds the result of its last restore test.
@@ -50,7 +50,7 @@ func (k *Stored) SetTestResult(text []byte) {
 	if json.Unmarshal(text, &t) != nil {
 		return
 	}
-	k.Trial = &t
+	k.LastTest = &t
 	if k.State == xtra.BackupWhole && t.Damage != "" {
 		k.State, k.Why = xtra.BackupBroken, "it could not be restored: "+t.Damage
 	}

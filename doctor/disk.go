@@ -43,7 +43,7 @@ func (h *Host) dataDirLayout(ctx context.Context) (out []finding) {
 	if err := p.Check(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		out = append(out, finding{code: coded.CodePlace, text: err.Error(), do: "set mysql.data_dir to a directory or mount point that the agent can write to, with no other mount inside: until then the node cannot be rebuilt or restored"})
 	}
-	if option, err := mysqlctl.Outside(ctx, h.Mysqld); err == nil && option != "" {
+	if option, err := mysqlctl.ExternalDataOption(ctx, h.Mysqld); err == nil && option != "" {
 		out = append(out, finding{code: coded.CodePlace, text: "some data files are outside the data directory (" + option + ")", do: "move them into " + dir + ": until then the node cannot be rebuilt"})
 	}
 	if space, err := p.Space(); err == nil && !space.Fits(p.DataSize()) {

@@ -26,7 +26,7 @@ func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error)
 		return nil, fmt.Errorf("log in to mysqld as %s: %w", h.Mysqld.Account.User, err)
 	}
 	defer s.Close()
-	st, err := s.VisitChecks(ctx)
+	st, err := s.InspectStatus(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("query the state of mysqld: %w", err)
 	}
@@ -41,7 +41,7 @@ func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error)
 		}
 		f := finding{code: p.Code, text: p.Text}
 		if ours && mysqlctl.Settable(p.Code) {
-			f.fix = func(ctx context.Context) (string, error) { return s.SetRight(ctx, p.Code) }
+			f.fix = func(ctx context.Context) (string, error) { return s.FixProblem(ctx, p.Code) }
 		}
 		found = append(found, f)
 	}

@@ -41,9 +41,9 @@ var errLongApply = errors.New("the applier is applying a long transaction")
 // refenceTimeout limits the statement that restores super_read_only.
 const refenceTimeout = 5 * time.Second
 
-// EnsureAccountHere creates a replication account on this replica only, because its source lacks the
+// EnsureLocalAccount creates a replication account on this replica only, because its source lacks the
 // account. Meanwhile super_read_only is off, so users who are exempt from read_only could write.
-func (s *accountManager) EnsureAccountHere(ctx context.Context, user, password string) error {
+func (s *accountManager) EnsureLocalAccount(ctx context.Context, user, password string) error {
 	statements, err := s.replicaAccount(ctx, user, password)
 	if err != nil {
 		return err

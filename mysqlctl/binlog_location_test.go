@@ -132,7 +132,7 @@ func TestOutsideLogAfterRebuild(t *testing.T) {
 
 	data := n.Config.DataDir
 	copied := mysqltest.New(t).Config.DataDir
-	must(t, n.HandOn(copied))
+	must(t, n.PassLogLocations(copied))
 	must(t, os.Rename(data, data+".old"))
 	must(t, os.Rename(copied, data))
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))

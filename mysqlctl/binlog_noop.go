@@ -12,7 +12,7 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// Void returns the no-op transactions in set: those that change no row. mysqld logs FLUSH, REPAIR
+// NoOps returns the no-op transactions in set: those that change no row. mysqld logs FLUSH, REPAIR
 // TABLE and ANALYZE TABLE ... UPDATE HISTOGRAM under its own GTID even when it is read-only, which
 // looks like divergence when sets are compared.
 //
@@ -20,7 +20,7 @@ import (
 // empty transaction from another server may replace a skipped change. Tagged GTIDs are excluded,
 // because the agent's account may not write them (see FillGaps). It reads the files that contain set
 // and the headers of the others. mysqld must be running only if the logs are encrypted.
-func (s *binaryLogs) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+func (s *binaryLogs) NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	noOps, err := s.findNoOps(ctx, set)
 	if err != nil {
 		return gtid.Set{}, fmt.Errorf("find no-op transactions: %w", err)

@@ -32,7 +32,7 @@ func TestNoOpTransactions(t *testing.T) {
 	}
 	void := func(what string, set, want gtid.Set) {
 		t.Helper()
-		got, err := n.Void(ctx, set)
+		got, err := n.NoOps(ctx, set)
 		must(t, err)
 		wantSet(t, what, got, want)
 	}
@@ -73,7 +73,7 @@ func TestNoOpTransactions(t *testing.T) {
 		void(s, set, gtid.Set{})
 	}
 	mixed := made("BEGIN; INSERT INTO other.t VALUES (3, ''); FLUSH STATUS; FLUSH STATUS; DROP DATABASE other") // FLUSH commits
-	got, err := n.Void(ctx, mixed)
+	got, err := n.NoOps(ctx, mixed)
 	must(t, err)
 	if mixed.Count() != 4 || got.Count() != 2 {
 		t.Errorf("rows and FLUSH made %s, of which %s changes nothing", mixed, got)
@@ -112,7 +112,7 @@ func TestNoOpTransactions(t *testing.T) {
 	encrypted := slices.Clone(text)
 	encrypted[0] = 0xfd
 	must(t, os.WriteFile(name, encrypted, 0o600))
-	if got, err := n.Void(ctx, last); err == nil || !got.IsEmpty() {
+	if got, err := n.NoOps(ctx, last); err == nil || !got.IsEmpty() {
 		t.Errorf("encrypted: %s, %v", got, err)
 	}
 }

@@ -56,8 +56,8 @@ func (s *binaryLogs) BinlogSize() (int64, error) {
 	return st.Size(), nil
 }
 
-// BinlogRoom returns the size and the free space of the binary logs' file system in bytes.
-func (s *binaryLogs) BinlogRoom() (size, free int64, err error) {
+// BinlogSpace returns the size and the free space of the binary logs' file system in bytes.
+func (s *binaryLogs) BinlogSpace() (size, free int64, err error) {
 	dir, err := s.files.binlogDir()
 	if err != nil {
 		return 0, 0, err

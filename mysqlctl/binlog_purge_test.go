@@ -52,7 +52,7 @@ func TestBinlogs(t *testing.T) {
 			t.Errorf("%s: %v, %v", auto, after, err)
 		}
 	}
-	if size, free, err := n.BinlogRoom(); err != nil || free <= 0 || size < free {
+	if size, free, err := n.BinlogSpace(); err != nil || free <= 0 || size < free {
 		t.Errorf("%d of %d bytes are free: %v", free, size, err)
 	}
 	must(t, n.PurgeTo(ctx, last))

@@ -310,10 +310,10 @@ func newSettingsID() string {
 	return hex.EncodeToString(b)
 }
 
-// HandOn passes the log locations to a clone that is about to replace the data. The old logs still
+// PassLogLocations passes the log locations to a clone that is about to replace the data. The old logs still
 // belong to the old data: they are quarantined when the clone starts, and restored if the old data
 // start again. mysqld must be stopped.
-func (s *dataFiles) HandOn(to string) error {
+func (s *dataFiles) PassLogLocations(to string) error {
 	s.persistReadOnly(to)
 	now := s.removedSettings.Load() // set if the data were removed before the clone was made
 	if ok, err := s.Initialized(); err != nil {

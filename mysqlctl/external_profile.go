@@ -119,10 +119,10 @@ func (p Profile) Set(v Variable) {
 	p.Variables[v.Name] = value
 }
 
-// HandOver compares p with the profile of the server that would take over its writes. It returns what
+// Compare compares p with the profile of the server that would take over its writes. It returns what
 // clients would lose, keyed by variable or plugin, and what else would change. The event scheduler
 // matters only if events are enabled. Losses named in discard count as changes.
-func (p Profile) HandOver(next Profile, enabledEvents bool, discard []string) (lost map[string]string, changed []string) {
+func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lost map[string]string, changed []string) {
 	lost = make(map[string]string)
 	differs := func(name string) bool {
 		now, known := p.Variables[name]

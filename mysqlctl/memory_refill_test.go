@@ -160,7 +160,7 @@ func TestRefill(t *testing.T) {
 	// Opening an emptied table logs a no-op transaction.
 	r.Value("SELECT COUNT(*) FROM app.m")
 	errant := r.MustStatus().Executed.Minus(p.MustStatus().Executed)
-	void, err := r.Void(ctx, errant)
+	void, err := r.NoOps(ctx, errant)
 	must(t, err)
 	if errant.IsEmpty() || !void.Equal(errant) {
 		t.Errorf("reading an emptied table logged %q, of which %q changes no row", errant, void)

@@ -200,9 +200,9 @@ func (s *serverProcess) ProcessID() string {
 	return ""
 }
 
-// Ours reports whether ha started the running mysqld, as opposed to an operator, a package or an init
+// StartedByAgent reports whether ha started the running mysqld, as opposed to an operator, a package or an init
 // system, which may have used other settings.
-func (s *serverProcess) Ours() bool {
+func (s *serverProcess) StartedByAgent() bool {
 	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID()))
 	return err != nil || StartedFor(string(args), s.cfg.Socket)
 }

@@ -67,11 +67,11 @@ type Started struct {
 	// Args is the command line. It names the my.cnf, whose options come first.
 	Args []string `json:"args"`
 	// Otherwise lists the options of my.cnf or mysql.options that ha overrides.
-	Otherwise []Otherwise `json:"otherwise"`
+	Otherwise []OverriddenOption `json:"otherwise"`
 }
 
-// Otherwise is a configured option that ha overrides.
-type Otherwise struct {
+// OverriddenOption is a configured option that ha overrides.
+type OverriddenOption struct {
 	Option     string `json:"option"`
 	Configured string `json:"configured"`
 	Used       string `json:"used"`
@@ -102,7 +102,7 @@ func (s *startOptions) Started(ctx context.Context) (Started, error) {
 		name, was, _ := strings.Cut(o[0], "=")
 		_, used, _ := strings.Cut(o[1], "=")
 		if name != "init_file" && name != "plugin_load_add" { // ha adds to them
-			st.Otherwise = append(st.Otherwise, Otherwise{name, was, used, overrideReason(name)})
+			st.Otherwise = append(st.Otherwise, OverriddenOption{name, was, used, overrideReason(name)})
 		}
 	}
 	return st, nil

@@ -22,8 +22,8 @@ func InsideOptions(dataDir string) []string {
 	return append(out, "--log-bin=binlog", "--log-bin-index=binlog.index", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index", "--init-file=/dev/null")
 }
 
-// Outside returns an option that puts data files outside the data directory, or "" if there is none.
-func Outside(ctx context.Context, c Config) (string, error) {
+// ExternalDataOption returns an option that puts data files outside the data directory, or "" if there is none.
+func ExternalDataOption(ctx context.Context, c Config) (string, error) {
 	dirs, err := configured(ctx, c)
 	if err != nil {
 		return "", err

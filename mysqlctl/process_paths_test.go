@@ -32,7 +32,7 @@ func TestOutsideFindsExternalDataFiles(t *testing.T) {
 		if tc.option != "" {
 			c.Options = []string{tc.option}
 		}
-		got, err := mysqlctl.Outside(mysqltest.Ctx(t, time.Minute), c)
+		got, err := mysqlctl.ExternalDataOption(mysqltest.Ctx(t, time.Minute), c)
 		if err != nil || got != tc.want {
 			t.Errorf("%q, %q: %q, %v", tc.file, tc.option, got, err)
 		}

@@ -21,12 +21,12 @@ func TestUnmanagedMysqld(t *testing.T) {
 		found, _ := n.Adopt(ctx)
 		return found
 	})
-	if n.Ours() {
+	if n.StartedByAgent() {
 		t.Error("taken for one of ours")
 	}
 	must(t, n.Terminate(ctx))
 	must(t, n.Start(ctx))
-	if !n.Ours() {
+	if !n.StartedByAgent() {
 		t.Error("a mysqld that ha started is reported as unmanaged")
 	}
 }

@@ -180,7 +180,7 @@ func follows(r *ReplicaStatus, src Source) bool {
 func (s *replicaRole) changeSource(ctx context.Context, statement func(Source, *flavor.TLS) string, src Source) error {
 	var verify *flavor.TLS
 	if t, ok := trustOf(ctx); ok {
-		if err := s.Keep(t); err != nil {
+		if err := s.SaveTrust(t); err != nil {
 			return err
 		}
 		settings := t.settings()

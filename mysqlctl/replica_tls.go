@@ -164,9 +164,9 @@ func (t Trust) file() string {
 	return caPrefix + t.Source + ".pem"
 }
 
-// Keep writes the source's CA file. A receiver rereads it at each connection, so new certificates
+// SaveTrust writes the source's CA file. A receiver rereads it at each connection, so new certificates
 // need no change to the channel.
-func (s *replicaRole) Keep(t Trust) error {
+func (s *replicaRole) SaveTrust(t Trust) error {
 	if t.CA == "" {
 		return nil
 	}
@@ -188,8 +188,8 @@ func (s *replicaRole) Keep(t Trust) error {
 	return nil
 }
 
-// Kept returns the CA that [Server.Keep] last wrote for a source. CA is empty if there is none.
-func (s *replicaRole) Kept(source string) Trust {
+// SavedTrust returns the CA that [Server.Keep] last wrote for a source. CA is empty if there is none.
+func (s *replicaRole) SavedTrust(source string) Trust {
 	t := Trust{Source: source, CA: "?"}
 	text, _ := os.ReadFile(filepath.Join(s.cfg.DataDir, t.file()))
 	t.CA = string(text)
@@ -238,19 +238,19 @@ func (s *replicaRole) verifies(ctx context.Context) (bool, error) {
 		return true, nil
 	}
 	c, err := s.Channel(ctx)
-	return err == nil && c.Matches(t), errors.Join(err, s.Keep(t))
+	return err == nil && c.Matches(t), errors.Join(err, s.SaveTrust(t))
 }
 
-// KnowDonor sets the CA that verifies the donor of the next clone. If t has no CA, a clone_ssl_ca set
+// SetDonorCA sets the CA that verifies the donor of the next clone. If t has no CA, a clone_ssl_ca set
 // by the user is kept.
-func (s *replicaRole) KnowDonor(ctx context.Context, t Trust) error {
+func (s *replicaRole) SetDonorCA(ctx context.Context, t Trust) error {
 	fl, err := s.conn.flavor()
 	if err != nil {
 		return err
 	}
 	variable := fl.Name(flavor.CloneDonorCA)
 	if t.CA != "" {
-		return errors.Join(s.Keep(t), s.conn.exec(ctx, "SET GLOBAL "+variable+" = "+flavor.Quote(filepath.Join(s.cfg.DataDir, t.file()))))
+		return errors.Join(s.SaveTrust(t), s.conn.exec(ctx, "SET GLOBAL "+variable+" = "+flavor.Quote(filepath.Join(s.cfg.DataDir, t.file()))))
 	}
 	var now string
 	if err := s.conn.readOne(ctx, []any{&now}, "SELECT COALESCE(@@"+variable+", '')"); err != nil || !strings.Contains(now, caPrefix) {

@@ -119,10 +119,10 @@ func TestSourceIsVerified(t *testing.T) {
 	if c, err := r.Channel(ctx); err != nil || !c.VerificationFailed() {
 		t.Errorf("its channel: %+v, %v", c, err)
 	}
-	if kept := r.Kept("donor"); kept.CA != wrong.CA || r.Kept("nobody").CA != "" {
+	if kept := r.SavedTrust("donor"); kept.CA != wrong.CA || r.SavedTrust("nobody").CA != "" {
 		t.Errorf("kept: %+v", kept)
 	}
-	must(t, r.Keep(right)) // with the new certificates the receiver reconnects by itself
+	must(t, r.SaveTrust(right)) // with the new certificates the receiver reconnects by itself
 	mysqltest.Eventually(t, 10*time.Second, "the receiver connected", func() bool {
 		c, err := r.Channel(ctx)
 		return err == nil && !c.Connecting && c.Verifies && c.Matches(right)
@@ -137,12 +137,12 @@ func TestSourceIsVerified(t *testing.T) {
 
 	parent := t.TempDir()
 	must(t, os.Chmod(parent, 0o755))
-	must(t, r.KnowDonor(ctx, wrong))
+	must(t, r.SetDonorCA(ctx, wrong))
 	if err := r.Clone(ctx, donor.Source(), filepath.Join(parent, "a"), 0, nil); err == nil {
 		t.Error("a copy is taken from a donor of another CA")
 	}
-	must(t, r.KnowDonor(ctx, right))
+	must(t, r.SetDonorCA(ctx, right))
 	must(t, r.Clone(ctx, donor.Source(), filepath.Join(parent, "b"), 0, nil))
-	must(t, r.KnowDonor(ctx, mysqlctl.Trust{}))
+	must(t, r.SetDonorCA(ctx, mysqlctl.Trust{}))
 	must(t, r.Clone(ctx, donor.Source(), filepath.Join(parent, "c"), 0, nil))
 }

@@ -77,9 +77,9 @@ func (s *eventScheduler) readEventNotes(ctx context.Context) (eventNotes, error)
 	return n, nil
 }
 
-// NoteEvents records the state of each event on the writable primary, for the next primary. It
+// RecordEvents records the state of each event on the writable primary, for the next primary. It
 // writes nothing if the notes are up to date. Its commits wait for acknowledgements.
-func (s *eventScheduler) NoteEvents(ctx context.Context) error {
+func (s *eventScheduler) RecordEvents(ctx context.Context) error {
 	notes, err := s.readEventNotes(ctx)
 	if err != nil {
 		return fmt.Errorf("note events: %w", err)

@@ -31,9 +31,9 @@ func TestEventsFollowThePrimary(t *testing.T) {
 		t.Fatal(states)
 	}
 	time.Sleep(2 * time.Second) // until the notes are final
-	must(t, p.NoteEvents(ctx))
+	must(t, p.RecordEvents(ctx))
 	was := p.MustStatus().Executed
-	must(t, p.NoteEvents(ctx))
+	must(t, p.RecordEvents(ctx))
 	must(t, p.EnableEvents(ctx)) // nothing to do
 	wantSet(t, "noted and enabled already", p.MustStatus().Executed, was)
 	count := func(n *mysqltest.Node, want int) {
@@ -54,7 +54,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 		must(t, x.p.ConfigureSource(ctx, 0))
 		x.p, x.r = x.r, x.p
 		must(t, x.p.OpenWrites(ctx))
-		must(t, x.p.NoteEvents(ctx)) // before the others: what it knows is not lost
+		must(t, x.p.RecordEvents(ctx)) // before the others: what it knows is not lost
 		must(t, x.p.EnableEvents(ctx))
 		count(x.p, 0)
 		was := x.p.MustStatus().Executed
@@ -74,7 +74,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	}
 	// Those of other sessions, with names that only these can write; what ran once is over.
 	p = x.p
-	must(t, p.NoteEvents(ctx))
+	must(t, p.RecordEvents(ctx))
 	c, err := p.Root.Conn(ctx)
 	must(t, err)
 	for _, s := range []string{
@@ -104,7 +104,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	}
 	// An event that an operator enables or drops is forgotten.
 	x.p.Exec("ALTER EVENT app.stopped ENABLE", "DROP EVENT app.never", "DROP EVENT app.once")
-	must(t, x.p.NoteEvents(ctx))
+	must(t, x.p.RecordEvents(ctx))
 	if got := x.p.Rows("SELECT * FROM ha.event_off"); strings.TrimSpace(got) != "" {
 		t.Errorf("still noted: %s", got)
 	}
@@ -131,7 +131,7 @@ func TestEventsAreEnabledOnEvidenceOnly(t *testing.T) {
 		must(t, err)
 	}
 	must(t, unlogged.Close())
-	must(t, p.NoteEvents(ctx))
+	must(t, p.RecordEvents(ctx))
 	p.Exec("ALTER EVENT app.off_and_purged DISABLE")
 	mysqltest.CaughtUp(t, p, r)
 	r.Exec("FLUSH LOCAL BINARY LOGS", "SET GLOBAL binlog_transaction_compression = ON", "STOP REPLICA", "START REPLICA")

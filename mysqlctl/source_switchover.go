@@ -59,7 +59,7 @@ func (s *binaryLogs) FlushBinlog(ctx context.Context) error {
 	if st.Source.On || st.Source.Enabled {
 		return fmt.Errorf("flush binary log: %w", ErrWaitingCommits)
 	}
-	if _, free, err := s.BinlogRoom(); err == nil && free < flushMinFree {
+	if _, free, err := s.BinlogSpace(); err == nil && free < flushMinFree {
 		return fmt.Errorf("flush binary log: %w", ErrDiskFull)
 	}
 	return s.conn.exec(ctx, "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS")

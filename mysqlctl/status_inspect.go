@@ -36,8 +36,8 @@ func Inspect(ctx context.Context, cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// VisitChecks is Status that also waits for what Status reads in the background.
-func (s *statusMonitor) VisitChecks(ctx context.Context) (Status, error) {
+// InspectStatus is Status that also waits for what Status reads in the background.
+func (s *statusMonitor) InspectStatus(ctx context.Context) (Status, error) {
 	st, err := s.Status(ctx)
 	if err != nil || st.Waiting > 0 {
 		return st, err
@@ -53,9 +53,9 @@ func (s *statusMonitor) VisitChecks(ctx context.Context) (Status, error) {
 // settable are the checked variables that can be corrected at run time without affecting clients or replicas.
 var settable = []string{"sync_binlog", "innodb_flush_log_at_trx_commit", "binlog_error_action"}
 
-// SetRight corrects the variables behind a Problem's code to the values that ha starts mysqld with. It
+// FixProblem corrects the variables behind a Problem's code to the values that ha starts mysqld with. It
 // returns the statement, or "" if they cannot be changed at run time.
-func (s *statusMonitor) SetRight(ctx context.Context, code string) (string, error) {
+func (s *statusMonitor) FixProblem(ctx context.Context, code string) (string, error) {
 	var set []string
 	for _, c := range checks {
 		if c.code == code && slices.Contains(settable, c.name) {

@@ -31,6 +31,7 @@ type rule struct {
 var rules = map[string]rule{
 	// Helpers and shared vocabulary.
 	"internal":          {layer: 0},
+	"internal/fsutil":   {layer: 0, also: "internal/platform"},
 	"internal/schedule": {layer: 0, also: "mysqlctl/gtid"},
 	"coded":             {layer: 0},
 	"coded/codes":       {layer: 0, also: "coded"},

@@ -22,7 +22,7 @@ func NewPurger(env *component.Env, admin *mysqlctl.Server, archived component.Co
 		own = a.archive
 	}
 	holders := func() []purge.Holder { return holdersOf(env.Cluster.State(), env.ID, own) }
-	return &purger{purge.New(purge.Config{Server: admin, Holders: holders, RecordEvent: env.Cluster.Record, HandsOff: env.HandsOff, Log: env.Log})}
+	return &purger{purge.New(purge.Config{Server: admin, Holders: holders, RecordEvent: env.Cluster.Record, HandsOff: env.InMaintenance, Log: env.Log})}
 }
 
 type purger struct{ purge *purge.Purger }

@@ -154,7 +154,7 @@ func (t *Service) refreshPeers(ctx context.Context) {
 				}
 				k, err := t.fetch(ctx, m)
 				if err == nil && t.admin != nil && t.md.Alive() {
-					err = t.admin.Keep(k.Trust)
+					err = t.admin.SaveTrust(k.Trust)
 				}
 				if err != nil { // the previous certificates stay in use
 					t.Log.Debug("cannot refresh the certificates of another member's mysqld", "name", m.Name, "err", err)
@@ -222,8 +222,8 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 		answered := (*coded.Error)(nil)
 		switch {
 		case err == nil:
-		case t.admin != nil && t.admin.Kept(string(m.ID)).CA != "": // saved by an earlier run of this agent
-			k = peerCerts{Trust: t.admin.Kept(string(m.ID))}
+		case t.admin != nil && t.admin.SavedTrust(string(m.ID)).CA != "": // saved by an earlier run of this agent
+			k = peerCerts{Trust: t.admin.SavedTrust(string(m.ID))}
 		case errors.As(err, &answered):
 			k.why = answered.Error()
 		default: // without certificates, any server could pose as that mysqld

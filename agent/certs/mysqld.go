@@ -80,7 +80,7 @@ func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, 
 			v.Log.Warn("cloning from a donor whose certificate is not verified", "donor", donor.Host, "why", why)
 		}
 		donor.NoTLS = how.Plain
-		if err := v.admin.KnowDonor(ctx, how); err != nil {
+		if err := v.admin.SetDonorCA(ctx, how); err != nil {
 			return fmt.Errorf("set the donor's CA: %w", err)
 		}
 	}

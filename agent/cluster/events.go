@@ -85,7 +85,7 @@ func (cn *Conn) saveFailovers(ctx context.Context) {
 			return
 		case seen := <-cn.failovers:
 			limited, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout)
-			if err := cn.WritePage(limited, explain.Page, func(text string) (string, error) { return explain.Add(text, seen) }); err != nil {
+			if err := cn.WriteSharedRecord(limited, explain.Page, func(text string) (string, error) { return explain.Add(text, seen) }); err != nil {
 				cn.Log.Debug("cannot save the details of a failover", "epoch", seen.Epoch, "err", err)
 			}
 			cancel()
@@ -96,9 +96,9 @@ func (cn *Conn) saveFailovers(ctx context.Context) {
 // recordAttempts limits the attempts to update a shared record that others write concurrently.
 const recordAttempts = 10
 
-// WritePage updates a record that all agents share. change maps the current text to the new text, and is
+// WriteSharedRecord updates a record that all agents share. change maps the current text to the new text, and is
 // called again if another agent wrote the record first.
-func (cn *Conn) WritePage(ctx context.Context, key string, change func(text string) (string, error)) error {
+func (cn *Conn) WriteSharedRecord(ctx context.Context, key string, change func(text string) (string, error)) error {
 	s := cn.State()
 	for p, try := s.SharedRecord(key), 1; ; try++ {
 		next, err := change(p.Text)

@@ -56,8 +56,8 @@ type Cluster interface {
 	Watch() (raftfsm.State, <-chan struct{})
 	// Record adds an event to the cluster's history without waiting.
 	Record(event string)
-	// WritePage updates a record that all agents share.
-	WritePage(ctx context.Context, key string, change func(text string) (string, error)) error
+	// WriteSharedRecord updates a record that all agents share.
+	WriteSharedRecord(ctx context.Context, key string, change func(text string) (string, error)) error
 	// Removed reports whether this node was removed.
 	Removed() bool
 }

@@ -86,8 +86,8 @@ func (e *Env) Fitness(use raftfsm.Use) raftfsm.Refusal {
 	return raftfsm.OwnFitness(&s, &r, use)
 }
 
-// HandsOff reports whether an operator is working on this node, so that its mysqld must be left alone.
-func (e *Env) HandsOff() bool {
+// InMaintenance reports whether an operator is working on this node, so that its mysqld must be left alone.
+func (e *Env) InMaintenance() bool {
 	s := e.Cluster.State()
 	return s.HandsOff(e.ID)
 }

@@ -177,7 +177,7 @@ func (c *cutoverCheck) profiles(ctx context.Context) (own, external mysqlctl.Pro
 }
 
 func (c *cutoverCheck) compareSettings(now, next mysqlctl.Profile, name string, enabledEvents bool) error {
-	lost, changed := now.HandOver(next, enabledEvents, c.discard)
+	lost, changed := now.Compare(next, enabledEvents, c.discard)
 	if len(lost) > 0 {
 		return coded.Refused(coded.CodeSettingsLost, "moving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).
 			WithHint("nothing has changed: configure both servers alike and try again, or accept the loss: --discard %s", strings.Join(slices.Sorted(maps.Keys(lost)), " --discard "))

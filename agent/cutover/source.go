@@ -18,7 +18,7 @@ const sourceInterval = 10 * time.Second
 func (svc *Service) watchSource(ctx context.Context) {
 	opened := "" // address of a source that was seen writable
 	for before := false; wait.Idle(ctx, sourceInterval) == nil; {
-		if svc.Node() == nil || svc.HandsOff() {
+		if svc.Node() == nil || svc.InMaintenance() {
 			continue
 		}
 		closed := false

@@ -59,7 +59,7 @@ func (svc *upkeep) compress(ctx context.Context) error {
 	for wait.Idle(ctx, compressInterval) == nil {
 		s := svc.Cluster.State()
 		now := setting{svc.Node().Mysqld.PID(), s.Policy.CompressLog}
-		if now.pid == 0 || now == last || svc.HandsOff() || !svc.MysqldRuns() {
+		if now.pid == 0 || now == last || svc.InMaintenance() || !svc.MysqldRuns() {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, compressTimeout)
@@ -80,7 +80,7 @@ const delayInterval = 10 * time.Second
 // maintainDelay applies a follower's configured delay, which may have changed.
 func (svc *upkeep) maintainDelay(ctx context.Context) {
 	for svc.Config.Delay != 0 && svc.admin != nil && wait.Idle(ctx, delayInterval) == nil {
-		if svc.HandsOff() || !svc.Node().Mysqld.Alive() {
+		if svc.InMaintenance() || !svc.Node().Mysqld.Alive() {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, local.AskTimeout)
@@ -127,7 +127,7 @@ func (svc *upkeep) writeClusterFile() {
 // persistReadOnly restores the persisted super_read_only of a running server: RESET PERSIST removes
 // it, and an earlier release did not write it.
 func (svc *upkeep) persistReadOnly() error {
-	if n := svc.Node(); n == nil || n.Report().Mysqld != raftfsm.MysqldRunning || svc.HandsOff() || svc.Cluster.Removed() {
+	if n := svc.Node(); n == nil || n.Report().Mysqld != raftfsm.MysqldRunning || svc.InMaintenance() || svc.Cluster.Removed() {
 		return nil
 	}
 	return datadir.PersistReadOnly(svc.Config.MySQL.DataDir)

@@ -25,7 +25,7 @@ type variables struct {
 
 func newVariables(env *component.Env, server sysvar.Server) *variables {
 	m := &env.Config.MySQL
-	return &variables{reconciler: sysvar.New(maintenanceServer{server, env.HandsOff}, m.PrimaryVariables.List(), m.ReplicaVariables.List(), env.Log)}
+	return &variables{reconciler: sysvar.New(maintenanceServer{server, env.InMaintenance}, m.PrimaryVariables.List(), m.ReplicaVariables.List(), env.Log)}
 }
 
 func (v *variables) Problems() []raftfsm.Problem    { return v.reconciler.Problems() }

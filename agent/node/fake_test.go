@@ -422,7 +422,7 @@ func (f *fakeMysqld) DisabledEvents(ctx context.Context) (int, error) {
 	return f.events, err
 }
 
-func (f *fakeMysqld) NoteEvents(ctx context.Context) error { return f.reads(ctx, "noteEvents") }
+func (f *fakeMysqld) RecordEvents(ctx context.Context) error { return f.reads(ctx, "noteEvents") }
 
 func (f *fakeMysqld) EnableEvents(ctx context.Context) error {
 	return f.changes(ctx, "enableEvents", func() error { f.events = 0; return nil })
@@ -436,7 +436,7 @@ func (f *fakeMysqld) ReplicationAccounts(ctx context.Context) ([]string, error) 
 	return []string{"ha_r_n1"}, f.reads(ctx, "ReplicationAccounts")
 }
 
-func (f *fakeMysqld) Void(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+func (f *fakeMysqld) NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error) {
 	err := f.reads(ctx, "Void")
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -543,7 +543,7 @@ func (f *fakeMysqld) LogReplicationAccount(ctx context.Context, user, _ string) 
 	return f.changes(ctx, "Log-"+user, func() error { return nil })
 }
 
-func (f *fakeMysqld) EnsureAccountHere(ctx context.Context, user, _ string) error {
+func (f *fakeMysqld) EnsureLocalAccount(ctx context.Context, user, _ string) error {
 	return f.changes(ctx, "Here-"+user, func() error { return nil })
 }
 

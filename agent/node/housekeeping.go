@@ -144,5 +144,5 @@ func (e *executor) housekeepPrimary(ctx context.Context, st mysqlctl.Status) err
 			return err
 		}
 	}
-	return e.md.NoteEvents(ctx) // for the server that is primary next
+	return e.md.RecordEvents(ctx) // for the server that is primary next
 }

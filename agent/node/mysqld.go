@@ -30,7 +30,7 @@ type Mysqld interface {
 
 // unmanaged handles a server that the agent did not start.
 type unmanaged interface {
-	Ours() bool // whether an agent started it
+	StartedByAgent() bool // whether an agent started it
 	Terminate(ctx context.Context) error
 }
 
@@ -46,7 +46,7 @@ type memoryTables interface {
 type binlogs interface {
 	ServerUUIDOnDisk() (string, error)
 	BinlogSize() (int64, error)
-	Void(ctx context.Context, set gtid.Set) (gtid.Set, error)                       // the transactions that change no row
+	NoOps(ctx context.Context, set gtid.Set) (gtid.Set, error)                      // the transactions that change no row
 	TruncateBinlog(ctx context.Context, keep gtid.Set) (mysqlctl.Truncation, error) // removes unacknowledged transactions
 }
 
@@ -59,7 +59,7 @@ type primary interface {
 	Barrier(ctx context.Context, epoch, index uint64) error
 	FillGaps(ctx context.Context, set gtid.Set) error
 	EnableEvents(ctx context.Context) error
-	NoteEvents(ctx context.Context) error
+	RecordEvents(ctx context.Context) error
 }
 
 // replicaSide controls the receiver and the applier.
@@ -85,7 +85,7 @@ type sessions interface {
 type accounts interface {
 	EnsureReplicationAccount(ctx context.Context, user, password string) error
 	LogReplicationAccount(ctx context.Context, user, password string) error // for replicas that lack it
-	EnsureAccountHere(ctx context.Context, user, password string) error     // on this server only, which is a replica
+	EnsureLocalAccount(ctx context.Context, user, password string) error    // on this server only, which is a replica
 	LockAccount(ctx context.Context, user string, locked bool) error        // on this server alone
 	UnlockEverywhere(ctx context.Context, user string) error
 }

@@ -66,7 +66,7 @@ type Config struct {
 	BackingUp func() bool
 	// NoCopy, if set, returns any further reason why a copy cannot replace the data, or "".
 	NoCopy func() string
-	// HandsOff, if set, reports whether the node is under maintenance: mysqld is neither started nor killed.
+	// InMaintenance, if set, reports whether the node is under maintenance: mysqld is neither started nor killed.
 	InMaintenance func() bool
 	// Alone, if set, reports whether no other member has a mysqld or acknowledges, so none could take over.
 	Alone func() bool

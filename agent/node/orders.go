@@ -92,7 +92,7 @@ func (e *executor) recordDisabledEvents(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordEventsTimeout)
 	defer cancel()
-	if err := e.md.NoteEvents(ctx); err != nil {
+	if err := e.md.RecordEvents(ctx); err != nil {
 		e.log.Warn("events that were disabled in the last seconds may run on the next primary", "err", err)
 	}
 }
@@ -373,7 +373,7 @@ func (e *executor) accounts(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	}
 	for _, acc := range o.Accounts {
 		if o.Here {
-			err := e.obs.WhileWritable(func() error { return e.md.EnsureAccountHere(ctx, acc.User, acc.Password) })
+			err := e.obs.WhileWritable(func() error { return e.md.EnsureLocalAccount(ctx, acc.User, acc.Password) })
 			if err != nil {
 				return err
 			}

@@ -20,7 +20,7 @@ const (
 // the options and plugins that ha needs to replicate and to rebuild. The function returns when the running
 // mysqld is the agent's own, has exited, or serves as the primary.
 func (n *Node) restartUnmanaged(ctx context.Context) {
-	for pid := n.md.PID(); pid != 0 && n.md.PID() == pid && !n.md.Ours() && !n.fence.IsOpen(); {
+	for pid := n.md.PID(); pid != 0 && n.md.PID() == pid && !n.md.StartedByAgent() && !n.fence.IsOpen(); {
 		// A server that refuses the agent's login belongs to the cluster only if the stored role is replica.
 		member := n.sup.IsUp() || n.tokens.Now().Role == lease.RoleReplica
 		if member && !n.inMaintenance() && n.terminateUnmanaged(ctx) || !wait.Sleep(ctx, unmanagedRetry) {
@@ -39,7 +39,7 @@ func (n *Node) terminateUnmanaged(ctx context.Context) bool {
 		}
 		defer n.exec.unlockOrders()
 	}
-	if n.md.Ours() || n.fence.IsOpen() { // changed while waiting for the lock
+	if n.md.StartedByAgent() || n.fence.IsOpen() { // changed while waiting for the lock
 		return true
 	}
 	if up && n.obs.MayBePrimary() { // a shutdown would answer OK to commits that wait

@@ -102,7 +102,7 @@ func TestFailingChannel(t *testing.T) {
 	if len(text) > maxText || len(b.Waiting) < maxWaiting/2 {
 		t.Errorf("%d bytes, %d messages", len(text), len(b.Waiting))
 	}
-	again := ReadBook(text)
+	again := ParseOutbox(text)
 	if again.String() != text {
 		t.Error("reading and writing changes it")
 	}
@@ -125,7 +125,7 @@ func TestReplacedOutbox(t *testing.T) {
 	k := Delivery{Channel: "way", Self: "a1", ClaimTimeout: patience}
 	_, l := k.Next(begin, b, true)
 	k.Ended(begin, l, nil)
-	lost := ReadBook("{")
+	lost := ParseOutbox("{")
 	lost.open(begin.Add(time.Second), []string{"way"})
 	lost.add(begin, Message{What: "new"})
 	if what, l := k.Next(begin.Add(time.Second), &lost, true); what != StepClaim || l.What != "new" {

@@ -27,7 +27,7 @@ func OpenFile(path string, log *slog.Logger) *File {
 }
 
 // Read returns a copy of the Outbox.
-func (f *File) Read() Outbox { return ReadBook(f.Text()) }
+func (f *File) Read() Outbox { return ParseOutbox(f.Text()) }
 
 // Text returns the Outbox as it is stored.
 func (f *File) Text() string {
@@ -53,7 +53,7 @@ func (f *File) Change(_ context.Context, change func(*Outbox)) error {
 
 // Changed applies change to an encoded Outbox. It returns text itself if nothing changed.
 func Changed(text string, change func(*Outbox)) string {
-	b := ReadBook(text)
+	b := ParseOutbox(text)
 	was := b.String()
 	change(&b)
 	if now := b.String(); now != was {

@@ -31,7 +31,7 @@ type fixture struct {
 func (o *fixture) Read() Outbox {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return ReadBook(o.text)
+	return ParseOutbox(o.text)
 }
 
 func (o *fixture) Change(_ context.Context, change func(*Outbox)) error {

@@ -62,8 +62,8 @@ const (
 	pace  = 30 * time.Second
 )
 
-// ReadBook parses the output of String. Invalid text yields an empty Outbox: duplicates are better than silence.
-func ReadBook(text string) Outbox {
+// ParseOutbox parses the output of String. Invalid text yields an empty Outbox: duplicates are better than silence.
+func ParseOutbox(text string) Outbox {
 	var b Outbox
 	if text != "" && json.Unmarshal([]byte(text), &b) != nil {
 		return Outbox{}

@@ -71,7 +71,7 @@ func (w *world) step(i int) {
 		for code, severity := range w.issues {
 			issues = append(issues, api.Issue{Code: code, Severity: severity, Text: code})
 		}
-		b := ReadBook(w.text)
+		b := ParseOutbox(w.text)
 		a.watch.Poll(w.now, issues, &b)
 		w.change(a, func(b *Outbox) {
 			b.open(w.now, []string{"way"})
@@ -92,7 +92,7 @@ func (w *world) step(i int) {
 		a.courier.Ended(w.now, *a.sending, err)
 		a.sending = nil
 	}
-	b := ReadBook(w.text)
+	b := ParseOutbox(w.text)
 	what, l := a.courier.Next(w.now, &b, mine)
 	switch what {
 	case StepWait:
@@ -129,7 +129,7 @@ func (w *world) chaos() {
 			}
 		}
 		if a.courier.arrived > 0 {
-			b := ReadBook(w.text)
+			b := ParseOutbox(w.text)
 			w.excuse[b.id(a.courier.arrived)] = true
 		}
 		w.start(i)

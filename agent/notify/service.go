@@ -75,7 +75,7 @@ func (svc *service) pollLocal(ctx context.Context) (Snapshot, bool) {
 	var out Snapshot
 	s := svc.Cluster.State()
 	leader, _ := svc.conn.Leader()
-	switch by := ReadBook(s.SharedRecord(recordKey).Text).By; {
+	switch by := ParseOutbox(s.SharedRecord(recordKey).Text).By; {
 	case svc.Cluster.Removed() || s.Cluster == "":
 	case leader == "":
 		out.Issues = slices.DeleteFunc(svc.conn.Status(ctx).Issues, func(i api.Issue) bool { return i.Code != coded.CodeNoQuorum })
@@ -107,7 +107,7 @@ func recordLevel() int { return raftfsm.Command{Kind: raftfsm.CmdSharedRecord}.M
 func (n *sharedStore) Read() Outbox {
 	s := n.Cluster.State()
 	if p := s.SharedRecord(recordKey); p.Text != "" {
-		return ReadBook(p.Text)
+		return ParseOutbox(p.Text)
 	}
 	return n.own.Read()
 }
@@ -116,7 +116,7 @@ func (n *sharedStore) Change(ctx context.Context, change func(*Outbox)) error {
 	if s := n.Cluster.State(); !s.At(recordLevel()) {
 		return n.own.Change(ctx, change)
 	}
-	return n.Cluster.WritePage(ctx, recordKey, func(text string) (string, error) {
+	return n.Cluster.WriteSharedRecord(ctx, recordKey, func(text string) (string, error) {
 		if text == "" {
 			text = n.own.Text()
 		}

@@ -26,7 +26,7 @@ const (
 type Server interface {
 	TakePurging(ctx context.Context) (after time.Duration, err error)
 	Binlogs() ([]mysqlctl.Binlog, error)
-	BinlogRoom() (size, free int64, err error)
+	BinlogSpace() (size, free int64, err error)
 	BinlogBefore(ctx context.Context, name string) (gtid.Set, error)
 	PurgeTo(ctx context.Context, name string) error
 }
@@ -104,7 +104,7 @@ func (p *Purger) round(ctx context.Context) error {
 		return err
 	}
 	f := facts{now: time.Now(), retention: keep, holders: p.cfg.Holders()}
-	if f.size, f.free, err = p.cfg.Server.BinlogRoom(); err != nil {
+	if f.size, f.free, err = p.cfg.Server.BinlogSpace(); err != nil {
 		return err
 	}
 	v, err := decide(files, func(i int) (gtid.Set, error) {

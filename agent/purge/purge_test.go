@@ -31,14 +31,14 @@ type rig struct {
 	free    int64 // negative for the real value
 }
 
-// BinlogRoom overrides the server's free space.
-func (r *rig) BinlogRoom() (size, free int64, err error) {
+// BinlogSpace overrides the server's free space.
+func (r *rig) BinlogSpace() (size, free int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.free >= 0 {
 		return 100 << 30, r.free, nil
 	}
-	return r.Server.BinlogRoom()
+	return r.Server.BinlogSpace()
 }
 
 // watch runs a purger on a server until the test ends.
@@ -299,7 +299,7 @@ func TestPurgeDisk(t *testing.T) {
 		Log: slog.New(slog.DiscardHandler)})
 	fill := func(leave int64) {
 		t.Helper()
-		_, free, err := n.BinlogRoom()
+		_, free, err := n.BinlogSpace()
 		if err == nil {
 			err = os.WriteFile(filepath.Join(logs, "full"), make([]byte, free-leave), 0o600)
 		}
@@ -335,7 +335,7 @@ func TestPurgeDisk(t *testing.T) {
 	if err := r.p.round(ctx); err != nil || len(r.files()) != had-1 {
 		t.Errorf("without room: %v, %v", err, r.files())
 	}
-	if _, free, err := n.BinlogRoom(); err != nil || free < 7<<20 {
+	if _, free, err := n.BinlogSpace(); err != nil || free < 7<<20 {
 		t.Errorf("%d bytes are free, %v", free, err)
 	}
 	if got := r.events(); !strings.Contains(got, "early: only 2 MB") && !strings.Contains(got, "early: only 3 MB") {

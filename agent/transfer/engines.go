@@ -52,7 +52,7 @@ func (svc *service) serverVersion() string {
 func (svc *service) detectEngines(ctx context.Context) {
 	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
 		limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
-		outside, err := mysqlctl.Outside(limited, host.MysqldConfig(svc.Config, 0, ""))
+		outside, err := mysqlctl.ExternalDataOption(limited, host.MysqldConfig(svc.Config, 0, ""))
 		cancel()
 		if err != nil { // then mysqld does not start either
 			svc.Log.Debug("cannot read mysqld's options", "err", err)

@@ -81,7 +81,7 @@ func (b backupRecord) end(self raftfsm.NodeID) (backupRecord, error) {
 }
 
 func (svc *Service) writeBackups(ctx context.Context, change func(backupRecord) (backupRecord, error)) error {
-	return svc.Cluster.WritePage(ctx, recordKey, func(text string) (string, error) {
+	return svc.Cluster.WriteSharedRecord(ctx, recordKey, func(text string) (string, error) {
 		b, err := change(readBackups(text))
 		if err != nil {
 			return "", err

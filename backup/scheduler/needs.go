@@ -91,7 +91,7 @@ func lacks(all []backup.Stored, cluster string, begin *gtid.Set, unlogged time.T
 		return !slices.ContainsFunc(own, func(b backup.Stored) bool { return !b.Began.Before(t) })
 	}
 	for _, b := range slices.Backward(all) {
-		if b.Cluster == cluster && b.Trial != nil && b.Trial.Damage != "" && noneSince(b.Began) {
+		if b.Cluster == cluster && b.LastTest != nil && b.LastTest.Damage != "" && noneSince(b.Began) {
 			reasons = append(reasons, "the last backup, "+b.Name+", is damaged")
 			break
 		}

@@ -333,8 +333,8 @@ func (k *Scheduler) testRestore(ctx context.Context) error {
 	}
 	newest := own[0]
 	for _, b := range own {
-		if b.Trial != nil && time.Since(b.Trial.At).Abs() < k.cfg.Verify { // Abs allows for a wrong clock
-			k.nextTry = b.Trial.At.Add(k.cfg.Verify)
+		if b.LastTest != nil && time.Since(b.LastTest.At).Abs() < k.cfg.Verify { // Abs allows for a wrong clock
+			k.nextTry = b.LastTest.At.Add(k.cfg.Verify)
 			return nil
 		}
 		if schedule.Earlier(schedule.Backup{Set: newest.Executed, At: newest.At}, schedule.Backup{Set: b.Executed, At: b.At}) {

@@ -30,7 +30,7 @@ type Cluster interface {
 	ClusterID() string
 	State() raftfsm.State
 	Watch() (raftfsm.State, <-chan struct{})
-	WritePage(ctx context.Context, key string, change func(text string) (string, error)) error
+	WriteSharedRecord(ctx context.Context, key string, change func(text string) (string, error)) error
 }
 
 // Service runs the configured backup schedule in an agent. Only one node takes a backup at a time.

@@ -135,7 +135,7 @@ func TestScheduleStore(t *testing.T) {
 	e.configured("n3", fmt.Sprintf("[archive]\ndir = %q\n\n%sschedule = \"@daily\"\nkeep = \"7d\"", logs, text))
 	e.eventually(120*time.Second, "a backup in the store that was tried", func() (bool, string) {
 		all, err := store.Backups(t.Context())
-		return err == nil && len(all) > 0 && all[0].Trial != nil && all[0].State == "whole", fmt.Sprintf("%+v, %v", all, err)
+		return err == nil && len(all) > 0 && all[0].LastTest != nil && all[0].State == "whole", fmt.Sprintf("%+v, %v", all, err)
 	})
 	primary := e.healthy().Primary
 	e.exec(primary, "CREATE TABLE app.precious (id INT PRIMARY KEY)", "INSERT INTO app.precious VALUES (1), (2), (3)")

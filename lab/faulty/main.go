@@ -55,7 +55,7 @@ func run(ctx context.Context) error {
 	cfg.SetDefaults()
 	file := os.Getenv("HA_FAULT_FILE")
 	a.Step = fault(file, cfg)
-	a.Whisper = func() error {
+	a.BeforeGossipDial = func() error {
 		if _, err := os.Stat(file + ".deaf"); err == nil {
 			return errors.New("deaf")
 		}

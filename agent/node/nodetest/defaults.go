@@ -24,8 +24,8 @@ func (Defaults) Stop(context.Context) error { return errors.ErrUnsupported }
 // Terminate is not supported.
 func (Defaults) Terminate(context.Context) error { return errors.ErrUnsupported }
 
-// Ours returns true.
-func (Defaults) Ours() bool { return true }
+// StartedByAgent returns true.
+func (Defaults) StartedByAgent() bool { return true }
 
 // SyncTime returns the time of a fast disk.
 func (Defaults) SyncTime() time.Duration { return time.Millisecond }
@@ -74,8 +74,8 @@ func (Defaults) LockedOutAccounts(context.Context) ([]mysqlctl.LockedOut, error)
 // Uncloned reports nothing.
 func (Defaults) Uncloned(context.Context) ([]string, error) { return nil, nil }
 
-// HandOn does nothing.
-func (Defaults) HandOn(string) error { return nil }
+// PassLogLocations does nothing.
+func (Defaults) PassLogLocations(string) error { return nil }
 
 // MemoryTables reports nothing.
 func (Defaults) MemoryTables() ([]mysqlctl.MemoryTable, error) { return nil, nil }

@@ -63,8 +63,8 @@ type Server interface {
 	OfflinePosition() (gtid.Set, error)
 	OfflineReceived() (gtid.Set, error)
 	Uncloned(ctx context.Context) (tables []string, err error) // tables whose rows CLONE omits
-	// HandOn configures the copy in a directory to use the same log locations as the current data.
-	HandOn(to string) error
+	// PassLogLocations configures the copy in a directory to use the same log locations as the current data.
+	PassLogLocations(to string) error
 	// DropLogs removes the logs that belong to the data in dir but are stored elsewhere.
 	DropLogs(dir string, pause func() bool) (done bool, err error)
 }
@@ -111,14 +111,14 @@ type Rebuilder struct {
 	// dirs is held while a rebuild uses the directories next to the data directory.
 	dirs sync.Mutex
 
-	mu      sync.Mutex
-	state   *raftfsm.RebuildReport // nil if this agent has run no rebuild
-	running bool
-	floor   gtid.Set // what the copy must hold
-	beside  bool     // some nodes had tables that are in no binary log
-	cancel  context.CancelCauseFunc
-	done    chan struct{}
-	swapped chan struct{} // closed when the copy is in place
+	mu       sync.Mutex
+	state    *raftfsm.RebuildReport // nil if this agent has run no rebuild
+	running  bool
+	floor    gtid.Set // what the copy must hold
+	unlogged bool     // some nodes had tables that are in no binary log
+	cancel   context.CancelCauseFunc
+	done     chan struct{}
+	swapped  chan struct{} // closed when the copy is in place
 }
 
 // New returns an idle rebuilder.
@@ -144,10 +144,10 @@ func (rb *Rebuilder) mustHold() gtid.Set {
 	return rb.floor
 }
 
-func (rb *Rebuilder) besideUnlogged() bool {
+func (rb *Rebuilder) hasUnloggedTables() bool {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
-	return rb.beside
+	return rb.unlogged
 }
 
 func (rb *Rebuilder) change(f func(*raftfsm.RebuildReport)) {
@@ -217,7 +217,7 @@ func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 	done := make(chan struct{})
 	rb.mu.Lock()
 	rb.state = &raftfsm.RebuildReport{Index: o.Lease, Phase: phasePrepare}
-	rb.floor, rb.beside = o.Keep, o.Unlogged
+	rb.floor, rb.unlogged = o.Keep, o.Unlogged
 	rb.running, rb.cancel, rb.done, rb.swapped = true, cancel, done, make(chan struct{})
 	rb.mu.Unlock()
 	go func() {

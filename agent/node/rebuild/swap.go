@@ -35,7 +35,7 @@ const (
 // has ended is never installed: a newer order has arrived by then. Whatever forbids a rebuild at its start
 // also forbids the swap.
 func (rb *Rebuilder) Swap(ctx context.Context, o raftfsm.Order) error {
-	now, floor, unlogged := rb.Report(), rb.mustHold(), rb.besideUnlogged()
+	now, floor, unlogged := rb.Report(), rb.mustHold(), rb.hasUnloggedTables()
 	switch {
 	case now == nil || now.Index != o.Lease:
 		return coded.Refused(coded.CodeBusy, "there is no copy under lease %d yet", o.Lease)
@@ -271,7 +271,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 // passLogLocations gives the copy the current log locations before the swap. If that fails, for example
 // because the log disk is gone, the copy uses the locations in my.cnf.
 func (rb *Rebuilder) passLogLocations() {
-	if err := rb.md.HandOn(rb.place.WorkDir(".new")); err != nil {
+	if err := rb.md.PassLogLocations(rb.place.WorkDir(".new")); err != nil {
 		rb.log.Warn("cannot keep the current log locations: the copy uses those in my.cnf", "err", err)
 	}
 }
