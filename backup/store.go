@@ -44,7 +44,7 @@ type RestoreTest struct {
 	Damage string `json:"damage,omitempty"`
 }
 
-// SetTestResult sets k.Trial from the contents of RestoreTestFile, and marks k as broken if the test failed.
+// SetTestResult sets k.LastTest from the contents of RestoreTestFile, and marks k as broken if the test failed.
 func (k *Stored) SetTestResult(text []byte) {
 	var t RestoreTest
 	if json.Unmarshal(text, &t) != nil {

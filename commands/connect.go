@@ -136,7 +136,7 @@ func mysqlClient(own []config.Config) (string, error) {
 			}
 		}
 	}
-	return "there is no mysql client in PATH or in mysqld's directory", coded.Failed("there is no mysql client on this host: neither in PATH nor where mysqld is").
+	return "", coded.Failed("there is no mysql client in PATH or in mysqld's directory").
 		WithHint("Install it: apt install mysql-client, or default-mysql-client.")
 }
 

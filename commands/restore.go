@@ -37,7 +37,7 @@ func restoreCommand() *cli.Command {
 			&cli.StringFlag{Name: "mysql-data-dir", Usage: "mysqld's data `DIR`; must be empty or missing"},
 			&cli.StringFlag{Name: "binlogs", Usage: "`DIR` with the binary logs to replay: one server's logs since the backup, or an archive"},
 			&cli.StringFlag{Name: "until", Usage: "stop the replay before this `TIME|GTID`, like 2026-01-31T12:00:00Z"},
-			&cli.BoolFlag{Name: "found", Usage: "restore for a new cluster although the configuration has join and bootstrap_expect"},
+			&cli.BoolFlag{Name: "found", Usage: "restore for a new cluster even though the configuration sets join and bootstrap_expect"},
 			&cli.BoolFlag{Name: "rescue", Usage: "open a temporary copy, read-only and with events off, and remove it on exit"},
 			outputFlag("text", "json"),
 		},

@@ -188,7 +188,7 @@ func (s *replicaRole) SaveTrust(t Trust) error {
 	return nil
 }
 
-// SavedTrust returns the CA that [Server.Keep] last wrote for a source. CA is empty if there is none.
+// SavedTrust returns the CA that SaveTrust last wrote for a source. CA is empty if there is none.
 func (s *replicaRole) SavedTrust(source string) Trust {
 	t := Trust{Source: source, CA: "?"}
 	text, _ := os.ReadFile(filepath.Join(s.cfg.DataDir, t.file()))

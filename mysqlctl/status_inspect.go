@@ -101,7 +101,7 @@ func (s *statusMonitor) syncBinlog(ctx context.Context) error {
 	return nil
 }
 
-// Settable reports whether SetRight can correct the Problem with this code.
+// Settable reports whether FixProblem can correct the Problem with this code.
 func Settable(code string) bool {
 	return slices.ContainsFunc(checks, func(c check) bool { return c.code == code && slices.Contains(settable, c.name) })
 }

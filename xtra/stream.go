@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+
+	"ha/internal/platform"
 )
 
 // A stream is a zstd-compressed tar archive. Entries under .ha/ are notes, which report progress and
@@ -259,7 +261,7 @@ func writeFile(ctx context.Context, name string, r io.Reader, progress func(n in
 }
 
 // Sync makes everything below dir durable.
-func Sync(dir string) error { return syncAll(dir) }
+func Sync(dir string) error { return platform.SyncAll(dir) }
 
 // ReceiveTo is like Receive, but passes each file to put, which must read it to the end.
 func ReceiveTo(in io.Reader, note func(kind string, text []byte) error, put func(path string, size int64, r io.Reader) error) (Tree, []byte, error) {

@@ -123,7 +123,7 @@ func (p Place) Take(ctx context.Context, clone CloneFunc, progress Progress) err
 	if err := os.Remove(filepath.Join(dir, "auto.cnf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := syncAll(dir); err != nil {
+	if err := platform.SyncAll(dir); err != nil {
 		return fmt.Errorf("sync copy: %w", err)
 	}
 	if err := p.step("name"); err != nil {
@@ -304,9 +304,6 @@ func exists(path string) (bool, error) {
 	}
 	return err == nil, err
 }
-
-// syncAll makes everything below dir durable.
-func syncAll(dir string) error { return platform.SyncAll(dir) }
 
 // syncParent syncs the directory that contains the copies and Old.
 func (p Place) syncParent() error { return fsutil.SyncDir(filepath.Dir(p.Old())) }
