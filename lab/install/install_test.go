@@ -1,5 +1,5 @@
-// Package install_test does what a newcomer does: it carries out the pages that say how ha is
-// installed, as they stand, on three fresh hosts with Debian's package of MySQL.
+// Package install_test runs the commands of the installation pages, as a new user would,
+// on three fresh hosts with Debian's package of MySQL.
 package install_test
 
 import (
@@ -35,7 +35,7 @@ func build(t *testing.T) string {
 	return ha
 }
 
-// follow types the orders, each on the hosts that it is for, and begins with the first host.
+// follow runs each command on the hosts that it is meant for, starting with the first host.
 func (n *network) follow(all []order) {
 	n.Helper()
 	for _, o := range all {
@@ -61,7 +61,7 @@ func (n *network) follow(all []order) {
 	}
 }
 
-// typed runs one order; an agent that stays in the foreground gets a terminal of its own.
+// typed runs one command. An agent is started in the background.
 func (h *host) typed(text string, i int) {
 	h.Helper()
 	if i > 1 { // the page shows the second host
@@ -78,8 +78,8 @@ func (h *host) typed(text string, i int) {
 	}
 }
 
-// healthy lets ha doctor find nothing but what it mends, the clock of the test, and that the
-// package's my.cnf has mysqld listen on 127.0.0.1 only.
+// healthy checks that ha doctor reports only what it fixes, the test machine's clock, and that
+// the package's my.cnf binds mysqld to 127.0.0.1.
 func (h *host) healthy(doctor string) {
 	h.Helper()
 	out, _ := h.try(doctor)
@@ -140,7 +140,7 @@ func start(t *testing.T, net, change string) *network {
 
 var nodes = regexp.MustCompile(`(?m)^db[123] .* running `)
 
-// well waits for a healthy cluster of three, and looks at what the newcomer has then.
+// well waits for a healthy cluster of three, then checks replication and how mysqld runs.
 func (n *network) well(since string, began time.Time) {
 	n.Helper()
 	var out string
@@ -177,7 +177,7 @@ func (n *network) well(since string, began time.Time) {
 	}
 }
 
-// mysqld says as whom it runs, and that the AppArmor profile of its package lets it.
+// mysqld checks that mysqld runs as the user mysql, and that AppArmor allows the files it uses.
 func (h *host) mysqld() {
 	h.Helper()
 	out := h.run(`for p in /proc/[0-9]*; do [ "$(cat $p/comm)" = mysqld ] && stat -c 'user %U' $p && tr '\0' '\n' <$p/cmdline | grep -o '=/.*' && readlink $p/fd/*; done; true`)
@@ -201,7 +201,7 @@ func (h *host) mysqld() {
 	}
 }
 
-// boots lets a host lose its processes and all that is in /run, and start what is enabled.
+// boots simulates a reboot: it kills ha and mysqld, empties /run and starts the enabled units.
 func (h *host) boots() {
 	h.Helper()
 	h.run(`for p in /proc/[0-9]*; do case $(cat $p/comm) in ha | mysqld) kill -9 ${p#/proc/} ;; esac; done; sleep 1

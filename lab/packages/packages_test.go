@@ -1,5 +1,5 @@
-// Package packages_test does with the packages what administrators do: it installs, upgrades and
-// removes them on hosts with systemd, beside servers that clients write to.
+// Package packages_test installs, upgrades and removes the packages on hosts with systemd,
+// while clients write to the servers.
 package packages_test
 
 import (
@@ -78,7 +78,7 @@ data_dir = "/var/lib/mysql"
 on_promote = "systemctl start told"
 `
 
-// told is a service that the hook starts: it says what the hook may do within the unit's limits.
+// told is a service that the hook starts, to show that the unit's restrictions allow this.
 const told = "[Service]\nType=oneshot\nExecStart=/usr/bin/touch /run/told\n"
 
 // logToFile keeps the agent's log readable after its host is powered off.
@@ -268,7 +268,7 @@ func TestPackages(t *testing.T) {
 	})
 }
 
-// An agent that waits for its cluster ends with its package as any other.
+// Removing the package also stops an agent that is still waiting for its cluster.
 func TestRemoveWhileJoining(t *testing.T) {
 	mysqld(t)
 	packages := *built + "/0.0.1"
@@ -290,7 +290,7 @@ func TestRemoveWhileJoining(t *testing.T) {
 	}
 }
 
-// rpm does on a Debian what Red Hat's hosts do: the scripts are the package's.
+// rpm installs, upgrades and removes the RPM package on Debian, which runs its scripts.
 func (h *host) rpm() {
 	h.Helper()
 	const rpm = "rpm --force-debian --nodeps "
@@ -309,7 +309,7 @@ func (h *host) rpm() {
 	}
 }
 
-// completes has the three shells find the names of the nodes, as they are installed.
+// completes checks that the installed completions of the three shells find the node names.
 func (h *host) completes() {
 	h.Helper()
 	h.says("db1 db2 w", `source /usr/share/bash-completion/bash_completion; _completion_loader ha

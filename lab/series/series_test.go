@@ -262,7 +262,7 @@ func (c *cluster) upgrade(node, from, to string) {
 	if _, err := c.Kill(node, sandbox.KillAgent); err != nil {
 		c.Fatal(err)
 	}
-	// Its agent keeps mysqld down until it is told otherwise.
+	// The restarted agent keeps mysqld stopped until `ha mysqld start`.
 	c.again(node)
 	c.ha(coded.ExitOK, "mysqld", "start", node)
 }

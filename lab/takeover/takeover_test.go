@@ -1,5 +1,5 @@
-// Package takeover_test carries out docs/start/migrate.md as it stands: three servers that somebody
-// has set up by hand become a cluster, under load, and go back.
+// Package takeover_test runs the commands of docs/start/migrate.md: three manually configured
+// servers become a cluster under load, and the migration is then rolled back.
 package takeover_test
 
 import (
@@ -26,13 +26,13 @@ import (
 
 const (
 	patience = 2 * time.Minute
-	// longest is for how long writers may wait.
+	// longest is how long writers may wait.
 	longest = time.Second
 )
 
 var megabytes = flag.Int("data", 30, "how many MB of data the servers begin with")
 
-// myCnf is one as people have it.
+// myCnf is a typical my.cnf.
 const myCnf = `# db%[1]d, since 2019
 [client]
 user = root
@@ -106,7 +106,7 @@ type lab struct {
 	dir  string
 	base string
 	bin  string // directories of ha, mysqld and the stand-in
-	pids [4]int // of what keeps each namespace
+	pids [4]int // of the processes that keep the namespaces alive
 }
 
 func newLab(t *testing.T) *lab {
@@ -142,7 +142,7 @@ func (l *lab) must(err error) {
 	}
 }
 
-// host makes one: its directories, its files, and a process that keeps them mounted.
+// host creates a host: its directories, its files, and a process that keeps them mounted.
 func (l *lab) host(i int, secret string) {
 	root := filepath.Join(l.dir, fmt.Sprintf("db%d", i))
 	mounts := map[string]string{"etc-ha": "/etc/ha", "etc-mysql": "/etc/mysql", "lib": "/var/lib", "run": "/run", "log": "/var/log"}
@@ -172,7 +172,7 @@ func (l *lab) host(i int, secret string) {
 	l.Cleanup(func() { _ = keep.Process.Kill(); _ = keep.Wait() })
 }
 
-// end stops all that runs on the hosts' data.
+// end kills the agents and servers of all hosts.
 func (l *lab) end() {
 	for i := 1; i <= 3; i++ {
 		if l.Failed() {
@@ -217,7 +217,7 @@ func (l *lab) until(what string, ok func() bool) {
 	}
 }
 
-// well says that status gives exit code 0 and names all of this.
+// well returns a check that `ha status` exits with 0 and prints all the words.
 func (l *lab) well(i int, words ...string) func() bool {
 	return func() bool {
 		out, err := l.try(i, "ha status")
@@ -230,7 +230,7 @@ func (l *lab) well(i int, words ...string) func() bool {
 	}
 }
 
-// steps are the blocks of commands in the page, by the words before them.
+// steps returns the command blocks of the page, keyed by the line that introduces each.
 func (l *lab) steps() map[string]string {
 	text, err := os.ReadFile("../../docs/start/migrate.md")
 	l.must(err)

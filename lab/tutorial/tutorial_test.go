@@ -20,7 +20,7 @@ import (
 
 const (
 	patience = 2 * time.Minute // for what one step brings about
-	// noticed is from when on a client has waited longer than the page says. Its loop starts a
+	// noticed is the longest wait of the client that the page allows. The client starts a
 	// program for each row.
 	noticed = 3 * time.Second
 )
@@ -90,8 +90,8 @@ func (r *reader) on(name, commands string) string {
 	return out
 }
 
-// do types a block on the hosts that it is for. What a doctor finds is no failure, nor is a status
-// that is not well yet.
+// do runs a block of commands on its hosts. Findings of ha doctor and a status that is not ok yet
+// are not failures.
 func (r *reader) do(s step) {
 	r.Helper()
 	for _, name := range s.hosts {
@@ -137,7 +137,7 @@ func (r *reader) until(what string, ok func() (string, bool)) {
 	r.Fatalf("not within %s: %s\n%s", patience, what, last)
 }
 
-// sees waits until the status says all of it on a host.
+// sees waits until the first line of `ha status` on a host has all the wanted fields.
 func (r *reader) sees(name string, want []string) {
 	r.Helper()
 	r.until(strings.Join(want, ", "), func() (string, bool) {
@@ -236,7 +236,7 @@ func (r *reader) spread(path string) {
 	}
 }
 
-// addHost types on db4 what the others got in the first step.
+// addHost runs on db4 the commands that started the other hosts.
 func (r *reader) addHost(first section) {
 	r.Helper()
 	for _, s := range first.steps {
@@ -254,7 +254,7 @@ func (r *reader) addHost(first section) {
 	})
 }
 
-// stands sees that nobody takes a row.
+// stands checks that no server accepts a row.
 func (r *reader) stands() {
 	r.Helper()
 	n := r.rows.count()

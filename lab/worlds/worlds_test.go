@@ -94,13 +94,13 @@ func TestWorlds(t *testing.T) {
 	}
 }
 
-// gone are guards that are taken away, each by other text in its place: then the world
-// of the setting has to fail, and the setting to be named.
+// gone lists guards and the source text that disables each. Without the guard, the world with
+// the setting must fail and name that setting.
 var gone = []struct{ file, guard, without, setting string }{
 	{"mysqlctl/flavor/session_setup.go", `{name: "autocommit", value: "1"}`, `{name: "autocommit", value: "DEFAULT"}`, "autocommit=0"},
 }
 
-// A failure is no luck: where ha lacks one of its guards the worlds say so.
+// The worlds detect it when one of the guards is removed from ha.
 func TestGuardGone(t *testing.T) {
 	if !*all {
 		t.Skip("with -all")
