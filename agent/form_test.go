@@ -428,7 +428,7 @@ func TestAckProblemsAreReported(t *testing.T) {
 		return text
 	}
 	constants := read("../coded/constants.go")
-	source := read("../mysqlctl/status_checks.go", "integrity/service.go", "witness/witness.go", "acks/lost.go")
+	source := read("../mysqlctl/status_settings.go", "integrity/service.go", "witness/witness.go", "acks/lost.go")
 	for _, code := range raftfsm.AckProblems {
 		name := regexp.MustCompile(`(\w+) += "` + code + `"`).FindStringSubmatch(constants)
 		if name == nil || !regexp.MustCompile(`(\{|Code: )coded\.`+name[1]+`,`).MatchString(source) {

@@ -123,8 +123,8 @@ var mutants = []mutant{
 	{name: "truncated after a lossy or async epoch", profile: "loss", changes: []change{
 		{"replication.go", "	return wasPrimary && !lossy &&", "	_ = lossy\n	return wasPrimary &&"}}},
 	{name: "truncated with a tail that is not transactional", agents: "cut-lasting", profile: "return"},
-	{name: "rebuilt after a lossy epoch", agents: "old-data-removed", profile: "loss", changes: []change{{"fitness_loss.go", "	_, lossy := d.lossySince(uuid)\n	return lossy\n", "	return false\n"}}},
-	{name: "a loss is assumed to spare rows of earlier epochs", profile: "astray", changes: []change{{"fitness_loss.go", "		lossy = lossy || r.Lossy\n", "		lossy = r.Lossy\n"}}},
+	{name: "rebuilt after a lossy epoch", agents: "old-data-removed", profile: "loss", changes: []change{{"fitness_lossy_epochs.go", "	_, lossy := d.lossySince(uuid)\n	return lossy\n", "	return false\n"}}},
+	{name: "a loss is assumed to spare rows of earlier epochs", profile: "astray", changes: []change{{"fitness_lossy_epochs.go", "		lossy = lossy || r.Lossy\n", "		lossy = r.Lossy\n"}}},
 	{name: "received rows thrown away after a loss", profile: "relay", changes: []change{
 		{"replication.go", "	case d.mayBeAcknowledged(surplus): // once", "	case false: // once"},
 		{"replication.go", "		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not", "		case false: // do not"}}},
