@@ -55,8 +55,8 @@ func runAgent(c *cli.Context) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	// Make a panic exit with SIGABRT. Go's default exit code 2 means a configuration
-	// error here, and the agent would not be restarted.
+	// Make a panic exit with SIGABRT. By default a panic exits with code 2, which for ha means
+	// a configuration error, so systemd would not restart the agent.
 	debug.SetTraceback("crash")
 	cfg, err := agentConfig(c)
 	if err != nil {
@@ -87,7 +87,7 @@ func runAgent(c *cli.Context) error {
 
 // checkHost runs the preflight checks. The exit code is 1 if they find a problem.
 func checkHost(c *cli.Context, cfg *config.Config) error {
-	return printFindings(c, api.Diagnosis{Findings: doctor.CheckHost(c.Context, cfg, c.String("config"))}, "nothing found: the agent can be started")
+	return printFindings(c, api.Diagnosis{Findings: doctor.CheckHost(c.Context, cfg, c.String("config"))}, "no problems found: the agent can be started")
 }
 
 // agentConfig loads the configuration file and applies the flags to it.
@@ -138,7 +138,8 @@ func agentConfig(c *cli.Context) (config.Config, error) {
 	return cfg, cfg.Validate()
 }
 
-// newLogger returns a logger that never blocks on its reader. Call flush before exiting.
+// newLogger returns a logger that never blocks, even if its output is not being read. Call
+// flush before exiting.
 func newLogger(to io.Writer, cfg config.Log) (log *slog.Logger, flush func()) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(cfg.Level)); err != nil {

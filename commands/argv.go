@@ -21,7 +21,7 @@ func reorderArgs(app *cli.App, argv []string) ([]string, error) {
 	path, commands := []string{app.Name}, app.Commands
 	var command *cli.Command
 	for len(commands) > 0 {
-		// A command with its own action runs if no subcommand follows.
+		// A command that has both an action and subcommands runs its action if no subcommand follows.
 		if command != nil && command.Action != nil && (len(rest) == 0 || strings.HasPrefix(rest[0], "-") && !isHelp(rest[0])) {
 			break
 		}

@@ -129,7 +129,7 @@ func takeBackup(c *cli.Context) error {
 // printKeys prints the keys needed to restore an encrypted backup.
 func printKeys(prog *progress, keys []string, donor string) {
 	if len(keys) > 0 {
-		prog.line("the backup has encrypted data. A restore needs these keys from the keyring of " + donor + ", which is not in the backup: " + strings.Join(keys, ", "))
+		prog.line("the backup has encrypted data. The backup does not include the keyring of " + donor + ", and a restore needs these keys from it: " + strings.Join(keys, ", "))
 	}
 }
 
@@ -142,8 +142,8 @@ func backupTo(c *cli.Context) (string, error) {
 	return cfg.Backup.To, err
 }
 
-// meter prints backup progress: continuously on a terminal, otherwise at the start of
-// each phase and about every ten seconds.
+// meter returns a callback that prints a backup's progress: continuously on a terminal,
+// otherwise at the start of each phase and about every ten seconds.
 func meter(prog *progress) func(backup.Progress) {
 	phase := ""
 	var began, printedAt time.Time

@@ -20,15 +20,16 @@ import (
 	"ha/config"
 )
 
-// backupLocation is a configured backup location, with the binary logs that continue its backups.
+// backupLocation is a directory or S3 bucket that holds backups, together with the archived
+// binary logs that can be replayed on top of them.
 type backupLocation struct {
 	backup.Store
-	logs  []archive.Logs // best first; may be empty
-	store *s3.Store      // nil for a directory
+	logs  []archive.Logs // the archives of binary logs, most up-to-date first; may be empty
+	store *s3.Store      // nil if the location is a local directory
 }
 
-// backupLocations returns the configured locations, the directory first. Either location's logs can
-// continue a backup from the other; the S3 copy of the archive is minutes behind.
+// backupLocations returns the configured backup directory, then the S3 bucket. A backup in either
+// location can be restored with the binary logs of both, because the logs in S3 are minutes behind.
 func backupLocations(ctx context.Context, cfg *config.Config) ([]backupLocation, error) {
 	var logs []archive.Logs
 	if _, err := os.Stat(cfg.Archive.Dir); err == nil {
@@ -46,7 +47,7 @@ func backupLocations(ctx context.Context, cfg *config.Config) ([]backupLocation,
 	var out []backupLocation
 	if cfg.Backup.To != "" {
 		p := backupLocation{Store: backup.Dir(cfg.Backup.To), logs: logs}
-		if len(logs) == 0 && cfg.Archive.Dir != "" { // a missing archive is an error, not an empty one
+		if len(logs) == 0 && cfg.Archive.Dir != "" { // list the missing directory, so that reading it reports an error
 			p.logs = []archive.Logs{archive.Dir(cfg.Archive.Dir)}
 		}
 		out = append(out, p)
@@ -57,7 +58,8 @@ func backupLocations(ctx context.Context, cfg *config.Config) ([]backupLocation,
 	return out, err
 }
 
-// storeAt reports whether name is an s3://BUCKET/PREFIX URL, and if so points cfg at it.
+// storeAt reports whether name is an s3://BUCKET/PREFIX URL. If so, it makes that URL the only
+// backup location in cfg.
 func storeAt(cfg *config.Config, name string) bool {
 	if !strings.HasPrefix(name, s3.Scheme) {
 		return false
@@ -74,7 +76,7 @@ type scheduled struct {
 	Backups []backup.Entry `json:"backups"`
 
 	logs      bool
-	shortened bool // loads with sql_log_bin=0 have shortened the restorable range
+	shortened bool // part of the time range cannot be restored, because data was loaded with sql_log_bin=0
 }
 
 // listScheduled lists the backups in the configured locations, with the restorable time range.
@@ -95,7 +97,7 @@ func listScheduled(c *cli.Context) error {
 	all := []scheduled{}
 	for _, p := range places {
 		s, failed := p.scheduled(c.Context)
-		if failed != nil { // continue: the other location may suffice
+		if failed != nil { // still list the other backup location
 			err = cmp.Or(err, failed)
 			continue
 		}
@@ -147,7 +149,7 @@ func (s scheduled) restorableText() string {
 	case !s.logs:
 		text = "only the backups themselves can be restored: there is no archive of binary logs"
 	case s.From.IsZero():
-		text = "only the backups themselves can be restored: the archive has no transactions that continue from them"
+		text = "only the backups themselves can be restored: the archived binary logs have no transactions that continue from them"
 	}
 	if s.shortened {
 		text += "\nthe time between a load without binary logging (sql_log_bin=0) and the next backup cannot be restored"
@@ -164,15 +166,15 @@ func (s scheduled) restorableText() string {
 	return text
 }
 
-// backupChoice is a suitable backup with its binary logs.
+// backupChoice is a backup that can reach the requested restore point, with the binary logs to replay.
 type backupChoice struct {
 	backupLocation
 	backup.Stored
 	logs archive.Logs // nil if no logs are replayed
 }
 
-// planRestore interprets the command line. Unless it names a backup directory, found lists
-// the suitable backups, best first.
+// planRestore builds the restore request from the command line. If the command line names no
+// backup directory, found lists the backups that can reach the requested point, best first.
 func planRestore(c *cli.Context, cfg *config.Config) (r backup.Restore, found []backupChoice, err error) {
 	r = backup.Restore{Backup: c.Args().First(), Logs: c.String("binlogs"), Log: slog.New(slog.DiscardHandler)}
 	name := path.Base(r.Backup)
@@ -237,8 +239,8 @@ func (p backupLocation) suitableBackups(ctx context.Context, replay bool, until 
 	return found, err
 }
 
-// restoreFirst restores the first of found, or the backup that r names. If clock skew made
-// a backup look older than it is, the next one is tried.
+// restoreFirst restores the first backup in found, or the backup that r names if found is empty.
+// If a backup turns out to be newer than --until because of clock skew, it tries the next one.
 func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []backupChoice, prog *progress) (m backup.Restored, err error) {
 	if len(found) == 0 {
 		return backup.RestoreNode(c.Context, cfg, *r, meter(prog))
@@ -253,7 +255,7 @@ func restoreFirst(c *cli.Context, cfg config.Config, r *backup.Restore, found []
 	return m, err
 }
 
-// applyTo sets r to restore this backup.
+// applyTo points the restore request r at this backup and its binary logs.
 func (f backupChoice) applyTo(r *backup.Restore) {
 	r.Backup, r.Logs, r.From, r.Archive = f.Where, "", nil, nil
 	if f.store != nil {

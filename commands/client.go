@@ -14,7 +14,7 @@ import (
 	"ha/internal/size"
 )
 
-// clientOf returns the API client for a command that has clientFlags.
+// clientOf returns a client for the agents' API, configured by the --config and --addr flags.
 func clientOf(c *cli.Context) (*api.Client, error) {
 	if err := checkTimeout(c); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func isTerminalInput(r io.Reader) bool {
 	return ok && isTerminal(f)
 }
 
-// show fetches a document from any agent and prints it.
+// show fetches the API path from any agent into doc, and prints it as JSON or as a table.
 func show[T any](c *cli.Context, path string, doc *T, table func() string) error {
 	return withClient(c, "table", func(ctx context.Context, client *api.Client, format string) error {
 		if _, err := client.Get(ctx, path, doc); err != nil {

@@ -1,5 +1,5 @@
 // Package commands implements the ha command line, with one file per command.
-// A command turns its flags into one call and one exit code.
+// Each command parses its flags, calls the package that does the work, and returns an exit code.
 package commands
 
 import (
@@ -54,7 +54,7 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 		DisableSliceFlagSeparator: true,
 		Writer:                    stdout,
 		ErrWriter:                 stderr,
-		// Only main exits, with the code that run returns.
+		// Keep urfave/cli from calling os.Exit: main exits with the code that run returns.
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   usageError,
 		Commands: []*cli.Command{
@@ -103,7 +103,7 @@ func usageError(c *cli.Context, err error, _ bool) error {
 	return coded.Usage("%s: %w", c.Command.HelpName, err).WithHint("See `%s --help`.", c.Command.HelpName)
 }
 
-// exitCodes maps errors that have no code of their own.
+// exitCodes gives the exit codes for errors that do not carry an exit code themselves.
 var exitCodes = []struct {
 	err  error
 	code int
@@ -134,7 +134,8 @@ func exitCode(ctx context.Context, err error) int {
 	return coded.ExitFailed
 }
 
-// healthCode is a nonzero exit code of a command that succeeded. No error message is printed.
+// healthCode is an error that only sets the exit code, for a command that ran correctly but
+// found a problem, such as a degraded cluster. No error message is printed.
 type healthCode int
 
 func (c healthCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
@@ -179,7 +180,7 @@ func withProgram(msg string) string {
 // noArguments returns a usage error if the command was given arguments.
 func noArguments(c *cli.Context) error { return arguments(c) }
 
-// arguments checks that the command has exactly these arguments.
+// arguments returns a usage error unless the command was given one argument for each name in want.
 func arguments(c *cli.Context, want ...string) error {
 	name := c.Command.HelpName
 	if c.NArg() > len(want) {

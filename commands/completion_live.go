@@ -16,7 +16,7 @@ import (
 // completionTimeout limits the wait for node names after Tab is pressed.
 const completionTimeout = 400 * time.Millisecond
 
-// cluster is the cluster that the command line being completed refers to.
+// cluster queries the running cluster for node and setting names during shell completion.
 type cluster struct {
 	ctx  context.Context
 	line line
@@ -37,7 +37,7 @@ func (c *cluster) nodes() []candidate {
 		})
 	}
 	return withCompletionTimeout(c.ctx, func(ctx context.Context) (out []candidate) {
-		var self api.Self // the agent's local state, available without a coordinator
+		var self api.Self // an agent answers this request itself, even if the cluster has no coordinator
 		if !c.get(ctx, api.PathSelf, &self) {
 			return nil
 		}
@@ -83,7 +83,8 @@ func (c *cluster) get(ctx context.Context, path string, doc any) bool {
 	return err == nil
 }
 
-// withCompletionTimeout calls ask with a timeout that holds even if DNS or a disk hangs.
+// withCompletionTimeout returns the result of ask, or nil after completionTimeout, even if ask
+// is stuck in a DNS lookup or a disk read.
 func withCompletionTimeout(ctx context.Context, ask func(context.Context) []candidate) []candidate {
 	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()

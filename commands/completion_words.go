@@ -14,7 +14,7 @@ import (
 // candidate is a completion candidate with its description.
 type candidate struct{ text, description string }
 
-// Markers that make the shell complete paths itself.
+// These special candidates tell the completion script to let the shell complete a path itself.
 var (
 	files       = []candidate{{text: ":files"}}
 	directories = []candidate{{text: ":directories"}}
@@ -28,8 +28,8 @@ type line struct {
 	ended bool // -- was typed: no flags follow
 }
 
-// candidates returns the candidates for the last word of typed. The values that flags and
-// arguments accept are derived from the placeholders in their help.
+// candidates returns the possible completions of the last word in typed. It derives the values
+// of a flag or argument from the placeholder in its help text, such as NODE or FILE.
 func candidates(app *cli.App, typed []string, live *cluster) []candidate {
 	current, typed := typed[len(typed)-1], typed[1:len(typed)-1]
 	if len(typed) > 0 && typed[0] == "help" {
@@ -115,7 +115,7 @@ func takesValue(f cli.Flag) bool {
 	return !isBool
 }
 
-// flagWords returns the flags that are unused so far or may be repeated.
+// flagWords returns, as completion candidates, the flags that have not been typed yet or may be repeated.
 func flagWords(command *cli.Command, l line) []candidate {
 	var out []candidate
 	for _, f := range command.Flags {

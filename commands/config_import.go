@@ -67,7 +67,7 @@ func importConfig(c *cli.Context) error {
 			fmt.Fprintf(c.App.ErrWriter, "wrote %s\n", path)
 		}
 	}
-	if to == "" { // stdout carries the configuration file
+	if to == "" { // the configuration file goes to stdout, so the report goes to stderr
 		if _, err := io.WriteString(report, in.Config); err != nil {
 			return err
 		}
@@ -85,7 +85,8 @@ func importConfig(c *cli.Context) error {
 	return nil
 }
 
-// readXenon reads a xenon.json, and the my.cnf that it names for the remaining settings.
+// readXenon translates the xenon.json at path. It takes mysqld's data directory from the my.cnf
+// that xenon.json names.
 func readXenon(path string, join []string) (in xenon.Import, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -95,7 +96,7 @@ func readXenon(path string, join []string) (in xenon.Import, err error) {
 	if err == nil {
 		o := xenon.Options{Join: join}
 		if cnf := file.DefaultsFile(); filepath.IsAbs(cnf) {
-			if text, err := os.ReadFile(cnf); err == nil { // the file is missing when run on another host
+			if text, err := os.ReadFile(cnf); err == nil { // my.cnf may be missing if the import runs on another host
 				o.DataDir = xenon.DataDir(string(text))
 			}
 		}
@@ -107,7 +108,7 @@ func readXenon(path string, join []string) (in xenon.Import, err error) {
 	return in, err
 }
 
-// reason returns a file error without its path.
+// reason returns the cause of a file error, without the file's path.
 func reason(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Err
@@ -158,10 +159,10 @@ func writeAtomically(path, text string, mode fs.FileMode, replace bool) error {
 	if replace {
 		return os.Rename(f.Name(), path)
 	}
-	return os.Link(f.Name(), path) // fails if the file was created meanwhile
+	return os.Link(f.Name(), path) // unlike Rename, Link fails if another process has created the file meanwhile
 }
 
-// renderImport describes how each key was converted and lists the remaining steps.
+// renderImport describes how each Xenon key was converted, and lists the steps left to the operator.
 func renderImport(in xenon.Import, to string, applied bool) string {
 	var b strings.Builder
 	var rows []table.Row

@@ -78,20 +78,20 @@ func toConnect(st api.Status, node string, replica bool) (api.NodeStatus, error)
 	}
 	switch {
 	case node != "":
-		return api.NodeStatus{}, coded.Usage("ha connect: no node is called %q", node).WithHint("`ha status` lists them.")
+		return api.NodeStatus{}, coded.Usage("ha connect: no node is called %q", node).WithHint("`ha status` lists the nodes.")
 	case !replica && st.Follows != nil:
-		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "the cluster follows %s, which takes the writes", st.Follows.Address).
+		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "the cluster has no primary yet: it replicates from the external source %s, which takes the writes", st.Follows.Address).
 			WithHint("--node NODE connects to one of the cluster's own servers.")
 	case !replica && st.Health == api.HealthNoQuorum:
 		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "too few agents answer to identify the primary").
-			WithHint("`ha status` shows which are unreachable. --node NODE connects to a server whatever its role.")
+			WithHint("`ha status` shows which agents are unreachable. --node NODE connects to a server whatever its role.")
 	case !replica:
 		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "no server accepts writes now").
 			WithHint("`ha status` shows why. --replica or --node NODE connects to another server.")
 	case len(replicas) == 0:
 		return api.NodeStatus{}, coded.Failed("no replica is replicating").WithHint("`ha status` shows why. --node NODE connects to any server.")
 	}
-	// Prefer promotable replicas: a follower may be delayed or filtered on purpose.
+	// Prefer ordinary replicas to nodes with role = "follower", which may be delayed or filtered.
 	if own := slices.DeleteFunc(slices.Clone(replicas), func(n api.NodeStatus) bool { return n.Role == "follower" }); len(own) > 0 {
 		replicas = own
 	}
@@ -128,7 +128,7 @@ func mysqlClient(own []config.Config) (string, error) {
 			continue
 		}
 		dir := filepath.Dir(mysqld)
-		for _, place := range []string{dir, filepath.Join(dir, "../bin")} { // packages have mysqld in sbin
+		for _, place := range []string{dir, filepath.Join(dir, "../bin")} { // distribution packages install mysqld in sbin and the client in bin
 			for _, name := range names {
 				if path, err := exec.LookPath(filepath.Join(place, name)); err == nil {
 					return filepath.Abs(path)
@@ -157,7 +157,8 @@ func socketOf(own []config.Config, n api.NodeStatus) string {
 // firstOnly lists the options that MySQL programs accept only at the start of the command line.
 var firstOnly = []string{"--defaults-", "--no-defaults", "--print-defaults", "--login-path", "--no-login-paths"}
 
-// clientArgs returns the client's arguments. The operator's come last and so take precedence.
+// clientArgs returns the command line of the mysql client. The arguments that the operator gave
+// come last, so that they take precedence.
 func clientArgs(program, addr, socket string, more []string) []string {
 	first := slices.IndexFunc(more, func(arg string) bool {
 		return !slices.ContainsFunc(firstOnly, func(o string) bool { return strings.HasPrefix(arg, o) })

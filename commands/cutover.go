@@ -15,7 +15,8 @@ import (
 	"ha/coded"
 )
 
-// cutoverTime is the default timeout of a cutover. Most of it allows for a coordinator election.
+// cutoverTime is the default timeout of `ha cutover`. It is this long because the agents may have
+// to elect a new coordinator meanwhile.
 const cutoverTime = 90 * time.Second
 
 func cutoverCommand() *cli.Command {
@@ -90,7 +91,7 @@ func cutOver(c *cli.Context) error {
 		}
 		i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
 		if i < 0 {
-			return coded.Busy("ha cutover: there is no primary now, and no node replicates from the source").WithHint("`ha status` shows why")
+			return coded.Busy("ha cutover: there is no primary now, and no node replicates from the external source").WithHint("`ha status` shows why")
 		}
 		own := &api.Client{HTTP: client.HTTP, Addrs: []string{st.Nodes[i].Address}}
 		prog := newProgress(c.App.ErrWriter)

@@ -101,7 +101,7 @@ func writeFindings(c *cli.Context, d api.Diagnosis, good string) {
 		fmt.Fprintf(w, "advice: %s %s\n    next: %s\n", f.Code, f.Text, f.Do)
 	}
 	for _, what := range d.Skipped {
-		fmt.Fprintf(w, "not looked at: %s\n", what)
+		fmt.Fprintf(w, "not checked: %s\n", what)
 	}
 	if len(d.Findings) == 0 {
 		fmt.Fprintln(w, good)

@@ -18,11 +18,12 @@ import (
 )
 
 const (
-	// drillTimeout is the default timeout for both switchovers together.
+	// drillTimeout is the default timeout of a whole drill: the switchover and the switch back.
 	drillTimeout = 2 * time.Minute
-	// drillPrepare limits the preparation of each switchover.
+	// drillPrepare limits how long each switchover of a drill may spend preparing the new primary.
 	drillPrepare = 20 * time.Second
-	// drillPause is the delay between attempts to switch back, each of which may block writes.
+	// drillPause is the delay between attempts to switch back to the original primary. Each
+	// attempt may block writes.
 	drillPause = 3 * time.Second
 )
 
@@ -49,9 +50,9 @@ func drillCommand() *cli.Command {
 type drill struct {
 	client *api.Client
 	prog   *progress
-	writer *writer.Writer // nil without --login
+	writer *writer.Writer // the test client; nil if --login was not given
 
-	Done    bool              `json:"done"`    // the original primary has the role again
+	Done    bool              `json:"done"`    // the original primary is the primary again
 	Primary string            `json:"primary"` // the current primary; empty if unknown
 	Changes []drillSwitchover `json:"changes"`
 }
@@ -157,14 +158,14 @@ func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, err
 	}
 	for _, m := range self.State.Members {
 		if m.Name == st.Primary && m.NoPromote {
-			return api.Begun{}, st, coded.Refused(coded.CodeNoPromote, "ha drill: %s is configured not to be promoted: the role would not come back", m.Name).
-				WithHint("`ha switchover` moves the role permanently.")
+			return api.Begun{}, st, coded.Refused(coded.CodeNoPromote, "ha drill: %s is configured not to be promoted: the drill could not make it the primary again", m.Name).
+				WithHint("`ha switchover` changes the primary permanently.")
 		}
 	}
 	o := operation{name: "switchover", path: api.PathSwitchover, ask: api.Ask{Node: to}}
 	plan, err := o.begin(ctx, d.client, true)
 	if err == nil && plan.Already {
-		err = coded.Usage("ha drill: %s", plan.Text).WithHint("Name another node, or none.")
+		err = coded.Usage("ha drill: %s", plan.Text).WithHint("Name another node with --to, or leave out --to.")
 	}
 	return plan, st, err
 }
@@ -185,7 +186,7 @@ func checkDrillSafe(st api.Status) error {
 		case coded.CodePaused:
 			return refuse(i.Code, "%s: if anything went wrong, no node would take over", i.Text)
 		case coded.CodeMixedMySQL:
-			return refuse(i.Code, "the role might not come back: %s", i.Text)
+			return refuse(i.Code, "switching back to the current primary might be impossible: %s", i.Text)
 		case coded.CodeFollows, coded.CodeSingle:
 			return refuse(i.Code, "%s", i.Text)
 		}
@@ -227,7 +228,7 @@ func confirmDrill(c *cli.Context, plan api.Begun) error {
 	return nil
 }
 
-// run switches over and back.
+// run switches over to the node named to, and then back to the original primary, from.
 func (d *drill) run(ctx context.Context, from, to string) error {
 	if err := d.change(ctx, from, to); err != nil {
 		return err
@@ -235,7 +236,7 @@ func (d *drill) run(ctx context.Context, from, to string) error {
 	var last error // why the last attempt to switch back failed
 	for {
 		err := d.awaitFit(ctx, from, to)
-		moved := coded.Word(err) == coded.CodeOtherPrimary // the error of a switchover may only report that it failed
+		moved := coded.Word(err) == coded.CodeOtherPrimary // another node became the primary, so stop trying to switch back
 		if err == nil {
 			err = d.change(ctx, to, from)
 		}
@@ -243,17 +244,17 @@ func (d *drill) run(ctx context.Context, from, to string) error {
 		case err == nil || moved:
 			return err
 		case ctx.Err() != nil && last != nil:
-			return coded.Timeout("the role could not go back to %s: %w", from, last)
+			return coded.Timeout("the drill could not switch back to the original primary %s: %w", from, last)
 		case ctx.Err() != nil:
 			return err
 		}
 		last = err
-		d.prog.update("not yet: " + err.Error())
+		d.prog.update("cannot switch back yet: " + err.Error())
 		_ = wait.For(ctx, drillPause)
 	}
 }
 
-// awaitFit waits until the original primary can take the role back.
+// awaitFit waits until the cluster is healthy and the original primary could be promoted again.
 func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 	for {
 		st, err := fetchStatus(ctx, d.client, pollTimeout)
@@ -270,7 +271,7 @@ func (d *drill) awaitFit(ctx context.Context, from, to string) error {
 		case len(st.Issues) > 0:
 			why = st.Issues[0].Text
 		}
-		d.prog.update("waiting until the role can go back to " + from + status.Colon(why))
+		d.prog.update("waiting until the primary role can go back to " + from + status.Colon(why))
 		if err := wait.For(ctx, 4*pollInterval); err != nil {
 			return err
 		}
@@ -302,7 +303,7 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	if plan.Primary != from { // for example, during the confirmation prompt
+	if plan.Primary != from { // the primary has changed, for example while the operator was confirming
 		return movedTo(plan.Primary)
 	}
 	o.ask.Node, o.ask.Seen = string(plan.Target), plan.Seen
@@ -324,8 +325,8 @@ func (d *drill) change(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// measured returns the test client's longest wait. A client that can no longer write does not
-// prevent the switch back.
+// measured returns the longest gap between the test client's writes, in milliseconds. If the test
+// client can no longer write, measured prints a warning and returns 0, so that the drill continues.
 func (d *drill) measured(ctx context.Context, primary string) int64 {
 	if d.writer == nil {
 		return 0
@@ -334,7 +335,7 @@ func (d *drill) measured(ctx context.Context, primary string) int64 {
 	defer cancel()
 	waited, err := d.writer.LongestGap(ctx)
 	if err != nil {
-		d.prog.line("ha: the client cannot write to " + primary)
+		d.prog.line("ha: the drill's test client cannot write to " + primary)
 		return 0
 	}
 	return waited.Milliseconds()
@@ -365,7 +366,7 @@ func (d *drill) answer(c *cli.Context, format, before string, failed error) erro
 		failed = coded.Timeout("ha drill: not done after %s: %w", c.Duration("timeout"), failed)
 	}
 	if d.Primary != "" && d.Primary != before && errors.As(failed, &own) {
-		return own.WithHint("%s", strings.TrimSpace(own.Hint+" `ha switchover --to "+before+"` moves the role back."))
+		return own.WithHint("%s", strings.TrimSpace(own.Hint+" `ha switchover --to "+before+"` makes that node the primary again."))
 	}
 	return failed
 }

@@ -93,12 +93,12 @@ func TestDrill(t *testing.T) {
 			p.st.Issues = []api.Issue{{Code: "HA-PAUSED", Severity: api.Info, Text: "automatic failover is paused"}}
 		}, coded.ExitRefused, "", []string{"[HA-PAUSED]", "no node would take over"}},
 		{"no node can take over", "--yes", func(p *fakeDrillCluster) { p.refuse["n2"] = 1 }, coded.ExitRefused, "", []string{"[HA-BEHIND]"}},
-		{"the way back is refused at first", "--yes", func(p *fakeDrillCluster) { p.refuse["n1"] = 1 }, 0, "n2 n1", append([]string{"not yet: n1 lacks 4000 transactions"}, both...)},
+		{"the way back is refused at first", "--yes", func(p *fakeDrillCluster) { p.refuse["n1"] = 1 }, 0, "n2 n1", append([]string{"cannot switch back yet: n1 lacks 4000 transactions"}, both...)},
 		{"the way back is refused", "--yes --timeout 2s", func(p *fakeDrillCluster) { p.refuse["n1"] = 1000 }, coded.ExitTimeout, "n2",
-			[]string{"n1 lacks 4000 transactions", "n2 is the primary, and not n1 as before", "`ha switchover --to n1` moves the role back"}},
+			[]string{"n1 lacks 4000 transactions", "n2 is the primary, and not n1 as before", "`ha switchover --to n1` makes that node the primary again"}},
 		{"a third one took over", "--yes", func(p *fakeDrillCluster) { p.instead = "n3" }, coded.ExitFailed, "n2", []string{"n3 became the primary meanwhile [HA-OTHER-PRIMARY]", "n3 is the primary, and not n1"}},
 		{"another one took over before it began", "--yes", func(p *fakeDrillCluster) { p.early = "n3" }, coded.ExitFailed, "", []string{"n3 became the primary meanwhile [HA-OTHER-PRIMARY]"}},
-		{"the way back does not succeed at first", "--yes", func(p *fakeDrillCluster) { p.misses = 1 }, 0, "n2 n1 n1", append([]string{"not yet: n2 is the primary of epoch 5"}, both...)},
+		{"the way back does not succeed at first", "--yes", func(p *fakeDrillCluster) { p.misses = 1 }, 0, "n2 n1 n1", append([]string{"cannot switch back yet: n2 is the primary of epoch 5"}, both...)},
 		{"a database without an account", "--yes --database x", nil, coded.ExitUsage, "", []string{"--database requires --login"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -63,7 +63,7 @@ type wantedEvents struct {
 
 func eventsWanted(c *cli.Context) (w wantedEvents, err error) {
 	if w.n = c.Int("number"); w.n < 1 {
-		return w, coded.Usage("--number: %d is not a number of events", w.n).WithHint("Use 1 or more; 300 are kept.")
+		return w, coded.Usage("--number: %d is not a number of events", w.n).WithHint("Use 1 or more; the agents keep the last 300 events.")
 	}
 	if text := c.String("since"); text != "" {
 		if !c.IsSet("number") {
@@ -74,7 +74,8 @@ func eventsWanted(c *cli.Context) (w wantedEvents, err error) {
 	return w, err
 }
 
-// first fetches the selected past events. newest is the index of the latest event, selected or not.
+// first fetches the past events that -n and --since select. newest is the index of the cluster's
+// latest event, even if that event is not selected.
 func (w wantedEvents) first(ctx context.Context, client *api.Client) (e api.Events, newest uint64, err error) {
 	ask := w.n
 	if !w.since.IsZero() {
@@ -101,7 +102,8 @@ func (w wantedEvents) first(ctx context.Context, client *api.Client) (e api.Even
 // sinceLayouts are the time formats of --since. Times without a zone are local.
 var sinceLayouts = []string{time.RFC3339, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly}
 
-// sinceTime parses a duration before now, or a time. A time of day means its latest occurrence.
+// sinceTime parses the value of --since: a duration before now, a date, or a time. A time without
+// a date means today, or yesterday if that time is still to come today.
 func sinceTime(text string, now time.Time) (time.Time, error) {
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		if n, err := strconv.ParseUint(days, 10, 16); err == nil {

@@ -27,8 +27,8 @@ type eventFollower struct {
 	json    bool
 
 	seen   uint64 // index of the last event that was printed
-	source string // the agent that reported that event
-	lost   bool   // no agent answers
+	source string // the agent that the events are currently read from
+	lost   bool   // the last poll reached no agent
 }
 
 func followEvents(c *cli.Context, w wantedEvents) error {
@@ -58,7 +58,7 @@ func followEvents(c *cli.Context, w wantedEvents) error {
 		if err := f.print(c.Context, e); err != nil {
 			return err
 		}
-		f.seen = max(f.seen, newest) // also skip the past events that were not selected
+		f.seen = max(f.seen, newest) // never print the past events that -n or --since left out
 		select {
 		case <-c.Context.Done():
 			return c.Context.Err()
@@ -70,7 +70,8 @@ func followEvents(c *cli.Context, w wantedEvents) error {
 	}
 }
 
-// learn adds all members to the client's addresses, in case the first agent goes away.
+// learn adds the address of every node to the client, so that the command can continue on another
+// agent if the current one stops answering.
 func (f *eventFollower) learn(ctx context.Context) {
 	st, err := fetchStatus(ctx, f.client, f.timeout)
 	if err != nil {
@@ -83,7 +84,8 @@ func (f *eventFollower) learn(ctx context.Context) {
 	}
 }
 
-// next fetches new events. An outage is reported once; only permanent failures are errors.
+// next fetches the events that have not been printed yet. If no agent answers, it prints one
+// warning and returns no events. It returns an error only if a retry cannot help.
 func (f *eventFollower) next(ctx context.Context) (api.Events, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()

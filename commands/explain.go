@@ -29,7 +29,7 @@ func explainCommand() *cli.Command {
 			}
 			epoch := c.Int("epoch")
 			if c.IsSet("epoch") && epoch < 1 {
-				return coded.Usage("--epoch: epochs start at 1").WithHint("`ha events` shows them.")
+				return coded.Usage("--epoch: epochs start at 1").WithHint("`ha events` shows the epoch of each event.")
 			}
 			return withClient(c, "text", func(ctx context.Context, client *api.Client, format string) error {
 				explanation, err := fetchExplanation(ctx, client, uint64(epoch))
@@ -51,7 +51,7 @@ func fetchExplanation(ctx context.Context, client *api.Client, epoch uint64) (ex
 	if _, err := client.Get(ctx, api.PathStatus, &st); err != nil {
 		return explain.Explanation{}, err
 	}
-	// Any agent has a copy of the state; the coordinator's is the newest.
+	// Ask the coordinator first, because its copy of the replicated state is the newest.
 	first := *client
 	if i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Raft == "leader" }); i >= 0 {
 		first.Addrs = slices.Insert(slices.Clone(client.Addrs), 0, st.Nodes[i].Address)

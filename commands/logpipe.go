@@ -15,8 +15,8 @@ const (
 	logFlush       = 2 * time.Second // how long Close waits for buffered lines
 )
 
-// catchSIGPIPE makes a write to a closed stdout or stderr pipe fail instead of killing
-// the process. SIGPIPE is caught rather than ignored, so hooks and mysqld do not inherit this.
+// catchSIGPIPE makes a write to a closed stdout or stderr pipe fail instead of killing the process.
+// It catches SIGPIPE rather than ignoring it, because hooks and mysqld would inherit an ignored signal.
 func catchSIGPIPE() (undo func()) {
 	ch := make(chan os.Signal, 1)
 	signal.Notify(ch, syscall.SIGPIPE) // the channel need not be read

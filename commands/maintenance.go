@@ -59,7 +59,8 @@ func maintain(c *cli.Context) error {
 	})
 }
 
-// awaitLeftAckSet waits until the node has left the ack set.
+// awaitLeftAckSet waits until the node is in maintenance and the primary no longer counts on it
+// to acknowledge commits.
 func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog *progress) error {
 	defer prog.done()
 	for {
@@ -69,9 +70,9 @@ func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog 
 		if err == nil && i >= 0 && st.Nodes[i].Maintenance != "" && !st.Nodes[i].Acker {
 			return nil
 		}
-		prog.update("commits still depend on " + b.Name)
+		prog.update("commits still depend on " + b.Name + " for acknowledgements")
 		if !wait.Sleep(ctx, pollInterval) {
-			return coded.Timeout("ha maintenance: commits still depend on %s: %w", b.Name, ctx.Err()).WithHint("Leave its mysqld alone until `ha status` shows that it does not acknowledge.")
+			return coded.Timeout("ha maintenance: commits still depend on %s: %w", b.Name, ctx.Err()).WithHint("Do not work on that node's mysqld until `ha status` shows that the node no longer acknowledges commits.")
 		}
 	}
 }

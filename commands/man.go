@@ -12,8 +12,8 @@ import (
 	"ha/coded"
 )
 
-// manCommand writes the manual pages for the packages. Like docs/reference/commands.md, they are
-// generated from the commands' help.
+// manCommand returns the hidden command that writes the man pages for ha's distribution packages.
+// The pages are generated from the commands' help texts, as is docs/reference/commands.md.
 func manCommand() *cli.Command {
 	return &cli.Command{
 		Name: "man", Hidden: true, Usage: "write the manual pages into DIR", ArgsUsage: "DIR",

@@ -93,7 +93,7 @@ func mysqldNode(ctx context.Context, client *api.Client, command, name string) (
 	}
 	i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name || n.ID == name })
 	if i < 0 {
-		return api.NodeStatus{}, nil, coded.Usage("%s: there is no node %q", command, name).WithHint("`ha status` lists them.")
+		return api.NodeStatus{}, nil, coded.Usage("%s: there is no node %q", command, name).WithHint("`ha status` lists the nodes.")
 	}
 	n := st.Nodes[i]
 	if n.MySQL == "" {
@@ -102,7 +102,8 @@ func mysqldNode(ctx context.Context, client *api.Client, command, name string) (
 	return n, &api.Client{HTTP: client.HTTP, Addrs: []string{n.Address}}, nil
 }
 
-// awaitMysqld repeats the request until the operation is done. The first request starts it.
+// awaitMysqld asks a node's agent to stop, start or restart mysqld, and polls for the result by
+// repeating the same request.
 func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, prog *progress) (api.MysqldDone, error) {
 	begun, warned := false, 0
 	var last api.MysqldDone

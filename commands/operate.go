@@ -22,7 +22,7 @@ import (
 const (
 	// operationTimeout is the default timeout of a switchover, failover or removal.
 	operationTimeout = 30 * time.Second
-	// pollTimeout is the timeout of one progress request.
+	// pollTimeout is the timeout of one request that polls an agent for an operation's progress.
 	pollTimeout = 3 * time.Second
 	// pollInterval is the interval between progress requests.
 	pollInterval = 50 * time.Millisecond
@@ -32,7 +32,8 @@ func operationFlags(more ...cli.Flag) []cli.Flag {
 	return timeoutFlags(operationTimeout, append(more, outputFlag("text", "json"))...)
 }
 
-// operation is a request that the coordinator starts and the command waits for.
+// operation is a switchover, failover or node removal. The coordinator carries it out while the
+// command waits.
 type operation struct {
 	name    string
 	path    string
@@ -54,8 +55,8 @@ func operate(c *cli.Context, o operation) error {
 		defer prog.done()
 
 		if !removing {
-			// Do a dry run first. The real request then starts only once, even if a reply is lost
-			// and the request is retried on another agent.
+			// Do a dry run first, and send its last event index with the real request. The operation
+			// then starts only once, even if a reply is lost and the request is retried on another agent.
 			plan, err := o.begin(ctx, client, true)
 			if err != nil || plan.Already || c.Bool("dry-run") {
 				return o.answerPlan(c, plan, format, err)
@@ -88,14 +89,15 @@ func (o *operation) begin(ctx context.Context, client *api.Client, dryRun bool) 
 	return b, err
 }
 
-// warn prints what may be lost and asks for confirmation, unless --yes was given.
+// warn prints which transactions a failover with --allow-data-loss may lose. It then asks the
+// operator for confirmation, unless --yes was given.
 func (o *operation) warn(ctx context.Context, c *cli.Context, plan api.Begun) error {
 	if !o.ask.AllowLoss {
 		return nil
 	}
 	w := c.App.ErrWriter
 	if plan.Loss == "" {
-		fmt.Fprintf(w, "epoch %d can be closed: nothing that was acknowledged is lost, unless more hosts fail now\n", plan.Epoch)
+		fmt.Fprintf(w, "the failover from epoch %d is safe: nothing that was acknowledged is lost, unless more hosts fail now\n", plan.Epoch)
 	} else {
 		for _, step := range plan.Plan {
 			fmt.Fprintln(w, step)
@@ -133,7 +135,7 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		case err != nil:
 			prog.update("no agent answers; the operation continues")
 		}
-		answer := -1 // the event that ended the request, which the caller prints
+		answer := -1 // index of the operation's final event; it is skipped here because the caller prints the result
 		if out.Done && o.path != api.PathRemove {
 			answer = slices.IndexFunc(out.Events, func(e raftfsm.Event) bool {
 				return e.Kind == raftfsm.CmdSettle || e.Kind == raftfsm.CmdResume || e.EndsRequest()
@@ -153,7 +155,7 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 		if out.Doing != "" {
 			prog.update(out.Doing)
 		}
-		if o.ask.Gone && n%10 == 9 { // request the next step, which succeeds once nothing depends on the node
+		if o.ask.Gone && n%10 == 9 { // with --gone, repeat the removal request: it succeeds once the cluster no longer depends on the node
 			actx, cancel := context.WithTimeout(ctx, pollTimeout)
 			var again *coded.Error
 			if _, err := o.begin(actx, client, false); errors.As(err, &again) && again.Code == coded.ExitRefused {
@@ -220,7 +222,8 @@ func (o *operation) answer(c *cli.Context, b api.Begun, out api.Outcome, format 
 	return e.WithHint("%s", out.Next)
 }
 
-// unknown returns the error for a request that got no reply and may have been recorded.
+// unknown returns the error for a failed request to start the operation. After a timeout or an
+// interrupt, the error adds that the agents may be running the operation anyway.
 func (o *operation) unknown(ctx context.Context, err error) error {
 	var own *coded.Error
 	if ctx.Err() == nil && (!errors.As(err, &own) || own.Code != coded.ExitTimeout) {
@@ -229,7 +232,7 @@ func (o *operation) unknown(ctx context.Context, err error) error {
 	return o.stillRunning(err)
 }
 
-// unfinished returns the error for an operation that the command stops waiting for.
+// unfinished returns the error to print when the command stops waiting before the operation has ended.
 func (o *operation) unfinished(c *cli.Context, err error) error {
 	var own *coded.Error
 	switch {

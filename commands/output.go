@@ -17,7 +17,7 @@ import (
 	"ha/internal/platform"
 )
 
-// formatFlag is a flag that knows its values, for completion.
+// formatFlag is the --output flag, together with its valid values for shell completion.
 type formatFlag struct {
 	*cli.StringFlag
 	formats []string
@@ -43,8 +43,8 @@ func output(c *cli.Context, formats ...string) (string, error) {
 	return "", e.WithHint("Formats: %s.", strings.Join(formats, ", "))
 }
 
-// printJSON writes v as JSON without altering its strings. The encoder escapes ASCII control
-// characters, and escapeJSON the others.
+// printJSON writes v as indented JSON. Control characters in strings are written as JSON escapes,
+// so they cannot affect a terminal and still decode to the original text.
 func printJSON(w io.Writer, v any) error { return printIndented(w, v, "  ") }
 
 func printIndented(w io.Writer, v any, indent string) error {
@@ -65,7 +65,7 @@ func escapeJSON(text string) string {
 	}
 	var b strings.Builder
 	for _, r := range text {
-		if dangerous(r) { // can occur only inside a string
+		if dangerous(r) { // such a character can occur only inside a JSON string, where \u is valid
 			fmt.Fprintf(&b, `\u%04x`, r)
 		} else {
 			b.WriteRune(r)

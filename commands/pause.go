@@ -16,7 +16,7 @@ func pauseCommand() *cli.Command {
 func resumeCommand() *cli.Command {
 	return switchCommand("resume", "false", "resume automatic failover",
 		"",
-		"resumed: failover is automatic", "already resumed: it is not paused")
+		"resumed: failover is automatic", "already resumed: automatic failover is not paused")
 }
 
 func switchCommand(name, paused, usage, description, done, already string) *cli.Command {

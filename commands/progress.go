@@ -26,14 +26,14 @@ func (p *progress) update(what string) {
 	fmt.Fprintln(p.w, what)
 }
 
-// line prints a permanent line.
+// line prints a line that later progress updates do not overwrite.
 func (p *progress) line(what string) {
 	p.done()
 	p.last = ""
 	fmt.Fprintln(p.w, what)
 }
 
-// done erases the updating line.
+// done erases the current progress line from the terminal.
 func (p *progress) done() {
 	if p.terminal && p.last != "" {
 		fmt.Fprint(p.w, "\r\x1b[K")

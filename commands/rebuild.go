@@ -21,7 +21,8 @@ import (
 const (
 	// rebuildEvery is the interval for polling a rebuild's progress.
 	rebuildEvery = 200 * time.Millisecond
-	// propagationTimeout is how long an agent may take to learn of a recorded request.
+	// propagationTimeout is how long the command waits for a new rebuild request to be replicated
+	// to the agent that it polls.
 	propagationTimeout = 10 * time.Second
 	// minThrottle is the lowest --throttle, in bytes per second.
 	minThrottle = 1e6
@@ -92,8 +93,8 @@ func rebuild(c *cli.Context) error {
 	if ask.Node, err = targetNode(c, client); err != nil {
 		return err
 	}
-	// Do a dry run first. The real request then starts only once, even if a reply is lost
-	// and the request is retried on another agent.
+	// Do a dry run first, and send its last event index with the real request. The rebuild
+	// then starts only once, even if a reply is lost and the request is retried on another agent.
 	plan, err := postRebuild(c, client, api.PathRebuild, ask, true)
 	if err != nil || c.Bool("dry-run") {
 		return showPlan(c, plan, format, err)
@@ -120,7 +121,7 @@ func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
 	ask := api.AskRebuild{By: operatorName(), From: c.String("from")}
 	switch ask.From {
 	case "":
-		return ask, coded.Usage("ha rebuild: --from is missing").WithHint("--from best picks the best donor; --dry-run shows which.")
+		return ask, coded.Usage("ha rebuild: --from is missing").WithHint("Name the node to copy from, or let ha choose with --from best; --dry-run shows its choice.")
 	case "best":
 		ask.From = ""
 	}
@@ -210,7 +211,7 @@ func watchRebuild(c *cli.Context, client *api.Client, node string, name string, 
 	case c.Context.Err() != nil:
 		return coded.Timeout("%w", c.Context.Err()).WithHint("The rebuild of %s continues in the agents: %s.", name, followHint(name))
 	case errors.Is(err, context.DeadlineExceeded):
-		return coded.Timeout("the rebuild of %s is not done after %s", name, c.Duration("wait")).WithHint("It continues: %s.", followHint(name))
+		return coded.Timeout("the rebuild of %s is not done after %s", name, c.Duration("wait")).WithHint("The rebuild continues: %s.", followHint(name))
 	case err != nil:
 		return err
 	}
@@ -302,7 +303,7 @@ func rebuildStatus(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		if c.Bool("follow") && len(all.Rebuilds) == 1 && !all.Rebuilds[0].OK { // same exit code as when following a running rebuild
+		if c.Bool("follow") && len(all.Rebuilds) == 1 && !all.Rebuilds[0].OK { // with --follow, exit with 1 even if the rebuild had already failed before the command began
 			return healthCode(coded.ExitFailed)
 		}
 		return nil

@@ -17,7 +17,8 @@ import (
 	"ha/config"
 )
 
-// recoverTimeout is the default time to wait for a coordinator and a primary.
+// recoverTimeout is how long `ha recover` waits by default for the cluster to have a coordinator
+// and a primary again.
 const recoverTimeout = time.Minute
 
 func recoverCommand() *cli.Command {
@@ -60,7 +61,7 @@ func recoverCluster(c *cli.Context) error {
 		return coded.Usage("ha recover: --yes requires --lost").WithHint("Name each lost host: --lost NODE. `ha recover --dry-run` lists them.")
 	case ask && !isTerminalInput(c.App.Reader):
 		return coded.Usage("ha recover: --yes and a --lost for each lost host are required when there is no terminal").
-			WithHint("`ha recover --dry-run` lists them.")
+			WithHint("`ha recover --dry-run` lists the lost hosts.")
 	}
 	cfg, err := hostConfig(c.String("config"))
 	if err != nil {
@@ -148,7 +149,7 @@ func confirmLost(c *cli.Context, r api.Recovery) ([]string, error) {
 			return nil, fmt.Errorf("nothing was started: %w", c.Context.Err())
 		case answer := <-lines:
 			if answer != l.Name {
-				return nil, coded.Failed("ha recover: %s is not confirmed: nothing was started", l.Name)
+				return nil, coded.Failed("ha recover: the shutdown of %s is not confirmed: nothing was started", l.Name)
 			}
 		}
 		lost = append(lost, string(l.ID))
@@ -156,7 +157,8 @@ func confirmLost(c *cli.Context, r api.Recovery) ([]string, error) {
 	return lost, nil
 }
 
-// awaitRecovery waits for a coordinator and a primary. It requests a failover if data loss was accepted.
+// awaitRecovery waits until the cluster has a coordinator and a primary. If no node can be promoted
+// safely and --allow-data-loss was given, it requests a failover.
 func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
@@ -174,7 +176,7 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 		case !r.Closes && !c.Bool("allow-data-loss"):
 			r.Exit, r.Code = coded.ExitNoPrimary, coded.CodeCannotClose
 			r.Text = "recovered: " + st.Coordinator + " is the coordinator, but there is no primary: acknowledged rows may be on the lost hosts only"
-			r.Next = "`ha failover --allow-data-loss` accepts their loss and promotes the best reachable node"
+			r.Next = "`ha failover --allow-data-loss` promotes the best reachable node, even if those rows are lost"
 			return nil
 		case !r.Closes:
 			prog.update("asking for a failover")
@@ -185,15 +187,15 @@ func awaitRecovery(c *cli.Context, cfg config.Config, r *api.Recovery) error {
 		select {
 		case <-ctx.Done():
 			return coded.Timeout("no primary after %s; the recovery continues: %w", c.Duration("timeout"), ctx.Err()).
-				WithHint("`ha status` shows what it waits for")
+				WithHint("`ha status` shows what the recovery is waiting for")
 		case <-time.After(pollInterval):
 		}
 	}
 }
 
 func recoveredText(st *api.Status) string {
-	if f := st.Follows; f != nil { // before its cutover
-		return fmt.Sprintf("recovered: %s receives from %s", f.Receiver, f.Address)
+	if f := st.Follows; f != nil { // the cluster still replicates from an external source and has no primary of its own
+		return fmt.Sprintf("recovered: %s replicates from the external source %s", f.Receiver, f.Address)
 	}
 	return fmt.Sprintf("recovered: %s is the primary of epoch %d", st.Primary, st.Epoch)
 }

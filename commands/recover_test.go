@@ -110,7 +110,7 @@ func TestRecover(t *testing.T) {
 // A cluster that follows another server has no primary to name.
 func TestRecoveredText(t *testing.T) {
 	st := api.Status{Follows: &api.Follows{Address: "192.0.2.9:3306", Receiver: "n3"}}
-	if text := recoveredText(&st); text != "recovered: n3 receives from 192.0.2.9:3306" {
+	if text := recoveredText(&st); text != "recovered: n3 replicates from the external source 192.0.2.9:3306" {
 		t.Error(text)
 	}
 }

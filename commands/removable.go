@@ -11,7 +11,8 @@ import (
 	"ha/coded"
 )
 
-// removableCommand is run by the package scripts before ha is removed from a host.
+// removableCommand returns the hidden command that the package's uninstall script runs. The command
+// fails if this host has the primary.
 func removableCommand() *cli.Command {
 	return &cli.Command{Name: "removable", Hidden: true, Usage: "check whether removing ha from this host would affect clients", Action: removable}
 }
@@ -24,7 +25,7 @@ func removable(c *cli.Context) error {
 	if err != nil || len(found.Addrs) == 0 {
 		return nil //nolint:nilerr // no agent has run with this configuration
 	}
-	found.Addrs = found.Addrs[:1] // only the local agent can identify this host
+	found.Addrs = found.Addrs[:1] // ask only this host's agent, which is listed first
 	client, err := found.Client()
 	if err != nil {
 		return err
@@ -33,8 +34,8 @@ func removable(c *cli.Context) error {
 	defer cancel()
 	var self api.Self
 	if _, err := client.Get(ctx, api.PathSelf, &self); err != nil || self.State.Primary != self.Node {
-		return nil //nolint:nilerr // a stopped agent holds no role
+		return nil //nolint:nilerr // if the agent is stopped, uninstalling it changes nothing for clients
 	}
-	return coded.Refused(coded.CodeIsPrimary, "the primary is on this host, and loses its role without an agent: clients would wait").
-		WithHint("first give the role to another node: ha switchover. If an outage is acceptable: systemctl stop ha")
+	return coded.Refused(coded.CodeIsPrimary, "the primary is on this host and cannot accept writes without its agent: removing ha now would block clients").
+		WithHint("first make another node the primary: ha switchover. If an outage is acceptable: systemctl stop ha")
 }

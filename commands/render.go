@@ -62,8 +62,8 @@ func headline(st api.Status, p painter) string {
 	return line
 }
 
-// nodeTable normally fits in 80 columns. Scripts read its columns, so they must not change:
-// further details go below the node's row or below the table.
+// nodeTable formats the node table of `ha status`, normally within 80 columns. Scripts parse the
+// table, so its columns must not change: put new details below the node's row or below the table.
 func nodeTable(st api.Status, wide bool, p painter) string {
 	var rows []table.Row
 	header := table.Row{"node", "role", "mysql", "mysqld", "mode", "ack", "lag", "agent", "raft"}
@@ -202,7 +202,7 @@ func takeovers(st api.Status) string {
 	switch {
 	case len(all) == 0 || stuck || st.Follows != nil || st.Health == api.HealthNoQuorum:
 		return ""
-	case st.Acks == 0: // there is no automatic failover
+	case st.Acks == 0: // while commits wait for no replica, failover happens only on request
 		return "\ncould take over on request: " + strings.Join(all, ", ") + "\n"
 	}
 	return "\ncould take over: " + strings.Join(all, ", ") + "\n"
@@ -230,7 +230,7 @@ func lag(n api.NodeStatus) string {
 	if n.LagSeconds == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%.1f s", *n.LagSeconds) // always in seconds: scripts compare it
+	return fmt.Sprintf("%.1f s", *n.LagSeconds) // always print the lag in seconds, because scripts compare the number
 }
 
 func dash(s string) string {
@@ -240,7 +240,7 @@ func dash(s string) string {
 	return s
 }
 
-// painter colours text if true.
+// painter adds terminal colours to text. A false painter leaves the text unchanged.
 type painter bool
 
 func (p painter) paint(s string, c ...text.Color) string {

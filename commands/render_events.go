@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// eventText returns an event's text, followed by its outage if it had one.
+// eventText returns an event's text, followed by how long writes were blocked, if they were.
 func eventText(text string, outageMS int64) string {
 	if outageMS == 0 {
 		return text

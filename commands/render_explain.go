@@ -45,7 +45,7 @@ func renderChange(c *explain.Change) string {
 		printf("why %s: %s", c.Primary, c.Chosen)
 	}
 	if c.Loss {
-		printf("ACKNOWLEDGED ROWS MAY HAVE BEEN LOST: epoch %d was not closed", c.Epoch-1)
+		printf("ACKNOWLEDGED ROWS MAY HAVE BEEN LOST: the failover from epoch %d was forced without checking enough nodes", c.Epoch-1)
 	}
 	if c.Seen != nil && len(c.Seen.Nodes) > 0 {
 		var rows []table.Row
@@ -70,7 +70,7 @@ func renderChange(c *explain.Change) string {
 func changeHeadline(c *explain.Change) string {
 	switch {
 	case c.Primary == "":
-		return fmt.Sprintf("epoch %d is being closed, and no node has been promoted yet", c.Epoch-1)
+		return fmt.Sprintf("the primary of epoch %d is being replaced, and no node has been promoted yet", c.Epoch-1)
 	case c.Pending:
 		return fmt.Sprintf("%s was promoted for epoch %d and takes no writes yet", c.Primary, c.Epoch)
 	case c.Settled == 0 && len(c.Events) > 0:
@@ -99,7 +99,7 @@ func closingOf(c *explain.Change) string {
 	case c.Before == "" || len(c.Events) == 0 || c.Asked:
 		return ""
 	case c.Need == 0:
-		return fmt.Sprintf("who had to answer: %s, as its commits waited for no replica", c.Before)
+		return fmt.Sprintf("who had to answer: %s, the old primary, because its commits did not wait for any replica", c.Before)
 	}
 	text := fmt.Sprintf("who had to answer: %s, or %d of the replicas that acknowledged (%s)", c.Before, c.Need, strings.Join(c.Ackers, ", "))
 	if c.Seen != nil {
@@ -180,7 +180,7 @@ func outlook(o explain.Outlook, primary string, soon func(seconds float64) strin
 			text += "\n    next: " + o.Do
 		}
 	case o.Restart && len(o.Next) == 0:
-		text = "it would be started again"
+		text = "mysqld would be started again"
 	case o.Restart:
 		text = fmt.Sprintf("if %s has every row, it would take over %s; else %s would be started again", strings.Join(o.Next, " or "), soon(o.After), primary)
 	case len(o.Next) > 1:
@@ -189,10 +189,10 @@ func outlook(o explain.Outlook, primary string, soon func(seconds float64) strin
 	return text
 }
 
-// atLatest formats an upper limit: an unreachable host may be declared failed earlier.
+// atLatest formats a delay as an upper limit, such as "within 3.0 s".
 func atLatest(seconds float64) string { return timePhrase("within", seconds) }
 
-// inTime formats an expected delay.
+// inTime formats an expected delay, such as "after 3.0 s".
 func inTime(seconds float64) string { return timePhrase("after", seconds) }
 
 func timePhrase(preposition string, seconds float64) string {

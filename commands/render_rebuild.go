@@ -27,7 +27,8 @@ func newCopyView(w io.Writer) copyView {
 	return &copyLines{prog: newProgress(w)}
 }
 
-// copyLines prints a line for each phase, and the progress periodically.
+// copyLines shows a rebuild's progress when there is no terminal: one line when a phase begins,
+// and further lines at intervals while data is copied.
 type copyLines struct {
 	prog  *progress
 	phase string
@@ -80,7 +81,7 @@ func (b *copyBar) setMessage(what string) { b.tracker.UpdateMessage(clean(what))
 func (b *copyBar) show(st api.RebuildStatus) {
 	if st.Total > 0 {
 		b.tracker.UpdateTotal(st.Total)
-		b.tracker.SetValue(min(st.Bytes, st.Total-1)) // at Total the tracker would stop
+		b.tracker.SetValue(min(st.Bytes, st.Total-1)) // stay below Total, because the progress bar stops updating when it is full
 	}
 	b.setMessage(fmt.Sprintf("%s: %s", st.Name, copyPhase(st)))
 }
@@ -107,9 +108,9 @@ func copyPhase(st api.RebuildStatus) string {
 	case api.PhaseVerifying, api.PhaseReady:
 		return "verifying the copy"
 	case api.PhaseSwapping:
-		return "putting the copy in place"
+		return "replacing the old data with the copy"
 	case api.PhaseStarting:
-		return "starting mysqld on the copy"
+		return "starting mysqld on the copied data"
 	case api.PhaseFollowing:
 		return "the copy is in place; " + st.Doing
 	}
@@ -128,7 +129,7 @@ func copyText(st api.RebuildStatus) string {
 		}
 	}
 	if st.Last != "" {
-		text += " (before: " + st.Last + ")"
+		text += " (previous attempt: " + st.Last + ")"
 	}
 	return text
 }

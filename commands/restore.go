@@ -79,13 +79,13 @@ func restore(c *cli.Context) error {
 		return err
 	}
 	if c.Bool("rescue") {
-		if !signal.Ignored(syscall.SIGHUP) { // a lost terminal must not leave the copy behind
+		if !signal.Ignored(syscall.SIGHUP) { // handle SIGHUP, so that the temporary data is removed if the terminal closes
 			var stop func()
 			c.Context, stop = signal.NotifyContext(c.Context, syscall.SIGHUP)
 			defer stop()
 		}
 		r.Opened = func(m backup.Restored) error {
-			return report(m, "a read-only server", "log in with the backup's accounts: mysql -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the copy")
+			return report(m, "a read-only server", "log in with the backup's accounts: mysql -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the temporary data")
 		}
 	}
 	m, err := restoreFirst(c, cfg, &r, found, talk)
@@ -131,7 +131,7 @@ func printGaps(talk *progress, m backup.Restored) {
 		talk.line(m.Torn + " ends in the middle of a transaction (it was still being written, or copied in part): later changes were not replayed")
 	}
 	if m.Unlogged != nil {
-		talk.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that dump again, or restore a later backup")
+		talk.line("warning: the restored data are incomplete: " + backup.DescribeLoad(*m.Unlogged) + ". Load that data again, or restore a later backup")
 	}
 	if len(m.Without) > 0 {
 		talk.line("the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))

@@ -91,7 +91,8 @@ func sandboxUp(c *cli.Context) error {
 		return err
 	}
 	o := sandbox.Options{Dir: c.String("dir"), Mysqld: c.String("mysqld"), DefaultsFile: c.String("defaults-file"), Witnesses: -1, KeepLog: c.Bool("keep-log")}
-	// Pass only flags that were set: defaults must not conflict with an existing sandbox.
+	// Pass on only the flags that were given, because a default could conflict with the settings
+	// of an existing sandbox.
 	for flag, field := range map[string]*int{
 		"nodes": &o.Nodes, "witnesses": &o.Witnesses, "port": &o.Port, "mysql-port": &o.MySQLPort,
 	} {
@@ -113,7 +114,7 @@ func sandboxUp(c *cli.Context) error {
 	s, st, err := sandbox.Up(ctx, o)
 	p.done()
 	if c.Context.Err() != nil {
-		fmt.Fprintln(c.App.ErrWriter, "The started processes keep running: ha sandbox up continues, ha sandbox down stops them.")
+		fmt.Fprintln(c.App.ErrWriter, "The started processes keep running: run `ha sandbox up` to finish the setup, or `ha sandbox down` to stop them.")
 	}
 	if err != nil {
 		return err
@@ -136,7 +137,7 @@ func checkUp(c *cli.Context, o sandbox.Options) error {
 		return coded.Usage("--witnesses: %d is negative", o.Witnesses).WithHint("Use 0 or 1.")
 	}
 	if o.KeepLog && o.Witnesses < 1 {
-		return coded.Usage("--keep-log: there is no witness to keep it").WithHint("Use --nodes 2 --witnesses 1 --keep-log.")
+		return coded.Usage("--keep-log: there is no witness to store the binary log").WithHint("Use --nodes 2 --witnesses 1 --keep-log.")
 	}
 	return checkTimeout(c)
 }
@@ -219,7 +220,7 @@ func sandboxAdd(c *cli.Context) error {
 	_, err = s.AwaitHealthy(ctx, p.update)
 	p.done()
 	if err == nil {
-		fmt.Fprintf(c.App.ErrWriter, "%s acknowledges after %.1f s\n", n.Name, time.Since(began).Seconds())
+		fmt.Fprintf(c.App.ErrWriter, "%s has joined and acknowledges commits after %.1f s\n", n.Name, time.Since(began).Seconds())
 	}
 	return err
 }

@@ -59,11 +59,11 @@ func rotateSecret(c *cli.Context) error {
 	for _, f := range files {
 		fmt.Fprintln(c.App.Writer, f)
 	}
-	fmt.Fprintln(c.App.ErrWriter, "The new secret is in these files. Copy one to other hosts that run ha commands against this cluster.")
+	fmt.Fprintln(c.App.ErrWriter, "The new secret is in these files. Copy one of them to any other host that runs ha commands against this cluster.")
 	return nil
 }
 
-// members fetches the cluster's agents, using one of its secrets.
+// members returns the name and address of every agent in the cluster. It authenticates with s.
 func members(ctx context.Context, cluster locate.Cluster, s wire.Secrets) ([]rotation.Agent, error) {
 	cluster.Secret = s.String()
 	client, err := cluster.Client()
@@ -82,6 +82,6 @@ func members(ctx context.Context, cluster locate.Cluster, s wire.Secrets) ([]rot
 	if len(out) == 0 {
 		return nil, coded.NoQuorum("ha secret rotate: the members of the cluster are not known").WithHint("`ha status` shows why")
 	}
-	slices.SortFunc(out, func(a, b rotation.Agent) int { return strings.Compare(a.Addr, b.Addr) }) // concurrent callers start with the same agent
+	slices.SortFunc(out, func(a, b rotation.Agent) int { return strings.Compare(a.Addr, b.Addr) }) // sort, so that two concurrent rotations contact the same agent first
 	return out, nil
 }

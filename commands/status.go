@@ -107,7 +107,7 @@ func fetchStatus(ctx context.Context, client *api.Client, timeout time.Duration)
 }
 
 // watch prints the status repeatedly until interrupted, redrawing the screen on a terminal.
-// Errors are printed in place of the status, or to faults.
+// Errors are written to faults, or shown in place of the status if faults is nil.
 func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, io.Writer) error) error {
 	clear := ""
 	if isTerminal(w) {

@@ -40,7 +40,7 @@ func stepDown(c *cli.Context) error {
 	}
 	var cfg config.Config
 	path := configPath(c)
-	var faulty error // must not prevent the switchover: the agent still runs with the earlier configuration
+	var faulty error // an invalid file must not prevent the switchover, as the agent still runs with the configuration it loaded earlier
 	if path != "" {
 		if cfg, faulty = config.LoadPartial(path); faulty != nil {
 			fmt.Fprintln(c.App.ErrWriter, "ha:", faulty)
@@ -53,7 +53,7 @@ func stepDown(c *cli.Context) error {
 		return err
 	}
 	r, err := shutdown.StepDown(c.Context, cfg, c.Duration("timeout"))
-	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // without the file, the wrong paths may have been checked
+	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // the file is invalid, so the command may have looked for the agent in the wrong place
 		return faulty
 	}
 	if err != nil {

@@ -88,7 +88,8 @@ func takeOver(c *cli.Context) error {
 	return err
 }
 
-// planTakeover returns a plan that can be carried out at once, unless this is a dry run.
+// planTakeover plans the takeover. Except in a dry run, it first waits until the cluster that this
+// host will join answers.
 func planTakeover(ctx context.Context, c *cli.Context, cfg *config.Config) (*takeover.Takeover, error) {
 	prog := newProgress(c.App.ErrWriter)
 	defer prog.done()
@@ -113,7 +114,8 @@ func printTakeover(c *cli.Context, t *takeover.Takeover) error {
 	return err
 }
 
-// runTemporaryAgent runs a temporary agent until it manages mysqld. mysqld keeps running afterwards.
+// runTemporaryAgent runs an agent in this process until that agent has started mysqld and mysqld
+// has caught up. It then stops the agent and leaves mysqld running.
 func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, prog *progress) error {
 	log, flush := newLogger(raw(logOf(cfg)), cfg.Log)
 	defer flush()
@@ -144,7 +146,7 @@ func runTemporaryAgent(ctx context.Context, c *cli.Context, cfg config.Config, p
 			return nil
 		}
 		if ctx.Err() != nil {
-			return coded.Timeout("ha takeover: %s", doing).WithHint("start the agent to continue the takeover. `ha status` shows what it waits for")
+			return coded.Timeout("ha takeover: %s", doing).WithHint("start the agent to continue the takeover. `ha status` shows what the agent is waiting for")
 		}
 	}
 }

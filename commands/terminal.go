@@ -18,8 +18,8 @@ type screen struct {
 	rest []byte // an incomplete UTF-8 character from the last write
 }
 
-// eraseLine starts a progress line. It is the only sequence passed through, because it is
-// as harmless as a newline.
+// eraseLine clears the terminal's current line before a progress update. It is the only control
+// sequence that a screen does not escape, because it is as harmless as a newline.
 const eraseLine = "\r\x1b[K"
 
 func (s *screen) Write(p []byte) (int, error) {
@@ -47,7 +47,7 @@ func (s *screen) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// raw returns the writer underneath a screen, for colours and machine-readable output.
+// raw returns the writer that a screen wraps, so that colours and JSON can be written without escaping.
 func raw(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
 		return s.to
@@ -84,7 +84,8 @@ func dangerous(r rune) bool {
 	return r != '\n' && r != '\t' && unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
 }
 
-// cleaned returns a copy of doc with clean applied to every string, for coloured output.
+// cleaned returns a copy of doc with the control characters in all its strings escaped, so that
+// the caller can add colours and write the result to the terminal directly.
 func cleaned[T any](doc T) T {
 	out := reflect.New(reflect.TypeFor[T]()).Elem()
 	cleanInto(out, reflect.ValueOf(&doc).Elem())
@@ -92,7 +93,7 @@ func cleaned[T any](doc T) T {
 }
 
 func cleanInto(to, from reflect.Value) {
-	to.Set(from) // also copies the fields that are not traversed
+	to.Set(from) // copy the whole value first, including fields that the code below does not visit
 	switch from.Kind() {
 	case reflect.String:
 		to.SetString(clean(from.String()))

@@ -123,7 +123,7 @@ func verifyMeter(prog *progress) func(api.VerifyNote) {
 			return
 		}
 		printedAt = time.Now()
-		text := "definitions in " + note.Table
+		text := "comparing the definitions in " + note.Table
 		if note.Total > 0 {
 			text = fmt.Sprintf("%d of %d tables, %d rows: %s", note.Done, note.Total, note.Rows, note.Table)
 		}

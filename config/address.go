@@ -7,22 +7,23 @@ import (
 	"time"
 )
 
-// Address is an address that commands move to the primary: in a cloud, on a router or in DNS.
+// Address configures an address outside this host, such as a cloud IP, a route or a DNS name. The
+// agent runs the operator's commands to point the address at the primary.
 type Address struct {
-	// Name identifies the address in messages. Default: its position in the file.
+	// Name identifies the address in messages. The default is its number among the [[address]] tables.
 	Name string `toml:"name"`
 	// Command points the address at this host. Check exits with 0 if the address points here.
 	// Release removes it from a host that is no longer the primary.
 	Command Hook `toml:"command"`
 	Check   Hook `toml:"check"`
 	Release Hook `toml:"release"`
-	// Required keeps a new primary read-only until the address points at it.
+	// Required keeps a new primary read-only until the address points at that primary.
 	Required bool `toml:"required"`
 	// Timeout applies to each command. Default 5 s.
 	Timeout time.Duration `toml:"timeout"`
 	// Retries is the number of immediate retries of a failed command. Default 2.
 	Retries *int `toml:"retries"`
-	// CheckEvery is the time between two checks on the primary. Default 10 s.
+	// CheckEvery is how often the primary's agent runs the Check command. Default 10 s.
 	CheckEvery time.Duration `toml:"check_every"`
 }
 
@@ -53,7 +54,7 @@ func (c *Config) setAddressDefaults() {
 
 func (c *Config) checkAddresses(f *problems) {
 	if c.Witness && len(c.Addresses) > 0 {
-		f.add("address", "a witness has no mysqld to point an address at: remove it")
+		f.add("address", "a witness has no mysqld to point an address at: remove the [[address]] tables")
 		return
 	}
 	seen := make(map[string]bool)
@@ -92,7 +93,7 @@ func (c *Config) checkAddressCommand(f *problems, key string, argv Hook) {
 	}
 	for _, v := range c.VIPAddresses() {
 		if mentions(argv.text(), v.Addr) {
-			f.add(key, "names %s, which is a [[vip]]: keep one of the two", v.Addr)
+			f.add(key, "names %s, which is a [[vip]] too: manage the address either as a [[vip]] or as an [[address]]", v.Addr)
 		}
 	}
 }

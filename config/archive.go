@@ -9,7 +9,7 @@ func (c *Config) checkArchive(f *problems) {
 	switch dir := c.Archive.Dir; {
 	case dir == "":
 	case c.Witness:
-		f.add("archive.dir", "a witness has no binary logs: remove it")
+		f.add("archive.dir", "a witness has no binary logs: remove this key")
 	case Within(c.MySQL.DataDir, dir):
 		f.add("archive.dir", "%s is in the data directory, which is replaced by a rebuild: use a directory on another disk", dir)
 	case Within(dir, c.MySQL.DataDir), dir == c.DataDir, dir == c.RuntimeDir:

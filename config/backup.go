@@ -11,17 +11,17 @@ import (
 
 // Backup configures the schedule, destination and retention of this node's backups.
 type Backup struct {
-	Schedule string `toml:"schedule"` // empty: no scheduled backups; commands still find existing ones
+	Schedule string `toml:"schedule"` // when to take backups; if empty, none are scheduled, but existing ones can be listed and restored
 	Keep     string `toml:"keep"`     // retention window for point-in-time restore; empty: delete nothing
-	To       string `toml:"to"`       // directory
+	To       string `toml:"to"`       // directory that backups are written to
 	// S3 is BUCKET/PREFIX in the S3-compatible store at Endpoint.
 	S3              string `toml:"s3"`
 	Endpoint        string `toml:"endpoint"`
 	Region          string `toml:"region"`
 	CredentialsFile string `toml:"credentials_file"` // in AWS's format; empty: use the environment
-	// Verify is the interval between restore tests on a temporary server, or VerifyNever.
+	// Verify is how often a backup is tested by restoring it to a temporary server, or VerifyNever.
 	Verify      string `toml:"verify"`
-	Throttle    string `toml:"throttle"` // bytes per second on the network
+	Throttle    string `toml:"throttle"` // limit on a backup's network transfer rate, in bytes per second
 	WithoutRows bool   `toml:"without_rows"`
 }
 
@@ -51,7 +51,7 @@ func (b *Backup) VerifyEvery() time.Duration { return span(b.Verify) }
 
 func span(text string) time.Duration {
 	d, err := schedule.ParseSpan(text)
-	if err != nil { // checkBackup rejects all invalid values but "" and VerifyNever
+	if err != nil { // text is "" or VerifyNever, because checkBackup rejects every other invalid value
 		return 0
 	}
 	return d
@@ -72,7 +72,7 @@ func (c *Config) checkBackup(f *problems) {
 	b.checkStore(f)
 	if b.Schedule == "" {
 		if b.Keep != "" {
-			f.add("backup.keep", "only a node that takes backups deletes old ones: set backup.schedule, or remove it")
+			f.add("backup.keep", "only a node that takes backups deletes old ones: set backup.schedule, or remove backup.keep")
 		}
 		return
 	}

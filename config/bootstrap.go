@@ -1,5 +1,5 @@
 package config
 
-// OnlyJoins reports whether this host may only join an existing cluster. A join list alone
-// does not imply that: with bootstrap_expect, the bootstrapping host has one too.
+// OnlyJoins reports whether this host is configured to join an existing cluster: it has a join
+// list, and --found was not given.
 func (c *Config) OnlyJoins() bool { return len(c.Join) > 0 && !c.Found }

@@ -27,8 +27,8 @@ const (
 // Config is an agent's configuration: the TOML file, overridden by flags.
 // docs/reference/configuration.md and `ha agent --help` describe the same keys.
 //
-// Use: [Load] or a literal, then [Config.SetDefaults], then
-// [Config.Validate], then [Config.ReadSecret].
+// Create a Config with [Load] or a literal. Then call [Config.SetDefaults], [Config.Validate]
+// and [Config.ReadSecret], in that order.
 type Config struct {
 	// Name identifies this node. Default: the host name.
 	Name string `toml:"name"`
@@ -38,13 +38,15 @@ type Config struct {
 	Advertise string `toml:"advertise"`
 	// Join lists addresses of other agents. If it is empty, this agent bootstraps a cluster.
 	Join []string `toml:"join"`
-	// BootstrapExpect is the number of initial hosts, which all have the same Join. One bootstraps
-	// the cluster once all report that they have none. If 0, an agent with Join never bootstraps.
+	// BootstrapExpect is the number of initial hosts, which all have the same Join list. Once all
+	// of them report that they are not in a cluster, one of them bootstraps the cluster. If it is 0,
+	// an agent with a Join list never bootstraps.
 	BootstrapExpect int `toml:"bootstrap_expect"`
-	// Found allows bootstrapping from a mysqld that already has data. It is only a flag,
-	// because a setting in the file would bootstrap again after a lost disk.
+	// Found allows bootstrapping a cluster from a mysqld that already has data. Only the --found
+	// flag sets it: as a key in the file, it would bootstrap a second cluster after a disk is lost.
 	Found bool `toml:"-"`
-	// Follow bootstraps a cluster that replicates from this host's current source. Also only a flag.
+	// Follow bootstraps a cluster that replicates from this mysqld's current source. Only the
+	// --follow flag sets it.
 	Follow bool `toml:"-"`
 	// Secret is the cluster secret from `ha keygen`; SecretFile is a file that contains it.
 	// Without a secret only loopback addresses may be used.
@@ -71,7 +73,7 @@ type Config struct {
 	Role  string        `toml:"role"`
 	Delay time.Duration `toml:"delay"`
 
-	// VIPs are the virtual IPs; the same list on every node with a mysqld.
+	// VIPs are the virtual IPs. Every node with a mysqld must have the same list.
 	VIPs []VIP `toml:"vip"`
 
 	Hooks Hooks `toml:"hooks"`
@@ -100,24 +102,26 @@ type MySQL struct {
 	DataDir      string   `toml:"data_dir"`      // initialised if empty; default DATA_DIR/mysql
 	Socket       string   `toml:"socket"`        // default: my.cnf's, else DataDir/../mysqld.sock
 	PidFile      string   `toml:"pid_file"`      // default: my.cnf's, else DataDir/../mysqld.pid
-	LogFile      string   `toml:"log_file"`      // its error log; default: my.cnf's, else DataDir/../mysqld.log
-	Host         string   `toml:"host"`          // bind address and what replicas connect to; default: Listen's
+	LogFile      string   `toml:"log_file"`      // mysqld's error log; default: my.cnf's, else DataDir/../mysqld.log
+	Host         string   `toml:"host"`          // address that mysqld listens on and replicas connect to; default: the host of Advertise
 	Port         int      `toml:"port"`          // default 3306
 	ServerID     uint32   `toml:"server_id"`     // default: made from the node id
-	User         string   `toml:"user"`          // --user, if the agent is root; default: the owner of DataDir, or for new data mysql if it exists
+	User         string   `toml:"user"`          // user that runs mysqld if the agent is root; default: the owner of DataDir, or "mysql" for new data
 	UserFound    bool     `toml:"-"`             // User was detected, not configured
 	DefaultsFile string   `toml:"defaults_file"` // optional my.cnf
-	Options      []string `toml:"options"`       // more --name=value
+	Options      []string `toml:"options"`       // extra mysqld options, each --name=value
 	// BindAddress is mysqld's bind_address, for listening on more addresses than Host.
 	BindAddress string `toml:"bind_address"`
-	// Found marks the settings that were not configured. SocketLink is an optional symlink to Socket.
+	// Found records which settings were filled in by default rather than configured. SocketLink
+	// is the path of an optional symlink to Socket.
 	Found      struct{ Socket, PidFile, LogFile, StartTimeout bool } `toml:"-"`
 	SocketLink string                                                `toml:"-"`
-	// PrimaryVariables and ReplicaVariables are set whenever the role changes.
+	// PrimaryVariables and ReplicaVariables are the system variables that the agent sets when
+	// mysqld becomes the primary or a replica.
 	PrimaryVariables Variables `toml:"primary_variables"`
 	ReplicaVariables Variables `toml:"replica_variables"`
-	// StartTimeout limits a start, including crash recovery. By default a start is aborted
-	// after 10 minutes without progress.
+	// StartTimeout limits how long mysqld may take to start, including crash recovery. By default
+	// the agent gives up after 10 minutes without progress.
 	StartTimeout time.Duration `toml:"start_timeout"`
 }
 
@@ -170,7 +174,8 @@ func (c *Config) SetDefaults() {
 	setDefault(&c.Log.Format, "text")
 }
 
-// inSeconds interprets a number without a unit, which TOML decodes as nanoseconds, as seconds.
+// inSeconds converts a duration that was written without a unit to seconds. The TOML decoder reads
+// such a number as nanoseconds.
 func inSeconds(d time.Duration) time.Duration {
 	if d > 0 && d < time.Millisecond {
 		return time.Duration(d.Nanoseconds()) * time.Second
@@ -245,8 +250,8 @@ func defaultDataDir() string {
 	return filepath.Join(StateHome(), "ha", "agent")
 }
 
-// defaultRuntimeDir falls back to the data directory if /run cannot be used. That is safe,
-// because the lease file records the boot that it belongs to.
+// defaultRuntimeDir returns /run/ha for root, and otherwise the data directory. A lease file there
+// survives a reboot, but that is safe because the file records the boot in which it was written.
 func defaultRuntimeDir(dataDir string) string {
 	if info, err := os.Stat("/run"); os.Geteuid() == 0 && err == nil && info.IsDir() {
 		return "/run/ha"
@@ -254,8 +259,8 @@ func defaultRuntimeDir(dataDir string) string {
 	return dataDir
 }
 
-// Owner returns the name of a directory's owner, or "root" if that is unknown: mysqld runs
-// as root only with an explicit --user.
+// Owner returns the name of the user who owns dir, or "root" if the owner is unknown. A name is
+// always needed, because mysqld refuses to run as root without an explicit --user.
 func Owner(dir string) string {
 	info, err := os.Stat(dir)
 	if err != nil {

@@ -228,7 +228,7 @@ func TestValidate(t *testing.T) {
 		{"a script that puts $HA_VIP on", func(c *Config) {
 			c.VIPs = []VIP{{Address: "10.0.0.10"}}
 			c.Hooks.OnPromote = Hook{writeFile(t, "vip.sh", "#!/bin/sh\nfor v in $HA_VIP; do\n  ip addr replace $v/32 dev eth0\ndone\n", 0o700)}
-		}, "Remove that from the hook (or its script)"},
+		}, "Remove the address commands from the hook (or its script)"},
 		{"no such hook", func(c *Config) { c.Hooks.OnPromote = Hook{"/nonexistent/hook"} }, "hooks.on_promote: /nonexistent/hook cannot be run"},
 		{"a hook of a witness", func(c *Config) {
 			c.Witness, c.MySQL, c.Hooks.OnDemote = true, MySQL{}, Hook{"/bin/true"}

@@ -46,9 +46,9 @@ func (h *Hook) UnmarshalTOML(value any) error {
 }
 
 // vipHint explains how to fix a hook that manages a virtual IP.
-const vipHint = "an address that a hook adds never expires, so it can stay on a host that must not serve. " +
-	"Remove that from the hook (or its script): the address is managed by its [[vip]]; to notify other systems, use $HA_VIP. " +
-	"If another address is meant, write it literally"
+const vipHint = "an address that a hook adds never expires, so it can stay on a host that is no longer the primary. " +
+	"Remove the address commands from the hook (or its script): the address is managed by its [[vip]]; to notify other systems, use $HA_VIP. " +
+	"If the hook manages a different address, write that address literally"
 
 func (c *Config) checkHooks(f *problems) {
 	for _, h := range []struct {
@@ -59,7 +59,7 @@ func (c *Config) checkHooks(f *problems) {
 			continue
 		}
 		if c.Witness {
-			f.add(h.key, "a witness is never promoted: remove it")
+			f.add(h.key, "a witness is never promoted: remove this hook")
 			continue
 		}
 		if _, err := exec.LookPath(h.argv[0]); err != nil {

@@ -14,11 +14,11 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// maxScript is the number of bytes of a script that are inspected.
+// maxScript is how many bytes of a hook's script are searched for commands that manage a virtual IP.
 const maxScript = 256 << 10
 
-// text returns the arguments of a hook and the contents of the scripts that it runs. It leaves out
-// files that the hook only reads or writes, because a log may well contain the address.
+// text returns a hook's arguments and the contents of the scripts that it runs, to be searched for
+// virtual IPs. Other files that the hook names are left out, because a log file may contain such an IP.
 func (h Hook) text() string {
 	text := strings.Join(h, " ")
 	for _, word := range h.programs() {
@@ -57,7 +57,7 @@ func (h Hook) programs() (out []string) {
 // shellCommands returns the words of each simple command in source.
 func shellCommands(source string) (commands [][]string) {
 	file, err := syntax.NewParser().Parse(strings.NewReader(source), "")
-	if err != nil { // another language
+	if err != nil { // source is not shell code
 		return splitCommands(source)
 	}
 	syntax.Walk(file, func(node syntax.Node) bool {
@@ -73,7 +73,7 @@ func shellCommands(source string) (commands [][]string) {
 	return commands
 }
 
-// splitCommands splits text of any language at whatever may separate two commands.
+// splitCommands splits a script in any language into commands, at newlines and shell operators.
 func splitCommands(text string) (commands [][]string) {
 	for _, command := range separator.Split(continued.ReplaceAllString(text, " "), -1) {
 		commands = append(commands, strings.Fields(command))
@@ -97,7 +97,7 @@ func script(path string) string {
 	}
 	f, err := os.Open(filepath.Clean(path))
 	if err != nil {
-		return "" // the agent runs it with the same rights
+		return "" // the agent cannot run a script that it cannot read
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxScript))
@@ -114,9 +114,9 @@ var (
 	vipName   = regexp.MustCompile(`\bHA_VIP\b`)
 )
 
-// managesVIP returns the first command that may add, remove or announce the addresses in $HA_VIP,
-// or "". In a text that uses $HA_VIP, that is any such command without a literal address.
-// The text mixes arguments and scripts in any language, so a shell parser cannot read it.
+// managesVIP returns the first command in a hook's text that may add, remove or announce the
+// addresses in $HA_VIP, or "". If the text mentions HA_VIP, every address-changing command without
+// a literal IP address counts. No shell parser is used, because the text can be in any language.
 func managesVIP(text string) string {
 	if !vipName.MatchString(text) {
 		return ""
@@ -152,7 +152,7 @@ func changesAddress(program string, args []string) bool {
 	return false
 }
 
-// begins reports whether word is a keyword of ip or an abbreviation of it.
+// begins reports whether word is keyword or an abbreviation of it, as the ip command accepts them.
 func begins(keyword, word string) bool { return word != "" && strings.HasPrefix(keyword, word) }
 
 // bare strips quotes, brackets and the like from both ends of a word.

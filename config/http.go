@@ -15,7 +15,7 @@ type HTTP struct {
 	AgentCheck string `toml:"agent_check"` // host:port for HAProxy's agent-check
 	// TokenFile contains the token that all routes except health checks require.
 	TokenFile   string `toml:"token_file"`
-	Certificate string `toml:"certificate"` // PEM; with Key: HTTPS
+	Certificate string `toml:"certificate"` // PEM file; setting it together with Key enables HTTPS
 	Key         string `toml:"key"`
 }
 

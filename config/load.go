@@ -85,7 +85,7 @@ func unknownKeys(path string, unknown []toml.Key, at map[string]position) error 
 	known := configKeys(reflect.TypeFor[Config](), "")
 	var lines []string
 	for i, key := range unknown {
-		// An unknown table is listed along with each of its keys. Report only the table.
+		// The decoder reports an unknown table and also each key in it. Report only the table.
 		if i > 0 && strings.HasPrefix(key.String(), unknown[i-1].String()+".") {
 			unknown[i] = unknown[i-1]
 			continue
@@ -137,7 +137,7 @@ func Nearest(word string, candidates []string) string {
 	word = normalize(word)
 	for _, c := range candidates {
 		d := distance(word, normalize(c))
-		// Also compare the last part, to suggest mysql.data_dir for datadir.
+		// Also compare with the part of the key after the dot, so that "datadir" suggests mysql.data_dir.
 		if i := strings.LastIndexByte(c, '.'); i >= 0 && !strings.Contains(word, ".") {
 			d = min(d, distance(word, normalize(c[i+1:])))
 		}

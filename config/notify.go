@@ -14,19 +14,20 @@ import (
 	"time"
 )
 
-// Notify configures notifications about problems and their resolution. It should be the same
-// on every host, because the coordinator sends them for the whole cluster.
+// Notify configures notifications about problems and their resolution. Configure it identically on
+// every host, because whichever agent is the coordinator sends the notifications for the whole cluster.
 type Notify struct {
 	Command Hook   `toml:"command"`
-	Webhook string `toml:"webhook"` // URL; often a credential in itself
-	// WebhookFile contains the URL instead. HeadersFile has "Name: value" lines to send with each message.
+	Webhook string `toml:"webhook"` // URL to post to; treat it as a secret, because it often contains a token
+	// WebhookFile names a file with the webhook's URL, as an alternative to Webhook. HeadersFile
+	// names a file of "Name: value" HTTP headers to send with each notification.
 	WebhookFile string `toml:"webhook_file"`
 	HeadersFile string `toml:"headers_file"`
 	// Name identifies the cluster in notifications.
 	Name     string        `toml:"name"`
 	Severity string        `toml:"severity"` // lowest severity to send: info, warning (the default), critical
-	After    time.Duration `toml:"after"`    // how long a problem must last, or be resolved, before it is sent. Default 10 s
-	Timeout  time.Duration `toml:"timeout"`  // per message and channel. Default 10 s
+	After    time.Duration `toml:"after"`    // how long a problem must last, or stay resolved, before a notification is sent. Default 10 s
+	Timeout  time.Duration `toml:"timeout"`  // limit for sending one notification by command or by webhook. Default 10 s
 }
 
 // Enabled reports whether a command or webhook is configured.

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// PathsFile, in the agent's data directory, records the paths that my.cnf specified at the
-// agent's first start. They apply if the configuration sets none. Without the file, as after an
-// upgrade from an earlier release, mysqld's files are next to its data directory.
+// PathsFile, in the agent's data directory, records where my.cnf put mysqld's socket, pid file and
+// error log when the agent first started. The agent's configuration overrides these paths. If
+// PathsFile is missing, as after an upgrade, the three files are next to mysqld's data directory.
 const PathsFile = "mysqld.json"
 
 // Paths are the paths of mysqld's files that other programs on the host use.
@@ -17,8 +17,8 @@ type Paths struct {
 	Socket  string `json:"socket,omitempty"`
 	PidFile string `json:"pid_file,omitempty"`
 	LogFile string `json:"log_file,omitempty"`
-	// Link is a symlink to the socket, used if my.cnf puts the socket in the data directory,
-	// which a rebuild replaces.
+	// Link is the path of a symlink to the socket. It is set if my.cnf puts the socket in the data
+	// directory: the real socket cannot be there, because a rebuild replaces that directory.
 	Link string `json:"link,omitempty"`
 }
 
@@ -35,7 +35,7 @@ func (c *Config) savedPaths() (p Paths) {
 
 // setPaths fills in the paths that are not configured.
 func (m *MySQL) setPaths(p Paths) {
-	parent := filepath.Dir(m.DataDir) // not the data directory itself, which a rebuild replaces
+	parent := filepath.Dir(m.DataDir) // default to the parent directory, because a rebuild replaces the data directory
 	if m.Socket == "" {
 		m.Found.Socket, m.SocketLink = true, p.Link
 		m.Socket = cmp.Or(p.Socket, filepath.Join(parent, "mysqld.sock"))
@@ -50,7 +50,8 @@ func (m *MySQL) setPaths(p Paths) {
 	}
 }
 
-// ApplyPaths sets the paths that are not configured from p, or to their defaults if p has none.
+// ApplyPaths sets mysqld's socket, pid file and error log paths from p, unless the configuration sets
+// them. A path that is empty in p gets its default.
 func (c *Config) ApplyPaths(p Paths) {
 	m := &c.MySQL
 	if m.Found.Socket {

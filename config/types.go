@@ -12,8 +12,8 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// wrongTypes describes each value of a valid TOML text that does not fit its key, with the fix.
-// Values are quoted only for keys that cannot hold a credential.
+// wrongTypes returns a message for each value in a TOML text that has the wrong type for its key.
+// A message quotes the value only if the key cannot hold a credential.
 func wrongTypes(text string) []string {
 	var file map[string]any
 	if _, err := toml.Decode(text, &file); err != nil {

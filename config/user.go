@@ -38,7 +38,7 @@ func (a Account) May(info fs.FileInfo, rights fs.FileMode) bool {
 }
 
 // canReach reports whether the account can traverse all existing directories above path.
-// It skips own, to which the agent grants access later.
+// It does not check own, the agent's data directory, because the agent grants access to that later.
 func (a Account) canReach(path, own string) bool {
 	for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil && dir != own && !a.May(info, 1) {
@@ -50,9 +50,9 @@ func (a Account) canReach(path, own string) bool {
 	}
 }
 
-// mysqldUser returns the user to run mysqld as if the agent is root and none is configured.
-// That is the owner of existing data, even root. New data belongs to DefaultMySQLUser, if that
-// user exists and can reach the directory.
+// mysqldUser returns the user to run mysqld as if the agent is root and mysql.user is not set.
+// For existing data it returns the owner, even if that is root. For new data it returns
+// DefaultMySQLUser, if that user exists and can reach the data directory.
 func (c *Config) mysqldUser() string {
 	dir := c.MySQL.DataDir
 	owner := Owner(dir)

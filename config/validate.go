@@ -26,7 +26,8 @@ const (
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// managedOptions maps the mysqld options that the agent sets to the key to use instead, if any.
+// managedOptions lists the mysqld options that the agent sets itself and mysql.options must not
+// contain. Each value names the setting to use instead, if there is one.
 var managedOptions = map[string]string{
 	"basedir": "", "datadir": "mysql.data_dir", "socket": "mysql.socket", "port": "mysql.port",
 	"bind_address": "mysql.host", "pid_file": "mysql.pid_file", "log_error": "mysql.log_file",
@@ -46,7 +47,8 @@ func (f *problems) add(key, format string, args ...any) {
 	*f = append(*f, key+": "+fmt.Sprintf(format, args...))
 }
 
-// Validate reports all errors at once, each with its fix, with exit code 2.
+// Validate checks the configuration. It returns one error, with exit code 2, that lists every
+// problem and how to fix it.
 // Call [Config.SetDefaults] first.
 func (c *Config) Validate() error {
 	var f problems
@@ -100,10 +102,10 @@ func (c *Config) checkNode(f *problems) {
 	case c.BootstrapExpect > 1 && others == 0:
 		f.add("bootstrap_expect", "is %d, and join names no other agent: list all initial hosts in join", c.BootstrapExpect)
 	case len(c.Join) > 0 && others == 0 && c.BootstrapExpect == 0:
-		f.add("join", "names this agent only: name another agent, or remove join on the agent that bootstraps the cluster")
+		f.add("join", "names this agent only: add the address of another agent, or remove join on the agent that bootstraps the cluster")
 	}
 	if (c.Found || c.Follow) && len(c.Join) > 0 && c.BootstrapExpect == 0 {
-		f.add("found", "found and follow cannot be combined with join: an agent that joins never bootstraps a cluster")
+		f.add("found", "--found and --follow cannot be combined with join: an agent that joins never bootstraps a cluster")
 	}
 	switch {
 	case c.Role != "" && c.Role != RoleFollower:
@@ -118,10 +120,10 @@ func (c *Config) checkNode(f *problems) {
 		f.add("delay", "%s is not a valid replication delay: use whole seconds, up to %s", c.Delay, maxDelay)
 	}
 	if c.Acknowledge && !c.Witness {
-		f.add("acknowledge", "applies only to a witness: a replica acknowledges anyway; leave it out, or set witness = true")
+		f.add("acknowledge", "applies only to a witness: a replica acknowledges anyway; remove this key, or set witness = true")
 	}
 	if n, err := size.Parse(c.KeepLog); err != nil || n < minLog {
-		f.add("keep_log", "%q is not a size of at least 1 GB: the log grows by about 1 GB an hour at 1,000 small transactions a second", c.KeepLog)
+		f.add("keep_log", "%q is not a size of at least 1 GB: the binary log that a witness stores grows by about 1 GB an hour at 1,000 small transactions a second", c.KeepLog)
 	}
 	for _, d := range [][2]string{{"data_dir", c.DataDir}, {"runtime_dir", c.RuntimeDir}} {
 		if info, err := os.Stat(d[1]); err == nil && !info.IsDir() {
@@ -153,7 +155,7 @@ func (c *Config) checkSecret(f *problems) {
 	case secret == "" && !(loopback(c.Listen) && loopback(c.Advertise)):
 		f.add("secret", "missing, and %s is not a loopback address: run `ha keygen > FILE`, copy FILE to every host, set secret_file", c.Listen)
 	case secret != "" && len(secret) < MinSecret:
-		f.add("secret", "has %d characters, which can be guessed: use one made by `ha keygen`", len(secret))
+		f.add("secret", "has %d characters, so it can be guessed: use a secret made by `ha keygen`", len(secret))
 	}
 }
 
@@ -171,20 +173,20 @@ func (c *Config) ReadSecret() error {
 }
 
 func readSecret(path string) (string, error) {
-	text, err := readPrivate(path, "make one with `ha keygen > "+path+"`, or copy the cluster's")
+	text, err := readPrivate(path, "make one with `ha keygen > "+path+"`, or copy the cluster's existing secret file")
 	if err != nil {
 		return "", err
 	}
 	secret := strings.TrimSpace(string(text))
 	if secret == "" {
-		return "", fmt.Errorf("%s is empty: make a secret with `ha keygen > %s`, or copy the cluster's", path, path)
+		return "", fmt.Errorf("%s is empty: make a secret with `ha keygen > %s`, or copy the cluster's existing secret file", path, path)
 	}
 	return secret, nil
 }
 
 func (m *MySQL) check(c *Config, f *problems) {
 	if m.Mysqld == "" {
-		f.add("mysql.mysqld", "there is no mysqld in PATH: give its path with mysql.mysqld or --mysqld (a node without one is a witness: --witness)")
+		f.add("mysql.mysqld", "there is no mysqld in PATH: give its path with mysql.mysqld or --mysqld (a node without mysqld is a witness: --witness)")
 	} else if info, err := os.Stat(m.Mysqld); err != nil {
 		f.add("mysql.mysqld", "%s: %s: give the path of a mysqld", m.Mysqld, cause(err))
 	} else if info.IsDir() || info.Mode()&0o111 == 0 {
@@ -211,7 +213,7 @@ func (m *MySQL) check(c *Config, f *problems) {
 		f.add("mysql.port", "%d is the agent's own port: change one of the two", m.Port)
 	}
 	if m.User != "" && os.Geteuid() != 0 {
-		f.add("mysql.user", "only root can start mysqld as another user: remove it")
+		f.add("mysql.user", "only root can start mysqld as another user: remove this key")
 	}
 	if m.DefaultsFile != "" {
 		if _, err := os.Stat(m.DefaultsFile); err != nil {

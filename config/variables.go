@@ -13,7 +13,8 @@ import (
 // Variables maps MySQL system variables to their values.
 type Variables map[string]any
 
-// UnmarshalTOML restores the full names of component variables, because TOML reads a.b as a table.
+// UnmarshalTOML reads a table of variables. It rejoins dotted names such as validate_password.length,
+// which TOML would otherwise treat as nested tables.
 func (v *Variables) UnmarshalTOML(value any) error {
 	all, ok := value.(map[string]any)
 	if !ok {
@@ -48,7 +49,7 @@ var followerVariables = []string{"sync_binlog", "innodb_flush_log_at_trx_commit"
 func (c *Config) checkVariables(f *problems) {
 	if c.Witness {
 		if len(c.MySQL.PrimaryVariables)+len(c.MySQL.ReplicaVariables) > 0 {
-			f.add("mysql.primary_variables", "a witness has no mysqld: remove them, and replica_variables")
+			f.add("mysql.primary_variables", "a witness has no mysqld: remove primary_variables and replica_variables")
 		}
 		return
 	}

@@ -11,13 +11,13 @@ type VIP struct {
 	Address string `toml:"address"`
 	// Interface defaults to the interface whose network contains Address, else the one that routes to it.
 	Interface string `toml:"interface"`
-	// Role is primary (the default), or reader: on one healthy replica.
+	// Role selects the node that holds the IP: "primary" (the default), or "reader" for one healthy replica.
 	Role string `toml:"role"`
 }
 
 func (c *Config) checkVIPs(f *problems) {
 	if c.Witness && len(c.VIPs) > 0 {
-		f.add("vip", "a witness has no mysqld to point a virtual IP at: remove it")
+		f.add("vip", "a witness has no mysqld to point a virtual IP at: remove the [[vip]] tables")
 		return
 	}
 	own := map[string]string{hostOf(c.Listen): "listen", hostOf(c.Advertise): "advertise", c.MySQL.Host: "mysql.host"}
@@ -44,7 +44,7 @@ func (c *Config) checkVIPs(f *problems) {
 	}
 }
 
-// ownAddress returns the configuration key that contains the address, in any notation.
+// ownAddress reports whether a is one of the host addresses in own, and returns the configuration key that sets it.
 func ownAddress(own map[string]string, a netip.Addr) (string, bool) {
 	for host, key := range own {
 		if b, err := netip.ParseAddr(host); err == nil && b.Unmap() == a {

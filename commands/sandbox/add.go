@@ -10,7 +10,7 @@ import (
 )
 
 // Add creates a node with an empty mysqld and returns once its agent has been started.
-// The cluster then provisions the node.
+// The agent then joins the cluster and copies the data from another node.
 func (s *Sandbox) Add(ctx context.Context) (Node, error) {
 	release, err := s.lock()
 	if err != nil {
@@ -37,7 +37,7 @@ func (s *Sandbox) Add(ctx context.Context) (Node, error) {
 	return n, err
 }
 
-// next plans the node after the last one.
+// next returns the name and addresses for a new node, which follow those of the sandbox's last node.
 func (s *Sandbox) next() (Node, error) {
 	if len(s.Nodes) >= maxNodes {
 		return Node{}, coded.Usage("%d nodes are too many for one machine", len(s.Nodes)+1).WithHint("At most %d, witnesses included.", maxNodes)

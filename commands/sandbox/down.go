@@ -21,8 +21,8 @@ const (
 	mysqldStopTimeout = 20 * time.Second // timeout for a mysqld's graceful shutdown
 )
 
-// Down stops the agents, then the replicas, and last the primary, so that the primary has
-// every transaction that they have. With purge it also removes the files that Up wrote.
+// Down stops the agents, then the replicas, and last the primary, so that no replica has a
+// transaction that the primary lacks. With purge, Down also removes the sandbox's files.
 // It runs to completion even if ctx is canceled.
 func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) error {
 	if progress == nil {
@@ -66,8 +66,8 @@ func (s *Sandbox) Down(ctx context.Context, purge bool, progress func(string)) e
 	return nil
 }
 
-// stopPrimary stops the primary without acknowledging commits that no replica has.
-// During a graceful shutdown, mysqld returns OK for commits that still wait for a replica.
+// stopPrimary makes the primary read-only and shuts it down. If that fails, it kills the primary,
+// because a graceful shutdown would return OK for commits that no replica has acknowledged.
 func (s *Sandbox) stopPrimary(name string) error {
 	procs := s.find("", "mysqld")
 	if len(procs) == 0 {
@@ -81,7 +81,8 @@ func (s *Sandbox) stopPrimary(name string) error {
 	return err
 }
 
-// writable returns the writable node. It queries each mysqld, because no agent may be running.
+// writable returns the name of the node whose mysqld is writable, or "". It queries each mysqld
+// directly, because the agents may all be stopped.
 func (s *Sandbox) writable(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -100,7 +101,7 @@ func (s *Sandbox) writable(ctx context.Context) string {
 	return ""
 }
 
-// freeze makes a node read-only. It fails while a commit is waiting.
+// freeze makes a node's mysqld read-only. It fails if a commit is waiting for a replica's acknowledgement.
 func (s *Sandbox) freeze(name string) error {
 	db, err := s.root(name)
 	if err != nil {

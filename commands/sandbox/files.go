@@ -135,7 +135,7 @@ func (s *Sandbox) writeFiles() error {
 	}
 	options, defaults := smallOptions, ""
 	if s.DefaultsFile != "" {
-		// The small options go first in my.cnf, so that the user's settings override them.
+		// Put smallOptions at the top of a generated my.cnf, so that the user's settings override them.
 		options, defaults = nil, s.myCnf()
 		if err := writeOnce(defaults, []byte(smallCnf(s.DefaultsFile))); err != nil {
 			return err
@@ -235,7 +235,7 @@ func initData(ctx context.Context, mysqld, dir string, options []string) error {
 	defer os.Remove(log)
 	args := append(slices.Clone(options), "--datadir="+tmp, "--loose-mysqlx=OFF",
 		"--log-error="+log,         // overrides the log in the user's my.cnf
-		"--innodb-fast-shutdown=1") // mysqld cannot start on data initialised with 2
+		"--innodb-fast-shutdown=1") // with the value 2, mysqld could not start on the newly initialised data
 	if os.Geteuid() == 0 {
 		args = append(args, "--user=root")
 	}

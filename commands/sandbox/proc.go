@@ -19,7 +19,7 @@ import (
 // file, the command line cannot get lost or refer to an unrelated process with a reused pid.
 type proc struct {
 	pid  int
-	node string // directory below the sandbox's
+	node string // the node's name, which is also its subdirectory in the sandbox
 	kind string // "agent", "mysqld"
 }
 
@@ -67,7 +67,7 @@ func classify(args []string) (kind, path string) {
 	if len(args) > 3 && args[1] == "agent" && args[2] == "--config" {
 		return "agent", args[3]
 	}
-	// The program may have been started by a shell or by a loader of its own.
+	// mysqld need not be the first word: a shell or a dynamic loader may have started it.
 	if !slices.ContainsFunc(args[:min(len(args), 7)], func(a string) bool { return filepath.Base(a) == "mysqld" }) {
 		return "", ""
 	}
@@ -79,7 +79,8 @@ func classify(args []string) (kind, path string) {
 	return "", ""
 }
 
-// find returns the processes of a kind on a node. An empty string matches all.
+// find returns the sandbox's processes of the given node and kind ("agent" or "mysqld"). An empty
+// node or kind matches every process.
 func (s *Sandbox) find(node, kind string) []proc {
 	return slices.DeleteFunc(s.procs(), func(p proc) bool {
 		return node != "" && p.node != node || kind != "" && p.kind != kind
@@ -97,7 +98,8 @@ func (s *Sandbox) signal(p proc, sig unix.Signal) (*handle, error) {
 		return nil, err
 	}
 	h := &handle{fd}
-	// The pidfd pins the process, so pid reuse after this check is harmless.
+	// Check that the pid still belongs to this sandbox process. The pidfd keeps referring to the
+	// same process even if the pid is reused after the check.
 	if now, ok := s.identify(p.pid); !ok || now != p {
 		h.close()
 		return nil, nil
@@ -109,7 +111,7 @@ func (s *Sandbox) signal(p proc, sig unix.Signal) (*handle, error) {
 	return h, nil
 }
 
-// handle is a pidfd, which can wait for a process that is not a child.
+// handle wraps a pidfd, which allows waiting for the exit of a process that is not our child.
 type handle struct{ fd int }
 
 func (h *handle) close() { unix.Close(h.fd) }

@@ -32,8 +32,8 @@ const (
 	DefaultNodes     = 3
 )
 
-// The account for applications, in the sandbox only. It has all rights on the
-// schema of the same name and no others.
+// The MySQL account that the sandbox creates for applications. It has all privileges on
+// AppSchema and no others.
 const (
 	AppUser     = "app"
 	AppPassword = "app"
@@ -42,7 +42,7 @@ const (
 
 const (
 	maxNodes = 9
-	maxDir   = 75 // bytes: sockets below it must stay under the kernel's 108
+	maxDir   = 75 // maximum length of the sandbox's path: the socket paths in it must stay under 108 bytes
 )
 
 // Sandbox is a cluster on this machine. It is stored in sandbox.json in its directory.
@@ -52,7 +52,7 @@ type Sandbox struct {
 	Port      int    `json:"port"`
 	MySQLPort int    `json:"mysql_port"`
 	Mysqld    string `json:"mysqld"`
-	Binary    string `json:"binary"` // ha
+	Binary    string `json:"binary"` // path of the ha executable
 	// DefaultsFile is an optional my.cnf from the user that every mysqld reads.
 	DefaultsFile string `json:"defaults_file,omitempty"`
 	Nodes        []Node `json:"nodes"`
@@ -91,7 +91,7 @@ func Open(dir string) (*Sandbox, error) {
 	return s, nil
 }
 
-// plan lays out a new sandbox.
+// plan validates the options for a new sandbox and assigns its nodes their names and addresses.
 func plan(o Options) (*Sandbox, error) {
 	base, err := netip.ParseAddr(o.Base)
 	if err != nil || !base.Is4() || !base.IsLoopback() {
@@ -104,10 +104,10 @@ func plan(o Options) (*Sandbox, error) {
 	case total > maxNodes:
 		return nil, coded.Usage("%d nodes are too many for one machine", total).WithHint("Use at most %d, witnesses included.", maxNodes)
 	case last+total > 254:
-		return nil, coded.Usage("--base-address: %s plus %d is beyond the last address of its network", o.Base, total).WithHint("Use one that ends in 0.")
+		return nil, coded.Usage("--base-address: %s plus %d is beyond the last address of its network", o.Base, total).WithHint("Use a base address that ends in .0.")
 	}
 	if len(o.Dir) > maxDir {
-		return nil, coded.Usage("the directory %s has a path of %d bytes: its sockets would be too long for the kernel", o.Dir, len(o.Dir)).
+		return nil, coded.Usage("the directory %s has a path of %d bytes: the socket paths in it would be too long for the kernel", o.Dir, len(o.Dir)).
 			WithHint("Use --dir with a path of at most %d bytes.", maxDir)
 	}
 	s := &Sandbox{Dir: o.Dir, Base: o.Base, Port: o.Port, MySQLPort: o.MySQLPort, DefaultsFile: o.DefaultsFile}
@@ -177,8 +177,8 @@ func (s *Sandbox) registration() string {
 	return filepath.Join(locate.Registry(), s.Base+"-"+strconv.Itoa(s.Port)+".toml")
 }
 
-// register lets every ha command find the sandbox by the addresses of its
-// agents.
+// register links the sandbox's client configuration into the user's registry directory, where
+// ha commands look it up by agent address.
 func (s *Sandbox) register() error {
 	link := s.registration()
 	if err := os.MkdirAll(filepath.Dir(link), 0o700); err != nil {

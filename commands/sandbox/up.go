@@ -33,14 +33,14 @@ const (
 // Options configure [Up]. A zero value selects the existing sandbox's setting, or the default.
 type Options struct {
 	Dir       string // default [DefaultDir]
-	Nodes     int    // with a mysqld
-	Witnesses int    // without a mysqld; -1: unspecified
+	Nodes     int    // number of nodes with a mysqld
+	Witnesses int    // number of nodes without a mysqld; -1 if not specified
 	KeepLog   bool   // the witnesses keep the binary log and acknowledge it
-	Base      string // base address
-	Port      int    // of the agents
+	Base      string // node i listens on this loopback address plus i
+	Port      int    // port that the agents listen on
 	MySQLPort int
 	Mysqld    string // path; default HA_MYSQLD, mysqld in PATH, or the one from make deps
-	Binary    string // ha; default this program
+	Binary    string // path of the ha executable; default: the running program
 	// DefaultsFile is a my.cnf for every mysqld, to try ha with the user's own settings.
 	DefaultsFile string
 	// Progress receives short progress messages. It may be nil.
@@ -310,7 +310,7 @@ func (s *Sandbox) AwaitHealthy(ctx context.Context, progress func(string)) (api.
 		if !wait.Sleep(ctx, pollEvery) {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return st, coded.Timeout("the sandbox did not become healthy in time: %s", last).
-					WithHint("It keeps trying: ha sandbox status --dir %s; logs: %s", s.Dir, s.AgentLog("n*"))
+					WithHint("The agents keep trying; check with ha sandbox status --dir %s; logs: %s", s.Dir, s.AgentLog("n*"))
 			}
 			return st, ctx.Err()
 		}
@@ -335,7 +335,7 @@ func (s *Sandbox) missing(st api.Status) string {
 		}
 	}
 	want := min(len(s.Nodes), 5)
-	want -= (want + 1) % 2 // an odd number
+	want -= (want + 1) % 2 // the cluster keeps an odd number of voters
 	var silent, waits []string
 	data := 0
 	for _, n := range s.Nodes {
@@ -362,7 +362,7 @@ func (s *Sandbox) missing(st api.Status) string {
 	case len(waits) > 0:
 		return fmt.Sprintf("primary %s, %d of %d replicas acknowledge; %s", st.Primary, data-1-len(waits), data-1, strings.Join(waits, ", "))
 	case voters < want:
-		return fmt.Sprintf("for votes, %d of %d", voters, want)
+		return fmt.Sprintf("for agents to become Raft voters, %d of %d", voters, want)
 	case st.Health != api.HealthOK && len(st.Issues) > 0:
 		return st.Issues[0].Text
 	case st.Health != api.HealthOK:
@@ -388,7 +388,8 @@ func waitsFor(n api.NodeStatus, issues []api.Issue) string {
 	return text
 }
 
-// checkExited returns an error with the end of its log if the agent of any of the nodes has exited.
+// checkExited returns an error if the agent of one of the nodes has exited. The error quotes the
+// end of that agent's log.
 func (s *Sandbox) checkExited(nodes ...Node) error {
 	for _, n := range nodes {
 		if len(s.find(n.Name, "agent")) > 0 {
@@ -401,8 +402,8 @@ func (s *Sandbox) checkExited(nodes ...Node) error {
 	return nil
 }
 
-// Start starts the stopped parts of a node and waits until they run. If mysqld has to wait
-// for a majority of agents, Start reports that in note and returns no error.
+// Start starts a node's agent if it is stopped, and waits until the agent and its mysqld run. If
+// mysqld cannot start until a majority of agents is up, Start says so in note and returns no error.
 func (s *Sandbox) Start(ctx context.Context, name string) (note string, err error) {
 	n, err := s.Node(name)
 	if err != nil {
@@ -437,7 +438,7 @@ func (s *Sandbox) Start(ctx context.Context, name string) (note string, err erro
 		if !wait.Sleep(ctx, pollEvery) {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return "", coded.Timeout("%s did not start in time", name).
-					WithHint("It keeps trying: ha sandbox status; log: %s", s.AgentLog(name))
+					WithHint("The node's agent keeps trying; check with ha sandbox status; log: %s", s.AgentLog(name))
 			}
 			return "", ctx.Err()
 		}
@@ -448,11 +449,11 @@ func (s *Sandbox) Start(ctx context.Context, name string) (note string, err erro
 const (
 	KillMysqld = "mysqld"
 	KillAgent  = "agent"
-	KillHost   = "host" // both
+	KillHost   = "host" // both the agent and mysqld
 )
 
-// Kill sends SIGKILL to a part of a node, waits for it to exit, and returns the number of
-// processes killed. A surviving agent restarts its mysqld.
+// Kill sends SIGKILL to a node's mysqld, its agent or both, waits for the processes to exit, and
+// returns their number. If only mysqld is killed, the agent restarts it.
 func (s *Sandbox) Kill(name, what string) (int, error) {
 	n, err := s.Node(name)
 	if err != nil {

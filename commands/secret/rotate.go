@@ -16,7 +16,8 @@ import (
 	"ha/wire"
 )
 
-// stepTimeout limits one step on one agent, which only has to write a file.
+// stepTimeout limits the time for one agent to perform one step of a secret rotation, which only
+// writes a file.
 const stepTimeout = 5 * time.Second
 
 // Agent identifies a member's agent.
@@ -25,15 +26,16 @@ type Agent struct{ Name, Addr string }
 // Rotation changes the secret, or resumes an interrupted change.
 type Rotation struct {
 	Secret string // the caller's current secret
-	// Agents lists the agents of all members. It is called before each step, as more may have joined.
+	// Agents lists all agents of the cluster. Run calls it before each step of the rotation,
+	// because new nodes may have joined.
 	Agents func(ctx context.Context, s wire.Secrets) ([]Agent, error)
 	// Progress receives progress messages.
 	Progress func(string)
-	// Network is the network to dial on; nil selects the host's.
+	// Network is used to connect to the agents. If it is nil, the host's real network is used.
 	Network wire.Network
 }
 
-// steps lists the steps, each with the message to print once all agents have completed it.
+// steps lists the steps of a rotation, each with the message to print once all agents have completed it.
 var steps = []struct{ do, done string }{
 	{api.SecretAccept, "all agents accept the new secret"},
 	{api.SecretUse, "all agents use the new secret"},
@@ -43,7 +45,8 @@ var steps = []struct{ do, done string }{
 // change holds the old secret, if known, and the new one.
 type change struct{ old, secret string }
 
-// credentials returns the secrets to present to an agent: the old one, until it accepts the new one.
+// credentials returns the secrets for connecting to an agent in state s. The old secret is used
+// until that agent accepts the new secret.
 func (c change) credentials(s api.SecretState) wire.Secrets {
 	if c.old != "" && !done(s, api.SecretAccept, c.secret) {
 		return wire.Secrets{Uses: c.old, Next: c.secret}
@@ -51,8 +54,9 @@ func (c change) credentials(s api.SecretState) wire.Secrets {
 	return wire.Secrets{Uses: c.secret, Last: c.old}
 }
 
-// Run takes all agents through each step in turn, so that any two always share a secret, and
-// returns their final states. After an interruption or an unreachable agent, call Run again to resume.
+// Run rotates the secret and returns the agents' final states. Every agent completes a step before
+// any agent begins the next, so any two agents always share a secret. If the rotation is
+// interrupted or an agent is unreachable, call Run again to resume.
 func (r *Rotation) Run(ctx context.Context) ([]api.SecretState, error) {
 	own := wire.ReadSecrets(r.Secret)
 	agents, err := r.Agents(ctx, own)
@@ -81,7 +85,8 @@ func (r *Rotation) Run(ctx context.Context) ([]api.SecretState, error) {
 	return out, nil
 }
 
-// advance runs an agent's outstanding steps through upTo. A newly joined agent starts at the first.
+// advance makes an agent perform the rotation steps that it has not done yet, up to and including
+// steps[upTo]. An agent that joined during the rotation starts at the first step.
 func (r *Rotation) advance(ctx context.Context, a Agent, upTo int, states map[string]api.SecretState, c change) error {
 	for _, step := range steps[:upTo+1] {
 		s := states[a.Addr]
@@ -97,7 +102,7 @@ func (r *Rotation) advance(ctx context.Context, a Agent, upTo int, states map[st
 	return nil
 }
 
-// interrupted adds the rotation's progress to err, and preserves its codes and hint.
+// interrupted prefixes err with how far the rotation got, and keeps err's exit code, HA- code and hint.
 func interrupted(err error, step, agents, of int) error {
 	how := fmt.Sprintf("step %d of %d, done by %d of %d agents", step+1, len(steps), agents, of)
 	var own *coded.Error
@@ -123,8 +128,8 @@ func done(s api.SecretState, step, secret string) bool {
 	return s.Uses == secret && s.Last == ""
 }
 
-// survey fetches every agent's state, and finds or generates the new secret. It fails, before
-// anything has changed, unless all agents can take part.
+// survey asks every agent which secrets it has. It returns the new secret of an interrupted rotation,
+// or generates one. It changes nothing, and fails unless every agent can take part.
 func (r *Rotation) survey(ctx context.Context, agents []Agent, own wire.Secrets) (map[string]api.SecretState, change, error) {
 	states := map[string]api.SecretState{}
 	var behind []Agent // agents that reject the caller's secret, perhaps because they finished the rotation
@@ -143,7 +148,7 @@ func (r *Rotation) survey(ctx context.Context, agents []Agent, own wire.Secrets)
 	switch {
 	case len(behind) > 0 && !begun:
 		return nil, c, coded.Refused(coded.CodeWrongSecret, "%s at %s has a different secret than this host", behind[0].Name, behind[0].Addr).
-			WithHint("copy the secret file of an agent's host here, or run the command there")
+			WithHint("copy the secret file from a host that runs an agent to this host, or run the command on that host")
 	case !begun:
 		return states, change{own.Uses, wire.NewSecret()}, nil
 	}
@@ -175,7 +180,8 @@ func pendingChange(own wire.Secrets, states map[string]api.SecretState) (c chang
 	return c, begun
 }
 
-// send makes an agent perform a step. An empty step only fetches its state.
+// send asks an agent to perform a rotation step and returns the agent's state. An empty step
+// changes nothing.
 func (r *Rotation) send(ctx context.Context, secrets wire.Secrets, a Agent, step api.SecretStep) (state api.SecretState, err error) {
 	id, err := wire.NewIdentity(wire.DeriveKeys(secrets.String()), "client")
 	if err != nil {
@@ -200,7 +206,7 @@ func (r *Rotation) send(ctx context.Context, secrets wire.Secrets, a Agent, step
 	}
 	if err != nil {
 		return state, coded.Unreachable("the agent of %s does not answer: %w", a.Name, err).
-			WithHint("All agents have to take part: start it, or, if its host is permanently lost, ha remove %s --gone. Then repeat `ha secret rotate`.", a.Name)
+			WithHint("All agents have to take part: start the missing agent or, if its host is permanently lost, run ha remove %s --gone. Then repeat `ha secret rotate`.", a.Name)
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))

@@ -15,30 +15,31 @@ import (
 	"ha/internal/wait"
 )
 
-// clusterPoll is how often a takeover asks for the cluster that it is to join.
+// clusterPoll is how often a takeover checks whether the cluster that this host will join answers.
 const clusterPoll = time.Second
 
-// lacksCluster reports whether this host is to join a cluster, and none answers. Its agent would
-// not start mysqld then.
+// lacksCluster reports whether this host is configured to join a cluster but no running cluster
+// answers at the join addresses. In that case the agent would not start mysqld.
 func lacksCluster(ctx context.Context, c *config.Config) (bool, error) {
-	if _, err := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); len(c.Join) == 0 || err == nil { // a peers file means that it is a member already
+	if _, err := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); len(c.Join) == 0 || err == nil { // a peers file means that this host has already joined a cluster
 		return false, nil
 	}
 	answers, err := pingAll(ctx, c, c.Join)
 	return !slices.ContainsFunc(answers, func(p api.Ping) bool { return p.Cluster != "" && p.Leader != "" }), err
 }
 
-// checkCluster records that the takeover has to wait for its cluster. With bootstrap_expect it refuses
-// instead, because that cluster cannot bootstrap without this host's agent.
+// checkCluster records whether the takeover must wait for the cluster that this host will join.
+// If bootstrap_expect is set, waiting would never end, because the cluster cannot bootstrap
+// without this host's agent, so checkCluster returns an error.
 func (t *Takeover) checkCluster(ctx context.Context) (err error) {
 	if t.lacksCluster, err = lacksCluster(ctx, t.cfg); err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
 		return err
 	}
 	return coded.Refused(coded.CodeNotReady, "no host in join belongs to a cluster that has a coordinator, and mysqld would stay down until a cluster is bootstrapped").
-		WithHint("nothing has changed: take the first server over without join and bootstrap_expect, and add them afterwards")
+		WithHint("nothing has changed: run `ha takeover` on the first server without join and bootstrap_expect in its configuration, and add those keys afterwards")
 }
 
-// WaitsFor returns what has to happen before mysqld may be stopped, or "".
+// WaitsFor describes what the takeover must wait for before it stops mysqld, or returns "".
 func (t *Takeover) WaitsFor() string {
 	if !t.lacksCluster {
 		return ""
@@ -46,7 +47,8 @@ func (t *Takeover) WaitsFor() string {
 	return "mysqld keeps running until a cluster answers at " + strings.Join(t.cfg.Join, ", ")
 }
 
-// AwaitCluster waits until the cluster answers. The plan is out of date afterwards.
+// AwaitCluster waits until the cluster that this host will join answers. Call [Plan] again
+// afterwards, because the server's state may have changed.
 func (t *Takeover) AwaitCluster(ctx context.Context) error {
 	for wait.For(ctx, clusterPoll) == nil {
 		if lacks, err := lacksCluster(ctx, t.cfg); err != nil || !lacks {
@@ -54,5 +56,5 @@ func (t *Takeover) AwaitCluster(ctx context.Context) error {
 		}
 	}
 	return coded.Timeout("no cluster answers at %s", strings.Join(t.cfg.Join, ", ")).
-		WithHint("nothing has changed: start the agent there, and check join and the secret")
+		WithHint("nothing has changed: start the agents at those addresses, and check the join list and the secret in this host's configuration")
 }

@@ -14,8 +14,8 @@ import (
 	"ha/mysqlctl"
 )
 
-// checkSettings finds the running server's settings that are missing from its configuration, and refuses
-// if any cannot be preserved.
+// checkSettings finds the settings that the running mysqld has but its configuration files lack.
+// It returns an error if a restart by the agent would lose any of them.
 func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discard []string) error {
 	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", t.pid)) // readable only by the process's owner
 	in, err := s.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
@@ -30,13 +30,13 @@ func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discar
 		in.BindAddress = ""
 	}
 	if m, now := t.cfg.MySQL, s.Config().Socket; now != m.Socket && now != m.SocketLink {
-		in.Changes = append(in.Changes, "its socket moves from "+now+" to "+m.Socket+" (mysql.socket)")
+		in.Changes = append(in.Changes, "mysqld's socket moves from "+now+" to "+m.Socket+" (mysql.socket)")
 	}
 	t.inherited = in
 	return validateStart(ctx, host.Inherit(t.cfg, s.Config(), in))
 }
 
-// validateStart refuses if mysqld would not start again with the agent's options.
+// validateStart returns an error if mysqld rejects the options that the agent would start it with.
 func validateStart(ctx context.Context, run mysqlctl.Config) error {
 	s, err := mysqlctl.Inspect(ctx, run)
 	if err == nil {
@@ -53,7 +53,7 @@ func validateStart(ctx context.Context, run mysqlctl.Config) error {
 	return nil
 }
 
-// keptSteps returns the plan's lines about preserved settings.
+// keptSteps returns the lines of the takeover plan that list which mysqld settings are kept or changed.
 func (t *Takeover) keptSteps() []string {
 	var kept []string
 	if t.inherited.BindAddress != "" && t.cfg.MySQL.BindAddress == "" {
@@ -68,8 +68,8 @@ func (t *Takeover) keptSteps() []string {
 	return append([]string{"these settings are kept for this node only, in " + filepath.Join(t.cfg.DataDir, host.InheritedFile) + ": " + strings.Join(kept, ", ")}, t.inherited.Changes...)
 }
 
-// startAsBefore returns the command that starts mysqld as before the takeover, and the variables
-// that it had from SET GLOBAL and that the command does not give it.
+// startAsBefore returns the command that starts mysqld as before the takeover. unset lists the
+// variables that had been set with SET GLOBAL and that the operator must set again.
 func (b before) startAsBefore(in mysqlctl.Inheritance) (command string, unset []string) {
 	args := b.Args
 	for _, i := range in.Options {

@@ -44,7 +44,7 @@ type Takeover struct {
 	Role string `json:"role"`
 	// Begin is the agent's start mode: "found" (bootstrap), "follow" or "join".
 	Begin string `json:"begin"`
-	// Plan describes what happens on this host, Writers the effect on clients that write.
+	// Plan lists the steps on this host. Writers describes the effect on clients that write.
 	Plan    []string `json:"plan"`
 	Writers string   `json:"writers"`
 	Back    string   `json:"back"`
@@ -53,13 +53,14 @@ type Takeover struct {
 	inherited mysqlctl.Inheritance
 	pid       int
 	cfg       *config.Config
-	source    string // host:port that it replicates from
-	needed    bool   // its source waits for its acknowledgements
+	source    string // host:port of the server that this mysqld replicates from
+	needed    bool   // commits on the source would block without this replica's acknowledgements
 
 	lacksCluster bool
 }
 
-// The start modes.
+// The ways in which the agent can start: bootstrap a cluster, bootstrap a cluster that replicates
+// from an external source, or join an existing cluster.
 const (
 	BeginFound  = "found"
 	BeginFollow = "follow"
@@ -71,9 +72,10 @@ type before struct {
 	Unit   string           `json:"unit,omitempty"`
 	Args   []string         `json:"args"`
 	Source *mysqlctl.Source `json:"source,omitempty"`
-	// Begin is the planned start mode, used to resume an interrupted takeover.
+	// Begin records whether the agent was to bootstrap, follow or join, so that an interrupted
+	// takeover can resume.
 	Begin string `json:"begin,omitempty"`
-	// Back is true once the original replication is restored.
+	// Back is true once [Undo] has pointed mysqld at its original replication source again.
 	Back bool `json:"back,omitempty"`
 }
 
@@ -84,14 +86,14 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	pid, unit, ours := h.ExistingMysqld()
 	switch {
 	case c.Witness:
-		return nil, coded.Usage("a witness has no mysqld to take over").WithHint("start its agent")
+		return nil, coded.Usage("a witness has no mysqld to take over").WithHint("start the witness's agent without a takeover")
 	case pid == 0:
 		if t := interrupted(c); t != nil {
 			return t, nil
 		}
 		return nil, coded.Refused(coded.CodeMysqldDown, "no mysqld runs on %s", c.MySQL.DataDir).WithHint("there is nothing to take over: start the agent")
 	case ours:
-		return nil, coded.Refused(coded.CodeAlready, "an agent has started the mysqld on %s", c.MySQL.DataDir).WithHint("ha status")
+		return nil, coded.Refused(coded.CodeAlready, "the mysqld on %s is already managed by an agent", c.MySQL.DataDir).WithHint("ha status")
 	}
 	t := &Takeover{Host: c.Name, cfg: c, pid: pid, before: before{Unit: unit}}
 	if err := t.checkCluster(ctx); err != nil {
@@ -139,10 +141,10 @@ func (t *Takeover) askSource(ctx context.Context) error {
 	src := *t.before.Source
 	f, err := mysqlctl.ConnectForeign(ctx, src)
 	switch {
-	case err != nil && len(t.cfg.Join) > 0: // the cluster follows this source, or another one by now
+	case err != nil && len(t.cfg.Join) > 0: // a node that joins will replicate from the cluster, so its old source need not answer
 		return nil
 	case err != nil:
-		return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start it, or correct this replica's account on the source")
+		return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or correct this replica's account on the source")
 	}
 	defer f.Close()
 	acks, replicas, err := f.RequiredAcks(ctx)
@@ -153,7 +155,8 @@ func (t *Takeover) askSource(ctx context.Context) error {
 	return nil
 }
 
-// interrupted returns a takeover that stopped mysqld but has not started an agent yet.
+// interrupted returns the plan for resuming an earlier takeover that stopped mysqld but did not
+// start an agent. It returns nil if there was no such takeover.
 func interrupted(c *config.Config) *Takeover {
 	b, err := readBefore(c)
 	if _, begun := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); err != nil || b.Begin == "" || begun == nil {
@@ -165,7 +168,8 @@ func interrupted(c *config.Config) *Takeover {
 
 const wayBack = "stop the agent, then: ha takeover --back"
 
-// decide chooses the start mode, and refuses if writers would be blocked for more than a moment.
+// decide chooses whether the agent bootstraps a cluster, follows an external source or joins a
+// cluster. It refuses a writable server that would join, and a source that still has replicas.
 func (t *Takeover) decide(st mysqlctl.Status) error {
 	replicas, join := len(st.DumpThreads), len(t.cfg.Join) > 0
 	writable := !st.ReadOnly && !st.SuperReadOnly
@@ -175,21 +179,21 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 		t.Role = "a replica of " + t.source
 		t.Begin, t.Writers = BeginFollow, "notice nothing"
 		if t.needed {
-			t.Writers = "wait until it is back, or until semi-sync on " + t.before.Source.Host + " times out: no other replica acknowledges there"
+			t.Writers = "wait until this replica is back, or until semi-sync on " + t.before.Source.Host + " times out: no other replica acknowledges there"
 		}
 		if join {
 			t.Begin = BeginJoin
 		}
 	case writable && join:
 		return coded.Refused(coded.CodeIsPrimary, "this mysqld accepts writes, so it cannot join a cluster").
-			WithHint("run `ha cutover` on that cluster first: it makes this server read-only and waits for its last transaction")
+			WithHint("run `ha cutover` on the cluster first: the cutover makes this server read-only and waits until the cluster has all its transactions")
 	case join:
-		t.Role, t.Begin, t.Writers = "read-only: the cluster continues from its last transaction", BeginJoin, "notice nothing"
+		t.Role, t.Begin, t.Writers = "read-only: the cluster continues from this server's last transaction", BeginJoin, "notice nothing"
 	case replicas > 0:
 		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and writers would wait for its restart", replicas).
-			WithHint("begin with a replica, on its host: ha takeover; this one comes last (docs/start/migrate.md)")
+			WithHint("begin with a replica: run `ha takeover` on each replica's host, and on this server last (docs/start/migrate.md)")
 	default:
-		t.Role, t.Begin, t.Writers = "alone", BeginFound, "wait until mysqld has restarted"
+		t.Role, t.Begin, t.Writers = "a standalone server", BeginFound, "wait until mysqld has restarted"
 	}
 	return nil
 }
@@ -207,7 +211,7 @@ func (t *Takeover) describe(ctx context.Context) error {
 	if err != nil {
 		return coded.Failed("read the options of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration")
 	}
-	next := "the agent starts it on the same data"
+	next := "the agent starts mysqld on the same data"
 	for i, p := range pairs {
 		if i == 0 {
 			next += ", with other options: "
@@ -218,9 +222,9 @@ func (t *Takeover) describe(ctx context.Context) error {
 	}
 	t.Plan = append(append(t.Plan, next), t.keptSteps()...)
 	t.Plan = append(t.Plan, map[string]string{
-		BeginFound:  "a new cluster is bootstrapped with it as the primary",
-		BeginFollow: "a new cluster is bootstrapped that follows " + t.source,
-		BeginJoin:   "it joins the cluster and follows it; its data are compared, not copied",
+		BeginFound:  "a new cluster is bootstrapped with this server as the primary",
+		BeginFollow: "a new cluster is bootstrapped that replicates from " + t.source,
+		BeginJoin:   "this server joins the cluster as a replica; its data are compared, not copied",
 	}[t.Begin])
 	t.Back = wayBack
 	return nil
@@ -254,7 +258,7 @@ func (t *Takeover) StopOld(ctx context.Context) error {
 func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (next string, err error) {
 	b, err := readBefore(c)
 	if err != nil {
-		return "", coded.Refused(coded.CodeNotReady, "there is no record of how mysqld was run before: %w", err).WithHint("only `ha takeover` records that; start mysqld as you did before")
+		return "", coded.Refused(coded.CodeNotReady, "there is no record of how mysqld was run before: %w", err).WithHint("--back only undoes an earlier `ha takeover` on this host; start mysqld by hand, as you did before")
 	}
 	if local.Ping(ctx, c) == nil {
 		return "", coded.Refused(coded.CodeNotReady, "the agent is running and would restart mysqld").WithHint("stop it first: systemctl disable --now ha")
@@ -277,7 +281,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 	command, unset := b.startAsBefore(in)
 	note := ""
 	if len(unset) > 0 {
-		note = "\nthese were set with SET GLOBAL, and have to be set again: " + strings.Join(unset, ", ")
+		note = "\nthese variables were set with SET GLOBAL, and have to be set again: " + strings.Join(unset, ", ")
 	}
 	if dryRun {
 		return "mysqld would be shut down, and run as before by: " + cmp.Or(b.Unit, command) + note, nil
@@ -306,7 +310,7 @@ func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (nex
 func (b before) write(c *config.Config) error {
 	text, err := json.MarshalIndent(b, "", " ")
 	if err == nil {
-		err = os.WriteFile(filepath.Join(c.DataDir, beforeFile), text, 0o600) // with a password
+		err = os.WriteFile(filepath.Join(c.DataDir, beforeFile), text, 0o600) // the file can contain the replication password
 	}
 	if err != nil {
 		return coded.Failed("record how mysqld was run: %w", err).WithHint("nothing has changed")
@@ -322,7 +326,8 @@ func readBefore(c *config.Config) (b before, err error) {
 	return b, err
 }
 
-// staysClosed refuses to make a server writable while its cluster accepts writes.
+// staysClosed returns an error if undoing the takeover would start this mysqld writable while other
+// agents of its cluster are still running, because two servers would then accept writes.
 func staysClosed(ctx context.Context, c *config.Config) error {
 	name, err := othersLive(ctx, c)
 	if name == "" || err != nil {
@@ -333,13 +338,13 @@ func staysClosed(ctx context.Context, c *config.Config) error {
 		return coded.Failed("check whether mysqld would be read-only: %w", err)
 	}
 	if !closed {
-		return coded.Refused(coded.CodeClusterLives, "the cluster is still running (%s answers), and this mysqld would take writes beside it", name).
+		return coded.Refused(coded.CodeClusterLives, "the cluster is still running (%s answers), and this mysqld would take writes beside it, as a second primary", name).
 			WithHint("add super_read_only=ON to [mysqld] in its my.cnf and run this again, or stop the other agents first")
 	}
 	return nil
 }
 
-// othersLive returns a member of this host's cluster that responds.
+// othersLive returns the name of another agent in this host's cluster that answers, or "".
 func othersLive(ctx context.Context, c *config.Config) (string, error) {
 	var peers []string
 	text, err := os.ReadFile(filepath.Join(c.DataDir, locate.PeersFile))
@@ -359,7 +364,7 @@ func othersLive(ctx context.Context, c *config.Config) (string, error) {
 	return answers[0].Name, nil
 }
 
-// pingAll returns the answers of the other agents at addrs.
+// pingAll pings the agents at addrs, except this host's own, and returns the replies that arrive.
 func pingAll(ctx context.Context, c *config.Config, addrs []string) (answers []api.Ping, err error) {
 	own := *c
 	if err := own.ReadSecret(); err != nil {
@@ -402,12 +407,12 @@ func replicateAsBefore(ctx context.Context, h *doctor.Host, src *mysqlctl.Source
 	return nil
 }
 
-// takenLag is the maximum lag at which a server counts as taken over. The next server is stopped then,
-// and the source may depend on this one's acknowledgements.
+// takenLag is the replication lag below which a takeover counts as complete. It is small because the
+// operator stops the next replica then, and the source may need this replica's acknowledgements.
 const takenLag = time.Second
 
-// Progress describes how far the agent of this host is with its mysqld, and reports whether that has
-// caught up.
+// Progress describes the state of this host's mysqld under its new agent. well is true once mysqld
+// is the primary or has caught up with its source.
 func Progress(ctx context.Context, c *config.Config) (doing string, well bool) {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
@@ -421,15 +426,15 @@ func Progress(ctx context.Context, c *config.Config) (doing string, well bool) {
 	case r.Mysqld != raftfsm.MysqldRunning:
 		return "mysqld is " + string(r.Mysqld), false
 	case s.Primary == self.Node:
-		return "it is the primary", s.Phase == raftfsm.PhaseSettled
+		return "this server is the primary", s.Phase == raftfsm.PhaseSettled
 	case channel == nil || !channel.IORunning || !channel.SQLRunning:
 		return "replication is being set up", false
 	case channel.Lag > takenLag:
-		return fmt.Sprintf("it is catching up: %s behind", channel.Lag.Round(time.Second)), false
+		return fmt.Sprintf("this replica is catching up: %s behind", channel.Lag.Round(time.Second)), false
 	case acks && !channel.Ack:
-		return "its source waits for replicas: it is about to acknowledge", false
+		return "the source uses semi-sync: waiting for this replica to start acknowledging commits", false
 	}
-	return "it follows", true
+	return "this replica has caught up", true
 }
 
 func systemctl(ctx context.Context, args ...string) error {

@@ -9,11 +9,11 @@ import (
 	"ha/mysqlctl"
 )
 
-// writeCheckDuration is how long a writable replica is watched for writes of its own.
+// writeCheckDuration is how long a writable replica is watched to see whether clients write to it.
 const writeCheckDuration = time.Second
 
-// refuseActiveWriter refuses the server that takes the writes in a pair that replicates both
-// ways. It looks like a replica, but its clients would not be able to write after the takeover.
+// refuseActiveWriter returns an error if clients write to this replica, as they do to the active
+// server of two that replicate from each other. The takeover would make that server read-only.
 func refuseActiveWriter(ctx context.Context, s *mysqlctl.Server, st mysqlctl.Status) error {
 	if st.ReadOnly || st.SuperReadOnly {
 		return nil

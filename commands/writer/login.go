@@ -21,7 +21,8 @@ type Login struct {
 	TLS    string // the driver's tls parameter
 }
 
-// tlsModes maps the ssl-mode values that verify no certificate to the driver's names.
+// tlsModes maps the supported ssl-mode values to the Go driver's tls parameter. The modes that
+// verify the server's certificate are not supported.
 var tlsModes = map[string]string{"": "preferred", "PREFERRED": "preferred", "REQUIRED": "skip-verify", "DISABLED": "false"}
 
 // ReadLogin reads a login from the [client] and [mysql] groups of a my.cnf.

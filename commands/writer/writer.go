@@ -29,7 +29,7 @@ const (
 // readOnly are MySQL's error numbers for a read-only server.
 var readOnly = []uint16{1290, 1836}
 
-// Writer writes until it is closed.
+// Writer is the test client of `ha drill`. It updates one row repeatedly until it is closed.
 type Writer struct {
 	login Login
 	addrs []string
@@ -69,7 +69,7 @@ func Begin(ctx context.Context, login Login, addrs []string) (*Writer, error) {
 
 func (w *Writer) writeError(err error) error {
 	return coded.Failed("--login: cannot write to the database %s: %w", w.login.Schema, err).
-		WithHint("The account needs CREATE, INSERT, UPDATE and DROP there.")
+		WithHint("The account needs CREATE, INSERT, UPDATE and DROP privileges on that database.")
 }
 
 // Table returns the qualified name of the writer's temporary table.

@@ -5,40 +5,40 @@ import "strings"
 // sectionNames are the sections of a xenon.json.
 var sectionNames = []string{"server", "raft", "mysql", "replication", "backup", "rpc", "log"}
 
-// unused maps the Xenon keys that ha does not need to the reason.
+// unused maps each Xenon key that has no counterpart in ha to the reason why it is not needed.
 var unused = map[string]string{
 	"server.enable-apis":  "`[http] listen` serves load balancers and monitoring",
 	"server.peer-address": "`[http] listen` serves load balancers and monitoring",
 
 	"raft.meta-datadir":                "the agent stores its state in `data_dir`",
-	"raft.heartbeat-timeout":           "agents report every 200 ms, and at once when something happens",
+	"raft.heartbeat-timeout":           "ha needs no heartbeat setting: agents report their state every 200 ms, and at once when it changes",
 	"raft.admit-defeat-hearbeat-count": "an isolated primary stops accepting writes when its `lease` expires",
-	"raft.purge-binlog-interval":       "agents purge what `binlog_expire_logs_seconds` and all members allow",
-	"raft.purge-binlog-disabled":       "agents purge what `binlog_expire_logs_seconds` allows; 0 keeps all",
-	"raft.candidate-wait-for-2nodes":   "with two nodes a witness has the third vote",
+	"raft.purge-binlog-interval":       "agents purge a binary log once it is older than `binlog_expire_logs_seconds` and no node needs it",
+	"raft.purge-binlog-disabled":       "agents purge binary logs older than `binlog_expire_logs_seconds`; set it to 0 to keep all logs",
+	"raft.candidate-wait-for-2nodes":   "a cluster of two servers uses a witness (an agent without mysqld) as its third voter",
 
-	"mysql.host":             "the agent uses the socket; others use the host of `listen`",
-	"mysql.version":          "the agent asks mysqld",
-	"mysql.monitor-disabled": "the agent always starts mysqld; `ha maintenance` hands control to you temporarily",
+	"mysql.host":             "the agent connects to mysqld through its socket, and other nodes connect to the host in `listen`",
+	"mysql.version":          "the agent reads the version from mysqld",
+	"mysql.monitor-disabled": "the agent always starts mysqld; use `ha maintenance` to manage mysqld yourself for a while",
 
 	"replication.user":        "agents create the replication account themselves",
 	"replication.passwd":      "agents create the replication account themselves",
-	"replication.gtid-purged": "a clone brings its own GTID set",
+	"replication.gtid-purged": "a rebuilt replica gets its GTID set with the cloned data",
 
-	"backup.ssh-host":                    "clones use the agents' own connections",
-	"backup.ssh-user":                    "clones use the agents' own connections",
-	"backup.ssh-passwd":                  "clones use the agents' own connections",
-	"backup.ssh-port":                    "clones use the agents' own connections",
-	"backup.xtrabackup-bindir":           "a backup tool must be in the agent's PATH; CLONE usually needs none",
+	"backup.ssh-host":                    "ha clones data over the agents' own connections, without SSH",
+	"backup.ssh-user":                    "ha clones data over the agents' own connections, without SSH",
+	"backup.ssh-passwd":                  "ha clones data over the agents' own connections, without SSH",
+	"backup.ssh-port":                    "ha clones data over the agents' own connections, without SSH",
+	"backup.xtrabackup-bindir":           "ha usually copies data with MySQL's CLONE; to use XtraBackup instead, put it in the agent's PATH",
 	"backup.backup-iops-limits":          "`--throttle` of `ha rebuild` and `ha backup` limits the transfer rate",
-	"backup.backup-use-memory":           "clones need no setting",
-	"backup.backup-parallel":             "clones need no setting",
+	"backup.backup-use-memory":           "ha has no such setting for cloning a server",
+	"backup.backup-parallel":             "ha has no such setting for cloning a server",
 	"backup.mysqld-monitor-interval":     "the agent notices at once when mysqld exits",
 	"backup.max-allowed-local-trx-count": "a rebuild saves errant transactions next to the new data",
 
-	"rpc.request-timeout": "requests need no setting",
+	"rpc.request-timeout": "ha has no setting for the timeout of requests between agents",
 
-	// `xenoncli init` writes these derived values, but Xenon never reads them.
+	// `xenoncli init` writes the following keys, but Xenon never reads them.
 	"raft.requesttimeout":  derived,
 	"mysql.replhost":       derived,
 	"mysql.repluser":       derived,

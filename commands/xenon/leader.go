@@ -21,7 +21,7 @@ func (t *translation) leaderCommands() {
 			switch {
 			case s.kind != addsAddress || slices.Contains(addrs, s.addr):
 			case s.dev == "lo":
-				t.notTranslated(key, "an address on lo is for a balancer (LVS) and never moves: add it when the host boots")
+				t.notTranslated(key, "the command adds an address to the loopback interface, as an LVS load balancer requires; ha does not move such an address, so add it when the host boots")
 			default:
 				addrs = append(addrs, s.addr)
 				t.file.table("[[vip]]")
@@ -35,7 +35,7 @@ func (t *translation) leaderCommands() {
 	}
 	vips(startKey, start)
 	if len(addrs) == 0 {
-		vips(stopKey, stop) // `xenoncli init` writes the two the wrong way round
+		vips(stopKey, stop) // `xenoncli init` swaps the start and stop commands, so look in the stop command too
 	}
 	begun := false
 	for _, h := range []struct {
@@ -45,7 +45,7 @@ func (t *translation) leaderCommands() {
 		text, why := hook(t.text(h.key), h.steps, addrs)
 		switch {
 		case why != "":
-			t.notTranslated(h.key, "%s: move its other actions to `hooks.%s`", why, h.hook)
+			t.notTranslated(h.key, "%s: move the command's remaining actions by hand to `hooks.%s`", why, h.hook)
 		case text != "":
 			if !begun {
 				begun = true
@@ -75,7 +75,8 @@ func (t *translation) script(key string) []step {
 	return steps(e.value)
 }
 
-// hook returns the command line without its address management, or the reason why that is impossible.
+// hook converts a Xenon leader command into a hook by removing the commands that manage a virtual IP.
+// If they cannot be removed safely, why gives the reason.
 func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
 	if !slices.ContainsFunc(all, func(s step) bool { return s.kind == otherWork }) {
 		return "", ""
@@ -83,7 +84,7 @@ func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
 	text = line
 	if slices.ContainsFunc(all, step.managesAddress) {
 		if slices.ContainsFunc(all, func(s step) bool { return s.nested }) {
-			return "", "it manages an address within a script"
+			return "", "the command manages an IP address within a script"
 		}
 		text = without(all)
 	}
@@ -93,7 +94,7 @@ func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
 			continue
 		}
 		if len(addrs) > 1 || strings.Contains(text, "'") {
-			return "", "it names a virtual IP, which a hook must take from $HA_VIP"
+			return "", "the command names a virtual IP literally, but a hook must read it from $HA_VIP"
 		}
 		for named.MatchString(text) {
 			text = named.ReplaceAllString(text, "${1}$$HA_VIP${2}")
@@ -104,11 +105,11 @@ func hook(line string, all []step, addrs []netip.Addr) (text, why string) {
 
 func (s step) managesAddress() bool { return s.kind == addsAddress || s.kind == altersAddress }
 
-// without returns the line without the commands that manage an address.
+// without joins the steps into a command line, leaving out those that manage an IP address.
 func without(all []step) (text string) {
 	gone, useful := false, false
 	for _, s := range all {
-		if s.managesAddress() || gone && s.join == "||" { // drop its error handler too
+		if s.managesAddress() || gone && s.join == "||" { // also drop the "|| ..." that handles the failure of a dropped command
 			gone = true
 			continue
 		}

@@ -18,8 +18,8 @@ import (
 
 // File is a parsed xenon.json.
 type File struct {
-	entries    []entry // for a duplicate key only the last entry, as in Xenon
-	overridden []entry // the overridden entries
+	entries    []entry // of a key that appears twice, only the last entry is kept, as Xenon does
+	overridden []entry // the earlier entries of keys that appear more than once
 }
 
 // entry is one key with its value.
@@ -30,7 +30,7 @@ type entry struct {
 }
 
 // Parse parses a xenon.json. It tolerates byte-order marks, UTF-16, comments and trailing
-// commas. Errors never include a value.
+// commas. Its errors never quote a value from the file, which could be a password.
 func Parse(text []byte) (*File, error) {
 	text, err := toUTF8(text)
 	if err != nil {

@@ -14,11 +14,12 @@ import (
 type step struct {
 	join  string   // the operator before it: && || ; & or a newline
 	text  string   // as written
-	words []string // unquoted, with the variables that the line sets expanded
+	words []string // the command's words, without quotes and with known shell variables expanded
 	kind  kind
-	addr  netip.Addr // the address that it adds to an interface
+	addr  netip.Addr // the IP address that the command adds to an interface
 	dev   string
-	// nested is set in an if, a loop or the like, where a command cannot safely be removed.
+	// nested is true if the command is inside an if, a loop or a similar construct, from which
+	// it cannot safely be removed.
 	nested bool
 }
 
@@ -26,11 +27,11 @@ type step struct {
 type kind int
 
 const (
-	otherWork     kind = iota // does something that belongs in a hook
+	otherWork     kind = iota // the command does other work, which a hook must take over
 	addsAddress               // adds an address to an interface
 	altersAddress             // removes or announces an address
 	assigns                   // sets a shell variable
-	nothing                   // does nothing that is worth a hook
+	nothing                   // the command has no lasting effect, like echo or sleep
 )
 
 // shellLine collects the steps of a command line.
@@ -120,7 +121,7 @@ func (l *shellLine) add(stmt *syntax.Stmt, join string, nested bool) {
 	}
 }
 
-// expand removes the quotes from a word and replaces the variables that the line has set.
+// expand removes the quotes from a shell word and expands the variables assigned earlier in the command line.
 func (l *shellLine) expand(parts []syntax.WordPart) (word string) {
 	for _, part := range parts {
 		text := l.source[part.Pos().Offset():part.End().Offset()]

@@ -41,7 +41,7 @@ type translation struct {
 	*File
 	Options
 	out  Import
-	done map[string]bool // keys that already have a note
+	done map[string]bool // the Xenon keys that the import report already mentions
 	errs []string
 	file document
 	port int // of mysqld
@@ -131,7 +131,7 @@ func (t *translation) node() {
 	if len(t.Join) > 0 {
 		t.file.set("join", t.Join, "")
 	} else {
-		t.out.Todo = append(t.out.Todo, "on all hosts but the first, name another agent: join = [\"ADDRESS\"] (--join ADDRESS writes that)")
+		t.out.Todo = append(t.out.Todo, "on all hosts but the first, name another agent: join = [\"ADDRESS\"] (the --join flag of this command adds that line)")
 	}
 	t.file.set("secret_file", "/etc/ha/secret", "the same on all hosts: create it with `ha keygen`")
 	if e, given := t.get("raft.super-idle"); given {
@@ -139,7 +139,7 @@ func (t *translation) node() {
 			t.file.set("role", config.RoleFollower, "")
 			t.translated(e.key, "role = %q", config.RoleFollower)
 		} else {
-			t.notTranslated(e.key, "this is the default")
+			t.notTranslated(e.key, "ha behaves this way by default")
 		}
 	}
 }
@@ -173,7 +173,8 @@ func (t *translation) mysqld() {
 	}
 }
 
-// dataDir prefers the datadir from my.cnf. The fallback is backupdir, which Xenon empties for a rebuild.
+// dataDir sets mysql.data_dir to the datadir in my.cnf. If that is unknown it uses Xenon's backupdir,
+// which is normally the data directory, because Xenon rebuilds a server into it.
 func (t *translation) dataDir() {
 	e, given := t.get("backup.backupdir")
 	dir := strings.TrimSpace(e.value)
@@ -221,7 +222,7 @@ func (t *translation) login() {
 	password, _ := t.get("mysql.passwd")
 	for _, e := range []entry{user, password} {
 		if e.value != "" {
-			t.notTranslated(e.key, "the agent creates its own account; `ha takeover --login FILE` needs this one once")
+			t.notTranslated(e.key, "the agent creates its own account; `ha takeover --login FILE` needs Xenon's account only once, for the takeover")
 		}
 	}
 	if ok && !strings.ContainsAny(user.value+password.value, "\r\n") {
@@ -245,7 +246,7 @@ func (t *translation) remainingKeys() {
 		switch reason, ok := unused[e.key]; {
 		case ok:
 			t.notTranslated(e.key, "%s", reason)
-		case slices.Contains(used, e.key): // already reported as an error
+		case slices.Contains(used, e.key): // the key's invalid value has already been reported as an error
 		default:
 			reason = "Xenon does not know this key either"
 			if near := config.Nearest(e.key, knownKeys()); near != "" {
@@ -255,6 +256,6 @@ func (t *translation) remainingKeys() {
 		}
 	}
 	for _, e := range t.overridden {
-		t.notTranslated(e.key+" in "+e.where, "it appears again further down, and Xenon uses the last value")
+		t.notTranslated(e.key+" in "+e.where, "the key appears again further down, and Xenon uses the last value")
 	}
 }

@@ -7,24 +7,24 @@ import (
 	"strings"
 )
 
-// skipped lists, by reason, the variables that are not imported: ha sets them, a guarantee
-// depends on them, or MySQL 8 lacks them. A name that ends in _ is a prefix.
+// skipped lists the MySQL variables that are not imported from Xenon, keyed by the reason that is
+// shown to the operator. A name that ends in _ matches every variable with that prefix.
 var skipped = map[string][]string{
-	"ha sets it with the role":                                       {"read_only", "super_read_only"},
-	"ha sets semi-sync with the role":                                {"rpl_semi_sync_"},
-	"it stays 1: an acknowledged commit has to survive a power loss": {"sync_binlog", "innodb_flush_log_at_trx_commit", "sync_relay_log"},
-	"acknowledged rows depend on it":                                 {"innodb_doublewrite", "relay_log_recovery", "binlog_error_action", "sql_log_bin"},
-	"any replica has to be able to become the primary": {"gtid_", "enforce_gtid_consistency", "binlog_format", "log_bin", "log_slave_updates",
+	"ha sets this variable when the server's role changes":                                       {"read_only", "super_read_only"},
+	"ha configures semi-sync when the server's role changes":                                {"rpl_semi_sync_"},
+	"ha keeps this variable at 1: an acknowledged commit has to survive a power loss": {"sync_binlog", "innodb_flush_log_at_trx_commit", "sync_relay_log"},
+	"changing this variable could lose acknowledged transactions":                                 {"innodb_doublewrite", "relay_log_recovery", "binlog_error_action", "sql_log_bin"},
+	"ha controls this variable, because any replica has to be able to become the primary": {"gtid_", "enforce_gtid_consistency", "binlog_format", "log_bin", "log_slave_updates",
 		"log_replica_updates", "slave_preserve_commit_order", "replica_preserve_commit_order"},
-	"a replica must not skip changes": {"slave_exec_mode", "replica_exec_mode", "slave_skip_errors", "replica_skip_errors",
+	"this variable could make a replica skip changes": {"slave_exec_mode", "replica_exec_mode", "slave_skip_errors", "replica_skip_errors",
 		"sql_slave_skip_counter", "sql_replica_skip_counter"},
-	"a replica could not record its position":            {"transaction_read_only", "tx_read_only", "master_info_repository", "relay_log_info_repository"},
-	"clients and the agent could not log in":             {"offline_mode"},
-	"ha sets it, to notice a dead source in time":        {"slave_net_timeout", "replica_net_timeout"},
+	"this variable could keep a replica from recording its replication position":            {"transaction_read_only", "tx_read_only", "master_info_repository", "relay_log_info_repository"},
+	"this variable could keep clients and the agent from logging in":             {"offline_mode"},
+	"ha sets this timeout itself, so that a replica notices a dead source in time":        {"slave_net_timeout", "replica_net_timeout"},
 	"agents purge binary logs once no member needs them": {"binlog_expire_logs_auto_purge"},
-	"binlog_expire_logs_seconds in my.cnf replaces it":   {"expire_logs_days"},
-	"MySQL 8 does not have it":                           {"tokudb_", "query_cache_"},
-	"it cannot be changed while mysqld runs": {"server_id", "server_uuid", "port", "socket", "datadir", "pid_file", "log_error", "bind_address", "user",
+	"set binlog_expire_logs_seconds in my.cnf instead":   {"expire_logs_days"},
+	"MySQL 8 does not have this variable":                           {"tokudb_", "query_cache_"},
+	"this variable cannot be changed while mysqld runs": {"server_id", "server_uuid", "port", "socket", "datadir", "pid_file", "log_error", "bind_address", "user",
 		"log_bin_", "relay_log", "relay_log_index", "performance_schema", "mysqlx", "replicate_same_server_id", "persisted_globals_load"},
 }
 
@@ -101,8 +101,8 @@ func (t *translation) assignments(key string) (out []assignment) {
 
 var product = regexp.MustCompile(`^\d+(\s*\*\s*\d+)+$`)
 
-// typed converts the value to a TOML type. ON stays a string, because 1 means something else
-// for some variables. So does DEFAULT, which selects MySQL's default.
+// typed converts a variable's value to a TOML number or string. ON stays a string, because ON and 1
+// differ for some variables. DEFAULT also stays a string, and selects MySQL's default value.
 func (a assignment) typed() any {
 	if v := a.value; len(v) > 1 && strings.ContainsRune(`'"`, rune(v[0])) && v[0] == v[len(v)-1] {
 		return v[1 : len(v)-1]

@@ -239,11 +239,11 @@ func TestLeaderCommands(t *testing.T) {
 		{"/opt/tell up && ip a a 10.0.0.100/24 dev eth0 && date > /tmp/now", at, "/opt/tell up && date > /tmp/now", ""},
 		{"ip a a 10.0.0.100/24 dev eth0 && curl http://10.0.0.9/up?ip=10.0.0.100", at, "curl http://10.0.0.9/up?ip=$HA_VIP", ""},
 		{"tell one & ip a a 10.0.0.100/24 dev eth0 & tell two & tell three 2>&1 &", at, "tell one & tell two & tell three 2>&1 &", ""},
-		{"ip a a 10.0.0.100/24 dev eth0 && tell '10.0.0.100'", at, "", "it names a virtual IP"},
+		{"ip a a 10.0.0.100/24 dev eth0 && tell '10.0.0.100'", at, "", "the command names a virtual IP"},
 		{"if ! ip a | grep -q 10.0.0.100; then ip a a 10.0.0.100/24 dev eth0; fi; /opt/tell up", at, "", "within a script"},
 		{"for h in a b; do ssh $h tell up; done", "", "for h in a b; do ssh $h tell up; done", ""},
 		{"case $(hostname) in a) tell a;; *) tell b;; esac", "", "case $(hostname) in a) tell a;; *) tell b;; esac", ""},
-		{"ip a a 10.0.0.100/32 dev lo", "", "", "lo is for a balancer"},
+		{"ip a a 10.0.0.100/32 dev lo", "", "", "adds an address to the loopback interface"},
 		{"/etc/xenon/vip.sh start", "", "/etc/xenon/vip.sh start", ""},
 		{"ip route add 10.1.0.0/16 via 10.0.0.9", "", "ip route add 10.1.0.0/16 via 10.0.0.9", ""},
 		{"echo x | mail ops", "", "echo x | mail ops", ""},
@@ -300,7 +300,7 @@ func TestVariables(t *testing.T) {
 	if got := load(t, in.Config).MySQL.PrimaryVariables; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if left := text(in.Left); !strings.Contains(left, "sysvars: read_only: ha sets it") || !strings.Contains(left, "sysvars: tokudb_fsync_log_period: MySQL 8 does not have it") {
+	if left := text(in.Left); !strings.Contains(left, "sysvars: read_only: ha sets this variable") || !strings.Contains(left, "sysvars: tokudb_fsync_log_period: MySQL 8 does not have this variable") {
 		t.Error(left)
 	}
 }
@@ -309,7 +309,7 @@ func TestUnknownAndDuplicateKeys(t *testing.T) {
 	in := translate(t, `{"server": {"endpoint": "10.0.0.1"}, "mysql": {"prot": 1, "port": 3307, "port": 3308, "admit-defeat-ping-cnt": 4}}`, Options{DataDir: "/data"})
 	c := load(t, in.Config)
 	if left := text(in.Left); c.MySQL.Port != 3308 || c.MySQL.DataDir != "/data" || !strings.Contains(left, "mysql.prot: Xenon does not know this key either (mysql.port?)") ||
-		!strings.Contains(left, "mysql.port in line 1, column 67: it appears again") || !slices.Equal(in.Policy, []string{"hung_after=5s"}) {
+		!strings.Contains(left, "mysql.port in line 1, column 67: the key appears again") || !slices.Equal(in.Policy, []string{"hung_after=5s"}) {
 		t.Errorf("%d %s %v", c.MySQL.Port, left, in.Policy)
 	}
 }

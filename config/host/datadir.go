@@ -16,8 +16,9 @@ import (
 // ClusterFile in mysqld's data directory names the cluster that the data belong to.
 const ClusterFile = "ha.cluster"
 
-// ClusterOfData returns the cluster ID that mysqld's data directory names. named is also true if the data
-// belong to a cluster whose ID cannot be read without a server.
+// ClusterOfData returns the ID of the cluster that the MySQL data in dir belongs to. named reports
+// whether the data belongs to a cluster at all; it can be true with an empty id, if the ID is only
+// stored in a table.
 func ClusterOfData(dir string) (id string, named bool) {
 	if dir == "" {
 		return "", false
@@ -42,7 +43,8 @@ func Unverified(c *config.Config) bool {
 	return err == nil
 }
 
-// LockedBy returns the process that has locked a file, as mysqld locks InnoDB's.
+// LockedBy returns the pid of the process that holds an fcntl lock on file. A running mysqld holds
+// such a lock on its InnoDB files.
 func LockedBy(file string) (pid int, locked bool) {
 	f, err := os.Open(file)
 	if err != nil {

@@ -19,8 +19,8 @@ const (
 	mountsFile = "/proc/thread-self/mountinfo"
 )
 
-// CheckMounted fails if a disk that belongs at or above path is not mounted. With "nofail" a host boots
-// without the disk, and mounting it later would hide whatever was created meanwhile.
+// CheckMounted returns an error if path should be on a disk that is not mounted. A host boots without
+// a disk that has "nofail" in /etc/fstab, and mounting it later would hide any files created meanwhile.
 func CheckMounted(path string) error {
 	path = ResolveLinks(path)
 	now, err := MountPoints()
@@ -28,7 +28,7 @@ func CheckMounted(path string) error {
 		return nil //nolint:nilerr // without /proc the mounts are unknown
 	}
 	for dir := path; ; dir = filepath.Dir(dir) {
-		if dir == "/" || slices.Contains(now, dir) { // a mount hides the mounts above it
+		if dir == "/" || slices.Contains(now, dir) { // path is on this mounted file system, so mount points further up do not matter
 			return nil
 		}
 		mark := mountMark(dir)
@@ -43,12 +43,12 @@ func CheckMounted(path string) error {
 		if marked {
 			why = "remove " + mark
 		}
-		return e.WithHint("mount it: mount %s; if the disk is no longer used, %s", dir, why)
+		return e.WithHint("mount the disk: mount %s; if the disk is no longer used, %s", dir, why)
 	}
 }
 
-// CheckMounts runs before an agent starts. It refuses to create a new node where an old one may be on an
-// unmounted disk, and records the disk that is in use.
+// CheckMounts runs before an agent starts. It returns an error if the node's data directories look
+// empty only because their disk is not mounted. Otherwise it records which disk holds the agent's data.
 func CheckMounts(c *config.Config) error {
 	if _, err := os.Stat(filepath.Join(c.DataDir, raftnode.IDFile)); err == nil {
 		RecordMount(c.DataDir)
@@ -70,8 +70,8 @@ func CheckMounts(c *config.Config) error {
 	return nil
 }
 
-// NotMounted returns an error if a configured file is missing because its disk is not mounted. The agent
-// should then be restarted.
+// NotMounted returns an error if a configured file is missing because its disk is not mounted.
+// Unlike a configuration error, this error has an exit code that makes systemd restart the agent.
 func NotMounted(c *config.Config) error {
 	for _, file := range []string{c.SecretFile, c.MySQL.Mysqld, c.MySQL.DefaultsFile} {
 		if _, err := os.Stat(file); file != "" && errors.Is(err, fs.ErrNotExist) {
@@ -98,8 +98,8 @@ func MissingDisk(c *config.Config) error {
 	return nil
 }
 
-// RecordMount leaves a marker next to the mount point of path or its parent, so that [CheckMounted] notices
-// when that disk is missing.
+// RecordMount writes a marker file next to path, or next to its parent, if that directory is a mount
+// point. The marker lets [CheckMounted] notice later that the disk is not mounted.
 func RecordMount(path string) {
 	now, err := MountPoints()
 	if err != nil {

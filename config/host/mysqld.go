@@ -1,5 +1,5 @@
-// Package host applies a configuration to this host: how mysqld is run, by which user, and where its files
-// are. The agent and the commands that work without one share it.
+// Package host works out from the configuration how mysqld is run on this host, by which user, and where
+// its files are. It is used both by the agent and by the commands that work without an agent.
 package host
 
 import (
@@ -27,10 +27,10 @@ const AgentAccount = "ha_agent"
 // ProbeTimeout limits a run of the mysqld binary that prints its version or options.
 const ProbeTimeout = 5 * time.Second
 
-// MysqldConfig returns how this node's mysqld is run.
+// MysqldConfig returns the paths, address, options and account with which this node's mysqld is run.
 func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.Config {
 	m := c.MySQL
-	if len(c.VIPs)+len(c.Addresses) > 0 { // virtual IPs are not on this host when mysqld starts
+	if len(c.VIPs)+len(c.Addresses) > 0 { // listen on all addresses, because a virtual IP is added only after mysqld has started
 		m.Host = "*"
 	}
 	return withInheritance(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.EffectivePath(m.Socket), PidFile: m.EffectivePath(m.PidFile), LogFile: m.LogFile,
@@ -38,8 +38,8 @@ func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.C
 		Account: mysqlctl.Account{User: AgentAccount, Password: password}, Delay: c.Delay, ExtendStartTimeout: m.Found.StartTimeout})
 }
 
-// StoredMysqldConfig returns how this host's mysqld is run, for commands that inspect it without its
-// agent.
+// StoredMysqldConfig is like [MysqldConfig], but reads the node ID from disk and has no password. It is
+// for commands that inspect mysqld without its agent.
 func StoredMysqldConfig(c *config.Config) mysqlctl.Config {
 	id, _ := os.ReadFile(filepath.Join(c.DataDir, raftnode.IDFile)) // empty if no agent has run yet
 	return MysqldConfig(c, ServerID(c, strings.TrimSpace(string(id))), "")
@@ -53,8 +53,8 @@ func ServerID(c *config.Config, node string) uint32 {
 	return crc32.ChecksumIEEE([]byte(node)) | 1
 }
 
-// InheritedFile in the agent's data directory holds the settings that mysqld had at the takeover and that
-// its configuration lacked. It is not in MySQL's data directory, which a rebuild replaces.
+// InheritedFile holds the settings that mysqld had when `ha takeover` ran and that were not in its
+// configuration. It is in the agent's data directory, because a rebuild replaces MySQL's data directory.
 const InheritedFile = "inherited.json"
 
 // ReadInheritance reads [InheritedFile]. A missing file is not an error.
@@ -81,19 +81,20 @@ func WriteInheritance(c *config.Config, in mysqlctl.Inheritance) error {
 	return nil
 }
 
-// withInheritance adds the addresses and the inherited settings to how mysqld is run.
+// withInheritance reads [InheritedFile] and applies its settings to run with [Inherit].
 func withInheritance(c *config.Config, run mysqlctl.Config) mysqlctl.Config {
-	in, _ := ReadInheritance(c) // mysqld is not started with an unreadable file
+	in, _ := ReadInheritance(c) // the error is ignored here, because the agent does not start mysqld if the file is unreadable
 	return Inherit(c, run, in)
 }
 
-// Inherit adds the addresses and the inherited settings to run.
+// Inherit returns run with mysqld's report_host and bind_address set, and with the options that
+// `ha takeover` saved from the previously running mysqld.
 func Inherit(c *config.Config, run mysqlctl.Config, in mysqlctl.Inheritance) mysqlctl.Config {
 	run.ReportHost, run.BindAddress, run.Inherited = c.MySQL.Host, cmp.Or(c.MySQL.BindAddress, in.BindAddress), in.Options
 	return run
 }
 
-// SourceError explains why a replica's source could not be read.
+// SourceError turns a failure to read a replica's replication settings into an error for the operator.
 func SourceError(err error) error {
 	if errors.Is(err, mysqlctl.ErrNoGTIDs) {
 		return coded.Refused(coded.CodeNoGTIDs, "%w: failover to another replica requires GTIDs", err).

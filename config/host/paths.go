@@ -18,9 +18,9 @@ import (
 	"ha/raftnode"
 )
 
-// SavePaths decides, at the agent's first start, where mysqld's socket, pid file and error log go, and
-// records that. Clients and log rotation expect them where my.cnf says or, for a host's only server, where
-// its package puts them.
+// SavePaths chooses and records the paths of mysqld's socket, pid file and error log when the agent
+// first starts. Clients and log rotation expect the paths in my.cnf or, on a host with only one server,
+// the default paths of the MySQL package.
 func SavePaths(ctx context.Context, c *config.Config, log *slog.Logger) {
 	p, decides := InitialPaths(ctx, c, log)
 	if !decides {
@@ -30,15 +30,15 @@ func SavePaths(ctx context.Context, c *config.Config, log *slog.Logger) {
 	if err == nil {
 		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, config.PathsFile), append(text, '\n'), 0o600))
 	}
-	if err != nil { // without the record, the next start would use other paths
+	if err != nil { // keep the default paths, because the agent's next start could not find the chosen ones
 		log.Warn("mysqld's socket, pid file and error log are next to its data, not at the paths in my.cnf", "err", err)
 		return
 	}
 	c.ApplyPaths(p)
 }
 
-// InitialPaths returns the paths that [SavePaths] would choose. decides is false if they are settled
-// already.
+// InitialPaths returns the socket, pid file and error log paths that [SavePaths] would choose. decides is
+// false if there is nothing to choose, for example because the agent has run before.
 func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p config.Paths, decides bool) {
 	m := &c.MySQL
 	if c.Witness || m.DefaultsFile == "" && !c.IsSystemAgent() || !m.Found.Socket && !m.Found.PidFile && !m.Found.LogFile {
@@ -92,7 +92,8 @@ func answersAt(socket string) bool {
 	return err == nil
 }
 
-// LinkSocket links the socket path in the data directory to the real socket.
+// LinkSocket creates a symlink to mysqld's socket at the path in the data directory where my.cnf tells
+// clients to look for it.
 func LinkSocket(m *config.MySQL) error {
 	link := m.SocketLink
 	if link == "" || !strings.HasPrefix(link, "/") {
@@ -101,7 +102,7 @@ func LinkSocket(m *config.MySQL) error {
 	if to, err := os.Readlink(link); err == nil && to == m.Socket {
 		return nil
 	}
-	if info, err := os.Lstat(link); err == nil && info.Mode()&(os.ModeSocket|os.ModeSymlink) != 0 { // left by a mysqld whose socket was there
+	if info, err := os.Lstat(link); err == nil && info.Mode()&(os.ModeSocket|os.ModeSymlink) != 0 { // remove a socket or link left by an earlier mysqld
 		if err := os.Remove(link); err != nil {
 			return err
 		}

@@ -15,7 +15,8 @@ import (
 	"ha/mysqlctl/osuser"
 )
 
-// UseMyCnfUser takes mysqld's user from my.cnf, because mysqld obeys the first user option that it reads.
+// UseMyCnfUser replaces the configured mysql.user with the user that my.cnf names, if any. mysqld would
+// run as that user anyway, because it obeys the first user option that it reads.
 func UseMyCnfUser(ctx context.Context, c *config.Config, log *slog.Logger) {
 	if c.MySQL.DefaultsFile == "" || os.Geteuid() != 0 {
 		return
@@ -27,13 +28,13 @@ func UseMyCnfUser(ctx context.Context, c *config.Config, log *slog.Logger) {
 	case err != nil:
 		log.Warn("cannot read mysqld's user from my.cnf", "file", c.MySQL.DefaultsFile, "err", err)
 	case theirs != "" && theirs != c.MySQL.User:
-		log.Warn("mysqld runs as the user in its my.cnf", "user", theirs, "file", c.MySQL.DefaultsFile, "not", c.MySQL.User)
+		log.Warn("mysqld runs as the user in its my.cnf, which overrides mysql.user", "user", theirs, "file", c.MySQL.DefaultsFile, "not", c.MySQL.User)
 		c.MySQL.User = theirs
 	}
 }
 
-// PrepareDirs creates the directories outside the data directory that mysqld's user needs. /run is empty
-// after a boot.
+// PrepareDirs creates the directories for mysqld's socket and pid file, and gives mysqld's user access.
+// They may be missing at any start, because /run is empty after a reboot.
 func PrepareDirs(c *config.Config) error {
 	a, other := c.MySQL.OtherUser()
 	if !other {
